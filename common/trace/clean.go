@@ -16,16 +16,16 @@ const (
 )
 
 // clean returns a copy of the event that's safe to print: bounded, with unprintable characters escaped. Identical
-// reasons appear once.
-func (e Event) clean() Event {
-	e.Time, e.Node = name(e.Time), name(e.Node)
-	e.Before, e.After = e.Before.clean(), e.After.clean()
+// reasons appear once. node says how to show a node: by its id, or by its name.
+func (e Event) clean(node func(string) string) Event {
+	e.Time, e.Node = name(e.Time), node(e.Node)
+	e.Before, e.After = e.Before.clean(node), e.After.clean(node)
 	e.Persist, e.Commit, e.Log = line(e.Persist), line(e.Commit), line(tail(e.Log))
 
 	inputs, more := first(e.Inputs)
 	e.Inputs = nil
 	for _, in := range inputs {
-		e.Inputs = append(e.Inputs, Input{name(in.Kind), name(in.From), line(in.Text)})
+		e.Inputs = append(e.Inputs, Input{name(in.Kind), node(in.From), line(in.Text)})
 	}
 	if more != "" {
 		e.Inputs = append(e.Inputs, Input{Kind: "...", Text: more})
@@ -34,7 +34,7 @@ func (e Event) clean() Event {
 	send, more := first(e.Send)
 	e.Send = nil
 	for _, m := range send {
-		e.Send = append(e.Send, Message{name(m.From), name(m.To), line(m.Text), name(m.Fate)})
+		e.Send = append(e.Send, Message{node(m.From), node(m.To), line(m.Text), name(m.Fate)})
 	}
 	if more != "" {
 		e.Send = append(e.Send, Message{From: e.Node, To: "...", Text: more})
@@ -42,7 +42,7 @@ func (e Event) clean() Event {
 
 	var because []string
 	for _, reason := range e.Because {
-		if reason = line(reason); !slices.Contains(because, reason) {
+		if reason = line(Names(reason)); !slices.Contains(because, reason) {
 			because = append(because, reason)
 		}
 	}
@@ -53,8 +53,8 @@ func (e Event) clean() Event {
 	return e
 }
 
-func (s State) clean() State {
-	s.Node, s.Role, s.Leader = name(s.Node), name(s.Role), name(s.Leader)
+func (s State) clean(node func(string) string) State {
+	s.Node, s.Role, s.Leader = node(s.Node), name(s.Role), node(s.Leader)
 	return s
 }
 
@@ -66,7 +66,8 @@ func first[T any](items []T) (kept []T, more string) {
 	return items[:maxItems], fmt.Sprintf("and %d more", len(items)-maxItems)
 }
 
-func name(s string) string { return bounded(s, maxName) }
+func id(s string) string   { return name(s) + randomPart.FindString(s) }
+func name(s string) string { return bounded(Names(s), maxName) }
 func line(s string) string { return bounded(s, maxText) }
 
 // tail shortens a long log to its last part, which is where changes happen.

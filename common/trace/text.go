@@ -15,7 +15,7 @@ const (
 
 // String is the event as text. The first line starts with the node's name.
 func (e Event) String() string {
-	e = e.clean()
+	e = e.clean(name)
 	t := text{node: e.Node, width: max(nodeWidth, utf8.RuneCountInString(e.Node)+1)}
 	t.field("time", e.Time)
 	for i, times := 0, 0; i < len(e.Inputs); i += times {

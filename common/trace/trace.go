@@ -89,7 +89,7 @@ func (e Event) Line() []byte {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false) // keeps n1>n2 readable
-	if err := encoder.Encode(e.clean()); err != nil {
+	if err := encoder.Encode(e.clean(id)); err != nil {
 		panic(err) // impossible: it has only strings and numbers
 	}
 	return b.Bytes()

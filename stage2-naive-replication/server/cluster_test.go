@@ -34,7 +34,7 @@ func newCluster(t *testing.T, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, Member{ID: id, Peer: id + ":peer", Client: id + ":client"})
+		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -46,7 +46,7 @@ func newCluster(t *testing.T, size int) *cluster {
 // start starts a node.
 func (c *cluster) start(id string) *Node {
 	c.t.Helper()
-	l, err := c.network.Listen(id + ":peer")
+	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
 	n := NewNode(Config{ID: id, Members: c.members, Leader: "n1", Logf: c.t.Logf, Dial: c.dialer(id)})
 	c.mu.Lock()
@@ -158,10 +158,10 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 // connect connects a client to a node.
 func (c *cluster) connect(id string) *testClient {
 	c.t.Helper()
-	l, err := c.network.Listen(id + ":client")
+	l, err := c.network.Listen(id + ":7000")
 	require.NoError(c.t, err)
 	serve(c.t, New(c.node(id)), l)
-	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":client")
+	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
 }

@@ -113,7 +113,7 @@ func TestFollower_RedirectsToLeader(t *testing.T) {
 		c := newCluster(t, 3)
 		err := c.do("n2", put("x", "1")).Error
 		require.Equal(t, api.NotLeader, err.Code)
-		require.Equal(t, "n1:client", err.Leader)
+		require.Equal(t, "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
 	})
 }
@@ -138,7 +138,7 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2")
-		l, err := c.network.Listen("n2:peer")
+		l, err := c.network.Listen("n2:7100")
 		require.NoError(t, err)
 		defer l.Close()
 		for range 2 { // accepts n1 and n3, and then reads no more

@@ -132,7 +132,7 @@ func TestFollower_RedirectsToLeader(t *testing.T) {
 		c := newCluster(t, 3)
 		err := c.do("n2", put("x", "1")).Error
 		require.Equal(t, api.NotLeader, err.Code)
-		require.Equal(t, "n1:client", err.Leader)
+		require.Equal(t, "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
 	})
 }
@@ -157,7 +157,7 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2")
-		l, err := c.network.Listen("n2:peer")
+		l, err := c.network.Listen("n2:7100")
 		require.NoError(t, err)
 		defer l.Close()
 		for range 2 { // accepts n1 and n3, and then reads no more
@@ -356,7 +356,7 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 		require.Len(t, responses, 1)
 		require.Equal(t, api.Timeout, (<-responses).Error.Code)
-		require.Equal(t, "n2:client", c.do("n1", put("x", "2")).Error.Leader)
+		require.Equal(t, "n2:7000", c.do("n1", put("x", "2")).Error.Leader)
 	})
 }
 

@@ -69,7 +69,7 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, Member{ID: id, Peer: id + ":peer", Client: id + ":client"})
+		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 		c.disks[id] = crash.New(1)
 	}
 	for _, m := range c.members {
@@ -81,7 +81,7 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 // start starts a node with what's on its disk.
 func (c *cluster) start(id string) *Node {
 	c.t.Helper()
-	l, err := c.network.Listen(id + ":peer")
+	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
 	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
@@ -361,10 +361,10 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 // connect connects a client to a node.
 func (c *cluster) connect(id string) *testClient {
 	c.t.Helper()
-	l, err := c.network.Listen(id + ":client")
+	l, err := c.network.Listen(id + ":7000")
 	require.NoError(c.t, err)
 	serve(c.t, New(c.node(id)), l)
-	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":client")
+	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
 }

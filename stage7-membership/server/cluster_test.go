@@ -71,7 +71,7 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":peer", Client: id + ":client", Directory: "disk of " + id})
+		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000", Directory: "disk of " + id})
 	}
 	c.id = clusterID(c.members)
 	hard, entries := raft.Bootstrap(c.members)
@@ -378,10 +378,10 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 // connect connects a client to a node.
 func (c *cluster) connect(id string) *testClient {
 	c.t.Helper()
-	l, err := c.network.Listen(id + ":client")
+	l, err := c.network.Listen(id + ":7000")
 	require.NoError(c.t, err)
 	serve(c.t, New(c.node(id)), l)
-	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":client")
+	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
 }

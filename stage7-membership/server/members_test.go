@@ -21,7 +21,7 @@ import (
 func (c *cluster) add(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":peer", Client: id + ":client"})
+		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 		c.disks[id] = crash.New(1)
 		c.start(id)
 	}
@@ -46,7 +46,7 @@ func change(words string) api.Request {
 			port = "peer"
 		}
 		if id != word && !strings.Contains(word, "=") {
-			word = fmt.Sprintf("+%s=%s:%s/%s:client", id, id, port, id)
+			word = fmt.Sprintf("+%s=%s:%s/%s:7000", id, id, port, id)
 		}
 		full = append(full, word)
 	}
@@ -244,7 +244,7 @@ func TestChange_RedirectsToNewMember(t *testing.T) {
 		c.change("+n4", "n1 n2 n3 n4")
 		require.True(t, c.do("n1", transfer("n4")).OK)
 		for _, r := range []api.Request{change("-n3"), transfer("n2"), put("x", "1")} {
-			require.Equal(t, "n4:client", c.do("n1", r).Error.Leader)
+			require.Equal(t, "n4:7000", c.do("n1", r).Error.Leader)
 		}
 	})
 }
@@ -412,7 +412,7 @@ func withBootstrap(size int) func(*Config) {
 	var members []raft.Member
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		members = append(members, raft.Member{ID: id, Peer: id + ":peer"})
+		members = append(members, raft.Member{ID: id, Peer: id + ":7100"})
 	}
 	return func(c *Config) { c.Bootstrap = members }
 }

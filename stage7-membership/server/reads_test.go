@@ -239,7 +239,7 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 		c := newCluster(t, 3)
 		err := c.do("n2", get("x")).Error
 		require.Equal(t, api.NotLeader, err.Code)
-		require.Equal(t, "n1:client", err.Leader)
+		require.Equal(t, "n1:7000", err.Leader)
 
 		c.isolate("n2")
 		c.node("n2").Lead()
@@ -315,7 +315,7 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 		for _, responses := range waiting {
 			require.Len(t, responses, 1)
-			require.Equal(t, "n2:client", (<-responses).Error.Leader)
+			require.Equal(t, "n2:7000", (<-responses).Error.Leader)
 		}
 		c.heal()
 		c.lead("n1")
