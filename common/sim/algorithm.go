@@ -1,6 +1,7 @@
 // Package sim runs a consensus algorithm in a simulated cluster, and checks after every step that the properties of the
 // Raft paper hold. Messages are lost, delayed, duplicated and reordered. Links fail in one direction, clocks run at
-// different speeds, and nodes pause or crash and lose what they hadn't persisted.
+// different speeds, and nodes pause or crash and lose what they hadn't persisted. If members can change, nodes
+// also lose their disks for good. Faults start with the cluster, and once they end, it must serve clients again.
 //
 // The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
 // the same seed always gives the same run.
@@ -25,8 +26,8 @@ type Algorithm struct {
 	Elects bool
 	// Snapshot returns the record of a snapshot. It's nil if the algorithm has none, else the cores are Snapshotters.
 	Snapshot func(s Snapshot) any
-	// Bootstrap returns what the first members have on their disks. It's nil if members never change, else the cores
-	// are Changers and Options.Nodes is empty.
+	// Bootstrap returns what the founder of a cluster has on its disk. The other members start empty. It's nil if
+	// members never change, else the cores are Changers and Options.Nodes is empty.
 	Bootstrap func(members []string) Save
 }
 
@@ -43,9 +44,6 @@ type Options struct {
 	Random        func(n int) int
 	// KeepBytes is how much of the log to keep behind a snapshot.
 	KeepBytes int
-	// Directory identifies the node's data directory, for Changers. It starts with "joined-" unless the directory was
-	// one of the first in the cluster.
-	Directory string
 }
 
 // A Core is the algorithm on one node. The caller completes each Ready before it calls the core again.
@@ -93,8 +91,6 @@ type Changer interface {
 type Config struct {
 	Voters, Next []string
 	Joint        bool
-	// Directories are those on record, by node.
-	Directories map[string]string
 }
 
 // A Snapshot is the state machine after all entries up to Index.

@@ -16,9 +16,9 @@ const fnvPrime = 1099511628211
 // A checker compares what the nodes do with the properties. It sees their disks, messages and states, and identifies a
 // log by its prefixes: two logs are the same up to an index if they have the same prefix there.
 type checker struct {
-	nodes      []*node
-	unsafe     bool // failover is unsafe, at least until the faults end
-	event      int  // the number of the current one
+	nodes      []*node // also those whose disks are lost
+	unsafe     bool    // failover is unsafe, at least until the faults end
+	event      int     // the number of the current one
 	violations []violation
 	failed     bool // a property is violated that must hold
 
@@ -31,10 +31,10 @@ type checker struct {
 	votes     map[ballot]string         // the candidate
 }
 
-// A ballot is one vote of a node. With another data directory it's another node.
+// A ballot is one vote of a node.
 type ballot struct {
-	voter, directory string
-	term             uint64
+	voter string
+	term  uint64
 }
 
 // A prefix identifies a log up to an entry, by that entry's term and the hash of all entries.
@@ -72,7 +72,7 @@ func (h *history) prefix(index int) prefix {
 }
 
 func newChecker(nodes []*node, unsafe bool) checker {
-	return checker{nodes: nodes, unsafe: unsafe,
+	return checker{nodes: slices.Clone(nodes), unsafe: unsafe,
 		seen: map[trace.Position]prefix{}, configs: map[prefix]Config{}, leaders: map[uint64]*node{}, votes: map[ballot]string{}}
 }
 
@@ -148,7 +148,7 @@ func (c *checker) decides(n *node, index int) {
 	for _, voters := range c.quorums(n) {
 		have := 0
 		for _, other := range c.nodes {
-			if slices.Contains(voters, other.id) && slices.Contains([]prefix{other.prefix(index), other.other.prefix(index)}, n.prefix(index)) {
+			if slices.Contains(voters, other.id) && other.prefix(index) == n.prefix(index) {
 				have++
 			}
 		}
@@ -346,7 +346,7 @@ func (c *checker) sending(n *node, messages []Message) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has persisted only term %d", n.id, m.Body, m.To, n.term)
 		}
 		if m.Vote != "" { // a vote is binding even after a restart
-			ballot := ballot{n.id, n.directoryID, m.Term}
+			ballot := ballot{n.id, m.Term}
 			if vote, ok := c.votes[ballot]; ok && vote != m.Vote {
 				c.violated(PersistBeforeSend, "%s votes for %s in term %d, but has already voted for %s", n.id, m.Vote, m.Term, vote)
 			}
@@ -377,6 +377,14 @@ func (c *checker) applying(n *node, entries []Entry) {
 		if int(e.Index) > len(c.applied) {
 			c.applied = append(c.applied, e)
 		}
+	}
+}
+
+// serving checks a read that a node is about to serve.
+func (c *checker) serving(n *node, read pendingRead, applied uint64) {
+	if applied < read.atLeast {
+		c.violated(Linearizability, "%s serves a read at index %d, but index %d was known to a client before the read",
+			n.id, applied, read.atLeast)
 	}
 }
 

@@ -8,6 +8,8 @@ type clients struct {
 	// lastFaulty is how many requests there were when the faults ended. done says that a later one was acknowledged.
 	lastFaulty int
 	done       bool
+	// served says that a read was served after that.
+	served bool
 	// seen is the highest commit index that any client knows.
 	seen uint64
 }
@@ -40,11 +42,30 @@ func (s *simulation) sendRequest() {
 		return
 	}
 	n := s.pickNode(6)
-	if atLeast := s.clients.seen; s.algorithm.Elects && s.rand.IntN(2) == 0 {
-		s.input(n, func() { n.read(atLeast) })
+	if s.algorithm.Elects && s.rand.IntN(2) == 0 {
+		s.sendRead(n)
 		return
 	}
 	s.sendCommands(n, 1+s.rand.IntN(s.Batch))
+}
+
+// sendLastRequest sends what a cluster must serve once the faults have ended: a command, and then a read.
+func (s *simulation) sendLastRequest() {
+	switch n := s.operator.leader; {
+	case n == nil:
+	case !s.clients.done:
+		s.sendCommands(n, 1)
+	case s.owesRead():
+		s.sendRead(n)
+	}
+}
+
+// owesRead reports whether the last read is still to be served. A core that serves none would pass all checks of reads.
+func (s *simulation) owesRead() bool { return s.algorithm.Elects && !s.clients.served }
+
+func (s *simulation) sendRead(n *node) {
+	atLeast := s.clients.seen
+	s.input(n, func() { n.read(atLeast) })
 }
 
 func (s *simulation) sendCommands(n *node, count int) {
@@ -86,9 +107,8 @@ func (s *simulation) serveReads(n *node) {
 			return
 		}
 		s.note(n.id, "serve", "a read at index %d", applied)
-		if applied < read.atLeast {
-			s.checker.violated(Linearizability, "%s serves a read at index %d, but index %d was known to a client before the read", n.id, applied, read.atLeast)
-		}
+		s.checker.serving(n, read, applied)
+		s.clients.served = s.clients.done
 		s.clients.seen = max(s.clients.seen, applied)
 		if read.reply != nil {
 			read.reply(applied)

@@ -65,7 +65,7 @@ func NewCluster(a Algorithm) *Cluster {
 
 // Rewind goes back to an earlier time, and forgets what the user did later.
 func (c *Cluster) Rewind(to time.Duration) {
-	r := rand.New(rand.NewPCG(16, 0)) // only one node starts the first election
+	r := rand.New(rand.NewPCG(16, 0)) // only one node starts an election in the first scene
 	s := &simulation{algorithm: c.algorithm, rand: r, traced: true, conditions: conditions{
 		Options: Options{Nodes: names(clusterSize), HeartbeatTicks: 10, MaxBatch: 1 << 20, MaxInflight: 64, MaxUncommitted: 1 << 20, ElectionTicks: 40},
 		Delay:   span{30 * time.Millisecond, 50 * time.Millisecond},
@@ -73,14 +73,12 @@ func (c *Cluster) Rewind(to time.Duration) {
 		InOrder: true,
 		Inbox:   largeInbox,
 	}}
-	s.addNodes(maxNodes, false)
+	s.addNodes(names(maxNodes), false) // no disk gets lost here, so names will do as IDs
 	past := c.lines
 	*c = Cluster{algorithm: c.algorithm, simulation: s, scene: firstScene, states: map[string]string{}, Recording: recording.New(recording.Cluster{
 		Title: "Raft", Contact: 400, Commands: slices.Sorted(maps.Keys(userCommands))})}
 	s.watch = c.recordMessage
-	for _, n := range s.nodes[:clusterSize] {
-		s.start(n)
-	}
+	s.startCluster(s.nodes[:clusterSize])
 	c.record()
 	for _, l := range past {
 		if l.at <= to {

@@ -36,6 +36,12 @@ type conditions struct {
 	// the more frequent ones.
 	FaultEvery, Outage time.Duration
 	Faults             []string
+	// EarlyFaults more start in the first moments, because a cluster is founded within milliseconds.
+	EarlyFaults int
+	// FatalLosses allows the loss of disks that the cluster can't do without.
+	FatalLosses bool
+	// DeafLeader says that when the other faults end, the leader receives nothing until another one commits a command.
+	DeafLeader bool
 
 	// Clients send requests of up to Batch commands every RequestEvery on average.
 	RequestEvery time.Duration
@@ -95,6 +101,7 @@ func drawConditions(r *rand.Rand) conditions {
 		BatchDelay:      span{0, magnitude(r, 100*time.Microsecond, 20*time.Millisecond)},
 		FaultEvery:      magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
 		Outage:          magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
+		EarlyFaults:     oneOf(r, 0, 1+r.IntN(4)),
 		RequestEvery:    magnitude(r, 2*time.Millisecond, 50*time.Millisecond),
 		Batch:           oneOf(r, 1, 1+r.IntN(8)),
 		CheckEvery:      magnitude(r, 5*time.Millisecond, 500*time.Millisecond),

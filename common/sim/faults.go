@@ -1,14 +1,11 @@
 package sim
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
-var faultKinds = []string{"crash", "crash all", "pause", "cut link", "isolate", "partition"}
+var faultKinds = []string{"crash", "crash all", "pause", "cut link", "deafen", "mute", "isolate", "partition"}
 
-// reinstall is a fault only for algorithms whose members can change. Others identify a node by its name.
-const reinstall = "reinstall"
+// diskLoss is a fault only for algorithms whose members can change. Others can't replace a node.
+const diskLoss = "lose disk"
 
 // injectFault starts a fault.
 func (s *simulation) injectFault() {
@@ -29,14 +26,15 @@ func (s *simulation) injectFault() {
 	case "cut link":
 		to := oneOf(s.rand, s.nodes...)
 		s.note("net", "cut", "%s>%s", n.id, to.id)
-		s.network.cut(n, to, until)
-	case reinstall:
-		s.swapDirectory(n)
-		s.after(until-s.now, func() {
-			if !s.healed {
-				s.swapDirectory(n)
-			}
-		})
+		s.cutLink(n, to, until)
+	case "deafen":
+		s.deafen(n, until)
+	case "mute":
+		s.mute(n, until)
+	case diskLoss:
+		if s.FatalLosses || s.checker.progressIsDue(n) {
+			s.loseDisk(n)
+		}
 	case "isolate":
 		s.partition(until, 1<<n.number)
 	case "partition":
@@ -50,6 +48,30 @@ func (s *simulation) pickNode(leader int) *node {
 		return s.operator.leader
 	}
 	return oneOf(s.rand, s.nodes...)
+}
+
+// cutLink cuts a link in one direction.
+func (s *simulation) cutLink(from, to *node, until time.Duration) {
+	if from != to {
+		s.network.cut(from, to, until)
+		s.cutOneWay = true
+	}
+}
+
+// deafen cuts all links to a node. It can still send.
+func (s *simulation) deafen(n *node, until time.Duration) {
+	s.note("net", "cut", "all>%s", n.id)
+	for _, other := range s.nodes {
+		s.cutLink(other, n, until)
+	}
+}
+
+// mute cuts all links from a node. It can still receive.
+func (s *simulation) mute(n *node, until time.Duration) {
+	s.note("net", "cut", "%s>all", n.id)
+	for _, other := range s.nodes {
+		s.cutLink(n, other, until)
+	}
 }
 
 // partition cuts all links between the nodes whose bits are set in side and the others.
@@ -71,33 +93,6 @@ func (s *simulation) crash(n *node) {
 	}
 }
 
-// swapDirectory restarts a node with its other data directory, which is empty at first: it comes back as if its machine
-// had been reinstalled. The first directory isn't lost, so that the cluster can recover once all nodes have the right
-// one again.
-func (s *simulation) swapDirectory(n *node) {
-	s.crash(n)
-	n.directory, n.history, n.other = n.other.directory, n.other.history, otherDirectory{n.directory, n.history}
-	s.note(n.id, "directory", "%s", n.directoryID)
-}
-
-// restoreDirectories gives each member the data directory that's on record in the most up-to-date log.
-func (s *simulation) restoreDirectories() {
-	var latest history
-	for _, n := range s.nodes {
-		for _, h := range []history{n.history, n.other.history} {
-			if cmp.Or(cmp.Compare(h.last().term, latest.last().term), len(h.chain)-len(latest.chain)) > 0 {
-				latest = h
-			}
-		}
-	}
-	for _, n := range s.nodes {
-		id := s.checker.configs[latest.last()].Directories[n.id]
-		if cmp.Or(id, n.id) == n.other.directoryID { // a founder's is n.id, even if it isn't on record yet
-			s.swapDirectory(n)
-		}
-	}
-}
-
 // kill stops a node, and reports whether it was up. A Save in progress is on disk completely or not at all.
 func (s *simulation) kill(n *node) bool {
 	if n.core == nil {
@@ -106,13 +101,10 @@ func (s *simulation) kill(n *node) bool {
 	if !n.saving {
 		s.checker.comparesToDisk(n)
 	} else if s.rand.IntN(2) == 0 {
-		s.persist(n)
+		n.save(&s.checker, n.current.Save)
 	}
 	s.note(n.id, "crash", "")
-	n.incarnation++
-	n.replica.crash()
-	n.volatile = volatile{}
-	n.leads = 0
+	n.crash()
 	return true
 }
 
@@ -135,7 +127,7 @@ func (s *simulation) resume(n *node) {
 	s.work(n)
 }
 
-// heal ends all faults for good. From now on, failover is safe.
+// heal ends all faults for good, but for lost disks and DeafLeader. From now on, failover is safe.
 func (s *simulation) heal() {
 	s.healed, s.healedAt, s.progressAt = true, s.now, s.now
 	s.clients.lastFaulty = len(s.clients.requests)
@@ -143,11 +135,27 @@ func (s *simulation) heal() {
 	s.endFaults()
 	s.network = network{}
 	s.operator.unsafe = false
-	s.restoreDirectories()
+	if s.DeafLeader && s.operator.leader != nil {
+		s.deaf = s.operator.leader
+		s.deafen(s.deaf, forever)
+	}
 	for _, n := range s.nodes {
 		s.resume(n)
 		if n.core == nil {
 			s.start(n)
 		}
+	}
+}
+
+// healDeafNode repairs the last links, once the other nodes have committed a command or can't do without the deaf one.
+func (s *simulation) healDeafNode() {
+	if s.deaf == nil {
+		return
+	}
+	if s.clients.done || !s.checker.progressIsDue(s.deaf) {
+		s.note("all", "heal", "")
+		s.deaf = nil
+		s.network = network{}
+		s.healedAt = s.now
 	}
 }

@@ -19,7 +19,9 @@ func (s *simulation) recovered() bool {
 			s.checker.violated(StableLeadership, "%s is %s in term %d, but all voters were up to date in term %d", n.id, n.state.Role, n.state.Term, s.stableTerm)
 		}
 		return s.now > s.stableSince+stablePeriod
-	case !s.clients.done || s.laggard() != "":
+	case !s.clients.done || s.owesRead():
+		return false
+	case s.deaf != nil || s.laggard() != "":
 		return false
 	case s.algorithm.Bootstrap != nil && s.now > s.healedAt+s.LateDelay.max+stablePeriod:
 		s.stableSince, s.stableTerm = s.now, n.state.Term
@@ -27,16 +29,20 @@ func (s *simulation) recovered() bool {
 	return s.algorithm.Bootstrap == nil
 }
 
-// laggard returns a voter that lacks some of the leader's log, or hasn't committed and applied it. It returns the
-// leader itself while that isn't a voter or a membership change is under way.
+// laggard returns a voter that has its disk but lacks some of the leader's log, or hasn't committed and applied it. It
+// returns the leader itself while that isn't a voter, or a membership change is under way that can complete.
 func (s *simulation) laggard() string {
 	best := s.operator.leader
 	voters, last := s.checker.quorums(best)[0], uint64(len(best.chain))
-	if s.checker.latestConfig(best).Next != nil || best.state.Role != leader || !slices.Contains(voters, best.id) {
+	changing := s.checker.keepsMajority(s.checker.latestConfig(best).Next, nil)
+	if changing || best.state.Role != leader || !slices.Contains(voters, best.id) {
 		return best.id
 	}
 	for _, id := range voters {
 		n := s.checker.node(id)
+		if n != nil && n.lost {
+			continue
+		}
 		if n == nil || n.core == nil || n.last() != best.last() || n.state.CommitIndex != last || n.machine.Index != last {
 			return id
 		}
@@ -47,20 +53,39 @@ func (s *simulation) laggard() string {
 // checkEnd checks what must be true some time after all faults have ended.
 func (s *simulation) checkEnd() {
 	c, best := &s.checker, s.operator.leader
-	if !s.clients.done {
-		c.violated(Liveness, "nothing new is committed %v after the last fault", s.recoveryTime())
-	} else if id := s.laggard(); id != "" {
-		c.violated(Convergence, "%s isn't up to date %v after the last fault; %s leads configuration %q", id, s.recoveryTime(), best.id, c.latestConfig(best))
+	due := c.progressIsDue(nil)
+	if due {
+		s.checkProgress()
 	}
 	for _, n := range s.nodes {
 		if !n.saving {
 			c.comparesToDisk(n)
 		}
 	}
-	if best != nil {
-		log := best.core.Log()
-		base := best.state.LastIndex - uint64(len(log)) // a snapshot replaces the log up to here
-		s.checkOutcomes(slices.Concat(c.applied[:base], log))
+
+	if !due || best == nil || c.failed { // no leader has the final log
+		s.checkOutcomes(c.applied)
+		return
+	}
+	log := best.core.Log()
+	base := best.state.LastIndex - uint64(len(log)) // a snapshot replaces the log up to here
+	s.checkOutcomes(slices.Concat(c.applied[:base], log))
+}
+
+// checkProgress checks that the cluster has served its clients again, and that all voters are up to date.
+func (s *simulation) checkProgress() {
+	c, best := &s.checker, s.operator.leader
+	switch {
+	case !s.clients.done && s.deaf != nil:
+		c.violated(Liveness, "nothing new is committed for %v while %s can send but not receive",
+			s.recoveryTime(), s.deaf.id)
+	case !s.clients.done:
+		c.violated(Liveness, "nothing new is committed %v after the last fault", s.recoveryTime())
+	case s.owesRead():
+		c.violated(Liveness, "no read is served %v after the last fault", s.recoveryTime())
+	case s.laggard() != "":
+		c.violated(Convergence, "%s isn't up to date %v after the last fault; %s leads configuration %q",
+			s.laggard(), s.recoveryTime(), best.id, c.latestConfig(best))
 	}
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"slices"
 	"strings"
 )
@@ -24,18 +23,22 @@ func (c Config) String() string {
 }
 
 func (c Config) equal(d Config) bool {
-	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint && maps.Equal(c.Directories, d.Directories)
+	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint
 }
 
 // drawVoters draws the voters that the operator wants. Usually they differ from the current ones in a node or two,
-// often the leader. Sometimes one of them doesn't exist.
+// often the leader. Sometimes one of them doesn't exist. Successors replace the voters that have lost their disks.
 func (s *simulation) drawVoters() (voters []string) {
 	current, toggled := s.checker.latestConfig(s.pickNode(8)).Voters, map[string]bool{}
 	for range oneOf(s.rand, 0, 1, 1, 2, len(s.nodes)) {
 		toggled[s.pickNode(2).id] = true
 	}
 	for _, n := range s.nodes {
-		if slices.Contains(current, n.id) != toggled[n.id] && len(voters) < maxVoters {
+		wanted := slices.ContainsFunc(current, n.hasNameOf)
+		if toggled[n.id] {
+			wanted = !wanted
+		}
+		if wanted && len(voters) < maxVoters {
 			voters = append(voters, n.id)
 		}
 	}
@@ -48,18 +51,29 @@ func (s *simulation) drawVoters() (voters []string) {
 // latestConfig returns the latest configuration in the log on a node's disk.
 func (c *checker) latestConfig(n *node) Config { return c.configs[n.last()] }
 
-// quorums returns the groups of nodes that each need a majority, according to a node. Without a configuration it's all.
-func (c *checker) quorums(n *node) [][]string {
-	config := c.latestConfig(n)
+// quorums returns the groups of nodes that each need a majority, according to a node.
+func (c *checker) quorums(n *node) [][]string { return c.quorumsOf(c.latestConfig(n)) }
+
+// quorumsOf returns the groups of nodes that each need a majority. Without a configuration it's all nodes.
+func (c *checker) quorumsOf(config Config) [][]string {
 	switch {
 	case len(config.Voters) == 0:
-		return [][]string{names(len(c.nodes))}
+		return [][]string{idsOf(c.nodes)}
 	case config.Joint:
 		return [][]string{config.Voters, config.Next}
 	}
 	return [][]string{config.Voters}
 }
 
+func idsOf(nodes []*node) []string {
+	ids := make([]string, len(nodes))
+	for i, n := range nodes {
+		ids[i] = n.id
+	}
+	return ids
+}
+
+// node returns the node with this ID, or nil.
 func (c *checker) node(id string) *node {
 	if i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == id }); i >= 0 {
 		return c.nodes[i]

@@ -49,6 +49,9 @@ func checkerOf(logs ...string) *checker {
 	}
 	c := newChecker(nodes, false)
 	for i, log := range logs {
+		if log == "" {
+			continue
+		}
 		var entries []Entry
 		for word := range strings.SplitSeq(log, "; ") {
 			e := Entry{Index: uint64(len(entries)) + 1, Term: 1}
@@ -73,17 +76,68 @@ func parseConfig(text string) (c Config) {
 	return c
 }
 
-func TestReinstall_LastsUntilFaultsEnd(t *testing.T) {
-	s := newSimulation(fakeWithMembers(), 1, false, false)
-	n := s.nodes[0]
-	s.start(n)
-	s.swapDirectory(n)
-	require.Nil(t, n.core)
-	require.Empty(t, n.disk)
-	require.Empty(t, n.chain)
+func TestFounding_OnlyFirstNodeHasEntry(t *testing.T) {
+	s := founded(1)
+	for _, n := range s.nodes {
+		require.Regexp(t, `^n\d#[0-9a-f]{16}$`, n.id)
+		require.Equal(t, n.number == 0, len(n.disk) > 0, n.id)
+	}
+	require.Equal(t, idsOf(s.nodes[:len(s.Options.Nodes)]), s.checker.latestConfig(s.nodes[0]).Voters)
+	require.Len(t, s.nodes[0].inbox, 1, "the order to start an election")
+}
+
+// founded returns a simulation whose nodes have started, but haven't taken any input.
+func founded(seed uint64) *simulation {
+	s := newSimulation(fakeWithMembers(), seed, false, false)
+	s.Batching = 1000
+	s.startCluster(s.nodes)
+	return s
+}
+
+func TestLostDisk_StaysLost(t *testing.T) {
+	s := founded(1)
+	old := s.nodes[0]
+	s.loseDisk(old)
 	s.heal()
-	require.Equal(t, n.id, n.directoryID)
-	require.Len(t, n.chain, 1)
+	require.Nil(t, old.core)
+
+	successor := s.nodes[0]
+	require.Empty(t, successor.disk)
+	require.NotEqual(t, old.id, successor.id)
+	require.True(t, successor.hasNameOf(old.id))
+	require.Same(t, successor, s.receiver(old.id))
+}
+
+func TestProgress_DueWhileMajoritiesHaveDisks(t *testing.T) {
+	const three, joint = "n1 n2 n3", "n1 n2 n3; n1 n2 n3, and n1 n3"
+	for _, c := range []struct {
+		name      string
+		logs      []string // n1 loses its disk
+		committed int
+		want      bool
+	}{
+		{"only the founder had entry 1", []string{three, "", ""}, 0, false},
+		{"a second node has entry 1", []string{three, three, ""}, 0, true},
+		{"half of the voters", []string{"n1 n2", "n1 n2"}, 1, false},
+		{"learners don't count", []string{"", "n2, and then n1"}, 1, true},
+		{"uncommitted configuration", []string{joint, three, joint}, 1, false},
+		{"uncommitted, and lost with the disk", []string{joint, three, three}, 1, true},
+		{"configuration that may come back", []string{"n1 n2", "n1 n2; n2"}, 1, false},
+		{"configuration that is over", []string{"n1 n2", "n1 n2; n2"}, 2, true},
+	} {
+		checker := checkerOf(c.logs...)
+		checker.commits(checker.nodes[1], c.committed)
+		require.True(t, checker.progressIsDue(nil), c.name)
+		checker.nodes[0].lost = true
+		require.Equal(t, c.want, checker.progressIsDue(nil), c.name)
+	}
+}
+
+func TestProgress_IncludesRead(t *testing.T) {
+	s := healthy("n1 n2 n3")
+	s.algorithm.Elects = true
+	s.checkProgress()
+	require.Equal(t, []violation{{Liveness, 0, "no read is served 30s after the last fault"}}, s.checker.violations)
 }
 
 func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
@@ -249,14 +303,9 @@ func TestRecovered_NotDuringMembershipChange(t *testing.T) {
 func TestDrawVoters_CoversAllChanges(t *testing.T) {
 	seen, sizes := map[string]bool{}, map[int]bool{}
 	for seed := range uint64(50) {
-		s := newSimulation(fakeWithMembers(), seed, false, false)
+		s := founded(seed)
 		require.LessOrEqual(t, len(s.nodes), maxNodes)
-		for _, n := range s.nodes {
-			require.Equal(t, n.number < len(s.Options.Nodes), len(n.disk) == 1, "only the first members have something on disk")
-		}
-		s.operator.leader = s.nodes[0]
 		current := s.checker.latestConfig(s.nodes[0]).Voters
-		require.Equal(t, s.Options.Nodes, current)
 		for range 50 {
 			voters := s.drawVoters()
 			require.NotEmpty(t, voters)
@@ -265,7 +314,7 @@ func TestDrawVoters_CoversAllChanges(t *testing.T) {
 			sizes[len(voters)] = true
 			for what, there := range map[string]bool{
 				"the same": slices.Equal(voters, current), "a new member": !subset(voters, current), "one removed": !subset(current, voters),
-				"one missing": slices.Contains(voters, missing), "the leader removed": !slices.Contains(voters, "n1"),
+				"one missing": slices.Contains(voters, missing), "the leader removed": !slices.Contains(voters, current[0]),
 				"all new": !slices.ContainsFunc(voters, func(id string) bool { return slices.Contains(current, id) }),
 			} {
 				if there {

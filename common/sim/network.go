@@ -37,7 +37,7 @@ func (s *simulation) send(n *node, messages []Message) {
 
 // transmit sends one message and returns its fate, if it's an unusual one.
 func (s *simulation) transmit(from *node, m *Message) (fate string) {
-	to := s.checker.node(m.To)
+	to := s.receiver(m.To)
 	if to == nil || to == from || s.now < s.network[from.number][to.number].cutUntil || s.Loss.happens(s.rand) {
 		if s.watch != nil {
 			s.watch(m, s.now, true)
@@ -50,6 +50,14 @@ func (s *simulation) transmit(from *node, m *Message) (fate string) {
 		return "DUPLICATED"
 	}
 	return ""
+}
+
+// receiver returns the node that gets the messages for an ID, or nil. That may be a successor at the same address.
+func (s *simulation) receiver(id string) *node {
+	if n := s.checker.node(id); n != nil {
+		return s.nodes[n.number]
+	}
+	return nil
 }
 
 // deliver plans the arrival of a message.

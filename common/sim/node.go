@@ -12,16 +12,10 @@ type node struct {
 	replica
 	history
 	volatile
-	other       otherDirectory
-	number      int
+	lost        bool          // its disk, so it's down for good
+	number      int           // its place in the network, which a successor takes over
 	incarnation int           // changes at each start and crash
 	tick        time.Duration // by its own clock
-}
-
-// An otherDirectory is one that a node doesn't use now, and what the checker knows about it.
-type otherDirectory struct {
-	directory
-	history
 }
 
 // volatile is what a node loses in a crash.
@@ -126,15 +120,36 @@ func (s *simulation) process(n *node) {
 	}
 	n.saving = true
 	s.afterOn(n, s.Disk.draw(s.rand), func() {
-		s.persist(n)
+		n.save(&s.checker, n.current.Save)
 		n.saving, n.saved = false, true
 		s.work(n)
 	})
 }
 
-func (s *simulation) persist(n *node) {
-	n.replica.persist(n.current.Save)
-	s.checker.persisted(n, n.current.Save)
+// save writes to the node's disk, and checks that.
+func (n *node) save(c *checker, s *Save) {
+	n.persist(s)
+	c.persisted(n, s)
+}
+
+// apply gives the node's state machine what a Ready has for it, and checks that.
+func (n *node) apply(c *checker, rd Ready) {
+	if rd.Save != nil && rd.Save.Snapshot != nil {
+		c.restoring(n, *rd.Save.Snapshot)
+		n.machine, _ = restore(*rd.Save.Snapshot)
+	}
+	c.applying(n, rd.Committed)
+	for _, e := range rd.Committed {
+		n.machine.apply(e)
+	}
+}
+
+// crash makes the node forget all that isn't on its disk.
+func (n *node) crash() {
+	n.incarnation++
+	n.replica.crash()
+	n.volatile = volatile{}
+	n.leads = 0
 }
 
 // afterSave does what the current Ready wants done once it's on disk.
@@ -142,13 +157,8 @@ func (s *simulation) afterSave(n *node) {
 	n.saved = false
 	s.checker.upToDate(n)
 	s.send(n, n.current.Messages)
-	if save := n.current.Save; save != nil && save.Snapshot != nil {
-		s.checker.restoring(n, *save.Snapshot)
-		n.machine, _ = restore(*save.Snapshot)
-	}
-	s.checker.applying(n, n.current.Committed)
+	n.apply(&s.checker, n.current)
 	for _, e := range n.current.Committed {
-		n.machine.apply(e)
 		s.reply(n, e)
 		if len(e.Command) > 0 { // there are only so many of these
 			s.progressAt = s.now

@@ -20,11 +20,9 @@ type operator struct {
 
 // checkCluster lets the operator look at the cluster, and act.
 func (s *simulation) checkCluster() {
-	if s.healed && !s.clients.done && s.operator.leader != nil {
-		s.sendCommands(s.operator.leader, 1)
-	}
 	if s.healed {
-		s.restoreDirectories()
+		s.healDeafNode()
+		s.sendLastRequest()
 	}
 	old := s.operator.leader
 	switch {

@@ -41,7 +41,7 @@ const (
 	StableLeadership Property = "Stable Leadership"
 	// Convergence: once all faults have ended, all logs become identical.
 	Convergence Property = "Convergence"
-	// Liveness: once all faults have ended, something new is committed.
+	// Liveness: once all faults have ended, something new is committed and can be read, unless too many disks are lost.
 	Liveness Property = "Liveness"
 	// NoPanic: no input makes a node panic.
 	NoPanic Property = "No Panic"

@@ -11,22 +11,17 @@ import (
 
 // A replica is one node's core, disk and state machine. If it's traced, it records its inputs and decisions.
 type replica struct {
-	directory
 	id      string
 	core    Core // nil while the node is down
 	machine machine
 	reads   []pendingRead
 
+	disk     []any
+	snapshot Snapshot // the latest on disk
+
 	traced bool
 	inputs []trace.Input // since the last event
 	before trace.State   // at the last event
-}
-
-// A directory is what a node has on disk.
-type directory struct {
-	directoryID string
-	disk        []any
-	snapshot    Snapshot
 }
 
 // A pendingRead waits until the node may serve it: see Reader.
@@ -44,7 +39,8 @@ func (r pendingRead) String() string {
 
 // start starts or restarts the node and returns the event for it.
 func (r *replica) start(a Algorithm, o Options) trace.Event {
-	o.ID, o.Directory, o.Explain = r.id, r.directoryID, r.traced
+	o.ID = r.id
+	o.Explain = r.traced
 	r.machine, _ = restore(r.snapshot)
 	r.core = a.Start(o, r.disk)
 	r.before = r.core.State()
@@ -56,7 +52,7 @@ func (r *replica) crash() { r.core, r.inputs, r.reads = nil, nil, nil }
 // note records an input for the next event.
 func (r *replica) note(kind, from, format string, args ...any) {
 	if r.traced {
-		r.inputs = append(r.inputs, trace.Input{Kind: kind, From: from, Text: fmt.Sprintf(format, args...)})
+		r.inputs = append(r.inputs, trace.Input{Kind: kind, From: from, Text: trace.Names(fmt.Sprintf(format, args...))})
 	}
 }
 
@@ -181,7 +177,7 @@ func (r *replica) describe(rd Ready, ok bool) *trace.Event {
 		e.Inputs = []trace.Input{{Kind: "continue"}}
 	}
 	if rd.Save != nil {
-		e.Persist = fmt.Sprint(rd.Save.Record)
+		e.Persist = trace.Names(fmt.Sprint(rd.Save.Record))
 	}
 	e.Log = positions(r.core.Log())
 	return e

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftworkbook/common/recording"
+	"raftworkbook/common/trace"
 )
 
 // lastEvents is how many events a report shows.
@@ -20,16 +21,17 @@ const lastEvents = 40
 
 // Run runs the seeds from 1 to count, or a single one unless that's 0, and requires that every property holds.
 // Failovers by the operator are safe.
-func Run(t testing.TB, a Algorithm, count int, single uint64) {
+func Run(t testing.TB, a Algorithm, count int, single uint64) Coverage {
 	t.Helper()
-	runSeeds(t, a, count, single, false)
+	covered, _ := runSeeds(t, a, count, single, false)
+	return covered
 }
 
 // RunUnsafe does the same with unsafe failovers. They can lose acknowledged writes, and the seeds must show that. The
 // properties that don't depend on the operator must hold.
 func RunUnsafe(t testing.TB, a Algorithm, count int, single uint64) {
 	t.Helper()
-	if lost := runSeeds(t, a, count, single, true); lost != "" {
+	if _, lost := runSeeds(t, a, count, single, true); lost != "" {
 		t.Log(lost)
 	} else if single == 0 {
 		t.Fatalf("no acknowledged write was lost in %d seeds with unsafe failovers", count)
@@ -37,7 +39,7 @@ func RunUnsafe(t testing.TB, a Algorithm, count int, single uint64) {
 }
 
 // runSeeds ends the test at the first failure. It returns the first write that was lost for lack of safe failover.
-func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) (lost string) {
+func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) (covered Coverage, lost string) {
 	t.Helper()
 	first, last := uint64(1), uint64(count)
 	if single != 0 {
@@ -57,19 +59,20 @@ func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) 
 				lost = fmt.Sprintf("seed %d: %s", seed, v.text)
 			}
 		}
+		covered.add(s)
 		if events += s.events; single != 0 {
 			t.Logf("%+v", s.conditions)
 		}
 	}
 	t.Logf("%d seeds, %d events in %v", last-first+1, events, time.Since(start).Round(time.Millisecond))
-	return lost
+	return covered, lost
 }
 
 // report describes the failure of a seed, with the trace of another run.
 func (s *simulation) report(traced *simulation) string {
 	v := s.checker.violations[len(s.checker.violations)-1]
 	text := fmt.Sprintf("%s is violated at event %d of seed %d (to replay it: go test %s -run Sim -seed=%d): %s\n\n%+v\n\n%s",
-		v.property, v.event, s.seed, packagePath(s.algorithm), s.seed, v.text, s.conditions, traced.text(lastEvents))
+		v.property, v.event, s.seed, packagePath(s.algorithm), s.seed, trace.Names(v.text), s.conditions, traced.text(lastEvents))
 	if !slices.Contains(traced.checker.violations, v) {
 		text += "The trace is of a different run: the algorithm isn't deterministic, or does something else when it explains itself.\n"
 	}

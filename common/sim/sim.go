@@ -32,9 +32,12 @@ type simulation struct {
 	// healed says that all faults have ended. The last command was applied at progressAt, if that was later.
 	healed               bool
 	healedAt, progressAt time.Duration
+	deaf                 *node // see DeafLeader; nil once it receives again
 	// Since stableSince, all nodes have been up to date, in stableTerm.
 	stableSince time.Duration
 	stableTerm  uint64
+
+	cutOneWay, lostFounder bool // for Coverage
 
 	events   int
 	checksum uint64 // of everything that happened
@@ -54,39 +57,37 @@ func simulate(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
 func newSimulation(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s := &simulation{algorithm: a, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
-	count := len(s.Options.Nodes)
+	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
+		s.DeafLeader = oneOf(r, true, false)
+	}
+	ids := s.Options.Nodes
 	if a.Bootstrap != nil {
-		count += r.IntN(maxNodes + 1 - count)
-		s.Faults = append(s.Faults, slices.Repeat([]string{reinstall}, oneOf(r, 0, 4))...)
-	}
-	s.addNodes(count, unsafe)
-	for i, n := range s.nodes {
-		n.directoryID, n.other.directoryID = "joined-"+n.id, "joined-again-"+n.id
-		if i < len(s.Options.Nodes) {
-			n.directoryID = n.id
+		ids = names(len(ids) + r.IntN(maxNodes+1-len(ids)))
+		for i, name := range ids {
+			ids[i] = s.newID(name)
 		}
+		s.Faults = append(s.Faults, slices.Repeat([]string{diskLoss}, oneOf(r, 0, 1, 4, 8))...)
+		s.FatalLosses = r.IntN(8) == 0
 	}
+	s.addNodes(ids, unsafe)
 	return s
 }
 
 // addNodes adds nodes that haven't started yet. The first ones are members.
-func (s *simulation) addNodes(count int, unsafe bool) {
-	for i, id := range names(count) {
-		n := &node{replica: replica{id: id, traced: s.traced}, number: i, tick: tick}
-		if s.UnevenClocks {
-			n.tick = tick * time.Duration(50+s.rand.IntN(150)) / 100
-		}
-		s.nodes = append(s.nodes, n)
+func (s *simulation) addNodes(ids []string, unsafe bool) {
+	for i, id := range ids {
+		s.nodes = append(s.nodes, s.newNode(id, i))
 	}
 	s.operator.unsafe = unsafe
 	s.checker = newChecker(s.nodes, unsafe)
-	if s.algorithm.Bootstrap != nil {
-		for _, n := range s.nodes[:len(s.Options.Nodes)] {
-			save := s.algorithm.Bootstrap(s.Options.Nodes)
-			n.persist(&save)
-			s.checker.persisted(n, &save)
-		}
+}
+
+func (s *simulation) newNode(id string, number int) *node {
+	n := &node{replica: replica{id: id, traced: s.traced}, number: number, tick: tick}
+	if s.UnevenClocks {
+		n.tick = tick * time.Duration(50+s.rand.IntN(150)) / 100
 	}
+	return n
 }
 
 // after plans something.
@@ -117,8 +118,9 @@ func (s *simulation) run() {
 			s.checker.violated(NoPanic, "%v\n%s", p, debug.Stack())
 		}
 	}()
-	for _, n := range s.nodes {
-		s.start(n)
+	s.startCluster(s.nodes)
+	for range s.EarlyFaults {
+		s.after(span{0, magnitude(s.rand, fast.min, 200*time.Millisecond)}.draw(s.rand), s.injectFault)
 	}
 	s.repeat(s.RequestEvery, s.sendRequest)
 	s.repeat(s.CheckEvery, s.checkCluster)
@@ -166,7 +168,8 @@ func (s *simulation) record(e *trace.Event) {
 // note adds something to the trace that isn't a step of a core.
 func (s *simulation) note(who, kind, format string, args ...any) {
 	if s.traced {
-		s.record(&trace.Event{Node: who, Inputs: []trace.Input{{Kind: kind, Text: fmt.Sprintf(format, args...)}}})
+		text := trace.Names(fmt.Sprintf(format, args...))
+		s.record(&trace.Event{Node: who, Inputs: []trace.Input{{Kind: kind, Text: text}}})
 	}
 }
 

@@ -50,8 +50,12 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 		r.because("2. (§5.4.1) a log that ends at %d@%d is less up-to-date", v.LastLogIndex, v.LastLogTerm)
 	default:
 		granted = true
-		r.votedFor = m.From
-		r.resetElectionTimer()
+		// Only the first grant resets the timer. A candidate that hears no replies asks again and again, and would keep
+		// its voters from ever starting an election.
+		if r.votedFor == None {
+			r.votedFor = m.From
+			r.resetElectionTimer()
+		}
 	}
 	r.send(m.From, Message{RequestVoteReply: &RequestVoteReply{granted}})
 }

@@ -490,6 +490,31 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 	}
 }
 
+func TestElectionTimer_NotResetByRepeatedVote(t *testing.T) {
+	r := newFollower(4)
+	for range 3 {
+		require.False(t, wantsVotes(r))
+		r.Step(requestVote("n1", "n2", 5, 0, 0))
+		require.True(t, grantsVote(t, r))
+		tick(r, 10)
+	}
+	require.True(t, wantsVotes(r))
+}
+
+// n3 can send, but receives nothing. It repeats its requests until its own timeout, which is the longest.
+func TestElectionTimer_DeafCandidateDoesNotBlockOthers(t *testing.T) {
+	c := newCluster(t, options("", 0), nil, nil, nil)
+	c.nodes["n2"].options.Random = func(int) int { return 10 }
+	c.nodes["n3"].options.Random = func(int) int { return 20 }
+	c.drop = func(m Message) bool { return m.To == "n3" }
+	c.nodes["n3"].Campaign()
+	for range 9 {
+		c.heartbeat()
+	}
+	require.Equal(t, Leader, c.nodes["n1"].Status().Role)
+	require.NotEmpty(t, c.applied["n1"])
+}
+
 func TestElectionTimer_ContinuesInNewerTerm(t *testing.T) {
 	r := newInRole(Candidate, entries(1, 1)...)
 	tick(r, 20)

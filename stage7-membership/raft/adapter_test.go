@@ -21,7 +21,6 @@ var algorithm = sim.Algorithm{
 		}
 		return &adapter{New(Options{
 			ID:             o.ID,
-			Directory:      o.Directory,
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
 			MaxInflight:    o.MaxInflight,
@@ -141,9 +140,9 @@ func (a *adapter) Applied() (index, term uint64) {
 }
 
 func (a *adapter) ChangeMembers(voters []string) error {
-	c, _ := a.raft.Configuration()
-	return a.raft.ChangeMembers(onRecord(simConfig(c).Directories, voters))
+	return a.raft.ChangeMembers(members(voters...))
 }
+
 func (a *adapter) TransferLeadership(to string) error { return a.raft.TransferLeadership(to) }
 
 func (a *adapter) Configs() (now, applied sim.Config) {
@@ -167,8 +166,8 @@ func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
 func (a *adapter) Ready() (sim.Ready, bool) {
 	rd, ok := a.raft.Ready()
 	s := sim.Ready{
-		Appends:   a.messages(rd.Appends),
-		Messages:  a.messages(rd.Messages),
+		Appends:   simMessages(rd.Appends),
+		Messages:  simMessages(rd.Messages),
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,
 	}
@@ -221,23 +220,8 @@ func members(ids ...string) (all []Member) {
 
 func voters(ids ...string) Configuration { return Configuration{Voters: members(ids...)} }
 
-// onRecord returns members with the data directories that a configuration has.
-func onRecord(directories map[string]string, ids []string) []Member {
-	all := members(ids...)
-	for i, m := range all {
-		all[i].Directory = directories[m.ID]
-	}
-	return all
-}
-
 func simConfig(c Configuration) sim.Config {
-	directories := map[string]string{}
-	for _, members := range [][]Member{c.Next, c.Voters} {
-		for _, m := range members {
-			directories[m.ID] = m.Directory
-		}
-	}
-	return sim.Config{Voters: idsOf(c.Voters), Next: idsOf(c.Next), Joint: c.Joint, Directories: directories}
+	return sim.Config{Voters: idsOf(c.Voters), Next: idsOf(c.Next), Joint: c.Joint}
 }
 
 func idsOf(members []Member) (ids []string) {
@@ -249,13 +233,12 @@ func idsOf(members []Member) (ids []string) {
 
 func raftSnapshot(s sim.Snapshot) Snapshot {
 	return Snapshot{LastIncludedIndex: Index(s.Index), LastIncludedTerm: Term(s.Term), Data: s.Data,
-		Config: Configuration{Voters: onRecord(s.Config.Directories, s.Config.Voters), Next: onRecord(s.Config.Directories, s.Config.Next), Joint: s.Config.Joint}}
+		Config: Configuration{Voters: members(s.Config.Voters...), Next: members(s.Config.Next...), Joint: s.Config.Joint}}
 }
 
-func (a *adapter) messages(messages []Message) []sim.Message {
+func simMessages(messages []Message) []sim.Message {
 	all := make([]sim.Message, len(messages))
 	for i, m := range messages {
-		m.Directory = a.raft.options.Directory // receivers know it from the connection
 		all[i] = simMessage(m)
 	}
 	return all

@@ -814,7 +814,7 @@ func TestLeader_IgnoresNonMembers(t *testing.T) {
 
 // Pre-votes (D§9.6) and voters that have a leader (D§4.2.3).
 
-func TestPreVote_ChangesNothingOnVoter(t *testing.T) {
+func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		term     Term
@@ -835,6 +835,13 @@ func TestPreVote_ChangesNothingOnVoter(t *testing.T) {
 			require.Equal(t, 20, r.electionElapsed)
 		})
 	}
+}
+
+// The request has the sender's current term, which has begun already. Like any message, it tells a node that's behind.
+func TestPreVote_VoterLearnsTermButDoesNotVote(t *testing.T) {
+	r := newFollower(2)
+	r.Step(requestPreVote("n3", "n2", 4, 0, 0))
+	requireReady(t, r, Ready{HardState: &HardState{Term: 4}, Messages: []Message{preVoteReply("n2", "n3", 4, true)}})
 }
 
 func TestPreVote_RejectionTellsNewerTerm(t *testing.T) {
@@ -976,6 +983,14 @@ func TestTransfer_EndsAfterElectionTimeout(t *testing.T) {
 	}
 }
 
+func TestTransfer_ToLeaderCancelsPendingOne(t *testing.T) {
+	r := newSyncedLeader(options("n1", 3))
+	require.NoError(t, r.TransferLeadership("n3"))
+	require.NoError(t, r.TransferLeadership("n1"))
+	require.Empty(t, ready(r).Messages, "n3 must get no TimeoutNow")
+	propose(t, r, "a")
+}
+
 func TestTransfer_EndsWithTerm(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	require.NoError(t, r.TransferLeadership("n2"))
@@ -1030,64 +1045,4 @@ func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
 	leader := newSyncedLeader(options("n1", 3))
 	leader.Step(timeoutNow("n2", "n1", 1))
 	requireReady(t, leader)
-}
-
-// n3 lost its disk and has joined again under its old name. It has forgotten its vote in this term.
-func TestVoter_IsIdentifiedByItsDirectory(t *testing.T) {
-	c := Configuration{Voters: []Member{{ID: "n1", Directory: "a"}, {ID: "n2", Directory: "b"}, {ID: "n3", Directory: "c"}}}
-	log := []Entry{{Index: 1, Term: 1, Config: &c}}
-	for directory, role := range map[string]Role{"c": Leader, JoinedPrefix + "d": Candidate} {
-		o := options("n1", 3)
-		o.Directory = "a"
-		r := New(o.Options, HardState{Term: 1}, Snapshot{}, log)
-		r.Campaign()
-		r.Step(Message{From: "n3", Directory: directory, To: "n1", Term: r.currentTerm, RequestVoteReply: &RequestVoteReply{Granted: true}})
-		require.Equal(t, role, r.role, directory)
-
-		o = options("n3", 3)
-		o.Directory = directory
-		require.Equal(t, role == Leader, New(o.Options, HardState{Term: 1}, Snapshot{}, log).promotable())
-	}
-}
-
-// n3 is an initial member that starts for the first time when the cluster exists already, or that has lost its disk
-// since.
-func TestLateFounder_VotesOnceItsDirectoryIsOnRecord(t *testing.T) {
-	c := Configuration{Cluster: "c-1", Voters: []Member{{ID: "n1", Directory: "a"}, {ID: "n2", Directory: "b"}, {ID: "n3"}}}
-	log := []Entry{{Index: 1, Term: 1, Config: &c}}
-	start := func(id, directory string) *Raft {
-		o := options(id, 3)
-		o.Directory = directory
-		r := New(o.Options, HardState{Term: 1}, Snapshot{}, log)
-		r.Campaign()
-		return r
-	}
-	require.Equal(t, Follower, start("n3", "c").role)
-
-	r := start("n1", "a")
-	r.Step(Message{From: "n3", Directory: "c", To: "n1", Term: 2, RequestVoteReply: &RequestVoteReply{Granted: true}})
-	require.Equal(t, Candidate, r.role)
-	r.Step(Message{From: "n2", Directory: "b", To: "n1", Term: 2, RequestVoteReply: &RequestVoteReply{Granted: true}})
-	require.Equal(t, Leader, r.role)
-
-	ready(r)
-	r.Step(Message{From: "n3", Directory: "c", To: "n1", Term: 2, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}})
-	ready(r)
-	require.Equal(t, "c", r.config.Voters[2].Directory)
-	require.False(t, r.config.lacksDirectory("n3"))
-}
-
-// n3 can't come back with an empty disk at its new address.
-func TestChange_VotersKeepTheirDirectories(t *testing.T) {
-	c := Configuration{Voters: []Member{{ID: "n1", Directory: "a"}, {ID: "n2", Directory: "b"}, {ID: "n3", Directory: "c"}}}
-	o := options("n1", 3)
-	o.Directory = "a"
-	r := New(o.Options, HardState{Term: 1}, Snapshot{}, []Entry{{Index: 1, Term: 1, Config: &c}})
-	r.Campaign()
-	r.Step(Message{From: "n2", Directory: "b", To: "n1", Term: 2, RequestVoteReply: &RequestVoteReply{Granted: true}})
-	ready(r)
-	r.Step(Message{From: "n2", Directory: "b", To: "n1", Term: 2, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}})
-	ready(r)
-	require.NoError(t, r.ChangeMembers([]Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3", Peer: "moved"}}))
-	require.Equal(t, []Member{{ID: "n1", Directory: "a"}, {ID: "n2", Directory: "b"}, {ID: "n3", Peer: "moved", Directory: "c"}}, r.config.Voters)
 }

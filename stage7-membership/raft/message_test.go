@@ -31,9 +31,9 @@ func TestMessage_JSON(t *testing.T) {
 			`{"from":"n2","to":"n1","term":4,"voted":{"granted":true,"pre_vote":true}}`},
 		{Message{From: "n1", To: "n2", Term: 4, TimeoutNow: &TimeoutNow{}},
 			`{"from":"n1","to":"n2","term":4,"timeout_now":{}}`},
-		{appendTo("n2", 4, appendEntries(3, 1, []Entry{{Index: 4, Term: 2, Config: &Configuration{Voters: []Member{{"n1", "a", "b", "c"}}, Next: members("n2"), Joint: true}}}, 3)),
+		{appendTo("n2", 4, appendEntries(3, 1, []Entry{{Index: 4, Term: 2, Config: &Configuration{Voters: []Member{{"n1", "a", "b"}}, Next: members("n2"), Joint: true}}}, 3)),
 			`{"from":"n1","to":"n2","term":4,"append":{"prev_index":3,"prev_term":1,"entries":[{"index":4,"term":2,` +
-				`"config":{"voters":[{"id":"n1","peer":"a","client":"b","directory":"c"}],"next":[{"id":"n2"}],"joint":true}}],"commit":3}}`},
+				`"config":{"voters":[{"id":"n1","peer":"a","client":"b"}],"next":[{"id":"n2"}],"joint":true}}],"commit":3}}`},
 		{voteReply("n2", "n1", 4, true),
 			`{"from":"n2","to":"n1","term":4,"voted":{"granted":true}}`},
 		{voteReply("n2", "n1", 4, false),

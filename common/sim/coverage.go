@@ -1,0 +1,49 @@
+package sim
+
+import "slices"
+
+// Coverage says in how many runs something happened. Runs that pass show nothing about what didn't happen in them.
+type Coverage struct {
+	OneWayLinks int // a link was cut in one direction
+	LostDisk    int
+	// LostFounder: the founder lost its disk before anything was committed.
+	LostFounder int
+	// ReusedName: two nodes of the same name were voters in committed configurations.
+	ReusedName int
+	// ProgressDue: the cluster had to recover. DueAfterLoss: although a voter had lost its disk.
+	ProgressDue, DueAfterLoss int
+}
+
+func (c *Coverage) add(s *simulation) {
+	count := func(runs *int, happened bool) {
+		if happened {
+			*runs++
+		}
+	}
+	voters := s.checker.everVoters()
+	due := s.checker.progressIsDue(nil)
+	names := map[string]bool{}
+	for _, n := range voters {
+		names[nameOf(n.id)] = true
+	}
+
+	count(&c.OneWayLinks, s.cutOneWay)
+	count(&c.LostDisk, len(s.checker.nodes) > len(s.nodes))
+	count(&c.LostFounder, s.lostFounder)
+	count(&c.ReusedName, len(names) < len(voters))
+	count(&c.ProgressDue, due)
+	count(&c.DueAfterLoss, due && slices.ContainsFunc(voters, func(n *node) bool { return n.lost }))
+}
+
+// everVoters returns the nodes that are voters in any committed configuration.
+func (c *checker) everVoters() []*node {
+	voters := map[string]bool{}
+	for _, e := range c.applied {
+		if e.Config != nil {
+			for _, id := range e.Config.Voters {
+				voters[id] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !voters[n.id] })
+}
