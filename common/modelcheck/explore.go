@@ -7,6 +7,7 @@
 package modelcheck
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -140,8 +141,16 @@ func (x *explorer) elect() {
 		for inputs := []int32{x.inputNumber(in)}; len(inputs) > 0; inputs = inputs[1:] {
 			to := max(0, x.inputs[inputs[0]].to)
 			o := x.step(nodes[to], inputs[0])
-			nodes[to], inputs = o.next, append(inputs, o.sent...)
+			nodes[to] = o.next
+			inputs = append(inputs, o.sent...)
+
+			var violation string
+			x.initial.committed, violation = x.histories.commit(x.initial.committed, x.locals[o.next], o.applied)
+			x.result.Violation = cmp.Or(x.result.Violation, violation)
 		}
+	}
+	if x.initial.committed == 0 {
+		x.result.Violation = "Liveness: n1 commits nothing, although all messages arrive."
 	}
 }
 
@@ -208,6 +217,9 @@ func (x *explorer) event(s state, node int, in action) {
 // the others would do the same under another name. Without elections, the operator makes a node the leader once no
 // other leads, if its log is at least as up-to-date as those of a majority.
 func (x *explorer) mayStart(s *state, node int) bool {
+	if x.algorithm.Bootstrap != nil && x.locals[s.nodes[node]].voters == 0 {
+		return false // it knows no members yet
+	}
 	if x.alike && s.nodes[node] == x.initial.nodes[node] {
 		for i := range node {
 			if s.nodes[i] == x.initial.nodes[i] {

@@ -85,6 +85,12 @@ func TestExplore_SeesAllStatesAndReachesGoal(t *testing.T) {
 	require.Positive(t, r.GoalAt)
 }
 
+// A voter that's elected lacks what was committed before the search began.
+func TestExplore_RemembersCommitsOfFirstLeader(t *testing.T) {
+	r := Explore(newVoters(false), Bounds{Nodes: 3, InFlight: 4, Elected: true, Elections: 1, States: 10_000})
+	require.Contains(t, r.Violation, "but 1@1 was committed")
+}
+
 func TestFingerprint_SeesUnexportedFieldsButNoRounds(t *testing.T) {
 	type node struct {
 		votes map[string]bool

@@ -85,10 +85,10 @@ func newCluster(a sim.Algorithm, nodes int, crashes bool) cluster {
 	return c
 }
 
-// start returns the first state of a node.
+// start returns the first state of a node. If members can change, only the founder knows them, as in the program.
 func (c *cluster) start(node int) int32 {
 	l := &local{id: c.ids[node]}
-	if c.algorithm.Bootstrap != nil {
+	if c.algorithm.Bootstrap != nil && node == 0 {
 		l.disk = []any{c.algorithm.Bootstrap(c.ids).Record}
 	}
 	return c.localNumber(l, c.restart(l.id, l.disk, false))

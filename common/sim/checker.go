@@ -79,9 +79,13 @@ func newChecker(nodes []*node, unsafe bool) checker {
 // violated notes the first violation of each property. The run goes on if no algorithm could have kept it.
 func (c *checker) violated(p Property, format string, args ...any) {
 	c.failed = c.failed || !c.unsafe || !slices.Contains(needSafeFailover, p)
-	if !slices.ContainsFunc(c.violations, func(v violation) bool { return v.property == p }) {
+	if !c.hasViolated(p) {
 		c.violations = append(c.violations, violation{p, c.event, fmt.Sprintf(format, args...)})
 	}
+}
+
+func (c *checker) hasViolated(p Property) bool {
+	return slices.ContainsFunc(c.violations, func(v violation) bool { return v.property == p })
 }
 
 // started checks a node that has just started from its disk.

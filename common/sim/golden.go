@@ -21,6 +21,7 @@ const separator = "----"
 
 // Golden runs the scripts in each file of the pattern, and requires the events and states in the traces there. The
 // wording of reasons doesn't matter: see [GoldenReasons]. With update, it writes the new traces to the files.
+// Either way, the safety properties must hold, but for those that a script declares: "violates Leader Completeness".
 //
 // A file has sections with an empty line between them. A section is some lines of a script, a line ----, and the trace.
 func Golden(t *testing.T, a Algorithm, pattern string, update bool) {
@@ -59,7 +60,7 @@ func golden(t *testing.T, a Algorithm, pattern string, update bool, compared fun
 
 // replay runs the script in a file and returns the file with the new traces. It also leaves a page that shows them,
 // which go test -artifacts keeps. After a panic, the page shows what led to it.
-func replay(t *testing.T, a Algorithm, file string) string {
+func replay(t testing.TB, a Algorithm, file string) string {
 	s := newScript(t, a)
 	defer func() {
 		page, err := os.Create(filepath.Join(t.ArtifactDir(), "recording.html"))
@@ -76,5 +77,6 @@ func replay(t *testing.T, a Algorithm, file string) string {
 		sections = append(sections, commands+separator+"\n"+s.out.String())
 		s.out.Reset()
 	}
+	s.end()
 	return strings.Join(sections, "\n")
 }

@@ -15,26 +15,22 @@ import (
 )
 
 // A script runs commands against a cluster and writes the trace. Nothing takes time: a node does what its core wants at
-// once, and messages stay in flight until the script delivers them. A command that can't run fails the test.
+// once, and messages stay in flight until the script delivers them. A command that can't run fails the test, and
+// so does a violation of a property, unless the script has declared it.
 type script struct {
 	t         testing.TB
 	line      string // the command that runs
 	algorithm Algorithm
 	options   Options
-	nodes     []*scriptNode
-	inFlight  []*Message // oldest first
-	held      []*Message // by delay and duplicate
+	checker   checker             // has the nodes
+	declared  []Property          // the script violates them on purpose
+	peers     map[string][]string // that each node is told as it starts
+	inFlight  []*Message          // oldest first
+	held      []*Message          // by delay and duplicate
 	cut       map[string]bool
 	shown     []string // the nodes whose events are written
 	out       strings.Builder
 	events    []*trace.Event // all of them, also those that aren't written
-}
-
-type scriptNode struct {
-	replica
-	peers  []string
-	paused bool
-	inbox  []func()
 }
 
 // A command is one that a script can use.
@@ -48,13 +44,15 @@ type command struct {
 const many = 100
 
 var commands = map[string]command{
-	"nodes":    {"NUMBER, or NODE...", 1, many, (*script).setNodes},
+	"nodes":    {"NUMBER, or NODE...: start nodes that know each other", 1, many, (*script).setNodes},
+	"init":     {"NODE...: start empty nodes; the first founds their cluster", 1, many, (*script).found},
+	"violates": {"PROPERTY: the rest of the script must violate it", 1, many, (*script).declare},
 	"batch":    {"BYTES: the most in a message", 1, 1, option(func(o *Options) *int { return &o.MaxBatch })},
 	"inflight": {"NUMBER: the most unacknowledged messages to a follower", 1, 1, option(func(o *Options) *int { return &o.MaxInflight })},
 	"show":     {"NODE...: write only their events; or all, or nothing", 1, many, func(s *script, args []string) { s.shown = args }},
 
 	"start":    {"NODE [PEER...]: start a new node, or one that's down with other peers", 1, many, (*script).start},
-	"restart":  {"NODE", 1, 1, func(s *script, args []string) { s.start(append(args, s.node(args[0]).peers...)) }},
+	"restart":  {"NODE", 1, 1, (*script).restart},
 	"log":      {"NODE TERM...: restart it with a log of these terms", 1, many, (*script).setLog},
 	"crash":    {"NODE", 1, 1, onNode((*script).crash)},
 	"pause":    {"NODE: let its inputs wait", 1, 1, onNode((*script).pause)},
@@ -63,10 +61,10 @@ var commands = map[string]command{
 
 	"tick":     {"NODE [TIMES]", 1, 2, onNode((*script).tick)},
 	"lead":     {"NODE [TERM]: lead a term after TERM, or start an election", 1, 2, onNode((*script).lead)},
-	"read":     {"NODE", 1, 1, onNode(func(s *script, n *scriptNode, _ []string) { s.input(n, func() { n.read(0) }) })},
+	"read":     {"NODE", 1, 1, onNode((*script).read)},
 	"propose":  {"NODE COMMAND...", 2, many, onNode((*script).propose)},
-	"change":   {"NODE VOTER...", 2, many, onNode(func(s *script, n *scriptNode, voters []string) { s.input(n, func() { n.change(voters) }) })},
-	"transfer": {"NODE LEADER", 2, 2, onNode(func(s *script, n *scriptNode, to []string) { s.input(n, func() { n.transfer(to[0]) }) })},
+	"change":   {"NODE VOTER...", 2, many, onNode(func(s *script, n *node, voters []string) { s.input(n, func() { n.change(voters) }) })},
+	"transfer": {"NODE LEADER", 2, 2, onNode(func(s *script, n *node, to []string) { s.input(n, func() { n.transfer(to[0]) }) })},
 
 	"deliver":   {"nothing, for all messages until none is left; or A B, for all between them; or A>B [TIMES], for the oldest", 0, 2, each((*script).arrive)},
 	"drop":      {"the same as deliver", 0, 2, each((*script).lose)},
@@ -102,6 +100,25 @@ func (s *script) run(line string) {
 		s.fail("%s takes %s", words[0], c.usage)
 	}
 	c.run(s, words[1:])
+
+	for _, v := range s.checker.violations {
+		if !slices.Contains(s.declared, v.property) {
+			s.fail("%s is violated: %s; if that's on purpose, declare it: violates %[1]s", v.property, v.text)
+		}
+	}
+}
+
+func (s *script) declare(words []string) {
+	s.declared = append(s.declared, Property(strings.Join(words, " ")))
+}
+
+// end requires the violations that the script has declared.
+func (s *script) end() {
+	for _, p := range s.declared {
+		if !s.checker.hasViolated(p) {
+			s.t.Fatalf("violates %s: the script doesn't violate that", p)
+		}
+	}
 }
 
 // fail ends the test.
@@ -122,7 +139,7 @@ func (s *script) number(arg string) int {
 // option returns a command that sets an option of the nodes that follow.
 func option(field func(o *Options) *int) func(*script, []string) {
 	return func(s *script, args []string) {
-		if len(s.nodes) > 0 {
+		if len(s.checker.nodes) > 0 {
 			s.fail("set this before the first node starts")
 		}
 		*field(&s.options) = s.number(args[0])
@@ -130,7 +147,7 @@ func option(field func(o *Options) *int) func(*script, []string) {
 }
 
 // onNode returns a command whose first argument is a node that's up.
-func onNode(run func(s *script, n *scriptNode, args []string)) func(*script, []string) {
+func onNode(run func(s *script, n *node, args []string)) func(*script, []string) {
 	return func(s *script, args []string) {
 		n := s.node(args[0])
 		if n.core == nil {
@@ -141,17 +158,14 @@ func onNode(run func(s *script, n *scriptNode, args []string)) func(*script, []s
 }
 
 // find returns the node with this name, or nil. Without a command for nodes there are three.
-func (s *script) find(id string) *scriptNode {
-	if len(s.nodes) == 0 {
+func (s *script) find(id string) *node {
+	if len(s.checker.nodes) == 0 {
 		s.setNodes([]string{"3"})
 	}
-	if i := slices.IndexFunc(s.nodes, func(n *scriptNode) bool { return n.id == id }); i >= 0 {
-		return s.nodes[i]
-	}
-	return nil
+	return s.checker.node(id)
 }
 
-func (s *script) node(id string) *scriptNode {
+func (s *script) node(id string) *node {
 	n := s.find(id)
 	if n == nil {
 		s.fail("unknown node %s", id)
@@ -159,27 +173,53 @@ func (s *script) node(id string) *scriptNode {
 	return n
 }
 
+// setNodes starts a cluster whose members are given, and not in its log. So the logs can be those of the paper's
+// figures, and the same script runs whether or not members can change.
 func (s *script) setNodes(args []string) {
 	if n, err := strconv.Atoi(args[0]); err == nil {
 		args = names(n)
 	}
-	s.nodes = nil
+	s.reset()
+	if s.algorithm.Bootstrap != nil {
+		s.checker.configs[prefix{}] = Config{Voters: args}
+	}
 	for _, id := range args {
-		s.launch(s.add(id), args)
+		s.peers[id] = args
+		s.launch(s.add(id))
 	}
 }
 
-func (s *script) add(id string) *scriptNode {
-	n := &scriptNode{replica: replica{id: id, traced: true}}
-	s.nodes = append(s.nodes, n)
+// found creates a cluster as the program does if members can change.
+func (s *script) found(ids []string) {
+	s.reset()
+	founder := s.add(ids[0])
+	save := s.algorithm.Bootstrap(ids)
+	founder.save(&s.checker, &save)
+	s.launch(founder)
+	for _, id := range ids[1:] {
+		s.launch(s.add(id))
+	}
+	s.lead(founder, nil)
+}
+
+// reset forgets all nodes.
+func (s *script) reset() {
+	s.checker = newChecker(nil, false)
+	s.peers = map[string][]string{}
+}
+
+func (s *script) add(id string) *node {
+	n := &node{replica: replica{id: id, traced: true}}
+	s.checker.nodes = append(s.checker.nodes, n)
 	return n
 }
 
-func (s *script) launch(n *scriptNode, peers []string) trace.Event {
-	n.peers = peers
+func (s *script) launch(n *node) trace.Event {
 	o := s.options
-	o.Nodes = peers
-	return n.start(s.algorithm, o)
+	o.Nodes = s.peers[n.id]
+	e := n.start(s.algorithm, o)
+	s.checker.started(n)
+	return e
 }
 
 func (s *script) start(args []string) {
@@ -190,7 +230,13 @@ func (s *script) start(args []string) {
 	if n.core != nil {
 		s.fail("%s is up", n.id)
 	}
-	s.write(s.launch(n, args[1:]))
+	s.peers[n.id] = args[1:]
+	s.write(s.launch(n))
+}
+
+func (s *script) restart(args []string) {
+	n := s.node(args[0])
+	s.start(append(args, s.peers[n.id]...))
 }
 
 func (s *script) setLog(args []string) {
@@ -201,32 +247,34 @@ func (s *script) setLog(args []string) {
 		term = uint64(s.number(arg))
 		entries = append(entries, Entry{Index: uint64(i) + 1, Term: term, Command: []byte(`"x"`)})
 	}
-	n.disk, n.snapshot = []any{s.algorithm.Record(term, entries)}, Snapshot{}
-	s.write(s.launch(n, n.peers))
+	*n = node{replica: replica{id: n.id, traced: true}}
+	n.save(&s.checker, &Save{Record: s.algorithm.Record(term, entries), Term: term, Entries: entries})
+	s.write(s.launch(n))
 }
 
-func (s *script) crash(n *scriptNode, _ []string) {
-	n.replica.crash()
-	n.paused, n.inbox = false, nil
+func (s *script) crash(n *node, _ []string) {
+	s.checker.comparesToDisk(n)
+	n.crash()
 	s.note(n.id, "crash", "")
 }
 
-func (s *script) pause(n *scriptNode, _ []string) {
+func (s *script) pause(n *node, _ []string) {
 	n.paused = true
 	s.note(n.id, "pause", "")
 }
 
-func (s *script) resume(n *scriptNode, _ []string) {
+func (s *script) resume(n *node, _ []string) {
 	n.paused = false
 	s.note(n.id, "resume", "")
 	s.work(n)
 }
 
-func (s *script) takeSnapshot(n *scriptNode, _ []string) {
+func (s *script) takeSnapshot(n *node, _ []string) {
 	if n.machine.Index == 0 {
 		s.fail("%s has applied nothing", n.id)
 	}
 	snapshot := n.replica.takeSnapshot(0)
+	s.checker.tookSnapshot(n, snapshot)
 	n.persistSnapshot(s.algorithm, snapshot)
 	s.note(n.id, "persist", snapshot.String())
 	rd, _, e := n.compact(snapshot)
@@ -234,18 +282,23 @@ func (s *script) takeSnapshot(n *scriptNode, _ []string) {
 	s.work(n)
 }
 
-func (s *script) tick(n *scriptNode, args []string) {
+func (s *script) tick(n *node, args []string) {
 	for range s.number(append(args, "1")[0]) {
 		s.input(n, n.replica.tick)
 	}
 }
 
-func (s *script) lead(n *scriptNode, args []string) {
+func (s *script) lead(n *node, args []string) {
 	after := s.number(append(args, "0")[0])
 	s.input(n, func() { n.replica.lead(uint64(after)) })
 }
 
-func (s *script) propose(n *scriptNode, args []string) {
+func (s *script) read(n *node, _ []string) {
+	atLeast := uint64(len(s.checker.applied))
+	s.input(n, func() { n.read(atLeast) })
+}
+
+func (s *script) propose(n *node, args []string) {
 	s.input(n, func() {
 		for _, command := range args {
 			n.replica.propose([]byte(command))
@@ -254,16 +307,17 @@ func (s *script) propose(n *scriptNode, args []string) {
 }
 
 // input gives a node an input, which waits if the node is paused.
-func (s *script) input(n *scriptNode, call func()) {
+func (s *script) input(n *node, call func()) {
 	if n.inbox = append(n.inbox, call); !n.paused {
 		s.work(n)
 	}
 }
 
 // work lets a node take its inputs and do what its core wants, until there's nothing left.
-func (s *script) work(n *scriptNode) {
+func (s *script) work(n *node) {
 	for _, call := range n.inbox {
 		call()
+		s.checker.stepped(n)
 	}
 	n.inbox = nil
 	for more := true; more; {
@@ -272,26 +326,28 @@ func (s *script) work(n *scriptNode) {
 		rd, more, e = n.ready()
 		s.complete(n, rd, e)
 	}
-	n.serveReads(func(_ pendingRead, applied uint64, lost bool) {
+	n.serveReads(func(read pendingRead, applied uint64, lost bool) {
 		text := fmt.Sprintf("a read at index %d", applied)
 		if lost {
 			text = "no read: the leader was deposed"
+		} else {
+			s.checker.serving(n, read, applied)
 		}
 		s.note(n.id, "serve", text)
 	})
 }
 
 // complete does what a Ready says, and writes its event if there is one.
-func (s *script) complete(n *scriptNode, rd Ready, e *trace.Event) {
+func (s *script) complete(n *node, rd Ready, e *trace.Event) {
+	s.checker.stepped(n)
+	s.checker.sending(n, rd.Appends)
 	if rd.Save != nil {
-		n.persist(rd.Save)
-		if rd.Save.Snapshot != nil {
-			n.machine, _ = restore(*rd.Save.Snapshot)
-		}
+		n.save(&s.checker, rd.Save)
 	}
-	for _, entry := range rd.Committed {
-		n.machine.apply(entry)
-	}
+	s.checker.upToDate(n)
+	s.checker.sending(n, rd.Messages)
+	n.apply(&s.checker, rd)
+
 	if e == nil {
 		return
 	}
@@ -317,6 +373,9 @@ func each(do func(s *script, m *Message)) func(*script, []string) {
 				do(s, s.takeOldest(&s.inFlight, args[0]))
 			}
 			return
+		}
+		for _, id := range args {
+			s.node(id) // a wrong name would match no message, unnoticed
 		}
 		for range 10 * maxReadies {
 			i := slices.IndexFunc(s.inFlight, func(m *Message) bool {
@@ -375,8 +434,8 @@ func (s *script) cutLinks(args []string) {
 	}
 }
 
-func (s *script) isolate(n *scriptNode, _ []string) {
-	for _, other := range s.nodes {
+func (s *script) isolate(n *node, _ []string) {
+	for _, other := range s.checker.nodes {
 		s.cutLinks([]string{n.id, other.id})
 	}
 }
@@ -398,7 +457,7 @@ func (s *script) expect(args []string) {
 		s.expectSameLogs()
 		return
 	}
-	onNode(func(s *script, n *scriptNode, want []string) {
+	onNode(func(s *script, n *node, want []string) {
 		switch want[0] {
 		case "log":
 			s.require(want[1:], n.terms())
@@ -435,7 +494,10 @@ func (r *replica) terms() (all []string) {
 // expectSameLogs requires that all nodes that are up have the same log. What one of them has compacted is in its state
 // machine, so it's the same if the machines are.
 func (s *script) expectSameLogs() {
-	up := slices.DeleteFunc(slices.Clone(s.nodes), func(n *scriptNode) bool { return n.core == nil })
+	up := slices.DeleteFunc(slices.Clone(s.checker.nodes), func(n *node) bool { return n.core == nil })
+	if len(up) < 2 {
+		s.fail("there are no two logs to compare")
+	}
 	for _, n := range up {
 		log, first := n.core.Log(), up[0].core.Log()
 		both := min(len(log), len(first))

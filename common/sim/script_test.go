@@ -111,6 +111,8 @@ func TestScript_ExplainsErrors(t *testing.T) {
 		{"late n1>n2", "late n1>n2: there's no message"},
 		{"forge x", "forge x: EOF"},
 		{"cut n1>n9", "cut n1>n9: unknown node n9"},
+		{"deliver n1 n9", "deliver n1 n9: unknown node n9"},
+		{"nodes 1\nexpect same", "expect same: there are no two logs to compare"},
 		{"restart n1", "restart n1: n1 is up"},
 		{"crash n1\ntick n1", "tick n1: n1 is down"},
 		{"snapshot n1", "snapshot n1: n1 has applied nothing"},
@@ -131,12 +133,18 @@ func TestScript_ChangesMembers(t *testing.T) {
 		{"transfer n1 n2", "n1   transfer  n2: not supported\n"},
 		{"expect n1 voters n1", "expect n1 voters n1: got n1 n2"},
 		{"start n3", "n3   start\n     after     follower t0 last=0@0 commit=0 applied=0\n"},
-		{"start n3 n4\nexpect n3 voters n5", "got n4"},
-		{"crash n1\nstart n1 n1 n5\ncrash n1\nrestart n1\nexpect n1 voters x", "got n1 n5"},
 		{"start n1", "start n1: n1 is up"},
 	} {
 		require.Contains(t, runScript(t, fakeWithMembers(), "nodes 2\n"+c.lines), c.want)
 	}
+}
+
+func TestScript_RestartKeepsPeers(t *testing.T) {
+	s := newScript(t, fakeAlgorithm(""))
+	for _, line := range []string{"crash n1", "start n1 n1 n5", "crash n1", "restart n1"} {
+		s.run(line)
+	}
+	require.Equal(t, []string{"n1", "n5"}, s.node("n1").core.(*fake).Nodes)
 }
 
 func TestScript_SetsOptions(t *testing.T) {
@@ -144,7 +152,7 @@ func TestScript_SetsOptions(t *testing.T) {
 	for _, line := range []string{"batch 7", "inflight 3", "nodes L a b"} {
 		s.run(line)
 	}
-	o := s.nodes[2].core.(*fake).Options
+	o := s.node("b").core.(*fake).Options
 	o.ElectionTicks, o.Random = 0, nil
 	require.Equal(t, Options{ID: "b", Nodes: []string{"L", "a", "b"}, HeartbeatTicks: 1, MaxBatch: 7, MaxInflight: 3, MaxUncommitted: 1 << 20, Explain: true}, o)
 }
@@ -179,6 +187,17 @@ func TestGolden_ReplaysFile(t *testing.T) {
 	} {
 		require.Equal(t, goldenFile, replay(t, fakeAlgorithm(""), file), name)
 	}
+}
+
+// A trace is written only after its replay, so this holds with -update too.
+func TestGolden_ViolationMustBeDeclared(t *testing.T) {
+	const twoLeaders, declaration = "lead n1\ndeliver\nlead n2\n", "violates Election Safety\n"
+	failure := func(bug, file string) string {
+		return record(t, func(t testing.TB) { replay(t, fakeAlgorithm(bug), file) })
+	}
+	require.Contains(t, failure("leads a term twice", twoLeaders), "lead n2: Election Safety is violated: n2 is")
+	require.Empty(t, failure("leads a term twice", declaration+twoLeaders))
+	require.Contains(t, failure("", declaration+twoLeaders), "the script doesn't violate that")
 }
 
 func TestGolden_IgnoresReasons(t *testing.T) {

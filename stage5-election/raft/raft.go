@@ -42,6 +42,8 @@ type Term uint64
 
 // maxTermStep is how far one message can raise a node's term. Elections need years for that many terms. Without the
 // limit, one corrupt or forged message could use up all terms, and no election could follow.
+// It's no defense against many forged messages. They put one node far ahead, the others follow it step by step, and
+// each step deposes their leader.
 const maxTermStep = 1 << 32
 
 // None is the ID of no node.

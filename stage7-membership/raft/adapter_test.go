@@ -16,7 +16,7 @@ var algorithm = sim.Algorithm{
 		for _, record := range disk {
 			all.add(record.(saved))
 		}
-		if all.Snapshot == nil && len(o.Nodes) > 0 { // scripts start with logs without a configuration
+		if all.Snapshot == nil && len(o.Nodes) > 0 { // for scripts whose logs have no configuration, as in the paper
 			all.Snapshot = &Snapshot{Config: voters(o.Nodes...)}
 		}
 		return &adapter{New(Options{

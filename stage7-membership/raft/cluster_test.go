@@ -130,13 +130,16 @@ func (c *cluster) propose(id, text string) (Index, Term) {
 	return index, term
 }
 
-// checkSafety checks Log Matching and State Machine Safety (Figure 3) for each pair of nodes.
+// checkSafety checks Election Safety, Log Matching and State Machine Safety (Figure 3) for each pair of nodes.
 func (c *cluster) checkSafety() {
 	c.t.Helper()
 	for a, one := range c.nodes {
 		for b, other := range c.nodes {
 			if a >= b {
 				continue
+			}
+			if one.role == Leader && other.role == Leader {
+				require.NotEqual(c.t, one.currentTerm, other.currentTerm, "%s and %s lead the same term", a, b)
 			}
 			same := min(len(one.log.entries), len(other.log.entries))
 			for same > 0 && one.log.entries[same-1].Term != other.log.entries[same-1].Term {

@@ -85,7 +85,7 @@ func (c *counter) add(n int) {
 	}
 }
 
-// bootstrap returns one of the initial members of a cluster.
+// bootstrap returns the founder of a cluster. The other members start empty.
 func bootstrap(id string, members ...raft.Member) *counter {
 	term, log := raft.Bootstrap(members)
 	return newCounter(id, term, raft.Snapshot{}, log)
@@ -142,9 +142,9 @@ func Example_snapshot() {
 // Three nodes continue while two of them run. At the end, the leader serves a linearizable read.
 func Example_threeNodes() {
 	members := []raft.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}
-	nodes := map[string]*counter{}
-	for _, m := range members {
-		nodes[m.ID] = bootstrap(m.ID, members...)
+	nodes := map[string]*counter{"n1": bootstrap("n1", members...)}
+	for _, m := range members[1:] {
+		nodes[m.ID] = newCounter(m.ID, raft.HardState{}, raft.Snapshot{}, nil)
 	}
 	// run delivers messages between the running nodes until there are none.
 	run := func(running ...string) {

@@ -57,12 +57,21 @@ func configsIn(log []Entry) (all []string) {
 	return all
 }
 
+// foundCluster creates a cluster as the program does: n1 has the configuration and is a candidate, the others are
+// empty. No message has been delivered yet.
+func foundCluster(t *testing.T, size int) *cluster {
+	c := newCluster(t, options("", 0))
+	c.startEmpty(nodeIDs(size)...)
+	c.hardStates["n1"], c.disks["n1"] = Bootstrap(members(nodeIDs(size)...))
+	c.start("n1")
+	c.nodes["n1"].Campaign()
+	return c
+}
+
 // startEmpty starts nodes with empty disks. They don't know any members.
 func (c *cluster) startEmpty(ids ...string) {
 	for _, id := range ids {
-		o := c.options[0]
-		o.ID, o.nodes = id, nil
-		c.options = append(c.options, o)
+		c.options = append(c.options, options(id, 0))
 		c.disks[id] = nil
 		c.start(id)
 	}
@@ -146,7 +155,7 @@ func TestMajority_JointNeedsBoth(t *testing.T) {
 	}
 }
 
-func TestBootstrap_SameOnAllMembers(t *testing.T) {
+func TestBootstrap_LogHasSortedVoters(t *testing.T) {
 	hard, log := Bootstrap(members("n1"))
 	require.Equal(t, HardState{Term: 1}, hard)
 	require.Equal(t, []Entry{configEntry(1, 1, votersOnly("n1"))}, log)
@@ -178,19 +187,19 @@ func TestChange_ReplacesVoters(t *testing.T) {
 		{"n1 n2 n3 n4 n5", "n5"},
 	} {
 		t.Run(tt.now+" to "+tt.next, func(t *testing.T) {
-			c := newCluster(t, options("", 0), make([][]Entry, len(strings.Fields(tt.now)))...)
+			c := foundCluster(t, len(strings.Fields(tt.now)))
 			for _, id := range strings.Fields(tt.next) {
 				if c.nodes[id] == nil {
 					c.startEmpty(id)
 				}
 			}
-			c.forceLeader("n1")
+			c.deliverAll()
 			c.propose("n1", "a")
 			c.changeMembers("n1", tt.next)
 			c.heartbeats(10)
 			c.requireVoters(tt.next)
 			last := strings.Fields(tt.next)[len(strings.Fields(tt.next))-1]
-			want := []string{tt.now + ", and then " + tt.next, tt.now + ", and " + tt.next, tt.next}
+			want := []string{tt.now, tt.now + ", and then " + tt.next, tt.now + ", and " + tt.next, tt.next}
 			require.Equal(t, want, configsIn(c.applied[last]))
 		})
 	}
@@ -563,9 +572,9 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
 	for _, before := range []int{0, 20} { // heartbeats between n3's failure and the change
 		for _, cancel := range []bool{true, false} {
-			c := newCluster(t, options("", 0), nil, nil, nil)
+			c := foundCluster(t, 3)
 			c.kill("n3")
-			c.forceLeader("n1")
+			c.deliverAll()
 			c.heartbeats(before)
 			c.changeMembers("n1", "n1 n3")
 			c.heartbeats(50)
@@ -583,6 +592,26 @@ func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
 	}
 }
 
+// Only n1 has the joint configuration, so it needs the vote of n4 once n3 is gone. If n4 had an entry of n3's term, it
+// would reject n1. n1 would reject n2, and n4 is a learner by its own log: three of four nodes couldn't elect a leader.
+func TestLearner_CannotBlockElection(t *testing.T) {
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.startEmpty("n4")
+	c.drop = func(m Message) bool { return m.From == "n1" && c.nodes["n1"].config.Joint }
+	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(4)...)))
+	c.heartbeats(2)
+	require.True(t, c.nodes["n1"].config.Joint)
+
+	c.drop = func(m Message) bool { return m.AppendEntries != nil && m.To != "n4" }
+	c.forceLeader("n3")
+	c.kill("n3")
+
+	c.drop = nil
+	c.heartbeats(50)
+	c.requireVoters("n1 n2 n3 n4")
+}
+
 func TestChange_CancelledWhileLearning(t *testing.T) {
 	r := newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n4"))
 	ackFrom(r, 2, "n2")
@@ -595,8 +624,8 @@ func TestChange_CancelledWhileLearning(t *testing.T) {
 }
 
 func TestChange_ReplacesFailedMember(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.kill("n3")
 	c.startEmpty("n4")
 	c.changeMembers("n1", "n1 n2 n3 n4")
@@ -607,8 +636,8 @@ func TestChange_ReplacesFailedMember(t *testing.T) {
 
 // Figure 4.4 of the dissertation
 func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.startEmpty("n4", "n5", "n6")
 	c.drop = func(m Message) bool { return m.To >= "n3" }
 	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(6)...)))
@@ -653,13 +682,13 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 }
 
 func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 4)
+	c.deliverAll()
 	c.drop = func(m Message) bool { return (m.To > "n2") != (m.From > "n2") } // n1 n2 | n3 n4
 	c.changeMembers("n1", "n1 n2")
 	c.heartbeats(20)
 	require.Equal(t, "n1 n2 n3 n4, and then n1 n2", c.nodes["n1"].config.String())
-	require.EqualValues(t, 1, c.nodes["n1"].Status().CommitIndex)
+	require.EqualValues(t, 2, c.nodes["n1"].Status().CommitIndex)
 }
 
 func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
@@ -748,8 +777,8 @@ func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
 
 func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
 	for _, isolated := range []bool{true, false} { // an isolated node doesn't learn that it's been removed
-		c := newCluster(t, options("", 0), nil, nil, nil, nil)
-		c.forceLeader("n1")
+		c := foundCluster(t, 4)
+		c.deliverAll()
 		if isolated {
 			c.drop = isolate("n4")
 		}
@@ -757,7 +786,7 @@ func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
 		c.drop = nil
 		c.heartbeats(50)
 		c.requireVoters("n1 n2 n3")
-		require.EqualValues(t, 1, c.nodes["n1"].currentTerm)
+		require.EqualValues(t, 2, c.nodes["n1"].currentTerm)
 		require.Equal(t, Leader, c.nodes["n1"].role)
 		c.changeMembers("n1", "n1 n2 n3 n4")
 		c.requireVoters("n1 n2 n3 n4")
@@ -765,8 +794,8 @@ func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
 }
 
 func TestChange_ShrinksToOneAndGrowsAgain(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.changeMembers("n1", "n1")
 	c.kill("n2")
 	c.kill("n3")
@@ -780,8 +809,8 @@ func TestChange_ShrinksToOneAndGrowsAgain(t *testing.T) {
 
 // The new member's higher term deposes the leader, and the next one continues.
 func TestChange_NewMemberWithHighTerm(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.startEmpty("n4")
 	c.hardStates["n4"] = HardState{Term: 50}
 	c.start("n4")
@@ -907,16 +936,16 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 }
 
 func TestPreVote_IsolatedNodeDoesNotDeposeLeader(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.drop = isolate("n3")
 	c.heartbeats(50)
-	require.EqualValues(t, 1, c.nodes["n3"].currentTerm)
+	require.EqualValues(t, 2, c.nodes["n3"].currentTerm)
 	c.propose("n1", "a")
 	c.drop = nil
 	c.heartbeats(5)
 	c.requireSameLogs("n1")
-	require.EqualValues(t, 1, c.nodes["n1"].currentTerm)
+	require.EqualValues(t, 2, c.nodes["n1"].currentTerm)
 }
 
 // D§4.1: the candidate may be in a newer configuration.
@@ -1001,8 +1030,8 @@ func TestTransfer_EndsWithTerm(t *testing.T) {
 }
 
 func TestTransfer_ElectsTransfereeAtOnce(t *testing.T) {
-	c := newCluster(t, options("", 0), nil, nil, nil)
-	c.forceLeader("n1")
+	c := foundCluster(t, 3)
+	c.deliverAll()
 	c.propose("n1", "a")
 	for _, tt := range []struct{ from, to string }{{"n1", "n2"}, {"n2", "n1"}, {"n1", "n3"}} {
 		require.NoError(t, c.nodes[tt.from].TransferLeadership(tt.to))

@@ -287,7 +287,7 @@ func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 	t.Cleanup(files.Close)
 	p := open(t, files.URL+"/below/a%20path/")
 	p.wait(`document.querySelectorAll('.node').length === 5`)
-	require.Equal(t, 5, eval[int](p, `document.querySelectorAll('.entry.committed').length`), "the first members are committed from the start")
+	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
 	p.wait(`[...document.querySelectorAll('.entry.committed b')].filter(e => e.textContent === 'put x 1').length === 5`)
 	require.False(t, eval[bool](p, `document.querySelector('#answers').innerText.includes(document.querySelector('#sentence').innerText)`))

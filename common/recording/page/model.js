@@ -111,9 +111,8 @@ export class Recording {
   /** at returns the picture at time t. Messages stay in it for a while after they have arrived. */
   at(t, stay = 0) {
     const nodes = [...this.nodes.values()].map(node => this.nodeAt(node, t)).filter(node => node.state !== 'gone')
-    // A node that has restarted doesn't know yet what is committed, but it's still committed. So are the first members, from the start.
-    const committed = ({ index, term }) => this.committed.get(index)?.term === term && this.committed.get(index).at <= t ||
-      index === 1 && this.texts.get('1@' + term)?.startsWith('members')
+    // A node that has restarted doesn't know yet what is committed, but it's still committed.
+    const committed = ({ index, term }) => this.committed.get(index)?.term === term && this.committed.get(index).at <= t
     for (const node of nodes) node.log = node.log.map(e => ({ ...e, committed: e.index <= node.commit_index || committed(e) }))
     return {
       nodes: nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
