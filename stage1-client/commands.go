@@ -57,9 +57,7 @@ func request(name string, args []string) int {
 	switch {
 	case err != nil: // printed below
 	case *asJSON:
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetEscapeHTML(false)
-		err = encoder.Encode(resp)
+		err = printJSON(resp)
 	default:
 		_, err = fmt.Println(text(r.Op, resp))
 	}
@@ -68,6 +66,13 @@ func request(name string, args []string) int {
 		return exitFailed
 	}
 	return exitOK
+}
+
+// printJSON prints a response on one line.
+func printJSON(resp api.Response) error {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(resp)
 }
 
 // parse accepts flags before, between and after the arguments. Everything after "--" is an argument.

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -70,7 +71,6 @@ func run(args []string) int {
 // A config holds the flags of a node.
 type config struct {
 	server.Config
-	listen, peer string
 
 	exitOnStdinClose bool
 }
@@ -79,9 +79,9 @@ func node(args []string) int {
 	var c config
 	flags := flag.NewFlagSet("node", flag.ContinueOnError)
 	flags.StringVar(&c.ID, "id", "n1", "`name` of this node")
-	flags.StringVar(&c.listen, "listen", "127.0.0.1:7001", "`address` for clients")
-	flags.StringVar(&c.peer, "peer", "127.0.0.1:7101", "`address` for other nodes")
-	cluster := flags.String("cluster", "n1=127.0.0.1:7101/127.0.0.1:7001", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	flags.StringVar(&c.ClientAddr, "listen", "", "`address` for clients (default: as in -cluster)")
+	flags.StringVar(&c.PeerAddr, "peer", "", "`address` for other nodes (default: as in -cluster)")
+	cluster := flags.String("cluster", "n1", "all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")
 	flags.StringVar(&c.Leader, "leader", "n1", "`name` of the node that accepts writes")
 	proxy := flags.String("proxy", "", "connect to other nodes through the proxy at this `address`")
 	flags.BoolVar(&c.exitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
@@ -95,10 +95,14 @@ func node(args []string) int {
 	if c.Members, err = server.ParseCluster(*cluster); err != nil {
 		return usageError("-cluster: %v", err)
 	}
-	for _, f := range []struct{ name, value string }{{"id", c.ID}, {"leader", c.Leader}} {
-		if !slices.ContainsFunc(c.Members, func(m server.Member) bool { return m.ID == f.value }) {
-			return usageError("-%s %s is not in -cluster %s", f.name, f.value, *cluster)
-		}
+	own := slices.IndexFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID })
+	if own < 0 {
+		return usageError("-id %s is not in -cluster %s", c.ID, *cluster)
+	}
+	c.ClientAddr = cmp.Or(c.ClientAddr, c.Members[own].Client)
+	c.PeerAddr = cmp.Or(c.PeerAddr, c.Members[own].Peer)
+	if !slices.ContainsFunc(c.Members, func(m server.Member) bool { return m.ID == c.Leader }) {
+		return usageError("-leader %s is not in -cluster %s", c.Leader, *cluster)
 	}
 	c.Logf = log.New(trace.Stderr(), c.ID+": ", 0).Printf
 	c.Dial = dialer(*proxy, c.ID)
@@ -112,11 +116,11 @@ func node(args []string) int {
 // serve runs the node until a signal arrives or, if the config says so, standard input is closed.
 func (c config) serve() error {
 	defer trace.Stderr().Flush()
-	clients, err := net.Listen("tcp", c.listen)
+	clients, err := net.Listen("tcp", c.ClientAddr)
 	if err != nil {
 		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
 	}
-	peers, err := net.Listen("tcp", c.peer)
+	peers, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {
 		return fmt.Errorf("cannot listen for other nodes; choose another address with -peer: %w", err)
 	}

@@ -95,9 +95,9 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
 		{[]string{"node", "-listen", "nowhere"}, "n1: cannot listen for clients; choose another address with -listen: ", exitFailed},
 		{[]string{"node", "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
-		{[]string{"node", "-cluster", "n1"}, "-cluster: ", exitUsage},
-		{[]string{"node", "-id", "n2"}, "-id n2 is not in -cluster n1=127.0.0.1:7101/127.0.0.1:7001", exitUsage},
-		{[]string{"node", "-leader", "n2"}, "-leader n2 is not in -cluster n1=127.0.0.1:7101/127.0.0.1:7001", exitUsage},
+		{[]string{"node", "-cluster", "n1="}, "-cluster: ", exitUsage},
+		{[]string{"node", "-id", "n2"}, "-id n2 is not in -cluster n1", exitUsage},
+		{[]string{"node", "-leader", "n2"}, "-leader n2 is not in -cluster n1", exitUsage},
 	} {
 		stdout, stderr, code := output(t, tc.args...)
 		require.Contains(t, stderr, tc.stderr)

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -73,8 +74,7 @@ func run(args []string) int {
 // A config holds the flags of a node.
 type config struct {
 	server.Config
-	listen, peer string
-	trace        bool
+	trace bool
 
 	exitOnStdinClose bool
 }
@@ -83,10 +83,10 @@ func node(args []string) int {
 	var c config
 	flags := flag.NewFlagSet("node", flag.ContinueOnError)
 	flags.StringVar(&c.ID, "id", "n1", "`name` of this node")
-	flags.StringVar(&c.listen, "listen", "127.0.0.1:7001", "`address` for clients")
-	flags.StringVar(&c.peer, "peer", "127.0.0.1:7101", "`address` for other nodes")
-	cluster := flags.String("cluster", "n1=127.0.0.1:7101/127.0.0.1:7001", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
-	flags.StringVar(&c.Data, "data", "", "`directory` for the term, vote and log")
+	flags.StringVar(&c.ClientAddr, "listen", "", "`address` for clients (default: as in -cluster)")
+	flags.StringVar(&c.PeerAddr, "peer", "", "`address` for other nodes (default: as in -cluster)")
+	cluster := flags.String("cluster", "n1", "all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	flags.StringVar(&c.Data, "data", "", "`directory` for what the node saves (default on loopback: .data/stageN/NAME)")
 	proxy := flags.String("proxy", "", "connect to other nodes through the proxy at this `address`")
 	flags.BoolVar(&c.trace, "trace", false, "explain on standard error what the node does")
 	asJSON := flags.Bool("json", false, "write the trace as JSON, one event per line")
@@ -101,11 +101,16 @@ func node(args []string) int {
 	if c.Members, err = server.ParseCluster(*cluster); err != nil {
 		return usageError("-cluster: %v", err)
 	}
-	if !slices.ContainsFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID }) {
+	own := slices.IndexFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID })
+	if own < 0 {
 		return usageError("-id %s is not in -cluster %s", c.ID, *cluster)
 	}
+	c.ClientAddr = cmp.Or(c.ClientAddr, c.Members[own].Client)
+	c.PeerAddr = cmp.Or(c.PeerAddr, c.Members[own].Peer)
 	if c.Data == "" {
-		return usageError("-data is missing: %s needs a directory for its log", c.ID)
+		if c.Data, err = defaultData(c.ID, c.ClientAddr, c.PeerAddr); err != nil {
+			return usageError("-data is missing: %v", err)
+		}
 	}
 	c.Files, c.Explain = files.OS{}, explainer(*asJSON)
 	c.Logf = log.New(trace.Stderr(), c.ID+": ", 0).Printf
@@ -120,11 +125,11 @@ func node(args []string) int {
 // serve runs the node until a signal arrives or, if the config says so, standard input is closed.
 func (c config) serve() error {
 	defer trace.Stderr().Flush()
-	clients, err := net.Listen("tcp", c.listen)
+	clients, err := net.Listen("tcp", c.ClientAddr)
 	if err != nil {
 		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
 	}
-	peers, err := net.Listen("tcp", c.peer)
+	peers, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {
 		return fmt.Errorf("cannot listen for other nodes; choose another address with -peer: %w", err)
 	}
@@ -133,6 +138,7 @@ func (c config) serve() error {
 	if c.exitOnStdinClose {
 		go func() { io.Copy(io.Discard, os.Stdin); stop() }()
 	}
+	data := describeData(c.Data)
 	n, err := server.NewNode(c.Config)
 	if err != nil {
 		return fmt.Errorf("cannot start: %w", err)
@@ -143,6 +149,7 @@ func (c config) serve() error {
 	s := server.New(n)
 	go s.Serve(clients)
 	fmt.Printf("%s listening on %s\n", c.ID, clients.Addr())
+	fmt.Printf("%s keeps its data in %s\n", c.ID, data)
 	<-ctx.Done()
 	stop()          // a second signal ends the process at once
 	err = n.Close() // answers the writes that wait for a majority, or Shutdown would wait too

@@ -49,7 +49,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 		require.Empty(t, stderr, "the client finds the leader")
 		require.Equal(t, exitOK, code)
 	}
-	_, stderr, code := output(t, "status", "-servers", n2+","+n3)
+	_, stderr, code := output(t, "log", "-servers", n2+","+n3)
 	require.Contains(t, stderr, "connection refused", "commands about one node use only the first server")
 	require.Equal(t, exitFailed, code)
 }

@@ -27,7 +27,8 @@ func request(name string, args []string) int {
 	usage := "usage: " + name + " " + strings.ToUpper(api.Operations[name].Takes)
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	servers := flags.String("servers", cmp.Or(os.Getenv("RAFT_SERVERS"), labServers),
-		"`addresses` of the servers: A,B,C; commands about one node use the first; RAFT_SERVERS sets the default")
+		"`addresses` of the servers: A,B,C; status asks all, and other commands about one node the first; "+
+			"RAFT_SERVERS sets the default")
 	timeout := flags.Duration("timeout", 5*time.Second, "maximum `duration` of the command")
 	asJSON := flags.Bool("json", false, "print the response as JSON")
 	r := api.Request{Op: name}
@@ -62,16 +63,18 @@ func request(name string, args []string) int {
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, *timeout)
 	defer cancel()
-	c := client.New(strings.Split(*servers, ",")...)
+	addrs := strings.Split(*servers, ",")
+	if name == api.Status && len(addrs) > 1 {
+		return statusOfAll(ctx, addrs, *asJSON)
+	}
+	c := client.New(addrs...)
 	c.MaxStaleness = maxStaleness
 	defer c.Close()
 	resp, err := c.Do(ctx, r)
 	switch {
 	case err != nil: // printed below
 	case *asJSON:
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetEscapeHTML(false)
-		err = encoder.Encode(resp)
+		err = printJSON(resp)
 	default:
 		_, err = fmt.Println(text(r.Op, resp))
 	}
@@ -80,6 +83,13 @@ func request(name string, args []string) int {
 		return exitFailed
 	}
 	return exitOK
+}
+
+// printJSON prints a response on one line.
+func printJSON(resp api.Response) error {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(resp)
 }
 
 // parse accepts flags before, between and after the arguments. Everything after "--" is an argument.

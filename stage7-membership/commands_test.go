@@ -49,7 +49,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 		require.Empty(t, stderr, "the client finds the leader")
 		require.Equal(t, exitOK, code)
 	}
-	_, stderr, code := output(t, "status", "-servers", n2+","+n3)
+	_, stderr, code := output(t, "log", "-servers", n2+","+n3)
 	require.Contains(t, stderr, "connection refused", "commands about one node use only the first server")
 	require.Equal(t, exitFailed, code)
 }
@@ -58,7 +58,7 @@ func TestAdd_ChecksAddressForClients(t *testing.T) {
 	l, _ := startLab(t)
 	n1, n2 := l.Nodes()[0].Client, l.Nodes()[1].Client
 	for addr, why := range map[string]string{"127.0.0.1:1": "connection refused", n2: "n2 answers there"} {
-		_, stderr, code := output(t, "add", "n9=127.0.0.1:2/"+addr, "-servers", n1)
+		_, stderr, code := output(t, "add", "n9=127.0.0.1:2/"+addr, "-servers", n1, "-timeout=1s")
 		require.Contains(t, stderr, "n9 isn't at "+addr)
 		require.Contains(t, stderr, why)
 		require.Equal(t, exitFailed, code)

@@ -94,19 +94,24 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"frob"}, `unknown command "frob"`, exitUsage},
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
-		{[]string{"node"}, "-data is missing: n1 needs a directory for its log", exitUsage},
+		{[]string{"node", "-listen", "192.0.2.1:7001"}, "-data is missing: n1 needs a directory for its log", exitUsage},
 		{[]string{"node", "-data", data, "-listen", "nowhere"}, "n1: cannot listen for clients; choose another address with -listen: ", exitFailed},
 		{[]string{"node", "-data", data, "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
 		{[]string{"node", "-data", "main.go", "-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0"}, "n1: cannot start: ", exitFailed},
 		{[]string{"node", "-data", data, "-snapshot-bytes", "-1"}, "-snapshot-bytes must not be negative", exitUsage},
-		{[]string{"node", "-bootstrap", "-cluster", "n1"}, "-cluster: ", exitUsage},
-		{[]string{"node", "-bootstrap", "-id", "n2"}, "-id n2 is not in -cluster n1=127.0.0.1:7101/127.0.0.1:7001", exitUsage},
-		{[]string{"node", "-bootstrap", "-join", "c1"}, "-bootstrap creates a cluster and -join joins one: use only one of them", exitUsage},
+		{[]string{"node", "-moved", "n1="}, "-moved: ", exitUsage},
+		{[]string{"node", "-id", "alice"}, `-id "alice" has no default addresses`, exitUsage},
+		{[]string{"init"}, "usage: init n1[=PEER/CLIENT] ...", exitUsage},
+		{[]string{"init", "n1", "n1"}, "n1 appears twice", exitUsage},
+		{[]string{"add", "n4=0.0.0.0:7104/a:7004"}, "wildcard", exitUsage},
+		{[]string{"replace", "n3", "n4=a:71040/a:7004"}, "invalid port", exitUsage},
+		{[]string{"recover"}, "usage: recover -data DIRECTORY", exitUsage},
+		{[]string{"recover", "-data", data}, "no log", exitFailed},
 		{[]string{"node", "-data", data, "-tls-cert", "cert.pem"}, "-tls-key", exitUsage},
 		{[]string{"get", "x", "-tls-cert", "none", "-tls-key", "none", "-tls-ca", "none"}, "open none: no such file", exitUsage},
-		{[]string{"add"}, "usage: add n6=PEER/CLIENT ...", exitUsage},
+		{[]string{"add"}, "usage: add n6[=PEER/CLIENT] ...", exitUsage},
 		{[]string{"remove"}, "usage: remove n2 ...", exitUsage},
-		{[]string{"replace", "n2"}, "usage: replace n2 n6=PEER/CLIENT", exitUsage},
+		{[]string{"replace", "n2"}, "usage: replace n2 n6[=PEER/CLIENT]", exitUsage},
 		{[]string{"transfer"}, "usage: transfer n2", exitUsage},
 	} {
 		stdout, stderr, code := output(t, tc.args...)
@@ -133,7 +138,6 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 			cmd := program(t, "node", "-listen", "127.0.0.1:0", "-exit-on-stdin-close")
 			cmd.Args = append(cmd.Args, "-peer", "127.0.0.1:0")
 			cmd.Args = append(cmd.Args, "-data", t.TempDir())
-			cmd.Args = append(cmd.Args, "-bootstrap")
 			in, stdin, err := os.Pipe()
 			require.NoError(t, err)
 			defer stdin.Close()

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"raftworkbook/common/trace"
 	"raftworkbook/common/wire"
 )
 
@@ -85,7 +86,7 @@ func runRequest(ctx context.Context, l *Lab, a arguments) (string, error) {
 		words := append(a.words, word{}, word{})
 		r.Prefix, r.Delimiter = words[0].text, words[1].text
 	}
-	if slices.Contains([]string{"get", "list", "members"}, r.Op) {
+	if r.Op == "get" || r.Op == "list" {
 		return l.read(ctx, a.at, r), nil
 	}
 	return l.write(ctx, write{a.at, r}), nil
@@ -176,7 +177,7 @@ func runSend(ctx context.Context, l *Lab, a arguments) (string, error) {
 // read sends a request that changes nothing and returns the answer for the user. From stage 4 on it's no older than
 // what this client has seen. A node may wait until it has caught up, but must refuse in time for another to be asked.
 func (l *Lab) read(ctx context.Context, at *node, r wire.Request) string {
-	if l.opt.Stage >= firstSession && r.Op != "members" {
+	if l.opt.Stage >= firstSession {
 		wait := l.client.limit()
 		wait -= min(responseMargin, wait/2)
 		if at == nil {
@@ -350,7 +351,10 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 		}
 	case r.Op == "members":
 		for _, m := range resp.Members {
-			lines = append(lines, oneLine(m.ID+" "+m.State))
+			lines = append(lines, oneLine(trace.Names(m.ID)+" "+m.State))
+		}
+		if resp.Stale {
+			lines = append(lines, "(may be stale)")
 		}
 	case r.Op == "log":
 		lines = resp.Log

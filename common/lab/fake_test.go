@@ -88,10 +88,9 @@ func fakeNode() {
 	listen, peer := flags.String("listen", "", ""), flags.String("peer", "", "")
 	cluster, dir := flags.String("cluster", "", ""), flags.String("data", "", "")
 	leash := flags.Bool("exit-on-stdin-close", false, "")
-	for _, ignored := range []string{"bootstrap", "trace", "json"} {
+	for _, ignored := range []string{"trace", "json"} {
 		flags.Bool(ignored, false, "")
 	}
-	join := flags.String("join", "", "")
 	identity := auth.Flags(flags)
 	flags.Parse(os.Args[2:])
 	var err error
@@ -101,7 +100,7 @@ func fakeNode() {
 	if *cluster == "" {
 		f.leader = f.id
 	}
-	if *join != "" {
+	if *cluster == "" && *peer != "" {
 		*cluster, f.joining = f.id+"="+*peer+"/"+*listen, true
 	}
 	for m := range strings.SplitSeq(*cluster, ",") {
@@ -187,7 +186,7 @@ func (f *fake) accept(l net.Listener) {
 				}
 				f.await(r.Request)
 				respond(conn, r.ID, f.once(r.Request, r.Told))
-				if !r.Told && slices.Contains([]string{"put", "lead", "register", "change", "transfer"}, r.Op) {
+				if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {
 					f.tell(r.Request)
 				}
 			}
@@ -239,7 +238,8 @@ func (f *fake) tell(r wire.Request) {
 	switch r.Op {
 	case "lead":
 		r.Key = f.id
-	case "change": // send everything
+	case "init", "change": // send everything
+		r.Op = "change"
 		all := ""
 		for id := range f.peers {
 			all += " +" + id + "=" + f.peers[id] + "/" + f.clients[id]
@@ -338,6 +338,14 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		return map[string]any{"status": f.status()}
 	case "snapshot":
 		f.snapshot = len(f.log)
+		return map[string]any{"status": f.status()}
+	case "init":
+		for m := range strings.SplitSeq(*r.Value, ",") {
+			id, addrs, _ := strings.Cut(m, "=")
+			f.peers[id], f.clients[id], _ = strings.Cut(addrs, "/")
+		}
+		f.joining = false
+		f.lead()
 		return map[string]any{"status": f.status()}
 	case "members":
 		return map[string]any{"members": f.members()}
@@ -451,7 +459,10 @@ func (f *fake) status() map[string]any {
 	status := map[string]any{
 		"node": f.id, "role": role, "term": f.term, "leader": f.leader, "peers": len(f.peers) - 1,
 		"last_index": last, "commit_index": commit, "applied_index": commit, "keys": len(f.data), "clients": 100,
-		"cluster": "fakes",
+		"id": f.id, "cluster": "fakes",
+	}
+	if f.joining {
+		status["cluster"] = ""
 	}
 	if f.snapshot > 0 {
 		status["snapshot_index"], status["log_bytes"] = f.snapshot, 4<<20

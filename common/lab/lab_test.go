@@ -213,7 +213,7 @@ func TestFlags_FitEachStage(t *testing.T) {
 		0: "-listen 127.0.0.1:7001 -exit-on-stdin-close",
 		2: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -leader n1",
 		3: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -data /d/n1",
-		7: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -bootstrap -cluster " + cluster + " -proxy VIA -data /d/n1",
+		7: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
 	} {
 		l := startLab(t, Options{Stage: stage})
 		n1, n2 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}, Node{ID: "n2", Client: ports{}.addr(2), Peer: ports{}.addr(102)}

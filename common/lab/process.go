@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -85,10 +86,12 @@ func startProcess(bin, id string, flags []string, print func(lines []string), en
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p.cmd.WaitDelay = pipeTimeout
 	out := &lineWriter{print: func(lines []string) {
-		if !isClosed(p.ready) && len(lines) > 0 && strings.HasPrefix(lines[0], id+" listening on ") {
+		i := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, id+" listening on ") })
+		if i >= 0 && !isClosed(p.ready) {
 			close(p.ready)
-			lines = lines[1:]
+			lines = slices.Delete(lines, i, i+1)
 		}
+		lines = slices.DeleteFunc(lines, routine.MatchString)
 		p.noteErrors(lines)
 		print(lines)
 	}}
@@ -107,6 +110,9 @@ func startProcess(bin, id string, flags []string, print func(lines []string), en
 	}()
 	return p, nil
 }
+
+// routine matches what a node tells a person who runs it by hand. The lab has status and the page for that.
+var routine = regexp.MustCompile(`^n\d+(: now .* in term \d+$| keeps its data in | is in no cluster, )`)
 
 // lastWords matches the line with which a Go program's crash begins, or the explanation of its flags. What follows
 // doesn't say why it exited.

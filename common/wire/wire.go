@@ -46,6 +46,7 @@ type Request struct {
 	Done           uint64  `json:"done,omitempty"`
 	MinIndex       uint64  `json:"min_index,omitempty"`
 	MaxStalenessMS *uint64 `json:"max_staleness_ms,omitempty"`
+	Linearizable   bool    `json:"linearizable,omitempty"`
 }
 
 // A Response is one line from a server.
@@ -68,6 +69,7 @@ type Response struct {
 	StalenessMS *uint64 `json:"staleness_ms,omitempty"`
 
 	Members []Member `json:"members,omitempty"`
+	Stale   bool     `json:"stale,omitempty"`
 
 	// Raw is the whole line without its newline.
 	Raw []byte `json:"-"`

@@ -32,6 +32,8 @@ type Config struct {
 	Members []Member
 	// Leader is the id of the only node that takes writes.
 	Leader string
+	// PeerAddr and ClientAddr are where the node listens.
+	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logf takes a line for the operator.
@@ -77,7 +79,9 @@ func NewNode(c Config) *Node {
 	others := map[string]string{}
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
-		if m.ID != c.ID {
+		if m.ID == c.ID {
+			c.warnIfElsewhere(m)
+		} else {
 			others[m.ID] = m.Peer
 		}
 	}

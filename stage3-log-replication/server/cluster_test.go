@@ -61,7 +61,8 @@ func (c *cluster) start(id string) *Node {
 	c.t.Helper()
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
-	n, err := NewNode(Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id)})
+	n, err := NewNode(Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+		PeerAddr: id + ":7100", ClientAddr: id + ":7000"})
 	require.NoError(c.t, err)
 	c.mu.Lock()
 	c.nodes[id] = n
@@ -211,12 +212,20 @@ func (c *cluster) connect(id string) *testClient {
 }
 
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1=127.0.0.1:7101/127.0.0.1:7001,n2=[::1]:7102/localhost:7002")
+	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
 	require.Equal(t, []Member{{"n1", "127.0.0.1:7101", "127.0.0.1:7001"}, {"n2", "[::1]:7102", "localhost:7002"}}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
-		{"n1", `"n1" isn't a member`},
+		{"n0", `"n0" isn't a member`},
+		{"alice", `"alice" isn't a member`},
+		{"n1=a/a:2", `"a" isn't an address`},
+		{"n1=:1/a:2", "wildcard"},
+		{"n1=a:1/0.0.0.0:2", "wildcard"},
+		{"n1=[::]:1/a:2", "wildcard"},
+		{"n1=a:0/a:2", "invalid port"},
+		{"n1=a:1/a:65536", "invalid port"},
+		{"n1=a:http/a:2", "invalid port"},
 		{"n1=a:1", `"n1=a:1" isn't a member`},
 		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
 		{"n1=a:1/a:2,", `"" isn't a member`},

@@ -56,6 +56,8 @@ type Config struct {
 	// Data is the directory for the term, vote, log and snapshots, in the file system Files.
 	Data  string
 	Files files.System
+	// PeerAddr and ClientAddr are where the node listens.
+	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logf takes a line for the operator.
@@ -113,7 +115,9 @@ func NewNode(c Config) (*Node, error) {
 	others := map[string]string{}
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
-		if m.ID != c.ID {
+		if m.ID == c.ID {
+			c.warnIfElsewhere(m)
+		} else {
 			others[m.ID] = m.Peer
 		}
 	}
@@ -355,6 +359,7 @@ func (n *Node) afterReady(s raft.Status) {
 		n.failWrites("leadership was lost", func(pendingRequest) bool { return true })
 	}
 	n.emitTrace(n.lastStatus, s)
+	n.logRole(n.lastStatus, s)
 	n.lastStatus = s
 	// A leader has every committed entry, but knows the commit index only after an entry of its own term (§8). A
 	// follower's store may be stale. Without a commit index it may be empty.

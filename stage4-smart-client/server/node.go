@@ -57,6 +57,8 @@ type Config struct {
 	// Data is the directory for the term, vote, log and snapshots, in the file system Files.
 	Data  string
 	Files files.System
+	// PeerAddr and ClientAddr are where the node listens.
+	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logf takes a line for the operator.
@@ -117,7 +119,9 @@ func NewNode(c Config) (*Node, error) {
 	others := map[string]string{}
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
-		if m.ID != c.ID {
+		if m.ID == c.ID {
+			c.warnIfElsewhere(m)
+		} else {
 			others[m.ID] = m.Peer
 		}
 	}
@@ -362,6 +366,7 @@ func (n *Node) afterReady(s raft.Status) {
 		n.failWrites("leadership was lost", func(pendingRequest) bool { return true })
 	}
 	n.emitTrace(n.lastStatus, s)
+	n.logRole(n.lastStatus, s)
 	n.lastStatus = s
 	n.staleness.update(s, n.core.AckedRound(), time.Now())
 	n.publish(s)

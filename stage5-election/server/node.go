@@ -57,6 +57,8 @@ type Config struct {
 	// Heartbeat is the interval between heartbeats. Election is the minimum election timeout; each timeout is random,
 	// up to twice as long. Both are rounded down to ticks of 10 ms.
 	Heartbeat, Election time.Duration
+	// PeerAddr and ClientAddr are where the node listens.
+	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logf takes a line for the operator.
@@ -121,7 +123,9 @@ func NewNode(c Config) (*Node, error) {
 	others := map[string]string{}
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
-		if m.ID != c.ID {
+		if m.ID == c.ID {
+			c.warnIfElsewhere(m)
+		} else {
 			others[m.ID] = m.Peer
 		}
 	}
@@ -370,6 +374,7 @@ func (n *Node) afterReady(s raft.Status) {
 		n.rejectReads(n.notLeader())
 	}
 	n.emitTrace(n.lastStatus, s)
+	n.logRole(n.lastStatus, s)
 	n.lastStatus = s
 	n.staleness.update(s, n.core.AckedRound(), time.Now())
 	n.publish(s)

@@ -88,6 +88,18 @@ func quote(s string) string {
 	return s
 }
 
+// logRole tells the operator when the node's role or its leader changes.
+func (n *Node) logRole(before, after raft.Status) {
+	if before.Role == after.Role && before.Leader == after.Leader {
+		return
+	}
+	role := after.Role.String()
+	if after.Role == raft.Follower && after.Leader != raft.None {
+		role += " of " + after.Leader
+	}
+	n.Logf("now %s in term %d", role, after.Term)
+}
+
 // Trace turns the node's explanations on or off.
 func (n *Node) Trace(on bool) {
 	n.call(func() {
@@ -142,7 +154,7 @@ func (n *Node) emitTrace(before, after raft.Status) {
 	if before == after && e.Persist == "" && len(e.Because) == 0 {
 		return
 	}
-	e.Time, e.Node = time.Since(n.started).Round(time.Millisecond).String(), n.ID
+	e.Time, e.Node = time.Since(n.started).Round(time.Millisecond).String(), after.ID
 	e.Before, e.After = traceState(before), traceState(after)
 	e.Log = positions(n.core.Entries(after.LastIndex - min(after.LastIndex, maxTraced)))
 	n.Explain(e)

@@ -163,7 +163,7 @@ type NodeStatus struct {
 	Node   string `json:"node"`
 	Role   string `json:"role"` // leader, candidate or follower
 	Term   uint64 `json:"term"`
-	Leader string `json:"leader"` // the leader's id; empty if unknown
+	Leader string `json:"leader"` // the leader's name; empty if unknown
 	// LastIndex is the last entry of the log, CommitIndex the last that the node knows to be committed, and
 	// AppliedIndex the last that the store has applied.
 	LastIndex    uint64 `json:"last_index"`

@@ -85,6 +85,8 @@ func (c *cluster) start(id string) *Node {
 	require.NoError(c.t, err)
 	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
+	config.PeerAddr = m.Peer
+	config.ClientAddr = m.Client
 	for _, option := range c.options {
 		option(&config)
 	}
@@ -370,12 +372,20 @@ func (c *cluster) connect(id string) *testClient {
 }
 
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1=127.0.0.1:7101/127.0.0.1:7001,n2=[::1]:7102/localhost:7002")
+	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
 	require.Equal(t, []Member{{"n1", "127.0.0.1:7101", "127.0.0.1:7001"}, {"n2", "[::1]:7102", "localhost:7002"}}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
-		{"n1", `"n1" isn't a member`},
+		{"n0", `"n0" isn't a member`},
+		{"alice", `"alice" isn't a member`},
+		{"n1=a/a:2", `"a" isn't an address`},
+		{"n1=:1/a:2", "wildcard"},
+		{"n1=a:1/0.0.0.0:2", "wildcard"},
+		{"n1=[::]:1/a:2", "wildcard"},
+		{"n1=a:0/a:2", "invalid port"},
+		{"n1=a:1/a:65536", "invalid port"},
+		{"n1=a:http/a:2", "invalid port"},
 		{"n1=a:1", `"n1=a:1" isn't a member`},
 		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
 		{"n1=a:1/a:2,", `"" isn't a member`},

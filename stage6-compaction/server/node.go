@@ -61,6 +61,8 @@ type Config struct {
 	// SnapshotBytes is by how much the log grows before a snapshot is due. If the last snapshot is larger than that,
 	// its size counts instead.
 	SnapshotBytes int64
+	// PeerAddr and ClientAddr are where the node listens.
+	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Logf takes a line for the operator.
@@ -127,7 +129,9 @@ func NewNode(c Config) (*Node, error) {
 	others := map[string]string{}
 	for _, m := range c.Members {
 		ids = append(ids, m.ID)
-		if m.ID != c.ID {
+		if m.ID == c.ID {
+			c.warnIfElsewhere(m)
+		} else {
 			others[m.ID] = m.Peer
 		}
 	}
@@ -390,6 +394,7 @@ func (n *Node) afterReady(s raft.Status) {
 		n.rejectReads(n.notLeader())
 	}
 	n.emitTrace(n.lastStatus, s)
+	n.logRole(n.lastStatus, s)
 	n.lastStatus = s
 	n.staleness.update(s, n.core.AckedRound(), time.Now())
 	n.publish(s)

@@ -232,7 +232,7 @@ func (t *Transport) connect(ctx context.Context, id, addr string) error {
 	defer t.remove(l)
 	defer context.AfterFunc(ctx, func() { l.Close() })()
 	l.SetDeadline(time.Now().Add(handshakeTimeout))
-	h, reply := t.self, handshakeReply{}
+	h := t.self
 	h.To = id
 	if err := json.NewEncoder(l).Encode(h); err != nil {
 		return err
@@ -241,6 +241,7 @@ func (t *Transport) connect(ctx context.Context, id, addr string) error {
 	if err != nil {
 		return err
 	}
+	var reply handshakeReply
 	if json.Unmarshal(line, &reply) != nil || reply.Error != nil && reply.Protocol == 0 {
 		return rejection("it isn't a node, or this is the address of " + id + " for clients; correct the address")
 	}

@@ -38,6 +38,9 @@ func explain(err error) string {
 		if e.GoType.Kind() == reflect.Uint64 {
 			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", e.JSONPointer.LastToken())
 		}
+		if e.GoType.Kind() == reflect.Bool {
+			return fmt.Sprintf("%q must be true or false", e.JSONPointer.LastToken())
+		}
 		return fmt.Sprintf("%q must be a string", e.JSONPointer.LastToken())
 	}
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {

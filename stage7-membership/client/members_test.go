@@ -248,18 +248,22 @@ func TestChange_RetriesUntilLeaderElected(t *testing.T) {
 	})
 }
 
-func TestMembers_AnyServerMayAnswer(t *testing.T) {
-	withCluster(t, []handler{withMembers(redirectTo("n2"), "n1", "n2"), withMembers(acceptAll, "n1", "n2")}, func(t *testing.T, c *fakeCluster) {
-		ask := func() {
-			_, err := c.Do(t.Context(), api.Request{Op: api.Members})
-			require.NoError(t, err)
+func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {
+	follower := func(r api.Request) *api.Response {
+		if r.Linearizable {
+			return failWith(api.Unavailable)(r)
 		}
-		ask()
+		return listMembers("n1", "n2")(r)
+	}
+	withCluster(t, []handler{follower}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
+		require.NoError(t, err)
+		require.Equal(t, callTimeout/2, time.Since(c.started))
 		require.Nil(t, c.leader)
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		ask()
-		require.Equal(t, []string{"n1", "n1"}, c.asked(api.Members))
-		require.Equal(t, "n2", c.leader.addr)
+
+		_, _, err = c.ChangeMembers(t.Context(), []string{"n2"}, nil)
+		requireError(t, api.Unavailable, err)
+		require.Empty(t, c.asked(api.Change), "only the leader's list turns names into IDs")
 	})
 }
 

@@ -50,7 +50,7 @@ func (c *chaos) repeat(link string, lines []byte) {
 	time.AfterFunc(c.upTo(2*time.Second), func() {
 		if n := c.node(to); n != nil {
 			for line := range bytes.Lines(lines) {
-				n.deliver(from, "disk of "+from, bytes.TrimSpace(line))
+				n.deliver(c.id(from), bytes.TrimSpace(line))
 			}
 		}
 	})

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,7 +21,6 @@ import (
 	"raftworkbook/common/memnet"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
-	"raftworkbook/stage7-membership/storage"
 )
 
 const (
@@ -36,13 +36,13 @@ const reconnectTime = 2 * time.Second
 type cluster struct {
 	t       *testing.T
 	network memnet.Network
-	members []raft.Member
-	id      string
+	members []raft.Member // with names as their IDs
 	disks   map[string]*crash.Disk
 	options []func(*Config)
 
 	mu    sync.Mutex
 	nodes map[string]*Node                // those that run
+	ids   map[string]string               // by name, of the node that started last
 	links map[string]fault                // by name, such as "n1>n2"; whole unless they're here
 	sent  func(link string, lines []byte) // is told what nodes send, if it's set
 }
@@ -56,8 +56,10 @@ type fault struct {
 // newCluster starts nodes n1, n2 and so on, and makes n1 the leader. If it fails, the others start no election, unless
 // withElections is among the options.
 func newCluster(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := newFollowers(t, size, options...)
-	c.lead("n1")
+	c := newEmpty(t, size, options...)
+	c.found()
+	c.waitForLeader("")
+	c.waitForHeartbeat()
 	return c
 }
 
@@ -68,24 +70,61 @@ func withSnapshots(bytes int64) func(*Config) { return func(c *Config) { c.Snaps
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
-	for i := range size {
-		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000", Directory: "disk of " + id})
-	}
-	c.id = clusterID(c.members)
-	hard, entries := raft.Bootstrap(c.members)
+	c := newCluster(t, size, options...)
 	for _, m := range c.members {
-		c.disks[m.ID] = crash.New(1)
-		wal, _, err := storage.Open(c.disks[m.ID], "data", m.ID,
-			storage.InitialState{Cluster: c.id, Directory: m.Directory, HardState: hard, Entries: entries})
-		require.NoError(t, err)
-		require.NoError(t, wal.Close())
+		c.crash(m.ID)
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
 	}
 	return c
+}
+
+// newEmpty starts nodes that are in no cluster.
+func newEmpty(t *testing.T, size int, options ...func(*Config)) *cluster {
+	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
+	c.ids = map[string]string{}
+	for i := range size {
+		c.add(fmt.Sprintf("n%d", i+1))
+	}
+	return c
+}
+
+// add starts nodes that aren't members yet, with empty disks.
+func (c *cluster) add(ids ...string) {
+	c.t.Helper()
+	for _, id := range ids {
+		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.disks[id] = crash.New(1)
+		c.start(id)
+	}
+}
+
+// wipe crashes nodes and starts them with empty disks.
+func (c *cluster) wipe(ids ...string) {
+	c.t.Helper()
+	c.crash(ids...)
+	for _, id := range ids {
+		c.disks[id] = crash.New(1)
+		c.start(id)
+	}
+}
+
+// found makes n1 found a cluster of all nodes, as the command init does.
+func (c *cluster) found() {
+	c.t.Helper()
+	var list []string
+	for _, m := range c.members {
+		list = append(list, c.id(m.ID)+"="+m.Peer+"/"+m.Client)
+	}
+	require.Nil(c.t, c.node("n1").Init(strings.Join(list, ",")))
+}
+
+// id returns the full ID for a name, also if no such node has ever run.
+func (c *cluster) id(name string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.ids[name], name+"#0000000000000000")
 }
 
 // start starts a node with what's on its disk.
@@ -94,8 +133,10 @@ func (c *cluster) start(id string) *Node {
 	m := c.member(id)
 	l, err := c.network.Listen(m.Peer)
 	require.NoError(c.t, err)
-	config := Config{ID: id, Join: c.id, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+	config := Config{ID: id, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
+	config.PeerAddr = m.Peer
+	config.ClientAddr = m.Client
 	for _, option := range c.options {
 		option(&config)
 	}
@@ -103,6 +144,7 @@ func (c *cluster) start(id string) *Node {
 	require.NoError(c.t, err)
 	c.mu.Lock()
 	c.nodes[id] = n
+	c.ids[id] = n.identity.id
 	c.mu.Unlock()
 	served := make(chan struct{})
 	go func() { n.ServePeers(l); close(served) }()
@@ -297,9 +339,12 @@ func (c *cluster) waitForHeartbeat() {
 // deliver passes a message to a node as if another had sent it.
 func (c *cluster) deliver(m raft.Message) {
 	c.t.Helper()
+	n := c.node(m.To)
+	m.From = c.id(m.From)
+	m.To = c.id(m.To)
 	line, err := json.Marshal(m)
 	require.NoError(c.t, err)
-	require.NoError(c.t, c.node(m.To).deliver(m.From, "disk of "+m.From, line))
+	require.NoError(c.t, n.deliver(m.From, line))
 	synctest.Wait()
 }
 
@@ -387,12 +432,20 @@ func (c *cluster) connect(id string) *testClient {
 }
 
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1=127.0.0.1:7101/127.0.0.1:7001,n2=[::1]:7102/localhost:7002")
+	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
 	require.Equal(t, []raft.Member{{ID: "n1", Peer: "127.0.0.1:7101", Client: "127.0.0.1:7001"}, {ID: "n2", Peer: "[::1]:7102", Client: "localhost:7002"}}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
-		{"n1", `"n1" isn't a member`},
+		{"n0", `"n0" isn't a member`},
+		{"alice", `"alice" isn't a member`},
+		{"n1=a/a:2", `"a" isn't an address`},
+		{"n1=:1/a:2", "wildcard"},
+		{"n1=a:1/0.0.0.0:2", "wildcard"},
+		{"n1=[::]:1/a:2", "wildcard"},
+		{"n1=a:0/a:2", "invalid port"},
+		{"n1=a:1/a:65536", "invalid port"},
+		{"n1=a:http/a:2", "invalid port"},
 		{"n1=a:1", `"n1=a:1" isn't a member`},
 		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
 		{"n1=a:1/a:2,", `"" isn't a member`},

@@ -227,7 +227,7 @@ func TestConn_TellsClientAboutNewMembers(t *testing.T) {
 		s := startServer(t, newServer(t))
 		asked, silent := s.connect(), s.connect()
 		asked.send(`{"id":1,"op":"members"}`)
-		asked.expect(`{"id":1,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}]}`)
+		asked.expect(`{"id":1,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}],"stale":true}`)
 		asked.expectWorks()
 
 		one, two := raft.Member{ID: "n1"}, raft.Member{ID: "n2", Peer: "a:1", Client: "b:1"}

@@ -157,21 +157,21 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2")
-		l, err := c.network.Listen("n2:7100") // by a node with the same disk
+		l, err := c.network.Listen("n2:7100")
 		require.NoError(t, err)
 		defer l.Close()
 		for range 2 { // accepts n1 and n3, and then reads no more
 			conn, err := l.Accept()
 			require.NoError(t, err)
 			defer conn.Close()
-			_, err = conn.Write([]byte(`{"directory":"disk of n2"}` + "\n"))
+			_, err = conn.Write([]byte("{}\n"))
 			require.NoError(t, err)
 		}
 		synctest.Wait()
 		require.Equal(t, 2, c.node("n1").transport.Connected())
 		go func() { // more than the connection and the queue can hold
 			for range 10_000 {
-				c.node("n1").transport.Send("n2", []byte("                                \n"))
+				c.node("n1").transport.Send(c.id("n2"), []byte("                                \n"))
 			}
 		}()
 		synctest.Wait()
@@ -200,7 +200,8 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 		for _, line := range []string{"", "null", "[]", `{"from":"n3","to":"n1","term":1}`, `{"from":"n2","to":"n9","term":1}`,
 			`{"from":"n2","to":"n1","term":1}`, `{"from":"n2","to":"n1","term":-1,"append":{}}`,
 			`{"from":"n2","to":"n1","term":2,"appended":{"success":true,"index":9}}`} {
-			c.node("n1").deliver("n2", "disk of n2", []byte(line))
+			line = strings.NewReplacer("n1", c.id("n1"), "n2", c.id("n2")).Replace(line)
+			c.node("n1").deliver(c.id("n2"), []byte(line))
 		}
 		for _, command := range []string{`"x"`, `{}`, `{"id":1,"op":"put","key":"x"}`, `{"id":1,"op":"get","key":"x"}`, `{"id":1,"op":"status"}`} {
 			s := c.status("n2")
@@ -220,10 +221,10 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 		c.send("n1", put("x", "1"))
 		synctest.Wait()
 		s := c.status("n1")
-		ack := fmt.Appendf(nil, `{"from":"n3","to":"n1","term":%d,"appended":{"success":true,"index":%d}}`, s.Term, s.LastIndex)
-		require.Error(t, c.node("n1").deliver("n2", "disk of n2", ack))
+		ack := fmt.Appendf(nil, `{"from":%q,"to":%q,"term":%d,"appended":{"success":true,"index":%d}}`, c.id("n3"), s.ID, s.Term, s.LastIndex)
+		require.Error(t, c.node("n1").deliver(c.id("n2"), ack))
 		c.requireValue("x", "absent", "n1")
-		require.NoError(t, c.node("n1").deliver("n3", "disk of n3", ack))
+		require.NoError(t, c.node("n1").deliver(c.id("n3"), ack))
 		c.requireValue("x", "1", "n1")
 	})
 }
@@ -516,10 +517,10 @@ func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
 		c.isolate("n1")
 		n := c.node("n1")
 		n.Lead()
-		vote := fmt.Appendf(nil, `{"from":"n2","to":"n1","term":%d,"voted":{"granted":true}}`, c.status("n1").Term)
+		vote := fmt.Appendf(nil, `{"from":%q,"to":%q,"term":%d,"voted":{"granted":true}}`, c.id("n2"), c.id("n1"), c.status("n1").Term)
 		var read, written chan api.Response
 		n.call(func() {
-			n.deliver("n2", "disk of n2", vote)
+			n.deliver(c.id("n2"), vote)
 			read, written = c.send("n1", get("x")), c.send("n1", put("x", "1"))
 		})
 		synctest.Wait()
@@ -588,7 +589,7 @@ func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 	n := c.node(to)
 	n.Explain = func(e trace.Event) {
 		for _, m := range e.Send {
-			sent = append(sent, m.To+" "+m.Text)
+			sent = append(sent, api.Name(m.To)+" "+m.Text)
 		}
 	}
 	n.Trace(true)

@@ -69,6 +69,9 @@ func (n *Node) finishRead(err *api.Error, r api.Request) api.Response {
 	if err != nil {
 		return api.ErrorResponse(r.ID, err)
 	}
+	if r.Op == api.Members {
+		return api.Response{ID: r.ID, OK: true, Members: n.Members()}
+	}
 	if r.MaxStalenessMS == nil {
 		return n.store.Do(r)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"raftworkbook/common/auth"
 	"raftworkbook/common/memnet"
+	"raftworkbook/common/trace"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/transport"
 )
@@ -28,7 +29,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newServer returns a server whose node is the only one of its cluster.
 func newServer(t *testing.T) *Server {
-	n := newFollowers(t, 1).node("n1")
+	c := newEmpty(t, 1)
+	c.found()
+	n := c.node("n1")
 	n.Lead()
 	return New(n)
 }
@@ -97,13 +100,16 @@ func (c *testClient) write(text string) {
 	require.NoError(c.t, err)
 }
 
-// line returns the next response. It leaves out the index and the staleness, which have tests of their own.
+// line returns the next response. It leaves out the index, the staleness and the IDs, which have tests of their own.
 func (c *testClient) line() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
 	require.NoError(c.t, err)
+	line = trace.Names(clusterField.ReplaceAllString(line, ""))
 	return indexOrStaleness.ReplaceAllString(strings.TrimSuffix(line, "\n"), "")
 }
+
+var clusterField = regexp.MustCompile(`,"cluster":"[0-9a-f]+"`)
 
 var indexOrStaleness = regexp.MustCompile(`,"(index|staleness_ms)":\d+`)
 
@@ -152,9 +158,9 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 			{`{"id":6,"op":"get","key":"/app/db/host"}`, `{"id":6,"ok":true,"found":true,"value":"<&>"}`},
 			{`{"id":7,"op":"list","prefix":"/app/","delimiter":"/"}`, `{"id":7,"ok":true,"keys":["/app/color"],"prefixes":["/app/db/"]}`},
 			{`{"id":8,"op":"append","key":"/app/color","value":"dish"}`, `{"id":8,"ok":true,"length":7}`},
-			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":859,"cluster":"7afc0905fadd7664"}}`},
-			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":7,"log_bytes":139,"cluster":"7afc0905fadd7664"}}`},
-			{`{"id":11,"op":"members"}`, `{"id":11,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}]}`},
+			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":936,"id":"n1"}}`},
+			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":7,"log_bytes":139,"id":"n1"}}`},
+			{`{"id":11,"op":"members"}`, `{"id":11,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}],"stale":true}`},
 		} {
 			c.send(test.request)
 			c.expect(test.response)

@@ -60,14 +60,21 @@ type testNode struct {
 // newNode returns a node that dials its peers, but can't be dialed.
 func (n *testNetwork) newNode(id string, peers ...string) *testNode {
 	node := n.newNodeWith(n.dial, id)
-	node.SetPeers("", members(peers...))
+	node.SetPeers(n.cluster, members(peers...))
 	return node
 }
 
 // newNodeWith returns a node without peers.
 func (n *testNetwork) newNodeWith(dial func(ctx context.Context, addr string) (net.Conn, error), id string) *testNode {
 	node := &testNode{}
-	node.Transport = New(Handshake{Cluster: n.cluster, From: id, Directory: "disk of " + id}, nil, dial, node.deliverLine, node.logLine)
+	cluster := n.cluster
+	admit := func(h Handshake) *api.Error {
+		if h.Cluster != cluster || h.To != id {
+			return api.Errorf(api.BadRequest, "not admitted")
+		}
+		return nil
+	}
+	node.Transport = New(id, admit, nil, dial, node.deliverLine, node.logLine)
 	n.t.Cleanup(node.Close)
 	return node
 }
@@ -92,7 +99,7 @@ func (d *testNode) connections() []*link {
 	return append([]*link{}, d.links...)
 }
 
-func (d *testNode) deliverLine(from, _ string, line []byte) error {
+func (d *testNode) deliverLine(from string, line []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if string(line) == "nonsense" {
@@ -150,7 +157,7 @@ func (n *testNetwork) connect(to, text string) *testConn {
 // join dials n1 and introduces itself as id.
 func (n *testNetwork) join(id string) *testConn {
 	n.t.Helper()
-	c := n.connect("n1", fmt.Sprintf(`{"protocol":1,"cluster":"c","from":%q,"to":"n1"}`+"\n", id))
+	c := n.connect("n1", fmt.Sprintf(`{"protocol":2,"cluster":"c","from":%q,"to":"n1"}`+"\n", id))
 	require.Nil(n.t, c.reply().Error)
 	return c
 }
@@ -352,7 +359,7 @@ func TestDial_BacksOffIfPeerHangsUp(t *testing.T) {
 func TestDial_LogsRejectionOnce(t *testing.T) {
 	const notNode = "it isn't a node, or this is the address of n2 for clients; correct the address"
 	for reply, reason := range map[string]string{
-		`{"protocol":1,"error":{"code":"bad_request","message":"try another"}}`:   "try another",
+		`{"protocol":2,"error":{"code":"bad_request","message":"try another"}}`:   "try another",
 		`{"id":0,"ok":false,"error":{"code":"bad_request","message":"no field"}}`: notNode,
 		"HTTP/1.1 400 Bad Request": notNode,
 	} {
@@ -377,7 +384,7 @@ func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 		n2, n3 := n.listen("n2"), n.listen("n3")
 		reject := func(l net.Listener) {
 			c := n.newConn(l.Accept())
-			c.send(`{"protocol":1,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")
+			c.send(`{"protocol":2,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")
 			synctest.Wait()
 		}
 		for range 5 {
@@ -389,7 +396,7 @@ func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 		require.Contains(t, log[0], "a flag is wrong")
 
 		c := n.newConn(n2.Accept())
-		c.send(`{"protocol":1}` + "\n")
+		c.send(`{"protocol":2}` + "\n")
 		time.Sleep(2 * maxPause)
 		c.Close()
 		reject(n2)
@@ -426,10 +433,9 @@ func TestConnection_PingsKeepItOpen(t *testing.T) {
 
 func TestHandshake_RejectsWithReason(t *testing.T) {
 	for name, handshake := range map[string]string{
-		"other version": `{"protocol":2,"cluster":"c","from":"n2","to":"n1"}`,
-		"other cluster": `{"protocol":1,"cluster":"d","from":"n2","to":"n1"}`,
-		"other node":    `{"protocol":1,"cluster":"c","from":"n2","to":"n3"}`,
-		"itself":        `{"protocol":1,"cluster":"c","from":"n1","to":"n1"}`,
+		"other version": `{"protocol":3,"cluster":"c","from":"n2","to":"n1"}`,
+		"other cluster": `{"protocol":2,"cluster":"d","from":"n2","to":"n1"}`,
+		"other node":    `{"protocol":2,"cluster":"c","from":"n2","to":"n3"}`,
 		"client":        `{"id":1,"op":"get","key":"x"}`,
 		"browser":       "GET / HTTP/1.1\r\n\r",
 	} {
@@ -524,8 +530,8 @@ func TestSetPeers_AlsoTriesGivenAddress(t *testing.T) {
 		moved := n.newNode("n2")
 		go moved.Serve(n.listen("elsewhere"))
 		n1 := n.newNodeWith(n.dial, "n1")
-		n1.operatorAddrs = []raft.Member{{ID: "n2", Peer: "elsewhere"}}
-		n1.SetPeers("", members("n2"))
+		n1.moved = []raft.Member{{ID: "n2", Peer: "elsewhere"}}
+		n1.SetPeers(n.cluster, members("n2"))
 		time.Sleep(2 * maxPause)
 		require.Equal(t, 1, n1.Connected())
 	})
@@ -536,19 +542,19 @@ func TestSetPeers_ChangesConnections(t *testing.T) {
 		n1, old := n.newNode("n1", "n2", "n3"), n.start("n2")
 		time.Sleep(2 * maxPause)
 		link := n1.connections()[0]
-		n1.SetPeers("", members("n1", "n2"))
+		n1.SetPeers(n.cluster, members("n1", "n2"))
 		synctest.Wait()
 		require.Same(t, link, n1.connections()[0], "n2 stays connected")
 
 		moved := n.newNode("n2")
 		go moved.Serve(n.listen("elsewhere"))
-		n1.SetPeers("", []raft.Member{{ID: "n2", Peer: "elsewhere"}})
+		n1.SetPeers(n.cluster, []raft.Member{{ID: "n2", Peer: "elsewhere"}})
 		time.Sleep(2 * maxPause)
 		n1.Send("n2", []byte("hello\n"))
 		require.Equal(t, []string{"n1: hello"}, moved.take())
 		require.Empty(t, old.connections())
 
-		n1.SetPeers("", nil)
+		n1.SetPeers(n.cluster, nil)
 		synctest.Wait()
 		require.Empty(t, n1.connections())
 		n.dials = nil
@@ -570,38 +576,4 @@ func TestSend_RepliesToNonMember(t *testing.T) {
 		synctest.Wait()
 		require.Empty(t, n1.connections())
 	})
-}
-
-func TestHandshake_RejectsLostDirectory(t *testing.T) {
-	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1"), n.start("n2")
-		n1.SetPeers("", []raft.Member{{ID: "n2", Peer: "n2", Directory: "lost disk"}})
-		n2.SetPeers("", members("n1"))
-		time.Sleep(time.Minute)
-		require.Regexp(t, `^can't connect to n2 at n2: .*lost disk.*$`, strings.Join(n1.log(), "\n"))
-		require.Regexp(t, `^can't connect to n1 at n1: .*lost disk.*$`, strings.Join(n2.log(), "\n"))
-		require.Empty(t, n1.NotMember())
-		require.Contains(t, n2.NotMember(), "lost disk")
-		require.Zero(t, n1.Connected()+n2.Connected())
-		n1.SetPeers("", []raft.Member{{ID: "n2", Peer: "n2", Directory: "disk of n2"}})
-		time.Sleep(2 * maxPause)
-		require.Equal(t, 1, n1.Connected())
-		require.Equal(t, 1, n2.Connected())
-	})
-}
-
-func TestSameCluster(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want bool
-	}{
-		{"c-1", "c-1", true},
-		{"c", "c-1", true}, // one has no leader yet
-		{"c-1", "c", true},
-		{"c-1", "c-2", false}, // created a second time
-		{"c-1", "d-1", false},
-		{"c", "cd", false},
-	} {
-		require.Equal(t, c.want, sameCluster(c.a, c.b), "%s %s", c.a, c.b)
-	}
 }

@@ -30,6 +30,19 @@ export function positions(text = '') {
   return entries
 }
 
+/** nameOf returns what people call a node: n1 for n1#5f0c9a17e2b4d638. */
+function nameOf(id) { return id?.split('#')[0] }
+
+/** named returns an event with names instead of IDs. A node that replaces one of the same name takes its place. */
+function named({ process, step, message, ...rest }) {
+  return {
+    ...rest,
+    process: process && { ...process, node: nameOf(process.node) },
+    step: step && { ...step, node: nameOf(step.node), after: { ...step.after, leader: nameOf(step.after?.leader) } },
+    message: message && { ...message, from: nameOf(message.from), to: nameOf(message.to) },
+  }
+}
+
 export class Recording {
   start = 0 // the first step
   end = 0
@@ -47,7 +60,7 @@ export class Recording {
 
   add(event) {
     this.end = Math.max(this.end, event.at)
-    const { at, cluster, process, step, store, message, command, faults } = event
+    const { at, cluster, process, step, store, message, command, faults } = named(event)
     if (cluster) this.cluster = cluster
     if (process) this.node(process.node).processes.push({ at, state: process.state })
     const begins = !this.moments.length, visible = step || command

@@ -1,0 +1,214 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"raftworkbook/common/trace"
+	"raftworkbook/common/wire"
+)
+
+// changeTimeout is how long a leader may take for a membership change before we ask again, and maxChange for how long
+// we do that.
+const (
+	changeTimeout = 10 * time.Second
+	maxChange     = 30 * time.Second
+)
+
+// firstNames returns the nodes to start with. Once members can change, these are all that have data, if any has.
+func (l *Lab) firstNames() []string {
+	var all, withData []string
+	for i := 1; i <= maxNodes; i++ {
+		name := fmt.Sprintf("n%d", i)
+		all = append(all, name)
+		if l.opt.Stage >= firstMembers && !isEmpty(filepath.Join(l.dataDir, name)) {
+			withData = append(withData, name)
+		}
+	}
+	if withData != nil {
+		return withData
+	}
+	return all[:l.opt.Nodes]
+}
+
+// foundOrResume makes the first node found a cluster of all nodes, unless one of them is in a cluster. Unlike the
+// command init, it needn't wait for other members, because the lab has started all that have data.
+func (l *Lab) foundOrResume(ctx context.Context) error {
+	var members []string
+	for _, n := range l.nodes() {
+		member, cluster, err := l.identify(ctx, n)
+		if err != nil {
+			return err
+		}
+		if cluster != "" {
+			return l.stopRemoved(ctx)
+		}
+		members = append(members, member)
+	}
+	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Value: new(strings.Join(members, ","))})
+	if err == nil {
+		l.await(ctx, connectTime, func(n *node) bool { return l.status(ctx, n)["cluster"] != "" })
+	}
+	return err
+}
+
+// stopRemoved stops the nodes that have data, but aren't members any more. Without a leader, all keep running.
+func (l *Lab) stopRemoved(ctx context.Context) error {
+	members, err := l.leadersMembers(ctx, leaderTime*time.Duration(l.opt.Pace))
+	if err != nil {
+		return nil
+	}
+	for _, m := range members { // a member may have lost its data
+		if _, err := l.findOrAdd(trace.Names(m.ID)); err != nil {
+			return err
+		}
+	}
+	l.setMembers(members)
+	return each(l.pick(func(n *node) bool { return !n.member }), l.kill)
+}
+
+// identify asks a node who it is. It returns ID=PEER/CLIENT, and the node's cluster.
+func (l *Lab) identify(ctx context.Context, n *node) (member, cluster string, err error) {
+	var status struct{ ID, Cluster string }
+	resp, err := l.admin(ctx, n, wire.Request{Op: "status"})
+	if err == nil {
+		err = json.Unmarshal(resp.Status, &status)
+	}
+	return addresses(Node{ID: status.ID, Peer: n.Peer, Client: n.Client}), status.Cluster, err
+}
+
+// leadersMembers asks the leader for the members, and waits up to limit for there to be one.
+func (l *Lab) leadersMembers(ctx context.Context, limit time.Duration) ([]wire.Member, error) {
+	for start := time.Now(); ; time.Sleep(pollPause) {
+		resp, err := l.admin(ctx, nil, wire.Request{Op: "members", Linearizable: true})
+		if err == nil || ctx.Err() != nil || time.Since(start) > limit {
+			return resp.Members, err
+		}
+	}
+}
+
+func (l *Lab) setMembers(members []wire.Member) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, n := range l.known {
+		n.member = len(n.idsAmong(members)) > 0
+	}
+}
+
+// idsAmong returns the IDs of the members with this node's name. While it's replaced, there are two.
+func (n *node) idsAmong(members []wire.Member) (ids []string) {
+	for _, m := range members {
+		if trace.Names(m.ID) == n.ID {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// runInit runs the stage's own command init.
+func runInit(ctx context.Context, l *Lab, a arguments) (string, error) {
+	line := []word{{text: "init"}}
+	for _, n := range a.nodes {
+		line = append(line, word{text: addresses(n.Node)})
+	}
+	if answer, err := runProgram(ctx, l, arguments{words: line}); err != nil || isError(answer) {
+		return answer, err
+	}
+
+	l.client.seen.Store(0) // the log may have begun again
+	members, err := l.leadersMembers(ctx, l.client.limit())
+	if err == nil {
+		l.setMembers(members)
+	}
+	return "ok", nil
+}
+
+// runMembers shows the leader's list. With @NODE, or without a leader, it shows a list that may be stale.
+func runMembers(ctx context.Context, l *Lab, a arguments) (string, error) {
+	r := wire.Request{Op: "members"}
+	if a.at == nil {
+		if members, err := l.leadersMembers(ctx, l.client.limit()); err == nil {
+			return l.answer(r, wire.Response{Members: members}, nil), nil
+		}
+	}
+	resp, err := l.send(ctx, a.at, r)
+	return l.answer(r, resp, err), nil
+}
+
+// runChange runs the commands that change the members. It starts the processes of new nodes if necessary, and leaves
+// those of removed nodes alone.
+func runChange(ctx context.Context, l *Lab, a arguments) (answer string, err error) {
+	add, remove := a.words, a.nodes
+	if a.command == "replace" {
+		add = a.words[1:]
+		if remove, err = l.list(ctx, a.words[:1]); err != nil {
+			return "", err
+		}
+	}
+	current, err := l.leadersMembers(ctx, l.client.limit())
+	if err != nil {
+		return "error " + l.explain(err), nil
+	}
+
+	var change []string
+	for _, n := range remove {
+		ids := n.idsAmong(current)
+		if ids == nil {
+			return "", fmt.Errorf("%s isn't a member; members lists them", n.ID)
+		}
+		change = append(change, "-"+strings.Join(ids, " -"))
+	}
+	for _, w := range add {
+		member, err := l.startNew(ctx, w.text)
+		if err != nil {
+			return "", err
+		}
+		change = append(change, "+"+member)
+		current = append(current, wire.Member{ID: w.text})
+	}
+
+	r := wire.Request{Op: "change", Value: new(strings.Join(change, " ")), TimeoutMS: changeTimeout.Milliseconds()}
+	resp, err := l.requestChange(ctx, r)
+	switch {
+	case err == nil:
+		l.setMembers(resp.Members)
+	case hasCode(err, "timeout"): // it may still succeed, so old and new ones count
+		l.setMembers(current)
+	}
+	return l.answer(r, resp, err), nil
+}
+
+// startNew starts a node unless it runs, and returns its ID=PEER/CLIENT.
+func (l *Lab) startNew(ctx context.Context, name string) (member string, err error) {
+	n, err := l.findOrAdd(name)
+	if err == nil && n.state() == "dead" {
+		err = l.startNode(ctx, n, nil)
+	}
+	if err == nil {
+		member, _, err = l.identify(ctx, n)
+	}
+	return member, err
+}
+
+// requestChange asks the leader for a membership change until it succeeds or is refused. It's safe to ask again for a
+// change that is in progress. After a timeout it isn't known whether the change will still succeed.
+func (l *Lab) requestChange(ctx context.Context, r wire.Request) (resp wire.Response, err error) {
+	var timedOut error
+	limit := l.client.limit()
+	for start := time.Now(); time.Since(start) < limit && ctx.Err() == nil; time.Sleep(retryPause) {
+		resp, err = l.admin(ctx, nil, r)
+		if hasCode(err, "timeout") || errors.Is(err, wire.ErrUnknown) {
+			timedOut = &wire.Error{Code: "timeout", Message: "the change isn't complete yet, and may still succeed; members shows it"}
+			limit = maxChange
+		} else if !otherNodeMay(err) {
+			return resp, err
+		}
+	}
+	return resp, cmp.Or(timedOut, err)
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"raftworkbook/common/files"
+)
+
+// defaultData returns the data directory for a node that listens at addrs, and creates its parents. Only an experiment
+// on one machine gets a default, because a node that starts in another working directory would have forgotten its log.
+func defaultData(name string, addrs ...string) (string, error) {
+	for _, addr := range addrs {
+		host, _, _ := net.SplitHostPort(addr)
+		if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			return "", fmt.Errorf("%s needs a directory for its log, because %s isn't a loopback address", name, addr)
+		}
+	}
+
+	parent := fmt.Sprintf(".data/stage%d", stage)
+	if err := os.MkdirAll(parent, 0o700); err != nil {
+		return "", err
+	}
+	var disk files.OS
+	return filepath.Join(parent, name), errors.Join(disk.SyncDir("."), disk.SyncDir(".data"))
+}
+
+// describeData returns the full path of a data directory, and says whether it's new.
+func describeData(dir string) string {
+	if full, err := filepath.Abs(dir); err == nil {
+		dir = full
+	}
+	if found, _ := os.ReadDir(dir); len(found) == 0 {
+		return dir + " (new)"
+	}
+	return dir + " (from an earlier run)"
+}

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"cmp"
+	"slices"
+
+	"raftworkbook/stage7-membership/api"
+)
+
+// A clusterPin keeps a client with one cluster, even if a node of another one takes over an address. That's the first
+// cluster that executes a request, and not the first that responds: a forgotten node of a dead cluster responds too.
+type clusterPin struct {
+	id     string // of the cluster that responded last
+	pinned bool   // id doesn't change any more
+}
+
+// clusterAt returns the cluster that a server must belong to, or "" for any. Only a server that New was given may be of
+// any, and only at first: an address that one cluster names may belong to another by now.
+func (c *Client) clusterAt(n *node) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.pin.pinned && slices.Contains(c.given, n) {
+		return c.Cluster
+	}
+	return cmp.Or(c.Cluster, c.pin.id)
+}
+
+// pinCluster learns from the response to r. It returns an error if another call has pinned another cluster meanwhile.
+func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noteCluster(resp)
+	executed := resp.OK && r.Kind() != api.Local
+	if !executed {
+		return nil
+	}
+	if resp.Cluster != c.pin.id {
+		return api.Errorf(api.Timeout, "cluster %s executed the request, but this client uses %s", resp.Cluster, c.pin.id)
+	}
+	c.pin.pinned = true
+	return nil
+}
+
+// noteCluster remembers which cluster has responded, unless one is pinned. The caller holds mu.
+func (c *Client) noteCluster(resp api.Response) {
+	rejected := resp.Error != nil && resp.Error.Code == api.WrongCluster
+	another := resp.Cluster != "" && resp.Cluster != c.pin.id
+	if another && !rejected && !c.pin.pinned {
+		c.pin.id = resp.Cluster
+		c.membersIndex = 0 // the indexes of two clusters can't be compared
+	}
+}

@@ -1,0 +1,44 @@
+package server
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/stage7-membership/storage"
+)
+
+// Recover makes a stopped node the only member of a new cluster, and returns the position of the last entry that it
+// had. moved has its name and new addresses, or is nil.
+//
+// This is outside of Raft: writes that the log lacks are lost, and all that it has will be committed. So node and
+// cluster get new IDs, which keep the old nodes and clients out. It's one record, so a crash leaves all or nothing.
+func Recover(wal *storage.WAL, saved storage.State, moved *raft.Member) (last raft.Entry, err error) {
+	options := raft.Options{ID: wal.Identity().ID, Random: rand.IntN}
+	core := raft.New(options, saved.HardState, saved.Snapshot, saved.Entries)
+	status := core.Status()
+	config, _ := core.Configuration()
+
+	name := api.Name(status.ID)
+	self := findMember(&config, status.ID)
+	if moved != nil {
+		self = *moved
+	}
+	switch {
+	case status.LastIndex == 0:
+		return last, fmt.Errorf("%s has no entries; use another node's directory", name)
+	case api.Name(self.ID) != name:
+		return last, fmt.Errorf("this directory belongs to %s; give its addresses as %[1]s=PEER/CLIENT", name)
+	}
+
+	self.ID = newNodeID(name)
+	alone := raft.Entry{
+		Index:  status.LastIndex + 1,
+		Term:   status.Term + 1,
+		Config: &raft.Configuration{Voters: []raft.Member{self}},
+	}
+	identity := storage.Identity{ID: self.ID, Cluster: randomID()}
+	err = wal.SaveIdentity(identity, raft.HardState{Term: alone.Term}, []raft.Entry{alone})
+	return raft.Entry{Index: status.LastIndex, Term: status.LastTerm}, err
+}
