@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab"
 	"raftworkbook/common/linear"
 	"raftworkbook/stage7-membership/client"
 )
@@ -67,6 +69,54 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 func TestCluster_ReplacesEveryNode(t *testing.T) {
 	t.Parallel()
 	requireMembershipChanges(t, "add n4 n5", "remove n1 n2", "replace n3 n6")
+}
+
+func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	block := []byte("100\n") // of ports; another lab could take a low one between the two runs
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ports"), block, 0o644))
+	for _, lines := range [][]string{{"run put x kept => ok", "replace n1 n2 => ok"}, {"run get x => kept"}} {
+		l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Dir: dir, Out: t.Output()})
+		require.NoError(t, err)
+		defer l.Close()
+		require.Len(t, l.Nodes(), 1)
+		for _, line := range lines {
+			_, err := l.Run(t.Context(), line)
+			require.NoError(t, err, line)
+		}
+		require.NoError(t, l.Close())
+	}
+}
+
+func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
+	t.Parallel()
+	l, addr := startLab(t)
+	n1, n3 := l.Nodes()[0], l.Nodes()[2]
+	member := "n3=" + n3.Peer + "/" + n3.Client
+	for _, step := range []struct{ line, answer string }{
+		{"run remove N3", `^error .*"N3" isn't a member; the members are n1 n2 n3$`},
+		{"run remove n3", `^removed n3\nn1 +voter .*\nn2 +voter .*$`},
+		{"run add " + member, `^added n3\n`},
+		{"run add " + member, `^nothing changed`},
+		{"kill n3", "ok"},
+		{"wipe n3", "ok"},
+		{"restart n3", "ok"},
+		{"run add " + member, `^error .*run: replace n3 n3=`},
+		{"run replace n3 " + member, `^removed n3, added n3\n`},
+		{"run replace n3 " + strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`},
+		{"kill n2 n3", "ok"},
+		{"run members -timeout 2s -servers " + addr, `\nThis list may be stale`},
+		{"run recover -data " + n1.Dir, `^error .*another process`},
+		{"kill n1", "ok"},
+		{"run recover -data " + n1.Dir, `^n1 is the only member of the new cluster`},
+		{"restart n1", "ok"},
+		{"run members", `^n1 +voter .*$`},
+	} {
+		answer, err := l.Run(t.Context(), step.line)
+		require.NoError(t, err, step.line)
+		require.Regexp(t, step.answer, answer, step.line)
+	}
 }
 
 func TestSoak_ClusterReplacesEveryNodeRepeatedly(t *testing.T) {

@@ -153,7 +153,8 @@ func TestMembers_AreAddedAndRemoved(t *testing.T) {
 
 	run(t, l, "kill n2 => ok")
 	requireErrors(t, l, []wrongLine{{"restart n2", `there is no node "n2"; the nodes are n1, n3, n6, n7`}})
-	run(t, l, "replace n3 n2 => ok", "members => n1 voter n2 voter n6 voter n7 voter", "kill n3 => ok", "kill n6 => ok")
+	requireErrors(t, l, []wrongLine{{"replace n3 n2", "n3 isn't a member"}, {"restart n1 among n1", "use init, add or remove"}})
+	run(t, l, "add n2 => ok", "members => n1 voter n2 voter n6 voter n7 voter", "kill n3 => ok", "kill n6 => ok")
 	require.Equal(t, []string{"n1", "n2", "n6", "n7"}, l.ids())
 }
 

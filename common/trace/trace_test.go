@@ -162,3 +162,12 @@ func TestEvent_CountsOmittedItems(t *testing.T) {
 	require.Contains(t, hostile("x").String(), "     ...       and 68 more\n")
 	require.Equal(t, "n1   persist   "+strings.Repeat("é", 160)+"...\n", Event{Node: "n1", Persist: strings.Repeat("é", 161)}.String())
 }
+
+func TestEvent_TextHasNamesAndJSONHasIDs(t *testing.T) {
+	const id = "n1#5f0c9a17e2b4d638"
+	e := Event{Node: id, Inputs: []Input{{Kind: "recv", From: id}}, After: State{Node: id, Leader: id},
+		Because: []string{"voted for " + id}, Send: []Message{{From: id, To: id}}}
+	require.NotContains(t, e.String(), "#")
+	require.Contains(t, e.String(), "leader=n1")
+	require.Equal(t, 6, strings.Count(string(e.Line()), `"`+id+`"`))
+}

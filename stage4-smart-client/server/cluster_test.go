@@ -336,3 +336,12 @@ func TestParseCluster_ExplainsMistakes(t *testing.T) {
 		require.ErrorContains(t, err, test.message)
 	}
 }
+
+func TestReaches_AllowsWildcardsAndHostNames(t *testing.T) {
+	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {
+		require.True(t, reaches("10.0.0.1:1", listener), listener)
+	}
+	for _, listener := range []string{"10.0.0.1:2", ":2", "127.0.0.1:1"} {
+		require.False(t, reaches("10.0.0.1:1", listener), listener)
+	}
+}

@@ -22,7 +22,6 @@ import (
 	"raftworkbook/common/files/crash"
 	"raftworkbook/common/memnet"
 	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/server"
 )
 
@@ -757,9 +756,10 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n, err := server.NewNode(server.Config{ID: "n1", Bootstrap: []raft.Member{{ID: "n1", Client: l.Addr().String()}}, Data: "data", Files: crash.New(1), Logf: t.Logf,
+	n, err := server.NewNode(server.Config{ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: crash.New(1), Logf: t.Logf,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
+	require.Nil(t, n.Init(n.Status().ID+"=n1:1/n1:2"))
 	n.Lead()
 	s := server.New(n)
 	served := make(chan error)

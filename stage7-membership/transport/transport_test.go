@@ -577,3 +577,16 @@ func TestSend_RepliesToNonMember(t *testing.T) {
 		require.Empty(t, n1.connections())
 	})
 }
+
+// The command init waits that long for a cluster that misses a member.
+func TestDial_IsRepeatedWithinRedialTime(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.newNode("n1", "n2")
+		time.Sleep(time.Minute)
+		n1.Close()
+		require.Greater(t, len(n.dials), 50)
+		for i, at := range n.dials[1:] {
+			require.Less(t, at.Sub(n.dials[i]), api.RedialTime)
+		}
+	})
+}

@@ -38,7 +38,7 @@ function named({ process, step, message, ...rest }) {
   return {
     ...rest,
     process: process && { ...process, node: nameOf(process.node) },
-    step: step && { ...step, node: nameOf(step.node), after: { ...step.after, leader: nameOf(step.after?.leader) } },
+    step: step && { ...step, node: nameOf(step.node) },
     message: message && { ...message, from: nameOf(message.from), to: nameOf(message.to) },
   }
 }
