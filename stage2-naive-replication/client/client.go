@@ -21,19 +21,20 @@ const callTimeout = 10 * time.Second
 
 // A Client talks to one server. It connects when a call needs a connection.
 type Client struct {
+	// Dial connects to a server, by default over TCP. Set it before the first call.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	addr   string
 	lastID atomic.Uint64
 	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
 	current chan *conn
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
-	// dial can be replaced in tests.
-	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // New returns a client of the server at addr. It doesn't connect yet.
 func New(addr string) *Client {
-	c := &Client{addr: addr, current: make(chan *conn, 1), dial: new(net.Dialer).DialContext}
+	c := &Client{addr: addr, current: make(chan *conn, 1), Dial: new(net.Dialer).DialContext}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.current <- nil
 	return c
@@ -106,7 +107,7 @@ func (c *Client) connect(ctx context.Context) (*conn, *api.Error) {
 	if current != nil && current.alive() {
 		return current, nil
 	}
-	fresh, err := c.dial(ctx, "tcp", c.addr)
+	fresh, err := c.Dial(ctx, "tcp", c.addr)
 	if err != nil {
 		return nil, c.unreachable(err)
 	}

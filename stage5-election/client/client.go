@@ -28,6 +28,8 @@ const maxNodes = 64
 
 // A Client talks to a cluster and remembers the leader.
 type Client struct {
+	// Dial connects to a server, by default over TCP. Set it before the first call.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// MaxStaleness is how stale the response to a read may be, in whole milliseconds. 0 asks for linearizable reads,
 	// which only the leader can answer. Set it before the first call.
 	MaxStaleness time.Duration
@@ -37,8 +39,6 @@ type Client struct {
 	session chan *session
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
-	// dial can be replaced in tests.
-	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// intN can be replaced in tests.
 	intN func(n int) int
 
@@ -58,7 +58,7 @@ type node struct {
 
 // New returns a client of the cluster with these servers, at least one. It doesn't connect yet.
 func New(servers ...string) *Client {
-	c := &Client{session: make(chan *session, 1), dial: new(net.Dialer).DialContext, intN: rand.IntN}
+	c := &Client{session: make(chan *session, 1), Dial: new(net.Dialer).DialContext, intN: rand.IntN}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session <- nil
 	for _, addr := range servers {
@@ -181,7 +181,7 @@ func (n *node) connect(ctx context.Context) (*conn, *api.Error) {
 	if current != nil && current.alive() {
 		return current, nil
 	}
-	fresh, err := n.client.dial(ctx, "tcp", n.addr)
+	fresh, err := n.client.Dial(ctx, "tcp", n.addr)
 	if err != nil {
 		return nil, n.unreachable(err)
 	}

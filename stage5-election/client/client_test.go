@@ -39,7 +39,7 @@ func withServer(t *testing.T, test func(t *testing.T, c *testClient)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &testClient{Client: New("n1"), t: t}
-		c.dial = c.network.DialContext
+		c.Dial = c.network.DialContext
 		c.listen()
 		t.Cleanup(func() { c.listener.Close() })
 		t.Cleanup(c.Close)
@@ -216,9 +216,9 @@ func TestClient_ContextEndsCall(t *testing.T) {
 		code  string
 		block func(c *testClient)
 	}{
-		{"dialing", api.Unavailable, func(c *testClient) { c.dial = hangingDial }},
+		{"dialing", api.Unavailable, func(c *testClient) { c.Dial = hangingDial }},
 		{"waiting for another dial", api.Unavailable, func(c *testClient) {
-			c.dial = hangingDial
+			c.Dial = hangingDial
 			c.get(c.t.Context(), "other")
 			synctest.Wait()
 		}},
@@ -629,7 +629,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 		name  string
 		block func(c *testClient)
 	}{
-		{"dialing", func(c *testClient) { c.dial = hangingDial }},
+		{"dialing", func(c *testClient) { c.Dial = hangingDial }},
 		{"waiting to be sent", func(c *testClient) { c.fillQueue() }},
 		{"waiting for the response", func(c *testClient) {}},
 	} {
@@ -664,7 +664,7 @@ func (s slowConn) Read(b []byte) (int, error) {
 
 func TestClose_WaitsForGoroutines(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := c.network.DialContext(ctx, network, addr)
 			return slowConn{conn}, err
 		}

@@ -48,7 +48,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeCluster{Client: New(names...), t: t, started: time.Now(), handlers: map[string]handler{},
 			closers: map[string][]func() error{}}
-		c.dial, c.intN = c.network.DialContext, pickFirst
+		c.Dial, c.intN = c.network.DialContext, pickFirst
 		t.Cleanup(func() {
 			c.Close()
 			for _, name := range names {

@@ -114,7 +114,7 @@ func TestWrite_AsksNextServerForLeader(t *testing.T) {
 func TestWrite_FollowsRedirectToUnknownServer(t *testing.T) {
 	withCluster(t, []handler{redirectTo("n4"), nil, nil, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		alone := New("n1")
-		alone.dial = c.network.DialContext
+		alone.Dial = c.network.DialContext
 		defer alone.Close()
 		require.NoError(t, alone.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n4"}, c.asked(api.Put))
@@ -192,7 +192,7 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
 				withCluster(t, []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}, func(t *testing.T, c *fakeCluster) {
 					if tc.name == "unreachable" {
-						c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+						c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 							if addr == "n1" {
 								<-ctx.Done()
 								return nil, ctx.Err()
@@ -395,7 +395,7 @@ func TestRetry_OneConnectionPerServer(t *testing.T) {
 		c.MaxStaleness = time.Second // so that any server may respond
 		var mu sync.Mutex
 		dialed := map[string]int{}
-		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			mu.Lock()
 			dialed[addr]++
 			mu.Unlock()
@@ -617,7 +617,7 @@ func TestRetry_BackoffSpreadsClients(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range clients {
 			other := New("n1")
-			other.dial, other.intN = c.network.DialContext, seeded(uint64(i))
+			other.Dial, other.intN = c.network.DialContext, seeded(uint64(i))
 			t.Cleanup(other.Close)
 			all.Go(func() { other.Get(t.Context(), "k") })
 		}

@@ -141,7 +141,7 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 	withCluster(t, []handler{listMembers("10.0.0.1")}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		c.nodes, c.given = c.nodes[:1], c.given[:1]
-		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr != "n1" {
 				return hangingDial(ctx, network, addr)
 			}
