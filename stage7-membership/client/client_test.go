@@ -22,7 +22,6 @@ import (
 	"raftworkbook/common/files/crash"
 	"raftworkbook/common/memnet"
 	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/server"
 )
 
@@ -40,7 +39,7 @@ func withServer(t *testing.T, test func(t *testing.T, c *testClient)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := &testClient{Client: New("n1"), t: t}
-		c.dial = c.network.DialContext
+		c.Dial = c.network.DialContext
 		c.onConnect = func(*node) {}
 		c.listen()
 		t.Cleanup(func() { c.listener.Close() })
@@ -218,9 +217,9 @@ func TestClient_ContextEndsCall(t *testing.T) {
 		code  string
 		block func(c *testClient)
 	}{
-		{"dialing", api.Unavailable, func(c *testClient) { c.dial = hangingDial }},
+		{"dialing", api.Unavailable, func(c *testClient) { c.Dial = hangingDial }},
 		{"waiting for another dial", api.Unavailable, func(c *testClient) {
-			c.dial = hangingDial
+			c.Dial = hangingDial
 			c.get(c.t.Context(), "other")
 			synctest.Wait()
 		}},
@@ -454,8 +453,9 @@ func TestClient_ReportsWhyServerClosed(t *testing.T) {
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
+		disk := crash.New(1) // with another, it would be another cluster
 		for range 5 {
-			stop := startServer(t, c.listener)
+			stop := startServer(t, c.listener, disk)
 			err := c.Put(t.Context(), "k", "v")
 			stop()
 			require.NoError(t, err)
@@ -466,7 +466,7 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 
 func TestClient_ReconnectsAfterIdleTimeout(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		defer startServer(t, c.listener)()
+		defer startServer(t, c.listener, crash.New(1))()
 		for range 2 { // longer than the client's timeouts, shorter than the server's idle timeout
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			time.Sleep(2 * time.Minute)
@@ -631,7 +631,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 		name  string
 		block func(c *testClient)
 	}{
-		{"dialing", func(c *testClient) { c.dial = hangingDial }},
+		{"dialing", func(c *testClient) { c.Dial = hangingDial }},
 		{"waiting to be sent", func(c *testClient) { c.fillQueue() }},
 		{"waiting for the response", func(c *testClient) {}},
 	} {
@@ -666,7 +666,7 @@ func (s slowConn) Read(b []byte) (int, error) {
 
 func TestClose_WaitsForGoroutines(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := c.network.DialContext(ctx, network, addr)
 			return slowConn{conn}, err
 		}
@@ -684,7 +684,7 @@ func newTCPClient(t *testing.T) (c *Client, addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	t.Cleanup(startServer(t, l))
+	t.Cleanup(startServer(t, l, crash.New(1)))
 	c = New(l.Addr().String())
 	t.Cleanup(c.Close)
 	return c, l.Addr().String()
@@ -756,10 +756,11 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 }
 
 // startServer serves l until the returned function is called.
-func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n, err := server.NewNode(server.Config{ID: "n1", Bootstrap: []raft.Member{{ID: "n1", Client: l.Addr().String()}}, Data: "data", Files: crash.New(1), Logf: t.Logf,
+func startServer(t *testing.T, l net.Listener, disk *crash.Disk) (stop func()) {
+	n, err := server.NewNode(server.Config{ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: disk, Logf: t.Logf,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
+	require.Nil(t, n.Init(n.Status().ID+"=n1:1/n1:2"))
 	n.Lead()
 	s := server.New(n)
 	served := make(chan error)
