@@ -361,7 +361,7 @@ func (c *checker) sending(n *node, messages []Message) {
 		}
 		if int(m.Appended) > len(n.chain) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has persisted only %d entries", n.id, m.Body, m.To, len(n.chain))
-		} else if to := c.leaders[m.Term]; to != nil && to.leads == m.Term && int(m.Appended) <= len(to.chain) &&
+		} else if to := c.node(m.To); to != nil && to.leads == m.Term && int(m.Appended) <= len(to.chain) &&
 			to.prefix(int(m.Appended)) != n.prefix(int(m.Appended)) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has a different log up to there", n.id, m.Body, m.To)
 		}
