@@ -18,7 +18,7 @@ func (s *simulation) recovered() bool {
 		if n.state.Role != leader || n.state.Term != s.stableTerm {
 			s.checker.violated(StableLeadership, "%s is %s in term %d, but all voters were up to date in term %d", n.id, n.state.Role, n.state.Term, s.stableTerm)
 		}
-		return s.now > s.stableSince+stablePeriod
+		return s.now > s.stableSince+stablePeriod && s.laggard() == "" // the leader may just have abandoned a change
 	case !s.clients.done || s.owesRead():
 		return false
 	case s.deaf != nil || s.laggard() != "":
