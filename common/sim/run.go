@@ -72,7 +72,8 @@ func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) 
 func (s *simulation) report(traced *simulation) string {
 	v := s.checker.violations[len(s.checker.violations)-1]
 	text := fmt.Sprintf("%s is violated at event %d of seed %d (to replay it: go test %s -run Sim -seed=%d): %s\n\n%+v\n\n%s",
-		v.property, v.event, s.seed, packagePath(s.algorithm), s.seed, trace.Names(v.text), s.conditions, traced.text(lastEvents))
+		v.property, v.event, s.seed, packagePath(s.algorithm), s.seed, trace.Names(v.text),
+		s.conditions, traced.text(lastEvents))
 	if !slices.Contains(traced.checker.violations, v) {
 		text += "The trace is of a different run: the algorithm isn't deterministic, or does something else when it explains itself.\n"
 	}

@@ -15,13 +15,15 @@ type scenePart struct {
 
 // firstScene shows what a leader, a term and a committed entry are.
 var firstScene = []scenePart{
-	{0, candidate, []string{"# Five nodes keep copies of the same data. They need a leader. NODE has founded the cluster, and asks the others for their votes."}},
+	{0, candidate, []string{"# Five nodes keep copies of the same data. They need a leader. " +
+		"NODE has founded the cluster, and asks the others for their votes."}},
 	{0, (*Cluster).leader, []string{"# A majority has voted for NODE, so it’s the leader of a new term. Its heartbeats keep the others from starting another election."}},
 	{200 * time.Millisecond, settled, []string{"# A client sends a write to the leader.", "put x 1"}},
 	{0, uncommitted, []string{"# NODE adds the write to its log, and sends it to the others. It’s dashed, because it could still get lost."}},
 	{0, settled, []string{"# A majority has stored it, so it’s committed. Now the client gets its answer: the write will survive any crash of two nodes."}},
 	{300 * time.Millisecond, settled, []string{"# Then the leader crashes.", "kill leader"}},
-	{0, candidate, []string{"# The others hear no heartbeats any more. NODE asks whether they would vote for it, and then starts an election."}},
+	{0, candidate, []string{"# The others hear no heartbeats any more. " +
+		"NODE asks whether they would vote for it, and then starts an election."}},
 	{0, (*Cluster).leader, []string{"# NODE leads the next term, and has everything that was committed. That’s Raft."}},
 	{200 * time.Millisecond, settled, []string{"# Your turn! Select a node to kill, pause or isolate it. You can also drag the timeline back, and change the past."}},
 }

@@ -36,7 +36,9 @@ func (r *Raft) requestVotes() {
 	r.countVotes()
 }
 
-// handleRequestVote implements the receiver's steps in the RequestVote box of Figure 2.
+// handleRequestVote implements the receiver's steps in the RequestVote box of Figure 2. Only the first grant of a vote
+// resets the election timer. A candidate that hears no replies asks again and again, and would otherwise keep its
+// voters from ever starting an election.
 func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 	granted := false
 	switch {
@@ -50,8 +52,6 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 		r.because("2. (§5.4.1) a log that ends at %d@%d is less up-to-date", v.LastLogIndex, v.LastLogTerm)
 	default:
 		granted = true
-		// Only the first grant resets the timer. A candidate that hears no replies asks again and again, and would keep
-		// its voters from ever starting an election.
 		if r.votedFor == None {
 			r.votedFor = m.From
 			r.resetElectionTimer()

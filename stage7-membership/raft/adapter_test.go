@@ -232,8 +232,8 @@ func idsOf(members []Member) (ids []string) {
 }
 
 func raftSnapshot(s sim.Snapshot) Snapshot {
-	return Snapshot{LastIncludedIndex: Index(s.Index), LastIncludedTerm: Term(s.Term), Data: s.Data,
-		Config: Configuration{Voters: members(s.Config.Voters...), Next: members(s.Config.Next...), Joint: s.Config.Joint}}
+	c := Configuration{Voters: members(s.Config.Voters...), Next: members(s.Config.Next...), Joint: s.Config.Joint}
+	return Snapshot{LastIncludedIndex: Index(s.Index), LastIncludedTerm: Term(s.Term), Data: s.Data, Config: c}
 }
 
 func simMessages(messages []Message) []sim.Message {
