@@ -1,15 +1,12 @@
 package storage
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
 
-	"raftworkbook/common/files"
 	"raftworkbook/stage6-compaction/raft"
 )
 
@@ -104,22 +101,37 @@ func (w *WAL) dropEntries(snapshot raft.Index) error {
 // startFile continues the log in a new file, which replaces the older of the two. While it writes the new file, an
 // error leaves the log as it is. Later errors are permanent.
 func (w *WAL) startFile(snapshot raft.Index) error {
-	text := encodeLine(logHeader{w.header, snapshot})
-	text = append(text, encodeLine(record{HardState: &w.hardState})...)
-	path := filepath.Join(w.dir, newLogName)
-	if err := writeFile(w.sys, path, text); err != nil {
+	text := encodeLine(logHeader{
+		header:         w.header,
+		Number:         w.number + 1,
+		PreviousSize:   w.end,
+		NeededSnapshot: snapshot,
+		HardState:      w.hardState,
+	})
+	temporary := filepath.Join(w.dir, newLogName)
+	if err := writeFile(w.sys, temporary, text); err != nil {
 		return err
 	}
-	next := 1 - w.current
-	w.err = w.sys.Rename(path, w.path(next))
-	if w.err == nil {
-		w.err = w.sys.SyncDir(w.dir)
-	}
-	if w.err == nil {
-		w.err = w.openFile(next)
-	}
-	w.end, w.size, w.previousIndex = int64(len(text)), int64(len(text)), w.lastIndex
+
+	w.number++
+	w.end = int64(len(text))
+	w.size = w.end
+	w.previousIndex = w.lastIndex
+	w.err = w.switchFile(temporary, w.path(w.number))
 	return w.err
+}
+
+// switchFile renames a file, and makes it the one to which Save appends.
+func (w *WAL) switchFile(from, to string) (err error) {
+	if err := w.sys.Rename(from, to); err != nil {
+		return err
+	}
+	if err := w.sys.SyncDir(w.dir); err != nil {
+		return err
+	}
+	w.file.Close()
+	w.file, err = w.sys.Open(to)
+	return err
 }
 
 // NeedsSnapshot reports whether the log has grown by more than limit bytes since the last snapshot, and by more than
@@ -131,52 +143,51 @@ func (w *WAL) NeedsSnapshot(limit int64) bool {
 // Size returns how many bytes of the log's last file are in use.
 func (w *WAL) Size() int64 { return w.end }
 
-// loadSnapshot combines the log with the snapshot, and cleans up after a crash.
+// loadSnapshot combines the log with the snapshot. It returns an error if something is missing between them.
 func (w *WAL) loadSnapshot(saved record) (State, error) {
-	state := State{HardState: *saved.HardState}
-	w.hardState = state.HardState
-	err := removeTemporary(w.sys, w.dir)
+	path := filepath.Join(w.dir, snapshotName)
+	s, err := w.readSnapshot(path)
 	if err != nil {
-		return state, err
+		return State{}, err
 	}
-	if state.Snapshot, err = w.readSnapshot(); err == nil {
-		state.Entries, err = retainedEntries(saved, state.Snapshot)
+
+	needed := saved.NeededSnapshot
+	if len(saved.Entries) > 0 {
+		needed = max(needed, saved.Entries[0].Index-1)
 	}
-	if err != nil {
-		return state, fmt.Errorf("%s: %w", filepath.Join(w.dir, snapshotName), err)
+	if needed > s.LastIncludedIndex {
+		return State{}, damaged(path, "the log needs a snapshot up to entry %d, and that is missing", needed)
 	}
-	if len(state.Entries) < len(saved.Entries) {
-		err = w.dropEntries(state.Snapshot.LastIncludedIndex)
+	if s.LastIncludedTerm > saved.Term { // a node saves the term first
+		return State{}, damaged(path, "it has term %d, which is missing from the log", s.LastIncludedTerm)
 	}
-	return state, err
+	return State{HardState: *saved.HardState, Snapshot: s, Entries: retainedEntries(saved.Entries, s)}, nil
 }
 
 // readSnapshot returns an empty snapshot if there is none. A damaged one is an error, because the log no longer has the
 // entries that it covers.
-func (w *WAL) readSnapshot() (s raft.Snapshot, err error) {
-	text, err := readAll(w.sys, filepath.Join(w.dir, snapshotName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
+func (w *WAL) readSnapshot(path string) (s raft.Snapshot, err error) {
+	if found, err := exists(w.sys, path); err != nil || !found {
+		return s, err
 	}
+	text, err := readAll(w.sys, path)
 	if err != nil {
 		return s, err
 	}
-	n := bytes.IndexByte(text, '\n') + 1
-	first, data := text[:n], text[n:]
-	found, err := parseHeader(first)
-	if err != nil {
-		return s, err
-	}
-	if found != w.header {
-		return s, errors.New("it doesn't belong to the log beside it; " +
-			"put back the right snapshot, or run the cluster without this node")
-	}
+	first := firstLine(text)
+	data := text[len(first):]
+
 	var h snapshotHeader
-	err = json.Unmarshal(first[len(noChecksum):], &h)
-	if err != nil || h.Size != len(data) || h.Checksum != checksum(data) {
-		return s, errors.New("damaged, so acknowledged data is lost; " +
-			"run the cluster without this node, because an empty directory isn't safe either")
+	if line, ok := decodeLine(first); !ok || json.Unmarshal(line, &h) != nil {
+		return s, damaged(path, "its header is damaged")
 	}
+	if h.header != w.header {
+		return s, damaged(path, "it doesn't belong to the log beside it")
+	}
+	if h.Size != len(data) || h.Checksum != checksum(data) {
+		return s, damaged(path, "damaged")
+	}
+
 	w.snapshotSize = int64(len(data))
 	return raft.Snapshot{
 		LastIncludedIndex: h.LastIncludedIndex,
@@ -187,29 +198,42 @@ func (w *WAL) readSnapshot() (s raft.Snapshot, err error) {
 
 // retainedEntries returns the log's entries, which may begin before the snapshot's end. After a crash in
 // InstallSnapshot, they may also end before it or conflict with it. Then the snapshot replaces them all (Figure 13, 7).
-func retainedEntries(saved record, s raft.Snapshot) ([]raft.Entry, error) {
-	end, needed, entries := s.LastIncludedIndex, saved.NeededSnapshot, saved.Entries
-	if len(entries) > 0 {
-		needed = max(needed, entries[0].Index-1)
-	}
-	if needed > end {
-		return nil, fmt.Errorf("the log needs a snapshot up to entry %d, and the snapshot ends at %d, so acknowledged entries are lost; "+
-			"put back the right snapshot, or run the cluster without this node", needed, end)
-	}
-	follow := len(entries) > 0 && entries[0].Index > end
-	overlap := slices.ContainsFunc(entries, func(e raft.Entry) bool { return e.Index == end && e.Term == s.LastIncludedTerm })
+func retainedEntries(entries []raft.Entry, s raft.Snapshot) []raft.Entry {
+	follow := len(entries) > 0 && entries[0].Index > s.LastIncludedIndex
+	overlap := slices.ContainsFunc(entries, func(e raft.Entry) bool {
+		return e.Index == s.LastIncludedIndex && e.Term == s.LastIncludedTerm
+	})
 	if follow || overlap {
-		return entries, nil
+		return entries
 	}
-	return nil, nil
+	return nil
 }
 
-// removeTemporary removes the files that a crash left incomplete.
-func removeTemporary(sys files.System, dir string) error {
+// finishInstall writes the record that a crash in InstallSnapshot has left out. Even a log without entries needs it,
+// or the loss of the snapshot would go unnoticed.
+func (w *WAL) finishInstall(saved record, state State) error {
+	last := state.Snapshot.LastIncludedIndex
+	replacesLog := len(state.Entries) == 0
+	recorded := len(saved.Entries) == 0 && saved.NeededSnapshot == last
+	if !replacesLog || recorded {
+		return nil
+	}
+	w.noteRepair(w.path(w.number), "finished installing the snapshot up to entry %d", last)
+	return w.dropEntries(last)
+}
+
+// removeTemporary removes the files that never got their final names.
+func (w *WAL) removeTemporary() error {
 	for _, name := range []string{newLogName, takenName, receivedName} {
-		if err := sys.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		path := filepath.Join(w.dir, name)
+		err := w.sys.Remove(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
 			return err
 		}
+		w.noteRepair(path, "removed this leftover temporary file")
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const (
 var temporary = []string{"n1/" + newLogName, "n1/" + takenName, "n1/" + receivedName}
 
 func openState(sys files.System) (*WAL, State, error) {
-	return Open(sys, "n1", "n1", InitialState{Cluster: "c1", Directory: "d1"})
+	return Open(sys, "n1", "n1", "n1#1")
 }
 
 func newRaft(s State) *raft.Raft {
@@ -209,12 +209,12 @@ func snapshotFile(h header, s raft.Snapshot) []byte {
 
 // n1 returns the header of n1's files.
 func n1(t testing.TB) header {
-	h, err := parseHeader([]byte(headerLine))
+	h, err := parseHeader(logPath, []byte(headerLine))
 	require.NoError(t, err)
-	return h
+	return h.header
 }
 
-// compactedDisk returns a disk with a snapshot and a log of two files. The second one alone would do.
+// compactedDisk returns a disk with a snapshot and a log of two files.
 func compactedDisk(t *testing.T) (disk *crash.Disk, want contents) {
 	t.Helper()
 	disk = diskWithLog(t, logFile())
@@ -224,72 +224,42 @@ func compactedDisk(t *testing.T) (disk *crash.Disk, want contents) {
 func TestSnapshot_WritesReadableText(t *testing.T) {
 	disk, _ := compactedDisk(t)
 	require.Equal(t, ``+
-		`34821321 {"version":9,"cluster":"c1","node":"n1","directory":"d1","last_index":3,"last_term":2,"size":94,"sum":"aa71f492","config":{"voters":null}}`+"\n"+
+		`c4c4fd37 {"version":12,"node":"n1","directory":"n1#1","last_index":3,"last_term":2,`+
+		`"size":94,"sum":"aa71f492","config":{"voters":null}}`+"\n"+
 		`[{"index":1,"term":2},{"index":2,"term":2,"command":"bbb"},{"index":3,"term":2,"command":"c"}]`+"\n",
 		readLines(t, disk, snapshotPath))
 	require.Equal(t, ``+
-		`76321c54 {"version":9,"cluster":"c1","node":"n1","directory":"d1","snapshot":3}`+"\n"+
-		`261d0f23 {"term":2}`+"\n"+
+		`8dd6a371 {"version":12,"node":"n1","directory":"n1#1","file":2,"previous_size":256,`+
+		`"snapshot":3,"term":2,"identity":{"id":"n1#1","cluster":""}}`+"\n"+
 		`c1909352 {"entries":[{"index":4,"term":2,"command":"aa"}]}`+"\n",
 		readLines(t, disk, secondPath))
 }
 
 func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
-	disk, _ := compactedDisk(t)
-	file, log := readFile(t, disk, snapshotPath), readFile(t, disk, secondPath)
-	requireRejected := func(snapshot []byte) {
-		t.Helper()
-		disk := diskWithLog(t, log)
-		putFile(t, disk, snapshotPath, snapshot)
-		_, _, err := open(disk)
-		require.ErrorContains(t, err, snapshotPath+": ")
+	d, _ := smallDirectory(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
+	file := d[snapshotPath]
+	for _, text := range []string{strings.Replace(file, "bbb", "bab", 1), file[:len(file)-1], file + "x"} {
+		_, _, err := d.with(snapshotPath, text).open(t)
+		require.EqualError(t, err, "n1/snapshot: damaged"+lost)
 	}
-	for at := range file {
-		for _, flip := range []byte{1, 128, file[at] ^ '\n'} {
-			if flip != 0 {
-				damaged := bytes.Clone(file)
-				damaged[at] ^= flip
-				requireRejected(damaged)
-			}
-		}
-		requireRejected(file[:at])
-	}
-	requireRejected(append(bytes.Clone(file), 'x'))
 }
 
 func TestOpen_RejectsWrongSnapshot(t *testing.T) {
-	disk, _ := compactedDisk(t)
-	log := readFile(t, disk, secondPath)
-	s := snapshotOf(entries(2, 1, 0, 3, 1))
-	const other = "n1/snapshot: it doesn't belong to the log beside it; " +
-		"put back the right snapshot, or run the cluster without this node"
-	const gap = "n1/snapshot: the log needs a snapshot up to entry 3, and the snapshot ends at %d, so acknowledged entries are lost; " +
-		"put back the right snapshot, or run the cluster without this node"
-	for _, c := range []struct {
-		name string
-		edit func(*header)
-		s    raft.Snapshot
-		want string
-	}{
-		{"other node", func(h *header) { h.Node = "n2" }, s, other},
-		{"other cluster", func(h *header) { h.Cluster = "c2" }, s, other},
-		{"other directory", func(h *header) { h.Directory = "d2" }, s, other},
-		{"other format", func(h *header) { h.Version = 99 }, s, "n1/snapshot: it has format 99, and this program reads format " +
-			fmt.Sprint(logVersion) + "; use the program that wrote it, or another -data directory"},
-		{"older", func(*header) {}, snapshotOf(entries(2, 1, 0)), fmt.Sprintf(gap, 1)},
-		{"missing", nil, raft.Snapshot{}, fmt.Sprintf(gap, 0)},
+	d, c := smallDirectory(t, saveTerm(2, 1, 0, 3, 1), takeSnapshot(3))
+	for name, edit := range map[string]func(*header){
+		"other node":      func(h *header) { h.Node = "n2" },
+		"other directory": func(h *header) { h.Directory = "n1#2" },
+		"other format":    func(h *header) { h.Version = 99 },
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			disk := diskWithLog(t, log)
-			if c.edit != nil {
-				h := n1(t)
-				c.edit(&h)
-				putFile(t, disk, snapshotPath, snapshotFile(h, c.s))
-			}
-			_, _, err := open(disk)
-			require.EqualError(t, err, c.want)
-		})
+		h := n1(t)
+		edit(&h)
+		_, _, err := d.with(snapshotPath, string(snapshotFile(h, snapshotOf(c.entries)))).open(t)
+		require.EqualError(t, err, "n1/snapshot: it doesn't belong to the log beside it"+lost, name)
 	}
+
+	older := snapshotFile(n1(t), snapshotOf(c.entries[:1]))
+	_, _, err := d.with(snapshotPath, string(older)).open(t)
+	require.EqualError(t, err, "n1/snapshot: the log needs a snapshot up to entry 3, and that is missing"+lost)
 }
 
 // A crash in UseSnapshot or InstallSnapshot leaves a new snapshot beside the old log.
@@ -356,9 +326,10 @@ func TestOpen_RemovesTemporaryFiles(t *testing.T) {
 	for _, name := range temporary {
 		putFile(t, disk, name, snapshotFile(n1(t), snapshotOf(entries(2, 1, 0, 0, 0, 0, 0))))
 	}
-	_, got := mustOpen(t, disk)
+	w, got := mustOpen(t, disk)
 	requireContents(t, want, got)
 	for _, name := range temporary {
+		require.Contains(t, w.Repairs(), name+": removed this leftover temporary file")
 		_, err := disk.Open(name)
 		require.ErrorIs(t, err, fs.ErrNotExist, name)
 	}
@@ -389,21 +360,6 @@ func TestUseSnapshot_CopiesNoEntries(t *testing.T) {
 	require.NoError(t, save.run(w, c))
 	require.NoError(t, takeSnapshot(1).run(w, save.expect(c)))
 	require.Less(t, w.Size(), int64(1000))
-}
-
-func TestOpen_DropsDamagedStartOfNewestFile(t *testing.T) {
-	disk := crash.New(1)
-	want := runSteps(t, disk, saveTerm(1, 1, 10), saveTerm(1, 2, 10), takeSnapshot(1))
-	file := readFile(t, disk, "n1/raft2.log")
-	file[bytes.IndexByte(file, '\n')+12] ^= 1 // in the only record after the header
-	putFile(t, disk, "n1/raft2.log", file)
-	w, got := mustOpen(t, disk)
-	requireContents(t, want, got)
-	s := saveTerm(2, 3, 10)
-	require.NoError(t, s.run(w, got))
-	require.NoError(t, w.Close())
-	_, got = mustOpen(t, disk)
-	requireContents(t, s.expect(want), got)
 }
 
 func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {

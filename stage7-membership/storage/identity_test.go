@@ -1,0 +1,111 @@
+package storage
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/files"
+	"raftworkbook/common/files/crash"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// founder is n1 once it has founded a cluster, with firstEntry.
+var (
+	founder    = Identity{ID: "n1#1", Cluster: "c1"}
+	firstEntry = []raft.Entry{{Index: 1, Term: 1, Config: &raft.Configuration{Voters: []raft.Member{
+		{ID: "n1#1", Peer: strings.Repeat("p", 600)}, // longer than a sector, so that a crash can tear it
+	}}}}
+)
+
+func saveIdentity(id Identity, term raft.Term, entries []raft.Entry) step {
+	hard := raft.HardState{Term: term}
+	s := save(&hard, entries...)
+	s.run = func(w *WAL, _ contents) error { return w.SaveIdentity(id, hard, entries) }
+	return s
+}
+
+func TestIdentity_IsMadeWithDirectory(t *testing.T) {
+	disk := crash.New(1)
+	for _, newID := range []string{"n1#1", "n1#2"} {
+		w, _, err := Open(disk, "n1", "n1", newID)
+		require.NoError(t, err)
+		require.Equal(t, Identity{ID: "n1#1"}, w.Identity())
+		disk.Restart(crash.Nothing)
+	}
+}
+
+func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
+	for nth, crashed := 1, true; crashed; nth++ {
+		for seed := range uint64(20) {
+			disk := crash.New(seed)
+			w, _ := mustOpen(t, disk)
+			disk.Fault = crash.Nth(nth, crash.ErrPowerFailure)
+			crashed = w.SaveIdentity(founder, raft.HardState{Term: 1}, firstEntry) != nil
+			disk.Restart(crash.Some)
+
+			w, state, err := openState(disk)
+			require.NoError(t, err)
+			if crashed && w.Identity() == (Identity{ID: "n1#1"}) {
+				require.Zero(t, state)
+				continue
+			}
+			require.Equal(t, founder, w.Identity())
+			require.Equal(t, State{HardState: raft.HardState{Term: 1}, Entries: firstEntry}, state)
+		}
+	}
+}
+
+func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
+	recovered := Identity{ID: "n1#2", Cluster: "c2"}
+	steps := []step{
+		saveIdentity(founder, 1, firstEntry), saveIdentity(recovered, 2, entries(2, 2, 0)),
+		takeSnapshot(2), saveEntries(2, 3, 1), takeSnapshot(3), saveEntries(2, 4, 1), takeSnapshot(4),
+	}
+	for restart := range steps {
+		disk := crash.New(1)
+		runSteps(t, disk, steps[:restart]...)
+		want := runSteps(t, disk, steps[restart:]...)
+
+		w, state, err := Open(disk, "n1", "n1", "n1#3")
+		require.NoError(t, err)
+		require.Equal(t, recovered, w.Identity())
+		requireContents(t, want, flatten(state))
+	}
+}
+
+func TestIdentity_FilesOfNamesakesDontMix(t *testing.T) {
+	namesake := crash.New(1)
+	_, _, err := Open(namesake, "n1", "n1", "n1#2")
+	require.NoError(t, err)
+
+	d, _ := smallDirectory(t, saveIdentity(founder, 1, firstEntry))
+	_, _, err = d.with(logPath, readLines(t, namesake, logPath)).open(t)
+	require.ErrorContains(t, err, "doesn't belong to the log file beside it")
+}
+
+func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {
+	disk := crash.New(1)
+	want := runSteps(t, disk, saveIdentity(founder, 1, firstEntry), takeSnapshot(1))
+	w, state, err := OpenExisting(disk, "n1")
+	require.NoError(t, err)
+	require.Equal(t, founder, w.Identity())
+	requireContents(t, want, flatten(state))
+
+	_, _, err = OpenExisting(disk, "n1")
+	require.ErrorContains(t, err, "another process uses this directory")
+}
+
+func TestOpenExisting_CreatesNothing(t *testing.T) {
+	empty := t.TempDir()
+	for _, dir := range []string{empty, filepath.Join(empty, "missing")} {
+		_, _, err := OpenExisting(files.OS{}, dir)
+		require.EqualError(t, err, dir+" has no log; use the -data directory of a node")
+	}
+	created, err := os.ReadDir(empty)
+	require.NoError(t, err)
+	require.Empty(t, created)
+}
