@@ -138,11 +138,14 @@ func recoverCluster(args []string) int {
 		moved = &members[0]
 	}
 
-	wal, saved, err := storage.Open(files.OS{}, *dir, "", "")
+	wal, saved, err := storage.OpenExisting(files.OS{}, *dir)
 	if err != nil {
 		return failure(err)
 	}
 	defer wal.Close()
+	for _, repair := range wal.Repairs() {
+		fmt.Fprintln(os.Stderr, repair)
+	}
 	last, err := server.Recover(wal, saved, moved)
 	if err != nil {
 		return failure(err)

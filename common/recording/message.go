@@ -24,7 +24,7 @@ type Message struct {
 	Lost bool    `json:"lost,omitempty"`
 
 	// Type is append, heartbeat, appended, request_vote, voted, snapshot, installed, timeout_now, or what a client asks
-	// for.
+	// for. A client's append is append_value.
 	Type string `json:"type,omitempty"`
 	Term uint64 `json:"term,omitempty"`
 	// Entries is how many an append has.
@@ -117,6 +117,8 @@ func Parse(line []byte) (m Message) {
 		m.Type = "timeout_now"
 	case fields.OK != nil:
 		m.Type, m.Refused = "response", !*fields.OK
+	case fields.Op == "append": // the page would take it for AppendEntries, and the client for a leader
+		m.Type = "append_value"
 	default:
 		m.Type = fields.Op
 	}

@@ -63,6 +63,7 @@ func TestParse_TypesOfMessages(t *testing.T) {
 		`{"term":3,"request_vote":{"last_index":3}}`:                               {Type: "request_vote", Term: 3},
 		`{"term":3,"voted":{"granted":true}}`:                                      {Type: "voted", Term: 3},
 		`{"id":1,"op":"put","key":"x"}`:                                            {Type: "put"},
+		`{"id":1,"op":"append","key":"x"}`:                                         {Type: "append_value"},
 		`{"id":1,"ok":false}`:                                                      {Type: "response", Refused: true},
 		"\x16\x03\x01":                                                             {},
 	} {

@@ -161,6 +161,20 @@ func TestMutant_ReportsWhatEachTestDid(t *testing.T) {
 	}
 }
 
+func TestMutant_HasBugBelowSymlink(t *testing.T) {
+	b, w := loadBug(t, header+"in counter Counter.Add\n-\treturn c.n\n+\treturn 7\n")
+	link := filepath.Join(t.TempDir(), "link")
+	require.NoError(t, os.Symlink(w.root, link))
+	w, err := openWorkbook(link)
+	require.NoError(t, err)
+
+	m, err := b.mutate(w.stages[0])
+	require.NoError(t, err)
+	defer m.remove()
+	const test = "TestAdd_ReturnsSum"
+	require.Equal(t, caught, judge(m.run(t.Context(), "counter", test), test, true).result)
+}
+
 func TestCheckBugs_NamesStageThatLacksCode(t *testing.T) {
 	b, w := loadBug(t, header+"in counter Counter.Add\n-\tmore > 0\n+\ttrue\n")
 	require.NoError(t, checkBugs([]trial{{b, w.stages[0]}}))

@@ -107,7 +107,9 @@ func (m mutant) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = m.stage.dir
 	if len(m.copies) > 0 { // through the environment, the overlay also reaches a go build that a test runs
-		cmd.Env = append(os.Environ(), "GOFLAGS="+strings.TrimSpace(os.Getenv("GOFLAGS")+" -overlay="+filepath.Join(m.dir, "overlay.json")))
+		flags := os.Getenv("GOFLAGS") + " -overlay=" + filepath.Join(m.dir, "overlay.json")
+		// cmd.Environ sets PWD. Without that, go resolves symbolic links, and no path of the overlay matches.
+		cmd.Env = append(cmd.Environ(), "GOFLAGS="+strings.TrimSpace(flags))
 	}
 	return cmd
 }

@@ -106,6 +106,9 @@ func (l *lesson) emptyAll() error {
 		if err != nil {
 			return err
 		}
+		if err := l.keepAttempt(e, p); err != nil {
+			return err
+		}
 		src, err := p.empty()
 		if err != nil {
 			return err
@@ -115,6 +118,27 @@ func (l *lesson) emptyAll() error {
 		}
 	}
 	return l.save()
+}
+
+// keepAttempt adds a function to attempts.txt before it's overwritten, if the reader has written any of it.
+func (l *lesson) keepAttempt(e exercise, p place) error {
+	solution, err := findFunction(l.stage.dir, e.pkg, e.decl)
+	if err != nil {
+		return err
+	}
+	isEmpty := strings.HasSuffix(p.text(), "{\n\t"+notWritten+"\n}")
+	if isEmpty || p.text() == solution.text() {
+		return nil
+	}
+
+	file := filepath.Join(l.own.dir, "attempts.txt")
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("Keeping your version of %s in %s.\n", e.decl, shortPath(file))
+	_, err = fmt.Fprintf(f, "// %s\n%s\n\n", e, p.text())
+	return errors.Join(err, f.Close())
 }
 
 const (
@@ -255,6 +279,9 @@ func (l *lesson) skip(e exercise) error {
 	}
 	p, err := findFunction(l.own.dir, e.pkg, e.decl)
 	if err != nil {
+		return err
+	}
+	if err := l.keepAttempt(e, p); err != nil {
 		return err
 	}
 	src, err := p.replace(solution.text())

@@ -53,6 +53,25 @@ func TestLesson_KeepsProgressBetweenSessions(t *testing.T) {
 	require.Contains(t, read(t, source), `func (c *Counter) Add(more int) int {`+"\n\t"+notWritten)
 }
 
+func TestLesson_KeepsAttemptsThatItOverwrites(t *testing.T) {
+	start, source := newTestLesson(t)
+	l := start()
+	attempts := filepath.Join(l.own.dir, "attempts.txt")
+	write := func(body string) {
+		require.NoError(t, os.WriteFile(source, []byte(strings.Replace(read(t, source), notWritten, body, 1)), 0o644))
+	}
+	require.NoError(t, l.skip(l.exercises[0]))
+	require.NoFileExists(t, attempts, "the reader has written nothing")
+
+	write("return 41")
+	require.NoError(t, os.Remove(l.file))
+	l = start() // empties all functions again
+	write("c.n = 42\n\t" + notWritten)
+	require.NoError(t, l.skip(l.exercises[1]))
+	require.Contains(t, read(t, attempts), "return 41")
+	require.Contains(t, read(t, attempts), "c.n = 42")
+}
+
 func TestLesson_AcceptsOtherCorrectSolution(t *testing.T) {
 	start, source := newTestLesson(t)
 	l := start()
@@ -137,6 +156,7 @@ func TestLesson_RestoresEveryFunction(t *testing.T) {
 		for _, e := range l.exercises {
 			require.NoError(t, l.skip(e))
 		}
+		require.NoFileExists(t, filepath.Join(l.own.dir, "attempts.txt"))
 		for _, e := range l.exercises {
 			p, err := findFunction(original.dir, e.pkg, e.decl)
 			require.NoError(t, err)

@@ -130,6 +130,9 @@ func NewNode(c Config) (*Node, error) {
 		return nil, err
 	}
 	n.wal = wal
+	for _, repair := range wal.Repairs() {
+		c.Logf("%s", repair)
+	}
 	n.core = raft.New(raft.Options{ID: c.ID, Nodes: ids, HeartbeatTicks: heartbeatTicks, MaxBatch: maxBatch,
 		MaxInflight: maxInflight, MaxUncommitted: maxUncommitted}, hard, entries)
 	n.lastStatus = n.core.Status()

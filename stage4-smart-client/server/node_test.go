@@ -319,6 +319,25 @@ func TestFollower_AcknowledgesAfterSync(t *testing.T) {
 	})
 }
 
+func TestNode_ReportsRepairOfItsLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		config := c.node("n1").Config
+		c.crash("n1")
+		f, err := config.Files.Open("data/raft.log")
+		require.NoError(t, err)
+		_, err = f.WriteAt([]byte("one sector of a long record"), 4096)
+		require.NoError(t, err)
+
+		var output string
+		config.Logf = func(format string, args ...any) { output += fmt.Sprintf(format, args...) }
+		n, err := NewNode(config)
+		require.NoError(t, err)
+		require.NoError(t, n.Close())
+		require.Contains(t, output, "data/raft.log: dropped an incomplete last record")
+	})
+}
+
 func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 	for id, other := range map[string]string{"n1": "n2", "n2": "n1"} {
 		t.Run(id, func(t *testing.T) {

@@ -134,6 +134,9 @@ func NewNode(c Config) (*Node, error) {
 		return nil, err
 	}
 	n.wal = wal
+	for _, repair := range wal.Repairs() {
+		c.Logf("%s", repair)
+	}
 	n.core = raft.New(raft.Options{ID: c.ID, Nodes: ids, HeartbeatTicks: int(c.Heartbeat / tick), ElectionTicks: int(c.Election / tick),
 		Random: rand.IntN, MaxBatch: maxBatch, MaxInflight: maxInflight, MaxUncommitted: maxUncommitted}, hard, entries)
 	n.lastStatus = n.core.Status()

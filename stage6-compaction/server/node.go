@@ -140,6 +140,9 @@ func NewNode(c Config) (*Node, error) {
 		return nil, err
 	}
 	n.wal = wal
+	for _, repair := range wal.Repairs() {
+		c.Logf("%s", repair)
+	}
 	if err := n.store.Restore(uint64(saved.Snapshot.LastIncludedIndex), saved.Snapshot.Data); err != nil {
 		return nil, errors.Join(err, wal.Close())
 	}

@@ -539,7 +539,7 @@ func TestOpen_ReadErrorTruncatesNothing(t *testing.T) {
 			break
 		}
 		require.ErrorIs(t, err, syscall.EIO)
-		require.ErrorContains(t, err, logPath)
+		require.ErrorContains(t, err, "read n1/raft")
 	}
 	disk.Fault = nil
 	_, got := mustOpen(t, disk)

@@ -305,7 +305,7 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 		c.put("n1", "x", "1")
 		c.requireValue("x", "1", "n3")
 		c.crash("n3")
-		wal, saved, err := storage.Open(c.disks["n3"], "data", "", "")
+		wal, saved, err := storage.OpenExisting(c.disks["n3"], "data")
 		require.NoError(t, err)
 		_, err = Recover(wal, saved, &raft.Member{ID: "n2"})
 		require.ErrorContains(t, err, "belongs to n3")

@@ -110,7 +110,7 @@ function drawLink(from, to, line, faults, selected) {
     h('text', { x: line.x1 + (line.x2 - line.x1) * .3, y: line.y1 + (line.y2 - line.y1) * .3 }, label))
 }
 
-const signs = { append: '+', appended: 'stored', request_vote: 'vote?', voted: 'yes', snapshot: 'snap', installed: 'stored', timeout_now: 'go', response: 'ok' }
+const signs = { append_value: 'append', appended: 'stored', request_vote: 'vote?', voted: 'yes', snapshot: 'snap', installed: 'stored', timeout_now: 'go', response: 'ok' }
 
 function drawMessage(m) {
   const sign = m.lost ? '✕' : m.refused ? 'no' : m.type === 'append' ? '+' + m.entries : m.type === 'heartbeat' ? '' : signs[m.type] ?? m.type ?? ''
