@@ -65,7 +65,7 @@ func NewCluster(a Algorithm) *Cluster {
 
 // Rewind goes back to an earlier time, and forgets what the user did later.
 func (c *Cluster) Rewind(to time.Duration) {
-	r := rand.New(rand.NewPCG(16, 0)) // only one node starts an election in the first scene
+	r := rand.New(rand.NewPCG(2, 0)) // only one node starts an election in the first scene
 	s := &simulation{algorithm: c.algorithm, rand: r, traced: true, conditions: conditions{
 		Options: Options{Nodes: names(clusterSize), HeartbeatTicks: 10, MaxBatch: 1 << 20, MaxInflight: 64, MaxUncommitted: 1 << 20, ElectionTicks: 40},
 		Delay:   span{30 * time.Millisecond, 50 * time.Millisecond},
