@@ -16,9 +16,9 @@ const fnvPrime = 1099511628211
 // A checker compares what the nodes do with the properties. It sees their disks, messages and states, and identifies a
 // log by its prefixes: two logs are the same up to an index if they have the same prefix there.
 type checker struct {
-	nodes      []*node
-	unsafe     bool // failover is unsafe, at least until the faults end
-	event      int  // the number of the current one
+	nodes      []*node // also those whose disks are lost
+	unsafe     bool    // failover is unsafe, at least until the faults end
+	event      int     // the number of the current one
 	violations []violation
 	failed     bool // a property is violated that must hold
 
@@ -31,10 +31,10 @@ type checker struct {
 	votes     map[ballot]string         // the candidate
 }
 
-// A ballot is one vote of a node. With another data directory it's another node.
+// A ballot is one vote of a node.
 type ballot struct {
-	voter, directory string
-	term             uint64
+	voter string
+	term  uint64
 }
 
 // A prefix identifies a log up to an entry, by that entry's term and the hash of all entries.
@@ -72,16 +72,20 @@ func (h *history) prefix(index int) prefix {
 }
 
 func newChecker(nodes []*node, unsafe bool) checker {
-	return checker{nodes: nodes, unsafe: unsafe,
+	return checker{nodes: slices.Clone(nodes), unsafe: unsafe,
 		seen: map[trace.Position]prefix{}, configs: map[prefix]Config{}, leaders: map[uint64]*node{}, votes: map[ballot]string{}}
 }
 
 // violated notes the first violation of each property. The run goes on if no algorithm could have kept it.
 func (c *checker) violated(p Property, format string, args ...any) {
 	c.failed = c.failed || !c.unsafe || !slices.Contains(needSafeFailover, p)
-	if !slices.ContainsFunc(c.violations, func(v violation) bool { return v.property == p }) {
+	if !c.hasViolated(p) {
 		c.violations = append(c.violations, violation{p, c.event, fmt.Sprintf(format, args...)})
 	}
+}
+
+func (c *checker) hasViolated(p Property) bool {
+	return slices.ContainsFunc(c.violations, func(v violation) bool { return v.property == p })
 }
 
 // started checks a node that has just started from its disk.
@@ -148,7 +152,7 @@ func (c *checker) decides(n *node, index int) {
 	for _, voters := range c.quorums(n) {
 		have := 0
 		for _, other := range c.nodes {
-			if slices.Contains(voters, other.id) && slices.Contains([]prefix{other.prefix(index), other.other.prefix(index)}, n.prefix(index)) {
+			if slices.Contains(voters, other.id) && other.prefix(index) == n.prefix(index) {
 				have++
 			}
 		}
@@ -346,7 +350,7 @@ func (c *checker) sending(n *node, messages []Message) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has persisted only term %d", n.id, m.Body, m.To, n.term)
 		}
 		if m.Vote != "" { // a vote is binding even after a restart
-			ballot := ballot{n.id, n.directoryID, m.Term}
+			ballot := ballot{n.id, m.Term}
 			if vote, ok := c.votes[ballot]; ok && vote != m.Vote {
 				c.violated(PersistBeforeSend, "%s votes for %s in term %d, but has already voted for %s", n.id, m.Vote, m.Term, vote)
 			}
@@ -357,7 +361,7 @@ func (c *checker) sending(n *node, messages []Message) {
 		}
 		if int(m.Appended) > len(n.chain) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has persisted only %d entries", n.id, m.Body, m.To, len(n.chain))
-		} else if to := c.leaders[m.Term]; to != nil && to.leads == m.Term && int(m.Appended) <= len(to.chain) &&
+		} else if to := c.node(m.To); to != nil && to.leads == m.Term && int(m.Appended) <= len(to.chain) &&
 			to.prefix(int(m.Appended)) != n.prefix(int(m.Appended)) {
 			c.violated(PersistBeforeSend, "%s sends %q to %s, but has a different log up to there", n.id, m.Body, m.To)
 		}
@@ -377,6 +381,14 @@ func (c *checker) applying(n *node, entries []Entry) {
 		if int(e.Index) > len(c.applied) {
 			c.applied = append(c.applied, e)
 		}
+	}
+}
+
+// serving checks a read that a node is about to serve.
+func (c *checker) serving(n *node, read pendingRead, applied uint64) {
+	if applied < read.atLeast {
+		c.violated(Linearizability, "%s serves a read at index %d, but index %d was known to a client before the read",
+			n.id, applied, read.atLeast)
 	}
 }
 
