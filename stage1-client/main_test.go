@@ -170,7 +170,8 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 	defer cancel()
 	go sendRandomBytes(ctx, addr)
 	h := linear.NewHistory()
-	linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1}.Drive(t.Context(), h, addr)
+	w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1}
+	require.NoError(t, w.Drive(t.Context(), h, addr))
 	linear.Require(t, h)
 }
 

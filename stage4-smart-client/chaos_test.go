@@ -83,25 +83,31 @@ func duringFaults(t *testing.T, seed uint64, work func(addrs []string)) {
 	for _, n := range l.Nodes() {
 		addrs = append(addrs, n.Client)
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var injecting sync.WaitGroup
-	injecting.Go(func() {
-		f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
-		for ctx.Err() == nil {
-			f.inject()
-			time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes long enough for an election
-			f.heal()
-		}
+	f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
+	f.inject() // first, or the work may be over before anything fails
+
+	var working sync.WaitGroup
+	defer working.Wait()
+	ctx, done := context.WithCancel(t.Context())
+	working.Go(func() {
+		defer done()
+		work(addrs)
 	})
-	work(addrs)
-	cancel()
-	injecting.Wait()
+	for {
+		time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes longer than the nodes' timeouts
+		f.heal()
+		if ctx.Err() != nil {
+			break
+		}
+		f.inject()
+	}
 }
 
 func requireLinearizableDuringFaults(t *testing.T, seed uint64, ops int) {
 	h := linear.NewHistory()
 	duringFaults(t, seed, func(addrs []string) {
-		linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, CASReads: true, Timeout: 10 * time.Second}.Drive(t.Context(), h, addrs...)
+		w := linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, CASReads: true, Timeout: 10 * time.Second}
+		require.NoError(t, w.Drive(t.Context(), h, addrs...))
 	})
 	linear.Require(t, h)
 }

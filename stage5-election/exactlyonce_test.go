@@ -31,6 +31,8 @@ func requireExactlyOnce(t *testing.T, seed uint64, appends int) {
 					_, errs[i] = c.Append(ctx, key, fmt.Sprintf("%d,", i))
 					cancel()
 				}
+				require.Contains(t, errs, nil, "no append was acknowledged")
+
 				var marks string
 				require.Eventually(t, func() bool {
 					// After this write, no earlier one can still be applied.

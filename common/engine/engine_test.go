@@ -82,9 +82,11 @@ func TestEngines_LinearizableDuringFaults(t *testing.T) {
 			var injecting sync.WaitGroup
 			injecting.Go(func() { injectFaults(ctx, t, l, c.direct, c.faults) })
 			h := linear.NewHistory()
-			linear.Workload{Clients: 6, Ops: 100, Keys: 40, Seed: 1, Timeout: 10 * time.Second}.Drive(t.Context(), h, addrs...)
+			w := linear.Workload{Clients: 6, Ops: 100, Keys: 40, Seed: 1, Timeout: 10 * time.Second}
+			err = w.Drive(t.Context(), h, addrs...)
 			cancel()
 			injecting.Wait()
+			require.NoError(t, err)
 			linear.Require(t, h)
 		})
 	}
@@ -113,7 +115,8 @@ func startEtcdNode(t *testing.T) (addr string) {
 
 func TestEtcd_ClientsAreLinearizable(t *testing.T) {
 	h := linear.NewHistory()
-	linear.Workload{Clients: 6, Ops: 50, Keys: 5, Seed: 1, Timeout: 10 * time.Second}.Drive(t.Context(), h, startEtcdNode(t))
+	w := linear.Workload{Clients: 6, Ops: 50, Keys: 5, Seed: 1, Timeout: 10 * time.Second}
+	require.NoError(t, w.Drive(t.Context(), h, startEtcdNode(t)))
 	linear.Require(t, h)
 }
 

@@ -2,6 +2,7 @@ package linear
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -35,11 +36,47 @@ var requireTimeout = 20 * time.Second
 
 // Require fails the test unless h is linearizable. If the check times out, the test fails too. The message names a
 // drawing of the history, an HTML file in the system's temporary directory. It's not deleted.
+//
+// A store that never responds is linearizable too. So h must have an acknowledged write, and each key must have been
+// read after its last one.
 func Require(t testing.TB, h *History) {
 	t.Helper()
 	if r := h.Check(requireTimeout); r.Verdict != Linearizable {
 		t.Fatalf("linearizability check failed: %s (drawing: %s)", r.Reason, r.draw())
+	} else if err := h.checkComplete(); err != nil {
+		t.Fatalf("linearizability check proves nothing: %v", err)
 	}
+}
+
+// checkComplete returns an error if a lost write wouldn't show in the history.
+func (h *History) checkComplete() error {
+	written := false
+	keys := h.byKey()
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		writeEnd, readBegin := lastCompleted(keys[key])
+		if readBegin < writeEnd {
+			return fmt.Errorf("%s wasn't read after its last acknowledged write", key)
+		}
+		written = written || writeEnd > 0
+	}
+	if !written {
+		return errors.New("no write was acknowledged")
+	}
+	return nil
+}
+
+// lastCompleted returns where the last write with a response ended, and where the last read with one began, or 0.
+func lastCompleted(events []event) (writeEnd, readBegin int64) {
+	for _, e := range events {
+		switch {
+		case e.response == nil:
+		case e.isRead():
+			readBegin = max(readBegin, e.begin)
+		default:
+			writeEnd = max(writeEnd, e.end)
+		}
+	}
+	return writeEnd, readBegin
 }
 
 // Check checks everything recorded so far. It takes at most timeout, and as long again to explain a violation. Don't

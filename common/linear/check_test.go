@@ -181,6 +181,25 @@ func TestRequire_PassesLinearizableHistory(t *testing.T) {
 	require.Empty(t, ft.message)
 }
 
+func TestRequire_NeedsCompletedOperations(t *testing.T) {
+	unanswered := NewHistory()
+	unanswered.Begin(putK).Unknown()
+	unanswered.Begin(putK).Failed()
+	unanswered.Begin(getK).Return(Response{})
+	unread := record(put(1, 10, 30, "1"), get(2, 20, 40, "1"))
+	unread.Begin(Op{Kind: Get, Key: "x"}).Unknown()
+
+	for h, want := range map[*History]string{
+		NewHistory(): "no write was acknowledged",
+		unanswered:   "no write was acknowledged",
+		unread:       "x wasn't read after its last acknowledged write",
+	} {
+		ft := &fakeT{}
+		Require(ft, h)
+		require.Equal(t, "linearizability check proves nothing: "+want, ft.message)
+	}
+}
+
 func TestRequire_FailsWithSentenceAndDrawing(t *testing.T) {
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)

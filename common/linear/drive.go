@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftworkbook/common/wire"
@@ -31,8 +32,11 @@ type Workload struct {
 // Drive runs the workload against the servers at addrs, and records it in h. A client begins with the first server.
 // After an error, it goes on to the leader that the error names, or else to the next server. In the end, one more
 // client reads every key. Drive returns when all clients have finished or given up, or soon after ctx ends.
-func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) {
+//
+// It returns an error unless at least half of the operations, and all of the last reads, were completed.
+func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error {
 	w.Timeout = cmp.Or(w.Timeout, 2*time.Second)
+	var completed atomic.Int64
 	var clients sync.WaitGroup
 	for n := range w.Clients {
 		clients.Go(func() {
@@ -41,24 +45,34 @@ func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) {
 			random := rand.New(rand.NewPCG(w.Seed, uint64(n)))
 			for i := 0; i < w.Ops && c.do(ctx, c.randomOp(random)); i++ {
 			}
+			completed.Add(int64(c.completed))
 		})
 	}
 	clients.Wait()
+	if all := w.Clients * w.Ops; 2*int(completed.Load()) < all {
+		return fmt.Errorf("only %d of %d operations were completed", completed.Load(), all)
+	}
+
 	last := client{Workload: w, history: h, number: w.Clients + 1, addrs: addrs}
 	defer last.disconnect()
-	for n := 0; n < w.Keys && last.do(ctx, Op{Kind: Get, Key: fmt.Sprint("k", n)}); n++ {
+	for n := range w.Keys {
+		if key := fmt.Sprint("k", n); !last.read(ctx, key) {
+			return fmt.Errorf("no server completed the last read of %s", key)
+		}
 	}
+	return nil
 }
 
 // A client is one client of a workload.
 type client struct {
 	Workload
-	history  *History
-	number   int
-	addrs    []string   // of all servers, the current one first
-	conn     *wire.Conn // nil if not connected
-	lastRead string     // what the next cas expects
-	attempts int
+	history   *History
+	number    int
+	addrs     []string   // of all servers, the current one first
+	conn      *wire.Conn // nil if not connected
+	lastRead  string     // what the next cas expects
+	attempts  int
+	completed int // attempts that a server executed and responded to
 }
 
 func (c *client) randomOp(random *rand.Rand) Op {
@@ -85,6 +99,19 @@ func (c *client) do(ctx context.Context, op Op) bool {
 	return true
 }
 
+// read repeats a get until it's completed. It allows for a few responses that get lost, and then returns false.
+func (c *client) read(ctx context.Context, key string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*c.Timeout)
+	defer cancel()
+	for before := c.completed; ctx.Err() == nil; time.Sleep(retryPause) {
+		c.attempt(ctx, Op{Kind: Get, Key: key})
+		if c.completed > before {
+			return true
+		}
+	}
+	return false
+}
+
 // attempt sends op once, and returns false if it definitely failed. Each attempt writes a value of its own, so that a
 // write that was rejected but applied can be recognized.
 func (c *client) attempt(ctx context.Context, op Op) bool {
@@ -96,6 +123,7 @@ func (c *client) attempt(ctx context.Context, op Op) bool {
 	call := c.history.Begin(op)
 	response, err := c.send(ctx, op)
 	if err == nil {
+		c.completed++
 		c.lastRead = valueOf(response.Value)
 		call.Return(Response{valueOf(response.Found), c.lastRead, valueOf(response.Swapped), valueOf(response.Length)})
 		return true

@@ -150,10 +150,19 @@ func TestDrive_DetectsRejectedWriteThatWasApplied(t *testing.T) {
 func TestDrive_GivesUpWhenAllServersReject(t *testing.T) {
 	rejecting := serve(t, func(r request) string { return reject(r, "unavailable", "") })
 	h := NewHistory()
-	Workload{Clients: 2, Ops: 1000, Keys: 1000, Timeout: 50 * time.Millisecond}.Drive(t.Context(), h, rejecting, "127.0.0.1:1")
+	w := Workload{Clients: 2, Ops: 1000, Keys: 1000, Timeout: 50 * time.Millisecond}
+	require.EqualError(t, w.Drive(t.Context(), h, rejecting, "127.0.0.1:1"), "only 0 of 2000 operations were completed")
 	require.Positive(t, outcomes(h).failed)
 	require.Zero(t, outcomes(h).returned)
 	require.Less(t, len(h.events), 1000)
+}
+
+func TestDrive_UnknownOutcomeIsNotCompleted(t *testing.T) {
+	addr := serve(t, func(r request) string { return reject(r, "timeout", "") })
+	w := Workload{Clients: 2, Ops: 3, Keys: 1, Timeout: 5 * time.Millisecond}
+	require.EqualError(t, w.Drive(t.Context(), NewHistory(), addr), "only 0 of 6 operations were completed")
+	w.Ops = 0
+	require.EqualError(t, w.Drive(t.Context(), NewHistory(), addr), "no server completed the last read of k0")
 }
 
 func TestDrive_ReadsByFailedCAS(t *testing.T) {

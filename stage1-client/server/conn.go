@@ -30,7 +30,7 @@ type conn struct {
 	client    net.Conn
 	lines     *api.LineReader
 	stopped   atomic.Bool
-	idleSince atomic.Int64 // Unix nanoseconds; 0 while it sends or waits for a response
+	idleSince atomic.Int64 // Unix nanoseconds; 0 unless the server waits for the next request
 	out       *bufio.Writer
 	encoder   *json.Encoder // writes to out
 }

@@ -81,6 +81,9 @@ func (s *Server) makeRoom() bool {
 	var idlest *conn
 	since := int64(math.MaxInt64)
 	for c := range s.conns {
+		if len(c.reserved) > 0 {
+			continue // the client is silent because it waits for a response
+		}
 		if t := c.idleSince.Load(); 0 < t && t < since {
 			idlest, since = c, t
 		}

@@ -169,6 +169,34 @@ func TestServer_IdleClientsMakeRoom(t *testing.T) {
 	})
 }
 
+func TestServer_WaitingClientIsNotIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.setFault(fault{delay: 100 * time.Millisecond}, "n1>n2", "n1>n3")
+		s := startServer(t, New(c.node("n1")))
+		writer := s.connect()
+		writer.send(`{"id":1,"op":"put","key":"k","value":"v"}`)
+		time.Sleep(time.Millisecond)
+		first := s.connect()
+		time.Sleep(time.Millisecond)
+		second := s.connect()
+		for range maxClients - 3 {
+			s.connect().write("{") // it's busy until the line ends
+		}
+
+		s.connect().write("{")
+		writer.expect(`{"id":1,"ok":true}`)
+		first.expectClosed()
+
+		// The writer is idle now, but only since its response.
+		for _, idlest := range []*testClient{second, writer} {
+			synctest.Wait()
+			s.connect().write("{")
+			idlest.expectClosed()
+		}
+	})
+}
+
 func TestServer_RejectsTooManyClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startServer(t, newServer(t))

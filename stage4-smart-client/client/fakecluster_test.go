@@ -167,6 +167,15 @@ func acceptAll(r api.Request) *api.Response {
 	return &api.Response{}
 }
 
+// acceptAtIndex responds like a leader that has applied its log up to index.
+func acceptAtIndex(index uint64) handler {
+	return func(r api.Request) *api.Response {
+		resp := acceptAll(r)
+		resp.Index = index
+		return resp
+	}
+}
+
 func failWith(code string) handler {
 	return func(api.Request) *api.Response {
 		return &api.Response{Error: api.Errorf(code, "injected error")}

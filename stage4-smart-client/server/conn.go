@@ -36,7 +36,7 @@ type conn struct {
 	client    net.Conn
 	lines     *api.LineReader
 	stopped   atomic.Bool
-	idleSince atomic.Int64 // Unix nanoseconds; 0 while it sends or waits for a response
+	idleSince atomic.Int64 // Unix nanoseconds; 0 unless the server waits for the next request
 
 	// reserved has an element for each request that waits. responses has room for all of them, so the node never waits
 	// for a client.
@@ -122,7 +122,15 @@ func (c *conn) sendResponses() {
 		if len(c.responses) == 0 {
 			c.flush()
 		}
+		c.resetIdleTime()
 		<-c.reserved
+	}
+}
+
+// resetIdleTime is called after a response, because the client wasn't idle while it waited for that.
+func (c *conn) resetIdleTime() {
+	if since := c.idleSince.Load(); since != 0 {
+		c.idleSince.CompareAndSwap(since, time.Now().UnixNano()) // unless a request has just arrived
 	}
 }
 

@@ -23,10 +23,16 @@ import (
 // callTimeout bounds a call whose context has no deadline.
 const callTimeout = 10 * time.Second
 
+// dialTimeout bounds how long it may take to make a connection.
+const dialTimeout = 5 * time.Second
+
 // maxNodes bounds how many servers a client remembers, because redirects can name any number.
 const maxNodes = 64
 
 // A Client talks to a cluster and remembers the leader.
+//
+// It can't tell one cluster from another at the same addresses. If you delete a cluster and create it again, make a new
+// Client too. Otherwise its stale reads fail until the new log is as long as the one that it has seen.
 type Client struct {
 	// Dial connects to a server, by default over TCP. Set it before the first call.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -174,19 +180,40 @@ func (n *node) connect(ctx context.Context) (*conn, *api.Error) {
 	case <-ctx.Done():
 		return nil, n.unreachable(context.Cause(ctx))
 	}
-	defer func() { n.current <- current }()
+	if current != nil && current.alive() {
+		n.current <- current
+		return current, nil
+	}
+
+	// The dial goes on when ctx ends. A distant server may take longer than one attempt, and the next one needs it too.
+	var err *api.Error
+	dialed := make(chan struct{})
+	go func() {
+		current, err = n.dial()
+		close(dialed)
+		n.current <- current
+	}()
+	select {
+	case <-dialed:
+		return current, err
+	case <-ctx.Done():
+		return nil, n.unreachable(context.Cause(ctx))
+	}
+}
+
+// dial makes a connection. The caller holds n.current.
+func (n *node) dial() (*conn, *api.Error) {
 	if n.client.ctx.Err() != nil {
 		return nil, n.unreachable(errClosed)
 	}
-	if current != nil && current.alive() {
-		return current, nil
-	}
+
+	ctx, cancel := context.WithTimeout(n.client.ctx, dialTimeout)
+	defer cancel()
 	fresh, err := n.client.Dial(ctx, "tcp", n.addr)
 	if err != nil {
 		return nil, n.unreachable(err)
 	}
-	current = newConn(fresh)
-	return current, nil
+	return newConn(fresh), nil
 }
 
 // unreachable returns the error for a failed connection. It's definite.

@@ -28,10 +28,7 @@ type call struct {
 	client  *Client
 	request api.Request
 	started time.Time
-	seen    uint64        // the highest index that the client knew at the start
 	timeout time.Duration // of an attempt
-	// maxStaleness is that of a stale read, during the rounds in which it's a linearizable one.
-	maxStaleness *uint64
 
 	asked   []string   // addresses
 	err     *api.Error // of an attempt; see recordError
@@ -54,9 +51,7 @@ func (c *Client) read(ctx context.Context, r api.Request) (api.Response, *api.Er
 func (c *Client) newCall(ctx context.Context, r api.Request) *call {
 	deadline, _ := ctx.Deadline()
 	timeout := min(maxAttempt, time.Until(deadline)/time.Duration(2*len(c.allNodes())))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return &call{client: c, request: r, started: time.Now(), seen: c.index, timeout: timeout}
+	return &call{client: c, request: r, started: time.Now(), timeout: timeout}
 }
 
 // do asks servers until one executes the request, a final error arrives or ctx ends.
@@ -74,9 +69,6 @@ func (c *call) do(ctx context.Context) (api.Response, *api.Error) {
 		if !c.client.backOff(ctx, round) {
 			return api.Response{}, c.timeoutError(ctx)
 		}
-		// Every other round of a stale read asks for a linearizable one. If the cluster was created again, its servers
-		// may never reach MinIndex.
-		c.request.MaxStalenessMS, c.maxStaleness = c.maxStaleness, c.request.MaxStalenessMS
 		c.timeout = max(c.timeout, min(2*c.timeout, maxAttempt)) // the network may be slower than the first attempts allowed
 	}
 }
@@ -120,19 +112,12 @@ func (c *call) attempt(ctx context.Context, n *node) (api.Response, *api.Error) 
 	return resp, err
 }
 
-// observe remembers the leader and the highest index for later requests. A write or a linearizable read with a lower
-// index than c.seen shows that the cluster was created again. Then later requests need no more than that index.
+// observe remembers the leader and the highest index for later requests.
 func (c *call) observe(n *node, resp api.Response, err *api.Error) {
 	client := c.client
 	client.mu.Lock()
 	defer client.mu.Unlock()
 	client.index = max(client.index, resp.Index)
-	if c.maxStaleness != nil && 0 < resp.Index && resp.Index < c.seen && client.index == c.seen {
-		client.index = resp.Index // a linearizable read reflects all that was seen
-	}
-	if c.request.Kind() == api.Write && 0 < resp.Index && resp.Index <= c.seen {
-		client.index = resp.Index // the cluster was created again, because a write comes after everything seen before
-	}
 	switch {
 	case !c.needsLeader():
 	case err == nil:

@@ -234,6 +234,37 @@ func TestRetry_AttemptsGrow(t *testing.T) {
 	}
 }
 
+// The servers are so far away that no attempt has time for both a connection and a response.
+func TestRetry_DialOutlivesAttempt(t *testing.T) {
+	const roundTrip = 180 * time.Millisecond
+	withCluster(t, []handler{delayed(roundTrip, acceptAll)}, func(t *testing.T, c *fakeCluster) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			select {
+			case <-time.After(2 * roundTrip):
+			case <-ctx.Done():
+			}
+			return c.network.DialContext(ctx, network, addr)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, _, err := c.Get(ctx, "k")
+		require.NoError(t, err)
+	})
+}
+
+func TestRetry_ReplacesDialThatHangs(t *testing.T) {
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if time.Since(c.started) < dialTimeout {
+				return hangingDial(ctx, network, addr)
+			}
+			return c.network.DialContext(ctx, network, addr)
+		}
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+	})
+}
+
 func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
 	withCluster(t, []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")
@@ -440,15 +471,7 @@ func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
 }
 
 func TestRead_SendsHighestSeenIndex(t *testing.T) {
-	indexes := []uint64{5, 9, 3, 12}
-	var answers []handler
-	for _, index := range indexes {
-		answers = append(answers, func(r api.Request) *api.Response {
-			resp := acceptAll(r)
-			resp.Index = index
-			return resp
-		})
-	}
+	answers := []handler{acceptAtIndex(5), acceptAtIndex(9), acceptAtIndex(3), acceptAtIndex(12)}
 	withCluster(t, []handler{inSequence(answers...), nil}, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		for range 3 {
@@ -465,26 +488,28 @@ func TestRead_SendsHighestSeenIndex(t *testing.T) {
 	})
 }
 
-func TestStaleRead_AfterClusterWasRecreated(t *testing.T) {
-	withIndex := func(index uint64) handler {
-		return func(r api.Request) *api.Response {
-			resp := acceptAll(r)
-			resp.Index = index
-			return resp
+func TestRead_EveryAttemptHasStalenessBound(t *testing.T) {
+	withCluster(t, []handler{failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = 300 * time.Millisecond
+		_, _, err := c.Get(t.Context(), "k")
+		requireError(t, api.Stale, err)
+
+		attempts := c.requests(api.Get)
+		require.Greater(t, len(attempts), 2*len(names), "several rounds")
+		for _, r := range attempts {
+			require.Equal(t, new(uint64(300)), r.MaxStalenessMS)
 		}
-	}
-	withCluster(t, []handler{inSequence(withIndex(9), failWith(api.Stale), withIndex(2)), nil}, func(t *testing.T, c *fakeCluster) {
-		c.MaxStaleness = time.Hour
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		for range 2 {
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		var got []string
-		for _, r := range c.requests(api.Get) {
-			got = append(got, fmt.Sprint(r.MinIndex, r.MaxStalenessMS != nil))
-		}
-		require.Equal(t, []string{"9 true", "9 false", "2 true"}, got)
+	})
+}
+
+func TestWrite_NeverLowersSeenIndex(t *testing.T) {
+	handlers := []handler{inSequence(acceptAtIndex(9), acceptAtIndex(2)), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "1"))
+		require.NoError(t, c.Put(t.Context(), "k", "2"))
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+		require.Equal(t, uint64(9), c.requests(api.Get)[0].MinIndex)
 	})
 }
 
