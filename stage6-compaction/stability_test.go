@@ -13,7 +13,7 @@ import (
 	"raftworkbook/stage6-compaction/client"
 )
 
-// currentLeader returns the leader and its term, or "" if the nodes disagree.
+// currentLeader returns the leader and its term, or "" unless all running nodes know the same.
 func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
 	t.Helper()
 	table, err := l.Run(t.Context(), "status")
@@ -22,6 +22,8 @@ func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
 		fields := strings.Fields(line)
 		switch {
 		case fields[0] == "node" || fields[1] != "running":
+		case fields[4] == "-":
+			return "", ""
 		case leader == "":
 			leader, term = fields[4], fields[3]
 		case leader != fields[4] || term != fields[3]:

@@ -164,5 +164,6 @@ func TestCheck_AcceptsManyConcurrentClients(t *testing.T) {
 		})
 	}
 	all.Wait()
-	Require(t, h)
+	r := h.Check(requireTimeout)
+	require.Equal(t, Linearizable, r.Verdict, r.Reason)
 }

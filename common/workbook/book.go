@@ -125,11 +125,27 @@ var (
 	labError = regexp.MustCompile(`(?m)^line \d+: .*: error .*\n`) // repeats an error response
 )
 
+// commandFailed follows the output of a command whose exit status isn't 0.
+const commandFailed = "command-failed"
+
+// failedOutput matches the output of a command that failed, or that tested nothing.
+var failedOutput = regexp.MustCompile(commandFailed + `|no tests to run`)
+
+// unchecked reports whether a shell command's output isn't compared with the page. It must at least succeed then.
+func (s session) unchecked(command example) bool {
+	if s.lab || s.output != nil {
+		return false
+	}
+	return command.first == command.end || command.mark == "not compared"
+}
+
 // play runs the commands of a session and compares their output with the page.
 func (c *checker) play(ctx context.Context, s session) error {
 	script := "unset MAKEFLAGS MFLAGS MAKELEVEL STAGE UPDATE\n"
 	for _, command := range s.steps {
 		switch {
+		case !s.lab && s.unchecked(command):
+			script += command.typed + "\n[ $? = 0 ] || echo " + commandFailed + "\nprintf '\\0'\n"
 		case !s.lab:
 			script += command.typed + "\nprintf '\\0'\n"
 		case command.shell:
@@ -154,6 +170,9 @@ func (c *checker) play(ctx context.Context, s session) error {
 		if i >= len(outputs)-1 {
 			c.report(command.first-1, "the shell or the lab ended before this command")
 			return nil
+		}
+		if s.unchecked(command) && failedOutput.MatchString(outputs[i]) {
+			c.report(command.first-1, "%s\nfails:\n%s", command.typed, outputs[i])
 		}
 		if command.first < command.end {
 			c.compare(command, outputs[i])

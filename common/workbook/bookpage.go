@@ -13,7 +13,7 @@ import (
 // A page is a README.md with examples that can be checked:
 //
 //   - Lines after "$ " are commands for bash, with their output below. Output that isn't
-//     shown isn't compared, and a line "..." stands for any lines.
+//     shown isn't compared, but the command must succeed. A line "..." stands for any lines.
 //   - Lines after "> " are typed at the lab's prompt. All such blocks under one heading
 //     talk to the same lab.
 //   - A block ```go quotes the stage. A line "..." leaves lines out.

@@ -40,6 +40,18 @@ type cell struct {
 	err error // what ended differently than the scene says
 }
 
+// failedLine matches the error of a lab that has played a scene up to a line with another outcome.
+var failedLine = regexp.MustCompile(`line \d+: `)
+
+// unexpected reports whether the cell fails the check. An early stage may fail at a line of the scene. But if its lab
+// didn't even get that far, the cell shows nothing about the stage.
+func (c *cell) unexpected() bool {
+	if c.err == nil {
+		return false
+	}
+	return !c.early || !failedLine.MatchString(c.err.Error())
+}
+
 // matrix plays every scene in every stage and prints the outcomes as a table.
 func matrix(ctx context.Context, w workbook, args []string) error {
 	flags := flag.NewFlagSet("matrix", flag.ContinueOnError)
@@ -82,7 +94,7 @@ func matrix(ctx context.Context, w workbook, args []string) error {
 	}
 	fmt.Print(matrixTable(rows))
 	for _, c := range slices.Concat(rows...) {
-		if c.err != nil && !c.early {
+		if c.unexpected() {
 			err = errors.Join(err, fmt.Errorf("%s in stage %d: %w", c.scene, c.stage.number, c.err))
 		}
 	}
@@ -118,6 +130,9 @@ func (w workbook) scenes() (rows [][]*cell, err error) {
 			c := &cell{scene: strings.TrimSuffix(name, ".scene"), stage: s, file: file, early: owner < 0}
 			if c.Preview, err = lab.Look(bytes.NewReader(text), s.number, nodes); err != nil {
 				return nil, fmt.Errorf("%s: %w", file, err)
+			}
+			if owner == s.number && c.Lacks != "" { // a typo would otherwise skip the scene in every stage
+				return nil, fmt.Errorf("%s can't be played in its own stage: %s", file, c.Lacks)
 			}
 			if s.number >= firstElectionStage && 0 <= owner && owner < firstElectionStage {
 				c.Lacks = "manual failover"
@@ -208,7 +223,7 @@ func matrixTable(rows [][]*cell) string {
 			switch {
 			case c.Lacks != "":
 				mark = "·"
-			case c.err != nil && !c.early:
+			case c.unexpected():
 				mark = "?"
 			case c.err != nil || c.Wrong:
 				mark = "✗"

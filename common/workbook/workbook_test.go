@@ -145,6 +145,19 @@ func TestMatrix_ShowsEachSceneInEachStage(t *testing.T) {
 `, matrixTable(rows)))
 }
 
+func TestMatrix_RejectsSceneThatIsNeverPlayed(t *testing.T) {
+	w := testWorkbook(t, map[string]string{"stage0-a/scenes/typo.scene": "kill n1\nget x @n11 => 1\n"})
+	_, err := w.scenes()
+	require.ErrorContains(t, err, "typo.scene can't be played in its own stage")
+}
+
+func TestMatrix_EarlyStageMustPlayScene(t *testing.T) {
+	c := cell{early: true, err: errors.New("line 2: get x => 1: expected 1, got 2")}
+	require.False(t, c.unexpected())
+	c.err = errors.New("n1 didn't start")
+	require.True(t, c.unexpected())
+}
+
 const testLab = `package main
 
 import (
@@ -222,4 +235,12 @@ func TestBook_FindsWhatIsNotTrue(t *testing.T) {
 	want := strings.Replace(text.Replace(page), "...\ntook 3 ms", "two\nlines\ntook 17 ms", 1)
 	require.Empty(t, cmp.Diff(want, read(t, w.root, "stage0-a/README.md")))
 	require.ErrorContains(t, book(t.Context(), w, args), "found 4 problems")
+}
+
+func TestBook_UncomparedCommandMustSucceed(t *testing.T) {
+	w := testWorkbook(t, map[string]string{
+		"stage0-a/README.md": "```\n$ true\n$ false\n$ echo '[no tests to run]'\n```\n" +
+			"<!-- book: not compared: chance -->\n```\n$ cat missing\ntext\n```\n",
+	})
+	require.ErrorContains(t, book(t.Context(), w, []string{"-stage", "0"}), "found 3 problems")
 }

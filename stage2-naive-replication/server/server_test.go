@@ -172,10 +172,10 @@ func TestServer_IdleClientsMakeRoom(t *testing.T) {
 func TestServer_WaitingClientIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.setFault(fault{delay: 100 * time.Millisecond}, "n1>n2", "n1>n3")
+		c.crash("n2", "n3")
 		s := startServer(t, New(c.node("n1")))
 		writer := s.connect()
-		writer.send(`{"id":1,"op":"put","key":"k","value":"v"}`)
+		writer.send(`{"id":1,"op":"put","key":"k","value":"v","timeout_ms":100}`)
 		time.Sleep(time.Millisecond)
 		first := s.connect()
 		time.Sleep(time.Millisecond)
@@ -185,7 +185,7 @@ func TestServer_WaitingClientIsNotIdle(t *testing.T) {
 		}
 
 		s.connect().write("{")
-		writer.expect(`{"id":1,"ok":true}`)
+		writer.expectError(1, api.Timeout)
 		first.expectClosed()
 
 		// The writer is idle now, but only since its response.

@@ -162,7 +162,7 @@ func (c *chaos) failOver() {
 	var latest raft.Status
 	for _, id := range c.connected() {
 		s := c.status(id)
-		if s.Term == 0 {
+		if s.ID == raft.None {
 			continue // its disk has failed, so it can't say what it has
 		}
 		running++
@@ -242,7 +242,7 @@ func (c *chaos) repair() {
 	}
 	c.startAll()
 	c.heal()
-	time.Sleep(2 * reconnectTime)
+	time.Sleep(reconnectTime)
 }
 
 // runChaos lets clients work while things fail, from the cluster's first moment. It checks that the cluster recovers,

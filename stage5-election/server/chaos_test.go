@@ -167,7 +167,7 @@ func (c *chaos) repair() {
 	}
 	c.startAll()
 	c.heal()
-	time.Sleep(2 * reconnectTime)
+	time.Sleep(reconnectTime)
 }
 
 // runChaos lets clients work while things fail, from the cluster's first moment. It checks that the cluster recovers,

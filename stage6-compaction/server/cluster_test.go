@@ -85,8 +85,8 @@ func (c *cluster) start(id string) *Node {
 	require.NoError(c.t, err)
 	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
-	config.PeerAddr = m.Peer
-	config.ClientAddr = m.Client
+	config.PeerAddr = id + ":7100"
+	config.ClientAddr = id + ":7000"
 	for _, option := range c.options {
 		option(&config)
 	}

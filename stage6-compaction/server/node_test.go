@@ -29,6 +29,21 @@ func TestRegister_IDsDifferBetweenClusters(t *testing.T) {
 	})
 }
 
+func TestWrite_NextLeaderRecognizesRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		session := c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		r := api.Request{ID: 2, Op: api.Append, Key: "x", Value: new("1"), Session: session, Seq: 1, Done: 1}
+		require.True(t, c.do("n1", r).OK)
+		c.requireValue("x", "1", "n2", "n3")
+
+		c.crash("n1")
+		c.lead("n2")
+		require.Equal(t, new(1), c.do("n2", r).Length)
+		c.requireValue("x", "1", "n2", "n3")
+	})
+}
+
 func TestWrite_ReachesAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)

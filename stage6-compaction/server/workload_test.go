@@ -29,7 +29,7 @@ type recorder struct {
 	client *client.Client
 	number int
 	writes int
-	index  uint64 // of the last response
+	index  uint64 // the highest in a response
 }
 
 func (c *chaos) newRecorder(number int) *recorder {
@@ -84,19 +84,16 @@ func (r *recorder) randomCall() error {
 	}
 }
 
-// call sends a request, and checks that the client never sees an older state than before.
+// call sends a request, and checks that the client keeps trying until the timeout.
 func (r *recorder) call(request api.Request, timeout time.Duration) (api.Response, error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), timeout)
 	defer cancel()
 	resp, err := r.client.Do(ctx, request)
 	if err != nil {
 		require.Error(r.t, ctx.Err(), "the client gave up early: %v", err)
-		return resp, err
 	}
-
-	require.GreaterOrEqual(r.t, resp.Index, r.index)
-	r.index = resp.Index
-	return resp, nil
+	r.index = max(r.index, resp.Index)
+	return resp, err
 }
 
 // write puts or appends a value that no other write has.
@@ -125,6 +122,7 @@ func (r *recorder) staleRead(key string, boundMS uint64, timeout time.Duration) 
 		return err
 	}
 
+	require.Equal(r.t, r.index, resp.Index, "the client has seen a newer state before")
 	require.NotNil(r.t, resp.StalenessMS, "the response doesn't say how stale it is")
 	require.LessOrEqual(r.t, *resp.StalenessMS, boundMS, "the response is staler than the client allowed")
 	call.ReturnStale(recorded(resp), time.Duration(*resp.StalenessMS)*time.Millisecond)
