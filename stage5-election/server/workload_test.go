@@ -32,15 +32,15 @@ type recorder struct {
 	index  uint64 // the highest in a response
 }
 
-func (c *chaos) newRecorder(number int) *recorder {
+func (c *chaos) newClient() *client.Client {
 	var servers []string
 	for _, m := range c.members {
 		servers = append(servers, m.Client)
 	}
-	r := &recorder{chaos: c, client: client.New(servers...), number: number}
-	r.client.Dial = c.dialLossy
-	c.t.Cleanup(r.client.Close)
-	return r
+	lossy := client.New(servers...)
+	lossy.Dial = c.dialLossy
+	c.t.Cleanup(lossy.Close)
+	return lossy
 }
 
 // startClients lets clients work until the faults end. It returns a function that waits for them.
@@ -48,7 +48,7 @@ func (c *chaos) startClients() (wait func() []*recorder) {
 	var recorders []*recorder
 	var working sync.WaitGroup
 	for number := range 8 {
-		r := c.newRecorder(number)
+		r := &recorder{chaos: c, client: c.newClient(), number: number}
 		recorders = append(recorders, r)
 		working.Go(r.work)
 	}
