@@ -28,9 +28,10 @@ type chaos struct {
 	history   *linear.History
 	completed atomic.Int64 // calls that succeeded during the faults
 
-	faulty   context.Context // ends when the faults do
-	isolated map[string]bool
-	term     raft.Term // the latest that a node was told to lead
+	faulty    context.Context // ends when the faults do
+	endFaults context.CancelFunc
+	isolated  map[string]bool
+	term      raft.Term // the latest that a node was told to lead
 
 	randomMu sync.Mutex
 	random   *rand.Rand
@@ -38,15 +39,13 @@ type chaos struct {
 
 // newChaos starts three or five nodes. It doesn't wait for anything.
 func newChaos(t *testing.T, seed uint64) *chaos {
-	faulty, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	t.Cleanup(cancel)
 	c := &chaos{
 		cluster:  newFollowers(t, 3+2*int(seed%2)),
 		history:  linear.NewHistory(),
-		faulty:   faulty,
 		isolated: map[string]bool{},
 		random:   rand.New(rand.NewPCG(seed, 0)),
 	}
+	c.faulty, c.endFaults = context.WithCancel(t.Context())
 	c.mu.Lock()
 	c.sent = c.repeat
 	c.mu.Unlock()
@@ -184,6 +183,18 @@ func (c *chaos) hasLeader() bool {
 	})
 }
 
+// injectFaults makes things fail for three seconds. It goes on for a while if the clients haven't got much done yet.
+func (c *chaos) injectFaults() {
+	defer c.endFaults()
+	for begin := time.Now(); time.Since(begin) < 20*time.Second; {
+		c.injectFault()
+		time.Sleep(c.upTo(150 * time.Millisecond))
+		if time.Since(begin) > 3*time.Second && c.completed.Load() >= 80 {
+			return
+		}
+	}
+}
+
 // injectFault makes one thing fail, or repairs some.
 func (c *chaos) injectFault() {
 	id := c.anyNode()
@@ -252,10 +263,7 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 	synctest.Test(t, func(t *testing.T) {
 		c = newChaos(t, seed)
 		waitForClients := c.startClients()
-		for c.faulty.Err() == nil {
-			c.injectFault()
-			time.Sleep(c.upTo(150 * time.Millisecond))
-		}
+		c.injectFaults()
 		c.repair()
 		c.requireProgress(waitForClients())
 	})

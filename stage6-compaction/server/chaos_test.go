@@ -25,9 +25,10 @@ type chaos struct {
 	history   *linear.History
 	completed atomic.Int64 // calls that succeeded during the faults
 
-	faulty   context.Context // ends when the faults do
-	isolated map[string]bool
-	badDisks map[string]bool // will lose power, or have
+	faulty    context.Context // ends when the faults do
+	endFaults context.CancelFunc
+	isolated  map[string]bool
+	badDisks  map[string]bool // will lose power, or have
 
 	randomMu sync.Mutex
 	random   *rand.Rand
@@ -35,16 +36,14 @@ type chaos struct {
 
 // newChaos starts three or five nodes. It doesn't wait for anything.
 func newChaos(t *testing.T, seed uint64) *chaos {
-	faulty, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	t.Cleanup(cancel)
 	c := &chaos{
 		cluster:  newFollowers(t, 3+2*int(seed%2), withElections, withSnapshots(2000)),
 		history:  linear.NewHistory(),
-		faulty:   faulty,
 		isolated: map[string]bool{},
 		badDisks: map[string]bool{},
 		random:   rand.New(rand.NewPCG(seed, 0)),
 	}
+	c.faulty, c.endFaults = context.WithCancel(t.Context())
 	c.mu.Lock()
 	c.sent = c.repeat
 	c.mu.Unlock()
@@ -126,6 +125,18 @@ func (c *chaos) startAll() {
 	}
 }
 
+// injectFaults makes things fail for three seconds. It goes on for a while if the clients haven't got much done yet.
+func (c *chaos) injectFaults() {
+	defer c.endFaults()
+	for begin := time.Now(); time.Since(begin) < 20*time.Second; {
+		c.injectFault()
+		time.Sleep(c.upTo(150 * time.Millisecond))
+		if time.Since(begin) > 3*time.Second && c.completed.Load() >= 80 {
+			return
+		}
+	}
+}
+
 // injectFault makes one thing fail, or repairs some.
 func (c *chaos) injectFault() {
 	id := c.anyNode()
@@ -177,10 +188,7 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 	synctest.Test(t, func(t *testing.T) {
 		c = newChaos(t, seed)
 		waitForClients := c.startClients()
-		for c.faulty.Err() == nil {
-			c.injectFault()
-			time.Sleep(c.upTo(150 * time.Millisecond))
-		}
+		c.injectFaults()
 		c.repair()
 		c.requireProgress(waitForClients())
 	})
