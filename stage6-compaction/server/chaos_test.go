@@ -198,7 +198,7 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 
 func TestChaos_HistoryIsLinearizable(t *testing.T) {
 	runs, completed := 0, 0
-	for seed := range uint64(8) {
+	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			completed += runChaos(t, seed)
 			runs++

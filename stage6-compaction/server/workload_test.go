@@ -26,10 +26,11 @@ const progressTimeout = 15 * time.Second
 // A recorder calls the stage's client, and records what that returns.
 type recorder struct {
 	*chaos
-	client *client.Client
-	number int
-	writes int
-	index  uint64 // the highest in a response
+	client  *client.Client
+	number  int
+	writes  int
+	index   uint64 // the highest in a response
+	unknown bool   // whether a write has had an unknown outcome
 }
 
 func (c *chaos) newClient() *client.Client {
@@ -98,6 +99,9 @@ func (r *recorder) call(request api.Request, timeout time.Duration) (api.Respons
 
 // write puts or appends a value that no other write has.
 func (r *recorder) write(kind linear.Kind, key string, timeout time.Duration) error {
+	if r.unknown { // each unknown outcome multiplies the time of the check, so one is enough
+		timeout = time.Minute
+	}
 	r.writes++
 	value := fmt.Sprintf("%d.%d,", r.number, r.writes)
 	call := r.history.Begin(linear.Op{Client: r.number, Kind: kind, Key: key, Value: value})
@@ -109,6 +113,7 @@ func (r *recorder) write(kind linear.Kind, key string, timeout time.Duration) er
 		call.Failed()
 	default:
 		call.Unknown()
+		r.unknown = true
 	}
 	return err
 }
