@@ -93,7 +93,7 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"frob"}, `unknown command "frob"`, exitUsage},
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
-		{[]string{"node", "-listen", "nowhere"}, "n1: cannot listen for clients; choose another address with -listen: ", exitFailed},
+		{[]string{"node", "-listen", "nowhere"}, "n1: cannot listen for clients; check -id, or choose another address with -listen: ", exitFailed},
 		{[]string{"node", "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
 		{[]string{"node", "-cluster", "n1="}, "-cluster: ", exitUsage},
 		{[]string{"node", "-id", "n2"}, "-id n2 is not in -cluster n1", exitUsage},

@@ -130,7 +130,7 @@ func (c config) serve() error {
 	defer trace.Stderr().Flush()
 	clients, err := net.Listen("tcp", c.ClientAddr)
 	if err != nil {
-		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
+		return fmt.Errorf("cannot listen for clients; check -id, or choose another address with -listen: %w", err)
 	}
 	peers, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {

@@ -26,15 +26,15 @@ var adminArguments = map[string]string{
 }
 
 // admin runs one of the commands in adminArguments.
-func admin(ctx context.Context, c *client.Client, name string, args []string, asJSON bool) int {
-	names, added, err := parseAdmin(name, args)
+func admin(ctx context.Context, c *client.Client, command string, args []string, asJSON bool) int {
+	names, added, err := parseAdmin(command, args)
 	if err != nil {
 		return usageError("%v", err)
 	}
 
 	resp := api.Response{OK: true}
 	summary := "ok"
-	switch name {
+	switch command {
 	case api.Init:
 		resp.Cluster, err = c.Init(ctx, added)
 		summary = "cluster " + resp.Cluster
@@ -58,15 +58,16 @@ func admin(ctx context.Context, c *client.Client, name string, args []string, as
 }
 
 // parseAdmin splits a command's arguments into the names of current members, and new members.
-func parseAdmin(name string, args []string) (names []string, added []api.Member, err error) {
+func parseAdmin(command string, args []string) (names []string, added []api.Member, err error) {
 	switch {
-	case name == "remove" && len(args) > 0, name == api.Transfer && len(args) == 1:
+	case command == "remove" && len(args) > 0, command == api.Transfer && len(args) == 1:
 		return args, nil, nil
-	case name == "replace" && len(args) == 2:
+	case command == "replace" && len(args) == 2:
 		names = args[:1]
-	case name == "add" && len(args) > 0, name == api.Init && len(args) > 0:
+	case command == "add" && len(args) > 0, command == api.Init && len(args) > 0:
+		// All arguments are new members.
 	default:
-		return nil, nil, fmt.Errorf("usage: %s %s", name, adminArguments[name])
+		return nil, nil, fmt.Errorf("usage: %s %s", command, adminArguments[command])
 	}
 
 	members, err := server.ParseCluster(strings.Join(args[len(names):], ","))

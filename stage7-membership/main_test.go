@@ -95,7 +95,7 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
 		{[]string{"node", "-listen", "192.0.2.1:7001"}, "-data is missing: n1 needs a directory for its log", exitUsage},
-		{[]string{"node", "-data", data, "-listen", "nowhere"}, "n1: cannot listen for clients; choose another address with -listen: ", exitFailed},
+		{[]string{"node", "-data", data, "-listen", "nowhere"}, "n1: cannot listen for clients; check -id, or choose another address with -listen: ", exitFailed},
 		{[]string{"node", "-data", data, "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
 		{[]string{"node", "-data", "main.go", "-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0"}, "n1: cannot start: ", exitFailed},
 		{[]string{"node", "-data", data, "-snapshot-bytes", "-1"}, "-snapshot-bytes must not be negative", exitUsage},

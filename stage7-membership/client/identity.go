@@ -14,9 +14,10 @@ type clusterPin struct {
 	pinned bool   // id doesn't change any more
 }
 
-// clusterAt returns the cluster that a server must belong to, or "" for any. Only a server that New was given may be of
-// any, and only at first: an address that one cluster names may belong to another by now.
-func (c *Client) clusterAt(n *node) string {
+// requiredCluster returns the cluster that a server must belong to, or "" for any. Until a cluster is pinned, the
+// servers that New was given may belong to any. A server that the client has discovered must belong to the cluster that
+// responded last, because another cluster may have its address by now.
+func (c *Client) requiredCluster(n *node) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.pin.pinned && slices.Contains(c.given, n) {
@@ -34,7 +35,7 @@ func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
 	if !executed {
 		return nil
 	}
-	if resp.Cluster != c.pin.id {
+	if resp.Cluster != c.pin.id { // the request had an effect there, so the error must not be definite
 		return api.Errorf(api.Timeout, "cluster %s executed the request, but this client uses %s", resp.Cluster, c.pin.id)
 	}
 	c.pin.pinned = true

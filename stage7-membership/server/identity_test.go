@@ -157,6 +157,16 @@ func TestInit_RefusedWhileClusterMissesNode(t *testing.T) {
 	})
 }
 
+func TestLostMajority_CommandsPointToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.wipe("n2", "n3")
+		require.ErrorContains(t, c.runReplace("n2", "n2"), "recover")
+		_, err := c.runInit("n1", "n2", "n3")
+		require.ErrorContains(t, err, "recover")
+	})
+}
+
 func TestInit_FoundsNothingBesideKnownCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -291,10 +301,10 @@ func TestAdmit_SavesClusterBeforeItReplies(t *testing.T) {
 			{Cluster: cluster, From: c.id("n2"), To: "n1"},
 			{Cluster: cluster, From: c.id("n2"), To: c.id("n3")},
 		} {
-			require.NotNil(t, c.node("n1").admit(h), "%+v", h)
+			require.NotNil(t, c.node("n1").admitPeer(h), "%+v", h)
 			require.Empty(t, c.node("n1").Cluster())
 		}
-		require.Nil(t, c.node("n1").admit(transport.Handshake{Cluster: cluster, From: c.id("n2"), To: c.id("n1")}))
+		require.Nil(t, c.node("n1").admitPeer(transport.Handshake{Cluster: cluster, From: c.id("n2"), To: c.id("n1")}))
 		require.Equal(t, cluster, c.restart("n1").Cluster())
 	})
 }

@@ -28,6 +28,8 @@ func Recover(wal *storage.WAL, saved storage.State, moved *raft.Member) (last ra
 	switch {
 	case status.LastIndex == 0:
 		return last, fmt.Errorf("%s has no entries; use another node's directory", name)
+	case self.ID == raft.None:
+		return last, fmt.Errorf("%s isn't in its last configuration; give its addresses as %[1]s=PEER/CLIENT", name)
 	case api.Name(self.ID) != name:
 		return last, fmt.Errorf("this directory belongs to %s; give its addresses as %[1]s=PEER/CLIENT", name)
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // advice says what to do with a node that has lost data. An empty directory is safe, because it gets a new ID.
-const advice = "start this node with an empty directory, never an old copy, and use: replace NAME NAME=PEER/CLIENT"
+const advice = "start this node with an empty directory, never an old copy, and then use the command replace"
 
 // damaged returns the error for a file in a state that no crash explains.
 func damaged(path, format string, args ...any) error {
