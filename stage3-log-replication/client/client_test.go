@@ -730,7 +730,7 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 
 func TestClose_IsSafeAtAnyTime(t *testing.T) {
 	_, addr := newTCPClient(t)
-	for range 200 {
+	for round := range 100 {
 		c := New(addr)
 		var all sync.WaitGroup
 		for range 8 {
@@ -743,6 +743,9 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 					require.NoError(t, err)
 				}
 			})
+		}
+		for range round % 3 { // or Close would always come before the first connection
+			require.NoError(t, c.Put(t.Context(), "other", "v"))
 		}
 		all.Go(c.Close)
 		all.Wait()
