@@ -90,6 +90,8 @@ func changeText(before, after []api.Member) string {
 		switch {
 		case i < 0 || before[i].State == api.Joining:
 			did = append(did, "added "+api.Name(m.ID))
+		case before[i].State == api.Leaving:
+			did = append(did, "kept "+api.Name(m.ID))
 		case before[i].Peer != m.Peer || before[i].Client != m.Client:
 			did = append(did, "moved "+api.Name(m.ID))
 		}

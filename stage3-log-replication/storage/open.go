@@ -168,7 +168,8 @@ func parseHeader(path string, file []byte) (h header, err error) {
 // checkOwner returns an error if the log is another node's.
 func (w *WAL) checkOwner(log parsedLog) error {
 	if log.header != w.header {
-		return fmt.Errorf("%s: it belongs to node %s of cluster %s, not to %s of %s; use another -data directory",
+		return fmt.Errorf("%s: it belongs to node %s of cluster %s, not to %s of %s; "+
+			"use the -id and -cluster that it was made with, or another -data directory",
 			log.path, log.Node, log.Cluster, w.header.Node, w.header.Cluster)
 	}
 	return nil

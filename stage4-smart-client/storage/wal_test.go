@@ -433,9 +433,9 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 	disk := diskWithLog(t, logFile())
 	_, _, _, err := Open(disk, "n1", "c1", "n2")
-	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n2 of c1; use another -data directory")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n2 of c1; use the -id and -cluster that it was made with, or another -data directory")
 	_, _, _, err = Open(disk, "n1", "c2", "n1")
-	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n1 of c2; use another -data directory")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n1 of c2; use the -id and -cluster that it was made with, or another -data directory")
 	mustOpen(t, disk)
 }
 

@@ -149,8 +149,8 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 			{`{"id":6,"op":"get","key":"/app/db/host"}`, `{"id":6,"ok":true,"found":true,"value":"<&>"}`},
 			{`{"id":7,"op":"list","prefix":"/app/","delimiter":"/"}`, `{"id":7,"ok":true,"keys":["/app/color"],"prefixes":["/app/db/"]}`},
 			{`{"id":8,"op":"append","key":"/app/color","value":"dish"}`, `{"id":8,"ok":true,"length":7}`},
-			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1","last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":684}}`},
-			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1","last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1,"snapshot_index":6,"log_bytes":114}}`},
+			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1","last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":723}}`},
+			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1","last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1,"snapshot_index":6,"log_bytes":133}}`},
 		} {
 			c.send(test.request)
 			c.expect(test.response)

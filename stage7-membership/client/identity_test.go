@@ -82,3 +82,12 @@ func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
 		require.Equal(t, names, c.servers())
 	})
 }
+
+func TestError_OfOwnClusterComesFirst(t *testing.T) {
+	handlers := []handler{inCluster("ours", failWith(api.Stale)), failWith(api.Unavailable), inCluster("other", acceptAll)}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		c.Cluster = "ours"
+		_, _, err := c.Get(t.Context(), "k")
+		requireError(t, api.Stale, err)
+	})
+}

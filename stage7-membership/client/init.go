@@ -75,7 +75,7 @@ func (c *Client) waitForLeader(ctx context.Context, members []api.Member, cluste
 	for {
 		nodes, err := c.identify(ctx, members)
 		if err != nil {
-			return fmt.Errorf("cluster %s exists, but %w", cluster, cmp.Or(waiting, err))
+			return fmt.Errorf("cluster %s isn't ready: %w", cluster, cmp.Or(waiting, err))
 		}
 		if err := cmp.Or(checkMissed(nodes, cluster), checkCluster(nodes, cluster)); err != nil {
 			return err
@@ -154,7 +154,7 @@ func (c *Client) status(ctx context.Context, m api.Member) (*api.NodeStatus, err
 		sleep(ctx, pollPause)
 	}
 	if first == nil {
-		return nil, fmt.Errorf("%s before %s could be asked; try again", describe(context.Cause(ctx)), m.ID)
+		return nil, fmt.Errorf("%s before %s could be asked; try again with more time", describe(context.Cause(ctx)), m.ID)
 	}
 	return nil, fmt.Errorf("%s isn't at %s (%s); start it, or correct CLIENT in %[1]s=PEER/CLIENT",
 		m.ID, m.Client, describe(first))

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/raft"
 )
 
@@ -264,6 +266,29 @@ func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
 		time.Sleep(electionTimeout + 2*tick)
 		c.put("n1", "x", "1")
 		require.Equal(t, api.Timeout, c.receive(transferring).Error.Code)
+	})
+}
+
+func TestTransfer_CanceledOneIsNotRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.isolate("n3")
+		time.AfterFunc(tick, func() { c.send("n1", transfer("n1")) })
+		c.command(func(ctx context.Context, operator *client.Client) {
+			_, err := operator.Do(ctx, transfer("n3"))
+			require.ErrorContains(t, err, "a transfer to n1 has replaced this one")
+		})
+		c.put("n1", "x", "1")
+	})
+}
+
+// Joint consensus with n1 and the lost n3 could never end.
+func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.wipe("n3")
+		require.Equal(t, api.NotCaughtUp, c.do("n1", c.changeOf("-n2")).Error.Code)
+		require.NoError(t, c.runReplace("n3", "n3"))
 	})
 }
 

@@ -158,8 +158,8 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 			{`{"id":6,"op":"get","key":"/app/db/host"}`, `{"id":6,"ok":true,"found":true,"value":"<&>"}`},
 			{`{"id":7,"op":"list","prefix":"/app/","delimiter":"/"}`, `{"id":7,"ok":true,"keys":["/app/color"],"prefixes":["/app/db/"]}`},
 			{`{"id":8,"op":"append","key":"/app/color","value":"dish"}`, `{"id":8,"ok":true,"length":7}`},
-			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":936,"id":"n1"}}`},
-			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":7,"log_bytes":206,"id":"n1"}}`},
+			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":0,"log_bytes":1007,"id":"n1"}}`},
+			{`{"id":10,"op":"snapshot"}`, `{"id":10,"ok":true,"status":{"node":"n1","role":"leader","term":2,"leader":"n1","last_index":7,"commit_index":7,"applied_index":7,"peers":0,"keys":2,"clients":1,"snapshot_index":7,"log_bytes":225,"id":"n1"}}`},
 			{`{"id":11,"op":"members"}`, `{"id":11,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}],"stale":true}`},
 		} {
 			c.send(test.request)

@@ -18,7 +18,8 @@ import (
 )
 
 // advice says what to do with a node that has lost data. An empty directory is safe, because it gets a new ID.
-const advice = "start this node with an empty directory, never an old copy, and then use the command replace"
+const advice = "keep these files; if the other members are a majority, start this node with an empty directory " +
+	"and replace it; otherwise use recover on another node's directory, or on a backup"
 
 // damaged returns the error for a file in a state that no crash explains.
 func damaged(path, format string, args ...any) error {

@@ -581,7 +581,15 @@ func TestSend_RepliesToNonMember(t *testing.T) {
 // The command init waits that long for a cluster that misses a member.
 func TestDial_IsRepeatedWithinRedialTime(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1 := n.newNode("n1", "n2")
+		n1 := n.newNodeWith(func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == "n2" { // the old address is silent
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return n.dial(ctx, addr)
+		}, "n1")
+		n1.moved = []raft.Member{{ID: "n2", Peer: "elsewhere"}}
+		n1.SetPeers(n.cluster, members("n2"))
 		time.Sleep(time.Minute)
 		n1.Close()
 		require.Greater(t, len(n.dials), 50)
