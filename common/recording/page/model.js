@@ -111,6 +111,7 @@ export class Recording {
   }
 
   addMessage(at, message) {
+    if (message.from === message.to) return // a new node dials its predecessor, whose address it has now
     this.longest = Math.max(this.longest, at - message.sent)
     this.messages.push({ at, ...message })
     if (this.messages.length > MAX_MESSAGES * 1.2) this.messages = this.messages.slice(-MAX_MESSAGES)
