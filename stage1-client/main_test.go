@@ -16,9 +16,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/linear"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
 )
 
 // TestMain lets the test binary also be the program, for tests that start it as a process.

@@ -16,8 +16,8 @@ import (
 	"syscall"
 
 	"raftworkbook/common/lab"
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage2-naive-replication/api"
 	"raftworkbook/stage2-naive-replication/server"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
 )
 
 // While a follower that lacks 100,000 entries catches up, the leader's clients keep at least two thirds of their speed.

@@ -15,10 +15,10 @@ import (
 	"slices"
 	"syscall"
 
-	"raftworkbook/common/files"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/server"
 )

@@ -16,10 +16,10 @@ import (
 	"syscall"
 	"time"
 
-	"raftworkbook/common/files"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/server"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/raft"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/linear"
 )
 
 // A faultInjector crashes, pauses and isolates nodes at random.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 )
 
 // defaultData returns the data directory for a node that listens at addrs, and creates its parents. Only an experiment

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/linear"
 	"raftworkbook/stage7-membership/client"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/linear"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage5-election/client"
 )
 

@@ -14,7 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 )
 

@@ -22,8 +22,8 @@ import (
 	"syscall"
 	"time"
 
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/server"
 )

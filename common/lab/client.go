@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"raftworkbook/common/trace"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
 )
 
 func TestAnswers_CanBeReadBack(t *testing.T) {

@@ -28,7 +28,7 @@ func Command(stage, nodes int, args []string) int {
 	scene, record := "", ""
 	flags := flag.NewFlagSet("lab", flag.ContinueOnError)
 	flags.IntVar(&opt.Nodes, "nodes", nodes, "`number` of nodes")
-	flags.StringVar(&opt.Bin, "bin", "", "`program` to run as the nodes, in any language (default: the stage's own); see common/protocol")
+	flags.StringVar(&opt.Bin, "bin", "", "`program` to run as the nodes, in any language (default: the stage's own); see common/lab/protocol")
 	flags.StringVar(&opt.Dir, "dir", "", "`directory` for the nodes' data (default: a temporary one, deleted at the end)")
 	flags.Func("flags", "more `flags` for every node, such as '-election 1s'", func(list string) error {
 		opt.Flags = strings.Fields(list)

@@ -106,7 +106,7 @@ func TestCommand_PlaysScene(t *testing.T) {
 func TestCommand_RunsNodesInPython(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("the example in common/protocol needs python3, which isn't installed")
+		t.Skip("the example in common/lab/protocol needs python3, which isn't installed")
 	}
 	scenes, err := filepath.Glob("../../stage0-kvserver/scenes/*.scene")
 	require.NoError(t, err)
@@ -122,7 +122,7 @@ delete a/b => ok
 get a/b => absent
 `), 0o644))
 	for _, scene := range append(scenes, operations) {
-		out, err := stageBinary(t, "0", "-bin", "../protocol/node.py", "-scene", scene).CombinedOutput()
+		out, err := stageBinary(t, "0", "-bin", "protocol/node.py", "-scene", scene).CombinedOutput()
 		require.NoError(t, err, "%s: %s", scene, out)
 	}
 }

@@ -23,9 +23,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/auth"
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/auth"
 )
 
 // TestMain makes the test binary also the program that a lab starts: a node, a stage's client, or the lab command of

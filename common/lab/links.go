@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftworkbook/common/netfault"
+	"raftworkbook/common/lab/netfault"
 )
 
 // clientName is the name of the prompt's client on its links.

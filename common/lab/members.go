@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/trace"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
 )
 
 // changeTimeout is how long a leader may take for a membership change before we ask again, and maxChange for how long

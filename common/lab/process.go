@@ -16,7 +16,7 @@ import (
 	"time"
 	"unsafe"
 
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/wire"
 )
 
 const (

@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftworkbook/common/netfault"
-	"raftworkbook/common/recording"
-	"raftworkbook/common/trace"
-	"raftworkbook/common/wire"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/recording"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage1-client/api"
 	"raftworkbook/stage1-client/kv"
 	"raftworkbook/stage1-client/server"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage2-naive-replication/api"
 )
 

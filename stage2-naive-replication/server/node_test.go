@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/linear"
+	"raftworkbook/common/check/linear"
 	"raftworkbook/stage2-naive-replication/api"
 )
 

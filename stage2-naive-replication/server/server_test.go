@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage2-naive-replication/api"
 )
 

@@ -4,7 +4,7 @@ import (
 	"flag"
 	"testing"
 
-	"raftworkbook/common/sim"
+	"raftworkbook/common/check/sim"
 )
 
 var update = flag.Bool("update", false, "write the golden traces instead of comparing them")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/raft"
 )
@@ -29,7 +29,7 @@ type cluster struct {
 	t       *testing.T
 	network memnet.Network
 	members []Member
-	disks   map[string]*crash.Disk
+	disks   map[string]*memdisk.Disk
 
 	mu    sync.Mutex
 	nodes map[string]*Node // those that run
@@ -44,11 +44,11 @@ func newCluster(t *testing.T, size int) *cluster {
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t *testing.T, size int) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}}
+	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = crash.New(1)
+		c.disks[id] = memdisk.New(1)
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -81,7 +81,7 @@ func (c *cluster) crash(ids ...string) {
 		delete(c.nodes, id)
 		c.mu.Unlock()
 		n.Close()
-		c.disks[id].Restart(crash.Nothing)
+		c.disks[id].Restart(memdisk.Nothing)
 	}
 	synctest.Wait() // until the others have noticed
 }

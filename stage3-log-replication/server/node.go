@@ -12,8 +12,8 @@ import (
 
 	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/kv"
 	"raftworkbook/stage3-log-replication/raft"

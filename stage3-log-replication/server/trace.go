@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/raft"
 )

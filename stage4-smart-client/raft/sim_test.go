@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"raftworkbook/common/sim"
+	"raftworkbook/common/check/sim"
 )
 
 var seed = flag.Uint64("seed", 0, "run only this seed of the simulator")

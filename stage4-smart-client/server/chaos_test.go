@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/linear"
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
@@ -212,7 +212,7 @@ func (c *chaos) injectFault() {
 	case 3:
 		if n != nil && spare {
 			synctest.Wait() // until no goroutine uses the disk
-			c.disks[id].SetFault(crash.Nth(1+c.intN(5), crash.ErrPowerFailure, crash.Write, crash.Sync))
+			c.disks[id].SetFault(memdisk.Nth(1+c.intN(5), memdisk.ErrPowerFailure, memdisk.Write, memdisk.Sync))
 		}
 	case 4:
 		if n != nil {

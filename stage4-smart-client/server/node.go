@@ -13,8 +13,8 @@ import (
 
 	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/kv"
 	"raftworkbook/stage4-smart-client/raft"

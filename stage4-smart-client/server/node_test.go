@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/raft"
 )
@@ -258,8 +258,8 @@ func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
 	synctest.Wait() // until no goroutine uses the disk
 	syncs = new(atomic.Int32)
 	released := make(chan struct{})
-	c.disks[id].Fault = func(op crash.Op, _ string) error {
-		if op == crash.Sync {
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
 			syncs.Add(1)
 			<-released
 		}
@@ -360,8 +360,8 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				c := newCluster(t, 3)
 				c.crash("n3")
 				n, broken := c.node(id), errors.New("no space left")
-				c.disks[id].Fault = func(op crash.Op, _ string) error {
-					if op == crash.Write {
+				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+					if op == memdisk.Write {
 						return broken
 					}
 					return nil

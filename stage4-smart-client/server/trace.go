@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/raft"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/linear"
+	"raftworkbook/common/check/linear"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/client"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/linear"
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/fake/memdisk"
 )
 
 // A chaos is a cluster with random faults, and clients that record what they see.
@@ -157,7 +157,7 @@ func (c *chaos) injectFault() {
 	case 3:
 		if n != nil && spare {
 			synctest.Wait() // until no goroutine uses the disk
-			c.disks[id].SetFault(crash.Nth(1+c.intN(5), crash.ErrPowerFailure, crash.Write, crash.Sync))
+			c.disks[id].SetFault(memdisk.Nth(1+c.intN(5), memdisk.ErrPowerFailure, memdisk.Write, memdisk.Sync))
 			c.badDisks[id] = true
 		}
 	case 4:

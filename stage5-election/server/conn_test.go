@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage5-election/api"
 )
 

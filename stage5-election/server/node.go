@@ -13,8 +13,8 @@ import (
 
 	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
 	"raftworkbook/stage5-election/raft"

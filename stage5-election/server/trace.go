@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/raft"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 )
 

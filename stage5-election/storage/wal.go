@@ -10,7 +10,7 @@ import (
 	"io"
 	"strconv"
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage5-election/raft"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/server"
 )
@@ -758,7 +758,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n, err := server.NewNode(server.Config{ID: "n1", Members: []server.Member{{ID: "n1"}}, Data: "data", Files: crash.New(1), Logf: t.Logf,
+	n, err := server.NewNode(server.Config{ID: "n1", Members: []server.Member{{ID: "n1"}}, Data: "data", Files: memdisk.New(1), Logf: t.Logf,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
 	n.Lead()

@@ -16,8 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
 )
@@ -36,7 +36,7 @@ type cluster struct {
 	t       *testing.T
 	network memnet.Network
 	members []Member
-	disks   map[string]*crash.Disk
+	disks   map[string]*memdisk.Disk
 	options []func(*Config)
 
 	mu    sync.Mutex
@@ -66,11 +66,11 @@ func withSnapshots(bytes int64) func(*Config) { return func(c *Config) { c.Snaps
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
+	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}, options: options}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = crash.New(1)
+		c.disks[id] = memdisk.New(1)
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -109,7 +109,7 @@ func (c *cluster) crash(ids ...string) {
 		delete(c.nodes, id)
 		c.mu.Unlock()
 		n.Close()
-		c.disks[id].Restart(crash.Nothing)
+		c.disks[id].Restart(memdisk.Nothing)
 	}
 	synctest.Wait() // until the others have noticed
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/trace"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/linear"
+	"raftworkbook/common/check/linear"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/client"
 )

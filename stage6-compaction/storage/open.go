@@ -13,7 +13,7 @@ import (
 
 	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage6-compaction/raft"
 )
 

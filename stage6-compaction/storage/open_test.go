@@ -11,13 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
 )
 
 // A directory is the text of each of n1's files, by path.
 type directory map[string]string
 
-func readDirectory(disk *crash.Disk) directory {
+func readDirectory(disk *memdisk.Disk) directory {
 	d := directory{}
 	for _, path := range append([]string{logPath, secondPath, snapshotPath}, temporary...) {
 		if text, err := readAll(disk, path); err == nil {
@@ -46,7 +46,7 @@ func (d directory) without(paths ...string) directory {
 // open starts a node with these files. If that fails, the error must have the advice, and no file may have changed.
 func (d directory) open(t *testing.T) (*WAL, contents, error) {
 	t.Helper()
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	require.NoError(t, disk.Mkdir("n1"))
 	d = d.with("n1/"+newLogName, "left by a crash")
 	for path, text := range d {
@@ -63,7 +63,7 @@ func (d directory) open(t *testing.T) (*WAL, contents, error) {
 
 // smallDirectory returns the files after some steps, with only a few bytes of the log's unused part.
 func smallDirectory(t *testing.T, steps ...step) (directory, contents) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	saved := runSteps(t, disk, steps...)
 	d := readDirectory(disk)
 	for path, text := range d {
@@ -186,14 +186,14 @@ func TestOpen_ReportsTornRecordOnce(t *testing.T) {
 	require.Equal(t, []string{fmt.Sprintf("n1/raft.log: dropped an incomplete last record at byte %d; "+
 		"if the node didn't crash, check its disk", ends[2])}, w.Repairs())
 
-	disk.Restart(crash.Nothing)
+	disk.Restart(memdisk.Nothing)
 	w, _ = mustOpen(t, disk)
 	require.Empty(t, w.Repairs())
 }
 
 func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
 	for name, steps := range histories {
-		disk := crash.New(1)
+		disk := memdisk.New(1)
 		for _, s := range steps {
 			runSteps(t, disk, s)
 			w, _ := mustOpen(t, disk)
@@ -227,12 +227,12 @@ func TestDamage_FilesDontFitTogether(t *testing.T) {
 // The node may acknowledge the snapshot after its restart, so from then on it must notice if the snapshot is missing.
 func TestOpen_FinishesInterruptedInstall(t *testing.T) {
 	for _, first := range []step{saveTerm(1, 0), saveTerm(1, 1, 0)} {
-		disk := crash.New(1)
+		disk := memdisk.New(1)
 		runSteps(t, disk, first)
 		w, c := mustOpen(t, disk)
-		disk.Fault = crash.Nth(1, crash.ErrPowerFailure, crash.SyncDir)
+		disk.Fault = memdisk.Nth(1, memdisk.ErrPowerFailure, memdisk.SyncDir)
 		require.Error(t, installSnapshot(1, 0, 1).run(w, c))
-		disk.Restart(crash.All)
+		disk.Restart(memdisk.All)
 
 		w, _ = mustOpen(t, disk)
 		require.Equal(t, []string{"n1/raft.log: finished installing the snapshot up to entry 2"}, w.Repairs())

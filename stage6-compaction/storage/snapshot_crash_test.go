@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
 )
 
 var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.txt")
@@ -18,11 +18,11 @@ var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.tx
 func TestSnapshot_CrashAtEachStepLosesNothing(t *testing.T) {
 	var table strings.Builder
 	for n, crashed := 1, true; crashed; n++ {
-		disk := crash.New(1)
+		disk := memdisk.New(1)
 		saved := runSteps(t, disk, saveTerm(1, 1, 0, 3, 3), takeSnapshot(2), saveEntries(1, 4, 3, 3, 3))
 		w, c := mustOpen(t, disk)
-		fault, step := crash.Nth(n, crash.ErrPowerFailure), "no crash"
-		disk.Fault = func(op crash.Op, name string) error {
+		fault, step := memdisk.Nth(n, memdisk.ErrPowerFailure), "no crash"
+		disk.Fault = func(op memdisk.Op, name string) error {
 			err := fault(op, name)
 			if err != nil {
 				step = fmt.Sprintf("%-7s %s", op, name)
@@ -30,7 +30,7 @@ func TestSnapshot_CrashAtEachStepLosesNothing(t *testing.T) {
 			return err
 		}
 		crashed = takeSnapshot(5).run(w, c) != nil
-		disk.Restart(crash.Nothing)
+		disk.Restart(memdisk.Nothing)
 		w, state, err := openState(disk)
 		require.NoError(t, err)
 		require.NoError(t, w.Close())

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strconv"
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage6-compaction/raft"
 )
 

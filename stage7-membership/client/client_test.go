@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/server"
 )
@@ -453,7 +453,7 @@ func TestClient_ReportsWhyServerClosed(t *testing.T) {
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		disk := crash.New(1) // with another, it would be another cluster
+		disk := memdisk.New(1) // with another, it would be another cluster
 		for range 5 {
 			stop := startServer(t, c.listener, disk)
 			err := c.Put(t.Context(), "k", "v")
@@ -466,7 +466,7 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 
 func TestClient_ReconnectsAfterIdleTimeout(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		defer startServer(t, c.listener, crash.New(1))()
+		defer startServer(t, c.listener, memdisk.New(1))()
 		for range 2 { // longer than the client's timeouts, shorter than the server's idle timeout
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			time.Sleep(2 * time.Minute)
@@ -684,7 +684,7 @@ func newTCPClient(t *testing.T) (c *Client, addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	t.Cleanup(startServer(t, l, crash.New(1)))
+	t.Cleanup(startServer(t, l, memdisk.New(1)))
 	c = New(l.Addr().String())
 	t.Cleanup(c.Close)
 	return c, l.Addr().String()
@@ -759,7 +759,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 }
 
 // startServer serves l until the returned function is called.
-func startServer(t *testing.T, l net.Listener, disk *crash.Disk) (stop func()) {
+func startServer(t *testing.T, l net.Listener, disk *memdisk.Disk) (stop func()) {
 	n, err := server.NewNode(server.Config{ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: disk, Logf: t.Logf,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"raftworkbook/common/sim"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/check/sim"
+	"raftworkbook/common/node/trace"
 )
 
 // algorithm connects this stage's core to the simulator.

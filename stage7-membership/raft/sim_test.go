@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/sim"
+	"raftworkbook/common/check/sim"
 )
 
 var seed = flag.Uint64("seed", 0, "run only this seed of the simulator")

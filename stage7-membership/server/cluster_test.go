@@ -17,8 +17,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/memnet"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
 )
@@ -37,7 +37,7 @@ type cluster struct {
 	t       *testing.T
 	network memnet.Network
 	members []raft.Member // with names as their IDs
-	disks   map[string]*crash.Disk
+	disks   map[string]*memdisk.Disk
 	options []func(*Config)
 
 	mu    sync.Mutex
@@ -82,7 +82,7 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 
 // newEmpty starts nodes that are in no cluster.
 func newEmpty(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*crash.Disk{}, links: map[string]fault{}, options: options}
+	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}, options: options}
 	c.ids = map[string]string{}
 	for i := range size {
 		c.add(fmt.Sprintf("n%d", i+1))
@@ -95,7 +95,7 @@ func (c *cluster) add(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
 		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = crash.New(1)
+		c.disks[id] = memdisk.New(1)
 		c.start(id)
 	}
 }
@@ -105,7 +105,7 @@ func (c *cluster) wipe(ids ...string) {
 	c.t.Helper()
 	c.crash(ids...)
 	for _, id := range ids {
-		c.disks[id] = crash.New(1)
+		c.disks[id] = memdisk.New(1)
 		c.start(id)
 	}
 }
@@ -160,7 +160,7 @@ func (c *cluster) crash(ids ...string) {
 		delete(c.nodes, id)
 		c.mu.Unlock()
 		n.Close()
-		c.disks[id].Restart(crash.Nothing)
+		c.disks[id].Restart(memdisk.Nothing)
 	}
 	synctest.Wait() // until the others have noticed
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/raft"
@@ -117,7 +117,7 @@ func TestInit_CanBeRepeatedAfterAnyCrash(t *testing.T) {
 		for step := 1; step <= 6; step++ { // a write and an fsync each for the cluster, the vote and the first entries
 			synctest.Test(t, func(t *testing.T) {
 				c := newEmpty(t, 3, withElections)
-				c.disks[victim].SetFault(crash.Nth(step, crash.ErrPowerFailure, crash.Write, crash.Sync))
+				c.disks[victim].SetFault(memdisk.Nth(step, memdisk.ErrPowerFailure, memdisk.Write, memdisk.Sync))
 				c.runInit("n1", "n2", "n3")
 				c.restart(victim)
 

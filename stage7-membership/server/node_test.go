@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
 )
@@ -260,8 +260,8 @@ func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
 	synctest.Wait() // until no goroutine uses the disk
 	syncs = new(atomic.Int32)
 	released := make(chan struct{})
-	c.disks[id].Fault = func(op crash.Op, _ string) error {
-		if op == crash.Sync {
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
 			syncs.Add(1)
 			<-released
 		}
@@ -362,8 +362,8 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				c := newCluster(t, 3)
 				c.crash("n3")
 				n, broken := c.node(id), errors.New("no space left")
-				c.disks[id].Fault = func(op crash.Op, _ string) error {
-					if op == crash.Write {
+				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+					if op == memdisk.Write {
 						return broken
 					}
 					return nil
@@ -583,7 +583,7 @@ func TestVote_IsNotSentWhenDiskFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n1")
-		c.disks["n2"].Fault = crash.Nth(1, crash.ErrPowerFailure, crash.Sync)
+		c.disks["n2"].Fault = memdisk.Nth(1, memdisk.ErrPowerFailure, memdisk.Sync)
 		c.node("n3").Lead()
 		<-c.node("n2").Context().Done()
 		c.waitForHeartbeat()

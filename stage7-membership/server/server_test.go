@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/auth"
-	"raftworkbook/common/memnet"
-	"raftworkbook/common/trace"
+	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/transport"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
 )
@@ -41,8 +41,8 @@ func (c *cluster) blockSnapshot(id string) (started *atomic.Int32, release func(
 	released := make(chan struct{})
 	var first sync.Once
 	var file string
-	c.disks[id].Fault = func(op crash.Op, name string) error {
-		if op == crash.Write && strings.Contains(name, "snapshot") {
+	c.disks[id].Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.Write && strings.Contains(name, "snapshot") {
 			first.Do(func() { file = name })
 			if name == file {
 				started.Add(1)
@@ -84,7 +84,7 @@ func TestSnapshot_IsRestoredAtStart(t *testing.T) {
 		c.appendTimes("n1", "a", 10)
 		index := c.status("n1").AppliedIndex
 		require.Nil(t, <-c.snapshot("n1"))
-		c.disks["n1"].Fault = func(op crash.Op, name string) error { t.Error(op, name); return nil }
+		c.disks["n1"].Fault = func(op memdisk.Op, name string) error { t.Error(op, name); return nil }
 		require.Nil(t, <-c.snapshot("n1"), "nothing is new, so nothing is written")
 		c.restart("n1")
 		require.Equal(t, index, c.status("n1").SnapshotIndex)
@@ -207,8 +207,8 @@ func TestSnapshot_IsRetriedAfterDiskError(t *testing.T) {
 			var full atomic.Bool
 			full.Store(true)
 			attempts := 0
-			c.disks["n1"].Fault = func(op crash.Op, name string) error {
-				if op == crash.Write && name == file && full.Load() {
+			c.disks["n1"].Fault = func(op memdisk.Op, name string) error {
+				if op == memdisk.Write && name == file && full.Load() {
 					attempts++
 					return syscall.ENOSPC
 				}
@@ -234,8 +234,8 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 			c.appendTimes("n1", "a", 10)
 			synctest.Wait()
 			failed = false
-			fault := crash.Nth(nth, syscall.EIO)
-			c.disks["n1"].Fault = func(op crash.Op, name string) error {
+			fault := memdisk.Nth(nth, syscall.EIO)
+			c.disks["n1"].Fault = func(op memdisk.Op, name string) error {
 				err := fault(op, name)
 				failed = failed || err != nil
 				return err
@@ -267,9 +267,9 @@ func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 			c.appendTimes("n1", "a", 20)
 			require.Nil(t, <-c.snapshot("n1"))                  // n3 needs entries that are gone
 			c.options = append(c.options, withSnapshots(1<<30)) // n3 takes none of its own
-			installing, fault := false, crash.Nth(nth+1, syscall.EIO)
-			c.disks["n3"].Fault = func(op crash.Op, name string) error {
-				installing = installing || op == crash.Create && strings.Contains(name, "snapshot")
+			installing, fault := false, memdisk.Nth(nth+1, syscall.EIO)
+			c.disks["n3"].Fault = func(op memdisk.Op, name string) error {
+				installing = installing || op == memdisk.Create && strings.Contains(name, "snapshot")
 				if !installing {
 					return nil
 				}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"raftworkbook/common/files"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 

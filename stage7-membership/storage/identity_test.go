@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 
@@ -29,23 +29,23 @@ func saveIdentity(id Identity, term raft.Term, entries []raft.Entry) step {
 }
 
 func TestIdentity_IsMadeWithDirectory(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	for _, newID := range []string{"n1#1", "n1#2"} {
 		w, _, err := Open(disk, "n1", "n1", newID)
 		require.NoError(t, err)
 		require.Equal(t, Identity{ID: "n1#1"}, w.Identity())
-		disk.Restart(crash.Nothing)
+		disk.Restart(memdisk.Nothing)
 	}
 }
 
 func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
 	for nth, crashed := 1, true; crashed; nth++ {
 		for seed := range uint64(20) {
-			disk := crash.New(seed)
+			disk := memdisk.New(seed)
 			w, _ := mustOpen(t, disk)
-			disk.Fault = crash.Nth(nth, crash.ErrPowerFailure)
+			disk.Fault = memdisk.Nth(nth, memdisk.ErrPowerFailure)
 			crashed = w.SaveIdentity(founder, raft.HardState{Term: 1}, firstEntry) != nil
-			disk.Restart(crash.Some)
+			disk.Restart(memdisk.Some)
 
 			w, state, err := openState(disk)
 			require.NoError(t, err)
@@ -66,7 +66,7 @@ func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
 		takeSnapshot(2), saveEntries(2, 3, 1), takeSnapshot(3), saveEntries(2, 4, 1), takeSnapshot(4),
 	}
 	for restart := range steps {
-		disk := crash.New(1)
+		disk := memdisk.New(1)
 		runSteps(t, disk, steps[:restart]...)
 		want := runSteps(t, disk, steps[restart:]...)
 
@@ -78,7 +78,7 @@ func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
 }
 
 func TestIdentity_FilesOfNamesakesDontMix(t *testing.T) {
-	namesake := crash.New(1)
+	namesake := memdisk.New(1)
 	_, _, err := Open(namesake, "n1", "n1", "n1#2")
 	require.NoError(t, err)
 
@@ -88,7 +88,7 @@ func TestIdentity_FilesOfNamesakesDontMix(t *testing.T) {
 }
 
 func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	want := runSteps(t, disk, saveIdentity(founder, 1, firstEntry), takeSnapshot(1))
 	w, state, err := OpenExisting(disk, "n1")
 	require.NoError(t, err)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 
@@ -118,16 +118,16 @@ func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
 
 func TestSnapshot_FullDiskIsNoPermanentError(t *testing.T) {
 	for _, path := range []string{"n1/" + takenName, "n1/" + newLogName} {
-		for _, failing := range []crash.Op{crash.Create, crash.Write, crash.Sync} {
+		for _, failing := range []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync} {
 			t.Run(fmt.Sprint(failing, " ", path), func(t *testing.T) {
-				disk := crash.New(1)
+				disk := memdisk.New(1)
 				w, c := mustOpen(t, disk)
 				run := func(s step) {
 					require.NoError(t, s.run(w, c))
 					c = s.expect(c)
 				}
 				run(saveTerm(1, 1, 10, 20, 30))
-				disk.Fault = func(op crash.Op, name string) error {
+				disk.Fault = func(op memdisk.Op, name string) error {
 					if op == failing && name == path {
 						return syscall.ENOSPC
 					}
@@ -140,7 +140,7 @@ func TestSnapshot_FullDiskIsNoPermanentError(t *testing.T) {
 				require.ErrorIs(t, err, fs.ErrNotExist, "it would take up space")
 
 				run(saveEntries(1, 4, 40))
-				disk.Restart(crash.Nothing)
+				disk.Restart(memdisk.Nothing)
 				w, got := mustOpen(t, disk)
 				requireContents(t, c, got)
 				require.NoError(t, takeSnapshot(3).run(w, c))
@@ -158,11 +158,11 @@ func TestInstallSnapshot_FullDisk(t *testing.T) {
 		{"n1/" + receivedName, false},
 		{logPath, true}, // the entries that follow don't fit the old ones
 	} {
-		disk := crash.New(1)
+		disk := memdisk.New(1)
 		want := runSteps(t, disk, saveTerm(1, 1, 10, 20))
 		w, _ := mustOpen(t, disk)
-		disk.Fault = func(op crash.Op, name string) error {
-			if op == crash.Write && name == c.path {
+		disk.Fault = func(op memdisk.Op, name string) error {
+			if op == memdisk.Write && name == c.path {
 				return syscall.ENOSPC
 			}
 			return nil
@@ -181,11 +181,11 @@ func TestInstallSnapshot_FullDisk(t *testing.T) {
 }
 
 func TestSnapshot_FailsAfterFailedSave(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
 	require.NoError(t, saveTerm(1, 1, 10, 20).run(w, c))
 	c = saveTerm(1, 1, 10, 20).expect(c)
-	disk.Fault = crash.Nth(1, syscall.EIO, crash.Sync)
+	disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Sync)
 	err := w.Save(nil, entries(1, 3, 30))
 	require.ErrorIs(t, err, syscall.EIO)
 	disk.Fault = nil
@@ -215,7 +215,7 @@ func n1(t testing.TB) header {
 }
 
 // compactedDisk returns a disk with a snapshot and a log of two files.
-func compactedDisk(t *testing.T) (disk *crash.Disk, want contents) {
+func compactedDisk(t *testing.T) (disk *memdisk.Disk, want contents) {
 	t.Helper()
 	disk = diskWithLog(t, logFile())
 	return disk, runSteps(t, disk, saveTerm(2, 1, 0, 3, 1), takeSnapshot(3), saveEntries(2, 4, 2))
@@ -315,7 +315,7 @@ func TestOpen_CombinesSnapshotAndLog(t *testing.T) {
 				require.Equal(t, c.want, strings.Join(got, " "))
 				require.Equal(t, hard, state.HardState)
 				require.NoError(t, w.Close())
-				disk.Restart(crash.Nothing)
+				disk.Restart(memdisk.Nothing)
 			}
 		})
 	}
@@ -336,9 +336,9 @@ func TestOpen_RemovesTemporaryFiles(t *testing.T) {
 }
 
 func TestOpen_SnapshotReadErrorLosesNothing(t *testing.T) {
-	for _, failing := range []crash.Op{crash.Open, crash.Read} {
+	for _, failing := range []memdisk.Op{memdisk.Open, memdisk.Read} {
 		disk, want := compactedDisk(t)
-		disk.Fault = func(op crash.Op, name string) error {
+		disk.Fault = func(op memdisk.Op, name string) error {
 			if name == snapshotPath && op == failing {
 				return syscall.EIO
 			}
@@ -355,7 +355,7 @@ func TestOpen_SnapshotReadErrorLosesNothing(t *testing.T) {
 
 // Other messages wait meanwhile, so the time must not grow with the log.
 func TestUseSnapshot_CopiesNoEntries(t *testing.T) {
-	w, c := mustOpen(t, crash.New(1))
+	w, c := mustOpen(t, memdisk.New(1))
 	save := saveTerm(1, 1, 10, 1_000_000, 1_000_000)
 	require.NoError(t, save.run(w, c))
 	require.NoError(t, takeSnapshot(1).run(w, save.expect(c)))
@@ -363,7 +363,7 @@ func TestUseSnapshot_CopiesNoEntries(t *testing.T) {
 }
 
 func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
 	run := func(s step) {
 		t.Helper()
@@ -415,7 +415,7 @@ func FuzzOpen_Snapshot(f *testing.F) {
 		}
 		next := saveTerm(state.HardState.Term+1, last+1, 5)
 		require.NoError(t, next.run(w, contents{}))
-		disk.Restart(crash.Nothing)
+		disk.Restart(memdisk.Nothing)
 		_, got, err := openState(disk)
 		require.NoError(t, err)
 		require.Equal(t, s, got.Snapshot)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/files"
-	"raftworkbook/common/files/crash"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 
@@ -132,22 +132,22 @@ func logFile(records ...string) []byte {
 }
 
 // diskWithLog returns a disk on which n1's log has this text.
-func diskWithLog(t *testing.T, text []byte) *crash.Disk {
+func diskWithLog(t *testing.T, text []byte) *memdisk.Disk {
 	t.Helper()
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	require.NoError(t, disk.Mkdir("n1"))
 	putFile(t, disk, logPath, text)
 	putFile(t, disk, secondPath, []byte(olderFile))
 	return disk
 }
 
-func putFile(t *testing.T, disk *crash.Disk, name string, text []byte) {
+func putFile(t *testing.T, disk *memdisk.Disk, name string, text []byte) {
 	t.Helper()
 	f, err := disk.Create(name)
 	require.NoError(t, err)
 	_, err = f.WriteAt(text, 0)
 	require.NoError(t, err)
-	disk.Restart(crash.All)
+	disk.Restart(memdisk.All)
 }
 
 func readFile(t *testing.T, sys files.System, name string) []byte {
@@ -164,7 +164,7 @@ func readLines(t *testing.T, sys files.System, name string) string {
 }
 
 func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
 	requireContents(t, contents{}, c)
 	for _, s := range []step{
@@ -188,7 +188,7 @@ func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
 // Terms never fall along a log, but an entry may replace one with a higher term. In Figure 8 (e), S1 replaces entry 2
 // of S5, which has term 3, by one with term 2.
 func TestOpen_ReplacementMayHaveLowerTerm(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	want := runSteps(t, disk,
 		saveTerm(1, 1, 10),
 		saveTerm(3, 2, 20, 30), // this node led term 3, and no one else has these entries
@@ -212,7 +212,7 @@ func TestSave_WritesReadableText(t *testing.T) {
 
 // The size of the file mustn't change with each save, because that makes an fsync slower.
 func TestSave_WritesAndSyncsOnce(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	w, _ := mustOpen(t, disk)
 	once := []string{"write " + logPath, "sync " + logPath}
 	for _, c := range []struct {
@@ -227,7 +227,7 @@ func TestSave_WritesAndSyncsOnce(t *testing.T) {
 		{saveEntries(2, 5, 1000), once, 2},
 	} {
 		var ops []string
-		disk.Fault = func(op crash.Op, name string) error {
+		disk.Fault = func(op memdisk.Op, name string) error {
 			ops = append(ops, fmt.Sprint(op, " ", name))
 			return nil
 		}
@@ -241,7 +241,7 @@ func TestSave_WritesAndSyncsOnce(t *testing.T) {
 // A crashTest runs steps on a disk that fails, restarts, and goes on with the steps.
 type crashTest struct {
 	t       *testing.T
-	disk    *crash.Disk
+	disk    *memdisk.Disk
 	steps   []step
 	want    []contents // after 0, 1, 2... steps
 	done    int        // steps that have returned
@@ -249,7 +249,7 @@ type crashTest struct {
 }
 
 func newCrashTest(t *testing.T, steps []step, seed uint64) *crashTest {
-	c := &crashTest{t: t, disk: crash.New(seed), steps: steps, want: []contents{{}}}
+	c := &crashTest{t: t, disk: memdisk.New(seed), steps: steps, want: []contents{{}}}
 	for i, s := range steps {
 		c.want = append(c.want, s.expect(c.want[i]))
 	}
@@ -257,7 +257,7 @@ func newCrashTest(t *testing.T, steps []step, seed uint64) *crashTest {
 }
 
 // run opens the WAL, checks that all finished steps are there, and runs more steps until one fails.
-func (c *crashTest) run(fault func(crash.Op, string) error) error {
+func (c *crashTest) run(fault func(memdisk.Op, string) error) error {
 	c.t.Helper()
 	c.disk.Fault = fault
 	w, got, err := open(c.disk)
@@ -283,19 +283,19 @@ func (c *crashTest) run(fault func(crash.Op, string) error) error {
 func (c *crashTest) failTwice(first, second int, random *rand.Rand) bool {
 	c.t.Helper()
 	for i, nth := range []int{first, second} {
-		failure := []error{crash.ErrPowerFailure, syscall.EIO}[random.IntN(2)]
-		err := c.run(crash.Nth(nth, failure))
+		failure := []error{memdisk.ErrPowerFailure, syscall.EIO}[random.IntN(2)]
+		err := c.run(memdisk.Nth(nth, failure))
 		if err == nil && i == 0 {
 			return false
 		}
 		if err != nil {
 			require.ErrorIs(c.t, err, failure)
 		}
-		keep := []crash.Keep{crash.Nothing, crash.Some, crash.Some, crash.All, crash.Memory}
+		keep := []memdisk.Keep{memdisk.Nothing, memdisk.Some, memdisk.Some, memdisk.All, memdisk.Memory}
 		c.disk.Restart(keep[random.IntN(len(keep))])
 	}
 	require.NoError(c.t, c.run(nil))
-	c.disk.Restart(crash.Nothing)
+	c.disk.Restart(memdisk.Nothing)
 	require.NoError(c.t, c.run(nil))
 	return true
 }
@@ -343,12 +343,12 @@ func TestSave_SurvivesFailureWhileFileGrows(t *testing.T) {
 
 // No checksum helps against a drive that says it has synced and hasn't.
 func TestOpen_CannotNoticeLyingDisk(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	before := runSteps(t, disk, saveTerm(1, 1, 0, 10))
 	w, _ := mustOpen(t, disk)
-	disk.Fault = crash.Nth(1, crash.ErrLie, crash.Sync)
+	disk.Fault = memdisk.Nth(1, memdisk.ErrLie, memdisk.Sync)
 	require.NoError(t, w.Save(nil, entries(1, 3, 10)))
-	disk.Restart(crash.Nothing)
+	disk.Restart(memdisk.Nothing)
 	_, after := mustOpen(t, disk)
 	requireContents(t, before, after)
 }
@@ -450,7 +450,7 @@ func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 
 func TestOpen_OneProcessAtATime(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for _, sys := range []files.System{files.OS{}, crash.New(1)} {
+	for _, sys := range []files.System{files.OS{}, memdisk.New(1)} {
 		w, _ := mustOpen(t, sys)
 		_, _, err := open(sys)
 		require.EqualError(t, err, "lock n1: another process uses this directory; stop that process first")
@@ -463,30 +463,30 @@ func TestOpen_OneProcessAtATime(t *testing.T) {
 }
 
 func TestSave_ErrorIsPermanent(t *testing.T) {
-	for op, failure := range map[crash.Op]error{crash.Write: syscall.ENOSPC, crash.Sync: syscall.EIO} {
-		disk := crash.New(1)
+	for op, failure := range map[memdisk.Op]error{memdisk.Write: syscall.ENOSPC, memdisk.Sync: syscall.EIO} {
+		disk := memdisk.New(1)
 		w, _ := mustOpen(t, disk)
 		require.NoError(t, w.Save(&raft.HardState{Term: 1}, entries(1, 1, 10)))
 		require.NoError(t, w.Err())
-		disk.Fault = crash.Nth(1, failure, op)
+		disk.Fault = memdisk.Nth(1, failure, op)
 		first := w.Save(nil, entries(1, 2, 10))
 		require.ErrorIs(t, first, failure)
 		require.ErrorContains(t, first, logPath)
-		disk.Fault = func(op crash.Op, _ string) error { t.Error(op); return nil }
+		disk.Fault = func(op memdisk.Op, _ string) error { t.Error(op); return nil }
 		require.Equal(t, first, w.Save(nil, entries(1, 2, 10)))
 		require.Equal(t, first, w.Save(nil, nil))
 		require.Equal(t, first, w.Err())
-		disk.Restart(crash.Nothing)
+		disk.Restart(memdisk.Nothing)
 		_, c := mustOpen(t, disk)
 		require.Len(t, c.entries, 1)
 	}
 }
 
 func TestSave_FailsOnceLogIsDeleted(t *testing.T) {
-	for name, remove := range map[string]func(*crash.Disk) error{
-		"log deleted":     func(disk *crash.Disk) error { return disk.Remove(logPath) },
-		"directory moved": func(disk *crash.Disk) error { return disk.Rename("n1", "old") },
-		"log replaced":    func(disk *crash.Disk) error { return disk.Rename("n1/backup", logPath) },
+	for name, remove := range map[string]func(*memdisk.Disk) error{
+		"log deleted":     func(disk *memdisk.Disk) error { return disk.Remove(logPath) },
+		"directory moved": func(disk *memdisk.Disk) error { return disk.Rename("n1", "old") },
+		"log replaced":    func(disk *memdisk.Disk) error { return disk.Rename("n1/backup", logPath) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := diskWithLog(t, logFile())
@@ -503,23 +503,23 @@ func TestSave_FailsOnceLogIsDeleted(t *testing.T) {
 
 func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
 	for _, c := range []struct {
-		op   crash.Op
+		op   memdisk.Op
 		err  error
 		want string
 	}{
-		{crash.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
-		{crash.Lock, syscall.ENOLCK, "lock n1: no locks available"},
-		{crash.Remove, syscall.EROFS, "remove n1/raft.log.new: read-only file system"},
-		{crash.Open, syscall.EACCES, "open n1/raft2.log: permission denied"},
-		{crash.SyncDir, syscall.EIO, "syncdir .: input/output error"},
-		{crash.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
-		{crash.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
-		{crash.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
-		{crash.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
-		{crash.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
+		{memdisk.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
+		{memdisk.Lock, syscall.ENOLCK, "lock n1: no locks available"},
+		{memdisk.Remove, syscall.EROFS, "remove n1/raft.log.new: read-only file system"},
+		{memdisk.Open, syscall.EACCES, "open n1/raft2.log: permission denied"},
+		{memdisk.SyncDir, syscall.EIO, "syncdir .: input/output error"},
+		{memdisk.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
+		{memdisk.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
+		{memdisk.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
+		{memdisk.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
+		{memdisk.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
 	} {
-		disk := crash.New(1)
-		disk.Fault = crash.Nth(1, c.err, c.op)
+		disk := memdisk.New(1)
+		disk.Fault = memdisk.Nth(1, c.err, c.op)
 		_, _, err := open(disk)
 		require.EqualError(t, err, c.want)
 		_, got := mustOpen(t, disk)
@@ -528,10 +528,10 @@ func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
 }
 
 func TestOpen_ReadErrorTruncatesNothing(t *testing.T) {
-	disk := crash.New(1)
+	disk := memdisk.New(1)
 	want := runSteps(t, disk, saveTerm(1, 1, slices.Repeat([]int{3000}, 50)...), saveEntries(1, 51, 10))
 	for n := 1; ; n++ {
-		disk.Fault = crash.Nth(n, syscall.EIO, crash.Read)
+		disk.Fault = memdisk.Nth(n, syscall.EIO, memdisk.Read)
 		w, _, err := open(disk)
 		if err == nil {
 			require.Greater(t, n, 3)
@@ -565,7 +565,7 @@ func FuzzOpen(f *testing.F) {
 			}
 			next := saveTerm(c.hard.Term+1, raft.Index(len(c.entries))+1, 5)
 			require.NoError(t, next.run(w, c))
-			disk.Restart(crash.Nothing)
+			disk.Restart(memdisk.Nothing)
 			_, got := mustOpen(t, disk)
 			requireContents(t, next.expect(c), got)
 		}

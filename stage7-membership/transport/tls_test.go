@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/auth"
+	"raftworkbook/common/node/auth"
 )
 
 // startTLS starts a node whose certificate has the given name.

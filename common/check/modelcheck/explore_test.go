@@ -1,0 +1,105 @@
+package modelcheck
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/sim"
+	"raftworkbook/common/node/trace"
+)
+
+// A voter is an algorithm that only elects leaders. A leader commits one entry at once.
+type voter struct {
+	state    trace.State
+	nodes    []string
+	votedFor string
+	twice    bool // votes again in the same term
+	votes    int
+	out      sim.Ready
+}
+
+func newVoters(twice bool) sim.Algorithm {
+	return sim.Algorithm{Elects: true, Start: func(o sim.Options, _ []any) sim.Core {
+		return &voter{state: trace.State{Node: o.ID, Role: "follower"}, nodes: o.Nodes, twice: twice}
+	}}
+}
+
+func (v *voter) send(to, body string) {
+	v.out.Messages = append(v.out.Messages, sim.Message{From: v.state.Node, To: to, Body: body, Term: v.state.Term})
+}
+
+func (v *voter) Lead(uint64) {
+	v.state.Term++
+	v.state.Role, v.votedFor, v.votes = "candidate", v.state.Node, 1
+	for _, id := range v.nodes {
+		if id != v.state.Node {
+			v.send(id, "vote for me")
+		}
+	}
+}
+
+func (v *voter) Step(m sim.Message) {
+	if m.Term > v.state.Term {
+		v.state.Term, v.state.Role, v.votedFor = m.Term, "follower", ""
+	}
+	switch {
+	case m.Term < v.state.Term:
+	case m.Body == "yes" && v.state.Role == "candidate":
+		if v.votes++; v.votes == len(v.nodes)/2+1 {
+			v.state.Role, v.state.LastIndex, v.state.LastTerm = "leader", 1, v.state.Term
+			v.out.Committed = v.Log()
+		}
+	case m.Body == "vote for me" && (v.votedFor == "" || v.twice):
+		v.votedFor = m.From
+		v.send(m.From, "yes")
+	}
+}
+
+func (v *voter) Log() []sim.Entry {
+	return []sim.Entry{{Index: 1, Term: v.state.LastTerm}}[:v.state.LastIndex]
+}
+
+func (v *voter) Ready() (sim.Ready, bool) {
+	rd := v.out
+	v.out = sim.Ready{}
+	return rd, len(rd.Messages)+len(rd.Committed) > 0
+}
+
+func (v *voter) State() trace.State                     { return v.state }
+func (v *voter) Tick()                                  {}
+func (v *voter) Propose([]byte) (uint64, uint64, error) { return 0, 0, nil }
+
+func TestExplore_FindsShortestPathToTwoLeaders(t *testing.T) {
+	b := Bounds{Nodes: 3, InFlight: 4, Elections: 2, States: 10_000}
+	r := Explore(newVoters(true), b)
+	require.Contains(t, r.Violation, "Election Safety (§5.2)")
+	require.Len(t, r.Path, 6) // both become candidates, vote for each other, and count that
+}
+
+func TestExplore_SeesAllStatesAndReachesGoal(t *testing.T) {
+	r := Explore(newVoters(false), Bounds{Nodes: 3, InFlight: 4, Elections: 1, States: 10_000, Goal: Goal{Terms: 1}})
+	require.Empty(t, r.Violation)
+	require.True(t, r.Complete)
+	require.Positive(t, r.GoalAt)
+}
+
+// A voter that's elected lacks what was committed before the search began.
+func TestExplore_RemembersCommitsOfFirstLeader(t *testing.T) {
+	r := Explore(newVoters(false), Bounds{Nodes: 3, InFlight: 4, Elected: true, Elections: 1, States: 10_000})
+	require.Contains(t, r.Violation, "but 1@1 was committed")
+}
+
+func TestFingerprint_SeesUnexportedFieldsButNoRounds(t *testing.T) {
+	type node struct {
+		votes map[string]bool
+		round int
+		log   *[]int
+	}
+	hash := func(n node) uint64 { return fingerprint(reflect.ValueOf(n)) }
+	first := node{map[string]bool{"n1": true, "n2": true}, 1, &[]int{1, 2}}
+	require.Equal(t, hash(first), hash(node{map[string]bool{"n2": true, "n1": true}, 2, &[]int{1, 2}}))
+	require.NotEqual(t, hash(first), hash(node{map[string]bool{"n1": true}, 1, &[]int{1, 2}}))
+	require.NotEqual(t, hash(first), hash(node{first.votes, 1, &[]int{2, 1}}))
+}

@@ -1,0 +1,144 @@
+// Package sim runs a consensus algorithm in a simulated cluster, and checks after every step that the properties of the
+// Raft paper hold. Messages are lost, delayed, duplicated and reordered. Links fail in one direction, clocks run at
+// different speeds, and nodes pause or crash and lose what they hadn't persisted. If members can change, nodes
+// also lose their disks for good. Faults start with the cluster, and once they end, it must serve clients again.
+//
+// The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
+// the same seed always gives the same run.
+//
+// [Run] and [RunUnsafe] run many seeds as a test. [Golden] runs scripts against the same algorithm and compares the
+// traces.
+package sim
+
+import "raftworkbook/common/node/trace"
+
+// An Algorithm adapts a consensus algorithm to the simulator, which knows terms, logs, leaders and messages, but not
+// what's in a message or on a disk.
+type Algorithm struct {
+	// Start returns the core of a node that restarts with these records on its disk, oldest first.
+	Start func(o Options, disk []any) Core
+	// Record returns the record of a node that has persisted this term and log.
+	Record func(term uint64, entries []Entry) any
+	// Message parses a message as nodes write it on the wire.
+	Message func(text string) (Message, error)
+	// Elects says that nodes elect their leader. An operator can start an election on any node at any time, and every
+	// property must hold. The cores are Readers.
+	Elects bool
+	// Snapshot returns the record of a snapshot. It's nil if the algorithm has none, else the cores are Snapshotters.
+	Snapshot func(s Snapshot) any
+	// Bootstrap returns what the founder of a cluster has on its disk. The other members start empty. It's nil if
+	// members never change, else the cores are Changers and Options.Nodes is empty.
+	Bootstrap func(members []string) Save
+}
+
+// Options configure one node.
+type Options struct {
+	ID    string
+	Nodes []string
+	// These mean the same as in the core.
+	HeartbeatTicks, MaxBatch, MaxInflight, MaxUncommitted int
+	// Explain asks the core for reasons.
+	Explain bool
+	// ElectionTicks and Random are for algorithms that elect.
+	ElectionTicks int
+	Random        func(n int) int
+	// KeepBytes is how much of the log to keep behind a snapshot.
+	KeepBytes int
+}
+
+// A Core is the algorithm on one node. The caller completes each Ready before it calls the core again.
+type Core interface {
+	Tick()
+	Step(m Message)
+	// Propose appends a command and returns its position. An error means that nothing was appended.
+	Propose(command []byte) (index, term uint64, err error)
+	// Lead makes the node the leader of a term later than after, or starts an election if the algorithm elects.
+	Lead(after uint64)
+	Ready() (rd Ready, ok bool)
+	State() trace.State
+	// Log is the log without its compacted part.
+	Log() []Entry
+}
+
+// A Reader is a Core with linearizable reads. A read may be served once the entry at index is applied and AckedRound
+// has reached round in the same term.
+type Reader interface {
+	ReadIndex() (round, index uint64, err error)
+	AckedRound() uint64
+}
+
+// A Snapshotter is a Core that compacts its log.
+type Snapshotter interface {
+	// Applied is the position of the last entry handed out to be applied.
+	Applied() (index, term uint64)
+	// Compact drops the log that a persisted snapshot replaces. It returns the remaining log to persist, with Compacted
+	// set, or nil if a newer snapshot exists. Every earlier Ready is complete.
+	Compact(s Snapshot) *Save
+}
+
+// A Changer is a Core whose cluster can change its members.
+type Changer interface {
+	// ChangeMembers starts to replace the voters. An error means that nothing has happened.
+	ChangeMembers(voters []string) error
+	// TransferLeadership hands leadership over to another node.
+	TransferLeadership(to string) error
+	// Configs returns the latest configuration, and the one in force at the last entry handed out to be applied.
+	Configs() (latest, applied Config)
+}
+
+// A Config says whose majority decides: that of Voters, and if it's joint that of Next too. Next are the future voters,
+// nil if no change is under way.
+type Config struct {
+	Voters, Next []string
+	Joint        bool
+}
+
+// A Snapshot is the state machine after all entries up to Index.
+type Snapshot struct {
+	Index, Term uint64
+	Data        []byte
+	Config      Config // for Changers
+}
+
+// A Ready is what the core wants done, in this order.
+type Ready struct {
+	Appends   []Message // send at once
+	Save      *Save     // persist; nil if there's nothing
+	Messages  []Message // send after that
+	Committed []Entry   // apply
+	Because   []string
+}
+
+// A Save is written to disk atomically.
+type Save struct {
+	// Record is passed to Start after a crash. It prints as a trace shows it.
+	Record any
+	// Term is the new current term, 0 if unchanged. Entries replace the log from their first index on.
+	Term    uint64
+	Entries []Entry
+	// Snapshot replaces the state machine, and everything in the log before Entries.
+	Snapshot *Snapshot
+	// Compacted says that Entries are all that remains of the log.
+	Compacted bool
+}
+
+// An Entry is one entry of the log.
+type Entry struct {
+	Index, Term uint64
+	Command     []byte
+	// Config takes effect with this entry; nil if it doesn't change.
+	Config *Config
+}
+
+// A Message goes from one node to another.
+type Message struct {
+	From, To string
+	// Body is passed to Step. It prints as a trace shows it.
+	Body any
+	// Term is the sender's current term.
+	Term uint64
+	// Appended, if not 0, acknowledges to the leader of Term that the sender has persisted the leader's log up to here.
+	Appended uint64
+	// Vote, if not empty, is the node that gets the sender's vote in Term.
+	Vote string
+}

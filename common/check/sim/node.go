@@ -1,0 +1,184 @@
+package sim
+
+import (
+	"time"
+
+	"raftworkbook/common/node/trace"
+)
+
+// A node is a replica with the event loop of a real one: take all inputs, ask the core what to do, do that in order,
+// and ask again until there's nothing left. While the disk works, inputs wait.
+type node struct {
+	replica
+	history
+	volatile
+	lost        bool          // its disk, so it's down for good
+	number      int           // its place in the network, which a successor takes over
+	incarnation int           // changes at each start and crash
+	tick        time.Duration // by its own clock
+}
+
+// volatile is what a node loses in a crash.
+type volatile struct {
+	inbox   []func()
+	waiting map[uint64]waiter // clients, by the index of their command
+	ordered bool              // to lead, but it hasn't read the order yet
+
+	// The current Ready and its event. more says that another one may follow.
+	current Ready
+	event   *trace.Event
+	more    bool
+
+	paused, asleep bool // asleep: the event loop runs later
+	saving, saved  bool // the current Ready
+
+	// A snapshot is being written, or is on disk but the core doesn't know yet.
+	snapshotting bool
+	snapshotted  *Snapshot
+}
+
+// start starts or restarts a node.
+func (s *simulation) start(n *node) {
+	n.incarnation++
+	o := s.Options
+	o.Random = s.rand.IntN
+	if s.algorithm.Bootstrap != nil {
+		o.Nodes = nil // they're on disk
+	}
+	e := n.replica.start(s.algorithm, o)
+	n.waiting = map[uint64]waiter{}
+	s.checker.started(n)
+	s.record(&e)
+	s.afterOn(n, around(s.rand, tick), func() { s.tick(n) })
+}
+
+func (s *simulation) tick(n *node) {
+	s.afterOn(n, n.tick, func() { s.tick(n) })
+	s.input(n, n.replica.tick)
+}
+
+// input puts an input into a node's inbox. It's lost if the node is down or the inbox is full.
+func (s *simulation) input(n *node, call func()) {
+	if n.core == nil || len(n.inbox) >= s.Inbox {
+		return
+	}
+	n.inbox = append(n.inbox, call)
+	if !n.asleep && s.Batching.happens(s.rand) {
+		n.asleep = true
+		s.afterOn(n, s.BatchDelay.draw(s.rand), func() {
+			n.asleep = false
+			s.work(n)
+		})
+	}
+	s.work(n)
+}
+
+// maxReadies is how many Readies in a row a correct core never has at one moment.
+const maxReadies = 100_000
+
+// work runs a node's event loop until it has nothing to do or has to wait.
+func (s *simulation) work(n *node) {
+	for readies := 0; n.core != nil && !n.saving && !n.paused && !n.asleep; readies++ {
+		switch {
+		case readies == maxReadies:
+			panic(n.id + " has a Ready without end")
+		case n.saved:
+			s.afterSave(n)
+			continue
+		case n.more:
+			n.current, n.more, n.event = n.ready()
+		case n.snapshotted != nil:
+			n.current, n.more, n.event = n.compact(*n.snapshotted)
+			n.snapshotted = nil
+		case len(n.inbox) > 0:
+			for _, call := range n.inbox {
+				call()
+				s.checker.stepped(n)
+			}
+			n.inbox = n.inbox[:0]
+			n.current, n.more, n.event = n.ready()
+		default:
+			return
+		}
+		s.record(n.event)
+		s.checker.stepped(n)
+		s.hash(uint64(n.number), n.state.Term, n.state.LastIndex, n.state.LastTerm, n.state.CommitIndex)
+		if n.more {
+			s.process(n)
+		} else {
+			s.serveReads(n)
+		}
+	}
+}
+
+// process does what the current Ready says, up to the point where it has to be saved.
+func (s *simulation) process(n *node) {
+	s.send(n, n.current.Appends)
+	if n.current.Save == nil {
+		s.afterSave(n)
+		return
+	}
+	n.saving = true
+	s.afterOn(n, s.Disk.draw(s.rand), func() {
+		n.save(&s.checker, n.current.Save)
+		n.saving, n.saved = false, true
+		s.work(n)
+	})
+}
+
+// save writes to the node's disk, and checks that.
+func (n *node) save(c *checker, s *Save) {
+	n.persist(s)
+	c.persisted(n, s)
+}
+
+// apply gives the node's state machine what a Ready has for it, and checks that.
+func (n *node) apply(c *checker, rd Ready) {
+	if rd.Save != nil && rd.Save.Snapshot != nil {
+		c.restoring(n, *rd.Save.Snapshot)
+		n.machine, _ = restore(*rd.Save.Snapshot)
+	}
+	c.applying(n, rd.Committed)
+	for _, e := range rd.Committed {
+		n.machine.apply(e)
+	}
+}
+
+// crash makes the node forget all that isn't on its disk.
+func (n *node) crash() {
+	n.incarnation++
+	n.replica.crash()
+	n.volatile = volatile{}
+	n.leads = 0
+}
+
+// afterSave does what the current Ready wants done once it's on disk.
+func (s *simulation) afterSave(n *node) {
+	n.saved = false
+	s.checker.upToDate(n)
+	s.send(n, n.current.Messages)
+	n.apply(&s.checker, n.current)
+	for _, e := range n.current.Committed {
+		s.reply(n, e)
+		if len(e.Command) > 0 { // there are only so many of these
+			s.progressAt = s.now
+		}
+	}
+	if len(n.current.Committed) > 0 && !n.snapshotting && s.algorithm.Snapshot != nil && s.Snapshots.happens(s.rand) {
+		s.takeSnapshot(n)
+	}
+	n.current, n.event = Ready{}, nil
+}
+
+// takeSnapshot takes a snapshot, and writes it to disk while the node goes on.
+func (s *simulation) takeSnapshot(n *node) {
+	snapshot := n.replica.takeSnapshot(s.rand.IntN(s.SnapshotPadding + 1))
+	s.checker.tookSnapshot(n, snapshot)
+	n.snapshotting = true
+	s.afterOn(n, s.SnapshotDisk.draw(s.rand), func() {
+		n.persistSnapshot(s.algorithm, snapshot)
+		s.note(n.id, "persist", "%v", snapshot)
+		n.snapshotting, n.snapshotted = false, &snapshot
+		s.work(n)
+	})
+}

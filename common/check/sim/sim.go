@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"raftworkbook/common/node/trace"
+)
+
+// maxFaultyEvents ends the faults of a busy run early, because another seed shows more than a longer run.
+const maxFaultyEvents = 10_000
+
+// A simulation is the run of one seed.
+type simulation struct {
+	algorithm Algorithm
+	seed      uint64
+	rand      *rand.Rand
+	conditions
+
+	now      time.Duration
+	queue    queue
+	nodes    []*node
+	network  network
+	operator operator
+	clients  clients
+	checker  checker
+
+	// healed says that all faults have ended. The last command was applied at progressAt, if that was later.
+	healed               bool
+	healedAt, progressAt time.Duration
+	deaf                 *node // see DeafLeader; nil once it receives again
+	// Since stableSince, all nodes have been up to date, in stableTerm.
+	stableSince time.Duration
+	stableTerm  uint64
+
+	cutOneWay, lostFounder bool // for Coverage
+
+	events   int
+	checksum uint64 // of everything that happened
+	traced   bool
+	trace    []*trace.Event
+	// watch, if not nil, is called when a message arrives or gets lost.
+	watch func(m *Message, sent time.Duration, lost bool)
+}
+
+// simulate runs a seed.
+func simulate(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
+	s := newSimulation(a, seed, unsafe, traced)
+	s.run()
+	return s
+}
+
+func newSimulation(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
+	r := rand.New(rand.NewPCG(seed, 0))
+	s := &simulation{algorithm: a, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
+	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
+		s.DeafLeader = oneOf(r, true, false)
+	}
+	ids := s.Options.Nodes
+	if a.Bootstrap != nil {
+		ids = names(len(ids) + r.IntN(maxNodes+1-len(ids)))
+		for i, name := range ids {
+			ids[i] = s.newID(name)
+		}
+		s.Faults = append(s.Faults, slices.Repeat([]string{diskLoss}, oneOf(r, 0, 1, 4, 8))...)
+		s.FatalLosses = r.IntN(8) == 0
+	}
+	s.addNodes(ids, unsafe)
+	return s
+}
+
+// addNodes adds nodes that haven't started yet. The first ones are members.
+func (s *simulation) addNodes(ids []string, unsafe bool) {
+	for i, id := range ids {
+		s.nodes = append(s.nodes, s.newNode(id, i))
+	}
+	s.operator.unsafe = unsafe
+	s.checker = newChecker(s.nodes, unsafe)
+}
+
+func (s *simulation) newNode(id string, number int) *node {
+	n := &node{replica: replica{id: id, traced: s.traced}, number: number, tick: tick}
+	if s.UnevenClocks {
+		n.tick = tick * time.Duration(50+s.rand.IntN(150)) / 100
+	}
+	return n
+}
+
+// after plans something.
+func (s *simulation) after(delay time.Duration, do func()) { s.queue.push(event{s.now + delay, do}) }
+
+// repeat plans something again and again, with this time in between on average.
+func (s *simulation) repeat(mean time.Duration, do func()) {
+	s.after(around(s.rand, mean), func() {
+		do()
+		s.repeat(mean, do)
+	})
+}
+
+// afterOn plans something that doesn't happen if the node crashes first.
+func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
+	incarnation := n.incarnation
+	s.after(delay, func() {
+		if n.incarnation == incarnation {
+			do()
+		}
+	})
+}
+
+// run runs events until a property is violated, or all faults have ended and the cluster has recovered or had its time.
+func (s *simulation) run() {
+	defer func() {
+		if p := recover(); p != nil {
+			s.checker.violated(NoPanic, "%v\n%s", p, debug.Stack())
+		}
+	}()
+	s.startCluster(s.nodes)
+	for range s.EarlyFaults {
+		s.after(span{0, magnitude(s.rand, fast.min, 200*time.Millisecond)}.draw(s.rand), s.injectFault)
+	}
+	s.repeat(s.RequestEvery, s.sendRequest)
+	s.repeat(s.CheckEvery, s.checkCluster)
+	s.repeat(s.FaultEvery, s.injectFault)
+	for !s.checker.failed && !s.recovered() && (!s.healed || s.now < s.progressAt+s.recoveryTime()) {
+		e := s.queue.pop()
+		s.now = e.at
+		s.events++
+		s.checker.event = s.events
+		s.hash(uint64(s.now))
+		e.do()
+		if !s.healed && (s.now > s.FaultsEnd || s.events > maxFaultyEvents) {
+			s.heal()
+		}
+	}
+	if !s.checker.failed {
+		s.checkEnd()
+	}
+}
+
+// recoveryTime is how long a healthy cluster may take to commit something new, and then to bring every node up to date.
+// A member that doesn't exist has to be given up first. After unsafe failovers the cluster may never recover.
+func (s *simulation) recoveryTime() time.Duration {
+	if s.checker.unsafe {
+		return time.Second
+	}
+	return 30 * time.Second
+}
+
+// hash adds numbers to the checksum (FNV-1a, by words).
+func (s *simulation) hash(numbers ...uint64) {
+	for _, n := range numbers {
+		s.checksum = (s.checksum ^ n) * fnvPrime
+	}
+}
+
+// record adds an event to the trace, unless it's nil.
+func (s *simulation) record(e *trace.Event) {
+	if e != nil && s.traced {
+		e.Time = s.now.Round(time.Microsecond).String()
+		s.trace = append(s.trace, e)
+	}
+}
+
+// note adds something to the trace that isn't a step of a core.
+func (s *simulation) note(who, kind, format string, args ...any) {
+	if s.traced {
+		text := trace.Names(fmt.Sprintf(format, args...))
+		s.record(&trace.Event{Node: who, Inputs: []trace.Input{{Kind: kind, Text: text}}})
+	}
+}
+
+// An event happens at a time since the start of the run.
+type event struct {
+	at time.Duration
+	do func()
+}
+
+// A queue holds future events, the next one last.
+type queue []event
+
+// push adds an event. It happens after the ones already planned for the same time.
+func (q *queue) push(e event) {
+	i, _ := slices.BinarySearchFunc(*q, e.at, func(e event, at time.Duration) int { return cmp.Compare(at, e.at) })
+	*q = slices.Insert(*q, i, e)
+}
+
+// pop removes the next event. There must be one.
+func (q *queue) pop() event {
+	last := len(*q) - 1
+	e := (*q)[last]
+	*q = slices.Delete(*q, last, last+1)
+	return e
+}

@@ -1,0 +1,421 @@
+package sim
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func (v violation) String() string { return string(v.property) + ": " + v.text }
+
+// violations runs seeds until a violation contains want, and returns all violations so far.
+func violations(a Algorithm, unsafe bool, want string) (all string) {
+	for seed := range uint64(60) {
+		for _, v := range simulate(a, seed, unsafe, false).checker.violations {
+			if all += v.String() + "\n"; strings.Contains(v.String(), want) {
+				return all
+			}
+		}
+	}
+	return all
+}
+
+func TestSimulation_CorrectAlgorithmPasses(t *testing.T) {
+	for seed := range uint64(50) {
+		require.Empty(t, simulate(fakeAlgorithm(""), seed, false, false).checker.violations, "seed %d", seed)
+		require.Empty(t, simulate(fakeWithSnapshots(""), seed, false, false).checker.violations, "seed %d, with snapshots", seed)
+	}
+}
+
+// Each check finds a bug, or it could be broken itself.
+func TestChecker_FindsEachBug(t *testing.T) {
+	for _, c := range []struct{ bug, want string }{
+		{"leads a term twice", "was already"},
+		{"starts as leader", "as soon as it starts"},
+		{"leader overwrites its log", "Leader Append-Only: n"},
+		{"follower changes entries", "like another node, but a different log up to there"},
+		{"persists an entry twice", "Log Matching: n"},
+		{"new leader drops its last entry", "which was committed in term"},
+		{"commits entries it lacks", "has commit index"},
+		{"applies a different command", "which differs from its log"},
+		{"overwrites committed entries", "which is committed"},
+		{"commits without a majority", "nodes have persisted it"},
+		{"doesn't persist the term", "but has persisted only term 0"},
+		{"sends before it persists", "entries"},
+		{"keeps conflicting entries", "but has a different log up to there"},
+		{"restarts in an old term", "starts in term"},
+		{"restarts without its last entry", "but the one on its disk ends at"},
+		{"drops its last entry in memory", "but the one on its disk ends at"},
+		{"changes an entry in memory", "in its log, which differs from its disk"},
+		{"persists with a gap", "but not the entry before it"},
+		{"decreases the commit index", "goes back from term"},
+		{"goes back to old terms", "goes back from term"},
+		{"persists an old term", "persists term 1 after"},
+		{"applies twice", "Apply Order: n"},
+		{"followers never commit", "isn't up to date 30s after the last fault"},
+		{"never commits", "Liveness: nothing new is committed 30s after the last fault"},
+		{"panics", "No Panic: fake panic\n"},
+		{"is always ready", "has a Ready without end"},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			require.Contains(t, violations(fakeAlgorithm(c.bug), false, c.want), c.want)
+		})
+	}
+}
+
+func TestChecker_FindsEachSnapshotBug(t *testing.T) {
+	for _, c := range []struct{ bug, want string }{
+		{"takes a snapshot beyond the applied index", "State Machine Safety: n"},
+		{"compacts too much", "Durability: n"},
+		{"compacts the end of the log", "drops the end of its log"},
+		{"changes entries as it compacts", "in a compacted log, which differs"},
+		{"installs an old snapshot", "Monotonicity: n"},
+		{"drops entries after a snapshot", "which is committed"},
+		{"sends part of a snapshot", "which isn't the result of the committed entries"},
+		{"sends a snapshot with a wrong index", "entries are committed"},
+		{"acknowledges a snapshot but ignores it", "entries"},
+		{"skips an entry after a snapshot", "Apply Order: n"},
+		{"restarts with applied index 0", "starts with applied index 0"},
+		{"drops its log without a snapshot", "has dropped its log up to"},
+		{"keeps conflicting entries", "but has a different log up to there"},
+		{"restarts without its last entry", "but the one on its disk ends at"},
+		{"changes an entry in memory", "in its log, which differs from its disk"},
+		{"applies a different command", "which differs from its log"},
+		{"commits without a majority", "nodes have persisted it"},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			require.Contains(t, violations(fakeWithSnapshots(c.bug), false, c.want), c.want)
+		})
+	}
+}
+
+func TestUnsafeFailover_ViolatesOnlyWhatItCan(t *testing.T) {
+	for seed := range uint64(50) {
+		s := simulate(fakeAlgorithm(""), seed, true, false)
+		require.False(t, s.checker.failed, "seed %d: %v", seed, s.checker.violations)
+	}
+	require.True(t, simulate(fakeAlgorithm("doesn't persist the term"), 1, true, false).checker.failed)
+	for _, want := range []string{
+		"which was committed in term",
+		"commits in term",
+		"that differ from the committed ones",
+		"Durability: n",
+		"Convergence: n",
+		"Liveness: nothing",
+		"was acknowledged, but isn't in the log",
+	} {
+		require.Contains(t, violations(fakeAlgorithm(""), true, want), want)
+	}
+}
+
+func TestOutcomes_MatchTheFinalLog(t *testing.T) {
+	at := func(sent, answered int) request { return request{acknowledged, sent, answered} }
+	for _, c := range []struct {
+		name     string
+		requests []request
+		log      string // request numbers, - for an empty entry
+		want     string
+	}{
+		{"in order", []request{at(1, 2), at(3, 4)}, "- 0 - 1", ""},
+		{"concurrent", []request{at(1, 4), at(3, 5)}, "1 0", ""},
+		{"answered and sent in one event", []request{at(1, 3), at(3, 5)}, "1 0", ""},
+		{"reordered", []request{at(1, 2), at(3, 4)}, "1 0", "command 0 was acknowledged before command 1 was sent, but comes later in the log"},
+		{"reordered after an unknown outcome", []request{at(1, 2), {unknown, 3, 0}}, "1 0",
+			"command 0 was acknowledged before command 1 was sent, but comes later in the log"},
+		{"lost", []request{at(1, 2)}, "-", "command 0 was acknowledged, but isn't in the log"},
+		{"applied twice", []request{at(1, 2)}, "0 0", "command 0 was sent once, but is in the log 2 times"},
+		{"unknown", []request{{unknown, 1, 0}, {unknown, 2, 0}}, "1", ""},
+		{"unknown and applied twice", []request{{unknown, 1, 0}}, "0 0", "command 0 was sent once, but is in the log 2 times"},
+		{"rejected", []request{{rejected, 1, 0}}, "-", ""},
+		{"rejected but applied", []request{{rejected, 1, 0}}, "0", "command 0 is in the log, but its client was told that it isn't"},
+		{"never sent", nil, "0", `the log has "0" at 1@1, which no client proposed`},
+		{"not a command", []request{at(1, 2)}, "0 x", `the log has "x" at 2@1, which no client proposed`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := simulation{clients: clients{requests: c.requests}}
+			var log []Entry
+			for i, word := range strings.Fields(c.log) {
+				log = append(log, Entry{Index: uint64(i) + 1, Term: 1, Command: []byte(strings.Trim(word, "-"))})
+			}
+			s.checkOutcomes(log)
+			if c.want == "" {
+				require.Empty(t, s.checker.violations)
+			} else {
+				require.Equal(t, []violation{{WriteOutcome, 0, c.want}}, s.checker.violations)
+			}
+		})
+	}
+}
+
+func TestSeed_ReplaysExactly(t *testing.T) {
+	for seed := range uint64(5) {
+		first, second := simulate(fakeAlgorithm(""), seed, false, true), simulate(fakeAlgorithm(""), seed, false, true)
+		require.Equal(t, first.text(first.events), second.text(second.events))
+		require.Equal(t, first.checksum, simulate(fakeAlgorithm(""), seed, false, false).checksum, "tracing changes nothing")
+		require.NotEqual(t, first.checksum, simulate(fakeAlgorithm(""), seed+5, false, false).checksum)
+	}
+}
+
+// lastNodeFirst is a core that sends its messages to other nodes in another order.
+type lastNodeFirst struct{ *fake }
+
+func (c lastNodeFirst) Ready() (Ready, bool) {
+	rd, ok := c.fake.Ready()
+	slices.SortStableFunc(rd.Messages, func(a, b Message) int { return strings.Compare(b.To, a.To) })
+	return rd, ok
+}
+
+func TestSeed_OrderOfReceiversDoesNotMatter(t *testing.T) {
+	a := fakeAlgorithm("")
+	other := a
+	other.Start = func(o Options, disk []any) Core { return lastNodeFirst{a.Start(o, disk).(*fake)} }
+	for seed := range uint64(5) {
+		require.Equal(t, simulate(a, seed, false, false).checksum, simulate(other, seed, false, false).checksum)
+	}
+}
+
+// randomAlgorithm behaves differently in each run.
+func randomAlgorithm() Algorithm {
+	starts := 0
+	a := fakeAlgorithm("")
+	start := a.Start
+	a.Start = func(o Options, disk []any) Core {
+		starts++
+		o.HeartbeatTicks = 1 + starts%7
+		return start(o, disk)
+	}
+	return a
+}
+
+// A recorder is a test that may fail.
+type recorder struct {
+	testing.TB
+	output string
+}
+
+func (r *recorder) Fatal(args ...any) {
+	r.output += fmt.Sprintln(args...)
+	runtime.Goexit()
+}
+
+func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
+func (r *recorder) Log(args ...any)                   { r.output += fmt.Sprintln(args...) }
+func (r *recorder) Logf(format string, args ...any)   { r.Log(fmt.Sprintf(format, args...)) }
+
+// record returns the output of a test that may fail.
+func record(t *testing.T, test func(t testing.TB)) string {
+	r, done := &recorder{TB: t}, make(chan struct{})
+	go func() {
+		defer close(done)
+		test(r)
+	}()
+	<-done
+	return r.output
+}
+
+func TestRun_ReportsSeeds(t *testing.T) {
+	for _, c := range []struct {
+		name, want string
+		test       func(t testing.TB)
+	}{
+		{"count", "3 seeds, ", func(t testing.TB) { Run(t, fakeAlgorithm(""), 3, 0) }},
+		{"single", "1 seeds, ", func(t testing.TB) { Run(t, fakeAlgorithm(""), 3, 7) }},
+		{"failure", "Persist Before Send is violated at event ", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
+		{"replay command", "of seed 7 (to replay it: go test raftworkbook/common/check/sim -run Sim -seed=7): n", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 7) }},
+		{"trace", "after     leader", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
+		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
+		{"unsafe failover", "was acknowledged, but isn't in the log", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm(""), 20, 0) }},
+		{"failure with unsafe failover", "Persist Before Send is violated", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
+		{"no loss", "no acknowledged write was lost in 10 seeds", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm("never commits"), 10, 0) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			require.Contains(t, record(t, c.test), c.want)
+		})
+	}
+}
+
+func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {
+	a := fakeAlgorithm("doesn't persist the term")
+	failed := simulate(a, 7, false, false)
+	require.NotContains(t, failed.report(simulate(a, 7, false, true)), "different run")
+	require.Contains(t, failed.report(simulate(fakeAlgorithm(""), 7, false, true)), "different run")
+}
+
+func TestSimulation_CoversAllEvents(t *testing.T) {
+	var b strings.Builder
+	for seed := range uint64(10) {
+		s := simulate(fakeWithSnapshots(""), seed, false, true)
+		b.WriteString(s.text(s.events))
+	}
+	for _, want := range []string{
+		"tick\n", "LOST\n", "DUPLICATED\n", "lead\n", ": not the leader\n", "propose ", "because   told to lead\n",
+		"pause\n", "resume\n", "start\n", "crash\n", "cut       n", "partition ", "heal\n",
+		"persist   snapshot ", "compact   snapshot ", "recv      n1 snapshot ",
+	} {
+		require.Contains(t, b.String(), want)
+	}
+}
+
+// A real event loop takes everything that has arrived before it asks for a Ready.
+func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
+	s := newSimulation(fakeAlgorithm(""), 1, false, true)
+	s.Batching, s.BatchDelay = 1000, span{time.Millisecond, time.Millisecond}
+	n := s.nodes[0]
+	s.start(n)
+	for range 3 {
+		s.input(n, n.replica.tick)
+	}
+	require.Len(t, n.inbox, 3)
+	for len(n.inbox) > 0 {
+		s.queue.pop().do()
+	}
+	require.Equal(t, 3, n.core.(*fake).ticks)
+}
+
+func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
+	var m machine
+	for i := range uint64(5) {
+		m.apply(Entry{Index: i + 1, Term: 2, Command: []byte("x")})
+	}
+	for padding := range 50 {
+		s := m.snapshot(padding)
+		restored, ok := restore(s)
+		require.True(t, ok)
+		require.Equal(t, m, restored)
+		for i := range s.Data {
+			for _, bad := range []Snapshot{
+				{Index: s.Index, Term: s.Term, Data: s.Data[:i]},
+				{Index: s.Index, Term: s.Term, Data: append(s.Data[:i:i], s.Data...)},
+				{Index: s.Index + 1, Term: s.Term, Data: s.Data},
+				{Index: s.Index, Term: s.Term + 1, Data: s.Data},
+			} {
+				if string(bad.Data) == string(s.Data) && bad.Index == s.Index && bad.Term == s.Term {
+					continue // nothing was added
+				}
+				_, ok = restore(bad)
+				require.False(t, ok, "padding %d: %q", padding, bad.Data)
+			}
+		}
+	}
+	_, ok := restore(Snapshot{})
+	require.True(t, ok, "the empty state machine")
+}
+
+func TestConditions_CoverAllCombinations(t *testing.T) {
+	seen := map[string]bool{}
+	for seed := range uint64(500) {
+		c := newSimulation(fakeAlgorithm(""), seed, false, false).conditions
+		require.Equal(t, c, newSimulation(fakeAlgorithm(""), seed, false, false).conditions)
+		for what, there := range map[string]bool{
+			"loss": c.Loss > 0, "duplicates": c.Duplicate > 0, "late messages": c.Late > 0, "order": c.InOrder, "slow links": c.Delay.max > fast.max,
+			"slow disk": c.Disk.max > fast.max, "small inbox": c.Inbox < largeInbox, "uneven clocks": c.UnevenClocks, "batching": c.Batching > 0,
+			"small messages": c.Options.MaxBatch < 100, "few messages": c.Options.MaxInflight < 10, "small proposals": c.Options.MaxUncommitted < 1000,
+			"large requests": c.Batch > 1, "failovers": c.Failover > 0, "snapshots": c.Snapshots > 0, "kept log": c.Options.KeepBytes > 0,
+			"new members": c.NewMembers > 0, "transfers": c.Transfer > 0,
+		} {
+			seen[what+": "+strconv.FormatBool(there)] = true
+		}
+		for _, kind := range faultKinds {
+			seen[fmt.Sprint(kind, ": ", strings.Contains(fmt.Sprint(c.Faults), kind))] = true
+		}
+		seen[fmt.Sprint(len(c.Options.Nodes), " nodes")] = true
+	}
+	require.Len(t, seen, 2*(18+len(faultKinds))+7)
+}
+
+func TestQueue_KeepsOrderAtTheSameTime(t *testing.T) {
+	var q queue
+	var order []int
+	for i := range 1000 {
+		q.push(event{time.Duration(i * 7919 % 100), func() { order = append(order, i) }})
+	}
+	last := event{}
+	for i := range 1000 {
+		e := q.pop()
+		e.do()
+		require.True(t, last.at < e.at || last.at == e.at && (i == 0 || order[i-1] < order[i]))
+		last = e
+	}
+	require.Empty(t, q)
+}
+
+func TestNetwork_InOrderNeverReorders(t *testing.T) {
+	for _, inOrder := range []bool{true, false} {
+		s := newSimulation(fakeAlgorithm(""), 1, false, true)
+		s.conditions = conditions{Delay: span{1, time.Second}, InOrder: inOrder, Inbox: largeInbox}
+		to := s.nodes[1]
+		to.core, to.paused = &fake{}, true
+		for i := range 100 {
+			s.deliver(s.nodes[0], to, &Message{Body: i})
+		}
+		for len(s.queue) > 0 {
+			s.queue.pop().do()
+		}
+		reordered := false
+		for i, call := range to.inbox {
+			call()
+			reordered = reordered || to.inputs[i].Text != strconv.Itoa(i)
+		}
+		require.Equal(t, !inOrder, reordered)
+	}
+}
+
+func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
+	for _, c := range []struct {
+		logs string // last entry of each node; + is down, - is paused
+		want string
+	}{
+		{"1@1 2@1 1@1", "n2"},
+		{"9@1 2@2 8@1", "n2"}, // terms come first
+		{"1@1 2@1+ 1@1", "n1 or n3"},
+		{"1@1 2@1- 2@1", "n3"},
+		{"1@1 2@1- 2@1+", "none"},
+		{"1@1 2@1 2@1+ 2@1+", "none"}, // half isn't a majority
+		{"5@5", "n1"},
+	} {
+		for seed := range uint64(20) {
+			s := newSimulation(fakeAlgorithm(""), seed, false, false)
+			s.nodes = nil
+			for i, word := range strings.Fields(c.logs) {
+				n := &node{replica: replica{id: "n" + strconv.Itoa(i+1), core: &fake{}}}
+				n.paused = strings.HasSuffix(word, "-")
+				if strings.HasSuffix(word, "+") {
+					n.core = nil
+				}
+				_, err := fmt.Sscanf(word, "%d@%d", &n.state.LastIndex, &n.state.LastTerm)
+				require.NoError(t, err)
+				s.nodes = append(s.nodes, n)
+			}
+			picked := "none"
+			if n := s.mostUpToDate(); n != nil {
+				picked = n.id
+			}
+			require.Contains(t, c.want, picked)
+		}
+	}
+}
+
+// A leader may die before its term reaches another node. If the next one led an earlier term and committed entries in
+// it, the dead node's log would seem more up to date later.
+func TestSafeFailover_OnlyUsesLaterTerms(t *testing.T) {
+	s := newSimulation(fakeAlgorithm(""), 1, false, false)
+	s.Batching = 0
+	for _, n := range s.nodes {
+		s.start(n)
+	}
+	last := uint64(0)
+	for i := range 20 {
+		n := s.nodes[i%len(s.nodes)]
+		s.makeLeader(n)
+		require.Greater(t, n.state.Term, last)
+		last = n.state.Term
+		s.crash(n)
+		s.start(n)
+	}
+}

@@ -1,0 +1,186 @@
+package memdisk
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+)
+
+// sector is how many bytes a disk writes completely or not at all.
+const sector = 512
+
+// An entry of a directory is a *dir or a *file. Each has two states: what programs see now, and what is on the disk.
+type entry interface {
+	// restart makes both states what is on the disk, plus the unsynced changes that survive.
+	restart(Keep, *rand.Rand)
+}
+
+type dir struct {
+	now, disk map[string]entry
+	// unsynced has the changes since the last sync. Each gives some names a new entry, or removes them with nil.
+	unsynced []map[string]entry
+}
+
+func newDir() *dir { return &dir{now: map[string]entry{}, disk: map[string]entry{}} }
+
+func (d *dir) change(c map[string]entry) {
+	apply(d.now, c)
+	d.unsynced = append(d.unsynced, c)
+}
+
+func apply(names, c map[string]entry) {
+	maps.Copy(names, c)
+	maps.DeleteFunc(names, func(_ string, e entry) bool { return e == nil })
+}
+
+func (d *dir) sync() {
+	for _, c := range d.unsynced {
+		apply(d.disk, c)
+	}
+	d.unsynced = nil
+}
+
+func (d *dir) restart(keep Keep, random *rand.Rand) {
+	d.unsynced = slices.DeleteFunc(d.unsynced, func(map[string]entry) bool {
+		return keep == Nothing || keep == Some && random.IntN(2) == 0
+	})
+	d.sync()
+	d.now = maps.Clone(d.disk)
+	for _, name := range slices.Sorted(maps.Keys(d.now)) {
+		d.now[name].restart(keep, random)
+	}
+}
+
+type file struct {
+	now, disk content
+	// unsynced has, for each sector written since the last sync, what it was on the disk and after each write but
+	// the last.
+	unsynced [][][]byte
+	// sizes has the sizes since the last sync.
+	sizes []int
+}
+
+// A content is the size and the sectors of a file.
+type content struct {
+	size int
+	// sectors are replaced, never modified, so that contents can share them. A nil sector is all zeros, and so is
+	// everything beyond size.
+	sectors [][]byte
+}
+
+var zeros = make([]byte, sector)
+
+func (c *content) sector(s int) []byte {
+	if s >= len(c.sectors) || c.sectors[s] == nil {
+		return zeros
+	}
+	return c.sectors[s]
+}
+
+func (c *content) set(s int, b []byte) {
+	if s >= len(c.sectors) {
+		c.sectors = append(c.sectors, make([][]byte, s+1-len(c.sectors))...)
+	}
+	c.sectors[s] = b
+}
+
+// read fills p with the bytes from offset at, and returns how many there are.
+func (c *content) read(p []byte, at int) (n int) {
+	p = p[:max(0, min(len(p), c.size-at))]
+	for n < len(p) {
+		n += copy(p[n:], c.sector((at + n) / sector)[(at+n)%sector:])
+	}
+	return n
+}
+
+func (f *file) write(p []byte, at int) {
+	first := at / sector
+	end := (at + len(p) + sector - 1) / sector
+	fresh := make([]byte, 0, (end-first)*sector)
+	for s := first; s < end; s++ {
+		fresh = append(fresh, f.now.sector(s)...)
+	}
+	copy(fresh[at%sector:], p)
+	for b := range slices.Chunk(fresh, sector) {
+		f.set(first, b)
+		first++
+	}
+	f.resize(max(f.now.size, at+len(p)))
+}
+
+func (f *file) truncate(size int) {
+	for s := size / sector; s*sector < f.now.size; s++ {
+		kept := max(0, size-s*sector)
+		f.set(s, append(slices.Clone(f.now.sector(s)[:kept]), zeros[kept:]...))
+	}
+	f.resize(size)
+}
+
+// set replaces a sector. The change is unsynced.
+func (f *file) set(s int, b []byte) {
+	if s >= len(f.unsynced) {
+		f.unsynced = append(f.unsynced, make([][][]byte, s+1-len(f.unsynced))...)
+	}
+	before := &f.now
+	if f.unsynced[s] == nil {
+		before = &f.disk
+	}
+	f.unsynced[s] = append(f.unsynced[s], before.sector(s))
+	f.now.set(s, b)
+}
+
+// resize changes the size. The change is unsynced.
+func (f *file) resize(size int) {
+	if size != f.now.size {
+		f.now.size = size
+		f.sizes = append(f.sizes, size)
+	}
+}
+
+func (f *file) sync() {
+	f.disk.size = f.now.size
+	for s, states := range f.unsynced {
+		if states != nil {
+			f.disk.set(s, f.now.sector(s))
+		}
+	}
+	f.forget()
+}
+
+// forget makes the next sync skip the changes so far.
+func (f *file) forget() { f.unsynced, f.sizes = nil, nil }
+
+func (f *file) restart(keep Keep, random *rand.Rand) {
+	switch keep {
+	case All:
+		f.sync()
+	case Some:
+		f.tear(random)
+	}
+	f.forget()
+	f.now = content{f.disk.size, slices.Clone(f.disk.sectors)}
+}
+
+// tear brings a random part of the unsynced changes to the disk.
+func (f *file) tear(random *rand.Rand) {
+	size := f.pickSize(random)
+	for s, states := range f.unsynced {
+		if states != nil {
+			states = append(states, f.now.sector(s))
+			f.disk.set(s, states[random.IntN(len(states))])
+		}
+	}
+	f.now = content{len(f.disk.sectors) * sector, f.disk.sectors}
+	f.truncate(size)
+	f.sync()
+}
+
+// pickSize returns a size that the file has had since the last sync, or one between two of them.
+func (f *file) pickSize(random *rand.Rand) int {
+	sizes := append(f.sizes, f.disk.size)
+	size := sizes[random.IntN(len(sizes))]
+	if smallest := slices.Min(sizes); size > smallest && random.IntN(2) == 0 {
+		size = smallest + random.IntN(size-smallest)
+	}
+	return size
+}

@@ -1,0 +1,365 @@
+// Package memdisk is a disk in memory for tests. It loses what a real disk may lose when the power fails. A test
+// that only kills a process can't show that an fsync is missing, because the system keeps what the process wrote.
+//
+//	d := memdisk.New(seed)
+//	d.Fault = memdisk.Nth(7, memdisk.ErrPowerFailure)
+//	... the program works on d until the power fails in its 7th change ...
+//	d.Restart(memdisk.Some)
+//	... the program starts again: does it find all that it had fsynced?
+package memdisk
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"raftworkbook/common/node/files"
+)
+
+// An Op is an operation that can fail.
+type Op string
+
+const (
+	Mkdir    Op = "mkdir"
+	Lock     Op = "lock"
+	Create   Op = "create"
+	Open     Op = "open"
+	Read     Op = "read"
+	Write    Op = "write"
+	Truncate Op = "truncate"
+	Sync     Op = "sync"
+	Rename   Op = "rename"
+	Remove   Op = "remove"
+	SyncDir  Op = "syncdir"
+)
+
+var (
+	// ErrPowerFailure is the error of the operation during which the power fails, and of all later ones.
+	ErrPowerFailure = errors.New("power failure")
+	// ErrLie makes a Sync return nil without having synced anything, as some drives do.
+	ErrLie = errors.New("lie")
+)
+
+// changes are the operations whose effect a power failure can undo or tear.
+var changes = []Op{Mkdir, Create, Write, Truncate, Sync, Rename, Remove, SyncDir}
+
+// Nth returns a Fault that fails the nth of the given operations with err. Without ops it counts all that
+// change something.
+func Nth(n int, err error, ops ...Op) func(Op, string) error {
+	if len(ops) == 0 {
+		ops = changes
+	}
+	return func(op Op, _ string) error {
+		if slices.Contains(ops, op) {
+			n--
+			if n == 0 {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// A Keep says which unsynced changes survive a restart.
+type Keep int
+
+const (
+	// Nothing unsynced survives the power failure.
+	Nothing Keep = iota
+	// Some of it survives the power failure. The seed picks the size of each file and the content of each
+	// sector from all that they have been since the last fsync, and some of the changes in each directory.
+	Some
+	// All of it survives, because the power failed just after the last change reached the disk.
+	All
+	// Memory survives, because only the processes ended. All changes are still there, and still unsynced.
+	Memory
+)
+
+// A Disk is a files.System. Its root directory is both "." and "/".
+type Disk struct {
+	// Fault, if set, is called before each operation and returns the error with which that fails. A write that
+	// fails may have written a part. A Sync that fails drops what it should have synced: that can be read, but
+	// another Sync doesn't bring it to the disk, as on Linux. Only writing it again does.
+	Fault func(op Op, name string) error
+
+	mu       sync.Mutex
+	random   *rand.Rand
+	root     *dir
+	off      bool            // the power has failed
+	restarts int             // files and locks from before the last restart are closed
+	locked   map[string]bool // by name
+}
+
+// New returns an empty disk.
+func New(seed uint64) *Disk {
+	return &Disk{random: rand.New(rand.NewPCG(seed, 0)), root: newDir(), locked: map[string]bool{}}
+}
+
+// Restart ends all processes, and the power failure if there was one. It closes all files, frees all locks and
+// removes the Fault. keep says which unsynced changes survive.
+func (d *Disk) Restart(keep Keep) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Fault, d.off = nil, false
+	d.restarts++
+	clear(d.locked)
+	if keep != Memory {
+		d.root.restart(keep, d.random)
+	}
+}
+
+// do runs an operation, unless it is to fail. Then it runs failed instead, if that isn't nil. h is the open
+// file that the operation is on, or nil. When the power fails during the operation, it runs as well, because it
+// may have got that far.
+func (d *Disk) do(op Op, name string, h *handle, run func() error, failed func()) error {
+	fault, restarts := d.begin(h)
+	var err error
+	if fault != nil {
+		err = fault(op, name) // without the mutex, because tests block in here
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case d.off:
+		err = ErrPowerFailure
+	case d.restarts != restarts:
+		err = fs.ErrClosed
+	case err == nil:
+		err = run()
+	case errors.Is(err, ErrPowerFailure):
+		d.off = true
+		run()
+	case failed != nil:
+		failed()
+	}
+	if err == nil || errors.Is(err, ErrLie) {
+		return nil
+	}
+	return &fs.PathError{Op: string(op), Path: name, Err: err}
+}
+
+// SetFault sets Fault while the disk is in use.
+func (d *Disk) SetFault(f func(op Op, name string) error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Fault = f
+}
+
+// begin returns the Fault to call, and the number of restarts at which the operation is valid.
+func (d *Disk) begin(h *handle) (fault func(Op, string) error, restarts int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	restarts = d.restarts
+	if h != nil {
+		restarts = h.restarts
+	}
+	if d.off || d.restarts != restarts {
+		return nil, restarts
+	}
+	return d.Fault, restarts
+}
+
+// find returns the directory of name, and the last element of name.
+func (d *Disk) find(name string) (in *dir, base string, err error) {
+	in, err = d.findDir(filepath.Dir(name))
+	return in, filepath.Base(name), err
+}
+
+func (d *Disk) findDir(name string) (*dir, error) {
+	at := d.root
+	for part := range strings.SplitSeq(filepath.Clean(name), string(filepath.Separator)) {
+		if part == "" || part == "." {
+			continue
+		}
+		next, ok := at.now[part].(*dir)
+		if !ok {
+			return nil, fs.ErrNotExist
+		}
+		at = next
+	}
+	return at, nil
+}
+
+// Mkdir implements files.System, like the methods below.
+func (d *Disk) Mkdir(name string) error {
+	return d.do(Mkdir, name, nil, func() error {
+		in, base, err := d.find(name)
+		if err == nil && in.now[base] == nil {
+			in.change(map[string]entry{base: newDir()})
+		}
+		return err
+	}, nil)
+}
+
+func (d *Disk) Lock(name string) (io.Closer, error) {
+	l := &lock{disk: d, name: name}
+	err := d.do(Lock, name, nil, func() error {
+		if d.locked[name] {
+			return errors.New("another process uses this directory; stop that process first")
+		}
+		d.locked[name] = true
+		l.restarts = d.restarts
+		return nil
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+type lock struct {
+	disk     *Disk
+	name     string
+	restarts int // when it was taken
+}
+
+func (l *lock) Close() error {
+	l.disk.mu.Lock()
+	defer l.disk.mu.Unlock()
+	if l.restarts == l.disk.restarts {
+		delete(l.disk.locked, l.name)
+	}
+	return nil
+}
+
+func (d *Disk) Create(name string) (files.File, error) { return d.open(Create, name) }
+
+func (d *Disk) Open(name string) (files.File, error) { return d.open(Open, name) }
+
+func (d *Disk) open(op Op, name string) (files.File, error) {
+	h := &handle{disk: d, name: name}
+	err := d.do(op, name, nil, func() error {
+		in, base, err := d.find(name)
+		if err != nil {
+			return err
+		}
+		f, exists := in.now[base].(*file)
+		switch {
+		case op == Create && exists:
+			f.truncate(0)
+		case op == Create:
+			f = &file{}
+			in.change(map[string]entry{base: f})
+		case !exists:
+			return fs.ErrNotExist
+		}
+		h.file, h.restarts = f, d.restarts
+		return nil
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+func (d *Disk) Rename(from, to string) error {
+	return d.do(Rename, from, nil, func() error {
+		in, base, err := d.find(from)
+		if err != nil {
+			return err
+		}
+		if in.now[base] == nil || filepath.Dir(from) != filepath.Dir(to) {
+			return fs.ErrNotExist
+		}
+		in.change(map[string]entry{base: nil, filepath.Base(to): in.now[base]})
+		return nil
+	}, nil)
+}
+
+func (d *Disk) Remove(name string) error {
+	return d.do(Remove, name, nil, func() error {
+		in, base, err := d.find(name)
+		if err == nil && in.now[base] == nil {
+			err = fs.ErrNotExist
+		}
+		if err == nil {
+			in.change(map[string]entry{base: nil})
+		}
+		return err
+	}, nil)
+}
+
+func (d *Disk) SyncDir(name string) error {
+	return d.do(SyncDir, name, nil, func() error {
+		at, err := d.findDir(name)
+		if err == nil && !d.off {
+			at.sync()
+		}
+		return err
+	}, nil)
+}
+
+// A handle is an open file.
+type handle struct {
+	disk     *Disk
+	name     string
+	file     *file
+	restarts int // when it was opened; -1 once it is closed
+}
+
+func (h *handle) do(op Op, run, failed func()) error {
+	return h.disk.do(op, h.name, h, func() error { run(); return nil }, failed)
+}
+
+func (h *handle) ReadAt(p []byte, at int64) (n int, err error) {
+	err = h.do(Read, func() { n = h.file.now.read(p, int(at)) }, nil)
+	if err == nil && n < len(p) {
+		err = io.EOF
+	}
+	return n, err
+}
+
+func (h *handle) WriteAt(p []byte, at int64) (n int, err error) {
+	err = h.do(Write, func() {
+		h.file.write(p, int(at))
+		n = len(p)
+	}, func() {
+		n = h.disk.random.IntN(len(p) + 1)
+		h.file.write(p[:n], int(at))
+	})
+	return n, err
+}
+
+func (h *handle) Truncate(size int64) error {
+	return h.do(Truncate, func() { h.file.truncate(int(size)) }, nil)
+}
+
+func (h *handle) Sync() error {
+	return h.do(Sync, func() {
+		if !h.disk.off {
+			h.file.sync()
+		}
+	}, h.file.forget)
+}
+
+// CheckName can't fail by a Fault.
+func (h *handle) CheckName() error {
+	h.disk.mu.Lock()
+	defer h.disk.mu.Unlock()
+	in, base, err := h.disk.find(h.name)
+	switch {
+	case err == nil && in.now[base] == nil:
+		err = fs.ErrNotExist
+	case err == nil && in.now[base] != entry(h.file):
+		err = files.ErrReplaced
+	}
+	if err != nil {
+		return &fs.PathError{Op: "stat", Path: h.name, Err: err}
+	}
+	return nil
+}
+
+func (h *handle) Close() error {
+	h.disk.mu.Lock()
+	defer h.disk.mu.Unlock()
+	if h.restarts != h.disk.restarts {
+		return &fs.PathError{Op: "close", Path: h.name, Err: fs.ErrClosed}
+	}
+	h.restarts = -1
+	return nil
+}

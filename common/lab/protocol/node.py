@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""A node of stage 0 in Python. It runs in the lab in place of the one in Go:
+
+    go run ./stage0-kvserver lab -bin common/lab/protocol/node.py
+"""
+import argparse
+import json
+import socketserver
+import sys
+import threading
+
+store = {}
+lock = threading.Lock()  # held during each request, so that it's atomic
+
+
+def get(key):
+    return {"found": True, "value": store[key]} if key in store else {"found": False}
+
+
+def put(key, value):
+    store[key] = value
+    return {}
+
+
+def cas(key, value, expect=None):
+    if store.get(key) != expect:
+        return {"swapped": False, **get(key)}
+    store[key] = value
+    return {"swapped": True}
+
+
+def delete(key):
+    return {"found": store.pop(key, None) is not None}
+
+
+def append(key, value):
+    store[key] = store.get(key, "") + value
+    return {"length": len(store[key].encode())}
+
+
+def list_keys(prefix="", delimiter="", after="", limit=1000):
+    groups = {}  # whether a name stands for all keys that begin with it
+    for key in store:
+        if key.startswith(prefix):
+            end = key.find(delimiter, len(prefix)) if delimiter else -1
+            groups[key if end < 0 else key[:end + len(delimiter)]] = end >= 0
+    names = sorted(name for name in groups if name > after)
+    return {"keys": [name for name in names[:limit] if not groups[name]],
+            "prefixes": [name for name in names[:limit] if groups[name]],
+            "more": len(names) > limit}
+
+
+def status():
+    return {"status": {"node": flags.id, "keys": len(store)}}
+
+
+operations = {"get": get, "put": put, "cas": cas, "delete": delete, "append": append, "list": list_keys, "status": status}
+
+
+def respond(line):
+    request_id, code = 0, "bad_request"
+    try:
+        request = json.loads(line)
+        request_id, op = request.pop("id"), request.pop("op")
+        code = "bad_request" if op in operations else "unknown_op"
+        with lock:
+            return {"id": request_id, "ok": True, **operations[op](**request)}
+    except Exception as problem:  # not a JSON object, or not the operation's fields
+        return {"id": request_id, "ok": False, "error": {"code": code, "message": repr(problem)}}
+
+
+class Connection(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            self.wfile.write(json.dumps(respond(line)).encode() + b"\n")
+
+
+class Server(socketserver.ThreadingTCPServer):
+    allow_reuse_address = True  # a restarted node has the same address
+    daemon_threads = True
+
+
+parser = argparse.ArgumentParser()
+parser.add_argument("command", choices=["node"])
+parser.add_argument("-id", default="n1")
+parser.add_argument("-listen", default="127.0.0.1:7001")
+parser.add_argument("-exit-on-stdin-close", action="store_true")
+flags = parser.parse_args()
+host, port = flags.listen.split(":")
+server = Server((host, int(port)), Connection)
+print(f"{flags.id} listening on {flags.listen}", flush=True)
+if flags.exit_on_stdin_close:
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    sys.stdin.read()
+else:
+    server.serve_forever()

@@ -1,0 +1,271 @@
+package auth
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/fake/memnet"
+)
+
+// A testServer has a listener with TLS, and echoes lines to those it accepts.
+type testServer struct {
+	t         *testing.T
+	network   memnet.Network
+	authority *Authority
+
+	mu     sync.Mutex
+	logged []string
+}
+
+func newAuthority(t *testing.T) *Authority {
+	a, err := NewAuthority(t.TempDir())
+	require.NoError(t, err)
+	return a
+}
+
+// inBubble runs a test in virtual time. A connection that neither sends nor reads takes none of the machine's.
+func inBubble(t *testing.T, nodesOnly bool, test func(t *testing.T, s *testServer)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &testServer{t: t, authority: newAuthority(t)}
+		inner, err := s.network.Listen("n1")
+		require.NoError(t, err)
+		l := s.issue("n1", nodeUnit, time.Hour).Listen(inner, Options{NodesOnly: nodesOnly, Refusal: map[string]string{"refused": "use TLS"},
+			Log: func(format string, args ...any) {
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.logged = append(s.logged, fmt.Sprintf(format, args...))
+			}})
+		served := make(chan struct{})
+		go func() {
+			defer close(served)
+			for {
+				conn, err := l.Accept()
+				if err != nil {
+					return
+				}
+				go func() { fmt.Fprintln(conn, "hello", Name(conn)); io.Copy(conn, conn); conn.Close() }()
+			}
+		}()
+		test(t, s)
+		l.Close()
+		<-served
+	})
+}
+
+func (s *testServer) issue(name, unit string, valid time.Duration) *Credentials {
+	c, err := s.authority.issue(name, unit, valid)
+	require.NoError(s.t, err)
+	return c
+}
+
+func (s *testServer) dial() net.Conn {
+	conn, err := s.network.DialContext(s.t.Context(), "mem", "n1")
+	require.NoError(s.t, err)
+	return conn
+}
+
+// greeting connects and returns the server's first line.
+func (s *testServer) greeting(c *Credentials) (string, error) {
+	conn, err := c.Connect(s.t.Context(), s.dial())
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return bufio.NewReader(conn).ReadString('\n')
+}
+
+func (s *testServer) log() string {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.Join(s.logged, "\n")
+}
+
+func TestListen_AcceptsCertificatesOfTheAuthority(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		for _, c := range []*Credentials{s.issue("n2", nodeUnit, time.Hour), s.issue("alice", "", time.Hour)} {
+			line, err := s.greeting(c)
+			require.NoError(t, err)
+			require.Contains(t, []string{"hello n2\n", "hello alice\n"}, line)
+		}
+		require.Empty(t, s.log())
+	})
+}
+
+func TestListen_RejectsEveryoneElse(t *testing.T) {
+	other := newAuthority(t)
+	for name, c := range map[string]struct {
+		connect func(s *testServer) (string, error)
+		log     string
+	}{
+		"other authority": {func(s *testServer) (string, error) {
+			stranger, err := other.issue("n2", nodeUnit, time.Hour)
+			require.NoError(t, err)
+			stranger.ca = s.authority.file("ca")
+			return s.greeting(stranger)
+		}, "unknown authority"},
+		"expired": {func(s *testServer) (string, error) {
+			id, err := s.issue("n2", nodeUnit, -time.Second).readFiles()
+			require.NoError(t, err)
+			conn := tls.Client(s.dial(), &tls.Config{Certificates: []tls.Certificate{id.certificate}, InsecureSkipVerify: true})
+			defer conn.Close()
+			return bufio.NewReader(conn).ReadString('\n')
+		}, "expired"},
+		"client":    {func(s *testServer) (string, error) { return s.greeting(s.issue("alice", "", time.Hour)) }, "isn't a node's"},
+		"no name":   {func(s *testServer) (string, error) { return s.greeting(s.issue("", nodeUnit, time.Hour)) }, "isn't a node's"},
+		"plaintext": {func(s *testServer) (string, error) { return s.greeting(nil) }, "first record does not look like a TLS handshake"},
+		"silence": {func(s *testServer) (string, error) {
+			conn := s.dial()
+			begin := time.Now()
+			_, err := io.WriteString(conn, "\x16\x03")
+			require.NoError(t, err)
+			io.Copy(io.Discard, conn)
+			require.Equal(t, handshakeTime, time.Since(begin))
+			return "", io.EOF
+		}, "deadline exceeded"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, true, func(t *testing.T, s *testServer) {
+				if name == "plaintext" {
+					conn := s.dial()
+					_, err := io.WriteString(conn, `{"id":1,"op":"status"}`+"\n")
+					require.NoError(t, err)
+					line, err := bufio.NewReader(conn).ReadString('\n')
+					require.NoError(t, err)
+					require.JSONEq(t, `{"refused":"use TLS"}`, line)
+				} else {
+					_, err := c.connect(s)
+					require.Error(t, err)
+				}
+				require.Contains(t, s.log(), c.log)
+				require.Len(t, s.logged, 1, "one line each")
+			})
+		})
+	}
+}
+
+func TestListen_LogsEachReasonOnce(t *testing.T) {
+	inBubble(t, true, func(t *testing.T, s *testServer) {
+		for range 100 {
+			_, err := s.greeting(s.issue("alice", "", time.Hour))
+			require.Error(t, err)
+		}
+		s.log()
+		require.Len(t, s.logged, 1)
+	})
+}
+
+func TestConnect_ReportsOwnExpiredCertificate(t *testing.T) {
+	inBubble(t, true, func(t *testing.T, s *testServer) {
+		_, err := s.greeting(s.issue("n2", nodeUnit, -time.Second))
+		require.ErrorContains(t, err, "this program's own certificate expired on")
+		require.Empty(t, s.log(), "nothing was sent")
+	})
+}
+
+func TestListen_OldestHandshakeMakesRoom(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		var silent []net.Conn
+		for range maxHandshakes + 10 {
+			silent = append(silent, s.dial())
+			synctest.Wait()
+		}
+		line, err := s.greeting(s.issue("n2", nodeUnit, time.Hour))
+		require.NoError(t, err)
+		require.Equal(t, "hello n2\n", line)
+		_, err = silent[0].Read(make([]byte, 1))
+		require.Error(t, err, "it was closed")
+		for _, conn := range silent {
+			conn.Close()
+		}
+	})
+}
+
+func TestListen_EndsWithInnerListener(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // fails if a goroutine remains
+		var network memnet.Network
+		inner, err := network.Listen("n1")
+		require.NoError(t, err)
+		c, err := newAuthority(t).issue("n1", nodeUnit, time.Hour)
+		require.NoError(t, err)
+		l := c.Listen(inner, Options{})
+		inner.Close()
+		_, err = l.Accept()
+		require.ErrorIs(t, err, net.ErrClosed)
+	})
+}
+
+func TestListen_SilentConnectionsMakeRoomFirst(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		slow := s.dial()
+		_, err := io.WriteString(slow, "\x16\x03") // the first bytes of a handshake
+		require.NoError(t, err)
+		var silent []net.Conn
+		for range maxHandshakes + 10 {
+			silent = append(silent, s.dial())
+			synctest.Wait()
+		}
+		begin := time.Now()
+		slow.Read(make([]byte, 1))
+		require.Equal(t, handshakeTime, time.Since(begin), "it had all the time that it may take")
+		for _, conn := range append(silent, slow) {
+			conn.Close()
+		}
+	})
+}
+
+func TestConnect_AcceptsOnlyNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network memnet.Network
+		a := newAuthority(t)
+		own, err := a.Issue("alice", false)
+		require.NoError(t, err)
+		for unit, accepted := range map[string]bool{nodeUnit: true, "": false} {
+			inner, err := network.Listen("n1")
+			require.NoError(t, err)
+			server, err := a.issue("n1", unit, time.Hour)
+			require.NoError(t, err)
+			l := server.Listen(inner, Options{Log: func(string, ...any) {}})
+			go l.Accept()
+			conn, err := network.DialContext(t.Context(), "mem", "n1")
+			require.NoError(t, err)
+			secure, err := own.Connect(t.Context(), conn)
+			require.Equal(t, accepted, err == nil, "%v", err)
+			if accepted {
+				require.Equal(t, "n1", Name(secure))
+				secure.Close()
+			}
+			l.Close()
+		}
+	})
+}
+
+func TestCredentials_RenewedCertificateCountsAtOnce(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		c := s.issue("n2", nodeUnit, time.Hour)
+		time.Sleep(2 * time.Hour)
+		_, err := s.greeting(c)
+		require.Error(t, err)
+		s.issue("n1", nodeUnit, time.Hour) // the same files, as an operator renews them
+		s.issue("n2", nodeUnit, time.Hour)
+		_, err = s.greeting(c)
+		require.NoError(t, err)
+	})
+}
+
+func TestDialer_ReturnsDialErrors(t *testing.T) {
+	dial := (*Credentials)(nil).Dialer(func(context.Context, string) (net.Conn, error) { return nil, io.ErrClosedPipe })
+	_, err := dial(t.Context(), "n1")
+	require.ErrorIs(t, err, io.ErrClosedPipe)
+}

@@ -1,0 +1,116 @@
+// Package files has the few file operations that a node needs to keep its data, and says which of them a crash can
+// undo. Tests replace the real file system with one that loses data like a crash does (package memdisk).
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// ErrReplaced is the error of CheckName if another file has the name now.
+var ErrReplaced = errors.New("replaced by another file")
+
+// A System is a file system. A crash can undo each new, renamed or removed name on its own, in any order, until its
+// directory is synced.
+type System interface {
+	// Mkdir creates a directory, unless it exists. Its parent must exist.
+	Mkdir(dir string) error
+	// Lock locks a directory for this process until the lock is closed or the process ends. It doesn't wait: it's an
+	// error if another process has the lock.
+	Lock(dir string) (io.Closer, error)
+	// Create creates an empty file, and empties one that exists.
+	Create(name string) (File, error)
+	// Open opens a file to read and write. The error is fs.ErrNotExist if there is none.
+	Open(name string) (File, error)
+	// Rename renames a file within its directory, and atomically replaces one that has the new name.
+	Rename(from, to string) error
+	Remove(name string) error
+	// SyncDir makes the names in a directory durable.
+	SyncDir(dir string) error
+}
+
+// A File is an open file. A crash can undo the change of each sector and of the size on its own, in any order, until
+// the file is synced.
+type File interface {
+	io.ReaderAt
+	io.WriterAt
+	Truncate(size int64) error
+	// Sync makes everything written so far durable (fsync). After an error any part of it may be lost, even if
+	// another Sync succeeds.
+	Sync() error
+	// CheckName returns an error if the name that the file was opened by doesn't lead to it any more, because the
+	// file or its directory was deleted, moved or replaced. Such a file still takes writes, but no one can open it.
+	CheckName() error
+	Close() error
+}
+
+// OS is the file system of this machine. Only the current user can read the files it creates.
+type OS struct{}
+
+func (OS) Mkdir(dir string) error {
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+func (OS) Lock(dir string) (io.Closer, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		err = errors.New("another process uses this directory; stop that process first")
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return f, nil
+}
+
+func (OS) Create(name string) (File, error) { return open(name, os.O_CREATE|os.O_TRUNC) }
+
+func (OS) Open(name string) (File, error) { return open(name, 0) }
+
+func open(name string, flag int) (File, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|flag, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	return file{f}, nil
+}
+
+func (OS) Rename(from, to string) error { return os.Rename(from, to) }
+
+func (OS) Remove(name string) error { return os.Remove(name) }
+
+func (OS) SyncDir(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// A file is an *os.File with a cheaper Sync where the system has one.
+type file struct{ *os.File }
+
+func (f file) Sync() error { return datasync(f.File) }
+
+func (f file) CheckName() error {
+	opened, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	named, err := os.Stat(f.Name())
+	if err == nil && !os.SameFile(opened, named) {
+		err = &fs.PathError{Op: "stat", Path: f.Name(), Err: ErrReplaced}
+	}
+	return err
+}

@@ -1,0 +1,345 @@
+package browser
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab"
+)
+
+// root is the directory of the workbook.
+const root = "../../.."
+
+// Nothing hangs: timeout bounds a test, and waitTimeout the wait for a change of the page. No test waits for the time.
+const (
+	timeout     = 3 * time.Minute
+	waitTimeout = 30 * time.Second
+)
+
+var (
+	browser context.Context
+	stage5  string // the program of stage 5
+)
+
+func TestMain(m *testing.M) {
+	options := chromedp.DefaultExecAllocatorOptions[:]
+	if os.Geteuid() == 0 { // Chromium's sandbox doesn't work for root
+		options = append(options, chromedp.NoSandbox)
+	}
+	var cancel, stop context.CancelFunc
+	browser, cancel = chromedp.NewExecAllocator(context.Background(), options...)
+	browser, stop = chromedp.NewContext(browser)
+	status := 1
+	if err := chromedp.Do(browser); err != nil {
+		fmt.Fprintln(os.Stderr, "these tests need a browser; install Chromium, so that it's on the PATH:", err)
+	} else if err := buildOnce(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	} else {
+		status = m.Run()
+	}
+	stop()
+	cancel()
+	os.RemoveAll(filepath.Dir(stage5))
+	os.Exit(status)
+}
+
+func buildOnce() error {
+	dir, err := os.MkdirTemp("", "browser-test-")
+	if err != nil {
+		return err
+	}
+	stage5 = filepath.Join(dir, "stage5")
+	_, err = command(root, "go", "build", "-o", stage5, "./stage5-election")
+	return err
+}
+
+func command(dir, name string, args ...string) (string, error) {
+	cmd := exec.Command(name, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s %s: %w\n%s", name, args, err, out)
+	}
+	return string(out), nil
+}
+
+// goRun runs a command of the workbook from the files in dir.
+func goRun(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	out, err := command(dir, "go", append([]string{"run"}, args...)...)
+	require.NoError(t, err)
+	return out
+}
+
+// A page is the page of a cluster, in a tab of its own.
+type page struct {
+	t   *testing.T
+	ctx context.Context
+	lab *lab.Lab // nil for a recording
+}
+
+// show starts a cluster of five nodes, this many times slower than usual, and opens its page.
+func show(t *testing.T, bin string, pace int) *page {
+	t.Helper()
+	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: bin, Nodes: 5, Pace: pace, Page: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+	p := open(t, l.URL())
+	p.lab = l
+	p.wait(`document.querySelectorAll('.node').length === 5 && document.querySelectorAll('.node.leader').length === 1`)
+	return p
+}
+
+// open opens a page in a new tab. An error on the console fails the test.
+func open(t *testing.T, url string) *page {
+	t.Helper()
+	tab, cancel := chromedp.NewContext(browser)
+	ctx, stop := context.WithTimeout(tab, timeout)
+	require.NoError(t, chromedp.Do(ctx))
+	var messages []string
+	watched := make(chan struct{})
+	watch, unwatch := context.WithCancel(ctx)
+	console := chromedp.Console(watch)
+	go func() {
+		defer close(watched)
+		for m, err := range console {
+			if err != nil {
+				return
+			}
+			messages = append(messages, m.String())
+		}
+	}()
+	t.Cleanup(func() {
+		unwatch()
+		<-watched
+		stop()
+		cancel()
+		require.Empty(t, messages)
+	})
+	p := &page{t: t, ctx: ctx}
+	p.do(chromedp.Navigate(url))
+	return p
+}
+
+func (p *page) do(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	require.NoError(p.t, chromedp.Do(p.ctx, actions...))
+}
+
+// wait waits until a JavaScript expression is true.
+func (p *page) wait(condition string) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.ctx, waitTimeout)
+	defer cancel()
+	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](fmt.Sprintf(
+		`new Promise(resolve => { const check = () => %s ? resolve(true) : requestAnimationFrame(check); check() })`, condition), chromedp.EvalAwaitPromise))
+	require.NoError(p.t, err, "%s\nThe page: %s", condition, p.text())
+}
+
+func eval[T any](p *page, expression string) T {
+	p.t.Helper()
+	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
+	require.NoError(p.t, err, expression)
+	return value
+}
+
+func (p *page) text() string {
+	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](`document.body.innerText`))
+	return text
+}
+
+func (p *page) click(selector string) {
+	p.t.Helper()
+	p.do(chromedp.Click(chromedp.CSS(selector)))
+}
+
+// run types a line, and waits for its answer.
+func (p *page) run(line string) {
+	p.t.Helper()
+	answers := eval[int](p, `document.querySelectorAll('#answers .line').length`)
+	p.do(chromedp.SendKeys(chromedp.CSS("#line"), line+"\r"))
+	p.wait(fmt.Sprintf(`document.querySelectorAll('#answers .line').length > %d`, answers))
+}
+
+func (p *page) leader() string {
+	return eval[string](p, `document.querySelector('.node.leader').dataset.node`)
+}
+
+func (p *page) term() int {
+	return eval[int](p, `Math.max(...[...document.querySelectorAll('.node .term')].map(e => +e.textContent.slice(5)))`)
+}
+
+// waitForLeader waits for a leader other than the old one, in a later term.
+func (p *page) waitForLeader(old string, term int) {
+	p.t.Helper()
+	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s]) .term')].some(e => +e.textContent.slice(5) > %d)`, old, term))
+}
+
+func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.run("put x 1")
+	p.wait(`[...document.querySelectorAll('.entry.committed b')].filter(e => e.textContent === 'put x 1').length === 5`)
+	p.run(`put <b>k</b> "<img src=x onerror=alert(1)>"`)
+	p.wait(`[...document.querySelectorAll('.entry.committed b')].some(e => e.textContent.startsWith('put <b>k</b>'))`)
+	require.Zero(t, eval[int](p, `document.querySelectorAll('b b, img').length`))
+}
+
+func TestPage_KillsLeaderByMouse(t *testing.T) {
+	p := show(t, stage5, 1)
+	old, term := p.leader(), p.term()
+	p.click("[data-node=" + old + "]")
+	p.click(fmt.Sprintf("[data-line='kill %s']", old))
+	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead')`, old))
+	p.waitForLeader(old, term)
+}
+
+func TestPage_KillsLeaderByKeyboard(t *testing.T) {
+	p := show(t, stage5, 1)
+	old, term := p.leader(), p.term()
+	for range 50 {
+		if eval[bool](p, fmt.Sprintf(`document.activeElement.dataset.node === '%s'`, old)) {
+			break
+		}
+		p.do(chromedp.KeyEvent("\t"))
+	}
+	p.do(chromedp.KeyEvent("\r"))
+	p.wait(fmt.Sprintf(`document.activeElement.dataset.line === 'kill %s'`, old))
+	p.do(chromedp.KeyEvent("\r"))
+	p.waitForLeader(old, term)
+}
+
+func TestPage_MarksCutDirection(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.run("cut n1>n2")
+	p.wait(`document.querySelectorAll('.link.cut').length === 1`)
+	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link.cut').dataset.link`))
+	status, err := p.lab.Run(t.Context(), "status")
+	require.NoError(t, err)
+	require.Contains(t, status, "\nfaults: cut n1>n2")
+}
+
+func TestPage_UncommittedEntryDisappears(t *testing.T) {
+	p := show(t, stage5, 10) // the leader must not step down before it has the write
+	p.run("put x 1")
+	old, term := p.leader(), p.term()
+	p.run("timeout 100ms")
+	p.run("isolate " + old)
+	p.run("put lost 1 @" + old)
+	const lost = `[...document.querySelectorAll('.entry b')].filter(e => e.textContent === 'put lost 1')`
+	p.wait(lost + `.length === 1`)
+	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches('.uncommitted')`))
+	require.Equal(t, old, eval[string](p, lost+`[0].closest('tr').dataset.log`))
+	p.waitForLeader(old, term)
+	p.run("heal")
+	p.wait(lost + `.length === 0`)
+}
+
+func TestPage_SameTimeIsSamePicture(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.run("put x 1")
+	p.run("kill " + p.leader())
+	const picture = `document.querySelector('main').outerHTML + document.querySelector('#clock').textContent`
+	p.click("#play")
+	first := eval[string](p, picture)
+	for range 10 {
+		p.click("#back")
+	}
+	before := eval[string](p, picture)
+	require.NotEqual(t, first, before)
+	p.click("#back")
+	p.click("#forward")
+	require.Equal(t, before, eval[string](p, picture))
+	p.click("#live")
+	p.wait(`document.querySelector('#live').matches('[aria-pressed=true]')`)
+	p.wait(`document.querySelector('#time').value === '1'`) // nothing lies beyond what is shown
+}
+
+func TestPage_RecordingEndsInSamePicture(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.run("put x 1")
+	p.run("kill " + p.leader())
+	const logs = `document.querySelector('#logs').innerText`
+	p.wait(`document.querySelectorAll('.node.leader').length === 1 && new Set([...document.querySelectorAll('tr:not(.dead)[data-log]')].map(e => e.querySelectorAll('.committed').length)).size === 1`)
+	file := filepath.Join(t.TempDir(), "recording.html")
+	require.NoError(t, p.lab.WriteRecording(file))
+	r := open(t, "file://"+file)
+	r.wait(`document.querySelectorAll('.node').length === 5`)
+	require.Equal(t, eval[string](p, logs), eval[string](r, logs))
+}
+
+func TestSite_ChangedPastHasNewFuture(t *testing.T) {
+	dir := t.TempDir()
+	goRun(t, root, "./common/web/site", filepath.Join(dir, "below", "a path"))
+	files := httptest.NewServer(http.FileServer(http.Dir(dir)))
+	t.Cleanup(files.Close)
+	p := open(t, files.URL+"/below/a%20path/")
+	p.wait(`document.querySelectorAll('.node').length === 5`)
+	p.wait(`document.querySelector('.node.leader')`)
+	p.run("put x 1")
+	p.wait(`[...document.querySelectorAll('.entry.committed b')].filter(e => e.textContent === 'put x 1').length === 5`)
+	require.False(t, eval[bool](p, `document.querySelector('#answers').innerText.includes(document.querySelector('#sentence').innerText)`))
+
+	old, term := p.leader(), p.term()
+	p.click("[data-node=" + old + "]")
+	p.click(fmt.Sprintf("[data-line='kill %s']", old))
+	p.waitForLeader(old, term)
+	next := p.leader()
+
+	p.click("#play")
+	for !eval[bool](p, fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.leader')`, old)) {
+		p.click("#back")
+	}
+	p.run("kill " + next)
+	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead') && document.querySelector('[data-node=%s]').matches('.leader')`, next, old))
+	require.Equal(t, term, p.term(), "the first leader isn't dead any more")
+}
+
+func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
+	p := show(t, stage5, 1)
+	random := rand.New(rand.NewPCG(1, 0))
+	p.run("timeout 100ms")
+	for range 40 {
+		p.click(fmt.Sprintf("[data-node=n%d]", 1+random.IntN(5)))
+		// In one step, because the buttons change with the node's state.
+		eval[bool](p, fmt.Sprintf(`(buttons => { buttons[%d %% buttons.length]?.click(); return true })(document.querySelectorAll('#actions button'))`, random.IntN(100)))
+	}
+	require.Zero(t, eval[int](p, `document.querySelectorAll('#safety .violated').length`), p.text())
+}
+
+func TestSafety_NamesViolatedProperty(t *testing.T) {
+	dir := t.TempDir()
+	files, err := command(root, "git", "ls-files")
+	require.NoError(t, err)
+	for file := range strings.Lines(files) {
+		file = strings.TrimSpace(file)
+		text, err := os.ReadFile(filepath.Join(root, file))
+		require.NoError(t, err)
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), text, 0o644))
+	}
+	bug := regexp.MustCompile(`\bone_vote\w+`).FindString(goRun(t, dir, "./common/cmd/workbook", "bug"))
+	goRun(t, dir, "./common/cmd/workbook", "bug", "-stage", "5", "-keep", bug)
+	bin := filepath.Join(dir, "wrong")
+	_, err = command(dir, "go", "build", "-o", bin, "./stage5-election")
+	require.NoError(t, err)
+
+	p := show(t, bin, 1)
+	leader := p.leader()
+	follower := map[bool]string{true: "n2", false: "n1"}[leader == "n1"]
+	p.run(fmt.Sprintf("partition %s,%s", leader, follower))
+	p.wait(`document.querySelector('#safety .violated')`)
+	require.Contains(t, p.text(), "Election Safety: ")
+}

@@ -1,0 +1,19 @@
+module raftworkbook/common/web/browser
+
+go 1.26
+
+require (
+	github.com/chromedp/chromedp v0.24.8
+	github.com/stretchr/testify v1.12.1
+	raftworkbook v0.0.0
+)
+
+require (
+	github.com/chromedp/cdproto v0.161.4 // indirect
+	github.com/go-json-experiment/json v1.27.2 // indirect
+	go.yaml.in/yaml/v3 v3.0.5 // indirect
+	golang.org/x/sys v0.47.0 // indirect
+	golang.org/x/term v0.45.0 // indirect
+)
+
+replace raftworkbook => ../../..
