@@ -1,6 +1,6 @@
 module raftworkbook/common/web/browser
 
-go 1.26
+go 1.26.0
 
 require (
 	github.com/chromedp/chromedp v0.24.8
@@ -12,7 +12,7 @@ require (
 	github.com/chromedp/cdproto v0.161.4 // indirect
 	github.com/go-json-experiment/json v1.27.2 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/sys v0.47.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/term v0.45.0 // indirect
 )
 
