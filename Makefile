@@ -13,7 +13,7 @@ endif
 # Without STAGE, RUN is the last stage, and PACKAGES are those of all stages.
 RUN      := $(or $(ONE),$(lastword $(STAGES)))
 PACKAGES := $(if $(ONE),./$(ONE)/...,./...)
-ONLY     := $(if $(ONE),-stage $(STAGE))
+ONLY     := $(if $(ONE),--stage $(STAGE))
 
 # Fewer garbage collections make the tests faster by a third.
 TEST := GOGC=400 go test
@@ -24,7 +24,7 @@ FUZZTIME ?= 30s
 ENGINEBIN := $(CURDIR)/.tools/engine
 
 .DEFAULT_GOAL := help
-.PHONY: help run engine test race soak matrix bug bugs learn hunt modelcheck lint book site browser fuzz bench diff carry
+.PHONY: help run engine test race soak matrix bug bugs learn modelcheck lint book site browser fuzz bench diff carry
 
 $(if $(SCALE),,bench) $(if $(ENGINE),run matrix): engine
 
@@ -60,22 +60,19 @@ soak: ## STAGE=n run the tests of a stage many times, and long ones; takes an ho
 	@echo "make matrix STAGE=$(STAGE), 10 times"
 	@for i in 1 2 3 4 5 6 7 8 9 10; do go run ./common/cmd/workbook matrix $(ONLY) || exit 1; done
 	SOAK=1 $(TEST) -count=1 -timeout=60m -v -run '^TestSoak_' $(PACKAGES)
-	go run ./common/cmd/workbook learn $(ONLY) -check 1000
+	go run ./common/cmd/workbook learn $(ONLY) --check 1000
 
 matrix: ## [STAGE=n] [ENGINE=1] [BIN=./mynode] play each scene in each stage, and print which ones fail; ENGINE: also on etcd's raft
-	@go run ./common/cmd/workbook matrix $(ONLY) $(if $(ENGINE),-engine $(ENGINEBIN)) $(if $(BIN),-bin '$(BIN)')
+	@go run ./common/cmd/workbook matrix $(ONLY) $(if $(ENGINE),--engine $(ENGINEBIN)) $(if $(BIN),--bin '$(BIN)')
 
 bug: ## [NAME=bug] [STAGE=n] [KEEP=1] show a bug and the tests that fail with it, or list the bugs; KEEP: leave it in your files until UNDO=1
-	@go run ./common/cmd/workbook bug $(ONLY) $(if $(KEEP),-keep) $(if $(UNDO),-undo) $(NAME)
+	@go run ./common/cmd/workbook bug $(ONLY) $(if $(KEEP),--keep) $(if $(UNDO),--undo) $(NAME)
 
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] check that the tests catch each bug; SAMPLE: only the paper's rules, each in the first stage that has it; CHECK: only check that the bugs apply
-	@go run ./common/cmd/workbook bugs $(ONLY) $(if $(PKG),-pkg $(PKG)) $(if $(SAMPLE),-sample) $(if $(CHECK),-check)
+	@go run ./common/cmd/workbook bugs $(ONLY) $(if $(PKG),--pkg $(PKG)) $(if $(SAMPLE),--sample) $(if $(CHECK),--check)
 
 learn: ## [STAGE=n] write the stage's functions yourself, one by one, in mine/
 	@trap 'exit 0' INT; go run ./common/cmd/workbook learn $(ONLY)
-
-hunt: ## [STAGE=n] [SEED=n] find a hidden bug in a running cluster
-	@trap 'exit 0' INT; go run ./common/cmd/workbook hunt $(ONLY) $(if $(SEED),-seed $(SEED))
 
 modelcheck: ## [STAGE=n] explore every order of events in a small cluster, with known bugs and without
 	@go run ./common/cmd/workbook modelcheck $(ONLY)
@@ -89,7 +86,7 @@ lint: ## check formatting, vet, staticcheck, the steps and borders of the stages
 	@GOOS=darwin go build ./...
 
 book: ## [STAGE=n] [UPDATE=1] check the code, commands, links and names in the chapters; UPDATE: replace output that has changed
-	@go run ./common/cmd/workbook book $(ONLY) $(if $(UPDATE),-update)
+	@go run ./common/cmd/workbook book $(ONLY) $(if $(UPDATE),--update)
 
 site: ## write a page with a simulated cluster to .site/, for any host of static files
 	@go run ./common/web/site .site
@@ -109,12 +106,12 @@ bench: ## [STAGE=n] [SCALE=1] measure all stages, or one, beside etcd's raft and
 	@go run ./common/cmd/load $(if $(SCALE),-scale -stage $(or $(STAGE),$(lastword $(NUMBERS))),$(ONLY) -engine $(ENGINEBIN))
 
 diff: ## [FROM=n TO=m] [TESTS=1] [FILE=path] show the code that a step changes, in reading order; or a table of all steps
-	@go run ./common/cmd/workbook diff $(if $(FROM),-from '$(FROM)') $(if $(TO),-to '$(TO)') $(if $(TESTS),-tests) $(if $(FILE),-file '$(FILE)')
+	@go run ./common/cmd/workbook diff $(if $(FROM),--from '$(FROM)') $(if $(TO),--to '$(TO)') $(if $(TESTS),--tests) $(if $(FILE),--file '$(FILE)')
 
 carry: ## FILE=path FROM=n [BASE=revision] merge a change to a file of one stage into all later stages
 	$(call need,FILE)
 	$(call need,FROM)
-	@go run ./common/cmd/workbook carry -file '$(FILE)' -from '$(FROM)' $(if $(BASE),-base '$(BASE)')
+	@go run ./common/cmd/workbook carry --file '$(FILE)' --from '$(FROM)' $(if $(BASE),--base '$(BASE)')
 
 # need stops, unless the variable is set.
 need = $(if $($(1)),,$(error say which: make $@ $(1)=...))

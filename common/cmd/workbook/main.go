@@ -1,68 +1,56 @@
-// Command workbook holds the tools for working on all stages at once: it shows the
-// step between two stages, carries a change from one stage into the later ones, and
-// checks that code, text and tests agree. "make help" lists what each command does.
+// Command workbook is the command line of the tools in common/internal. The Makefile calls it: see "make help".
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/alecthomas/kong"
+
+	"raftworkbook/common/internal/stages"
 )
 
-// A command is one tool. args are its flags and arguments. An error ends the program
-// with status 1, errUsage with status 2.
-type command struct {
-	name, usage string
-	run         func(ctx context.Context, w workbook, args []string) error
-}
+// commandLine has a field for each command. A command's fields are its options. Its method Run may ask for a
+// context.Context, the stages.Workbook, and an io.Writer for its output.
+type commandLine struct {
+	Diff  diffCommand  `cmd:"" help:"Show the step between two stages."`
+	Carry carryCommand `cmd:"" help:"Merge a change to one stage into the later ones."`
+	Check checkCommand `cmd:"" help:"Check the steps, and who imports whom."`
 
-var commands = []command{
-	{"bug", "[-stage N] [-keep] [NAME] | -undo", runBug},
-	{"bugs", "[-stage N] [-pkg PACKAGE] [-sample] [-check]", runBugs},
-	{"diff", "[-from N] [-to N] [-tests] [-file PATH]", diff},
-	{"carry", "-from N -file PATH [-base REVISION]", carry},
-	{"check", "", check},
-	{"matrix", "[-stage N] [-bin PROGRAM] [-engine PROGRAM]", matrix},
-	{"book", "[-stage N] [-update]", book},
-	{"learn", "[-stage N] [-dir DIR] [-check COUNT]", learn},
-	{"hunt", "[-stage N] [-seed NUMBER] [-check]", hunt},
-	{"modelcheck", "[-stage N] [-bug NAME] [-states N] [-record FILE]", runModelCheck},
+	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
+	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
+	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
+	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`
+	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`
+	Book       bookCommand       `cmd:"" help:"Check the code, commands, links and names in the chapters."`
 }
-
-// errUsage says that the command line makes no sense. The command has printed why.
-var errUsage = errors.New("usage")
 
 func main() {
+	command := kong.Parse(&commandLine{}, kong.Name("workbook"), kong.UsageOnError())
+
 	signal.Ignore(syscall.SIGPIPE) // a pager that quits early is no error
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	switch {
-	case err == nil, errors.Is(err, syscall.EPIPE):
-	case errors.Is(err, errUsage):
-		os.Exit(2)
-	default:
+	err := run(command)
+	if err != nil && !errors.Is(err, syscall.EPIPE) {
 		fmt.Fprintln(os.Stderr, "workbook:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, args []string) error {
-	w, err := openWorkbook(".")
+func run(command *kong.Context) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	w, err := stages.Open(".")
 	if err != nil {
 		return err
 	}
-	for _, c := range commands {
-		if len(args) > 0 && c.name == args[0] {
-			return c.run(ctx, w, args[1:])
-		}
-	}
-	fmt.Fprintln(os.Stderr, "usage:")
-	for _, c := range commands {
-		fmt.Fprintf(os.Stderr, "  workbook %s %s\n", c.name, c.usage)
-	}
-	return errUsage
+
+	command.BindTo(ctx, (*context.Context)(nil))
+	command.BindTo(os.Stdout, (*io.Writer)(nil))
+	return command.Run(w)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -99,4 +100,47 @@ func (w workbook) files(dir string) ([]string, error) {
 func isArtefact(name string) bool {
 	return stageName.MatchString(name) || strings.HasSuffix(name, ".test") ||
 		strings.HasSuffix(name, ".out") || strings.HasSuffix(name, ".prof")
+}
+
+var errUsage = errors.New("usage")
+
+// parseFlags parses the flags of a command that takes no other arguments.
+func parseFlags(flags *flag.FlagSet, args []string) error {
+	if err := flags.Parse(args); err != nil {
+		return errUsage
+	}
+	if flags.NArg() > 0 {
+		fmt.Fprintf(os.Stderr, "unexpected argument %q; options start with -\n", flags.Arg(0))
+		return errUsage
+	}
+	return nil
+}
+
+// writeFile writes text and creates the directory. No text means no file.
+func writeFile(name string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil || text == nil {
+		return err
+	}
+	return os.WriteFile(name, text, 0o644)
+}
+
+// top returns the whole workbook as if it were a stage.
+func (w workbook) top() stage { return stage{number: -1, name: ".", dir: w.root} }
+
+// contents reads the files of a stage. The zero stage has none.
+func (w workbook) contents(s stage) (map[string][]byte, error) {
+	contents := make(map[string][]byte)
+	if s.name == "" {
+		return contents, nil
+	}
+	paths, err := w.files(s.name)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		if contents[path], err = os.ReadFile(filepath.Join(s.dir, path)); err != nil {
+			return nil, err
+		}
+	}
+	return contents, nil
 }

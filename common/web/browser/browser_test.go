@@ -331,7 +331,7 @@ func TestSafety_NamesViolatedProperty(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), text, 0o644))
 	}
 	bug := regexp.MustCompile(`\bone_vote\w+`).FindString(goRun(t, dir, "./common/cmd/workbook", "bug"))
-	goRun(t, dir, "./common/cmd/workbook", "bug", "-stage", "5", "-keep", bug)
+	goRun(t, dir, "./common/cmd/workbook", "bug", "--stage", "5", "--keep", bug)
 	bin := filepath.Join(dir, "wrong")
 	_, err = command(dir, "go", "build", "-o", bin, "./stage5-election")
 	require.NoError(t, err)

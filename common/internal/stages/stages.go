@@ -1,0 +1,136 @@
+// Package stages is how the tools see the workbook: where its root is, which stages it has, and what is in its files.
+//
+// It hides what differs between machines. The root has no symbolic links in it, lines end in LF, and what editors and
+// compilers leave behind isn't there.
+package stages
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Module starts every import path of the workbook.
+const Module = "raftworkbook"
+
+// A Workbook is the tree that the tools work on.
+type Workbook struct {
+	Root   string  // the directory with go.mod: absolute, and without symbolic links
+	Stages []Stage // in order; at least one
+}
+
+// A Stage is one directory stageN-name at the top of the workbook.
+type Stage struct {
+	Number int
+	Name   string // of the directory, such as "stage0-kvserver"
+	Dir    string // absolute, and without symbolic links
+}
+
+var (
+	stageName  = regexp.MustCompile(`^stage(\d)-[a-z0-9-]+$`)
+	moduleLine = regexp.MustCompile(`(?m)^module ` + Module + `$`)
+)
+
+// Open finds the workbook that dir lies in. It fails if there is none, or if two stages have the same number.
+func Open(dir string) (Workbook, error) {
+	root, err := findRoot(dir)
+	if err != nil {
+		return Workbook{}, err
+	}
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		return Workbook{}, err
+	}
+
+	w := Workbook{Root: root}
+	for _, entry := range entries { // sorted by name, and so by number
+		name := entry.Name()
+		match := stageName.FindStringSubmatch(name)
+		if match == nil || !entry.IsDir() {
+			continue
+		}
+		if other, err := w.Stage(match[1]); err == nil {
+			return Workbook{}, fmt.Errorf("both %s and %s are stage %d; rename the copy", other.Name, name, other.Number)
+		}
+
+		number, _ := strconv.Atoi(match[1]) // a digit
+		w.Stages = append(w.Stages, Stage{Number: number, Name: name, Dir: filepath.Join(root, name)})
+	}
+
+	if len(w.Stages) == 0 {
+		return Workbook{}, fmt.Errorf("%s has no stages", root)
+	}
+	return w, nil
+}
+
+// findRoot goes up from dir to the workbook's go.mod, past those of nested modules.
+func findRoot(dir string) (string, error) {
+	dir, err := RealPath(dir)
+	if err != nil {
+		return "", err
+	}
+
+	for {
+		text, err := ReadFile(filepath.Join(dir, "go.mod"))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+		if moduleLine.Match(text) {
+			return dir, nil
+		}
+
+		parent := filepath.Dir(dir)
+		if parent == dir {
+			return "", errors.New("there is no workbook here or above; run this in the directory with the Makefile")
+		}
+		dir = parent
+	}
+}
+
+// Stage returns the stage with a number, as a user has typed it. Its error names the numbers that exist.
+func (w Workbook) Stage(number string) (Stage, error) {
+	for _, s := range w.Stages {
+		if strconv.Itoa(s.Number) == number {
+			return s, nil
+		}
+	}
+	return Stage{}, fmt.Errorf("there is no stage %q; choose one of: %s", number, Numbers(w.Stages))
+}
+
+// Select is Stage for a number that may be left out: "" selects all stages.
+func (w Workbook) Select(number string) ([]Stage, error) {
+	if number == "" {
+		return w.Stages, nil
+	}
+
+	s, err := w.Stage(number)
+	if err != nil {
+		return nil, err
+	}
+	return []Stage{s}, nil
+}
+
+// Last returns the last stage.
+func (w Workbook) Last() Stage {
+	return w.Stages[len(w.Stages)-1]
+}
+
+// Numbers lists stages for an error message: "3 4 5".
+func Numbers(list []Stage) string {
+	var numbers []string
+	for _, s := range list {
+		numbers = append(numbers, strconv.Itoa(s.Number))
+	}
+	return strings.Join(numbers, " ")
+}
+
+// Respell replaces the directory of stage from, and so its import path, by that of stage to.
+func Respell(text []byte, from, to Stage) []byte {
+	return bytes.ReplaceAll(text, []byte(from.Name), []byte(to.Name))
+}
