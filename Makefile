@@ -59,7 +59,7 @@ soak: ## STAGE=n run the tests of a stage many times, and long ones; takes an ho
 	$(TEST) -count=10 -timeout=60m $(PACKAGES)
 	@echo "make matrix STAGE=$(STAGE), 10 times"
 	@for i in 1 2 3 4 5 6 7 8 9 10; do go run ./common/cmd/workbook matrix $(ONLY) || exit 1; done
-	SOAK=1 $(TEST) -count=1 -timeout=60m -v -run '^TestSoak_' $(PACKAGES)
+	RAFT_SOAK=1 $(TEST) -count=1 -timeout=60m -v -run '^TestSoak_' $(PACKAGES)
 	go run ./common/cmd/workbook learn $(ONLY) -check 1000
 
 matrix: ## [STAGE=n] [ENGINE=1] [BIN=./mynode] play each scene in each stage, and print which ones fail; ENGINE: also on etcd's raft

@@ -118,8 +118,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes minutes; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes; make soak sets RAFT_SOAK=1")
 	}
 	started := time.Now()
 	for seed := uint64(2); time.Since(started) < 3*time.Minute; seed++ {

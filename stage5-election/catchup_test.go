@@ -18,8 +18,8 @@ import (
 
 // While a follower that lacks 100,000 entries catches up, the leader's clients keep at least two thirds of their speed.
 func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes a minute; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
 	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Order: true, Direct: true})
 	require.NoError(t, err)

@@ -66,8 +66,8 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 }
 
 func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes a minute; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
 	requireExactlyOnce(t, 3, 5_000)
 }

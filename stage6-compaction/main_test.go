@@ -202,8 +202,8 @@ func TestCluster_NeedsMajority(t *testing.T) {
 
 // A client that sends random bytes as fast as it can must not slow down others much.
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes a minute; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
 	_, addr := startLab(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -120,8 +120,8 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 }
 
 func TestSoak_ClusterReplacesEveryNodeRepeatedly(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes a minute; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
 	var changes []string
 	for n := 1; n < 50; n++ {

@@ -61,16 +61,16 @@ func medianOutage(t *testing.T, flags ...string) time.Duration {
 }
 
 func TestSoak_WritesResumeAfterLeaderCrash(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("measures time; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("measures time; make soak sets RAFT_SOAK=1")
 	}
 	require.Less(t, medianOutage(t), time.Second)
 	require.Less(t, medianOutage(t, "-heartbeat=20ms", "-election=100ms"), 400*time.Millisecond)
 }
 
 func TestSoak_LeaderIsStableWithoutFaults(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes 10 minutes; make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes 10 minutes; make soak sets RAFT_SOAK=1")
 	}
 	l, _ := startLab(t)
 	leader, term := currentLeader(t, l)

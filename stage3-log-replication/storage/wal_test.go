@@ -320,7 +320,7 @@ var saves = []step{
 func TestSave_SurvivesAnyTwoFailures(t *testing.T) { testFailures(t, saves, 11, 1) }
 
 func TestSoak_SaveSurvivesAnyTwoFailures(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
+	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; run it with make soak")
 	}
 	testFailures(t, saves, 30, 10)

@@ -15,8 +15,8 @@ func TestSim_SafeFailoverKeepsAllProperties(t *testing.T) { sim.Run(t, algorithm
 func TestSim_UnsafeFailoverLosesWrites(t *testing.T) { sim.RunUnsafe(t, algorithm, 50, *seed) }
 
 func TestSoak_Sim(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes minutes; set SOAK=1 to run it")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
 	}
 	sim.Run(t, algorithm, 20_000, 0)
 	sim.RunUnsafe(t, algorithm, 5_000, 0)

@@ -283,8 +283,8 @@ func TestChaos_HistoryIsLinearizable(t *testing.T) {
 }
 
 func TestSoak_Chaos(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes minutes: make soak sets SOAK=1")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes: make soak sets RAFT_SOAK=1")
 	}
 	begin := time.Now()
 	for seed := uint64(100); time.Since(begin) < 4*time.Minute; seed++ {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // algorithm connects this stage's core to the simulator.
-var algorithm = sim.Algorithm{
-	Start: func(o sim.Options, disk []any) sim.Core {
+var algorithm = core.Algorithm{
+	Start: func(o core.Options, disk []any) core.Core {
 		var all saved
 		for _, record := range disk {
 			all.add(record.(saved))
@@ -28,14 +28,14 @@ var algorithm = sim.Algorithm{
 			Explain:        o.Explain,
 		}, all.HardState, all.Entries)}
 	},
-	Record: func(term uint64, entries []sim.Entry) any {
+	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
 			record.Entries = append(record.Entries, Entry{Index(e.Index), Term(e.Term), e.Command})
 		}
 		return record
 	},
-	Message: func(text string) (sim.Message, error) {
+	Message: func(text string) (core.Message, error) {
 		var m Message
 		err := json.Unmarshal([]byte(text), &m)
 		return simMessage(m), err
@@ -79,10 +79,10 @@ func (s saved) String() string {
 
 type adapter struct{ raft *Raft }
 
-func (a *adapter) Tick()              { a.raft.Tick() }
-func (a *adapter) Step(m sim.Message) { a.raft.Step(m.Body.(Message)) }
-func (a *adapter) Log() []sim.Entry   { return simEntries(a.raft.log.entries) }
-func (a *adapter) Lead(uint64)        { a.raft.Campaign() }
+func (a *adapter) Tick()               { a.raft.Tick() }
+func (a *adapter) Step(m core.Message) { a.raft.Step(m.Body.(Message)) }
+func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.log.entries) }
+func (a *adapter) Lead(uint64)         { a.raft.Campaign() }
 
 func (a *adapter) ReadIndex() (round, index uint64, err error) {
 	round, i, err := a.raft.ReadIndex()
@@ -96,9 +96,9 @@ func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
 	return uint64(i), uint64(t), err
 }
 
-func (a *adapter) Ready() (sim.Ready, bool) {
+func (a *adapter) Ready() (core.Ready, bool) {
 	rd, ok := a.raft.Ready()
-	s := sim.Ready{
+	s := core.Ready{
 		Appends:   simMessages(rd.Appends),
 		Messages:  simMessages(rd.Messages),
 		Committed: simEntries(rd.Committed),
@@ -109,7 +109,7 @@ func (a *adapter) Ready() (sim.Ready, bool) {
 		if rd.HardState != nil {
 			record.HardState = *rd.HardState
 		}
-		s.Save = &sim.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
+		s.Save = &core.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
 	}
 	return s, ok
 }
@@ -128,24 +128,24 @@ func (a *adapter) State() trace.State {
 	}
 }
 
-func simEntries(entries []Entry) []sim.Entry {
-	all := make([]sim.Entry, len(entries))
+func simEntries(entries []Entry) []core.Entry {
+	all := make([]core.Entry, len(entries))
 	for i, e := range entries {
-		all[i] = sim.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
+		all[i] = core.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
 	}
 	return all
 }
 
-func simMessages(messages []Message) []sim.Message {
-	all := make([]sim.Message, len(messages))
+func simMessages(messages []Message) []core.Message {
+	all := make([]core.Message, len(messages))
 	for i, m := range messages {
 		all[i] = simMessage(m)
 	}
 	return all
 }
 
-func simMessage(m Message) sim.Message {
-	s := sim.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
+func simMessage(m Message) core.Message {
+	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)
 	}

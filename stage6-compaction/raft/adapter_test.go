@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // algorithm connects this stage's core to the simulator.
-var algorithm = sim.Algorithm{
-	Start: func(o sim.Options, disk []any) sim.Core {
+var algorithm = core.Algorithm{
+	Start: func(o core.Options, disk []any) core.Core {
 		var all saved
 		for _, record := range disk {
 			all.add(record.(saved))
@@ -28,20 +28,20 @@ var algorithm = sim.Algorithm{
 			Explain:        o.Explain,
 		}, all.HardState, all.snapshot(), all.Entries), o.KeepBytes}
 	},
-	Record: func(term uint64, entries []sim.Entry) any {
+	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
 			record.Entries = append(record.Entries, Entry{Index(e.Index), Term(e.Term), e.Command})
 		}
 		return record
 	},
-	Message: func(text string) (sim.Message, error) {
+	Message: func(text string) (core.Message, error) {
 		var m Message
 		err := json.Unmarshal([]byte(text), &m)
 		return simMessage(m), err
 	},
 	Elects: true,
-	Snapshot: func(s sim.Snapshot) any {
+	Snapshot: func(s core.Snapshot) any {
 		return saved{Snapshot: &Snapshot{Index(s.Index), Term(s.Term), s.Data}}
 	},
 }
@@ -112,10 +112,10 @@ type adapter struct {
 	keep int // bytes of the log to keep before a snapshot
 }
 
-func (a *adapter) Tick()              { a.raft.Tick() }
-func (a *adapter) Step(m sim.Message) { a.raft.Step(m.Body.(Message)) }
-func (a *adapter) Log() []sim.Entry   { return simEntries(a.raft.log.entries[1:]) }
-func (a *adapter) Lead(uint64)        { a.raft.Campaign() }
+func (a *adapter) Tick()               { a.raft.Tick() }
+func (a *adapter) Step(m core.Message) { a.raft.Step(m.Body.(Message)) }
+func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.log.entries[1:]) }
+func (a *adapter) Lead(uint64)         { a.raft.Campaign() }
 
 func (a *adapter) ReadIndex() (round, index uint64, err error) {
 	round, i, err := a.raft.ReadIndex()
@@ -129,12 +129,12 @@ func (a *adapter) Applied() (index, term uint64) {
 	return uint64(s.LastIncludedIndex), uint64(s.LastIncludedTerm)
 }
 
-func (a *adapter) Compact(s sim.Snapshot) *sim.Save {
+func (a *adapter) Compact(s core.Snapshot) *core.Save {
 	if !a.raft.Compact(Snapshot{Index(s.Index), Term(s.Term), s.Data}, a.keep) {
 		return nil
 	}
 	log := a.raft.Log()
-	return &sim.Save{Record: saved{Entries: log, Whole: true}, Entries: simEntries(log[1:]), Compacted: true}
+	return &core.Save{Record: saved{Entries: log, Whole: true}, Entries: simEntries(log[1:]), Compacted: true}
 }
 
 func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
@@ -142,9 +142,9 @@ func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
 	return uint64(i), uint64(t), err
 }
 
-func (a *adapter) Ready() (sim.Ready, bool) {
+func (a *adapter) Ready() (core.Ready, bool) {
 	rd, ok := a.raft.Ready()
-	s := sim.Ready{
+	s := core.Ready{
 		Appends:   simMessages(rd.Appends),
 		Messages:  simMessages(rd.Messages),
 		Committed: simEntries(rd.Committed),
@@ -155,9 +155,9 @@ func (a *adapter) Ready() (sim.Ready, bool) {
 		if rd.HardState != nil {
 			record.HardState = *rd.HardState
 		}
-		s.Save = &sim.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
+		s.Save = &core.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
 		if rd.Snapshot != nil {
-			s.Save.Snapshot = &sim.Snapshot{Index: uint64(rd.Snapshot.LastIncludedIndex), Term: uint64(rd.Snapshot.LastIncludedTerm), Data: rd.Snapshot.Data}
+			s.Save.Snapshot = &core.Snapshot{Index: uint64(rd.Snapshot.LastIncludedIndex), Term: uint64(rd.Snapshot.LastIncludedTerm), Data: rd.Snapshot.Data}
 		}
 	}
 	return s, ok
@@ -177,24 +177,24 @@ func (a *adapter) State() trace.State {
 	}
 }
 
-func simEntries(entries []Entry) []sim.Entry {
-	all := make([]sim.Entry, len(entries))
+func simEntries(entries []Entry) []core.Entry {
+	all := make([]core.Entry, len(entries))
 	for i, e := range entries {
-		all[i] = sim.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
+		all[i] = core.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
 	}
 	return all
 }
 
-func simMessages(messages []Message) []sim.Message {
-	all := make([]sim.Message, len(messages))
+func simMessages(messages []Message) []core.Message {
+	all := make([]core.Message, len(messages))
 	for i, m := range messages {
 		all[i] = simMessage(m)
 	}
 	return all
 }
 
-func simMessage(m Message) sim.Message {
-	s := sim.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
+func simMessage(m Message) core.Message {
+	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)
 	}

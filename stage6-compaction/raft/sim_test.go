@@ -13,8 +13,8 @@ var seed = flag.Uint64("seed", 0, "run only this seed of the simulator")
 func TestSim_KeepsAllProperties(t *testing.T) { sim.Run(t, algorithm, 200, *seed) }
 
 func TestSoak_Sim(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes minutes; set SOAK=1 to run it")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
 	}
 	sim.Run(t, algorithm, 20_000, 0)
 }

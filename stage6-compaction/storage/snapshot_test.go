@@ -110,7 +110,7 @@ var snapshots = []step{
 func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) { testFailures(t, snapshots, 10, 1) }
 
 func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
+	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; run it with make soak")
 	}
 	testFailures(t, snapshots, 60, 10)

@@ -31,8 +31,8 @@ func simulate(t *testing.T, seeds int) {
 }
 
 func TestSoak_Sim(t *testing.T) {
-	if os.Getenv("SOAK") == "" {
-		t.Skip("takes minutes; set SOAK=1 to run it")
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
 	}
 	simulate(t, *soakSeeds)
 }

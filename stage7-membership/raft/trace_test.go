@@ -4,12 +4,12 @@ import (
 	"flag"
 	"testing"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/golden"
 )
 
 var update = flag.Bool("update", false, "write the golden traces instead of comparing them")
 
-func TestGolden(t *testing.T) { sim.Golden(t, algorithm, "testdata/*.trace", *update) }
+func TestGolden(t *testing.T) { golden.Run(t, algorithm, "testdata", *update) }
 
 // The reasons are in a test of their own, because a correct core may word them differently.
-func TestGoldenReasons(t *testing.T) { sim.GoldenReasons(t, algorithm, "testdata/*.trace") }
+func TestGoldenReasons(t *testing.T) { golden.RunReasons(t, algorithm, "testdata") }

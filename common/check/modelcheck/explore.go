@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -105,7 +105,7 @@ type explorer struct {
 }
 
 // Explore searches until it finds a violation, has seen everything, or gives up.
-func Explore(a sim.Algorithm, b Bounds) Result {
+func Explore(a core.Algorithm, b Bounds) Result {
 	x := &explorer{Bounds: b, cluster: newCluster(a, b.Nodes, b.Crashes > 0), histories: newHistories(), seen: map[uint64]struct{}{},
 		alike: !b.Elected && len(b.Changes) == 0}
 	x.limits = [kinds]int{elect: b.Elections, propose: b.Commands, heartbeat: b.Heartbeats, crash: b.Crashes, snapshot: b.Snapshots,

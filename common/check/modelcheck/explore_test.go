@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -17,17 +17,17 @@ type voter struct {
 	votedFor string
 	twice    bool // votes again in the same term
 	votes    int
-	out      sim.Ready
+	out      core.Ready
 }
 
-func newVoters(twice bool) sim.Algorithm {
-	return sim.Algorithm{Elects: true, Start: func(o sim.Options, _ []any) sim.Core {
+func newVoters(twice bool) core.Algorithm {
+	return core.Algorithm{Elects: true, Start: func(o core.Options, _ []any) core.Core {
 		return &voter{state: trace.State{Node: o.ID, Role: "follower"}, nodes: o.Nodes, twice: twice}
 	}}
 }
 
 func (v *voter) send(to, body string) {
-	v.out.Messages = append(v.out.Messages, sim.Message{From: v.state.Node, To: to, Body: body, Term: v.state.Term})
+	v.out.Messages = append(v.out.Messages, core.Message{From: v.state.Node, To: to, Body: body, Term: v.state.Term})
 }
 
 func (v *voter) Lead(uint64) {
@@ -40,7 +40,7 @@ func (v *voter) Lead(uint64) {
 	}
 }
 
-func (v *voter) Step(m sim.Message) {
+func (v *voter) Step(m core.Message) {
 	if m.Term > v.state.Term {
 		v.state.Term, v.state.Role, v.votedFor = m.Term, "follower", ""
 	}
@@ -57,13 +57,13 @@ func (v *voter) Step(m sim.Message) {
 	}
 }
 
-func (v *voter) Log() []sim.Entry {
-	return []sim.Entry{{Index: 1, Term: v.state.LastTerm}}[:v.state.LastIndex]
+func (v *voter) Log() []core.Entry {
+	return []core.Entry{{Index: 1, Term: v.state.LastTerm}}[:v.state.LastIndex]
 }
 
-func (v *voter) Ready() (sim.Ready, bool) {
+func (v *voter) Ready() (core.Ready, bool) {
 	rd := v.out
-	v.out = sim.Ready{}
+	v.out = core.Ready{}
 	return rd, len(rd.Messages)+len(rd.Committed) > 0
 }
 

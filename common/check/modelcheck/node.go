@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -31,7 +31,7 @@ type action struct {
 	kind    kind
 	after   uint64   // for elect
 	voters  []string // for change
-	message sim.Message
+	message core.Message
 }
 
 // A numbered input has its receiver, if it's a message. Messages have the same shape if they differ only in that.
@@ -48,7 +48,7 @@ type local struct {
 	disk          []any // when it started
 	replica       *replica
 	state         trace.State
-	log           []sim.Entry
+	log           []core.Entry
 	voters        int // in the latest configuration, if members can change
 }
 
@@ -59,14 +59,14 @@ func (l *local) base() uint64 { return l.state.LastIndex - uint64(len(l.log)) }
 type outcome struct {
 	next    int32
 	sent    []int32 // inputs of other nodes
-	applied []sim.Entry
+	applied []core.Entry
 	// installed means that a snapshot has replaced the node's state.
 	installed bool
 }
 
 // A cluster knows all states that its nodes can be in, and what leads from one to another.
 type cluster struct {
-	algorithm sim.Algorithm
+	algorithm core.Algorithm
 	crashes   bool // so what's on disk matters too
 	ids       []string
 	locals    []*local
@@ -76,7 +76,7 @@ type cluster struct {
 	inputsBy  map[uint64]int32
 }
 
-func newCluster(a sim.Algorithm, nodes int, crashes bool) cluster {
+func newCluster(a core.Algorithm, nodes int, crashes bool) cluster {
 	c := cluster{algorithm: a, crashes: crashes, locals: make([]*local, 1), inputs: make([]numbered, 1),
 		outcomes: map[[2]int32]outcome{}, localsBy: map[uint64]int32{}, inputsBy: map[uint64]int32{}}
 	for i := range nodes {
@@ -105,7 +105,7 @@ func (c *cluster) step(from, input int32) outcome {
 			r = c.rebuild(l, false)
 		}
 		next := &local{id: l.id, parent: from, input: input}
-		var sent []sim.Message
+		var sent []core.Message
 		if sent, o.applied = r.take(c.inputs[input].action); c.inputs[input].kind == crash {
 			next.parent, next.input, next.disk = 0, 0, slices.Clip(r.disk)
 		}
@@ -138,8 +138,8 @@ func (c *cluster) localNumber(l *local, r *replica) int32 {
 	if !known {
 		number = int32(len(c.locals))
 		l.replica, l.state, l.log = r, r.core.State(), r.core.Log()
-		if core, ok := r.core.(sim.Changer); ok {
-			latest, _ := core.Configs()
+		if changer, ok := r.core.(core.Changer); ok {
+			latest, _ := changer.Configs()
 			l.voters = len(latest.Voters)
 		}
 		c.locals, c.localsBy[h] = append(c.locals, l), number
@@ -160,9 +160,9 @@ func (c *cluster) inputNumber(in action) int32 {
 
 // A replica is a running node.
 type replica struct {
-	algorithm sim.Algorithm
-	options   sim.Options
-	core      sim.Core
+	algorithm core.Algorithm
+	options   core.Options
+	core      core.Core
 	disk      []any
 	because   []string
 	installed bool // a snapshot
@@ -170,7 +170,7 @@ type replica struct {
 
 func (c *cluster) restart(id string, disk []any, explain bool) *replica {
 	r := &replica{algorithm: c.algorithm, disk: slices.Clip(disk)}
-	r.options = sim.Options{ID: id, HeartbeatTicks: 1, MaxBatch: 1, MaxInflight: 1, MaxUncommitted: 1 << 20,
+	r.options = core.Options{ID: id, HeartbeatTicks: 1, MaxBatch: 1, MaxInflight: 1, MaxUncommitted: 1 << 20,
 		ElectionTicks: 1 << 20, Random: func(int) int { return 0 }, Explain: explain}
 	if c.algorithm.Bootstrap == nil {
 		r.options.Nodes = c.ids
@@ -180,7 +180,7 @@ func (c *cluster) restart(id string, disk []any, explain bool) *replica {
 }
 
 // take lets the node take an input, and completes everything that it wants done then.
-func (r *replica) take(in action) (sent []sim.Message, applied []sim.Entry) {
+func (r *replica) take(in action) (sent []core.Message, applied []core.Entry) {
 	switch in.kind {
 	case receive:
 		r.core.Step(in.message)
@@ -203,13 +203,13 @@ func (r *replica) take(in action) (sent []sim.Message, applied []sim.Entry) {
 	case snapshot:
 		r.compact()
 	case change:
-		r.core.(sim.Changer).ChangeMembers(in.voters)
+		r.core.(core.Changer).ChangeMembers(in.voters)
 	}
 	return r.ready()
 }
 
 // ready completes each Ready, until no more follows.
-func (r *replica) ready() (sent []sim.Message, applied []sim.Entry) {
+func (r *replica) ready() (sent []core.Message, applied []core.Entry) {
 	for range 100 {
 		rd, more := r.core.Ready()
 		r.because = append(r.because, rd.Because...)
@@ -228,14 +228,14 @@ func (r *replica) ready() (sent []sim.Message, applied []sim.Entry) {
 
 // compact takes a snapshot and drops the entries that it covers.
 func (r *replica) compact() {
-	core := r.core.(sim.Snapshotter)
-	s := sim.Snapshot{Data: []byte("x")}
-	s.Index, s.Term = core.Applied()
-	if c, ok := r.core.(sim.Changer); ok {
+	snapshotter := r.core.(core.Snapshotter)
+	s := core.Snapshot{Data: []byte("x")}
+	s.Index, s.Term = snapshotter.Applied()
+	if c, ok := r.core.(core.Changer); ok {
 		_, s.Config = c.Configs()
 	}
 	r.disk = append(r.disk, r.algorithm.Snapshot(s))
-	if save := core.Compact(s); save != nil {
+	if save := snapshotter.Compact(s); save != nil {
 		r.disk = append(r.disk, save.Record)
 	}
 }

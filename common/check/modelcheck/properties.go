@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // A commit is an entry that some node has applied, and the term of that node then.
 type commit struct {
 	trace.Position
-	config *sim.Config
+	config *core.Config
 	in     uint64
 }
 
@@ -24,7 +24,7 @@ type histories struct {
 func newHistories() histories { return histories{make([][]commit, 1), map[uint64]int32{}} }
 
 // commit adds the entries that a node has applied. It returns what that violates, if anything.
-func (h *histories) commit(history int32, by *local, applied []sim.Entry) (int32, string) {
+func (h *histories) commit(history int32, by *local, applied []core.Entry) (int32, string) {
 	for _, e := range applied {
 		c := commit{trace.Position{Index: e.Index, Term: e.Term}, e.Config, by.state.Term}
 		all := h.all[history]

@@ -6,13 +6,13 @@ import (
 	"os"
 	"strings"
 
-	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // Serve reads Bounds from standard input, explores, and writes the Result to standard output, both as JSON. The command
 // that a reader starts runs it inside of a stage's tests, because only they have the adapter.
-func Serve(a sim.Algorithm) error {
+func Serve(a core.Algorithm) error {
 	var b Bounds
 	if err := json.NewDecoder(os.Stdin).Decode(&b); err != nil {
 		return err
@@ -46,16 +46,8 @@ func (x *explorer) replay(path []step) (events []trace.Event) {
 		for _, m := range sent {
 			e.Send = append(e.Send, trace.Message{From: m.From, To: m.To, Text: fmt.Sprint(m.Body)})
 		}
-		e.After, e.Because, e.Commit, e.Log = r.core.State(), r.because, positions(applied), positions(r.core.Log())
+		e.After, e.Because, e.Commit, e.Log = r.core.State(), r.because, core.Positions(applied), core.Positions(r.core.Log())
 		events = append(events, e)
 	}
 	return events
-}
-
-func positions(entries []sim.Entry) string {
-	var all []trace.Position
-	for _, e := range entries {
-		all = append(all, trace.Position{Index: e.Index, Term: e.Term})
-	}
-	return trace.Positions(all)
 }

@@ -1,6 +1,10 @@
 package sim
 
-import "strconv"
+import (
+	"strconv"
+
+	"raftworkbook/common/check/core"
+)
 
 // clients are all clients of the cluster. Each command is its request's number.
 type clients struct {
@@ -84,7 +88,7 @@ func (s *simulation) sendCommands(n *node, count int) {
 }
 
 // reply tells a client that waits for this entry what became of its command.
-func (s *simulation) reply(n *node, e Entry) {
+func (s *simulation) reply(n *node, e core.Entry) {
 	w, ok := n.waiting[e.Index]
 	if !ok {
 		return

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/web/recording"
 )
 
@@ -32,7 +33,7 @@ const (
 // decide everything that happens. So one can go back and change the past.
 type Cluster struct {
 	*recording.Recording
-	algorithm Algorithm
+	algorithm core.Algorithm
 	*simulation
 	lines       []timedLine   // that the user ran
 	scene       []scenePart   // that is still to come, unless the user runs something
@@ -57,7 +58,7 @@ type pendingLine struct {
 }
 
 // NewCluster starts a cluster, and plays the first scene in it.
-func NewCluster(a Algorithm) *Cluster {
+func NewCluster(a core.Algorithm) *Cluster {
 	c := &Cluster{algorithm: a}
 	c.Rewind(0)
 	return c
@@ -67,13 +68,13 @@ func NewCluster(a Algorithm) *Cluster {
 func (c *Cluster) Rewind(to time.Duration) {
 	r := rand.New(rand.NewPCG(2, 0)) // only one node starts an election in the first scene
 	s := &simulation{algorithm: c.algorithm, rand: r, traced: true, conditions: conditions{
-		Options: Options{Nodes: names(clusterSize), HeartbeatTicks: 10, MaxBatch: 1 << 20, MaxInflight: 64, MaxUncommitted: 1 << 20, ElectionTicks: 40},
+		Options: core.Options{Nodes: core.Names(clusterSize), HeartbeatTicks: 10, MaxBatch: 1 << 20, MaxInflight: 64, MaxUncommitted: 1 << 20, ElectionTicks: 40},
 		Delay:   span{30 * time.Millisecond, 50 * time.Millisecond},
 		Disk:    fast, SnapshotDisk: fast,
 		InOrder: true,
 		Inbox:   largeInbox,
 	}}
-	s.addNodes(names(maxNodes), false) // no disk gets lost here, so names will do as IDs
+	s.addNodes(core.Names(maxNodes), false) // no disk gets lost here, so names will do as IDs
 	past := c.lines
 	*c = Cluster{algorithm: c.algorithm, simulation: s, scene: firstScene, states: map[string]string{}, Recording: recording.New(recording.Cluster{
 		Title: "Raft", Contact: 400, Commands: slices.Sorted(maps.Keys(userCommands))})}
@@ -185,7 +186,7 @@ func (c *Cluster) record() {
 }
 
 // recordMessage records a message that arrives, or gets lost after half of its way.
-func (c *Cluster) recordMessage(m *Message, sent time.Duration, lost bool) {
+func (c *Cluster) recordMessage(m *core.Message, sent time.Duration, lost bool) {
 	text, _ := json.Marshal(m.Body)
 	shown := recording.Parse(text)
 	shown.From, shown.To = m.From, m.To
@@ -204,7 +205,7 @@ func (c *Cluster) showMessage(m recording.Message, sent time.Duration, lost bool
 // leader returns the leader of the latest term, or nil.
 func (c *Cluster) leader() (latest *node) {
 	for _, n := range c.nodes {
-		if n.core != nil && n.state.Role == leader && (latest == nil || n.state.Term > latest.state.Term) {
+		if n.core != nil && n.state.Role == core.Leader && (latest == nil || n.state.Term > latest.state.Term) {
 			latest = n
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"math/rand/v2"
 	"time"
+
+	"raftworkbook/common/check/core"
 )
 
 // tick is how long a tick takes by a correct clock.
@@ -13,7 +15,7 @@ const tick = 10 * time.Millisecond
 // conditions are what a seed draws: the cluster, its environment and the faults. They're all integers, so that a seed
 // gives the same run on every machine.
 type conditions struct {
-	Options Options
+	Options core.Options
 	// FaultsEnd is when all faults end.
 	FaultsEnd time.Duration
 
@@ -77,8 +79,8 @@ const largeInbox = 1 << 10
 func drawConditions(r *rand.Rand) conditions {
 	heartbeat := 1 + r.IntN(8)
 	c := conditions{
-		Options: Options{
-			Nodes:          names(oneOf(r, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7)),
+		Options: core.Options{
+			Nodes:          core.Names(oneOf(r, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7)),
 			HeartbeatTicks: heartbeat,
 			ElectionTicks:  5*heartbeat + 5 + r.IntN(25), // longer than a heartbeat by the slowest clock
 			MaxBatch:       oneOf(r, 1<<20, 1+r.IntN(20)),

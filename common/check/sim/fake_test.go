@@ -5,35 +5,36 @@ import (
 	"fmt"
 	"slices"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // fake is a simple replication algorithm, with one bug if bug is set. A leader sends each follower everything that the
 // follower hasn't acknowledged.
 type fake struct {
-	Options
+	core.Options
 	bug string
 
 	term, commit, applied uint64
 	role                  string
-	log                   []Entry
+	log                   []core.Entry
 	match                 map[string]uint64 // on a leader
 	ticks                 int
 
 	savedTerm uint64
 	dirty     int // how much of the log is persisted
-	messages  []Message
+	messages  []core.Message
 	reasons   []string
 
 	// A snapshot replaces the log up to here. It has empty entries there.
 	base      uint64
-	snapshot  Snapshot
-	installed *Snapshot
+	snapshot  core.Snapshot
+	installed *core.Snapshot
 }
 
 type fakeAppend struct {
 	prev    uint64
-	entries []Entry
+	entries []core.Entry
 	commit  uint64
 }
 
@@ -45,24 +46,26 @@ type fakeAck struct{ match uint64 }
 
 func (a fakeAck) String() string { return fmt.Sprintf("appended %d", a.match) }
 
-type fakeInstall struct{ Snapshot }
+type fakeInstall struct{ core.Snapshot }
 
 func (i fakeInstall) String() string { return i.Snapshot.String() }
 
 // fakeRecord is what it persists. If it's whole, it replaces the log.
 type fakeRecord struct {
 	term     uint64
-	entries  []Entry
-	snapshot *Snapshot
+	entries  []core.Entry
+	snapshot *core.Snapshot
 	whole    bool
 }
 
-func (r fakeRecord) String() string { return fmt.Sprintf("term %d %s", r.term, positions(r.entries)) }
+func (r fakeRecord) String() string {
+	return fmt.Sprintf("term %d %s", r.term, core.Positions(r.entries))
+}
 
 // fakeAlgorithm returns the fake with a bug, or without one if it's "".
-func fakeAlgorithm(bug string) Algorithm {
-	return Algorithm{
-		Start: func(o Options, disk []any) Core {
+func fakeAlgorithm(bug string) core.Algorithm {
+	return core.Algorithm{
+		Start: func(o core.Options, disk []any) core.Core {
 			f := &fake{Options: o, bug: bug, role: "follower"}
 			for _, record := range disk {
 				r := record.(fakeRecord)
@@ -88,13 +91,13 @@ func fakeAlgorithm(bug string) Algorithm {
 			case bug == "restarts without its last entry" && len(f.log) > 0:
 				f.log = f.log[:len(f.log)-1]
 			case bug == "starts as leader" && len(f.log) > 0:
-				f.role = leader
+				f.role = core.Leader
 			}
 			return f
 		},
-		Record: func(term uint64, entries []Entry) any { return fakeRecord{term: term, entries: entries} },
-		Message: func(text string) (Message, error) {
-			m := Message{Body: fakeAck{}}
+		Record: func(term uint64, entries []core.Entry) any { return fakeRecord{term: term, entries: entries} },
+		Message: func(text string) (core.Message, error) {
+			m := core.Message{Body: fakeAck{}}
 			_, err := fmt.Sscanf(text, "%s %s %d", &m.From, &m.To, &m.Term)
 			return m, err
 		},
@@ -102,9 +105,9 @@ func fakeAlgorithm(bug string) Algorithm {
 }
 
 // fakeWithSnapshots returns a fake that takes snapshots.
-func fakeWithSnapshots(bug string) Algorithm {
+func fakeWithSnapshots(bug string) core.Algorithm {
 	a := fakeAlgorithm(bug)
-	a.Snapshot = func(s Snapshot) any { return fakeRecord{snapshot: &s} }
+	a.Snapshot = func(s core.Snapshot) any { return fakeRecord{snapshot: &s} }
 	return a
 }
 
@@ -122,23 +125,23 @@ func (f *fake) Tick() {
 	switch {
 	case f.bug == "panics" && f.ticks == 50:
 		panic("fake panic")
-	case f.bug == "drops its last entry in memory" && f.role != leader && f.ticks%20 == 0 && len(f.log) > 0:
+	case f.bug == "drops its last entry in memory" && f.role != core.Leader && f.ticks%20 == 0 && len(f.log) > 0:
 		f.log = f.log[:len(f.log)-1]
 		f.dirty = len(f.log)
 	case f.bug == "changes an entry in memory" && f.ticks == 20 && len(f.log) > 0:
 		f.log = slices.Clone(f.log)
 		f.log[0].Command = []byte("0")
-	case f.bug == "overwrites committed entries" && f.role != leader && f.commit > 2 && f.commit == uint64(len(f.log)):
-		f.log[f.commit-1] = Entry{Index: f.commit, Term: f.term, Command: []byte("0")}
+	case f.bug == "overwrites committed entries" && f.role != core.Leader && f.commit > 2 && f.commit == uint64(len(f.log)):
+		f.log[f.commit-1] = core.Entry{Index: f.commit, Term: f.term, Command: []byte("0")}
 		f.dirty = int(f.commit) - 1
-	case f.bug == "leader overwrites its log" && f.role == leader && f.ticks%7 == 0:
+	case f.bug == "leader overwrites its log" && f.role == core.Leader && f.ticks%7 == 0:
 		f.log = slices.Clone(f.log)
 		f.log[len(f.log)-1].Command = []byte("0")
 		f.dirty = len(f.log) - 1
 	case f.bug == "drops its log without a snapshot":
 		f.base = f.applied
 	}
-	if f.role == leader && f.ticks%f.HeartbeatTicks == 0 {
+	if f.role == core.Leader && f.ticks%f.HeartbeatTicks == 0 {
 		f.replicate()
 	}
 }
@@ -161,10 +164,10 @@ func (f *fake) sendLog(to string) {
 }
 
 func (f *fake) send(to string, body any, appended uint64) {
-	f.messages = append(f.messages, Message{From: f.ID, To: to, Body: body, Term: f.term, Appended: appended})
+	f.messages = append(f.messages, core.Message{From: f.ID, To: to, Body: body, Term: f.term, Appended: appended})
 }
 
-func (f *fake) Step(m Message) {
+func (f *fake) Step(m core.Message) {
 	f.follow(m.Term)
 	if m.Term != f.term {
 		f.send(m.From, fakeAck{}, 0)
@@ -176,7 +179,7 @@ func (f *fake) Step(m Message) {
 	case fakeInstall:
 		f.install(m.From, body.Snapshot)
 	case fakeAck:
-		if f.role == leader && body.match > f.match[m.From] {
+		if f.role == core.Leader && body.match > f.match[m.From] {
 			f.match[m.From] = body.match
 			f.sendLog(m.From)
 		}
@@ -184,7 +187,7 @@ func (f *fake) Step(m Message) {
 }
 
 // damaged returns the snapshot to send, wrong if there's a bug.
-func (f *fake) damaged(s Snapshot) Snapshot {
+func (f *fake) damaged(s core.Snapshot) core.Snapshot {
 	switch f.bug {
 	case "sends part of a snapshot":
 		s.Data = s.Data[:len(s.Data)-1]
@@ -194,7 +197,7 @@ func (f *fake) damaged(s Snapshot) Snapshot {
 	return s
 }
 
-func (f *fake) install(from string, s Snapshot) {
+func (f *fake) install(from string, s core.Snapshot) {
 	switch {
 	case f.bug == "acknowledges a snapshot but ignores it":
 	case s.Index > f.commit && s.Index <= uint64(len(f.log)) && f.log[s.Index-1].Term == s.Term && f.bug != "drops entries after a snapshot":
@@ -211,9 +214,9 @@ func (f *fake) install(from string, s Snapshot) {
 }
 
 // blank returns empty entries for those that a snapshot replaces.
-func (f *fake) blank(s Snapshot) (all []Entry) {
+func (f *fake) blank(s core.Snapshot) (all []core.Entry) {
 	for i := range s.Index {
-		all = append(all, Entry{Index: i + 1, Term: s.Term})
+		all = append(all, core.Entry{Index: i + 1, Term: s.Term})
 	}
 	return all
 }
@@ -225,7 +228,7 @@ func (f *fake) Applied() (index, term uint64) {
 	return f.applied, f.log[f.applied-1].Term
 }
 
-func (f *fake) Compact(s Snapshot) *Save {
+func (f *fake) Compact(s core.Snapshot) *core.Save {
 	if s.Index <= f.snapshot.Index {
 		return nil
 	}
@@ -239,7 +242,7 @@ func (f *fake) Compact(s Snapshot) *Save {
 	case f.bug == "changes entries as it compacts" && n > 0:
 		left[0].Command = []byte("0")
 	}
-	return &Save{Record: fakeRecord{entries: append(f.blank(s), left...), whole: true}, Entries: left, Compacted: true}
+	return &core.Save{Record: fakeRecord{entries: append(f.blank(s), left...), whole: true}, Entries: left, Compacted: true}
 }
 
 func (f *fake) appendEntries(from string, a fakeAppend) {
@@ -273,7 +276,7 @@ func (f *fake) appendEntries(from string, a fakeAppend) {
 }
 
 func (f *fake) Propose(command []byte) (index, term uint64, err error) {
-	if f.role != leader {
+	if f.role != core.Leader {
 		return 0, 0, errors.New("not the leader")
 	}
 	f.add(command)
@@ -282,7 +285,7 @@ func (f *fake) Propose(command []byte) (index, term uint64, err error) {
 }
 
 func (f *fake) add(command []byte) {
-	f.log = append(f.log, Entry{Index: uint64(len(f.log)) + 1, Term: f.term, Command: command})
+	f.log = append(f.log, core.Entry{Index: uint64(len(f.log)) + 1, Term: f.term, Command: command})
 }
 
 func (f *fake) Lead(after uint64) {
@@ -302,15 +305,15 @@ func (f *fake) Lead(after uint64) {
 		f.log = f.log[:len(f.log)-1]
 		f.dirty = min(f.dirty, len(f.log))
 	}
-	f.role, f.match = leader, map[string]uint64{}
+	f.role, f.match = core.Leader, map[string]uint64{}
 	f.add(nil)
 	f.replicate()
 }
 
-func (f *fake) Ready() (rd Ready, ok bool) {
+func (f *fake) Ready() (rd core.Ready, ok bool) {
 	f.advance()
 	if f.bug == "is always ready" {
-		return Ready{}, true
+		return core.Ready{}, true
 	}
 	entries := slices.Clone(f.log[f.dirty:])
 	if f.term != f.savedTerm || len(entries) > 0 || f.installed != nil {
@@ -333,8 +336,8 @@ func (f *fake) Ready() (rd Ready, ok bool) {
 	return rd, rd.Save != nil || len(rd.Appends)+len(rd.Messages)+len(rd.Committed) > 0
 }
 
-func (f *fake) save(entries []Entry) *Save {
-	s := &Save{Term: f.term, Entries: entries}
+func (f *fake) save(entries []core.Entry) *core.Save {
+	s := &core.Save{Term: f.term, Entries: entries}
 	switch n := len(entries); {
 	case f.bug == "doesn't persist the term":
 		s.Term = 0
@@ -356,7 +359,7 @@ func (f *fake) save(entries []Entry) *Save {
 
 // advance lets a leader commit what a majority has persisted.
 func (f *fake) advance() {
-	if f.role != leader {
+	if f.role != core.Leader {
 		return
 	}
 	have := []uint64{uint64(f.dirty)}
@@ -375,7 +378,7 @@ func (f *fake) advance() {
 	}
 }
 
-func (f *fake) Log() []Entry { return f.log[f.base:] }
+func (f *fake) Log() []core.Entry { return f.log[f.base:] }
 
 func (f *fake) State() trace.State {
 	s := trace.State{Node: f.ID, Role: f.role, Term: f.term, LastIndex: uint64(len(f.log)), CommitIndex: f.commit, AppliedIndex: f.applied}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"raftworkbook/common/check/core"
 )
 
 // stablePeriod is how long a leader has to stay in a healthy cluster whose members can change.
@@ -15,8 +17,8 @@ func (s *simulation) recovered() bool {
 	n := s.operator.leader
 	switch {
 	case s.stableSince > 0:
-		if n.state.Role != leader || n.state.Term != s.stableTerm {
-			s.checker.violated(StableLeadership, "%s is %s in term %d, but all voters were up to date in term %d", n.id, n.state.Role, n.state.Term, s.stableTerm)
+		if n.state.Role != core.Leader || n.state.Term != s.stableTerm {
+			s.checker.violated(core.StableLeadership, "%s is %s in term %d, but all voters were up to date in term %d", n.id, n.state.Role, n.state.Term, s.stableTerm)
 		}
 		return s.now > s.stableSince+stablePeriod && s.laggard() == "" // the leader may just have abandoned a change
 	case !s.clients.done || s.owesRead():
@@ -35,7 +37,7 @@ func (s *simulation) laggard() string {
 	best := s.operator.leader
 	voters, last := s.checker.quorums(best)[0], uint64(len(best.chain))
 	changing := s.checker.keepsMajority(s.checker.latestConfig(best).Next, nil)
-	if changing || best.state.Role != leader || !slices.Contains(voters, best.id) {
+	if changing || best.state.Role != core.Leader || !slices.Contains(voters, best.id) {
 		return best.id
 	}
 	for _, id := range voters {
@@ -77,20 +79,20 @@ func (s *simulation) checkProgress() {
 	c, best := &s.checker, s.operator.leader
 	switch {
 	case !s.clients.done && s.deaf != nil:
-		c.violated(Liveness, "nothing new is committed for %v while %s can send but not receive",
+		c.violated(core.Liveness, "nothing new is committed for %v while %s can send but not receive",
 			s.recoveryTime(), s.deaf.id)
 	case !s.clients.done:
-		c.violated(Liveness, "nothing new is committed %v after the last fault", s.recoveryTime())
+		c.violated(core.Liveness, "nothing new is committed %v after the last fault", s.recoveryTime())
 	case s.owesRead():
-		c.violated(Liveness, "no read is served %v after the last fault", s.recoveryTime())
+		c.violated(core.Liveness, "no read is served %v after the last fault", s.recoveryTime())
 	case s.laggard() != "":
-		c.violated(Convergence, "%s isn't up to date %v after the last fault; %s leads configuration %q",
+		c.violated(core.Convergence, "%s isn't up to date %v after the last fault; %s leads configuration %q",
 			s.laggard(), s.recoveryTime(), best.id, c.latestConfig(best))
 	}
 }
 
 // checkOutcomes compares what clients were told with the final log.
-func (s *simulation) checkOutcomes(log []Entry) {
+func (s *simulation) checkOutcomes(log []core.Entry) {
 	c, requests := &s.checker, s.clients.requests
 	count := make([]int, len(requests))
 	latest, latestSent := 0, 0 // of the commands so far, the one that was sent last
@@ -100,12 +102,12 @@ func (s *simulation) checkOutcomes(log []Entry) {
 		}
 		i, err := strconv.Atoi(string(e.Command))
 		if err != nil || i < 0 || i >= len(requests) {
-			c.violated(WriteOutcome, "the log has %q at %v, which no client proposed", e.Command, position(e))
+			c.violated(core.WriteOutcome, "the log has %q at %v, which no client proposed", e.Command, e.Position())
 			continue
 		}
 		count[i]++
 		if requests[i].outcome == acknowledged && requests[i].answered < latestSent {
-			c.violated(WriteOutcome, "command %d was acknowledged before command %d was sent, but comes later in the log", i, latest)
+			c.violated(core.WriteOutcome, "command %d was acknowledged before command %d was sent, but comes later in the log", i, latest)
 		}
 		if requests[i].sent > latestSent {
 			latest, latestSent = i, requests[i].sent
@@ -114,11 +116,11 @@ func (s *simulation) checkOutcomes(log []Entry) {
 	for i, r := range requests {
 		switch {
 		case r.outcome == acknowledged && count[i] == 0:
-			c.violated(WriteOutcome, "command %d was acknowledged, but isn't in the log", i)
+			c.violated(core.WriteOutcome, "command %d was acknowledged, but isn't in the log", i)
 		case r.outcome == rejected && count[i] > 0:
-			c.violated(WriteOutcome, "command %d is in the log, but its client was told that it isn't", i)
+			c.violated(core.WriteOutcome, "command %d is in the log, but its client was told that it isn't", i)
 		case count[i] > 1:
-			c.violated(WriteOutcome, "command %d was sent once, but is in the log %d times", i, count[i])
+			c.violated(core.WriteOutcome, "command %d was sent once, but is in the log %d times", i, count[i])
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"raftworkbook/common/check/core"
 )
 
 // newID returns the ID of a node with a new disk, as the program makes it.
@@ -75,7 +77,7 @@ func (c *checker) progressIsDue(without *node) bool {
 
 // openConfigs returns the configurations that may still count: the last committed one, and those that follow the
 // committed entries on any disk that's left.
-func (c *checker) openConfigs() (configs []Config) {
+func (c *checker) openConfigs() (configs []core.Config) {
 	committed := len(c.committed)
 	if committed > 0 {
 		configs = append(configs, c.configs[c.committed[committed-1].prefix])
@@ -88,7 +90,7 @@ func (c *checker) openConfigs() (configs []Config) {
 			configs = append(configs, c.configs[p])
 		}
 	}
-	return slices.CompactFunc(configs, Config.equal)
+	return slices.CompactFunc(configs, core.Config.Equal)
 }
 
 // keepsMajority reports whether a majority of the voters is left after the lost disks, and without one more node. A

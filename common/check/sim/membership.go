@@ -2,7 +2,8 @@ package sim
 
 import (
 	"slices"
-	"strings"
+
+	"raftworkbook/common/check/core"
 )
 
 // missing is the name of a member that doesn't exist.
@@ -10,21 +11,6 @@ const missing = "n0"
 
 // maxVoters is the most voters that the operator asks for.
 const maxVoters = 7
-
-func (c Config) String() string {
-	text := strings.Join(c.Voters, " ")
-	switch {
-	case c.Joint:
-		text += ", and " + strings.Join(c.Next, " ")
-	case c.Next != nil:
-		text += ", and then " + strings.Join(c.Next, " ")
-	}
-	return text
-}
-
-func (c Config) equal(d Config) bool {
-	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint
-}
 
 // drawVoters draws the voters that the operator wants. Usually they differ from the current ones in a node or two,
 // often the leader. Sometimes one of them doesn't exist. Successors replace the voters that have lost their disks.
@@ -49,13 +35,13 @@ func (s *simulation) drawVoters() (voters []string) {
 }
 
 // latestConfig returns the latest configuration in the log on a node's disk.
-func (c *checker) latestConfig(n *node) Config { return c.configs[n.last()] }
+func (c *checker) latestConfig(n *node) core.Config { return c.configs[n.last()] }
 
 // quorums returns the groups of nodes that each need a majority, according to a node.
 func (c *checker) quorums(n *node) [][]string { return c.quorumsOf(c.latestConfig(n)) }
 
 // quorumsOf returns the groups of nodes that each need a majority. Without a configuration it's all nodes.
-func (c *checker) quorumsOf(config Config) [][]string {
+func (c *checker) quorumsOf(config core.Config) [][]string {
 	switch {
 	case len(config.Voters) == 0:
 		return [][]string{idsOf(c.nodes)}

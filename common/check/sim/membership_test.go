@@ -7,35 +7,37 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/core"
 )
 
 // fakeMember is a fake with a configuration, which the test sets.
 type fakeMember struct {
 	*fake
-	latest, applied Config
+	latest, applied core.Config
 }
 
 func (f *fakeMember) ChangeMembers(voters []string) error {
-	if f.role != leader {
+	if f.role != core.Leader {
 		return errors.New("not the leader")
 	}
-	f.latest = Config{Voters: voters}
+	f.latest = core.Config{Voters: voters}
 	return nil
 }
 
-func (f *fakeMember) TransferLeadership(string) error   { return errors.New("not supported") }
-func (f *fakeMember) Configs() (latest, applied Config) { return f.latest, f.applied }
+func (f *fakeMember) TransferLeadership(string) error        { return errors.New("not supported") }
+func (f *fakeMember) Configs() (latest, applied core.Config) { return f.latest, f.applied }
 
 // fakeWithMembers returns a fake whose members can change.
-func fakeWithMembers() Algorithm {
+func fakeWithMembers() core.Algorithm {
 	a := fakeAlgorithm("")
 	start := a.Start
-	a.Start = func(o Options, disk []any) Core {
-		return &fakeMember{fake: start(o, disk).(*fake), latest: Config{Voters: o.Nodes}}
+	a.Start = func(o core.Options, disk []any) core.Core {
+		return &fakeMember{fake: start(o, disk).(*fake), latest: core.Config{Voters: o.Nodes}}
 	}
-	a.Bootstrap = func(members []string) Save {
-		entries := []Entry{{Index: 1, Term: 1, Config: &Config{Voters: members}}}
-		return Save{Record: fakeRecord{term: 1, entries: entries}, Term: 1, Entries: entries}
+	a.Bootstrap = func(members []string) core.Save {
+		entries := []core.Entry{{Index: 1, Term: 1, Config: &core.Config{Voters: members}}}
+		return core.Save{Record: fakeRecord{term: 1, entries: entries}, Term: 1, Entries: entries}
 	}
 	return a
 }
@@ -44,7 +46,7 @@ func fakeWithMembers() Algorithm {
 // entries.
 func checkerOf(logs ...string) *checker {
 	var nodes []*node
-	for i, id := range names(len(logs)) {
+	for i, id := range core.Names(len(logs)) {
 		nodes = append(nodes, &node{replica: replica{id: id, core: &fakeMember{fake: &fake{}}}, number: i})
 	}
 	c := newChecker(nodes, false)
@@ -52,22 +54,22 @@ func checkerOf(logs ...string) *checker {
 		if log == "" {
 			continue
 		}
-		var entries []Entry
+		var entries []core.Entry
 		for word := range strings.SplitSeq(log, "; ") {
-			e := Entry{Index: uint64(len(entries)) + 1, Term: 1}
+			e := core.Entry{Index: uint64(len(entries)) + 1, Term: 1}
 			if word != "-" {
 				config := parseConfig(word)
 				e.Config = &config
 			}
 			entries = append(entries, e)
 		}
-		c.persisted(nodes[i], &Save{Term: 1, Entries: entries})
+		c.persisted(nodes[i], &core.Save{Term: 1, Entries: entries})
 	}
 	return &c
 }
 
 // parseConfig is the inverse of Config.String.
-func parseConfig(text string) (c Config) {
+func parseConfig(text string) (c core.Config) {
 	voters, next, changes := strings.Cut(text, ", and ")
 	if c.Voters = strings.Fields(voters); changes {
 		next, learners := strings.CutPrefix(next, "then ")
@@ -137,7 +139,7 @@ func TestProgress_IncludesRead(t *testing.T) {
 	s := healthy("n1 n2 n3")
 	s.algorithm.Elects = true
 	s.checkProgress()
-	require.Equal(t, []violation{{Liveness, 0, "no read is served 30s after the last fault"}}, s.checker.violations)
+	require.Equal(t, []violation{{core.Liveness, 0, "no read is served 30s after the last fault"}}, s.checker.violations)
 }
 
 func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
@@ -153,7 +155,7 @@ func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
 			require.Equal(t, text, c.latestConfig(c.nodes[0]).String())
 		}
 	}
-	require.False(t, parseConfig("n1, and n2").equal(parseConfig("n1, and then n2")))
+	require.False(t, parseConfig("n1, and n2").Equal(parseConfig("n1, and then n2")))
 }
 
 func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
@@ -197,17 +199,17 @@ func TestCommit_FollowerNeedsLeader(t *testing.T) {
 	for _, decided := range []bool{true, false} {
 		c := checkerOf("n1 n2 n3; -", "n1 n2 n3; -", "n1 n2 n3; -")
 		if decided {
-			core := c.nodes[0].core.(*fakeMember)
-			core.fake.role, core.fake.term, core.fake.log = leader, 1, make([]Entry, 2)
+			member := c.nodes[0].core.(*fakeMember)
+			member.fake.role, member.fake.term, member.fake.log = core.Leader, 1, make([]core.Entry, 2)
 			c.stepped(c.nodes[0])
-			core.fake.commit = 2
+			member.fake.commit = 2
 			c.stepped(c.nodes[0])
 		}
 		c.commits(c.nodes[1], 2)
 		if decided {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{Durability, 0, "n2 commits index 1, which no leader has found committed"}}, c.violations)
+			require.Equal(t, []violation{{core.Durability, 0, "n2 commits index 1, which no leader has found committed"}}, c.violations)
 		}
 	}
 }
@@ -220,7 +222,7 @@ func TestConfiguration_NodeUsesLatestInItsLog(t *testing.T) {
 		if config == "n1 n2, and n1" {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{LatestConfiguration, 0, `n1 uses configuration "` + config + `", but the latest in its log is "n1 n2, and n1"`}}, c.violations)
+			require.Equal(t, []violation{{core.LatestConfiguration, 0, `n1 uses configuration "` + config + `", but the latest in its log is "n1 n2, and n1"`}}, c.violations)
 		}
 	}
 }
@@ -230,11 +232,11 @@ func TestSnapshot_HasConfigurationOfItsIndex(t *testing.T) {
 		c := checkerOf("n1 n2; -; n1")
 		n := c.nodes[0]
 		n.machine.Index, n.machine.Term = 2, 1
-		c.tookSnapshot(n, Snapshot{Index: 2, Term: 1, Config: parseConfig(config)})
+		c.tookSnapshot(n, core.Snapshot{Index: 2, Term: 1, Config: parseConfig(config)})
 		if config == "n1 n2" {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{LatestConfiguration, 0, `n1 takes snapshot 2@1 with configuration "n1", but there it was "n1 n2"`}}, c.violations)
+			require.Equal(t, []violation{{core.LatestConfiguration, 0, `n1 takes snapshot 2@1 with configuration "n1", but there it was "n1 n2"`}}, c.violations)
 		}
 	}
 }
@@ -242,7 +244,7 @@ func TestSnapshot_HasConfigurationOfItsIndex(t *testing.T) {
 func TestLogMatching_ComparesConfigurations(t *testing.T) {
 	c := checkerOf("n1", "n2")
 	require.Len(t, c.violations, 1)
-	require.Equal(t, LogMatching, c.violations[0].property)
+	require.Equal(t, core.LogMatching, c.violations[0].property)
 }
 
 // healthy returns a simulation without faults, in which n1 leads and all nodes are up to date.
@@ -254,7 +256,7 @@ func healthy(log string) *simulation {
 		n.state.CommitIndex, n.machine.Index = uint64(len(n.chain)), uint64(len(n.chain))
 	}
 	s.operator.leader = s.nodes[0]
-	s.nodes[0].state.Role, s.nodes[0].state.Term = leader, 1
+	s.nodes[0].state.Role, s.nodes[0].state.Term = core.Leader, 1
 	return s
 }
 
@@ -280,7 +282,7 @@ func TestRecovered_LeaderMustStay(t *testing.T) {
 		disturb(s.nodes[0])
 		s.recovered()
 		require.Len(t, s.checker.violations, 1)
-		require.Equal(t, StableLeadership, s.checker.violations[0].property)
+		require.Equal(t, core.StableLeadership, s.checker.violations[0].property)
 	}
 }
 

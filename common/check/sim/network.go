@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -24,7 +25,7 @@ func (w *network) cut(a, b *node, until time.Duration) {
 }
 
 // send sends messages and adds them to the node's current event.
-func (s *simulation) send(n *node, messages []Message) {
+func (s *simulation) send(n *node, messages []core.Message) {
 	s.checker.sending(n, messages)
 	for i := range messages {
 		m := &messages[i]
@@ -36,7 +37,7 @@ func (s *simulation) send(n *node, messages []Message) {
 }
 
 // transmit sends one message and returns its fate, if it's an unusual one.
-func (s *simulation) transmit(from *node, m *Message) (fate string) {
+func (s *simulation) transmit(from *node, m *core.Message) (fate string) {
 	to := s.receiver(m.To)
 	if to == nil || to == from || s.now < s.network[from.number][to.number].cutUntil || s.Loss.happens(s.rand) {
 		if s.watch != nil {
@@ -61,7 +62,7 @@ func (s *simulation) receiver(id string) *node {
 }
 
 // deliver plans the arrival of a message.
-func (s *simulation) deliver(from, to *node, m *Message) {
+func (s *simulation) deliver(from, to *node, m *core.Message) {
 	sent := s.now
 	at := sent + s.Delay.draw(s.rand) + s.network[from.number][to.number].slow
 	if s.Late.happens(s.rand) {

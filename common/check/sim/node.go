@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -25,7 +26,7 @@ type volatile struct {
 	ordered bool              // to lead, but it hasn't read the order yet
 
 	// The current Ready and its event. more says that another one may follow.
-	current Ready
+	current core.Ready
 	event   *trace.Event
 	more    bool
 
@@ -34,7 +35,7 @@ type volatile struct {
 
 	// A snapshot is being written, or is on disk but the core doesn't know yet.
 	snapshotting bool
-	snapshotted  *Snapshot
+	snapshotted  *core.Snapshot
 }
 
 // start starts or restarts a node.
@@ -127,13 +128,13 @@ func (s *simulation) process(n *node) {
 }
 
 // save writes to the node's disk, and checks that.
-func (n *node) save(c *checker, s *Save) {
+func (n *node) save(c *checker, s *core.Save) {
 	n.persist(s)
 	c.persisted(n, s)
 }
 
 // apply gives the node's state machine what a Ready has for it, and checks that.
-func (n *node) apply(c *checker, rd Ready) {
+func (n *node) apply(c *checker, rd core.Ready) {
 	if rd.Save != nil && rd.Save.Snapshot != nil {
 		c.restoring(n, *rd.Save.Snapshot)
 		n.machine, _ = restore(*rd.Save.Snapshot)
@@ -167,7 +168,7 @@ func (s *simulation) afterSave(n *node) {
 	if len(n.current.Committed) > 0 && !n.snapshotting && s.algorithm.Snapshot != nil && s.Snapshots.happens(s.rand) {
 		s.takeSnapshot(n)
 	}
-	n.current, n.event = Ready{}, nil
+	n.current, n.event = core.Ready{}, nil
 }
 
 // takeSnapshot takes a snapshot, and writes it to disk while the node goes on.

@@ -3,6 +3,8 @@ package sim
 import (
 	"cmp"
 	"slices"
+
+	"raftworkbook/common/check/core"
 )
 
 // An operator does manual failover in algorithms without elections: they make a node the leader.
@@ -47,7 +49,7 @@ func (s *simulation) checkCluster() {
 func (s *simulation) disturb() {
 	last := uint64(0)
 	for _, n := range s.nodes {
-		if n.core != nil && n.state.Role == leader && n.state.Term > last {
+		if n.core != nil && n.state.Role == core.Leader && n.state.Term > last {
 			s.operator.leader, last = n, n.state.Term
 		}
 	}
@@ -67,7 +69,7 @@ func (s *simulation) disturb() {
 }
 
 // isLeader reports whether a node leads, or will because it was told to.
-func (n *node) isLeader() bool { return n.core != nil && (n.ordered || n.state.Role == leader) }
+func (n *node) isLeader() bool { return n.core != nil && (n.ordered || n.state.Role == core.Leader) }
 
 // makeLeader tells a node to lead.
 func (s *simulation) makeLeader(n *node) {

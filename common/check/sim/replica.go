@@ -3,21 +3,21 @@ package sim
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
 // A replica is one node's core, disk and state machine. If it's traced, it records its inputs and decisions.
 type replica struct {
 	id      string
-	core    Core // nil while the node is down
+	core    core.Core // nil while the node is down
 	machine machine
 	reads   []pendingRead
 
 	disk     []any
-	snapshot Snapshot // the latest on disk
+	snapshot core.Snapshot // the latest on disk
 
 	traced bool
 	inputs []trace.Input // since the last event
@@ -38,13 +38,13 @@ func (r pendingRead) String() string {
 }
 
 // start starts or restarts the node and returns the event for it.
-func (r *replica) start(a Algorithm, o Options) trace.Event {
+func (r *replica) start(a core.Algorithm, o core.Options) trace.Event {
 	o.ID = r.id
 	o.Explain = r.traced
 	r.machine, _ = restore(r.snapshot)
 	r.core = a.Start(o, r.disk)
 	r.before = r.core.State()
-	return trace.Event{Node: r.id, Inputs: []trace.Input{{Kind: "start"}}, After: r.before, Log: positions(r.core.Log())}
+	return trace.Event{Node: r.id, Inputs: []trace.Input{{Kind: "start"}}, After: r.before, Log: core.Positions(r.core.Log())}
 }
 
 func (r *replica) crash() { r.core, r.inputs, r.reads = nil, nil, nil }
@@ -56,7 +56,7 @@ func (r *replica) note(kind, from, format string, args ...any) {
 	}
 }
 
-func (r *replica) recv(m *Message) {
+func (r *replica) recv(m *core.Message) {
 	r.note("recv", m.From, "%v", m.Body)
 	r.core.Step(*m)
 }
@@ -78,7 +78,7 @@ func (r *replica) propose(command []byte) (index, term uint64, err error) {
 }
 
 func (r *replica) read(atLeast uint64) {
-	round, index, err := r.core.(Reader).ReadIndex()
+	round, index, err := r.core.(core.Reader).ReadIndex()
 	read := pendingRead{term: r.core.State().Term, round: round, index: index, atLeast: atLeast}
 	r.note("read", "", "%v", result(read, err))
 	if err == nil {
@@ -87,11 +87,11 @@ func (r *replica) read(atLeast uint64) {
 }
 
 func (r *replica) change(voters []string) {
-	r.note("change", "", "%s: %v", strings.Join(voters, " "), result("ok", r.core.(Changer).ChangeMembers(voters)))
+	r.note("change", "", "%s: %v", strings.Join(voters, " "), result("ok", r.core.(core.Changer).ChangeMembers(voters)))
 }
 
 func (r *replica) transfer(to string) {
-	r.note("transfer", "", "%s: %v", to, result("ok", r.core.(Changer).TransferLeadership(to)))
+	r.note("transfer", "", "%s: %v", to, result("ok", r.core.(core.Changer).TransferLeadership(to)))
 }
 
 // result is what a call returned: the error, if there is one.
@@ -107,9 +107,9 @@ func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost b
 	if len(r.reads) == 0 {
 		return
 	}
-	state, acked := r.core.State(), r.core.(Reader).AckedRound()
+	state, acked := r.core.State(), r.core.(core.Reader).AckedRound()
 	r.reads = slices.DeleteFunc(r.reads, func(read pendingRead) bool {
-		lost := state.Role != leader || state.Term != read.term
+		lost := state.Role != core.Leader || state.Term != read.term
 		done := lost || acked >= read.round && state.AppliedIndex >= read.index
 		if done {
 			serve(read, state.AppliedIndex, lost)
@@ -119,17 +119,17 @@ func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost b
 }
 
 // takeSnapshot returns a snapshot of the state machine, at the position that the core reports.
-func (r *replica) takeSnapshot(padding int) Snapshot {
+func (r *replica) takeSnapshot(padding int) core.Snapshot {
 	s := r.machine.snapshot(padding)
-	s.Index, s.Term = r.core.(Snapshotter).Applied()
-	if c, ok := r.core.(Changer); ok {
+	s.Index, s.Term = r.core.(core.Snapshotter).Applied()
+	if c, ok := r.core.(core.Changer); ok {
 		_, s.Config = c.Configs()
 	}
 	return s
 }
 
 // persist writes what the core wants on disk.
-func (r *replica) persist(s *Save) {
+func (r *replica) persist(s *core.Save) {
 	r.disk = append(r.disk, s.Record)
 	if s.Snapshot != nil {
 		r.snapshot = *s.Snapshot
@@ -137,21 +137,21 @@ func (r *replica) persist(s *Save) {
 }
 
 // persistSnapshot writes a snapshot that this node took, unless a newer one is on disk.
-func (r *replica) persistSnapshot(a Algorithm, s Snapshot) {
+func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 	if s.Index > r.snapshot.Index {
 		r.disk, r.snapshot = append(r.disk, a.Snapshot(s)), s
 	}
 }
 
 // compact tells the core that a snapshot is on disk, and returns what to do then.
-func (r *replica) compact(s Snapshot) (rd Ready, ok bool, e *trace.Event) {
+func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Event) {
 	r.note("compact", "", "%v", s)
-	rd.Save = r.core.(Snapshotter).Compact(s)
+	rd.Save = r.core.(core.Snapshotter).Compact(s)
 	return rd, rd.Save != nil, r.describe(rd, rd.Save != nil)
 }
 
 // ready asks the core what to do. The event doesn't list the messages yet, because their fate isn't known.
-func (r *replica) ready() (rd Ready, ok bool, e *trace.Event) {
+func (r *replica) ready() (rd core.Ready, ok bool, e *trace.Event) {
 	rd, ok = r.core.Ready()
 	// A core may range over a map. With a fixed order of receivers, the same seed still gives the same run.
 	slices.SortStableFunc(rd.Appends, byReceiver)
@@ -159,15 +159,15 @@ func (r *replica) ready() (rd Ready, ok bool, e *trace.Event) {
 	return rd, ok, r.describe(rd, ok)
 }
 
-func byReceiver(a, b Message) int { return strings.Compare(a.To, b.To) }
+func byReceiver(a, b core.Message) int { return strings.Compare(a.To, b.To) }
 
 // describe returns the event of the step since the last event. It's nil if the node isn't traced, or if only ticks came
 // and changed nothing.
-func (r *replica) describe(rd Ready, ok bool) *trace.Event {
+func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 	if !r.traced {
 		return nil
 	}
-	e := &trace.Event{Node: r.id, Inputs: r.inputs, Before: r.before, After: r.core.State(), Because: rd.Because, Commit: positions(rd.Committed)}
+	e := &trace.Event{Node: r.id, Inputs: r.inputs, Before: r.before, After: r.core.State(), Because: rd.Because, Commit: core.Positions(rd.Committed)}
 	r.inputs, r.before = nil, e.After
 	onlyTicks := !slices.ContainsFunc(e.Inputs, func(in trace.Input) bool { return in.Kind != "tick" })
 	if !ok && e.Before == e.After && onlyTicks {
@@ -179,30 +179,8 @@ func (r *replica) describe(rd Ready, ok bool) *trace.Event {
 	if rd.Save != nil {
 		e.Persist = trace.Names(fmt.Sprint(rd.Save.Record))
 	}
-	e.Log = positions(r.core.Log())
+	e.Log = core.Positions(r.core.Log())
 	return e
-}
-
-func (s Snapshot) position() trace.Position { return trace.Position{Index: s.Index, Term: s.Term} }
-
-func (s Snapshot) String() string { return "snapshot " + s.position().String() }
-
-func position(e Entry) trace.Position { return trace.Position{Index: e.Index, Term: e.Term} }
-
-func positions(entries []Entry) string {
-	var all []trace.Position
-	for _, e := range entries {
-		all = append(all, position(e))
-	}
-	return trace.Positions(all)
-}
-
-// names returns the names of a cluster's nodes: n1, n2 and so on.
-func names(n int) (ids []string) {
-	for i := range n {
-		ids = append(ids, "n"+strconv.Itoa(i+1))
-	}
-	return ids
 }
 
 // A machine is a node's state machine. Its state is the hash of everything that it applied.
@@ -211,20 +189,20 @@ type machine struct {
 	hash uint64
 }
 
-func (m *machine) apply(e Entry) { m.Position, m.hash = position(e), extendHash(m.hash, e) }
+func (m *machine) apply(e core.Entry) { m.Position, m.hash = e.Position(), extendHash(m.hash, e) }
 
 // snapshot returns a snapshot with padding bytes more than it needs. Snapshots of different padding share no part, so
 // that mixing them up is noticed.
-func (m machine) snapshot(padding int) Snapshot {
+func (m machine) snapshot(padding int) core.Snapshot {
 	text := fmt.Sprintf("%v %016x %d ", m.Position, m.hash, padding)
-	return Snapshot{Index: m.Index, Term: m.Term, Data: []byte(text + strings.Repeat(text, padding/len(text)+1)[:padding])}
+	return core.Snapshot{Index: m.Index, Term: m.Term, Data: []byte(text + strings.Repeat(text, padding/len(text)+1)[:padding])}
 }
 
 // restore returns the machine of a snapshot, and whether the snapshot is valid. The zero Snapshot is an empty machine.
-func restore(s Snapshot) (m machine, ok bool) {
+func restore(s core.Snapshot) (m machine, ok bool) {
 	padding := 0
 	if _, err := fmt.Sscanf(string(s.Data), "%d@%d %x %d ", &m.Index, &m.Term, &m.hash, &padding); err != nil || padding < 0 {
 		return machine{}, s.Index == 0 && len(s.Data) == 0
 	}
-	return m, padding <= len(s.Data) && string(m.snapshot(padding).Data) == string(s.Data) && m.Position == s.position()
+	return m, padding <= len(s.Data) && string(m.snapshot(padding).Data) == string(s.Data) && m.Position == s.Position()
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/recording"
 )
@@ -21,7 +22,7 @@ const lastEvents = 40
 
 // Run runs the seeds from 1 to count, or a single one unless that's 0, and requires that every property holds.
 // Failovers by the operator are safe.
-func Run(t testing.TB, a Algorithm, count int, single uint64) Coverage {
+func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
 	covered, _ := runSeeds(t, a, count, single, false)
 	return covered
@@ -29,7 +30,7 @@ func Run(t testing.TB, a Algorithm, count int, single uint64) Coverage {
 
 // RunUnsafe does the same with unsafe failovers. They can lose acknowledged writes, and the seeds must show that. The
 // properties that don't depend on the operator must hold.
-func RunUnsafe(t testing.TB, a Algorithm, count int, single uint64) {
+func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 	t.Helper()
 	if _, lost := runSeeds(t, a, count, single, true); lost != "" {
 		t.Log(lost)
@@ -39,7 +40,7 @@ func RunUnsafe(t testing.TB, a Algorithm, count int, single uint64) {
 }
 
 // runSeeds ends the test at the first failure. It returns the first write that was lost for lack of safe failover.
-func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) (covered Coverage, lost string) {
+func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe bool) (covered Coverage, lost string) {
 	t.Helper()
 	first, last := uint64(1), uint64(count)
 	if single != 0 {
@@ -49,13 +50,13 @@ func runSeeds(t testing.TB, a Algorithm, count int, single uint64, unsafe bool) 
 	for seed := first; seed <= last; seed++ {
 		s := simulate(a, seed, unsafe, false)
 		if again := simulate(a, seed, unsafe, false); again.checksum != s.checksum {
-			s.checker.violated(Determinism, "a second run of the seed differs")
+			s.checker.violated(core.Determinism, "a second run of the seed differs")
 		}
 		if s.checker.failed {
 			t.Fatal(s.report(simulate(a, seed, unsafe, true)))
 		}
 		for _, v := range s.checker.violations {
-			if v.property == WriteOutcome && lost == "" {
+			if v.property == core.WriteOutcome && lost == "" {
 				lost = fmt.Sprintf("seed %d: %s", seed, v.text)
 			}
 		}
@@ -90,7 +91,7 @@ func (s *simulation) text(events int) string {
 }
 
 // packagePath is the import path of the package that defines the algorithm, which is that of the test.
-func packagePath(a Algorithm) string {
+func packagePath(a core.Algorithm) string {
 	dir, function := path.Split(runtime.FuncForPC(reflect.ValueOf(a.Start).Pointer()).Name())
 	name, _, _ := strings.Cut(function, ".")
 	return dir + name

@@ -5,13 +5,20 @@ package sim
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/recording"
 )
 
 // A script runs commands against a cluster and writes the trace. Nothing takes time: a node does what its core wants at
@@ -20,13 +27,13 @@ import (
 type script struct {
 	t         testing.TB
 	line      string // the command that runs
-	algorithm Algorithm
-	options   Options
+	algorithm core.Algorithm
+	options   core.Options
 	checker   checker             // has the nodes
-	declared  []Property          // the script violates them on purpose
+	declared  []core.Property     // the script violates them on purpose
 	peers     map[string][]string // that each node is told as it starts
-	inFlight  []*Message          // oldest first
-	held      []*Message          // by delay and duplicate
+	inFlight  []*core.Message     // oldest first
+	held      []*core.Message     // by delay and duplicate
 	cut       map[string]bool
 	shown     []string // the nodes whose events are written
 	out       strings.Builder
@@ -47,8 +54,8 @@ var commands = map[string]command{
 	"nodes":    {"NUMBER, or NODE...: start nodes that know each other", 1, many, (*script).setNodes},
 	"init":     {"NODE...: start empty nodes; the first founds their cluster", 1, many, (*script).found},
 	"violates": {"PROPERTY: the rest of the script must violate it", 1, many, (*script).declare},
-	"batch":    {"BYTES: the most in a message", 1, 1, option(func(o *Options) *int { return &o.MaxBatch })},
-	"inflight": {"NUMBER: the most unacknowledged messages to a follower", 1, 1, option(func(o *Options) *int { return &o.MaxInflight })},
+	"batch":    {"BYTES: the most in a message", 1, 1, option(func(o *core.Options) *int { return &o.MaxBatch })},
+	"inflight": {"NUMBER: the most unacknowledged messages to a follower", 1, 1, option(func(o *core.Options) *int { return &o.MaxInflight })},
 	"show":     {"NODE...: write only their events; or all, or nothing", 1, many, func(s *script, args []string) { s.shown = args }},
 
 	"start":    {"NODE [PEER...]: start a new node, or one that's down with other peers", 1, many, (*script).start},
@@ -68,7 +75,7 @@ var commands = map[string]command{
 
 	"deliver":   {"nothing, for all messages until none is left; or A B, for all between them; or A>B [TIMES], for the oldest", 0, 2, each((*script).arrive)},
 	"drop":      {"the same as deliver", 0, 2, each((*script).lose)},
-	"delay":     {"the same as deliver: hold messages back", 0, 2, each(func(s *script, m *Message) { s.held = append(s.held, m) })},
+	"delay":     {"the same as deliver: hold messages back", 0, 2, each(func(s *script, m *core.Message) { s.held = append(s.held, m) })},
 	"duplicate": {"A>B: hold a copy of the oldest message back", 1, 1, (*script).duplicate},
 	"late":      {"A>B: deliver the oldest message held back", 1, 1, func(s *script, link []string) { s.arrive(s.takeOldest(&s.held, link[0])) }},
 	"forge":     {"MESSAGE, as JSON: deliver one that no node sent", 1, many, (*script).forge},
@@ -79,9 +86,9 @@ var commands = map[string]command{
 	"expect": {"NODE leader t2 last=3@2...; or NODE log [after INDEX] TERM...; or NODE voters NODE...; or same, for all logs", 1, many, (*script).expect},
 }
 
-func newScript(t testing.TB, a Algorithm) *script {
+func newScript(t testing.TB, a core.Algorithm) *script {
 	return &script{t: t, algorithm: a, cut: map[string]bool{},
-		options: Options{HeartbeatTicks: 1, MaxBatch: 1 << 20, MaxInflight: 8, MaxUncommitted: 1 << 20,
+		options: core.Options{HeartbeatTicks: 1, MaxBatch: 1 << 20, MaxInflight: 8, MaxUncommitted: 1 << 20,
 			ElectionTicks: 10, Random: func(int) int { return 0 }}}
 }
 
@@ -109,7 +116,7 @@ func (s *script) run(line string) {
 }
 
 func (s *script) declare(words []string) {
-	s.declared = append(s.declared, Property(strings.Join(words, " ")))
+	s.declared = append(s.declared, core.Property(strings.Join(words, " ")))
 }
 
 // end requires the violations that the script has declared.
@@ -137,7 +144,7 @@ func (s *script) number(arg string) int {
 }
 
 // option returns a command that sets an option of the nodes that follow.
-func option(field func(o *Options) *int) func(*script, []string) {
+func option(field func(o *core.Options) *int) func(*script, []string) {
 	return func(s *script, args []string) {
 		if len(s.checker.nodes) > 0 {
 			s.fail("set this before the first node starts")
@@ -177,11 +184,11 @@ func (s *script) node(id string) *node {
 // figures, and the same script runs whether or not members can change.
 func (s *script) setNodes(args []string) {
 	if n, err := strconv.Atoi(args[0]); err == nil {
-		args = names(n)
+		args = core.Names(n)
 	}
 	s.reset()
 	if s.algorithm.Bootstrap != nil {
-		s.checker.configs[prefix{}] = Config{Voters: args}
+		s.checker.configs[prefix{}] = core.Config{Voters: args}
 	}
 	for _, id := range args {
 		s.peers[id] = args
@@ -241,14 +248,14 @@ func (s *script) restart(args []string) {
 
 func (s *script) setLog(args []string) {
 	n := s.node(args[0])
-	var entries []Entry
+	var entries []core.Entry
 	term := uint64(0)
 	for i, arg := range args[1:] {
 		term = uint64(s.number(arg))
-		entries = append(entries, Entry{Index: uint64(i) + 1, Term: term, Command: []byte(`"x"`)})
+		entries = append(entries, core.Entry{Index: uint64(i) + 1, Term: term, Command: []byte(`"x"`)})
 	}
 	*n = node{replica: replica{id: n.id, traced: true}}
-	n.save(&s.checker, &Save{Record: s.algorithm.Record(term, entries), Term: term, Entries: entries})
+	n.save(&s.checker, &core.Save{Record: s.algorithm.Record(term, entries), Term: term, Entries: entries})
 	s.write(s.launch(n))
 }
 
@@ -321,7 +328,7 @@ func (s *script) work(n *node) {
 	}
 	n.inbox = nil
 	for more := true; more; {
-		var rd Ready
+		var rd core.Ready
 		var e *trace.Event
 		rd, more, e = n.ready()
 		s.complete(n, rd, e)
@@ -338,7 +345,7 @@ func (s *script) work(n *node) {
 }
 
 // complete does what a Ready says, and writes its event if there is one.
-func (s *script) complete(n *node, rd Ready, e *trace.Event) {
+func (s *script) complete(n *node, rd core.Ready, e *trace.Event) {
 	s.checker.stepped(n)
 	s.checker.sending(n, rd.Appends)
 	if rd.Save != nil {
@@ -353,7 +360,7 @@ func (s *script) complete(n *node, rd Ready, e *trace.Event) {
 	}
 	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
 		fate := ""
-		if s.cut[m.link()] {
+		if s.cut[linkOf(&m)] {
 			fate = "LOST"
 		} else {
 			s.inFlight = append(s.inFlight, &m)
@@ -363,10 +370,10 @@ func (s *script) complete(n *node, rd Ready, e *trace.Event) {
 	s.write(*e)
 }
 
-func (m *Message) link() string { return m.From + ">" + m.To }
+func linkOf(m *core.Message) string { return m.From + ">" + m.To }
 
 // each returns a command that takes messages out of flight and does something with each.
-func each(do func(s *script, m *Message)) func(*script, []string) {
+func each(do func(s *script, m *core.Message)) func(*script, []string) {
 	return func(s *script, args []string) {
 		if len(args) == 1 || len(args) == 2 && strings.Contains(args[0], ">") {
 			for range s.number(append(args, "1")[1]) {
@@ -378,21 +385,21 @@ func each(do func(s *script, m *Message)) func(*script, []string) {
 			s.node(id) // a wrong name would match no message, unnoticed
 		}
 		for range 10 * maxReadies {
-			i := slices.IndexFunc(s.inFlight, func(m *Message) bool {
+			i := slices.IndexFunc(s.inFlight, func(m *core.Message) bool {
 				return len(args) == 0 || slices.Contains(args, m.From) && slices.Contains(args, m.To)
 			})
 			if i < 0 {
 				return
 			}
-			do(s, s.takeOldest(&s.inFlight, s.inFlight[i].link()))
+			do(s, s.takeOldest(&s.inFlight, linkOf(s.inFlight[i])))
 		}
 		s.fail("the nodes never stop sending messages")
 	}
 }
 
 // takeOldest removes the oldest message of a link from a list.
-func (s *script) takeOldest(messages *[]*Message, link string) *Message {
-	i := slices.IndexFunc(*messages, func(m *Message) bool { return m.link() == link })
+func (s *script) takeOldest(messages *[]*core.Message, link string) *core.Message {
+	i := slices.IndexFunc(*messages, func(m *core.Message) bool { return linkOf(m) == link })
 	if i < 0 {
 		s.fail("there's no message on %s", link)
 	}
@@ -401,7 +408,7 @@ func (s *script) takeOldest(messages *[]*Message, link string) *Message {
 	return m
 }
 
-func (s *script) arrive(m *Message) {
+func (s *script) arrive(m *core.Message) {
 	if n := s.node(m.To); n.core != nil {
 		s.input(n, func() { n.recv(m) })
 	} else {
@@ -409,7 +416,9 @@ func (s *script) arrive(m *Message) {
 	}
 }
 
-func (s *script) lose(m *Message) { s.note("net", "drop", fmt.Sprintf("%s %v", m.link(), m.Body)) }
+func (s *script) lose(m *core.Message) {
+	s.note("net", "drop", fmt.Sprintf("%s %v", linkOf(m), m.Body))
+}
 
 func (s *script) duplicate(args []string) {
 	inFlight := slices.Clone(s.inFlight)
@@ -462,7 +471,7 @@ func (s *script) expect(args []string) {
 		case "log":
 			s.require(want[1:], n.terms())
 		case "voters":
-			config, _ := n.core.(Changer).Configs()
+			config, _ := n.core.(core.Changer).Configs()
 			s.require(want[1:], strings.Fields(config.String()))
 		default:
 			state := strings.Fields(trace.Event{Node: n.id, After: n.core.State()}.String())[2:]
@@ -502,8 +511,33 @@ func (s *script) expectSameLogs() {
 		log, first := n.core.Log(), up[0].core.Log()
 		both := min(len(log), len(first))
 		if n.core.State().LastIndex != up[0].core.State().LastIndex || n.machine.Index == up[0].machine.Index && n.machine != up[0].machine ||
-			!slices.EqualFunc(log[len(log)-both:], first[len(first)-both:], func(a, b Entry) bool { return reflect.DeepEqual(a, b) }) {
-			s.fail("%s has %s, but %s has %s", up[0].id, positions(first), n.id, positions(log))
+			!slices.EqualFunc(log[len(log)-both:], first[len(first)-both:], func(a, b core.Entry) bool { return reflect.DeepEqual(a, b) }) {
+			s.fail("%s has %s, but %s has %s", up[0].id, core.Positions(first), n.id, core.Positions(log))
 		}
 	}
+}
+
+const separator = "----"
+
+// Replay runs the script in a file and returns the file with the new traces. It also leaves a page that shows them,
+// which go test -artifacts keeps. After a panic, the page shows what led to it.
+func Replay(t testing.TB, a core.Algorithm, file string) string {
+	s := newScript(t, a)
+	defer func() {
+		page, err := os.Create(filepath.Join(t.ArtifactDir(), "recording.html"))
+		require.NoError(t, err)
+		defer page.Close()
+		require.NoError(t, recording.FromTrace(path.Base(t.Name()), s.events).WriteHTML(page))
+	}()
+	var sections []string
+	for section := range strings.SplitSeq(strings.TrimRight(file, "\n"), "\n\n") {
+		commands, _, _ := strings.Cut(section+"\n", separator+"\n")
+		for line := range strings.Lines(commands) {
+			s.run(line)
+		}
+		sections = append(sections, commands+separator+"\n"+s.out.String())
+		s.out.Reset()
+	}
+	s.end()
+	return strings.Join(sections, "\n")
 }

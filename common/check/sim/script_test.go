@@ -1,16 +1,16 @@
 package sim
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/core"
 )
 
 // runScript returns the trace of a script, or the failure of a command.
-func runScript(t *testing.T, a Algorithm, lines string) string {
+func runScript(t *testing.T, a core.Algorithm, lines string) string {
 	var s *script
 	failure := record(t, func(t testing.TB) {
 		s = newScript(t, a)
@@ -154,7 +154,7 @@ func TestScript_SetsOptions(t *testing.T) {
 	}
 	o := s.node("b").core.(*fake).Options
 	o.ElectionTicks, o.Random = 0, nil
-	require.Equal(t, Options{ID: "b", Nodes: []string{"L", "a", "b"}, HeartbeatTicks: 1, MaxBatch: 7, MaxInflight: 3, MaxUncommitted: 1 << 20, Explain: true}, o)
+	require.Equal(t, core.Options{ID: "b", Nodes: []string{"L", "a", "b"}, HeartbeatTicks: 1, MaxBatch: 7, MaxInflight: 3, MaxUncommitted: 1 << 20, Explain: true}, o)
 }
 
 const goldenFile = `# n1 leads.
@@ -185,7 +185,7 @@ func TestGolden_ReplaysFile(t *testing.T) {
 		"old trace":      strings.ReplaceAll(goldenFile, "t1", "t7"),
 		"without traces": "# n1 leads.\nnodes 1\nlead n1\n\n# Then it crashes.\ncrash n1",
 	} {
-		require.Equal(t, goldenFile, replay(t, fakeAlgorithm(""), file), name)
+		require.Equal(t, goldenFile, Replay(t, fakeAlgorithm(""), file), name)
 	}
 }
 
@@ -193,37 +193,9 @@ func TestGolden_ReplaysFile(t *testing.T) {
 func TestGolden_ViolationMustBeDeclared(t *testing.T) {
 	const twoLeaders, declaration = "lead n1\ndeliver\nlead n2\n", "violates Election Safety\n"
 	failure := func(bug, file string) string {
-		return record(t, func(t testing.TB) { replay(t, fakeAlgorithm(bug), file) })
+		return record(t, func(t testing.TB) { Replay(t, fakeAlgorithm(bug), file) })
 	}
 	require.Contains(t, failure("leads a term twice", twoLeaders), "lead n2: Election Safety is violated: n2 is")
 	require.Empty(t, failure("leads a term twice", declaration+twoLeaders))
 	require.Contains(t, failure("", declaration+twoLeaders), "the script doesn't violate that")
-}
-
-func TestGolden_IgnoresReasons(t *testing.T) {
-	for _, c := range []struct {
-		old, changed   string
-		events, reason bool // whether they're still the same
-	}{
-		{"", "", true, true},
-		{"told to lead", "because I can", true, false},
-		{"     because   told to lead\n", "", true, false},
-		{"commit=1", "commit=2", false, false},
-	} {
-		file := strings.Replace(goldenFile, c.old, c.changed, 1)
-		got := replay(t, fakeAlgorithm(""), file)
-		require.Equal(t, c.events, withoutReasons(file) == withoutReasons(got), c.old)
-		require.Equal(t, c.reason, file == got, c.old)
-	}
-}
-
-func TestGolden_UpdatesFile(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "crash.trace")
-	require.NoError(t, os.WriteFile(file, []byte(strings.ReplaceAll(goldenFile, "t1", "t7")), 0o644))
-	Golden(t, fakeAlgorithm(""), file, true)
-	updated, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, goldenFile, string(updated))
-	Golden(t, fakeAlgorithm(""), file, false)
-	GoldenReasons(t, fakeAlgorithm(""), file)
 }

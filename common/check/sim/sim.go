@@ -1,3 +1,12 @@
+// Package sim runs a consensus algorithm in a simulated cluster, and checks after every step that the properties of the
+// Raft paper hold. Messages are lost, delayed, duplicated and reordered. Links fail in one direction, clocks run at
+// different speeds, and nodes pause or crash and lose what they hadn't persisted. If members can change, nodes
+// also lose their disks for good. Faults start with the cluster, and once they end, it must serve clients again.
+//
+// The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
+// the same seed always gives the same run.
+//
+// [Run] and [RunUnsafe] run many seeds as a test. A user controls a [Cluster].
 package sim
 
 import (
@@ -8,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
 )
 
@@ -16,7 +26,7 @@ const maxFaultyEvents = 10_000
 
 // A simulation is the run of one seed.
 type simulation struct {
-	algorithm Algorithm
+	algorithm core.Algorithm
 	seed      uint64
 	rand      *rand.Rand
 	conditions
@@ -44,17 +54,17 @@ type simulation struct {
 	traced   bool
 	trace    []*trace.Event
 	// watch, if not nil, is called when a message arrives or gets lost.
-	watch func(m *Message, sent time.Duration, lost bool)
+	watch func(m *core.Message, sent time.Duration, lost bool)
 }
 
 // simulate runs a seed.
-func simulate(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
+func simulate(a core.Algorithm, seed uint64, unsafe, traced bool) *simulation {
 	s := newSimulation(a, seed, unsafe, traced)
 	s.run()
 	return s
 }
 
-func newSimulation(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
+func newSimulation(a core.Algorithm, seed uint64, unsafe, traced bool) *simulation {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s := &simulation{algorithm: a, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
 	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
@@ -62,7 +72,7 @@ func newSimulation(a Algorithm, seed uint64, unsafe, traced bool) *simulation {
 	}
 	ids := s.Options.Nodes
 	if a.Bootstrap != nil {
-		ids = names(len(ids) + r.IntN(maxNodes+1-len(ids)))
+		ids = core.Names(len(ids) + r.IntN(maxNodes+1-len(ids)))
 		for i, name := range ids {
 			ids[i] = s.newID(name)
 		}
@@ -115,7 +125,7 @@ func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
 func (s *simulation) run() {
 	defer func() {
 		if p := recover(); p != nil {
-			s.checker.violated(NoPanic, "%v\n%s", p, debug.Stack())
+			s.checker.violated(core.NoPanic, "%v\n%s", p, debug.Stack())
 		}
 	}()
 	s.startCluster(s.nodes)

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/core"
 )
 
 func (v violation) String() string { return string(v.property) + ": " + v.text }
 
 // violations runs seeds until a violation contains want, and returns all violations so far.
-func violations(a Algorithm, unsafe bool, want string) (all string) {
+func violations(a core.Algorithm, unsafe bool, want string) (all string) {
 	for seed := range uint64(60) {
 		for _, v := range simulate(a, seed, unsafe, false).checker.violations {
 			if all += v.String() + "\n"; strings.Contains(v.String(), want) {
@@ -139,15 +141,15 @@ func TestOutcomes_MatchTheFinalLog(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := simulation{clients: clients{requests: c.requests}}
-			var log []Entry
+			var log []core.Entry
 			for i, word := range strings.Fields(c.log) {
-				log = append(log, Entry{Index: uint64(i) + 1, Term: 1, Command: []byte(strings.Trim(word, "-"))})
+				log = append(log, core.Entry{Index: uint64(i) + 1, Term: 1, Command: []byte(strings.Trim(word, "-"))})
 			}
 			s.checkOutcomes(log)
 			if c.want == "" {
 				require.Empty(t, s.checker.violations)
 			} else {
-				require.Equal(t, []violation{{WriteOutcome, 0, c.want}}, s.checker.violations)
+				require.Equal(t, []violation{{core.WriteOutcome, 0, c.want}}, s.checker.violations)
 			}
 		})
 	}
@@ -165,27 +167,27 @@ func TestSeed_ReplaysExactly(t *testing.T) {
 // lastNodeFirst is a core that sends its messages to other nodes in another order.
 type lastNodeFirst struct{ *fake }
 
-func (c lastNodeFirst) Ready() (Ready, bool) {
+func (c lastNodeFirst) Ready() (core.Ready, bool) {
 	rd, ok := c.fake.Ready()
-	slices.SortStableFunc(rd.Messages, func(a, b Message) int { return strings.Compare(b.To, a.To) })
+	slices.SortStableFunc(rd.Messages, func(a, b core.Message) int { return strings.Compare(b.To, a.To) })
 	return rd, ok
 }
 
 func TestSeed_OrderOfReceiversDoesNotMatter(t *testing.T) {
 	a := fakeAlgorithm("")
 	other := a
-	other.Start = func(o Options, disk []any) Core { return lastNodeFirst{a.Start(o, disk).(*fake)} }
+	other.Start = func(o core.Options, disk []any) core.Core { return lastNodeFirst{a.Start(o, disk).(*fake)} }
 	for seed := range uint64(5) {
 		require.Equal(t, simulate(a, seed, false, false).checksum, simulate(other, seed, false, false).checksum)
 	}
 }
 
 // randomAlgorithm behaves differently in each run.
-func randomAlgorithm() Algorithm {
+func randomAlgorithm() core.Algorithm {
 	starts := 0
 	a := fakeAlgorithm("")
 	start := a.Start
-	a.Start = func(o Options, disk []any) Core {
+	a.Start = func(o core.Options, disk []any) core.Core {
 		starts++
 		o.HeartbeatTicks = 1 + starts%7
 		return start(o, disk)
@@ -281,7 +283,7 @@ func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
 func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 	var m machine
 	for i := range uint64(5) {
-		m.apply(Entry{Index: i + 1, Term: 2, Command: []byte("x")})
+		m.apply(core.Entry{Index: i + 1, Term: 2, Command: []byte("x")})
 	}
 	for padding := range 50 {
 		s := m.snapshot(padding)
@@ -289,7 +291,7 @@ func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 		require.True(t, ok)
 		require.Equal(t, m, restored)
 		for i := range s.Data {
-			for _, bad := range []Snapshot{
+			for _, bad := range []core.Snapshot{
 				{Index: s.Index, Term: s.Term, Data: s.Data[:i]},
 				{Index: s.Index, Term: s.Term, Data: append(s.Data[:i:i], s.Data...)},
 				{Index: s.Index + 1, Term: s.Term, Data: s.Data},
@@ -303,7 +305,7 @@ func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 			}
 		}
 	}
-	_, ok := restore(Snapshot{})
+	_, ok := restore(core.Snapshot{})
 	require.True(t, ok, "the empty state machine")
 }
 
@@ -352,7 +354,7 @@ func TestNetwork_InOrderNeverReorders(t *testing.T) {
 		to := s.nodes[1]
 		to.core, to.paused = &fake{}, true
 		for i := range 100 {
-			s.deliver(s.nodes[0], to, &Message{Body: i})
+			s.deliver(s.nodes[0], to, &core.Message{Body: i})
 		}
 		for len(s.queue) > 0 {
 			s.queue.pop().do()

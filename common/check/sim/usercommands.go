@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/web/recording"
 )
 
@@ -298,40 +299,40 @@ func (c *Cluster) remove(args []string) (func() string, error) {
 
 // change asks the leader for other voters. The answer comes when they are in force.
 func (c *Cluster) change(edit func(voters []string) []string) (func() string, error) {
-	var wanted Config
-	return c.order(func(leader Changer) error {
+	var wanted core.Config
+	return c.order(func(leader core.Changer) error {
 		now, _ := leader.Configs()
 		wanted.Voters = edit(slices.Clone(now.Voters))
 		slices.Sort(wanted.Voters)
 		wanted.Voters = slices.Compact(wanted.Voters)
 		return leader.ChangeMembers(wanted.Voters)
-	}, func(leader Changer) bool {
+	}, func(leader core.Changer) bool {
 		_, applied := leader.Configs()
-		return applied.equal(wanted)
+		return applied.Equal(wanted)
 	})
 }
 
 func (c *Cluster) transfer(args []string) (func() string, error) {
 	to := c.checker.node(args[0])
 	return c.order(
-		func(leader Changer) error { return leader.TransferLeadership(args[0]) },
-		func(Changer) bool { return c.leader() == to })
+		func(leader core.Changer) error { return leader.TransferLeadership(args[0]) },
+		func(core.Changer) bool { return c.leader() == to })
 }
 
 // order tells the leader to do something, and answers when it's done.
-func (c *Cluster) order(do func(leader Changer) error, done func(leader Changer) bool) (func() string, error) {
+func (c *Cluster) order(do func(leader core.Changer) error, done func(leader core.Changer) bool) (func() string, error) {
 	n := c.leader()
 	if n == nil {
 		return nil, errors.New("there is no leader; try again later")
 	}
 	var err error
 	accepted := false
-	c.input(n, func() { err, accepted = do(n.core.(Changer)), true })
+	c.input(n, func() { err, accepted = do(n.core.(core.Changer)), true })
 	return func() string {
 		if err != nil {
 			return err.Error()
 		}
-		if n := c.leader(); accepted && n != nil && done(n.core.(Changer)) {
+		if n := c.leader(); accepted && n != nil && done(n.core.(core.Changer)) {
 			return "ok"
 		}
 		return ""

@@ -22,7 +22,7 @@ import (
 
 // TestMain also runs the process that holds a lock until it is killed.
 func TestMain(m *testing.M) {
-	if dir := os.Getenv("LOCK"); dir != "" {
+	if dir := os.Getenv("RAFT_TEST_LOCK"); dir != "" {
 		_, err := files.OS{}.Lock(dir)
 		fmt.Println("lock:", err)
 		bufio.NewReader(os.Stdin).ReadByte() // ends with the test
@@ -35,7 +35,7 @@ func TestLock_HeldUntilProcessEnds(t *testing.T) {
 	dir := t.TempDir()
 	held := "lock " + dir + ": another process uses this directory; stop that process first"
 	holder := exec.Command(os.Args[0])
-	holder.Env = append(os.Environ(), "LOCK="+dir)
+	holder.Env = append(os.Environ(), "RAFT_TEST_LOCK="+dir)
 	stdin, err := holder.StdinPipe()
 	require.NoError(t, err)
 	defer stdin.Close()

@@ -1,18 +1,16 @@
-// Package sim runs a consensus algorithm in a simulated cluster, and checks after every step that the properties of the
-// Raft paper hold. Messages are lost, delayed, duplicated and reordered. Links fail in one direction, clocks run at
-// different speeds, and nodes pause or crash and lose what they hadn't persisted. If members can change, nodes
-// also lose their disks for good. Faults start with the cluster, and once they end, it must serve clients again.
-//
-// The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
-// the same seed always gives the same run.
-//
-// [Run] and [RunUnsafe] run many seeds as a test. [Golden] runs scripts against the same algorithm and compares the
-// traces.
-package sim
+// Package core is how the simulator, the golden scripts and the model checker see a consensus algorithm. It also names
+// the properties that they check. Each stage adapts its package raft to it in raft/adapter_test.go.
+package core
 
-import "raftworkbook/common/node/trace"
+import (
+	"slices"
+	"strconv"
+	"strings"
 
-// An Algorithm adapts a consensus algorithm to the simulator, which knows terms, logs, leaders and messages, but not
+	"raftworkbook/common/node/trace"
+)
+
+// An Algorithm adapts a consensus algorithm to the checkers, which know terms, logs, leaders and messages, but not
 // what's in a message or on a disk.
 type Algorithm struct {
 	// Start returns the core of a node that restarts with these records on its disk, oldest first.
@@ -60,6 +58,9 @@ type Core interface {
 	Log() []Entry
 }
 
+// Leader is the role of a leader in its State.
+const Leader = "leader"
+
 // A Reader is a Core with linearizable reads. A read may be served once the entry at index is applied and AckedRound
 // has reached round in the same term.
 type Reader interface {
@@ -93,12 +94,34 @@ type Config struct {
 	Joint        bool
 }
 
+// String returns "n1 n2", or during a change "n1 n2, and then n2 n3", or if it's joint "n1 n2, and n2 n3".
+func (c Config) String() string {
+	text := strings.Join(c.Voters, " ")
+	switch {
+	case c.Joint:
+		text += ", and " + strings.Join(c.Next, " ")
+	case c.Next != nil:
+		text += ", and then " + strings.Join(c.Next, " ")
+	}
+	return text
+}
+
+// Equal reports whether two configurations are the same. The order of the voters matters.
+func (c Config) Equal(d Config) bool {
+	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint
+}
+
 // A Snapshot is the state machine after all entries up to Index.
 type Snapshot struct {
 	Index, Term uint64
 	Data        []byte
 	Config      Config // for Changers
 }
+
+// Position is that of the last entry that the snapshot covers.
+func (s Snapshot) Position() trace.Position { return trace.Position{Index: s.Index, Term: s.Term} }
+
+func (s Snapshot) String() string { return "snapshot " + s.Position().String() }
 
 // A Ready is what the core wants done, in this order.
 type Ready struct {
@@ -130,6 +153,9 @@ type Entry struct {
 	Config *Config
 }
 
+// Position is the entry's index and term.
+func (e Entry) Position() trace.Position { return trace.Position{Index: e.Index, Term: e.Term} }
+
 // A Message goes from one node to another.
 type Message struct {
 	From, To string
@@ -141,4 +167,22 @@ type Message struct {
 	Appended uint64
 	// Vote, if not empty, is the node that gets the sender's vote in Term.
 	Vote string
+}
+
+// Positions describes entries as a trace does: "1..2@1 3@2".
+func Positions(entries []Entry) string {
+	var all []trace.Position
+	for _, e := range entries {
+		all = append(all, e.Position())
+	}
+	return trace.Positions(all)
+}
+
+// Names returns the names of a cluster's nodes: n1, n2 and so on.
+func Names(count int) []string {
+	var names []string
+	for i := range count {
+		names = append(names, "n"+strconv.Itoa(i+1))
+	}
+	return names
 }

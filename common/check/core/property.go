@@ -1,4 +1,4 @@
-package sim
+package core
 
 // A Property must hold in every run.
 type Property string
@@ -48,13 +48,3 @@ const (
 	// Determinism: the same seed gives the same run.
 	Determinism Property = "Determinism"
 )
-
-// needSafeFailover are the properties that no algorithm can keep if an operator does unsafe failovers.
-var needSafeFailover = []Property{LeaderCompleteness, StateMachineSafety, Durability, WriteOutcome, Convergence, Liveness}
-
-// A violation says how a property was violated, and at which event.
-type violation struct {
-	property Property
-	event    int
-	text     string
-}
