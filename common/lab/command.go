@@ -84,7 +84,7 @@ func Command(stage, nodes int, args []string) int {
 			return errors.Join(err, l.WriteRecording(record))
 		}
 		if scene != "" && err != nil {
-			err = fmt.Errorf("%w\n%s", err, l.recorder.Save())
+			err = fmt.Errorf("%w\n%s", err, l.SaveRecording())
 		}
 		return err
 	})

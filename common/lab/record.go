@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"raftworkbook/common/lab/netfault"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -124,16 +124,12 @@ func (l *Lab) WriteRecording(name string) error {
 	if l.recorder.Recording == nil {
 		return errors.New("nothing is recorded, because Options.Record is not set")
 	}
-	f, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(l.recorder.WriteHTML(f), f.Close())
+	return player.WriteFile(name, l.recorder.Recording)
 }
 
 // SaveRecording writes the recording to a file that stays in the system's temporary directory. It returns a sentence
 // that names the file, for the report of a failure.
-func (l *Lab) SaveRecording() string { return l.recorder.Save() }
+func (l *Lab) SaveRecording() string { return player.Save(l.recorder.Recording) }
 
 // recordCommand records a line that was run, and what it has changed.
 func (l *Lab) recordCommand(line, answer string, err error) {
@@ -174,13 +170,13 @@ func (l *Lab) serve() error {
 	key := rand.Text()
 	l.recorder.url = fmt.Sprintf("http://%v/%s/", listener.Addr(), key)
 	l.tasks.Go(func() {
-		l.recorder.Serve(l.ctx, listener, key, func(ctx context.Context, line string) string {
+		player.Serve(l.ctx, listener, key, player.Live{Recording: l.recorder.Recording, Run: func(ctx context.Context, line string) string {
 			answer, err := l.Run(ctx, line)
 			if err != nil {
 				return err.Error()
 			}
 			return answer
-		})
+		}})
 	})
 	l.tasks.Go(l.followLoad)
 	return nil

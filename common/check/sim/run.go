@@ -14,6 +14,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -78,7 +79,7 @@ func (s *simulation) report(traced *simulation) string {
 	if !slices.Contains(traced.checker.violations, v) {
 		text += "The trace is of a different run: the algorithm isn't deterministic, or does something else when it explains itself.\n"
 	}
-	return text + recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace).Save() + "\n"
+	return text + player.Save(recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace)) + "\n"
 }
 
 // text is the end of the trace as text.

@@ -5,7 +5,6 @@ package sim
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"reflect"
@@ -18,6 +17,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -524,10 +524,8 @@ const separator = "----"
 func Replay(t testing.TB, a core.Algorithm, file string) string {
 	s := newScript(t, a)
 	defer func() {
-		page, err := os.Create(filepath.Join(t.ArtifactDir(), "recording.html"))
-		require.NoError(t, err)
-		defer page.Close()
-		require.NoError(t, recording.FromTrace(path.Base(t.Name()), s.events).WriteHTML(page))
+		page := filepath.Join(t.ArtifactDir(), "recording.html")
+		require.NoError(t, player.WriteFile(page, recording.FromTrace(path.Base(t.Name()), s.events)))
 	}()
 	var sections []string
 	for section := range strings.SplitSeq(strings.TrimRight(file, "\n"), "\n\n") {

@@ -1,3 +1,3 @@
-// Package browser tests the page of package recording in a real browser. It's a module of its own, because nothing else
+// Package browser tests the page of package player in a real browser. It's a module of its own, because nothing else
 // needs a browser.
 package browser

@@ -38,8 +38,11 @@ type Sampler struct {
 	*Recording
 
 	mu    sync.Mutex
-	links map[[2]string]*budget
+	links map[link]*budget
 }
+
+// A link is one direction between two nodes.
+type link struct{ from, to string }
 
 // A budget is how many messages may be recorded at a time.
 type budget struct {
@@ -49,27 +52,37 @@ type budget struct {
 
 // Watch is called for each message. It doesn't keep data.
 func (s *Sampler) Watch(from, to string, data []byte, sent time.Time, lost bool) {
-	now := time.Now()
-	if !s.spend([2]string{from, to}, now) {
+	allowed := s.spend(link{from: from, to: to}, time.Now())
+	if !allowed {
 		return
 	}
+
 	m := Parse(data)
-	m.From, m.To, m.Sent, m.Lost = from, to, milliseconds(sent.Sub(s.start)), lost
+	m.From = from
+	m.To = to
+	m.Sent = milliseconds(sent.Sub(s.start))
+	m.Lost = lost
 	s.Add(Event{Message: &m})
 }
 
-func (s *Sampler) spend(link [2]string, now time.Time) bool {
+// spend takes one message from the budget of a link. It returns false if none is left.
+func (s *Sampler) spend(l link, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.links == nil {
-		s.links = map[[2]string]*budget{}
+		s.links = map[link]*budget{}
 	}
-	b := s.links[link]
+	b := s.links[l]
 	if b == nil {
 		b = &budget{left: linkBurst, at: now}
-		s.links[link] = b
+		s.links[l] = b
 	}
-	b.left, b.at = min(linkBurst, b.left+linkRate*now.Sub(b.at).Seconds()), now
+
+	earned := linkRate * now.Sub(b.at).Seconds()
+	b.left = min(b.left+earned, linkBurst)
+	b.at = now
+
 	if b.left < 1 {
 		return false
 	}
@@ -93,22 +106,28 @@ func Parse(line []byte) (m Message) {
 		Op string
 		OK *bool
 	}
-	if len(line) > maxParsed || json.Unmarshal(line, &fields) != nil {
+	if len(line) > maxParsed {
 		return m
 	}
+	if err := json.Unmarshal(line, &fields); err != nil {
+		return m
+	}
+
 	m.Term = fields.Term
 	switch {
+	case fields.Append != nil && len(fields.Append.Entries) == 0:
+		m.Type = "heartbeat"
 	case fields.Append != nil:
-		m.Type, m.Entries = "append", len(fields.Append.Entries)
-		if m.Entries == 0 {
-			m.Type = "heartbeat"
-		}
+		m.Type = "append"
+		m.Entries = len(fields.Append.Entries)
 	case fields.Appended != nil:
-		m.Type, m.Refused = "appended", !fields.Appended.Success
+		m.Type = "appended"
+		m.Refused = !fields.Appended.Success
 	case fields.RequestVote != nil:
 		m.Type = "request_vote"
 	case fields.Voted != nil:
-		m.Type, m.Refused = "voted", !fields.Voted.Granted
+		m.Type = "voted"
+		m.Refused = !fields.Voted.Granted
 	case fields.Snapshot != nil:
 		m.Type = "snapshot"
 	case fields.Installed != nil:
@@ -116,7 +135,8 @@ func Parse(line []byte) (m Message) {
 	case fields.TimeoutNow != nil:
 		m.Type = "timeout_now"
 	case fields.OK != nil:
-		m.Type, m.Refused = "response", !*fields.OK
+		m.Type = "response"
+		m.Refused = !*fields.OK
 	case fields.Op == "append": // the page would take it for AppendEntries, and the client for a leader
 		m.Type = "append_value"
 	default:

@@ -1,13 +1,14 @@
-// Package recording stores what happens in a cluster, and shows it on a web page on which one can go back in time.
+// Package recording stores what happens in a cluster.
 //
 // A [Recording] is a list of events, each of them one JSON object. Live clusters, scenes, the simulator and golden
-// traces all write the same events. The page computes the state of the cluster at any time from them, and from nothing
-// else. It follows a live cluster ([Recording.Serve]), or is a file that has all events in it ([Recording.WriteHTML]).
+// traces all write the same events. Package player computes the state of the cluster at any time from them, and from
+// nothing else.
 package recording
 
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -82,13 +83,13 @@ func (e Event) key() string {
 	return ""
 }
 
-// A Recording collects events. It's safe for concurrent use, and a nil Recording ignores everything.
+// A Recording collects events. It's safe for concurrent use.
 type Recording struct {
 	start time.Time
 
 	mu      sync.Mutex
 	events  []stored
-	first   int           // the number of events[0]; numbers never change, except of the latest states that outlive others
+	first   int           // the number of events[0]; only the states that outlive others get new numbers
 	size    int           // of all events, in bytes
 	changed chan struct{} // closed, and replaced, when there are more events
 }
@@ -107,11 +108,9 @@ func New(c Cluster) *Recording {
 
 // Add adds an event that happens now.
 func (r *Recording) Add(e Event) {
-	if r != nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.add(time.Since(r.start), e)
-	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.add(time.Since(r.start), e)
 }
 
 // AddAt adds an event that happens this long after the recording began, and not before the previous event.
@@ -127,10 +126,13 @@ func (r *Recording) add(now time.Duration, e Event) {
 	if err != nil {
 		panic(err) // impossible: it has only strings and numbers
 	}
-	r.events = append(r.events, stored{e.key(), line})
-	if r.size += len(line); r.size > maxSize {
+
+	r.events = append(r.events, stored{key: e.key(), json: line})
+	r.size += len(line)
+	if r.size > maxSize {
 		r.forget(len(r.events) / 2)
 	}
+
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -141,47 +143,48 @@ func (r *Recording) forget(n int) {
 	for i, e := range r.events[:n] {
 		latest[e.key] = i
 	}
-	delete(latest, "")
+
 	var kept []stored
 	for i, e := range r.events[:n] {
-		if last, ok := latest[e.key]; ok && last == i {
+		if e.key != "" && latest[e.key] == i {
 			kept = append(kept, e)
+		} else {
+			r.size -= len(e.json)
 		}
 	}
+
 	r.first += n - len(kept)
 	r.events = append(kept, r.events[n:]...)
-	r.size = 0
-	for _, e := range r.events {
-		r.size += len(e.json)
-	}
 }
+
+// Now is the time since the recording began, in milliseconds.
+func (r *Recording) Now() float64 { return milliseconds(time.Since(r.start)) }
 
 // JSON returns the events from number n on as a JSON array, and the number after them.
-func (r *Recording) JSON(n int) (events []byte, next int) {
-	all, next, _ := r.after(n)
-	return list(all), next
+func (r *Recording) JSON(n int) (array []byte, next int) {
+	events, next, _ := r.Since(n)
+	return events.Array(), next
 }
 
-// after returns the events from number n on, the number after them, and a channel that is closed when there are more.
-func (r *Recording) after(n int) (events []stored, next int, changed <-chan struct{}) {
+// Since returns the events from number n on, the number after them, and a channel that is closed when there are more.
+// The first event has the number 0.
+func (r *Recording) Since(n int) (events Encoded, next int, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	n = max(n, r.first)
-	return r.events[n-r.first:], r.first + len(r.events), r.changed
+	for _, e := range r.events[n-r.first:] {
+		events = append(events, e.json)
+	}
+	return events, r.first + len(r.events), r.changed
 }
 
-// list writes events as a JSON array. It has no <, which could end the element that it's in: json.Marshal escapes it.
-func list(events []stored) []byte {
-	var b bytes.Buffer
-	b.WriteByte('[')
-	for i, e := range events {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		b.Write(e.json)
-	}
-	b.WriteByte(']')
-	return b.Bytes()
+// Encoded events are one JSON object each.
+type Encoded [][]byte
+
+// Array returns a JSON array. It has no <, which could end the HTML element that it's in: json.Marshal escapes it.
+func (e Encoded) Array() []byte {
+	return slices.Concat([]byte("["), bytes.Join(e, []byte(",")), []byte("]"))
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -1,13 +1,7 @@
 package recording
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"encoding/json"
-	"io"
-	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +15,8 @@ import (
 // all returns the events of a recording, without the first one and without times.
 func all(t *testing.T, r *Recording) (events []Event) {
 	t.Helper()
-	stored, _, _ := r.after(0)
-	require.NoError(t, json.Unmarshal(list(stored[1:]), &events))
+	array, _ := r.JSON(1)
+	require.NoError(t, json.Unmarshal(array, &events))
 	for i := range events {
 		events[i].At = 0
 	}
@@ -35,7 +29,7 @@ func TestRecording_ForgetsAllButTheLatestState(t *testing.T) {
 	r.Add(Event{Process: &Process{"n2", "running"}})
 	r.Add(Event{Process: &Process{"n1", "dead"}})
 	r.Add(Event{Command: &Command{Line: "old"}})
-	_, next, _ := r.after(0)
+	_, next, _ := r.Since(0)
 	r.Add(Event{Command: &Command{Line: "new"}})
 	r.forget(next)
 	require.Equal(t, []Event{
@@ -43,7 +37,7 @@ func TestRecording_ForgetsAllButTheLatestState(t *testing.T) {
 		{Process: &Process{"n1", "dead"}},
 		{Command: &Command{Line: "new"}},
 	}, all(t, r))
-	later, _, _ := r.after(next)
+	later, _, _ := r.Since(next)
 	require.Len(t, later, 1, "a reader goes on where it was")
 }
 
@@ -76,7 +70,7 @@ func TestSampler_LimitsEachLink(t *testing.T) {
 	now := time.Now()
 	passed := func(from string, after time.Duration) (n int) {
 		for range 1000 {
-			if s.spend([2]string{from, "n2"}, now.Add(after)) {
+			if s.spend(link{from: from, to: "n2"}, now.Add(after)) {
 				n++
 			}
 		}
@@ -107,78 +101,4 @@ func TestFromTrace_MatchesSentAndReceivedMessages(t *testing.T) {
 		{From: "n1", To: "n3", Sent: 1, Lost: true, Type: "heartbeat", Term: 1},
 		{From: "n1", To: "n2", Sent: 1, Type: "append", Term: 1, Entries: 1},
 	}, messages))
-}
-
-func TestWriteHTML_EscapesMarkup(t *testing.T) {
-	r := New(Cluster{Title: "</script><script>alert(1)</script>"})
-	r.Add(Event{Command: &Command{Line: "put <!--<script> 1"}})
-	var page bytes.Buffer
-	require.NoError(t, r.WriteHTML(&page))
-	require.NotContains(t, page.String(), "alert(1)</script>")
-	require.NotContains(t, page.String(), "<!--<script>")
-	require.NotContains(t, page.String(), "_HASH")
-}
-
-// serve serves a recording, and returns the address.
-func serve(t *testing.T, r *Recording) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		r.Serve(ctx, l, "key", func(_ context.Context, line string) string { return "ran " + line })
-	}()
-	t.Cleanup(func() { cancel(); <-done })
-	return l.Addr().String()
-}
-
-func TestServe_RunsLinesFromItsOwnPageOnly(t *testing.T) {
-	address := serve(t, New(Cluster{}))
-	for _, test := range []struct {
-		host, origin string
-		status       int
-	}{
-		{address, "http://" + address, http.StatusOK},
-		{address, "https://example.com", http.StatusForbidden},
-		{address, "null", http.StatusForbidden},
-		{"example.com", "http://example.com", http.StatusForbidden},
-	} {
-		q, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/key/run", strings.NewReader(`"status"`))
-		require.NoError(t, err)
-		q.Host = test.host
-		q.Header.Set("Origin", test.origin)
-		response, err := http.DefaultClient.Do(q)
-		require.NoError(t, err)
-		body, err := io.ReadAll(response.Body)
-		require.NoError(t, err)
-		require.NoError(t, response.Body.Close())
-		require.Equal(t, test.status, response.StatusCode, "%+v", test)
-		require.Equal(t, test.status == http.StatusOK, string(body) == `"ran status"`+"\n", "%+v", test)
-	}
-}
-
-func TestServe_StreamsOldAndNewEvents(t *testing.T) {
-	r := New(Cluster{Title: "test"})
-	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+serve(t, r)+"/key/events", nil)
-	require.NoError(t, err)
-	response, err := http.DefaultClient.Do(q)
-	require.NoError(t, err)
-	defer response.Body.Close()
-	lines := bufio.NewScanner(response.Body)
-	next := func() (events []Event) {
-		for lines.Scan() {
-			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				require.NoError(t, json.Unmarshal([]byte(data), &events))
-				return events
-			}
-		}
-		require.FailNow(t, "the stream has ended", lines.Err())
-		return nil
-	}
-	require.Equal(t, "test", next()[0].Cluster.Title)
-	r.Add(Event{Command: &Command{Line: "new"}})
-	for events := next(); events[0].Command == nil; events = next() { // only the time has passed
-	}
 }

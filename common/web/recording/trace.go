@@ -13,81 +13,125 @@ const stepTime = 500 * time.Millisecond
 
 // FromTrace returns the recording of a trace, such as that of a simulator.
 func FromTrace(title string, events []*trace.Event) *Recording {
-	r := New(Cluster{Title: title, Contact: milliseconds(4 * stepTime)})
-	sent := map[trace.Message][]time.Duration{} // when messages left that haven't arrived
-	arrive := func(m trace.Message, now time.Duration, lost bool) {
-		if left := sent[m]; len(left) > 0 {
-			sent[m] = left[1:]
-			r.addMessage(m, left[0], now, lost)
-		}
+	c := converter{
+		recording: New(Cluster{Title: title, Contact: milliseconds(4 * stepTime)}),
+		underway:  map[trace.Message][]time.Duration{},
 	}
+	c.addFirstStates(events)
+	for _, e := range events {
+		c.addStep(e)
+	}
+	return c.recording
+}
+
+// A converter turns the events of a trace into those of a recording.
+type converter struct {
+	recording *Recording
+	now       time.Duration
+	underway  map[trace.Message][]time.Duration // when messages left that haven't arrived
+}
+
+func (c *converter) add(e Event) { c.recording.AddAt(c.now, e) }
+
+func (c *converter) addProcess(node, state string) {
+	c.add(Event{Process: &Process{Node: node, State: state}})
+}
+
+// addFirstStates adds the nodes that run already when the trace begins.
+func (c *converter) addFirstStates(events []*trace.Event) {
 	seen := map[string]bool{}
-	for _, e := range events { // a trace may begin when the nodes run already
+	for _, e := range events {
 		if !seen[e.Node] && e.Before.Role != "" {
-			r.AddAt(0, Event{Process: &Process{e.Node, "running"}})
-			r.AddAt(0, Event{Step: &trace.Event{Node: e.Node, After: e.Before}})
+			c.addProcess(e.Node, "running")
+			c.add(Event{Step: &trace.Event{Node: e.Node, After: e.Before}})
 		}
 		seen[e.Node] = true
 	}
-	now := time.Duration(0)
-	for _, e := range events {
-		if t, err := time.ParseDuration(e.Time); err == nil {
-			now = t
-		} else {
-			now += stepTime
-		}
-		for _, in := range e.Inputs {
-			link, text, _ := strings.Cut(in.Text, " ")
-			switch from, to, _ := strings.Cut(link, ">"); in.Kind {
-			case "recv":
-				arrive(trace.Message{From: in.From, To: e.Node, Text: in.Text}, now, false)
-			case "drop":
-				arrive(trace.Message{From: from, To: to, Text: text}, now, true)
-			case "start", "resume":
-				r.AddAt(now, Event{Process: &Process{e.Node, "running"}})
-			case "pause":
-				r.AddAt(now, Event{Process: &Process{e.Node, "paused"}})
-			case "crash":
-				r.AddAt(now, Event{Process: &Process{e.Node, "dead"}})
-			case "tick":
-			default:
-				r.AddAt(now, Event{Command: &Command{Line: e.Node + " " + in.Kind + " " + in.Text}})
-			}
-		}
-		if e.After.Role != "" {
-			r.AddAt(now, Event{Step: e})
-		}
-		for _, m := range e.Send {
-			if m.Fate == "LOST" {
-				r.addMessage(m, now, now, true)
-			} else {
-				m.Fate = ""
-				sent[m] = append(sent[m], now)
-			}
-		}
-	}
-	return r
 }
 
-// addMessage adds a message of which only the text is known: "t2 append prev=3@1 [4@2] commit=3".
-func (r *Recording) addMessage(traced trace.Message, sent, now time.Duration, lost bool) {
-	m := Message{From: traced.From, To: traced.To, Sent: milliseconds(sent), Lost: lost}
-	if words := strings.Fields(traced.Text); len(words) > 1 {
-		m.Type = words[1]
-		m.Term, _ = strconv.ParseUint(strings.TrimPrefix(words[0], "t"), 10, 64)
+func (c *converter) addStep(e *trace.Event) {
+	if t, err := time.ParseDuration(e.Time); err == nil {
+		c.now = t
+	} else {
+		c.now += stepTime
 	}
-	refused := strings.Contains(traced.Text, " not ") || strings.Contains(traced.Text, "reject")
-	_, entries, _ := strings.Cut(traced.Text, "[")
+
+	for _, in := range e.Inputs {
+		c.addInput(e.Node, in)
+	}
+	if e.After.Role != "" {
+		c.add(Event{Step: e})
+	}
+
+	for _, m := range e.Send {
+		if m.Fate == "LOST" {
+			c.addMessage(m, c.now, true)
+		} else {
+			m.Fate = "" // the receiver doesn't know it
+			c.underway[m] = append(c.underway[m], c.now)
+		}
+	}
+}
+
+func (c *converter) addInput(node string, in trace.Input) {
+	switch in.Kind {
+	case "recv":
+		c.arrive(trace.Message{From: in.From, To: node, Text: in.Text}, false)
+	case "drop":
+		ends, text, _ := strings.Cut(in.Text, " ")
+		from, to, _ := strings.Cut(ends, ">")
+		c.arrive(trace.Message{From: from, To: to, Text: text}, true)
+	case "start", "resume":
+		c.addProcess(node, "running")
+	case "pause":
+		c.addProcess(node, "paused")
+	case "crash":
+		c.addProcess(node, "dead")
+	case "tick":
+	default:
+		c.add(Event{Command: &Command{Line: node + " " + in.Kind + " " + in.Text}})
+	}
+}
+
+// arrive ends the way of the oldest such message that is underway.
+func (c *converter) arrive(m trace.Message, lost bool) {
+	if sent := c.underway[m]; len(sent) > 0 {
+		c.underway[m] = sent[1:]
+		c.addMessage(m, sent[0], lost)
+	}
+}
+
+func (c *converter) addMessage(traced trace.Message, sent time.Duration, lost bool) {
+	m := parseText(traced.Text)
+	m.From = traced.From
+	m.To = traced.To
+	m.Sent = milliseconds(sent)
+	m.Lost = lost
+	c.add(Event{Message: &m})
+}
+
+// parseText is Parse for a message of which only the text is known: "t2 append prev=3@1 [4@2] commit=3".
+func parseText(text string) (m Message) {
+	if words := strings.Fields(text); len(words) > 1 {
+		m.Term, _ = strconv.ParseUint(strings.TrimPrefix(words[0], "t"), 10, 64)
+		m.Type = words[1]
+	}
+
+	_, entries, _ := strings.Cut(text, "[")
 	entries, _, _ = strings.Cut(entries, "]")
-	switch m.Entries = strings.Count(entries, "@"); {
+	m.Entries = strings.Count(entries, "@")
+
+	switch {
 	case m.Type == "append" && m.Entries == 0:
 		m.Type = "heartbeat"
 	case m.Type == "rejected":
-		m.Type, m.Refused = "appended", true
-	case strings.Contains(traced.Text, "ask") || strings.Contains(traced.Text, "request"):
+		m.Type = "appended"
+		m.Refused = true
+	case strings.Contains(text, "ask") || strings.Contains(text, "request"):
 		m.Type = "request_vote"
-	case strings.Contains(traced.Text, "vote"):
-		m.Type, m.Refused = "voted", refused
+	case strings.Contains(text, "vote"):
+		m.Type = "voted"
+		m.Refused = strings.Contains(text, " not ") || strings.Contains(text, "reject")
 	}
-	r.AddAt(now, Event{Message: &m})
+	return m
 }

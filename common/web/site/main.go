@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftworkbook/common/web/recording"
+	"raftworkbook/common/web/player"
 )
 
 // The stage's adapter to the simulator is part of its tests. To the site, it's part of the package.
@@ -50,7 +50,7 @@ func write(dir string) error {
 	if err != nil {
 		return fmt.Errorf("no loader for WebAssembly in the directory of Go: %w", err)
 	}
-	return os.WriteFile(filepath.Join(dir, "index.html"), recording.Site(loader), 0o644)
+	return os.WriteFile(filepath.Join(dir, "index.html"), player.Site(loader), 0o644)
 }
 
 func compile(file string) error {

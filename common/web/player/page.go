@@ -1,0 +1,95 @@
+// Package player shows a recording on a web page on which one can go back in time.
+//
+// The page is a single file, which is joined from those in the directory page. It gets its events in one of three
+// ways: they are in the file ([WriteFile]), they come from a live cluster ([Serve]), or from a simulation that runs in
+// the browser ([Site]).
+package player
+
+import (
+	"crypto/sha256"
+	"embed"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"raftworkbook/common/web/recording"
+)
+
+//go:embed page
+var files embed.FS
+
+// noEvents takes the place of the events in a page that gets them later.
+const noEvents = "null"
+
+// WriteFile writes the page with all events so far. The file can be opened without a server.
+func WriteFile(name string, r *recording.Recording) error {
+	events, _ := r.JSON(0)
+	return os.WriteFile(name, labPage(string(events)), 0o644)
+}
+
+// Save writes the page to a file in the system's temporary directory, where it stays. It returns a sentence that names
+// the file, for the report of a failure.
+func Save(r *recording.Recording) string {
+	f, err := os.CreateTemp("", "recording-*.html")
+	if err == nil {
+		f.Close()
+		err = WriteFile(f.Name(), r)
+	}
+	if err != nil {
+		return fmt.Sprintf("The recording can't be written: %v", err)
+	}
+	return "To see what happened, open " + f.Name()
+}
+
+// Site returns the page for a simulated cluster. It loads raft.wasm from the same directory; loader is Go's script for
+// that.
+func Site(loader []byte) []byte {
+	return build(string(loader)+joinModules("site.js"), " 'wasm-unsafe-eval'", noEvents)
+}
+
+// labPage returns the page that shows a JSON array of events, or with noEvents asks its server for them.
+func labPage(events string) []byte {
+	return build(joinModules("lab.js"), "", events)
+}
+
+// build fills in index.html. The page's policy lets only this script run, and what policy allows besides.
+func build(script, policy, events string) []byte {
+	style := read("style.css")
+	blanks := strings.NewReplacer(
+		"/*STYLE*/", style,
+		"STYLE_HASH", hash(style),
+		"/*SCRIPT*/", script,
+		"SCRIPT_HASH", hash(script)+policy,
+		"RECORDING", events,
+	)
+	return []byte(blanks.Replace(read("index.html")))
+}
+
+// moduleSyntax matches what connects the modules of the page.
+var moduleSyntax = regexp.MustCompile(`(?m)^import .*\n|^export `)
+
+// joinModules makes one module of all. cluster is the one that knows where the cluster runs.
+func joinModules(cluster string) string {
+	var script strings.Builder
+	for _, name := range []string{"model.js", "safety.js", "draw.js", cluster, "main.js"} {
+		script.WriteString(moduleSyntax.ReplaceAllString(read(name), ""))
+	}
+	return script.String()
+}
+
+// hash names a script or a style in the page's policy.
+func hash(text string) string {
+	text = strings.ReplaceAll(text, "\r\n", "\n") // as browsers do
+	sum := sha256.Sum256([]byte(text))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+}
+
+func read(name string) string {
+	text, err := files.ReadFile("page/" + name)
+	if err != nil {
+		panic(err) // impossible: it's embedded
+	}
+	return string(text)
+}

@@ -1,0 +1,117 @@
+package player
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/web/recording"
+)
+
+func TestWriteFile_EscapesMarkup(t *testing.T) {
+	r := recording.New(recording.Cluster{Title: "</script><script>alert(1)</script>"})
+	r.Add(recording.Event{Command: &recording.Command{Line: "put <!--<script> 1"}})
+	file := filepath.Join(t.TempDir(), "page.html")
+	require.NoError(t, WriteFile(file, r))
+
+	page, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NotContains(t, string(page), "alert(1)</script>")
+	require.NotContains(t, string(page), "<!--<script>")
+	require.NotContains(t, string(page), "_HASH")
+}
+
+func TestHash_IgnoresCarriageReturns(t *testing.T) {
+	require.Equal(t, hash("a\nb\n"), hash("a\r\nb\r\n"), "or a checkout with CR LF has a blank page")
+}
+
+// serve serves a recording, and returns the address.
+func serve(t *testing.T, r *recording.Recording) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		run := func(_ context.Context, line string) string { return "ran " + line }
+		Serve(ctx, l, "key", Live{Recording: r, Run: run})
+	}()
+	t.Cleanup(func() { cancel(); <-done })
+	return l.Addr().String()
+}
+
+func TestServe_RunsLinesFromItsOwnPageOnly(t *testing.T) {
+	address := serve(t, recording.New(recording.Cluster{}))
+	for _, test := range []struct {
+		host, origin string
+		status       int
+	}{
+		{address, "http://" + address, http.StatusOK},
+		{"localhost:8080", "http://localhost:8080", http.StatusOK}, // forwarded ports
+		{"127.0.0.1:8080", "http://127.0.0.1:8080", http.StatusOK},
+		{"[::1]:8080", "http://[::1]:8080", http.StatusOK},
+		{"localhost", "http://localhost", http.StatusOK},
+		{"[::1]", "http://[::1]", http.StatusOK},
+		{"localhost:8080", "http://localhost:3000", http.StatusForbidden},
+		{"localhost.example.com:8080", "http://localhost.example.com:8080", http.StatusForbidden},
+		{address, "https://example.com", http.StatusForbidden},
+		{address, "null", http.StatusForbidden},
+		{"example.com", "http://example.com", http.StatusForbidden},
+	} {
+		q, err := http.NewRequest(http.MethodPost, "http://"+address+"/key/run", strings.NewReader(`"status"`))
+		require.NoError(t, err)
+		q.Host = test.host
+		q.Header.Set("Origin", test.origin)
+		response, err := http.DefaultClient.Do(q)
+		require.NoError(t, err)
+		body, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		require.Equal(t, test.status, response.StatusCode, "%+v", test)
+		require.Equal(t, test.status == http.StatusOK, string(body) == `"ran status"`+"\n", "%+v", test)
+	}
+}
+
+func TestServe_NeedsKey(t *testing.T) {
+	address := serve(t, recording.New(recording.Cluster{}))
+	for _, path := range []string{"/", "/events", "/old/", "/old/events"} {
+		response, err := http.Get("http://" + address + path)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		require.Equal(t, http.StatusNotFound, response.StatusCode, path)
+	}
+}
+
+func TestServe_StreamsOldAndNewEvents(t *testing.T) {
+	r := recording.New(recording.Cluster{Title: "test"})
+	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+serve(t, r)+"/key/events", nil)
+	require.NoError(t, err)
+	response, err := http.DefaultClient.Do(q)
+	require.NoError(t, err)
+	defer response.Body.Close()
+	lines := bufio.NewScanner(response.Body)
+	next := func() (events []recording.Event) {
+		for lines.Scan() {
+			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+				require.NoError(t, json.Unmarshal([]byte(data), &events))
+				return events
+			}
+		}
+		require.FailNow(t, "the stream has ended", lines.Err())
+		return nil
+	}
+	require.Equal(t, "test", next()[0].Cluster.Title)
+	r.Add(recording.Event{Command: &recording.Command{Line: "new"}})
+	for events := next(); events[0].Command == nil; events = next() { // only the time has passed
+	}
+}

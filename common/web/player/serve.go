@@ -1,0 +1,126 @@
+package player
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/web/recording"
+)
+
+const (
+	// maxLine is the longest line that the page can send, in bytes of JSON.
+	maxLine = 1 << 20
+
+	// batchPause lets events gather before they are sent, and maxBatch is how many are sent at once.
+	batchPause = 100 * time.Millisecond
+	maxBatch   = 1000
+
+	// idlePause is how long a browser hears nothing when nothing happens.
+	idlePause = 250 * time.Millisecond
+
+	// headerTimeout bounds the wait for a request, and sendTimeout a write to a browser that doesn't read.
+	headerTimeout = 10 * time.Second
+	sendTimeout   = 30 * time.Second
+)
+
+// A Live cluster is one that still runs.
+type Live struct {
+	Recording *recording.Recording
+
+	// Run runs a line that the page sends, and returns the answer.
+	Run func(ctx context.Context, line string) string
+}
+
+// Serve shows a cluster at /KEY/ until ctx ends. It closes the listener.
+//
+// The key keeps out other users of this machine, who can connect too. Requests from pages of other origins, or with
+// a foreign host name, are refused, because any page on the web can make a browser send them.
+func Serve(ctx context.Context, l net.Listener, key string, cluster Live) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /"+key+"/{$}", servePage)
+	mux.HandleFunc("GET /"+key+"/events", cluster.serveEvents)
+	mux.HandleFunc("POST /"+key+"/run", cluster.serveRun)
+	mux.HandleFunc("GET /", serveHint)
+
+	server := &http.Server{
+		Handler:           onlyLocalHosts(http.NewCrossOriginProtection().Handler(mux)),
+		ReadHeaderTimeout: headerTimeout,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+	}
+	stop := context.AfterFunc(ctx, func() { server.Close() })
+	defer stop()
+	server.Serve(l)
+}
+
+// onlyLocalHosts refuses requests unless the browser has asked for its own machine. Any port will do, because it may
+// be forwarded to ours.
+func onlyLocalHosts(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		asked := url.URL{Host: strings.ToLower(q.Host)}
+		switch asked.Hostname() {
+		case "localhost", "127.0.0.1", "::1":
+			next.ServeHTTP(w, q)
+		default:
+			http.Error(w, "open this page at localhost; from another machine, forward its port", http.StatusForbidden)
+		}
+	})
+}
+
+func servePage(w http.ResponseWriter, _ *http.Request) {
+	w.Write(labPage(noEvents))
+}
+
+// serveHint responds to a browser that has the port, but not the key.
+func serveHint(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "open the whole address that the lab has printed; it ends in a new key each time", http.StatusNotFound)
+}
+
+func (c Live) serveRun(w http.ResponseWriter, q *http.Request) {
+	var line string
+	if err := json.NewDecoder(http.MaxBytesReader(w, q.Body, maxLine)).Decode(&line); err != nil {
+		http.Error(w, "want a line as a JSON string: "+err.Error(), http.StatusBadRequest)
+		return
+	}
+	json.NewEncoder(w).Encode(c.Run(q.Context(), line))
+}
+
+// serveEvents sends all events from the beginning, and then new ones.
+func (c Live) serveEvents(w http.ResponseWriter, q *http.Request) {
+	w.Header().Set("Content-Type", "text/event-stream")
+
+	events, next, changed := c.Recording.Since(0)
+	for {
+		if err := send(w, events); err != nil {
+			return
+		}
+
+		select {
+		case <-changed:
+			time.Sleep(batchPause)
+			events, next, changed = c.Recording.Since(next)
+		case <-time.After(idlePause): // the browser's clock follows the events
+			events = recording.Encoded{fmt.Appendf(nil, `{"at":%v}`, c.Recording.Now())}
+		case <-q.Context().Done():
+			return
+		}
+	}
+}
+
+// send writes server-sent events, with a JSON array of our events in each.
+func send(w http.ResponseWriter, events recording.Encoded) error {
+	control := http.NewResponseController(w)
+	for batch := range slices.Chunk(events, maxBatch) {
+		control.SetWriteDeadline(time.Now().Add(sendTimeout))
+		if _, err := fmt.Fprintf(w, "data: %s\n\n", batch.Array()); err != nil {
+			return err
+		}
+	}
+	return control.Flush()
+}
