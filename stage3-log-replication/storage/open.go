@@ -2,28 +2,12 @@ package storage
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"math"
 	"path/filepath"
-	"regexp"
-
-	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage3-log-replication/raft"
 )
-
-// advice says what to do with a node that has lost data. It must not come back without what it has acknowledged.
-const advice = "run the cluster without this node, because an empty directory or an old copy isn't safe either"
-
-// damaged returns the error for a file in a state that no crash explains.
-func damaged(path, format string, args ...any) error {
-	return fmt.Errorf("%s: %s, so acknowledged data may be lost; %s", path, fmt.Sprintf(format, args...), advice)
-}
 
 // Open locks a node's directory and returns what was saved there. It creates the directory if its parent exists.
 //
@@ -31,7 +15,8 @@ func damaged(path, format string, args ...any) error {
 // a loss that looks like a crash or a first start: damage to the last record or the newline before it, a log that was
 // cut short, or an empty directory.
 func Open(sys files.System, dir, cluster, node string) (*WAL, raft.HardState, []raft.Entry, error) {
-	w := &WAL{sys: sys, dir: dir, header: header{logVersion, cluster, node}}
+	owner := header{Version: logVersion, Cluster: cluster, Node: node}
+	w := &WAL{sys: sys, dir: dir, header: owner}
 	saved, err := w.open()
 	if err != nil {
 		w.Close()
@@ -52,6 +37,7 @@ func (w *WAL) open() (record, error) {
 	if err := w.prepareDirectory(); err != nil {
 		return record{}, err
 	}
+
 	log, err := readLog(w.sys, filepath.Join(w.dir, logName))
 	if err != nil {
 		return record{}, err
@@ -59,6 +45,7 @@ func (w *WAL) open() (record, error) {
 	if err := w.checkOwner(log); err != nil {
 		return record{}, err
 	}
+
 	saved := record{HardState: new(raft.HardState)}
 	if err := saved.addAll(log); err != nil {
 		return record{}, err
@@ -75,9 +62,13 @@ func (w *WAL) prepareDirectory() (err error) {
 	if w.lock, err = w.sys.Lock(w.dir); err != nil {
 		return err
 	}
+
 	used, err := exists(w.sys, filepath.Join(w.dir, logName))
-	if err != nil || used {
+	if err != nil {
 		return err
+	}
+	if used {
+		return nil
 	}
 	return w.create()
 }
@@ -91,127 +82,12 @@ func (w *WAL) create() error {
 	return w.createFile(filepath.Join(w.dir, logName), encodeLine(w.header))
 }
 
-// createFile creates a file of which a crash leaves all or nothing.
-func (w *WAL) createFile(path string, text []byte) error {
-	temporary := filepath.Join(w.dir, newLogName)
-	if err := writeFile(w.sys, temporary, text); err != nil {
-		return err
-	}
-	return w.sys.Rename(temporary, path)
-}
-
-// A parsedLog is a log file, split into its parts.
-type parsedLog struct {
-	header
-	path  string
-	lines [][]byte // the header and the intact records
-	end   int64    // of those lines
-	torn  bool     // an incomplete record follows them
-}
-
-// readLog reads a log file. It returns an error if more than the last record is damaged.
-func readLog(sys files.System, path string) (log parsedLog, err error) {
-	text, err := readAll(sys, path)
-	if err != nil {
-		return log, err
-	}
-	text = append(bytes.TrimRight(text, "\n"), '\n') // drops the unused part
-	log.path = path
-	if log.header, err = parseHeader(path, text); err != nil {
-		return log, err
-	}
-
-	for line := range bytes.Lines(text) {
-		if _, ok := decodeLine(line); !ok {
-			log.torn = true
-			break
-		}
-		log.lines = append(log.lines, line)
-		log.end += int64(len(line))
-	}
-	if hasSecondRecord(text[log.end:]) {
-		return log, damaged(path, "damaged at byte %d, before the last record", log.end)
-	}
-	return log, nil
-}
-
-// recordBoundary matches a single newline between written bytes.
-var recordBoundary = regexp.MustCompile(`[^\n\x00]\n[^\n\x00]`)
-
-// hasSecondRecord reports whether another record follows the damaged one with which text begins. No crash explains
-// that, because each record is synced before the next is written.
-//
-// Counting lines wouldn't do. A crash can leave any sector of a record unwritten, full of newlines or zeros, so one
-// torn record can look like many lines.
-func hasSecondRecord(text []byte) bool {
-	for line := range bytes.Lines(text) {
-		if _, ok := decodeLine(line); ok {
-			return true
-		}
-	}
-	return recordBoundary.Match(text)
-}
-
-// parseHeader decodes the first line of a file and checks its version.
-func parseHeader(path string, file []byte) (h header, err error) {
-	text, ok := decodeLine(firstLine(file))
-	if !ok || json.Unmarshal(text, &h) != nil {
-		return h, damaged(path, "its header is damaged")
-	}
-	if h.Version != logVersion {
-		return h, fmt.Errorf("%s: it has format %d, and this program reads format %d; "+
-			"use the program that wrote it, or another -data directory", path, h.Version, logVersion)
-	}
-	return h, nil
-}
-
 // checkOwner returns an error if the log is another node's.
 func (w *WAL) checkOwner(log parsedLog) error {
 	if log.header != w.header {
 		return fmt.Errorf("%s: it belongs to node %s of cluster %s, not to %s of %s; "+
 			"use the -id and -cluster that it was made with, or another -data directory",
 			log.path, log.Node, log.Cluster, w.header.Node, w.header.Cluster)
-	}
-	return nil
-}
-
-// addAll merges a file's records into the ones before.
-func (saved *record) addAll(log parsedLog) error {
-	offset := len(log.lines[0])
-	for _, line := range log.lines[1:] {
-		if err := saved.add(line[len(noChecksum):]); err != nil {
-			return damaged(log.path, "record at byte %d: %v", offset, err)
-		}
-		offset += len(line)
-	}
-	return nil
-}
-
-// add merges the next record into the ones before. It returns an error if no node could have saved it.
-func (saved *record) add(text []byte) error {
-	var next record
-	if err := jsonv2.Unmarshal(text, &next); err != nil {
-		return err
-	}
-	if next.HardState != nil {
-		if next.Term < saved.Term {
-			return fmt.Errorf("term %d after term %d", next.Term, saved.Term)
-		}
-		saved.HardState = next.HardState
-	}
-	for _, e := range next.Entries { // each replaces the entry with its index, and all that follow it
-		kept := saved.Entries
-		for len(kept) > 0 && kept[len(kept)-1].Index >= e.Index {
-			kept = kept[:len(kept)-1]
-		}
-		last := raft.Entry{Term: 1}
-		if n := len(kept); n > 0 {
-			last = kept[n-1]
-		}
-		if e.Index != last.Index+1 || e.Term < last.Term || e.Term > saved.Term {
-			return fmt.Errorf("entry %v after %v in term %d", e, last, saved.Term)
-		}
-		saved.Entries = append(kept, e)
 	}
 	return nil
 }
@@ -241,27 +117,3 @@ func (w *WAL) resume(log parsedLog) (err error) {
 	w.end = log.end - int64(len(w.line))
 	return w.write()
 }
-
-func exists(sys files.System, path string) (bool, error) {
-	f, err := sys.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	return true, f.Close()
-}
-
-// readAll returns what's in a file that must exist.
-func readAll(sys files.System, path string) ([]byte, error) {
-	f, err := sys.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
-	return text, errors.Join(err, f.Close())
-}
-
-// firstLine returns the first line of text with its newline, or nothing if there's no newline.
-func firstLine(text []byte) []byte { return text[:bytes.IndexByte(text, '\n')+1] }

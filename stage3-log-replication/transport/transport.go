@@ -6,129 +6,59 @@
 package transport
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
-	"time"
-
-	"raftworkbook/stage3-log-replication/api"
 )
-
-const (
-	maxLine          = 2 << 20          // bytes in a line, including the newline
-	maxQueued        = 8 << 20          // bytes that wait to be sent on a connection
-	maxQueuedLines   = 4096             // lines that wait to be sent on a connection
-	maxLinks         = 128              // connections at once
-	handshakeTimeout = 3 * time.Second  // for dialing and the handshake
-	pingInterval     = 2 * time.Second  // between the empty lines that show that a connection works
-	silenceTimeout   = 10 * time.Second // a connection on which nothing arrives for so long is closed
-
-	// The pause before the next attempt to dial a peer doubles from minPause to maxPause. Up to half of it is
-	// subtracted at random, so that nodes don't dial in step.
-	minPause = 20 * time.Millisecond
-	maxPause = time.Second
-)
-
-// protocol is the version of the protocol between nodes.
-const protocol = 1
-
-// A Handshake is the first line on a connection. It comes from the node that dialed.
-type Handshake struct {
-	Protocol int    `json:"protocol"`
-	Cluster  string `json:"cluster"`
-	From     string `json:"from"`
-	To       string `json:"to"`
-}
-
-// A handshakeReply accepts the connection unless it has an Error. A client on the wrong port understands the Error too.
-type handshakeReply struct {
-	Protocol int        `json:"protocol"`
-	Error    *api.Error `json:"error,omitempty"`
-}
 
 // A Transport holds a node's connections to its peers. It's safe for concurrent use.
 type Transport struct {
-	self    Handshake // without To
+	self    string // this node's ID
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
 	deliver func(from string, line []byte) error
 	log     func(format string, args ...any)
+
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	lastRejection atomic.Value // why a peer rejected this node
 
-	mu    sync.Mutex
-	peers map[string]string // addresses by id
-	links []*link           // those that this node dialed, then the others, oldest first
-}
-
-// A link is a connection to another node, whichever of the two dialed.
-type link struct {
-	net.Conn
-	lines  *api.LineReader
-	id     string // empty until the handshake is complete; guarded by Transport.mu
-	queue  chan []byte
-	queued atomic.Int64 // bytes in queue
-	ended  chan struct{}
-}
-
-func newLink(conn net.Conn) *link {
-	l := &link{Conn: conn, lines: api.NewLineReader(conn), queue: make(chan []byte, maxQueuedLines), ended: make(chan struct{})}
-	l.lines.Limit = maxLine
-	return l
+	mu      sync.Mutex
+	cluster string
+	peers   map[string]string // addresses by ID
+	// links has the connections that this node dialed, and then the others, oldest first.
+	links []*link
 }
 
 // New returns the transport of node self and starts to dial its peers, whose addresses are given by id.
 //
 // deliver receives the lines from peers, without their newlines and valid until it returns. Each connection calls it
 // from a goroutine of its own. Its errors are logged, once for each connection.
-func New(cluster, self string, peers map[string]string, dial func(ctx context.Context, addr string) (net.Conn, error),
-	deliver func(from string, line []byte) error, log func(format string, args ...any)) *Transport {
-	t := &Transport{self: Handshake{Protocol: protocol, Cluster: cluster, From: self}, peers: peers, dial: dial, deliver: deliver, log: log}
+func New(
+	cluster string,
+	self string,
+	peers map[string]string,
+	dial func(ctx context.Context, addr string) (net.Conn, error),
+	deliver func(from string, line []byte) error,
+	log func(format string, args ...any),
+) *Transport {
+	t := &Transport{
+		cluster: cluster,
+		self:    self,
+		peers:   peers,
+		dial:    dial,
+		deliver: deliver,
+		log:     log,
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+
 	for id, addr := range peers {
 		t.running.Go(func() { t.dialLoop(t.ctx, id, addr) })
 	}
 	return t
-}
-
-// Serve accepts connections from peers until Close, which also closes l.
-func (t *Transport) Serve(l net.Listener) {
-	t.mu.Lock()
-	if t.ctx.Err() != nil {
-		t.mu.Unlock()
-		l.Close()
-		return
-	}
-	t.running.Add(1)
-	t.mu.Unlock()
-	defer t.running.Done()
-	defer context.AfterFunc(t.ctx, func() { l.Close() })()
-	api.Accept(l, t.startLink)
-}
-
-// startLink starts the handshake on a connection from another node. If there are too many connections, the oldest one
-// that isn't a peer's is closed: so clients that connect and stay silent can't keep peers out.
-func (t *Transport) startLink(conn net.Conn) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.links) >= maxLinks { // more if this node has dialed since
-		i := max(0, slices.IndexFunc(t.links, func(l *link) bool { return !t.isPeer(l.id) }))
-		t.links[i].Close()
-		t.links = slices.Delete(t.links, i, i+1)
-	}
-	l := newLink(conn)
-	t.links = append(t.links, l)
-	t.running.Go(func() { t.answerHandshake(l) })
 }
 
 // Close closes all connections, and returns when all goroutines have ended.
@@ -148,20 +78,25 @@ func (t *Transport) Send(to string, line []byte) {
 	if l == nil {
 		return
 	}
-	if l.queued.Add(int64(len(line))) <= maxQueued {
+
+	size := int64(len(line))
+	queued := l.queued.Add(size)
+	if queued <= maxQueued {
 		select {
 		case l.queue <- line:
 			return
 		default:
 		}
 	}
-	l.queued.Add(-int64(len(line)))
+	l.queued.Add(-size) // the line is dropped
 }
 
 // Connected returns the number of peers that are connected.
-func (t *Transport) Connected() (n int) {
+func (t *Transport) Connected() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	n := 0
 	for id := range t.peers {
 		if t.find(id) != nil {
 			n++
@@ -172,8 +107,10 @@ func (t *Transport) Connected() (n int) {
 
 // find returns the link for messages to a node, or nil. The caller holds mu.
 func (t *Transport) find(id string) *link {
-	if i := slices.IndexFunc(t.links, func(l *link) bool { return l.id == id }); i >= 0 {
-		return t.links[i]
+	for _, l := range t.links {
+		if l.id == id {
+			return l
+		}
 	}
 	return nil
 }
@@ -184,170 +121,11 @@ func (t *Transport) isPeer(id string) bool {
 	return ok
 }
 
-// dialLoop keeps up a connection to a peer until ctx ends. It logs one error of each outage: at once if an operator
-// must do something, and else after a while, because the peer may just be restarting. A connection that lasts no longer
-// than maxPause doesn't end the outage: it may have been closed for a reason that stays. If several peers reject this
-// node for the same reason, it logs that once.
-func (t *Transport) dialLoop(ctx context.Context, id, addr string) {
-	pause, lost, logged := minPause, time.Now(), false
-	for ctx.Err() == nil {
-		begin := time.Now()
-		err := t.connect(ctx, id, addr)
-		why, rejected := errors.AsType[rejection](err)
-		switch {
-		case err == nil && time.Since(begin) > maxPause:
-			pause, lost, logged = minPause, time.Now(), false
-			t.lastRejection.Store(rejection(""))
-		case rejected && t.lastRejection.Swap(why) == why: // one line is enough for a mistake that affects several peers
-		case err != nil && !logged && (rejected || time.Since(lost) > silenceTimeout):
-			t.log("can't connect to %s at %s: %v", id, addr, err)
-			logged = true
-		}
-		select {
-		case <-time.After(pause/2 + rand.N(pause/2)):
-		case <-ctx.Done():
-		}
-		pause = min(2*pause, maxPause)
-	}
-}
-
-// A rejection is why two nodes can't talk until an operator does something.
-type rejection string
-
-func (r rejection) Error() string { return string(r) }
-
-// connect dials a peer and exchanges lines with it until the connection ends. It returns an error if it never got that
-// far.
-func (t *Transport) connect(ctx context.Context, id, addr string) error {
-	dialing, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	conn, err := t.dial(dialing, addr)
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("%w; check that it runs and has this address for nodes", err)
-	}
-	if err != nil {
-		return err
-	}
-	l := newLink(conn)
-	defer t.remove(l)
-	defer context.AfterFunc(ctx, func() { l.Close() })()
-	l.SetDeadline(time.Now().Add(handshakeTimeout))
-	h := t.self
-	h.To = id
-	if err := json.NewEncoder(l).Encode(h); err != nil {
-		return err
-	}
-	line, err := l.lines.Next()
-	if err != nil {
-		return err
-	}
-	var reply handshakeReply
-	if json.Unmarshal(line, &reply) != nil || reply.Error != nil && reply.Protocol == 0 {
-		return rejection("it isn't a node, or this is the address of " + id + " for clients; correct the address")
-	}
-	if reply.Error != nil {
-		return rejection(reply.Error.Message)
-	}
-	t.mu.Lock()
-	l.id = id
-	t.links = slices.Insert(t.links, 0, l)
-	t.mu.Unlock()
-	t.readLoop(l)
-	return nil
-}
-
-// answerHandshake answers the handshake on a connection from another node, and exchanges lines until the connection
-// ends. The other node logs why it's rejected, so this one doesn't.
-func (t *Transport) answerHandshake(l *link) {
-	defer t.remove(l)
-	defer context.AfterFunc(t.ctx, func() { l.Close() })()
-	l.SetDeadline(time.Now().Add(handshakeTimeout))
-	line, err := l.lines.Next()
-	if err != nil {
-		return
-	}
-	var h Handshake
-	json.Unmarshal(line, &h) // checkHandshake rejects what's missing
-	reply := handshakeReply{Protocol: protocol, Error: t.checkHandshake(h)}
-	if json.NewEncoder(l).Encode(reply) != nil || reply.Error != nil {
-		return
-	}
-	t.mu.Lock()
-	l.id = h.From
-	t.mu.Unlock()
-	t.readLoop(l)
-}
-
-// checkHandshake returns why a handshake is rejected, or nil.
-func (t *Transport) checkHandshake(h Handshake) *api.Error {
-	switch {
-	case h.Protocol == 0:
-		return api.Errorf(api.BadRequest, "%s has this address for nodes; clients must use the other one", t.self.From)
-	case h.Protocol != protocol:
-		return api.Errorf(api.BadRequest, "%.40q has version %d of the protocol, and its peer has %d; run the same release on all nodes",
-			h.From, h.Protocol, protocol)
-	case h.Cluster != t.self.Cluster:
-		return api.Errorf(api.BadRequest, "%.40q and its peer belong to different clusters; check the flags of both", h.From)
-	case h.To != t.self.From:
-		return api.Errorf(api.BadRequest, "this is the address of %s, not of %.40q; correct it", t.self.From, h.To)
-	case t.peers[h.From] == "":
-		return api.Errorf(api.BadRequest, "%.40q isn't among the members that its peer knows; start all nodes with the same members", h.From)
-	}
-	return nil
-}
-
 // remove closes a connection and forgets it.
 func (t *Transport) remove(l *link) {
 	l.Close()
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.links = slices.DeleteFunc(t.links, func(other *link) bool { return other == l })
-}
-
-// readLoop delivers what arrives until the connection ends. Meanwhile, writeLoop sends.
-func (t *Transport) readLoop(l *link) {
-	t.running.Go(l.writeLoop)
-	defer close(l.ended)
-	for logged := false; ; {
-		if !l.lines.Ready() {
-			l.SetReadDeadline(time.Now().Add(silenceTimeout))
-		}
-		line, err := l.lines.Next()
-		if err != nil {
-			return
-		}
-		if len(line) == 0 { // a ping
-			continue
-		}
-		if err := t.deliver(l.id, line); err != nil && !logged {
-			t.log("dropped a message from %s: %v", l.id, err)
-			logged = true
-		}
-	}
-}
-
-// writeLoop sends what's queued until the connection ends.
-func (l *link) writeLoop() {
-	defer l.Close()
-	ping := time.NewTicker(pingInterval)
-	defer ping.Stop()
-	out := bufio.NewWriterSize(api.DeadlineWriter{Conn: l}, 64<<10)
-	for {
-		var err error
-		select {
-		case line := <-l.queue:
-			l.queued.Add(-int64(len(line)))
-			_, err = out.Write(line)
-			if err == nil && len(l.queue) > 0 {
-				continue
-			}
-		case <-ping.C:
-			err = out.WriteByte('\n')
-		case <-l.ended:
-			return
-		}
-		if err != nil || out.Flush() != nil {
-			return
-		}
-	}
 }

@@ -3,26 +3,21 @@ package storage
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"strconv"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-const (
-	logName    = "raft.log"
-	newLogName = "raft.log.new"
-	// logVersion is the version of the file format. Every stage has its own, because it saves more than the one before.
-	logVersion = 6
-	// The file grows by this many bytes at a time. The unused part is newlines. Most writes don't change the file's
-	// size then, which makes their fsync cheaper.
-	growBy = 64 << 10
-)
+const logName = "raft.log"
+
+// The file grows by this many bytes at a time. The unused part is newlines. Most writes don't change the file's size
+// then, which makes their fsync cheaper.
+const growBy = 64 << 10
+
+var newlines = bytes.Repeat([]byte("\n"), growBy)
 
 // A WAL (write-ahead log) keeps the persistent state of Figure 2 on disk. A node may only act on its state, for example
 // reply to a message, once Save has returned.
@@ -50,43 +45,18 @@ type WAL struct {
 	repairs []string // what Open has repaired
 }
 
-// A header says which node a file belongs to.
-type header struct {
-	Version int    `json:"version"`
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"`
-}
-
-// A record is what one Save writes. Merged, all records are the saved state.
-type record struct {
-	*raft.HardState
-	Entries []raft.Entry `json:"entries,omitempty"`
-}
-
-// writeFile creates and syncs a file. Rename it afterwards: a file that is written under its final name is incomplete
-// after a crash.
-func writeFile(sys files.System, path string, text []byte) error {
-	f, err := sys.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(text, 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		sys.Remove(path) // the disk may be full
-	}
-	return err
-}
-
-// Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync, no
-// one knows which part of the file is on disk.
+// Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync,
+// it's unknown which part of the file is on disk.
 func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
-	if w.err == nil && (hard != nil || len(entries) > 0) {
-		w.line = addChecksum(appendRecord(append(w.line[:0], noChecksum...), hard, entries))
-		w.err = w.write()
+	if w.err != nil {
+		return w.err
 	}
+	if hard == nil && len(entries) == 0 {
+		return nil
+	}
+
+	w.line = addChecksum(appendRecord(append(w.line[:0], noChecksum...), hard, entries))
+	w.err = w.write()
 	return w.err
 }
 
@@ -95,11 +65,13 @@ func (w *WAL) Err() error { return w.err }
 
 // write writes w.line at w.end and syncs the file, which grows by growBy. It fails if the file has lost its name.
 func (w *WAL) write() error {
-	end, text := w.end+int64(len(w.line)), w.line
+	text := w.line
+	end := w.end + int64(len(text))
 	if end > w.size {
-		w.size = (end + growBy - 1) / growBy * growBy
+		w.size = (end + growBy - 1) / growBy * growBy // rounds up
 		text = append(text, newlines[:w.size-end]...)
 	}
+
 	if _, err := w.file.WriteAt(text, w.end); err != nil {
 		return err
 	}
@@ -107,6 +79,7 @@ func (w *WAL) write() error {
 	if err := w.file.Sync(); err != nil {
 		return err
 	}
+
 	// A deleted file still takes writes, but they're gone once the node stops.
 	if err := w.file.CheckName(); err != nil {
 		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
@@ -117,69 +90,12 @@ func (w *WAL) write() error {
 
 // Close closes the log and unlocks the directory.
 func (w *WAL) Close() error {
-	var errs []error
-	for _, c := range []io.Closer{w.file, w.lock} {
-		if c != nil {
-			errs = append(errs, c.Close())
-		}
+	var err error
+	if w.file != nil {
+		err = w.file.Close()
 	}
-	return errors.Join(errs...)
-}
-
-// appendRecord appends a record as JSON. It copies commands as they are, which must be JSON without newlines. That's
-// ten times as fast as json.Marshal.
-func appendRecord(line []byte, hard *raft.HardState, entries []raft.Entry) []byte {
-	line = append(line, '{')
-	if hard != nil {
-		text, err := json.Marshal(hard)
-		if err != nil {
-			panic(err)
-		}
-		line = append(append(line, text[1:len(text)-1]...), ',') // without its braces
+	if w.lock != nil {
+		err = errors.Join(err, w.lock.Close())
 	}
-	line = append(line, `"entries":[`...)
-	for i, e := range entries {
-		if i > 0 {
-			line = append(line, ',')
-		}
-		line = strconv.AppendUint(append(line, `{"index":`...), uint64(e.Index), 10)
-		line = strconv.AppendUint(append(line, `,"term":`...), uint64(e.Term), 10)
-		if len(e.Command) > 0 {
-			line = append(append(line, `,"command":`...), e.Command...)
-		}
-		line = append(line, '}')
-	}
-	return append(line, "]}\n"...)
-}
-
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	newlines   = bytes.Repeat([]byte("\n"), growBy)
-)
-
-// noChecksum reserves the space for a line's checksum.
-const noChecksum = "00000000 "
-
-// checksum returns the CRC-32C of text in hexadecimal.
-func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
-
-// encodeLine returns v as a line with a checksum.
-func encodeLine(v any) []byte {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return addChecksum(fmt.Appendf(nil, "%s%s\n", noChecksum, text))
-}
-
-// addChecksum fills in the checksum of a line that starts with noChecksum.
-func addChecksum(line []byte) []byte {
-	copy(line, checksum(line[len(noChecksum):]))
-	return line
-}
-
-// decodeLine returns the text after the checksum, and whether the checksum is right.
-func decodeLine(line []byte) (text []byte, ok bool) {
-	sum, text, ok := bytes.Cut(line, []byte(" "))
-	return text, ok && string(sum) == checksum(text)
+	return err
 }

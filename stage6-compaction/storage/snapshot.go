@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -17,13 +16,6 @@ const (
 	receivedName = "snapshot.received" // the leader sent it
 )
 
-// A State is what a node finds on disk when it starts.
-type State struct {
-	HardState raft.HardState
-	Snapshot  raft.Snapshot
-	Entries   []raft.Entry
-}
-
 // A snapshotHeader is the first line of a snapshot file. The state machine's data follows.
 type snapshotHeader struct {
 	header
@@ -32,6 +24,15 @@ type snapshotHeader struct {
 	Size              int        `json:"size"` // of the data, in bytes
 	Checksum          string     `json:"sum"`  // of the data
 }
+
+// NeedsSnapshot reports whether the log has grown by more than limit bytes since the last snapshot, and by more than
+// the size of that snapshot. So snapshots at most double the number of bytes written (D§5.1.2).
+func (w *WAL) NeedsSnapshot(limit int64) bool {
+	return w.end-w.snapshotEnd > max(limit, w.snapshotSize)
+}
+
+// Size returns how many bytes of the log's last file are in use.
+func (w *WAL) Size() int64 { return w.end }
 
 // WriteSnapshot writes a snapshot that this node took to disk. It doesn't touch the log, so other goroutines may call
 // it while the node saves entries, and after an error (a full disk, for example) the node can go on and try again
@@ -45,6 +46,7 @@ func (w *WAL) UseSnapshot(s raft.Snapshot) error {
 	if err := w.replaceSnapshot(takenName, s); err != nil {
 		return err
 	}
+
 	if s.LastIncludedIndex >= w.previousIndex {
 		if err := w.startFile(s.LastIncludedIndex); err != nil {
 			return err
@@ -84,6 +86,7 @@ func (w *WAL) replaceSnapshot(name string, s raft.Snapshot) error {
 	if w.err != nil {
 		return w.err
 	}
+
 	if err := w.sys.Rename(filepath.Join(w.dir, name), filepath.Join(w.dir, snapshotName)); err != nil {
 		return err
 	}
@@ -98,50 +101,12 @@ func (w *WAL) dropEntries(snapshot raft.Index) error {
 	return w.err
 }
 
-// startFile continues the log in a new file, which replaces the older of the two. While it writes the new file, an
-// error leaves the log as it is. Later errors are permanent.
-func (w *WAL) startFile(snapshot raft.Index) error {
-	text := encodeLine(logHeader{
-		header:         w.header,
-		Number:         w.number + 1,
-		PreviousSize:   w.end,
-		NeededSnapshot: snapshot,
-		HardState:      w.hardState,
-	})
-	temporary := filepath.Join(w.dir, newLogName)
-	if err := writeFile(w.sys, temporary, text); err != nil {
-		return err
-	}
-
-	w.number++
-	w.end = int64(len(text))
-	w.size = w.end
-	w.previousIndex = w.lastIndex
-	w.err = w.switchFile(temporary, w.path(w.number))
-	return w.err
+// A State is what a node finds on disk when it starts.
+type State struct {
+	HardState raft.HardState
+	Snapshot  raft.Snapshot
+	Entries   []raft.Entry
 }
-
-// switchFile renames a file, and makes it the one to which Save appends.
-func (w *WAL) switchFile(from, to string) (err error) {
-	if err := w.sys.Rename(from, to); err != nil {
-		return err
-	}
-	if err := w.sys.SyncDir(w.dir); err != nil {
-		return err
-	}
-	w.file.Close()
-	w.file, err = w.sys.Open(to)
-	return err
-}
-
-// NeedsSnapshot reports whether the log has grown by more than limit bytes since the last snapshot, and by more than
-// the size of that snapshot. So snapshots at most double the number of bytes written (D§5.1.2).
-func (w *WAL) NeedsSnapshot(limit int64) bool {
-	return w.end-w.snapshotEnd > max(limit, w.snapshotSize)
-}
-
-// Size returns how many bytes of the log's last file are in use.
-func (w *WAL) Size() int64 { return w.end }
 
 // loadSnapshot combines the log with the snapshot. It returns an error if something is missing between them.
 func (w *WAL) loadSnapshot(saved record) (State, error) {
@@ -161,6 +126,7 @@ func (w *WAL) loadSnapshot(saved record) (State, error) {
 	if s.LastIncludedTerm > saved.Term { // a node saves the term first
 		return State{}, damaged(path, "it has term %d, which is missing from the log", s.LastIncludedTerm)
 	}
+
 	return State{HardState: *saved.HardState, Snapshot: s, Entries: retainedEntries(saved.Entries, s)}, nil
 }
 
@@ -174,16 +140,16 @@ func (w *WAL) readSnapshot(path string) (s raft.Snapshot, err error) {
 	if err != nil {
 		return s, err
 	}
-	first := firstLine(text)
-	data := text[len(first):]
 
 	var h snapshotHeader
-	if line, ok := decodeLine(first); !ok || json.Unmarshal(line, &h) != nil {
-		return s, damaged(path, "its header is damaged")
+	if err := decodeHeader(path, text, &h); err != nil {
+		return s, err
 	}
 	if h.header != w.header {
 		return s, damaged(path, "it doesn't belong to the log beside it")
 	}
+
+	data := text[len(firstLine(text)):]
 	if h.Size != len(data) || h.Checksum != checksum(data) {
 		return s, damaged(path, "damaged")
 	}
@@ -218,6 +184,7 @@ func (w *WAL) finishInstall(saved record, state State) error {
 	if !replacesLog || recorded {
 		return nil
 	}
+
 	w.noteRepair(w.path(w.number), "finished installing the snapshot up to entry %d", last)
 	return w.dropEntries(last)
 }

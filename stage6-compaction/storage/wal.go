@@ -3,32 +3,19 @@ package storage
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"path/filepath"
-	"slices"
-	"strconv"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// logNames are the names of the log's files with even and with odd numbers. The first records go to file 1.
-var logNames = [2]string{"raft2.log", "raft.log"}
+// The file grows by this many bytes at a time. The unused part is newlines. Most writes don't change the file's size
+// then, which makes their fsync cheaper.
+const growBy = 64 << 10
 
-const (
-	newLogName = "raft.log.new"
-	// logVersion is the version of the file format. Every stage has its own, because it saves more than the one before.
-	logVersion = 11
-	// maxUnsynced is how many bytes of a long file are written before an fsync.
-	maxUnsynced = 16 << 20
-	// The file grows by this many bytes at a time. The unused part is newlines. Most writes don't change the file's
-	// size then, which makes their fsync cheaper.
-	growBy = 64 << 10
-)
+var newlines = bytes.Repeat([]byte("\n"), growBy)
 
 // A WAL (write-ahead log) keeps the persistent state of Figure 2 on disk. A node may only act on its state, for example
 // reply to a message, once Save has returned.
@@ -66,83 +53,20 @@ type WAL struct {
 	snapshotSize  int64
 }
 
-// A header says which node a file belongs to.
-type header struct {
-	Version int    `json:"version"`
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"`
-}
-
-// A logHeader is the first line of a log file. It says what came before the file.
-type logHeader struct {
-	header
-	Number         uint64     `json:"file"`               // one more than that of the previous file
-	PreviousSize   int64      `json:"previous_size"`      // of that file, without the unused part
-	NeededSnapshot raft.Index `json:"snapshot,omitempty"` // the last index of the snapshot with which this file began
-
-	// The rest repeats what earlier files have saved, because they get replaced.
-	raft.HardState
-}
-
-// A record is what one Save writes. Merged, all records are the saved state.
-type record struct {
-	*raft.HardState
-	// NeededSnapshot says that a snapshot up to this index, from the leader, replaces all earlier entries.
-	NeededSnapshot raft.Index   `json:"snapshot,omitempty"`
-	Entries        []raft.Entry `json:"entries,omitempty"`
-}
-
-// path returns the path of the log file with this number.
-func (w *WAL) path(number uint64) string { return filepath.Join(w.dir, logNames[number%2]) }
-
-// writeFile creates and syncs a file. Rename it afterwards: a file that is written under its final name is incomplete
-// after a crash.
-func writeFile(sys files.System, path string, text []byte) error {
-	f, err := sys.Create(path)
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(writeInPieces(f, text), f.Close()); err != nil {
-		sys.Remove(path) // the disk may be full
-	}
-	return err
-}
-
-// writeInPieces writes text to an empty file and syncs it. A snapshot can be long. With one fsync for all of it, the
-// log's own fsync could wait so long that heartbeats are late.
-func writeInPieces(f files.File, text []byte) error {
-	offset := int64(0)
-	for piece := range slices.Chunk(text, maxUnsynced) {
-		if _, err := f.WriteAt(piece, offset); err != nil {
-			return err
-		}
-		if err := f.Sync(); err != nil {
-			return err
-		}
-		offset += int64(len(piece))
-	}
-	return nil
-}
-
-// Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync, no
-// one knows which part of the file is on disk.
+// Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync,
+// it's unknown which part of the file is on disk.
 func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
-	if w.err == nil && (hard != nil || len(entries) > 0) {
-		w.line = addChecksum(appendRecord(append(w.line[:0], noChecksum...), hard, entries))
-		w.err = w.write()
-		w.remember(hard, entries)
+	if w.err != nil {
+		return w.err
 	}
-	return w.err
-}
+	if hard == nil && len(entries) == 0 {
+		return nil
+	}
 
-// remember keeps what startFile must know about a record.
-func (w *WAL) remember(hard *raft.HardState, entries []raft.Entry) {
-	if hard != nil {
-		w.hardState = *hard
-	}
-	if len(entries) > 0 {
-		w.lastIndex = entries[len(entries)-1].Index
-	}
+	w.line = addChecksum(appendRecord(append(w.line[:0], noChecksum...), hard, entries))
+	w.err = w.write()
+	w.remember(hard, entries)
+	return w.err
 }
 
 // Err returns the first error of a write to the log. Once there is one, the node must stop.
@@ -150,11 +74,13 @@ func (w *WAL) Err() error { return w.err }
 
 // write writes w.line at w.end and syncs the file, which grows by growBy. It fails if the file has lost its name.
 func (w *WAL) write() error {
-	end, text := w.end+int64(len(w.line)), w.line
+	text := w.line
+	end := w.end + int64(len(text))
 	if end > w.size {
-		w.size = (end + growBy - 1) / growBy * growBy
+		w.size = (end + growBy - 1) / growBy * growBy // rounds up
 		text = append(text, newlines[:w.size-end]...)
 	}
+
 	if _, err := w.file.WriteAt(text, w.end); err != nil {
 		return err
 	}
@@ -162,6 +88,7 @@ func (w *WAL) write() error {
 	if err := w.file.Sync(); err != nil {
 		return err
 	}
+
 	// A deleted file still takes writes, but they're gone once the node stops.
 	if err := w.file.CheckName(); err != nil {
 		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
@@ -172,69 +99,12 @@ func (w *WAL) write() error {
 
 // Close closes the log and unlocks the directory.
 func (w *WAL) Close() error {
-	var errs []error
-	for _, c := range []io.Closer{w.file, w.lock} {
-		if c != nil {
-			errs = append(errs, c.Close())
-		}
+	var err error
+	if w.file != nil {
+		err = w.file.Close()
 	}
-	return errors.Join(errs...)
-}
-
-// appendRecord appends a record as JSON. It copies commands as they are, which must be JSON without newlines. That's
-// ten times as fast as json.Marshal.
-func appendRecord(line []byte, hard *raft.HardState, entries []raft.Entry) []byte {
-	line = append(line, '{')
-	if hard != nil {
-		text, err := json.Marshal(hard)
-		if err != nil {
-			panic(err)
-		}
-		line = append(append(line, text[1:len(text)-1]...), ',') // without its braces
+	if w.lock != nil {
+		err = errors.Join(err, w.lock.Close())
 	}
-	line = append(line, `"entries":[`...)
-	for i, e := range entries {
-		if i > 0 {
-			line = append(line, ',')
-		}
-		line = strconv.AppendUint(append(line, `{"index":`...), uint64(e.Index), 10)
-		line = strconv.AppendUint(append(line, `,"term":`...), uint64(e.Term), 10)
-		if len(e.Command) > 0 {
-			line = append(append(line, `,"command":`...), e.Command...)
-		}
-		line = append(line, '}')
-	}
-	return append(line, "]}\n"...)
-}
-
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	newlines   = bytes.Repeat([]byte("\n"), growBy)
-)
-
-// noChecksum reserves the space for a line's checksum.
-const noChecksum = "00000000 "
-
-// checksum returns the CRC-32C of text in hexadecimal.
-func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
-
-// encodeLine returns v as a line with a checksum.
-func encodeLine(v any) []byte {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return addChecksum(fmt.Appendf(nil, "%s%s\n", noChecksum, text))
-}
-
-// addChecksum fills in the checksum of a line that starts with noChecksum.
-func addChecksum(line []byte) []byte {
-	copy(line, checksum(line[len(noChecksum):]))
-	return line
-}
-
-// decodeLine returns the text after the checksum, and whether the checksum is right.
-func decodeLine(line []byte) (text []byte, ok bool) {
-	sum, text, ok := bytes.Cut(line, []byte(" "))
-	return text, ok && string(sum) == checksum(text)
+	return err
 }

@@ -1,0 +1,95 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// The pause before the next attempt to dial a peer doubles from minPause to maxPause. Up to half of it is subtracted at
+// random, so that nodes don't dial in step.
+const (
+	minPause = 20 * time.Millisecond
+	maxPause = time.Second
+)
+
+// An outage is a time without a lasting connection to a peer.
+type outage struct {
+	began  time.Time
+	pause  time.Duration // before the next attempt
+	logged bool
+}
+
+func newOutage() *outage { return &outage{began: time.Now(), pause: minPause} }
+
+// dialLoop keeps up a connection to a peer until ctx ends.
+func (t *Transport) dialLoop(ctx context.Context, id, addr string) {
+	o := newOutage()
+	for ctx.Err() == nil {
+		dialed := time.Now()
+		err := t.connect(ctx, id, addr)
+		if err != nil {
+			t.logOutage(o, id, addr, err)
+		} else if time.Since(dialed) > maxPause { // a shorter connection may have ended for a reason that stays
+			o = newOutage()
+			t.lastRejection.Store(rejection(""))
+		}
+
+		select {
+		case <-time.After(o.pause/2 + rand.N(o.pause/2)):
+		case <-ctx.Done():
+		}
+		o.pause = min(2*o.pause, maxPause)
+	}
+}
+
+// logOutage logs one error of each outage: a rejection at once, and any other error after a while.
+func (t *Transport) logOutage(o *outage, id, addr string, err error) {
+	if why, rejected := errors.AsType[rejection](err); rejected {
+		previous := t.lastRejection.Swap(why)
+		if why == previous {
+			return // one line is enough for a mistake that affects several peers
+		}
+	} else if time.Since(o.began) <= silenceTimeout {
+		return // the peer may just be restarting
+	}
+
+	if !o.logged {
+		t.log("can't connect to %s at %s: %v", id, addr, err)
+		o.logged = true
+	}
+}
+
+// connect dials a peer and exchanges lines with it until the connection ends. It returns an error if it never got that
+// far.
+func (t *Transport) connect(ctx context.Context, id, addr string) error {
+	dialing, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	conn, err := t.dial(dialing, addr)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return fmt.Errorf("%w; check that it runs and has this address for nodes", err)
+	}
+	if err != nil {
+		return err
+	}
+
+	l := newLink(conn)
+	defer t.remove(l)
+	stop := context.AfterFunc(ctx, func() { l.Close() })
+	defer stop()
+
+	if err := t.sendHandshake(l, id); err != nil {
+		return err
+	}
+	t.mu.Lock()
+	l.id = id
+	t.links = slices.Insert(t.links, 0, l)
+	t.mu.Unlock()
+
+	t.readLoop(l)
+	return nil
+}

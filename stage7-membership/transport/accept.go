@@ -1,0 +1,70 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"slices"
+
+	"raftworkbook/stage7-membership/api"
+)
+
+// maxLinks is the number of connections from which on a node closes one for each that it accepts.
+const maxLinks = 128
+
+// Serve accepts connections from peers until Close, which also closes l.
+func (t *Transport) Serve(l net.Listener) {
+	t.mu.Lock()
+	if t.ctx.Err() != nil {
+		t.mu.Unlock()
+		l.Close()
+		return
+	}
+	t.running.Add(1)
+	t.mu.Unlock()
+	defer t.running.Done()
+
+	stop := context.AfterFunc(t.ctx, func() { l.Close() })
+	defer stop()
+	api.Accept(l, t.startLink)
+}
+
+// startLink starts to serve a connection from another node.
+func (t *Transport) startLink(conn net.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if len(t.links) >= maxLinks {
+		t.evictLink()
+	}
+	l := newLink(conn)
+	t.links = append(t.links, l)
+	t.running.Go(func() { t.serveLink(l) })
+}
+
+// evictLink closes the oldest connection that isn't a peer's. So clients that connect and stay silent can't keep peers
+// out. The caller holds mu.
+func (t *Transport) evictLink() {
+	i := slices.IndexFunc(t.links, func(l *link) bool { return !t.isPeer(l.id) })
+	if i < 0 {
+		i = 0 // all belong to peers
+	}
+	t.links[i].Close()
+	t.links = slices.Delete(t.links, i, i+1)
+}
+
+// serveLink exchanges lines with a node that has dialed, until the connection ends.
+func (t *Transport) serveLink(l *link) {
+	defer t.remove(l)
+	stop := context.AfterFunc(t.ctx, func() { l.Close() })
+	defer stop()
+
+	id, err := t.answerHandshake(l)
+	if err != nil {
+		return // the node that dialed logs why
+	}
+	t.mu.Lock()
+	l.id = id
+	t.mu.Unlock()
+
+	t.readLoop(l)
+}

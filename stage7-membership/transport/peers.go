@@ -1,0 +1,66 @@
+package transport
+
+import (
+	"context"
+	"slices"
+
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// A peer is a member of the cluster that this node dials.
+type peer struct {
+	addr   string
+	cancel context.CancelFunc // ends the dialing, and the connection that came of it
+}
+
+// SetPeers makes this node dial the given members of a cluster, and no others. It may be in the list. Connections from
+// other nodes stay open: one of the two may not have the latest configuration yet.
+func (t *Transport) SetPeers(cluster string, members []raft.Member) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil {
+		return
+	}
+	t.cluster = cluster
+
+	for id, p := range t.peers {
+		stays := slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == id && m.Peer == p.addr })
+		if !stays {
+			p.cancel()
+			delete(t.peers, id)
+		}
+	}
+
+	for _, m := range members {
+		if m.ID != t.self && !t.isPeer(m.ID) {
+			t.addPeer(m)
+		}
+	}
+}
+
+// addPeer starts to dial a member. The caller holds mu.
+func (t *Transport) addPeer(m raft.Member) {
+	ctx, cancel := context.WithCancel(t.ctx)
+	t.peers[m.ID] = peer{addr: m.Peer, cancel: cancel}
+	for _, addr := range t.addresses(m) {
+		t.running.Go(func() { t.dialLoop(ctx, m.ID, addr) })
+	}
+}
+
+// addresses returns where to look for a member.
+func (t *Transport) addresses(m raft.Member) []string {
+	for _, moved := range t.moved {
+		if moved.ID == api.Name(m.ID) && moved.Peer != m.Peer {
+			return []string{m.Peer, moved.Peer}
+		}
+	}
+	return []string{m.Peer}
+}
+
+// Disconnected reports whether a node is a peer that isn't connected.
+func (t *Transport) Disconnected(id string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.isPeer(id) && t.find(id) == nil
+}
