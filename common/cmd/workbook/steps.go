@@ -2,35 +2,43 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"io"
 
+	"raftworkbook/common/internal/carry"
 	"raftworkbook/common/internal/diff"
+	"raftworkbook/common/internal/lint"
 	"raftworkbook/common/internal/stages"
 )
 
 type diffCommand struct {
-	From  string `default:"-1"`
-	To    string `default:"-1"`
-	Tests bool
-	File  string
+	Stage string `help:"Show the step that leads to this stage."`
+	From  string `help:"The earlier stage."`
+	To    string `help:"The later stage."`
+	Part  string `help:"Show only the part with this number."`
+	File  string `help:"Show only this file or directory, such as raft/log.go."`
+	Tests bool   `help:"Show the tests too."`
 }
 
-func (c diffCommand) Run(ctx context.Context, w stages.Workbook) error {
-	return diff.Run(ctx, w.Root, "diff", "-from", c.From, "-to", c.To, "-file", c.File, fmt.Sprint("-tests=", c.Tests))
+func (c diffCommand) Run(w stages.Workbook, out io.Writer) error {
+	return diff.Show(w, out, diff.Options(c))
 }
 
 type carryCommand struct {
-	From string `required:""`
-	File string `required:""`
-	Base string `default:"HEAD"`
+	From string `required:"" help:"The stage with the change."`
+	File string `required:"" help:"The changed file, such as server/conn.go."`
+	Base string `default:"HEAD" help:"The Git revision before the change."`
 }
 
-func (c carryCommand) Run(ctx context.Context, w stages.Workbook) error {
-	return diff.Run(ctx, w.Root, "carry", "-from", c.From, "-file", c.File, "-base", c.Base)
+func (c carryCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+	from, err := w.Stage(c.From)
+	if err != nil {
+		return err
+	}
+	return carry.Run(ctx, w, out, from, c.File, c.Base)
 }
 
 type checkCommand struct{}
 
-func (checkCommand) Run(ctx context.Context, w stages.Workbook) error {
-	return diff.Run(ctx, w.Root, "check")
+func (checkCommand) Run(w stages.Workbook, out io.Writer) error {
+	return lint.Run(w, out)
 }

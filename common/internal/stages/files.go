@@ -55,7 +55,7 @@ func List(dir, suffix string) ([]string, error) {
 
 	var files []string
 	for _, entry := range entries {
-		if entry.IsDir() || leftover.MatchString(entry.Name()) {
+		if entry.IsDir() || IsLeftover(entry.Name()) {
 			continue
 		}
 		if strings.HasSuffix(entry.Name(), suffix) {
@@ -74,7 +74,7 @@ func ReadTree(dir string) (map[string][]byte, error) {
 			return err
 		}
 
-		ignored := leftover.MatchString(entry.Name())
+		ignored := IsLeftover(entry.Name())
 		if ignored && entry.IsDir() {
 			return fs.SkipDir
 		}
@@ -95,7 +95,11 @@ func ReadTree(dir string) (map[string][]byte, error) {
 	return files, err
 }
 
-// leftover matches the names of files and directories that aren't part of the workbook.
+// IsLeftover reports whether a file or directory of this name isn't part of the workbook.
+func IsLeftover(name string) bool {
+	return leftover.MatchString(name)
+}
+
 var leftover = regexp.MustCompile(strings.Join([]string{
 	`^[._]`,                          // Go ignores these too; they include Emacs's locks and macOS's ._ files
 	`^#|~$|\.(bak|swo|swp|tmp)$`,     // editors

@@ -1,0 +1,172 @@
+package diff
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// Options are those of "make diff", as the reader has typed them. Each may be empty.
+type Options struct {
+	Stage    string // short for the step that leads to this stage
+	From, To string
+	Part     string // counts from 1
+	File     string // a file or directory inside the stage
+	Tests    bool
+}
+
+// Show prints a step, or without options a table of all steps. In a terminal, it uses colors and the reader's pager.
+// If an option is wrong, the error says what's valid.
+func Show(w stages.Workbook, out io.Writer, o Options) error {
+	p := &printer{color: hasColor(out)}
+
+	var err error
+	if o == (Options{}) {
+		err = showAll(p, w)
+	} else {
+		err = showStep(p, w, o)
+	}
+	if err != nil {
+		return err
+	}
+	return page(out, p.String())
+}
+
+func showAll(p *printer, w stages.Workbook) error {
+	var steps []Step
+	for i, to := range w.Stages[1:] {
+		step, err := Read(w, w.Stages[i], to, func(string) bool { return false })
+		if err != nil {
+			return err
+		}
+		steps = append(steps, step)
+	}
+
+	p.table(steps)
+	return nil
+}
+
+func showStep(p *printer, w stages.Workbook, o Options) error {
+	from, to, err := o.ends(w)
+	if err != nil {
+		return err
+	}
+	if o.File != "" {
+		o.File = strings.TrimPrefix(path.Clean(o.File), to.Name+"/")
+	}
+	step, err := Read(w, from, to, o.wantsExtra)
+	if err != nil {
+		return err
+	}
+
+	if o.Part != "" {
+		if err := step.keepPart(o.Part); err != nil {
+			return err
+		}
+	}
+	if o.File != "" {
+		if err := step.keepFile(o.File); err != nil {
+			return err
+		}
+	}
+
+	if o.Part == "" && o.File == "" {
+		p.contents(step)
+	}
+	p.parts(step)
+	return nil
+}
+
+// ends returns the two stages to compare.
+func (o Options) ends(w stages.Workbook) (from, to stages.Stage, err error) {
+	if o.Stage != "" {
+		if o.From != "" || o.To != "" {
+			return from, to, errors.New("give either STAGE, or FROM and TO")
+		}
+		return stepTo(w, o.Stage)
+	}
+	if o.From == "" || o.To == "" {
+		return from, to, errors.New("say which step, as in STAGE=5 or FROM=4 TO=5")
+	}
+
+	from, err = w.Stage(o.From)
+	if err != nil {
+		return from, to, err
+	}
+	to, err = w.Stage(o.To)
+	if err != nil {
+		return from, to, err
+	}
+	if from.Number >= to.Number {
+		return from, to, errors.New("FROM must be an earlier stage than TO, as in FROM=4 TO=5")
+	}
+	return from, to, nil
+}
+
+// stepTo returns a stage and the one before it.
+func stepTo(w stages.Workbook, number string) (from, to stages.Stage, err error) {
+	for i, s := range w.Stages[1:] {
+		if strconv.Itoa(s.Number) == number {
+			return w.Stages[i], s, nil
+		}
+	}
+	return from, to, fmt.Errorf("no step leads to stage %q; choose one of: %s", number, stages.Numbers(w.Stages[1:]))
+}
+
+// wantsExtra reports whether to show a file that isn't code.
+func (o Options) wantsExtra(file string) bool {
+	if file == o.File {
+		return true
+	}
+	return o.Tests && strings.HasSuffix(file, "_test.go")
+}
+
+// keepPart empties all parts but one.
+func (s *Step) keepPart(number string) error {
+	n, err := strconv.Atoi(number)
+	exists := 1 <= n && n <= len(s.Parts)
+	if err != nil || !exists {
+		return fmt.Errorf("there is no part %q; this step has parts 1 to %d", number, len(s.Parts))
+	}
+
+	for i := range s.Parts {
+		if i+1 != n {
+			s.Parts[i].Files = nil
+		}
+	}
+	return nil
+}
+
+// keepFile drops the changes outside of one file or directory.
+func (s *Step) keepFile(name string) error {
+	changed := s.paths()
+	for i, part := range s.Parts {
+		s.Parts[i].Files = slices.DeleteFunc(part.Files, func(f File) bool {
+			return f.Path != name && !strings.HasPrefix(f.Path, name+"/")
+		})
+	}
+
+	if len(s.paths()) == 0 {
+		return fmt.Errorf("%q has no changes here; choose one of: %s", name, strings.Join(changed, " "))
+	}
+	return nil
+}
+
+// paths returns the files of all parts, sorted.
+func (s *Step) paths() []string {
+	var paths []string
+	for _, part := range s.Parts {
+		for _, file := range part.Files {
+			paths = append(paths, file.Path)
+		}
+	}
+
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}

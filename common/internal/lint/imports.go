@@ -1,0 +1,143 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// mapPage describes common. Its table of imports is what we check, so the page can't get out of date.
+const mapPage = "common/README.md"
+
+// importProblems reports packages that aren't on the map, and imports and goroutines that don't belong where they are.
+func importProblems(w stages.Workbook) ([]string, error) {
+	files, err := stages.ReadTree(w.Root)
+	if err != nil {
+		return nil, err
+	}
+	page := string(files[mapPage])
+	allowed := parseRules(page)
+
+	var problems []string
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !strings.HasSuffix(name, ".go") || strings.Contains(name, "/testdata/") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, files[name], parser.SkipObjectResolution)
+		if err != nil {
+			return nil, err
+		}
+
+		dir, inCommon := strings.CutPrefix(path.Dir(name), "common/")
+		if inCommon && !strings.Contains(page, "]("+dir+")") {
+			problems = append(problems, fmt.Sprintf("%s has no link to %s; say there what it's for", mapPage, dir))
+		}
+		for _, spec := range file.Imports {
+			if why := allowed.objection(name, strings.Trim(spec.Path.Value, `"`)); why != "" {
+				problems = append(problems, fmt.Sprintf("%s imports %s: %s", name, spec.Path.Value, why))
+			}
+		}
+		if isCore(name) && startsGoroutine(file) {
+			problems = append(problems, name+" starts a goroutine: the algorithm must not")
+		}
+	}
+
+	slices.Sort(problems)
+	return slices.Compact(problems), nil
+}
+
+// rules say what the code in a directory may import, beside the standard library and its own directory.
+// Names are as shortName returns them, and include all that is below them.
+type rules map[string][]string
+
+// anyModule allows all imports from outside the workbook.
+const anyModule = "*"
+
+var (
+	ruleRow  = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|(.*)\\|$")
+	codeSpan = regexp.MustCompile("`([^`]+)`")
+	stageDir = regexp.MustCompile(`^stage\d-[^/]+`)
+
+	// Import paths of other modules begin with a host name.
+	foreign = regexp.MustCompile(`^[^/]+\.`)
+
+	// pure are the packages that the algorithm may import.
+	pure = strings.Fields(`bytes cmp encoding/binary encoding/json errors fmt iter maps math math/bits slices sort
+		strconv strings unicode/utf8`)
+)
+
+// parseRules reads rows such as "| `lab` | `node`, `web/player` |".
+func parseRules(page string) rules {
+	r := rules{}
+	for _, row := range ruleRow.FindAllStringSubmatch(page, -1) {
+		dir := row[1]
+		r[dir] = []string{dir}
+		for _, span := range codeSpan.FindAllStringSubmatch(row[2], -1) {
+			r[dir] = append(r[dir], span[1])
+		}
+	}
+	return r
+}
+
+// objection says why a file, given by its path from the root, may not import a package. It returns "" if it may.
+func (r rules) objection(file, imported string) string {
+	target, ours := strings.CutPrefix(imported, stages.Module+"/")
+	fromStage := stageDir.FindString(file)
+	toStage := stageDir.FindString(target)
+	betweenStages := fromStage != "" && toStage != ""
+
+	switch {
+	case betweenStages && fromStage != toStage:
+		return "no stage imports another"
+	case stages.IsTest(file):
+		return ""
+	case isCore(file) && !slices.Contains(pure, imported):
+		return "the algorithm has no time, network, files, randomness or locks"
+	case !ours && !foreign.MatchString(imported):
+		return "" // the standard library
+	}
+
+	for _, name := range r.of(shortName(path.Dir(file))) {
+		if name == anyModule && !ours {
+			return ""
+		}
+		if strings.HasPrefix(shortName(target)+"/", name+"/") {
+			return ""
+		}
+	}
+	return "the table in " + mapPage + " doesn't allow that"
+}
+
+// of returns the rule of a directory, or of the nearest one above it.
+func (r rules) of(dir string) []string {
+	for dir != "." && r[dir] == nil {
+		dir = path.Dir(dir)
+	}
+	return r[dir]
+}
+
+// shortName returns "lab/wire" for common/lab/wire, and "stageN/kv" for any stage's kv.
+func shortName(dir string) string {
+	return stageDir.ReplaceAllString(strings.TrimPrefix(dir, "common/"), "stageN")
+}
+
+func isCore(file string) bool {
+	return shortName(path.Dir(file)) == "stageN/raft" && !stages.IsTest(file)
+}
+
+func startsGoroutine(file *ast.File) bool {
+	for node := range ast.Preorder(file) {
+		if _, ok := node.(*ast.GoStmt); ok {
+			return true
+		}
+	}
+	return false
+}
