@@ -1,9 +1,27 @@
 package raft
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 )
+
+// An Index is the index of a log entry. The first is 1, and 0 means "before the first entry".
+type Index uint64
+
+// An Entry is a log entry.
+type Entry struct {
+	Index Index `json:"index"`
+	// Term is the term of the leader that created the entry.
+	Term Term `json:"term"`
+	// Command is what Propose was given. It's empty in the first entry of each term, the no-op.
+	Command json.RawMessage `json:"command,omitempty"`
+}
+
+// follows reports whether e can come right after prev in a log: indices have no gaps, and terms never decrease.
+func (e *Entry) follows(prev Entry) bool {
+	return e.Index == prev.Index+1 && e.Term >= prev.Term
+}
 
 // A log holds entries in memory.
 //
@@ -15,26 +33,39 @@ type log struct {
 
 // newLog returns a log with the entries from disk.
 func newLog(entries []Entry) log {
-	for i, e := range entries {
-		if e.Index != Index(i)+1 || i > 0 && e.Term < entries[i-1].Term {
-			panic(fmt.Sprintf("raft: gap in the log: entry %d is %v", i+1, e))
+	var prev Entry // 0@0
+	for _, e := range entries {
+		if !e.follows(prev) {
+			panic(fmt.Sprintf("raft: gap in the log: entry %v follows %v", e, prev))
 		}
+		prev = e
 	}
-	return log{entries: slices.Clone(entries), stable: Index(len(entries))}
+
+	l := log{entries: slices.Clone(entries)}
+	l.stable = l.lastIndex()
+	return l
 }
 
 func (l *log) lastIndex() Index { return Index(len(l.entries)) }
 
+func (l *log) lastTerm() Term {
+	term, _ := l.term(l.lastIndex())
+	return term
+}
+
+// offset returns where the entry at index is in l.entries.
+func (l *log) offset(index Index) int { return int(index - 1) }
+
 // term returns the term of the entry at index.
 // Index 0, before the first entry, has term 0.
 func (l *log) term(index Index) (term Term, ok bool) {
-	switch {
-	case index == 0:
+	if index == 0 {
 		return 0, true
-	case index > l.lastIndex():
+	}
+	if index > l.lastIndex() {
 		return 0, false
 	}
-	return l.entries[index-1].Term, true
+	return l.entries[l.offset(index)].Term, true
 }
 
 // has reports whether the log has an entry with this index and term. If so, it's equal to any other log that has one,
@@ -50,37 +81,46 @@ func (l *log) slice(first, last Index, limit int) []Entry {
 	if first > last {
 		return nil
 	}
-	entries := l.entries[first-1 : last : last]
+
+	entries := l.after(first-1, last)
 	size := 0
 	for i, e := range entries {
-		if size += len(e.Command); size > limit && i > 0 {
-			return entries[:i:i]
+		size += len(e.Command)
+		if size > limit && i > 0 {
+			return slices.Clip(entries[:i])
 		}
 	}
 	return entries
 }
 
 // size returns the bytes of all commands after index.
-func (l *log) size(index Index) (n int) {
-	for _, e := range l.entries[index:] {
-		n += len(e.Command)
+func (l *log) size(index Index) int {
+	size := 0
+	for _, e := range l.after(index, l.lastIndex()) {
+		size += len(e.Command)
 	}
-	return n
+	return size
+}
+
+// after returns the entries from index+1 to last. Appending to the result doesn't change the log.
+func (l *log) after(index, last Index) []Entry {
+	start := l.offset(index + 1)
+	end := l.offset(last + 1)
+	return slices.Clip(l.entries[start:end])
 }
 
 func (l *log) append(entries ...Entry) { l.entries = append(l.entries, entries...) }
 
 // truncate removes the entry at index and all after it.
 func (l *log) truncate(index Index) {
-	l.entries = l.entries[: index-1 : index-1]
+	l.entries = slices.Clip(l.entries[:l.offset(index)])
 	l.stable = min(l.stable, index-1)
 }
 
 // takeUnstable returns the entries that must be saved, once.
 func (l *log) takeUnstable() []Entry {
-	last := l.lastIndex()
-	unstable := l.entries[l.stable:last:last]
-	l.stable = last
+	unstable := l.after(l.stable, l.lastIndex())
+	l.stable = l.lastIndex()
 	return unstable
 }
 

@@ -1,6 +1,6 @@
 package raft
 
-// progress is what a leader knows about one node's log. About its own, it's only matchIndex.
+// progress is what a leader knows about one node's log. It has one for itself too, because it counts in majorities.
 type progress struct {
 	nextIndex  Index // the next entry to send
 	matchIndex Index // the follower's log matches the leader's up to here
@@ -11,24 +11,36 @@ type progress struct {
 	inflight []Index
 }
 
-// replicate returns the entries that followers lack. If a heartbeat is due, followers that get no entries get an
-// empty AppendEntries. Entries don't wait for a heartbeat, and window(p) messages may be unacknowledged.
+// tickHeartbeat makes a heartbeat due every HeartbeatTicks (Figure 2, leaders, rule 1).
+func (r *Raft) tickHeartbeat() {
+	r.heartbeatElapsed++
+	if r.heartbeatElapsed >= r.options.HeartbeatTicks {
+		r.heartbeatElapsed = 0
+		r.heartbeatDue = true
+	}
+}
+
+// replicate returns messages with the entries that followers lack. Entries don't wait for a heartbeat, and window(p)
+// messages may be unacknowledged. If a heartbeat is due, followers that get no entries get an empty AppendEntries.
 func (r *Raft) replicate() (appends []Message) {
 	for _, id := range r.config.nodes {
 		if id == r.options.ID {
 			continue
 		}
+
 		p := r.progress[id]
-		heartbeat := r.heartbeatDue
+
+		needsHeartbeat := r.heartbeatDue
 		for p.nextIndex <= r.log.lastIndex() && len(p.inflight) < r.window(p) {
 			entries := r.log.slice(p.nextIndex, r.log.lastIndex(), r.options.MaxBatch)
 			appends = append(appends, r.newAppend(id, p, entries))
-			heartbeat = false
+			needsHeartbeat = false
 		}
-		if heartbeat {
+		if needsHeartbeat {
 			appends = append(appends, r.newAppend(id, p, nil))
 		}
 	}
+
 	r.heartbeatDue = false
 	return appends
 }
@@ -46,7 +58,13 @@ func (r *Raft) window(p *progress) int {
 func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
 	prev := p.nextIndex - 1
 	prevTerm, _ := r.log.term(prev)
-	a := AppendEntries{prev, prevTerm, entries, r.commitIndex}
+	a := AppendEntries{
+		PrevLogIndex: prev,
+		PrevLogTerm:  prevTerm,
+		Entries:      entries,
+		LeaderCommit: r.commitIndex,
+	}
+
 	if len(entries) > 0 {
 		p.nextIndex = a.last() + 1
 		p.inflight = append(p.inflight, a.last())
@@ -57,8 +75,8 @@ func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
 // handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2. It ignores what no correct
 // leader sends: a message to the leader of the same term, and an entry that conflicts with a committed one.
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
-	// 1. Reject a message from an older term (§5.1). The reply's newer term makes its sender step down. The reply has no
-	// index, because by now the sender may lead the newer term, and must not mistake it for a reply to a new message.
+	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply has
+	// no index, because by now the sender may lead the newer term, and mustn't take it for a reply to a new message.
 	if m.Term < r.currentTerm {
 		r.because("1. (§5.1) term %d is older than %d", m.Term, r.currentTerm)
 		r.send(m.From, Message{AppendEntriesReply: &AppendEntriesReply{}})
@@ -102,18 +120,20 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 	// 5. Advance commitIndex to leaderCommit, but not past the last entry that this message covers: later ones may
 	// still conflict with the leader's.
 	r.commitTo(min(a.LeaderCommit, a.last()))
-	reply.Success, reply.Index = true, a.last()
+
+	reply.Success = true
+	reply.Index = a.last()
 	r.send(m.From, Message{AppendEntriesReply: &reply})
 }
 
-// handleAppendEntriesReply updates nextIndex and matchIndex (Figure 2, leaders, rule 3). It ignores replies from other
-// terms: they're about another leader's messages, or about those of an earlier leadership of this node. It doesn't
-// believe an index beyond its log.
+// handleAppendEntriesReply updates nextIndex and matchIndex (Figure 2, leaders, rule 3). It doesn't believe an index
+// beyond its log.
 func (r *Raft) handleAppendEntriesReply(m Message, reply AppendEntriesReply) {
-	if r.role != Leader || m.Term != r.currentTerm || reply.Index > r.log.lastIndex() {
+	if !r.expectsReply(m) || reply.Index > r.log.lastIndex() {
 		r.because("ignored: not a reply to the leader of term %d", r.currentTerm)
 		return
 	}
+
 	p := r.progress[m.From]
 	if !reply.Success {
 		r.handleRejection(m.From, p, reply)
@@ -122,15 +142,23 @@ func (r *Raft) handleAppendEntriesReply(m Message, reply AppendEntriesReply) {
 	r.updateMatch(m.From, p, reply.Index)
 }
 
+// expectsReply reports whether this node leads the reply's term. Replies from other terms are about another leader's
+// messages, or about those of an earlier leadership of this node.
+func (r *Raft) expectsReply(m Message) bool {
+	return r.role == Leader && m.Term == r.currentTerm
+}
+
 // updateMatch records that a follower's log matches up to index. Replies may arrive out of order, so matchIndex never
 // decreases.
 func (r *Raft) updateMatch(from string, p *progress, index Index) {
 	if index > p.matchIndex {
 		r.because("%s's log matches up to %d", from, index)
+		p.matchIndex = index
 	}
-	p.matchIndex = max(p.matchIndex, index)
 	p.nextIndex = max(p.nextIndex, p.matchIndex+1)
 	p.probing = false
+
+	// The messages up to there are no longer in flight.
 	for len(p.inflight) > 0 && p.inflight[0] <= p.matchIndex {
 		p.inflight = p.inflight[1:]
 	}
@@ -143,25 +171,10 @@ func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesRepl
 		r.because("ignored: a later reply has arrived already")
 		return
 	}
+
 	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
 	p.nextIndex = max(index, p.matchIndex) + 1
-	p.probing, p.inflight = true, nil
+	p.probing = true
+	p.inflight = nil
 	r.because("§5.3: nextIndex of %s is now %d", from, p.nextIndex)
-}
-
-// advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
-// An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
-// of the current term that follows it (§5.4.2).
-func (r *Raft) advanceCommit() {
-	r.progress[r.options.ID].matchIndex = r.log.stable
-	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
-	if index <= r.commitIndex {
-		return
-	}
-	if term, _ := r.log.term(index); term != r.currentTerm {
-		r.because("§5.4.2: a majority has %d@%d, but that's not from term %d", index, term, r.currentTerm)
-		return
-	}
-	r.commitTo(index)
-	r.uncommitted = r.log.size(index)
 }

@@ -1,6 +1,6 @@
 package raft
 
-// Lead makes this node the leader of a new term. It's a manual failover, and takes the place of an election.
+// Lead makes this node the leader of a new term. It's a manual failover: an operator chooses the leader.
 //
 // Term t belongs to one node, so two nodes never lead the same term: of three nodes, n1 leads terms 1, 4, 7 and so on.
 // But nothing checks that this node has all committed entries. If it doesn't, they are lost. So the operator must
@@ -14,6 +14,7 @@ func (r *Raft) Lead() {
 		term++
 	}
 	r.because("manual failover: term %d is the next that belongs to %s", term, r.options.ID)
+
 	r.currentTerm = term
 	r.becomeLeader()
 }

@@ -3,27 +3,32 @@
 //
 // Each node has one [Raft]. Its event loop calls these methods, from one goroutine:
 //
-//	Tick()            at a fixed interval
-//	Step(message)     when a message arrives from another node
-//	Propose(command)  to append a command to the leader's log
-//	Lead()            to make this node the leader
+//	Tick()                  at a fixed interval
+//	Step(message)           when a message arrives from another node
+//	Propose(command)        to append a command to the leader's log
+//	Lead()                  to make this node the leader
 //
 // After one or more of them, it calls [Raft.Ready] until there's nothing left to save, send or apply.
 //
 // These only report something:
 //
-//	Status()          role, term, leader and indices
-//	Entries(after)    a part of the log
-//	AckedRound()      the last round that a majority has acknowledged
+//	Status()                role, term, leader and indices
+//	Entries(after)          a part of the log
+//	AckedRound()            the last round that a majority has acknowledged
 //
-// Names are those of Figure 2 of the Raft paper. Its boxes are here:
+// Names are those of the Raft paper. §5.3 is a section of the paper, and D§6.4 one of Ongaro's dissertation. The boxes
+// of Figure 2 are here:
 //
-//	State                  raft.go: HardState, Raft
-//	AppendEntries RPC      replication.go: handleAppendEntries
-//	Rules for all servers  raft.go: Step; ready.go: Ready
-//	Rules for leaders      replication.go: replicate, handleAppendEntriesReply, advanceCommit
+//	State                   raft.go: HardState, Raft
+//	AppendEntries RPC       replication.go: handleAppendEntries
+//	Rules for all servers   raft.go: Step; ready.go: Ready
+//	Rules for leaders       replication.go: replicate, handleAppendEntriesReply; commit.go: advanceCommit
 //
-// There are no elections yet: an operator chooses the leader (lead.go).
+// The rest has files of its own:
+//
+//	lead.go                 an operator chooses the leader
+//	round.go                the leader learns that it's still the leader
+//	explain.go              text for traces
 package raft
 
 import (
@@ -33,14 +38,11 @@ import (
 	"fmt"
 )
 
-// An Index is the index of a log entry. The first is 1, and 0 means "before the first entry".
-type Index uint64
-
 // A Term has at most one leader (§5.1). The first is 1, and 0 means "before the first term".
 type Term uint64
 
-// maxTermStep is how far one message can raise a node's term. Elections need years for that many terms. Without the
-// limit, one corrupt or forged message could use up all terms, and no election could follow.
+// maxTermStep is how far one message can raise a node's term. A cluster needs years for that many terms. Without the
+// limit, one corrupt or forged message could use up all terms, and no leader could follow.
 // It's no defense against many forged messages. They put one node far ahead, the others follow it step by step, and
 // each step deposes their leader.
 const maxTermStep = 1 << 32
@@ -54,18 +56,6 @@ var ErrNotLeader = errors.New("not the leader")
 // ErrProposalDropped is returned by Propose when Options.MaxUncommitted is reached.
 var ErrProposalDropped = errors.New("too many uncommitted bytes; retry when a majority has caught up")
 
-// An Entry is a log entry.
-type Entry struct {
-	Index Index `json:"index"`
-	// Term is the term of the leader that created the entry.
-	Term Term `json:"term"`
-	// Command is what Propose was given. It's empty in the first entry of each term, the no-op.
-	Command json.RawMessage `json:"command,omitempty"`
-}
-
-// String returns the entry's position: 7@2 is index 7 in term 2.
-func (e Entry) String() string { return fmt.Sprintf("%d@%d", e.Index, e.Term) }
-
 // A Role is a node's role in its current term.
 type Role int
 
@@ -73,8 +63,6 @@ const (
 	Follower Role = iota
 	Leader
 )
-
-func (r Role) String() string { return [...]string{"follower", "leader"}[r] }
 
 // HardState is the persistent state beside the log (Figure 2).
 type HardState struct {
@@ -124,7 +112,7 @@ type Raft struct {
 	role        Role
 	leader      string // of the current term, or None if unknown
 
-	// Volatile state on leaders, reinitialized after election.
+	// Volatile state on leaders, reinitialized by becomeLeader.
 	progress         map[string]*progress // nextIndex and matchIndex of each node
 	heartbeatElapsed int                  // ticks
 	heartbeatDue     bool
@@ -150,6 +138,7 @@ func New(o Options, hard HardState, entries []Entry) *Raft {
 		saved:       hard,
 		log:         newLog(entries),
 	}
+
 	if !r.config.has(o.ID) {
 		panic(fmt.Sprintf("raft: Options.Nodes %q must include this node, %q", o.Nodes, o.ID))
 	}
@@ -161,32 +150,42 @@ func (r *Raft) Tick() {
 	if r.role != Leader {
 		return
 	}
-	r.heartbeatElapsed++
-	if r.heartbeatElapsed >= r.options.HeartbeatTicks {
-		r.heartbeatElapsed, r.heartbeatDue = 0, true
-	}
+
+	r.tickHeartbeat()
 }
 
 // Step handles a message from another node. Messages may be lost, duplicated or reordered. Invalid ones are ignored.
 func (r *Raft) Step(m Message) {
-	if why := m.validate(); why != "" || m.To != r.options.ID || m.From == m.To || !r.config.has(m.From) {
+	if why := m.validate(); why != "" || !r.isFromPeer(m) {
 		r.because("ignored: invalid, or not from another node to this one %s", why)
 		return
 	}
-	if m.Term > r.currentTerm { // all servers, second rule (§5.1)
+
+	// A newer term makes any node a follower (Figure 2, all servers, rule 2).
+	if m.Term > r.currentTerm {
 		r.because("§5.1: term %d is newer than %d", m.Term, r.currentTerm)
-		r.becomeFollower(min(m.Term, r.currentTerm+maxTermStep), None)
-		if m.Term > r.currentTerm {
+		if m.Term-r.currentTerm > maxTermStep {
 			r.because("ignored: one message raises the term by at most %d", maxTermStep)
+			r.becomeFollower(r.currentTerm+maxTermStep, None)
 			return
 		}
+		r.becomeFollower(m.Term, None)
 	}
+
 	switch {
 	case m.AppendEntries != nil:
 		r.handleAppendEntries(m, *m.AppendEntries)
 	case m.AppendEntriesReply != nil:
 		r.handleAppendEntriesReply(m, *m.AppendEntriesReply)
 	}
+}
+
+// isFromPeer reports whether another node has sent a message to this one.
+func (r *Raft) isFromPeer(m Message) bool {
+	if m.To != r.options.ID || m.From == r.options.ID {
+		return false
+	}
+	return r.config.has(m.From)
 }
 
 // Propose appends a command to the leader's log and returns its position. The command is committed once
@@ -200,6 +199,7 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 	if r.uncommitted > 0 && r.uncommitted+len(command) > r.options.MaxUncommitted {
 		return 0, 0, ErrProposalDropped
 	}
+
 	e := r.appendCommand(command)
 	return e.Index, e.Term, nil
 }
@@ -207,7 +207,7 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 // appendCommand appends an entry of the current term to the leader's log. A leader never changes the entries it has
 // (§5.3).
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
-	e := Entry{r.log.lastIndex() + 1, r.currentTerm, command}
+	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)
 	r.uncommitted += len(command)
 	return e
@@ -226,36 +226,24 @@ func (r *Raft) becomeFollower(term Term, leader string) {
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.leader = r.options.ID
+
 	r.progress = map[string]*progress{}
 	for _, id := range r.config.nodes {
 		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, probing: true}
 	}
-	r.heartbeatElapsed, r.heartbeatDue = 0, true
+
+	r.heartbeatElapsed = 0
+	r.heartbeatDue = true
 	r.round = 0
+
 	r.uncommitted = r.log.size(r.commitIndex)
 	r.appendCommand(nil)
 }
 
-// commitTo raises commitIndex. It never lowers it, because messages may arrive late.
-func (r *Raft) commitTo(index Index) {
-	if index > r.commitIndex {
-		r.because("commitIndex rises from %d to %d", r.commitIndex, index)
-		r.commitIndex = index
-	}
-}
-
 // send adds a message to Ready.Messages.
 func (r *Raft) send(to string, m Message) {
-	m.From, m.To, m.Term = r.options.ID, to, r.currentTerm
+	m.From = r.options.ID
+	m.To = to
+	m.Term = r.currentTerm
 	r.messages = append(r.messages, m)
-}
-
-// Explain turns Options.Explain on or off.
-func (r *Raft) Explain(on bool) { r.options.Explain = on }
-
-// because adds a reason to Ready.Because, for traces.
-func (r *Raft) because(format string, args ...any) {
-	if r.options.Explain {
-		r.reasons = append(r.reasons, fmt.Sprintf(format, args...))
-	}
 }

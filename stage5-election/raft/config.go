@@ -7,15 +7,19 @@ type config struct {
 	nodes []string // sorted
 }
 
-func newConfig(nodes []string) config { return config{slices.Sorted(slices.Values(nodes))} }
+func newConfig(nodes []string) config {
+	return config{nodes: slices.Sorted(slices.Values(nodes))}
+}
 
 func (c config) has(id string) bool { return slices.Contains(c.nodes, id) }
 
 // quorumIndex returns the highest index that a majority has reached.
-func (c config) quorumIndex(reached func(id string) Index) (highest Index) {
+func (c config) quorumIndex(reached func(id string) Index) Index {
+	var highest Index
 	for _, id := range c.nodes {
 		index := reached(id)
-		if index > highest && c.hasQuorum(func(id string) bool { return reached(id) >= index }) {
+		hasIndex := func(other string) bool { return reached(other) >= index }
+		if index > highest && c.hasQuorum(hasIndex) {
 			highest = index
 		}
 	}

@@ -12,27 +12,48 @@ type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }
 
-// Campaign starts an election in a new term (Figure 2, candidates, rule 1). Tick does so after an election timeout, and
-// an operator may do so at any time. The node may lose.
-// Campaign has no effect on the leader.
+// tickElection advances the election timer of a node that isn't the leader. After a timeout, the node tries to get
+// elected (§5.2). A candidate asks again at each heartbeat interval, because requests and replies can get lost.
+func (r *Raft) tickElection() {
+	r.electionElapsed++
+	if r.electionElapsed >= r.electionTimeout {
+		r.because("§5.2: no message from a leader for %d ms", r.electionElapsed*tickMillis)
+		r.Campaign()
+		return
+	}
+
+	retryDue := r.electionElapsed%r.options.HeartbeatTicks == 0
+	if r.role != Follower && retryDue {
+		r.requestVotes()
+	}
+}
+
+// Campaign starts an election in a new term at once (Figure 2, candidates, rule 1). An operator may call it at any
+// time. The node may lose. Campaign has no effect on the leader.
 func (r *Raft) Campaign() {
 	if r.role == Leader {
 		return
 	}
+
 	r.becomeCandidate()
 	r.requestVotes()
 }
 
-// requestVotes asks every node that hasn't granted its vote. Tick repeats it at each heartbeat interval, because
-// requests and replies can get lost. It also counts the votes, because in a cluster of one there's none to wait for.
+// requestVotes asks every node that hasn't granted its vote. It also counts the votes, because in a cluster of one
+// there's none to wait for.
 func (r *Raft) requestVotes() {
-	last := r.log.lastIndex()
-	lastTerm, _ := r.log.term(last)
 	for _, id := range r.config.nodes {
-		if !r.votes[id] {
-			r.send(id, Message{RequestVote: &RequestVote{last, lastTerm}})
+		if r.votes[id] {
+			continue
 		}
+
+		request := RequestVote{
+			LastLogIndex: r.log.lastIndex(),
+			LastLogTerm:  r.log.lastTerm(),
+		}
+		r.send(id, Message{RequestVote: &request})
 	}
+
 	r.countVotes()
 }
 
@@ -45,11 +66,14 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 	// 1. Reject a candidate from an older term (§5.1).
 	case m.Term < r.currentTerm:
 		r.because("1. (§5.1) term %d is older than %d", m.Term, r.currentTerm)
-	// 2. Reject it if this node has voted for another one (§5.2), or if the candidate's log is less up-to-date (§5.4.1).
+
+	// 2. Reject it if this node has voted for another one (§5.2), or if the candidate's log is
+	// less up-to-date (§5.4.1).
 	case r.votedFor != None && r.votedFor != m.From:
 		r.because("2. (§5.2) voted for %s in term %d", r.votedFor, r.currentTerm)
 	case !r.log.upToDate(v.LastLogIndex, v.LastLogTerm):
 		r.because("2. (§5.4.1) a log that ends at %d@%d is less up-to-date", v.LastLogIndex, v.LastLogTerm)
+
 	default:
 		granted = true
 		if r.votedFor == None {
@@ -57,24 +81,31 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 			r.resetElectionTimer()
 		}
 	}
-	r.send(m.From, Message{RequestVoteReply: &RequestVoteReply{granted}})
+
+	r.send(m.From, Message{RequestVoteReply: &RequestVoteReply{Granted: granted}})
 }
 
 // handleRequestVoteReply counts a vote. It ignores replies that belong to an earlier election.
 func (r *Raft) handleRequestVoteReply(m Message, reply RequestVoteReply) {
-	if r.role != Candidate || m.Term != r.currentTerm || !reply.Granted {
+	if r.role != Candidate || m.Term != r.currentTerm {
 		return
 	}
-	r.votes[m.From] = true
-	r.countVotes()
+
+	if reply.Granted {
+		r.votes[m.From] = true
+		r.countVotes()
+	}
 }
 
 // countVotes makes a candidate the leader once a majority has voted for it (§5.2).
 func (r *Raft) countVotes() {
-	if r.config.hasQuorum(func(id string) bool { return r.votes[id] }) {
-		r.because("§5.2: a majority votes for %s", r.options.ID)
-		r.becomeLeader()
+	won := r.config.hasQuorum(func(id string) bool { return r.votes[id] })
+	if !won {
+		return
 	}
+
+	r.because("§5.2: a majority votes for %s", r.options.ID)
+	r.becomeLeader()
 }
 
 // resetElectionTimer restarts the election timer. The new timeout is ElectionTicks plus a random number below that, so
@@ -82,6 +113,14 @@ func (r *Raft) countVotes() {
 func (r *Raft) resetElectionTimer() {
 	r.electionElapsed = 0
 	r.electionTimeout = r.options.ElectionTicks + r.options.Random(r.options.ElectionTicks)
+}
+
+// tickQuorum advances the leader's timer, and checks its quorum every ElectionTicks.
+func (r *Raft) tickQuorum() {
+	r.electionElapsed++
+	if r.electionElapsed >= r.options.ElectionTicks {
+		r.checkQuorum()
+	}
 }
 
 // checkQuorum makes a leader step down if no majority has acknowledged anything new since the last check (D§6.2). Its
@@ -94,5 +133,7 @@ func (r *Raft) checkQuorum() {
 		r.becomeFollower(r.currentTerm, None)
 		return
 	}
-	r.electionElapsed, r.checkedRound = 0, acked
+
+	r.checkedRound = acked
+	r.electionElapsed = 0
 }

@@ -3,28 +3,35 @@
 //
 // Each node has one [Raft]. Its event loop calls these methods, from one goroutine:
 //
-//	Tick()            at a fixed interval
-//	Step(message)     when a message arrives from another node
-//	Propose(command)  to append a command to the leader's log
-//	ReadIndex()       to start a linearizable read
-//	Campaign()        to start an election without waiting for a timeout
+//	Tick()                  at a fixed interval
+//	Step(message)           when a message arrives from another node
+//	Propose(command)        to append a command to the leader's log
+//	ReadIndex()             to start a linearizable read
+//	Campaign()              to start an election without waiting for a timeout
 //
 // After one or more of them, it calls [Raft.Ready] until there's nothing left to save, send or apply.
 //
 // These only report something:
 //
-//	Status()          role, term, leader and indices
-//	Entries(after)    a part of the log
-//	AckedRound()      the last round that a majority has acknowledged
+//	Status()                role, term, leader and indices
+//	Entries(after)          a part of the log
+//	AckedRound()            the last round that a majority has acknowledged
 //
-// Names are those of Figure 2 of the Raft paper. Its boxes are here:
+// Names are those of the Raft paper. §5.3 is a section of the paper, and D§6.4 one of Ongaro's dissertation. The boxes
+// of Figure 2 are here:
 //
-//	State                  raft.go: HardState, Raft
-//	AppendEntries RPC      replication.go: handleAppendEntries
-//	RequestVote RPC        election.go: handleRequestVote
-//	Rules for all servers  raft.go: Step; ready.go: Ready
-//	Rules for candidates   election.go: Campaign, countVotes
-//	Rules for leaders      replication.go: replicate, handleAppendEntriesReply, advanceCommit
+//	State                   raft.go: HardState, Raft
+//	AppendEntries RPC       replication.go: handleAppendEntries
+//	RequestVote RPC         election.go: handleRequestVote
+//	Rules for all servers   raft.go: Step; ready.go: Ready
+//	Rules for candidates    election.go: Campaign, countVotes
+//	Rules for leaders       replication.go: replicate, handleAppendEntriesReply; commit.go: advanceCommit
+//
+// The rest has files of its own:
+//
+//	round.go                the leader learns that it's still the leader
+//	read.go                 linearizable reads (§8)
+//	explain.go              text for traces
 package raft
 
 import (
@@ -34,14 +41,11 @@ import (
 	"fmt"
 )
 
-// An Index is the index of a log entry. The first is 1, and 0 means "before the first entry".
-type Index uint64
-
 // A Term has at most one leader (§5.1). The first is 1, and 0 means "before the first term".
 type Term uint64
 
-// maxTermStep is how far one message can raise a node's term. Elections need years for that many terms. Without the
-// limit, one corrupt or forged message could use up all terms, and no election could follow.
+// maxTermStep is how far one message can raise a node's term. A cluster needs years for that many terms. Without the
+// limit, one corrupt or forged message could use up all terms, and no leader could follow.
 // It's no defense against many forged messages. They put one node far ahead, the others follow it step by step, and
 // each step deposes their leader.
 const maxTermStep = 1 << 32
@@ -55,18 +59,6 @@ var ErrNotLeader = errors.New("not the leader")
 // ErrProposalDropped is returned by Propose when Options.MaxUncommitted is reached.
 var ErrProposalDropped = errors.New("too many uncommitted bytes; retry when a majority has caught up")
 
-// An Entry is a log entry.
-type Entry struct {
-	Index Index `json:"index"`
-	// Term is the term of the leader that created the entry.
-	Term Term `json:"term"`
-	// Command is what Propose was given. It's empty in the first entry of each term, the no-op.
-	Command json.RawMessage `json:"command,omitempty"`
-}
-
-// String returns the entry's position: 7@2 is index 7 in term 2.
-func (e Entry) String() string { return fmt.Sprintf("%d@%d", e.Index, e.Term) }
-
 // A Role is a node's role in its current term.
 type Role int
 
@@ -76,8 +68,6 @@ const (
 	Leader
 )
 
-func (r Role) String() string { return [...]string{"follower", "candidate", "leader"}[r] }
-
 // HardState is the persistent state beside the log (Figure 2).
 type HardState struct {
 	// Term is currentTerm.
@@ -85,9 +75,6 @@ type HardState struct {
 	// VotedFor is the candidate that got this node's vote in Term, or None.
 	VotedFor string `json:"voted_for,omitempty"`
 }
-
-// tickMillis is the length of a tick in the workbook's server. Only Ready.Because uses it.
-const tickMillis = 10
 
 // Options configure a node. Zero values stand for the defaults.
 type Options struct {
@@ -141,7 +128,7 @@ type Raft struct {
 	electionTimeout int
 	votes           map[string]bool // on candidates: the nodes that granted their vote
 
-	// Volatile state on leaders, reinitialized after election.
+	// Volatile state on leaders, reinitialized by becomeLeader.
 	progress         map[string]*progress // nextIndex and matchIndex of each node
 	heartbeatElapsed int                  // ticks
 	heartbeatDue     bool
@@ -169,51 +156,47 @@ func New(o Options, hard HardState, entries []Entry) *Raft {
 		saved:       hard,
 		log:         newLog(entries),
 	}
-	if !r.config.has(o.ID) {
-		panic(fmt.Sprintf("raft: Options.Nodes %q must include this node, %q", o.Nodes, o.ID))
-	}
+
 	if o.ID == None || o.Random == nil {
 		panic("raft: Options need an ID and Random, such as rand.IntN")
 	}
 	r.resetElectionTimer()
+
+	if !r.config.has(o.ID) {
+		panic(fmt.Sprintf("raft: Options.Nodes %q must include this node, %q", o.Nodes, o.ID))
+	}
 	return r
 }
 
 // Tick must be called at a fixed interval. All timeouts count ticks.
 func (r *Raft) Tick() {
-	r.electionElapsed++
 	if r.role != Leader {
-		if r.electionElapsed >= r.electionTimeout {
-			r.because("§5.2: no message from a leader for %d ms", r.electionElapsed*tickMillis)
-			r.Campaign()
-		} else if r.role != Follower && r.electionElapsed%r.options.HeartbeatTicks == 0 {
-			r.requestVotes() // again
-		}
+		r.tickElection()
 		return
 	}
-	if r.electionElapsed >= r.options.ElectionTicks {
-		r.checkQuorum()
-	}
-	r.heartbeatElapsed++
-	if r.heartbeatElapsed >= r.options.HeartbeatTicks {
-		r.heartbeatElapsed, r.heartbeatDue = 0, true
-	}
+
+	r.tickHeartbeat()
+	r.tickQuorum()
 }
 
 // Step handles a message from another node. Messages may be lost, duplicated or reordered. Invalid ones are ignored.
 func (r *Raft) Step(m Message) {
-	if why := m.validate(); why != "" || m.To != r.options.ID || m.From == m.To || !r.config.has(m.From) {
+	if why := m.validate(); why != "" || !r.isFromPeer(m) {
 		r.because("ignored: invalid, or not from another node to this one %s", why)
 		return
 	}
-	if m.Term > r.currentTerm { // all servers, second rule (§5.1)
+
+	// A newer term makes any node a follower (Figure 2, all servers, rule 2).
+	if m.Term > r.currentTerm {
 		r.because("§5.1: term %d is newer than %d", m.Term, r.currentTerm)
-		r.becomeFollower(min(m.Term, r.currentTerm+maxTermStep), None)
-		if m.Term > r.currentTerm {
+		if m.Term-r.currentTerm > maxTermStep {
 			r.because("ignored: one message raises the term by at most %d", maxTermStep)
+			r.becomeFollower(r.currentTerm+maxTermStep, None)
 			return
 		}
+		r.becomeFollower(m.Term, None)
 	}
+
 	switch {
 	case m.AppendEntries != nil:
 		r.handleAppendEntries(m, *m.AppendEntries)
@@ -224,6 +207,14 @@ func (r *Raft) Step(m Message) {
 	case m.RequestVoteReply != nil:
 		r.handleRequestVoteReply(m, *m.RequestVoteReply)
 	}
+}
+
+// isFromPeer reports whether another node has sent a message to this one.
+func (r *Raft) isFromPeer(m Message) bool {
+	if m.To != r.options.ID || m.From == r.options.ID {
+		return false
+	}
+	return r.config.has(m.From)
 }
 
 // Propose appends a command to the leader's log and returns its position. The command is committed once
@@ -237,6 +228,7 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 	if r.uncommitted > 0 && r.uncommitted+len(command) > r.options.MaxUncommitted {
 		return 0, 0, ErrProposalDropped
 	}
+
 	e := r.appendCommand(command)
 	return e.Index, e.Term, nil
 }
@@ -244,7 +236,7 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 // appendCommand appends an entry of the current term to the leader's log. A leader never changes the entries it has
 // (§5.3).
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
-	e := Entry{r.log.lastIndex() + 1, r.currentTerm, command}
+	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)
 	r.uncommitted += len(command)
 	return e
@@ -255,11 +247,13 @@ func (r *Raft) appendCommand(command json.RawMessage) Entry {
 // may come from a candidate that can't win (§5.2).
 func (r *Raft) becomeFollower(term Term, leader string) {
 	if term > r.currentTerm {
-		r.currentTerm, r.votedFor = term, None
+		r.currentTerm = term
+		r.votedFor = None
 	}
 	if leader != None || r.role == Leader {
 		r.resetElectionTimer()
 	}
+
 	r.role = Follower
 	r.leader = leader
 	r.progress = nil
@@ -267,8 +261,11 @@ func (r *Raft) becomeFollower(term Term, leader string) {
 
 // becomeCandidate makes this node a candidate in the next term, with its own vote.
 func (r *Raft) becomeCandidate() {
-	r.currentTerm, r.votedFor = r.currentTerm+1, r.options.ID
-	r.role, r.leader = Candidate, None
+	r.currentTerm++
+	r.votedFor = r.options.ID
+
+	r.role = Candidate
+	r.leader = None
 	r.votes = map[string]bool{r.options.ID: true}
 	r.resetElectionTimer()
 }
@@ -278,36 +275,26 @@ func (r *Raft) becomeCandidate() {
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.leader = r.options.ID
+
 	r.progress = map[string]*progress{}
 	for _, id := range r.config.nodes {
 		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, probing: true}
 	}
-	r.heartbeatElapsed, r.heartbeatDue = 0, true
-	r.round, r.checkedRound, r.electionElapsed = 0, 0, 0
+
+	r.heartbeatElapsed = 0
+	r.heartbeatDue = true
+	r.round = 0
+	r.checkedRound = 0
+	r.electionElapsed = 0
+
 	r.uncommitted = r.log.size(r.commitIndex)
 	r.appendCommand(nil)
 }
 
-// commitTo raises commitIndex. It never lowers it, because messages may arrive late.
-func (r *Raft) commitTo(index Index) {
-	if index > r.commitIndex {
-		r.because("commitIndex rises from %d to %d", r.commitIndex, index)
-		r.commitIndex = index
-	}
-}
-
 // send adds a message to Ready.Messages.
 func (r *Raft) send(to string, m Message) {
-	m.From, m.To, m.Term = r.options.ID, to, r.currentTerm
+	m.From = r.options.ID
+	m.To = to
+	m.Term = r.currentTerm
 	r.messages = append(r.messages, m)
-}
-
-// Explain turns Options.Explain on or off.
-func (r *Raft) Explain(on bool) { r.options.Explain = on }
-
-// because adds a reason to Ready.Because, for traces.
-func (r *Raft) because(format string, args ...any) {
-	if r.options.Explain {
-		r.reasons = append(r.reasons, fmt.Sprintf(format, args...))
-	}
 }

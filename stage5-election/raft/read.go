@@ -15,9 +15,10 @@ func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 	if r.role != Leader {
 		return 0, 0, ErrNotLeader
 	}
-	if term, _ := r.log.term(r.commitIndex); term != r.currentTerm {
+	if !r.committedInTerm() {
 		return 0, 0, ErrNotReady
 	}
+
 	r.heartbeatDue = true
 	return r.round + 1, r.commitIndex, nil
 }

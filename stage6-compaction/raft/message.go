@@ -1,9 +1,6 @@
 package raft
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // A Message is a request or reply between two nodes. Exactly one of the pointers is set.
 type Message struct {
@@ -61,81 +58,52 @@ type AppendEntriesReply struct {
 	Round uint64 `json:"round,omitempty"`
 }
 
-// validate returns why no correct node sends this message, or "". Without TLS, anybody can connect and send anything.
+// validate returns why no correct node sends this message, or "". The network can deliver anything.
 func (m *Message) validate() string {
-	bodies := 0
-	for _, there := range []bool{m.AppendEntries != nil, m.AppendEntriesReply != nil, m.RequestVote != nil, m.RequestVoteReply != nil,
-		m.InstallSnapshot != nil, m.InstallSnapshotReply != nil} {
-		if there {
-			bodies++
-		}
+	if n := m.countBodies(); n != 1 {
+		return fmt.Sprintf("(%d bodies)", n)
 	}
-	if bodies != 1 {
-		return fmt.Sprintf("(%d bodies)", bodies)
+	if m.AppendEntries != nil {
+		return m.AppendEntries.validate(m.Term)
 	}
 	if s := m.InstallSnapshot; s != nil && s.LastIncludedTerm > m.Term {
 		return fmt.Sprintf("(a snapshot of term %d in a message of term %d)", s.LastIncludedTerm, m.Term)
 	}
-	if m.AppendEntries == nil {
-		return ""
-	}
-	index, term := m.AppendEntries.PrevLogIndex, m.AppendEntries.PrevLogTerm
-	for _, e := range m.AppendEntries.Entries {
-		if e.Index != index+1 || e.Term < term {
-			return fmt.Sprintf("(%v after %d@%d)", e, index, term)
-		}
-		index, term = e.Index, e.Term
-	}
-	if term > m.Term {
-		return fmt.Sprintf("(an entry of term %d in a message of term %d)", term, m.Term)
-	}
 	return ""
 }
 
-// String describes the message in one line: t2 append prev=3@1 [4@2] commit=3.
-func (m Message) String() string {
-	text := "nothing"
-	if a := m.AppendEntries; a != nil {
-		text = fmt.Sprintf("append prev=%d@%d [%s] commit=%d", a.PrevLogIndex, a.PrevLogTerm, positions(a.Entries), a.LeaderCommit)
+// countBodies returns how many of the message's pointers are set.
+func (m *Message) countBodies() int {
+	bodies := []bool{
+		m.AppendEntries != nil,
+		m.AppendEntriesReply != nil,
+		m.RequestVote != nil,
+		m.RequestVoteReply != nil,
+		m.InstallSnapshot != nil,
+		m.InstallSnapshotReply != nil,
 	}
-	if reply := m.AppendEntriesReply; reply != nil {
-		text = fmt.Sprintf("appended %d", reply.Index)
-		if !reply.Success {
-			text = fmt.Sprintf("rejected prev=%d, hint %d@%d", reply.Index, reply.HintIndex, reply.HintTerm)
+
+	n := 0
+	for _, isSet := range bodies {
+		if isSet {
+			n++
 		}
 	}
-	if v := m.RequestVote; v != nil {
-		text = fmt.Sprintf("asks for a vote, log=%d@%d", v.LastLogIndex, v.LastLogTerm)
-	}
-	if reply := m.RequestVoteReply; reply != nil {
-		text = "does not vote for it"
-		if reply.Granted {
-			text = "votes for it"
-		}
-	}
-	if s := m.InstallSnapshot; s != nil {
-		text = fmt.Sprintf("snapshot %d@%d, %d bytes from %d", s.LastIncludedIndex, s.LastIncludedTerm, len(s.Data), s.Offset)
-		if s.Done {
-			text += ", the last"
-		}
-	}
-	if reply := m.InstallSnapshotReply; reply != nil {
-		text = fmt.Sprintf("has %d bytes of snapshot %d", reply.Offset, reply.LastIncludedIndex)
-		if reply.Done {
-			text = fmt.Sprintf("has all that snapshot %d stands for", reply.LastIncludedIndex)
-		}
-	}
-	return fmt.Sprintf("t%d %s", m.Term, text)
+	return n
 }
 
-// positions lists the entries, or only the first and last if there are many.
-func positions(entries []Entry) string {
-	if n := len(entries); n > 8 {
-		return fmt.Sprintf("%v ... %v", entries[0], entries[n-1])
+// validate returns why the entries can't come from the log of the leader of term, or "".
+func (a *AppendEntries) validate(term Term) string {
+	prev := Entry{Index: a.PrevLogIndex, Term: a.PrevLogTerm}
+	for _, e := range a.Entries {
+		if !e.follows(prev) {
+			return fmt.Sprintf("(%v after %v)", e, prev)
+		}
+		prev = e
 	}
-	var names []string
-	for _, e := range entries {
-		names = append(names, e.String())
+
+	if prev.Term > term {
+		return fmt.Sprintf("(an entry of term %d in a message of term %d)", prev.Term, term)
 	}
-	return strings.Join(names, " ")
+	return ""
 }

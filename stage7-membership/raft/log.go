@@ -1,9 +1,40 @@
 package raft
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 )
+
+// An Index is the index of a log entry. The first is 1, and 0 means "before the first entry".
+type Index uint64
+
+// An Entry is a log entry.
+type Entry struct {
+	Index Index `json:"index"`
+	// Term is the term of the leader that created the entry.
+	Term Term `json:"term"`
+	// Command is what Propose was given. It's empty in the first entry of each term, the no-op.
+	Command json.RawMessage `json:"command,omitempty"`
+	// Config is set in entries that change the members (§6). They have no command.
+	Config *Configuration `json:"config,omitempty"`
+}
+
+// Size returns the size of the entry's content in bytes.
+func (e *Entry) Size() int {
+	if e.Config != nil {
+		return e.Config.size()
+	}
+	return len(e.Command)
+}
+
+// position returns the entry's index and term, without its content.
+func (e *Entry) position() Entry { return Entry{Index: e.Index, Term: e.Term} }
+
+// follows reports whether e can come right after prev in a log: indices have no gaps, and terms never decrease.
+func (e *Entry) follows(prev Entry) bool {
+	return e.Index == prev.Index+1 && e.Term >= prev.Term
+}
 
 // A log holds entries in memory.
 // Its beginning may have been compacted, because a snapshot covers it.
@@ -16,23 +47,27 @@ type log struct {
 	stable  Index // the last index that Ready has returned; its next call confirms that it's on disk
 }
 
-// newLog returns a log with the entries from disk. They may overlap the snapshot, which ends
-// at the entry snapshot.
+// newLog returns a log with the entries from disk.
+// They may overlap the snapshot, which ends at the position snapshot.
 func newLog(snapshot Entry, entries []Entry) log {
-	l := log{entries: []Entry{snapshot}}
+	base := snapshot
 	if len(entries) > 0 && entries[0].Index <= snapshot.Index {
-		l.entries = nil
+		base = entries[0].position()
+		entries = entries[1:]
 	}
-	l.entries = append(l.entries, entries...)
-	for i, e := range l.entries[1:] {
-		if before := l.entries[i]; e.Index != before.Index+1 || e.Term < before.Term {
-			panic(fmt.Sprintf("raft: gap in the log: entry %v follows %v", e, before))
+
+	prev := base
+	for _, e := range entries {
+		if !e.follows(prev) {
+			panic(fmt.Sprintf("raft: gap in the log: entry %v follows %v", e, prev))
 		}
+		prev = e
 	}
+
+	l := log{entries: append([]Entry{base}, entries...)}
 	if !l.has(snapshot.Index, snapshot.Term) {
 		panic(fmt.Sprintf("raft: the snapshot ends at %v, which isn't in the log up to %d", snapshot, l.lastIndex()))
 	}
-	l.entries[0].Command, l.entries[0].Config = nil, nil
 	l.stable = l.lastIndex()
 	return l
 }
@@ -42,21 +77,34 @@ func (l *log) base() Index { return l.entries[0].Index }
 
 func (l *log) lastIndex() Index { return l.entries[len(l.entries)-1].Index }
 
+func (l *log) lastTerm() Term {
+	term, _ := l.term(l.lastIndex())
+	return term
+}
+
+// offset returns where the entry at index is in l.entries.
+func (l *log) offset(index Index) int { return int(index - l.base()) }
+
 // term returns the term of the entry at index.
 // It's still known for the last compacted entry.
 func (l *log) term(index Index) (term Term, ok bool) {
-	if index < l.base() || index > l.lastIndex() {
+	if index < l.base() {
 		return 0, false
 	}
-	return l.entries[index-l.base()].Term, true
+	if index > l.lastIndex() {
+		return 0, false
+	}
+	return l.entries[l.offset(index)].Term, true
 }
 
 // has reports whether the log has an entry with this index and term. If so, it's equal to any other log that has one,
 // up to that index (Log Matching, §5.3).
-// Compacted entries match, because they're committed and so every leader has them.
 func (l *log) has(index Index, term Term) bool {
+	if index < l.base() {
+		return true // compacted, so committed, so every leader has it
+	}
 	t, ok := l.term(index)
-	return ok && t == term || index < l.base()
+	return ok && t == term
 }
 
 // slice returns the entries from first to last, but at most limit bytes of commands. A longer command comes alone.
@@ -65,39 +113,42 @@ func (l *log) slice(first, last Index, limit int) []Entry {
 	if first > last {
 		return nil
 	}
+
 	entries := l.after(first-1, last)
 	size := 0
 	for i, e := range entries {
-		if size += e.Size(); size > limit && i > 0 {
-			return entries[:i:i]
+		size += e.Size()
+		if size > limit && i > 0 {
+			return slices.Clip(entries[:i])
 		}
 	}
 	return entries
 }
 
 // size returns the bytes of all commands after index.
-func (l *log) size(index Index) (n int) {
+func (l *log) size(index Index) int {
+	size := 0
 	for _, e := range l.after(index, l.lastIndex()) {
-		n += len(e.Command)
+		size += len(e.Command)
 	}
-	return n
+	return size
 }
 
-// after returns the entries from index+1 to last.
+// after returns the entries from index+1 to last. Appending to the result doesn't change the log.
 func (l *log) after(index, last Index) []Entry {
-	end := last + 1 - l.base()
-	return l.entries[index+1-l.base() : end : end]
+	start := l.offset(index + 1)
+	end := l.offset(last + 1)
+	return slices.Clip(l.entries[start:end])
 }
 
 // configuration returns the configuration in the entry at index, or nil.
-func (l *log) configuration(index Index) *Configuration { return l.entries[index-l.base()].Config }
+func (l *log) configuration(index Index) *Configuration { return l.entries[l.offset(index)].Config }
 
 func (l *log) append(entries ...Entry) { l.entries = append(l.entries, entries...) }
 
 // truncate removes the entry at index and all after it.
 func (l *log) truncate(index Index) {
-	end := index - l.base()
-	l.entries = l.entries[:end:end]
+	l.entries = slices.Clip(l.entries[:l.offset(index)])
 	l.stable = min(l.stable, index-1)
 }
 
@@ -110,39 +161,45 @@ func (l *log) takeUnstable() []Entry {
 
 // findConflictByTerm returns the last position where this log may match another one that has term at index. It skips
 // the entries of newer terms, because terms never decrease along a log. So one rejected append usually finds the
-// conflict (§5.3). If it reaches the compacted entries, it returns an index below base.
+// conflict (§5.3).
+// If it reaches the compacted entries, it returns an index below base.
 func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	index = min(index, l.lastIndex())
-	for index >= l.base() {
-		t, _ := l.term(index)
-		if t <= term {
+	for {
+		if index < l.base() {
+			return index, term
+		}
+		if t, _ := l.term(index); t <= term {
 			return index, t
 		}
 		index--
 	}
-	return index, term
 }
 
 // upToDate reports whether a log that ends at index and term is at least as up-to-date as this one: the later last term
 // wins, then the longer log (§5.4.1).
 func (l *log) upToDate(index Index, term Term) bool {
-	last := l.lastIndex()
-	lastTerm, _ := l.term(last)
-	return term > lastTerm || term == lastTerm && index >= last
+	if term != l.lastTerm() {
+		return term > l.lastTerm()
+	}
+	return index >= l.lastIndex()
 }
 
 // compact removes the entries up to index. It copies the rest, so that the old array can be freed.
 func (l *log) compact(index Index) {
-	l.entries = slices.Clone(l.entries[index-l.base():])
-	l.entries[0].Command, l.entries[0].Config = nil, nil
+	l.entries = slices.Clone(l.entries[l.offset(index):])
+	l.entries[0] = l.entries[0].position()
 }
 
 // compactIndex returns how far to compact the log, so that the last limit bytes of commands up to index stay.
 func (l *log) compactIndex(index Index, limit int) Index {
-	for size := 0; index > l.base(); index-- {
-		if size += l.entries[index-l.base()].Size(); size > limit {
+	size := 0
+	for index > l.base() {
+		size += l.entries[l.offset(index)].Size()
+		if size > limit {
 			break
 		}
+		index--
 	}
 	return index
 }

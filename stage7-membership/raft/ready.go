@@ -1,10 +1,5 @@
 package raft
 
-import (
-	"math"
-	"slices"
-)
-
 // A Ready says what the node's event loop must do: handle the fields in this order, and finish each before the next.
 // If one fails, the node must stop. The slices are read-only.
 //
@@ -22,8 +17,8 @@ type Ready struct {
 	Entries []Entry
 	// Messages must be sent, but only now: they acknowledge what has been saved.
 	Messages []Message
-	// Committed must be applied to the state machine. Each entry comes once, and again after a restart
-	// unless the snapshot covers it.
+	// Committed must be applied to the state machine. Each entry comes once, and again after a restart.
+	// Entries that the snapshot covers don't come again.
 	Committed []Entry
 	// DamagedFollowers lists followers that have lost entries which they had acknowledged. The leader sends these
 	// again, but the operator should know.
@@ -32,79 +27,82 @@ type Ready struct {
 	Because []string
 }
 
+// empty reports whether there's nothing to do.
 func (rd *Ready) empty() bool {
-	return rd.HardState == nil && rd.Snapshot == nil && rd.Config == nil && len(rd.Appends)+len(rd.Entries)+len(rd.Messages)+len(rd.Committed)+len(rd.DamagedFollowers) == 0
+	return len(rd.Appends) == 0 &&
+		rd.Config == nil &&
+		rd.HardState == nil &&
+		rd.Snapshot == nil &&
+		len(rd.Entries) == 0 &&
+		len(rd.Messages) == 0 &&
+		len(rd.DamagedFollowers) == 0 &&
+		len(rd.Committed) == 0
 }
 
 // Ready returns what must be done now, and whether there's anything. On the leader, it also advances commitIndex and
-// creates the AppendEntries messages. Do it, and call Ready again until ok is false: the
-// next call confirms that everything was done. It's cheaper to call Step and Propose many times before it, because they
-// then share one fsync.
+// creates the AppendEntries messages.
+//
+// Do it all, and call Ready again until ok is false: the next call confirms that everything was done. It's cheaper to
+// call Step and Propose many times before it, because they then share one fsync.
 func (r *Raft) Ready() (rd Ready, ok bool) {
 	if r.role == Leader {
 		r.advanceCommit()
-		r.advanceChange()
+		r.advanceChange() // may end the leadership
 	}
-	if hard := (HardState{r.currentTerm, r.votedFor}); hard != r.saved {
-		r.saved = hard
-		rd.HardState = &hard
-	}
+
+	// What to save.
+	rd.HardState = r.takeHardState()
+	rd.Snapshot = r.installedSnapshot
+	r.installedSnapshot = nil
+	rd.Entries = r.log.takeUnstable()
+
+	// What to send.
 	if r.role == Leader {
-		appends := r.replicate()
 		r.sendTimeoutNow()
+		appends := r.replicate()
 		if rd.HardState == nil {
 			rd.Appends = appends
-		} else { // a leader that forgot its term could win it again, and send other entries
+		} else {
+			// The term must be saved first. A leader that forgot it could lead it again, and send other entries.
 			r.messages = append(r.messages, appends...)
 		}
 	}
-	rd.Snapshot, r.installedSnapshot = r.installedSnapshot, nil
-	rd.Entries = r.log.takeUnstable()
-	rd.Messages, r.messages = r.messages, nil
-	rd.Committed = r.log.slice(r.lastApplied+1, r.commitIndex, r.options.MaxBatch)
-	if n := len(rd.Committed); n > 0 {
-		r.lastApplied = rd.Committed[n-1].Index
-	}
-	if r.configChanged {
-		config := r.config.Configuration
-		rd.Config, r.configChanged = &config, false
-	}
-	rd.DamagedFollowers, r.damagedFollowers = r.damagedFollowers, nil
-	rd.Because, r.reasons = r.reasons, nil
+	rd.Messages = r.messages
+	r.messages = nil
+
+	// What to apply.
+	rd.Committed = r.takeCommitted()
+
+	// What to report.
+	rd.Config = r.takeConfig()
+	rd.DamagedFollowers = r.damagedFollowers
+	r.damagedFollowers = nil
+	rd.Because = r.reasons
+	r.reasons = nil
+
 	return rd, !rd.empty()
 }
 
-// Status describes a node.
-type Status struct {
-	ID     string
-	Role   Role
-	Term   Term
-	Leader string // None if unknown
-
-	LastIndex   Index
-	LastTerm    Term
-	CommitIndex Index
-	// CommitTerm is the term of the entry at CommitIndex. Until it's Term, a new leader doesn't know all that's
-	// committed (§8).
-	CommitTerm   Term
-	AppliedIndex Index
-	// SnapshotIndex is the last index that the latest snapshot covers.
-	SnapshotIndex Index
-}
-
-func (r *Raft) Status() Status {
-	lastTerm, _ := r.log.term(r.log.lastIndex())
-	commitTerm, _ := r.log.term(r.commitIndex)
-	return Status{
-		ID: r.options.ID, Role: r.role, Term: r.currentTerm, Leader: r.leader,
-		LastIndex: r.log.lastIndex(), LastTerm: lastTerm,
-		CommitIndex: r.commitIndex, CommitTerm: commitTerm, AppliedIndex: r.lastApplied,
-		SnapshotIndex: r.snapshot.LastIncludedIndex,
+// takeHardState returns the state that must be saved, or nil if it hasn't changed since the last call.
+func (r *Raft) takeHardState() *HardState {
+	hard := HardState{
+		Term:     r.currentTerm,
+		VotedFor: r.votedFor,
 	}
+	if hard == r.saved {
+		return nil
+	}
+
+	r.saved = hard
+	return new(hard)
 }
 
-// Entries returns a copy of the log's entries after index.
-// Compacted ones are missing.
-func (r *Raft) Entries(after Index) []Entry {
-	return slices.Clone(r.log.slice(max(after, r.log.base())+1, r.log.lastIndex(), math.MaxInt))
+// takeCommitted returns the next entries that must be applied, up to Options.MaxBatch bytes, and advances lastApplied
+// past them (Figure 2, all servers, rule 1).
+func (r *Raft) takeCommitted() []Entry {
+	entries := r.log.slice(r.lastApplied+1, r.commitIndex, r.options.MaxBatch)
+	if len(entries) > 0 {
+		r.lastApplied = entries[len(entries)-1].Index
+	}
+	return entries
 }

@@ -1,5 +1,7 @@
 package raft
 
+import "slices"
+
 // A Snapshot replaces all log entries up to one (§7). It's the state machine as it was once that entry had been
 // applied.
 type Snapshot struct {
@@ -13,6 +15,7 @@ type Snapshot struct {
 	Data []byte
 }
 
+// position returns the index and term of the last entry that the snapshot covers.
 func (s *Snapshot) position() Entry {
 	return Entry{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}
 }
@@ -49,7 +52,8 @@ type InstallSnapshotReply struct {
 type snapshotProgress struct {
 	snapshot    Snapshot
 	offset      int    // how many bytes the follower has
-	sentRound   uint64 // the round in which the next chunk was sent; 0 if it hasn't been
+	inflight    bool   // the chunk at offset has been sent
+	sentRound   uint64 // the round in which it was sent
 	advanced    bool   // the follower has received something since the last Compact
 	compactions int    // how often Compact has run meanwhile
 }
@@ -66,32 +70,42 @@ func (r *Raft) Compact(s Snapshot, keep int) bool {
 		return false
 	}
 	r.snapshot = s
+
 	base := r.log.compactIndex(s.LastIncludedIndex, keep)
 	for _, p := range r.progress {
-		switch sp := p.snapshot; {
-		case sp == nil:
-		case sp.advanced && sp.compactions < maxCompactions: // keep the entries that this follower needs next
-			base = min(base, sp.snapshot.LastIncludedIndex)
-			sp.advanced = false
-			sp.compactions++
-		default: // a follower that's stuck mustn't keep the log from being compacted
-			p.snapshot = nil
+		sp := p.snapshot
+		if sp == nil {
+			continue
 		}
+		if !sp.advanced || sp.compactions >= maxCompactions {
+			p.snapshot = nil // a follower that's stuck mustn't keep the log from being compacted
+			continue
+		}
+
+		// Keep the entries that this follower needs after its snapshot.
+		base = min(base, sp.snapshot.LastIncludedIndex)
+		sp.advanced = false
+		sp.compactions++
 	}
+
 	r.log.compact(base)
 	return true
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
 // entry is only the position that the others follow.
-func (r *Raft) Log() []Entry { return append([]Entry{}, r.log.entries...) }
+func (r *Raft) Log() []Entry { return slices.Clone(r.log.entries) }
 
 // SnapshotMetadata returns a snapshot without data. It ends at the last entry that Ready has returned in Committed.
 // Once that entry has been applied, add the data and pass the snapshot to Compact. A state machine that applies entries
 // in a goroutine of its own must keep the metadata with them, because a later call describes later entries.
 func (r *Raft) SnapshotMetadata() Snapshot {
 	term, _ := r.log.term(r.lastApplied)
-	return Snapshot{LastIncludedIndex: r.lastApplied, LastIncludedTerm: term, Config: r.configAt(r.lastApplied).Configuration}
+	return Snapshot{
+		LastIncludedIndex: r.lastApplied,
+		LastIncludedTerm:  term,
+		Config:            r.configAt(r.lastApplied).Configuration,
+	}
 }
 
 // nextChunk returns the next chunk of a snapshot for a follower that needs entries which the log no longer has. Only
@@ -103,15 +117,25 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot, advanced: true}
 	}
 	sp := p.snapshot
-	if sp.sentRound != 0 && !r.heartbeatDue {
+	if sp.inflight && !r.heartbeatDue {
 		return Message{}, false
 	}
-	s := InstallSnapshot{LastIncludedIndex: sp.snapshot.LastIncludedIndex, LastIncludedTerm: sp.snapshot.LastIncludedTerm,
-		Config: sp.snapshot.Config, Offset: sp.offset, Round: r.round}
-	if sp.sentRound == 0 {
+
+	s := InstallSnapshot{
+		LastIncludedIndex: sp.snapshot.LastIncludedIndex,
+		LastIncludedTerm:  sp.snapshot.LastIncludedTerm,
+		Config:            sp.snapshot.Config,
+		Offset:            sp.offset,
+		Round:             r.round,
+	}
+	if !sp.inflight {
+		data := sp.snapshot.Data
+		end := min(sp.offset+r.options.MaxBatch, len(data))
+		s.Data = slices.Clip(data[sp.offset:end])
+		s.Done = end == len(data)
+
+		sp.inflight = true
 		sp.sentRound = r.round
-		end := min(sp.offset+r.options.MaxBatch, len(sp.snapshot.Data))
-		s.Data, s.Done = sp.snapshot.Data[sp.offset:end:end], end == len(sp.snapshot.Data)
 	}
 	return Message{From: r.options.ID, To: to, Term: r.currentTerm, InstallSnapshot: &s}, true
 }
@@ -147,14 +171,21 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 
 	// 2. and 5. Start a new snapshot, and discard an older one that's incomplete.
 	if s.LastIncludedIndex > r.pendingSnapshot.LastIncludedIndex {
-		r.pendingSnapshot = Snapshot{LastIncludedIndex: s.LastIncludedIndex, LastIncludedTerm: s.LastIncludedTerm, Config: s.Config}
+		r.pendingSnapshot = Snapshot{
+			LastIncludedIndex: s.LastIncludedIndex,
+			LastIncludedTerm:  s.LastIncludedTerm,
+			Config:            s.Config,
+		}
 	}
+
 	// 3. and 4. Add the data if it's the next chunk, and reply how much there is.
-	next := s.Offset == len(r.pendingSnapshot.Data)
-	if next {
+	if s.Offset == len(r.pendingSnapshot.Data) {
 		r.pendingSnapshot.Data = append(r.pendingSnapshot.Data, s.Data...)
+		reply.Done = s.Done
 	}
-	reply.Offset, reply.Done = len(r.pendingSnapshot.Data), next && s.Done
+	reply.Offset = len(r.pendingSnapshot.Data)
+
+	// 7. and 8. With the last chunk, the snapshot replaces the log and the state machine.
 	if reply.Done {
 		r.install(r.pendingSnapshot)
 	}
@@ -167,36 +198,51 @@ func (r *Raft) install(s Snapshot) {
 	r.log.restore(s.position())
 	r.commitTo(s.LastIncludedIndex)
 	r.lastApplied = s.LastIncludedIndex
-	r.snapshot, r.pendingSnapshot = s, Snapshot{}
 	r.setConfig(newConfig(s.Config, s.LastIncludedIndex))
+
+	r.snapshot = s
+	r.pendingSnapshot = Snapshot{}
 	r.installedSnapshot = &s
 }
 
 // handleInstallSnapshotReply updates what the follower has. It ignores replies about an earlier snapshot, unless they
 // say that the follower has all of it.
 func (r *Raft) handleInstallSnapshotReply(m Message, reply InstallSnapshotReply) {
-	if r.role != Leader || m.Term != r.currentTerm || r.progress[m.From] == nil ||
-		reply.LastIncludedIndex > r.snapshot.LastIncludedIndex {
+	if !r.expectsReply(m) || reply.LastIncludedIndex > r.snapshot.LastIncludedIndex {
 		r.because("ignored: not a reply to the leader of term %d", r.currentTerm)
 		return
 	}
+
 	p := r.progress[m.From]
-	p.ackedRound = max(p.ackedRound, min(reply.Round, r.round))
+	r.ackRound(p, reply.Round)
 	if reply.Done {
 		r.updateMatch(m.From, p, reply.LastIncludedIndex)
 		return
 	}
+
 	sp := p.snapshot
-	if sp == nil || reply.LastIncludedIndex != sp.snapshot.LastIncludedIndex ||
-		reply.Offset < 0 || reply.Offset > len(sp.snapshot.Data) {
+	if sp == nil || !reply.isAbout(sp.snapshot) {
 		r.because("ignored: not about the snapshot that's being sent")
 		return
 	}
-	// Send the next chunk if the follower has more than before. If it hasn't, but replies to a heartbeat that was sent
-	// after the chunk, the chunk got lost, or the follower restarted. Send it what it lacks.
-	further := reply.Offset > sp.offset
-	if further || sp.sentRound != 0 && reply.Round > sp.sentRound {
-		sp.offset, sp.sentRound = reply.Offset, 0
-		sp.advanced = sp.advanced || further
+
+	switch {
+	case reply.Offset > sp.offset:
+		// The follower has more than before, so it gets the next chunk.
+		sp.offset = reply.Offset
+		sp.inflight = false
+		sp.advanced = true
+	case sp.inflight && reply.Round > sp.sentRound:
+		// It replies to a heartbeat that was sent after the chunk. So the chunk got lost, or the follower restarted.
+		sp.offset = reply.Offset
+		sp.inflight = false
 	}
+}
+
+// isAbout reports whether the reply names this snapshot, and an offset within it.
+func (reply *InstallSnapshotReply) isAbout(s Snapshot) bool {
+	if reply.LastIncludedIndex != s.LastIncludedIndex {
+		return false
+	}
+	return 0 <= reply.Offset && reply.Offset <= len(s.Data)
 }

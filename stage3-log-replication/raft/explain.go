@@ -1,0 +1,64 @@
+package raft
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Explain turns Options.Explain on or off.
+func (r *Raft) Explain(on bool) { r.options.Explain = on }
+
+// because adds a reason to Ready.Because, for traces.
+func (r *Raft) because(format string, args ...any) {
+	if r.options.Explain {
+		r.reasons = append(r.reasons, fmt.Sprintf(format, args...))
+	}
+}
+
+var roleNames = [...]string{
+	Follower: "follower",
+	Leader:   "leader",
+}
+
+// String returns the role's name in lower case.
+func (r Role) String() string { return roleNames[r] }
+
+// String returns the entry's position: 7@2 is index 7 in term 2.
+func (e Entry) String() string { return fmt.Sprintf("%d@%d", e.Index, e.Term) }
+
+// positions lists the entries, or only the first and last if there are many.
+func positions(entries []Entry) string {
+	if n := len(entries); n > 8 {
+		return fmt.Sprintf("%v ... %v", entries[0], entries[n-1])
+	}
+
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.String())
+	}
+	return strings.Join(names, " ")
+}
+
+// String describes the message in one line: t2 append prev=3@1 [4@2] commit=3.
+func (m Message) String() string {
+	text := "nothing"
+	switch {
+	case m.AppendEntries != nil:
+		text = m.AppendEntries.describe()
+	case m.AppendEntriesReply != nil:
+		text = m.AppendEntriesReply.describe()
+	}
+	return fmt.Sprintf("t%d %s", m.Term, text)
+}
+
+func (a *AppendEntries) describe() string {
+	return fmt.Sprintf("append prev=%d@%d [%s] commit=%d",
+		a.PrevLogIndex, a.PrevLogTerm, positions(a.Entries), a.LeaderCommit)
+}
+
+func (reply *AppendEntriesReply) describe() string {
+	if reply.Success {
+		return fmt.Sprintf("appended %d", reply.Index)
+	}
+	return fmt.Sprintf("rejected prev=%d, hint %d@%d", reply.Index, reply.HintIndex, reply.HintTerm)
+}

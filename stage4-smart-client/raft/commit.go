@@ -1,0 +1,28 @@
+package raft
+
+// advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
+// An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
+// of the current term that follows it (§5.4.2).
+func (r *Raft) advanceCommit() {
+	r.progress[r.options.ID].matchIndex = r.log.stable // the leader's own copy counts once it's saved
+
+	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
+	if index <= r.commitIndex {
+		return
+	}
+	if term, _ := r.log.term(index); term != r.currentTerm {
+		r.because("§5.4.2: a majority has %d@%d, but that's not from term %d", index, term, r.currentTerm)
+		return
+	}
+
+	r.commitTo(index)
+	r.uncommitted = r.log.size(index)
+}
+
+// commitTo raises commitIndex. It never lowers it, because messages may arrive late.
+func (r *Raft) commitTo(index Index) {
+	if index > r.commitIndex {
+		r.because("commitIndex rises from %d to %d", r.commitIndex, index)
+		r.commitIndex = index
+	}
+}

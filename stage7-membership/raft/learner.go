@@ -1,0 +1,94 @@
+package raft
+
+// maxCatchUpPasses is how many passes a learner may take to catch up.
+const maxCatchUpPasses = 10
+
+// maxStalledTimeouts is how many election timeouts a change may go without any progress.
+const maxStalledTimeouts = 10
+
+// catchUp is what a leader knows about a learner that receives the log. In each pass, the learner receives the entries
+// that were in the log when the pass started. It has caught up once a pass takes less than an election timeout.
+// (D§4.2.1 calls the passes rounds.)
+type catchUp struct {
+	passes   int
+	target   Index // the current pass ends here
+	elapsed  int   // ticks since the pass started
+	caughtUp bool
+
+	match   Index // matchIndex at the last progress
+	offset  int   // bytes of the snapshot at the last progress
+	stalled int   // ticks since the last progress
+}
+
+// promoteLearners starts joint consensus once all learners have caught up. If one can't, it abandons the change.
+func (r *Raft) promoteLearners() {
+	allCaughtUp := true
+	for _, m := range r.config.Next {
+		if r.config.isVoter(m.ID) {
+			continue
+		}
+
+		p := r.progress[m.ID]
+		p.catchUp.update(p, r.log.lastIndex(), r.options.ElectionTicks)
+		if p.catchUp.caughtUp {
+			continue
+		}
+		if p.catchUp.failed(r.options.ElectionTicks) {
+			r.because("D§4.2.1: %s can't catch up", m.ID)
+			r.abandonChange()
+			return
+		}
+		allCaughtUp = false
+	}
+
+	if !allCaughtUp {
+		r.jointElapsed = 0 // the wait in enterJoint hasn't begun
+		return
+	}
+	r.enterJoint()
+}
+
+// update records the learner's progress, and starts the next pass if it has all entries of the current one. last is
+// the leader's last entry.
+func (c *catchUp) update(p *progress, last Index, electionTicks int) {
+	if !c.caughtUp && p.matchIndex >= c.target {
+		c.caughtUp = c.passes > 0 && c.elapsed < electionTicks
+		c.passes++
+		c.target = last
+		c.elapsed = 0
+	}
+
+	// Both entries and chunks of a snapshot are progress.
+	offset := 0
+	if p.snapshot != nil {
+		offset = p.snapshot.offset
+	}
+	if p.matchIndex != c.match || offset != c.offset {
+		c.match = p.matchIndex
+		c.offset = offset
+		c.stalled = 0
+	}
+}
+
+// failed reports whether the learner has used up its passes, or has received nothing for too long.
+func (c *catchUp) failed(electionTicks int) bool {
+	tooSlow := c.passes > maxCatchUpPasses
+	stuck := c.stalled > maxStalledTimeouts*electionTicks
+	return tooSlow || stuck
+}
+
+// tickLearners advances the timers of a change whose new members are still learners.
+func (r *Raft) tickLearners() {
+	for _, p := range r.progress {
+		p.catchUp.elapsed++
+		p.catchUp.stalled++
+	}
+	r.jointElapsed++
+}
+
+// learnerMustWait reports whether a node is a learner and this leader hasn't committed an entry of its term yet. If
+// only the learner got that entry before the leader fails, it would reject every candidate, and couldn't be one itself.
+// But a candidate with an earlier leader's joint configuration may need its vote.
+func (r *Raft) learnerMustWait(id string) bool {
+	return !r.config.isVoter(id) && !r.committedInTerm()
+}

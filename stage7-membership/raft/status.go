@@ -1,0 +1,50 @@
+package raft
+
+import (
+	"math"
+	"slices"
+)
+
+// Status describes a node.
+type Status struct {
+	ID     string
+	Role   Role
+	Term   Term
+	Leader string // None if unknown
+
+	LastIndex   Index
+	LastTerm    Term
+	CommitIndex Index
+	// CommitTerm is the term of the entry at CommitIndex. Until it's Term, a new leader doesn't know all that's
+	// committed (§8).
+	CommitTerm   Term
+	AppliedIndex Index
+	// SnapshotIndex is the last index that the latest snapshot covers.
+	SnapshotIndex Index
+}
+
+// Status returns the node's role, term, leader and indices.
+func (r *Raft) Status() Status {
+	commitTerm, _ := r.log.term(r.commitIndex)
+	return Status{
+		ID:     r.options.ID,
+		Role:   r.role,
+		Term:   r.currentTerm,
+		Leader: r.leader,
+
+		LastIndex:    r.log.lastIndex(),
+		LastTerm:     r.log.lastTerm(),
+		CommitIndex:  r.commitIndex,
+		CommitTerm:   commitTerm,
+		AppliedIndex: r.lastApplied,
+
+		SnapshotIndex: r.snapshot.LastIncludedIndex,
+	}
+}
+
+// Entries returns a copy of the log's entries after index.
+// Compacted ones are missing.
+func (r *Raft) Entries(after Index) []Entry {
+	after = max(after, r.log.base())
+	return slices.Clone(r.log.slice(after+1, r.log.lastIndex(), math.MaxInt))
+}
