@@ -194,3 +194,19 @@ func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
 		}
 	}
 }
+
+func TestOpen_IgnoresStrayFiles(t *testing.T) {
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	strays := []string{"n1/.DS_Store", "n1/._raft.log", "n1/raft.log~", "n1/.raft.log.swp"}
+	for _, name := range strays {
+		putFile(t, disk, name, []byte("stray"))
+	}
+
+	want := runSteps(t, disk, saveTerm(1, 1, 10))
+	_, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+	for _, name := range strays {
+		require.Equal(t, "stray", string(readFile(t, disk, name)))
+	}
+}

@@ -612,7 +612,8 @@ func BenchmarkOpen(b *testing.B) {
 		b.Run(fmt.Sprintf("entries_per_record=%d", n), func(b *testing.B) {
 			file := logFile(`{"term":1,"entries":[]}`)
 			for i := 0; i < 1_000_000; i += n {
-				file = append(file, addChecksum(appendRecord([]byte(noChecksum), nil, entries(1, raft.Index(i+1), slices.Repeat([]int{100}, n)...)))...)
+				batch := entries(1, raft.Index(i+1), slices.Repeat([]int{100}, n)...)
+				file = append(file, encodeLine(record{Entries: batch})...)
 			}
 			b.Chdir(b.TempDir())
 			require.NoError(b, os.Mkdir("n1", 0o700))

@@ -6,6 +6,7 @@ import (
 	"regexp"
 
 	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage5-election/raft"
@@ -96,10 +97,13 @@ func (saved *record) addAll(log parsedLog) error {
 	return nil
 }
 
+// anyCommand makes the decoder accept every command that json.Valid accepts.
+var anyCommand = jsonv2.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+
 // add merges the next record into the ones before. It returns an error if no node could have saved it.
 func (saved *record) add(text []byte) error {
 	var next record
-	if err := jsonv2.Unmarshal(text, &next); err != nil {
+	if err := jsonv2.Unmarshal(text, &next, anyCommand); err != nil {
 		return err
 	}
 

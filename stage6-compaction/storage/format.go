@@ -28,30 +28,49 @@ type record struct {
 	Entries        []raft.Entry `json:"entries,omitempty"`
 }
 
-// appendRecord appends a record as JSON. It copies commands as they are, which must be JSON without newlines. That's
-// ten times as fast as json.Marshal.
-func appendRecord(line []byte, hard *raft.HardState, entries []raft.Entry) []byte {
+// appendRecord appends a record to line, as JSON and with a newline. It leaves the entries to appendEntry, because
+// json.Marshal would change the spaces and escapes in their commands, and take more than ten times as long.
+func appendRecord(line []byte, r record) []byte {
+	entries := r.Entries
+	r.Entries = nil
+	others := marshal(r)
+	others = others[1 : len(others)-1] // without the braces
+
 	line = append(line, '{')
-	if hard != nil {
-		text, err := json.Marshal(hard)
-		if err != nil {
-			panic(err)
-		}
-		line = append(append(line, text[1:len(text)-1]...), ',') // without its braces
+	if len(others) > 0 {
+		line = append(line, others...)
+		line = append(line, ',')
 	}
+
 	line = append(line, `"entries":[`...)
 	for i, e := range entries {
 		if i > 0 {
 			line = append(line, ',')
 		}
-		line = strconv.AppendUint(append(line, `{"index":`...), uint64(e.Index), 10)
-		line = strconv.AppendUint(append(line, `,"term":`...), uint64(e.Term), 10)
-		if len(e.Command) > 0 {
-			line = append(append(line, `,"command":`...), e.Command...)
-		}
-		line = append(line, '}')
+		line = appendEntry(line, e)
 	}
 	return append(line, "]}\n"...)
+}
+
+// appendEntry appends an entry as JSON, with its command as it is.
+func appendEntry(line []byte, e raft.Entry) []byte {
+	line = append(line, `{"index":`...)
+	line = strconv.AppendUint(line, uint64(e.Index), 10)
+	line = append(line, `,"term":`...)
+	line = strconv.AppendUint(line, uint64(e.Term), 10)
+	if len(e.Command) > 0 {
+		line = append(line, `,"command":`...)
+		line = append(line, e.Command...)
+	}
+	return append(line, '}')
+}
+
+func marshal(v any) []byte {
+	text, err := json.Marshal(v)
+	if err != nil {
+		panic(err) // v has only numbers, strings and the like
+	}
+	return text
 }
 
 // noChecksum reserves the space for a line's checksum.
@@ -70,11 +89,7 @@ func addChecksum(line []byte) []byte {
 
 // encodeLine returns v as a line with a checksum.
 func encodeLine(v any) []byte {
-	text, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return addChecksum(fmt.Appendf(nil, "%s%s\n", noChecksum, text))
+	return addChecksum(fmt.Appendf(nil, "%s%s\n", noChecksum, marshal(v)))
 }
 
 // decodeLine returns the text after the checksum, and whether the checksum is right.

@@ -21,10 +21,11 @@ func (w *WAL) Identity() Identity { return w.identity }
 // SaveIdentity is like Save, and changes the identity in the same record. A crash keeps all of a record or nothing, so
 // the node that founds a cluster never has the cluster's ID without the entry that goes with it.
 func (w *WAL) SaveIdentity(id Identity, hard raft.HardState, entries []raft.Entry) error {
-	if w.err == nil {
-		w.line = encodeLine(record{Identity: &id, HardState: &hard, Entries: entries})
-		w.err = w.write()
+	if w.err != nil {
+		return w.err
 	}
+
+	w.err = w.writeRecord(record{Identity: &id, HardState: &hard, Entries: entries})
 	if w.err != nil {
 		return w.err
 	}

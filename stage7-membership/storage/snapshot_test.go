@@ -296,7 +296,7 @@ func TestOpen_CombinesSnapshotAndLog(t *testing.T) {
 				log = append(log, e)
 			}
 			hard := raft.HardState{Term: 9}
-			disk := diskWithLog(t, append([]byte(headerLine), addChecksum(appendRecord([]byte(noChecksum), &hard, log))...))
+			disk := diskWithLog(t, append([]byte(headerLine), encodeLine(record{HardState: &hard, Entries: log})...))
 			if c.snapshot.Index > 0 {
 				s := raft.Snapshot{LastIncludedIndex: c.snapshot.Index, LastIncludedTerm: c.snapshot.Term}
 				putFile(t, disk, snapshotPath, snapshotFile(n1(t), s))

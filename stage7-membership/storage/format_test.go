@@ -1,0 +1,47 @@
+package storage
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// oddEntries have commands that a JSON library changes or rejects.
+func oddEntries() (entries []raft.Entry) {
+	for i, command := range []string{
+		"{ \"a\" :\t[1 ,\r2] }",
+		`"\u0041\/\n\u00E9"`,
+		"\"<&>\u2028\"",
+		"\"\xff\xc0\"",
+		`"\ud800"`,
+		`{"b":1,"a":2,"a":3}`,
+		`[1.0,-0,1E+400]`,
+		`null`,
+		`""`,
+		`{}`,
+	} {
+		entries = append(entries, raft.Entry{Index: raft.Index(i + 1), Term: 1, Command: []byte(command)})
+	}
+	return entries
+}
+
+func TestSave_KeepsBytesOfCommands(t *testing.T) {
+	disk := memdisk.New(1)
+	runSteps(t, disk, save(&raft.HardState{Term: 1}, oddEntries()...))
+
+	_, got := mustOpen(t, disk)
+	require.Equal(t, oddEntries(), got.entries)
+}
+
+func TestSaveIdentity_KeepsBytesOfCommands(t *testing.T) {
+	disk := memdisk.New(1)
+	w, _ := mustOpen(t, disk)
+	require.NoError(t, w.SaveIdentity(w.Identity(), raft.HardState{Term: 1}, oddEntries()))
+	require.NoError(t, w.Close())
+
+	_, got := mustOpen(t, disk)
+	require.Equal(t, oddEntries(), got.entries)
+}
