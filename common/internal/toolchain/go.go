@@ -1,0 +1,100 @@
+package toolchain
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// Go runs the go command.
+type Go struct {
+	Dir     string
+	Overlay Overlay  // may be nil
+	Env     []string // further variables, as NAME=value
+}
+
+// An Overlay has content that the compiler takes instead of what is on the disk. The files needn't exist.
+//
+// The keys are paths from Go.Dir, such as "raft/log.go". They're relative, because go silently ignores an absolute
+// path that it spells differently, as it may below a symbolic link.
+type Overlay map[string][]byte
+
+// Output runs "go verb args…" and returns its standard output, also if it fails. The error has its standard error.
+func (g Go) Output(ctx context.Context, verb string, args ...string) ([]byte, error) {
+	var stdout, stderr bytes.Buffer
+	err := g.Run(ctx, nil, &stdout, &stderr, verb, args...)
+	if err != nil {
+		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, originalPaths(stderr.String()))
+	}
+	return stdout.Bytes(), err
+}
+
+// Run runs "go verb args…" with the given input and outputs.
+func (g Go) Run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, verb string, args ...string) error {
+	cmd := Command(ctx, g.Dir, "go", verb)
+	cmd.Stdin = stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
+
+	cmd.Env = append(cmd.Env, g.Env...)
+	if slices.Contains(args, "-race") {
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // the race detector needs it
+	}
+
+	if len(g.Overlay) > 0 {
+		temp, err := stages.TempDir()
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(temp)
+
+		index, err := g.Overlay.write(temp)
+		if err != nil {
+			return err
+		}
+		cmd.Args = append(cmd.Args, "-overlay", index)
+	}
+
+	cmd.Args = append(cmd.Args, args...)
+	return cmd.Run()
+}
+
+// copiesDir is the directory for the files of an overlay, inside a temporary one.
+const copiesDir = "workbook-overlay"
+
+// write puts the files below dir, and returns the file that tells go about them.
+func (o Overlay) write(dir string) (index string, err error) {
+	copies := map[string]string{}
+	for path, content := range o {
+		if !filepath.IsLocal(path) {
+			return "", fmt.Errorf("the overlay's file %s isn't a path from the directory of the build", path)
+		}
+
+		copies[path] = filepath.Join(dir, copiesDir, path)
+		if err := stages.WriteFile(copies[path], content); err != nil {
+			return "", err
+		}
+	}
+
+	text, err := json.Marshal(map[string]any{"Replace": copies})
+	if err != nil {
+		return "", err
+	}
+	index = filepath.Join(dir, "overlay.json")
+	return index, stages.WriteFile(index, text)
+}
+
+var copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
+
+// originalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
+func originalPaths(output string) string {
+	return copyPrefix.ReplaceAllString(output, "")
+}
