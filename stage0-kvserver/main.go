@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"raftworkbook/common/lab"
-	"raftworkbook/stage0-kvserver/kv"
 	"raftworkbook/stage0-kvserver/server"
 )
 
@@ -57,7 +56,7 @@ func run(args []string) int {
 
 // A config holds the flags of a node.
 type config struct {
-	ID     string
+	server.Config
 	listen string
 
 	exitOnStdinClose bool
@@ -93,7 +92,8 @@ func (c config) serve() error {
 	if c.exitOnStdinClose {
 		go func() { io.Copy(io.Discard, os.Stdin); stop() }()
 	}
-	s := server.New(c.ID, kv.New())
+	n := server.NewNode(c.Config)
+	s := server.New(n)
 	go s.Serve(clients)
 	fmt.Printf("%s listening on %s\n", c.ID, clients.Addr())
 	<-ctx.Done()

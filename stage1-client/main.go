@@ -14,7 +14,6 @@ import (
 
 	"raftworkbook/common/lab"
 	"raftworkbook/stage1-client/api"
-	"raftworkbook/stage1-client/kv"
 	"raftworkbook/stage1-client/server"
 )
 
@@ -63,7 +62,7 @@ func run(args []string) int {
 
 // A config holds the flags of a node.
 type config struct {
-	ID     string
+	server.Config
 	listen string
 
 	exitOnStdinClose bool
@@ -99,7 +98,8 @@ func (c config) serve() error {
 	if c.exitOnStdinClose {
 		go func() { io.Copy(io.Discard, os.Stdin); stop() }()
 	}
-	s := server.New(c.ID, kv.New())
+	n := server.NewNode(c.Config)
+	s := server.New(n)
 	go s.Serve(clients)
 	fmt.Printf("%s listening on %s\n", c.ID, clients.Addr())
 	<-ctx.Done()

@@ -18,13 +18,12 @@ import (
 
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage0-kvserver/api"
-	"raftworkbook/stage0-kvserver/kv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newServer returns a server with an empty store.
-func newServer(*testing.T) *Server { return New("n1", kv.New()) }
+func newServer(*testing.T) *Server { return New(NewNode(Config{ID: "n1"})) }
 
 // A testServer serves clients over a network in memory, for tests in virtual time (testing/synctest).
 type testServer struct {

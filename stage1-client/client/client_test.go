@@ -21,7 +21,6 @@ import (
 
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage1-client/api"
-	"raftworkbook/stage1-client/kv"
 	"raftworkbook/stage1-client/server"
 )
 
@@ -754,7 +753,8 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	s := server.New("n1", kv.New())
+	n := server.NewNode(server.Config{ID: "n1"})
+	s := server.New(n)
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()
 	return func() {

@@ -23,53 +23,76 @@ const (
 	lingerTimeout = 500 * time.Millisecond
 )
 
-// A conn serves one client, one request after the other. It doesn't read from a client that doesn't read its responses,
-// so such a client costs no memory beyond the buffers.
+// A conn serves one client. It passes the requests to the node one after the other. It doesn't read from a client that
+// doesn't read its responses, so such a client costs no memory beyond the buffers.
 type conn struct {
-	server    *Server
-	client    net.Conn
-	lines     *api.LineReader
-	stopped   atomic.Bool
-	idleSince atomic.Int64 // Unix nanoseconds; 0 unless the server waits for the next request
-	out       *bufio.Writer
-	encoder   *json.Encoder // writes to out
+	node    handler
+	client  net.Conn
+	lines   *api.LineReader
+	out     *bufio.Writer
+	encoder *json.Encoder // writes to out
+
+	stopped   atomic.Pointer[api.Error] // why the server ends the connection; nil until then
+	idleSince atomic.Int64              // Unix nanoseconds; 0 unless the conn waits for the next request
 }
 
-// newConn prepares a connection. Responses aren't escaped for HTML, so that people can read them.
-func newConn(s *Server, client net.Conn) *conn {
+func newConn(node handler, client net.Conn) *conn {
 	out := bufio.NewWriter(api.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	return &conn{server: s, client: client, lines: api.NewLineReader(client), out: out, encoder: encoder}
+	encoder.SetEscapeHTML(false) // so that people can read the responses
+
+	return &conn{
+		node:    node,
+		client:  client,
+		lines:   api.NewLineReader(client),
+		out:     out,
+		encoder: encoder,
+	}
 }
 
 // serve answers requests until the client leaves or has to.
 func (c *conn) serve() {
+	err := c.readRequests()
+	if reason := c.explain(err); reason != nil {
+		c.sendLastError(reason)
+	}
+}
+
+// readRequests handles one line after the other, and returns why it can't go on.
+func (c *conn) readRequests() error {
 	for {
 		line, err := c.next()
-		if err == nil && isHTTP(line) {
-			err = errHTTP
-		}
 		if err != nil {
-			c.explainClose(err)
-			return
+			return err
 		}
-		if c.encoder.Encode(c.server.answer(line)) != nil {
-			return // the client doesn't read, or is gone
+		if isHTTP(line) {
+			return errHTTP
+		}
+
+		if err := c.handle(line); err != nil {
+			return err
 		}
 	}
 }
 
-// errHTTP ends the connection of a browser. Otherwise a web page could send a body that contains requests.
-var errHTTP = errors.New("HTTP request")
+// handle passes one request to the node. It fails if the client doesn't read its responses, or is gone.
+func (c *conn) handle(line []byte) error {
+	r, err := api.DecodeRequest(line)
+	if err != nil {
+		return c.respond(api.ErrorResponse(r.ID, err))
+	}
 
-func isHTTP(line []byte) bool {
-	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+	return c.respond(c.node.execute(r))
 }
 
-// reject tells a client that there are too many.
-func (c *conn) reject() {
-	c.closeWithError(api.Errorf(api.Unavailable, "the server has %d clients already; retry later", maxClients))
+// respond writes a response to the buffer.
+func (c *conn) respond(resp api.Response) error {
+	return c.encoder.Encode(&resp)
+}
+
+// flush sends the responses in the buffer.
+func (c *conn) flush() error {
+	return c.out.Flush()
 }
 
 // next returns the next line. It sends the responses so far only when it has to wait for a line, so requests that
@@ -78,9 +101,10 @@ func (c *conn) next() ([]byte, error) {
 	if c.lines.Ready() {
 		return c.lines.Next()
 	}
-	if err := c.out.Flush(); err != nil {
+	if err := c.flush(); err != nil {
 		return nil, err
 	}
+
 	if err := c.setReadDeadline(idleTimeout); err != nil {
 		return nil, err
 	}
@@ -90,6 +114,7 @@ func (c *conn) next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !c.lines.Ready() {
 		if err := c.setReadDeadline(lineTimeout); err != nil {
 			return nil, err
@@ -100,43 +125,67 @@ func (c *conn) next() ([]byte, error) {
 
 func (c *conn) setReadDeadline(d time.Duration) error {
 	c.client.SetReadDeadline(time.Now().Add(d))
-	if c.stopped.Load() { // checked last, because stop also sets a deadline
+	if c.stopped.Load() != nil { // checked last, because stop also sets a deadline
 		return net.ErrClosed
 	}
 	return nil
 }
 
+// errHTTP ends the connection of a browser. Otherwise a web page could send a body that contains requests.
+var errHTTP = errors.New("HTTP request")
+
+func isHTTP(line []byte) bool {
+	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+}
+
+// idle returns since when the client has been idle. ok is false if it isn't.
+func (c *conn) idle() (since time.Time, ok bool) {
+	nanos := c.idleSince.Load()
+	return time.Unix(0, nanos), nanos != 0
+}
+
 // stop ends the connection as soon as it would wait for a request. It closes it anyway if the client takes too long to
 // read its responses.
-func (c *conn) stop() {
-	c.stopped.Store(true)
-	c.client.SetReadDeadline(time.Unix(1, 0))
-	time.AfterFunc(api.WriteTimeout+lingerTimeout, func() { c.client.Close() })
+func (c *conn) stop(reason *api.Error) {
+	c.stopped.Store(reason)
+	c.client.SetReadDeadline(time.Unix(1, 0)) // long ago
+	time.AfterFunc(api.WriteTimeout+lingerTimeout, c.close)
 }
 
-// explainClose tells the client why the connection ends, if it can still be told.
-func (c *conn) explainClose(err error) {
+// close ends the connection at once. It no longer counts as idle, so it makes room for only one other.
+func (c *conn) close() {
+	c.idleSince.Store(0)
+	c.client.Close()
+}
+
+// explain returns what to tell a client whose connection ends with err, or nil if the client has left.
+func (c *conn) explain(err error) *api.Error {
+	if reason := c.stopped.Load(); reason != nil {
+		return reason
+	}
+
 	switch {
-	case c.stopped.Load():
-		c.closeWithError(api.Errorf(api.Unavailable, "%s is shutting down", c.server.node))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		c.closeWithError(api.Errorf(api.Unavailable, "no request for %s, or no end of a line for %s", idleTimeout, lineTimeout))
+		return api.Errorf(api.Unavailable, "no request for %s, or no end of a line for %s", idleTimeout, lineTimeout)
 	case errors.Is(err, api.ErrLineTooLong):
-		c.closeWithError(api.Errorf(api.TooLarge, "the line has more than %d bytes", api.MaxLine))
-	case err == errHTTP:
-		c.closeWithError(api.Errorf(api.BadRequest, "this isn't a web server; send one JSON object per line"))
+		return api.Errorf(api.TooLarge, "the line has more than %d bytes", api.MaxLine)
+	case errors.Is(err, errHTTP):
+		return api.Errorf(api.BadRequest, "this isn't a web server; send one JSON object per line")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		c.closeWithError(api.Errorf(api.BadRequest, "the last line has no newline, so it was ignored"))
+		return api.Errorf(api.BadRequest, "the last line has no newline, so it was ignored")
+	default:
+		return nil
 	}
 }
 
-// closeWithError sends an error about the connection, and waits a little for the client to close it. If the server
+// sendLastError tells the client why the connection ends, and waits a little for the client to close it. If the server
 // closed it while it has unread bytes, TCP would send a reset, which can overtake the responses.
-func (c *conn) closeWithError(err *api.Error) {
-	c.encoder.Encode(api.ErrorResponse(0, err))
-	if c.out.Flush() != nil {
+func (c *conn) sendLastError(reason *api.Error) {
+	c.respond(api.ErrorResponse(0, reason))
+	if err := c.flush(); err != nil {
 		return
 	}
+
 	if half, ok := c.client.(interface{ CloseWrite() error }); ok {
 		half.CloseWrite()
 	}

@@ -1,13 +1,11 @@
-// Package server serves clients over TCP.
 package server
 
 import (
-	"math"
 	"net"
 	"sync"
+	"time"
 
 	"raftworkbook/stage1-client/api"
-	"raftworkbook/stage1-client/kv"
 )
 
 const (
@@ -17,10 +15,9 @@ const (
 	maxRejected = 64
 )
 
-// A Server serves one store to many clients, each in a goroutine of its own.
+// A Server accepts the clients of one node, and gives each a goroutine of its own.
 type Server struct {
-	node  string
-	store *kv.Store
+	node *Node
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -29,78 +26,98 @@ type Server struct {
 	running  sync.WaitGroup
 }
 
-// New returns a server for store. node is its name.
-func New(node string, store *kv.Store) *Server {
-	return &Server{node: node, store: store, conns: map[*conn]struct{}{}}
+// New returns a server for the clients of node.
+func New(node *Node) *Server {
+	return &Server{node: node, conns: map[*conn]struct{}{}}
 }
 
 // Serve accepts connections until Shutdown, and then returns nil. It closes the listener.
 func (s *Server) Serve(l net.Listener) error {
-	if !s.listen(l) {
+	s.mu.Lock()
+	s.listener = l
+	closed := s.closed
+	s.mu.Unlock()
+
+	if closed {
 		return l.Close()
 	}
 	api.Accept(l, s.start)
 	return nil
 }
 
-func (s *Server) listen(l net.Listener) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.listener = l
-	return !s.closed
-}
-
 // start serves a connection, or rejects it with a reason.
 func (s *Server) start(client net.Conn) {
-	c := newConn(s, client)
-	switch n := s.add(c); {
-	case n == 0:
-		client.Close()
-	case n <= maxClients || s.makeRoom():
-		go s.run(c, c.serve)
-	default:
-		go s.run(c, c.reject)
+	c := newConn(s.node, client)
+	count, ok := s.add(c)
+	if !ok {
+		c.close()
+		return
 	}
+
+	hasRoom := count <= maxClients
+	if !hasRoom {
+		hasRoom = s.makeRoom()
+	}
+
+	go func() {
+		if hasRoom {
+			c.serve()
+		} else {
+			c.sendLastError(api.Errorf(api.Unavailable, "the server has %d clients already; retry later", maxClients))
+		}
+		c.close()
+		s.remove(c)
+	}()
 }
 
-// add returns the number of connections including c, or 0 if there's no room for it.
-func (s *Server) add(c *conn) int {
+// add returns the number of connections including c. ok is false if the server can't take it, not even to reject it.
+func (s *Server) add(c *conn) (count int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed || len(s.conns) == maxClients+maxRejected {
-		return 0
+		return 0, false
 	}
-	s.running.Add(1)
+
 	s.conns[c] = struct{}{}
-	return len(s.conns)
+	s.node.setClients(len(s.conns))
+	s.running.Add(1)
+	return len(s.conns), true
+}
+
+// remove forgets a connection that has ended.
+func (s *Server) remove(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	delete(s.conns, c)
+	s.node.setClients(len(s.conns))
+	s.running.Done()
 }
 
 // makeRoom ends the connection that has been idle longest. It returns false if none is idle.
 func (s *Server) makeRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var idlest *conn
-	since := int64(math.MaxInt64)
+	var earliest time.Time
 	for c := range s.conns {
-		if t := c.idleSince.Load(); 0 < t && t < since {
-			idlest, since = c, t
+		since, ok := c.idle()
+		if !ok {
+			continue
+		}
+		if idlest == nil || since.Before(earliest) {
+			idlest = c
+			earliest = since
 		}
 	}
-	if idlest != nil {
-		idlest.idleSince.Store(0)
-		idlest.client.Close()
+	if idlest == nil {
+		return false
 	}
-	return idlest != nil
-}
 
-// run serves a connection and then closes it.
-func (s *Server) run(c *conn, serve func()) {
-	defer s.running.Done()
-	serve()
-	c.client.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.conns, c)
+	idlest.close()
+	return true
 }
 
 // Shutdown stops accepting connections, answers every request that has been read, and returns when all connections are
@@ -112,27 +129,9 @@ func (s *Server) Shutdown() {
 		s.listener.Close()
 	}
 	for c := range s.conns {
-		c.stop()
+		c.stop(shuttingDown(s.node.ID))
 	}
 	s.mu.Unlock()
+
 	s.running.Wait()
-}
-
-// answer executes one line.
-func (s *Server) answer(line []byte) api.Response {
-	r, err := api.DecodeRequest(line)
-	switch {
-	case err != nil:
-		return api.ErrorResponse(r.ID, err)
-	case r.Kind() == api.Local:
-		return api.Response{ID: r.ID, OK: true, Status: s.status()}
-	default:
-		return s.store.Do(r)
-	}
-}
-
-func (s *Server) status() *api.NodeStatus {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return &api.NodeStatus{Node: s.node, Keys: s.store.Len(), Clients: len(s.conns)}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,135 +22,151 @@ const (
 	lineTimeout = 10 * time.Second
 	// lingerTimeout is how long the server waits for a client to close a connection that the server ends.
 	lingerTimeout = 500 * time.Millisecond
+)
 
-	// maxReserved is how many requests of one client may wait for other nodes. A long one counts as one more for each
-	// reserveBytes, so that the others' requests needn't wait until many long ones are on disk.
+// A client has maxReserved slots for requests that wait for other nodes. A request takes one, and one more for each
+// reserveBytes of its line, so that other clients needn't wait behind many long ones.
+const (
 	maxReserved  = 128
 	reserveBytes = 4 << 10
 )
 
-// A conn serves one client. One goroutine reads requests and answers those that need no other node. Responses to the
-// others come later, in any order, and a second goroutine sends them. A conn doesn't read from a client that doesn't
-// read its responses, so such a client costs no memory beyond the buffers and maxReserved responses.
+// A conn serves one client. It passes the requests to the node one after the other. It doesn't read from a client that
+// doesn't read its responses, so such a client costs no memory beyond the buffers.
 type conn struct {
-	server    *Server
-	client    net.Conn
-	lines     *api.LineReader
-	stopped   atomic.Bool
-	idleSince atomic.Int64 // Unix nanoseconds; 0 unless the server waits for the next request
-
-	// reserved has an element for each request that waits. responses has room for all of them, so the node never waits
-	// for a client.
-	reserved  chan struct{}
-	responses chan api.Response
-
-	sending chan struct{} // a lock for out; its holder may have to wait for the client
+	node    handler
+	client  net.Conn
+	lines   *api.LineReader
 	out     *bufio.Writer
 	encoder *json.Encoder // writes to out
+
+	stopped   atomic.Pointer[api.Error] // why the server ends the connection; nil until then
+	idleSince atomic.Int64              // Unix nanoseconds; 0 unless the conn waits for the next request
+
+	// Requests that wait for other nodes finish in any order, and a second goroutine sends their responses.
+	reserved chan struct{}        // has an element for each slot that's taken
+	finished chan *pendingRequest // has room for all that wait, so the node never waits for a client
+	sending  chan struct{}        // a lock for out; its holder may have to wait for the client
 }
 
-// newConn prepares a connection. Responses aren't escaped for HTML, so that people can read them.
-func newConn(s *Server, client net.Conn) *conn {
+func newConn(node handler, client net.Conn) *conn {
 	out := bufio.NewWriter(api.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
-	encoder.SetEscapeHTML(false)
-	return &conn{server: s, client: client, lines: api.NewLineReader(client), out: out, encoder: encoder,
-		sending: make(chan struct{}, 1), reserved: make(chan struct{}, maxReserved), responses: make(chan api.Response, maxReserved)}
+	encoder.SetEscapeHTML(false) // so that people can read the responses
+
+	return &conn{
+		node:    node,
+		client:  client,
+		lines:   api.NewLineReader(client),
+		out:     out,
+		encoder: encoder,
+
+		reserved: make(chan struct{}, maxReserved),
+		finished: make(chan *pendingRequest, maxReserved),
+		sending:  make(chan struct{}, 1),
+	}
 }
 
 // serve answers requests until the client leaves or has to.
 func (c *conn) serve() {
-	c.server.running.Go(c.sendResponses)
-	defer close(c.responses)
+	var sender sync.WaitGroup
+	sender.Go(c.sendFinished)
+
+	err := c.readRequests()
+
+	c.reserve(maxReserved) // all slots are free once every request has been answered
+	close(c.finished)
+	sender.Wait()
+
+	if reason := c.explain(err); reason != nil {
+		c.sendLastError(reason)
+	}
+}
+
+// readRequests handles one line after the other, and returns why it can't go on.
+func (c *conn) readRequests() error {
 	for {
 		line, err := c.next()
-		if err == nil && isHTTP(line) {
-			err = errHTTP
-		}
 		if err != nil {
-			c.waitForResponses()
-			c.explainClose(err)
-			return
+			return err
 		}
-		if c.server.handle(line, c) != nil {
-			c.waitForResponses()
-			return // the client doesn't read, or is gone
+		if isHTTP(line) {
+			return errHTTP
+		}
+
+		if err := c.handle(line); err != nil {
+			return err
 		}
 	}
 }
 
-// respond writes a response to the buffer.
-func (c *conn) respond(r api.Response) error {
-	c.sending <- struct{}{}
-	defer func() { <-c.sending }()
-	return c.encoder.Encode(r)
+// handle passes one request to the node. It fails if the client doesn't read its responses, or is gone.
+func (c *conn) handle(line []byte) error {
+	r, err := api.DecodeRequest(line)
+	if err != nil {
+		return c.respond(api.ErrorResponse(r.ID, err))
+	}
+
+	if c.node.mustWait(r) {
+		return c.submit(r, len(line))
+	}
+	return c.respond(c.node.execute(r))
 }
 
-func (c *conn) flush() error {
-	c.sending <- struct{}{}
-	defer func() { <-c.sending }()
-	return c.out.Flush()
-}
-
-// reserve makes room for the response to a line, which comes later, and returns the function that takes it. If it has
-// to wait, it first sends the responses so far.
-func (c *conn) reserve(line []byte) (respond func(api.Response), err error) {
-	long := min(len(line)/reserveBytes, maxReserved-1)
-	if len(c.reserved)+long >= maxReserved {
+// submit makes room for the response to a request whose line has size bytes, and leaves the request to the node.
+func (c *conn) submit(r api.Request, size int) error {
+	slots := min(1+size/reserveBytes, maxReserved)
+	if len(c.reserved)+slots > maxReserved { // reserve will wait, and the responses so far shouldn't
 		if err := c.flush(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	for range 1 + long {
-		c.reserved <- struct{}{}
-	}
-	return func(r api.Response) {
-		for range long {
-			<-c.reserved
-		}
-		c.respondLater(r)
-	}, nil
+	c.reserve(slots)
+
+	c.node.submit(&pendingRequest{request: r, slots: slots, finished: c.finished})
+	return nil
 }
 
-// respondLater takes a response that comes later. It never blocks.
-func (c *conn) respondLater(r api.Response) { c.responses <- r }
-
-// sendResponses sends the responses that come later. Those that come together leave together.
-func (c *conn) sendResponses() {
-	for r := range c.responses {
-		c.respond(r) // an error shows at the next request
-		if len(c.responses) == 0 {
+// sendFinished sends the responses to the requests that had to wait. Those that finish together leave together.
+func (c *conn) sendFinished() {
+	for p := range c.finished {
+		c.respond(p.response) // an error shows at the next request
+		if len(c.finished) == 0 {
 			c.flush()
 		}
+
 		c.resetIdleTime()
+		c.release(p.slots)
+	}
+}
+
+// reserve takes slots, and waits for those that aren't free.
+func (c *conn) reserve(slots int) {
+	for range slots {
+		c.reserved <- struct{}{}
+	}
+}
+
+func (c *conn) release(slots int) {
+	for range slots {
 		<-c.reserved
 	}
 }
 
-// resetIdleTime is called after a response, because the client wasn't idle while it waited for that.
-func (c *conn) resetIdleTime() {
-	if since := c.idleSince.Load(); since != 0 {
-		c.idleSince.CompareAndSwap(since, time.Now().UnixNano()) // unless a request has just arrived
-	}
+// respond writes a response to the buffer.
+func (c *conn) respond(resp api.Response) error {
+	c.sending <- struct{}{}
+	defer func() { <-c.sending }()
+
+	return c.encoder.Encode(&resp)
 }
 
-// waitForResponses returns when every request has been answered.
-func (c *conn) waitForResponses() {
-	for range maxReserved {
-		c.reserved <- struct{}{}
-	}
-}
+// flush sends the responses in the buffer.
+func (c *conn) flush() error {
+	c.sending <- struct{}{}
+	defer func() { <-c.sending }()
 
-// errHTTP ends the connection of a browser. Otherwise a web page could send a body that contains requests.
-var errHTTP = errors.New("HTTP request")
-
-func isHTTP(line []byte) bool {
-	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
-}
-
-// reject tells a client that there are too many.
-func (c *conn) reject() {
-	c.closeWithError(api.Errorf(api.Unavailable, "the server has %d clients already; retry later", maxClients))
+	return c.out.Flush()
 }
 
 // next returns the next line. It sends the responses so far only when it has to wait for a line, so requests that
@@ -161,6 +178,7 @@ func (c *conn) next() ([]byte, error) {
 	if err := c.flush(); err != nil {
 		return nil, err
 	}
+
 	if err := c.setReadDeadline(idleTimeout); err != nil {
 		return nil, err
 	}
@@ -170,6 +188,7 @@ func (c *conn) next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if !c.lines.Ready() {
 		if err := c.setReadDeadline(lineTimeout); err != nil {
 			return nil, err
@@ -180,43 +199,77 @@ func (c *conn) next() ([]byte, error) {
 
 func (c *conn) setReadDeadline(d time.Duration) error {
 	c.client.SetReadDeadline(time.Now().Add(d))
-	if c.stopped.Load() { // checked last, because stop also sets a deadline
+	if c.stopped.Load() != nil { // checked last, because stop also sets a deadline
 		return net.ErrClosed
 	}
 	return nil
 }
 
+// errHTTP ends the connection of a browser. Otherwise a web page could send a body that contains requests.
+var errHTTP = errors.New("HTTP request")
+
+func isHTTP(line []byte) bool {
+	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+}
+
+// idle returns since when the client has been idle. ok is false if it isn't.
+func (c *conn) idle() (since time.Time, ok bool) {
+	if len(c.reserved) > 0 {
+		return time.Time{}, false // the client is silent because it waits for a response
+	}
+	nanos := c.idleSince.Load()
+	return time.Unix(0, nanos), nanos != 0
+}
+
+// resetIdleTime is called after a response, because the client wasn't idle while it waited for that.
+func (c *conn) resetIdleTime() {
+	if since := c.idleSince.Load(); since != 0 {
+		c.idleSince.CompareAndSwap(since, time.Now().UnixNano()) // unless a request has just arrived
+	}
+}
+
 // stop ends the connection as soon as it would wait for a request. It closes it anyway if the client takes too long to
 // read its responses.
-func (c *conn) stop() {
-	c.stopped.Store(true)
-	c.client.SetReadDeadline(time.Unix(1, 0))
-	time.AfterFunc(api.WriteTimeout+lingerTimeout, func() { c.client.Close() })
+func (c *conn) stop(reason *api.Error) {
+	c.stopped.Store(reason)
+	c.client.SetReadDeadline(time.Unix(1, 0)) // long ago
+	time.AfterFunc(api.WriteTimeout+lingerTimeout, c.close)
 }
 
-// explainClose tells the client why the connection ends, if it can still be told.
-func (c *conn) explainClose(err error) {
+// close ends the connection at once. It no longer counts as idle, so it makes room for only one other.
+func (c *conn) close() {
+	c.idleSince.Store(0)
+	c.client.Close()
+}
+
+// explain returns what to tell a client whose connection ends with err, or nil if the client has left.
+func (c *conn) explain(err error) *api.Error {
+	if reason := c.stopped.Load(); reason != nil {
+		return reason
+	}
+
 	switch {
-	case c.stopped.Load():
-		c.closeWithError(api.Errorf(api.Unavailable, "%s is shutting down", c.server.node.ID))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		c.closeWithError(api.Errorf(api.Unavailable, "no request for %s, or no end of a line for %s", idleTimeout, lineTimeout))
+		return api.Errorf(api.Unavailable, "no request for %s, or no end of a line for %s", idleTimeout, lineTimeout)
 	case errors.Is(err, api.ErrLineTooLong):
-		c.closeWithError(api.Errorf(api.TooLarge, "the line has more than %d bytes", api.MaxLine))
-	case err == errHTTP:
-		c.closeWithError(api.Errorf(api.BadRequest, "this isn't a web server; send one JSON object per line"))
+		return api.Errorf(api.TooLarge, "the line has more than %d bytes", api.MaxLine)
+	case errors.Is(err, errHTTP):
+		return api.Errorf(api.BadRequest, "this isn't a web server; send one JSON object per line")
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		c.closeWithError(api.Errorf(api.BadRequest, "the last line has no newline, so it was ignored"))
+		return api.Errorf(api.BadRequest, "the last line has no newline, so it was ignored")
+	default:
+		return nil
 	}
 }
 
-// closeWithError sends an error about the connection, and waits a little for the client to close it. If the server
+// sendLastError tells the client why the connection ends, and waits a little for the client to close it. If the server
 // closed it while it has unread bytes, TCP would send a reset, which can overtake the responses.
-func (c *conn) closeWithError(err *api.Error) {
-	c.respond(api.ErrorResponse(0, err))
-	if c.flush() != nil {
+func (c *conn) sendLastError(reason *api.Error) {
+	c.respond(api.ErrorResponse(0, reason))
+	if err := c.flush(); err != nil {
 		return
 	}
+
 	if half, ok := c.client.(interface{ CloseWrite() error }); ok {
 		half.CloseWrite()
 	}

@@ -139,14 +139,20 @@ func (c *cluster) deliver(m raft.Message) {
 
 // send sends a request to a node, as a connection does. The response comes later.
 func (c *cluster) send(id string, r api.Request) chan api.Response {
-	n, responses := c.node(id), make(chan api.Response, 2) // room for a wrong second response
-	respond := func(resp api.Response) { responses <- resp }
-	switch {
-	case r.Kind() == api.Write:
-		n.Write(r, respond)
-	default:
-		respond(n.Read(r))
+	n := c.node(id)
+	responses := make(chan api.Response, 1)
+	if !n.mustWait(r) {
+		responses <- n.execute(r)
+		return responses
 	}
+
+	finished := make(chan *pendingRequest, 1)
+	n.submit(&pendingRequest{request: r, finished: finished})
+	go func() {
+		p := <-finished
+		close(finished) // so that a second response panics
+		responses <- p.response
+	}()
 	return responses
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync"
 
 	"raftworkbook/stage3-log-replication/api"
@@ -19,23 +20,27 @@ type requestQueue struct {
 	ready chan struct{} // has an element if the queue isn't empty
 
 	mu       sync.Mutex
-	requests []pendingRequest
+	requests []*pendingRequest
 	bytes    int
 	closed   bool
 }
 
-func newRequestQueue() *requestQueue { return &requestQueue{ready: make(chan struct{}, 1)} }
+func newRequestQueue() *requestQueue {
+	return &requestQueue{ready: make(chan struct{}, 1)}
+}
 
 // put adds a request, or returns why it can't.
-func (q *requestQueue) put(p pendingRequest) *api.Error {
+func (q *requestQueue) put(p *pendingRequest) *api.Error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case q.closed:
+
+	if q.closed {
 		return api.Errorf(api.Unavailable, "the node is shutting down")
-	case len(q.requests) == maxWaiting || q.bytes+len(p.command) > maxQueuedBytes:
+	}
+	if len(q.requests) == maxWaiting || q.bytes+len(p.command) > maxQueuedBytes {
 		return errBusy
 	}
+
 	q.requests = append(q.requests, p)
 	q.bytes += len(p.command)
 	q.signal()
@@ -43,32 +48,39 @@ func (q *requestQueue) put(p pendingRequest) *api.Error {
 }
 
 // take returns requests in the order in which they came, at most maxTakenBytes of them or a single one.
-func (q *requestQueue) take() []pendingRequest {
+func (q *requestQueue) take() []*pendingRequest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	taken, size := q.requests, 0
-	for i, p := range q.requests {
-		if size += len(p.command); size > maxTakenBytes && i > 0 {
-			taken = q.requests[:i:i]
-			q.signal()
+
+	var count, size int
+	for _, p := range q.requests {
+		if count > 0 && size+len(p.command) > maxTakenBytes {
+			q.signal() // for the rest
 			break
 		}
+		count++
+		size += len(p.command)
 	}
-	q.requests = q.requests[len(taken):]
-	for _, p := range taken {
-		q.bytes -= len(p.command)
-	}
+
+	taken := slices.Clone(q.requests[:count])
+	q.requests = slices.Delete(q.requests, 0, count)
+	q.bytes -= size
 	return taken
 }
 
-// close makes put fail, and returns the requests that are left.
-func (q *requestQueue) close() []pendingRequest {
+// close makes put fail, and finishes the requests that are left with an error.
+func (q *requestQueue) close(reason *api.Error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	q.closed = true
-	return q.requests
+	for _, p := range q.requests {
+		p.fail(reason)
+	}
+	q.requests = nil
 }
 
+// signal wakes the event loop.
 func (q *requestQueue) signal() {
 	select {
 	case q.ready <- struct{}{}:

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net"
@@ -33,6 +32,7 @@ func ParseCluster(s string) ([]Member, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		for _, word := range []string{m.ID, m.Peer, m.Client} {
 			if seen[word] {
 				return nil, fmt.Errorf("%s appears twice", word)
@@ -48,22 +48,32 @@ func parseMember(text string) (Member, error) {
 	if m, ok := LocalMember(text); ok {
 		return m, nil
 	}
+
 	id, addrs, _ := strings.Cut(text, "=")
 	peer, client, ok := strings.Cut(addrs, "/")
 	if !ok || id == "" {
 		return Member{}, fmt.Errorf("%.80q isn't a member; write n1 to n98 for this machine, "+
 			"or NAME=HOST:PORT/HOST:PORT with the address for nodes first", text)
 	}
-	return Member{ID: id, Peer: peer, Client: client}, cmp.Or(checkAddress(peer), checkAddress(client))
+
+	if err := checkAddress(peer); err != nil {
+		return Member{}, err
+	}
+	if err := checkAddress(client); err != nil {
+		return Member{}, err
+	}
+	return Member{ID: id, Peer: peer, Client: client}, nil
 }
 
 // LocalMember returns what a bare name stands for: n2 is n2=127.0.0.1:7102/127.0.0.1:7002. ok is false unless the name
 // is letters and a number from 1 to 98.
 func LocalMember(name string) (m Member, ok bool) {
 	number, err := strconv.ParseUint(strings.TrimLeftFunc(name, unicode.IsLetter), 10, 64)
-	if err != nil || number < 1 || number > 98 {
-		return m, false
+	inRange := 1 <= number && number <= 98
+	if err != nil || !inRange {
+		return Member{}, false
 	}
+
 	return Member{
 		ID:     name,
 		Peer:   fmt.Sprintf("127.0.0.1:%d", peerPorts+number),
@@ -77,6 +87,7 @@ func checkAddress(addr string) error {
 	if err != nil {
 		return fmt.Errorf("%.80q isn't an address; write HOST:PORT", addr)
 	}
+
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		return fmt.Errorf("%.80q has a wildcard host; write the address that others use to reach the node", addr)
 	}
@@ -102,6 +113,7 @@ func reaches(addr, listener string) bool {
 	if port != listenerPort {
 		return false
 	}
+
 	ip := net.ParseIP(host)
 	listenerIP := net.ParseIP(listenerHost)
 	if ip == nil || listenerIP == nil {
@@ -110,9 +122,11 @@ func reaches(addr, listener string) bool {
 	return listenerIP.IsUnspecified() || listenerIP.Equal(ip)
 }
 
-// clusterID identifies a cluster by its first members.
+// clusterID identifies a cluster by its members.
 func clusterID(members []Member) string {
-	sorted := slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
+	sorted := slices.Clone(members)
+	slices.SortFunc(sorted, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
+
 	sum := sha256.Sum256(fmt.Append(nil, sorted))
 	return fmt.Sprintf("%x", sum[:8])
 }

@@ -1,100 +1,133 @@
 package server
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"raftworkbook/stage4-smart-client/api"
+	"raftworkbook/stage4-smart-client/kv"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-// reads are the requests that don't change the store. Those that must wait do so here, and the event loop says when
-// they may run. Connections run them, so a slow one doesn't hold up the event loop.
-type reads struct {
-	state atomic.Pointer[readState]
-	stale []pendingRequest // wait until the store has applied their MinIndex
+// staleReads are the reads that a node answers from its own store, which may lack the latest writes. Connections
+// execute them, so a slow one doesn't hold up the event loop.
+type staleReads struct {
+	name  string // of this node
+	store *kv.Store
+	state atomic.Pointer[readState] // from the event loop, for the connections
+
+	waiting waitList // until the store has applied their MinIndex; only for the event loop
 }
 
 // A readState is what a connection must know to read the store.
 type readState struct {
 	readable bool
-	index    raft.Index // applied
-	freshAt  time.Time  // see staleness
+	applied  raft.Index
+	freshAt  time.Time // see staleness
 }
 
-// staleness returns how stale the store can be, in milliseconds, if that's known.
-func (s *readState) staleness() (ms uint64, known bool) {
-	return uint64((time.Since(s.freshAt) + time.Millisecond - 1).Milliseconds()), !s.freshAt.IsZero()
+func newStaleReads(c Config, store *kv.Store) *staleReads {
+	s := &staleReads{name: c.ID, store: store}
+	s.state.Store(&readState{})
+	return s
 }
 
-// publish tells connections how they may read the store. A leader has every committed entry, but knows the commit index
-// only after an entry of its own term (§8). A follower's store may be stale. Without a commit index it may be empty.
-func (n *Node) publish(s raft.Status) {
-	readable := s.CommitIndex > 0
+// publish tells connections how they may read the store.
+func (s *staleReads) publish(status raft.Status, freshAt time.Time) {
+	state := readState{
+		readable: isReadable(status),
+		applied:  status.AppliedIndex,
+		freshAt:  freshAt,
+	}
+	if state != *s.state.Load() {
+		s.state.Store(new(state))
+	}
+}
+
+// isReadable reports whether a node knows enough to answer reads.
+func isReadable(s raft.Status) bool {
 	if s.Role == raft.Leader {
-		readable = s.CommitTerm == s.Term && s.AppliedIndex == s.CommitIndex
+		// A leader has every committed entry, but knows the commit index only after an entry of its own term (§8).
+		return s.CommitTerm == s.Term && s.AppliedIndex == s.CommitIndex
 	}
-	if state := (readState{readable, s.AppliedIndex, n.staleness.freshAt}); state != *n.reads.state.Load() {
-		n.reads.state.Store(&state)
-	}
-	ready := func(p pendingRequest) bool { return raft.Index(p.request.MinIndex) <= s.AppliedIndex }
-	for _, p := range n.reads.stale {
-		if ready(p) {
-			p.respond(api.Response{}) // the connection reads
-		}
-	}
-	n.reads.stale = slices.DeleteFunc(n.reads.stale, ready)
+	// A follower's store may be stale. Without a commit index it may be empty.
+	return s.CommitIndex > 0
 }
 
-// MustWait reports whether a read must wait for WaitToRead.
-func (n *Node) MustWait(r api.Request) bool {
-	return raft.Index(r.MinIndex) > n.reads.state.Load().index
-}
-
-// WaitToRead calls ready once: with nil when the read may run, or with the reason why it can't. ready must not block.
-func (n *Node) WaitToRead(r api.Request, ready func(*api.Error)) {
-	n.submit(pendingRequest{request: r, respond: func(resp api.Response) { ready(resp.Error) }})
-}
-
-// finishRead runs a read after WaitToRead, whose result is err.
-func (n *Node) finishRead(err *api.Error, r api.Request) api.Response {
-	if err != nil {
+// execute reads the store.
+// The response says how stale it can be. If that's more than the request allows, it's an error.
+func (s *staleReads) execute(r api.Request) api.Response {
+	state := s.state.Load()
+	if !state.readable {
+		err := api.Errorf(api.Unavailable, "%s doesn't know the commit index until a leader contacts it; retry", s.name)
 		return api.ErrorResponse(r.ID, err)
 	}
-	return n.Read(r)
-}
 
-// Read runs a read. The response may be stale, and says how much. If that's more than the request allows, it's an
-// error.
-func (n *Node) Read(r api.Request) api.Response {
-	state := n.reads.state.Load()
-	if !state.readable {
-		return api.ErrorResponse(r.ID, api.Errorf(api.Unavailable, "%s doesn't know the commit index until a leader contacts it; retry", n.ID))
+	age := state.stalenessMS() // before the read, which may find something newer
+	if err := s.checkStaleness(age, r.MaxStalenessMS); err != nil {
+		return api.ErrorResponse(r.ID, err)
 	}
-	age, known := state.staleness() // before the read, which may find something newer
-	switch limit := r.MaxStalenessMS; {
-	case limit != nil && !known:
-		return api.ErrorResponse(r.ID, api.Errorf(api.Stale, "%s doesn't know how stale it is; retry, or ask the leader", n.ID))
-	case limit != nil && age > *limit:
-		return api.ErrorResponse(r.ID, api.Errorf(api.Stale, "%s is too stale for this read (staleness up to %d ms, allowed %d ms); "+
-			"retry, ask the leader, or allow more", n.ID, age, *limit))
-	}
-	resp := n.store.Do(r)
-	resp.Index = max(resp.Index, uint64(state.index)) // entries that write nothing count too
-	if known {
-		resp.StalenessMS = &age
-	}
+
+	resp := s.store.Do(r)
+	resp.Index = max(resp.Index, uint64(state.applied)) // entries that write nothing count too
+	resp.StalenessMS = age
 	return resp
 }
 
-// expired answers the requests whose deadline has passed with an error, and returns the others.
-func expired(waiting []pendingRequest, now time.Time, code, why string) []pendingRequest {
-	late := func(p pendingRequest) bool { return now.After(p.deadline) }
-	for _, p := range waiting {
-		if late(p) {
-			p.fail(api.Errorf(code, "%s", why))
-		}
+// stalenessMS returns how stale the store can be, in milliseconds, or nil if that's unknown.
+func (s *readState) stalenessMS() *uint64 {
+	if s.freshAt.IsZero() {
+		return nil
 	}
-	return slices.DeleteFunc(waiting, late)
+	roundedUp := time.Since(s.freshAt) + time.Millisecond - 1
+	return new(uint64(roundedUp.Milliseconds()))
 }
+
+// checkStaleness returns an error unless the store's age is within a request's limit.
+func (s *staleReads) checkStaleness(age, limit *uint64) *api.Error {
+	if limit == nil {
+		return nil // the client takes any staleness
+	}
+	if age == nil {
+		return api.Errorf(api.Stale, "%s doesn't know how stale it is; retry, or ask the leader", s.name)
+	}
+	if *age > *limit {
+		return api.Errorf(api.Stale, "%s is too stale for this read (staleness up to %d ms, allowed %d ms); "+
+			"retry, ask the leader, or allow more", s.name, *age, *limit)
+	}
+	return nil
+}
+
+// appliedIndex returns the last entry that the store has applied, as far as that's published.
+func (s *staleReads) appliedIndex() raft.Index { return s.state.Load().applied }
+
+// mustWait reports whether the client has seen an entry that this store lacks.
+func (s *staleReads) mustWait(r api.Request) bool {
+	return raft.Index(r.MinIndex) > s.appliedIndex()
+}
+
+// add takes in a read that must wait.
+func (s *staleReads) add(p *pendingRequest) {
+	if len(s.waiting) >= maxWaiting { // a bound of their own, because the log may never reach their MinIndex
+		p.fail(errBusy)
+		return
+	}
+	s.waiting = append(s.waiting, p)
+}
+
+// finish allows the reads whose MinIndex the store has reached.
+func (s *staleReads) finish() {
+	reached := func(p *pendingRequest) bool { return !s.mustWait(p.request) }
+	for _, p := range s.waiting.take(reached) {
+		p.allowRead()
+	}
+}
+
+// expire fails the reads whose deadline has passed.
+func (s *staleReads) expire(now time.Time) {
+	for _, p := range s.waiting.takeExpired(now) {
+		p.fail(api.Errorf(api.Stale, "%s hasn't applied what this read must see; retry, or ask the leader", s.name))
+	}
+}
+
+func (s *staleReads) failAll(err *api.Error) { s.waiting.failAll(err) }

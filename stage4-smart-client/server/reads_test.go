@@ -38,7 +38,7 @@ func TestRead_WaitsForMinIndex(t *testing.T) {
 		resp = <-waiting
 		require.Equal(t, "new", *resp.Value)
 		require.Equal(t, index, resp.Index)
-		require.False(t, c.node("n3").MustWait(getAfter(index, 0)))
+		require.False(t, c.node("n3").mustWait(getAfter(index, 0)))
 	})
 }
 
@@ -53,7 +53,7 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 				require.Less(t, time.Since(begin), want+2*tick)
 			}
 			n := c.node(id)
-			n.call(func() { require.Empty(t, n.reads.stale) })
+			n.call(func() { require.Empty(t, n.staleReads.waiting) })
 		}
 	})
 }
@@ -98,7 +98,7 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		c.waitForHeartbeat()
 		c.isolate("n3")
 		time.Sleep(10*time.Second + 137*time.Microsecond)
-		exact := time.Since(c.node("n3").reads.state.Load().freshAt)
+		exact := time.Since(c.node("n3").staleReads.state.Load().freshAt)
 		age := uint64(exact.Milliseconds()) + 1 // rounded up
 		r := staleGet("x")
 		r.MaxStalenessMS = &age
@@ -145,6 +145,7 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		waiting := []chan api.Response{c.send("n1", getAfter(99, 0))}
 		synctest.Wait()
 		n.Close()
+		synctest.Wait()
 		for _, responses := range waiting {
 			require.Len(t, responses, 1)
 			require.Equal(t, api.Unavailable, (<-responses).Error.Code)

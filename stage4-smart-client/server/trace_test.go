@@ -24,7 +24,7 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
 		c.waitForHeartbeat()
 		entries, more := c.node("n2").Entries(0)
-		require.Equal(t, []string{"1@1 no-op", "2@1 put x 1", `3@1 cas "a key" "" "` + strings.Repeat("é", maxShown) + `"`, `4@1 delete "x\n"`}, entries)
+		require.Equal(t, []string{"1@1 no-op", "2@1 put x 1", `3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`, `4@1 delete "x\n"`}, entries)
 		require.False(t, more)
 		last, more := c.node("n2").Entries(1)
 		require.Equal(t, entries[len(entries)-1:], last)
@@ -35,7 +35,7 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 func TestLog_FitsOneLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
-		long := strings.Repeat("\U0010ffff", maxShown) // each takes 11 bytes: "\\U0010ffff"
+		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each takes 11 bytes: "\\U0010ffff"
 		for range api.MaxLog {
 			c.send("n1", api.Request{ID: 1, Op: api.CAS, Key: long, Expect: &long, Value: &long})
 		}

@@ -8,9 +8,9 @@ import (
 	"raftworkbook/stage5-election/api"
 )
 
-func TestProposalQueue_HasBounds(t *testing.T) {
+func TestRequestQueue_HasBounds(t *testing.T) {
 	q := newRequestQueue()
-	half := pendingRequest{command: make([]byte, maxTakenBytes/2)}
+	half := &pendingRequest{command: make([]byte, maxTakenBytes/2)}
 	for range maxQueuedBytes / len(half.command) {
 		require.Nil(t, q.put(half))
 	}
@@ -22,13 +22,17 @@ func TestProposalQueue_HasBounds(t *testing.T) {
 	require.Empty(t, q.ready)
 	require.Empty(t, q.take())
 
-	huge := pendingRequest{command: make([]byte, 2*maxTakenBytes)}
+	huge := &pendingRequest{command: make([]byte, 2*maxTakenBytes)}
 	require.Nil(t, q.put(huge))
 	require.Len(t, q.take(), 1)
+
+	finished := make(chan *pendingRequest, maxWaiting)
 	for range maxWaiting {
-		require.Nil(t, q.put(pendingRequest{}))
+		require.Nil(t, q.put(&pendingRequest{finished: finished}))
 	}
-	require.Equal(t, errBusy, q.put(pendingRequest{}))
-	require.Len(t, q.close(), maxWaiting)
-	require.Equal(t, api.Unavailable, q.put(pendingRequest{}).Code)
+	require.Equal(t, errBusy, q.put(&pendingRequest{}))
+
+	q.close(shuttingDown("n1"))
+	require.Len(t, finished, maxWaiting)
+	require.Equal(t, api.Unavailable, q.put(&pendingRequest{}).Code)
 }

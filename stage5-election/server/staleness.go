@@ -35,7 +35,7 @@ type staleness struct {
 
 	sent  []sentRound       // by a leader: sent[0] is the newest acknowledged round, the others wait
 	heard map[string]uint64 // the last Stamp from each node
-	next  bound             // what a follower will know once it has applied enough
+	next  *bound            // what a follower will know once it has applied enough, or nil
 }
 
 type sentRound struct {
@@ -50,26 +50,47 @@ type bound struct {
 }
 
 func newStaleness() staleness {
-	return staleness{started: time.Now(), firstStamp: rand.Uint64N(1 << 62), heard: map[string]uint64{}}
+	return staleness{
+		started:    time.Now(),
+		firstStamp: rand.Uint64N(1 << 62),
+		heard:      map[string]uint64{},
+	}
 }
 
 // wrap puts a message that is sent now into its envelope.
 func (s *staleness) wrap(m raft.Message, now time.Time) envelope {
-	e := envelope{Message: m, Stamp: s.firstStamp + micros(now.Sub(s.started)), Echo: s.heard[m.To]}
+	e := envelope{
+		Message: m,
+		Stamp:   s.firstStamp + micros(now.Sub(s.started)),
+		Echo:    s.heard[m.To],
+	}
 	if m.AppendEntries == nil {
-		return e
+		return e // not part of a leader's round
 	}
-	number := m.AppendEntries.Round
-	if n := len(s.sent); n > 0 && s.sent[n-1].number > number {
-		s.sent = nil // they are of an earlier term
-	}
-	if n := len(s.sent); n == 0 || s.sent[n-1].number < number {
-		s.sent = append(s.sent[max(0, n+1-maxRounds):], sentRound{number, now})
-	}
+
+	s.rememberRound(m.AppendEntries.Round, now)
 	if !s.freshAt.IsZero() {
 		e.Age = micros(now.Sub(s.freshAt)) + 1 // rounded up
 	}
 	return e
+}
+
+// rememberRound notes when the first message of a round was sent.
+func (s *staleness) rememberRound(number uint64, now time.Time) {
+	if len(s.sent) > 0 {
+		newest := s.sent[len(s.sent)-1].number
+		if newest == number {
+			return
+		}
+		if newest > number {
+			s.sent = nil // they are of an earlier term
+		}
+	}
+
+	s.sent = append(s.sent, sentRound{number: number, at: now})
+	if len(s.sent) > maxRounds {
+		s.sent = s.sent[1:]
+	}
 }
 
 func micros(d time.Duration) uint64 { return uint64(d.Microseconds()) }
@@ -79,38 +100,55 @@ func micros(d time.Duration) uint64 { return uint64(d.Microseconds()) }
 // index.
 func (s *staleness) unwrap(e envelope, now time.Time) {
 	s.heard[e.From] = e.Stamp
-	if e.AppendEntries == nil || e.Age == 0 || !s.next.freshAt.IsZero() {
-		return // no bound, or still busy with the last one
+
+	if e.AppendEntries == nil || e.Age == 0 {
+		return // it has no bound
 	}
+	if s.next != nil {
+		return // the store hasn't reached the last bound yet
+	}
+
 	echo := e.Echo - s.firstStamp // since our start; if it's from before a restart, this wraps around to a huge number
 	if e.Age > micros(maxAge) || echo > micros(now.Sub(s.started)) {
 		return
 	}
+
 	freshAt := s.started.Add(time.Duration(int64(echo)-int64(e.Age)) * time.Microsecond)
 	if freshAt.After(s.freshAt) { // otherwise it's old news, and must not take the place of a better bound
-		s.next = bound{e.AppendEntries.LeaderCommit, freshAt}
+		s.next = &bound{commit: e.AppendEntries.LeaderCommit, freshAt: freshAt}
 	}
 }
 
 // update advances freshAt: on the leader to the time of the last acknowledged round, on a follower to the pending bound
-// once that's applied. acked is the leader's last round that a majority acknowledged. No newer leader existed when that
-// round was sent, so the leader then had everything that was committed.
+// once that's applied. acked is the leader's last round that a majority acknowledged.
 func (s *staleness) update(status raft.Status, acked uint64, now time.Time) {
-	if status.Role != raft.Leader {
+	if status.Role == raft.Leader {
+		s.updateLeader(status, acked, now)
+	} else {
 		s.sent = nil
 	}
+
+	if s.next != nil && status.AppliedIndex >= s.next.commit {
+		s.advance(s.next.freshAt)
+		s.next = nil
+	}
+}
+
+// updateLeader advances freshAt to when the round acked was sent. No newer leader existed then, so this one had
+// everything that was committed.
+func (s *staleness) updateLeader(status raft.Status, acked uint64, now time.Time) {
 	for len(s.sent) > 0 && s.sent[0].number < acked {
 		s.sent = s.sent[1:]
 	}
-	switch current := status.Role == raft.Leader && status.CommitTerm == status.Term && status.AppliedIndex == status.CommitIndex; {
-	case current && len(s.sent) == 0 && acked > 0: // the only node
-		s.advance(now)
-	case current && len(s.sent) > 0 && s.sent[0].number == acked:
-		s.advance(s.sent[0].at)
+	if !isReadable(status) {
+		return
 	}
-	if !s.next.freshAt.IsZero() && status.AppliedIndex >= s.next.commit {
-		s.advance(s.next.freshAt)
-		s.next = bound{}
+
+	switch {
+	case len(s.sent) == 0 && acked > 0: // the only node
+		s.advance(now)
+	case len(s.sent) > 0 && s.sent[0].number == acked:
+		s.advance(s.sent[0].at)
 	}
 }
 

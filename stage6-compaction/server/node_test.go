@@ -92,7 +92,7 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
 		n := c.node("n1")
-		n.call(func() { require.Empty(t, n.pending) })
+		n.call(func() { require.Empty(t, n.writes.pending) })
 		require.Equal(t, "absent", c.value("n1", "x"))
 	})
 }
@@ -203,6 +203,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n, waiting := c.node("n1"), c.send("n1", put("x", "1"))
 		synctest.Wait()
 		n.Close()
+		synctest.Wait()
 		require.Len(t, waiting, 1)
 		require.Equal(t, api.Timeout, (<-waiting).Error.Code)
 		require.Equal(t, api.Unavailable, c.do("n1", put("x", "1")).Error.Code)

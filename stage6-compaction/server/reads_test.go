@@ -39,7 +39,7 @@ func TestRead_WaitsForMinIndex(t *testing.T) {
 		resp = <-waiting
 		require.Equal(t, "new", *resp.Value)
 		require.Equal(t, index, resp.Index)
-		require.False(t, c.node("n3").MustWait(getAfter(index, 0)))
+		require.False(t, c.node("n3").mustWait(getAfter(index, 0)))
 	})
 }
 
@@ -65,7 +65,7 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 				require.Less(t, time.Since(begin), want+2*tick)
 			}
 			n := c.node(id)
-			n.call(func() { require.Empty(t, n.reads.stale) })
+			n.call(func() { require.Empty(t, n.staleReads.waiting) })
 		}
 	})
 }
@@ -110,7 +110,7 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		c.waitForHeartbeat()
 		c.isolate("n3")
 		time.Sleep(10*time.Second + 137*time.Microsecond)
-		exact := time.Since(c.node("n3").reads.state.Load().freshAt)
+		exact := time.Since(c.node("n3").staleReads.state.Load().freshAt)
 		age := uint64(exact.Milliseconds()) + 1 // rounded up
 		r := staleGet("x")
 		r.MaxStalenessMS = &age
@@ -161,6 +161,7 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		}
 		synctest.Wait()
 		n.Close()
+		synctest.Wait()
 		for _, responses := range waiting {
 			require.Len(t, responses, 1)
 			require.Equal(t, api.Unavailable, (<-responses).Error.Code)
@@ -212,7 +213,7 @@ func TestGet_TimesOutWithoutMajority(t *testing.T) {
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
 		n := c.node("n1")
-		n.call(func() { require.Zero(t, n.reads.countLinearizable()) })
+		n.call(func() { require.Zero(t, n.readIndex.count()) })
 	})
 }
 
@@ -262,7 +263,7 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 		before := c.send("n1", get("x"))
 		synctest.Wait()
 		var round uint64
-		c.node("n1").call(func() { round = c.node("n1").reads.round })
+		c.node("n1").call(func() { round = c.node("n1").readIndex.round })
 		c.lead("n3")
 		c.put("n3", "x", "new")
 		after := c.send("n1", get("x"))

@@ -1,11 +1,9 @@
-// Package server runs a node: it serves clients over TCP, and joins the replication with the store, the network and the
-// disk.
 package server
 
 import (
-	"math"
 	"net"
 	"sync"
+	"time"
 
 	"raftworkbook/stage6-compaction/api"
 )
@@ -17,7 +15,7 @@ const (
 	maxRejected = 64
 )
 
-// A Server serves the clients of one node.
+// A Server accepts the clients of one node, and gives each a goroutine of its own.
 type Server struct {
 	node *Node
 
@@ -35,79 +33,97 @@ func New(node *Node) *Server {
 
 // Serve accepts connections until Shutdown, and then returns nil. It closes the listener.
 func (s *Server) Serve(l net.Listener) error {
-	if !s.listen(l) {
+	s.mu.Lock()
+	s.listener = l
+	closed := s.closed
+	s.mu.Unlock()
+
+	if closed {
 		return l.Close()
 	}
 	api.Accept(l, s.start)
 	return nil
 }
 
-func (s *Server) listen(l net.Listener) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.listener = l
-	return !s.closed
-}
-
 // start serves a connection, or rejects it with a reason.
 func (s *Server) start(client net.Conn) {
-	c := newConn(s, client)
-	switch n := s.add(c); {
-	case n == 0:
-		client.Close()
-	case n <= maxClients || s.makeRoom():
-		go s.run(c, c.serve)
-	default:
-		go s.run(c, c.reject)
+	c := newConn(s.node, client)
+	count, ok := s.add(c)
+	if !ok {
+		c.close()
+		return
 	}
+
+	hasRoom := count <= maxClients
+	if !hasRoom {
+		hasRoom = s.makeRoom()
+	}
+
+	go func() {
+		if hasRoom {
+			c.serve()
+		} else {
+			c.sendLastError(api.Errorf(api.Unavailable, "the server has %d clients already; retry later", maxClients))
+		}
+		c.close()
+		s.remove(c)
+	}()
 }
 
-// add returns the number of connections including c, or 0 if there's no room for it.
-func (s *Server) add(c *conn) int {
+// add returns the number of connections including c. ok is false if the server can't take it, not even to reject it.
+func (s *Server) add(c *conn) (count int, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	if s.closed || len(s.conns) == maxClients+maxRejected {
-		return 0
+		return 0, false
 	}
-	s.running.Add(1)
+
 	s.conns[c] = struct{}{}
-	return len(s.conns)
+	s.node.setClients(len(s.conns))
+	s.running.Add(1)
+	return len(s.conns), true
+}
+
+// remove forgets a connection that has ended.
+func (s *Server) remove(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	delete(s.conns, c)
+	s.node.setClients(len(s.conns))
+	s.running.Done()
 }
 
 // makeRoom ends the connection that has been idle longest. It returns false if none is idle.
 func (s *Server) makeRoom() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var idlest *conn
-	since := int64(math.MaxInt64)
-	for c := range s.conns {
-		if len(c.reserved) > 0 {
-			continue // the client is silent because it waits for a response
-		}
-		if t := c.idleSince.Load(); 0 < t && t < since {
-			idlest, since = c, t
-		}
-	}
-	if idlest != nil {
-		idlest.idleSince.Store(0)
-		idlest.client.Close()
-	}
-	return idlest != nil
-}
 
-// run serves a connection and then closes it.
-func (s *Server) run(c *conn, serve func()) {
-	defer s.running.Done()
-	serve()
-	c.client.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.conns, c)
+	var idlest *conn
+	var earliest time.Time
+	for c := range s.conns {
+		since, ok := c.idle()
+		if !ok {
+			continue
+		}
+		if idlest == nil || since.Before(earliest) {
+			idlest = c
+			earliest = since
+		}
+	}
+	if idlest == nil {
+		return false
+	}
+
+	idlest.close()
+	return true
 }
 
 // Shutdown stops accepting connections, answers every request that has been read, and returns when all connections are
-// closed. Close the node first, or Shutdown also waits for its pending requests. After that, a client can delay it by
-// at most api.WriteTimeout and lingerTimeout together.
+// closed. A client can delay that by at most api.WriteTimeout and lingerTimeout together.
+//
+// Close the node first, or Shutdown also waits for its pending requests.
 func (s *Server) Shutdown() {
 	s.mu.Lock()
 	s.closed = true
@@ -115,66 +131,9 @@ func (s *Server) Shutdown() {
 		s.listener.Close()
 	}
 	for c := range s.conns {
-		c.stop()
+		c.stop(shuttingDown(s.node.ID))
 	}
 	s.mu.Unlock()
+
 	s.running.Wait()
-}
-
-// handle executes one line, now or later. It fails if the client can't be answered any more.
-func (s *Server) handle(line []byte, c *conn) error {
-	r, err := api.DecodeRequest(line)
-	switch {
-	case err != nil:
-		return c.respond(api.ErrorResponse(r.ID, err))
-	case r.Kind() == api.Local:
-		return c.respond(s.local(r))
-	case r.Kind() == api.Write:
-		respond, err := c.reserve(line)
-		if err != nil {
-			return err
-		}
-		s.node.Write(r, respond)
-		return nil
-	case s.node.MustWait(r):
-		if _, err := c.reserve(nil); err != nil {
-			return err
-		}
-		s.node.WaitToRead(r, func(err *api.Error) { c.responses <- func() api.Response { return s.node.finishRead(err, r) } })
-		return nil
-	default:
-		return c.respond(s.node.Read(r))
-	}
-}
-
-// local executes an operation about this node.
-func (s *Server) local(r api.Request) api.Response {
-	resp := api.Response{ID: r.ID, OK: true}
-	switch r.Op {
-	case api.Lead:
-		s.node.Lead()
-	case api.Snapshot:
-		if err := s.node.Snapshot(); err != nil {
-			return api.ErrorResponse(r.ID, err)
-		}
-	case api.Log:
-		resp.Log, resp.More = s.node.Entries(r.Limit)
-		return resp
-	case api.Trace:
-		if *r.Value != "on" && *r.Value != "off" {
-			return api.ErrorResponse(r.ID, api.Errorf(api.BadRequest, `trace needs "on" or "off"`))
-		}
-		s.node.Trace(*r.Value == "on")
-		return resp
-	}
-	resp.Status = s.status()
-	return resp
-}
-
-func (s *Server) status() *api.NodeStatus {
-	status := s.node.Status()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	status.Clients = len(s.conns)
-	return status
 }

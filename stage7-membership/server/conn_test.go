@@ -231,7 +231,7 @@ func TestConn_TellsClientAboutNewMembers(t *testing.T) {
 		asked.expectWorks()
 
 		one, two := raft.Member{ID: "n1"}, raft.Member{ID: "n2", Peer: "a:1", Client: "b:1"}
-		s.node.members.config.Store(&raft.Configuration{Voters: []raft.Member{one}, Next: []raft.Member{one, two}})
+		s.node.members.set(raft.Configuration{Voters: []raft.Member{one}, Next: []raft.Member{one, two}})
 		asked.send(`{"id":3,"op":"cas"}`)
 		asked.expectError(3, api.BadRequest)
 		asked.send(`{"id":4,"op":"list"}`) // a list and a log may fill the line

@@ -47,7 +47,7 @@ func (c *cluster) change(words, want string) {
 	require.Equal(c.t, want, names(resp.Members))
 	c.waitForHeartbeat()
 	for id := range strings.FieldsSeq(want) {
-		require.Equal(c.t, want, names(c.node(id).Members()), id)
+		require.Equal(c.t, want, names(c.node(id).members.list()), id)
 	}
 }
 
@@ -100,11 +100,11 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		adding := c.send("n1", c.changeOf("+n9 -n3"))
 		synctest.Wait()
-		require.Equal(t, "n1 n2 n3(leaving) n9(joining)", names(c.node("n1").Members()))
+		require.Equal(t, "n1 n2 n3(leaving) n9(joining)", names(c.node("n1").members.list()))
 		require.Equal(t, api.Unavailable, c.do("n1", c.changeOf("-n2")).Error.Code)
 		require.Empty(t, adding)
 		require.Equal(t, api.NotCaughtUp, c.receive(adding).Error.Code, "n9 doesn't run")
-		require.Equal(t, "n1 n2 n3", names(c.node("n1").Members()))
+		require.Equal(t, "n1 n2 n3", names(c.node("n1").members.list()))
 		c.put("n1", "x", "1")
 	})
 }
@@ -185,7 +185,7 @@ func TestChange_ContinuesUnderNextLeader(t *testing.T) {
 		c.heal()
 		c.start("n4") // a leader gives up a new member after ten election timeouts
 		time.Sleep(reconnectTime)
-		require.Equal(t, "n1 n2 n3 n4", names(c.node(next).Members()))
+		require.Equal(t, "n1 n2 n3 n4", names(c.node(next).members.list()))
 	})
 }
 
@@ -210,7 +210,7 @@ func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
 				})
 				require.Equal(t, leadsAgain, c.status("n1").Role == raft.Leader)
 				require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
-				require.Equal(t, "n1 n2 n3", names(n.Members()))
+				require.Equal(t, "n1 n2 n3", names(n.members.list()))
 			})
 		}
 	}
@@ -364,7 +364,7 @@ func TestNode_FindsMembersOnItsDisk(t *testing.T) {
 			c.crash("n3")
 			n := c.start("n3")
 			time.Sleep(2 * tick) // until it has looked at its log
-			require.Equal(t, "n2 n3 n4", names(n.Members()))
+			require.Equal(t, "n2 n3 n4", names(n.members.list()))
 			require.Equal(t, c.node("n2").Cluster(), n.Status().Cluster)
 		})
 	}

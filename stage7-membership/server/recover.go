@@ -14,21 +14,22 @@ import (
 //
 // This is outside of Raft: writes that the log lacks are lost, and all that it has will be committed. So node and
 // cluster get new IDs, which keep the old nodes and clients out. It's one record, so a crash leaves all or nothing.
-func Recover(wal *storage.WAL, saved storage.State, moved *raft.Member) (last raft.Entry, err error) {
+func Recover(wal *storage.WAL, saved storage.State, moved *Member) (last raft.Entry, err error) {
 	options := raft.Options{ID: wal.Identity().ID, Random: rand.IntN}
 	core := raft.New(options, saved.HardState, saved.Snapshot, saved.Entries)
 	status := core.Status()
 	config, _ := core.Configuration()
 
 	name := api.Name(status.ID)
-	self := findMember(&config, status.ID)
+	self, found := findMember(&config, status.ID)
 	if moved != nil {
 		self = *moved
+		found = true
 	}
 	switch {
 	case status.LastIndex == 0:
 		return last, fmt.Errorf("%s has no entries; use another node's directory", name)
-	case self.ID == raft.None:
+	case !found:
 		return last, fmt.Errorf("%s isn't in its last configuration; give its addresses as %[1]s=PEER/CLIENT", name)
 	case api.Name(self.ID) != name:
 		return last, fmt.Errorf("this directory belongs to %s; give its addresses as %[1]s=PEER/CLIENT", name)
@@ -38,7 +39,7 @@ func Recover(wal *storage.WAL, saved storage.State, moved *raft.Member) (last ra
 	alone := raft.Entry{
 		Index:  status.LastIndex + 1,
 		Term:   status.Term + 1,
-		Config: &raft.Configuration{Voters: []raft.Member{self}},
+		Config: &raft.Configuration{Voters: []Member{self}},
 	}
 	identity := storage.Identity{ID: self.ID, Cluster: randomID()}
 	err = wal.SaveIdentity(identity, raft.HardState{Term: alone.Term}, []raft.Entry{alone})

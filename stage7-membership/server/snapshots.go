@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/kv"
 	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/stage7-membership/storage"
 )
 
 const (
@@ -15,110 +17,142 @@ const (
 	snapshotRetry = 10 * time.Second
 )
 
-// snapshots are taken by a goroutine of their own while the node goes on (D§5.1.1).
+// snapshots are written by a goroutine of their own while the node goes on (D§5.1.1).
 type snapshots struct {
-	running bool
-	done    chan snapshotDone
+	name      string // of this node
+	threshold int64  // Config.SnapshotBytes
+	store     *kv.Store
+	wal       *storage.WAL
+	logf      func(format string, args ...any)
+
+	running bool // from startIfDue until compact
 	writing sync.WaitGroup
-	waiters []snapshotWaiter // in the order of their index
+	done    chan snapshotDone // from the goroutine to the event loop
+	waiters []snapshotWaiter  // in the order of their index
 	retryAt time.Time
 }
 
-// A snapshotDone is a snapshot that has been written, or couldn't be. keep bytes of the log before its end stay.
+// A snapshotDone is a snapshot that has been written, or couldn't be.
 type snapshotDone struct {
-	raft.Snapshot
-	keep int
-	err  error
+	snapshot raft.Snapshot
+	keep     int // how many bytes of the log before the snapshot's end stay
+	err      error
 }
 
 // A snapshotWaiter waits for a snapshot that includes the entry at index.
 type snapshotWaiter struct {
 	index raft.Index
-	done  chan *api.Error // has room for the result
+	done  chan<- *api.Error
 }
 
-// Snapshot takes a snapshot of everything applied so far, and returns when it's on disk. The log then starts after it,
-// unless a follower is still receiving an older snapshot.
-func (n *Node) Snapshot() *api.Error {
-	w := snapshotWaiter{done: make(chan *api.Error, 1)}
-	n.call(func() {
-		w.index = n.core.Status().AppliedIndex
-		n.snapshots.waiters = append(n.snapshots.waiters, w)
-	})
-	select {
-	case err := <-w.done:
-		return err
-	case <-n.ctx.Done():
-		return api.Errorf(api.Unavailable, "%s is shutting down", n.ID)
+func newSnapshots(c Config, store *kv.Store, wal *storage.WAL) *snapshots {
+	return &snapshots{
+		name:      c.ID,
+		threshold: c.SnapshotBytes,
+		store:     store,
+		wal:       wal,
+		logf:      c.Logf,
+		done:      make(chan snapshotDone, 1),
 	}
 }
 
-// startSnapshot starts a snapshot if the log has grown enough, or if a client waits for one.
-func (n *Node) startSnapshot() {
-	s := &n.snapshots
-	last := n.core.Status().SnapshotIndex
+// isDue reports whether a client waits for a snapshot, or the log has grown enough.
+func (s *snapshots) isDue() bool {
+	if len(s.waiters) > 0 {
+		return true
+	}
+	if !s.wal.NeedsSnapshot(s.threshold) {
+		return false
+	}
+	return !time.Now().Before(s.retryAt)
+}
+
+// startIfDue starts to write a snapshot, one at a time. The result arrives on s.done.
+func (s *snapshots) startIfDue(core *raft.Raft) {
+	if s.running || !s.isDue() {
+		return
+	}
+	next := core.SnapshotMetadata()
+	if next.LastIncludedIndex == core.Status().SnapshotIndex {
+		return // nothing has been applied since the last one
+	}
+
+	keep := int(s.threshold / keepDivisor)
+	if len(s.waiters) > 0 {
+		keep = 0
+	}
+
+	s.running = true
+	frozen := s.store.Freeze()
+	s.writing.Go(func() {
+		next.Data = frozen.Encode()
+		err := s.wal.WriteSnapshot(next)
+		s.done <- snapshotDone{snapshot: next, keep: keep, err: err}
+	})
+}
+
+// compact replaces entries by the snapshot that covers them. An error is that of the log, and ends the node.
+func (s *snapshots) compact(core *raft.Raft, written snapshotDone) error {
+	s.running = false
+	if written.snapshot.LastIncludedIndex <= core.Status().SnapshotIndex {
+		return nil // the leader has sent a newer one meanwhile
+	}
+	if written.err != nil {
+		return s.retryLater(written.err)
+	}
+
+	if err := s.wal.UseSnapshot(written.snapshot); err != nil {
+		return s.retryLater(err)
+	}
+	core.Compact(written.snapshot, written.keep)
+	return nil
+}
+
+// retryLater lets the node go on with its long log after a snapshot has failed. It fails if the log is broken too.
+func (s *snapshots) retryLater(cause error) error {
+	if err := s.wal.Err(); err != nil {
+		return err
+	}
+
+	s.logf("%s can't write a snapshot, so its log keeps growing; next attempt in %v: %v", s.name, snapshotRetry, cause)
+	s.retryAt = time.Now().Add(snapshotRetry)
+
+	for _, w := range s.waiters {
+		w.done <- api.Errorf(api.Unavailable, "%s can't write a snapshot: %v", s.name, cause)
+	}
+	s.waiters = nil
+	return nil
+}
+
+// request asks for a snapshot of everything applied so far. done must have room for the result.
+func (s *snapshots) request(core *raft.Raft, done chan<- *api.Error) {
+	s.waiters = append(s.waiters, snapshotWaiter{index: core.Status().AppliedIndex, done: done})
+}
+
+// answerWaiters answers the requests that a snapshot up to the entry at last fulfills.
+func (s *snapshots) answerWaiters(last raft.Index) {
 	for len(s.waiters) > 0 && s.waiters[0].index <= last {
 		s.waiters[0].done <- nil
 		s.waiters = s.waiters[1:]
 	}
-	next := n.core.SnapshotMetadata()
-	due := n.wal.NeedsSnapshot(n.SnapshotBytes) && !time.Now().Before(s.retryAt)
-	if s.running || next.LastIncludedIndex == last || !due && len(s.waiters) == 0 {
-		return
-	}
-	keep := int(n.SnapshotBytes / keepDivisor)
-	if len(s.waiters) > 0 {
-		keep = 0
-	}
-	s.running = true
-	frozen := n.store.Freeze()
-	s.writing.Go(func() {
-		next.Data = frozen.Encode()
-		s.done <- snapshotDone{next, keep, n.wal.WriteSnapshot(next)}
-	})
 }
 
-// compact replaces entries by the snapshot that covers them, unless the leader has sent a newer one. A node that can't
-// use a snapshot keeps its log and goes on. An error is that of the log, and ends the node.
-func (n *Node) compact(s snapshotDone) error {
-	n.snapshots.running = false
-	if s.LastIncludedIndex <= n.core.Status().SnapshotIndex {
-		return nil
-	}
-	if s.err == nil {
-		s.err = n.wal.UseSnapshot(s.Snapshot)
-	}
-	if s.err == nil {
-		n.core.Compact(s.Snapshot, s.keep)
-		return nil
-	}
-	if err := n.wal.Err(); err != nil {
-		return err
-	}
-	n.Logf("%s can't write a snapshot, so its log keeps growing; next attempt in %v: %v", n.ID, snapshotRetry, s.err)
-	n.snapshots.retryAt = time.Now().Add(snapshotRetry)
-	for _, w := range n.snapshots.waiters {
-		w.done <- api.Errorf(api.Unavailable, "%s can't write a snapshot: %v", n.ID, s.err)
-	}
-	n.snapshots.waiters = nil
-	return nil
-}
+// wait returns when no snapshot is being written.
+func (s *snapshots) wait() { s.writing.Wait() }
 
-// persist makes durable what the core wants. A snapshot from the leader also replaces the store. The store
-// comes first, so that a snapshot which can't be decoded never reaches the disk.
-func (n *Node) persist(rd raft.Ready) error {
-	s := rd.Snapshot
-	if s == nil {
-		return n.wal.Save(rd.HardState, rd.Entries)
-	}
-	if err := n.wal.Save(rd.HardState, nil); err != nil {
+// install persists a Ready that has a snapshot from the leader, and replaces the store by that.
+func (s *snapshots) install(rd raft.Ready) error {
+	if err := s.wal.Save(rd.HardState, nil); err != nil {
 		return err
 	}
-	if err := n.store.Restore(uint64(s.LastIncludedIndex), s.Data); err != nil {
+
+	// The store comes first, so that a snapshot which can't be decoded never reaches the disk.
+	if err := s.store.Restore(uint64(rd.Snapshot.LastIncludedIndex), rd.Snapshot.Data); err != nil {
 		return err
 	}
-	if err := n.wal.InstallSnapshot(*s); err != nil {
+	if err := s.wal.InstallSnapshot(*rd.Snapshot); err != nil {
 		return err
 	}
-	return n.wal.Save(nil, rd.Entries)
+
+	return s.wal.Save(nil, rd.Entries)
 }

@@ -18,43 +18,66 @@ const (
 // clean returns a copy of the event that's safe to print: bounded, with unprintable characters escaped. Identical
 // reasons appear once. node says how to show a node: by its id, or by its name.
 func (e Event) clean(node func(string) string) Event {
-	e.Time, e.Node = name(e.Time), node(e.Node)
-	e.Before, e.After = e.Before.clean(node), e.After.clean(node)
-	e.Persist, e.Commit, e.Log = line(e.Persist), line(e.Commit), line(tail(e.Log))
+	return Event{
+		Time:    name(e.Time),
+		Node:    node(e.Node),
+		Inputs:  e.cleanInputs(node),
+		Before:  e.Before.clean(node),
+		After:   e.After.clean(node),
+		Because: e.cleanReasons(),
+		Persist: line(e.Persist),
+		Send:    e.cleanMessages(node),
+		Commit:  line(e.Commit),
+		Log:     line(tail(e.Log)),
+	}
+}
 
-	inputs, more := first(e.Inputs)
-	e.Inputs = nil
-	for _, in := range inputs {
-		e.Inputs = append(e.Inputs, Input{name(in.Kind), node(in.From), line(in.Text)})
+func (e Event) cleanInputs(node func(string) string) []Input {
+	kept, more := first(e.Inputs)
+
+	var inputs []Input
+	for _, in := range kept {
+		inputs = append(inputs, Input{Kind: name(in.Kind), From: node(in.From), Text: line(in.Text)})
 	}
 	if more != "" {
-		e.Inputs = append(e.Inputs, Input{Kind: "...", Text: more})
+		inputs = append(inputs, Input{Kind: "...", Text: more})
 	}
+	return inputs
+}
 
-	send, more := first(e.Send)
-	e.Send = nil
-	for _, m := range send {
-		e.Send = append(e.Send, Message{node(m.From), node(m.To), line(m.Text), name(m.Fate)})
+func (e Event) cleanMessages(node func(string) string) []Message {
+	kept, more := first(e.Send)
+
+	var messages []Message
+	for _, m := range kept {
+		messages = append(messages, Message{From: node(m.From), To: node(m.To), Text: line(m.Text), Fate: name(m.Fate)})
 	}
 	if more != "" {
-		e.Send = append(e.Send, Message{From: e.Node, To: "...", Text: more})
+		messages = append(messages, Message{From: node(e.Node), To: "...", Text: more})
 	}
+	return messages
+}
 
-	var because []string
+func (e Event) cleanReasons() []string {
+	var distinct []string
 	for _, reason := range e.Because {
-		if reason = line(Names(reason)); !slices.Contains(because, reason) {
-			because = append(because, reason)
+		reason = line(Names(reason))
+		if !slices.Contains(distinct, reason) {
+			distinct = append(distinct, reason)
 		}
 	}
-	because, more = first(because)
-	if e.Because = because; more != "" {
-		e.Because = append(slices.Clip(because), more)
+
+	reasons, more := first(distinct)
+	if more != "" {
+		reasons = append(reasons, more)
 	}
-	return e
+	return reasons
 }
 
 func (s State) clean(node func(string) string) State {
-	s.Node, s.Role, s.Leader = node(s.Node), name(s.Role), node(s.Leader)
+	s.Node = node(s.Node)
+	s.Role = name(s.Role)
+	s.Leader = node(s.Leader)
 	return s
 }
 
@@ -75,8 +98,10 @@ func tail(log string) string {
 	if len(log) <= maxText {
 		return log
 	}
-	_, log, _ = strings.Cut(log[len(log)-maxText+len("... "):], " ")
-	return "... " + log
+
+	end := log[len(log)-maxText+len("... "):]
+	_, end, _ = strings.Cut(end, " ") // its first word may be cut
+	return "... " + end
 }
 
 // bounded escapes unprintable characters as Go strings do, and cuts s after limit characters.
@@ -92,7 +117,9 @@ func bounded(s string, limit int) string {
 		case !strconv.IsPrint(r):
 			printed = strings.Trim(strconv.QuoteRune(r), "'")
 		}
-		if length += utf8.RuneCountInString(printed); length > limit {
+
+		length += utf8.RuneCountInString(printed)
+		if length > limit {
 			return b.String() + "..."
 		}
 		b.WriteString(printed)

@@ -3,6 +3,7 @@
 package trace
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -21,34 +22,42 @@ var Stderr = sync.OnceValue(func() *Writer {
 
 // A Writer never blocks: while the reader hangs, it drops texts and counts them.
 type Writer struct {
-	pending chan []byte // nil asks for a signal on flushed
-	flushed chan struct{}
+	pending chan job
 	dropped atomic.Int64
+}
+
+// A job is a text to write, or a call of Flush that waits for the texts before it.
+type job struct {
+	text    []byte
+	flushed chan struct{} // of a Flush; closed when it's the job's turn
 }
 
 // NewWriter returns a writer that passes up to 1024 pending texts on to out.
 func NewWriter(out io.Writer) *Writer {
-	w := &Writer{pending: make(chan []byte, 1024), flushed: make(chan struct{}, 1)}
+	w := &Writer{pending: make(chan job, 1024)}
 	go w.run(out)
 	return w
 }
 
 func (w *Writer) run(out io.Writer) {
-	for text := range w.pending {
-		if n := w.dropped.Swap(0); n > 0 {
-			fmt.Fprintf(out, "%d messages dropped, because nobody read them\n", n)
+	for j := range w.pending {
+		dropped := w.dropped.Swap(0)
+		if dropped > 0 {
+			fmt.Fprintf(out, "%d messages dropped, because nobody read them\n", dropped)
 		}
-		if text == nil {
-			w.flushed <- struct{}{}
-			continue
+
+		if j.flushed != nil {
+			close(j.flushed)
+		} else {
+			out.Write(j.text)
 		}
-		out.Write(text)
 	}
 }
 
+// Write queues a copy of text, or drops it. It never fails.
 func (w *Writer) Write(text []byte) (int, error) {
 	select {
-	case w.pending <- append([]byte{}, text...):
+	case w.pending <- job{text: bytes.Clone(text)}:
 	default:
 		w.dropped.Add(1)
 	}
@@ -58,13 +67,16 @@ func (w *Writer) Write(text []byte) (int, error) {
 // Flush waits until everything so far is written, for a second at most.
 func (w *Writer) Flush() {
 	timeout := time.After(time.Second)
+	flushed := make(chan struct{})
+
 	select {
-	case w.pending <- nil:
+	case w.pending <- job{flushed: flushed}:
 	case <-timeout:
 		return
 	}
+
 	select {
-	case <-w.flushed:
+	case <-flushed:
 	case <-timeout:
 	}
 }

@@ -2,7 +2,6 @@ package trace
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -17,24 +16,10 @@ const (
 func (e Event) String() string {
 	e = e.clean(name)
 	t := text{node: e.Node, width: max(nodeWidth, utf8.RuneCountInString(e.Node)+1)}
+
 	t.field("time", e.Time)
-	for i, times := 0, 0; i < len(e.Inputs); i += times {
-		for times = 1; i+times < len(e.Inputs) && e.Inputs[i+times] == e.Inputs[i]; {
-			times++
-		}
-		in, repeated := e.Inputs[i], ""
-		if times > 1 {
-			repeated = fmt.Sprintf("(%d times)", times)
-		}
-		t.line(in.Kind, in.From, in.Text, repeated)
-	}
-	if e.Before == e.After {
-		t.field("unchanged", e.After.words()...)
-	} else {
-		before, after := align(e.Before.words(), e.After.words())
-		t.field("before", before...)
-		t.field("after", after...)
-	}
+	t.inputs(e.Inputs)
+	t.states(e.Before, e.After)
 	for _, reason := range e.Because {
 		t.field("because", reason)
 	}
@@ -47,24 +32,40 @@ func (e Event) String() string {
 	return t.String()
 }
 
+// Summary is a node's role for its operator: follower of n1 in term 2.
+func (s State) Summary() string {
+	if s.Role == "follower" && s.Leader != "" {
+		return fmt.Sprintf("follower of %s in term %d", Names(s.Leader), s.Term)
+	}
+	return fmt.Sprintf("%s in term %d", s.Role, s.Term)
+}
+
 // words are the fields of a state, all empty for the zero State.
 func (s State) words() []string {
 	if s == (State{}) {
 		return make([]string, 6)
 	}
+
 	leader := ""
 	if s.Leader != "" {
 		leader = "leader=" + s.Leader
 	}
-	return []string{s.Role, fmt.Sprintf("t%d", s.Term), leader, "last=" + Position{s.LastIndex, s.LastTerm}.String(),
-		fmt.Sprintf("commit=%d", s.CommitIndex), fmt.Sprintf("applied=%d", s.AppliedIndex)}
+	return []string{
+		s.Role,
+		fmt.Sprintf("t%d", s.Term),
+		leader,
+		fmt.Sprintf("last=%v", Position{Index: s.LastIndex, Term: s.LastTerm}),
+		fmt.Sprintf("commit=%d", s.CommitIndex),
+		fmt.Sprintf("applied=%d", s.AppliedIndex),
+	}
 }
 
 // align pads the words of two lines, so that they form columns.
 func align(before, after []string) (above, below []string) {
 	for i := range before {
 		width := max(utf8.RuneCountInString(before[i]), utf8.RuneCountInString(after[i]))
-		above, below = append(above, pad(before[i], width)), append(below, pad(after[i], width))
+		above = append(above, pad(before[i], width))
+		below = append(below, pad(after[i], width))
 	}
 	return above, below
 }
@@ -74,6 +75,36 @@ type text struct {
 	strings.Builder
 	node  string
 	width int
+}
+
+// inputs adds a line for each input. Equal ones in a row share a line.
+func (t *text) inputs(inputs []Input) {
+	for len(inputs) > 0 {
+		in := inputs[0]
+		times := 1
+		for times < len(inputs) && inputs[times] == in {
+			times++
+		}
+
+		repeated := ""
+		if times > 1 {
+			repeated = fmt.Sprintf("(%d times)", times)
+		}
+		t.line(in.Kind, in.From, in.Text, repeated)
+		inputs = inputs[times:]
+	}
+}
+
+// states adds two states in columns, or one if they're equal.
+func (t *text) states(before, after State) {
+	if before == after {
+		t.field("unchanged", after.words()...)
+		return
+	}
+
+	above, below := align(before.words(), after.words())
+	t.field("before", above...)
+	t.field("after", below...)
 }
 
 // line adds a line, even if it has only a label.
@@ -92,7 +123,13 @@ func (t *text) field(label string, words ...string) {
 
 // join puts spaces between words and skips the empty ones.
 func join(words []string) string {
-	return strings.Join(slices.DeleteFunc(slices.Clone(words), func(w string) bool { return w == "" }), " ")
+	var kept []string
+	for _, word := range words {
+		if word != "" {
+			kept = append(kept, word)
+		}
+	}
+	return strings.Join(kept, " ")
 }
 
 func pad(s string, width int) string {

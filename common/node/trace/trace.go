@@ -4,6 +4,8 @@
 //
 // An [Event] can be printed as text for people, or as one line of JSON for programs. It may hold data from
 // unauthenticated peers, so both forms escape what can't be printed and bound the length of everything.
+//
+// A running node collects each event in a [Turn]. The wording is here, so a stage only converts its own types.
 package trace
 
 import (
@@ -71,17 +73,25 @@ func (p Position) String() string { return fmt.Sprintf("%d@%d", p.Index, p.Term)
 func Positions(all []Position) string {
 	var parts []string
 	for len(all) > 0 {
-		n := 1
-		for n < len(all) && all[n] == (Position{all[0].Index + uint64(n), all[0].Term}) {
-			n++
+		n := runLength(all)
+		if n == 1 {
+			parts = append(parts, all[0].String())
+		} else {
+			parts = append(parts, fmt.Sprintf("%d..%v", all[0].Index, all[n-1]))
 		}
-		part := all[n-1].String()
-		if n > 1 {
-			part = fmt.Sprintf("%d..%s", all[0].Index, part)
-		}
-		parts, all = append(parts, part), all[n:]
+		all = all[n:]
 	}
 	return strings.Join(parts, " ")
+}
+
+// runLength returns how many positions at the start are consecutive and of one term.
+func runLength(all []Position) int {
+	for i, p := range all {
+		if p.Term != all[0].Term || p.Index != all[0].Index+uint64(i) {
+			return i
+		}
+	}
+	return len(all)
 }
 
 // Line is the event as one line of JSON, with its newline.
@@ -89,6 +99,7 @@ func (e Event) Line() []byte {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false) // keeps n1>n2 readable
+
 	if err := encoder.Encode(e.clean(id)); err != nil {
 		panic(err) // impossible: it has only strings and numbers
 	}

@@ -1,0 +1,79 @@
+package trace
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// MaxShown is how many characters of a key or a value are shown.
+const MaxShown = 40
+
+// A Request is what a client asks for. It prints as: put x 1. An empty Key and nil values are left out.
+type Request struct {
+	Op, Key       string
+	Expect, Value *string
+}
+
+func (r Request) String() string {
+	words := []string{r.Op}
+	if r.Key != "" {
+		words = append(words, quote(r.Key))
+	}
+	if r.Expect != nil {
+		words = append(words, quote(*r.Expect))
+	}
+	if r.Value != nil {
+		words = append(words, quote(*r.Value))
+	}
+	return strings.Join(words, " ")
+}
+
+// quote returns a short, plain word as it is, and anything else in quotes.
+func quote(s string) string {
+	quoted := fmt.Sprintf("%.*q", MaxShown, s)
+	oneWord := s != "" && !strings.Contains(s, " ")
+	plain := quoted == `"`+s+`"` // nothing was cut or escaped
+	if oneWord && plain {
+		return s
+	}
+	return quoted
+}
+
+// An Entry is one of a node's log. It prints as: 7@2 put x 1.
+type Entry struct {
+	Position Position
+	// Command is what the log holds. Request is what that means, or nil if it can't be decoded.
+	Command []byte
+	Request *Request
+	// Config lists the members, if the entry is a configuration.
+	Config fmt.Stringer
+}
+
+func (e Entry) String() string {
+	switch {
+	case e.Config != nil:
+		return fmt.Sprintf("%v members %s", e.Position, Names(e.Config.String()))
+	case e.Request != nil:
+		return fmt.Sprintf("%v %v", e.Position, e.Request)
+	case len(e.Command) == 0:
+		return fmt.Sprintf("%v no-op", e.Position)
+	default:
+		return fmt.Sprintf("%v %.*q", e.Position, MaxShown, e.Command)
+	}
+}
+
+// LastThatFit returns as many of the last texts as take at most maxBytes in a JSON array, with or without escapes for
+// HTML.
+func LastThatFit(texts []string, maxBytes int) []string {
+	size := 0
+	for i, text := range slices.Backward(texts) {
+		quoted, _ := json.Marshal(text) // can't fail for a string
+		size += len(quoted) + len(",")
+		if size > maxBytes {
+			return texts[i+1:]
+		}
+	}
+	return texts
+}

@@ -1,0 +1,30 @@
+package server
+
+import (
+	"raftworkbook/stage2-naive-replication/api"
+)
+
+// executeLocal executes an operation about this node.
+func (n *Node) executeLocal(r api.Request) api.Response {
+	return api.Response{ID: r.ID, OK: true, Status: n.Status()}
+}
+
+// Status is what the node reports about itself.
+func (n *Node) Status() *api.NodeStatus {
+	role := "follower"
+	if n.ID == n.Leader {
+		role = "leader"
+	}
+
+	return &api.NodeStatus{
+		Node:    n.ID,
+		Keys:    n.store.Len(),
+		Clients: int(n.clients.Load()),
+		Peers:   n.transport.Connected(),
+		Role:    role,
+		Leader:  n.Leader,
+	}
+}
+
+// setClients tells the node how many connections its status should report.
+func (n *Node) setClients(count int) { n.clients.Store(int64(count)) }

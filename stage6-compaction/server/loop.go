@@ -1,0 +1,219 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"runtime"
+	"time"
+
+	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+
+	"raftworkbook/stage6-compaction/api"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// tick is how often the event loop looks at the time.
+const tick = 10 * time.Millisecond
+
+// run is the event loop. Each turn takes in what has arrived, does what the core then wants, and answers clients.
+func (n *Node) run() {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-n.requests.ready: // drain takes them
+		case m := <-n.inbox:
+			n.step(m)
+		case f := <-n.calls:
+			f()
+		case written := <-n.snapshots.done:
+			n.err = n.snapshots.compact(n.core, written)
+		case now := <-ticker.C:
+			n.core.Tick()
+			n.expireRequests(now)
+		case <-n.ctx.Done():
+			return
+		}
+		if n.err != nil {
+			return
+		}
+		n.drain()
+
+		n.err = n.handleReady()
+		if n.err != nil {
+			return
+		}
+		n.afterReady()
+	}
+}
+
+// call makes the event loop run f. It returns when f has returned or the node has stopped.
+func (n *Node) call(f func()) {
+	done := make(chan struct{})
+	run := func() {
+		f()
+		close(done)
+	}
+
+	select {
+	case n.calls <- run:
+		<-done
+	case <-n.ctx.Done():
+	}
+}
+
+// deliver passes a message from another node to the event loop.
+func (n *Node) deliver(from string, line []byte) error {
+	var m envelope
+	err := jsonv2.Unmarshal(line, &m)
+	misdirected := m.From != from || m.To != n.ID
+	if err != nil || misdirected {
+		return fmt.Errorf("not a message from %s to %s: %.100q", from, n.ID, line)
+	}
+
+	select {
+	case n.inbox <- m:
+	case <-n.ctx.Done():
+	}
+	return nil
+}
+
+// drain takes in everything that has arrived before the core is asked what to do, so that many clients share one fsync.
+func (n *Node) drain() {
+	runtime.Gosched() // lets connections queue more requests
+
+	for range len(n.inbox) {
+		n.step(<-n.inbox)
+	}
+	for _, p := range n.requests.take() {
+		n.tracer.request(p.request)
+		n.startRequest(p)
+	}
+}
+
+// step passes a message to the core.
+func (n *Node) step(m envelope) {
+	n.tracer.receive(m.Message)
+	n.core.Step(m.Message)
+
+	n.staleness.unwrap(m, time.Now())
+}
+
+// startRequest passes a request to the place where it waits.
+func (n *Node) startRequest(p *pendingRequest) {
+	waiting := n.writes.count()
+	waiting += n.readIndex.count()
+
+	switch {
+	case waiting >= maxWaiting:
+		p.fail(errBusy)
+	case isLinearizable(p.request):
+		n.readIndex.add(p)
+	case p.request.Kind() == api.Read:
+		n.staleReads.add(p)
+	default:
+		n.writes.start(n.core, p)
+	}
+}
+
+// handleReady does what the core wants, in its order, until there's nothing left. After an error, which is the disk's,
+// nothing that depends on the write has been sent or applied.
+func (n *Node) handleReady() error {
+	for {
+		rd, ok := n.core.Ready()
+		n.tracer.ready(rd)
+		if !ok {
+			n.readIndex.finishRound(n.core)
+			started := n.readIndex.startRound(n.core)
+			if started {
+				continue // the core has messages to send again
+			}
+			return nil
+		}
+
+		n.logDamaged(rd.DamagedFollowers)
+
+		n.send(rd.Appends)
+		if err := n.persist(rd); err != nil {
+			return err
+		}
+		n.send(rd.Messages)
+		for _, e := range rd.Committed {
+			n.writes.apply(e)
+		}
+	}
+}
+
+// persist makes durable what the core wants.
+func (n *Node) persist(rd raft.Ready) error {
+	if rd.Snapshot != nil {
+		return n.snapshots.install(rd)
+	}
+	return n.wal.Save(rd.HardState, rd.Entries)
+}
+
+// send passes messages to the transport, which never blocks.
+func (n *Node) send(messages []raft.Message) {
+	for _, m := range messages {
+		line, err := json.Marshal(n.staleness.wrap(m, time.Now()))
+		if err != nil {
+			panic(err) // its commands are JSON already
+		}
+		n.transport.Send(m.To, append(line, '\n'))
+	}
+}
+
+// logDamaged tells the operator about followers that have lost entries.
+func (n *Node) logDamaged(followers []string) {
+	for _, id := range followers {
+		n.Logf("%s has lost log entries that it had acknowledged, and gets them again; "+
+			"check its disk, and don't restore old copies of its data", id)
+	}
+}
+
+// afterReady ends a turn: it acts on how the core's status has changed.
+func (n *Node) afterReady() {
+	before := n.lastStatus
+	after := n.core.Status()
+	n.lastStatus = after
+
+	stillLeader := after.Role == raft.Leader && after.Term == before.Term
+	if before.Role == raft.Leader && !stillLeader {
+		n.writes.abandonAll("leadership was lost")
+		n.readIndex.failAll(n.members.notLeader(after.Leader))
+	}
+
+	n.tracer.endTurn(n.core, before, n.Explain)
+	if after.Role != before.Role || after.Leader != before.Leader {
+		n.Logf("now %s", traceState(after).Summary())
+	}
+
+	n.staleness.update(after, n.core.AckedRound(), time.Now())
+	n.staleReads.publish(after, n.staleness.freshAt)
+	n.staleReads.finish()
+
+	n.snapshots.answerWaiters(after.SnapshotIndex)
+	n.snapshots.startIfDue(n.core)
+}
+
+// expireRequests answers the requests whose deadline has passed.
+func (n *Node) expireRequests(now time.Time) {
+	n.writes.expire(now)
+	n.staleReads.expire(now)
+	n.readIndex.expire(now)
+}
+
+// cleanUp runs when the event loop has ended. It answers every request that still waits.
+func (n *Node) cleanUp() {
+	n.cancel() // in case the event loop has ended by itself
+
+	reason := shuttingDown(n.ID)
+	n.requests.close(reason)
+	n.writes.abandonAll(reason.Message)
+	n.staleReads.failAll(reason)
+	n.readIndex.failAll(reason)
+
+	n.snapshots.wait()
+	n.wal.Close()
+}

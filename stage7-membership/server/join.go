@@ -1,0 +1,67 @@
+package server
+
+import (
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/stage7-membership/storage"
+	"raftworkbook/stage7-membership/transport"
+)
+
+// Cluster returns the ID of the node's cluster, or "" while it's in none.
+func (n *Node) Cluster() string { return n.identity.clusterID() }
+
+// Init founds a cluster of the members in list: ID=PEER/CLIENT,... The others enter it when this node dials them, and
+// get entry 1 like any other entry. Init has no effect on a node that's in a cluster, so it can be repeated.
+func (n *Node) Init(list string) *api.Error {
+	members, err := parseIdentified(list)
+	switch {
+	case err != nil:
+		return api.Errorf(api.BadRequest, "%v", err)
+	case len(members) > maxMembers:
+		return api.Errorf(api.TooLarge, "at most %d members are allowed", maxMembers)
+	case !hasMember(members, n.identity.id):
+		return api.Errorf(api.BadRequest, "%s isn't among the members", n.identity.id)
+	}
+
+	hard, entries := raft.Bootstrap(members)
+	return n.enter(randomID(), storage.State{HardState: hard, Entries: entries})
+}
+
+// admitPeer returns why a node that has dialed is rejected, or nil. An empty node enters the sender's cluster here.
+//
+// It never looks at the configuration, because this node's may be old, and the sender may be the leader that brings the
+// new one (D§4.1).
+func (n *Node) admitPeer(h transport.Handshake) *api.Error {
+	if err := n.identity.checkHandshake(h); err != nil {
+		return err
+	}
+
+	if !n.identity.inCluster() { // the sender knows this node's ID, so an operator has made it a member
+		if err := n.enter(h.Cluster, storage.State{}); err != nil {
+			return err
+		}
+	}
+	return n.identity.checkCluster(h.Cluster)
+}
+
+// enter puts the node into a cluster for good, unless it's in one. It fails only if the node stops.
+func (n *Node) enter(cluster string, first storage.State) *api.Error {
+	n.call(func() {
+		if n.identity.inCluster() {
+			return
+		}
+		n.err = n.identity.saveCluster(n.wal, cluster, first)
+		if n.err != nil {
+			return
+		}
+
+		// The core so far has had no message, so nothing is lost.
+		n.core = raft.New(n.coreOptions(), first.HardState, first.Snapshot, first.Entries)
+		n.core.Campaign() // only the founder can, because the others have no configuration
+	})
+
+	if !n.identity.inCluster() {
+		return api.Errorf(api.Timeout, "%s is shutting down, and may or may not be in a cluster", n.ID)
+	}
+	return nil
+}

@@ -1,0 +1,263 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"runtime"
+	"time"
+
+	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// tick is how often the event loop looks at the time.
+const tick = 10 * time.Millisecond
+
+// run is the event loop. Each turn takes in what has arrived, does what the core then wants, and answers clients.
+func (n *Node) run() {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-n.requests.ready: // drain takes them
+		case m := <-n.inbox:
+			n.step(m)
+		case f := <-n.calls:
+			f()
+		case written := <-n.snapshots.done:
+			n.err = n.snapshots.compact(n.core, written)
+		case now := <-ticker.C:
+			n.core.Tick()
+			n.expireRequests(now)
+		case <-n.ctx.Done():
+			return
+		}
+		if n.err != nil {
+			return
+		}
+		n.drain()
+
+		n.err = n.handleReady()
+		if n.err != nil {
+			return
+		}
+		n.afterReady()
+	}
+}
+
+// call makes the event loop run f. It returns when f has returned or the node has stopped.
+func (n *Node) call(f func()) {
+	done := make(chan struct{})
+	run := func() {
+		f()
+		close(done)
+	}
+
+	select {
+	case n.calls <- run:
+		<-done
+	case <-n.ctx.Done():
+	}
+}
+
+// deliver passes a message from another node to the event loop.
+func (n *Node) deliver(from string, line []byte) error {
+	var m envelope
+	err := jsonv2.Unmarshal(line, &m)
+	misdirected := m.From != from || m.To != n.identity.id
+	if err != nil || misdirected {
+		return fmt.Errorf("not a message from %s to %s: %.100q", from, n.ID, line)
+	}
+
+	select {
+	case n.inbox <- m:
+	case <-n.ctx.Done():
+	}
+	return nil
+}
+
+// drain takes in everything that has arrived before the core is asked what to do, so that many clients share one fsync.
+func (n *Node) drain() {
+	runtime.Gosched() // lets connections queue more requests
+
+	for range len(n.inbox) {
+		n.step(<-n.inbox)
+	}
+	for _, p := range n.requests.take() {
+		n.tracer.request(p.request)
+		n.startRequest(p)
+	}
+}
+
+// step passes a message to the core.
+func (n *Node) step(m envelope) {
+	n.tracer.receive(m.Message)
+	n.core.Step(m.Message)
+
+	if !n.members.has(m.From) {
+		return // staleness remembers each sender, and these could have any number of names
+	}
+	n.staleness.unwrap(m, time.Now())
+}
+
+// startRequest passes a request to the place where it waits.
+func (n *Node) startRequest(p *pendingRequest) {
+	waiting := n.writes.count()
+	waiting += n.readIndex.count()
+
+	switch {
+	case p.request.Kind() == api.Admin:
+		n.startAdmin(p)
+	case waiting >= maxWaiting:
+		p.fail(errBusy)
+	case isLinearizable(p.request):
+		n.readIndex.add(p)
+	case p.request.Kind() == api.Read:
+		n.staleReads.add(p)
+	default:
+		n.writes.start(n.core, p)
+	}
+}
+
+// startAdmin starts a membership change or a leadership transfer.
+func (n *Node) startAdmin(p *pendingRequest) {
+	status := n.core.Status()
+	waiting := n.changes.count() + n.transfers.count()
+
+	switch {
+	case status.Role != raft.Leader: // first, because a follower may check the change against old members
+		p.fail(n.members.notLeader(status.Leader))
+	case waiting >= maxWaiting: // a bound of their own, because they may wait for a node that's dead
+		p.fail(errBusy)
+	case p.request.Op == api.Transfer:
+		n.transfers.start(n.core, n.transport, p)
+	default:
+		n.changes.start(n.core, p)
+	}
+}
+
+// handleReady does what the core wants, in its order, until there's nothing left. After an error, which is the disk's,
+// nothing that depends on the write has been sent or applied.
+func (n *Node) handleReady() error {
+	for {
+		rd, ok := n.core.Ready()
+		n.tracer.ready(rd)
+		if !ok {
+			n.readIndex.finishRound(n.core)
+			started := n.readIndex.startRound(n.core)
+			if started {
+				continue // the core has messages to send again
+			}
+			return nil
+		}
+
+		if rd.Config != nil {
+			n.useConfig(*rd.Config)
+		}
+		n.logDamaged(rd.DamagedFollowers)
+
+		n.send(rd.Appends)
+		if err := n.persist(rd); err != nil {
+			return err
+		}
+		n.send(rd.Messages)
+		for _, e := range rd.Committed {
+			n.writes.apply(e)
+		}
+	}
+}
+
+// persist makes durable what the core wants.
+func (n *Node) persist(rd raft.Ready) error {
+	if rd.Snapshot != nil {
+		return n.snapshots.install(rd)
+	}
+	return n.wal.Save(rd.HardState, rd.Entries)
+}
+
+// send passes messages to the transport, which never blocks.
+func (n *Node) send(messages []raft.Message) {
+	for _, m := range messages {
+		line, err := json.Marshal(n.staleness.wrap(m, time.Now()))
+		if err != nil {
+			panic(err) // its commands are JSON already
+		}
+		n.transport.Send(m.To, append(line, '\n'))
+	}
+}
+
+// useConfig connects to the members of a configuration, and forgets the other nodes.
+func (n *Node) useConfig(c raft.Configuration) {
+	before, _ := findMember(n.members.latest(), n.identity.id)
+	own, isMember := findMember(&c, n.identity.id)
+	if isMember && own != before {
+		n.warnIfElsewhere(own)
+	}
+
+	n.members.set(c)
+	n.staleness.keepOnly(n.members.has)
+	n.transport.SetPeers(n.identity.clusterID(), c.Members())
+}
+
+// logDamaged tells the operator about followers that have lost entries.
+func (n *Node) logDamaged(followers []string) {
+	for _, id := range followers {
+		n.Logf("%s has lost log entries that it had acknowledged, and gets them again; "+
+			"check its disk, and don't restore old copies of its data", api.Name(id))
+	}
+}
+
+// afterReady ends a turn: it acts on how the core's status has changed.
+func (n *Node) afterReady() {
+	before := n.lastStatus
+	after := n.core.Status()
+	n.lastStatus = after
+
+	stillLeader := after.Role == raft.Leader && after.Term == before.Term
+	if before.Role == raft.Leader && !stillLeader {
+		n.writes.abandonAll("leadership was lost")
+		n.readIndex.failAll(n.members.notLeader(after.Leader))
+	}
+	n.changes.finish(n.core)
+	n.transfers.finish(after.Leader)
+
+	n.tracer.endTurn(n.core, before, n.Explain)
+	if after.Role != before.Role || after.Leader != before.Leader {
+		n.Logf("now %s", traceState(after).Summary())
+	}
+
+	n.staleness.update(after, n.core.AckedRound(), time.Now())
+	n.staleReads.publish(after, n.staleness.freshAt)
+	n.staleReads.finish()
+
+	n.snapshots.answerWaiters(after.SnapshotIndex)
+	n.snapshots.startIfDue(n.core)
+}
+
+// expireRequests answers the requests whose deadline has passed.
+func (n *Node) expireRequests(now time.Time) {
+	n.writes.expire(now)
+	n.staleReads.expire(now)
+	n.readIndex.expire(now)
+	n.changes.expire(now)
+	n.transfers.expire(now)
+}
+
+// cleanUp runs when the event loop has ended. It answers every request that still waits.
+func (n *Node) cleanUp() {
+	n.cancel() // in case the event loop has ended by itself
+
+	reason := shuttingDown(n.ID)
+	n.requests.close(reason)
+	n.writes.abandonAll(reason.Message)
+	n.staleReads.failAll(reason)
+	n.readIndex.failAll(reason)
+	n.changes.abandonAll(reason.Message)
+	n.transfers.abandonAll(reason.Message)
+
+	n.snapshots.wait()
+	n.wal.Close()
+}
