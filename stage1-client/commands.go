@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -20,85 +21,96 @@ import (
 
 // request sends the request that a command line describes, and prints the response.
 func request(name string, args []string) int {
-	usage := "usage: " + name + " " + strings.ToUpper(api.Operations[name].Takes)
-	flags := flag.NewFlagSet(name, flag.ContinueOnError)
-	server := flags.String("servers", "127.0.0.1:7001", "`address` of the server")
-	timeout := flags.Duration("timeout", 5*time.Second, "maximum `duration` of the command")
-	asJSON := flags.Bool("json", false, "print the response as JSON")
+	cmd := newCommand(name, strings.ToUpper(api.Operations[name].Takes), 5*time.Second)
 	r := api.Request{Op: name}
-	absent := false
-	switch name {
+	cmd.addRequestFlags(&r)
+	args, err := parse(cmd.flags, args)
+	if err != nil {
+		return exitCode(err)
+	}
+	if err := cmd.fill(&r, args); err != nil {
+		return usageError("%v", err)
+	}
+
+	return cmd.run(func(ctx context.Context, c *client.Client) int {
+		resp, err := c.Do(ctx, r)
+		if err != nil {
+			return failure(err)
+		}
+		return cmd.print(resp, text(name, resp))
+	})
+}
+
+// A command holds the flags of a command that is a client of the store.
+type command struct {
+	flags *flag.FlagSet
+	usage string
+
+	servers string
+	timeout time.Duration
+	asJSON  bool
+	absent  bool
+}
+
+// newCommand returns a command with the flags that all have. arguments is for its help, and timeout is its default.
+func newCommand(name, arguments string, timeout time.Duration) *command {
+	flags := flag.NewFlagSet(name, flag.ContinueOnError)
+	cmd := &command{flags: flags, usage: "usage: " + name + " " + arguments}
+	flags.Usage = func() {
+		fmt.Fprintln(flags.Output(), cmd.usage, "[flags]")
+		flags.PrintDefaults()
+	}
+
+	flags.StringVar(&cmd.servers, "servers", "127.0.0.1:7001", "`address` of the server")
+	flags.DurationVar(&cmd.timeout, "timeout", timeout, "maximum `duration` of the command")
+	flags.BoolVar(&cmd.asJSON, "json", false, "print the response as JSON")
+	return cmd
+}
+
+// addRequestFlags adds the flags that only r's operation has.
+func (cmd *command) addRequestFlags(r *api.Request) {
+	flags := cmd.flags
+	switch r.Op {
 	case api.CAS:
-		flags.BoolVar(&absent, "absent", false, "swap only if the key doesn't exist; omit EXPECT")
+		flags.BoolVar(&cmd.absent, "absent", false, "swap only if the key doesn't exist; omit EXPECT")
 	case api.List:
 		flags.StringVar(&r.Delimiter, "delimiter", "", "list one level: group keys by what comes before this `text`")
 		flags.StringVar(&r.After, "after", "", "start after this `key`")
 		flags.Uint64Var(&r.Limit, "limit", 0, "maximum `number` of keys; 0 means 1000")
 	}
-	flags.Usage = func() {
-		fmt.Fprintln(flags.Output(), usage, "[flags]")
-		flags.PrintDefaults()
-	}
-	args, err := parse(flags, args)
-	if err != nil {
-		return exitCode(err)
-	}
-	if !fill(&r, args, absent) {
-		return usageError("%s", usage)
-	}
-
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, *timeout)
-	defer cancel()
-	c := client.New(*server)
-	defer c.Close()
-	resp, err := c.Do(ctx, r)
-	switch {
-	case err != nil: // printed below
-	case *asJSON:
-		err = printJSON(resp)
-	default:
-		_, err = fmt.Println(text(r.Op, resp))
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return exitFailed
-	}
-	return exitOK
-}
-
-// printJSON prints a response on one line.
-func printJSON(resp api.Response) error {
-	encoder := json.NewEncoder(os.Stdout)
-	encoder.SetEscapeHTML(false)
-	return encoder.Encode(resp)
 }
 
 // parse accepts flags before, between and after the arguments. Everything after "--" is an argument.
-func parse(flags *flag.FlagSet, args []string) (rest []string, err error) {
+func parse(flags *flag.FlagSet, words []string) (args []string, err error) {
 	for {
-		if err := flags.Parse(args); err != nil {
+		if err := flags.Parse(words); err != nil {
 			return nil, err
 		}
 		left := flags.Args()
-		n := len(args) - len(left) // number of words that flags took
-		if len(left) == 0 || n > 0 && args[n-1] == "--" {
-			return append(rest, left...), nil
+		taken := len(words) - len(left)
+		endOfFlags := taken > 0 && words[taken-1] == "--"
+		if len(left) == 0 || endOfFlags {
+			return append(args, left...), nil
 		}
-		rest, args = append(rest, left[0]), left[1:]
+
+		args = append(args, left[0])
+		words = left[1:]
 	}
 }
 
-// fill sets the request's fields from the arguments. It returns false if there are too few or too many.
-func fill(r *api.Request, args []string, absent bool) bool {
+// fill sets the request's fields from the arguments. It returns an error if there are too few or too many.
+func (cmd *command) fill(r *api.Request, args []string) error {
 	for field := range strings.FieldsSeq(api.Operations[r.Op].Takes) {
-		if field == "expect?" && absent {
+		if field == "expect?" && cmd.absent {
 			continue
 		}
 		if len(args) == 0 {
-			return strings.HasSuffix(field, "?")
+			if strings.HasSuffix(field, "?") {
+				continue // it's optional
+			}
+			return errors.New(cmd.usage)
 		}
+
 		switch field {
 		case "key":
 			r.Key = args[0]
@@ -111,7 +123,44 @@ func fill(r *api.Request, args []string, absent bool) bool {
 		}
 		args = args[1:]
 	}
-	return len(args) == 0
+
+	if len(args) > 0 {
+		return errors.New(cmd.usage)
+	}
+	return nil
+}
+
+// run calls do with a client, and returns its exit code. The context ends with the timeout or a signal.
+func (cmd *command) run(do func(context.Context, *client.Client) int) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, cmd.timeout)
+	defer cancel()
+
+	c := client.New(cmd.servers)
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// print prints a response as JSON, or else its text for people. It returns the exit code.
+func (cmd *command) print(resp api.Response, text string) int {
+	var err error
+	if cmd.asJSON {
+		err = printJSON(resp)
+	} else {
+		_, err = fmt.Println(text)
+	}
+	if err != nil {
+		return failure(err)
+	}
+	return exitOK
+}
+
+// printJSON prints a response on one line.
+func printJSON(resp api.Response) error {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(resp)
 }
 
 // text returns a response in a form for people.
@@ -154,8 +203,10 @@ func orAbsent(value *string) string {
 // anything there.
 func lines(texts ...string) string {
 	info, err := os.Stdout.Stat()
+	onTerminal := err == nil && info.Mode()&os.ModeCharDevice != 0
+
 	for i, s := range texts {
-		if err == nil && info.Mode()&os.ModeCharDevice != 0 && strings.ContainsFunc(s, unicode.IsControl) {
+		if onTerminal && strings.ContainsFunc(s, unicode.IsControl) {
 			texts[i] = strconv.Quote(s)
 		}
 	}

@@ -70,7 +70,8 @@ func (f *faultInjector) failover() {
 		var term, index int
 		fmt.Sscanf(f.run("log "+n.ID+" 1"), "%d@%d", &index, &term)
 		if best == "" || slices.Compare([]int{term, index}, last) > 0 {
-			best, last = n.ID, []int{term, index}
+			best = n.ID
+			last = []int{term, index}
 		}
 	}
 	f.run("lead " + best)

@@ -51,6 +51,7 @@ func TestCommands_ExplainMistakes(t *testing.T) {
 		{"get", "usage: get KEY\n", exitUsage},
 		{"get -h", "usage: get KEY [flags]\n", exitOK},
 		{"get a b", "usage: get KEY\n", exitUsage},
+		{"cas a", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"cas a b c -absent", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"get a -frob", "flag provided but not defined: -frob", exitUsage},
 		{"get \xff", `"\xff" is not valid UTF-8`, exitFailed},

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +35,7 @@ func statusOfAll(ctx context.Context, addrs []string, asJSON bool) int {
 	} else {
 		printStatusTable(addrs, responses)
 	}
+
 	if !slices.ContainsFunc(responses, func(resp api.Response) bool { return resp.OK }) {
 		return exitFailed
 	}
@@ -46,17 +46,31 @@ func statusOfAll(ctx context.Context, addrs []string, asJSON bool) int {
 func printStatusTable(addrs []string, responses []api.Response) {
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
+
 	fmt.Fprintln(table, "server\tnode\trole\tleader\tkeys\tterm\tlast\tcommit")
 	for i, resp := range responses {
 		if s := resp.Status; s != nil {
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d", addrs[i], s.Node, s.Role, cmp.Or(s.Leader, "-"), s.Keys)
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%d", addrs[i], s.Node, s.Role, orDash(s.Leader), s.Keys)
 			fmt.Fprintf(table, "\t%d\t%d\t%d", s.Term, s.LastIndex, s.CommitIndex)
 			fmt.Fprintln(table)
 		}
 	}
+
 	for i, resp := range responses {
-		if !resp.OK {
-			fmt.Fprintf(table, "%s\tno status: %v\n", addrs[i], cmp.Or[error](resp.Error.Cause, resp.Error))
+		if resp.OK {
+			continue
 		}
+		var reason error = resp.Error
+		if resp.Error.Cause != nil {
+			reason = resp.Error.Cause
+		}
+		fmt.Fprintf(table, "%s\tno status: %v\n", addrs[i], reason)
 	}
+}
+
+func orDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
 }

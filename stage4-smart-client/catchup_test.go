@@ -50,7 +50,8 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 		})
 	}
 	writesPerSecond := func(d time.Duration) float64 {
-		before, started := writes.Load(), time.Now()
+		before := writes.Load()
+		started := time.Now()
 		time.Sleep(d)
 		return float64(writes.Load()-before) / time.Since(started).Seconds()
 	}

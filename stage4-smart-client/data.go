@@ -24,16 +24,21 @@ func defaultData(name string, addrs ...string) (string, error) {
 	if err := os.MkdirAll(parent, 0o700); err != nil {
 		return "", err
 	}
+
+	// A power failure must not take the names of the new directories.
 	var disk files.OS
-	return filepath.Join(parent, name), errors.Join(disk.SyncDir("."), disk.SyncDir(".data"))
+	if err := errors.Join(disk.SyncDir("."), disk.SyncDir(".data")); err != nil {
+		return "", err
+	}
+	return filepath.Join(parent, name), nil
 }
 
-// describeData returns the full path of a data directory, and says whether it's new.
+// describeData returns the full path of a data directory, and says whether it's new or has a log.
 func describeData(dir string) string {
 	if full, err := filepath.Abs(dir); err == nil {
 		dir = full
 	}
-	if found, _ := os.ReadDir(dir); len(found) == 0 {
+	if _, err := os.Stat(filepath.Join(dir, "raft.log")); err != nil {
 		return dir + " (new)"
 	}
 	return dir + " (from an earlier run)"

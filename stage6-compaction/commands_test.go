@@ -43,7 +43,8 @@ func TestCommands_PrintResponses(t *testing.T) {
 	require.Contains(t, stdout, `"staleness_ms":`)
 	_, err := l.Run(t.Context(), "kill n2") // the others have a majority
 	require.NoError(t, err)
-	n2, n3 := l.Nodes()[1].Client, l.Nodes()[2].Client
+	n2 := l.Nodes()[1].Client
+	n3 := l.Nodes()[2].Client
 	for _, servers := range []string{n3, n2 + "," + n3} {
 		_, stderr, code := output(t, "put", "k", "v", "-servers", servers)
 		require.Empty(t, stderr, "the client finds the leader")
@@ -65,6 +66,7 @@ func TestCommands_ExplainMistakes(t *testing.T) {
 		{"get", "usage: get KEY\n", exitUsage},
 		{"get -h", "usage: get KEY [flags]\n", exitOK},
 		{"get a b", "usage: get KEY\n", exitUsage},
+		{"cas a", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"cas a b c -absent", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"get a -frob", "flag provided but not defined: -frob", exitUsage},
 		{"get \xff", `"\xff" is not valid UTF-8`, exitFailed},

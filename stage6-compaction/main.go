@@ -2,7 +2,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -54,10 +53,13 @@ func main() {
 }
 
 func run(args []string) int {
-	if len(args) == 0 {
-		args = []string{"lab"}
+	name := "lab"
+	if len(args) > 0 {
+		name = args[0]
+		args = args[1:]
 	}
-	switch name, args := args[0], args[1:]; name {
+
+	switch name {
 	case "lab":
 		return lab.Command(stage, nodes, args)
 	case "node":
@@ -65,73 +67,110 @@ func run(args []string) int {
 	case "help", "-h", "-help", "--help":
 		fmt.Print(usage)
 		return exitOK
-	default:
-		if _, ok := api.Operations[name]; ok {
-			return request(name, args)
-		}
-		return usageError("unknown command %q\n%s", name, usage)
 	}
+
+	if _, ok := api.Operations[name]; ok {
+		return request(name, args)
+	}
+	return usageError("unknown command %q\n%s", name, usage)
 }
 
-// A config holds the flags of a node.
-type config struct {
-	server.Config
-	trace bool
-
-	exitOnStdinClose bool
-}
-
+// node runs the command node.
 func node(args []string) int {
 	var c config
-	flags := flag.NewFlagSet("node", flag.ContinueOnError)
-	flags.StringVar(&c.ID, "id", "n1", "`name` of this node")
-	flags.StringVar(&c.ClientAddr, "listen", "", "`address` for clients (default: as in -cluster)")
-	flags.StringVar(&c.PeerAddr, "peer", "", "`address` for other nodes (default: as in -cluster)")
-	cluster := flags.String("cluster", "n1", "all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")
-	flags.StringVar(&c.Data, "data", "", "`directory` for what the node saves (default on loopback: .data/stageN/NAME)")
-	proxy := flags.String("proxy", "", "connect to other nodes through the proxy at this `address`")
-	flags.DurationVar(&c.Heartbeat, "heartbeat", 50*time.Millisecond, "`interval` between heartbeats")
-	flags.DurationVar(&c.Election, "election", 300*time.Millisecond, "minimum election `timeout`; each timeout is random, up to twice this")
-	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 4<<20, "take a snapshot when the log has grown by this many `bytes`, or by the size of the last snapshot if that's more")
-	flags.BoolVar(&c.trace, "trace", false, "explain on standard error what the node does")
-	asJSON := flags.Bool("json", false, "write the trace as JSON, one event per line")
-	flags.BoolVar(&c.exitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
+	flags := c.flags()
 	if err := flags.Parse(args); err != nil {
 		return exitCode(err)
 	}
 	if flags.NArg() > 0 {
 		return usageError("unexpected argument %q: node takes only flags", flags.Arg(0))
 	}
-	var err error
-	if c.Members, err = server.ParseCluster(*cluster); err != nil {
-		return usageError("-cluster: %v", err)
+	if err := c.complete(); err != nil {
+		return usageError("%v", err)
 	}
-	own := slices.IndexFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID })
-	if own < 0 {
-		return usageError("-id %s is not in -cluster %s", c.ID, *cluster)
-	}
-	c.ClientAddr = cmp.Or(c.ClientAddr, c.Members[own].Client)
-	c.PeerAddr = cmp.Or(c.PeerAddr, c.Members[own].Peer)
-	if c.SnapshotBytes < 0 {
-		return usageError("-snapshot-bytes must not be negative")
-	}
-	if c.Data == "" {
-		if c.Data, err = defaultData(c.ID, c.ClientAddr, c.PeerAddr); err != nil {
-			return usageError("-data is missing: %v", err)
-		}
-	}
-	c.Files, c.Explain = files.OS{}, explainer(*asJSON)
-	c.Logf = log.New(trace.Stderr(), c.ID+": ", 0).Printf
-	c.Dial = dialer(*proxy, c.ID)
+
 	if err := c.serve(); err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", c.ID, err)
-		return exitFailed
+		return failure(fmt.Errorf("%s: %w", c.ID, err))
 	}
 	return exitOK
 }
 
+// A config holds the flags of a node.
+type config struct {
+	server.Config
+
+	cluster          string
+	proxy            string
+	trace            bool
+	asJSON           bool
+	exitOnStdinClose bool
+}
+
+// flags returns the flags that set c.
+func (c *config) flags() *flag.FlagSet {
+	flags := flag.NewFlagSet("node", flag.ContinueOnError)
+	flags.StringVar(&c.ID, "id", "n1", "`name` of this node")
+	flags.StringVar(&c.ClientAddr, "listen", "", "`address` for clients (default: as in -cluster)")
+	flags.StringVar(&c.PeerAddr, "peer", "", "`address` for other nodes (default: as in -cluster)")
+	flags.StringVar(&c.cluster, "cluster", "n1",
+		"all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	flags.StringVar(&c.Data, "data", "", "`directory` for what the node saves (default on loopback: .data/stageN/NAME)")
+	flags.StringVar(&c.proxy, "proxy", "", "connect to other nodes through the proxy at this `address`")
+	flags.DurationVar(&c.Heartbeat, "heartbeat", 50*time.Millisecond, "`interval` between heartbeats")
+	flags.DurationVar(&c.Election, "election", 300*time.Millisecond,
+		"minimum election `timeout`; each timeout is random, up to twice this")
+	flags.Int64Var(&c.SnapshotBytes, "snapshot-bytes", 4<<20,
+		"take a snapshot when the log has grown by this many `bytes`, "+
+			"or by the size of the last snapshot if that's more")
+	flags.BoolVar(&c.trace, "trace", false, "explain on standard error what the node does")
+	flags.BoolVar(&c.asJSON, "json", false, "write the trace as JSON, one event per line")
+	flags.BoolVar(&c.exitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
+	return flags
+}
+
+// complete checks the flags, and fills in the rest of c.
+func (c *config) complete() (err error) {
+	if err := c.findAddresses(); err != nil {
+		return err
+	}
+	if c.SnapshotBytes < 0 {
+		return errors.New("-snapshot-bytes must not be negative")
+	}
+	if c.Data == "" {
+		if c.Data, err = defaultData(c.ID, c.ClientAddr, c.PeerAddr); err != nil {
+			return fmt.Errorf("-data is missing: %w", err)
+		}
+	}
+
+	c.Files = files.OS{}
+	c.Explain = c.printEvent
+	c.Logf = log.New(trace.Stderr(), c.ID+": ", 0).Printf
+	c.Dial = c.dial
+	return nil
+}
+
+// findAddresses parses the addresses of the members, and fills in those of this node that no flag has set.
+func (c *config) findAddresses() (err error) {
+	if c.Members, err = server.ParseCluster(c.cluster); err != nil {
+		return fmt.Errorf("-cluster: %w", err)
+	}
+	i := slices.IndexFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID })
+	if i < 0 {
+		return fmt.Errorf("-id %s is not in -cluster %s", c.ID, c.cluster)
+	}
+
+	own := c.Members[i]
+	if c.ClientAddr == "" {
+		c.ClientAddr = own.Client
+	}
+	if c.PeerAddr == "" {
+		c.PeerAddr = own.Peer
+	}
+	return nil
+}
+
 // serve runs the node until a signal arrives or, if the config says so, standard input is closed.
-func (c config) serve() error {
+func (c *config) serve() error {
 	defer trace.Stderr().Flush()
 	clients, err := net.Listen("tcp", c.ClientAddr)
 	if err != nil {
@@ -141,49 +180,54 @@ func (c config) serve() error {
 	if err != nil {
 		return fmt.Errorf("cannot listen for other nodes; choose another address with -peer: %w", err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if c.exitOnStdinClose {
-		go func() { io.Copy(io.Discard, os.Stdin); stop() }()
+		go func() {
+			io.Copy(io.Discard, os.Stdin)
+			stop()
+		}()
 	}
+
 	data := describeData(c.Data)
 	n, err := server.NewNode(c.Config)
 	if err != nil {
 		return fmt.Errorf("cannot start: %w", err)
 	}
-	defer context.AfterFunc(n.Context(), stop)()
+	context.AfterFunc(n.Context(), stop) // a node stops by itself if its disk fails
 	n.Trace(c.trace)
 	go n.ServePeers(peers)
+
 	s := server.New(n)
 	go s.Serve(clients)
 	fmt.Printf("%s listening on %s\n", c.ID, clients.Addr())
 	fmt.Printf("%s keeps its data in %s\n", c.ID, data)
+
 	<-ctx.Done()
-	stop()          // a second signal ends the process at once
+	stop() // a second signal ends the process at once
+
 	err = n.Close() // answers the writes that wait for a majority, or Shutdown would wait too
 	s.Shutdown()
 	return err
 }
 
-// explainer returns a function that writes events to standard error.
-func explainer(asJSON bool) func(trace.Event) {
-	return func(e trace.Event) {
-		if asJSON {
-			trace.Stderr().Write(e.Line())
-			return
-		}
-		io.WriteString(trace.Stderr(), e.String())
+// printEvent writes an event of the trace to standard error.
+func (c *config) printEvent(e trace.Event) {
+	if c.asJSON {
+		trace.Stderr().Write(e.Line())
+		return
 	}
+	io.WriteString(trace.Stderr(), e.String())
 }
 
-// dialer returns a function that connects node id to other nodes, through the proxy if there's one.
-func dialer(proxy, id string) func(ctx context.Context, addr string) (net.Conn, error) {
-	return func(ctx context.Context, addr string) (net.Conn, error) {
-		if proxy == "" {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		}
-		return netfault.Dial(ctx, proxy, id, addr)
+// dial connects to another node, through the proxy if there's one.
+func (c *config) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if c.proxy != "" {
+		return netfault.Dial(ctx, c.proxy, c.ID, addr)
 	}
+	var dialer net.Dialer
+	return dialer.DialContext(ctx, "tcp", addr)
 }
 
 // exitCode returns the exit code after an error of flag.Parse, which has printed it.
@@ -194,7 +238,14 @@ func exitCode(err error) int {
 	return exitUsage
 }
 
+// usageError prints a mistake in the command line, and returns the exit code for it.
 func usageError(format string, args ...any) int {
 	fmt.Fprintf(os.Stderr, format+"\n", args...)
 	return exitUsage
+}
+
+// failure prints why a command has failed, and returns the exit code for it.
+func failure(err error) int {
+	fmt.Fprintln(os.Stderr, err)
+	return exitFailed
 }

@@ -25,7 +25,8 @@ func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
 		case fields[4] == "-":
 			return "", ""
 		case leader == "":
-			leader, term = fields[4], fields[3]
+			leader = fields[4]
+			term = fields[3]
 		case leader != fields[4] || term != fields[3]:
 			return "", ""
 		}

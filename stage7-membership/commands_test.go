@@ -43,7 +43,8 @@ func TestCommands_PrintResponses(t *testing.T) {
 	require.Contains(t, stdout, `"staleness_ms":`)
 	_, err := l.Run(t.Context(), "kill n2") // the others have a majority
 	require.NoError(t, err)
-	n2, n3 := l.Nodes()[1].Client, l.Nodes()[2].Client
+	n2 := l.Nodes()[1].Client
+	n3 := l.Nodes()[2].Client
 	for _, servers := range []string{n3, n2 + "," + n3} {
 		_, stderr, code := output(t, "put", "k", "v", "-servers", servers)
 		require.Empty(t, stderr, "the client finds the leader")
@@ -56,7 +57,8 @@ func TestCommands_PrintResponses(t *testing.T) {
 
 func TestAdd_ChecksAddressForClients(t *testing.T) {
 	l, _ := startLab(t)
-	n1, n2 := l.Nodes()[0].Client, l.Nodes()[1].Client
+	n1 := l.Nodes()[0].Client
+	n2 := l.Nodes()[1].Client
 	for addr, why := range map[string]string{"127.0.0.1:1": "connection refused", n2: "n2 answers there"} {
 		_, stderr, code := output(t, "add", "n9=127.0.0.1:2/"+addr, "-servers", n1, "-timeout=1s")
 		require.Contains(t, stderr, "n9 isn't at "+addr)
@@ -78,6 +80,7 @@ func TestCommands_ExplainMistakes(t *testing.T) {
 		{"get", "usage: get KEY\n", exitUsage},
 		{"get -h", "usage: get KEY [flags]\n", exitOK},
 		{"get a b", "usage: get KEY\n", exitUsage},
+		{"cas a", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"cas a b c -absent", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"get a -frob", "flag provided but not defined: -frob", exitUsage},
 		{"get \xff", `"\xff" is not valid UTF-8`, exitFailed},

@@ -26,6 +26,10 @@ func TestMain(m *testing.M) {
 	if lab.Child() {
 		main()
 	}
+
+	// The shell may be set up for a cluster that isn't the tests'.
+	os.Unsetenv("RAFT_SERVERS")
+	os.Unsetenv("RAFT_CLUSTER_ID")
 	os.Exit(m.Run())
 }
 
@@ -48,7 +52,8 @@ func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	defer func(out, err *os.File) { os.Stdout, os.Stderr = out, err }(os.Stdout, os.Stderr)
-	outFile, errFile := filepath.Join(t.TempDir(), "stdout"), filepath.Join(t.TempDir(), "stderr")
+	outFile := filepath.Join(t.TempDir(), "stdout")
+	errFile := filepath.Join(t.TempDir(), "stderr")
 	var err error
 	os.Stdout, err = os.Create(outFile)
 	require.NoError(t, err)
@@ -66,7 +71,9 @@ func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 
 // program returns a command that runs the program as a process.
 func program(t *testing.T, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	self, err := os.Executable()
+	require.NoError(t, err)
+	cmd := exec.CommandContext(t.Context(), self, args...)
 	cmd.Env = append(os.Environ(), "LAB_CHILD=1")
 	return cmd
 }

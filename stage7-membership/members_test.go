@@ -92,7 +92,8 @@ func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
 func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 	t.Parallel()
 	l, addr := startLab(t)
-	n1, n3 := l.Nodes()[0], l.Nodes()[2]
+	n1 := l.Nodes()[0]
+	n3 := l.Nodes()[2]
 	member := "n3=" + n3.Peer + "/" + n3.Client
 	for _, step := range []struct{ line, answer string }{
 		{"run remove N3", `^error .*"N3" isn't a member; the members are n1 n2 n3$`},

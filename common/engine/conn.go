@@ -40,7 +40,8 @@ func serve(l net.Listener, e engine) {
 func serveClient(client net.Conn, e engine) {
 	defer client.Close()
 	// replies has room for every reserved request, so the engine never waits for a client.
-	reserved, replies := make(chan struct{}, maxReserved), make(chan api.Response, maxReserved)
+	reserved := make(chan struct{}, maxReserved)
+	replies := make(chan api.Response, maxReserved)
 	go sendReplies(client, replies, reserved)
 	for lines := api.NewLineReader(client); ; {
 		if !lines.Ready() {

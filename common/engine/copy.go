@@ -19,7 +19,8 @@ func runCopy(args []string) error {
 	from := flags.String("from", "", "`addresses` of the servers to read: A,B,C")
 	to := flags.String("to", "", "`addresses` of the servers to write to")
 	flags.Parse(args)
-	source, target := client.New(strings.Split(*from, ",")...), client.New(strings.Split(*to, ",")...)
+	source := client.New(strings.Split(*from, ",")...)
+	target := client.New(strings.Split(*to, ",")...)
 	defer source.Close()
 	defer target.Close()
 	copied, err := copyKeys(context.Background(), source, target)
@@ -42,7 +43,8 @@ func copyKeys(ctx context.Context, from, to *client.Client) (copied int, err err
 			if err != nil {
 				return copied, fmt.Errorf("%s: %w", key, err)
 			}
-			after, copied = key, copied+1
+			after = key
+			copied = copied + 1
 		}
 		more = page.More
 	}

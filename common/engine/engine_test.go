@@ -60,7 +60,9 @@ func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, fa
 }
 
 func TestEngines_LinearizableDuringFaults(t *testing.T) {
-	crash, pause, isolate := [2]string{"kill", "restart"}, [2]string{"pause", "resume"}, [2]string{"isolate", ""}
+	crash := [2]string{"kill", "restart"}
+	pause := [2]string{"pause", "resume"}
+	isolate := [2]string{"isolate", ""}
 	for _, c := range []struct {
 		engine string
 		direct bool // its messages aren't lines, so they can't go through the lab's forwarder
@@ -95,10 +97,12 @@ func TestEngines_LinearizableDuringFaults(t *testing.T) {
 // startEtcdNode starts an etcd server, and a node in front of it. It returns the node's address.
 func startEtcdNode(t *testing.T) (addr string) {
 	c := embed.NewConfig()
-	c.Dir, c.LogLevel = t.TempDir(), "fatal"
+	c.Dir = t.TempDir()
+	c.LogLevel = "fatal"
 	local, err := url.Parse("http://127.0.0.1:0")
 	require.NoError(t, err)
-	c.ListenClientUrls, c.ListenPeerUrls = []url.URL{*local}, []url.URL{*local}
+	c.ListenClientUrls = []url.URL{*local}
+	c.ListenPeerUrls = []url.URL{*local}
 	etcd, err := embed.StartEtcd(c)
 	require.NoError(t, err)
 	t.Cleanup(etcd.Close)
@@ -140,7 +144,8 @@ func TestEtcd_RetryIsAppliedOnce(t *testing.T) {
 }
 
 func TestCopy_CopiesEveryKey(t *testing.T) {
-	from, to := client.New(startEtcdNode(t)), client.New(startEtcdNode(t))
+	from := client.New(startEtcdNode(t))
+	to := client.New(startEtcdNode(t))
 	defer from.Close()
 	defer to.Close()
 	for i := range copyPage + 1 {

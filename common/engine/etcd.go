@@ -56,7 +56,8 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 		if err != nil {
 			resp.Error = failure(r, err)
 		}
-		resp.ID, resp.OK = r.ID, resp.Error == nil
+		resp.ID = r.ID
+		resp.OK = resp.Error == nil
 		reply(resp)
 	}()
 }
@@ -94,7 +95,8 @@ func (e *etcdCluster) execute(ctx context.Context, r api.Request) (api.Response,
 // changed it meanwhile. The response to a session's write is kept in the same transaction, so a retry gets it instead
 // of writing again.
 func (e *etcdCluster) update(ctx context.Context, r api.Request) (api.Response, error) {
-	key, record := keyPrefix+r.Key, fmt.Sprintf("%s%d/%d", sessionPrefix, r.Session, r.Seq)
+	key := keyPrefix + r.Key
+	record := fmt.Sprintf("%s%d/%d", sessionPrefix, r.Session, r.Seq)
 	for {
 		found, err := e.client.Txn(ctx).Then(clientv3.OpGet(key), clientv3.OpGet(record)).Commit()
 		if err != nil {

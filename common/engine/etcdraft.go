@@ -95,7 +95,8 @@ func startEtcdRaft(c config) (engine, error) {
 	n := &etcdRaft{config: c, store: kv.New(), log: memoryLog{MemoryStorage: raft.NewMemoryStorage()}, requests: make(chan request, maxWaiting),
 		inbox: make(chan *raftpb.Message, maxInbox), calls: make(chan func()), pending: map[uint64]request{}}
 	n.tracer.on, n.tracer.started = c.trace, time.Now()
-	cluster, others := fmt.Sprint(c.members), map[string]string{}
+	cluster := fmt.Sprint(c.members)
+	others := map[string]string{}
 	for _, m := range c.members {
 		n.log.members = append(n.log.members, n.number(m.ID))
 		if m.ID != c.id {

@@ -45,7 +45,8 @@ func (r *reads) isFresh(read request) bool {
 func (n *etcdRaft) answerReads() {
 	r := &n.reads
 	if r.index > 0 && r.applied >= r.index {
-		r.freshAt, r.index = r.askedAt, 0
+		r.freshAt = r.askedAt
+		r.index = 0
 	}
 	early := false
 	r.waiting = slices.DeleteFunc(r.waiting, func(read request) bool {
@@ -56,7 +57,8 @@ func (n *etcdRaft) answerReads() {
 		}
 		return ready
 	})
-	answered, age := r.freshAt.Equal(r.askedAt), time.Since(r.askedAt)
+	answered := r.freshAt.Equal(r.askedAt)
+	age := time.Since(r.askedAt)
 	if answered && (early || age > n.heartbeat) || age > n.election { // questions get lost when the leader changes
 		r.askedAt = time.Now()
 		n.core.ReadIndex(r.name())

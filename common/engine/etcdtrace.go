@@ -173,12 +173,16 @@ func (t *tracer) emit(n *etcdRaft) {
 	if !t.on {
 		return
 	}
-	e, after := t.event, n.state()
+	e := t.event
+	after := n.state()
 	t.event = trace.Event{}
 	if t.before == after && e.Persist == "" && len(e.Because) == 0 {
 		return
 	}
-	e.Time, e.Node, e.Before, e.After = time.Since(t.started).Round(time.Millisecond).String(), n.id, t.before, after
+	e.Time = time.Since(t.started).Round(time.Millisecond).String()
+	e.Node = n.id
+	e.Before = t.before
+	e.After = after
 	t.before = after
 	entries, _ := n.log.Entries(after.LastIndex+1-min(after.LastIndex, maxTraced), after.LastIndex+1, api.MaxLine)
 	e.Log = positions(entries)

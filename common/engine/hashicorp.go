@@ -56,7 +56,9 @@ func startHashicorpRaft(c config) (engine, error) {
 	}
 	options := raft.DefaultConfig()
 	options.LocalID = raft.ServerID(c.id)
-	options.HeartbeatTimeout, options.ElectionTimeout, options.LeaderLeaseTimeout = c.election, c.election, c.election
+	options.HeartbeatTimeout = c.election
+	options.ElectionTimeout = c.election
+	options.LeaderLeaseTimeout = c.election
 	options.SnapshotThreshold = math.MaxUint64 // like stage 5, without compaction
 	options.LogOutput = io.Discard
 	if c.trace {

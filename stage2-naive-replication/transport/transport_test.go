@@ -363,7 +363,8 @@ func TestDial_LogsRejectionOnce(t *testing.T) {
 func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n1 := n.newNode("n1", "n2", "n3")
-		n2, n3 := n.listen("n2"), n.listen("n3")
+		n2 := n.listen("n2")
+		n3 := n.listen("n3")
 		reject := func(l net.Listener) {
 			c := n.newConn(l.Accept())
 			c.send(`{"protocol":1,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")

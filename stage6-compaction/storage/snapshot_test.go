@@ -409,7 +409,8 @@ func FuzzOpen_Snapshot(f *testing.F) {
 			return
 		}
 		core := newRaft(state)
-		before, last := core.Entries(0), core.Status().LastIndex
+		before := core.Entries(0)
+		last := core.Status().LastIndex
 		if last == math.MaxUint64 {
 			return
 		}

@@ -359,7 +359,8 @@ func threeRecords(t *testing.T) (file []byte, ends []int, want []contents) {
 		runSteps(t, disk, s)
 		c = s.expect(c)
 		file = []byte(readLines(t, disk, logPath))
-		ends, want = append(ends, len(file)), append(want, c)
+		ends = append(ends, len(file))
+		want = append(want, c)
 	}
 	return file, ends, want
 }

@@ -21,7 +21,8 @@ func TestSnapshot_CrashAtEachStepLosesNothing(t *testing.T) {
 		disk := memdisk.New(1)
 		saved := runSteps(t, disk, saveTerm(1, 1, 0, 3, 3), takeSnapshot(2), saveEntries(1, 4, 3, 3, 3))
 		w, c := mustOpen(t, disk)
-		fault, step := memdisk.Nth(n, memdisk.ErrPowerFailure), "no crash"
+		fault := memdisk.Nth(n, memdisk.ErrPowerFailure)
+		step := "no crash"
 		disk.Fault = func(op memdisk.Op, name string) error {
 			err := fault(op, name)
 			if err != nil {

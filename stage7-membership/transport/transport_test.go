@@ -381,7 +381,8 @@ func TestDial_LogsRejectionOnce(t *testing.T) {
 func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n1 := n.newNode("n1", "n2", "n3")
-		n2, n3 := n.listen("n2"), n.listen("n3")
+		n2 := n.listen("n2")
+		n3 := n.listen("n3")
 		reject := func(l net.Listener) {
 			c := n.newConn(l.Accept())
 			c.send(`{"protocol":2,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")
@@ -539,7 +540,8 @@ func TestSetPeers_AlsoTriesGivenAddress(t *testing.T) {
 
 func TestSetPeers_ChangesConnections(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, old := n.newNode("n1", "n2", "n3"), n.start("n2")
+		n1 := n.newNode("n1", "n2", "n3")
+		old := n.start("n2")
 		time.Sleep(2 * maxPause)
 		link := n1.connections()[0]
 		n1.SetPeers(n.cluster, members("n1", "n2"))

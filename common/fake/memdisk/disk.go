@@ -105,7 +105,8 @@ func New(seed uint64) *Disk {
 func (d *Disk) Restart(keep Keep) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.Fault, d.off = nil, false
+	d.Fault = nil
+	d.off = false
 	d.restarts++
 	clear(d.locked)
 	if keep != Memory {
@@ -248,7 +249,8 @@ func (d *Disk) open(op Op, name string) (files.File, error) {
 		case !exists:
 			return fs.ErrNotExist
 		}
-		h.file, h.restarts = f, d.restarts
+		h.file = f
+		h.restarts = d.restarts
 		return nil
 	}, nil)
 	if err != nil {

@@ -20,7 +20,8 @@ func Pipe(buffer int) (*Conn, *Conn) {
 }
 
 func pipe(buffer int, a, b Addr) (*Conn, *Conn) {
-	ab, ba := newStream(buffer), newStream(buffer)
+	ab := newStream(buffer)
+	ba := newStream(buffer)
 	return &Conn{in: ba, out: ab, local: a, remote: b}, &Conn{in: ab, out: ba, local: b, remote: a}
 }
 

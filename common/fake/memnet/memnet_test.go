@@ -179,7 +179,8 @@ func TestConn_CloseUnblocksBothEnds(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a, b := Pipe(8)
-				gotA, gotB := make(chan error, 1), make(chan error, 1)
+				gotA := make(chan error, 1)
+				gotB := make(chan error, 1)
 				go func() { gotA <- c.call(a) }()
 				go func() { gotB <- c.call(b) }()
 				synctest.Wait()

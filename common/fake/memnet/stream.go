@@ -124,7 +124,8 @@ func (s *stream) end() error {
 func (s *stream) closeWriter() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writerClosed, s.ended = true, true
+	s.writerClosed = true
+	s.ended = true
 	s.writeDeadline.stop()
 	s.changed.Broadcast()
 }

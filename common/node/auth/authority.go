@@ -28,7 +28,9 @@ func NewAuthority(dir string) (*Authority, error) {
 		return nil, err
 	}
 	template := newCertificate("authority", "", 30*24*time.Hour)
-	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
+	template.IsCA = true
+	template.BasicConstraintsValid = true
+	template.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err

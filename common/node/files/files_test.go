@@ -124,7 +124,8 @@ func play(sys files.System, root string, random *rand.Rand) (results []string) {
 	}
 	for range 100 {
 		dir := pick("d", "e")
-		name, other := dir+"/"+pick("a", "b"), dir+"/"+pick("a", "b", "c")
+		name := dir + "/" + pick("a", "b")
+		other := dir + "/" + pick("a", "b", "c")
 		switch random.IntN(7) {
 		case 0:
 			record("mkdir "+dir, sys.Mkdir(root+dir))
@@ -144,8 +145,11 @@ func play(sys files.System, root string, random *rand.Rand) (results []string) {
 				record("open "+name, err)
 				continue
 			}
-			text, at := strings.Repeat(pick("x", "y"), random.IntN(2000)), random.Int64N(2000)
-			size, truncate, sync := random.Int64N(3000), random.IntN(2) == 0, random.IntN(10) == 0
+			text := strings.Repeat(pick("x", "y"), random.IntN(2000))
+			at := random.Int64N(2000)
+			size := random.Int64N(3000)
+			truncate := random.IntN(2) == 0
+			sync := random.IntN(10) == 0
 			_, err = f.WriteAt([]byte(text), at)
 			record("write "+name, err)
 			if truncate {
