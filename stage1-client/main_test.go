@@ -47,7 +47,11 @@ func startLab(t *testing.T) (l *lab.Lab, addr string) {
 // calling test must not be parallel.
 func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	defer func(out, err *os.File) { os.Stdout, os.Stderr = out, err }(os.Stdout, os.Stderr)
+	defer func(out, err *os.File) {
+		os.Stdout = out
+		os.Stderr = err
+	}(os.Stdout, os.Stderr)
+
 	outFile := filepath.Join(t.TempDir(), "stdout")
 	errFile := filepath.Join(t.TempDir(), "stderr")
 	var err error
@@ -57,7 +61,9 @@ func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	os.Stderr, err = os.Create(errFile)
 	require.NoError(t, err)
 	defer os.Stderr.Close()
+
 	code = run(args)
+
 	out, err := os.ReadFile(outFile)
 	require.NoError(t, err)
 	errs, err := os.ReadFile(errFile)
@@ -96,7 +102,11 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"frob"}, `unknown command "frob"`, exitUsage},
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
-		{[]string{"node", "-listen", "nowhere"}, "n1: cannot listen for clients; choose another address with -listen: ", exitFailed},
+		{
+			[]string{"node", "-listen", "nowhere"},
+			"n1: cannot listen for clients; choose another address with -listen: ",
+			exitFailed,
+		},
 	} {
 		stdout, stderr, code := output(t, tc.args...)
 		require.Contains(t, stderr, tc.stderr)
@@ -128,6 +138,7 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, cmd.Start())
 			in.Close()
+
 			line, err := bufio.NewReader(stdout).ReadString('\n')
 			require.NoError(t, err)
 			addr := strings.TrimPrefix(strings.TrimSpace(line), "n1 listening on ")
@@ -190,6 +201,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	conn, err := wire.Dial(t.Context(), addr)
 	require.NoError(t, err)
 	defer conn.Close()
+
 	var latencies []time.Duration
 	for ctx.Err() == nil {
 		started := time.Now()
@@ -197,6 +209,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 		require.NoError(t, err)
 		latencies = append(latencies, time.Since(started))
 	}
+
 	slices.Sort(latencies)
 	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
 }

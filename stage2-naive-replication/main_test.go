@@ -32,7 +32,14 @@ func TestMain(m *testing.M) {
 // startLab starts a cluster of three nodes, with any additional flags. It returns the address of n1, the leader.
 func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 	t.Helper()
-	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Order: true, Flags: flags, Out: t.Output(), Record: true})
+	l, err := lab.Start(t.Context(), lab.Options{
+		Stage:  stage,
+		Nodes:  3,
+		Order:  true,
+		Flags:  flags,
+		Out:    t.Output(),
+		Record: true,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -47,7 +54,11 @@ func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 // calling test must not be parallel.
 func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	defer func(out, err *os.File) { os.Stdout, os.Stderr = out, err }(os.Stdout, os.Stderr)
+	defer func(out, err *os.File) {
+		os.Stdout = out
+		os.Stderr = err
+	}(os.Stdout, os.Stderr)
+
 	outFile := filepath.Join(t.TempDir(), "stdout")
 	errFile := filepath.Join(t.TempDir(), "stderr")
 	var err error
@@ -57,7 +68,9 @@ func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	os.Stderr, err = os.Create(errFile)
 	require.NoError(t, err)
 	defer os.Stderr.Close()
+
 	code = run(args)
+
 	out, err := os.ReadFile(outFile)
 	require.NoError(t, err)
 	errs, err := os.ReadFile(errFile)
@@ -96,8 +109,16 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"frob"}, `unknown command "frob"`, exitUsage},
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
-		{[]string{"node", "-listen", "nowhere"}, "n1: cannot listen for clients; check -id, or choose another address with -listen: ", exitFailed},
-		{[]string{"node", "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
+		{
+			[]string{"node", "-listen", "nowhere"},
+			"n1: cannot listen for clients; check -id, or choose another address with -listen: ",
+			exitFailed,
+		},
+		{
+			[]string{"node", "-listen", "127.0.0.1:0", "-peer", "nowhere"},
+			"n1: cannot listen for other nodes; choose another address with -peer: ",
+			exitFailed,
+		},
 		{[]string{"node", "-cluster", "n1="}, "-cluster: ", exitUsage},
 		{[]string{"node", "-id", "n2"}, "-id n2 is not in -cluster n1", exitUsage},
 		{[]string{"node", "-leader", "n2"}, "-leader n2 is not in -cluster n1", exitUsage},
@@ -133,6 +154,7 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, cmd.Start())
 			in.Close()
+
 			line, err := bufio.NewReader(stdout).ReadString('\n')
 			require.NoError(t, err)
 			addr := strings.TrimPrefix(strings.TrimSpace(line), "n1 listening on ")
@@ -209,6 +231,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	conn, err := wire.Dial(t.Context(), addr)
 	require.NoError(t, err)
 	defer conn.Close()
+
 	var latencies []time.Duration
 	for ctx.Err() == nil {
 		started := time.Now()
@@ -216,6 +239,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 		require.NoError(t, err)
 		latencies = append(latencies, time.Since(started))
 	}
+
 	slices.Sort(latencies)
 	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
 }

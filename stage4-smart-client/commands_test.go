@@ -34,6 +34,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 		require.Equal(t, tc.stdout+"\n", stdout, tc.command)
 		require.Equal(t, exitOK, code, tc.command)
 	}
+
 	stdout, _, _ := output(t, "status", "-servers="+addr)
 	require.Contains(t, stdout, `"node": "n1"`)
 	stdout, _, _ = output(t, "get", "-json", "/app/size", "-servers="+addr)
@@ -90,11 +91,13 @@ func TestCommands_StopOnInterrupt(t *testing.T) {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	require.NoError(t, cmd.Start())
+
 	conn, err := l.Accept()
 	require.NoError(t, err)
 	defer conn.Close()
 	_, err = bufio.NewReader(conn).ReadString('\n')
 	require.NoError(t, err)
+
 	require.NoError(t, cmd.Process.Signal(os.Interrupt))
 	require.Error(t, cmd.Wait())
 	require.Equal(t, exitFailed, cmd.ProcessState.ExitCode())

@@ -126,7 +126,8 @@ func (c *config) complete() (err error) {
 		return err
 	}
 	if c.Data == "" {
-		if c.Data, err = defaultData(c.ID, c.ClientAddr, c.PeerAddr); err != nil {
+		c.Data, err = defaultData(c.ID, c.ClientAddr, c.PeerAddr)
+		if err != nil {
 			return fmt.Errorf("-data is missing: %w", err)
 		}
 	}
@@ -140,7 +141,8 @@ func (c *config) complete() (err error) {
 
 // findAddresses parses the addresses of the members, and fills in those of this node that no flag has set.
 func (c *config) findAddresses() (err error) {
-	if c.Members, err = server.ParseCluster(c.cluster); err != nil {
+	c.Members, err = server.ParseCluster(c.cluster)
+	if err != nil {
 		return fmt.Errorf("-cluster: %w", err)
 	}
 	i := slices.IndexFunc(c.Members, func(m server.Member) bool { return m.ID == c.ID })

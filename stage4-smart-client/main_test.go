@@ -35,7 +35,14 @@ func TestMain(m *testing.M) {
 // startLab starts a cluster of three nodes, with any additional flags. It returns the address of n1, the leader.
 func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 	t.Helper()
-	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Order: true, Flags: flags, Out: t.Output(), Record: true})
+	l, err := lab.Start(t.Context(), lab.Options{
+		Stage:  stage,
+		Nodes:  3,
+		Order:  true,
+		Flags:  flags,
+		Out:    t.Output(),
+		Record: true,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -50,7 +57,11 @@ func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 // calling test must not be parallel.
 func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	defer func(out, err *os.File) { os.Stdout, os.Stderr = out, err }(os.Stdout, os.Stderr)
+	defer func(out, err *os.File) {
+		os.Stdout = out
+		os.Stderr = err
+	}(os.Stdout, os.Stderr)
+
 	outFile := filepath.Join(t.TempDir(), "stdout")
 	errFile := filepath.Join(t.TempDir(), "stderr")
 	var err error
@@ -60,7 +71,9 @@ func output(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	os.Stderr, err = os.Create(errFile)
 	require.NoError(t, err)
 	defer os.Stderr.Close()
+
 	code = run(args)
+
 	out, err := os.ReadFile(outFile)
 	require.NoError(t, err)
 	errs, err := os.ReadFile(errFile)
@@ -100,10 +113,26 @@ func TestCommandLine_ExplainsMistakes(t *testing.T) {
 		{[]string{"frob"}, `unknown command "frob"`, exitUsage},
 		{[]string{"node", "-frob"}, "flag provided but not defined: -frob", exitUsage},
 		{[]string{"node", "n1"}, `unexpected argument "n1"`, exitUsage},
-		{[]string{"node", "-listen", "192.0.2.1:7001"}, "-data is missing: n1 needs a directory for its log", exitUsage},
-		{[]string{"node", "-data", data, "-listen", "nowhere"}, "n1: cannot listen for clients; check -id, or choose another address with -listen: ", exitFailed},
-		{[]string{"node", "-data", data, "-listen", "127.0.0.1:0", "-peer", "nowhere"}, "n1: cannot listen for other nodes; choose another address with -peer: ", exitFailed},
-		{[]string{"node", "-data", "main.go", "-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0"}, "n1: cannot start: ", exitFailed},
+		{
+			[]string{"node", "-listen", "192.0.2.1:7001"},
+			"-data is missing: n1 needs a directory for its log",
+			exitUsage,
+		},
+		{
+			[]string{"node", "-data", data, "-listen", "nowhere"},
+			"n1: cannot listen for clients; check -id, or choose another address with -listen: ",
+			exitFailed,
+		},
+		{
+			[]string{"node", "-data", data, "-listen", "127.0.0.1:0", "-peer", "nowhere"},
+			"n1: cannot listen for other nodes; choose another address with -peer: ",
+			exitFailed,
+		},
+		{
+			[]string{"node", "-data", "main.go", "-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0"},
+			"n1: cannot start: ",
+			exitFailed,
+		},
 		{[]string{"node", "-cluster", "n1="}, "-cluster: ", exitUsage},
 		{[]string{"node", "-id", "n2"}, "-id n2 is not in -cluster n1", exitUsage},
 	} {
@@ -139,6 +168,7 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, cmd.Start())
 			in.Close()
+
 			line, err := bufio.NewReader(stdout).ReadString('\n')
 			require.NoError(t, err)
 			addr := strings.TrimPrefix(strings.TrimSpace(line), "n1 listening on ")
@@ -217,6 +247,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	conn, err := wire.Dial(t.Context(), addr)
 	require.NoError(t, err)
 	defer conn.Close()
+
 	var latencies []time.Duration
 	for ctx.Err() == nil {
 		started := time.Now()
@@ -224,6 +255,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 		require.NoError(t, err)
 		latencies = append(latencies, time.Since(started))
 	}
+
 	slices.Sort(latencies)
 	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
 }

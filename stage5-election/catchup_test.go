@@ -43,7 +43,8 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 			require.NoError(t, err)
 			defer conn.Close()
 			for i := 0; ctx.Err() == nil; i++ {
-				_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: strconv.Itoa(n*1000 + i%1000), Value: &value})
+				key := strconv.Itoa(n*1000 + i%1000)
+				_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: key, Value: &value})
 				require.NoError(t, err)
 				writes.Add(1)
 			}

@@ -34,9 +34,14 @@ func (f *faultInjector) inject() {
 	nodes := f.Nodes()
 	f.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	for _, n := range nodes[:1+f.rand.IntN(len(nodes))] {
-		fault := [][2]string{{"kill ", "restart " + n.ID}, {"pause ", "resume " + n.ID}, {"isolate ", "heal"}}[f.rand.IntN(3)]
-		f.run(fault[0] + n.ID)
-		f.undo = append(f.undo, fault[1])
+		faults := []struct{ do, undo string }{
+			{"kill ", "restart " + n.ID},
+			{"pause ", "resume " + n.ID},
+			{"isolate ", "heal"},
+		}
+		fault := faults[f.rand.IntN(len(faults))]
+		f.run(fault.do + n.ID)
+		f.undo = append(f.undo, fault.undo)
 	}
 }
 

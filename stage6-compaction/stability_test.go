@@ -46,7 +46,10 @@ func medianOutage(t *testing.T, flags ...string) time.Duration {
 	var outages []time.Duration
 	for range 10 {
 		var leader string
-		require.Eventually(t, func() bool { leader, _ = currentLeader(t, l); return leader != "" }, 10*time.Second, 5*time.Millisecond)
+		require.Eventually(t, func() bool {
+			leader, _ = currentLeader(t, l)
+			return leader != ""
+		}, 10*time.Second, 5*time.Millisecond)
 		require.NoError(t, c.Put(t.Context(), "x", "v"))
 		_, err := l.Run(t.Context(), "kill "+leader)
 		require.NoError(t, err)

@@ -39,11 +39,14 @@ func serve(l net.Listener, e engine) {
 // serveClient reads a client's requests. Responses leave in any order, through a goroutine of their own.
 func serveClient(client net.Conn, e engine) {
 	defer client.Close()
+
 	// replies has room for every reserved request, so the engine never waits for a client.
 	reserved := make(chan struct{}, maxReserved)
 	replies := make(chan api.Response, maxReserved)
 	go sendReplies(client, replies, reserved)
-	for lines := api.NewLineReader(client); ; {
+
+	lines := api.NewLineReader(client)
+	for {
 		if !lines.Ready() {
 			client.SetReadDeadline(time.Now().Add(idleTimeout))
 		}
@@ -51,6 +54,7 @@ func serveClient(client net.Conn, e engine) {
 		if err != nil {
 			break
 		}
+
 		reserved <- struct{}{}
 		if r, err := api.DecodeRequest(line); err != nil {
 			replies <- api.ErrorResponse(r.ID, err)
@@ -58,6 +62,7 @@ func serveClient(client net.Conn, e engine) {
 			e.do(r, func(resp api.Response) { replies <- resp })
 		}
 	}
+
 	for range maxReserved { // until every request has its response
 		reserved <- struct{}{}
 	}
@@ -69,10 +74,13 @@ func sendReplies(client net.Conn, replies <-chan api.Response, reserved <-chan s
 	out := bufio.NewWriter(api.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
+
 	for resp := range replies {
 		encoder.Encode(resp)
-		if len(replies) == 0 && out.Flush() != nil {
-			client.Close() // ends the reader
+		if len(replies) == 0 {
+			if err := out.Flush(); err != nil {
+				client.Close() // ends the reader
+			}
 		}
 		<-reserved
 	}
@@ -82,7 +90,8 @@ func sendReplies(client net.Conn, replies <-chan api.Response, reserved <-chan s
 func deadline(r api.Request) time.Time {
 	limit := defaultLimit
 	if r.TimeoutMS > 0 {
-		limit = time.Duration(min(r.TimeoutMS, uint64(maxLimit.Milliseconds()))) * time.Millisecond
+		millis := min(r.TimeoutMS, uint64(maxLimit.Milliseconds()))
+		limit = time.Duration(millis) * time.Millisecond
 	}
 	return time.Now().Add(limit)
 }

@@ -19,10 +19,12 @@ func runCopy(args []string) error {
 	from := flags.String("from", "", "`addresses` of the servers to read: A,B,C")
 	to := flags.String("to", "", "`addresses` of the servers to write to")
 	flags.Parse(args)
+
 	source := client.New(strings.Split(*from, ",")...)
 	target := client.New(strings.Split(*to, ",")...)
 	defer source.Close()
 	defer target.Close()
+
 	copied, err := copyKeys(context.Background(), source, target)
 	fmt.Printf("copied %d keys\n", copied)
 	return err
@@ -30,23 +32,33 @@ func runCopy(args []string) error {
 
 // copyKeys copies all keys. It misses writes to the source that happen meanwhile.
 func copyKeys(ctx context.Context, from, to *client.Client) (copied int, err error) {
-	for after, more := "", true; more; {
+	after := ""
+	for {
 		page, err := from.Do(ctx, api.Request{Op: api.List, After: after, Limit: copyPage})
 		if err != nil {
 			return copied, err
 		}
+
 		for _, key := range page.Keys {
-			value, found, err := from.Get(ctx, key)
-			if err == nil && found {
-				err = to.Put(ctx, key, value)
-			}
-			if err != nil {
+			if err := copyKey(ctx, from, to, key); err != nil {
 				return copied, fmt.Errorf("%s: %w", key, err)
 			}
 			after = key
-			copied = copied + 1
+			copied++
 		}
-		more = page.More
+		if !page.More {
+			return copied, nil
+		}
 	}
-	return copied, nil
+}
+
+func copyKey(ctx context.Context, from, to *client.Client, key string) error {
+	value, found, err := from.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	if !found {
+		return nil // deleted since it was listed
+	}
+	return to.Put(ctx, key, value)
 }

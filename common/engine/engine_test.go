@@ -29,9 +29,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// A fault is a command of the lab about one node, with the command that undoes it, if there is one.
+type fault struct{ do, undo string }
+
 // injectFaults crashes, pauses and isolates nodes at random until ctx ends, sometimes all at once. It leaves none of
 // them so.
-func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, faults [][2]string) {
+func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, faults []fault) {
 	random := rand.New(rand.NewPCG(1, 0))
 	run := func(command string) {
 		_, err := l.Run(context.Background(), command)
@@ -41,14 +44,15 @@ func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, fa
 		var undo []string
 		for _, n := range l.Nodes() {
 			if random.IntN(2) == 0 {
-				fault := faults[random.IntN(len(faults))]
-				run(fault[0] + " " + n.ID)
-				if fault[1] != "" {
-					undo = append(undo, fault[1]+" "+n.ID)
+				f := faults[random.IntN(len(faults))]
+				run(f.do + " " + n.ID)
+				if f.undo != "" {
+					undo = append(undo, f.undo+" "+n.ID)
 				}
 			}
 		}
 		time.Sleep(time.Duration(random.IntN(500)) * time.Millisecond) // sometimes long enough for an election
+
 		for _, command := range undo {
 			run(command)
 		}
@@ -60,26 +64,33 @@ func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, fa
 }
 
 func TestEngines_LinearizableDuringFaults(t *testing.T) {
-	crash := [2]string{"kill", "restart"}
-	pause := [2]string{"pause", "resume"}
-	isolate := [2]string{"isolate", ""}
+	crash := fault{do: "kill", undo: "restart"}
+	pause := fault{do: "pause", undo: "resume"}
+	isolate := fault{do: "isolate"}
 	for _, c := range []struct {
 		engine string
 		direct bool // its messages aren't lines, so they can't go through the lab's forwarder
-		faults [][2]string
+		faults []fault
 	}{
-		{"etcd-raft", false, [][2]string{crash, pause, isolate}},
-		{"hashicorp-raft", true, [][2]string{crash, pause}},
+		{"etcd-raft", false, []fault{crash, pause, isolate}},
+		{"hashicorp-raft", true, []fault{crash, pause}},
 	} {
 		t.Run(c.engine, func(t *testing.T) {
 			t.Parallel()
-			l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Nodes: 3, Direct: c.direct, Flags: []string{"-engine", c.engine}, Out: t.Output()})
+			l, err := lab.Start(t.Context(), lab.Options{
+				Stage:  5,
+				Nodes:  3,
+				Direct: c.direct,
+				Flags:  []string{"-engine", c.engine},
+				Out:    t.Output(),
+			})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, l.Close()) }()
 			var addrs []string
 			for _, n := range l.Nodes() {
 				addrs = append(addrs, n.Client)
 			}
+
 			ctx, cancel := context.WithCancel(t.Context())
 			var injecting sync.WaitGroup
 			injecting.Go(func() { injectFaults(ctx, t, l, c.direct, c.faults) })
@@ -107,6 +118,7 @@ func startEtcdNode(t *testing.T) (addr string) {
 	require.NoError(t, err)
 	t.Cleanup(etcd.Close)
 	<-etcd.Server.ReadyNotify()
+
 	e, err := startEtcd(config{etcd: etcd.Clients[0].Addr().String()})
 	require.NoError(t, err)
 	t.Cleanup(e.close)
@@ -132,7 +144,13 @@ func TestEtcd_RetryIsAppliedOnce(t *testing.T) {
 	session, err := conn.Do(t.Context(), wire.Request{Op: "register"})
 	require.NoError(t, err)
 	for range 2 {
-		resp, err := conn.Do(t.Context(), wire.Request{Op: "append", Key: "x", Value: new("a"), Session: session.Session, Seq: 1})
+		resp, err := conn.Do(t.Context(), wire.Request{
+			Op:      "append",
+			Key:     "x",
+			Value:   new("a"),
+			Session: session.Session,
+			Seq:     1,
+		})
 		require.NoError(t, err)
 		require.Equal(t, 1, *resp.Length)
 	}

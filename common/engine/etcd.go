@@ -36,7 +36,7 @@ func startEtcd(c config) (engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &etcdCluster{client, make(chan struct{}, maxRequests)}, nil
+	return &etcdCluster{client: client, slots: make(chan struct{}, maxRequests)}, nil
 }
 
 func (e *etcdCluster) close() { e.client.Close() }
@@ -48,10 +48,12 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 		reply(api.ErrorResponse(r.ID, errBusy))
 		return
 	}
+
 	go func() {
 		defer func() { <-e.slots }()
 		ctx, cancel := context.WithDeadline(context.Background(), deadline(r))
 		defer cancel()
+
 		resp, err := e.execute(ctx, r)
 		if err != nil {
 			resp.Error = failure(r, err)
@@ -66,7 +68,8 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 func failure(r api.Request, err error) *api.Error {
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return api.Errorf(api.SessionExpired, "session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
+		return api.Errorf(api.SessionExpired,
+			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
 	case r.Kind() == api.Write:
 		return api.Errorf(api.Timeout, "etcd: %v; the write may or may not be applied", err)
 	}
@@ -95,43 +98,73 @@ func (e *etcdCluster) execute(ctx context.Context, r api.Request) (api.Response,
 // changed it meanwhile. The response to a session's write is kept in the same transaction, so a retry gets it instead
 // of writing again.
 func (e *etcdCluster) update(ctx context.Context, r api.Request) (api.Response, error) {
-	key := keyPrefix + r.Key
-	record := fmt.Sprintf("%s%d/%d", sessionPrefix, r.Session, r.Seq)
 	for {
-		found, err := e.client.Txn(ctx).Then(clientv3.OpGet(key), clientv3.OpGet(record)).Commit()
+		found, err := e.client.Txn(ctx).Then(clientv3.OpGet(keyPrefix+r.Key), clientv3.OpGet(responseKey(r))).Commit()
 		if err != nil {
 			return api.Response{}, err
 		}
-		var resp api.Response
-		if earlier := found.Responses[1].GetResponseRange().Kvs; len(earlier) > 0 {
-			return resp, json.Unmarshal(earlier[0].Value, &resp)
+		current := found.Responses[0].GetResponseRange().Kvs
+		earlier := found.Responses[1].GetResponseRange().Kvs
+
+		if len(earlier) > 0 {
+			var resp api.Response
+			err := json.Unmarshal(earlier[0].Value, &resp)
+			return resp, err
 		}
-		store, revision := kv.New(), int64(0) // 0 if there's no such key
-		for _, old := range found.Responses[0].GetResponseRange().Kvs {
-			store.Do(api.Request{Op: api.Put, Key: r.Key, Value: new(string(old.Value))})
-			revision = old.ModRevision
+
+		store := kv.New()
+		var revision int64 // 0 if there's no such key
+		if len(current) > 0 {
+			store.Do(api.Request{Op: api.Put, Key: r.Key, Value: new(string(current[0].Value))})
+			revision = current[0].ModRevision
 		}
-		resp = store.Do(r)
+		resp := store.Do(r)
 		if r.Kind() == api.Read || resp.Error != nil {
 			return resp, nil
 		}
-		unchanged := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", revision)}
-		writes := []clientv3.Op{clientv3.OpDelete(key)}
-		if value := store.Do(api.Request{Op: api.Get, Key: r.Key}).Value; value != nil {
-			writes[0] = clientv3.OpPut(key, *value)
-		}
-		if r.Session != 0 {
-			kept, err := json.Marshal(resp)
-			if err != nil {
-				return resp, err
-			}
-			unchanged = append(unchanged, clientv3.Compare(clientv3.CreateRevision(record), "=", 0))
-			writes = append(writes, clientv3.OpPut(record, string(kept), clientv3.WithLease(clientv3.LeaseID(r.Session))))
-		}
-		if done, err := e.client.Txn(ctx).If(unchanged...).Then(writes...).Commit(); err != nil || done.Succeeded {
+
+		value := store.Do(api.Request{Op: api.Get, Key: r.Key}).Value
+		written, err := e.writeBack(ctx, r, resp, value, revision)
+		if err != nil || written {
 			return resp, err
 		}
 	}
+}
+
+// writeBack sets a request's key to value, or deletes it if value is nil, and keeps the response. It does nothing if
+// the key has changed since revision, or another attempt of the request was faster.
+func (e *etcdCluster) writeBack(
+	ctx context.Context, r api.Request, resp api.Response, value *string, revision int64,
+) (written bool, err error) {
+	key := keyPrefix + r.Key
+	unchanged := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", revision)}
+	var writes []clientv3.Op
+	if value == nil {
+		writes = append(writes, clientv3.OpDelete(key))
+	} else {
+		writes = append(writes, clientv3.OpPut(key, *value))
+	}
+
+	if r.Session != 0 {
+		kept, err := json.Marshal(resp)
+		if err != nil {
+			return false, err
+		}
+		lease := clientv3.WithLease(clientv3.LeaseID(r.Session))
+		unchanged = append(unchanged, clientv3.Compare(clientv3.CreateRevision(responseKey(r)), "=", 0))
+		writes = append(writes, clientv3.OpPut(responseKey(r), string(kept), lease))
+	}
+
+	done, err := e.client.Txn(ctx).If(unchanged...).Then(writes...).Commit()
+	if err != nil {
+		return false, err
+	}
+	return done.Succeeded, nil
+}
+
+// responseKey is where etcd keeps the response to a session's write.
+func responseKey(r api.Request) string {
+	return fmt.Sprintf("%s%d/%d", sessionPrefix, r.Session, r.Seq)
 }
 
 // list reads all keys with the prefix, and leaves the rest to a store that has only these.
@@ -140,6 +173,7 @@ func (e *etcdCluster) list(ctx context.Context, r api.Request) (api.Response, er
 	if err != nil {
 		return api.Response{}, err
 	}
+
 	store := kv.New()
 	for _, k := range found.Kvs {
 		store.Do(api.Request{Op: api.Put, Key: strings.TrimPrefix(string(k.Key), keyPrefix), Value: new("")})

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -92,9 +91,17 @@ func (l memoryLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) 
 
 // startEtcdRaft starts a node with what's in its data directory.
 func startEtcdRaft(c config) (engine, error) {
-	n := &etcdRaft{config: c, store: kv.New(), log: memoryLog{MemoryStorage: raft.NewMemoryStorage()}, requests: make(chan request, maxWaiting),
-		inbox: make(chan *raftpb.Message, maxInbox), calls: make(chan func()), pending: map[uint64]request{}}
-	n.tracer.on, n.tracer.started = c.trace, time.Now()
+	n := &etcdRaft{
+		config:   c,
+		store:    kv.New(),
+		log:      memoryLog{MemoryStorage: raft.NewMemoryStorage()},
+		requests: make(chan request, maxWaiting),
+		inbox:    make(chan *raftpb.Message, maxInbox),
+		calls:    make(chan func()),
+		pending:  map[uint64]request{},
+		tracer:   tracer{on: c.trace, started: time.Now()},
+	}
+
 	cluster := fmt.Sprint(c.members)
 	others := map[string]string{}
 	for _, m := range c.members {
@@ -106,13 +113,25 @@ func startEtcdRaft(c config) (engine, error) {
 	if err := n.openLog(c.id + " of " + cluster); err != nil {
 		return nil, err
 	}
+
 	var err error
-	n.core, err = raft.NewRawNode(&raft.Config{ID: n.number(c.id), Storage: n.log, HeartbeatTick: int(c.heartbeat / tick),
-		ElectionTick: int(c.election / tick), MaxSizePerMsg: maxBatch, MaxInflightMsgs: maxInflight, MaxUncommittedEntriesSize: maxUncommitted,
-		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, Logger: n.tracer.logger()})
+	n.core, err = raft.NewRawNode(&raft.Config{
+		ID:                        n.number(c.id),
+		Storage:                   n.log,
+		HeartbeatTick:             int(c.heartbeat / tick),
+		ElectionTick:              int(c.election / tick),
+		MaxSizePerMsg:             maxBatch,
+		MaxInflightMsgs:           maxInflight,
+		MaxUncommittedEntriesSize: maxUncommitted,
+		CheckQuorum:               true,
+		PreVote:                   true,
+		DisableProposalForwarding: true,
+		Logger:                    n.tracer.logger(),
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	peers, err := net.Listen("tcp", c.peer)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen for other nodes; choose another address with -peer: %w", err)
@@ -151,10 +170,15 @@ func (n *etcdRaft) openLog(owner string) error {
 		n.disk = disk
 		return err
 	}
+
 	found, hard, entries, err := n.readLog(dir)
-	if errors.Is(err, io.ErrUnexpectedEOF) && wal.Repair(nil, dir) { // a crash left half a record
-		found, hard, entries, err = n.readLog(dir)
+	if errors.Is(err, io.ErrUnexpectedEOF) { // a crash left half a record
+		repaired := wal.Repair(nil, dir)
+		if repaired {
+			found, hard, entries, err = n.readLog(dir)
+		}
 	}
+
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", dir, err)
@@ -165,10 +189,12 @@ func (n *etcdRaft) openLog(owner string) error {
 }
 
 func (n *etcdRaft) readLog(dir string) (owner []byte, hard *raftpb.HardState, entries []*raftpb.Entry, err error) {
-	if n.disk, err = wal.Open(nil, dir, &walpb.Snapshot{}); err != nil {
+	n.disk, err = wal.Open(nil, dir, &walpb.Snapshot{})
+	if err != nil {
 		return nil, nil, nil, err
 	}
-	if owner, hard, entries, err = n.disk.ReadAll(); err != nil {
+	owner, hard, entries, err = n.disk.ReadAll()
+	if err != nil {
 		n.disk.Close()
 	}
 	return owner, hard, entries, err
@@ -189,7 +215,8 @@ func (n *etcdRaft) do(r api.Request, reply func(api.Response)) {
 	if r.Op == api.Register {
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
-	waiting := request{r, time.Now(), deadline(r), reply}
+
+	waiting := request{Request: r, arrived: time.Now(), deadline: deadline(r), reply: reply}
 	select {
 	case n.requests <- waiting:
 	default:
@@ -200,8 +227,13 @@ func (n *etcdRaft) do(r api.Request, reply func(api.Response)) {
 // call makes the event loop run f. It returns when f has returned or the node has stopped.
 func (n *etcdRaft) call(f func()) {
 	done := make(chan struct{})
+	run := func() {
+		f()
+		close(done)
+	}
+
 	select {
-	case n.calls <- func() { f(); close(done) }:
+	case n.calls <- run:
 		<-done
 	case <-n.ctx.Done():
 	}
@@ -212,6 +244,7 @@ func (n *etcdRaft) run() {
 	defer n.disk.Close()
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case r := <-n.requests:
@@ -226,6 +259,7 @@ func (n *etcdRaft) run() {
 		case <-n.ctx.Done():
 			return
 		}
+
 		runtime.Gosched() // lets the others finish what they are about to send, so that it shares one fsync
 		for range len(n.inbox) {
 			n.step(<-n.inbox)
@@ -233,6 +267,7 @@ func (n *etcdRaft) run() {
 		for range len(n.requests) {
 			n.startRequest(<-n.requests)
 		}
+
 		if err := n.handleReady(); err != nil { // of the disk; the node must not act on what it hasn't saved
 			fmt.Fprintf(os.Stderr, "%s stops: %v\n", n.id, err)
 			os.Exit(1)
@@ -257,7 +292,7 @@ func (n *etcdRaft) startRequest(r request) {
 		n.reads.waiting = append(n.reads.waiting, r)
 	default:
 		number := rand.Uint64()
-		if n.core.Propose(encodeCommand(number, r.Request)) != nil {
+		if err := n.core.Propose(encodeCommand(number, r.Request)); err != nil {
 			r.fail(errBusy)
 			return
 		}
@@ -268,8 +303,10 @@ func (n *etcdRaft) startRequest(r request) {
 // notLeader is the error that sends a client to the leader.
 func (n *etcdRaft) notLeader(leader uint64) *api.Error {
 	if leader == raft.None {
-		return api.Errorf(api.Unavailable, "%s is not the leader and doesn't know who is; retry, or ask another node", n.id)
+		return api.Errorf(api.Unavailable,
+			"%s is not the leader and doesn't know who is; retry, or ask another node", n.id)
 	}
+
 	e := api.Errorf(api.NotLeader, "%s is not the leader; ask %s", n.id, n.name(leader))
 	e.Leader = n.member(n.name(leader)).Client
 	return e
@@ -277,12 +314,14 @@ func (n *etcdRaft) notLeader(leader uint64) *api.Error {
 
 // handleReady does what the core wants until there's nothing left.
 func (n *etcdRaft) handleReady() error {
-	for n.answerReads(); n.core.HasReady(); n.answerReads() {
+	n.answerReads()
+	for n.core.HasReady() {
 		rd := n.core.Ready()
 		leads := n.core.BasicStatus().RaftState == raft.StateLeader
 		if leads { // a leader's messages acknowledge nothing, so they needn't wait for its disk (D§10.2.1)
 			n.send(rd.Messages)
 		}
+
 		if err := n.disk.Save(rd.HardState, rd.Entries); err != nil {
 			return err
 		}
@@ -292,15 +331,19 @@ func (n *etcdRaft) handleReady() error {
 		if !leads {
 			n.send(rd.Messages)
 		}
+
 		for _, e := range rd.CommittedEntries {
 			n.apply(e)
 		}
 		for _, confirmed := range rd.ReadStates {
 			n.reads.confirm(confirmed)
 		}
+
 		n.tracer.ready(n, rd)
 		n.core.Advance(rd)
+		n.answerReads()
 	}
+
 	n.tracer.emit(n)
 	return nil
 }
@@ -310,9 +353,12 @@ func (n *etcdRaft) apply(e *raftpb.Entry) {
 	n.reads.applied = e.GetIndex()
 	number, r, ok := decodeCommand(e.Data)
 	if !ok { // the empty entry that starts a term
-		n.reads.index, n.reads.askedAt = 0, time.Time{} // the last question may have gone to the old leader
+		// The last ReadIndex may have gone to the old leader.
+		n.reads.index = 0
+		n.reads.askedAt = time.Time{}
 		return
 	}
+
 	resp := n.store.Apply(e.GetIndex(), r)
 	if waiting, ok := n.pending[number]; ok {
 		delete(n.pending, number)
@@ -335,8 +381,11 @@ func decodeCommand(data []byte) (number uint64, r api.Request, ok bool) {
 	if len(data) < 8 {
 		return 0, r, false
 	}
+
+	number = binary.LittleEndian.Uint64(data)
 	r, err := api.DecodeRequest(data[8:])
-	return binary.LittleEndian.Uint64(data), r, err == nil && r.Kind() == api.Write
+	isWrite := err == nil && r.Kind() == api.Write
+	return number, r, isWrite
 }
 
 // expire answers the requests whose deadline has passed.
@@ -344,17 +393,21 @@ func (n *etcdRaft) expire(now time.Time) {
 	for number, r := range n.pending {
 		if now.After(r.deadline) {
 			delete(n.pending, number)
-			r.fail(api.Errorf(api.Timeout, "no majority of the cluster replied in time; the write may or may not be applied"))
+			r.fail(api.Errorf(api.Timeout,
+				"no majority of the cluster replied in time; the write may or may not be applied"))
 		}
 	}
-	n.reads.waiting = slices.DeleteFunc(n.reads.waiting, func(r request) bool {
-		late := now.After(r.deadline)
+
+	waiting := n.reads.waiting[:0]
+	for _, r := range n.reads.waiting {
 		switch {
-		case late && r.MaxStalenessMS != nil:
+		case !now.After(r.deadline):
+			waiting = append(waiting, r)
+		case r.MaxStalenessMS != nil:
 			r.fail(api.Errorf(api.Stale, "%s is too stale for this read; retry, ask the leader, or allow more", n.id))
-		case late:
+		default:
 			r.fail(api.Errorf(api.Unavailable, "%s can't confirm in time that it's still the leader; retry", n.id))
 		}
-		return late
-	})
+	}
+	n.reads.waiting = waiting
 }

@@ -48,18 +48,27 @@ func (n *etcdRaft) answerReads() {
 		r.freshAt = r.askedAt
 		r.index = 0
 	}
-	early := false
-	r.waiting = slices.DeleteFunc(r.waiting, func(read request) bool {
-		early = early || !r.isFresh(read)
-		ready := r.isFresh(read) && r.applied >= read.MinIndex
-		if ready {
+
+	tooStale := false
+	waiting := r.waiting[:0]
+	for _, read := range r.waiting {
+		switch {
+		case !r.isFresh(read):
+			tooStale = true
+			waiting = append(waiting, read)
+		case r.applied < read.MinIndex:
+			waiting = append(waiting, read)
+		default:
 			read.reply(n.read(read.Request))
 		}
-		return ready
-	})
-	answered := r.freshAt.Equal(r.askedAt)
+	}
+	r.waiting = waiting
+
 	age := time.Since(r.askedAt)
-	if answered && (early || age > n.heartbeat) || age > n.election { // questions get lost when the leader changes
+	answered := r.freshAt.Equal(r.askedAt)
+	due := tooStale || age > n.heartbeat
+	lost := age > n.election // questions get lost when the leader changes
+	if (answered && due) || lost {
 		r.askedAt = time.Now()
 		n.core.ReadIndex(r.name())
 	}
@@ -70,7 +79,8 @@ func staleness(r api.Request) time.Duration {
 	if r.MaxStalenessMS == nil {
 		return 0
 	}
-	return time.Duration(min(*r.MaxStalenessMS, 1<<32)) * time.Millisecond
+	millis := min(*r.MaxStalenessMS, 1<<32) // much more would overflow
+	return time.Duration(millis) * time.Millisecond
 }
 
 func (n *etcdRaft) read(r api.Request) api.Response {

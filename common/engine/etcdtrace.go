@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -29,11 +28,15 @@ func (n *etcdRaft) send(messages []*raftpb.Message) {
 		if err != nil {
 			panic(err)
 		}
+
 		line := fmt.Appendf(nil, `{"term":%d,%s,"raft":"`, m.GetTerm(), summary(m))
-		n.transport.Send(n.name(m.GetTo()), append(base64.StdEncoding.AppendEncode(line, encoded), "\"}\n"...))
+		line = base64.StdEncoding.AppendEncode(line, encoded)
+		line = append(line, "\"}\n"...)
+		n.transport.Send(n.name(m.GetTo()), line)
 	}
 }
 
+// summary returns the field that stage 5's JSON would have for a message.
 func summary(m *raftpb.Message) string {
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
@@ -48,14 +51,13 @@ func summary(m *raftpb.Message) string {
 	return fmt.Sprintf(`"op":%q`, m.GetType())
 }
 
-// deliver takes a line from another node. After an error, it's logged.
+// deliver passes a line from another node to the event loop. The transport logs its errors.
 func (n *etcdRaft) deliver(from string, line []byte) error {
-	_, text, _ := bytes.Cut(line, []byte(`"raft":"`))
-	encoded, err := base64.StdEncoding.AppendDecode(nil, bytes.TrimSuffix(text, []byte(`"}`)))
-	m := &raftpb.Message{}
-	if err != nil || proto.Unmarshal(encoded, m) != nil || n.name(m.GetFrom()) != from {
+	m, err := decodeMessage(line)
+	if err != nil || m.GetFrom() != n.number(from) {
 		return fmt.Errorf("not a message from %s: %.100q", from, line)
 	}
+
 	select {
 	case n.inbox <- m:
 	case <-n.ctx.Done():
@@ -63,30 +65,63 @@ func (n *etcdRaft) deliver(from string, line []byte) error {
 	return nil
 }
 
+// decodeMessage returns the message in a line that send has made.
+func decodeMessage(line []byte) (*raftpb.Message, error) {
+	_, text, _ := bytes.Cut(line, []byte(`"raft":"`))
+	text = bytes.TrimSuffix(text, []byte(`"}`))
+	encoded, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err != nil {
+		return nil, err
+	}
+
+	m := &raftpb.Message{}
+	return m, proto.Unmarshal(encoded, m)
+}
+
 // local executes an operation about this node.
 func (n *etcdRaft) local(r api.Request) api.Response {
 	resp := api.Response{ID: r.ID, OK: true}
-	n.call(func() {
-		switch s := n.state(); {
-		case r.Op == api.Log:
-			resp.Log, resp.More = n.entries(min(cmp.Or(r.Limit, api.DefaultLog), api.MaxLog))
-			return
-		case r.Op == api.Trace:
-			n.tracer.on = *r.Value == "on"
-		case r.Op == api.Lead && s.Leader == "":
-			n.core.Campaign()
-		case r.Op == api.Lead: // voters ignore a candidate while they have a leader, so ask that one to step aside
-			n.core.TransferLeader(n.number(n.id))
+	switch r.Op {
+	case api.Log:
+		limit := min(r.Limit, api.MaxLog)
+		if limit == 0 {
+			limit = api.DefaultLog
 		}
-	})
-	n.call(func() { // runs after the step that persists it
-		s := n.state()
-		if r.Op != api.Log {
-			resp.Status = &api.NodeStatus{Node: n.id, Role: s.Role, Term: s.Term, Leader: s.Leader, LastIndex: s.LastIndex, CommitIndex: s.CommitIndex,
-				AppliedIndex: s.AppliedIndex, Peers: n.transport.Connected(), Keys: n.store.Len()}
-		}
-	})
+		n.call(func() { resp.Log, resp.More = n.entries(limit) })
+		return resp
+	case api.Trace:
+		n.call(func() { n.tracer.on = *r.Value == "on" })
+	case api.Lead:
+		n.call(n.lead)
+	}
+
+	n.call(func() { resp.Status = n.status() }) // in a later turn, so a new term has been saved
 	return resp
+}
+
+// lead tries to make this node the leader.
+func (n *etcdRaft) lead() {
+	if n.core.BasicStatus().Lead == raft.None {
+		n.core.Campaign()
+		return
+	}
+	// Voters ignore a candidate while they have a leader, so ask that one to step down.
+	n.core.TransferLeader(n.number(n.id))
+}
+
+func (n *etcdRaft) status() *api.NodeStatus {
+	s := n.state()
+	return &api.NodeStatus{
+		Node:         n.id,
+		Role:         s.Role,
+		Term:         s.Term,
+		Leader:       s.Leader,
+		LastIndex:    s.LastIndex,
+		CommitIndex:  s.CommitIndex,
+		AppliedIndex: s.AppliedIndex,
+		Peers:        n.transport.Connected(),
+		Keys:         n.store.Len(),
+	}
 }
 
 // state is the state of the core in the terms of stage 5.
@@ -94,9 +129,25 @@ func (n *etcdRaft) state() trace.State {
 	s := n.core.BasicStatus()
 	last, _ := n.log.LastIndex()
 	term, _ := n.log.Term(last)
-	role := strings.ToLower(strings.TrimPrefix(s.RaftState.String(), "State"))
-	return trace.State{Node: n.id, Role: strings.TrimPrefix(role, "pre"), Term: s.GetTerm(), Leader: n.name(s.Lead), LastIndex: last, LastTerm: term,
-		CommitIndex: s.GetCommit(), AppliedIndex: s.Applied}
+
+	role := "candidate" // or a pre-candidate
+	switch s.RaftState {
+	case raft.StateFollower:
+		role = "follower"
+	case raft.StateLeader:
+		role = "leader"
+	}
+
+	return trace.State{
+		Node:         n.id,
+		Role:         role,
+		Term:         s.GetTerm(),
+		Leader:       n.name(s.Lead),
+		LastIndex:    last,
+		LastTerm:     term,
+		CommitIndex:  s.GetCommit(),
+		AppliedIndex: s.Applied,
+	}
 }
 
 // entries describes the last entries of the log. more tells that there are older ones.
@@ -104,6 +155,7 @@ func (n *etcdRaft) entries(limit uint64) (texts []string, more bool) {
 	last, _ := n.log.LastIndex()
 	first := last + 1 - min(last, limit)
 	entries, _ := n.log.Entries(first, last+1, api.MaxLine/2)
+
 	texts = []string{}
 	for _, e := range entries {
 		texts = append(texts, entryText(e))
@@ -121,6 +173,7 @@ func commandText(data []byte) string {
 	if !ok {
 		return "no-op"
 	}
+
 	text := r.Op + " " + r.Key
 	if r.Value != nil {
 		text += fmt.Sprintf(" %.40s", *r.Value)
@@ -151,7 +204,11 @@ func (t *tracer) Write(line []byte) (int, error) {
 
 func (t *tracer) received(n *etcdRaft, m *raftpb.Message) {
 	if t.on {
-		t.event.Inputs = append(t.event.Inputs, trace.Input{Kind: "recv", From: n.name(m.GetFrom()), Text: raft.DescribeMessage(m, commandText)})
+		t.event.Inputs = append(t.event.Inputs, trace.Input{
+			Kind: "recv",
+			From: n.name(m.GetFrom()),
+			Text: raft.DescribeMessage(m, commandText),
+		})
 	}
 }
 
@@ -159,11 +216,16 @@ func (t *tracer) ready(n *etcdRaft, rd raft.Ready) {
 	if !t.on {
 		return
 	}
+
 	for _, e := range rd.Entries {
 		t.event.Persist += entryText(e) + " "
 	}
 	for _, m := range rd.Messages {
-		t.event.Send = append(t.event.Send, trace.Message{From: n.id, To: n.name(m.GetTo()), Text: raft.DescribeMessage(m, commandText)})
+		t.event.Send = append(t.event.Send, trace.Message{
+			From: n.id,
+			To:   n.name(m.GetTo()),
+			Text: raft.DescribeMessage(m, commandText),
+		})
 	}
 	t.event.Commit += positions(rd.CommittedEntries) + " "
 }
@@ -173,19 +235,25 @@ func (t *tracer) emit(n *etcdRaft) {
 	if !t.on {
 		return
 	}
+
 	e := t.event
 	after := n.state()
 	t.event = trace.Event{}
-	if t.before == after && e.Persist == "" && len(e.Because) == 0 {
+	changed := t.before != after || e.Persist != ""
+	if !changed && len(e.Because) == 0 {
 		return
 	}
+
 	e.Time = time.Since(t.started).Round(time.Millisecond).String()
 	e.Node = n.id
 	e.Before = t.before
 	e.After = after
 	t.before = after
-	entries, _ := n.log.Entries(after.LastIndex+1-min(after.LastIndex, maxTraced), after.LastIndex+1, api.MaxLine)
+
+	first := after.LastIndex + 1 - min(after.LastIndex, maxTraced)
+	entries, _ := n.log.Entries(first, after.LastIndex+1, api.MaxLine)
 	e.Log = positions(entries)
+
 	if n.json {
 		trace.Stderr().Write(e.Line())
 	} else {

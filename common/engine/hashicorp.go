@@ -37,6 +37,8 @@ type hashicorpRaft struct {
 	log   *wal.WAL
 	reads chan request
 
+	appliedTerm uint64 // the last term of which this node, as its leader, has applied an entry; for confirmLeader
+
 	ctx    context.Context // ends with the node
 	cancel context.CancelFunc
 }
@@ -54,16 +56,8 @@ func startHashicorpRaft(c config) (engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := raft.DefaultConfig()
-	options.LocalID = raft.ServerID(c.id)
-	options.HeartbeatTimeout = c.election
-	options.ElectionTimeout = c.election
-	options.LeaderLeaseTimeout = c.election
-	options.SnapshotThreshold = math.MaxUint64 // like stage 5, without compaction
-	options.LogOutput = io.Discard
-	if c.trace {
-		options.LogOutput = trace.Stderr()
-	}
+
+	options := hashicorpOptions(c)
 	addr, err := net.ResolveTCPAddr("tcp", c.peer)
 	if err != nil {
 		return nil, err
@@ -72,20 +66,50 @@ func startHashicorpRaft(c config) (engine, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	h := &hashicorpRaft{config: c, store: kv.New(), log: log, reads: make(chan request, maxWaiting)}
-	if h.raft, err = raft.NewRaft(options, applier{h.store}, cached, log, raft.NewDiscardSnapshotStore(), transport); err != nil {
+	snapshots := raft.NewDiscardSnapshotStore()
+	h.raft, err = raft.NewRaft(options, applier{store: h.store}, cached, log, snapshots, transport)
+	if err != nil {
 		return nil, err
 	}
-	var members raft.Configuration
-	for _, m := range c.members {
-		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Peer)})
-	}
-	if err := h.raft.BootstrapCluster(members).Error(); err != nil && err != raft.ErrCantBootstrap { // it has a log already
+	if err := h.bootstrap(); err != nil {
 		return nil, err
 	}
+
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	go h.answerReads()
 	return h, nil
+}
+
+func hashicorpOptions(c config) *raft.Config {
+	options := raft.DefaultConfig()
+	options.LocalID = raft.ServerID(c.id)
+	options.HeartbeatTimeout = c.election
+	options.ElectionTimeout = c.election
+	options.LeaderLeaseTimeout = c.election
+	options.SnapshotThreshold = math.MaxUint64 // like stage 5, without compaction
+
+	options.LogOutput = io.Discard
+	if c.trace {
+		options.LogOutput = trace.Stderr()
+	}
+	return options
+}
+
+// bootstrap writes the members to the log, on the node's first start.
+func (h *hashicorpRaft) bootstrap() error {
+	var members raft.Configuration
+	for _, m := range h.members {
+		server := raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Peer)}
+		members.Servers = append(members.Servers, server)
+	}
+
+	err := h.raft.BootstrapCluster(members).Error()
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		return nil // it has a log already
+	}
+	return err
 }
 
 func (h *hashicorpRaft) close() {
@@ -136,6 +160,7 @@ func (h *hashicorpRaft) write(r api.Request, reply func(api.Response)) {
 	if err != nil {
 		panic(err) // it was decoded from JSON
 	}
+
 	applied := h.raft.Apply(command, time.Until(deadline(r)))
 	go func() {
 		if err := applied.Error(); err != nil {
@@ -149,12 +174,16 @@ func (h *hashicorpRaft) write(r api.Request, reply func(api.Response)) {
 // failure translates an error of the library.
 func (h *hashicorpRaft) failure(err error) *api.Error {
 	_, id := h.raft.LeaderWithID()
+	otherLeads := id != "" && string(id) != h.id
+
 	switch {
-	case errors.Is(err, raft.ErrNotLeader) && id != "" && string(id) != h.id:
+	case errors.Is(err, raft.ErrNotLeader) && otherLeads:
 		e := api.Errorf(api.NotLeader, "%s is not the leader; ask %s", h.id, id)
 		e.Leader = h.member(string(id)).Client
 		return e
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+	case errors.Is(err, raft.ErrNotLeader),
+		errors.Is(err, raft.ErrEnqueueTimeout),
+		errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return api.Errorf(api.Unavailable, "%v; retry, or ask another node", err)
 	}
 	return api.Errorf(api.Timeout, "%v; the write may or may not be applied", err)
@@ -162,7 +191,7 @@ func (h *hashicorpRaft) failure(err error) *api.Error {
 
 // answerReads answers linearizable reads. Those that arrive while the node asks a majority share the next question.
 func (h *hashicorpRaft) answerReads() {
-	for ready := uint64(0); ; { // the term in which the store has everything from earlier terms
+	for {
 		var batch []request
 		select {
 		case first := <-h.reads:
@@ -173,8 +202,8 @@ func (h *hashicorpRaft) answerReads() {
 		for range len(h.reads) {
 			batch = append(batch, <-h.reads)
 		}
-		var err error
-		ready, err = h.confirmLeader(ready)
+
+		err := h.confirmLeader()
 		for _, r := range batch {
 			if err != nil {
 				r.fail(h.failure(err))
@@ -187,27 +216,41 @@ func (h *hashicorpRaft) answerReads() {
 
 // confirmLeader returns without an error if the store has every write that was acknowledged before the call. This node
 // has applied the writes that it acknowledged itself, so it's enough that it still leads, and that it has applied an
-// entry of its term. ready is the last term in which it had, and comes back.
-func (h *hashicorpRaft) confirmLeader(ready uint64) (uint64, error) {
+// entry of its term.
+func (h *hashicorpRaft) confirmLeader() error {
 	term := h.raft.CurrentTerm()
-	if term != ready {
+	if term != h.appliedTerm {
 		if err := h.raft.Barrier(defaultLimit).Error(); err != nil {
-			return ready, err
+			return err
 		}
+		h.appliedTerm = term
 	}
+
 	if err := h.raft.VerifyLeader().Error(); err != nil {
-		return term, err
+		return err
 	}
 	if h.raft.CurrentTerm() != term {
-		return term, raft.ErrNotLeader
+		return raft.ErrNotLeader
 	}
-	return term, nil
+	return nil
 }
 
 func (h *hashicorpRaft) status() *api.NodeStatus {
 	_, leader := h.raft.LeaderWithID()
-	return &api.NodeStatus{Node: h.id, Role: roleNames[h.raft.State()], Term: h.raft.CurrentTerm(), Leader: string(leader),
-		LastIndex: h.raft.LastIndex(), CommitIndex: h.raft.CommitIndex(), AppliedIndex: h.raft.AppliedIndex(), Keys: h.store.Len()}
+	return &api.NodeStatus{
+		Node:         h.id,
+		Role:         roleNames[h.raft.State()],
+		Term:         h.raft.CurrentTerm(),
+		Leader:       string(leader),
+		LastIndex:    h.raft.LastIndex(),
+		CommitIndex:  h.raft.CommitIndex(),
+		AppliedIndex: h.raft.AppliedIndex(),
+		Keys:         h.store.Len(),
+	}
 }
 
-var roleNames = map[raft.RaftState]string{raft.Follower: "follower", raft.Candidate: "candidate", raft.Leader: "leader"}
+var roleNames = map[raft.RaftState]string{
+	raft.Follower:  "follower",
+	raft.Candidate: "candidate",
+	raft.Leader:    "leader",
+}

@@ -52,93 +52,135 @@ type config struct {
 	election         time.Duration // minimum timeout
 	trace, json      bool
 	etcd             string // addresses of a cluster
+	engine           string // a key of engines
+	proxy            string
+	exitOnStdinClose bool
 
-	dial func(ctx context.Context, addr string) (net.Conn, error)
 	logf func(format string, args ...any)
 }
 
 // member returns the member with this name; empty if there's none.
-func (c config) member(id string) (found server.Member) {
+func (c config) member(id string) server.Member {
 	for _, m := range c.members {
 		if m.ID == id {
-			found = m
+			return m
 		}
 	}
-	return found
+	return server.Member{}
+}
+
+// check returns an error if the engine lacks a flag that it needs.
+func (c config) check() error {
+	if c.engine == "etcd" {
+		if c.etcd == "" {
+			return errors.New("-etcd is missing: it names the cluster that keeps the data")
+		}
+		return nil
+	}
+
+	isMember := c.member(c.id).ID != ""
+	if !isMember || c.data == "" {
+		return errors.New("-cluster must have the node's -id, and -data must name a directory")
+	}
+	return nil
+}
+
+// dial connects to another node, through the proxy if there's one.
+func (c config) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if c.proxy != "" {
+		return netfault.Dial(ctx, c.proxy, c.id, addr)
+	}
+	var dialer net.Dialer
+	return dialer.DialContext(ctx, "tcp", addr)
 }
 
 const usage = `usage: engine node [flags]   run a node; to start a cluster, use: make run ENGINE=etcd-raft
        engine copy [flags]   copy all keys from one cluster to another`
 
 func main() {
-	commands := map[string]func(args []string) error{"node": run, "copy": runCopy}
-	if len(os.Args) < 2 || commands[os.Args[1]] == nil {
+	command := ""
+	if len(os.Args) > 1 {
+		command = os.Args[1]
+	}
+
+	var err error
+	switch command {
+	case "node":
+		err = run(os.Args[2:])
+	case "copy":
+		err = runCopy(os.Args[2:])
+	default:
 		fmt.Fprintln(os.Stderr, usage)
 		os.Exit(2)
 	}
-	if err := commands[os.Args[1]](os.Args[2:]); err != nil {
+
+	if err != nil {
 		trace.Stderr().Flush()
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// run starts a node and serves it until a signal arrives or standard input is closed.
-func run(args []string) error {
-	var c config
+// parseFlags reads and checks the flags of a node.
+func parseFlags(args []string) (c config, err error) {
+	names := strings.Join(slices.Sorted(maps.Keys(engines)), ", ")
 	flags := flag.NewFlagSet("node", flag.ExitOnError)
 	flags.StringVar(&c.id, "id", "n1", "`name` of this node")
 	flags.StringVar(&c.listen, "listen", "127.0.0.1:7001", "`address` for clients")
 	flags.StringVar(&c.peer, "peer", "127.0.0.1:7101", "`address` for other nodes")
-	cluster := flags.String("cluster", "n1=127.0.0.1:7101/127.0.0.1:7001", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	cluster := flags.String("cluster", "n1=127.0.0.1:7101/127.0.0.1:7001",
+		"all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
 	flags.StringVar(&c.data, "data", "", "`directory` for the term, vote and log")
-	proxy := flags.String("proxy", "", "connect to other nodes through the proxy at this `address`")
+	flags.StringVar(&c.proxy, "proxy", "", "connect to other nodes through the proxy at this `address`")
 	flags.DurationVar(&c.heartbeat, "heartbeat", 50*time.Millisecond, "`interval` between heartbeats")
-	flags.DurationVar(&c.election, "election", 300*time.Millisecond, "minimum election `timeout`; each timeout is random, up to twice this")
+	flags.DurationVar(&c.election, "election", 300*time.Millisecond,
+		"minimum election `timeout`; each timeout is random, up to twice this")
 	flags.BoolVar(&c.trace, "trace", false, "explain on standard error what the node does")
 	flags.BoolVar(&c.json, "json", false, "write the trace as JSON, one event per line")
-	exitOnStdinClose := flags.Bool("exit-on-stdin-close", false, "exit when standard input is closed")
-	names := slices.Sorted(maps.Keys(engines))
-	name := flags.String("engine", "etcd-raft", "`name` of the engine: "+strings.Join(names, ", "))
+	flags.BoolVar(&c.exitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
+	flags.StringVar(&c.engine, "engine", "etcd-raft", "`name` of the engine: "+names)
 	flags.StringVar(&c.etcd, "etcd", "", "`addresses` of an etcd cluster, for -engine etcd: HOST:PORT,HOST:PORT,...")
 	flags.Parse(args)
 
-	start, ok := engines[*name]
-	if !ok {
-		return fmt.Errorf("-engine %s doesn't exist; use one of %s", *name, strings.Join(names, ", "))
+	if engines[c.engine] == nil {
+		return c, fmt.Errorf("-engine %s doesn't exist; use one of %s", c.engine, names)
 	}
-	var err error
-	if c.members, err = server.ParseCluster(*cluster); err != nil {
-		return fmt.Errorf("-cluster: %w", err)
+	c.members, err = server.ParseCluster(*cluster)
+	if err != nil {
+		return c, fmt.Errorf("-cluster: %w", err)
 	}
+
 	slices.SortFunc(c.members, func(a, b server.Member) int { return strings.Compare(a.ID, b.ID) })
-	switch {
-	case *name == "etcd" && c.etcd == "":
-		return errors.New("-etcd is missing: it names the cluster that keeps the data")
-	case *name != "etcd" && (c.member(c.id).ID == "" || c.data == ""):
-		return errors.New("-cluster must have the node's -id, and -data must name a directory")
-	}
 	c.logf = log.New(trace.Stderr(), c.id+": ", 0).Printf
-	c.dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		if *proxy == "" {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		}
-		return netfault.Dial(ctx, *proxy, c.id, addr)
+	return c, c.check()
+}
+
+// run starts a node and serves it until a signal arrives or standard input is closed.
+func run(args []string) error {
+	c, err := parseFlags(args)
+	if err != nil {
+		return err
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if *exitOnStdinClose {
-		go func() { io.Copy(io.Discard, os.Stdin); stop() }()
+	if c.exitOnStdinClose {
+		go func() {
+			io.Copy(io.Discard, os.Stdin)
+			stop()
+		}()
 	}
+
 	clients, err := net.Listen("tcp", c.listen)
 	if err != nil {
 		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
 	}
+	start := engines[c.engine]
 	e, err := start(c)
 	if err != nil {
 		return fmt.Errorf("%s cannot start: %w", c.id, err)
 	}
+
 	context.AfterFunc(ctx, func() { clients.Close() })
 	fmt.Printf("%s listening on %s\n", c.id, clients.Addr())
 	serve(clients, e)

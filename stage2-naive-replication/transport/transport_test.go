@@ -180,7 +180,8 @@ func (c *testConn) readAll() (string, time.Duration) {
 
 func TestSend_DeliversInOrderBothWays(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		var want []string
 		for i := range 100 {
@@ -212,7 +213,8 @@ func TestSend_UsesConnectionFromPeer(t *testing.T) {
 
 func TestSend_TooLongLineBreaksConnection(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		longest := strings.Repeat("x", maxLine-1)
 		n1.Send("n2", []byte(longest+"\n"))
@@ -262,7 +264,8 @@ func TestSend_QueueIsBoundedAndNeverBlocks(t *testing.T) {
 
 func TestSend_SentLinesLeaveTheQueue(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		line := []byte(strings.Repeat("x", 1<<20) + "\n")
 		for range 2 * maxQueued / len(line) {
@@ -278,7 +281,8 @@ func TestDial_RetriesUntilPeerStarts(t *testing.T) {
 		time.Sleep(time.Hour)
 		log := n1.log()
 		require.Len(t, log, 1)
-		require.Contains(t, log[0], "dial mem n2: connection refused; check that it runs and has this address for nodes")
+		require.Contains(t, log[0],
+			"dial mem n2: connection refused; check that it runs and has this address for nodes")
 		n1.Send("n2", []byte("lost\n"))
 		begin := time.Now()
 		n2 := n.accept(n.listen("n2"))
@@ -442,7 +446,8 @@ func TestHandshake_RejectsWithReason(t *testing.T) {
 
 func TestServe_BadInputHarmsNoOthers(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		for _, text := range []string{"", "{", "\xff\x00\n", strings.Repeat("x", maxLine+1)} {
 			_, took := n.connect("n1", text).readAll()

@@ -59,7 +59,8 @@ func (w *WAL) prepareDirectory() (err error) {
 	if err := w.sys.Mkdir(w.dir); err != nil {
 		return err
 	}
-	if w.lock, err = w.sys.Lock(w.dir); err != nil {
+	w.lock, err = w.sys.Lock(w.dir)
+	if err != nil {
 		return err
 	}
 
@@ -99,7 +100,8 @@ func (w *WAL) resume(log parsedLog) (err error) {
 	if err := w.sys.SyncDir(w.dir); err != nil {
 		return err
 	}
-	if w.file, err = w.sys.Open(log.path); err != nil {
+	w.file, err = w.sys.Open(log.path)
+	if err != nil {
 		return err
 	}
 

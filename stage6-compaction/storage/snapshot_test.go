@@ -304,7 +304,8 @@ func TestOpen_CombinesSnapshotAndLog(t *testing.T) {
 			for range 2 { // the second start finds what the first has made of it
 				w, state, err := openState(disk)
 				if c.want == rejected {
-					require.ErrorContains(t, err, fmt.Sprintf("%s: the log needs a snapshot up to entry %d", snapshotPath, index-1))
+					require.ErrorContains(t, err,
+						fmt.Sprintf("%s: the log needs a snapshot up to entry %d", snapshotPath, index-1))
 					continue
 				}
 				require.NoError(t, err)
@@ -392,8 +393,10 @@ func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
 }
 
 func FuzzOpen_Snapshot(f *testing.F) {
-	f.Add(logFile(), snapshotFile(n1(f), raft.Snapshot{LastIncludedIndex: 2, LastIncludedTerm: 1, Data: []byte("all\n")}))
-	f.Add(logFile(`{"term":1,"entries":[{"index":3,"term":1}]}`), snapshotFile(n1(f), raft.Snapshot{LastIncludedIndex: 5, LastIncludedTerm: 1}))
+	f.Add(logFile(),
+		snapshotFile(n1(f), raft.Snapshot{LastIncludedIndex: 2, LastIncludedTerm: 1, Data: []byte("all\n")}))
+	f.Add(logFile(`{"term":1,"entries":[{"index":3,"term":1}]}`),
+		snapshotFile(n1(f), raft.Snapshot{LastIncludedIndex: 5, LastIncludedTerm: 1}))
 	f.Add(logFile(`{"term":1,"entries":[{"index":1,"term":1}]}`), []byte("{}"))
 	f.Fuzz(func(t *testing.T, log, snapshot []byte) {
 		disk := diskWithLog(t, fixChecksums(log))
@@ -405,7 +408,8 @@ func FuzzOpen_Snapshot(f *testing.F) {
 		}
 		// Open trusts the place in a snapshot's header, which has a checksum.
 		s := state.Snapshot
-		if state.HardState.Term == math.MaxUint64 || s.LastIncludedTerm == 0 || s.LastIncludedTerm > state.HardState.Term {
+		termFits := 0 < s.LastIncludedTerm && s.LastIncludedTerm <= state.HardState.Term
+		if !termFits || state.HardState.Term == math.MaxUint64 {
 			return
 		}
 		core := newRaft(state)
@@ -432,5 +436,9 @@ func fixSnapshot(t *testing.T, file []byte) []byte {
 	_, text, _ := bytes.Cut(first, []byte(" "))
 	var h snapshotHeader
 	json.Unmarshal(text, &h)
-	return snapshotFile(n1(t), raft.Snapshot{LastIncludedIndex: h.LastIncludedIndex, LastIncludedTerm: h.LastIncludedTerm, Data: data})
+	return snapshotFile(n1(t), raft.Snapshot{
+		LastIncludedIndex: h.LastIncludedIndex,
+		LastIncludedTerm:  h.LastIncludedTerm,
+		Data:              data,
+	})
 }

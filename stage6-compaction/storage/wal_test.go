@@ -262,10 +262,12 @@ func (c *crashTest) run(fault func(memdisk.Op, string) error) error {
 	if err != nil {
 		return err
 	}
+
 	if got.equal(c.want[c.started]) {
 		c.done = c.started // the step had failed, but it's on disk, and must stay there
 	}
 	requireContents(c.t, c.want[c.done], got)
+
 	for c.done < len(c.steps) {
 		c.started = c.done + 1
 		if err := c.steps[c.done].run(w, c.want[c.done]); err != nil {
@@ -292,6 +294,7 @@ func (c *crashTest) failTwice(first, second int, random *rand.Rand) bool {
 		keep := []memdisk.Keep{memdisk.Nothing, memdisk.Some, memdisk.Some, memdisk.All, memdisk.Memory}
 		c.disk.Restart(keep[random.IntN(len(keep))])
 	}
+
 	require.NoError(c.t, c.run(nil))
 	c.disk.Restart(memdisk.Nothing)
 	require.NoError(c.t, c.run(nil))
@@ -336,7 +339,12 @@ func TestSoak_SaveSurvivesAnyTwoFailures(t *testing.T) {
 }
 
 func TestSave_SurvivesFailureWhileFileGrows(t *testing.T) {
-	testFailures(t, []step{saveTerm(1, 1, 10), saveEntries(1, 2, growBy-1500), saveEntries(1, 3, 2000), saveEntries(1, 4, 20)}, 1, 2)
+	testFailures(t, []step{
+		saveTerm(1, 1, 10),
+		saveEntries(1, 2, growBy-1500),
+		saveEntries(1, 3, 2000),
+		saveEntries(1, 4, 20),
+	}, 1, 2)
 }
 
 // No checksum helps against a drive that says it has synced and hasn't.
@@ -422,7 +430,8 @@ func TestOpen_RejectsInvalidLog(t *testing.T) {
 			disk := diskWithLog(t, logFile(c.records...))
 			for range 2 { // the first attempt must unlock the directory
 				_, _, err := open(disk)
-				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", len(logFile(c.records[0]))))
+				offset := len(logFile(c.records[0]))
+				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", offset))
 			}
 		})
 	}
@@ -443,9 +452,11 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 	disk := diskWithLog(t, logFile())
 	_, _, err := Open(disk, "n1", "c1", "n2")
-	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n2 of c1; use the -id and -cluster that it was made with, or another -data directory")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n2 of c1; "+
+		"use the -id and -cluster that it was made with, or another -data directory")
 	_, _, err = Open(disk, "n1", "c2", "n1")
-	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n1 of c2; use the -id and -cluster that it was made with, or another -data directory")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n1 of c2; "+
+		"use the -id and -cluster that it was made with, or another -data directory")
 	mustOpen(t, disk)
 }
 

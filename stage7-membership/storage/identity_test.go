@@ -39,7 +39,8 @@ func TestIdentity_IsMadeWithDirectory(t *testing.T) {
 }
 
 func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
-	for nth, crashed := 1, true; crashed; nth++ {
+	crashed := true
+	for nth := 1; crashed; nth++ {
 		for seed := range uint64(20) {
 			disk := memdisk.New(seed)
 			w, _ := mustOpen(t, disk)

@@ -39,7 +39,8 @@ func readLog(sys files.System, path string) (log parsedLog, err error) {
 	text = append(bytes.TrimRight(text, "\n"), '\n') // drops the unused part
 
 	log.path = path
-	if log.logHeader, err = parseHeader(path, text); err != nil {
+	log.logHeader, err = parseHeader(path, text)
+	if err != nil {
 		return log, err
 	}
 

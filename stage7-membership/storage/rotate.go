@@ -75,10 +75,12 @@ func (w *WAL) switchFile(from, to string) (err error) {
 
 // readLogs reads both files of the log, and checks that the newer one begins where the older one ends.
 func (w *WAL) readLogs() (older, newer parsedLog, err error) {
-	if newer, err = readLog(w.sys, w.path(1)); err != nil {
+	newer, err = readLog(w.sys, w.path(1))
+	if err != nil {
 		return older, newer, err
 	}
-	if older, err = readLog(w.sys, w.path(0)); err != nil {
+	older, err = readLog(w.sys, w.path(0))
+	if err != nil {
 		return older, newer, err
 	}
 	if older.Number > newer.Number {

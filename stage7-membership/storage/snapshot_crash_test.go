@@ -17,7 +17,8 @@ var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.tx
 // The file shows what a crash leaves at each change that a snapshot makes on disk, and what the next start finds.
 func TestSnapshot_CrashAtEachStepLosesNothing(t *testing.T) {
 	var table strings.Builder
-	for n, crashed := 1, true; crashed; n++ {
+	crashed := true
+	for n := 1; crashed; n++ {
 		disk := memdisk.New(1)
 		saved := runSteps(t, disk, saveTerm(1, 1, 0, 3, 3), takeSnapshot(2), saveEntries(1, 4, 3, 3, 3))
 		w, c := mustOpen(t, disk)

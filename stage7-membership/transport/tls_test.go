@@ -24,7 +24,8 @@ func TestTLS_CertificateMustHaveNodesName(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		a, err := auth.NewAuthority(t.TempDir())
 		require.NoError(t, err)
-		n1, n2 := n.startTLS(a, "n1", "n1", "n2", "n3"), n.startTLS(a, "n2", "n2", "n1")
+		n1 := n.startTLS(a, "n1", "n1", "n2", "n3")
+		n2 := n.startTLS(a, "n2", "n2", "n1")
 		n3 := n.startTLS(a, "n3", "n4", "n1")
 		time.Sleep(2 * maxPause)
 		n1.Send("n2", []byte("hello\n"))
@@ -43,6 +44,8 @@ func TestTLS_PlaintextNodeLearnsWhy(t *testing.T) {
 		n.startTLS(a, "n1", "n1")
 		n2 := n.newNode("n2", "n1")
 		time.Sleep(2 * maxPause)
-		require.Equal(t, []string{"can't connect to n1 at n1: this node accepts only TLS; set -tls-cert, -tls-key and -tls-ca"}, n2.log())
+		require.Equal(t, []string{
+			"can't connect to n1 at n1: this node accepts only TLS; set -tls-cert, -tls-key and -tls-ca",
+		}, n2.log())
 	})
 }

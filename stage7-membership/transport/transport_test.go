@@ -198,7 +198,8 @@ func (c *testConn) readAll() (string, time.Duration) {
 
 func TestSend_DeliversInOrderBothWays(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		var want []string
 		for i := range 100 {
@@ -230,7 +231,8 @@ func TestSend_UsesConnectionFromPeer(t *testing.T) {
 
 func TestSend_TooLongLineBreaksConnection(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		longest := strings.Repeat("x", maxLine-1)
 		n1.Send("n2", []byte(longest+"\n"))
@@ -280,7 +282,8 @@ func TestSend_QueueIsBoundedAndNeverBlocks(t *testing.T) {
 
 func TestSend_SentLinesLeaveTheQueue(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		line := []byte(strings.Repeat("x", 1<<20) + "\n")
 		for range 2 * maxQueued / len(line) {
@@ -296,7 +299,8 @@ func TestDial_RetriesUntilPeerStarts(t *testing.T) {
 		time.Sleep(time.Hour)
 		log := n1.log()
 		require.Len(t, log, 1)
-		require.Contains(t, log[0], "dial mem n2: connection refused; check that it runs and has this address for nodes")
+		require.Contains(t, log[0],
+			"dial mem n2: connection refused; check that it runs and has this address for nodes")
 		n1.Send("n2", []byte("lost\n"))
 		begin := time.Now()
 		n2 := n.accept(n.listen("n2"))
@@ -458,7 +462,8 @@ func TestHandshake_RejectsWithReason(t *testing.T) {
 
 func TestServe_BadInputHarmsNoOthers(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n2 := n.start("n1", "n2"), n.start("n2", "n1")
+		n1 := n.start("n1", "n2")
+		n2 := n.start("n2", "n1")
 		time.Sleep(2 * maxPause)
 		for _, text := range []string{"", "{", "\xff\x00\n", strings.Repeat("x", maxLine+1)} {
 			_, took := n.connect("n1", text).readAll()
@@ -568,7 +573,8 @@ func TestSetPeers_ChangesConnections(t *testing.T) {
 // This node may not have heard yet that the other one is a member.
 func TestSend_RepliesToNonMember(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n1, n4 := n.start("n1"), n.newNode("n4", "n1")
+		n1 := n.start("n1")
+		n4 := n.newNode("n4", "n1")
 		synctest.Wait()
 		n4.Send("n1", []byte("am I a member?\n"))
 		require.Equal(t, []string{"n4: am I a member?"}, n1.take())

@@ -41,10 +41,14 @@ func (d *dir) sync() {
 }
 
 func (d *dir) restart(keep Keep, random *rand.Rand) {
-	d.unsynced = slices.DeleteFunc(d.unsynced, func(map[string]entry) bool {
-		return keep == Nothing || keep == Some && random.IntN(2) == 0
-	})
+	switch keep {
+	case Nothing:
+		d.unsynced = nil
+	case Some:
+		d.unsynced = slices.DeleteFunc(d.unsynced, func(map[string]entry) bool { return random.IntN(2) == 0 })
+	}
 	d.sync()
+
 	d.now = maps.Clone(d.disk)
 	for _, name := range slices.Sorted(maps.Keys(d.now)) {
 		d.now[name].restart(keep, random)
@@ -86,9 +90,15 @@ func (c *content) set(s int, b []byte) {
 
 // read fills p with the bytes from offset at, and returns how many there are.
 func (c *content) read(p []byte, at int) (n int) {
-	p = p[:max(0, min(len(p), c.size-at))]
+	if at >= c.size {
+		return 0
+	}
+
+	p = p[:min(len(p), c.size-at)]
 	for n < len(p) {
-		n += copy(p[n:], c.sector((at + n) / sector)[(at+n)%sector:])
+		offset := at + n
+		b := c.sector(offset / sector)
+		n += copy(p[n:], b[offset%sector:])
 	}
 	return n
 }
@@ -101,17 +111,22 @@ func (f *file) write(p []byte, at int) {
 		fresh = append(fresh, f.now.sector(s)...)
 	}
 	copy(fresh[at%sector:], p)
+
+	s := first
 	for b := range slices.Chunk(fresh, sector) {
-		f.set(first, b)
-		first++
+		f.set(s, b)
+		s++
 	}
 	f.resize(max(f.now.size, at+len(p)))
 }
 
 func (f *file) truncate(size int) {
 	for s := size / sector; s*sector < f.now.size; s++ {
-		kept := max(0, size-s*sector)
-		f.set(s, append(slices.Clone(f.now.sector(s)[:kept]), zeros[kept:]...))
+		b := make([]byte, sector)
+		if kept := size - s*sector; kept > 0 {
+			copy(b, f.now.sector(s)[:kept])
+		}
+		f.set(s, b)
 	}
 	f.resize(size)
 }
@@ -121,6 +136,7 @@ func (f *file) set(s int, b []byte) {
 	if s >= len(f.unsynced) {
 		f.unsynced = append(f.unsynced, make([][][]byte, s+1-len(f.unsynced))...)
 	}
+
 	before := &f.now
 	if f.unsynced[s] == nil {
 		before = &f.disk
@@ -148,7 +164,10 @@ func (f *file) sync() {
 }
 
 // forget makes the next sync skip the changes so far.
-func (f *file) forget() { f.unsynced, f.sizes = nil, nil }
+func (f *file) forget() {
+	f.unsynced = nil
+	f.sizes = nil
+}
 
 func (f *file) restart(keep Keep, random *rand.Rand) {
 	switch keep {
@@ -157,8 +176,9 @@ func (f *file) restart(keep Keep, random *rand.Rand) {
 	case Some:
 		f.tear(random)
 	}
+
 	f.forget()
-	f.now = content{f.disk.size, slices.Clone(f.disk.sectors)}
+	f.now = content{size: f.disk.size, sectors: slices.Clone(f.disk.sectors)}
 }
 
 // tear brings a random part of the unsynced changes to the disk.
@@ -170,7 +190,9 @@ func (f *file) tear(random *rand.Rand) {
 			f.disk.set(s, states[random.IntN(len(states))])
 		}
 	}
-	f.now = content{len(f.disk.sectors) * sector, f.disk.sectors}
+
+	// Everything beyond the size must be zeros.
+	f.now = content{size: len(f.disk.sectors) * sector, sectors: f.disk.sectors}
 	f.truncate(size)
 	f.sync()
 }

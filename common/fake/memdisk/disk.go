@@ -54,6 +54,7 @@ func Nth(n int, err error, ops ...Op) func(Op, string) error {
 	if len(ops) == 0 {
 		ops = changes
 	}
+
 	return func(op Op, _ string) error {
 		if slices.Contains(ops, op) {
 			n--
@@ -105,38 +106,26 @@ func New(seed uint64) *Disk {
 func (d *Disk) Restart(keep Keep) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	d.Fault = nil
 	d.off = false
 	d.restarts++
 	clear(d.locked)
+
 	if keep != Memory {
 		d.root.restart(keep, d.random)
 	}
 }
 
-// do runs an operation, unless it is to fail. Then it runs failed instead, if that isn't nil. h is the open
-// file that the operation is on, or nil. When the power fails during the operation, it runs as well, because it
-// may have got that far.
+// do runs an operation, unless the Fault fails it. Then it runs failed instead, if that isn't nil. h is the open
+// file that the operation is on, or nil.
 func (d *Disk) do(op Op, name string, h *handle, run func() error, failed func()) error {
-	fault, restarts := d.begin(h)
-	var err error
-	if fault != nil {
-		err = fault(op, name) // without the mutex, because tests block in here
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case d.off:
-		err = ErrPowerFailure
-	case d.restarts != restarts:
-		err = fs.ErrClosed
-	case err == nil:
-		err = run()
-	case errors.Is(err, ErrPowerFailure):
-		d.off = true
-		run()
-	case failed != nil:
-		failed()
+
+	err := d.checkUsable(h)
+	if err == nil {
+		err = d.attempt(op, name, run, failed)
 	}
 	if err == nil || errors.Is(err, ErrLie) {
 		return nil
@@ -144,25 +133,55 @@ func (d *Disk) do(op Op, name string, h *handle, run func() error, failed func()
 	return &fs.PathError{Op: string(op), Path: name, Err: err}
 }
 
+// checkUsable returns an error if the power has failed, or if there's a handle and it's closed.
+func (d *Disk) checkUsable(h *handle) error {
+	if d.off {
+		return ErrPowerFailure
+	}
+	if h != nil && h.isClosed() {
+		return fs.ErrClosed
+	}
+	return nil
+}
+
+// attempt asks the Fault about an operation, and acts on the answer. The caller holds mu.
+func (d *Disk) attempt(op Op, name string, run func() error, failed func()) error {
+	restarts := d.restarts
+	err := d.callFault(op, name)
+
+	switch {
+	case d.off: // since the Fault was called
+		return ErrPowerFailure
+	case d.restarts != restarts:
+		return fs.ErrClosed
+	case err == nil:
+		return run()
+	case errors.Is(err, ErrPowerFailure):
+		d.off = true
+		run() // the operation may have got that far
+	case failed != nil:
+		failed()
+	}
+	return err
+}
+
+// callFault calls the Fault, if there's one. It unlocks mu meanwhile, because tests block in there.
+func (d *Disk) callFault(op Op, name string) error {
+	fault := d.Fault
+	if fault == nil {
+		return nil
+	}
+
+	d.mu.Unlock()
+	defer d.mu.Lock()
+	return fault(op, name)
+}
+
 // SetFault sets Fault while the disk is in use.
 func (d *Disk) SetFault(f func(op Op, name string) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.Fault = f
-}
-
-// begin returns the Fault to call, and the number of restarts at which the operation is valid.
-func (d *Disk) begin(h *handle) (fault func(Op, string) error, restarts int) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	restarts = d.restarts
-	if h != nil {
-		restarts = h.restarts
-	}
-	if d.off || d.restarts != restarts {
-		return nil, restarts
-	}
-	return d.Fault, restarts
 }
 
 // find returns the directory of name, and the last element of name.
@@ -190,10 +209,13 @@ func (d *Disk) findDir(name string) (*dir, error) {
 func (d *Disk) Mkdir(name string) error {
 	return d.do(Mkdir, name, nil, func() error {
 		in, base, err := d.find(name)
-		if err == nil && in.now[base] == nil {
+		if err != nil {
+			return err
+		}
+		if in.now[base] == nil {
 			in.change(map[string]entry{base: newDir()})
 		}
-		return err
+		return nil
 	}, nil)
 }
 
@@ -239,6 +261,7 @@ func (d *Disk) open(op Op, name string) (files.File, error) {
 		if err != nil {
 			return err
 		}
+
 		f, exists := in.now[base].(*file)
 		switch {
 		case op == Create && exists:
@@ -249,6 +272,7 @@ func (d *Disk) open(op Op, name string) (files.File, error) {
 		case !exists:
 			return fs.ErrNotExist
 		}
+
 		h.file = f
 		h.restarts = d.restarts
 		return nil
@@ -276,13 +300,14 @@ func (d *Disk) Rename(from, to string) error {
 func (d *Disk) Remove(name string) error {
 	return d.do(Remove, name, nil, func() error {
 		in, base, err := d.find(name)
-		if err == nil && in.now[base] == nil {
-			err = fs.ErrNotExist
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			in.change(map[string]entry{base: nil})
+		if in.now[base] == nil {
+			return fs.ErrNotExist
 		}
-		return err
+		in.change(map[string]entry{base: nil})
+		return nil
 	}, nil)
 }
 
@@ -301,11 +326,18 @@ type handle struct {
 	disk     *Disk
 	name     string
 	file     *file
-	restarts int // when it was opened; -1 once it is closed
+	restarts int // when it was opened
+	closed   bool
 }
 
+// isClosed reports whether Close or a restart has closed the file. The caller holds the disk's mutex.
+func (h *handle) isClosed() bool { return h.closed || h.restarts != h.disk.restarts }
+
 func (h *handle) do(op Op, run, failed func()) error {
-	return h.disk.do(op, h.name, h, func() error { run(); return nil }, failed)
+	return h.disk.do(op, h.name, h, func() error {
+		run()
+		return nil
+	}, failed)
 }
 
 func (h *handle) ReadAt(p []byte, at int64) (n int, err error) {
@@ -317,13 +349,16 @@ func (h *handle) ReadAt(p []byte, at int64) (n int, err error) {
 }
 
 func (h *handle) WriteAt(p []byte, at int64) (n int, err error) {
-	err = h.do(Write, func() {
-		h.file.write(p, int(at))
+	writeAll := func() {
 		n = len(p)
-	}, func() {
+		h.file.write(p, int(at))
+	}
+	writePart := func() {
 		n = h.disk.random.IntN(len(p) + 1)
 		h.file.write(p[:n], int(at))
-	})
+	}
+
+	err = h.do(Write, writeAll, writePart)
 	return n, err
 }
 
@@ -343,11 +378,12 @@ func (h *handle) Sync() error {
 func (h *handle) CheckName() error {
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()
+
 	in, base, err := h.disk.find(h.name)
 	switch {
-	case err == nil && in.now[base] == nil:
+	case err != nil || in.now[base] == nil:
 		err = fs.ErrNotExist
-	case err == nil && in.now[base] != entry(h.file):
+	case in.now[base] != entry(h.file):
 		err = files.ErrReplaced
 	}
 	if err != nil {
@@ -359,9 +395,9 @@ func (h *handle) CheckName() error {
 func (h *handle) Close() error {
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()
-	if h.restarts != h.disk.restarts {
+	if h.isClosed() {
 		return &fs.PathError{Op: "close", Path: h.name, Err: fs.ErrClosed}
 	}
-	h.restarts = -1
+	h.closed = true
 	return nil
 }

@@ -22,7 +22,9 @@ func Pipe(buffer int) (*Conn, *Conn) {
 func pipe(buffer int, a, b Addr) (*Conn, *Conn) {
 	ab := newStream(buffer)
 	ba := newStream(buffer)
-	return &Conn{in: ba, out: ab, local: a, remote: b}, &Conn{in: ab, out: ba, local: b, remote: a}
+	endA := &Conn{in: ba, out: ab, local: a, remote: b}
+	endB := &Conn{in: ab, out: ba, local: b, remote: a}
+	return endA, endB
 }
 
 // Read waits for data. It returns io.EOF after the last byte that the other end has sent.
@@ -61,12 +63,12 @@ func (c *Conn) SetDeadline(t time.Time) error {
 
 // SetReadDeadline makes reads fail from t on, waiting ones too. The zero time means no deadline.
 func (c *Conn) SetReadDeadline(t time.Time) error {
-	return c.wrap("set", c.in.setDeadline(&c.in.readDeadline, &c.in.readerClosed, t))
+	return c.wrap("set", c.in.setDeadline(&c.in.reader, t))
 }
 
 // SetWriteDeadline does the same for writes.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
-	return c.wrap("set", c.out.setDeadline(&c.out.writeDeadline, &c.out.writerClosed, t))
+	return c.wrap("set", c.out.setDeadline(&c.out.writer, t))
 }
 
 func (c *Conn) wrap(op string, err error) error {

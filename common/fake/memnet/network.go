@@ -42,6 +42,7 @@ func (n *Network) Listen(address string) (*Listener, error) {
 	if n.listeners[address] != nil {
 		return nil, n.wrap("listen", address, syscall.EADDRINUSE)
 	}
+
 	if n.listeners == nil {
 		n.listeners = make(map[string]*Listener)
 	}
@@ -64,12 +65,14 @@ func (n *Network) DialContext(ctx context.Context, _, address string) (net.Conn,
 	n.dialed++
 	local := Addr(fmt.Sprintf("caller:%d", n.dialed))
 	n.mu.Unlock()
+
 	if err := ctx.Err(); err != nil {
 		return nil, n.wrap("dial", address, err)
 	}
 	if l == nil {
 		return nil, n.wrap("dial", address, syscall.ECONNREFUSED)
 	}
+
 	here, there := pipe(n.Buffer, local, l.addr)
 	select {
 	case l.waiting <- there:
@@ -78,6 +81,7 @@ func (n *Network) DialContext(ctx context.Context, _, address string) (net.Conn,
 	case <-ctx.Done():
 		return nil, n.wrap("dial", address, ctx.Err())
 	}
+
 	select {
 	case <-l.closed: // Close may have emptied the backlog too early to see this connection
 		there.Close()
@@ -107,6 +111,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		return nil, l.network.wrap("accept", string(l.addr), net.ErrClosed)
 	default:
 	}
+
 	select {
 	case c := <-l.waiting:
 		return c, nil
@@ -128,8 +133,10 @@ func (l *Listener) Close() error {
 	if l.network.listeners[string(l.addr)] != l {
 		return l.network.wrap("close", string(l.addr), net.ErrClosed)
 	}
+
 	delete(l.network.listeners, string(l.addr))
 	close(l.closed)
+
 	for {
 		select {
 		case c := <-l.waiting:

@@ -23,15 +23,21 @@ type stream struct {
 	writing bool   // a write is in progress, and others must wait
 	ended   bool   // nothing follows buf
 
-	readerClosed, writerClosed bool
-	readDeadline               deadline
-	writeDeadline              deadline
+	reader, writer side
 }
 
-// A deadline has passed, or has a timer, or isn't set.
-type deadline struct {
-	passed bool
-	timer  *time.Timer
+// A side is the reading or the writing end of a stream.
+type side struct {
+	closed   bool
+	timedOut bool        // its deadline has passed
+	timer    *time.Timer // for its deadline; nil without one
+}
+
+func (sd *side) stopTimer() {
+	if sd.timer != nil {
+		sd.timer.Stop()
+		sd.timer = nil
+	}
 }
 
 func newStream(limit int) *stream {
@@ -46,11 +52,12 @@ func newStream(limit int) *stream {
 func (s *stream) read(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for {
 		switch {
-		case s.readerClosed:
+		case s.reader.closed:
 			return 0, net.ErrClosed
-		case s.readDeadline.passed:
+		case s.reader.timedOut:
 			return 0, os.ErrDeadlineExceeded
 		case len(p) == 0:
 			return 0, nil
@@ -69,6 +76,7 @@ func (s *stream) read(p []byte) (int, error) {
 func (s *stream) write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for s.writing {
 		if err := s.writeError(); err != nil {
 			return 0, err
@@ -80,15 +88,18 @@ func (s *stream) write(p []byte) (int, error) {
 		s.writing = false
 		s.changed.Broadcast()
 	}()
+
 	sent := 0
 	for {
 		if err := s.writeError(); err != nil {
 			return sent, err
 		}
+
 		n := min(len(p)-sent, s.limit-len(s.buf))
 		s.buf = append(s.buf, p[sent:sent+n]...)
 		sent += n
 		s.changed.Broadcast()
+
 		if sent == len(p) {
 			return sent, nil
 		}
@@ -99,11 +110,11 @@ func (s *stream) write(p []byte) (int, error) {
 // writeError returns why nothing can be written, or nil.
 func (s *stream) writeError() error {
 	switch {
-	case s.writerClosed:
+	case s.writer.closed:
 		return net.ErrClosed
-	case s.writeDeadline.passed:
+	case s.writer.timedOut:
 		return os.ErrDeadlineExceeded
-	case s.ended || s.readerClosed:
+	case s.ended || s.reader.closed:
 		return syscall.EPIPE
 	}
 	return nil
@@ -113,9 +124,10 @@ func (s *stream) writeError() error {
 func (s *stream) end() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.writerClosed {
+	if s.writer.closed {
 		return net.ErrClosed
 	}
+
 	s.ended = true
 	s.changed.Broadcast()
 	return nil
@@ -124,62 +136,57 @@ func (s *stream) end() error {
 func (s *stream) closeWriter() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.writerClosed = true
+
+	s.writer.closed = true
 	s.ended = true
-	s.writeDeadline.stop()
+	s.writer.stopTimer()
 	s.changed.Broadcast()
 }
 
 func (s *stream) closeReader() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readerClosed {
+	if s.reader.closed {
 		return net.ErrClosed
 	}
-	s.readerClosed = true
+
+	s.reader.closed = true
 	s.buf = nil
-	s.readDeadline.stop()
+	s.reader.stopTimer()
 	s.changed.Broadcast()
 	return nil
 }
 
-// setDeadline sets one of the two deadlines of the stream, unless its end is closed.
-func (s *stream) setDeadline(d *deadline, closed *bool, at time.Time) error {
+// setDeadline replaces the deadline of one side of the stream. The zero time means no deadline.
+func (s *stream) setDeadline(sd *side, at time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if *closed {
+	if sd.closed {
 		return net.ErrClosed
 	}
-	s.set(d, at)
-	return nil
-}
 
-// set replaces a deadline. The caller holds mu.
-func (s *stream) set(d *deadline, at time.Time) {
-	d.stop()
+	sd.stopTimer()
+	sd.timedOut = false
+	if at.IsZero() {
+		return nil
+	}
+
 	wait := time.Until(at)
-	d.passed = !at.IsZero() && wait <= 0
-	if d.passed {
+	if wait <= 0 {
+		sd.timedOut = true
 		s.changed.Broadcast()
+		return nil
 	}
-	if at.IsZero() || d.passed {
-		return
-	}
+
 	var timer *time.Timer
 	timer = time.AfterFunc(wait, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if d.timer == timer { // otherwise it has just been replaced
-			d.passed = true
+		if sd.timer == timer { // otherwise it has just been replaced
+			sd.timedOut = true
 			s.changed.Broadcast()
 		}
 	})
-	d.timer = timer
-}
-
-func (d *deadline) stop() {
-	if d.timer != nil {
-		d.timer.Stop()
-	}
-	d.timer = nil
+	sd.timer = timer
+	return nil
 }

@@ -1,6 +1,6 @@
 // Package auth secures connections with mutual TLS 1.3: both ends show a certificate from the same authority.
 //
-// A node's certificate has the organizational unit "node", and the node's id as its common name. Clients have another
+// A node's certificate has the organizational unit "node", and the node's name as its common name. Clients have another
 // unit, or none.
 package auth
 
@@ -47,12 +47,13 @@ func Flags(flags *flag.FlagSet) *Credentials {
 
 // Load reads the files. It returns nil if no flag was set.
 func (c *Credentials) Load() (*Credentials, error) {
-	switch {
-	case c.cert+c.key+c.ca == "":
+	if c.cert+c.key+c.ca == "" {
 		return nil, nil
-	case c.cert == "" || c.key == "" || c.ca == "":
+	}
+	if slices.Contains([]string{c.cert, c.key, c.ca}, "") {
 		return nil, errors.New("-tls-cert, -tls-key and -tls-ca need each other")
 	}
+
 	_, err := c.read()
 	return c, err
 }
@@ -62,10 +63,12 @@ func (c *Credentials) Load() (*Credentials, error) {
 func (c *Credentials) read() (*identity, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now, err := c.readFiles()
 	if err == nil {
 		c.last = now
-	} else if c.last == nil {
+	}
+	if c.last == nil {
 		return nil, err
 	}
 	return c.last, nil
@@ -76,6 +79,7 @@ func (c *Credentials) readFiles() (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	text, err := os.ReadFile(c.ca)
 	if err != nil {
 		return nil, err
@@ -84,7 +88,7 @@ func (c *Credentials) readFiles() (*identity, error) {
 	if !authority.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s has no certificate in PEM format", c.ca)
 	}
-	return &identity{certificate, authority}, nil
+	return &identity{certificate: certificate, authority: authority}, nil
 }
 
 // config returns the settings for one connection. Both ends check the other's certificate in the same way.
@@ -94,30 +98,42 @@ func (c *Credentials) config(nodesOnly bool) (*tls.Config, error) {
 		return nil, err
 	}
 	if expiry := id.certificate.Leaf.NotAfter; time.Now().After(expiry) {
-		return nil, fmt.Errorf("this program's own certificate expired on %s; replace %s, no restart needed", expiry.Format(time.DateOnly), c.cert)
+		return nil, fmt.Errorf("this program's own certificate expired on %s; replace %s, no restart needed",
+			expiry.Format(time.DateOnly), c.cert)
 	}
+
 	return &tls.Config{
 		Certificates:       []tls.Certificate{id.certificate},
 		MinVersion:         tls.VersionTLS13,
 		ClientAuth:         tls.RequireAnyClientCert, // verify checks it
 		InsecureSkipVerify: true,                     // verify checks everything except the host name
-		VerifyConnection:   func(s tls.ConnectionState) error { return verify(s.PeerCertificates, id.authority, nodesOnly) },
+		VerifyConnection: func(s tls.ConnectionState) error {
+			return verify(s.PeerCertificates, id.authority, nodesOnly)
+		},
 	}, nil
 }
 
 // verify checks that the authority issued the first certificate, directly or through the others.
 func verify(certificates []*x509.Certificate, authority *x509.CertPool, nodesOnly bool) error {
+	peer := certificates[0]
 	intermediates := x509.NewCertPool()
 	for _, c := range certificates[1:] {
 		intermediates.AddCert(c)
 	}
-	peer := certificates[0]
-	_, err := peer.Verify(x509.VerifyOptions{Roots: authority, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+
+	_, err := peer.Verify(x509.VerifyOptions{
+		Roots:         authority,
+		Intermediates: intermediates,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
 	if err != nil {
 		return err
 	}
-	if nodesOnly && (peer.Subject.CommonName == "" || !slices.Contains(peer.Subject.OrganizationalUnit, nodeUnit)) {
-		return fmt.Errorf("the certificate of %.40q isn't a node's: its organizational unit must be %q", peer.Subject.CommonName, nodeUnit)
+
+	name := peer.Subject.CommonName
+	isNode := name != "" && slices.Contains(peer.Subject.OrganizationalUnit, nodeUnit)
+	if nodesOnly && !isNode {
+		return fmt.Errorf("the certificate of %.40q isn't a node's: its organizational unit must be %q", name, nodeUnit)
 	}
 	return nil
 }
@@ -128,19 +144,26 @@ func (c *Credentials) Connect(ctx context.Context, conn net.Conn) (net.Conn, err
 	if c == nil {
 		return conn, nil
 	}
+
 	config, err := c.config(true)
-	if err == nil {
-		secure := tls.Client(conn, config)
-		if err = secure.HandshakeContext(ctx); err == nil {
-			return secureConn{secure}, nil
-		}
+	if err != nil {
+		conn.Close()
+		return nil, err
 	}
-	conn.Close()
-	return nil, err
+
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return secureConn{Conn: secure}, nil
 }
 
+// A DialFunc connects to an address.
+type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
+
 // Dialer returns dial with TLS, for connections to nodes.
-func (c *Credentials) Dialer(dial func(ctx context.Context, addr string) (net.Conn, error)) func(ctx context.Context, addr string) (net.Conn, error) {
+func (c *Credentials) Dialer(dial DialFunc) DialFunc {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
 		if err != nil {
@@ -159,8 +182,8 @@ func Name(conn net.Conn) string {
 	return secure.ConnectionState().PeerCertificates[0].Subject.CommonName
 }
 
-// A secureConn is a tls.Conn that closes at once. A tls.Conn would first wait until the other end has room for a
-// farewell.
+// A secureConn is a tls.Conn that closes at once. A tls.Conn would first wait until the other end has room for its
+// close_notify alert.
 type secureConn struct{ *tls.Conn }
 
 func (c secureConn) Close() error { return c.NetConn().Close() }

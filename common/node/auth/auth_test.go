@@ -40,12 +40,15 @@ func inBubble(t *testing.T, nodesOnly bool, test func(t *testing.T, s *testServe
 		s := &testServer{t: t, authority: newAuthority(t)}
 		inner, err := s.network.Listen("n1")
 		require.NoError(t, err)
-		l := s.issue("n1", nodeUnit, time.Hour).Listen(inner, Options{NodesOnly: nodesOnly, Refusal: map[string]string{"refused": "use TLS"},
+		l := s.issue("n1", nodeUnit, time.Hour).Listen(inner, Options{
+			NodesOnly: nodesOnly,
+			Refusal:   map[string]string{"refused": "use TLS"},
 			Log: func(format string, args ...any) {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				s.logged = append(s.logged, fmt.Sprintf(format, args...))
-			}})
+			},
+		})
 		served := make(chan struct{})
 		go func() {
 			defer close(served)
@@ -118,13 +121,25 @@ func TestListen_RejectsEveryoneElse(t *testing.T) {
 		"expired": {func(s *testServer) (string, error) {
 			id, err := s.issue("n2", nodeUnit, -time.Second).readFiles()
 			require.NoError(t, err)
-			conn := tls.Client(s.dial(), &tls.Config{Certificates: []tls.Certificate{id.certificate}, InsecureSkipVerify: true})
+			conn := tls.Client(s.dial(), &tls.Config{
+				Certificates:       []tls.Certificate{id.certificate},
+				InsecureSkipVerify: true,
+			})
 			defer conn.Close()
 			return bufio.NewReader(conn).ReadString('\n')
 		}, "expired"},
-		"client":    {func(s *testServer) (string, error) { return s.greeting(s.issue("alice", "", time.Hour)) }, "isn't a node's"},
-		"no name":   {func(s *testServer) (string, error) { return s.greeting(s.issue("", nodeUnit, time.Hour)) }, "isn't a node's"},
-		"plaintext": {func(s *testServer) (string, error) { return s.greeting(nil) }, "first record does not look like a TLS handshake"},
+		"client": {
+			func(s *testServer) (string, error) { return s.greeting(s.issue("alice", "", time.Hour)) },
+			"isn't a node's",
+		},
+		"no name": {
+			func(s *testServer) (string, error) { return s.greeting(s.issue("", nodeUnit, time.Hour)) },
+			"isn't a node's",
+		},
+		"plaintext": {
+			func(s *testServer) (string, error) { return s.greeting(nil) },
+			"first record does not look like a TLS handshake",
+		},
 		"silence": {func(s *testServer) (string, error) {
 			conn := s.dial()
 			begin := time.Now()

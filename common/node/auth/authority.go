@@ -13,6 +13,9 @@ import (
 	"time"
 )
 
+// validity is how long the certificates of an Authority are valid.
+const validity = 30 * 24 * time.Hour
+
 // An Authority issues certificates for a cluster on one machine, for demonstrations and tests. Its own key is never
 // written to disk.
 type Authority struct {
@@ -27,7 +30,8 @@ func NewAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := newCertificate("authority", "", 30*24*time.Hour)
+
+	template := newCertificate("authority", "", validity)
 	template.IsCA = true
 	template.BasicConstraintsValid = true
 	template.KeyUsage = x509.KeyUsageCertSign
@@ -35,10 +39,13 @@ func NewAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &Authority{dir: dir, key: key}
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
+	a.cert, err = x509.ParseCertificate(der)
+	if err != nil {
 		return nil, err
 	}
+
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -51,7 +58,7 @@ func (a *Authority) Issue(name string, node bool) (*Credentials, error) {
 	if node {
 		unit = nodeUnit
 	}
-	return a.issue(name, unit, 30*24*time.Hour)
+	return a.issue(name, unit, validity)
 }
 
 func (a *Authority) issue(name, unit string, valid time.Duration) (*Credentials, error) {
@@ -67,6 +74,7 @@ func (a *Authority) issue(name, unit string, valid time.Duration) (*Credentials,
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Credentials{cert: a.file(name), key: a.file(name + "-key"), ca: a.file("ca")}
 	if err := writePEM(c.cert, "CERTIFICATE", der); err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ const (
 type Options struct {
 	// NodesOnly rejects clients.
 	NodesOnly bool
-	// Refusal is sent, as JSON, to those who speak without TLS.
+	// Refusal is sent, as JSON, on connections that don't use TLS.
 	Refusal any
 	// Log takes a line for each reason why a host is rejected.
 	Log func(format string, args ...any)
@@ -48,6 +48,7 @@ func (c *Credentials) Listen(l net.Listener, o Options) net.Listener {
 		}
 		return l
 	}
+
 	s := &listener{Listener: l, Options: o, credentials: c, accepted: make(chan accepted)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(s.accept)
@@ -111,68 +112,84 @@ func (l *listener) accept() {
 	for l.ctx.Err() == nil {
 		conn, err := l.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
-			l.cancel() // whoever closed the inner listener may not call Close
+			l.cancel() // the inner listener may have been closed without a call of Close
 		}
 		if err != nil {
 			l.deliver(accepted{err: err})
 			continue
 		}
-		for !l.makeRoom() {
-			time.Sleep(minTime / 10)
-		}
-		h := &handshake{Conn: conn, accepted: time.Now()}
+
 		l.mu.Lock()
+		l.makeRoom()
+		h := &handshake{Conn: conn, accepted: time.Now()}
 		l.handshakes = append(l.handshakes, h)
 		l.mu.Unlock()
+
 		l.running.Go(func() { l.handshake(h) })
 	}
 }
 
-// makeRoom reports whether there's room for another handshake. If not, it closes a connection that has had enough time.
-func (l *listener) makeRoom() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.handshakes) < maxHandshakes {
-		return true
+// makeRoom returns when there's room for another handshake. To make some, it closes a connection that has had enough
+// time. The caller holds mu, which is unlocked while makeRoom waits.
+func (l *listener) makeRoom() {
+	for len(l.handshakes) >= maxHandshakes {
+		i := slices.IndexFunc(l.handshakes, func(h *handshake) bool { return !h.begun.Load() })
+		if i < 0 {
+			i = 0 // none is silent, so take the oldest
+		}
+		if time.Since(l.handshakes[i].accepted) >= minTime {
+			l.handshakes[i].Close()
+			l.handshakes = slices.Delete(l.handshakes, i, i+1)
+			return
+		}
+
+		l.mu.Unlock()
+		time.Sleep(minTime / 10)
+		l.mu.Lock()
 	}
-	i := max(0, slices.IndexFunc(l.handshakes, func(h *handshake) bool { return !h.begun.Load() }))
-	if time.Since(l.handshakes[i].accepted) < minTime {
-		return false
-	}
-	l.handshakes[i].Close()
-	l.handshakes = slices.Delete(l.handshakes, i, i+1)
-	return true
 }
 
-// deliver waits until Accept takes a result. It returns false if the listener is closed before.
-func (l *listener) deliver(a accepted) bool {
+// deliver waits until Accept takes a result. If the listener is closed before, it closes the connection.
+func (l *listener) deliver(a accepted) {
 	select {
 	case l.accepted <- a:
-		return true
 	case <-l.ctx.Done():
-		return false
+		if a.conn != nil {
+			a.conn.Close()
+		}
 	}
 }
 
+// handshake passes a connection to Accept if it shows a valid certificate, and closes it otherwise.
 func (l *listener) handshake(conn *handshake) {
 	ctx, cancel := context.WithTimeout(l.ctx, handshakeTime)
 	defer cancel()
 	secure := tls.Server(conn, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		return l.credentials.config(l.NodesOnly) // reads files, so silent connections mustn't cause it
 	}})
+
 	err := secure.HandshakeContext(ctx)
-	if err == nil && l.finished(conn) && l.deliver(accepted{conn: secureConn{secure}}) {
-		return
+	stillOpen := l.finish(conn)
+	if err != nil {
+		l.reject(conn, err)
+	} else if stillOpen {
+		l.deliver(accepted{conn: secureConn{Conn: secure}})
 	}
-	l.finished(conn)
+}
+
+// reject closes a connection whose handshake has failed with err.
+func (l *listener) reject(conn net.Conn, err error) {
+	defer conn.Close()
+
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 		conn.SetWriteDeadline(time.Now().Add(handshakeTime))
 		json.NewEncoder(conn).Encode(l.Refusal)
 	}
-	if err != nil && err != io.EOF && l.ctx.Err() == nil { // EOF: the other end hung up
+
+	hungUp := err == io.EOF
+	if !hungUp && l.ctx.Err() == nil {
 		l.report(conn.RemoteAddr(), err)
 	}
-	conn.Close()
 }
 
 // report logs why a connection is rejected, unless it has done so lately.
@@ -182,10 +199,12 @@ func (l *listener) report(from net.Addr, reason error) {
 		host = from.String()
 	}
 	line := fmt.Sprintf("rejected connections from %s: %v", host, reason)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.reported) > reportInterval {
-		l.reports, l.reported = map[string]bool{}, time.Now()
+		l.reports = map[string]bool{}
+		l.reported = time.Now()
 	}
 	if len(l.reports) < maxReports && !l.reports[line] {
 		l.reports[line] = true
@@ -193,10 +212,11 @@ func (l *listener) report(from net.Addr, reason error) {
 	}
 }
 
-// finished removes a connection from the handshakes. It returns false if the connection had to make room for another.
-func (l *listener) finished(conn *handshake) bool {
+// finish removes a connection from the handshakes. It returns false if the connection had to make room for another.
+func (l *listener) finish(conn *handshake) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	n := len(l.handshakes)
 	l.handshakes = slices.DeleteFunc(l.handshakes, func(h *handshake) bool { return h == conn })
 	return len(l.handshakes) < n

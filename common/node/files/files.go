@@ -28,6 +28,7 @@ type System interface {
 	Open(name string) (File, error)
 	// Rename renames a file within its directory, and atomically replaces one that has the new name.
 	Rename(from, to string) error
+	// Remove removes a file. The error is fs.ErrNotExist if there is none.
 	Remove(name string) error
 	// SyncDir makes the names in a directory durable.
 	SyncDir(dir string) error
@@ -43,7 +44,7 @@ type File interface {
 	// another Sync succeeds.
 	Sync() error
 	// CheckName returns an error if the name that the file was opened by doesn't lead to it any more, because the
-	// file or its directory was deleted, moved or replaced. Such a file still takes writes, but no one can open it.
+	// file or its directory was deleted, moved or replaced. Such a file still takes writes, but can't be opened.
 	CheckName() error
 	Close() error
 }
@@ -52,10 +53,11 @@ type File interface {
 type OS struct{}
 
 func (OS) Mkdir(dir string) error {
-	if err := os.Mkdir(dir, 0o700); !errors.Is(err, fs.ErrExist) {
-		return err
+	err := os.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 func (OS) Lock(dir string) (io.Closer, error) {
@@ -63,6 +65,7 @@ func (OS) Lock(dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
 		err = errors.New("another process uses this directory; stop that process first")
@@ -83,7 +86,7 @@ func open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{f}, nil
+	return file{File: f}, nil
 }
 
 func (OS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -109,8 +112,12 @@ func (f file) CheckName() error {
 		return err
 	}
 	named, err := os.Stat(f.Name())
-	if err == nil && !os.SameFile(opened, named) {
-		err = &fs.PathError{Op: "stat", Path: f.Name(), Err: ErrReplaced}
+	if err != nil {
+		return err
 	}
-	return err
+
+	if !os.SameFile(opened, named) {
+		return &fs.PathError{Op: "stat", Path: f.Name(), Err: ErrReplaced}
+	}
+	return nil
 }
