@@ -51,13 +51,13 @@ type Operation struct {
 
 // Operations has every operation by its name.
 var Operations = map[string]Operation{
-	Get:    {Read, "key"},
-	Put:    {Write, "key value"},
-	CAS:    {Write, "key expect? value"},
-	Delete: {Write, "key"},
-	Append: {Write, "key value"},
-	List:   {Read, "prefix?"},
-	Status: {Local, ""},
+	Get:    {Kind: Read, Takes: "key"},
+	Put:    {Kind: Write, Takes: "key value"},
+	CAS:    {Kind: Write, Takes: "key expect? value"},
+	Delete: {Kind: Write, Takes: "key"},
+	Append: {Kind: Write, Takes: "key value"},
+	List:   {Kind: Read, Takes: "prefix?"},
+	Status: {Kind: Local},
 }
 
 // A Request is one line from a client. Pointers are nil where the field is missing, so that an empty value
@@ -74,7 +74,7 @@ type Request struct {
 	Expect *string `json:"expect,omitempty"`
 	// Prefix is the start of every key that list returns.
 	Prefix string `json:"prefix,omitempty"`
-	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like the / in a path.
+	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like / in a path.
 	Delimiter string `json:"delimiter,omitempty"`
 	// After continues a list: it's the last name that the previous list returned.
 	After string `json:"after,omitempty"`
@@ -120,7 +120,9 @@ type NodeStatus struct {
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
 
 // Kind says who answers the request.
-func (r *Request) Kind() Kind { return Operations[r.Op].Kind }
+func (r *Request) Kind() Kind {
+	return Operations[r.Op].Kind
+}
 
 // Check returns what's wrong with the request by itself, or nil.
 func (r *Request) Check() *Error {
@@ -130,16 +132,29 @@ func (r *Request) Check() *Error {
 	if err := r.checkSizes(); err != nil {
 		return err
 	}
+
 	op, ok := Operations[r.Op]
 	if !ok {
-		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(slices.Sorted(maps.Keys(Operations)), " "))
+		names := slices.Sorted(maps.Keys(Operations))
+		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(names, " "))
 	}
 	for field := range strings.FieldsSeq(op.Takes) {
-		if field == "key" && r.Key == "" || field == "value" && r.Value == nil {
+		if r.lacks(field) {
 			return Errorf(BadRequest, "%s needs a %q", r.Op, field)
 		}
 	}
 	return nil
+}
+
+// lacks reports whether a field of Operation.Takes is required and missing.
+func (r *Request) lacks(field string) bool {
+	switch field {
+	case "key":
+		return r.Key == ""
+	case "value":
+		return r.Value == nil
+	}
+	return false
 }
 
 // checkSizes bounds every text, even where the operation doesn't use it.

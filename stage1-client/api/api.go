@@ -47,22 +47,18 @@ type Operation struct {
 	Kind Kind
 	// Takes are the fields of the request that the operation uses; those with a ? may be missing.
 	Takes string
-	// complete reports whether a response has what the operation promises; nil if it promises nothing.
-	complete func(*Response) bool
 }
 
 // Operations has every operation by its name.
 var Operations = map[string]Operation{
-	Get:    {Read, "key", func(r *Response) bool { return r.Found != nil && *r.Found == (r.Value != nil) }},
-	Put:    {Write, "key value", nil},
-	CAS:    {Write, "key expect? value", func(r *Response) bool { return r.Swapped != nil }},
-	Delete: {Write, "key", func(r *Response) bool { return r.Found != nil }},
-	Append: {Write, "key value", func(r *Response) bool { return r.Length != nil }},
-	List:   {Read, "prefix?", nil},
-	Status: {Local, "", hasStatus},
+	Get:    {Kind: Read, Takes: "key"},
+	Put:    {Kind: Write, Takes: "key value"},
+	CAS:    {Kind: Write, Takes: "key expect? value"},
+	Delete: {Kind: Write, Takes: "key"},
+	Append: {Kind: Write, Takes: "key value"},
+	List:   {Kind: Read, Takes: "prefix?"},
+	Status: {Kind: Local},
 }
-
-func hasStatus(r *Response) bool { return r.Status != nil }
 
 // A Request is one line from a client. Pointers are nil where the field is missing, so that an empty value
 // differs from none.
@@ -78,7 +74,7 @@ type Request struct {
 	Expect *string `json:"expect,omitempty"`
 	// Prefix is the start of every key that list returns.
 	Prefix string `json:"prefix,omitempty"`
-	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like the / in a path.
+	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like / in a path.
 	Delimiter string `json:"delimiter,omitempty"`
 	// After continues a list: it's the last name that the previous list returned.
 	After string `json:"after,omitempty"`
@@ -115,8 +111,25 @@ type Response struct {
 
 // Answers reports whether a response has what op promises.
 func (r *Response) Answers(op string) bool {
-	complete := Operations[op].complete
-	return complete == nil || complete(r)
+	switch op {
+	case Get:
+		if r.Found == nil {
+			return false
+		}
+		if *r.Found {
+			return r.Value != nil
+		}
+		return r.Value == nil
+	case CAS:
+		return r.Swapped != nil
+	case Delete:
+		return r.Found != nil
+	case Append:
+		return r.Length != nil
+	case Status:
+		return r.Status != nil
+	}
+	return true // the others promise nothing
 }
 
 // NodeStatus is what a node reports about itself.
@@ -130,7 +143,9 @@ type NodeStatus struct {
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
 
 // Kind says who answers the request.
-func (r *Request) Kind() Kind { return Operations[r.Op].Kind }
+func (r *Request) Kind() Kind {
+	return Operations[r.Op].Kind
+}
 
 // Check returns what's wrong with the request by itself, or nil.
 func (r *Request) Check() *Error {
@@ -140,16 +155,29 @@ func (r *Request) Check() *Error {
 	if err := r.checkSizes(); err != nil {
 		return err
 	}
+
 	op, ok := Operations[r.Op]
 	if !ok {
-		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(slices.Sorted(maps.Keys(Operations)), " "))
+		names := slices.Sorted(maps.Keys(Operations))
+		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(names, " "))
 	}
 	for field := range strings.FieldsSeq(op.Takes) {
-		if field == "key" && r.Key == "" || field == "value" && r.Value == nil {
+		if r.lacks(field) {
 			return Errorf(BadRequest, "%s needs a %q", r.Op, field)
 		}
 	}
 	return nil
+}
+
+// lacks reports whether a field of Operation.Takes is required and missing.
+func (r *Request) lacks(field string) bool {
+	switch field {
+	case "key":
+		return r.Key == ""
+	case "value":
+		return r.Value == nil
+	}
+	return false
 }
 
 // checkSizes bounds every text, even where the operation doesn't use it.

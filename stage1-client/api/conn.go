@@ -6,24 +6,27 @@ import (
 	"time"
 )
 
-// maxAcceptPause is the longest wait before accepting again after an error.
-const maxAcceptPause = time.Second
+// The pause after an error of Accept starts at minAcceptPause, and doubles up to maxAcceptPause.
+const (
+	minAcceptPause = 5 * time.Millisecond
+	maxAcceptPause = time.Second
+)
 
 // Accept passes connections to serve until the listener is closed. After any other error, such as a lack of file
 // descriptors, it waits a little and goes on. serve must not block.
 func Accept(l net.Listener, serve func(net.Conn)) {
-	pause := time.Duration(0)
+	pause := minAcceptPause
 	for {
 		conn, err := l.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			pause = minAcceptPause
 			serve(conn)
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
-			pause = min(max(2*pause, 5*time.Millisecond), maxAcceptPause)
 			time.Sleep(pause)
+			pause = min(2*pause, maxAcceptPause)
 		}
 	}
 }

@@ -2,7 +2,7 @@ package api
 
 import "fmt"
 
-// Error codes. All except Timeout are definite: the request had no effect and never will.
+// Error codes. [Error.Definite] says which of them mean that the request had no effect and never will.
 const (
 	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated or of the
 	// wrong type.

@@ -17,7 +17,12 @@ type LineReader struct {
 	r *bufio.Reader
 }
 
-func NewLineReader(r io.Reader) *LineReader { return &LineReader{bufio.NewReader(r)} }
+// NewLineReader returns a reader of the lines in r.
+func NewLineReader(r io.Reader) *LineReader {
+	return &LineReader{
+		r: bufio.NewReader(r),
+	}
+}
 
 // Wait blocks until the first byte of the next line has arrived.
 func (l *LineReader) Wait() error {
@@ -38,6 +43,7 @@ func (l *LineReader) Next() ([]byte, error) {
 	if err == bufio.ErrBufferFull {
 		line, err = l.long(line)
 	}
+
 	switch {
 	case err == io.EOF && len(line) > 0:
 		return nil, io.ErrUnexpectedEOF

@@ -53,8 +53,14 @@ type pendingRequest struct {
 	sent     bool              // some of it may have reached the server; guarded by conn.mu
 }
 
+// newConn takes over c, and starts its goroutines.
 func newConn(c net.Conn) *conn {
-	conn := &conn{Conn: c, queue: make(chan *pendingRequest, queueLength), done: make(chan struct{}), pending: map[uint64]*pendingRequest{}}
+	conn := &conn{
+		Conn:    c,
+		queue:   make(chan *pendingRequest, queueLength),
+		done:    make(chan struct{}),
+		pending: map[uint64]*pendingRequest{},
+	}
 	conn.running.Go(conn.writeLoop)
 	conn.running.Go(conn.readLoop)
 	return conn
@@ -64,6 +70,7 @@ func newConn(c net.Conn) *conn {
 func (c *conn) close(why error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.err == nil {
 		c.err = why
 		close(c.done)
@@ -77,17 +84,14 @@ func (c *conn) alive() bool {
 	return c.err == nil
 }
 
-// roundTrip sends a request and waits for its response, the end of ctx or the end of the connection. It doesn't escape
-// characters for HTML, because two long values might not fit a line then.
+// roundTrip sends a request and waits for its response, the end of ctx or the end of the connection.
 func (c *conn) roundTrip(ctx context.Context, r api.Request) (api.Response, *api.Error) {
-	var line bytes.Buffer
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	// The server closes the connection after a line that's too long, and all pending requests would fail.
-	if err := encoder.Encode(r); err != nil || line.Len() > api.MaxLine {
-		return api.Response{}, api.Errorf(api.TooLarge, "the request has %d bytes as JSON; at most %d are allowed", line.Len(), api.MaxLine)
+	line, err := encode(r)
+	if err != nil {
+		return api.Response{}, err
 	}
-	p := &pendingRequest{id: r.ID, op: r.Op, line: line.Bytes(), response: make(chan api.Response, 1)}
+
+	p := &pendingRequest{id: r.ID, op: r.Op, line: line, response: make(chan api.Response, 1)}
 	c.add(p)
 	select {
 	case c.queue <- p:
@@ -97,6 +101,21 @@ func (c *conn) roundTrip(ctx context.Context, r api.Request) (api.Response, *api
 	case <-c.done:
 		return api.Response{}, c.abandon(p, c.err)
 	}
+}
+
+// encode returns a request as a line. It rejects a line that's too long, because the server would close the connection,
+// and all pending requests would fail.
+func encode(r api.Request) ([]byte, *api.Error) {
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false) // or two long values might not fit a line
+
+	err := encoder.Encode(r)
+	if err != nil || line.Len() > api.MaxLine {
+		return nil, api.Errorf(api.TooLarge,
+			"the request has %d bytes as JSON; at most %d are allowed", line.Len(), api.MaxLine)
+	}
+	return line.Bytes(), nil
 }
 
 // wait returns the response to a queued request. If ctx or the connection ends first, it abandons the request.
@@ -110,6 +129,7 @@ func (c *conn) wait(ctx context.Context, p *pendingRequest) (api.Response, *api.
 	case <-c.done:
 		why = c.err
 	}
+
 	select {
 	case resp := <-p.response: // it arrived at the same moment
 		return resp, resp.Error
@@ -128,6 +148,7 @@ func (c *conn) add(p *pendingRequest) {
 func (c *conn) abandon(p *pendingRequest, why error) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	delete(c.pending, p.id)
 	if p.sent {
 		return newError(api.Timeout, "outcome unknown (a write may or may not be applied)", why)
@@ -153,25 +174,30 @@ func (c *conn) writeLoop() {
 // send writes a request to out, unless it was abandoned, and flushes out if no other request is queued. A server that
 // doesn't read can delay that by at most writeTimeout.
 func (c *conn) send(out *bufio.Writer, p *pendingRequest) error {
-	if c.markSent(p) {
+	wanted := c.markSent(p)
+	if wanted {
 		c.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if _, err := out.Write(p.line); err != nil {
 			return err
 		}
 	}
+
 	if len(c.queue) > 0 {
 		return nil
 	}
 	return out.Flush()
 }
 
-// markSent returns false if the request was abandoned or the connection is closed. The request must not be sent then.
+// markSent records that a request is about to be written. It returns false if the request was abandoned or the
+// connection is closed. The request must not be sent then.
 func (c *conn) markSent(p *pendingRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.pending[p.id] != p || c.err != nil {
 		return false
 	}
+
 	p.sent = true
 	if c.unanswered == 0 {
 		c.SetReadDeadline(time.Now().Add(readTimeout))
@@ -197,15 +223,17 @@ func (c *conn) readLoop() {
 
 // dispatch hands a response to the request with its ID. It drops the response if the request was abandoned.
 func (c *conn) dispatch(line []byte) error {
-	var resp api.Response
-	if json.Unmarshal(line, &resp) != nil || resp.OK == (resp.Error != nil) {
-		return errInvalidResponse
+	resp, err := decode(line)
+	if err != nil {
+		return err
 	}
 	if resp.ID == 0 && resp.Error != nil {
 		return resp.Error // it's about the connection, which the server closes now
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if p := c.pending[resp.ID]; p != nil && p.sent {
 		if resp.OK && !resp.Answers(p.op) {
 			return errInvalidResponse
@@ -213,15 +241,37 @@ func (c *conn) dispatch(line []byte) error {
 		delete(c.pending, resp.ID)
 		p.response <- resp
 	}
-	c.unanswered = max(c.unanswered-1, 0) // a late response counts too
-	if c.unanswered > 0 {
-		c.SetReadDeadline(time.Now().Add(readTimeout))
-	} else {
-		c.SetReadDeadline(time.Time{})
-	}
+	c.markAnswered() // a late response counts too
 	return nil
 }
 
+// decode reads a response, which must have either OK or an Error.
+func decode(line []byte) (api.Response, error) {
+	var resp api.Response
+	if err := json.Unmarshal(line, &resp); err != nil {
+		return api.Response{}, errInvalidResponse
+	}
+
+	succeeded := resp.OK && resp.Error == nil
+	failed := !resp.OK && resp.Error != nil
+	if !succeeded && !failed {
+		return api.Response{}, errInvalidResponse
+	}
+	return resp, nil
+}
+
+// markAnswered restarts the read timeout after a response, or stops it if the server owes no more. The caller holds mu.
+func (c *conn) markAnswered() {
+	if c.unanswered > 1 {
+		c.unanswered--
+		c.SetReadDeadline(time.Now().Add(readTimeout))
+	} else {
+		c.unanswered = 0
+		c.SetReadDeadline(time.Time{})
+	}
+}
+
+// newError returns an error of the client itself. Its message ends with the cause.
 func newError(code, message string, cause error) *api.Error {
 	return &api.Error{Code: code, Message: message + ": " + describe(cause), Cause: cause}
 }

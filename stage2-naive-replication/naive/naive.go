@@ -48,6 +48,7 @@ type Naive struct {
 	ready   Ready
 }
 
+// A pendingEntry waits for a majority.
 type pendingEntry struct {
 	entry Entry
 	acks  []string // IDs of the nodes that have it, including the leader
@@ -64,13 +65,15 @@ func (n *Naive) Propose(command json.RawMessage) (number uint64, err error) {
 	if n.id != n.leader {
 		return 0, ErrNotLeader
 	}
+
 	n.number++
-	e := Entry{n.number, command}
+	e := Entry{Number: n.number, Command: command}
 	for _, to := range n.cluster {
 		if to != n.id {
 			n.send(Message{To: to, Write: &e})
 		}
 	}
+
 	n.pending[e.Number] = &pendingEntry{entry: e}
 	n.ack(e.Number, n.id)
 	return e.Number, nil
@@ -96,6 +99,7 @@ func (n *Naive) ack(number uint64, by string) {
 	if p == nil || slices.Contains(p.acks, by) {
 		return
 	}
+
 	p.acks = append(p.acks, by)
 	if len(p.acks) > len(n.cluster)/2 {
 		delete(n.pending, number)
@@ -110,6 +114,7 @@ func (n *Naive) send(m Message) {
 
 // Ready returns what the caller must do now, and whether there's anything.
 func (n *Naive) Ready() (rd Ready, ok bool) {
-	rd, n.ready = n.ready, Ready{}
-	return rd, len(rd.Committed)+len(rd.Messages) > 0
+	rd = n.ready
+	n.ready = Ready{}
+	return rd, len(rd.Committed) > 0 || len(rd.Messages) > 0
 }

@@ -34,7 +34,11 @@ type Client struct {
 
 // New returns a client of the server at addr. It doesn't connect yet.
 func New(addr string) *Client {
-	c := &Client{addr: addr, current: make(chan *conn, 1), Dial: new(net.Dialer).DialContext}
+	c := &Client{
+		Dial:    new(net.Dialer).DialContext,
+		addr:    addr,
+		current: make(chan *conn, 1),
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.current <- nil
 	return c
@@ -62,14 +66,18 @@ func (c *Client) Do(ctx context.Context, r api.Request) (api.Response, error) {
 	if ctx.Err() != nil {
 		return api.Response{}, newError(api.Unavailable, "not sent", context.Cause(ctx))
 	}
+
+	// The call also ends when the client is closed, and it always has a deadline.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { cancel(errClosed) })()
+	stop := context.AfterFunc(c.ctx, func() { cancel(errClosed) })
+	defer stop()
 	if _, ok := ctx.Deadline(); !ok {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		ctx = limited
 	}
+
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return api.Response{}, err
@@ -101,12 +109,14 @@ func (c *Client) connect(ctx context.Context) (*conn, *api.Error) {
 		return nil, c.unreachable(context.Cause(ctx))
 	}
 	defer func() { c.current <- current }()
+
 	if c.ctx.Err() != nil {
 		return nil, c.unreachable(errClosed)
 	}
 	if current != nil && current.alive() {
 		return current, nil
 	}
+
 	fresh, err := c.Dial(ctx, "tcp", c.addr)
 	if err != nil {
 		return nil, c.unreachable(err)
@@ -137,7 +147,9 @@ func (c *Client) Put(ctx context.Context, key, value string) error {
 
 // CAS sets the value of key if it's *expect now or, if expect is nil, if the key doesn't exist. Otherwise it returns
 // the current value, nil if there's none.
-func (c *Client) CAS(ctx context.Context, key string, expect *string, value string) (swapped bool, current *string, err error) {
+func (c *Client) CAS(
+	ctx context.Context, key string, expect *string, value string,
+) (swapped bool, current *string, err error) {
 	resp, err := c.Do(ctx, api.Request{Op: api.CAS, Key: key, Expect: expect, Value: &value})
 	if err != nil {
 		return false, nil, err

@@ -17,29 +17,38 @@ func DecodeRequest(line []byte) (Request, *Error) {
 	var r Request
 	err := json.Unmarshal(line, &r, json.RejectUnknownMembers(true))
 	if err != nil {
-		var readable struct {
-			ID uint64 `json:"id"`
-		}
-		json.Unmarshal(line, &readable, jsontext.AllowInvalidUTF8(true))
-		return Request{ID: readable.ID}, Errorf(BadRequest, "%s", explain(err))
+		return Request{ID: readID(line)}, Errorf(BadRequest, "%s", explain(err))
 	}
+
 	if err := r.Check(); err != nil {
 		return Request{ID: r.ID}, err
 	}
 	return r, nil
 }
 
+// readID returns the ID in a line that isn't a valid request, or 0 if it can't be read.
+func readID(line []byte) uint64 {
+	var r struct {
+		ID uint64 `json:"id"`
+	}
+	json.Unmarshal(line, &r, jsontext.AllowInvalidUTF8(true)) // an error may come after the ID
+	return r.ID
+}
+
 // explain says what's wrong with a line, in words that don't need Go.
 func explain(err error) string {
 	if e, ok := errors.AsType[*json.SemanticError](err); ok && e.JSONPointer != "" {
-		if e.Err == json.ErrUnknownName {
-			return fmt.Sprintf("unknown field %.40q", e.JSONPointer.LastToken())
+		field := e.JSONPointer.LastToken()
+		switch {
+		case e.Err == json.ErrUnknownName:
+			return fmt.Sprintf("unknown field %.40q", field)
+		case e.GoType.Kind() == reflect.Uint64:
+			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", field)
+		default:
+			return fmt.Sprintf("%q must be a string", field)
 		}
-		if e.GoType.Kind() == reflect.Uint64 {
-			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", e.JSONPointer.LastToken())
-		}
-		return fmt.Sprintf("%q must be a string", e.JSONPointer.LastToken())
 	}
+
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return fmt.Sprintf("not a JSON object: %v", e.Err)
 	}

@@ -37,16 +37,20 @@ func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.E
 		if err != nil {
 			return api.Response{}, err
 		}
+
 		r.Session = s.id
-		if r.Seq, r.Done = s.nextSeq(ctx); r.Seq == 0 {
-			return api.Response{}, newError(api.Unavailable, "not sent, because too many writes are pending", context.Cause(ctx))
+		r.Seq, r.Done, err = s.nextSeq(ctx)
+		if err != nil {
+			return api.Response{}, err
 		}
+
 		call := c.newCall(ctx, r)
 		resp, err := call.do(ctx)
 		s.finish(r.Seq)
 		if err == nil || err.Code != api.SessionExpired {
 			return resp, err
 		}
+
 		s.expired.Store(true)
 		if call.unknown {
 			err.Message += "; the outcome of an earlier attempt is unknown"
@@ -66,38 +70,58 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 		return nil, newError(api.Unavailable, "not sent, because there is no session yet", context.Cause(ctx))
 	}
 	defer func() { c.session <- s }()
+
 	if s != nil && !s.expired.Load() {
 		return s, nil
 	}
+
 	call := c.newCall(ctx, api.Request{Op: api.Register})
 	resp, err := call.do(ctx)
 	if err != nil {
 		if !err.Definite() {
 			err.Message = "no response" + call.summary(ctx)
 		}
-		return nil, &api.Error{Code: api.Unavailable, Message: "not sent, because no session could be opened: " + err.Message, Cause: err.Cause}
+		return nil, &api.Error{
+			Code:    api.Unavailable,
+			Message: "not sent, because no session could be opened: " + err.Message,
+			Cause:   err.Cause,
+		}
 	}
+
 	s = newSession(resp.Session)
 	return s, nil
 }
 
 // nextSeq waits until the window has room and returns the sequence number of a new write, and that of the oldest
-// pending one. If ctx ends first, both are 0.
-func (s *session) nextSeq(ctx context.Context) (seq, done uint64) {
-	defer context.AfterFunc(ctx, s.wake)()
+// pending one. If ctx ends first, the error is definite.
+func (s *session) nextSeq(ctx context.Context) (seq, done uint64, err *api.Error) {
+	stop := context.AfterFunc(ctx, s.wake)
+	defer stop()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.pending) > 0 && s.last-s.pending[0]+1 >= window {
+	for s.windowFull() {
 		if ctx.Err() != nil {
-			return 0, 0
+			return 0, 0, newError(api.Unavailable, "not sent, because too many writes are pending", context.Cause(ctx))
 		}
 		s.changed.Wait()
 	}
+
 	s.last++
 	s.pending = append(s.pending, s.last)
-	return s.last, s.pending[0]
+	return s.last, s.pending[0], nil
 }
 
+// windowFull reports whether a new write would be too far ahead of the oldest pending one. The caller holds mu.
+func (s *session) windowFull() bool {
+	if len(s.pending) == 0 {
+		return false
+	}
+	next := s.last + 1
+	return next-s.pending[0] >= window
+}
+
+// wake makes the writes that wait in nextSeq look at their contexts.
 func (s *session) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -108,6 +132,7 @@ func (s *session) wake() {
 func (s *session) finish(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	i := slices.Index(s.pending, seq)
 	s.pending = slices.Delete(s.pending, i, i+1)
 	s.changed.Broadcast()

@@ -52,27 +52,23 @@ type Operation struct {
 	Kind Kind
 	// Takes are the fields of the request that the operation uses; those with a ? may be missing.
 	Takes string
-	// complete reports whether a response has what the operation promises; nil if it promises nothing.
-	complete func(*Response) bool
 }
 
 // Operations has every operation by its name.
 var Operations = map[string]Operation{
-	Get:    {Read, "key", func(r *Response) bool { return r.Found != nil && *r.Found == (r.Value != nil) }},
-	Put:    {Write, "key value", nil},
-	CAS:    {Write, "key expect? value", func(r *Response) bool { return r.Swapped != nil }},
-	Delete: {Write, "key", func(r *Response) bool { return r.Found != nil }},
-	Append: {Write, "key value", func(r *Response) bool { return r.Length != nil }},
-	List:   {Read, "prefix?", nil},
-	Status: {Local, "", hasStatus},
-	Lead:   {Local, "", hasStatus},
-	Log:    {Local, "", func(r *Response) bool { return r.Log != nil }},
-	Trace:  {Local, "value", nil},
+	Get:    {Kind: Read, Takes: "key"},
+	Put:    {Kind: Write, Takes: "key value"},
+	CAS:    {Kind: Write, Takes: "key expect? value"},
+	Delete: {Kind: Write, Takes: "key"},
+	Append: {Kind: Write, Takes: "key value"},
+	List:   {Kind: Read, Takes: "prefix?"},
+	Status: {Kind: Local},
+	Lead:   {Kind: Local},
+	Log:    {Kind: Local},
+	Trace:  {Kind: Local, Takes: "value"},
 
-	Register: {Write, "", func(r *Response) bool { return r.Session != 0 }},
+	Register: {Kind: Write},
 }
-
-func hasStatus(r *Response) bool { return r.Status != nil }
 
 // A Request is one line from a client. Pointers are nil where the field is missing, so that an empty value
 // differs from none.
@@ -82,20 +78,23 @@ type Request struct {
 	Op string `json:"op"`
 	// Key is what get, put, cas, delete and append are about.
 	Key string `json:"key,omitempty"`
-	// Value is what put, cas and append write, or "on" or "off" for trace.
+	// Value is what put, cas and append write.
+	// For trace, it's "on" or "off".
 	Value *string `json:"value,omitempty"`
 	// Expect is the value that cas must find; nil means none.
 	Expect *string `json:"expect,omitempty"`
 	// Prefix is the start of every key that list returns.
 	Prefix string `json:"prefix,omitempty"`
-	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like the / in a path.
+	// Delimiter makes list group keys by what comes before its first occurrence after the prefix, like / in a path.
 	Delimiter string `json:"delimiter,omitempty"`
 	// After continues a list: it's the last name that the previous list returned.
 	After string `json:"after,omitempty"`
-	// Limit is how much list or log returns at most; 0 means DefaultLimit or DefaultLog.
+	// Limit is how much list returns at most; 0 means DefaultLimit.
+	// For log, 0 means DefaultLog.
 	Limit uint64 `json:"limit,omitempty"`
 	// TimeoutMS is how long the server may take, in milliseconds; 0 lets the server choose.
 	TimeoutMS uint64 `json:"timeout_ms,omitempty"`
+
 	// Session makes a write happen once, however often it's sent; 0 means no session.
 	Session uint64 `json:"session,omitempty"`
 	// Seq numbers the writes of a session, from 1 on.
@@ -140,6 +139,7 @@ type Response struct {
 	Status *NodeStatus `json:"status,omitempty"`
 	// Log has one text for each entry, oldest first.
 	Log []string `json:"log,omitzero"`
+
 	// Session is the one that register opened.
 	Session uint64 `json:"session,omitempty"`
 	// Index is the last entry that the node had applied.
@@ -150,8 +150,31 @@ type Response struct {
 
 // Answers reports whether a response has what op promises.
 func (r *Response) Answers(op string) bool {
-	complete := Operations[op].complete
-	return complete == nil || complete(r)
+	switch op {
+	case Get:
+		if r.Found == nil {
+			return false
+		}
+		if *r.Found {
+			return r.Value != nil
+		}
+		return r.Value == nil
+	case CAS:
+		return r.Swapped != nil
+	case Delete:
+		return r.Found != nil
+	case Append:
+		return r.Length != nil
+	case Status:
+		return r.Status != nil
+	case Lead:
+		return r.Status != nil
+	case Log:
+		return r.Log != nil
+	case Register:
+		return r.Session != 0
+	}
+	return true // the others promise nothing
 }
 
 // NodeStatus is what a node reports about itself.
@@ -174,7 +197,9 @@ type NodeStatus struct {
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
 
 // Kind says who answers the request.
-func (r *Request) Kind() Kind { return Operations[r.Op].Kind }
+func (r *Request) Kind() Kind {
+	return Operations[r.Op].Kind
+}
 
 // Check returns what's wrong with the request by itself, or nil.
 func (r *Request) Check() *Error {
@@ -184,17 +209,41 @@ func (r *Request) Check() *Error {
 	if err := r.checkSizes(); err != nil {
 		return err
 	}
-	if r.Op != Register && (r.Session == 0) != (r.Seq == 0) || r.Done > r.Seq {
-		return Errorf(BadRequest, `"session" and "seq" need each other, and "done" can't be above "seq"`)
+	if err := r.checkSession(); err != nil {
+		return err
 	}
+
 	op, ok := Operations[r.Op]
 	if !ok {
-		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(slices.Sorted(maps.Keys(Operations)), " "))
+		names := slices.Sorted(maps.Keys(Operations))
+		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(names, " "))
 	}
 	for field := range strings.FieldsSeq(op.Takes) {
-		if field == "key" && r.Key == "" || field == "value" && r.Value == nil {
+		if r.lacks(field) {
 			return Errorf(BadRequest, "%s needs a %q", r.Op, field)
 		}
+	}
+	return nil
+}
+
+// lacks reports whether a field of Operation.Takes is required and missing.
+func (r *Request) lacks(field string) bool {
+	switch field {
+	case "key":
+		return r.Key == ""
+	case "value":
+		return r.Value == nil
+	}
+	return false
+}
+
+// checkSession checks that Session, Seq and Done fit together.
+func (r *Request) checkSession() *Error {
+	both := r.Session != 0 && r.Seq != 0
+	neither := r.Session == 0 && r.Seq == 0
+	paired := both || neither || r.Op == Register
+	if !paired || r.Done > r.Seq {
+		return Errorf(BadRequest, `"session" and "seq" need each other, and "done" can't be above "seq"`)
 	}
 	return nil
 }

@@ -2,7 +2,7 @@ package api
 
 import "fmt"
 
-// Error codes. All except SessionExpired and Timeout are definite: the request had no effect and never will.
+// Error codes. [Error.Definite] says which of them mean that the request had no effect and never will.
 const (
 	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated or of the
 	// wrong type.
@@ -41,7 +41,11 @@ func (e *Error) Unwrap() error { return e.Cause }
 // Definite reports whether the request had no effect and never will. Unknown codes aren't definite.
 func (e *Error) Definite() bool {
 	switch e.Code {
-	case BadRequest, UnknownOp, TooLarge, Unavailable, NotLeader, Stale:
+	case BadRequest, UnknownOp, TooLarge, Unavailable:
+		return true
+	case NotLeader:
+		return true
+	case Stale:
 		return true
 	}
 	return false

@@ -64,9 +64,14 @@ type node struct {
 
 // New returns a client of the cluster with these servers, at least one. It doesn't connect yet.
 func New(servers ...string) *Client {
-	c := &Client{session: make(chan *session, 1), Dial: new(net.Dialer).DialContext, intN: rand.IntN}
+	c := &Client{
+		Dial:    new(net.Dialer).DialContext,
+		session: make(chan *session, 1),
+		intN:    rand.IntN,
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session <- nil
+
 	for _, addr := range servers {
 		c.nodeAt(addr)
 	}
@@ -76,17 +81,27 @@ func New(servers ...string) *Client {
 // nodeAt returns the server at an address. It adds the server if it's new, and returns nil if there are too many. The
 // caller holds mu.
 func (c *Client) nodeAt(addr string) *node {
-	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.addr == addr })
-	switch {
-	case i >= 0:
-		return c.nodes[i]
-	case len(c.nodes) == maxNodes:
+	if n := findNode(c.nodes, addr); n != nil {
+		return n
+	}
+	if len(c.nodes) == maxNodes {
 		return nil
 	}
+
 	n := &node{client: c, addr: addr, current: make(chan *conn, 1)}
 	n.current <- nil
 	c.nodes = append(c.nodes, n)
 	return n
+}
+
+// findNode returns the one of nodes that has an address, or nil.
+func findNode(nodes []*node, addr string) *node {
+	for _, n := range nodes {
+		if n.addr == addr {
+			return n
+		}
+	}
+	return nil
 }
 
 func (c *Client) allNodes() []*node {
@@ -103,6 +118,7 @@ func (c *Client) Close() {
 	}
 }
 
+// close closes the connection.
 func (n *node) close() {
 	conn := <-n.current
 	if conn != nil {
@@ -126,28 +142,35 @@ func (c *Client) Do(ctx context.Context, r api.Request) (api.Response, error) {
 	if ctx.Err() != nil {
 		return api.Response{}, newError(api.Unavailable, "not sent", context.Cause(ctx))
 	}
+
+	// The call also ends when the client is closed, and it always has a deadline.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { cancel(errClosed) })()
+	stop := context.AfterFunc(c.ctx, func() { cancel(errClosed) })
+	defer stop()
 	if _, ok := ctx.Deadline(); !ok {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		ctx = limited
 	}
-	var resp api.Response
-	var err *api.Error
-	switch {
-	case r.Kind() == api.Write:
-		resp, err = c.write(ctx, r)
-	case r.Op == api.Get || r.Op == api.List:
-		resp, err = c.read(ctx, r)
-	default:
-		resp, err = c.allNodes()[0].sendOnce(ctx, r)
-	}
+
+	resp, err := c.route(ctx, r)
 	if err != nil {
 		return api.Response{}, err
 	}
 	return resp, nil
+}
+
+// route sends a request to the servers that can execute it.
+func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.Error) {
+	switch {
+	case r.Kind() == api.Write:
+		return c.write(ctx, r)
+	case r.Op == api.Get || r.Op == api.List:
+		return c.read(ctx, r)
+	default:
+		return c.allNodes()[0].sendOnce(ctx, r)
+	}
 }
 
 // sendOnce sends a request to this server and never repeats it.
@@ -157,6 +180,7 @@ func (n *node) sendOnce(ctx context.Context, r api.Request) (api.Response, *api.
 	if err != nil {
 		return api.Response{}, err
 	}
+
 	return conn.roundTrip(ctx, r)
 }
 
@@ -168,6 +192,7 @@ func validate(r api.Request) *api.Error {
 			return api.Errorf(api.BadRequest, "%.40q is not valid UTF-8", *text)
 		}
 	}
+
 	r.ID = 1 // sendOnce sets the real one
 	return r.Check()
 }
@@ -193,6 +218,7 @@ func (n *node) connect(ctx context.Context) (*conn, *api.Error) {
 		close(dialed)
 		n.current <- current
 	}()
+
 	select {
 	case <-dialed:
 		return current, err
@@ -210,6 +236,10 @@ func (n *node) dial() (*conn, *api.Error) {
 	ctx, cancel := context.WithTimeout(n.client.ctx, dialTimeout)
 	defer cancel()
 	fresh, err := n.client.Dial(ctx, "tcp", n.addr)
+	if err != nil {
+		return nil, n.unreachable(err)
+	}
+
 	if err != nil {
 		return nil, n.unreachable(err)
 	}
@@ -238,7 +268,9 @@ func (c *Client) Put(ctx context.Context, key, value string) error {
 
 // CAS sets the value of key if it's *expect now or, if expect is nil, if the key doesn't exist. Otherwise it returns
 // the current value, nil if there's none.
-func (c *Client) CAS(ctx context.Context, key string, expect *string, value string) (swapped bool, current *string, err error) {
+func (c *Client) CAS(
+	ctx context.Context, key string, expect *string, value string,
+) (swapped bool, current *string, err error) {
 	resp, err := c.Do(ctx, api.Request{Op: api.CAS, Key: key, Expect: expect, Value: &value})
 	if err != nil {
 		return false, nil, err

@@ -30,7 +30,12 @@ func newTree() *btree.BTreeG[entry] {
 }
 
 // New returns an empty store.
-func New() *Store { return &Store{values: newTree(), sessions: newSessions()} }
+func New() *Store {
+	return &Store{
+		values:   newTree(),
+		sessions: newSessions(),
+	}
+}
 
 // Len returns the number of keys.
 func (s *Store) Len() int {
@@ -42,7 +47,9 @@ func (s *Store) Len() int {
 // Do executes a get, put, cas, delete, append or list. Request.Check must have accepted it.
 func (s *Store) Do(r api.Request) api.Response {
 	resp := s.do(r)
-	resp.ID, resp.OK, resp.Index = r.ID, resp.Error == nil, s.index.Load()
+	resp.ID = r.ID
+	resp.OK = resp.Error == nil
+	resp.Index = s.index.Load()
 	return resp
 }
 
@@ -82,7 +89,7 @@ func (s *Store) lookup(key string) api.Response {
 func (s *Store) put(key, value string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.values.ReplaceOrInsert(entry{key, value})
+	s.values.ReplaceOrInsert(entry{key: key, value: value})
 	return api.Response{}
 }
 
@@ -91,33 +98,49 @@ func (s *Store) put(key, value string) api.Response {
 func (s *Store) cas(key string, expect *string, value string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old, ok := s.values.Get(entry{key: key})
-	if ok != (expect != nil) || ok && old.value != *expect {
+
+	if !s.matches(key, expect) {
 		resp := s.lookup(key)
 		resp.Swapped = new(false)
 		return resp
 	}
-	s.values.ReplaceOrInsert(entry{key, value})
+
+	s.values.ReplaceOrInsert(entry{key: key, value: value})
 	return api.Response{Swapped: new(true)}
+}
+
+// matches reports whether a key is as cas expects it. The caller holds mu.
+func (s *Store) matches(key string, expect *string) bool {
+	old, found := s.values.Get(entry{key: key})
+	if expect == nil {
+		return !found
+	}
+	return found && old.value == *expect
 }
 
 func (s *Store) delete(key string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, ok := s.values.Delete(entry{key: key})
-	return api.Response{Found: &ok}
+	_, found := s.values.Delete(entry{key: key})
+	return api.Response{Found: &found}
 }
 
 // append adds to the end of a value. A missing key counts as an empty value.
 func (s *Store) append(key, more string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	old, _ := s.values.Get(entry{key: key})
 	length := len(old.value) + len(more)
 	if length > api.MaxValue {
-		return api.Response{Error: api.Errorf(api.TooLarge,
-			"the value would have %d bytes; at most %d are allowed", length, api.MaxValue)}
+		return reject(api.TooLarge, "the value would have %d bytes; at most %d are allowed", length, api.MaxValue)
 	}
-	s.values.ReplaceOrInsert(entry{key, old.value + more})
+
+	s.values.ReplaceOrInsert(entry{key: key, value: old.value + more})
 	return api.Response{Length: &length}
+}
+
+// reject returns the response to a request that the store doesn't execute.
+func reject(code, format string, args ...any) api.Response {
+	return api.Response{Error: api.Errorf(code, format, args...)}
 }

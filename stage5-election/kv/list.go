@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -18,9 +17,17 @@ func (s *Store) list(r api.Request) api.Response {
 	s.mu.Lock()
 	values := s.values.Clone() // copy-on-write, so a long list doesn't delay writes
 	s.mu.Unlock()
+
+	limit := r.Limit // how many more names may follow
+	if limit == 0 {
+		limit = api.DefaultLimit
+	}
+	size := 0       // of the names so far, in bytes
+	last := r.After // the latest name
+
 	resp := api.Response{Keys: []string{}}
-	limit, size, last := cmp.Or(r.Limit, api.DefaultLimit), 0, r.After
-	values.AscendGreaterOrEqual(entry{key: max(r.Prefix, r.After)}, func(e entry) bool {
+	start := entry{key: max(r.Prefix, r.After)}
+	values.AscendGreaterOrEqual(start, func(e entry) bool {
 		if !strings.HasPrefix(e.key, r.Prefix) {
 			return false
 		}
@@ -28,14 +35,16 @@ func (s *Store) list(r api.Request) api.Response {
 		if name <= last {
 			return true // the same group
 		}
-		last = name
+
 		quoted, _ := json.Marshal(name) // at least as long as on the line, where < > & aren't escaped
 		size += len(quoted) + len(",")
 		if limit == 0 || size > maxNames {
 			resp.More = true
 			return false
 		}
+
 		limit--
+		last = name
 		if grouped {
 			resp.Prefixes = append(resp.Prefixes, name)
 		} else {

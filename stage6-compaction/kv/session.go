@@ -45,16 +45,26 @@ func (s *sessions) use(id, done uint64) *session {
 	if e == nil {
 		return nil
 	}
+
 	s.byUse.MoveToFront(e)
 	used := e.Value.(*session)
-	for ; used.done < done && len(used.responses) > 0; used.done++ {
-		if resp, ok := used.responses[used.done]; ok {
+	s.forget(used, done)
+	return used
+}
+
+// forget drops the responses to the writes below done.
+func (s *sessions) forget(of *session, done uint64) {
+	// A client can send any done, so stop once there's nothing left.
+	for seq := of.done; seq < done && len(of.responses) > 0; seq++ {
+		if resp, ok := of.responses[seq]; ok {
 			s.bytes -= size(resp)
-			delete(used.responses, used.done)
+			delete(of.responses, seq)
 		}
 	}
-	used.done = max(used.done, done)
-	return used
+
+	if done > of.done {
+		of.done = done
+	}
 }
 
 // record keeps the response to a write.
@@ -88,34 +98,43 @@ func size(r api.Response) int {
 // entries: the later ones get the first response.
 func (s *Store) Apply(index uint64, r api.Request) api.Response {
 	s.index.Store(index)
-	resp := s.apply(index, r)
-	resp.ID, resp.OK, resp.Index = r.ID, resp.Error == nil, index
+
+	resp := s.apply(r)
+	resp.ID = r.ID
+	resp.OK = resp.Error == nil
+	resp.Index = index
 	return resp
 }
 
 // apply executes a write, unless it's a retry. It rejects a write that may be a retry of a forgotten one, and one
 // that's maxResponses or more ahead of the oldest pending write.
-func (s *Store) apply(index uint64, r api.Request) api.Response {
-	switch {
-	case r.Op == api.Register:
+func (s *Store) apply(r api.Request) api.Response {
+	if r.Op == api.Register {
 		s.sessions.register(r.Session)
 		return api.Response{Session: r.Session}
-	case r.Session == 0:
+	}
+	if r.Session == 0 {
 		return s.do(r)
 	}
+
 	used := s.sessions.use(r.Session, r.Done)
 	if used == nil {
-		return api.Response{Error: api.Errorf(api.SessionExpired, "session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)}
+		return reject(api.SessionExpired,
+			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
 	}
 	if resp, ok := used.responses[r.Seq]; ok {
 		return resp
 	}
-	switch {
-	case r.Seq < used.done:
-		return api.Response{Error: api.Errorf(api.SessionExpired, "the client no longer waits for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)}
-	case r.Seq-used.done >= maxResponses:
-		return api.Response{Error: api.Errorf(api.Unavailable, "session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, used.done)}
+
+	if r.Seq < used.done {
+		return reject(api.SessionExpired,
+			"the client no longer waits for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)
 	}
+	if r.Seq-used.done >= maxResponses {
+		return reject(api.Unavailable,
+			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, used.done)
+	}
+
 	resp := s.do(r)
 	s.sessions.record(used, r.Seq, resp)
 	return resp

@@ -35,8 +35,13 @@ func (s *Store) Freeze() *Snapshot {
 	snapshot := &Snapshot{}
 	for e := s.sessions.byUse.Back(); e != nil; e = e.Prev() { // Restore registers them in this order
 		c := e.Value.(*session)
-		snapshot.sessions = append(snapshot.sessions, row{Session: c.id, Done: c.done, Responses: maps.Clone(c.responses)})
+		snapshot.sessions = append(snapshot.sessions, row{
+			Session:   c.id,
+			Done:      c.done,
+			Responses: maps.Clone(c.responses),
+		})
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	snapshot.values = s.values.Clone() // copy-on-write
@@ -46,13 +51,8 @@ func (s *Store) Freeze() *Snapshot {
 // Encode returns the snapshot as lines of JSON. Stores that have applied the same log return the same bytes. It takes
 // long, so call it from a goroutine of its own.
 func (s *Snapshot) Encode() []byte {
-	size := 200 * len(s.sessions) // they usually need less
-	s.values.Ascend(func(e entry) bool {
-		size += len(e.key) + len(e.value) + len(`{"key":"","value":""}`+"\n")
-		return true
-	})
 	// A buffer that grows is copied, and the garbage collector can stop all goroutines until that's done.
-	text := bytes.NewBuffer(make([]byte, 0, size))
+	text := bytes.NewBuffer(make([]byte, 0, s.encodedSize()))
 	lines := json.NewEncoder(text)
 	lines.SetEscapeHTML(false)
 	encode := func(r row) {
@@ -60,6 +60,7 @@ func (s *Snapshot) Encode() []byte {
 			panic(err)
 		}
 	}
+
 	s.values.Ascend(func(e entry) bool {
 		encode(row{Key: &e.key, Value: e.value})
 		return true
@@ -70,28 +71,43 @@ func (s *Snapshot) Encode() []byte {
 	return text.Bytes()
 }
 
+// encodedSize estimates how many bytes Encode returns.
+func (s *Snapshot) encodedSize() int {
+	size := 200 * len(s.sessions) // they usually need less
+	s.values.Ascend(func(e entry) bool {
+		size += len(e.key) + len(e.value) + len(`{"key":"","value":""}`+"\n")
+		return true
+	})
+	return size
+}
+
 // Restore replaces the state by an encoded snapshot, which covers the log up to index. After an error the store is
 // unchanged.
 func (s *Store) Restore(index uint64, data []byte) error {
-	values, sessions := newTree(), newSessions()
+	values := newTree()
+	sessions := newSessions()
 	for line := range bytes.Lines(data) {
 		var r row
 		if err := jsonv2.Unmarshal(line, &r); err != nil {
 			return fmt.Errorf("decode snapshot at %.100q: %w", line, err)
 		}
+
 		if r.Key != nil {
-			values.ReplaceOrInsert(entry{*r.Key, r.Value})
+			values.ReplaceOrInsert(entry{key: *r.Key, value: r.Value})
 			continue
 		}
+
 		sessions.register(r.Session)
 		restored := sessions.use(r.Session, r.Done)
 		for seq, resp := range r.Responses {
 			sessions.record(restored, seq, resp)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.index.Store(index)
-	s.values, s.sessions = values, sessions
+	s.values = values
+	s.sessions = sessions
 	return nil
 }

@@ -19,7 +19,13 @@ type LineReader struct {
 	Limit int
 }
 
-func NewLineReader(r io.Reader) *LineReader { return &LineReader{bufio.NewReader(r), MaxLine} }
+// NewLineReader returns a reader of the lines in r.
+func NewLineReader(r io.Reader) *LineReader {
+	return &LineReader{
+		r:     bufio.NewReader(r),
+		Limit: MaxLine,
+	}
+}
 
 // Wait blocks until the first byte of the next line has arrived.
 func (l *LineReader) Wait() error {
@@ -40,6 +46,7 @@ func (l *LineReader) Next() ([]byte, error) {
 	if err == bufio.ErrBufferFull {
 		line, err = l.long(line)
 	}
+
 	switch {
 	case err == io.EOF && len(line) > 0:
 		return nil, io.ErrUnexpectedEOF

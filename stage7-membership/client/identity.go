@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"slices"
 
 	"raftworkbook/stage7-membership/api"
@@ -20,23 +19,30 @@ type clusterPin struct {
 func (c *Client) requiredCluster(n *node) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.pin.pinned && slices.Contains(c.given, n) {
+
+	if c.Cluster != "" {
 		return c.Cluster
 	}
-	return cmp.Or(c.Cluster, c.pin.id)
+	if !c.pin.pinned && slices.Contains(c.given, n) {
+		return ""
+	}
+	return c.pin.id
 }
 
 // pinCluster learns from the response to r. It returns an error if another call has pinned another cluster meanwhile.
 func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.noteCluster(resp)
 	executed := resp.OK && r.Kind() != api.Local
 	if !executed {
 		return nil
 	}
+
 	if resp.Cluster != c.pin.id { // the request had an effect there, so the error must not be definite
-		return api.Errorf(api.Timeout, "cluster %s executed the request, but this client uses %s", resp.Cluster, c.pin.id)
+		return api.Errorf(api.Timeout,
+			"cluster %s executed the request, but this client uses %s", resp.Cluster, c.pin.id)
 	}
 	c.pin.pinned = true
 	return nil
@@ -44,9 +50,13 @@ func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
 
 // noteCluster remembers which cluster has responded, unless one is pinned. The caller holds mu.
 func (c *Client) noteCluster(resp api.Response) {
+	if c.pin.pinned {
+		return
+	}
+
 	rejected := resp.Error != nil && resp.Error.Code == api.WrongCluster
 	another := resp.Cluster != "" && resp.Cluster != c.pin.id
-	if another && !rejected && !c.pin.pinned {
+	if another && !rejected {
 		c.pin.id = resp.Cluster
 		c.membersIndex = 0 // the indexes of two clusters can't be compared
 	}

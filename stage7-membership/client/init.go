@@ -17,12 +17,13 @@ const pollPause = 50 * time.Millisecond
 
 // Init founds a cluster of members, and returns its ID. Each member's ID field holds its name, such as n1.
 //
-// It founds nothing if a member is in a cluster, or if c.Cluster is set. Either way, it succeeds once all of them know a
-// leader of one cluster. So after an error, it's safe to call it again. It waits for as long as ctx allows.
+// It founds nothing if a member is in a cluster, or if c.Cluster is set. Either way, it succeeds once all of them know
+// a leader of one cluster. So after an error, it's safe to call it again. It waits for as long as ctx allows.
 func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string, err error) {
 	if len(members) == 0 {
 		return "", errors.New("a cluster needs at least one member")
 	}
+
 	nodes, err := c.identify(ctx, members)
 	if err == nil && c.clusterOf(nodes) == "" {
 		// The nodes may have lost their disks, while other members still have the data. Those will dial soon.
@@ -35,7 +36,8 @@ func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string
 
 	cluster = c.clusterOf(nodes)
 	if cluster == "" {
-		if cluster, err = c.foundCluster(ctx, nodes); err != nil {
+		cluster, err = c.foundCluster(ctx, nodes)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -44,11 +46,15 @@ func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string
 
 // clusterOf returns the cluster that the nodes should all be in, or "" if there's none yet.
 func (c *Client) clusterOf(nodes []memberStatus) string {
-	cluster := c.Cluster
-	for _, n := range nodes {
-		cluster = cmp.Or(cluster, n.status.Cluster)
+	if c.Cluster != "" {
+		return c.Cluster
 	}
-	return cluster
+	for _, n := range nodes {
+		if n.status.Cluster != "" {
+			return n.status.Cluster
+		}
+	}
+	return ""
 }
 
 // foundCluster makes the node with the lowest name found a cluster, so two calls at once choose the same.
@@ -56,6 +62,7 @@ func (c *Client) foundCluster(ctx context.Context, nodes []memberStatus) (cluste
 	if err := checkMissed(nodes, ""); err != nil {
 		return "", err
 	}
+
 	var list []string
 	for _, n := range nodes {
 		list = append(list, n.String())
@@ -75,13 +82,20 @@ func (c *Client) waitForLeader(ctx context.Context, members []api.Member, cluste
 	for {
 		nodes, err := c.identify(ctx, members)
 		if err != nil {
-			return fmt.Errorf("cluster %s isn't ready: %w", cluster, cmp.Or(waiting, err))
+			if waiting != nil {
+				err = waiting // it says more than that the time is over
+			}
+			return fmt.Errorf("cluster %s isn't ready: %w", cluster, err)
 		}
-		if err := cmp.Or(checkMissed(nodes, cluster), checkCluster(nodes, cluster)); err != nil {
+
+		if err := checkMissed(nodes, cluster); err != nil {
+			return err
+		}
+		if err := checkCluster(nodes, cluster); err != nil {
 			return err
 		}
 
-		i := slices.IndexFunc(nodes, func(n memberStatus) bool { return n.status.Leader == "" || n.status.CommitIndex == 0 })
+		i := slices.IndexFunc(nodes, memberStatus.awaitsLeader)
 		if i < 0 {
 			return nil
 		}
@@ -94,8 +108,10 @@ func (c *Client) waitForLeader(ctx context.Context, members []api.Member, cluste
 // checkMissed returns an error if one of the nodes has lost its data, and this cluster misses it. "" means any cluster.
 func checkMissed(nodes []memberStatus, cluster string) error {
 	for _, n := range nodes {
-		missed := n.status.MissedBy != ""
-		if missed && (cluster == "" || cluster == n.status.MissedBy) {
+		if n.status.MissedBy == "" {
+			continue
+		}
+		if cluster == "" || cluster == n.status.MissedBy {
 			return fmt.Errorf("%s has lost its data, and a node of its cluster %s still runs; use replace, "+
 				"or recover if no majority has its disks; to start afresh, stop all old nodes", n.ID, n.status.MissedBy)
 		}
@@ -123,6 +139,9 @@ type memberStatus struct {
 // String returns ID=PEER/CLIENT, with the full ID.
 func (n memberStatus) String() string { return n.status.ID + "=" + n.Peer + "/" + n.Client }
 
+// awaitsLeader reports whether the member knows no leader yet, or no committed entry.
+func (n memberStatus) awaitsLeader() bool { return n.status.Leader == "" || n.status.CommitIndex == 0 }
+
 // identify asks members who they are. That also checks their addresses for clients. Nodes don't use those, so a typo
 // would only show once the member leads.
 func (c *Client) identify(ctx context.Context, members []api.Member) (nodes []memberStatus, err error) {
@@ -131,7 +150,7 @@ func (c *Client) identify(ctx context.Context, members []api.Member) (nodes []me
 		if err != nil {
 			return nil, err
 		}
-		nodes = append(nodes, memberStatus{m, status})
+		nodes = append(nodes, memberStatus{Member: m, status: status})
 	}
 	return nodes, nil
 }
@@ -146,24 +165,22 @@ func (c *Client) status(ctx context.Context, m api.Member) (*api.NodeStatus, err
 		case err == nil && resp.Status.Node == m.ID:
 			return resp.Status, nil
 		case err == nil:
-			return nil, fmt.Errorf("%s isn't at %s: %s answers there; correct the address", m.ID, m.Client, resp.Status.Node)
+			return nil, fmt.Errorf("%s isn't at %s: %s answers there; correct the address",
+				m.ID, m.Client, resp.Status.Node)
 		case connectionErr == nil: // the node has refused
 			return nil, err
 		}
-		first = cmp.Or(first, connectionErr)
+
+		if first == nil {
+			first = connectionErr
+		}
 		sleep(ctx, pollPause)
 	}
+
 	if first == nil {
-		return nil, fmt.Errorf("%s before %s could be asked; try again with more time", describe(context.Cause(ctx)), m.ID)
+		return nil, fmt.Errorf("%s before %s could be asked; try again with more time",
+			describe(context.Cause(ctx)), m.ID)
 	}
 	return nil, fmt.Errorf("%s isn't at %s (%s); start it, or correct CLIENT in %[1]s=PEER/CLIENT",
 		m.ID, m.Client, describe(first))
-}
-
-// sleep waits for a while, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
