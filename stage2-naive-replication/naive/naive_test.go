@@ -147,7 +147,8 @@ func TestAbandon_IgnoresLateReplies(t *testing.T) {
 
 // This is the stage's main bug: two followers that get the same writes in a different order never agree again.
 func TestFollowers_DivergeWhenWritesAreReordered(t *testing.T) {
-	first, second := Entry{1, command("x=1")}, Entry{2, command("x=2")}
+	first := Entry{1, command("x=1")}
+	second := Entry{2, command("x=2")}
 	last := func(order ...Entry) string {
 		n := newFollower()
 		for _, e := range order {

@@ -80,7 +80,8 @@ func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.log.entries) }
 // Lead repeats the command until the new term is higher than after.
 func (a *adapter) Lead(after uint64) {
 	for range after + 1 {
-		if a.raft.Lead(); uint64(a.raft.currentTerm) > after {
+		a.raft.Lead()
+		if uint64(a.raft.currentTerm) > after {
 			return
 		}
 	}

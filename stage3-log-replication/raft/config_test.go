@@ -23,7 +23,8 @@ func TestConfig_MajorityIsMoreThanHalf(t *testing.T) {
 		{[]Index{7, 6, 5, 4, 3, 2, 1}, 4},
 		{[]Index{11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1}, 6},
 	} {
-		ids, given := nodeIDs(len(tt.reached)), slices.Clone(tt.reached)
+		ids := nodeIDs(len(tt.reached))
+		given := slices.Clone(tt.reached)
 		for range tt.reached { // in any order
 			reached := func(id string) Index { return given[slices.Index(ids, id)] }
 			require.Equal(t, tt.want, newConfig(ids).quorumIndex(reached), "%v", given)

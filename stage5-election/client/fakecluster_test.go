@@ -48,7 +48,8 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeCluster{Client: New(names...), t: t, started: time.Now(), handlers: map[string]handler{},
 			closers: map[string][]func() error{}}
-		c.Dial, c.intN = c.network.DialContext, pickFirst
+		c.Dial = c.network.DialContext
+		c.intN = pickFirst
 		t.Cleanup(func() {
 			c.Close()
 			for _, name := range names {
@@ -128,7 +129,8 @@ func respond(conn net.Conn, r api.Request, h handler) {
 		conn.Close()
 		return
 	}
-	resp.ID, resp.OK = r.ID, resp.Error == nil
+	resp.ID = r.ID
+	resp.OK = resp.Error == nil
 	line, err := json.Marshal(resp)
 	if err != nil {
 		panic(err)

@@ -215,7 +215,8 @@ func TestList_FitsOneLine(t *testing.T) {
 		for i := range 1200 {
 			s.Do(api.Request{Op: api.Put, Key: long + strconv.Itoa(1000+i), Value: new("")})
 		}
-		listed, after := 0, ""
+		listed := 0
+		after := ""
 		for more := true; more; {
 			resp := s.Do(api.Request{ID: 1<<64 - 1, Op: api.List, Limit: 5000, After: after})
 			line, err := json.Marshal(resp)
@@ -223,7 +224,8 @@ func TestList_FitsOneLine(t *testing.T) {
 			require.Less(t, len(line), api.MaxLine)
 			require.NotEmpty(t, resp.Keys)
 			listed += len(resp.Keys)
-			after, more = resp.Keys[len(resp.Keys)-1], resp.More
+			after = resp.Keys[len(resp.Keys)-1]
+			more = resp.More
 		}
 		require.Equal(t, 1200, listed)
 	}

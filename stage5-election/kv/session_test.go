@@ -102,13 +102,16 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("old")})
 			c.write.ID = 8
 			first := p.apply(c.write)
-			c.want.ID, c.want.OK, c.want.Index = 8, c.want.Error == nil, 3
+			c.want.ID = 8
+			c.want.OK = c.want.Error == nil
+			c.want.Index = 3
 			require.Empty(t, cmp.Diff(c.want, first))
 
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("from another client")})
 			for retry := range uint64(3) {
 				c.write.ID = 9 + retry // each attempt has its own id and index
-				c.want.ID, c.want.Index = c.write.ID, 5+retry
+				c.want.ID = c.write.ID
+				c.want.Index = 5 + retry
 				require.Empty(t, cmp.Diff(c.want, p.apply(c.write)))
 			}
 			require.Equal(t, "from another client", *p.Do(api.Request{Op: api.Get, Key: "x"}).Value)
@@ -285,7 +288,8 @@ func TestExpire_FreesAllResponses(t *testing.T) {
 
 // Reads differ between the replicas. They must not change what expires.
 func TestReplicas_ExpireSameSessions(t *testing.T) {
-	a, b := newReplica(), newReplica()
+	a := newReplica()
+	b := newReplica()
 	r := rand.New(rand.NewPCG(1, 0))
 	large := strings.Repeat("x", api.MaxValue)
 	var sessions []uint64
@@ -296,12 +300,16 @@ func TestReplicas_ExpireSameSessions(t *testing.T) {
 			w = api.Request{ID: 1, Op: api.Append, Key: fmt.Sprint(r.IntN(10)), Value: new("a"), Session: sessions[r.IntN(n)], Seq: uint64(1 + r.IntN(4))}
 			w.Done = uint64(r.IntN(int(w.Seq) + 1))
 			if r.IntN(100) == 0 {
-				w.Op, w.Key, w.Value = api.Put, "large", &large
+				w.Op = api.Put
+				w.Key = "large"
+				w.Value = &large
 			} else if r.IntN(10) == 0 {
-				w.Op, w.Key = api.CAS, "large"
+				w.Op = api.CAS
+				w.Key = "large"
 			}
 		}
-		respA, respB := a.apply(w), b.apply(w)
+		respA := a.apply(w)
+		respB := b.apply(w)
 		require.True(t, reflect.DeepEqual(respA, respB), "%v", w)
 		if respA.Session > 0 {
 			sessions = append(sessions, respA.Session)
@@ -321,11 +329,13 @@ func TestReplicas_ExpireSameSessions(t *testing.T) {
 // One replica applies the log as it's written, and the other one a year later.
 func TestReplicas_AgreeWhateverTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := newReplica(), newReplica()
+		a := newReplica()
+		b := newReplica()
 		s := a.register()
 		first := a.append(s, 1, 1)
 		time.Sleep(365 * 24 * time.Hour)
-		retry, next := a.append(s, 1, 1), a.append(s, 2, 2)
+		retry := a.append(s, 1, 1)
+		next := a.append(s, 2, 2)
 		require.Equal(t, 1, *retry.Length)
 		require.Equal(t, 2, *next.Length)
 
@@ -418,7 +428,8 @@ func BenchmarkApply(b *testing.B) {
 			for seq := uint64(1); b.Loop(); seq++ {
 				r := api.Request{ID: 1, Op: api.Put, Key: "x", Value: &value}
 				if c.inFlight > 0 {
-					r.Session, r.Seq = s, seq
+					r.Session = s
+					r.Seq = seq
 					r.Done = max(seq, c.inFlight) - c.inFlight + 1
 				}
 				if !p.apply(r).OK {

@@ -93,7 +93,8 @@ func (c *cluster) deliverAll() {
 		arriving := c.inFlight
 		c.inFlight = nil
 		for _, m := range arriving {
-			if !c.down[m.To] && (c.drop == nil || !c.drop(m)) {
+			dropped := c.drop != nil && c.drop(m)
+			if !c.down[m.To] && !dropped {
 				c.nodes[m.To].Step(m)
 			}
 		}
@@ -396,7 +397,10 @@ func TestCluster_Figure8(t *testing.T) {
 			reach := func(ids string, what func(Entry) bool) { // only these nodes get these entries; all get heartbeats
 				c.drop = func(m Message) bool {
 					a := m.AppendEntries
-					return a != nil && len(a.Entries) > 0 && (!strings.Contains(ids, m.To) || !what(lastEntry(a.Entries)))
+					if a == nil || len(a.Entries) == 0 {
+						return false
+					}
+					return !strings.Contains(ids, m.To) || !what(lastEntry(a.Entries))
 				}
 			}
 			all := func(Entry) bool { return true }

@@ -136,7 +136,8 @@ func Example_threeNodes() {
 
 	round, index, err := nodes["n2"].core.ReadIndex()
 	run("n2", "n3")
-	acked, applied := nodes["n2"].core.AckedRound(), nodes["n2"].core.Status().AppliedIndex
+	acked := nodes["n2"].core.AckedRound()
+	applied := nodes["n2"].core.Status().AppliedIndex
 	fmt.Println("linearizable read:", nodes["n2"].sum, err == nil && acked >= round && applied >= index)
 	// Output:
 	// 2 0 0 committed, but the followers don't know yet

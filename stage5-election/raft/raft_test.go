@@ -25,7 +25,12 @@ func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
 // Figure 2, rules for all servers: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
 // convert to follower."
 func TestStep_HigherTermMakesFollower(t *testing.T) {
-	from := func(m Message) Message { m.From, m.To, m.Term = "n3", "n1", 6; return m }
+	from := func(m Message) Message {
+		m.From = "n3"
+		m.To = "n1"
+		m.Term = 6
+		return m
+	}
 	reply := Message{From: "n1", To: "n3", Term: 6, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}
 	for _, tt := range []struct {
 		name string
@@ -56,7 +61,9 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 
 			follow := newNode(options("n1", 3), HardState{Term: 4}, entries(1, 1, 4))
 			follow.Step(tt.m)
-			tt.want.CommitIndex, tt.want.CommitTerm, tt.want.AppliedIndex = 0, 0, 0
+			tt.want.CommitIndex = 0
+			tt.want.CommitTerm = 0
+			tt.want.AppliedIndex = 0
 			requireSame(t, tt.want, follow.Status())
 			requireReady(t, follow, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
 		})

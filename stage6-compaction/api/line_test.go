@@ -115,9 +115,11 @@ func FuzzLineReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, piece int) {
 		piece = max(1, piece%8192)
 		lines, err := readAll(&pieces{stream, piece})
-		whole, half := stream, []byte(nil)
+		whole := stream
+		half := []byte(nil)
 		if end := bytes.LastIndexByte(stream, '\n'); end < len(stream)-1 {
-			whole, half = stream[:end+1], stream[end+1:]
+			whole = stream[:end+1]
+			half = stream[end+1:]
 		}
 		if half == nil {
 			require.Equal(t, io.EOF, err)

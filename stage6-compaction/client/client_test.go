@@ -371,7 +371,8 @@ func TestClient_ConnectsOnceServerStarts(t *testing.T) {
 
 func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		first, second := c.get(t.Context(), "a"), c.get(t.Context(), "b")
+		first := c.get(t.Context(), "a")
+		second := c.get(t.Context(), "b")
 		s := c.accept()
 		s.receive()
 		s.receive()

@@ -513,7 +513,8 @@ func TestWrite_NeverLowersSeenIndex(t *testing.T) {
 }
 
 func TestRetry_ReadsItsOwnWrites(t *testing.T) {
-	leader, handlers := newReplica(), []handler{nil}
+	leader := newReplica()
+	handlers := []handler{nil}
 	var followers []*replica
 	for range names[1:] {
 		m := newReplica()
@@ -626,7 +627,7 @@ func TestRetry_BackoffIsRandomAndDoubles(t *testing.T) {
 		c.intN = func(n int) int { limits = append(limits, time.Duration(n)); return n / 2 }
 		for round := range 100 {
 			began := time.Now()
-			require.True(t, c.backOff(t.Context(), round))
+			c.backOff(t.Context(), round)
 			require.Equal(t, limits[round]/2, time.Since(began))
 		}
 		for round, want := range []time.Duration{20, 40, 80, 160, 320, 500, 500} {

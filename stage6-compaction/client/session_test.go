@@ -118,7 +118,8 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 	drawn := func(name string) handler {
 		return func(r api.Request) *api.Response {
 			mu.Lock()
-			n, led := chance.IntN(100), leader
+			n := chance.IntN(100)
+			led := leader
 			if n == 0 {
 				leader = names[chance.IntN(len(names))]
 			}
@@ -243,7 +244,7 @@ func expireSessions() handler {
 		case r.Op == api.Register:
 			last++
 			return &api.Response{Session: last}
-		case r.Session != 0 && r.Session != last || last == 1:
+		case last == 1, r.Session != 0 && r.Session != last:
 			return failWith(api.SessionExpired)(r)
 		}
 		return acceptAll(r)

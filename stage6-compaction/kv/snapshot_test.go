@@ -63,7 +63,8 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 		p.put(key, "old")
 	}
 	p.append(s, 1, 1)
-	want, sessions := content(p.Store), restore(t, p).listSessions()
+	want := content(p.Store)
+	sessions := restore(t, p).listSessions()
 	snapshot := p.Freeze()
 
 	p.put("put", "1")
@@ -117,10 +118,13 @@ func TestEncode_RunsConcurrentlyWithRequests(t *testing.T) {
 func TestStore_BehavesLikeMap(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		p, model := newReplica(), map[string]string{}
-		snapshot, snapshotModel := p.Freeze(), map[string]string{}
+		p := newReplica()
+		model := map[string]string{}
+		snapshot := p.Freeze()
+		snapshotModel := map[string]string{}
 		for range 1000 {
-			key, value := fmt.Sprint(r.IntN(12)), fmt.Sprint(r.IntN(1000))
+			key := fmt.Sprint(r.IntN(12))
+			value := fmt.Sprint(r.IntN(1000))
 			old, exists := model[key]
 			switch r.IntN(8) {
 			case 0, 1:
@@ -138,7 +142,11 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 					expect = &old
 				}
 				swapped := *p.apply(api.Request{ID: 1, Op: api.CAS, Key: key, Expect: expect, Value: &value}).Swapped
-				require.Equal(t, exists == (expect != nil), swapped)
+				if expect == nil {
+					require.Equal(t, !exists, swapped)
+				} else {
+					require.Equal(t, exists, swapped)
+				}
 				if swapped {
 					model[key] = value
 				}
@@ -149,7 +157,8 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 				q := New()
 				require.NoError(t, q.Restore(p.index, snapshot.Encode()))
 				require.Equal(t, snapshotModel, content(q))
-				snapshot, snapshotModel = p.Freeze(), maps.Clone(model)
+				snapshot = p.Freeze()
+				snapshotModel = maps.Clone(model)
 			}
 		}
 	}
@@ -157,7 +166,8 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 
 func TestEncode_SameLogGivesSameBytes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
-	a, b := newReplica(), newReplica()
+	a := newReplica()
+	b := newReplica()
 	for n := range 2000 {
 		w := api.Request{ID: 1, Op: api.Register, Session: uint64(n + 1)}
 		if n > 10 {
@@ -251,7 +261,8 @@ func TestRestore_InvalidDataChangesNothing(t *testing.T) {
 	p := newReplica()
 	s := p.register()
 	p.append(s, 1, 1)
-	before, sessions := content(p.Store), p.listSessions()
+	before := content(p.Store)
+	sessions := p.listSessions()
 	valid := string(p.Freeze().Encode())
 	for _, data := range []string{"x", "{", "[]\n", `"x"`, `{"key":1}`, `{"session":-1}`, `{"session":1,"answers":{"a":{}}}`, valid + "x", valid[:len(valid)-3]} {
 		require.ErrorContains(t, p.Restore(7, []byte(data)), "decode snapshot at ", data)

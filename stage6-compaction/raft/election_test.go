@@ -319,7 +319,9 @@ func TestLateReply_ChangesNothing(t *testing.T) {
 				{RequestVoteReply: &RequestVoteReply{}},
 				{InstallSnapshotReply: &InstallSnapshotReply{LastIncludedIndex: 1, Done: true, Round: 1}},
 			} {
-				m.From, m.To, m.Term = "n2", "n1", term
+				m.From = "n2"
+				m.To = "n1"
+				m.Term = term
 				r.Step(m)
 				requireReady(t, r)
 				requireSame(t, before, r.Status(), "%v in term %d: %v", role, before.Term, m)
@@ -351,7 +353,9 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 			{RequestVoteReply: &RequestVoteReply{}},
 		} {
 			r := newInRole(role, entries(1, 1)...)
-			m.From, m.To, m.Term = "n2", "n1", 6
+			m.From = "n2"
+			m.To = "n1"
+			m.Term = 6
 			r.Step(m)
 			require.Equal(t, Follower, r.Status().Role, "%v: %v", role, m)
 			require.Equal(t, &HardState{Term: 6}, ready(r).HardState, "%v: %v", role, m)
@@ -422,7 +426,8 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 
 func TestCheckQuorum_LateRepliesCount(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
-	first, second := roundsOf(sendHeartbeat(r))["n2"], roundsOf(sendHeartbeat(r))["n2"]
+	first := roundsOf(sendHeartbeat(r))["n2"]
+	second := roundsOf(sendHeartbeat(r))["n2"]
 	r.Step(roundReply("n2", 1, first))
 	tick(r, 20) // a check
 	r.Step(roundReply("n2", 1, second))
@@ -542,7 +547,8 @@ func TestElectionTimer_CandidateThatCannotWinDoesNotBlockOthers(t *testing.T) {
 
 func TestElectionTimeout_RandomizedEachTime(t *testing.T) {
 	o := options("n2", 3)
-	calls, next := 0, 0
+	calls := 0
+	next := 0
 	o.Random = func(n int) int {
 		require.Equal(t, o.ElectionTicks, n)
 		calls++
@@ -613,13 +619,16 @@ func TestElection_NoLeaderWithoutMajority(t *testing.T) {
 func TestElection_TakesFewTerms(t *testing.T) {
 	const seeds = 200
 	for _, size := range []int{2, 3, 4, 5, 7} {
-		terms, sum := map[Term]int{}, 0
+		terms := map[Term]int{}
+		sum := 0
 		for seed := range uint64(seeds) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			nodes := map[string]*Raft{}
 			for _, id := range nodeIDs(size) {
 				o := options(id, size)
-				o.ElectionTicks, o.HeartbeatTicks, o.Random = 10, 2, random.IntN
+				o.ElectionTicks = 10
+				o.HeartbeatTicks = 2
+				o.Random = random.IntN
 				nodes[id] = newNode(o, HardState{}, nil)
 			}
 			arriving := map[int][]Message{}

@@ -279,7 +279,8 @@ func TestLog_TailIsLimitedInBytes(t *testing.T) {
 
 func TestLog_CompactionFreesMemory(t *testing.T) {
 	l := newLog(Entry{}, entries(1, 1, 1, 1, 1, 1))
-	out, before := l.slice(1, 5, 1000), entries(1, 1, 1, 1, 1, 1)
+	out := l.slice(1, 5, 1000)
+	before := entries(1, 1, 1, 1, 1, 1)
 	l.compact(3)
 	require.Len(t, l.entries, 1+2)
 	require.LessOrEqual(t, cap(l.entries), 8)

@@ -64,7 +64,8 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 			before := r.Status()
 
 			r.Step(appendTo("n2", tt.term, tt.a))
-			want, log := Ready{}, entries(1, tt.want...)
+			want := Ready{}
+			log := entries(1, tt.want...)
 			if tt.term > 4 {
 				want.HardState = &HardState{Term: tt.term}
 			}

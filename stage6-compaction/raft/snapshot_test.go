@@ -280,7 +280,12 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 	r.Step(installTo("n2", 4, chunk(snapshotAt(6, 4), 0, 10)))
 	r.Step(appendTo("n2", 4, appendEntries(6, 4, entries(7, 4, 4), 7)))
 	s := snapshotAt(6, 4)
-	reply := func(m Message) Message { m.From, m.To, m.Term = "n2", "n1", 4; return m }
+	reply := func(m Message) Message {
+		m.From = "n2"
+		m.To = "n1"
+		m.Term = 4
+		return m
+	}
 	requireReady(t, r, Ready{
 		Snapshot: &s,
 		Entries:  entries(7, 4, 4),

@@ -52,9 +52,11 @@ func (c *fakeCluster) servers() (addrs []string) {
 func TestMembers_ClientFollowsReplacedCluster(t *testing.T) {
 	withCluster(t, []handler{listMembers("n1", "n2"), nil, nil, nil, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		for i := range len(names) - 1 { // n2 replaces n1, then n3 replaces n2, and so on
-			here, next := names[i], names[i+1]
+			here := names[i]
+			next := names[i+1]
 			c.set(here, listMembers(here, next))
 			c.set(next, listMembers(next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
@@ -140,7 +142,8 @@ func TestMembers_RemovedServerIsNotDialed(t *testing.T) {
 func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 	withCluster(t, []handler{listMembers("10.0.0.1")}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr != "n1" {
 				return hangingDial(ctx, network, addr)
@@ -161,7 +164,8 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 func TestMembers_AllAddressesChange(t *testing.T) {
 	withCluster(t, []handler{listMembers("n2", "n3"), acceptAll, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
 		for _, name := range names {

@@ -250,7 +250,8 @@ func TestChange_Errors(t *testing.T) {
 		{"transfer", transferring, "n1 n2 n3 n4", ErrTransferring},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			before, last := tt.r.config, tt.r.Status().LastIndex
+			before := tt.r.config
+			last := tt.r.Status().LastIndex
 			require.ErrorIs(t, tt.r.ChangeMembers(members(strings.Fields(tt.next)...)), tt.want)
 			require.Equal(t, before, tt.r.config)
 			require.Equal(t, last, tt.r.Status().LastIndex)
@@ -314,7 +315,9 @@ func TestChange_NextLeaderCommitsFirst(t *testing.T) {
 		r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2}})
 		drain(r)
 		require.EqualValues(t, 2, r.commitIndex)
-		r.currentTerm, r.role, r.votes = 2, Candidate, map[string]bool{"n1": true, "n2": true, "n3": true}
+		r.currentTerm = 2
+		r.role = Candidate
+		r.votes = map[string]bool{"n1": true, "n2": true, "n3": true}
 		r.countVotes()
 		drain(r)
 		require.Equal(t, Leader, r.role)
@@ -371,7 +374,8 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 }
 
 func TestConfiguration_SurvivesRestart(t *testing.T) {
-	old, uncommitted := configEntry(2, 1, votersOnly("n1 n2")), configEntry(5, 1, joint("n1 n2", "n2 n3"))
+	old := configEntry(2, 1, votersOnly("n1 n2"))
+	uncommitted := configEntry(5, 1, joint("n1 n2", "n2 n3"))
 	s := snapshotAt(3, 1)
 	s.Config = votersOnly("n1 n2")
 	for _, tt := range []struct {
@@ -670,7 +674,8 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 
 		r = newLeaderWithConfig(t, joint("n1 n2 n3", "n4 n5 n6"))
 		for range 60 {
-			if r.Tick(); r.role == Leader {
+			r.Tick()
+			if r.role == Leader {
 				for _, id := range strings.Fields(ids) {
 					r.Step(roundReply(id, 1, r.round))
 				}
@@ -684,7 +689,8 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
 	c := foundCluster(t, 4)
 	c.deliverAll()
-	c.drop = func(m Message) bool { return (m.To > "n2") != (m.From > "n2") } // n1 n2 | n3 n4
+	side := map[string]int{"n1": 1, "n2": 1, "n3": 2, "n4": 2}
+	c.drop = func(m Message) bool { return side[m.To] != side[m.From] }
 	c.changeMembers("n1", "n1 n2")
 	c.heartbeats(20)
 	require.Equal(t, "n1 n2 n3 n4, and then n1 n2", c.nodes["n1"].config.String())

@@ -116,7 +116,10 @@ func FuzzStep(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		o := options("n1", 3)
-		o.MaxBatch, o.MaxInflight, o.HeartbeatTicks, o.Explain = 10, 2, 1, true
+		o.MaxBatch = 10
+		o.MaxInflight = 2
+		o.HeartbeatTicks = 1
+		o.Explain = true
 		lead := newSyncedLeader(o, entries(1, 1, 1)...) // and the no-op 3@4
 		lead.Compact(snapshotAt(2, 1), 0)
 		for range 5 {
@@ -133,7 +136,8 @@ func FuzzStep(f *testing.F) {
 				}
 				before := r.Status()
 				r.Step(m)
-				m.From, m.To = "n3", r.options.ID
+				m.From = "n3"
+				m.To = r.options.ID
 				r.Step(m)
 				r.Tick()
 				rounds := 0
