@@ -223,6 +223,7 @@ func TestList_FitsOneLine(t *testing.T) {
 			require.NoError(t, err)
 			require.Less(t, len(line), api.MaxLine)
 			require.NotEmpty(t, resp.Keys)
+
 			listed += len(resp.Keys)
 			after = resp.Keys[len(resp.Keys)-1]
 			more = resp.More

@@ -638,6 +638,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 				got := <-call
 				require.Error(t, got.err)
 				require.Zero(t, got.after)
+
 				_, _, err := c.Get(t.Context(), "k")
 				requireError(t, api.Unavailable, err)
 				require.ErrorIs(t, err, errClosed)
@@ -710,6 +711,7 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Nil(t, current)
+
 	swapped, _, err = c.CAS(ctx, "k", nil, "v")
 	require.NoError(t, err)
 	require.True(t, swapped)
@@ -717,12 +719,14 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Equal(t, "v", *current)
+
 	length, err := c.Append(ctx, "k", "w")
 	require.NoError(t, err)
 	require.Equal(t, 2, length)
 	found, err := c.Delete(ctx, "k")
 	require.NoError(t, err)
 	require.True(t, found)
+
 	_, found, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.False(t, found)

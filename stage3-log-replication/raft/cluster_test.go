@@ -32,7 +32,8 @@ func newCluster(t *testing.T, o Options, logs ...[]Entry) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Raft{}, down: map[string]bool{}, hardStates: map[string]HardState{},
 		disks: map[string][]Entry{}, applied: map[string][]Entry{}}
 	for i, log := range logs {
-		o.ID, o.Nodes = nodeIDs(len(logs))[i], nodeIDs(len(logs))
+		o.ID = nodeIDs(len(logs))[i]
+		o.Nodes = nodeIDs(len(logs))
 		c.options = append(c.options, o)
 		c.disks[o.ID] = log
 		c.hardStates[o.ID] = HardState{Term: lastEntry(log).Term}
@@ -196,7 +197,8 @@ func TestCluster_Figure7(t *testing.T) {
 		{"empty", figure7, nil, 1},
 		{"nothing in common", []Term{2, 2, 2}, []Term{1, 1, 1, 1}, 1},
 		{"nothing in common, newer follower", []Term{1, 1, 1}, []Term{2, 2, 2, 2}, 1},
-		{"50 conflicting entries", slices.Concat([]Term{1}, slices.Repeat([]Term{3}, 50)), slices.Concat([]Term{1}, slices.Repeat([]Term{2}, 50)), 1},
+		{"50 conflicting entries", slices.Concat([]Term{1}, slices.Repeat([]Term{3}, 50)),
+			slices.Concat([]Term{1}, slices.Repeat([]Term{2}, 50)), 1},
 		{"alternating terms", []Term{1, 3, 3, 5, 5, 7, 7}, []Term{1, 2, 2, 4, 4, 6, 6}, 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -206,6 +208,7 @@ func TestCluster_Figure7(t *testing.T) {
 			c.forceLeader("n1") // term 9
 			c.heartbeat()
 			c.requireSameLogs("n1")
+
 			refusals := 0
 			for _, m := range c.sent {
 				if reply := m.AppendEntriesReply; reply != nil && !reply.Success {
@@ -228,6 +231,7 @@ func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	c.forceLeader("n1")
 	c.heartbeat()
 	c.requireSameLogs("n1")
+
 	for _, m := range c.sent {
 		if m.AppendEntries != nil {
 			size := 0
@@ -276,6 +280,7 @@ func TestCluster_CommitsOnlyWithMajority(t *testing.T) {
 	require.EqualValues(t, 1, c.nodes["n1"].Status().CommitIndex)
 	c.propose("n1", "with all")
 	require.EqualValues(t, 2, c.nodes["n1"].Status().CommitIndex)
+
 	c.kill("n3")
 	c.propose("n1", "with two of three")
 	require.EqualValues(t, 3, c.nodes["n1"].Status().CommitIndex)
@@ -288,6 +293,7 @@ func TestCluster_CommitsOnlyWithMajority(t *testing.T) {
 	c.start("n3") // it lacks two entries
 	c.heartbeat()
 	require.EqualValues(t, 4, c.nodes["n1"].Status().CommitIndex)
+
 	c.start("n2")
 	c.heartbeat()
 	c.heartbeat()
@@ -404,6 +410,7 @@ func TestCluster_Figure8(t *testing.T) {
 			c.forceLeader("n5")
 			c.heartbeat()
 			requireSame(t, append(one, noop(2, 10)), c.disks["n5"])
+
 			// (c) n5 crashes. n1 leads again and sends n3 and n4 its old entries. Only in (e) do they also get the
 			// new one.
 			c.kill("n5")
@@ -421,6 +428,7 @@ func TestCluster_Figure8(t *testing.T) {
 				require.EqualValues(t, 3, c.nodes["n1"].progress["n3"].matchIndex, "n1 must know it")
 				require.EqualValues(t, 3, c.nodes["n1"].progress["n4"].matchIndex)
 				require.Zero(t, c.nodes["n1"].Status().CommitIndex)
+
 				c.kill("n1")
 				c.start("n5")
 				c.forceLeader("n5")

@@ -20,7 +20,14 @@ func nodeIDs(n int) (ids []string) {
 
 // options returns the options of one of n nodes. No test reaches a limit without lowering it first.
 func options(id string, n int) Options {
-	return Options{ID: id, Nodes: nodeIDs(n), HeartbeatTicks: 5, MaxBatch: 1 << 20, MaxInflight: 16, MaxUncommitted: 1 << 20}
+	return Options{
+		ID:             id,
+		Nodes:          nodeIDs(n),
+		HeartbeatTicks: 5,
+		MaxBatch:       1 << 20,
+		MaxInflight:    16,
+		MaxUncommitted: 1 << 20,
+	}
 }
 
 // newNode returns a node that starts with this on its disk.

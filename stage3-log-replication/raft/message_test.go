@@ -38,8 +38,10 @@ func TestMessage_String(t *testing.T) {
 	}{
 		{appendTo("n2", 2, appendEntries(3, 1, entries(4, 2, 2), 3)), "t2 append prev=3@1 [4@2 5@2] commit=3"},
 		{appendTo("n2", 2, appendEntries(3, 1, nil, 3)), "t2 append prev=3@1 [] commit=3"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)), "t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)), "t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)),
+			"t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)),
+			"t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
 		{appendSuccess("n2", 2, 5), "t2 appended 5"},
 		{appendReply("n2", 2, AppendEntriesReply{Index: 5, HintIndex: 3, HintTerm: 1}), "t2 rejected prev=5, hint 3@1"},
 		{Message{Term: 2}, "t2 nothing"},

@@ -643,6 +643,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 				got := <-call
 				require.Error(t, got.err)
 				require.Zero(t, got.after)
+
 				_, _, err := c.Get(t.Context(), "k")
 				requireError(t, api.Unavailable, err)
 				require.ErrorIs(t, err, errClosed)
@@ -715,6 +716,7 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Nil(t, current)
+
 	swapped, _, err = c.CAS(ctx, "k", nil, "v")
 	require.NoError(t, err)
 	require.True(t, swapped)
@@ -722,12 +724,14 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Equal(t, "v", *current)
+
 	length, err := c.Append(ctx, "k", "w")
 	require.NoError(t, err)
 	require.Equal(t, 2, length)
 	found, err := c.Delete(ctx, "k")
 	require.NoError(t, err)
 	require.True(t, found)
+
 	_, found, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.False(t, found)
@@ -759,7 +763,13 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n, err := server.NewNode(server.Config{ID: "n1", Members: []server.Member{{ID: "n1"}}, Data: "data", Files: memdisk.New(1), Logf: t.Logf})
+	n, err := server.NewNode(server.Config{
+		ID:      "n1",
+		Members: []server.Member{{ID: "n1"}},
+		Data:    "data",
+		Files:   memdisk.New(1),
+		Logf:    t.Logf,
+	})
 	require.NoError(t, err)
 	n.Lead()
 	s := server.New(n)

@@ -16,7 +16,8 @@ var algorithm = core.Algorithm{
 		for _, record := range disk {
 			all.add(record.(saved))
 		}
-		return &adapter{New(Options{
+
+		options := Options{
 			ID:             o.ID,
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
@@ -24,12 +25,14 @@ var algorithm = core.Algorithm{
 			MaxInflight:    o.MaxInflight,
 			MaxUncommitted: o.MaxUncommitted,
 			Explain:        o.Explain,
-		}, all.HardState, all.Entries)}
+		}
+		return &adapter{raft: New(options, all.HardState, all.Entries)}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
-		record := saved{HardState: HardState{Term(term)}}
+		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
-			record.Entries = append(record.Entries, Entry{Index(e.Index), Term(e.Term), e.Command})
+			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
@@ -61,6 +64,7 @@ func (s saved) String() string {
 	if s.HardState != (HardState{}) {
 		parts = append(parts, fmt.Sprintf("term %d", s.HardState.Term))
 	}
+
 	for _, e := range s.Entries {
 		what := "no-op"
 		if len(e.Command) > 0 {
@@ -100,6 +104,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,
 	}
+
 	if rd.HardState != nil || len(rd.Entries) > 0 {
 		record := saved{Entries: rd.Entries}
 		if rd.HardState != nil {

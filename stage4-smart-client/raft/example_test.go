@@ -3,6 +3,7 @@ package raft_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"raftworkbook/stage4-smart-client/raft"
 )
@@ -12,31 +13,35 @@ type counter struct {
 	core *raft.Raft
 	sum  int
 
-	term raft.HardState // on disk
+	hard raft.HardState // on disk
 	log  []raft.Entry   // on disk
 }
 
-func newCounter(id string, nodes []string, term raft.HardState, log []raft.Entry) *counter {
-	return &counter{term: term, log: log, core: raft.New(raft.Options{
+func newCounter(id string, nodes []string, hard raft.HardState, log []raft.Entry) *counter {
+	options := raft.Options{
 		ID:             id,
 		Nodes:          nodes,
 		HeartbeatTicks: 1,
-	}, term, log)}
+	}
+
+	c := &counter{hard: hard}
+	c.core = raft.New(options, hard, log)
+	c.log = log
+	return c
 }
 
 // handleReady does what a node's event loop must do after it has called other methods of the core.
 func (c *counter) handleReady(send func(raft.Message)) {
-	for rd, ok := c.core.Ready(); ok; rd, ok = c.core.Ready() {
+	for {
+		rd, ok := c.core.Ready()
+		if !ok {
+			return
+		}
+
 		for _, m := range rd.Appends {
 			send(m)
 		}
-		if rd.HardState != nil {
-			c.term = *rd.HardState
-		}
-		if len(rd.Entries) > 0 {
-			c.log = append(c.log[:rd.Entries[0].Index-1], rd.Entries...)
-		}
-		// With a real disk, call fsync here.
+		c.save(rd)
 		for _, m := range rd.Messages {
 			send(m)
 		}
@@ -46,10 +51,21 @@ func (c *counter) handleReady(send func(raft.Message)) {
 	}
 }
 
+func (c *counter) save(rd raft.Ready) {
+	if rd.HardState != nil {
+		c.hard = *rd.HardState
+	}
+	if len(rd.Entries) > 0 {
+		c.log = append(c.log[:rd.Entries[0].Index-1], rd.Entries...)
+	}
+	// With a real disk, call fsync here.
+}
+
 func (c *counter) apply(e raft.Entry) {
 	if len(e.Command) == 0 {
 		return // the no-op that begins a leader's term
 	}
+
 	var n int
 	if err := json.Unmarshal(e.Command, &n); err != nil {
 		panic(err)
@@ -74,11 +90,12 @@ func Example_oneNode() {
 	fmt.Println("after Ready:", node.sum)
 
 	// The sum isn't on disk. After a restart, the log is applied again.
-	node = newCounter("n1", []string{"n1"}, node.term, node.log)
+	node = newCounter("n1", []string{"n1"}, node.hard, node.log)
 	fmt.Println("restarted:", node.sum)
 	node.core.Lead()
 	node.handleReady(func(raft.Message) {})
 	fmt.Println("leader again:", node.sum)
+
 	// Output:
 	// before Ready: 0
 	// after Ready: 5
@@ -93,17 +110,21 @@ func Example_threeNodes() {
 	for _, id := range names {
 		nodes[id] = newCounter(id, names, raft.HardState{}, nil)
 	}
+
 	// run delivers messages between the running nodes until there are none.
 	run := func(running ...string) {
-		network := []raft.Message{{}} // an empty message, to get started
+		var network []raft.Message
+		send := func(m raft.Message) { network = append(network, m) }
+		for _, id := range running {
+			nodes[id].handleReady(send)
+		}
+
 		for len(network) > 0 {
 			m := network[0]
 			network = network[1:]
-			for _, id := range running {
-				if m.To == id {
-					nodes[id].core.Step(m)
-				}
-				nodes[id].handleReady(func(m raft.Message) { network = append(network, m) })
+			if slices.Contains(running, m.To) {
+				nodes[m.To].core.Step(m)
+				nodes[m.To].handleReady(send)
 			}
 		}
 	}
@@ -128,6 +149,7 @@ func Example_threeNodes() {
 	nodes["n2"].core.Tick()
 	run("n2", "n3")
 	sums("without n1")
+
 	// Output:
 	// 2 0 0 committed, but the followers don't know yet
 	// 2 2 2 after a heartbeat

@@ -17,7 +17,8 @@ import (
 )
 
 func TestRetry_SpreadsReadsOverServers(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.intN = seeded(1)
 		require.NoError(t, c.Put(t.Context(), "k", "v")) // finds the leader
 		for range 100 {
@@ -29,6 +30,7 @@ func TestRetry_SpreadsReadsOverServers(t *testing.T) {
 			require.NoError(t, err)
 		}
 		require.Equal(t, slices.Repeat([]string{"n4"}, 100), c.asked(api.List))
+
 		c.MaxStaleness = time.Second
 		for range 1000 {
 			_, _, err := c.Get(t.Context(), "k")
@@ -57,7 +59,8 @@ func TestRetry_FirstServerIsRandom(t *testing.T) {
 }
 
 func TestWrite_FollowsRedirect(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n4"}, c.asked(api.Register))
 		require.Equal(t, []string{"n4"}, c.asked(api.Put))
@@ -66,7 +69,8 @@ func TestWrite_FollowsRedirect(t *testing.T) {
 }
 
 func TestRead_LinearizableReadFindsLeader(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		for range 2 {
 			_, _, err := c.Get(t.Context(), "k")
 			require.NoError(t, err)
@@ -79,7 +83,8 @@ func TestRead_LinearizableReadFindsLeader(t *testing.T) {
 }
 
 func TestRead_StaleReadDoesNotSetLeader(t *testing.T) {
-	withCluster(t, []handler{acceptAll, acceptAll, acceptAll, acceptAll, acceptAll}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{acceptAll, acceptAll, acceptAll, acceptAll, acceptAll}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.MaxStaleness = time.Second
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
@@ -102,7 +107,8 @@ func TestRead_MovesOnFromDeposedLeader(t *testing.T) {
 
 func TestWrite_AsksNextServerForLeader(t *testing.T) {
 	for _, code := range []string{api.Unavailable, api.NotLeader} {
-		withCluster(t, []handler{failWith(code), failWith(code), acceptAll, noResponse}, func(t *testing.T, c *fakeCluster) {
+		handlers := []handler{failWith(code), failWith(code), acceptAll, noResponse}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Equal(t, []string{"n1", "n2", "n3"}, c.asked(api.Register))
 			require.Equal(t, []string{"n3"}, c.asked(api.Put))
@@ -142,8 +148,10 @@ func TestRetry_RedirectLoopEndsInTime(t *testing.T) {
 		handlers []handler
 	}{
 		{"two name each other", []handler{redirectTo("n2"), redirectTo("n1")}},
-		{"five in a ring", []handler{redirectTo("n2"), redirectTo("n3"), redirectTo("n4"), redirectTo("n5"), redirectTo("n1")}},
-		{"each names itself", []handler{redirectTo("n1"), redirectTo("n2"), redirectTo("n3"), redirectTo("n4"), redirectTo("n5")}},
+		{"five in a ring",
+			[]handler{redirectTo("n2"), redirectTo("n3"), redirectTo("n4"), redirectTo("n5"), redirectTo("n1")}},
+		{"each names itself",
+			[]handler{redirectTo("n1"), redirectTo("n2"), redirectTo("n3"), redirectTo("n4"), redirectTo("n5")}},
 		{"no leader known", []handler{redirectTo("")}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -165,7 +173,8 @@ func TestRetry_RedirectLoopEndsInTime(t *testing.T) {
 }
 
 func TestWrite_LeavesRedirectLoop(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n2"), redirectTo("n1"), redirectTo("n1"), redirectTo("n2"), acceptAll}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n2"), redirectTo("n1"), redirectTo("n1"), redirectTo("n2"), acceptAll}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n2", "n3", "n4", "n5"}, c.asked(api.Register))
 		require.Zero(t, time.Since(c.started))
@@ -190,7 +199,8 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 			{time.Hour, maxAttempt},
 		} {
 			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
-				withCluster(t, []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}, func(t *testing.T, c *fakeCluster) {
+				handlers := []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}
+				withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 					if tc.name == "unreachable" {
 						c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 							if addr == "n1" {
@@ -265,7 +275,8 @@ func TestRetry_ReplacesDialThatHangs(t *testing.T) {
 }
 
 func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
-	withCluster(t, []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
 		require.Equal(t, 4*time.Second, time.Since(c.started))
@@ -286,7 +297,8 @@ func TestRetry_ServerTimeoutEndsBeforeAttempt(t *testing.T) {
 
 func TestWrite_RetriesUntilLeaderElected(t *testing.T) {
 	for seed := range uint64(20) {
-		withCluster(t, []handler{delayed(time.Millisecond, failWith(api.Unavailable))}, func(t *testing.T, c *fakeCluster) {
+		handlers := []handler{delayed(time.Millisecond, failWith(api.Unavailable))}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			c.intN = seeded(seed)
 			time.AfterFunc(2*time.Second, func() { c.set("n3", delayed(time.Millisecond, acceptAll)) })
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
@@ -396,7 +408,8 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 
 func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 	for _, p := range []handler{
-		noResponse, disconnect, nil, failWith(api.Unavailable), failWith(api.NotLeader), failWith(api.Stale), failWith(api.Timeout),
+		noResponse, disconnect, nil, failWith(api.Unavailable), failWith(api.NotLeader),
+		failWith(api.Stale), failWith(api.Timeout),
 		failWith("new_in_a_later_version"), func(api.Request) *api.Response { return &api.Response{} }, // incomplete
 	} {
 		withCluster(t, []handler{p, acceptAll}, func(t *testing.T, c *fakeCluster) {
@@ -562,7 +575,14 @@ func TestRetry_IgnoresIndexOfInvalidResponse(t *testing.T) {
 
 func TestRead_SkipsStaleServers(t *testing.T) {
 	for seed := range uint64(20) {
-		withCluster(t, []handler{failWith(api.Stale), failWith(api.Stale), failWith(api.Stale), acceptAll, failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		handlers := []handler{
+			failWith(api.Stale),
+			failWith(api.Stale),
+			failWith(api.Stale),
+			acceptAll,
+			failWith(api.Stale),
+		}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			c.intN = seeded(seed)
 			c.MaxStaleness = 1500 * time.Millisecond
 			_, _, err := c.Get(t.Context(), "k")
@@ -604,7 +624,8 @@ func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
 func TestRead_StaleReadAsksLeaderLast(t *testing.T) {
 	first := 0
 	for seed := range uint64(50) {
-		withCluster(t, []handler{failWith(api.Stale), acceptAll, failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		handlers := []handler{failWith(api.Stale), acceptAll, failWith(api.Stale)}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			c.MaxStaleness = time.Second
 			c.intN = seeded(seed)
@@ -643,7 +664,8 @@ func TestRetry_BackoffSpreadsClients(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range clients {
 			other := New("n1")
-			other.Dial, other.intN = c.network.DialContext, seeded(uint64(i))
+			other.Dial = c.network.DialContext
+			other.intN = seeded(uint64(i))
 			t.Cleanup(other.Close)
 			all.Go(func() { other.Get(t.Context(), "k") })
 		}
@@ -702,8 +724,9 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
 		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
-		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")}, "timeout: injected error" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")},
+			"timeout: injected error" +
+				" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
 		{[]handler{inSequence(failWith(api.Unavailable))}, "unavailable: injected error" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
 		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")}, "unavailable: injected error" +
@@ -746,6 +769,7 @@ func TestClose_EndsRetries(t *testing.T) {
 				got := <-call
 				require.ErrorIs(t, got.err, errClosed)
 				require.Equal(t, time.Millisecond, got.after)
+
 				err := c.Put(t.Context(), "k", "v")
 				requireError(t, api.Unavailable, err)
 				require.ErrorIs(t, err, errClosed)

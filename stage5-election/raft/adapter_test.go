@@ -16,7 +16,8 @@ var algorithm = core.Algorithm{
 		for _, record := range disk {
 			all.add(record.(saved))
 		}
-		return &adapter{New(Options{
+
+		options := Options{
 			ID:             o.ID,
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
@@ -26,12 +27,14 @@ var algorithm = core.Algorithm{
 			ElectionTicks:  o.ElectionTicks,
 			Random:         o.Random,
 			Explain:        o.Explain,
-		}, all.HardState, all.Entries)}
+		}
+		return &adapter{raft: New(options, all.HardState, all.Entries)}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
-			record.Entries = append(record.Entries, Entry{Index(e.Index), Term(e.Term), e.Command})
+			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
@@ -67,6 +70,7 @@ func (s saved) String() string {
 	if s.HardState.VotedFor != None {
 		parts = append(parts, "vote for "+s.HardState.VotedFor)
 	}
+
 	for _, e := range s.Entries {
 		what := "no-op"
 		if len(e.Command) > 0 {
@@ -104,6 +108,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,
 	}
+
 	if rd.HardState != nil || len(rd.Entries) > 0 {
 		record := saved{Entries: rd.Entries}
 		if rd.HardState != nil {

@@ -57,7 +57,10 @@ func TestElectionTimeout_StartsElection(t *testing.T) {
 		requireReady(t, r)
 	}
 	r.Tick()
-	requireReady(t, r, Ready{HardState: &HardState{5, "n2"}, Messages: []Message{requestVote("n2", "n1", 5, 2, 3), requestVote("n2", "n3", 5, 2, 3)}})
+	requireReady(t, r, Ready{
+		HardState: &HardState{5, "n2"},
+		Messages:  []Message{requestVote("n2", "n1", 5, 2, 3), requestVote("n2", "n3", 5, 2, 3)},
+	})
 	requireSame(t, Status{ID: "n2", Role: Candidate, Term: 5, LastIndex: 2, LastTerm: 3}, r.Status())
 }
 
@@ -211,10 +214,12 @@ func TestVote_SurvivesRestart(t *testing.T) {
 	r.Step(requestVote("n2", "n1", 4, 0, 0))
 	hard := ready(r).HardState
 	require.Equal(t, &HardState{4, "n2"}, hard)
+
 	r = newNode(options("n1", 3), *hard, nil)
 	requireReady(t, r)
 	r.Step(requestVote("n3", "n1", 4, 0, 0))
 	require.False(t, grantsVote(t, r))
+
 	r.Step(requestVote("n2", "n1", 4, 0, 0))
 	require.True(t, grantsVote(t, r))
 
@@ -222,11 +227,13 @@ func TestVote_SurvivesRestart(t *testing.T) {
 	r.Campaign()
 	hard = ready(r).HardState
 	require.Equal(t, &HardState{1, "n1"}, hard)
+
 	r = newNode(options("n1", 3), *hard, nil)
 	r.Step(requestVote("n3", "n1", 1, 0, 0))
 	require.False(t, grantsVote(t, r), "it voted for itself")
 	r.Step(voteReply("n2", "n1", 1, true))
 	require.Equal(t, Follower, r.Status().Role)
+
 	r.Campaign()
 	require.EqualValues(t, 2, r.Status().Term)
 }
@@ -238,7 +245,10 @@ func TestVote_SavedBeforeReply(t *testing.T) {
 		r.Step(requestVote("n1", "n2", 3, 0, 0))
 		requireReady(t, r, Ready{HardState: &HardState{3, "n1"}, Messages: []Message{voteReply("n2", "n1", 3, true)}})
 		r.Campaign()
-		requireReady(t, r, Ready{HardState: &HardState{4, "n2"}, Messages: []Message{requestVote("n2", "n1", 4, 0, 0), requestVote("n2", "n3", 4, 0, 0)}})
+		requireReady(t, r, Ready{
+			HardState: &HardState{4, "n2"},
+			Messages:  []Message{requestVote("n2", "n1", 4, 0, 0), requestVote("n2", "n3", 4, 0, 0)},
+		})
 	}
 }
 
@@ -311,6 +321,7 @@ func TestLateReply_ChangesNothing(t *testing.T) {
 		drain(r)
 		before := r.Status()
 		require.Equal(t, role, before.Role)
+
 		for term := range r.currentTerm {
 			for _, m := range []Message{
 				{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 1, Round: 1}},
@@ -415,6 +426,7 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 			require.Greater(t, now, last, "%d nodes", size)
 			require.Equal(t, None, r.Status().Leader)
 			require.Zero(t, r.AckedRound())
+
 			tick(r, 29)
 			require.Equal(t, Follower, r.Status().Role)
 			tick(r, 1)
@@ -476,7 +488,8 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 		{"rejected candidate", requestVote("n1", "n2", 4, 1, 1), false},
 		{"rejected candidate of newer term", requestVote("n1", "n2", 9, 1, 1), false},
 		{"candidate of older term", requestVote("n1", "n2", 3, 9, 3), false},
-		{"reply of newer term", Message{From: "n1", To: "n2", Term: 9, AppendEntriesReply: &AppendEntriesReply{}}, false},
+		{"reply of newer term",
+			Message{From: "n1", To: "n2", Term: 9, AppendEntriesReply: &AppendEntriesReply{}}, false},
 		{"late vote", voteReply("n1", "n2", 4, true), false},
 		{"heartbeat of non-member", Message{From: "n9", To: "n2", Term: 4, AppendEntries: &AppendEntries{}}, false},
 	} {
@@ -487,6 +500,7 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 			r.Ready()
 			tick(r, 9)
 			require.False(t, wantsVotes(r))
+
 			tick(r, 1)
 			require.Equal(t, !tt.want, wantsVotes(r))
 			tick(r, 20)

@@ -98,6 +98,7 @@ func TestLog_NeverOverwritesReturnedEntries(t *testing.T) {
 		_ = append(o, entries(99, 99)...)
 	}
 	require.Equal(t, entries(1, 1, 1, 2, 2, 2, 2), l.entries)
+
 	l.truncate(4)
 	l.append(entries(4, 3)...)
 	l.append(entries(5, 3, 3, 3)...)

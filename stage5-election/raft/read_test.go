@@ -56,7 +56,8 @@ func TestRound_SameForAllFollowers(t *testing.T) {
 }
 
 func TestRound_SurvivesJSON(t *testing.T) {
-	for _, m := range []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}), roundReply("n2", 1, math.MaxUint64)} {
+	cases := []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}), roundReply("n2", 1, math.MaxUint64)}
+	for _, m := range cases {
 		line, err := json.Marshal(m)
 		require.NoError(t, err)
 		require.Contains(t, string(line), `"round":18446744073709551615`)
@@ -129,7 +130,8 @@ func TestAckedRound_NeverDecreases(t *testing.T) {
 		{roundReply("n2", 1, 2), 4},
 		{roundReply("n3", 1, 6), 6},
 		{roundReply("n2", 1, 5), 6},
-		{appendReply("n2", 1, AppendEntriesReply{Index: 1, Round: last}), last}, // a rejection acknowledges its round too
+		// a rejection acknowledges its round too
+		{appendReply("n2", 1, AppendEntriesReply{Index: 1, Round: last}), last},
 	} {
 		r.Step(tt.reply)
 		require.Equal(t, tt.want, r.AckedRound())
@@ -210,7 +212,9 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 					}
 				}
 			}
-			newest := newConfig(nodeIDs(size)).quorumIndex(func(id string) Index { return Index(nodes[id].currentTerm) })
+			newest := newConfig(nodeIDs(size)).quorumIndex(func(id string) Index {
+				return Index(nodes[id].currentTerm)
+			})
 			if _, ok := majorityAt[Term(newest)]; !ok {
 				majorityAt[Term(newest)] = now
 			}
@@ -218,7 +222,8 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 				at := sentAt[[2]uint64{uint64(node.currentTerm), round}]
 				for _, term := range slices.Sorted(maps.Keys(majorityAt)) {
 					if term > node.currentTerm {
-						require.Less(t, at, majorityAt[term], "seed %d: round %d of term %d", seed, round, node.currentTerm)
+						require.Less(t, at, majorityAt[term], "seed %d: round %d of term %d",
+							seed, round, node.currentTerm)
 						checked++
 					}
 				}
@@ -254,6 +259,7 @@ func TestReadIndex_NeedsCommitInTerm(t *testing.T) {
 		require.ErrorIs(t, err, ErrNotReady)
 	}
 	requireNotReady()
+
 	r.Step(appendSuccess("n2", 4, 2)) // an earlier leader may have committed this one
 	r.Ready()
 	requireNotReady()
@@ -275,7 +281,8 @@ func TestReadIndex_NeedsLaterRound(t *testing.T) {
 	r.Step(roundReply("n3", 1, before))
 	require.Less(t, r.AckedRound(), round)
 
-	require.Equal(t, map[string]uint64{"n2": round, "n3": round}, roundsOf(ready(r).Appends), "without waiting for a heartbeat")
+	require.Equal(t, map[string]uint64{"n2": round, "n3": round},
+		roundsOf(ready(r).Appends), "without waiting for a heartbeat")
 	require.Less(t, r.AckedRound(), round)
 	later := roundsOf(sendHeartbeat(r))["n2"] // the first one got lost
 	r.Step(roundReply("n2", 1, later))

@@ -50,7 +50,9 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 	requireReady(t, r, Ready{
 		HardState: &HardState{Term: 1},
 		Entries:   entries(1, 1, 1),
-		Messages:  []Message{{From: "n2", To: "n1", Term: 1, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}},
+		Messages: []Message{
+			{From: "n2", To: "n1", Term: 1, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}},
+		},
 		Committed: entries(1, 1),
 	})
 }
@@ -69,6 +71,7 @@ func TestReady_LeaderCountsOwnCopyOnceSaved(t *testing.T) {
 	rd := ready(r)
 	require.Empty(t, rd.Committed)
 	require.NotEmpty(t, rd.Appends)
+
 	for _, m := range rd.Appends { // sent before the entry is saved
 		require.EqualValues(t, 1, m.AppendEntries.LeaderCommit)
 	}
@@ -88,9 +91,15 @@ func TestReady_BatchesAllCallsBeforeIt(t *testing.T) {
 	f.Step(appendTo("n2", 1, appendEntries(1, 1, all[:1], 1)))
 	f.Step(appendTo("n2", 1, appendEntries(2, 1, all[1:], 2)))
 	reply := func(index Index) Message {
-		return Message{From: "n2", To: "n1", Term: 1, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: index}}
+		return Message{
+			From:               "n2",
+			To:                 "n1",
+			Term:               1,
+			AppendEntriesReply: &AppendEntriesReply{Success: true, Index: index},
+		}
 	}
-	requireReady(t, f, Ready{Entries: all, Messages: []Message{reply(2), reply(4)}, Committed: []Entry{noop(1, 1), all[0]}})
+	requireReady(t, f,
+		Ready{Entries: all, Messages: []Message{reply(2), reply(4)}, Committed: []Entry{noop(1, 1), all[0]}})
 }
 
 func TestReady_CommitsInOrderInLimitedBatches(t *testing.T) {
@@ -109,6 +118,7 @@ func TestReady_CommitsInOrderInLimitedBatches(t *testing.T) {
 		Ready{Committed: log[4:5]})
 	r.Step(commit)
 	requireReady(t, r, Ready{Messages: []Message{reply}})
+
 	commit.AppendEntries.LeaderCommit = 6
 	r.Step(commit)
 	r.Step(commit)
@@ -135,6 +145,7 @@ func TestExplain_TurnsReasonsOnAndOff(t *testing.T) {
 		"2. (§5.3) no entry 3000@900; the logs can match up to 1@900",
 	}, ready(r).Because)
 	require.Empty(t, ready(r).Because, "each reason comes once")
+
 	r.Step(Message{})
 	rd, ok := r.Ready()
 	require.False(t, ok, "a reason alone is no Ready")
@@ -147,6 +158,7 @@ func TestExplain_TurnsReasonsOnAndOff(t *testing.T) {
 		r.Step(rejected)
 	})
 	require.Empty(t, ready(r).Because)
+
 	// One for the reply and one for each boxed number above 255, but none for text.
 	require.LessOrEqual(t, allocations, 1.0+3)
 }

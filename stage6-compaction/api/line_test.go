@@ -91,6 +91,7 @@ func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {
 	defer in.Close()
 	l := NewLineReader(in)
 	require.False(t, l.Ready())
+
 	write := func(s string) {
 		go out.Write([]byte(s))
 	}
@@ -103,6 +104,7 @@ func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "ab", string(line))
 	require.True(t, l.Ready())
+
 	line, err = l.Next()
 	require.NoError(t, err)
 	require.Equal(t, "c", string(line))

@@ -37,7 +37,15 @@ func (p *replica) register() uint64 {
 
 // append adds one byte to a value, so that its length shows how many appends were applied. Session 0 means none.
 func (p *replica) append(session, seq, done uint64) api.Response {
-	return p.apply(api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a"), Session: session, Seq: seq, Done: done})
+	return p.apply(api.Request{
+		ID:      1,
+		Op:      api.Append,
+		Key:     "x",
+		Value:   new("a"),
+		Session: session,
+		Seq:     seq,
+		Done:    done,
+	})
 }
 
 // appends returns how many appends were applied.
@@ -74,7 +82,8 @@ func TestApply_WithoutSessionRepeatsWrite(t *testing.T) {
 
 func TestRegister_OpensSession(t *testing.T) {
 	p := newReplica()
-	require.Equal(t, api.Response{ID: 1, OK: true, Session: 9, Index: 1}, p.apply(api.Request{ID: 1, Op: api.Register, Session: 9}))
+	require.Equal(t, api.Response{ID: 1, OK: true, Session: 9, Index: 1},
+		p.apply(api.Request{ID: 1, Op: api.Register, Session: 9}))
 	require.Equal(t, 1, *p.append(9, 1, 1).Length)
 }
 
@@ -86,7 +95,8 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 		want  api.Response
 	}{
 		{"put", api.Request{Op: api.Put, Value: new("new")}, api.Response{}},
-		{"cas that swaps", api.Request{Op: api.CAS, Expect: new("old"), Value: new("new")}, api.Response{Swapped: new(true)}},
+		{"cas that swaps", api.Request{Op: api.CAS, Expect: new("old"), Value: new("new")},
+			api.Response{Swapped: new(true)}},
 		{"cas with other value", api.Request{Op: api.CAS, Expect: new("other"), Value: new("new")},
 			api.Response{Swapped: new(false), Found: new(true), Value: new("old")}},
 		{"cas that expects no value", api.Request{Op: api.CAS, Value: new("new")},
@@ -94,11 +104,16 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 		{"delete", api.Request{Op: api.Delete}, api.Response{Found: new(true)}},
 		{"append", api.Request{Op: api.Append, Value: new("er")}, api.Response{Length: new(5)}},
 		{"append beyond limit", api.Request{Op: api.Append, Value: &full},
-			api.Response{Error: api.Errorf(api.TooLarge, "the value would have 131075 bytes; at most 131072 are allowed")}},
+			api.Response{
+				Error: api.Errorf(api.TooLarge, "the value would have 131075 bytes; at most 131072 are allowed"),
+			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := newReplica()
-			c.write.Key, c.write.Session, c.write.Seq, c.write.Done = "x", p.register(), 1, 1
+			c.write.Key = "x"
+			c.write.Session = p.register()
+			c.write.Seq = 1
+			c.write.Done = 1
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("old")})
 			c.write.ID = 8
 			first := p.apply(c.write)
@@ -206,7 +221,8 @@ func TestSession_LargeNumbersDontOverflow(t *testing.T) {
 
 func TestDecode_RejectsIncompleteSession(t *testing.T) {
 	for _, fields := range []string{`"session":1`, `"seq":1`, `"done":1`, `"session":1,"seq":0`, `"session":0,"seq":1`,
-		`"session":0,"seq":0,"done":1`, `"session":1,"seq":1,"done":2`, `"session":1,"seq":1,"done":18446744073709551615`} {
+		`"session":0,"seq":0,"done":1`, `"session":1,"seq":1,"done":2`,
+		`"session":1,"seq":1,"done":18446744073709551615`} {
 		_, err := api.DecodeRequest([]byte(`{"id":1,"op":"delete","key":"x",` + fields + `}`))
 		require.NotNil(t, err, fields)
 		require.Equal(t, api.BadRequest, err.Code, fields)
@@ -259,6 +275,7 @@ func TestExpire_LimitsBytes(t *testing.T) {
 		all = append(all, id)
 	}
 	require.Empty(t, failCAS(all[0], 1), "a retry")
+
 	last := p.register()
 	for seq := range uint64(left) {
 		require.Empty(t, failCAS(last, 1+seq))
@@ -297,7 +314,14 @@ func TestReplicas_ExpireSameSessions(t *testing.T) {
 	for range 30_000 {
 		w := api.Request{ID: 1, Op: api.Register, Session: 1 + r.Uint64N(1<<53)}
 		if n := len(sessions); n > 0 && r.IntN(3) > 0 {
-			w = api.Request{ID: 1, Op: api.Append, Key: fmt.Sprint(r.IntN(10)), Value: new("a"), Session: sessions[r.IntN(n)], Seq: uint64(1 + r.IntN(4))}
+			w = api.Request{
+				ID:      1,
+				Op:      api.Append,
+				Key:     fmt.Sprint(r.IntN(10)),
+				Value:   new("a"),
+				Session: sessions[r.IntN(n)],
+				Seq:     uint64(1 + r.IntN(4)),
+			}
 			w.Done = uint64(r.IntN(int(w.Seq) + 1))
 			if r.IntN(100) == 0 {
 				w.Op = api.Put
@@ -340,7 +364,8 @@ func TestReplicas_AgreeWhateverTheTime(t *testing.T) {
 		require.Equal(t, 2, *next.Length)
 
 		require.Equal(t, s, b.register())
-		require.Equal(t, []api.Response{first, retry, next}, []api.Response{b.append(s, 1, 1), b.append(s, 1, 1), b.append(s, 2, 2)})
+		require.Equal(t, []api.Response{first, retry, next},
+			[]api.Response{b.append(s, 1, 1), b.append(s, 1, 1), b.append(s, 2, 2)})
 	})
 }
 
@@ -361,6 +386,7 @@ func TestSessions_AbandonedOnesTakeBoundedMemory(t *testing.T) {
 	first := abandon()
 	once := heap() - before
 	require.Less(t, once, uint64(4<<20))
+
 	abandon()
 	require.Less(t, heap()-before, once+once/10)
 	require.Len(t, p.sessions.byID, maxSessions)
@@ -395,6 +421,7 @@ func TestDo_IndexIsNeverOlderThanValue(t *testing.T) {
 		runtime.Gosched()
 	}
 	require.EqualValues(t, 2, p.Store.index.Load())
+
 	p.mu.RUnlock()
 	<-written
 

@@ -79,7 +79,8 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 	require.NoError(t, q.Restore(1, snapshot.Encode()))
 	require.Equal(t, want, content(q.Store))
 	require.True(t, reflect.DeepEqual(sessions, q.listSessions()))
-	require.Equal(t, map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"}, content(p.Store))
+	require.Equal(t, map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"},
+		content(p.Store))
 }
 
 // Run it with -race.
@@ -134,7 +135,8 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 				require.Equal(t, exists, *p.delete(key).Found)
 				delete(model, key)
 			case 4:
-				require.Equal(t, len(old)+len(value), *p.apply(api.Request{ID: 1, Op: api.Append, Key: key, Value: &value}).Length)
+				require.Equal(t, len(old)+len(value),
+					*p.apply(api.Request{ID: 1, Op: api.Append, Key: key, Value: &value}).Length)
 				model[key] = old + value
 			case 5:
 				var expect *string
@@ -157,6 +159,7 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 				q := New()
 				require.NoError(t, q.Restore(p.index, snapshot.Encode()))
 				require.Equal(t, snapshotModel, content(q))
+
 				snapshot = p.Freeze()
 				snapshotModel = maps.Clone(model)
 			}
@@ -171,7 +174,9 @@ func TestEncode_SameLogGivesSameBytes(t *testing.T) {
 	for n := range 2000 {
 		w := api.Request{ID: 1, Op: api.Register, Session: uint64(n + 1)}
 		if n > 10 {
-			w = api.Request{ID: 1, Op: []string{api.Put, api.Append, api.CAS, api.Delete}[r.IntN(4)], Key: fmt.Sprint(r.IntN(50)), Value: new("v"),
+			w = api.Request{
+				ID: 1, Op: []string{api.Put, api.Append, api.CAS, api.Delete}[r.IntN(4)],
+				Key: fmt.Sprint(r.IntN(50)), Value: new("v"),
 				Session: 1 + r.Uint64N(10), Seq: 1 + r.Uint64N(100)}
 			w.Done = r.Uint64N(w.Seq + 1)
 		}
@@ -206,12 +211,16 @@ func TestRetry_GetsFirstResponseAfterRestore(t *testing.T) {
 	var first []api.Response
 	for i := range writes {
 		w := &writes[i]
-		w.ID, w.Session, w.Seq, w.Done = 1, s, 3+uint64(i), 3
+		w.ID = 1
+		w.Session = s
+		w.Seq = 3 + uint64(i)
+		w.Done = 3
 		first = append(first, p.apply(*w))
 	}
 	q := restore(t, p)
 	before := content(q.Store)
 	require.Equal(t, api.SessionExpired, code(q.append(s, 2, 0)), "below done")
+
 	for i, w := range writes {
 		resp := q.apply(w)
 		resp.Index = first[i].Index
@@ -264,7 +273,18 @@ func TestRestore_InvalidDataChangesNothing(t *testing.T) {
 	before := content(p.Store)
 	sessions := p.listSessions()
 	valid := string(p.Freeze().Encode())
-	for _, data := range []string{"x", "{", "[]\n", `"x"`, `{"key":1}`, `{"session":-1}`, `{"session":1,"answers":{"a":{}}}`, valid + "x", valid[:len(valid)-3]} {
+	invalid := []string{
+		"x",
+		"{",
+		"[]\n",
+		`"x"`,
+		`{"key":1}`,
+		`{"session":-1}`,
+		`{"session":1,"answers":{"a":{}}}`,
+		valid + "x",
+		valid[:len(valid)-3],
+	}
+	for _, data := range invalid {
 		require.ErrorContains(t, p.Restore(7, []byte(data)), "decode snapshot at ", data)
 	}
 	require.Equal(t, before, content(p.Store))

@@ -16,7 +16,8 @@ var algorithm = core.Algorithm{
 		for _, record := range disk {
 			all.add(record.(saved))
 		}
-		return &adapter{New(Options{
+
+		options := Options{
 			ID:             o.ID,
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
@@ -26,12 +27,14 @@ var algorithm = core.Algorithm{
 			ElectionTicks:  o.ElectionTicks,
 			Random:         o.Random,
 			Explain:        o.Explain,
-		}, all.HardState, all.snapshot(), all.Entries), o.KeepBytes}
+		}
+		return &adapter{raft: New(options, all.HardState, all.snapshot(), all.Entries), keep: o.KeepBytes}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
-			record.Entries = append(record.Entries, Entry{Index(e.Index), Term(e.Term), e.Command})
+			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
@@ -42,7 +45,7 @@ var algorithm = core.Algorithm{
 	},
 	Elects: true,
 	Snapshot: func(s core.Snapshot) any {
-		return saved{Snapshot: &Snapshot{Index(s.Index), Term(s.Term), s.Data}}
+		return saved{Snapshot: new(raftSnapshot(s))}
 	},
 }
 
@@ -97,6 +100,7 @@ func (s saved) String() string {
 		parts = append(parts, fmt.Sprintf("the log after %v", s.Entries[0]))
 		s.Entries = s.Entries[1:]
 	}
+
 	for _, e := range s.Entries {
 		what := "no-op"
 		if len(e.Command) > 0 {
@@ -130,7 +134,7 @@ func (a *adapter) Applied() (index, term uint64) {
 }
 
 func (a *adapter) Compact(s core.Snapshot) *core.Save {
-	if !a.raft.Compact(Snapshot{Index(s.Index), Term(s.Term), s.Data}, a.keep) {
+	if !a.raft.Compact(raftSnapshot(s), a.keep) {
 		return nil
 	}
 	log := a.raft.Log()
@@ -150,6 +154,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,
 	}
+
 	if rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries) > 0 {
 		record := saved{Snapshot: rd.Snapshot, Entries: rd.Entries, Whole: rd.Snapshot != nil}
 		if rd.HardState != nil {
@@ -157,7 +162,11 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		}
 		s.Save = &core.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
 		if rd.Snapshot != nil {
-			s.Save.Snapshot = &core.Snapshot{Index: uint64(rd.Snapshot.LastIncludedIndex), Term: uint64(rd.Snapshot.LastIncludedTerm), Data: rd.Snapshot.Data}
+			s.Save.Snapshot = &core.Snapshot{
+				Index: uint64(rd.Snapshot.LastIncludedIndex),
+				Term:  uint64(rd.Snapshot.LastIncludedTerm),
+				Data:  rd.Snapshot.Data,
+			}
 		}
 	}
 	return s, ok
@@ -183,6 +192,14 @@ func simEntries(entries []Entry) []core.Entry {
 		all[i] = core.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
 	}
 	return all
+}
+
+func raftSnapshot(s core.Snapshot) Snapshot {
+	return Snapshot{
+		LastIncludedIndex: Index(s.Index),
+		LastIncludedTerm:  Term(s.Term),
+		Data:              s.Data,
+	}
 }
 
 func simMessages(messages []Message) []core.Message {

@@ -20,7 +20,8 @@ func nodeIDs(n int) (ids []string) {
 
 // options returns the options of one of n nodes. No test reaches a limit without lowering it first.
 func options(id string, n int) Options {
-	return Options{ID: id, Nodes: nodeIDs(n), HeartbeatTicks: 5, MaxBatch: 1 << 20, MaxInflight: 16, MaxUncommitted: 1 << 20,
+	return Options{
+		ID: id, Nodes: nodeIDs(n), HeartbeatTicks: 5, MaxBatch: 1 << 20, MaxInflight: 16, MaxUncommitted: 1 << 20,
 		ElectionTicks: 30, Random: func(int) int { return 0 }}
 }
 
@@ -162,8 +163,12 @@ func requireReady(t *testing.T, r *Raft, wants ...Ready) {
 // Rounds don't count, because they have their own tests.
 func requireSame(t *testing.T, want, got any, args ...any) {
 	t.Helper()
-	rounds := cmp.Options{cmpopts.IgnoreFields(AppendEntries{}, "Round"), cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
-		cmpopts.IgnoreFields(InstallSnapshot{}, "Round"), cmpopts.IgnoreFields(InstallSnapshotReply{}, "Round")}
+	rounds := cmp.Options{
+		cmpopts.IgnoreFields(AppendEntries{}, "Round"),
+		cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
+		cmpopts.IgnoreFields(InstallSnapshot{}, "Round"),
+		cmpopts.IgnoreFields(InstallSnapshotReply{}, "Round"),
+	}
 	byReceiver := cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To })
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty(), byReceiver, rounds); diff != "" {
 		require.Fail(t, "wanted -, got +\n"+diff, args...)

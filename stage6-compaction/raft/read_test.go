@@ -56,15 +56,18 @@ func TestRound_SameForAllFollowers(t *testing.T) {
 }
 
 func TestRound_SurvivesJSON(t *testing.T) {
-	for _, m := range []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}), roundReply("n2", 1, math.MaxUint64),
-		installTo("n2", 1, InstallSnapshot{Round: math.MaxUint64}), installReply("n2", 1, InstallSnapshotReply{Round: math.MaxUint64})} {
+	for _, m := range []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}),
+		roundReply("n2", 1, math.MaxUint64),
+		installTo("n2", 1, InstallSnapshot{Round: math.MaxUint64}),
+		installReply("n2", 1, InstallSnapshotReply{Round: math.MaxUint64})} {
 		line, err := json.Marshal(m)
 		require.NoError(t, err)
 		require.Contains(t, string(line), `"round":18446744073709551615`)
 		var got Message
 		require.NoError(t, json.Unmarshal(line, &got))
 		require.Equal(t, m, got)
-		require.Equal(t, m.AppendEntries != nil || m.InstallSnapshot != nil, m.Round() == math.MaxUint64, "replies start no round")
+		require.Equal(t, m.AppendEntries != nil || m.InstallSnapshot != nil,
+			m.Round() == math.MaxUint64, "replies start no round")
 	}
 }
 
@@ -131,7 +134,8 @@ func TestAckedRound_NeverDecreases(t *testing.T) {
 		{roundReply("n2", 1, 2), 4},
 		{roundReply("n3", 1, 6), 6},
 		{roundReply("n2", 1, 5), 6},
-		{appendReply("n2", 1, AppendEntriesReply{Index: 1, Round: last}), last}, // a rejection acknowledges its round too
+		// a rejection acknowledges its round too
+		{appendReply("n2", 1, AppendEntriesReply{Index: 1, Round: last}), last},
 	} {
 		r.Step(tt.reply)
 		require.Equal(t, tt.want, r.AckedRound())
@@ -212,7 +216,9 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 					}
 				}
 			}
-			newest := newConfig(nodeIDs(size)).quorumIndex(func(id string) Index { return Index(nodes[id].currentTerm) })
+			newest := newConfig(nodeIDs(size)).quorumIndex(func(id string) Index {
+				return Index(nodes[id].currentTerm)
+			})
 			if _, ok := majorityAt[Term(newest)]; !ok {
 				majorityAt[Term(newest)] = now
 			}
@@ -220,7 +226,8 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 				at := sentAt[[2]uint64{uint64(node.currentTerm), round}]
 				for _, term := range slices.Sorted(maps.Keys(majorityAt)) {
 					if term > node.currentTerm {
-						require.Less(t, at, majorityAt[term], "seed %d: round %d of term %d", seed, round, node.currentTerm)
+						require.Less(t, at, majorityAt[term], "seed %d: round %d of term %d",
+							seed, round, node.currentTerm)
 						checked++
 					}
 				}
@@ -256,6 +263,7 @@ func TestReadIndex_NeedsCommitInTerm(t *testing.T) {
 		require.ErrorIs(t, err, ErrNotReady)
 	}
 	requireNotReady()
+
 	r.Step(appendSuccess("n2", 4, 2)) // an earlier leader may have committed this one
 	r.Ready()
 	requireNotReady()
@@ -277,7 +285,8 @@ func TestReadIndex_NeedsLaterRound(t *testing.T) {
 	r.Step(roundReply("n3", 1, before))
 	require.Less(t, r.AckedRound(), round)
 
-	require.Equal(t, map[string]uint64{"n2": round, "n3": round}, roundsOf(ready(r).Appends), "without waiting for a heartbeat")
+	require.Equal(t, map[string]uint64{"n2": round, "n3": round},
+		roundsOf(ready(r).Appends), "without waiting for a heartbeat")
 	require.Less(t, r.AckedRound(), round)
 	later := roundsOf(sendHeartbeat(r))["n2"] // the first one got lost
 	r.Step(roundReply("n2", 1, later))

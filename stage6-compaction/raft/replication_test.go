@@ -25,33 +25,47 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		commit Index
 	}{
 		{"1 older term", []Term{1, 1}, 3, appendEntries(2, 1, entries(3, 3), 2), reject(0, 0, 0), []Term{1, 1}, 0, 1},
-		{"1 heartbeat of older term", []Term{1, 1}, 3, appendEntries(2, 1, nil, 2), reject(0, 0, 0), []Term{1, 1}, 0, 1},
+		{"1 heartbeat of older term", []Term{1, 1}, 3, appendEntries(2, 1, nil, 2),
+			reject(0, 0, 0), []Term{1, 1}, 0, 1},
 
 		{"2 gap", []Term{1, 1}, 4, appendEntries(5, 1, entries(6, 4), 6), reject(5, 2, 1), []Term{1, 1}, 0, 1},
 		{"2 heartbeat after gap", []Term{1, 1}, 4, appendEntries(3, 1, nil, 3), reject(3, 2, 1), []Term{1, 1}, 0, 1},
-		{"2 other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4), reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 heartbeat after other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3), reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 hint skips newer terms", []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4), reject(4, 2, 1), []Term{1, 1, 3, 3}, 0, 1},
+		{"2 other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4),
+			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
+		{"2 heartbeat after other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3),
+			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
+		{"2 hint skips newer terms", []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4),
+			reject(4, 2, 1), []Term{1, 1, 3, 3}, 0, 1},
 
-		{"3 conflict deletes the rest", []Term{1, 2, 2, 2, 2}, 4, appendEntries(1, 1, entries(2, 3), 1), ok(2), []Term{1, 3}, 2, 1},
+		{"3 conflict deletes the rest", []Term{1, 2, 2, 2, 2}, 4,
+			appendEntries(1, 1, entries(2, 3), 1), ok(2), []Term{1, 3}, 2, 1},
 		{"3 entries before conflict stay", []Term{1, 2, 2, 3, 3},
 			4, appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1), ok(6), []Term{1, 2, 2, 4, 4, 4}, 4, 1},
-		{"3 older entry replaces newer", []Term{1, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2}, 2, 1},
+		{"3 older entry replaces newer", []Term{1, 3, 3}, 4,
+			appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2}, 2, 1},
 
 		{"4 new entries", []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1), ok(3), []Term{1, 4, 4}, 2, 1},
-		{"4 no new entries", []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1), ok(3), []Term{1, 2, 2}, 0, 1},
-		{"4 some new entries", []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1), ok(4), []Term{1, 2, 2, 4}, 4, 1},
-		{"4 entries beyond message stay", []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2, 2, 4}, 0, 1},
-		{"4 entries beyond heartbeat stay", []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1), ok(1), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 no new entries", []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
+			ok(3), []Term{1, 2, 2}, 0, 1},
+		{"4 some new entries", []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
+			ok(4), []Term{1, 2, 2, 4}, 4, 1},
+		{"4 entries beyond message stay", []Term{1, 2, 2, 4}, 4,
+			appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 entries beyond heartbeat stay", []Term{1, 2, 2, 4}, 4,
+			appendEntries(1, 1, nil, 1), ok(1), []Term{1, 2, 2, 4}, 0, 1},
 
 		{"5 commit", []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4, 4), 3), ok(4), []Term{1, 2, 4, 4}, 3, 3},
 		{"5 commit by heartbeat", []Term{1, 2, 4}, 4, appendEntries(3, 4, nil, 3), ok(3), []Term{1, 2, 4}, 0, 3},
-		{"5 no commit beyond log", []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4), 9), ok(3), []Term{1, 2, 4}, 3, 3},
-		{"5 no commit beyond heartbeat", []Term{1, 2, 3, 3}, 4, appendEntries(2, 2, nil, 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
-		{"5 no commit beyond message", []Term{1, 2, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
+		{"5 no commit beyond log", []Term{1, 2}, 4,
+			appendEntries(2, 2, entries(3, 4), 9), ok(3), []Term{1, 2, 4}, 3, 3},
+		{"5 no commit beyond heartbeat", []Term{1, 2, 3, 3}, 4,
+			appendEntries(2, 2, nil, 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
+		{"5 no commit beyond message", []Term{1, 2, 3, 3}, 4,
+			appendEntries(1, 1, entries(2, 2), 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
 		{"5 commit index never decreases", []Term{1, 2}, 4, appendEntries(2, 2, nil, 0), ok(2), []Term{1, 2}, 0, 1},
 
-		{"conflict with committed entry", []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2), nil, []Term{1, 2}, 0, 1},
+		{"conflict with committed entry", []Term{1, 2}, 4,
+			appendEntries(0, 0, entries(1, 3, 4), 2), nil, []Term{1, 2}, 0, 1},
 		{"empty log", nil, 7, appendEntries(3, 1, entries(4, 7), 0), reject(3, 0, 0), nil, 0, 0},
 		{"first entries", nil, 7, appendEntries(0, 0, entries(1, 1, 7), 1), ok(2), []Term{1, 7}, 1, 1},
 	} {
@@ -226,6 +240,7 @@ func TestPipeline_StopsAtMaxInflight(t *testing.T) {
 	requireSame(t, sent(4, 3, 3), ready(r).Appends)
 	requireSame(t, sent(7, 1, 3), next())
 	require.Empty(t, next())
+
 	r.Step(appendSuccess("n2", 1, 3))
 	require.Empty(t, ready(r).Appends, "a duplicate acknowledges nothing more")
 
@@ -242,14 +257,17 @@ func TestProbe_OneMessageAtATime(t *testing.T) {
 	r.Step(appendReply("n2", 3, AppendEntriesReply{Index: 1}))
 	log := []Entry{entry(1, 1, "1@1"), noop(2, 3), entry(3, 3, "0"), entry(4, 3, "1"), entry(5, 3, "2")}
 	requireSame(t, []Message{appendTo("n2", 3, appendEntries(0, 0, log, 0))}, ready(r).Appends)
+
 	propose(t, r, "3")
 	require.Empty(t, ready(r).Appends)
 	r.Step(appendSuccess("n2", 3, 5)) // the logs match
 	requireSame(t, []Message{appendTo("n2", 3, appendEntries(5, 3, []Entry{entry(6, 3, "3")}, 5))}, ready(r).Appends)
+
 	propose(t, r, "4")
 	requireSame(t, []Message{appendTo("n2", 3, appendEntries(6, 3, []Entry{entry(7, 3, "4")}, 5))}, ready(r).Appends)
 
-	r.Step(appendReply("n2", 3, AppendEntriesReply{Index: 6, HintIndex: 5, HintTerm: 3})) // the first of the two got lost
+	// the first of the two got lost
+	r.Step(appendReply("n2", 3, AppendEntriesReply{Index: 6, HintIndex: 5, HintTerm: 3}))
 	lost := []Entry{entry(6, 3, "3"), entry(7, 3, "4")}
 	requireSame(t, []Message{appendTo("n2", 3, appendEntries(5, 3, lost, 5))}, ready(r).Appends)
 	propose(t, r, "5")
@@ -302,7 +320,8 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		{"rejection before match", []Message{reject(1, 0)}, 1, 4},
 		{"rejection after newer success", []Message{ack(2), reject(2, 1)}, 2, 4},
 		{"rejection of unsent entry", []Message{reject(4, 1)}, 1, 4},
-		{"rejection of older term", []Message{appendReply("n2", 0, AppendEntriesReply{Index: 2, HintIndex: 1, HintTerm: 1})}, 1, 4},
+		{"rejection of older term",
+			[]Message{appendReply("n2", 0, AppendEntriesReply{Index: 2, HintIndex: 1, HintTerm: 1})}, 1, 4},
 		{"duplicate rejection", []Message{reject(3, 1), reject(3, 1)}, 1, 2},
 		{"rejection before older success", []Message{reject(3, 1), ack(2)}, 2, 3},
 	} {
@@ -341,7 +360,8 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 		log := entries(1, tt.log...)
 		r := newLeader(options("n1", 3), log...)
 		last := lastEntry(log)
-		r.Step(appendReply("n2", r.currentTerm, AppendEntriesReply{Index: last.Index, HintIndex: tt.hint, HintTerm: tt.term}))
+		r.Step(appendReply("n2", r.currentTerm,
+			AppendEntriesReply{Index: last.Index, HintIndex: tt.hint, HintTerm: tt.term}))
 		log = append(log, noop(last.Index+1, r.currentTerm))
 		want := appendEntries(tt.next-1, lastEntry(log[:tt.next-1]).Term, log[tt.next-1:], 0)
 		requireReady(t, r, Ready{Appends: []Message{appendTo("n2", r.currentTerm, want)}})

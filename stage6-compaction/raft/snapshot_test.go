@@ -120,7 +120,8 @@ func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 		{"4 first chunk", []Term{1}, 1, 4, part(0, 4), partial(5, 4), 0, []Term{1}, 1},
 		{"4 heartbeat", []Term{1}, 1, 4, part(0, 0), partial(5, 0), 0, []Term{1}, 1},
 
-		{"6 entries after snapshot stay", []Term{1, 1, 2, 2, 3}, 1, 4, whole(3, 2), hasAll(3), 0, []Term{1, 1, 2, 2, 3}, 3},
+		{"6 entries after snapshot stay", []Term{1, 1, 2, 2, 3}, 1, 4,
+			whole(3, 2), hasAll(3), 0, []Term{1, 1, 2, 2, 3}, 3},
 		{"6 log ends with snapshot", []Term{1, 1, 2}, 1, 4, whole(3, 2), hasAll(3), 0, []Term{1, 1, 2}, 3},
 		{"6 without data", []Term{1, 1, 2}, 1, 4, chunk(snapshotAt(3, 2), 0, 0), hasAll(3), 0, []Term{1, 1, 2}, 3},
 
@@ -134,7 +135,8 @@ func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 		{"at commit index", []Term{1, 1, 2, 2}, 4, 4, whole(4, 2), hasAll(4), 0, []Term{1, 1, 2, 2}, 4},
 		{"conflict with committed entry", []Term{1, 1, 2, 2}, 4, 4, whole(2, 2), nil, 0, []Term{1, 1, 2, 2}, 4},
 		{"empty", []Term{1, 1}, 1, 4, InstallSnapshot{Done: true}, hasAll(0), 0, []Term{1, 1}, 1},
-		{"index 0 with a term", []Term{1, 1}, 1, 4, InstallSnapshot{LastIncludedTerm: 3, Done: true}, nil, 0, []Term{1, 1}, 1},
+		{"index 0 with a term", []Term{1, 1}, 1, 4,
+			InstallSnapshot{LastIncludedTerm: 3, Done: true}, nil, 0, []Term{1, 1}, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			log := entries(1, tt.log...)
@@ -176,15 +178,20 @@ func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
 		want    *Snapshot
 	}{
 		{"in order", []InstallSnapshot{newer(0, 4), newer(4, 8), newer(8, 10)}, []int{4, 8, 10}, &s},
-		{"duplicates", []InstallSnapshot{newer(0, 4), newer(0, 4), newer(4, 8), newer(4, 8), newer(8, 10)}, []int{4, 4, 8, 8, 10}, &s},
-		{"last one early", []InstallSnapshot{newer(0, 4), newer(8, 10), newer(4, 8), newer(8, 10)}, []int{4, 4, 8, 10}, &s},
+		{"duplicates", []InstallSnapshot{newer(0, 4), newer(0, 4), newer(4, 8), newer(4, 8), newer(8, 10)},
+			[]int{4, 4, 8, 8, 10}, &s},
+		{"last one early", []InstallSnapshot{newer(0, 4), newer(8, 10), newer(4, 8), newer(8, 10)},
+			[]int{4, 4, 8, 10}, &s},
 		{"reverse", []InstallSnapshot{newer(8, 10), newer(4, 8), newer(0, 4)}, []int{0, 0, 4}, nil},
 		{"one lost", []InstallSnapshot{newer(0, 4), newer(8, 10)}, []int{4, 4}, nil},
-		{"first one again", []InstallSnapshot{newer(0, 4), newer(4, 8), newer(0, 4), newer(8, 10)}, []int{4, 8, 8, 10}, &s},
+		{"first one again", []InstallSnapshot{newer(0, 4), newer(4, 8), newer(0, 4), newer(8, 10)},
+			[]int{4, 8, 8, 10}, &s},
 		{"overlap", []InstallSnapshot{newer(0, 4), newer(2, 10), newer(4, 10)}, []int{4, 4, 10}, &s},
 		{"heartbeat between", []InstallSnapshot{newer(0, 4), newer(4, 4), newer(4, 10)}, []int{4, 4, 10}, &s},
-		{"older snapshot first", []InstallSnapshot{older(0, 4), newer(4, 8), newer(0, 4), newer(4, 10)}, []int{4, 0, 4, 10}, &s},
-		{"older snapshot late", []InstallSnapshot{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)}, []int{4, 4, optional, 10}, &s},
+		{"older snapshot first", []InstallSnapshot{older(0, 4), newer(4, 8), newer(0, 4), newer(4, 10)},
+			[]int{4, 0, 4, 10}, &s},
+		{"older snapshot late", []InstallSnapshot{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)},
+			[]int{4, 4, optional, 10}, &s},
 		{"older snapshot installed first", []InstallSnapshot{older(0, 10), newer(0, 10)}, []int{10, 10}, &s},
 		{"last one again", []InstallSnapshot{newer(0, 10), newer(8, 10)}, []int{10, 0}, &s},
 	} {
@@ -247,21 +254,27 @@ func TestInstallSnapshot_EntriesFollow(t *testing.T) {
 		Messages: []Message{{From: "n2", To: "n1", Term: 4,
 			InstallSnapshotReply: &InstallSnapshotReply{LastIncludedIndex: 5, Offset: 10, Done: true}}},
 	})
-	requireSame(t, Status{ID: "n2", Term: 4, Leader: "n1", LastIndex: 5, LastTerm: 2, CommitIndex: 5, CommitTerm: 2, AppliedIndex: 5,
+	requireSame(t, Status{
+		ID: "n2", Term: 4, Leader: "n1", LastIndex: 5, LastTerm: 2, CommitIndex: 5, CommitTerm: 2, AppliedIndex: 5,
 		SnapshotIndex: 5}, r.Status())
 
 	reply := func(index Index) []Message {
-		return []Message{{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: index}}}
+		return []Message{
+			{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: index}},
+		}
 	}
 	r.Step(appendTo("n2", 4, appendEntries(5, 2, entries(6, 2, 4), 6)))
 	requireReady(t, r, Ready{Entries: entries(6, 2, 4), Messages: reply(7), Committed: entries(6, 2)})
-	r.Step(appendTo("n2", 4, appendEntries(3, 1, entries(4, 2, 2, 2, 4, 4), 6))) // the snapshot has replaced the first two
+
+	// the snapshot has replaced the first two
+	r.Step(appendTo("n2", 4, appendEntries(3, 1, entries(4, 2, 2, 2, 4, 4), 6)))
 	requireReady(t, r, Ready{Entries: entries(8, 4), Messages: reply(8)})
 
 	for _, a := range []AppendEntries{appendEntries(5, 3, nil, 9), appendEntries(9, 2, nil, 9)} { // other term, gap
 		r := restore(options("n2", 3), HardState{Term: 4}, s, nil)
 		r.Step(appendTo("n2", 4, a))
-		requireSame(t, &AppendEntriesReply{Index: a.PrevLogIndex, HintIndex: 5, HintTerm: 2}, ready(r).Messages[0].AppendEntriesReply)
+		requireSame(t, &AppendEntriesReply{Index: a.PrevLogIndex, HintIndex: 5, HintTerm: 2},
+			ready(r).Messages[0].AppendEntriesReply)
 		require.EqualValues(t, 5, r.Status().CommitIndex)
 	}
 }
@@ -319,6 +332,7 @@ func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
 			r.Step(installTo("n2", 3, s)) // from a deposed leader
 			tick(r, 1)
 			require.True(t, wantsVotes(r))
+
 			r.Step(installTo("n2", 5, s)) // from a new leader
 			require.Equal(t, Follower, r.Status().Role)
 		})
@@ -332,7 +346,13 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 		"from itself":            {From: "n2", To: "n2", Term: 4, InstallSnapshot: &s},
 		"from a non-member":      {From: "n4", To: "n2", Term: 4, InstallSnapshot: &s},
 		"two requests":           {From: "n1", To: "n2", Term: 4, AppendEntries: &AppendEntries{}, InstallSnapshot: &s},
-		"request and reply":      {From: "n1", To: "n2", Term: 4, InstallSnapshotReply: &InstallSnapshotReply{}, InstallSnapshot: &s},
+		"request and reply": {
+			From:                 "n1",
+			To:                   "n2",
+			Term:                 4,
+			InstallSnapshotReply: &InstallSnapshotReply{},
+			InstallSnapshot:      &s,
+		},
 	} {
 		r := newFollower(4)
 		r.Step(m)
@@ -341,7 +361,12 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 	}
 	r := newLeaderWithSnapshot(options("n1", 3))
 	r.Ready()
-	r.Step(Message{From: "n2", To: "n1", Term: 4, InstallSnapshot: &InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 4, Done: true}})
+	r.Step(Message{
+		From:            "n2",
+		To:              "n1",
+		Term:            4,
+		InstallSnapshot: &InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 4, Done: true},
+	})
 	requireReady(t, r)
 	require.Equal(t, Leader, r.Status().Role, "there's only one leader in a term")
 }
@@ -359,12 +384,22 @@ func TestNew_StartsFromSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), log)
 			requireReady(t, r)
-			requireSame(t, Status{ID: "n2", Term: 4, LastIndex: 5, LastTerm: 3, CommitIndex: 3, CommitTerm: 1, AppliedIndex: 3, SnapshotIndex: 3}, r.Status())
+			requireSame(t, Status{
+				ID:            "n2",
+				Term:          4,
+				LastIndex:     5,
+				LastTerm:      3,
+				CommitIndex:   3,
+				CommitTerm:    1,
+				AppliedIndex:  3,
+				SnapshotIndex: 3,
+			}, r.Status())
 			r.Step(appendTo("n2", 4, appendEntries(5, 3, nil, 4)))
 			requireSame(t, entries(4, 2), ready(r).Committed)
 		})
 	}
-	require.Panics(t, func() { restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), entries(5, 3)) }, "entry 4 is missing")
+	require.Panics(t, func() { restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), entries(5, 3)) },
+		"entry 4 is missing")
 }
 
 func TestSnapshotMetadata_FollowsCommitted(t *testing.T) {
@@ -387,7 +422,8 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 		base Index
 	}{{0, 4}, {4, 4}, {5, 3}, {10, 2}, {20, 0}, {1 << 20, 0}} {
 		r := newSyncedLeader(options("n1", 3), entries(1, 1, 1, 1, 1, 1)...)
-		for _, s := range []Snapshot{snapshotAt(4, 1), snapshotAt(3, 1), snapshotAt(4, 1)} { // older ones have no effect
+		// older ones have no effect
+		for _, s := range []Snapshot{snapshotAt(4, 1), snapshotAt(3, 1), snapshotAt(4, 1)} {
 			r.Compact(s, tt.keep)
 			require.Equal(t, tt.base, r.log.base(), "%d bytes", tt.keep)
 			require.EqualValues(t, 4, r.Status().SnapshotIndex)
@@ -484,14 +520,17 @@ func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
 	requireChunksSent(t, r, chunk(s, 0, 4))
 	propose(t, r, "a")
 	requireChunksSent(t, r)
+
 	ackSnapshot(r, 4, 4)
 	requireChunksSent(t, r, chunk(s, 4, 8))
 	ackSnapshot(r, 4, 8)
 	requireChunksSent(t, r, chunk(s, 8, 10))
+
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 10, Done: true, Round: r.round}))
 	require.EqualValues(t, 4, r.progress["n3"].matchIndex)
 	require.False(t, r.progress["n3"].probing)
 	require.Nil(t, r.progress["n3"].snapshot)
+
 	var sent []Entry
 	for _, m := range messagesTo("n3", ready(r).Appends) {
 		require.Equal(t, 4+Index(len(sent)), m.AppendEntries.PrevLogIndex)
@@ -510,12 +549,14 @@ func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
 			ackSnapshot(r, 4, at+4)
 		}
 		requireChunksSent(t, r, chunk(s, lost, end))
+
 		sent := r.progress["n3"].snapshot.sentRound
 		for range 3 { // without a reply, only heartbeats
 			requireSame(t, []Message{installTo("n3", 4, chunk(s, lost, lost))}, messagesTo("n3", sendHeartbeat(r)))
 		}
 		r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: lost, Round: sent}))
 		requireChunksSent(t, r) // the follower may not have had the chunk yet
+
 		reply := installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: lost, Round: r.round})
 		r.Step(reply)
 		requireChunksSent(t, r, chunk(s, lost, end))
@@ -538,11 +579,15 @@ func TestSnapshot_StartsAgainAfterFollowerRestart(t *testing.T) {
 func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
 	s := snapshotAt(4, 1)
 	for name, m := range map[string]Message{
-		"older snapshot":     installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 3, Offset: 8, Round: math.MaxUint64}),
-		"newer snapshot":     installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 5, Offset: 8, Done: true}),
-		"impossible index":   installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: math.MaxUint64, Done: true}),
-		"negative offset":    installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: -1, Round: math.MaxUint64}),
-		"offset beyond end":  installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 11, Round: math.MaxUint64}),
+		"older snapshot": installReply("n3", 4,
+			InstallSnapshotReply{LastIncludedIndex: 3, Offset: 8, Round: math.MaxUint64}),
+		"newer snapshot": installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 5, Offset: 8, Done: true}),
+		"impossible index": installReply("n3", 4,
+			InstallSnapshotReply{LastIncludedIndex: math.MaxUint64, Done: true}),
+		"negative offset": installReply("n3", 4,
+			InstallSnapshotReply{LastIncludedIndex: 4, Offset: -1, Round: math.MaxUint64}),
+		"offset beyond end": installReply("n3", 4,
+			InstallSnapshotReply{LastIncludedIndex: 4, Offset: 11, Round: math.MaxUint64}),
 		"older term":         installReply("n3", 3, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 8, Done: true}),
 		"empty":              installReply("n3", 4, InstallSnapshotReply{}),
 		"other follower":     installReply("n2", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 4}),
@@ -556,10 +601,12 @@ func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
 			requireChunksSent(t, r, chunk(s, 0, 4))
 			ackSnapshot(r, 4, 4)
 			requireChunksSent(t, r, chunk(s, 4, 8))
+
 			r.Step(m)
 			requireChunksSent(t, r)
 			require.Equal(t, 4, r.progress["n3"].snapshot.offset)
 			require.Zero(t, r.progress["n3"].matchIndex)
+
 			ackSnapshot(r, 4, 8)
 			requireChunksSent(t, r, chunk(s, 8, 10))
 		})
@@ -613,6 +660,7 @@ func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 0, 4))
 	require.True(t, r.Compact(snapshotAt(5, 1), 0))
 	require.EqualValues(t, 4, r.log.base())
+
 	sendHeartbeat(r)
 	ackSnapshot(r, 4, 0) // a reply, but no progress
 	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 0, 4))
@@ -626,11 +674,13 @@ func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 	requireChunksSent(t, r)
 	require.EqualValues(t, 4, r.progress["n3"].matchIndex)
 	require.NotNil(t, r.progress["n3"].snapshot, "n3 still needs entry 5")
+
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 6, Done: true}))
 	require.Nil(t, r.progress["n3"].snapshot)
 	require.False(t, r.progress["n3"].probing)
 	propose(t, r, "a")
-	requireSame(t, []Message{appendTo("n3", 4, appendEntries(6, 4, []Entry{entry(7, 4, "a")}, 6))}, messagesTo("n3", ready(r).Appends))
+	requireSame(t, []Message{appendTo("n3", 4, appendEntries(6, 4, []Entry{entry(7, 4, "a")}, 6))},
+		messagesTo("n3", ready(r).Appends))
 }
 
 func TestCompact_RestartsSlowSnapshot(t *testing.T) {

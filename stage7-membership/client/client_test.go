@@ -645,6 +645,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 				got := <-call
 				require.Error(t, got.err)
 				require.Zero(t, got.after)
+
 				_, _, err := c.Get(t.Context(), "k")
 				requireError(t, api.Unavailable, err)
 				require.ErrorIs(t, err, errClosed)
@@ -717,6 +718,7 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Nil(t, current)
+
 	swapped, _, err = c.CAS(ctx, "k", nil, "v")
 	require.NoError(t, err)
 	require.True(t, swapped)
@@ -724,12 +726,14 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, swapped)
 	require.Equal(t, "v", *current)
+
 	length, err := c.Append(ctx, "k", "w")
 	require.NoError(t, err)
 	require.Equal(t, 2, length)
 	found, err := c.Delete(ctx, "k")
 	require.NoError(t, err)
 	require.True(t, found)
+
 	_, found, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.False(t, found)
@@ -761,7 +765,8 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener, disk *memdisk.Disk) (stop func()) {
-	n, err := server.NewNode(server.Config{ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: disk, Logf: t.Logf,
+	n, err := server.NewNode(server.Config{
+		ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: disk, Logf: t.Logf,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
 	require.Nil(t, n.Init(n.Status().ID+"=n1:1/n1:2"))

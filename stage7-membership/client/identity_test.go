@@ -59,7 +59,8 @@ func TestPin_RedirectStaysInCluster(t *testing.T) {
 }
 
 func TestPin_CanBeSetBeforehand(t *testing.T) {
-	withCluster(t, []handler{inCluster("other", acceptAll), inCluster("ours", acceptAll)}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{inCluster("other", acceptAll), inCluster("ours", acceptAll)}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.Cluster = "ours"
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2"}, c.asked(api.Put))
@@ -67,7 +68,10 @@ func TestPin_CanBeSetBeforehand(t *testing.T) {
 }
 
 func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
-	handlers := []handler{inCluster("slow", delayed(time.Millisecond, withMembers(acceptAll, "n1"))), inCluster("fast", acceptAll)}
+	handlers := []handler{
+		inCluster("slow", delayed(time.Millisecond, withMembers(acceptAll, "n1"))),
+		inCluster("fast", acceptAll),
+	}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		get := api.Request{Op: api.Get, Key: "k"}
 		first := make(chan api.Response)
@@ -84,7 +88,11 @@ func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
 }
 
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	handlers := []handler{inCluster("ours", failWith(api.Stale)), failWith(api.Unavailable), inCluster("other", acceptAll)}
+	handlers := []handler{
+		inCluster("ours", failWith(api.Stale)),
+		failWith(api.Unavailable),
+		inCluster("other", acceptAll),
+	}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.Cluster = "ours"
 		_, _, err := c.Get(t.Context(), "k")

@@ -63,6 +63,7 @@ func TestMembers_ClientFollowsReplacedCluster(t *testing.T) {
 			c.set(here, withMembers(listMembers(here, next), here, next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Subset(t, c.servers(), []string{next})
+
 			c.set(here, nil)
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Equal(t, []string{next}, c.servers())
@@ -78,10 +79,12 @@ func TestMembers_FetchedOncePerConnection(t *testing.T) {
 		}
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
 		require.Equal(t, []string{"n1"}, c.asked(api.Members))
+
 		c.set("n1", withMembers(acceptAll, "n1"))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1"}, c.servers())
 		require.Equal(t, []string{"n1"}, c.asked(api.Members))
+
 		c.set("n1", nil)
 		synctest.Wait() // until the client has noticed
 		c.set("n1", listMembers("n1", "n2"))
@@ -106,6 +109,7 @@ func TestMembers_OlderConfigurationIsIgnored(t *testing.T) {
 		c.set("n1", at(6, withMembers(acceptAll, "n4")))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
+
 		c.set("n1", at(7, withMembers(acceptAll, "n4")))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n4"}, c.servers())
@@ -155,6 +159,7 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 			require.Equal(t, []string{"10.0.0.1"}, c.servers())
 		}
 		require.Zero(t, time.Since(c.started), "the client remembers which address works")
+
 		c.MaxStaleness = time.Second
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
@@ -187,6 +192,7 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n3", "n2")(api.Request{}))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
+
 		status()
 		c.set("n1", nil)
 		synctest.Wait()
@@ -196,13 +202,15 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n2")(api.Request{}))
 		require.Equal(t, []string{"n2"}, c.servers())
+
 		status()
 		require.Equal(t, slices.Repeat([]string{"n1"}, 5), c.asked(api.Status))
 	})
 }
 
 func TestChange_NotCaughtUpIsFinal(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
 		var refused *api.Error
 		require.ErrorAs(t, err, &refused)
@@ -215,7 +223,8 @@ func TestChange_NotCaughtUpIsFinal(t *testing.T) {
 func TestChange_LostResponseIsUnknown(t *testing.T) {
 	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
 		for _, first := range []handler{failWith(api.Timeout), noResponse, disconnect} {
-			withCluster(t, []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			handlers := []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 				_, err := c.Do(t.Context(), r)
 				requireError(t, api.Timeout, err)
 			})
@@ -226,7 +235,8 @@ func TestChange_LostResponseIsUnknown(t *testing.T) {
 func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
 		for _, code := range []string{api.BadRequest, api.TooLarge, api.NotCaughtUp} {
-			withCluster(t, []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			handlers := []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 				_, err := c.Do(t.Context(), r)
 				requireError(t, api.Timeout, err)
 				require.EqualError(t, err, "timeout: injected error; the outcome of an earlier attempt is unknown")
@@ -237,7 +247,8 @@ func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 
 // The leader waits until the new member has caught up. A shorter attempt would start the change again and again.
 func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
 		requireError(t, api.NotCaughtUp, err)
 		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))

@@ -61,7 +61,8 @@ func TestSession_ConcurrentWritesShareOne(t *testing.T) {
 
 func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 	for _, lost := range []handler{
-		noResponse, disconnect, delayed(2*time.Second, acceptAll), failWith(api.Timeout), failWith("new_in_a_later_version"),
+		noResponse, disconnect, delayed(2*time.Second, acceptAll),
+		failWith(api.Timeout), failWith("new_in_a_later_version"),
 		func(api.Request) *api.Response { return &api.Response{} }, // incomplete
 	} {
 		withCluster(t, []handler{inSequence(acceptAll, lost), acceptAll}, func(t *testing.T, c *fakeCluster) {
@@ -70,6 +71,7 @@ func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, 1, length)
 			require.Equal(t, []string{"n1", "n2"}, c.asked(api.Append))
+
 			both := c.requests(api.Append)
 			require.Equal(t, []tag{{7, 2, 2}, {7, 2, 2}}, tags(both))
 			require.NotEqual(t, both[0].ID, both[1].ID)
@@ -101,7 +103,8 @@ func TestRetry_IgnoresLateResponse(t *testing.T) {
 	says := func(d time.Duration, length int) handler {
 		return delayed(d, func(api.Request) *api.Response { return &api.Response{Length: &length} })
 	}
-	withCluster(t, []handler{inSequence(says(1200*time.Millisecond, 1), says(500*time.Millisecond, 2)), nil}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{inSequence(says(1200*time.Millisecond, 1), says(500*time.Millisecond, 2)), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		length, err := c.Append(t.Context(), "k", "v") // the first response arrives during the second attempt
 		require.NoError(t, err)
 		require.Equal(t, 2, length)
@@ -162,6 +165,7 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 					length, err := c.Append(ctx, key, "x")
 					require.NoError(t, err)
 					require.Greater(t, length, len(before))
+
 					after, _, err := c.Get(ctx, key)
 					require.NoError(t, err)
 					require.GreaterOrEqual(t, len(after), length)
@@ -183,7 +187,8 @@ func TestSession_LostWriteStaysUnknown(t *testing.T) {
 		code     string
 	}{
 		{"lost then rejected", []handler{inSequence(noResponse, failWith(api.Unavailable))}, api.Timeout},
-		{"rejected then lost", []handler{inSequence(failWith(api.Unavailable), disconnect, failWith(api.Unavailable))}, api.Timeout},
+		{"rejected then lost", []handler{inSequence(failWith(api.Unavailable), disconnect, failWith(api.Unavailable))},
+			api.Timeout},
 		{"unknown error then rejected", []handler{inSequence(failWith("new"), failWith(api.Unavailable))}, api.Timeout},
 		{"always rejected", []handler{inSequence(failWith(api.Unavailable))}, api.Unavailable},
 		{"always redirected", []handler{inSequence(failWith(api.NotLeader))}, api.NotLeader},
@@ -212,7 +217,15 @@ func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
 }
 
 func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
-	for _, p := range []handler{noResponse, disconnect, nil, failWith(api.Timeout), failWith(api.Unavailable), failWith(api.UnknownOp)} {
+	failures := []handler{
+		noResponse,
+		disconnect,
+		nil,
+		failWith(api.Timeout),
+		failWith(api.Unavailable),
+		failWith(api.UnknownOp),
+	}
+	for _, p := range failures {
 		withCluster(t, []handler{p}, func(t *testing.T, c *fakeCluster) {
 			requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
 			require.Empty(t, c.requests(api.Put))
@@ -263,7 +276,8 @@ func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
 
 func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 	for _, lost := range []handler{noResponse, disconnect, failWith(api.Timeout)} {
-		withCluster(t, []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
+		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll), nil}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			err := c.Put(t.Context(), "k", "v")
 			var e *api.Error
 			require.ErrorAs(t, err, &e)
@@ -287,7 +301,8 @@ func TestSession_RepeatedExpiryEndsInTime(t *testing.T) {
 }
 
 func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
-	withCluster(t, []handler{inSequence(delayed(900*time.Millisecond, acceptAll), acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{inSequence(delayed(900*time.Millisecond, acceptAll), acceptAll), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		first := c.asyncPut(t, "slow")
 		time.Sleep(time.Millisecond)
 		for range 2 {

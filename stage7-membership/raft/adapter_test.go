@@ -19,7 +19,8 @@ var algorithm = core.Algorithm{
 		if all.Snapshot == nil && len(o.Nodes) > 0 { // for scripts whose logs have no configuration, as in the paper
 			all.Snapshot = &Snapshot{Config: voters(o.Nodes...)}
 		}
-		return &adapter{New(Options{
+
+		options := Options{
 			ID:             o.ID,
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
@@ -28,12 +29,14 @@ var algorithm = core.Algorithm{
 			ElectionTicks:  o.ElectionTicks,
 			Random:         o.Random,
 			Explain:        o.Explain,
-		}, all.HardState, all.snapshot(), all.Entries), o.KeepBytes}
+		}
+		return &adapter{raft: New(options, all.HardState, all.snapshot(), all.Entries), keep: o.KeepBytes}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
 		for _, e := range entries {
-			record.Entries = append(record.Entries, Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command})
+			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
@@ -44,12 +47,15 @@ var algorithm = core.Algorithm{
 	},
 	Elects: true,
 	Snapshot: func(s core.Snapshot) any {
-		snapshot := raftSnapshot(s)
-		return saved{Snapshot: &snapshot}
+		return saved{Snapshot: new(raftSnapshot(s))}
 	},
 	Bootstrap: func(nodes []string) core.Save {
 		hard, entries := Bootstrap(members(nodes...))
-		return core.Save{Record: saved{HardState: hard, Entries: entries}, Term: uint64(hard.Term), Entries: simEntries(entries)}
+		return core.Save{
+			Record:  saved{HardState: hard, Entries: entries},
+			Term:    uint64(hard.Term),
+			Entries: simEntries(entries),
+		}
 	},
 }
 
@@ -104,13 +110,14 @@ func (s saved) String() string {
 		parts = append(parts, fmt.Sprintf("the log after %v", s.Entries[0]))
 		s.Entries = s.Entries[1:]
 	}
+
 	for _, e := range s.Entries {
 		what := "no-op"
-		switch {
-		case e.Config != nil:
-			what = e.Config.String()
-		case len(e.Command) > 0:
+		if len(e.Command) > 0 {
 			what = string(e.Command)
+		}
+		if e.Config != nil {
+			what = e.Config.String()
 		}
 		parts = append(parts, e.String()+" "+what)
 	}
@@ -171,6 +178,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,
 	}
+
 	if rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries) > 0 {
 		record := saved{Snapshot: rd.Snapshot, Entries: rd.Entries, Whole: rd.Snapshot != nil}
 		if rd.HardState != nil {
@@ -178,8 +186,12 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		}
 		s.Save = &core.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
 		if rd.Snapshot != nil {
-			s.Save.Snapshot = &core.Snapshot{Index: uint64(rd.Snapshot.LastIncludedIndex), Term: uint64(rd.Snapshot.LastIncludedTerm), Data: rd.Snapshot.Data,
-				Config: simConfig(rd.Snapshot.Config)}
+			s.Save.Snapshot = &core.Snapshot{
+				Index:  uint64(rd.Snapshot.LastIncludedIndex),
+				Term:   uint64(rd.Snapshot.LastIncludedTerm),
+				Data:   rd.Snapshot.Data,
+				Config: simConfig(rd.Snapshot.Config),
+			}
 		}
 	}
 	return s, ok
@@ -232,8 +244,17 @@ func idsOf(members []Member) (ids []string) {
 }
 
 func raftSnapshot(s core.Snapshot) Snapshot {
-	c := Configuration{Voters: members(s.Config.Voters...), Next: members(s.Config.Next...), Joint: s.Config.Joint}
-	return Snapshot{LastIncludedIndex: Index(s.Index), LastIncludedTerm: Term(s.Term), Data: s.Data, Config: c}
+	return Snapshot{
+		LastIncludedIndex: Index(s.Index),
+		LastIncludedTerm:  Term(s.Term),
+		Data:              s.Data,
+
+		Config: Configuration{
+			Voters: members(s.Config.Voters...),
+			Next:   members(s.Config.Next...),
+			Joint:  s.Config.Joint,
+		},
+	}
 }
 
 func simMessages(messages []Message) []core.Message {

@@ -12,11 +12,21 @@ import (
 
 // requestVote returns a request that voters answer even if they have a leader, as after Campaign.
 func requestVote(from, to string, term Term, index Index, lastTerm Term) Message {
-	return Message{From: from, To: to, Term: term, RequestVote: &RequestVote{LastLogIndex: index, LastLogTerm: lastTerm, Force: true}}
+	return Message{
+		From:        from,
+		To:          to,
+		Term:        term,
+		RequestVote: &RequestVote{LastLogIndex: index, LastLogTerm: lastTerm, Force: true},
+	}
 }
 
 func requestPreVote(from, to string, term Term, index Index, lastTerm Term) Message {
-	return Message{From: from, To: to, Term: term, RequestVote: &RequestVote{LastLogIndex: index, LastLogTerm: lastTerm, PreVote: true}}
+	return Message{
+		From:        from,
+		To:          to,
+		Term:        term,
+		RequestVote: &RequestVote{LastLogIndex: index, LastLogTerm: lastTerm, PreVote: true},
+	}
 }
 
 func preVoteReply(by, to string, term Term, granted bool) Message {
@@ -66,7 +76,8 @@ func TestElectionTimeout_StartsElection(t *testing.T) {
 		requireReady(t, r)
 	}
 	r.Tick()
-	requireReady(t, r, Ready{Messages: []Message{requestPreVote("n2", "n1", 4, 2, 3), requestPreVote("n2", "n3", 4, 2, 3)}})
+	requireReady(t, r,
+		Ready{Messages: []Message{requestPreVote("n2", "n1", 4, 2, 3), requestPreVote("n2", "n3", 4, 2, 3)}})
 	requireSame(t, Status{ID: "n2", Role: PreCandidate, Term: 4, LastIndex: 2, LastTerm: 3}, r.Status())
 	r.Step(preVoteReply("n3", "n2", 4, true))
 	request := func(to string) Message {
@@ -84,7 +95,8 @@ func TestElectionTimeout_StartsAnotherElection(t *testing.T) {
 	for term := Term(1); term < 4; term++ {
 		tick(r, 29)
 		r.Tick()
-		requireReady(t, r, Ready{Messages: []Message{requestPreVote("n2", "n1", 1, 0, 0), requestPreVote("n2", "n3", 1, 0, 0)}})
+		requireReady(t, r,
+			Ready{Messages: []Message{requestPreVote("n2", "n1", 1, 0, 0), requestPreVote("n2", "n3", 1, 0, 0)}})
 	}
 }
 
@@ -224,10 +236,12 @@ func TestVote_SurvivesRestart(t *testing.T) {
 	r.Step(requestVote("n2", "n1", 4, 0, 0))
 	hard := ready(r).HardState
 	require.Equal(t, &HardState{4, "n2"}, hard)
+
 	r = newNode(options("n1", 3), *hard, nil)
 	requireReady(t, r)
 	r.Step(requestVote("n3", "n1", 4, 0, 0))
 	require.False(t, grantsVote(t, r))
+
 	r.Step(requestVote("n2", "n1", 4, 0, 0))
 	require.True(t, grantsVote(t, r))
 
@@ -235,11 +249,13 @@ func TestVote_SurvivesRestart(t *testing.T) {
 	r.Campaign()
 	hard = ready(r).HardState
 	require.Equal(t, &HardState{1, "n1"}, hard)
+
 	r = newNode(options("n1", 3), *hard, nil)
 	r.Step(requestVote("n3", "n1", 1, 0, 0))
 	require.False(t, grantsVote(t, r), "it voted for itself")
 	r.Step(voteReply("n2", "n1", 1, true))
 	require.Equal(t, Follower, r.Status().Role)
+
 	r.Campaign()
 	require.EqualValues(t, 2, r.Status().Term)
 }
@@ -251,7 +267,10 @@ func TestVote_SavedBeforeReply(t *testing.T) {
 		r.Step(requestVote("n1", "n2", 3, 0, 0))
 		requireReady(t, r, Ready{HardState: &HardState{3, "n1"}, Messages: []Message{voteReply("n2", "n1", 3, true)}})
 		r.Campaign()
-		requireReady(t, r, Ready{HardState: &HardState{4, "n2"}, Messages: []Message{requestVote("n2", "n1", 4, 0, 0), requestVote("n2", "n3", 4, 0, 0)}})
+		requireReady(t, r, Ready{
+			HardState: &HardState{4, "n2"},
+			Messages:  []Message{requestVote("n2", "n1", 4, 0, 0), requestVote("n2", "n3", 4, 0, 0)},
+		})
 	}
 }
 
@@ -324,6 +343,7 @@ func TestLateReply_ChangesNothing(t *testing.T) {
 		drain(r)
 		before := r.Status()
 		require.Equal(t, role, before.Role)
+
 		for term := range r.currentTerm {
 			for _, m := range []Message{
 				{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 1, Round: 1}},
@@ -430,6 +450,7 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 			require.Greater(t, now, last, "%d nodes", size)
 			require.Equal(t, None, r.Status().Leader)
 			require.Zero(t, r.AckedRound())
+
 			tick(r, 29)
 			require.Equal(t, Follower, r.Status().Role)
 			tick(r, 1)
@@ -492,7 +513,8 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 		{"rejected candidate", requestVote("n1", "n2", 4, 1, 1), false},
 		{"rejected candidate of newer term", requestVote("n1", "n2", 9, 1, 1), false},
 		{"candidate of older term", requestVote("n1", "n2", 3, 9, 3), false},
-		{"reply of newer term", Message{From: "n1", To: "n2", Term: 9, AppendEntriesReply: &AppendEntriesReply{}}, false},
+		{"reply of newer term",
+			Message{From: "n1", To: "n2", Term: 9, AppendEntriesReply: &AppendEntriesReply{}}, false},
 		{"pre-vote", requestPreVote("n1", "n2", 4, 2, 1), false},
 		{"late vote", voteReply("n1", "n2", 4, true), false},
 	} {
@@ -503,6 +525,7 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 			r.Ready()
 			tick(r, 9)
 			require.False(t, wantsVotes(r))
+
 			tick(r, 1)
 			require.Equal(t, !tt.want, wantsVotes(r))
 			tick(r, 20)

@@ -3,6 +3,7 @@ package raft_test
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"raftworkbook/stage7-membership/raft"
 )
@@ -12,39 +13,37 @@ type counter struct {
 	core *raft.Raft
 	sum  int
 
-	term     raft.HardState // on disk
+	hard     raft.HardState // on disk
 	snapshot raft.Snapshot  // on disk
 	log      []raft.Entry   // on disk; the first is only the position that the others follow
 }
 
-func newCounter(id string, term raft.HardState, snapshot raft.Snapshot, log []raft.Entry) *counter {
-	c := &counter{term: term, core: raft.New(raft.Options{
+func newCounter(id string, hard raft.HardState, snapshot raft.Snapshot, log []raft.Entry) *counter {
+	options := raft.Options{
 		ID:             id,
 		HeartbeatTicks: 1,
 		Random:         func(int) int { return 0 },
-	}, term, snapshot, log)}
-	c.restore(snapshot)
+	}
+
+	c := &counter{hard: hard}
+	c.core = raft.New(options, hard, snapshot, log)
 	c.log = c.core.Log()
+	c.restore(snapshot)
 	return c
 }
 
 // handleReady does what a node's event loop must do after it has called other methods of the core.
 func (c *counter) handleReady(send func(raft.Message)) {
-	for rd, ok := c.core.Ready(); ok; rd, ok = c.core.Ready() {
+	for {
+		rd, ok := c.core.Ready()
+		if !ok {
+			return
+		}
+
 		for _, m := range rd.Appends {
 			send(m)
 		}
-		if rd.HardState != nil {
-			c.term = *rd.HardState
-		}
-		if s := rd.Snapshot; s != nil {
-			c.restore(*s)
-			c.log = []raft.Entry{{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}}
-		}
-		if len(rd.Entries) > 0 {
-			c.log = append(c.log[:rd.Entries[0].Index-c.log[0].Index], rd.Entries...)
-		}
-		// With a real disk, call fsync here.
+		c.save(rd)
 		for _, m := range rd.Messages {
 			send(m)
 		}
@@ -54,10 +53,25 @@ func (c *counter) handleReady(send func(raft.Message)) {
 	}
 }
 
+func (c *counter) save(rd raft.Ready) {
+	if rd.HardState != nil {
+		c.hard = *rd.HardState
+	}
+	if s := rd.Snapshot; s != nil {
+		c.restore(*s)
+		c.log = []raft.Entry{{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}}
+	}
+	if len(rd.Entries) > 0 {
+		c.log = append(c.log[:rd.Entries[0].Index-c.log[0].Index], rd.Entries...)
+	}
+	// With a real disk, call fsync here.
+}
+
 func (c *counter) apply(e raft.Entry) {
 	if len(e.Command) == 0 {
 		return // a no-op or a configuration
 	}
+
 	var n int
 	if err := json.Unmarshal(e.Command, &n); err != nil {
 		panic(err)
@@ -88,8 +102,8 @@ func (c *counter) add(n int) {
 
 // bootstrap returns the founder of a cluster. The other members start empty.
 func bootstrap(id string, members ...raft.Member) *counter {
-	term, log := raft.Bootstrap(members)
-	return newCounter(id, term, raft.Snapshot{}, log)
+	hard, log := raft.Bootstrap(members)
+	return newCounter(id, hard, raft.Snapshot{}, log)
 }
 
 // A single node is a majority.
@@ -103,11 +117,12 @@ func Example_oneNode() {
 	fmt.Println("after Ready:", node.sum)
 
 	// The sum isn't on disk. After a restart, the log is applied again.
-	node = newCounter("n1", node.term, node.snapshot, node.log)
+	node = newCounter("n1", node.hard, node.snapshot, node.log)
 	fmt.Println("restarted:", node.sum)
 	node.core.Campaign()
 	node.handleReady(func(raft.Message) {})
 	fmt.Println("leader again:", node.sum)
+
 	// Output:
 	// before Ready: 0
 	// after Ready: 5
@@ -123,16 +138,18 @@ func Example_snapshot() {
 	node.add(3)
 	node.handleReady(func(raft.Message) {})
 	fmt.Println("sum:", node.sum, "log:", node.log[1:])
+
 	node.compact()
 	node.add(4)
 	node.handleReady(func(raft.Message) {})
 	fmt.Println("sum:", node.sum, "snapshot:", string(node.snapshot.Data), "log:", node.log[1:])
 
-	node = newCounter("n1", node.term, node.snapshot, node.log)
+	node = newCounter("n1", node.hard, node.snapshot, node.log)
 	fmt.Println("restarted:", node.sum)
 	node.core.Campaign()
 	node.handleReady(func(raft.Message) {})
 	fmt.Println("leader again:", node.sum)
+
 	// Output:
 	// sum: 5 log: [1@1 2@2 3@2 4@2]
 	// sum: 9 snapshot: 5 log: [5@2]
@@ -147,17 +164,21 @@ func Example_threeNodes() {
 	for _, m := range members[1:] {
 		nodes[m.ID] = newCounter(m.ID, raft.HardState{}, raft.Snapshot{}, nil)
 	}
+
 	// run delivers messages between the running nodes until there are none.
 	run := func(running ...string) {
-		network := []raft.Message{{}} // an empty message, to get started
+		var network []raft.Message
+		send := func(m raft.Message) { network = append(network, m) }
+		for _, id := range running {
+			nodes[id].handleReady(send)
+		}
+
 		for len(network) > 0 {
 			m := network[0]
 			network = network[1:]
-			for _, id := range running {
-				if m.To == id {
-					nodes[id].core.Step(m)
-				}
-				nodes[id].handleReady(func(m raft.Message) { network = append(network, m) })
+			if slices.Contains(running, m.To) {
+				nodes[m.To].core.Step(m)
+				nodes[m.To].handleReady(send)
 			}
 		}
 	}
@@ -188,10 +209,14 @@ func Example_threeNodes() {
 	sums("without n1")
 
 	round, index, err := nodes["n2"].core.ReadIndex()
+	if err != nil {
+		panic(err)
+	}
 	run("n2", "n3")
 	acked := nodes["n2"].core.AckedRound()
 	applied := nodes["n2"].core.Status().AppliedIndex
-	fmt.Println("linearizable read:", nodes["n2"].sum, err == nil && acked >= round && applied >= index)
+	fmt.Println("linearizable read:", nodes["n2"].sum, acked >= round && applied >= index)
+
 	// Output:
 	// 2 0 0 committed, but the followers don't know yet
 	// 2 2 2 after a heartbeat

@@ -39,7 +39,8 @@ func TestLog_KnowsTermAtEachIndex(t *testing.T) {
 }
 
 func TestLog_SliceIsLimitedInBytes(t *testing.T) {
-	l := newLog(Entry{}, []Entry{entry(1, 1, "a"), entry(2, 1, "a"), noop(3, 2), entry(4, 2, "a"), entry(5, 2, "aaaaaaaa")})
+	l := newLog(Entry{},
+		[]Entry{entry(1, 1, "a"), entry(2, 1, "a"), noop(3, 2), entry(4, 2, "a"), entry(5, 2, "aaaaaaaa")})
 	for _, tt := range []struct {
 		first, last Index
 		limit       int
@@ -69,7 +70,14 @@ func TestLog_SliceIsLimitedInBytes(t *testing.T) {
 
 func TestLog_ConfigurationsCountTowardsLimit(t *testing.T) {
 	config := func(index Index) Entry {
-		return Entry{Index: index, Term: 1, Config: &Configuration{Voters: []Member{{ID: "n1", Peer: "a:1", Client: "b:1"}}, Next: []Member{{ID: "n2"}}}}
+		return Entry{
+			Index: index,
+			Term:  1,
+			Config: &Configuration{
+				Voters: []Member{{ID: "n1", Peer: "a:1", Client: "b:1"}},
+				Next:   []Member{{ID: "n2"}},
+			},
+		}
 	}
 	size := 64 + 2 + 3 + 3 + 64 + 2
 	l := newLog(Entry{}, []Entry{config(1), config(2), config(3)})
@@ -110,6 +118,7 @@ func TestLog_NeverOverwritesReturnedEntries(t *testing.T) {
 		_ = append(o, entries(99, 99)...)
 	}
 	require.Equal(t, entries(1, 1, 1, 2, 2, 2, 2), l.entries[1:])
+
 	l.truncate(4)
 	l.append(entries(4, 3)...)
 	l.append(entries(5, 3, 3, 3)...)
@@ -168,6 +177,7 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 			require.Equal(t, base, l.base(), at)
 			require.EqualValues(t, 6, l.lastIndex(), at)
 			require.Equal(t, position, l.entries[0], at)
+
 			for index := base; index <= 7; index++ {
 				want, wantOK := whole.term(index)
 				term, ok := l.term(index)
@@ -182,7 +192,8 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 				require.Equal(t, whole.size(index), l.size(index), at)
 				for last := index; last <= 7; last++ {
 					for _, limit := range []int{0, 5, 12, 100} {
-						requireSame(t, whole.slice(index+1, last, limit), l.slice(index+1, last, limit), "%s: after %d to %d, %d bytes", at, index, last, limit)
+						requireSame(t, whole.slice(index+1, last, limit), l.slice(index+1, last, limit),
+							"%s: after %d to %d, %d bytes", at, index, last, limit)
 					}
 				}
 			}
@@ -193,6 +204,7 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 			l.takeUnstable()
 			l.truncate(first)
 			require.Equal(t, first-1, l.lastIndex(), at)
+
 			l.append(entries(first, 5, 5)...)
 			requireSame(t, entries(first, 5, 5), l.takeUnstable(), at)
 			require.Empty(t, l.takeUnstable(), at)

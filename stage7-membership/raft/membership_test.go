@@ -198,6 +198,7 @@ func TestChange_ReplacesVoters(t *testing.T) {
 			c.changeMembers("n1", tt.next)
 			c.heartbeats(10)
 			c.requireVoters(tt.next)
+
 			last := strings.Fields(tt.next)[len(strings.Fields(tt.next))-1]
 			want := []string{tt.now, tt.now + ", and then " + tt.next, tt.now + ", and " + tt.next, tt.next}
 			require.Equal(t, want, configsIn(c.applied[last]))
@@ -310,9 +311,15 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 
 // The new leader knows that the last step is committed. It must still commit an entry of its own first (D§4.1).
 func TestChange_NextLeaderCommitsFirst(t *testing.T) {
-	for _, begun := range []Configuration{learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), votersOnly("n2 n3")} {
+	configs := []Configuration{learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), votersOnly("n2 n3")}
+	for _, begun := range configs {
 		r := newNode(options("n1", 3), HardState{Term: 1}, []Entry{noop(1, 1), configEntry(2, 1, begun)})
-		r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2}})
+		r.Step(Message{
+			From:          "n2",
+			To:            "n1",
+			Term:          1,
+			AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2},
+		})
 		drain(r)
 		require.EqualValues(t, 2, r.commitIndex)
 		r.currentTerm = 2
@@ -340,6 +347,7 @@ func TestConfiguration_UsedBeforeCommit(t *testing.T) {
 	require.False(t, committed)
 	require.Equal(t, &want, ready(r).Config)
 	require.Nil(t, ready(r).Config)
+
 	r.Step(appendTo("n2", 1, appendEntries(3, 1, nil, 3)))
 	_, committed = r.Configuration()
 	require.True(t, committed)
@@ -349,6 +357,7 @@ func TestConfiguration_UsedBeforeCommit(t *testing.T) {
 	r.Step(preVoteReply("n1", "n2", 1, true))
 	r.Step(preVoteReply("n3", "n2", 1, true))
 	require.Equal(t, PreCandidate, r.role, "n4 must vote for it too")
+
 	r.Step(preVoteReply("n4", "n2", 1, true))
 	require.Equal(t, Candidate, r.role)
 }
@@ -361,7 +370,15 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 		a    AppendEntries
 		want string
 	}{
-		{4, appendEntries(3, 1, []Entry{configEntry(4, 4, votersOnly("n1 n2")), noop(5, 4), configEntry(6, 4, joint("n1 n2", "n2 n9"))}, 0), "n1 n2, and n2 n9"},
+		{
+			4,
+			appendEntries(3, 1, []Entry{
+				configEntry(4, 4, votersOnly("n1 n2")),
+				noop(5, 4),
+				configEntry(6, 4, joint("n1 n2", "n2 n9")),
+			}, 0),
+			"n1 n2, and n2 n9",
+		},
 		{5, appendEntries(5, 4, entries(6, 5), 0), "n1 n2"},
 		{6, appendEntries(3, 1, entries(4, 6, 6, 6), 0), "n1 n2 n3"}, // from the snapshot
 		{7, appendEntries(5, 6, []Entry{noop(6, 7), configEntry(7, 7, votersOnly("n2"))}, 0), "n2"},
@@ -385,7 +402,8 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 		want string
 	}{
 		{"in log", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
-		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)}, "n1 n2, and n2 n3"},
+		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)},
+			"n1 n2, and n2 n3"},
 		{"in snapshot", s, []Entry{noop(3, 1), noop(4, 1)}, "n1 n2"},
 		{"after snapshot", s, []Entry{noop(3, 1), noop(4, 1), uncommitted}, "n1 n2, and n2 n3"},
 		{"before snapshot", s, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
@@ -445,6 +463,7 @@ func TestLearner_DoesNotCount(t *testing.T) {
 	ackFrom(r, 3, "n4 n5")
 	require.EqualValues(t, 1, r.Status().CommitIndex)
 	require.Zero(t, r.AckedRound())
+
 	for range 60 {
 		r.Tick()
 		ackFrom(r, 3, "n4 n5")
@@ -452,7 +471,8 @@ func TestLearner_DoesNotCount(t *testing.T) {
 	require.NotEqual(t, Leader, r.role)
 
 	r.preCampaign()
-	requireSame(t, []Message{requestPreVote("n1", "n2", 1, 3, 1), requestPreVote("n1", "n3", 1, 3, 1)}, ready(r).Messages)
+	requireSame(t, []Message{requestPreVote("n1", "n2", 1, 3, 1), requestPreVote("n1", "n3", 1, 3, 1)},
+		ready(r).Messages)
 	r.Step(preVoteReply("n4", "n1", 1, true))
 	r.Step(preVoteReply("n5", "n1", 1, true))
 	require.Equal(t, PreCandidate, r.role)
@@ -473,6 +493,7 @@ func TestLearner_VotesButNeverCampaigns(t *testing.T) {
 		}
 		require.Equal(t, Follower, r.role)
 		require.Equal(t, None, r.leader)
+
 		r.Step(requestPreVote("n2", "n4", 1, 0, 0))
 		require.True(t, grantsVote(t, r))
 		r.Step(Message{From: "n2", To: "n4", Term: 2, RequestVote: &RequestVote{}})
@@ -535,6 +556,7 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 		drain(r)
 		require.Equal(t, "n1 n2 n3", r.config.String())
 		require.Nil(t, r.progress["n4"])
+
 		ackFrom(r, 3, "n2")
 		require.NoError(t, r.ChangeMembers(members("n1", "n2")))
 	}
@@ -548,8 +570,10 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 		want string
 	}{
 		{"stuck in log", func(r *Raft, _ int) { ackFrom(r, 1, "n4") }, "n1 n2 n3"},
-		{"slow in log", func(r *Raft, tick int) { ackFrom(r, Index(1+tick/long), "n4") }, "n1 n2 n3, and then n1 n2 n3 n4"},
-		{"stuck in snapshot", func(r *Raft, _ int) { r.progress["n4"].snapshot = &snapshotProgress{offset: 1} }, "n1 n2 n3"},
+		{"slow in log", func(r *Raft, tick int) { ackFrom(r, Index(1+tick/long), "n4") },
+			"n1 n2 n3, and then n1 n2 n3 n4"},
+		{"stuck in snapshot", func(r *Raft, _ int) { r.progress["n4"].snapshot = &snapshotProgress{offset: 1} },
+			"n1 n2 n3"},
 		{"slow in snapshot", func(r *Raft, tick int) {
 			r.progress["n4"].snapshot = &snapshotProgress{offset: 1 + tick/long}
 		}, "n1 n2 n3, and then n1 n2 n3 n4"},
@@ -669,6 +693,7 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 			r.progress[id].matchIndex = 2
 		}
 		require.Equal(t, both, r.AckedRound() == round, ids)
+
 		r.advanceCommit()
 		require.Equal(t, both, r.commitIndex == 2, ids)
 
@@ -711,7 +736,8 @@ func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
 // §6
 func TestJoint_AnyVoterMayLead(t *testing.T) {
 	for _, c := range []Configuration{joint("n1", "n2"), joint("n2", "n1")} {
-		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, []Entry{configEntry(1, 1, votersOnly(ids(c.Voters))), configEntry(2, 1, c)})
+		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{},
+			[]Entry{configEntry(1, 1, votersOnly(ids(c.Voters))), configEntry(2, 1, c)})
 		tick(r, 30)
 		r.Step(preVoteReply("n2", "n1", 1, true))
 		r.Step(voteReply("n2", "n1", 2, true))
@@ -732,10 +758,12 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	require.Empty(t, ready(r).Messages)
 	require.Equal(t, Leader, r.role, "its own log doesn't count")
 	require.EqualValues(t, 2, r.Status().CommitIndex)
+
 	r.Step(appendSuccess("n2", 1, 3))
 	require.Equal(t, []Message{timeoutNow("n1", "n3", 1)}, ready(r).Messages, "n3 has the longest log")
 	require.Equal(t, Follower, r.role)
 	require.EqualValues(t, 3, r.Status().CommitIndex)
+
 	for range 100 {
 		r.Tick()
 		requireReady(t, r)
@@ -744,27 +772,42 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 
 // D§4.2.2: it may be the only one that can win.
 func TestRemovedNode_MayLeadUntilCommit(t *testing.T) {
-	log := []Entry{configEntry(1, 1, votersOnly("n1 n2")), configEntry(2, 1, joint("n1 n2", "n2")), configEntry(3, 1, votersOnly("n2"))}
+	log := []Entry{
+		configEntry(1, 1, votersOnly("n1 n2")),
+		configEntry(2, 1, joint("n1 n2", "n2")),
+		configEntry(3, 1, votersOnly("n2")),
+	}
 	for _, commit := range []Index{0, 2} {
 		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, log)
-		r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &AppendEntries{PrevLogIndex: 3, PrevLogTerm: 1, LeaderCommit: commit}})
+		r.Step(Message{
+			From:          "n2",
+			To:            "n1",
+			Term:          1,
+			AppendEntries: &AppendEntries{PrevLogIndex: 3, PrevLogTerm: 1, LeaderCommit: commit},
+		})
 		r.Ready()
 		tick(r, 30)
 		r.Step(preVoteReply("n2", "n1", 1, true))
 		r.Step(voteReply("n2", "n1", 2, true))
 		require.Equal(t, Leader, r.role)
+
 		drain(r)
 		require.Less(t, r.commitIndex, Index(3))
 		ackFrom(r, 4, "n2")
 		require.Equal(t, Follower, r.role)
 		require.EqualValues(t, 4, r.commitIndex)
+
 		tick(r, 100)
 		require.Equal(t, Follower, r.role)
 	}
 }
 
 func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
-	log := []Entry{configEntry(1, 1, votersOnly("n1 n2 n3")), configEntry(2, 1, joint("n1 n2 n3", "n2 n3")), configEntry(3, 1, votersOnly("n2 n3"))}
+	log := []Entry{
+		configEntry(1, 1, votersOnly("n1 n2 n3")),
+		configEntry(2, 1, joint("n1 n2 n3", "n2 n3")),
+		configEntry(3, 1, votersOnly("n2 n3")),
+	}
 	r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, log)
 	tick(r, 30)
 	for _, step := range []struct {
@@ -983,6 +1026,7 @@ func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
 	r.Ready()
 	require.NoError(t, r.TransferLeadership("n2"))
 	requireReady(t, r)
+
 	r.Step(appendSuccess("n3", 1, 2))
 	require.Empty(t, ready(r).Messages)
 	r.Step(appendSuccess("n2", 1, 2))
@@ -1075,7 +1119,10 @@ func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
 	}
 	r := newFollowerOfN1()
 	r.Step(timeoutNow("n1", "n2", 4))
-	requireReady(t, r, Ready{HardState: &HardState{5, "n2"}, Messages: []Message{requestVote("n2", "n1", 5, 0, 0), requestVote("n2", "n3", 5, 0, 0)}})
+	requireReady(t, r, Ready{
+		HardState: &HardState{5, "n2"},
+		Messages:  []Message{requestVote("n2", "n1", 5, 0, 0), requestVote("n2", "n3", 5, 0, 0)},
+	})
 
 	leader := newSyncedLeader(options("n1", 3))
 	leader.Step(timeoutNow("n2", "n1", 1))

@@ -31,7 +31,13 @@ func TestMessage_JSON(t *testing.T) {
 			`{"from":"n2","to":"n1","term":4,"voted":{"granted":true,"pre_vote":true}}`},
 		{Message{From: "n1", To: "n2", Term: 4, TimeoutNow: &TimeoutNow{}},
 			`{"from":"n1","to":"n2","term":4,"timeout_now":{}}`},
-		{appendTo("n2", 4, appendEntries(3, 1, []Entry{{Index: 4, Term: 2, Config: &Configuration{Voters: []Member{{"n1", "a", "b"}}, Next: members("n2"), Joint: true}}}, 3)),
+		{appendTo("n2", 4, appendEntries(3, 1, []Entry{
+			{
+				Index:  4,
+				Term:   2,
+				Config: &Configuration{Voters: []Member{{"n1", "a", "b"}}, Next: members("n2"), Joint: true},
+			},
+		}, 3)),
 			`{"from":"n1","to":"n2","term":4,"append":{"prev_index":3,"prev_term":1,"entries":[{"index":4,"term":2,` +
 				`"config":{"voters":[{"id":"n1","peer":"a","client":"b"}],"next":[{"id":"n2"}],"joint":true}}],"commit":3}}`},
 		{voteReply("n2", "n1", 4, true),
@@ -63,8 +69,10 @@ func TestMessage_String(t *testing.T) {
 	}{
 		{appendTo("n2", 2, appendEntries(3, 1, entries(4, 2, 2), 3)), "t2 append prev=3@1 [4@2 5@2] commit=3"},
 		{appendTo("n2", 2, appendEntries(3, 1, nil, 3)), "t2 append prev=3@1 [] commit=3"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)), "t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)), "t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)),
+			"t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)),
+			"t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
 		{appendSuccess("n2", 2, 5), "t2 appended 5"},
 		{appendReply("n2", 2, AppendEntriesReply{Index: 5, HintIndex: 3, HintTerm: 1}), "t2 rejected prev=5, hint 3@1"},
 		{Message{Term: 2}, "t2 nothing"},
@@ -78,7 +86,8 @@ func TestMessage_String(t *testing.T) {
 		{installTo("n2", 2, chunk(snapshotAt(5, 2), 4, 8)), "t2 snapshot 5@2, 4 bytes from 4"},
 		{installTo("n2", 2, chunk(snapshotAt(5, 2), 8, 10)), "t2 snapshot 5@2, 2 bytes from 8, the last"},
 		{installReply("n2", 2, InstallSnapshotReply{LastIncludedIndex: 5, Offset: 8}), "t2 has 8 bytes of snapshot 5"},
-		{installReply("n2", 2, InstallSnapshotReply{LastIncludedIndex: 5, Offset: 10, Done: true}), "t2 has all that snapshot 5 stands for"},
+		{installReply("n2", 2, InstallSnapshotReply{LastIncludedIndex: 5, Offset: 10, Done: true}),
+			"t2 has all that snapshot 5 stands for"},
 	} {
 		require.Equal(t, tt.want, tt.m.String())
 	}

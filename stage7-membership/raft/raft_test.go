@@ -17,7 +17,9 @@ func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
 	r := newFollower(4, entries(1, 1, 1, 4)...)
 	r.Step(appendTo("n2", 4, AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4, LeaderCommit: 2}))
 	requireReady(t, r, Ready{
-		Messages:  []Message{{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 3}}},
+		Messages: []Message{
+			{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 3}},
+		},
 		Committed: entries(1, 1, 1),
 	})
 }
@@ -40,7 +42,16 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 	}{
 		{"append",
 			from(Message{AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 4}}),
-			Status{ID: "n1", Term: 6, Leader: "n3", LastIndex: 2, LastTerm: 4, CommitIndex: 2, CommitTerm: 4, AppliedIndex: 2},
+			Status{
+				ID:           "n1",
+				Term:         6,
+				Leader:       "n3",
+				LastIndex:    2,
+				LastTerm:     4,
+				CommitIndex:  2,
+				CommitTerm:   4,
+				AppliedIndex: 2,
+			},
 			[]Message{reply}},
 		{"success",
 			from(Message{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}),
@@ -56,6 +67,7 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 			lead.Step(tt.m)
 			requireSame(t, tt.want, lead.Status())
 			requireReady(t, lead, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
+
 			_, _, err := lead.Propose(command("a"))
 			require.ErrorIs(t, err, ErrNotLeader)
 
@@ -89,7 +101,8 @@ func TestStep_IgnoresInvalidMessages(t *testing.T) {
 		{"to another node", Message{From: "n1", To: "n3", Term: 9, AppendEntries: &good}},
 		{"without receiver", Message{From: "n1", Term: 9, AppendEntries: &good}},
 		{"empty", Message{From: "n1", To: "n2", Term: 9}},
-		{"request and reply", Message{From: "n1", To: "n2", Term: 9, AppendEntries: &good, AppendEntriesReply: &AppendEntriesReply{}}},
+		{"request and reply",
+			Message{From: "n1", To: "n2", Term: 9, AppendEntries: &good, AppendEntriesReply: &AppendEntriesReply{}}},
 		{"gap before the entries", appendTo("n2", 9, appendEntries(1, 1, entries(3, 4), 0))},
 		{"gap between entries", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(5, 4)...), 0))},
 		{"duplicate entry", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(3, 4)...), 0))},
@@ -122,14 +135,32 @@ func TestStep_HugeTermLeavesRoomForElections(t *testing.T) {
 
 	m.Term = 1 + 3*maxTermStep // a leader's term after such an attack
 	r.Step(m)
-	requireSame(t, Status{ID: "n2", Term: m.Term, Leader: "n1", LastIndex: 2, LastTerm: 1, CommitIndex: 2, CommitTerm: 1}, r.Status())
+	requireSame(t, Status{
+		ID:          "n2",
+		Term:        m.Term,
+		Leader:      "n1",
+		LastIndex:   2,
+		LastTerm:    1,
+		CommitIndex: 2,
+		CommitTerm:  1,
+	}, r.Status())
 }
 
 func TestStep_LargestIndicesDoNotOverflow(t *testing.T) {
 	const most = math.MaxUint64
 	for _, m := range []Message{
-		appendTo("n2", 4, AppendEntries{PrevLogIndex: most, PrevLogTerm: 4, Entries: []Entry{{Index: 0, Term: 4}}, LeaderCommit: most}),
-		appendTo("n2", 4, AppendEntries{PrevLogIndex: most - 1, PrevLogTerm: 0, Entries: []Entry{{Index: most}, {Index: 0}}, LeaderCommit: most}),
+		appendTo("n2", 4, AppendEntries{
+			PrevLogIndex: most,
+			PrevLogTerm:  4,
+			Entries:      []Entry{{Index: 0, Term: 4}},
+			LeaderCommit: most,
+		}),
+		appendTo("n2", 4, AppendEntries{
+			PrevLogIndex: most - 1,
+			PrevLogTerm:  0,
+			Entries:      []Entry{{Index: most}, {Index: 0}},
+			LeaderCommit: most,
+		}),
 		appendTo("n2", 4, AppendEntries{PrevLogIndex: most, PrevLogTerm: 0, LeaderCommit: most}),
 	} {
 		r := newFollower(4, entries(1, 1, 1)...)
@@ -193,6 +224,7 @@ func TestPropose_LimitsUncommittedBytes(t *testing.T) {
 	require.NoError(t, try("ab"), "4 and 4 bytes")
 	require.ErrorIs(t, try(""), ErrProposalDropped)
 	require.EqualValues(t, 3, r.Status().LastIndex, "a dropped proposal must have no effect")
+
 	r.Ready()
 	r.Step(appendSuccess("n2", 1, 2))
 	requireReady(t, r, Ready{Committed: []Entry{entry(2, 1, "12")}})
@@ -200,10 +232,16 @@ func TestPropose_LimitsUncommittedBytes(t *testing.T) {
 	require.NoError(t, try("cd"))
 
 	// A new leader counts all uncommitted entries, also those of other leaders. They may exceed the limit.
-	r.Step(Message{From: "n2", To: "n1", Term: 5, AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries(3, 5, 5)}})
+	r.Step(Message{
+		From:          "n2",
+		To:            "n1",
+		Term:          5,
+		AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries(3, 5, 5)},
+	})
 	winElection(r)
 	require.Equal(t, len(`"3@5""4@5"`), r.uncommitted)
 	require.ErrorIs(t, try(""), ErrProposalDropped)
+
 	r.Ready()
 	r.Step(appendSuccess("n2", 6, 5))
 	r.Ready()
