@@ -941,6 +941,8 @@ func TestPreVote_IsNoVote(t *testing.T) {
 		want Role
 	}{
 		{voteReply("n2", "n1", 3, true), PreCandidate},
+		{preVoteReply("n2", "n1", 3, false), PreCandidate},
+		{preVoteReply("n2", "n1", 2, true), PreCandidate},
 		{preVoteReply("n2", "n1", 3, true), Candidate},
 		{preVoteReply("n2", "n1", 4, true), Candidate},
 		{preVoteReply("n3", "n1", 3, true), Candidate},
