@@ -3,6 +3,7 @@
 package core
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +29,9 @@ type Algorithm struct {
 	// members never change, else the cores are Changers and Options.Nodes is empty.
 	Bootstrap func(members []string) Save
 }
+
+// ChangesMembers reports whether the members of a cluster can change.
+func (a Algorithm) ChangesMembers() bool { return a.Bootstrap != nil }
 
 // Options configure one node.
 type Options struct {
@@ -167,6 +171,11 @@ type Message struct {
 	Appended uint64
 	// Vote, if not empty, is the node that gets the sender's vote in Term.
 	Vote string
+}
+
+// Traced returns the message as a trace has it. Its fate is "" unless it's an unusual one, such as "LOST".
+func (m Message) Traced(fate string) trace.Message {
+	return trace.Message{From: m.From, To: m.To, Text: fmt.Sprint(m.Body), Fate: fate}
 }
 
 // Positions describes entries as a trace does: "1..2@1 3@2".

@@ -1,13 +1,10 @@
 package linear
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"sort"
 	"testing"
 	"time"
 
@@ -41,7 +38,8 @@ var requireTimeout = 20 * time.Second
 // read after its last one.
 func Require(t testing.TB, h *History) {
 	t.Helper()
-	if r := h.Check(requireTimeout); r.Verdict != Linearizable {
+	r := h.Check(requireTimeout)
+	if r.Verdict != Linearizable {
 		t.Fatalf("linearizability check failed: %s (drawing: %s)", r.Reason, r.draw())
 	} else if err := h.checkComplete(); err != nil {
 		t.Fatalf("linearizability check proves nothing: %v", err)
@@ -57,8 +55,11 @@ func (h *History) checkComplete() error {
 		if readBegin < writeEnd {
 			return fmt.Errorf("%s wasn't read after its last acknowledged write", key)
 		}
-		written = written || writeEnd > 0
+		if writeEnd > 0 {
+			written = true
+		}
 	}
+
 	if !written {
 		return errors.New("no write was acknowledged")
 	}
@@ -68,11 +69,12 @@ func (h *History) checkComplete() error {
 // lastCompleted returns where the last write with a response ended, and where the last read with one began, or 0.
 func lastCompleted(events []event) (writeEnd, readBegin int64) {
 	for _, e := range events {
-		switch {
-		case e.response == nil:
-		case e.isRead():
+		if e.response == nil {
+			continue
+		}
+		if e.isRead() {
 			readBegin = max(readBegin, e.begin)
-		default:
+		} else {
 			writeEnd = max(writeEnd, e.end)
 		}
 	}
@@ -90,8 +92,9 @@ func (h *History) Check(timeout time.Duration) Result {
 		case Violation:
 			return explain(events, timeout)
 		case Unknown:
-			return Result{Unknown, fmt.Sprintf("the check of %s, with %d operations, timed out after %v; spread the operations over more keys",
-				key, len(events), timeout), events}
+			reason := fmt.Sprintf("the check of %s, with %d operations, timed out after %v; "+
+				"spread the operations over more keys", key, len(events), timeout)
+			return Result{Verdict: Unknown, Reason: reason, events: events}
 		}
 	}
 	return Result{Verdict: Linearizable}
@@ -101,6 +104,7 @@ func (h *History) Check(timeout time.Duration) Result {
 func (h *History) byKey() map[string][]event {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	keys := make(map[string][]event)
 	for _, e := range h.events {
 		if !e.failed {
@@ -108,100 +112,4 @@ func (h *History) byKey() map[string][]event {
 		}
 	}
 	return keys
-}
-
-// explain finds the first response that can't be right, and the earlier one that rules it out. The events are of one
-// key, and not linearizable.
-func explain(events []event, timeout time.Duration) Result {
-	responses := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.response == nil })
-	slices.SortFunc(responses, func(a, b event) int { return cmp.Compare(a.end, b.end) })
-	step := timeout / 20 // enough for two binary searches
-	first := sort.Search(len(responses)-1, func(i int) bool {
-		return search(until(responses[i].end, events), step) == Violation
-	})
-	wrong := responses[first]
-	events = until(wrong.end, events)
-	known := sort.Search(first, func(n int) bool {
-		unknown := func(e event) bool { return e.end >= responses[n].end && e.end < wrong.end }
-		return search(forget(events, unknown), step) == Violation
-	})
-	reason := "no order of the operations sent by then explains that"
-	if known > 0 {
-		reason = responses[known-1].sentence()
-	}
-	return Result{Violation, wrong.sentence() + ", but " + reason, events}
-}
-
-// until returns what was known of events at the given position in the history.
-func until(end int64, events []event) []event {
-	known := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.begin > end || e.op.Kind == Get && e.end > end })
-	return forget(known, func(e event) bool { return e.end > end })
-}
-
-// forget returns events as if the responses that match had not arrived.
-func forget(events []event, match func(event) bool) []event {
-	events = slices.Clone(events)
-	for i, e := range events {
-		if match(e) {
-			events[i].response, events[i].end = nil, never
-		}
-	}
-	return events
-}
-
-// draw has porcupine draw the history, and returns the path of the file, or the error.
-func (r Result) draw() string {
-	f, err := os.CreateTemp("", "history-*.html")
-	if err != nil {
-		return err.Error()
-	}
-	defer f.Close()
-	model, operations := prepare(r.events)
-	_, info := porcupine.CheckOperationsVerbose(model, operations, time.Second)
-	if err := porcupine.Visualize(model, info, f); err != nil {
-		return err.Error()
-	}
-	return f.Name()
-}
-
-// sentence says what the client was told, and when: c2 read x = "1" at 412 ms.
-func (e event) sentence() string {
-	s := fmt.Sprintf("%v at %s", e, milliseconds(e.endTime))
-	if e.staleness != nil {
-		s += fmt.Sprintf(" (at most %s stale)", milliseconds(*e.staleness))
-	}
-	return s
-}
-
-func milliseconds(d time.Duration) string { return fmt.Sprint(float64(d.Microseconds())/1000, " ms") }
-
-// String describes the operation and its response.
-func (e event) String() string {
-	op, value := e.op, register{true, e.op.Value}
-	switch {
-	case e.response == nil:
-		return fmt.Sprintf("c%d's %s %s %v has an unknown outcome", op.Client, op.Kind, op.Key, value)
-	case op.Kind == Get:
-		return fmt.Sprintf("c%d read %s = %v", op.Client, op.Key, e.response.seen())
-	case op.Kind == Put:
-		return fmt.Sprintf("c%d's write %s = %v had been acknowledged", op.Client, op.Key, value)
-	case op.Kind == Append:
-		return fmt.Sprintf("c%d's append of %v to %s returned length %d", op.Client, value, op.Key, e.response.Length)
-	case op.Kind == Delete:
-		return fmt.Sprintf("c%d's delete of %s returned found=%v", op.Client, op.Key, e.response.Found)
-	case e.response.Swapped:
-		return fmt.Sprintf("c%d's cas replaced %s = %v with %v", op.Client, op.Key, op.expected(), value)
-	}
-	return fmt.Sprintf("c%d's cas found %s = %v instead of %v", op.Client, op.Key, e.response.seen(), op.expected())
-}
-
-// String returns the value in quotes, without its middle if it's long.
-func (r register) String() string {
-	switch {
-	case !r.found:
-		return "absent"
-	case len(r.value) > 60:
-		return fmt.Sprintf("%q…%q", r.value[:20], r.value[len(r.value)-20:])
-	}
-	return fmt.Sprintf("%q", r.value)
 }

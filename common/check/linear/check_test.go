@@ -32,11 +32,14 @@ func TestCheck_AcceptsLinearizableHistories(t *testing.T) {
 		{"unknown write did not take effect", []testOp{unknown(put(1, 10, 20, "1")), getAbsent(2, 30, 40)}},
 		{"unknown write took effect late", []testOp{
 			unknown(put(1, 10, 20, "1")), put(1, 30, 40, "2"), get(2, 50, 60, "2"), get(2, 70, 80, "1")}},
-		{"unknown append took effect", []testOp{unknown(add(1, 10, 20, "a", 0)), add(1, 30, 40, "b", 2), get(1, 50, 60, "ab")}},
+		{"unknown append took effect",
+			[]testOp{unknown(add(1, 10, 20, "a", 0)), add(1, 30, 40, "b", 2), get(1, 50, 60, "ab")}},
 		{"unknown append did not take effect", []testOp{unknown(add(1, 10, 20, "a", 0)), add(1, 30, 40, "b", 1)}},
-		{"unknown delete took effect", []testOp{put(1, 10, 20, "1"), unknown(del(1, 30, 40, true)), getAbsent(1, 50, 60)}},
+		{"unknown delete took effect",
+			[]testOp{put(1, 10, 20, "1"), unknown(del(1, 30, 40, true)), getAbsent(1, 50, 60)}},
 		{"unknown cas on unknown cas", []testOp{
-			unknown(cas(1, 10, 20, nil, "1", swapped)), unknown(cas(2, 12, 22, new("1"), "2", swapped)), get(1, 30, 40, "2")}},
+			unknown(cas(1, 10, 20, nil, "1", swapped)), unknown(cas(2, 12, 22, new("1"), "2", swapped)),
+			get(1, 30, 40, "2")}},
 		{"unknown read", []testOp{put(1, 10, 20, "1"), unknown(get(2, 30, 40, "9"))}},
 		{"failed write is not there", []testOp{failed(put(1, 10, 20, "1")), getAbsent(2, 30, 40)}},
 		{"meaningless fields are ignored", []testOp{
@@ -51,9 +54,11 @@ func TestCheck_AcceptsLinearizableHistories(t *testing.T) {
 			put(1, 100, 200, "1"), put(1, 250, 300, "2"), staleGet(105, 2, 405, 412, value("1"))}},
 		{"stale read of the latest value", []testOp{
 			put(1, 100, 200, "1"), put(1, 250, 300, "2"), staleGet(110, 2, 405, 412, value("2"))}},
-		{"stale read from before the history", []testOp{put(1, 100, 200, "1"), staleGet(1000, 2, 405, 412, Response{})}},
+		{"stale read from before the history",
+			[]testOp{put(1, 100, 200, "1"), staleGet(1000, 2, 405, 412, Response{})}},
 		{"stale read after a fresh one", []testOp{
-			put(1, 100, 200, "1"), put(1, 250, 300, "2"), get(2, 310, 320, "2"), staleGet(110, 2, 405, 412, value("1"))}},
+			put(1, 100, 200, "1"), put(1, 250, 300, "2"), get(2, 310, 320, "2"),
+			staleGet(110, 2, 405, 412, value("1"))}},
 		{"stale read misses a write at the same time", []testOp{
 			put(1, 10, 20, "1"), put(1, 20, 30, "2"), staleGet(0, 2, 30, 40, value("1"))}},
 	} {
@@ -77,7 +82,8 @@ func TestCheck_ExplainsViolationInOneSentence(t *testing.T) {
 			[]testOp{put(1, 100, 200, "1"), put(1, 250, 300, "2"), put(1, 310, 320, "3"), get(2, 405, 412, "1")},
 			`c2 read x = "1" at 412 ms, but c1's write x = "2" had been acknowledged at 300 ms`},
 		{"stale read between two writes of its value",
-			[]testOp{put(1, 10, 11, "1"), get(2, 12, 13, "1"), put(1, 14, 15, "2"), get(2, 16, 17, "1"), put(1, 18, 19, "1"), get(2, 20, 21, "1")},
+			[]testOp{put(1, 10, 11, "1"), get(2, 12, 13, "1"), put(1, 14, 15, "2"), get(2, 16, 17, "1"),
+				put(1, 18, 19, "1"), get(2, 20, 21, "1")},
 			`c2 read x = "1" at 17 ms, but c1's write x = "2" had been acknowledged at 15 ms`},
 		{"reads go back in time",
 			[]testOp{put(1, 10, 20, "1"), unknown(put(1, 30, 90, "2")), get(3, 40, 50, "2"), get(2, 60, 70, "1")},
@@ -120,13 +126,15 @@ func TestCheck_ExplainsViolationInOneSentence(t *testing.T) {
 			[]testOp{put(1, 100, 200, "1"), put(1, 250, 300, "2"), staleGet(104, 2, 405, 412, value("1"))},
 			`c2 read x = "1" at 412 ms (at most 104 ms stale), but c1's write x = "2" had been acknowledged at 300 ms`},
 		{"stale read misses a value that was read before",
-			[]testOp{put(1, 100, 200, "1"), put(1, 250, 900, "2"), staleGet(0, 3, 290, 300, value("2")), staleGet(104, 2, 405, 412, value("1"))},
+			[]testOp{put(1, 100, 200, "1"), put(1, 250, 900, "2"), staleGet(0, 3, 290, 300, value("2")),
+				staleGet(104, 2, 405, 412, value("1"))},
 			`c2 read x = "1" at 412 ms (at most 104 ms stale), but c3 read x = "2" at 300 ms (at most 0 ms stale)`},
 		{"stale read from the future",
 			[]testOp{staleGet(100, 2, 405, 412, value("1")), put(1, 413, 420, "1")},
 			`c2 read x = "1" at 412 ms (at most 100 ms stale), ` + noOrder},
 		{"fresh read beside a stale one",
-			[]testOp{put(1, 100, 200, "1"), put(1, 250, 300, "2"), staleGet(110, 2, 405, 412, value("1")), get(3, 405, 412, "1")},
+			[]testOp{put(1, 100, 200, "1"), put(1, 250, 300, "2"), staleGet(110, 2, 405, 412, value("1")),
+				get(3, 405, 412, "1")},
 			`c3 read x = "1" at 412 ms, but c1's write x = "2" had been acknowledged at 300 ms`},
 	} {
 		t.Run(c.name, func(t *testing.T) { requireViolation(t, record(c.ops...), c.want) })
@@ -162,7 +170,9 @@ func TestCheck_TimeoutIsNoPass(t *testing.T) {
 	for _, timeout := range []time.Duration{20 * time.Millisecond, 0, -1} {
 		r := hardHistory().Check(timeout)
 		require.Equal(t, Unknown, r.Verdict)
-		require.Equal(t, fmt.Sprintf("the check of x, with 22 operations, timed out after %v; spread the operations over more keys", timeout), r.Reason)
+		require.Equal(t,
+			fmt.Sprintf("the check of x, with 22 operations, timed out after %v; spread the operations over more keys",
+				timeout), r.Reason)
 	}
 }
 
@@ -205,7 +215,8 @@ func TestRequire_FailsWithSentenceAndDrawing(t *testing.T) {
 	t.Setenv("TMPDIR", temp)
 	ft := &fakeT{}
 	Require(ft, record(put(1, 10, 20, "1"), getAbsent(2, 30, 40)))
-	m := regexp.MustCompile(`^linearizability check failed: c2 read x = absent .* at 20 ms \(drawing: (.*)\)$`).FindStringSubmatch(ft.message)
+	want := regexp.MustCompile(`^linearizability check failed: c2 read x = absent .* at 20 ms \(drawing: (.*)\)$`)
+	m := want.FindStringSubmatch(ft.message)
 	require.NotNil(t, m, ft.message)
 	require.Equal(t, temp, filepath.Dir(m[1]))
 	page, err := os.ReadFile(m[1])

@@ -1,7 +1,6 @@
 package linear
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,49 +34,65 @@ type Workload struct {
 //
 // It returns an error unless at least half of the operations, and all of the last reads, were completed.
 func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error {
-	w.Timeout = cmp.Or(w.Timeout, 2*time.Second)
+	if w.Timeout == 0 {
+		w.Timeout = 2 * time.Second
+	}
+
 	var completed atomic.Int64
 	var clients sync.WaitGroup
 	for n := range w.Clients {
 		clients.Go(func() {
 			c := client{Workload: w, history: h, number: n + 1, addrs: addrs}
-			defer c.disconnect()
-			random := rand.New(rand.NewPCG(w.Seed, uint64(n)))
-			for i := 0; i < w.Ops && c.do(ctx, c.randomOp(random)); i++ {
-			}
+			c.sendOps(ctx, rand.New(rand.NewPCG(w.Seed, uint64(n))))
 			completed.Add(int64(c.completed))
 		})
 	}
 	clients.Wait()
-	if all := w.Clients * w.Ops; 2*int(completed.Load()) < all {
+
+	all := w.Clients * w.Ops
+	if 2*int(completed.Load()) < all {
 		return fmt.Errorf("only %d of %d operations were completed", completed.Load(), all)
 	}
 
 	last := client{Workload: w, history: h, number: w.Clients + 1, addrs: addrs}
 	defer last.disconnect()
 	for n := range w.Keys {
-		if key := fmt.Sprint("k", n); !last.read(ctx, key) {
-			return fmt.Errorf("no server completed the last read of %s", key)
+		if err := last.read(ctx, keyName(n)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
+
+func keyName(n int) string { return fmt.Sprint("k", n) }
 
 // A client is one client of a workload.
 type client struct {
 	Workload
 	history   *History
 	number    int
-	addrs     []string   // of all servers, the current one first
+	addrs     []string   // of all servers
+	server    int        // the index of the current one
 	conn      *wire.Conn // nil if not connected
 	lastRead  string     // what the next cas expects
 	attempts  int
 	completed int // attempts that a server executed and responded to
 }
 
+// sendOps sends the client's operations, until it gives up on one.
+func (c *client) sendOps(ctx context.Context, random *rand.Rand) {
+	defer c.disconnect()
+	for range c.Ops {
+		ok := c.do(ctx, c.randomOp(random))
+		if !ok {
+			return
+		}
+	}
+}
+
 func (c *client) randomOp(random *rand.Rand) Op {
 	kinds := []Kind{Get, Get, Get, Get, Put, Put, Put, CAS, Append, Delete}
-	op := Op{Kind: kinds[random.IntN(len(kinds))], Key: fmt.Sprint("k", random.IntN(c.Keys))}
+	op := Op{Kind: kinds[random.IntN(len(kinds))], Key: keyName(random.IntN(c.Keys))}
 	if op.Kind == CAS && c.lastRead != "" {
 		op.Expect = new(c.lastRead)
 	}
@@ -86,69 +101,89 @@ func (c *client) randomOp(random *rand.Rand) Op {
 
 // do retries op while servers reject it, each time as a new operation. It returns false if it gives up.
 func (c *client) do(ctx context.Context, op Op) bool {
-	for start := time.Now(); !c.attempt(ctx, op); {
+	start := time.Now()
+	for {
+		failed := c.attempt(ctx, op)
+		if !failed {
+			return true
+		}
 		if time.Since(start) > c.Timeout {
 			return false
 		}
+
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
 			return false
 		}
 	}
-	return true
 }
 
-// read repeats a get until it's completed. It allows for a few responses that get lost, and then returns false.
-func (c *client) read(ctx context.Context, key string) bool {
+// read repeats a get until it's completed. It allows for a few responses that get lost, and then returns an error.
+func (c *client) read(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*c.Timeout)
 	defer cancel()
-	for before := c.completed; ctx.Err() == nil; time.Sleep(retryPause) {
+
+	before := c.completed
+	for ctx.Err() == nil {
 		c.attempt(ctx, Op{Kind: Get, Key: key})
 		if c.completed > before {
-			return true
+			return nil
 		}
+		time.Sleep(retryPause)
 	}
-	return false
+	return fmt.Errorf("no server completed the last read of %s", key)
 }
 
-// attempt sends op once, and returns false if it definitely failed. Each attempt writes a value of its own, so that a
+// attempt sends op once, and reports whether it definitely failed. Each attempt writes a value of its own, so that a
 // write that was rejected but applied can be recognized.
-func (c *client) attempt(ctx context.Context, op Op) bool {
+func (c *client) attempt(ctx context.Context, op Op) (failed bool) {
 	c.attempts++
-	op.Client, op.Value = c.number, fmt.Sprintf("%d.%d,", c.number, c.attempts)
+	op.Client = c.number
+	op.Value = fmt.Sprintf("%d.%d,", c.number, c.attempts)
 	if op.Kind == Get && c.CASReads {
-		op.Kind, op.Expect = CAS, new("no value")
+		op.Kind = CAS
+		op.Expect = new("no value")
 	}
+
 	call := c.history.Begin(op)
 	response, err := c.send(ctx, op)
 	if err == nil {
 		c.completed++
 		c.lastRead = valueOf(response.Value)
-		call.Return(Response{valueOf(response.Found), c.lastRead, valueOf(response.Swapped), valueOf(response.Length)})
-		return true
+		call.Return(Response{
+			Found:   valueOf(response.Found),
+			Value:   valueOf(response.Value),
+			Swapped: valueOf(response.Swapped),
+			Length:  valueOf(response.Length),
+		})
+		return false
 	}
+
 	rejection := &wire.Error{}
 	errors.As(err, &rejection) // stays empty if there was no response
 	c.switchServer(rejection.Leader)
+
 	if rejection.Code == "timeout" || errors.Is(err, wire.ErrUnknown) {
 		call.Unknown()
-		return true
+		return false
 	}
 	call.Failed()
-	return false
+	return true
 }
 
 func (c *client) send(ctx context.Context, op Op) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+
 	if c.conn == nil {
-		conn, err := wire.Dial(ctx, c.addrs[0])
+		conn, err := wire.Dial(ctx, c.addrs[c.server])
 		if err != nil {
 			return wire.Response{}, err
 		}
 		c.conn = conn
 	}
+
 	request := wire.Request{Op: string(op.Kind), Key: op.Key, Expect: op.Expect}
 	if op.Kind != Get && op.Kind != Delete {
 		request.Value = &op.Value
@@ -156,11 +191,16 @@ func (c *client) send(ctx context.Context, op Op) (wire.Response, error) {
 	return c.conn.Do(ctx, request)
 }
 
-// switchServer disconnects and turns to leader, or to the next server if leader isn't one of them.
+// switchServer disconnects and turns to leader, or to the next server if leader isn't one of the others.
 func (c *client) switchServer(leader string) {
 	c.disconnect()
-	n := max(1, slices.Index(c.addrs, leader)) % len(c.addrs)
-	c.addrs = slices.Concat(c.addrs[n:], c.addrs[:n])
+
+	named := slices.Index(c.addrs, leader)
+	if named >= 0 && named != c.server {
+		c.server = named
+	} else {
+		c.server = (c.server + 1) % len(c.addrs)
+	}
 }
 
 func (c *client) disconnect() {

@@ -65,9 +65,10 @@ func NewHistoryWithClock(now func() time.Duration) *History { return &History{no
 func (h *History) Begin(op Op) *Call {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	e := &event{op: op, begin: h.tick(), end: never}
 	h.events = append(h.events, e)
-	return &Call{h, e}
+	return &Call{history: h, event: e}
 }
 
 // tick returns the next position, which is even: 2, 4, 6… The caller holds mu.
@@ -99,10 +100,12 @@ func (c *Call) Return(resp Response) {
 	h := c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if !resp.Found {
 		resp.Value = "" // whatever it says
 	}
-	c.event.response, c.event.end = &resp, h.tick()
+	c.event.response = &resp
+	c.event.end = h.tick()
 	c.event.endTime = h.times[len(h.times)-1]
 }
 
@@ -113,9 +116,11 @@ func (c *Call) ReturnStale(resp Response, staleness time.Duration) {
 	h := c.history
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	from := h.times[c.event.begin/2-1] - staleness
-	before := sort.Search(len(h.times), func(i int) bool { return h.times[i] >= from })
-	c.event.begin, c.event.staleness = 2*int64(before)+1, &staleness
+
+	began := h.times[c.event.begin/2-1]
+	earlier := sort.Search(len(h.times), func(i int) bool { return h.times[i] >= began-staleness })
+	c.event.begin = 2*int64(earlier) + 1 // odd, so between two recorded positions
+	c.event.staleness = &staleness
 }
 
 // Failed records a definite error: the operation did not take effect and never will.

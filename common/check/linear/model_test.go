@@ -12,7 +12,9 @@ import (
 )
 
 func TestModel_AppliesEachOperation(t *testing.T) {
-	absent, one, empty := register{}, register{true, "1"}, register{true, ""}
+	absent := register{}
+	one := register{true, "1"}
+	empty := register{true, ""}
 	for _, c := range []struct {
 		before   register
 		op       Op
@@ -77,9 +79,11 @@ func (g *generator) history(wrong bool) []testOp {
 		applied := true
 		switch g.random.IntN(10) {
 		case 0, 1, 2:
-			o, applied = unknown(o), g.random.IntN(2) == 0
+			o = unknown(o)
+			applied = g.random.IntN(2) == 0
 		case 3:
-			o, applied = failed(o), false
+			o = failed(o)
+			applied = false
 		}
 		if applied {
 			store = store.apply(op)
@@ -87,7 +91,8 @@ func (g *generator) history(wrong bool) []testOp {
 		ops = append(ops, o)
 	}
 	if wrong {
-		a := Response{Found: g.random.IntN(2) == 0, Value: g.value(), Swapped: g.random.IntN(2) == 0, Length: 1 + g.random.IntN(3)}
+		a := Response{Found: g.random.IntN(2) == 0, Value: g.value(), Swapped: g.random.IntN(2) == 0,
+			Length: 1 + g.random.IntN(3)}
 		ops[g.random.IntN(len(ops))].finish = returns(a)
 	}
 	return ops
@@ -106,7 +111,8 @@ func simpleCheck(events []event) bool {
 	model, operations := prepare(events)
 	model.Init = func() any { return register{} }
 	model.Step = func(s, input, _ any) (bool, any) {
-		r, e := s.(register), input.(event)
+		r := s.(register)
+		e := input.(event)
 		return e.response == nil || r.allows(e.op, *e.response), r.apply(e.op)
 	}
 	return porcupine.CheckOperations(model, operations)
@@ -156,7 +162,8 @@ func TestCheck_AcceptsManyConcurrentClients(t *testing.T) {
 		all.Go(func() {
 			random := rand.New(rand.NewPCG(uint64(client), 3))
 			for i := range each {
-				op := Op{Client: client, Key: fmt.Sprint("k", random.IntN(keys)), Value: fmt.Sprintf("%d.%d,", client, i)}
+				op := Op{Client: client, Key: fmt.Sprint("k", random.IntN(keys)),
+					Value: fmt.Sprintf("%d.%d,", client, i)}
 				op.Kind = []Kind{Get, Put, CAS, Append, Delete}[random.IntN(5)]
 				call := h.Begin(op)
 				call.Return(s.do(op))

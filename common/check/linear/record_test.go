@@ -42,7 +42,8 @@ func cas(client, begin, end int, expect *string, value string, a Response) testO
 }
 
 func add(client, begin, end int, value string, length int) testOp {
-	return testOp{Op{Client: client, Kind: Append, Key: "x", Value: value}, begin, end, returns(Response{Length: length})}
+	return testOp{Op{Client: client, Kind: Append, Key: "x", Value: value}, begin, end,
+		returns(Response{Length: length})}
 }
 
 func del(client, begin, end int, found bool) testOp {

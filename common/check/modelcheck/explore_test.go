@@ -32,7 +32,9 @@ func (v *voter) send(to, body string) {
 
 func (v *voter) Lead(uint64) {
 	v.state.Term++
-	v.state.Role, v.votedFor, v.votes = "candidate", v.state.Node, 1
+	v.state.Role = "candidate"
+	v.votedFor = v.state.Node
+	v.votes = 1
 	for _, id := range v.nodes {
 		if id != v.state.Node {
 			v.send(id, "vote for me")
@@ -42,13 +44,18 @@ func (v *voter) Lead(uint64) {
 
 func (v *voter) Step(m core.Message) {
 	if m.Term > v.state.Term {
-		v.state.Term, v.state.Role, v.votedFor = m.Term, "follower", ""
+		v.state.Term = m.Term
+		v.state.Role = "follower"
+		v.votedFor = ""
 	}
 	switch {
 	case m.Term < v.state.Term:
 	case m.Body == "yes" && v.state.Role == "candidate":
-		if v.votes++; v.votes == len(v.nodes)/2+1 {
-			v.state.Role, v.state.LastIndex, v.state.LastTerm = "leader", 1, v.state.Term
+		v.votes++
+		if v.votes == len(v.nodes)/2+1 {
+			v.state.Role = "leader"
+			v.state.LastIndex = 1
+			v.state.LastTerm = v.state.Term
 			v.out.Committed = v.Log()
 		}
 	case m.Body == "vote for me" && (v.votedFor == "" || v.twice):

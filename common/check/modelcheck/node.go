@@ -1,11 +1,8 @@
 package modelcheck
 
 import (
-	"fmt"
-	"math/bits"
 	"reflect"
 	"slices"
-	"strings"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
@@ -44,9 +41,9 @@ type numbered struct {
 // A local is a state of one node. It can be computed again: start the node with disk, and repeat its inputs since then.
 type local struct {
 	id            string
-	parent, input int32 // 0 if the node has just started
-	disk          []any // when it started
-	replica       *replica
+	parent, input int32    // 0 if the node has just started
+	disk          []any    // when it started
+	replica       *replica // one in this state, until it takes an input
 	state         trace.State
 	log           []core.Entry
 	voters        int // in the latest configuration, if members can change
@@ -54,6 +51,19 @@ type local struct {
 
 // base is the index that the log begins after.
 func (l *local) base() uint64 { return l.state.LastIndex - uint64(len(l.log)) }
+
+// term returns the term of an entry that's in the log.
+func (l *local) term(index uint64) uint64 { return l.log[index-l.base()-1].Term }
+
+func (l *local) leads() bool { return l.state.Role == core.Leader }
+
+// isAsUpToDateAs reports whether the log is at least as up-to-date as another (§5.4.1).
+func (l *local) isAsUpToDateAs(other *local) bool {
+	if l.state.LastTerm != other.state.LastTerm {
+		return l.state.LastTerm > other.state.LastTerm
+	}
+	return l.state.LastIndex >= other.state.LastIndex
+}
 
 // An outcome is what a node does with an input.
 type outcome struct {
@@ -77,18 +87,22 @@ type cluster struct {
 }
 
 func newCluster(a core.Algorithm, nodes int, crashes bool) cluster {
-	c := cluster{algorithm: a, crashes: crashes, locals: make([]*local, 1), inputs: make([]numbered, 1),
-		outcomes: map[[2]int32]outcome{}, localsBy: map[uint64]int32{}, inputsBy: map[uint64]int32{}}
-	for i := range nodes {
-		c.ids = append(c.ids, fmt.Sprintf("n%d", i+1))
+	return cluster{
+		algorithm: a,
+		crashes:   crashes,
+		ids:       core.Names(nodes),
+		locals:    make([]*local, 1), // numbers begin at 1, so that 0 can mean none
+		inputs:    make([]numbered, 1),
+		outcomes:  map[[2]int32]outcome{},
+		localsBy:  map[uint64]int32{},
+		inputsBy:  map[uint64]int32{},
 	}
-	return c
 }
 
 // start returns the first state of a node. If members can change, only the founder knows them, as in the program.
 func (c *cluster) start(node int) int32 {
 	l := &local{id: c.ids[node]}
-	if c.algorithm.Bootstrap != nil && node == 0 {
+	if c.algorithm.ChangesMembers() && node == 0 {
 		l.disk = []any{c.algorithm.Bootstrap(c.ids).Record}
 	}
 	return c.localNumber(l, c.restart(l.id, l.disk, false))
@@ -99,22 +113,34 @@ func (c *cluster) step(from, input int32) outcome {
 	key := [2]int32{from, input}
 	o, known := c.outcomes[key]
 	if !known {
-		l := c.locals[from]
-		r := l.replica
-		if l.replica = nil; r == nil {
-			r = c.rebuild(l, false)
-		}
-		next := &local{id: l.id, parent: from, input: input}
-		var sent []core.Message
-		if sent, o.applied = r.take(c.inputs[input].action); c.inputs[input].kind == crash {
-			next.parent, next.input, next.disk = 0, 0, slices.Clip(r.disk)
-		}
-		o.installed, r.installed = r.installed, false
-		o.next = c.localNumber(next, r)
-		for _, m := range sent {
-			o.sent = append(o.sent, c.inputNumber(action{kind: receive, message: m}))
-		}
+		o = c.run(from, input)
 		c.outcomes[key] = o
+	}
+	return o
+}
+
+// run runs the algorithm for a step that isn't known yet.
+func (c *cluster) run(from, input int32) outcome {
+	l := c.locals[from]
+	r := l.replica
+	l.replica = nil // it's about to leave this state
+	if r == nil {
+		r = c.rebuild(l, false)
+	}
+
+	in := c.inputs[input].action
+	out := r.take(in)
+	next := &local{id: l.id}
+	if in.kind == crash {
+		next.disk = slices.Clip(r.disk)
+	} else {
+		next.parent = from
+		next.input = input
+	}
+
+	o := outcome{next: c.localNumber(next, r), applied: out.applied, installed: out.installed}
+	for _, m := range out.sent {
+		o.sent = append(o.sent, c.inputNumber(action{kind: receive, message: m}))
 	}
 	return o
 }
@@ -129,160 +155,41 @@ func (c *cluster) rebuild(l *local, explain bool) *replica {
 	return r
 }
 
+// localNumber returns the number of the state that r is in. If that state is new, l is completed and stored as it.
 func (c *cluster) localNumber(l *local, r *replica) int32 {
 	h := fingerprint(reflect.ValueOf(r.core))
 	if c.crashes {
-		h = mix(h, fingerprint(reflect.ValueOf(c.restart(l.id, r.disk, false).core)))
+		restarted := c.restart(l.id, r.disk, false)
+		h = mix(h, fingerprint(reflect.ValueOf(restarted.core)))
 	}
-	number, known := c.localsBy[h]
-	if !known {
-		number = int32(len(c.locals))
-		l.replica, l.state, l.log = r, r.core.State(), r.core.Log()
-		if changer, ok := r.core.(core.Changer); ok {
-			latest, _ := changer.Configs()
-			l.voters = len(latest.Voters)
-		}
-		c.locals, c.localsBy[h] = append(c.locals, l), number
+	if number, known := c.localsBy[h]; known {
+		return number
 	}
+
+	l.replica = r
+	l.state = r.core.State()
+	l.log = r.core.Log()
+	if changer, ok := r.core.(core.Changer); ok {
+		latest, _ := changer.Configs()
+		l.voters = len(latest.Voters)
+	}
+
+	number := int32(len(c.locals))
+	c.locals = append(c.locals, l)
+	c.localsBy[h] = number
 	return number
 }
 
+// inputNumber returns the number of an input, and stores it if it's new.
 func (c *cluster) inputNumber(in action) int32 {
 	n := numbered{action: in, to: slices.Index(c.ids, in.message.To), shape: fingerprint(reflect.ValueOf(in))}
 	h := mix(n.shape, uint64(n.to))
-	number, known := c.inputsBy[h]
-	if !known {
-		number = int32(len(c.inputs))
-		c.inputs, c.inputsBy[h] = append(c.inputs, n), number
+	if number, known := c.inputsBy[h]; known {
+		return number
 	}
+
+	number := int32(len(c.inputs))
+	c.inputs = append(c.inputs, n)
+	c.inputsBy[h] = number
 	return number
-}
-
-// A replica is a running node.
-type replica struct {
-	algorithm core.Algorithm
-	options   core.Options
-	core      core.Core
-	disk      []any
-	because   []string
-	installed bool // a snapshot
-}
-
-func (c *cluster) restart(id string, disk []any, explain bool) *replica {
-	r := &replica{algorithm: c.algorithm, disk: slices.Clip(disk)}
-	r.options = core.Options{ID: id, HeartbeatTicks: 1, MaxBatch: 1, MaxInflight: 1, MaxUncommitted: 1 << 20,
-		ElectionTicks: 1 << 20, Random: func(int) int { return 0 }, Explain: explain}
-	if c.algorithm.Bootstrap == nil {
-		r.options.Nodes = c.ids
-	}
-	r.core = r.algorithm.Start(r.options, r.disk)
-	return r
-}
-
-// take lets the node take an input, and completes everything that it wants done then.
-func (r *replica) take(in action) (sent []core.Message, applied []core.Entry) {
-	switch in.kind {
-	case receive:
-		r.core.Step(in.message)
-	case elect:
-		// It may take several elections. Then the messages of the earlier ones are lost.
-		for range in.after + 1 {
-			if r.core.State().Term > in.after {
-				break
-			}
-			r.core.Lead(in.after)
-			sent, applied = r.ready()
-		}
-		return sent, applied
-	case propose:
-		r.core.Propose([]byte(`"x"`))
-	case heartbeat:
-		r.core.Tick()
-	case crash:
-		r.core = r.algorithm.Start(r.options, r.disk)
-	case snapshot:
-		r.compact()
-	case change:
-		r.core.(core.Changer).ChangeMembers(in.voters)
-	}
-	return r.ready()
-}
-
-// ready completes each Ready, until no more follows.
-func (r *replica) ready() (sent []core.Message, applied []core.Entry) {
-	for range 100 {
-		rd, more := r.core.Ready()
-		r.because = append(r.because, rd.Because...)
-		if !more {
-			return sent, applied
-		}
-		if rd.Save != nil {
-			r.disk = append(r.disk, rd.Save.Record)
-			r.installed = r.installed || rd.Save.Snapshot != nil
-		}
-		sent = append(append(sent, rd.Appends...), rd.Messages...)
-		applied = append(applied, rd.Committed...)
-	}
-	panic(r.options.ID + " always has another Ready")
-}
-
-// compact takes a snapshot and drops the entries that it covers.
-func (r *replica) compact() {
-	snapshotter := r.core.(core.Snapshotter)
-	s := core.Snapshot{Data: []byte("x")}
-	s.Index, s.Term = snapshotter.Applied()
-	if c, ok := r.core.(core.Changer); ok {
-		_, s.Config = c.Configs()
-	}
-	r.disk = append(r.disk, r.algorithm.Snapshot(s))
-	if save := snapshotter.Compact(s); save != nil {
-		r.disk = append(r.disk, save.Record)
-	}
-}
-
-// fingerprint is a hash of everything that a value holds, also in unexported fields. It leaves out the receiver of a
-// message, and counters of time and of rounds: they make no difference to elections and logs.
-func fingerprint(v reflect.Value) uint64 {
-	h := uint64(v.Kind())
-	switch v.Kind() {
-	case reflect.Bool:
-		if v.Bool() {
-			h++
-		}
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		h = mix(h, uint64(v.Int()))
-	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		h = mix(h, v.Uint())
-	case reflect.String:
-		for _, b := range []byte(v.String()) {
-			h = mix(h, uint64(b))
-		}
-	case reflect.Pointer, reflect.Interface:
-		if !v.IsNil() {
-			h = mix(h, fingerprint(v.Elem()))
-		}
-	case reflect.Slice, reflect.Array:
-		for i := range v.Len() {
-			h = mix(h, fingerprint(v.Index(i)))
-		}
-	case reflect.Map:
-		sum := uint64(0)
-		for entries := v.MapRange(); entries.Next(); {
-			sum += mix(fingerprint(entries.Key()), fingerprint(entries.Value()))
-		}
-		h = mix(h, sum)
-	case reflect.Struct:
-		for i := range v.NumField() {
-			if name := strings.ToLower(v.Type().Field(i).Name); name != "to" && !strings.HasSuffix(name, "round") && !strings.HasSuffix(name, "elapsed") {
-				h = mix(h, fingerprint(v.Field(i)))
-			}
-		}
-	}
-	return h
-}
-
-// mix adds a number to a hash.
-func mix(h, n uint64) uint64 {
-	h = (bits.RotateLeft64(h, 23) ^ n) * 0x9E3779B97F4A7C15
-	return h ^ h>>32
 }

@@ -8,6 +8,23 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
+// sections say where the paper explains a property.
+var sections = map[core.Property]string{
+	core.ElectionSafety:     "§5.2",
+	core.LogMatching:        "§5.3",
+	core.LeaderCompleteness: "§5.4",
+	core.StateMachineSafety: "§5.4.3",
+}
+
+// violated returns the sentence for a violation: "Election Safety (§5.2): n1 and n2 are both leaders of term 1."
+func violated(p core.Property, format string, args ...any) string {
+	name := string(p)
+	if section, ok := sections[p]; ok {
+		name += " (" + section + ")"
+	}
+	return name + ": " + fmt.Sprintf(format, args...) + "."
+}
+
 // A commit is an entry that some node has applied, and the term of that node then.
 type commit struct {
 	trace.Position
@@ -21,62 +38,117 @@ type histories struct {
 	number map[uint64]int32 // by the number before and the new entry
 }
 
-func newHistories() histories { return histories{make([][]commit, 1), map[uint64]int32{}} }
+func newHistories() histories {
+	return histories{all: make([][]commit, 1), number: map[uint64]int32{}}
+}
 
-// commit adds the entries that a node has applied. It returns what that violates, if anything.
-func (h *histories) commit(history int32, by *local, applied []core.Entry) (int32, string) {
+// commit returns a history with the entries that a node has applied, and what that violates, if anything.
+func (h *histories) commit(history int32, by *local, applied []core.Entry) (next int32, violation string) {
 	for _, e := range applied {
-		c := commit{trace.Position{Index: e.Index, Term: e.Term}, e.Config, by.state.Term}
-		all := h.all[history]
-		if n := len(all); n > 0 && all[n-1].Index >= c.Index {
-			if old := all[c.Index-all[0].Index]; old.Position != c.Position {
-				return history, fmt.Sprintf("State Machine Safety (§5.4.3): %s applies %v, but %v was committed.", by.id, c.Position, old.Position)
-			}
+		commits := h.all[history]
+		isNew := len(commits) == 0 || e.Index > commits[len(commits)-1].Index
+		if isNew {
+			history = h.extend(history, commit{Position: e.Position(), config: e.Config, in: by.state.Term})
 			continue
 		}
-		key := mix(mix(mix(uint64(history), c.Index), c.Term), c.in)
-		next, known := h.number[key]
-		if !known {
-			next = int32(len(h.all))
-			h.all, h.number[key] = append(h.all, append(slices.Clip(all), c)), next
+
+		old := commits[e.Index-commits[0].Index]
+		if old.Position != e.Position() {
+			return history, violated(core.StateMachineSafety, "%s applies %v, but %v was committed",
+				by.id, e.Position(), old.Position)
 		}
-		history = next
 	}
 	return history, ""
 }
 
-// reached says whether a history has the goal.
-func (h *histories) reached(history int32, g Goal) bool {
-	terms, term, voters := 0, uint64(0), g.Voters == nil
-	for _, c := range h.all[history] {
-		if c.in > term {
-			terms, term = terms+1, c.in
-		}
-		voters = voters || c.config != nil && c.config.Next == nil && slices.Equal(c.config.Voters, g.Voters)
+// extend returns the number of a history with one more entry.
+func (h *histories) extend(history int32, c commit) int32 {
+	key := mix(uint64(history), c.Index)
+	key = mix(key, c.Term)
+	key = mix(key, c.in)
+	if number, known := h.number[key]; known {
+		return number
 	}
-	return terms >= g.Terms && voters
+
+	number := int32(len(h.all))
+	extended := append(slices.Clip(h.all[history]), c)
+	h.all = append(h.all, extended)
+	h.number[key] = number
+	return number
+}
+
+// reachesGoal reports whether the goal is reached by an outcome that has led to a state.
+func (x *explorer) reachesGoal(s *state, o outcome) bool {
+	commits := x.histories.all[s.committed]
+	if x.Goal.Installed && !o.installed {
+		return false
+	}
+	if x.Goal.Voters != nil && !hasVoters(commits, x.Goal.Voters) {
+		return false
+	}
+	return countTerms(commits) >= x.Goal.Terms
+}
+
+// hasVoters reports whether a change to these voters is complete.
+func hasVoters(commits []commit, voters []string) bool {
+	for _, c := range commits {
+		endsChange := c.config != nil && c.config.Next == nil
+		if endsChange && slices.Equal(c.config.Voters, voters) {
+			return true
+		}
+	}
+	return false
+}
+
+// countTerms returns in how many terms entries were committed.
+func countTerms(commits []commit) int {
+	count := 0
+	var latest uint64
+	for _, c := range commits {
+		if c.in > latest {
+			latest = c.in
+			count++
+		}
+	}
+	return count
 }
 
 // check returns what a state violates, if anything, after something has happened on one node.
 func (x *explorer) check(s *state, node int) string {
-	n := x.locals[s.nodes[node]]
-	for i, number := range s.nodes[:x.Nodes] {
-		other := x.locals[number]
-		if i == node {
+	n := x.local(s, node)
+	for other := range x.Nodes {
+		if other == node {
 			continue
 		}
-		if n.state.Role == "leader" && other.state.Role == "leader" && n.state.Term == other.state.Term {
-			return fmt.Sprintf("Election Safety (§5.2): %s and %s are both leaders of term %d.", other.id, n.id, n.state.Term)
-		}
-		if at := mismatch(n, other); at != (trace.Position{}) {
-			return fmt.Sprintf("Log Matching (§5.3): %s and %s both have %v, but not the same entries before it.", other.id, n.id, at)
+		if violation := checkPair(x.local(s, other), n); violation != "" {
+			return violation
 		}
 	}
-	if n.state.Role == "leader" {
-		for _, c := range x.histories.all[s.committed] {
-			if c.in < n.state.Term && !n.has(c.Position) {
-				return fmt.Sprintf("Leader Completeness (§5.4): %s leads term %d but lacks %v, which was committed in term %d.", n.id, n.state.Term, c.Position, c.in)
-			}
+
+	if n.leads() {
+		return checkLeader(n, x.histories.all[s.committed])
+	}
+	return ""
+}
+
+// checkPair returns what two nodes violate together, if anything.
+func checkPair(a, b *local) string {
+	bothLead := a.leads() && b.leads()
+	if bothLead && a.state.Term == b.state.Term {
+		return violated(core.ElectionSafety, "%s and %s are both leaders of term %d", a.id, b.id, a.state.Term)
+	}
+	if at, found := mismatch(a, b); found {
+		return violated(core.LogMatching, "%s and %s both have %v, but not the same entries before it", a.id, b.id, at)
+	}
+	return ""
+}
+
+// checkLeader returns a violation if a leader lacks an entry that was committed in an earlier term.
+func checkLeader(n *local, commits []commit) string {
+	for _, c := range commits {
+		if c.in < n.state.Term && !n.has(c.Position) {
+			return violated(core.LeaderCompleteness, "%s leads term %d but lacks %v, which was committed in term %d",
+				n.id, n.state.Term, c.Position, c.in)
 		}
 	}
 	return ""
@@ -84,20 +156,20 @@ func (x *explorer) check(s *state, node int) string {
 
 // has says whether the log has an entry, perhaps in a snapshot.
 func (l *local) has(p trace.Position) bool {
-	base := l.base()
-	return p.Index <= base || p.Index <= l.state.LastIndex && l.log[p.Index-base-1].Term == p.Term
+	if p.Index <= l.base() {
+		return true
+	}
+	return p.Index <= l.state.LastIndex && l.term(p.Index) == p.Term
 }
 
 // mismatch returns a position that both logs have, if they differ before it.
-func mismatch(a, b *local) (same trace.Position) {
-	for index := min(a.state.LastIndex, b.state.LastIndex); index > max(a.base(), b.base()); index-- {
-		e, f := a.log[index-a.base()-1], b.log[index-b.base()-1]
-		switch {
-		case e.Term == f.Term:
-			same = trace.Position{Index: index, Term: e.Term}
-		case same != trace.Position{}:
-			return same
+func mismatch(a, b *local) (shared trace.Position, found bool) {
+	first := max(a.base(), b.base()) + 1
+	last := min(a.state.LastIndex, b.state.LastIndex)
+	for index := last; index > first; index-- {
+		if a.term(index) == b.term(index) && a.term(index-1) != b.term(index-1) {
+			return trace.Position{Index: index, Term: a.term(index)}, true
 		}
 	}
-	return trace.Position{}
+	return trace.Position{}, false
 }

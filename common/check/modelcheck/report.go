@@ -17,37 +17,71 @@ func Serve(a core.Algorithm) error {
 	if err := json.NewDecoder(os.Stdin).Decode(&b); err != nil {
 		return err
 	}
-	if b.Nodes > maxNodes || b.InFlight > maxInFlight {
-		return fmt.Errorf("too large: at most %d nodes and %d messages in flight", maxNodes, maxInFlight)
+
+	if b.Nodes < 1 || b.Nodes > maxNodes {
+		return fmt.Errorf("the bound Nodes is %d; it must be from 1 to %d", b.Nodes, maxNodes)
 	}
+	if b.InFlight < 1 || b.InFlight > maxInFlight {
+		return fmt.Errorf("the bound InFlight is %d; it must be from 1 to %d", b.InFlight, maxInFlight)
+	}
+
 	return json.NewEncoder(os.Stdout).Encode(Explore(a, b))
 }
 
 // kindNames are those of the simulator's traces.
-var kindNames = [...]string{"recv", "lead", "propose", "tick", "restart", "compact", "change"}
+var kindNames = [...]string{
+	receive:   "recv",
+	elect:     "lead",
+	propose:   "propose",
+	heartbeat: "tick",
+	crash:     "restart",
+	snapshot:  "compact",
+	change:    "change",
+}
 
 // replay repeats the events of a path, and lets the nodes explain what they do.
-func (x *explorer) replay(path []step) (events []trace.Event) {
-	replicas := map[int]*replica{}
+func (x *explorer) replay(path []step) []trace.Event {
+	var replicas []*replica
+	for node := range x.Nodes {
+		replicas = append(replicas, x.rebuild(x.local(&x.initial, node), true))
+	}
+
+	var events []trace.Event
 	for _, s := range path {
-		r := replicas[s.node]
-		if r == nil {
-			r = x.rebuild(x.locals[x.initial.nodes[s.node]], true)
-			replicas[s.node] = r
-		}
-		in := x.inputs[s.input]
-		e := trace.Event{Node: x.ids[s.node], Before: r.core.State(),
-			Inputs: []trace.Input{{Kind: kindNames[in.kind], From: in.message.From, Text: strings.Join(in.voters, " ")}}}
-		if in.kind == receive {
-			e.Inputs[0].Text = fmt.Sprint(in.message.Body)
-		}
-		r.because = nil
-		sent, applied := r.take(in.action)
-		for _, m := range sent {
-			e.Send = append(e.Send, trace.Message{From: m.From, To: m.To, Text: fmt.Sprint(m.Body)})
-		}
-		e.After, e.Because, e.Commit, e.Log = r.core.State(), r.because, core.Positions(applied), core.Positions(r.core.Log())
-		events = append(events, e)
+		events = append(events, replicas[s.node].explain(x.inputs[s.input].action))
 	}
 	return events
+}
+
+// explain lets the node take an input, and returns the event for that.
+func (r *replica) explain(in action) trace.Event {
+	before := r.core.State()
+	out := r.take(in)
+
+	e := trace.Event{
+		Node:    r.options.ID,
+		Inputs:  []trace.Input{in.traced()},
+		Before:  before,
+		After:   r.core.State(),
+		Because: out.because,
+		Commit:  core.Positions(out.applied),
+		Log:     core.Positions(r.core.Log()),
+	}
+	for _, m := range out.sent {
+		e.Send = append(e.Send, m.Traced(""))
+	}
+	return e
+}
+
+// traced returns the input as a trace has it.
+func (a action) traced() trace.Input {
+	in := trace.Input{Kind: kindNames[a.kind]}
+	switch a.kind {
+	case receive:
+		in.From = a.message.From
+		in.Text = fmt.Sprint(a.message.Body)
+	case change:
+		in.Text = strings.Join(a.voters, " ")
+	}
+	return in
 }

@@ -11,7 +11,10 @@ import (
 // An isolated leader has entries that it couldn't commit. Another leader commits them later without counting its copy.
 // A leader of a term in between may still make it drop them.
 func TestDurability_NodeMayDropEntriesCommittedWithoutIt(t *testing.T) {
-	for known, want := range map[uint64][]violation{2: nil, 3: {{core.Durability, 0, "n1 drops 2@1, which is committed"}}} {
+	for known, want := range map[uint64][]Violation{
+		2: nil,
+		3: {{core.Durability, 0, "n1 drops 2@1, which is committed"}},
+	} {
 		nodes := []*node{{replica: replica{id: "n1"}}, {replica: replica{id: "n2"}}, {replica: replica{id: "n3"}}}
 		c := newChecker(nodes, false)
 		c.decided = 3

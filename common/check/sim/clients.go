@@ -45,6 +45,7 @@ func (s *simulation) sendRequest() {
 	if s.healed {
 		return
 	}
+
 	n := s.pickNode(6)
 	if s.algorithm.Elects && s.rand.IntN(2) == 0 {
 		s.sendRead(n)
@@ -55,12 +56,15 @@ func (s *simulation) sendRequest() {
 
 // sendLastRequest sends what a cluster must serve once the faults have ended: a command, and then a read.
 func (s *simulation) sendLastRequest() {
-	switch n := s.operator.leader; {
-	case n == nil:
-	case !s.clients.done:
-		s.sendCommands(n, 1)
-	case s.owesRead():
-		s.sendRead(n)
+	leader := s.operator.leader
+	if leader == nil {
+		return
+	}
+
+	if !s.clients.done {
+		s.sendCommands(leader, 1)
+	} else if s.owesRead() {
+		s.sendRead(leader)
 	}
 }
 
@@ -72,17 +76,22 @@ func (s *simulation) sendRead(n *node) {
 	s.input(n, func() { n.read(atLeast) })
 }
 
+// sendCommands sends new commands. They count as rejected until the node has accepted them.
 func (s *simulation) sendCommands(n *node, count int) {
 	first := len(s.clients.requests)
 	for range count {
 		s.clients.requests = append(s.clients.requests, request{outcome: rejected, sent: s.events})
 	}
+
 	s.input(n, func() {
 		for number := first; number < first+count; number++ {
-			if index, term, err := n.propose(strconv.AppendInt(nil, int64(number), 10)); err == nil {
-				s.clients.requests[number].outcome = unknown
-				n.waiting[index] = waiter{number, term}
+			command := strconv.AppendInt(nil, int64(number), 10)
+			index, term, err := n.propose(command)
+			if err != nil {
+				continue
 			}
+			s.clients.requests[number].outcome = unknown
+			n.waiting[index] = waiter{request: number, term: term}
 		}
 	})
 }
@@ -94,14 +103,19 @@ func (s *simulation) reply(n *node, e core.Entry) {
 		return
 	}
 	delete(n.waiting, e.Index)
+
 	r := &s.clients.requests[w.request]
 	if w.term != e.Term {
 		r.outcome = rejected
 		return
 	}
-	r.outcome, r.answered = acknowledged, s.events
+
+	r.outcome = acknowledged
+	r.answered = s.events
 	s.clients.seen = max(s.clients.seen, e.Index)
-	s.clients.done = s.clients.done || s.healed && w.request >= s.clients.lastFaulty
+	if s.healed && w.request >= s.clients.lastFaulty {
+		s.clients.done = true
+	}
 }
 
 // serveReads answers the reads that needn't wait any longer.
@@ -112,6 +126,7 @@ func (s *simulation) serveReads(n *node) {
 		}
 		s.note(n.id, "serve", "a read at index %d", applied)
 		s.checker.serving(n, read, applied)
+
 		s.clients.served = s.clients.done
 		s.clients.seen = max(s.clients.seen, applied)
 		if read.reply != nil {

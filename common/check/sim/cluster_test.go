@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/internal/toy"
 	"raftworkbook/common/web/recording"
 )
 
@@ -27,7 +28,7 @@ func answers(t *testing.T, c *Cluster) map[string]string {
 }
 
 func TestCluster_ChangedPastHasNewFuture(t *testing.T) {
-	c := NewCluster(fakeAlgorithm(""))
+	c := NewCluster(toy.Algorithm(""))
 	run := func(line string) {
 		c.Run(line)
 		c.Advance(c.now + time.Second)
@@ -61,7 +62,7 @@ func TestCluster_ChangedPastHasNewFuture(t *testing.T) {
 }
 
 func TestCluster_RejectsWrongLines(t *testing.T) {
-	c := NewCluster(fakeAlgorithm(""))
+	c := NewCluster(toy.Algorithm(""))
 	for line, answer := range map[string]string{
 		"kill":         "expected: kill NODE, or leader, or all",
 		"kill n9":      "there is no n9",

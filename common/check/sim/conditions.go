@@ -88,31 +88,38 @@ func drawConditions(r *rand.Rand) conditions {
 			MaxUncommitted: oneOf(r, 1<<20, 1<<20, 1<<20, 10+r.IntN(200)),
 			KeepBytes:      oneOf(r, 0, r.IntN(20), 1<<20),
 		},
-		FaultsEnd:       span{time.Second, 4 * time.Second}.draw(r),
-		Loss:            oneOf(r, 0, chance(r.IntN(300))),
-		Duplicate:       oneOf(r, 0, chance(r.IntN(300))),
-		Late:            oneOf(r, 0, chance(r.IntN(200))),
-		Delay:           span{fast.min, oneOf(r, fast.max, magnitude(r, time.Millisecond, 50*time.Millisecond))},
-		LateDelay:       span{0, magnitude(r, 10*time.Millisecond, 2*time.Second)},
-		InOrder:         oneOf(r, true, false, false),
-		Disk:            span{fast.min, oneOf(r, fast.max, magnitude(r, time.Millisecond, 50*time.Millisecond))},
-		SnapshotDisk:    span{fast.min, magnitude(r, time.Millisecond, 500*time.Millisecond)},
-		UnevenClocks:    oneOf(r, true, false),
-		Inbox:           oneOf(r, largeInbox, largeInbox, largeInbox, 2+r.IntN(16)),
-		Batching:        oneOf(r, 0, chance(r.IntN(1000))),
-		BatchDelay:      span{0, magnitude(r, 100*time.Microsecond, 20*time.Millisecond)},
-		FaultEvery:      magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
-		Outage:          magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
-		EarlyFaults:     oneOf(r, 0, 1+r.IntN(4)),
-		RequestEvery:    magnitude(r, 2*time.Millisecond, 50*time.Millisecond),
-		Batch:           oneOf(r, 1, 1+r.IntN(8)),
-		CheckEvery:      magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
-		Failover:        oneOf(r, 0, chance(r.IntN(500))),
-		NewMembers:      oneOf(r, 0, 1000, chance(1+r.IntN(300)), chance(1+r.IntN(300))),
-		Transfer:        oneOf(r, 0, chance(r.IntN(300))),
+		FaultsEnd: span{time.Second, 4 * time.Second}.draw(r),
+
+		Loss:      oneOf(r, 0, chance(r.IntN(300))),
+		Duplicate: oneOf(r, 0, chance(r.IntN(300))),
+		Late:      oneOf(r, 0, chance(r.IntN(200))),
+		Delay:     span{fast.min, oneOf(r, fast.max, magnitude(r, time.Millisecond, 50*time.Millisecond))},
+		LateDelay: span{0, magnitude(r, 10*time.Millisecond, 2*time.Second)},
+		InOrder:   oneOf(r, true, false, false),
+
+		Disk:         span{fast.min, oneOf(r, fast.max, magnitude(r, time.Millisecond, 50*time.Millisecond))},
+		SnapshotDisk: span{fast.min, magnitude(r, time.Millisecond, 500*time.Millisecond)},
+		UnevenClocks: oneOf(r, true, false),
+		Inbox:        oneOf(r, largeInbox, largeInbox, largeInbox, 2+r.IntN(16)),
+		Batching:     oneOf(r, 0, chance(r.IntN(1000))),
+		BatchDelay:   span{0, magnitude(r, 100*time.Microsecond, 20*time.Millisecond)},
+
+		FaultEvery:  magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
+		Outage:      magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
+		EarlyFaults: oneOf(r, 0, 1+r.IntN(4)),
+
+		RequestEvery: magnitude(r, 2*time.Millisecond, 50*time.Millisecond),
+		Batch:        oneOf(r, 1, 1+r.IntN(8)),
+
+		CheckEvery: magnitude(r, 5*time.Millisecond, 500*time.Millisecond),
+		Failover:   oneOf(r, 0, chance(r.IntN(500))),
+		NewMembers: oneOf(r, 0, 1000, chance(1+r.IntN(300)), chance(1+r.IntN(300))),
+		Transfer:   oneOf(r, 0, chance(r.IntN(300))),
+
 		Snapshots:       oneOf(r, 0, 1000, chance(1+r.IntN(300)), chance(1+r.IntN(300))),
 		SnapshotPadding: r.IntN(100),
 	}
+
 	for _, kind := range faultKinds {
 		for range oneOf(r, 0, 1+r.IntN(4)) {
 			c.Faults = append(c.Faults, kind)
@@ -123,8 +130,22 @@ func drawConditions(r *rand.Rand) conditions {
 
 // endFaults leaves only what a healthy cluster has to cope with.
 func (c *conditions) endFaults() {
-	c.Loss, c.Duplicate, c.Late, c.Failover, c.NewMembers, c.Transfer, c.Batching = 0, 0, 0, 0, 0, 0, 0
-	c.Faults, c.InOrder, c.Delay, c.Disk, c.SnapshotDisk, c.Inbox = nil, true, fast, fast, fast, largeInbox
+	c.Faults = nil
+
+	c.Loss = 0
+	c.Duplicate = 0
+	c.Late = 0
+	c.Delay = fast
+	c.InOrder = true
+
+	c.Disk = fast
+	c.SnapshotDisk = fast
+	c.Inbox = largeInbox
+	c.Batching = 0
+
+	c.Failover = 0
+	c.NewMembers = 0
+	c.Transfer = 0
 }
 
 // oneOf draws one of the values.
@@ -137,8 +158,9 @@ func (s span) draw(r *rand.Rand) time.Duration {
 // magnitude draws a duration so that each order of magnitude is equally likely. Bugs often depend on which of two
 // delays is the longer one.
 func magnitude(r *rand.Rand, least, most time.Duration) time.Duration {
-	least <<= r.IntN(bits.Len64(uint64(most / least)))
-	return span{least, min(2*least, most)}.draw(r)
+	doublings := r.IntN(bits.Len64(uint64(most / least)))
+	from := least << doublings
+	return span{from, min(2*from, most)}.draw(r)
 }
 
 // around draws a duration with this mean.

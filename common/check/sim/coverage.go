@@ -20,6 +20,7 @@ func (c *Coverage) add(s *simulation) {
 			*runs++
 		}
 	}
+
 	voters := s.checker.everVoters()
 	due := s.checker.progressIsDue(nil)
 	names := map[string]bool{}

@@ -12,9 +12,10 @@ func (s *simulation) injectFault() {
 	if len(s.Faults) == 0 {
 		return
 	}
+
 	n := s.pickNode(2)
 	until := s.now + span{1, s.Outage}.draw(s.rand)
-	switch kind := oneOf(s.rand, s.Faults...); kind {
+	switch oneOf(s.rand, s.Faults...) {
 	case "crash":
 		s.crash(n)
 	case "crash all":
@@ -42,9 +43,10 @@ func (s *simulation) injectFault() {
 	}
 }
 
-// pickNode draws a node. In 8 draws, leader of them are the current leader, because faults there show the most.
-func (s *simulation) pickNode(leader int) *node {
-	if s.operator.leader != nil && s.rand.IntN(8) < leader {
+// pickNode draws a node. It prefers the current leader in this many eighths of the draws, because what happens there
+// shows the most.
+func (s *simulation) pickNode(eighths int) *node {
+	if s.operator.leader != nil && s.rand.IntN(8) < eighths {
 		return s.operator.leader
 	}
 	return oneOf(s.rand, s.nodes...)
@@ -77,10 +79,13 @@ func (s *simulation) mute(n *node, until time.Duration) {
 // partition cuts all links between the nodes whose bits are set in side and the others.
 func (s *simulation) partition(until time.Duration, side int) {
 	s.note("net", "partition", "%0*b", len(s.nodes), side)
+
+	inside := func(n *node) bool { return side&(1<<n.number) != 0 }
 	for _, a := range s.nodes {
 		for _, b := range s.nodes {
-			if side>>a.number&1 != side>>b.number&1 {
+			if inside(a) && !inside(b) {
 				s.network.cut(a, b, until)
+				s.network.cut(b, a, until)
 			}
 		}
 	}
@@ -88,29 +93,34 @@ func (s *simulation) partition(until time.Duration, side int) {
 
 // crash stops a node for a while.
 func (s *simulation) crash(n *node) {
-	if s.kill(n) {
-		s.afterOn(n, span{1, max(s.Outage, tick)}.draw(s.rand), func() { s.start(n) })
+	if !n.isUp() {
+		return
 	}
+	s.kill(n)
+
+	outage := span{1, max(s.Outage, tick)}.draw(s.rand)
+	s.afterOn(n, outage, func() { s.start(n) })
 }
 
-// kill stops a node, and reports whether it was up. A Save in progress is on disk completely or not at all.
-func (s *simulation) kill(n *node) bool {
-	if n.core == nil {
-		return false
+// kill stops a node, if it's up. A Save in progress is on disk completely or not at all.
+func (s *simulation) kill(n *node) {
+	if !n.isUp() {
+		return
 	}
+
 	if !n.saving {
-		s.checker.comparesToDisk(n)
+		s.checker.compareWithDisk(n)
 	} else if s.rand.IntN(2) == 0 {
 		n.save(&s.checker, n.current.Save)
 	}
+
 	s.note(n.id, "crash", "")
 	n.crash()
-	return true
 }
 
 // pause stops a node for a while. Its inputs wait.
 func (s *simulation) pause(n *node) {
-	if n.core == nil || n.paused {
+	if !n.isUp() || n.paused {
 		return
 	}
 	n.paused = true
@@ -129,19 +139,24 @@ func (s *simulation) resume(n *node) {
 
 // heal ends all faults for good, but for lost disks and DeafLeader. From now on, failover is safe.
 func (s *simulation) heal() {
-	s.healed, s.healedAt, s.progressAt = true, s.now, s.now
+	s.healed = true
+	s.healedAt = s.now
+	s.progressAt = s.now
 	s.clients.lastFaulty = len(s.clients.requests)
 	s.note("all", "heal", "")
+
 	s.endFaults()
 	s.network = network{}
 	s.operator.unsafe = false
+
 	if s.DeafLeader && s.operator.leader != nil {
 		s.deaf = s.operator.leader
 		s.deafen(s.deaf, forever)
 	}
+
 	for _, n := range s.nodes {
 		s.resume(n)
-		if n.core == nil {
+		if !n.isUp() {
 			s.start(n)
 		}
 	}

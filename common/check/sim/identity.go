@@ -21,7 +21,7 @@ func (n *node) hasNameOf(id string) bool { return nameOf(n.id) == nameOf(id) }
 // startCluster starts nodes as the program does. If members can change, the first node founds the cluster: it alone has
 // the configuration, and starts an election at once.
 func (s *simulation) startCluster(nodes []*node) {
-	if s.algorithm.Bootstrap != nil {
+	if s.algorithm.ChangesMembers() {
 		s.found(nodes[0])
 		nodes = nodes[1:]
 	}
@@ -33,6 +33,7 @@ func (s *simulation) startCluster(nodes []*node) {
 func (s *simulation) found(founder *node) {
 	save := s.algorithm.Bootstrap(idsOf(s.nodes[:len(s.Options.Nodes)]))
 	founder.save(&s.checker, &save)
+
 	s.start(founder)
 	s.input(founder, func() { founder.lead(0) })
 	s.operator.leader = founder
@@ -62,9 +63,11 @@ func (s *simulation) loseDisk(n *node) {
 // majority among them.
 func (c *checker) progressIsDue(without *node) bool {
 	left := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.lost || n == without })
-	if !slices.ContainsFunc(left, func(n *node) bool { return len(n.chain) > 0 }) {
+	membersKnown := slices.ContainsFunc(left, func(n *node) bool { return len(n.chain) > 0 })
+	if !membersKnown {
 		return len(left) == len(c.nodes) // or else entry 1 may be gone with the founder
 	}
+
 	for _, config := range c.openConfigs() {
 		for _, voters := range c.quorumsOf(config) {
 			if !c.keepsMajority(voters, without) {
@@ -82,6 +85,7 @@ func (c *checker) openConfigs() (configs []core.Config) {
 	if committed > 0 {
 		configs = append(configs, c.configs[c.committed[committed-1].prefix])
 	}
+
 	for _, n := range c.nodes {
 		if n.lost || n.matching < committed {
 			continue

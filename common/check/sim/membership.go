@@ -14,11 +14,14 @@ const maxVoters = 7
 
 // drawVoters draws the voters that the operator wants. Usually they differ from the current ones in a node or two,
 // often the leader. Sometimes one of them doesn't exist. Successors replace the voters that have lost their disks.
-func (s *simulation) drawVoters() (voters []string) {
-	current, toggled := s.checker.latestConfig(s.pickNode(8)).Voters, map[string]bool{}
+func (s *simulation) drawVoters() []string {
+	current := s.checker.latestConfig(s.pickNode(8)).Voters
+	toggled := map[string]bool{}
 	for range oneOf(s.rand, 0, 1, 1, 2, len(s.nodes)) {
 		toggled[s.pickNode(2).id] = true
 	}
+
+	var voters []string
 	for _, n := range s.nodes {
 		wanted := slices.ContainsFunc(current, n.hasNameOf)
 		if toggled[n.id] {
@@ -28,6 +31,7 @@ func (s *simulation) drawVoters() (voters []string) {
 			voters = append(voters, n.id)
 		}
 	}
+
 	if len(voters) == 0 || s.rand.IntN(20) == 0 {
 		voters = append([]string{missing}, voters...)
 	}
@@ -57,12 +61,4 @@ func idsOf(nodes []*node) []string {
 		ids[i] = n.id
 	}
 	return ids
-}
-
-// node returns the node with this ID, or nil.
-func (c *checker) node(id string) *node {
-	if i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == id }); i >= 0 {
-		return c.nodes[i]
-	}
-	return nil
 }

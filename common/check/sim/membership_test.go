@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,45 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/internal/toy"
 )
-
-// fakeMember is a fake with a configuration, which the test sets.
-type fakeMember struct {
-	*fake
-	latest, applied core.Config
-}
-
-func (f *fakeMember) ChangeMembers(voters []string) error {
-	if f.role != core.Leader {
-		return errors.New("not the leader")
-	}
-	f.latest = core.Config{Voters: voters}
-	return nil
-}
-
-func (f *fakeMember) TransferLeadership(string) error        { return errors.New("not supported") }
-func (f *fakeMember) Configs() (latest, applied core.Config) { return f.latest, f.applied }
-
-// fakeWithMembers returns a fake whose members can change.
-func fakeWithMembers() core.Algorithm {
-	a := fakeAlgorithm("")
-	start := a.Start
-	a.Start = func(o core.Options, disk []any) core.Core {
-		return &fakeMember{fake: start(o, disk).(*fake), latest: core.Config{Voters: o.Nodes}}
-	}
-	a.Bootstrap = func(members []string) core.Save {
-		entries := []core.Entry{{Index: 1, Term: 1, Config: &core.Config{Voters: members}}}
-		return core.Save{Record: fakeRecord{term: 1, entries: entries}, Term: 1, Entries: entries}
-	}
-	return a
-}
 
 // checkerOf returns a checker of nodes with these logs on disk. A log is a list of configurations, or - for other
 // entries.
 func checkerOf(logs ...string) *checker {
 	var nodes []*node
 	for i, id := range core.Names(len(logs)) {
-		nodes = append(nodes, &node{replica: replica{id: id, core: &fakeMember{fake: &fake{}}}, number: i})
+		nodes = append(nodes, &node{replica: replica{id: id, core: &toy.Member{Core: &toy.Core{}}}, number: i})
 	}
 	c := newChecker(nodes, false)
 	for i, log := range logs {
@@ -71,9 +40,11 @@ func checkerOf(logs ...string) *checker {
 // parseConfig is the inverse of Config.String.
 func parseConfig(text string) (c core.Config) {
 	voters, next, changes := strings.Cut(text, ", and ")
-	if c.Voters = strings.Fields(voters); changes {
+	c.Voters = strings.Fields(voters)
+	if changes {
 		next, learners := strings.CutPrefix(next, "then ")
-		c.Next, c.Joint = strings.Fields(next), !learners
+		c.Next = strings.Fields(next)
+		c.Joint = !learners
 	}
 	return c
 }
@@ -90,7 +61,7 @@ func TestFounding_OnlyFirstNodeHasEntry(t *testing.T) {
 
 // founded returns a simulation whose nodes have started, but haven't taken any input.
 func founded(seed uint64) *simulation {
-	s := newSimulation(fakeWithMembers(), seed, false, false)
+	s := newSimulation(toy.WithMembers(), seed, false, false)
 	s.Batching = 1000
 	s.startCluster(s.nodes)
 	return s
@@ -139,7 +110,8 @@ func TestProgress_IncludesRead(t *testing.T) {
 	s := healthy("n1 n2 n3")
 	s.algorithm.Elects = true
 	s.checkProgress()
-	require.Equal(t, []violation{{core.Liveness, 0, "no read is served 30s after the last fault"}}, s.checker.violations)
+	want := "no read is served 30s after the last fault"
+	require.Equal(t, []Violation{{Property: core.Liveness, Text: want}}, s.checker.violations)
 }
 
 func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
@@ -182,6 +154,7 @@ func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 			}
 			logs = append(logs, log)
 		}
+
 		checker := checkerOf(logs...)
 		checker.nodes[0].state.Term = 1
 		checker.decides(checker.nodes[0], 2)
@@ -191,7 +164,7 @@ func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 		}
 		require.Len(t, checker.violations, 1, "%v", c)
 		require.Contains(t, checker.violations[0].String(), "Durability: ")
-		require.Contains(t, checker.violations[0].text, c.want)
+		require.Contains(t, checker.violations[0].Text, c.want)
 	}
 }
 
@@ -199,17 +172,19 @@ func TestCommit_FollowerNeedsLeader(t *testing.T) {
 	for _, decided := range []bool{true, false} {
 		c := checkerOf("n1 n2 n3; -", "n1 n2 n3; -", "n1 n2 n3; -")
 		if decided {
-			member := c.nodes[0].core.(*fakeMember)
-			member.fake.role, member.fake.term, member.fake.log = core.Leader, 1, make([]core.Entry, 2)
+			member := c.nodes[0].core.(*toy.Member)
+			member.Role = core.Leader
+			member.Term = 1
 			c.stepped(c.nodes[0])
-			member.fake.commit = 2
+			member.Commit = 2
 			c.stepped(c.nodes[0])
 		}
 		c.commits(c.nodes[1], 2)
 		if decided {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{core.Durability, 0, "n2 commits index 1, which no leader has found committed"}}, c.violations)
+			want := "n2 commits index 1, which no leader has found committed"
+			require.Equal(t, []Violation{{Property: core.Durability, Text: want}}, c.violations)
 		}
 	}
 }
@@ -217,12 +192,13 @@ func TestCommit_FollowerNeedsLeader(t *testing.T) {
 func TestConfiguration_NodeUsesLatestInItsLog(t *testing.T) {
 	for _, config := range []string{"n1 n2", "n1", "n1 n2, and n1"} {
 		c := checkerOf("n1 n2, and then n1; n1 n2, and n1; -")
-		c.nodes[0].core.(*fakeMember).latest = parseConfig(config)
+		c.nodes[0].core.(*toy.Member).Latest = parseConfig(config)
 		c.usesLatestConfig(c.nodes[0])
 		if config == "n1 n2, and n1" {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{core.LatestConfiguration, 0, `n1 uses configuration "` + config + `", but the latest in its log is "n1 n2, and n1"`}}, c.violations)
+			want := `n1 uses configuration "` + config + `", but the latest in its log is "n1 n2, and n1"`
+			require.Equal(t, []Violation{{Property: core.LatestConfiguration, Text: want}}, c.violations)
 		}
 	}
 }
@@ -231,12 +207,14 @@ func TestSnapshot_HasConfigurationOfItsIndex(t *testing.T) {
 	for _, config := range []string{"n1 n2", "n1"} {
 		c := checkerOf("n1 n2; -; n1")
 		n := c.nodes[0]
-		n.machine.Index, n.machine.Term = 2, 1
+		n.machine.Index = 2
+		n.machine.Term = 1
 		c.tookSnapshot(n, core.Snapshot{Index: 2, Term: 1, Config: parseConfig(config)})
 		if config == "n1 n2" {
 			require.Empty(t, c.violations)
 		} else {
-			require.Equal(t, []violation{{core.LatestConfiguration, 0, `n1 takes snapshot 2@1 with configuration "n1", but there it was "n1 n2"`}}, c.violations)
+			want := `n1 takes snapshot 2@1 with configuration "n1", but there it was "n1 n2"`
+			require.Equal(t, []Violation{{Property: core.LatestConfiguration, Text: want}}, c.violations)
 		}
 	}
 }
@@ -244,33 +222,38 @@ func TestSnapshot_HasConfigurationOfItsIndex(t *testing.T) {
 func TestLogMatching_ComparesConfigurations(t *testing.T) {
 	c := checkerOf("n1", "n2")
 	require.Len(t, c.violations, 1)
-	require.Equal(t, core.LogMatching, c.violations[0].property)
+	require.Equal(t, core.LogMatching, c.violations[0].Property)
 }
 
 // healthy returns a simulation without faults, in which n1 leads and all nodes are up to date.
 func healthy(log string) *simulation {
 	c := checkerOf(log, log, log)
-	s := &simulation{algorithm: fakeWithMembers(), nodes: c.nodes, checker: *c, healedAt: 1, now: 10 * stablePeriod}
+	s := &simulation{algorithm: toy.WithMembers(), nodes: c.nodes, checker: *c, healedAt: 1, now: 10 * stablePeriod}
 	s.clients.done = true
 	for _, n := range c.nodes {
-		n.state.CommitIndex, n.machine.Index = uint64(len(n.chain)), uint64(len(n.chain))
+		n.state.CommitIndex = uint64(len(n.chain))
+		n.machine.Index = uint64(len(n.chain))
 	}
 	s.operator.leader = s.nodes[0]
-	s.nodes[0].state.Role, s.nodes[0].state.Term = core.Leader, 1
+	s.nodes[0].state.Role = core.Leader
+	s.nodes[0].state.Term = 1
 	return s
 }
 
 func TestRecovered_LeaderMustStay(t *testing.T) {
 	s := healthy("n1 n2")
 	s.nodes[2].chain = nil // not a member
-	require.False(t, s.recovered())
+	s.watchRecovery()
+	require.False(t, s.recovered)
 	s.now += stablePeriod + 1
-	require.True(t, s.recovered())
+	s.watchRecovery()
+	require.True(t, s.recovered)
 	require.Empty(t, s.checker.violations)
 
 	s = healthy("n1 n2")
 	s.now = s.healedAt + stablePeriod - 1
-	require.False(t, s.recovered())
+	s.watchRecovery()
+	require.False(t, s.recovered)
 	require.Zero(t, s.stableSince, "a late message may still arrive")
 
 	for _, disturb := range []func(n *node){
@@ -278,11 +261,12 @@ func TestRecovered_LeaderMustStay(t *testing.T) {
 		func(n *node) { n.state.Role = "follower" },
 	} {
 		s = healthy("n1 n2")
-		require.False(t, s.recovered())
+		s.watchRecovery()
+		require.False(t, s.recovered)
 		disturb(s.nodes[0])
-		s.recovered()
+		s.watchRecovery()
 		require.Len(t, s.checker.violations, 1)
-		require.Equal(t, core.StableLeadership, s.checker.violations[0].property)
+		require.Equal(t, core.StableLeadership, s.checker.violations[0].Property)
 	}
 }
 
@@ -291,10 +275,11 @@ func TestRecovered_NotDuringMembershipChange(t *testing.T) {
 		s := healthy(log)
 		require.Equal(t, "n1", s.laggard(), log)
 		for _, n := range s.nodes {
-			n.core.(*fakeMember).latest = parseConfig(log)
+			n.core.(*toy.Member).Latest = parseConfig(log)
 		}
 		s.checkEnd()
-		require.Equal(t, `Convergence: n1 isn't up to date 30s after the last fault; n1 leads configuration "`+log+`"`, s.checker.violations[0].String())
+		want := `Convergence: n1 isn't up to date 30s after the last fault; n1 leads configuration "` + log + `"`
+		require.Equal(t, want, s.checker.violations[0].String())
 	}
 	s := healthy("n1 n2 n3")
 	s.nodes[1].state.CommitIndex = 0
@@ -303,11 +288,14 @@ func TestRecovered_NotDuringMembershipChange(t *testing.T) {
 }
 
 func TestDrawVoters_CoversAllChanges(t *testing.T) {
-	seen, sizes := map[string]bool{}, map[int]bool{}
+	seen := map[string]bool{}
+	sizes := map[int]bool{}
 	for seed := range uint64(50) {
 		s := founded(seed)
 		require.LessOrEqual(t, len(s.nodes), maxNodes)
 		current := s.checker.latestConfig(s.nodes[0]).Voters
+		isCurrent := func(id string) bool { return slices.Contains(current, id) }
+
 		for range 50 {
 			voters := s.drawVoters()
 			require.NotEmpty(t, voters)
@@ -315,9 +303,12 @@ func TestDrawVoters_CoversAllChanges(t *testing.T) {
 			require.Len(t, slices.Compact(slices.Clone(voters)), len(voters))
 			sizes[len(voters)] = true
 			for what, there := range map[string]bool{
-				"the same": slices.Equal(voters, current), "a new member": !subset(voters, current), "one removed": !subset(current, voters),
-				"one missing": slices.Contains(voters, missing), "the leader removed": !slices.Contains(voters, current[0]),
-				"all new": !slices.ContainsFunc(voters, func(id string) bool { return slices.Contains(current, id) }),
+				"the same":           slices.Equal(voters, current),
+				"a new member":       !subset(voters, current),
+				"one removed":        !subset(current, voters),
+				"one missing":        slices.Contains(voters, missing),
+				"the leader removed": !slices.Contains(voters, current[0]),
+				"all new":            !slices.ContainsFunc(voters, isCurrent),
 			} {
 				if there {
 					seen[what] = true

@@ -1,11 +1,9 @@
 package sim
 
 import (
-	"fmt"
 	"time"
 
 	"raftworkbook/common/check/core"
-	"raftworkbook/common/node/trace"
 )
 
 // maxNodes is how many nodes a simulated cluster has at most.
@@ -31,7 +29,7 @@ func (s *simulation) send(n *node, messages []core.Message) {
 		m := &messages[i]
 		fate := s.transmit(n, m)
 		if n.event != nil {
-			n.event.Send = append(n.event.Send, trace.Message{From: m.From, To: m.To, Text: fmt.Sprint(m.Body), Fate: fate})
+			n.event.Send = append(n.event.Send, m.Traced(fate))
 		}
 	}
 }
@@ -39,18 +37,27 @@ func (s *simulation) send(n *node, messages []core.Message) {
 // transmit sends one message and returns its fate, if it's an unusual one.
 func (s *simulation) transmit(from *node, m *core.Message) (fate string) {
 	to := s.receiver(m.To)
-	if to == nil || to == from || s.now < s.network[from.number][to.number].cutUntil || s.Loss.happens(s.rand) {
+	if !s.reaches(from, to) || s.Loss.happens(s.rand) {
 		if s.watch != nil {
 			s.watch(m, s.now, true)
 		}
 		return "LOST"
 	}
+
 	s.deliver(from, to, m)
 	if s.Duplicate.happens(s.rand) {
 		s.deliver(from, to, m)
 		return "DUPLICATED"
 	}
 	return ""
+}
+
+// reaches reports whether there's a link that works from one node to another, which may be nil.
+func (s *simulation) reaches(from, to *node) bool {
+	if to == nil || to == from {
+		return false
+	}
+	return s.now >= s.network[from.number][to.number].cutUntil
 }
 
 // receiver returns the node that gets the messages for an ID, or nil. That may be a successor at the same address.
@@ -63,21 +70,22 @@ func (s *simulation) receiver(id string) *node {
 
 // deliver plans the arrival of a message.
 func (s *simulation) deliver(from, to *node, m *core.Message) {
+	link := &s.network[from.number][to.number]
 	sent := s.now
-	at := sent + s.Delay.draw(s.rand) + s.network[from.number][to.number].slow
+	arrival := sent + s.Delay.draw(s.rand) + link.slow
 	if s.Late.happens(s.rand) {
-		at += s.LateDelay.draw(s.rand)
+		arrival += s.LateDelay.draw(s.rand)
 	}
-	last := &s.network[from.number][to.number].lastArrival
-	if s.InOrder {
-		at = max(at, *last)
+	if s.InOrder && arrival < link.lastArrival {
+		arrival = link.lastArrival
 	}
-	*last = at
-	s.queue.push(event{at, func() {
+	link.lastArrival = arrival
+
+	s.after(arrival-sent, func() {
 		s.hash(m.Term, m.Appended)
 		if s.watch != nil {
-			s.watch(m, sent, to.core == nil)
+			s.watch(m, sent, !to.isUp())
 		}
 		s.input(to, func() { to.recv(m) })
-	}})
+	})
 }

@@ -43,13 +43,15 @@ func (s *simulation) start(n *node) {
 	n.incarnation++
 	o := s.Options
 	o.Random = s.rand.IntN
-	if s.algorithm.Bootstrap != nil {
+	if s.algorithm.ChangesMembers() {
 		o.Nodes = nil // they're on disk
 	}
+
 	e := n.replica.start(s.algorithm, o)
 	n.waiting = map[uint64]waiter{}
 	s.checker.started(n)
 	s.record(&e)
+
 	s.afterOn(n, around(s.rand, tick), func() { s.tick(n) })
 }
 
@@ -60,10 +62,11 @@ func (s *simulation) tick(n *node) {
 
 // input puts an input into a node's inbox. It's lost if the node is down or the inbox is full.
 func (s *simulation) input(n *node, call func()) {
-	if n.core == nil || len(n.inbox) >= s.Inbox {
+	if !n.isUp() || len(n.inbox) >= s.Inbox {
 		return
 	}
 	n.inbox = append(n.inbox, call)
+
 	if !n.asleep && s.Batching.happens(s.rand) {
 		n.asleep = true
 		s.afterOn(n, s.BatchDelay.draw(s.rand), func() {
@@ -79,10 +82,12 @@ const maxReadies = 100_000
 
 // work runs a node's event loop until it has nothing to do or has to wait.
 func (s *simulation) work(n *node) {
-	for readies := 0; n.core != nil && !n.saving && !n.paused && !n.asleep; readies++ {
-		switch {
-		case readies == maxReadies:
+	for readies := 0; n.isUp() && !n.isWaiting(); readies++ {
+		if readies == maxReadies {
 			panic(n.id + " has a Ready without end")
+		}
+
+		switch {
 		case n.saved:
 			s.afterSave(n)
 			continue
@@ -92,24 +97,34 @@ func (s *simulation) work(n *node) {
 			n.current, n.more, n.event = n.compact(*n.snapshotted)
 			n.snapshotted = nil
 		case len(n.inbox) > 0:
-			for _, call := range n.inbox {
-				call()
-				s.checker.stepped(n)
-			}
-			n.inbox = n.inbox[:0]
+			n.takeInputs(&s.checker)
 			n.current, n.more, n.event = n.ready()
 		default:
 			return
 		}
+
 		s.record(n.event)
 		s.checker.stepped(n)
 		s.hash(uint64(n.number), n.state.Term, n.state.LastIndex, n.state.LastTerm, n.state.CommitIndex)
+
 		if n.more {
 			s.process(n)
 		} else {
 			s.serveReads(n)
 		}
 	}
+}
+
+// isWaiting reports whether a node's event loop can't run now.
+func (n *node) isWaiting() bool { return n.saving || n.paused || n.asleep }
+
+// takeInputs gives the core all that's in the inbox, and checks each step.
+func (n *node) takeInputs(c *checker) {
+	for _, call := range n.inbox {
+		call()
+		c.stepped(n)
+	}
+	n.inbox = n.inbox[:0]
 }
 
 // process does what the current Ready says, up to the point where it has to be saved.
@@ -119,10 +134,12 @@ func (s *simulation) process(n *node) {
 		s.afterSave(n)
 		return
 	}
+
 	n.saving = true
 	s.afterOn(n, s.Disk.draw(s.rand), func() {
 		n.save(&s.checker, n.current.Save)
-		n.saving, n.saved = false, true
+		n.saving = false
+		n.saved = true
 		s.work(n)
 	})
 }
@@ -139,6 +156,7 @@ func (n *node) apply(c *checker, rd core.Ready) {
 		c.restoring(n, *rd.Save.Snapshot)
 		n.machine, _ = restore(*rd.Save.Snapshot)
 	}
+
 	c.applying(n, rd.Committed)
 	for _, e := range rd.Committed {
 		n.machine.apply(e)
@@ -158,6 +176,7 @@ func (s *simulation) afterSave(n *node) {
 	n.saved = false
 	s.checker.upToDate(n)
 	s.send(n, n.current.Messages)
+
 	n.apply(&s.checker, n.current)
 	for _, e := range n.current.Committed {
 		s.reply(n, e)
@@ -165,21 +184,27 @@ func (s *simulation) afterSave(n *node) {
 			s.progressAt = s.now
 		}
 	}
-	if len(n.current.Committed) > 0 && !n.snapshotting && s.algorithm.Snapshot != nil && s.Snapshots.happens(s.rand) {
+
+	maySnapshot := s.algorithm.Snapshot != nil && !n.snapshotting && len(n.current.Committed) > 0
+	if maySnapshot && s.Snapshots.happens(s.rand) {
 		s.takeSnapshot(n)
 	}
-	n.current, n.event = core.Ready{}, nil
+
+	n.current = core.Ready{}
+	n.event = nil
 }
 
 // takeSnapshot takes a snapshot, and writes it to disk while the node goes on.
 func (s *simulation) takeSnapshot(n *node) {
 	snapshot := n.replica.takeSnapshot(s.rand.IntN(s.SnapshotPadding + 1))
 	s.checker.tookSnapshot(n, snapshot)
+
 	n.snapshotting = true
 	s.afterOn(n, s.SnapshotDisk.draw(s.rand), func() {
 		n.persistSnapshot(s.algorithm, snapshot)
 		s.note(n.id, "persist", "%v", snapshot)
-		n.snapshotting, n.snapshotted = false, &snapshot
+		n.snapshotting = false
+		n.snapshotted = &snapshot
 		s.work(n)
 	})
 }

@@ -26,59 +26,97 @@ func (s *simulation) checkCluster() {
 		s.healDeafNode()
 		s.sendLastRequest()
 	}
-	old := s.operator.leader
+
 	switch {
 	case s.algorithm.Elects:
+		s.findLeader()
 		s.disturb()
 	case s.operator.unsafe:
-		if n := oneOf(s.rand, s.nodes...); n.core != nil {
-			s.makeLeader(n)
-		}
-	case old != nil && old.isLeader() && !s.Failover.happens(s.rand):
+		s.failOverUnsafely()
 	default:
-		if old != nil && old.isLeader() {
-			s.crash(old)
-		}
-		if n := s.mostUpToDate(); n != nil {
-			s.makeLeader(n)
-		}
+		s.failOverSafely()
 	}
 }
 
-// disturb finds the elected leader, and may start an election, change the members or transfer leadership for no reason.
-func (s *simulation) disturb() {
-	last := uint64(0)
+// failOverUnsafely makes any node the leader.
+func (s *simulation) failOverUnsafely() {
+	n := oneOf(s.rand, s.nodes...)
+	if n.isUp() {
+		s.makeLeader(n)
+	}
+}
+
+// failOverSafely replaces a leader that's dead or deposed. Sometimes it kills one that works, and replaces that.
+func (s *simulation) failOverSafely() {
+	old := s.operator.leader
+	if old != nil && old.isLeader() {
+		if !s.Failover.happens(s.rand) {
+			return
+		}
+		s.crash(old)
+	}
+
+	if n := s.mostUpToDate(); n != nil {
+		s.makeLeader(n)
+	}
+}
+
+// findLeader lets the operator look for the elected leader. While there's none, they remember the last one.
+func (s *simulation) findLeader() {
+	if n := s.leader(); n != nil {
+		s.operator.leader = n
+	}
+}
+
+// leader returns the leader of the latest term, or nil.
+func (s *simulation) leader() *node {
+	var latest *node
 	for _, n := range s.nodes {
-		if n.core != nil && n.state.Role == core.Leader && n.state.Term > last {
-			s.operator.leader, last = n, n.state.Term
+		if !n.isUp() || n.state.Role != core.Leader {
+			continue
+		}
+		if latest == nil || n.state.Term > latest.state.Term {
+			latest = n
 		}
 	}
+	return latest
+}
+
+// disturb may start an election, change the members or transfer leadership for no reason.
+func (s *simulation) disturb() {
 	if s.Failover.happens(s.rand) {
 		n := oneOf(s.rand, s.nodes...)
 		s.input(n, func() { n.lead(0) })
 	}
-	canChange := s.algorithm.Bootstrap != nil
-	if canChange && s.NewMembers.happens(s.rand) {
-		n, voters := s.pickNode(7), s.drawVoters()
+
+	if !s.algorithm.ChangesMembers() {
+		return
+	}
+	if s.NewMembers.happens(s.rand) {
+		n := s.pickNode(7)
+		voters := s.drawVoters()
 		s.input(n, func() { n.change(voters) })
 	}
-	if canChange && s.Transfer.happens(s.rand) {
-		n, to := s.pickNode(7), oneOf(s.rand, s.nodes...).id
-		s.input(n, func() { n.transfer(to) })
+	if s.Transfer.happens(s.rand) {
+		n := s.pickNode(7)
+		to := oneOf(s.rand, s.nodes...)
+		s.input(n, func() { n.transfer(to.id) })
 	}
 }
 
 // isLeader reports whether a node leads, or will because it was told to.
-func (n *node) isLeader() bool { return n.core != nil && (n.ordered || n.state.Role == core.Leader) }
+func (n *node) isLeader() bool { return n.isUp() && (n.ordered || n.state.Role == core.Leader) }
 
 // makeLeader tells a node to lead.
 func (s *simulation) makeLeader(n *node) {
-	o, after := &s.operator, s.operator.term
-	if o.unsafe {
+	after := s.operator.term
+	if s.operator.unsafe {
 		after = 0
 	}
-	o.leader, o.term = n, o.term+uint64(len(s.nodes)) // one of these terms is the node's
-	n.ordered = len(n.inbox) < s.Inbox
+	s.operator.leader = n
+	s.operator.term += uint64(len(s.nodes)) // one of these terms is the node's
+
+	n.ordered = len(n.inbox) < s.Inbox // or else the order is lost
 	s.input(n, func() {
 		n.ordered = false
 		n.lead(after)
@@ -87,12 +125,16 @@ func (s *simulation) makeLeader(n *node) {
 
 // mostUpToDate returns the node with the most up-to-date log (§5.4.1), or nil if no majority is alive.
 func (s *simulation) mostUpToDate() *node {
-	live := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n.core == nil || n.paused })
+	live := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return !n.isUp() || n.paused })
 	if len(live) <= len(s.nodes)/2 {
 		return nil
 	}
+
 	s.rand.Shuffle(len(live), func(i, j int) { live[i], live[j] = live[j], live[i] })
 	return slices.MaxFunc(live, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(a.state.LastTerm, b.state.LastTerm), cmp.Compare(a.state.LastIndex, b.state.LastIndex))
+		if a.state.LastTerm != b.state.LastTerm {
+			return cmp.Compare(a.state.LastTerm, b.state.LastTerm)
+		}
+		return cmp.Compare(a.state.LastIndex, b.state.LastIndex)
 	})
 }

@@ -44,15 +44,28 @@ func (r *replica) start(a core.Algorithm, o core.Options) trace.Event {
 	r.machine, _ = restore(r.snapshot)
 	r.core = a.Start(o, r.disk)
 	r.before = r.core.State()
-	return trace.Event{Node: r.id, Inputs: []trace.Input{{Kind: "start"}}, After: r.before, Log: core.Positions(r.core.Log())}
+
+	return trace.Event{
+		Node:   r.id,
+		Inputs: []trace.Input{{Kind: "start"}},
+		After:  r.before,
+		Log:    core.Positions(r.core.Log()),
+	}
 }
 
-func (r *replica) crash() { r.core, r.inputs, r.reads = nil, nil, nil }
+func (r *replica) crash() {
+	r.core = nil
+	r.inputs = nil
+	r.reads = nil
+}
+
+func (r *replica) isUp() bool { return r.core != nil }
 
 // note records an input for the next event.
 func (r *replica) note(kind, from, format string, args ...any) {
 	if r.traced {
-		r.inputs = append(r.inputs, trace.Input{Kind: kind, From: from, Text: trace.Names(fmt.Sprintf(format, args...))})
+		text := trace.Names(fmt.Sprintf(format, args...))
+		r.inputs = append(r.inputs, trace.Input{Kind: kind, From: from, Text: text})
 	}
 }
 
@@ -87,11 +100,13 @@ func (r *replica) read(atLeast uint64) {
 }
 
 func (r *replica) change(voters []string) {
-	r.note("change", "", "%s: %v", strings.Join(voters, " "), result("ok", r.core.(core.Changer).ChangeMembers(voters)))
+	err := r.core.(core.Changer).ChangeMembers(voters)
+	r.note("change", "", "%s: %v", strings.Join(voters, " "), result("ok", err))
 }
 
 func (r *replica) transfer(to string) {
-	r.note("transfer", "", "%s: %v", to, result("ok", r.core.(core.Changer).TransferLeadership(to)))
+	err := r.core.(core.Changer).TransferLeadership(to)
+	r.note("transfer", "", "%s: %v", to, result("ok", err))
 }
 
 // result is what a call returned: the error, if there is one.
@@ -107,15 +122,20 @@ func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost b
 	if len(r.reads) == 0 {
 		return
 	}
-	state, acked := r.core.State(), r.core.(core.Reader).AckedRound()
-	r.reads = slices.DeleteFunc(r.reads, func(read pendingRead) bool {
+	state := r.core.State()
+	acked := r.core.(core.Reader).AckedRound()
+
+	waiting := r.reads[:0]
+	for _, read := range r.reads {
 		lost := state.Role != core.Leader || state.Term != read.term
-		done := lost || acked >= read.round && state.AppliedIndex >= read.index
-		if done {
+		due := acked >= read.round && state.AppliedIndex >= read.index
+		if lost || due {
 			serve(read, state.AppliedIndex, lost)
+		} else {
+			waiting = append(waiting, read)
 		}
-		return done
-	})
+	}
+	r.reads = waiting
 }
 
 // takeSnapshot returns a snapshot of the state machine, at the position that the core reports.
@@ -139,7 +159,8 @@ func (r *replica) persist(s *core.Save) {
 // persistSnapshot writes a snapshot that this node took, unless a newer one is on disk.
 func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 	if s.Index > r.snapshot.Index {
-		r.disk, r.snapshot = append(r.disk, a.Snapshot(s)), s
+		r.disk = append(r.disk, a.Snapshot(s))
+		r.snapshot = s
 	}
 }
 
@@ -147,7 +168,8 @@ func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Event) {
 	r.note("compact", "", "%v", s)
 	rd.Save = r.core.(core.Snapshotter).Compact(s)
-	return rd, rd.Save != nil, r.describe(rd, rd.Save != nil)
+	ok = rd.Save != nil
+	return rd, ok, r.describe(rd, ok)
 }
 
 // ready asks the core what to do. The event doesn't list the messages yet, because their fate isn't known.
@@ -167,12 +189,24 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 	if !r.traced {
 		return nil
 	}
-	e := &trace.Event{Node: r.id, Inputs: r.inputs, Before: r.before, After: r.core.State(), Because: rd.Because, Commit: core.Positions(rd.Committed)}
-	r.inputs, r.before = nil, e.After
+
+	e := &trace.Event{
+		Node:    r.id,
+		Inputs:  r.inputs,
+		Before:  r.before,
+		After:   r.core.State(),
+		Because: rd.Because,
+		Commit:  core.Positions(rd.Committed),
+	}
+	r.inputs = nil
+	r.before = e.After
+
 	onlyTicks := !slices.ContainsFunc(e.Inputs, func(in trace.Input) bool { return in.Kind != "tick" })
-	if !ok && e.Before == e.After && onlyTicks {
+	unchanged := !ok && e.Before == e.After
+	if onlyTicks && unchanged {
 		return nil
 	}
+
 	if len(e.Inputs) == 0 {
 		e.Inputs = []trace.Input{{Kind: "continue"}}
 	}
@@ -181,28 +215,4 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 	}
 	e.Log = core.Positions(r.core.Log())
 	return e
-}
-
-// A machine is a node's state machine. Its state is the hash of everything that it applied.
-type machine struct {
-	trace.Position
-	hash uint64
-}
-
-func (m *machine) apply(e core.Entry) { m.Position, m.hash = e.Position(), extendHash(m.hash, e) }
-
-// snapshot returns a snapshot with padding bytes more than it needs. Snapshots of different padding share no part, so
-// that mixing them up is noticed.
-func (m machine) snapshot(padding int) core.Snapshot {
-	text := fmt.Sprintf("%v %016x %d ", m.Position, m.hash, padding)
-	return core.Snapshot{Index: m.Index, Term: m.Term, Data: []byte(text + strings.Repeat(text, padding/len(text)+1)[:padding])}
-}
-
-// restore returns the machine of a snapshot, and whether the snapshot is valid. The zero Snapshot is an empty machine.
-func restore(s core.Snapshot) (m machine, ok bool) {
-	padding := 0
-	if _, err := fmt.Sscanf(string(s.Data), "%d@%d %x %d ", &m.Index, &m.Term, &m.hash, &padding); err != nil || padding < 0 {
-		return machine{}, s.Index == 0 && len(s.Data) == 0
-	}
-	return m, padding <= len(s.Data) && string(m.snapshot(padding).Data) == string(s.Data) && m.Position == s.Position()
 }

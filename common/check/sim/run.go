@@ -32,7 +32,8 @@ func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 // properties that don't depend on the operator must hold.
 func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 	t.Helper()
-	if _, lost := runSeeds(t, a, count, single, true); lost != "" {
+	_, lost := runSeeds(t, a, count, single, true)
+	if lost != "" {
 		t.Log(lost)
 	} else if single == 0 {
 		t.Fatalf("no acknowledged write was lost in %d seeds with unsafe failovers", count)
@@ -42,29 +43,37 @@ func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 // runSeeds ends the test at the first failure. It returns the first write that was lost for lack of safe failover.
 func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe bool) (covered Coverage, lost string) {
 	t.Helper()
-	first, last := uint64(1), uint64(count)
+	first := uint64(1)
+	last := uint64(count)
 	if single != 0 {
-		first, last = single, single
+		first = single
+		last = single
 	}
-	start, events := time.Now(), 0
+
+	start := time.Now()
+	events := 0
 	for seed := first; seed <= last; seed++ {
 		s := simulate(a, seed, unsafe, false)
-		if again := simulate(a, seed, unsafe, false); again.checksum != s.checksum {
+		again := simulate(a, seed, unsafe, false)
+		if again.checksum != s.checksum {
 			s.checker.violated(core.Determinism, "a second run of the seed differs")
 		}
 		if s.checker.failed {
 			t.Fatal(s.report(simulate(a, seed, unsafe, true)))
 		}
+
 		for _, v := range s.checker.violations {
-			if v.property == core.WriteOutcome && lost == "" {
-				lost = fmt.Sprintf("seed %d: %s", seed, v.text)
+			if v.Property == core.WriteOutcome && lost == "" {
+				lost = fmt.Sprintf("seed %d: %s", seed, v.Text)
 			}
 		}
 		covered.add(s)
-		if events += s.events; single != 0 {
+		events += s.events
+		if single != 0 {
 			t.Logf("%+v", s.conditions)
 		}
 	}
+
 	t.Logf("%d seeds, %d events in %v", last-first+1, events, time.Since(start).Round(time.Millisecond))
 	return covered, lost
 }
@@ -72,13 +81,19 @@ func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe b
 // report describes the failure of a seed, with the trace of another run.
 func (s *simulation) report(traced *simulation) string {
 	v := s.checker.violations[len(s.checker.violations)-1]
-	text := fmt.Sprintf("%s is violated at event %d of seed %d (to replay it: go test %s -run Sim -seed=%d): %s\n\n%+v\n\n%s",
-		v.property, v.event, s.seed, packagePath(s.algorithm), s.seed, trace.Names(v.text),
-		s.conditions, traced.text(lastEvents))
+	replay := fmt.Sprintf("go test %s -run Sim -seed=%d", packagePath(s.algorithm), s.seed)
+	text := fmt.Sprintf("%s is violated at event %d of seed %d (to replay it: %s): %s\n\n",
+		v.Property, v.Event, s.seed, replay, trace.Names(v.Text))
+	text += fmt.Sprintf("%+v\n\n", s.conditions)
+
+	text += traced.text(lastEvents)
 	if !slices.Contains(traced.checker.violations, v) {
-		text += "The trace is of a different run: the algorithm isn't deterministic, or does something else when it explains itself.\n"
+		text += "The trace is of a different run: the algorithm isn't deterministic, " +
+			"or does something else when it explains itself.\n"
 	}
-	return text + recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace).Save() + "\n"
+
+	page := recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace).Save()
+	return text + page + "\n"
 }
 
 // text is the end of the trace as text.

@@ -6,11 +6,10 @@
 // The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
 // the same seed always gives the same run.
 //
-// [Run] and [RunUnsafe] run many seeds as a test. A user controls a [Cluster].
+// [Run] and [RunUnsafe] run many seeds as a test. A user controls a [Cluster], and a script a [Manual] one.
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
@@ -46,6 +45,7 @@ type simulation struct {
 	// Since stableSince, all nodes have been up to date, in stableTerm.
 	stableSince time.Duration
 	stableTerm  uint64
+	recovered   bool // so the run ends
 
 	cutOneWay, lostFounder bool // for Coverage
 
@@ -70,15 +70,18 @@ func newSimulation(a core.Algorithm, seed uint64, unsafe, traced bool) *simulati
 	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
 		s.DeafLeader = oneOf(r, true, false)
 	}
+
 	ids := s.Options.Nodes
-	if a.Bootstrap != nil {
-		ids = core.Names(len(ids) + r.IntN(maxNodes+1-len(ids)))
+	if a.ChangesMembers() {
+		spares := r.IntN(maxNodes + 1 - len(ids)) // nodes that may become members later
+		ids = core.Names(len(ids) + spares)
 		for i, name := range ids {
 			ids[i] = s.newID(name)
 		}
 		s.Faults = append(s.Faults, slices.Repeat([]string{diskLoss}, oneOf(r, 0, 1, 4, 8))...)
 		s.FatalLosses = r.IntN(8) == 0
 	}
+
 	s.addNodes(ids, unsafe)
 	return s
 }
@@ -101,7 +104,9 @@ func (s *simulation) newNode(id string, number int) *node {
 }
 
 // after plans something.
-func (s *simulation) after(delay time.Duration, do func()) { s.queue.push(event{s.now + delay, do}) }
+func (s *simulation) after(delay time.Duration, do func()) {
+	s.queue.push(event{at: s.now + delay, do: do})
+}
 
 // repeat plans something again and again, with this time in between on average.
 func (s *simulation) repeat(mean time.Duration, do func()) {
@@ -128,26 +133,42 @@ func (s *simulation) run() {
 			s.checker.violated(core.NoPanic, "%v\n%s", p, debug.Stack())
 		}
 	}()
+
 	s.startCluster(s.nodes)
 	for range s.EarlyFaults {
-		s.after(span{0, magnitude(s.rand, fast.min, 200*time.Millisecond)}.draw(s.rand), s.injectFault)
+		latest := magnitude(s.rand, fast.min, 200*time.Millisecond)
+		s.after(span{0, latest}.draw(s.rand), s.injectFault)
 	}
 	s.repeat(s.RequestEvery, s.sendRequest)
 	s.repeat(s.CheckEvery, s.checkCluster)
 	s.repeat(s.FaultEvery, s.injectFault)
-	for !s.checker.failed && !s.recovered() && (!s.healed || s.now < s.progressAt+s.recoveryTime()) {
-		e := s.queue.pop()
-		s.now = e.at
-		s.events++
-		s.checker.event = s.events
-		s.hash(uint64(s.now))
-		e.do()
-		if !s.healed && (s.now > s.FaultsEnd || s.events > maxFaultyEvents) {
-			s.heal()
+
+	for !s.checker.failed {
+		s.watchRecovery()
+		timeIsUp := s.healed && s.now >= s.progressAt+s.recoveryTime()
+		if s.recovered || timeIsUp {
+			break
 		}
+		s.runNextEvent()
 	}
+
 	if !s.checker.failed {
 		s.checkEnd()
+	}
+}
+
+// runNextEvent runs one event, and then ends the faults if it's time.
+func (s *simulation) runNextEvent() {
+	e := s.queue.pop()
+	s.now = e.at
+	s.events++
+	s.checker.event = s.events
+	s.hash(uint64(s.now))
+	e.do()
+
+	enoughFaults := s.now > s.FaultsEnd || s.events > maxFaultyEvents
+	if enoughFaults && !s.healed {
+		s.heal()
 	}
 }
 
@@ -181,27 +202,4 @@ func (s *simulation) note(who, kind, format string, args ...any) {
 		text := trace.Names(fmt.Sprintf(format, args...))
 		s.record(&trace.Event{Node: who, Inputs: []trace.Input{{Kind: kind, Text: text}}})
 	}
-}
-
-// An event happens at a time since the start of the run.
-type event struct {
-	at time.Duration
-	do func()
-}
-
-// A queue holds future events, the next one last.
-type queue []event
-
-// push adds an event. It happens after the ones already planned for the same time.
-func (q *queue) push(e event) {
-	i, _ := slices.BinarySearchFunc(*q, e.at, func(e event, at time.Duration) int { return cmp.Compare(at, e.at) })
-	*q = slices.Insert(*q, i, e)
-}
-
-// pop removes the next event. There must be one.
-func (q *queue) pop() event {
-	last := len(*q) - 1
-	e := (*q)[last]
-	*q = slices.Delete(*q, last, last+1)
-	return e
 }

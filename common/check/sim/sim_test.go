@@ -12,15 +12,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/internal/toy"
 )
 
-func (v violation) String() string { return string(v.property) + ": " + v.text }
+func (v Violation) String() string { return string(v.Property) + ": " + v.Text }
 
 // violations runs seeds until a violation contains want, and returns all violations so far.
 func violations(a core.Algorithm, unsafe bool, want string) (all string) {
 	for seed := range uint64(60) {
 		for _, v := range simulate(a, seed, unsafe, false).checker.violations {
-			if all += v.String() + "\n"; strings.Contains(v.String(), want) {
+			all += v.String() + "\n"
+			if strings.Contains(v.String(), want) {
 				return all
 			}
 		}
@@ -30,8 +32,9 @@ func violations(a core.Algorithm, unsafe bool, want string) (all string) {
 
 func TestSimulation_CorrectAlgorithmPasses(t *testing.T) {
 	for seed := range uint64(50) {
-		require.Empty(t, simulate(fakeAlgorithm(""), seed, false, false).checker.violations, "seed %d", seed)
-		require.Empty(t, simulate(fakeWithSnapshots(""), seed, false, false).checker.violations, "seed %d, with snapshots", seed)
+		require.Empty(t, simulate(toy.Algorithm(""), seed, false, false).checker.violations, "seed %d", seed)
+		require.Empty(t, simulate(toy.WithSnapshots(""), seed, false, false).checker.violations,
+			"seed %d, with snapshots", seed)
 	}
 }
 
@@ -62,11 +65,11 @@ func TestChecker_FindsEachBug(t *testing.T) {
 		{"applies twice", "Apply Order: n"},
 		{"followers never commit", "isn't up to date 30s after the last fault"},
 		{"never commits", "Liveness: nothing new is committed 30s after the last fault"},
-		{"panics", "No Panic: fake panic\n"},
+		{"panics", "No Panic: toy panic\n"},
 		{"is always ready", "has a Ready without end"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
-			require.Contains(t, violations(fakeAlgorithm(c.bug), false, c.want), c.want)
+			require.Contains(t, violations(toy.Algorithm(c.bug), false, c.want), c.want)
 		})
 	}
 }
@@ -92,17 +95,17 @@ func TestChecker_FindsEachSnapshotBug(t *testing.T) {
 		{"commits without a majority", "nodes have persisted it"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
-			require.Contains(t, violations(fakeWithSnapshots(c.bug), false, c.want), c.want)
+			require.Contains(t, violations(toy.WithSnapshots(c.bug), false, c.want), c.want)
 		})
 	}
 }
 
 func TestUnsafeFailover_ViolatesOnlyWhatItCan(t *testing.T) {
 	for seed := range uint64(50) {
-		s := simulate(fakeAlgorithm(""), seed, true, false)
+		s := simulate(toy.Algorithm(""), seed, true, false)
 		require.False(t, s.checker.failed, "seed %d: %v", seed, s.checker.violations)
 	}
-	require.True(t, simulate(fakeAlgorithm("doesn't persist the term"), 1, true, false).checker.failed)
+	require.True(t, simulate(toy.Algorithm("doesn't persist the term"), 1, true, false).checker.failed)
 	for _, want := range []string{
 		"which was committed in term",
 		"commits in term",
@@ -112,7 +115,7 @@ func TestUnsafeFailover_ViolatesOnlyWhatItCan(t *testing.T) {
 		"Liveness: nothing",
 		"was acknowledged, but isn't in the log",
 	} {
-		require.Contains(t, violations(fakeAlgorithm(""), true, want), want)
+		require.Contains(t, violations(toy.Algorithm(""), true, want), want)
 	}
 }
 
@@ -127,15 +130,18 @@ func TestOutcomes_MatchTheFinalLog(t *testing.T) {
 		{"in order", []request{at(1, 2), at(3, 4)}, "- 0 - 1", ""},
 		{"concurrent", []request{at(1, 4), at(3, 5)}, "1 0", ""},
 		{"answered and sent in one event", []request{at(1, 3), at(3, 5)}, "1 0", ""},
-		{"reordered", []request{at(1, 2), at(3, 4)}, "1 0", "command 0 was acknowledged before command 1 was sent, but comes later in the log"},
+		{"reordered", []request{at(1, 2), at(3, 4)}, "1 0",
+			"command 0 was acknowledged before command 1 was sent, but comes later in the log"},
 		{"reordered after an unknown outcome", []request{at(1, 2), {unknown, 3, 0}}, "1 0",
 			"command 0 was acknowledged before command 1 was sent, but comes later in the log"},
 		{"lost", []request{at(1, 2)}, "-", "command 0 was acknowledged, but isn't in the log"},
 		{"applied twice", []request{at(1, 2)}, "0 0", "command 0 was sent once, but is in the log 2 times"},
 		{"unknown", []request{{unknown, 1, 0}, {unknown, 2, 0}}, "1", ""},
-		{"unknown and applied twice", []request{{unknown, 1, 0}}, "0 0", "command 0 was sent once, but is in the log 2 times"},
+		{"unknown and applied twice", []request{{unknown, 1, 0}}, "0 0",
+			"command 0 was sent once, but is in the log 2 times"},
 		{"rejected", []request{{rejected, 1, 0}}, "-", ""},
-		{"rejected but applied", []request{{rejected, 1, 0}}, "0", "command 0 is in the log, but its client was told that it isn't"},
+		{"rejected but applied", []request{{rejected, 1, 0}}, "0",
+			"command 0 is in the log, but its client was told that it isn't"},
 		{"never sent", nil, "0", `the log has "0" at 1@1, which no client proposed`},
 		{"not a command", []request{at(1, 2)}, "0 x", `the log has "x" at 2@1, which no client proposed`},
 	} {
@@ -149,7 +155,7 @@ func TestOutcomes_MatchTheFinalLog(t *testing.T) {
 			if c.want == "" {
 				require.Empty(t, s.checker.violations)
 			} else {
-				require.Equal(t, []violation{{core.WriteOutcome, 0, c.want}}, s.checker.violations)
+				require.Equal(t, []Violation{{core.WriteOutcome, 0, c.want}}, s.checker.violations)
 			}
 		})
 	}
@@ -157,26 +163,28 @@ func TestOutcomes_MatchTheFinalLog(t *testing.T) {
 
 func TestSeed_ReplaysExactly(t *testing.T) {
 	for seed := range uint64(5) {
-		first, second := simulate(fakeAlgorithm(""), seed, false, true), simulate(fakeAlgorithm(""), seed, false, true)
+		first := simulate(toy.Algorithm(""), seed, false, true)
+		second := simulate(toy.Algorithm(""), seed, false, true)
 		require.Equal(t, first.text(first.events), second.text(second.events))
-		require.Equal(t, first.checksum, simulate(fakeAlgorithm(""), seed, false, false).checksum, "tracing changes nothing")
-		require.NotEqual(t, first.checksum, simulate(fakeAlgorithm(""), seed+5, false, false).checksum)
+		require.Equal(t, first.checksum, simulate(toy.Algorithm(""), seed, false, false).checksum,
+			"tracing changes nothing")
+		require.NotEqual(t, first.checksum, simulate(toy.Algorithm(""), seed+5, false, false).checksum)
 	}
 }
 
 // lastNodeFirst is a core that sends its messages to other nodes in another order.
-type lastNodeFirst struct{ *fake }
+type lastNodeFirst struct{ *toy.Core }
 
 func (c lastNodeFirst) Ready() (core.Ready, bool) {
-	rd, ok := c.fake.Ready()
+	rd, ok := c.Core.Ready()
 	slices.SortStableFunc(rd.Messages, func(a, b core.Message) int { return strings.Compare(b.To, a.To) })
 	return rd, ok
 }
 
 func TestSeed_OrderOfReceiversDoesNotMatter(t *testing.T) {
-	a := fakeAlgorithm("")
+	a := toy.Algorithm("")
 	other := a
-	other.Start = func(o core.Options, disk []any) core.Core { return lastNodeFirst{a.Start(o, disk).(*fake)} }
+	other.Start = func(o core.Options, disk []any) core.Core { return lastNodeFirst{a.Start(o, disk).(*toy.Core)} }
 	for seed := range uint64(5) {
 		require.Equal(t, simulate(a, seed, false, false).checksum, simulate(other, seed, false, false).checksum)
 	}
@@ -185,7 +193,7 @@ func TestSeed_OrderOfReceiversDoesNotMatter(t *testing.T) {
 // randomAlgorithm behaves differently in each run.
 func randomAlgorithm() core.Algorithm {
 	starts := 0
-	a := fakeAlgorithm("")
+	a := toy.Algorithm("")
 	start := a.Start
 	a.Start = func(o core.Options, disk []any) core.Core {
 		starts++
@@ -212,7 +220,8 @@ func (r *recorder) Logf(format string, args ...any)   { r.Log(fmt.Sprintf(format
 
 // record returns the output of a test that may fail.
 func record(t *testing.T, test func(t testing.TB)) string {
-	r, done := &recorder{TB: t}, make(chan struct{})
+	r := &recorder{TB: t}
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		test(r)
@@ -222,19 +231,27 @@ func record(t *testing.T, test func(t testing.TB)) string {
 }
 
 func TestRun_ReportsSeeds(t *testing.T) {
+	broken := toy.Algorithm("doesn't persist the term")
+	start := broken.Start
+	broken.Start = func(o core.Options, disk []any) core.Core { return start(o, disk) } // the report names this package
+
 	for _, c := range []struct {
 		name, want string
 		test       func(t testing.TB)
 	}{
-		{"count", "3 seeds, ", func(t testing.TB) { Run(t, fakeAlgorithm(""), 3, 0) }},
-		{"single", "1 seeds, ", func(t testing.TB) { Run(t, fakeAlgorithm(""), 3, 7) }},
-		{"failure", "Persist Before Send is violated at event ", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
-		{"replay command", "of seed 7 (to replay it: go test raftworkbook/common/check/sim -run Sim -seed=7): n", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 7) }},
-		{"trace", "after     leader", func(t testing.TB) { Run(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
+		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
+		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
+		{"failure", "Persist Before Send is violated at event ", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"replay command", "of seed 7 (to replay it: go test raftworkbook/common/check/sim -run Sim -seed=7): n",
+			func(t testing.TB) { Run(t, broken, 3, 7) }},
+		{"trace", "after     leader", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
-		{"unsafe failover", "was acknowledged, but isn't in the log", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm(""), 20, 0) }},
-		{"failure with unsafe failover", "Persist Before Send is violated", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm("doesn't persist the term"), 3, 0) }},
-		{"no loss", "no acknowledged write was lost in 10 seeds", func(t testing.TB) { RunUnsafe(t, fakeAlgorithm("never commits"), 10, 0) }},
+		{"unsafe failover", "was acknowledged, but isn't in the log",
+			func(t testing.TB) { RunUnsafe(t, toy.Algorithm(""), 20, 0) }},
+		{"failure with unsafe failover", "Persist Before Send is violated",
+			func(t testing.TB) { RunUnsafe(t, broken, 3, 0) }},
+		{"no loss", "no acknowledged write was lost in 10 seeds",
+			func(t testing.TB) { RunUnsafe(t, toy.Algorithm("never commits"), 10, 0) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			require.Contains(t, record(t, c.test), c.want)
@@ -243,16 +260,16 @@ func TestRun_ReportsSeeds(t *testing.T) {
 }
 
 func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {
-	a := fakeAlgorithm("doesn't persist the term")
+	a := toy.Algorithm("doesn't persist the term")
 	failed := simulate(a, 7, false, false)
 	require.NotContains(t, failed.report(simulate(a, 7, false, true)), "different run")
-	require.Contains(t, failed.report(simulate(fakeAlgorithm(""), 7, false, true)), "different run")
+	require.Contains(t, failed.report(simulate(toy.Algorithm(""), 7, false, true)), "different run")
 }
 
 func TestSimulation_CoversAllEvents(t *testing.T) {
 	var b strings.Builder
 	for seed := range uint64(10) {
-		s := simulate(fakeWithSnapshots(""), seed, false, true)
+		s := simulate(toy.WithSnapshots(""), seed, false, true)
 		b.WriteString(s.text(s.events))
 	}
 	for _, want := range []string{
@@ -266,8 +283,9 @@ func TestSimulation_CoversAllEvents(t *testing.T) {
 
 // A real event loop takes everything that has arrived before it asks for a Ready.
 func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
-	s := newSimulation(fakeAlgorithm(""), 1, false, true)
-	s.Batching, s.BatchDelay = 1000, span{time.Millisecond, time.Millisecond}
+	s := newSimulation(toy.Algorithm(""), 1, false, true)
+	s.Batching = 1000
+	s.BatchDelay = span{time.Millisecond, time.Millisecond}
 	n := s.nodes[0]
 	s.start(n)
 	for range 3 {
@@ -277,7 +295,7 @@ func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
 	for len(n.inbox) > 0 {
 		s.queue.pop().do()
 	}
-	require.Equal(t, 3, n.core.(*fake).ticks)
+	require.Equal(t, 3, n.core.(*toy.Core).Ticks)
 }
 
 func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
@@ -312,14 +330,27 @@ func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 func TestConditions_CoverAllCombinations(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(500) {
-		c := newSimulation(fakeAlgorithm(""), seed, false, false).conditions
-		require.Equal(t, c, newSimulation(fakeAlgorithm(""), seed, false, false).conditions)
+		c := newSimulation(toy.Algorithm(""), seed, false, false).conditions
+		require.Equal(t, c, newSimulation(toy.Algorithm(""), seed, false, false).conditions)
 		for what, there := range map[string]bool{
-			"loss": c.Loss > 0, "duplicates": c.Duplicate > 0, "late messages": c.Late > 0, "order": c.InOrder, "slow links": c.Delay.max > fast.max,
-			"slow disk": c.Disk.max > fast.max, "small inbox": c.Inbox < largeInbox, "uneven clocks": c.UnevenClocks, "batching": c.Batching > 0,
-			"small messages": c.Options.MaxBatch < 100, "few messages": c.Options.MaxInflight < 10, "small proposals": c.Options.MaxUncommitted < 1000,
-			"large requests": c.Batch > 1, "failovers": c.Failover > 0, "snapshots": c.Snapshots > 0, "kept log": c.Options.KeepBytes > 0,
-			"new members": c.NewMembers > 0, "transfers": c.Transfer > 0,
+			"loss":            c.Loss > 0,
+			"duplicates":      c.Duplicate > 0,
+			"late messages":   c.Late > 0,
+			"order":           c.InOrder,
+			"slow links":      c.Delay.max > fast.max,
+			"slow disk":       c.Disk.max > fast.max,
+			"small inbox":     c.Inbox < largeInbox,
+			"uneven clocks":   c.UnevenClocks,
+			"batching":        c.Batching > 0,
+			"small messages":  c.Options.MaxBatch < 100,
+			"few messages":    c.Options.MaxInflight < 10,
+			"small proposals": c.Options.MaxUncommitted < 1000,
+			"large requests":  c.Batch > 1,
+			"failovers":       c.Failover > 0,
+			"snapshots":       c.Snapshots > 0,
+			"kept log":        c.Options.KeepBytes > 0,
+			"new members":     c.NewMembers > 0,
+			"transfers":       c.Transfer > 0,
 		} {
 			seen[what+": "+strconv.FormatBool(there)] = true
 		}
@@ -341,7 +372,10 @@ func TestQueue_KeepsOrderAtTheSameTime(t *testing.T) {
 	for i := range 1000 {
 		e := q.pop()
 		e.do()
-		require.True(t, last.at < e.at || last.at == e.at && (i == 0 || order[i-1] < order[i]))
+		require.LessOrEqual(t, last.at, e.at)
+		if i > 0 && last.at == e.at {
+			require.Less(t, order[i-1], order[i])
+		}
 		last = e
 	}
 	require.Empty(t, q)
@@ -349,16 +383,18 @@ func TestQueue_KeepsOrderAtTheSameTime(t *testing.T) {
 
 func TestNetwork_InOrderNeverReorders(t *testing.T) {
 	for _, inOrder := range []bool{true, false} {
-		s := newSimulation(fakeAlgorithm(""), 1, false, true)
+		s := newSimulation(toy.Algorithm(""), 1, false, true)
 		s.conditions = conditions{Delay: span{1, time.Second}, InOrder: inOrder, Inbox: largeInbox}
 		to := s.nodes[1]
-		to.core, to.paused = &fake{}, true
+		to.core = &toy.Core{}
+		to.paused = true
 		for i := range 100 {
 			s.deliver(s.nodes[0], to, &core.Message{Body: i})
 		}
 		for len(s.queue) > 0 {
 			s.queue.pop().do()
 		}
+
 		reordered := false
 		for i, call := range to.inbox {
 			call()
@@ -382,10 +418,10 @@ func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 		{"5@5", "n1"},
 	} {
 		for seed := range uint64(20) {
-			s := newSimulation(fakeAlgorithm(""), seed, false, false)
+			s := newSimulation(toy.Algorithm(""), seed, false, false)
 			s.nodes = nil
 			for i, word := range strings.Fields(c.logs) {
-				n := &node{replica: replica{id: "n" + strconv.Itoa(i+1), core: &fake{}}}
+				n := &node{replica: replica{id: "n" + strconv.Itoa(i+1), core: &toy.Core{}}}
 				n.paused = strings.HasSuffix(word, "-")
 				if strings.HasSuffix(word, "+") {
 					n.core = nil
@@ -394,6 +430,7 @@ func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 				require.NoError(t, err)
 				s.nodes = append(s.nodes, n)
 			}
+
 			picked := "none"
 			if n := s.mostUpToDate(); n != nil {
 				picked = n.id
@@ -406,7 +443,7 @@ func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 // A leader may die before its term reaches another node. If the next one led an earlier term and committed entries in
 // it, the dead node's log would seem more up to date later.
 func TestSafeFailover_OnlyUsesLaterTerms(t *testing.T) {
-	s := newSimulation(fakeAlgorithm(""), 1, false, false)
+	s := newSimulation(toy.Algorithm(""), 1, false, false)
 	s.Batching = 0
 	for _, n := range s.nodes {
 		s.start(n)

@@ -1,0 +1,105 @@
+package golden
+
+import (
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// expect compares the state, the log or the voters of a node, or the logs of all nodes.
+func (s *script) expect(args []string) {
+	if args[0] == "same" {
+		s.expectSameLogs()
+		return
+	}
+
+	n := s.running(args[0])
+	want := args[1:]
+	if len(want) == 0 {
+		s.fail("say what to expect: words of its state, or log, or voters")
+	}
+
+	switch want[0] {
+	case "log":
+		s.expectWords(want[1:], n.terms())
+	case "voters":
+		config, _ := n.Core().(core.Changer).Configs()
+		s.expectWords(want[1:], strings.Fields(config.String()))
+	default:
+		s.expectState(n, want)
+	}
+}
+
+func (s *script) expectWords(want, got []string) {
+	if !slices.Equal(want, got) {
+		s.fail("got %s", strings.Join(got, " "))
+	}
+}
+
+// expectState requires that a trace would show each of the words in the node's state.
+func (s *script) expectState(n *node, want []string) {
+	line := trace.Event{Node: n.ID(), After: n.Core().State()}.String()
+	state := strings.Fields(line)[2:] // without "n1 after"
+	for _, word := range want {
+		if !slices.Contains(state, word) {
+			s.fail("got %s", strings.Join(state, " "))
+		}
+	}
+}
+
+// terms are the terms of a log, after the index up to which it's compacted.
+func (n *node) terms() []string {
+	log := n.Core().Log()
+	base := n.Core().State().LastIndex - uint64(len(log))
+
+	var words []string
+	if base > 0 {
+		words = append(words, "after", strconv.FormatUint(base, 10))
+	}
+	for _, e := range log {
+		words = append(words, strconv.FormatUint(e.Term, 10))
+	}
+	return words
+}
+
+// expectSameLogs requires that all nodes that are up have the same log.
+func (s *script) expectSameLogs() {
+	up := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return !n.isUp() })
+	if len(up) < 2 {
+		s.fail("there are no two logs to compare")
+	}
+
+	first := up[0]
+	for _, n := range up[1:] {
+		if !sameLog(first, n) {
+			s.fail("%s has %s, but %s has %s",
+				first.ID(), core.Positions(first.Core().Log()), n.ID(), core.Positions(n.Core().Log()))
+		}
+	}
+}
+
+func sameLog(a, b *node) bool {
+	if a.Core().State().LastIndex != b.Core().State().LastIndex {
+		return false
+	}
+
+	// What one of them has compacted is in its state machine, so it's the same if the machines are.
+	appliedA, hashA := a.Applied()
+	appliedB, hashB := b.Applied()
+	if appliedA == appliedB && hashA != hashB {
+		return false
+	}
+
+	logA := a.Core().Log()
+	logB := b.Core().Log()
+	for back := 1; back <= min(len(logA), len(logB)); back++ {
+		if !reflect.DeepEqual(logA[len(logA)-back], logB[len(logB)-back]) {
+			return false
+		}
+	}
+	return true
+}

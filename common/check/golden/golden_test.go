@@ -1,0 +1,114 @@
+package golden
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/internal/toy"
+)
+
+const goldenFile = `# n1 leads.
+nodes 1
+lead n1
+----
+n1   lead
+     before    follower t0 last=0@0 commit=0 applied=0
+     after     leader   t1 last=1@1 commit=0 applied=0
+     because   told to lead
+     persist   term 1 1@1
+     log       1@1
+n1   continue
+     before    leader t1 last=1@1 commit=0 applied=0
+     after     leader t1 last=1@1 commit=1 applied=1
+     commit    1@1
+     log       1@1
+
+# Then it crashes.
+crash n1
+----
+n1   crash
+`
+
+func TestGolden_ReplaysFile(t *testing.T) {
+	for name, file := range map[string]string{
+		"complete":       goldenFile,
+		"old trace":      strings.ReplaceAll(goldenFile, "t1", "t7"),
+		"without traces": "# n1 leads.\nnodes 1\nlead n1\n\n# Then it crashes.\ncrash n1",
+	} {
+		require.Equal(t, goldenFile, replay(t, toy.Algorithm(""), file), name)
+	}
+}
+
+// A trace is written only after its replay, so this holds with -update too.
+func TestGolden_ViolationMustBeDeclared(t *testing.T) {
+	const twoLeaders, declaration = "lead n1\ndeliver\nlead n2\n", "violates Election Safety\n"
+	failure := func(bug, file string) string {
+		return failureOf(t, func(t testing.TB) { replay(t, toy.Algorithm(bug), file) })
+	}
+	require.Contains(t, failure("leads a term twice", twoLeaders), "lead n2: Election Safety is violated: n2 is")
+	require.Empty(t, failure("leads a term twice", declaration+twoLeaders))
+	require.Contains(t, failure("", declaration+twoLeaders), "the script doesn't violate that")
+}
+
+func TestGolden_IgnoresReasons(t *testing.T) {
+	for _, c := range []struct {
+		old, changed   string
+		events, reason bool // whether they're still the same
+	}{
+		{"", "", true, true},
+		{"told to lead", "because I can", true, false},
+		{"     because   told to lead\n", "", true, false},
+		{"commit=1", "commit=2", false, false},
+	} {
+		file := strings.Replace(goldenFile, c.old, c.changed, 1)
+		got := replay(t, toy.Algorithm(""), file)
+		require.Equal(t, c.events, withoutReasons(file) == withoutReasons(got), c.old)
+		require.Equal(t, c.reason, file == got, c.old)
+	}
+}
+
+// directoryWith returns a directory with these files, by name. Its path would be a pattern that matches nothing.
+func directoryWith(t *testing.T, files map[string]string) string {
+	dir := filepath.Join(t.TempDir(), "test data [1]")
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	for name, text := range files {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	return dir
+}
+
+func TestGolden_UpdatesFile(t *testing.T) {
+	dir := directoryWith(t, map[string]string{"crash.trace": strings.ReplaceAll(goldenFile, "t1", "t7")})
+	Run(t, toy.Algorithm(""), dir, true)
+
+	updated, err := os.ReadFile(filepath.Join(dir, "crash.trace"))
+	require.NoError(t, err)
+	require.Equal(t, goldenFile, string(updated))
+}
+
+func TestGolden_AcceptsWhatEditorsLeave(t *testing.T) {
+	dir := directoryWith(t, map[string]string{
+		"crlf.trace":       strings.ReplaceAll(goldenFile, "\n", "\r\n"),
+		"bom.trace":        "\uFEFF" + goldenFile,
+		"no-newline.trace": strings.TrimSpace(goldenFile),
+		"._crlf.trace":     "not a script",
+		"crlf.trace~":      "not a script",
+		"#crlf.trace#":     "not a script",
+	})
+	require.NoError(t, os.Symlink("reader@host.123", filepath.Join(dir, ".#crlf.trace")))
+
+	names, err := scriptNames(dir)
+	require.NoError(t, err)
+	require.Equal(t, []string{"bom", "crlf", "no-newline"}, names)
+	Run(t, toy.Algorithm(""), dir, false)
+	RunReasons(t, toy.Algorithm(""), dir)
+}
+
+func TestGolden_NoScriptIsAnError(t *testing.T) {
+	_, err := scriptNames(directoryWith(t, map[string]string{"._crash.trace": ""}))
+	require.ErrorContains(t, err, "there is no script in")
+}

@@ -1,0 +1,135 @@
+package golden
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// maxMessages is how many messages in a row correct nodes never send without another input.
+const maxMessages = 1_000_000
+
+// link is the name of one direction between two nodes.
+func link(from, to string) string { return from + ">" + to }
+
+// Send puts a message in flight, unless its link is cut.
+func (s *script) Send(m core.Message) (fate string) {
+	if s.cut[link(m.From, m.To)] {
+		return "LOST"
+	}
+	s.inFlight = append(s.inFlight, m)
+	return ""
+}
+
+func (s *script) deliver(args []string) { s.take(args, s.arrive) }
+func (s *script) drop(args []string)    { s.take(args, s.lose) }
+func (s *script) delay(args []string)   { s.take(args, s.hold) }
+
+// take takes the messages that the arguments name out of flight, and does something with each.
+func (s *script) take(args []string, do func(core.Message)) {
+	switch {
+	case len(args) == 0:
+		s.takeAll(func(core.Message) bool { return true }, do)
+
+	case len(args) == 2 && !strings.Contains(args[0], ">"): // A B
+		ends := []string{s.node(args[0]).ID(), s.node(args[1]).ID()}
+		between := func(m core.Message) bool { return slices.Contains(ends, m.From) && slices.Contains(ends, m.To) }
+		s.takeAll(between, do)
+
+	default: // A>B [TIMES]
+		for range s.optionalNumber(args[1:], 1) {
+			i := s.oldest(s.inFlight, args[0])
+			do(remove(&s.inFlight, i))
+		}
+	}
+}
+
+// takeAll takes the messages that match out of flight until none is left, also those that are sent meanwhile.
+func (s *script) takeAll(match func(core.Message) bool, do func(core.Message)) {
+	for range maxMessages {
+		i := slices.IndexFunc(s.inFlight, match)
+		if i < 0 {
+			return
+		}
+		do(remove(&s.inFlight, i))
+	}
+	s.fail("the nodes never stop sending messages")
+}
+
+// oldest returns the index of the first message on the link with this name. There must be one.
+func (s *script) oldest(messages []core.Message, name string) int {
+	i := slices.IndexFunc(messages, func(m core.Message) bool { return link(m.From, m.To) == name })
+	if i < 0 {
+		s.fail("there's no message on %s", name)
+	}
+	return i
+}
+
+// remove removes a message from a list, and returns it.
+func remove(messages *[]core.Message, i int) core.Message {
+	m := (*messages)[i]
+	*messages = slices.Delete(*messages, i, i+1)
+	return m
+}
+
+func (s *script) arrive(m core.Message) {
+	n := s.node(m.To)
+	if !n.isUp() {
+		s.lose(m)
+		return
+	}
+	n.Receive(m)
+}
+
+func (s *script) lose(m core.Message) {
+	text := fmt.Sprintf("%s %v", link(m.From, m.To), m.Body)
+	s.Record(trace.Event{Node: "net", Inputs: []trace.Input{{Kind: "drop", Text: text}}})
+}
+
+func (s *script) hold(m core.Message) { s.held = append(s.held, m) }
+
+func (s *script) duplicate(args []string) {
+	i := s.oldest(s.inFlight, args[0])
+	s.hold(s.inFlight[i])
+}
+
+func (s *script) late(args []string) {
+	i := s.oldest(s.held, args[0])
+	s.arrive(remove(&s.held, i))
+}
+
+func (s *script) forge(args []string) {
+	m, err := s.algorithm.Message(strings.Join(args, " "))
+	if err != nil {
+		s.fail("%v", err)
+	}
+	s.arrive(m)
+}
+
+func (s *script) cutLinks(args []string) {
+	if len(args) == 2 {
+		s.cutBothWays(s.node(args[0]), s.node(args[1]))
+		return
+	}
+	from, to, _ := strings.Cut(args[0], ">")
+	s.cutOneWay(s.node(from), s.node(to))
+}
+
+func (s *script) cutOneWay(from, to *node) { s.cut[link(from.ID(), to.ID())] = true }
+
+func (s *script) cutBothWays(a, b *node) {
+	s.cutOneWay(a, b)
+	s.cutOneWay(b, a)
+}
+
+func (s *script) isolate(args []string) {
+	n := s.running(args[0])
+	for _, other := range s.nodes {
+		s.cutBothWays(n, other)
+	}
+}
+
+func (s *script) heal([]string) { clear(s.cut) }

@@ -1,0 +1,127 @@
+package golden
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/sim"
+	"raftworkbook/common/node/trace"
+)
+
+// A script runs commands against a cluster and writes the trace. Messages stay in flight until the script delivers
+// them. A command that can't run fails the test, and so does a violation of a property, unless the script has declared
+// it.
+type script struct {
+	t        testing.TB
+	line     string          // the command that runs
+	declared []core.Property // the script violates them on purpose
+
+	algorithm core.Algorithm
+	options   core.Options
+	cluster   *sim.Manual
+	nodes     []*node
+
+	inFlight []core.Message  // oldest first
+	held     []core.Message  // by delay and duplicate
+	cut      map[string]bool // by link
+
+	shown  []string // the nodes whose events are written, or "all"
+	out    strings.Builder
+	events []*trace.Event // all of them, also those that aren't written
+}
+
+func newScript(t testing.TB, a core.Algorithm) *script {
+	s := &script{
+		t:         t,
+		algorithm: a,
+		options: core.Options{
+			HeartbeatTicks: 1,
+			MaxBatch:       1 << 20,
+			MaxInflight:    8,
+			MaxUncommitted: 1 << 20,
+			ElectionTicks:  10,
+			Random:         func(int) int { return 0 },
+		},
+		cut:   map[string]bool{},
+		shown: []string{"all"},
+	}
+	s.reset(nil)
+	return s
+}
+
+// run runs one line.
+func (s *script) run(line string) {
+	words := strings.Fields(line)
+	if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+		return
+	}
+	s.line = strings.Join(words, " ")
+
+	c, ok := commands[words[0]]
+	if !ok {
+		s.fail("unknown command; there are %s", strings.Join(slices.Sorted(maps.Keys(commands)), ", "))
+	}
+	args := words[1:]
+	if len(args) < c.min || len(args) > c.max {
+		s.fail("%s takes %s", words[0], c.usage)
+	}
+	c.run(s, args)
+
+	for _, v := range s.cluster.Violations() {
+		if !slices.Contains(s.declared, v.Property) {
+			s.fail("%s is violated: %s; if that's on purpose, declare it: violates %[1]s", v.Property, v.Text)
+		}
+	}
+}
+
+func (s *script) declare(words []string) {
+	s.declared = append(s.declared, core.Property(strings.Join(words, " ")))
+}
+
+// end requires the violations that the script has declared.
+func (s *script) end() {
+	for _, p := range s.declared {
+		violated := slices.ContainsFunc(s.cluster.Violations(), func(v sim.Violation) bool { return v.Property == p })
+		if !violated {
+			s.t.Fatalf("violates %s: the script doesn't violate that", p)
+		}
+	}
+}
+
+// fail ends the test.
+func (s *script) fail(format string, args ...any) {
+	s.t.Helper()
+	s.t.Fatalf("%s: %s", s.line, fmt.Sprintf(format, args...))
+}
+
+// number parses an argument.
+func (s *script) number(arg string) int {
+	n, err := strconv.Atoi(arg)
+	if err != nil || n < 0 {
+		s.fail("%s isn't a number from 0 on", arg)
+	}
+	return n
+}
+
+// optionalNumber parses the first of the arguments, if there is one.
+func (s *script) optionalNumber(args []string, otherwise int) int {
+	if len(args) == 0 {
+		return otherwise
+	}
+	return s.number(args[0])
+}
+
+func (s *script) show(args []string) { s.shown = args }
+
+// Record keeps an event, and writes it to the trace if its node is shown.
+func (s *script) Record(e trace.Event) {
+	s.events = append(s.events, &e)
+	if s.shown[0] == "all" || slices.Contains(s.shown, e.Node) {
+		s.out.WriteString(e.String())
+	}
+}

@@ -1,0 +1,62 @@
+package modelcheck
+
+import (
+	"math/bits"
+	"reflect"
+	"strings"
+)
+
+// fingerprint is a hash of everything in a value that matters, also in unexported fields.
+func fingerprint(v reflect.Value) uint64 {
+	h := uint64(v.Kind())
+	switch v.Kind() {
+	case reflect.Bool:
+		if v.Bool() {
+			h++
+		}
+	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
+		h = mix(h, uint64(v.Int()))
+	case reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+		h = mix(h, v.Uint())
+	case reflect.String:
+		for _, b := range []byte(v.String()) {
+			h = mix(h, uint64(b))
+		}
+
+	case reflect.Pointer, reflect.Interface:
+		if !v.IsNil() {
+			h = mix(h, fingerprint(v.Elem()))
+		}
+	case reflect.Slice, reflect.Array:
+		for i := range v.Len() {
+			h = mix(h, fingerprint(v.Index(i)))
+		}
+	case reflect.Map:
+		sum := uint64(0) // so the order makes no difference
+		for entries := v.MapRange(); entries.Next(); {
+			sum += mix(fingerprint(entries.Key()), fingerprint(entries.Value()))
+		}
+		h = mix(h, sum)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if matters(v.Type().Field(i).Name) {
+				h = mix(h, fingerprint(v.Field(i)))
+			}
+		}
+	}
+	return h
+}
+
+// matters reports whether a field with this name is part of a fingerprint. The receiver of a message isn't, and neither
+// are counters of time and of rounds: they make no difference to elections and logs.
+func matters(field string) bool {
+	field = strings.ToLower(field)
+	isCounter := strings.HasSuffix(field, "round") || strings.HasSuffix(field, "elapsed")
+	return field != "to" && !isCounter
+}
+
+// mix adds a number to a hash.
+func mix(h, n uint64) uint64 {
+	h = (bits.RotateLeft64(h, 23) ^ n) * 0x9E3779B97F4A7C15
+	return h ^ h>>32
+}

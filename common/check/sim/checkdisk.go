@@ -1,0 +1,177 @@
+package sim
+
+import (
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// This file has the checks of what a node keeps on its disk: its log and its snapshots.
+
+// persisted checks what a node has just written to its disk.
+func (c *checker) persisted(n *node, s *core.Save) {
+	if s.Term != 0 && s.Term < n.term {
+		c.violated(core.Monotonicity, "%s persists term %d after term %d", n.id, s.Term, n.term)
+	}
+	knownTerm := n.term
+	n.term = max(n.term, s.Term)
+	if n.term > n.leads { // it doesn't act as the leader any more
+		n.leads = 0
+	}
+
+	if s.Compacted {
+		c.compacted(n, s.Entries)
+		return
+	}
+	if s.Snapshot != nil {
+		c.installed(n, *s.Snapshot)
+	}
+
+	if len(s.Entries) > 0 {
+		first := s.Entries[0].Position()
+		if int(first.Index) <= n.base || int(first.Index) > len(n.chain)+1 {
+			c.violated(core.Persistence, "%s persists %v, but not the entry before it", n.id, first)
+			return
+		}
+		c.truncated(n, first)
+		for _, e := range s.Entries {
+			c.appended(n, e)
+		}
+	}
+	c.keepsCommitted(n, knownTerm)
+}
+
+// truncated notes that a node's log ends before the first of its new entries.
+func (c *checker) truncated(n *node, first trace.Position) {
+	stillLeads := n.leads != 0 && n.state.Role == core.Leader && n.state.Term == n.leads
+	overwrites := int(first.Index) <= len(n.chain)
+	if stillLeads && overwrites {
+		c.violated(core.LeaderAppendOnly, "%s is the leader of term %d and overwrites its log with %v",
+			n.id, n.leads, first)
+	}
+	n.chain = n.chain[:first.Index-1]
+}
+
+// appended notes an entry that a node has persisted after the others.
+func (c *checker) appended(n *node, e core.Entry) {
+	last := n.last()
+	isNext := int(e.Index) == len(n.chain)+1
+	termFits := last.term <= e.Term && e.Term <= n.term
+	if !isNext || !termFits {
+		c.violated(core.LogMatching, "%s persists %v in term %d, after %d@%d",
+			n.id, e.Position(), n.term, len(n.chain), last.term)
+		return
+	}
+
+	p := last.extend(e)
+	n.chain = append(n.chain, p)
+	if e.Config != nil {
+		c.configs[p] = *e.Config
+	} else {
+		c.configs[p] = c.configs[last]
+	}
+
+	if other, ok := c.seen[e.Position()]; ok && other != p {
+		c.violated(core.LogMatching, "%s has %v like another node, but a different log up to there", n.id, e.Position())
+	}
+	c.seen[e.Position()] = p
+}
+
+// keepsCommitted updates how much of the committed log is on a node's disk. The node may drop what was committed in a
+// term that it didn't know, because then its copy wasn't counted.
+func (c *checker) keepsCommitted(n *node, knownTerm uint64) {
+	before := n.matching
+	for n.matching > 0 && !c.isCommitted(n.matching, n.prefix(n.matching)) {
+		n.matching--
+	}
+	if n.matching < before {
+		dropped := c.committed[n.matching]
+		if dropped.in <= knownTerm {
+			c.violated(core.Durability, "%s drops %d@%d, which is committed", n.id, n.matching+1, dropped.term)
+		}
+	}
+
+	for n.matching < len(n.chain) && c.isCommitted(n.matching+1, n.prefix(n.matching+1)) {
+		n.matching++
+	}
+}
+
+// compareWithDisk compares a node's whole log with its disk. That's slow, so it's only done now and then.
+func (c *checker) compareWithDisk(n *node) {
+	log := n.core.Log()
+	base := n.state.LastIndex - uint64(len(log))
+	if e, ok := n.onDisk(log); !ok {
+		c.violated(core.Persistence, "%s has %v in its log, which differs from its disk", n.id, e.Position())
+	} else if base > n.snapshot.Index {
+		c.violated(core.Persistence, "%s has dropped its log up to %d, but its %v", n.id, base, n.snapshot)
+	}
+	c.compareEndWithDisk(n)
+}
+
+// compareEndWithDisk compares only the ends of the logs in memory and on disk.
+func (c *checker) compareEndWithDisk(n *node) {
+	memory := trace.Position{Index: n.state.LastIndex, Term: n.state.LastTerm}
+	disk := trace.Position{Index: uint64(len(n.chain)), Term: n.last().term}
+	if memory != disk {
+		c.violated(core.Persistence, "%s has a log that ends at %v, but the one on its disk ends at %v",
+			n.id, memory, disk)
+	}
+}
+
+// tookSnapshot checks a snapshot that a node took of its state machine.
+func (c *checker) tookSnapshot(n *node, s core.Snapshot) {
+	if s.Position() != n.machine.Position {
+		c.violated(core.StateMachineSafety, "%s takes %v, but has applied %v", n.id, s, n.machine.Position)
+		return
+	}
+
+	want := c.configs[n.prefix(int(s.Index))]
+	if !s.Config.Equal(want) {
+		c.violated(core.LatestConfiguration, "%s takes %v with configuration %q, but there it was %q",
+			n.id, s, s.Config, want)
+	}
+}
+
+// compacted checks the log that remains behind a snapshot.
+func (c *checker) compacted(n *node, log []core.Entry) {
+	if e, ok := n.onDisk(log); !ok {
+		c.violated(core.Persistence, "%s persists %v in a compacted log, which differs from the log before",
+			n.id, e.Position())
+		return
+	}
+	if len(log) > 0 && int(log[len(log)-1].Index) < len(n.chain) {
+		c.violated(core.Persistence, "%s drops the end of its log after %v as it compacts it",
+			n.id, log[len(log)-1].Position())
+	}
+
+	n.base = len(n.chain) - len(log)
+	if n.base > int(n.snapshot.Index) {
+		c.violated(core.Durability, "%s drops its log up to %d, but its %v", n.id, n.base, n.snapshot)
+	}
+}
+
+// installed notes a snapshot that replaces a node's log.
+func (c *checker) installed(n *node, s core.Snapshot) {
+	if int(s.Index) > len(c.committed) {
+		c.violated(core.StateMachineSafety, "%s installs %v, but only %d entries are committed",
+			n.id, s, len(c.committed))
+		return
+	}
+
+	n.chain = nil
+	n.base = int(s.Index)
+	for _, committed := range c.committed[:s.Index] {
+		n.chain = append(n.chain, committed.prefix)
+	}
+}
+
+// restoring checks a snapshot that's about to replace a node's state machine.
+func (c *checker) restoring(n *node, s core.Snapshot) {
+	if s.Index <= n.machine.Index {
+		c.violated(core.Monotonicity, "%s goes back to %v, but has applied %v", n.id, s, n.machine.Position)
+	}
+
+	m, valid := restore(s)
+	if !valid || !c.isCommitted(int(s.Index), prefix{term: m.Term, hash: m.hash}) {
+		c.violated(core.StateMachineSafety, "%s restores %v, which isn't the result of the committed entries", n.id, s)
+	}
+}
