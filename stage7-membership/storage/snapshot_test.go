@@ -296,7 +296,7 @@ func TestOpen_CombinesSnapshotAndLog(t *testing.T) {
 				log = append(log, e)
 			}
 			hard := raft.HardState{Term: 9}
-			disk := diskWithLog(t, append([]byte(headerLine), addChecksum(appendRecord([]byte(noChecksum), &hard, log))...))
+			disk := diskWithLog(t, append([]byte(headerLine), encodeLine(record{HardState: &hard, Entries: log})...))
 			if c.snapshot.Index > 0 {
 				s := raft.Snapshot{LastIncludedIndex: c.snapshot.Index, LastIncludedTerm: c.snapshot.Term}
 				putFile(t, disk, snapshotPath, snapshotFile(n1(t), s))
@@ -409,7 +409,8 @@ func FuzzOpen_Snapshot(f *testing.F) {
 			return
 		}
 		core := newRaft(state)
-		before, last := core.Entries(0), core.Status().LastIndex
+		before := core.Entries(0)
+		last := core.Status().LastIndex
 		if last == math.MaxUint64 {
 			return
 		}

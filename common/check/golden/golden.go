@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -128,10 +129,7 @@ func replay(t testing.TB, a core.Algorithm, text string) string {
 
 // writePage leaves a page that plays the events so far, which go test -artifacts keeps.
 func (s *script) writePage() {
-	page, err := os.Create(filepath.Join(s.t.ArtifactDir(), "recording.html"))
-	require.NoError(s.t, err)
-	defer page.Close()
-
+	page := filepath.Join(s.t.ArtifactDir(), "recording.html")
 	title := path.Base(s.t.Name())
-	require.NoError(s.t, recording.FromTrace(title, s.events).WriteHTML(page))
+	require.NoError(s.t, player.WriteFile(page, recording.FromTrace(title, s.events)))
 }

@@ -14,6 +14,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -92,7 +93,7 @@ func (s *simulation) report(traced *simulation) string {
 			"or does something else when it explains itself.\n"
 	}
 
-	page := recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace).Save()
+	page := player.Save(recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace))
 	return text + page + "\n"
 }
 

@@ -1,0 +1,92 @@
+// Package toolchain runs go, git and other programs for the tools, with the same result on every machine.
+//
+// It overrides the user's settings that change what is built, which tests run and what they print. Settings that say
+// where things are, such as GOCACHE and GOPROXY, stay.
+package toolchain
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// stopTime is how long a program may take to clean up after an interrupt. Then it's killed.
+const stopTime = 10 * time.Second
+
+// Command returns a command that runs in dir, or in the current directory if dir is "". It's interrupted when ctx ends.
+func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = dir
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = stopTime
+
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), unwanted.MatchString)
+	cmd.Env = append(cmd.Env, goSettings()...)
+	for _, name := range []string{"TMPDIR", "GOTMPDIR"} {
+		path := os.Getenv(name)
+		if path == "" {
+			continue
+		}
+		if absolute, err := stages.RealPath(path); err == nil { // a relative path means something else in dir
+			cmd.Env = append(cmd.Env, name+"="+absolute)
+		}
+	}
+	return cmd
+}
+
+// unwanted matches the environment variables that commands don't inherit.
+var unwanted = regexp.MustCompile(`^(` + strings.Join([]string{
+	`(GNU)?MAKE\w+|MFLAGS|STAGE|UPDATE`,      // of the make that has started the tool
+	`BASH_ENV|CDPATH|SHELLOPTS|GREP_\w+`,     // of the shell
+	`GODEBUG|GORACE|GOTRACEBACK`,             // how a Go program reports a failure
+	`RAFT_SERVERS|RAFT_CLUSTER_ID|RAFT_SOAK`, // of the reader's own experiments
+}, "|") + `)=`)
+
+// goSettings override both the environment and "go env -w". None is empty, because that wouldn't override the latter.
+func goSettings() []string {
+	flags := "-buildvcs=false"
+	if builtWithTrimpath() {
+		flags += " -trimpath" // or else nothing in the user's build cache would fit
+	}
+
+	return []string{
+		"GOFLAGS=" + flags,
+		"GOWORK=off",
+		"GO111MODULE=on",
+		"GOOS=" + runtime.GOOS,
+		"GOARCH=" + runtime.GOARCH,
+	}
+}
+
+func builtWithTrimpath() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-trimpath", Value: "true"})
+}
+
+// WithoutGitSettings returns env, changed so that git behaves as if it had just been installed.
+// Command doesn't do that, because go may need the user's settings for git to download modules.
+func WithoutGitSettings(env []string) []string {
+	env = slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "GIT_") })
+	return append(env, "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
+}
+
+// Git runs git in dir, without the user's settings. Its error has what git has printed.
+func Git(ctx context.Context, dir string, args ...string) error {
+	cmd := Command(ctx, dir, "git", args...)
+	cmd.Env = WithoutGitSettings(cmd.Env)
+
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("git: %w\n%s", err, bytes.TrimSpace(output))
+	}
+	return nil
+}
