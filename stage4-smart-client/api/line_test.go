@@ -91,6 +91,7 @@ func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {
 	defer in.Close()
 	l := NewLineReader(in)
 	require.False(t, l.Ready())
+
 	write := func(s string) {
 		go out.Write([]byte(s))
 	}
@@ -103,6 +104,7 @@ func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "ab", string(line))
 	require.True(t, l.Ready())
+
 	line, err = l.Next()
 	require.NoError(t, err)
 	require.Equal(t, "c", string(line))
@@ -115,9 +117,11 @@ func FuzzLineReader(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, piece int) {
 		piece = max(1, piece%8192)
 		lines, err := readAll(&pieces{stream, piece})
-		whole, half := stream, []byte(nil)
+		whole := stream
+		half := []byte(nil)
 		if end := bytes.LastIndexByte(stream, '\n'); end < len(stream)-1 {
-			whole, half = stream[:end+1], stream[end+1:]
+			whole = stream[:end+1]
+			half = stream[end+1:]
 		}
 		if half == nil {
 			require.Equal(t, io.EOF, err)
