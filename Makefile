@@ -103,7 +103,7 @@ fuzz: ## [STAGE=n] [FUZZTIME=30s] run each fuzz test for a while
 	done
 
 bench: ## [STAGE=n] [SCALE=1] measure all stages, or one, beside etcd's raft and HashiCorp's; SCALE: how the last stage's costs grow
-	@go run ./common/cmd/load $(if $(SCALE),-scale -stage $(or $(STAGE),$(lastword $(NUMBERS))),$(ONLY) -engine $(ENGINEBIN))
+	@go run ./common/cmd/bench $(ONLY) $(if $(SCALE),--scale,--engine '$(ENGINEBIN)')
 
 diff: ## [FROM=n TO=m] [TESTS=1] [FILE=path] show the code that a step changes, in reading order; or a table of all steps
 	@go run ./common/cmd/workbook diff $(if $(FROM),--from '$(FROM)') $(if $(TO),--to '$(TO)') $(if $(TESTS),--tests) $(if $(FILE),--file '$(FILE)')

@@ -1,16 +1,17 @@
-package main
+package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/wire"
@@ -41,7 +42,14 @@ type workload struct {
 	dataset
 }
 
-var workloads = []workload{{"put", 1, small}, {"put", 64, small}, {"put", 256, small}, {"get", 1, small}, {"get", 64, small}, {"get", 256, small}}
+var workloads = []workload{
+	{op: "put", clients: 1, dataset: small},
+	{op: "put", clients: 64, dataset: small},
+	{op: "put", clients: 256, dataset: small},
+	{op: "get", clients: 1, dataset: small},
+	{op: "get", clients: 64, dataset: small},
+	{op: "get", clients: 256, dataset: small},
+}
 
 // A result is one measurement.
 type result struct {
@@ -55,6 +63,8 @@ func (r result) throughput() float64 { return float64(r.requests) / r.elapsed.Se
 
 func (r result) cpuPerRequest() time.Duration { return r.cpu / time.Duration(r.requests) }
 
+var errInterrupted = errors.New("interrupted")
+
 // A row is what has been measured of a server.
 type row struct {
 	name string
@@ -66,15 +76,18 @@ type row struct {
 
 // measureAll measures the servers in turn, round by round. It fails only if ctx ends. A server that fails in
 // one round, perhaps because its leader changed, is measured again in the next.
-func measureAll(ctx context.Context, servers []server, rounds int, length time.Duration, progress io.Writer) ([]row, error) {
+func measureAll(
+	ctx context.Context, servers []server, rounds int, length time.Duration, progress io.Writer,
+) ([]row, error) {
 	rows := make([]row, len(servers))
 	for round := range rounds {
 		for i, s := range servers {
 			fmt.Fprintf(progress, "round %d of %d: %s\n", round+1, rounds, s.name)
 			results, err := measure(ctx, s, length)
 			if ctx.Err() != nil {
-				return nil, errors.New("interrupted")
+				return nil, errInterrupted
 			}
+
 			rows[i].name = s.name
 			if err != nil {
 				fmt.Fprintf(progress, "%s is left out of this round: %v\n", s.name, err)
@@ -107,6 +120,7 @@ func (s server) run(ctx context.Context, use func(cluster *lab.Lab, addr string)
 	if err := os.RemoveAll(s.cluster.Dir); err != nil { // the data of an earlier cluster
 		return err
 	}
+
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	cluster, err := lab.Start(starting, s.cluster)
@@ -114,6 +128,7 @@ func (s server) run(ctx context.Context, use func(cluster *lab.Lab, addr string)
 		return err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
+
 	addr, err := findLeader(starting, cluster.Nodes())
 	if err != nil {
 		return err
@@ -126,10 +141,12 @@ func findLeader(ctx context.Context, nodes []lab.Node) (string, error) {
 	for {
 		var err error
 		for _, n := range nodes {
-			if err = small.fill(ctx, n.Client); err == nil {
+			err = small.fill(ctx, n.Client)
+			if err == nil {
 				return n.Client, nil
 			}
 		}
+
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
@@ -145,20 +162,19 @@ func (d dataset) fill(ctx context.Context, addr string) error {
 		return err
 	}
 	defer conn.Close()
-	errs := make(chan error, writers)
+
+	var group errgroup.Group
 	for first := range writers {
-		go func() {
-			var err error
-			for key := first; key < d.keys && err == nil; key += writers {
-				_, err = conn.Do(ctx, d.request("put", key))
+		group.Go(func() error {
+			for key := first; key < d.keys; key += writers {
+				if _, err := conn.Do(ctx, d.request("put", key)); err != nil {
+					return err
+				}
 			}
-			errs <- err
-		}()
+			return nil
+		})
 	}
-	for range writers {
-		err = cmp.Or(err, <-errs)
-	}
-	return err
+	return group.Wait()
 }
 
 func (d dataset) request(op string, key int) wire.Request {
@@ -176,6 +192,7 @@ func (d dataset) request(op string, key int) wire.Request {
 func (w workload) run(ctx context.Context, addr string, length time.Duration) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, length+responseTimeout)
 	defer cancel()
+
 	var conns []*wire.Conn
 	for range w.clients {
 		conn, err := wire.Dial(ctx, addr)
@@ -185,22 +202,14 @@ func (w workload) run(ctx context.Context, addr string, length time.Duration) (r
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
+
 	cpuBefore, err := cpuTime()
 	if err != nil {
 		return result{}, err
 	}
 
 	start := time.Now()
-	results := make(chan clientResult, w.clients)
-	for i, conn := range conns {
-		go func() { results <- w.runClient(ctx, conn, i, start.Add(length)) }()
-	}
-	latencies := newHistogram()
-	for range conns {
-		r := <-results
-		latencies.Merge(r.latencies)
-		err = cmp.Or(err, r.err)
-	}
+	latencies, err := w.runClients(ctx, conns, start.Add(length))
 	elapsed := time.Since(start)
 	if err != nil {
 		return result{}, err
@@ -216,33 +225,54 @@ func (w workload) run(ctx context.Context, addr string, length time.Duration) (r
 	}, err
 }
 
-// A clientResult is what one client has measured, and the error that ended it early.
-type clientResult struct {
-	latencies *hdrhistogram.Histogram
-	err       error
+// runClients runs a client on each connection until end, and returns the latencies of all their requests.
+func (w workload) runClients(ctx context.Context, conns []*wire.Conn, end time.Time) (*histogram, error) {
+	var mu sync.Mutex
+	all := newHistogram()
+
+	var group errgroup.Group
+	for i, conn := range conns {
+		group.Go(func() error {
+			latencies, err := w.runClient(ctx, conn, i, end)
+			if err != nil {
+				return err
+			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			all.Merge(latencies)
+			return nil
+		})
+	}
+	return all, group.Wait()
 }
 
+type histogram = hdrhistogram.Histogram
+
 // newHistogram returns a histogram of nanoseconds, exact to 1%.
-func newHistogram() *hdrhistogram.Histogram {
+func newHistogram() *histogram {
 	return hdrhistogram.New(1, int64(time.Minute), 2)
 }
 
 // runClient sends one request after the other until end, at least one.
-func (w workload) runClient(ctx context.Context, conn *wire.Conn, key int, end time.Time) clientResult {
+func (w workload) runClient(ctx context.Context, conn *wire.Conn, key int, end time.Time) (*histogram, error) {
 	latencies := newHistogram()
-	for sent := time.Now(); ; key++ {
+	sent := time.Now()
+	for {
 		resp, err := conn.Do(ctx, w.request(w.op, key))
-		if err == nil && resp.Found != nil && !*resp.Found {
-			err = errors.New("a key is missing that was written before")
-		}
 		if err != nil {
-			return clientResult{latencies, err}
+			return nil, err
 		}
+		if resp.Found != nil && !*resp.Found {
+			return nil, errors.New("a key is missing that was written before")
+		}
+
 		now := time.Now()
 		latencies.RecordValue(int64(now.Sub(sent)))
 		if now.After(end) {
-			return clientResult{latencies, nil}
+			return latencies, nil
 		}
 		sent = now
+		key++
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package bench
 
 import (
 	"bufio"
@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab"
 )
 
@@ -25,8 +26,9 @@ import (
 func TestMain(m *testing.M) {
 	switch {
 	case lab.Child():
-		main()
-	case os.Getenv("BURN") != "":
+		fmt.Fprintln(os.Stderr, RunLimit(os.Args[2:]))
+		os.Exit(1)
+	case os.Getenv("RAFT_TEST_BURN") != "":
 		for start := ownCPU(); ownCPU() < start+burned; {
 		}
 		fmt.Println("done")
@@ -49,8 +51,9 @@ func ownCPU() time.Duration {
 func TestCPUTime_IncludesChildren(t *testing.T) {
 	before, err := cpuTime()
 	require.NoError(t, err)
+
 	child := exec.Command(os.Args[0])
-	child.Env = append(os.Environ(), "BURN=1")
+	child.Env = append(os.Environ(), "RAFT_TEST_BURN=1")
 	stdin, err := child.StdinPipe()
 	require.NoError(t, err)
 	stdout, err := child.StdoutPipe()
@@ -58,6 +61,7 @@ func TestCPUTime_IncludesChildren(t *testing.T) {
 	require.NoError(t, child.Start())
 	_, err = bufio.NewReader(stdout).ReadString('\n')
 	require.NoError(t, err)
+
 	after, err := cpuTime()
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, after-before, burned*9/10)
@@ -69,6 +73,7 @@ func TestRun_CountsRequestsOfAllClients(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer listener.Close()
+
 	var puts atomic.Int64
 	go func() {
 		for {
@@ -79,7 +84,9 @@ func TestRun_CountsRequestsOfAllClients(t *testing.T) {
 			go echo(conn, func([]byte) { puts.Add(1) })
 		}
 	}()
-	r, err := workload{"put", 8, small}.run(t.Context(), listener.Addr().String(), time.Millisecond)
+
+	w := workload{op: "put", clients: 8, dataset: small}
+	r, err := w.run(t.Context(), listener.Addr().String(), time.Millisecond)
 	require.NoError(t, err)
 	require.Equal(t, puts.Load(), r.requests)
 	require.GreaterOrEqual(t, r.requests, int64(8))
@@ -107,6 +114,7 @@ func TestDurable_FsyncsBeforeResponse(t *testing.T) {
 		require.JSONEq(t, fmt.Sprintf(`{"ok":true,"id":%d,"op":"put"}`, i), response)
 		want += request
 	}
+
 	disk.Restart(memdisk.Nothing)
 	file, err = disk.Open("journal")
 	require.NoError(t, err)
@@ -137,6 +145,7 @@ func TestTable_ShowsMediansOfRounds(t *testing.T) {
 		}
 		return results
 	}
+
 	var out bytes.Buffer
 	err := printTables(&out, []row{
 		{name: "stage2-naive-replication", rounds: [][]result{round(9), round(1), round(2)}},
@@ -145,4 +154,19 @@ func TestTable_ShowsMediansOfRounds(t *testing.T) {
 	require.EqualError(t, err, "broken failed in every round: disk full")
 	line := "stage2-naive-replication  35µs 2.5ms  82µs   50.0k  35µs 2.5ms  82µs   50.0k  35µs 2.5ms  82µs\n"
 	require.Contains(t, out.String(), fmt.Sprintf(header, "put")+line+fmt.Sprintf(header, "get")+line+"\nCPU is")
+}
+
+func TestRun_MistakesSayWhatIsValid(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	w := stages.Workbook{Stages: []stages.Stage{{Number: 4}, {Number: 5}, {Number: 6}}}
+	for options, want := range map[Options]string{
+		{Stage: "9"}:               "choose one of: 4 5 6",
+		{Stage: "*"}:               "choose one of: 4 5 6",
+		{Stage: "4", Scale: true}:  "choose a stage from 5 to 6",
+		{Engine: "x", Scale: true}: "leave out --engine",
+		{Engine: "etcd-raft"}:      "--engine takes the path",
+		{Engine: "."}:              "--engine takes the path",
+	} {
+		require.ErrorContains(t, Run(t.Context(), w, options, io.Discard, io.Discard), want, "%+v", options)
+	}
 }

@@ -1,6 +1,7 @@
-package main
+package bench
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,14 +15,17 @@ func cpuTime() (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	var total time.Duration
 	for _, name := range names {
 		stat, err := os.ReadFile(name)
 		if err != nil {
 			continue // the process has ended since
 		}
+
 		// The line is "PID (COMMAND) STATE PARENT ...", and the command may contain anything.
-		fields := strings.Fields(string(stat[strings.LastIndex(string(stat), ")")+1:]))
+		commandEnd := bytes.LastIndexByte(stat, ')')
+		fields := strings.Fields(string(stat[commandEnd+1:]))
 		var pid, parent int
 		var user, system time.Duration // in hundredths of a second
 		if _, err := fmt.Sscan(string(stat), &pid); err != nil {
@@ -30,6 +34,7 @@ func cpuTime() (time.Duration, error) {
 		if _, err := fmt.Sscan(fields[1]+" "+fields[11]+" "+fields[12], &parent, &user, &system); err != nil {
 			return 0, fmt.Errorf("%s: %w", name, err)
 		}
+
 		if pid == os.Getpid() || parent == os.Getpid() {
 			total += (user + system) * time.Second / 100
 		}

@@ -1,9 +1,8 @@
-package main
+package bench
 
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -22,23 +21,19 @@ func limits(dir string) ([]server, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	file := filepath.Join(dir, "durable")
 	return []server{
-		{"echo", lab.Options{Bin: self, Direct: true}},
-		{"durable", lab.Options{Bin: self, Direct: true, Flags: []string{"-file", filepath.Join(dir, "durable")}}},
+		{name: "echo", cluster: lab.Options{Bin: self, Direct: true}},
+		{name: "durable", cluster: lab.Options{Bin: self, Direct: true, Flags: []string{"-file", file}}},
 	}, nil
 }
 
-// runLimit serves as a node of the lab until its standard input ends. With "-file NAME" it appends each
+// RunLimit serves as a node of the lab until its standard input ends. With "-file NAME" it appends each
 // put to that file and fsyncs it before it responds. It ignores the other flags of a node.
-func runLimit(args []string) error {
-	value := func(flag string) string {
-		if i := slices.Index(args, flag); i >= 0 && i+1 < len(args) {
-			return args[i+1]
-		}
-		return ""
-	}
+func RunLimit(args []string) error {
 	save := func([]byte) {}
-	if name := value("-file"); name != "" {
+	if name := flagValue(args, "-file"); name != "" {
 		file, err := files.OS{}.Create(name)
 		if err != nil {
 			return err
@@ -47,7 +42,8 @@ func runLimit(args []string) error {
 		go j.run()
 		save = j.append
 	}
-	listener, err := net.Listen("tcp", value("-listen"))
+
+	listener, err := net.Listen("tcp", flagValue(args, "-listen"))
 	if err != nil {
 		return err
 	}
@@ -55,7 +51,8 @@ func runLimit(args []string) error {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
-	fmt.Printf("%s listening on %s\n", value("-id"), listener.Addr())
+
+	fmt.Printf("%s listening on %s\n", flagValue(args, "-id"), listener.Addr())
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
@@ -65,16 +62,27 @@ func runLimit(args []string) error {
 	}
 }
 
+// flagValue returns the argument after a flag, or "".
+func flagValue(args []string, flag string) string {
+	i := slices.Index(args, flag)
+	if i < 0 || i+1 == len(args) {
+		return ""
+	}
+	return args[i+1]
+}
+
 // echo sends each request back with "ok" added, which makes it a response. It saves puts first.
 func echo(conn net.Conn, save func(line []byte)) {
 	defer conn.Close()
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, wire.MaxLine)
+
 	var response []byte
 	for lines.Scan() {
 		if bytes.Contains(lines.Bytes(), []byte(`"op":"put"`)) {
 			save(lines.Bytes())
 		}
+
 		response = append(response[:0], `{"ok":true,`...)
 		response = append(response, bytes.TrimPrefix(lines.Bytes(), []byte("{"))...)
 		if _, err := conn.Write(append(response, '\n')); err != nil {
@@ -100,7 +108,7 @@ type entry struct {
 
 // append returns when line is on disk.
 func (j *journal) append(line []byte) {
-	e := entry{line, make(chan struct{})}
+	e := entry{line: line, saved: make(chan struct{})}
 	j.waiting <- e
 	<-e.saved
 }
@@ -113,18 +121,28 @@ func (j *journal) run() {
 		for range len(j.waiting) {
 			batch = append(batch, <-j.waiting)
 		}
-		var text []byte
-		for _, e := range batch {
-			text = append(append(text, e.line...), '\n')
-		}
-		_, err := j.file.WriteAt(text, j.size)
-		if err := errors.Join(err, j.file.Sync()); err != nil {
+
+		if err := j.write(batch); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
-		j.size += int64(len(text))
 		for _, e := range batch {
 			close(e.saved)
 		}
 	}
+}
+
+// write appends lines to the file, and fsyncs it.
+func (j *journal) write(batch []entry) error {
+	var text []byte
+	for _, e := range batch {
+		text = append(text, e.line...)
+		text = append(text, '\n')
+	}
+
+	if _, err := j.file.WriteAt(text, j.size); err != nil {
+		return err
+	}
+	j.size += int64(len(text))
+	return j.file.Sync()
 }

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package main
+package bench
 
 import (
 	"fmt"
@@ -18,6 +18,7 @@ func cpuTime() (time.Duration, error) {
 	if err != nil {
 		return 0, fmt.Errorf("ps: %w", err)
 	}
+
 	var total time.Duration
 	for line := range strings.Lines(string(out)) {
 		var pid, parent, minutes int

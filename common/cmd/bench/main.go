@@ -1,0 +1,46 @@
+// Command bench is the command line of common/internal/bench. "make bench" calls it.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/alecthomas/kong"
+
+	"raftworkbook/common/internal/bench"
+	"raftworkbook/common/internal/stages"
+)
+
+type commandLine struct {
+	Stage  string `placeholder:"N" help:"Measure only this stage."`
+	Engine string `placeholder:"PATH" help:"Also measure this program, built from common/engine."`
+	Scale  bool   `help:"Measure how costs grow with the nodes and the data, in --stage or the last one."`
+}
+
+func main() {
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	if len(os.Args) > 1 && os.Args[1] == "node" { // started by the benchmark itself, with a node's flags
+		return bench.RunLimit(os.Args[2:])
+	}
+
+	var options commandLine
+	kong.Parse(&options, kong.Name("bench"), kong.Description("Measure how fast the stages are."), kong.UsageOnError())
+
+	w, err := stages.Open(".")
+	if err != nil {
+		return err
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	return bench.Run(ctx, w, bench.Options(options), os.Stdout, os.Stderr)
+}
