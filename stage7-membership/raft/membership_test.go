@@ -198,6 +198,7 @@ func TestChange_ReplacesVoters(t *testing.T) {
 			c.changeMembers("n1", tt.next)
 			c.heartbeats(10)
 			c.requireVoters(tt.next)
+
 			last := strings.Fields(tt.next)[len(strings.Fields(tt.next))-1]
 			want := []string{tt.now, tt.now + ", and then " + tt.next, tt.now + ", and " + tt.next, tt.next}
 			require.Equal(t, want, configsIn(c.applied[last]))
@@ -250,7 +251,8 @@ func TestChange_Errors(t *testing.T) {
 		{"transfer", transferring, "n1 n2 n3 n4", ErrTransferring},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			before, last := tt.r.config, tt.r.Status().LastIndex
+			before := tt.r.config
+			last := tt.r.Status().LastIndex
 			require.ErrorIs(t, tt.r.ChangeMembers(members(strings.Fields(tt.next)...)), tt.want)
 			require.Equal(t, before, tt.r.config)
 			require.Equal(t, last, tt.r.Status().LastIndex)
@@ -309,12 +311,20 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 
 // The new leader knows that the last step is committed. It must still commit an entry of its own first (D§4.1).
 func TestChange_NextLeaderCommitsFirst(t *testing.T) {
-	for _, begun := range []Configuration{learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), votersOnly("n2 n3")} {
+	configs := []Configuration{learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), votersOnly("n2 n3")}
+	for _, begun := range configs {
 		r := newNode(options("n1", 3), HardState{Term: 1}, []Entry{noop(1, 1), configEntry(2, 1, begun)})
-		r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2}})
+		r.Step(Message{
+			From:          "n2",
+			To:            "n1",
+			Term:          1,
+			AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2},
+		})
 		drain(r)
 		require.EqualValues(t, 2, r.commitIndex)
-		r.currentTerm, r.role, r.votes = 2, Candidate, map[string]bool{"n1": true, "n2": true, "n3": true}
+		r.currentTerm = 2
+		r.role = Candidate
+		r.votes = map[string]bool{"n1": true, "n2": true, "n3": true}
 		r.countVotes()
 		drain(r)
 		require.Equal(t, Leader, r.role)
@@ -337,6 +347,7 @@ func TestConfiguration_UsedBeforeCommit(t *testing.T) {
 	require.False(t, committed)
 	require.Equal(t, &want, ready(r).Config)
 	require.Nil(t, ready(r).Config)
+
 	r.Step(appendTo("n2", 1, appendEntries(3, 1, nil, 3)))
 	_, committed = r.Configuration()
 	require.True(t, committed)
@@ -346,6 +357,7 @@ func TestConfiguration_UsedBeforeCommit(t *testing.T) {
 	r.Step(preVoteReply("n1", "n2", 1, true))
 	r.Step(preVoteReply("n3", "n2", 1, true))
 	require.Equal(t, PreCandidate, r.role, "n4 must vote for it too")
+
 	r.Step(preVoteReply("n4", "n2", 1, true))
 	require.Equal(t, Candidate, r.role)
 }
@@ -358,7 +370,15 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 		a    AppendEntries
 		want string
 	}{
-		{4, appendEntries(3, 1, []Entry{configEntry(4, 4, votersOnly("n1 n2")), noop(5, 4), configEntry(6, 4, joint("n1 n2", "n2 n9"))}, 0), "n1 n2, and n2 n9"},
+		{
+			4,
+			appendEntries(3, 1, []Entry{
+				configEntry(4, 4, votersOnly("n1 n2")),
+				noop(5, 4),
+				configEntry(6, 4, joint("n1 n2", "n2 n9")),
+			}, 0),
+			"n1 n2, and n2 n9",
+		},
 		{5, appendEntries(5, 4, entries(6, 5), 0), "n1 n2"},
 		{6, appendEntries(3, 1, entries(4, 6, 6, 6), 0), "n1 n2 n3"}, // from the snapshot
 		{7, appendEntries(5, 6, []Entry{noop(6, 7), configEntry(7, 7, votersOnly("n2"))}, 0), "n2"},
@@ -371,7 +391,8 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 }
 
 func TestConfiguration_SurvivesRestart(t *testing.T) {
-	old, uncommitted := configEntry(2, 1, votersOnly("n1 n2")), configEntry(5, 1, joint("n1 n2", "n2 n3"))
+	old := configEntry(2, 1, votersOnly("n1 n2"))
+	uncommitted := configEntry(5, 1, joint("n1 n2", "n2 n3"))
 	s := snapshotAt(3, 1)
 	s.Config = votersOnly("n1 n2")
 	for _, tt := range []struct {
@@ -381,7 +402,8 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 		want string
 	}{
 		{"in log", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
-		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)}, "n1 n2, and n2 n3"},
+		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)},
+			"n1 n2, and n2 n3"},
 		{"in snapshot", s, []Entry{noop(3, 1), noop(4, 1)}, "n1 n2"},
 		{"after snapshot", s, []Entry{noop(3, 1), noop(4, 1), uncommitted}, "n1 n2, and n2 n3"},
 		{"before snapshot", s, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
@@ -441,6 +463,7 @@ func TestLearner_DoesNotCount(t *testing.T) {
 	ackFrom(r, 3, "n4 n5")
 	require.EqualValues(t, 1, r.Status().CommitIndex)
 	require.Zero(t, r.AckedRound())
+
 	for range 60 {
 		r.Tick()
 		ackFrom(r, 3, "n4 n5")
@@ -448,7 +471,8 @@ func TestLearner_DoesNotCount(t *testing.T) {
 	require.NotEqual(t, Leader, r.role)
 
 	r.preCampaign()
-	requireSame(t, []Message{requestPreVote("n1", "n2", 1, 3, 1), requestPreVote("n1", "n3", 1, 3, 1)}, ready(r).Messages)
+	requireSame(t, []Message{requestPreVote("n1", "n2", 1, 3, 1), requestPreVote("n1", "n3", 1, 3, 1)},
+		ready(r).Messages)
 	r.Step(preVoteReply("n4", "n1", 1, true))
 	r.Step(preVoteReply("n5", "n1", 1, true))
 	require.Equal(t, PreCandidate, r.role)
@@ -469,6 +493,7 @@ func TestLearner_VotesButNeverCampaigns(t *testing.T) {
 		}
 		require.Equal(t, Follower, r.role)
 		require.Equal(t, None, r.leader)
+
 		r.Step(requestPreVote("n2", "n4", 1, 0, 0))
 		require.True(t, grantsVote(t, r))
 		r.Step(Message{From: "n2", To: "n4", Term: 2, RequestVote: &RequestVote{}})
@@ -531,6 +556,7 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 		drain(r)
 		require.Equal(t, "n1 n2 n3", r.config.String())
 		require.Nil(t, r.progress["n4"])
+
 		ackFrom(r, 3, "n2")
 		require.NoError(t, r.ChangeMembers(members("n1", "n2")))
 	}
@@ -544,8 +570,10 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 		want string
 	}{
 		{"stuck in log", func(r *Raft, _ int) { ackFrom(r, 1, "n4") }, "n1 n2 n3"},
-		{"slow in log", func(r *Raft, tick int) { ackFrom(r, Index(1+tick/long), "n4") }, "n1 n2 n3, and then n1 n2 n3 n4"},
-		{"stuck in snapshot", func(r *Raft, _ int) { r.progress["n4"].snapshot = &snapshotProgress{offset: 1} }, "n1 n2 n3"},
+		{"slow in log", func(r *Raft, tick int) { ackFrom(r, Index(1+tick/long), "n4") },
+			"n1 n2 n3, and then n1 n2 n3 n4"},
+		{"stuck in snapshot", func(r *Raft, _ int) { r.progress["n4"].snapshot = &snapshotProgress{offset: 1} },
+			"n1 n2 n3"},
 		{"slow in snapshot", func(r *Raft, tick int) {
 			r.progress["n4"].snapshot = &snapshotProgress{offset: 1 + tick/long}
 		}, "n1 n2 n3, and then n1 n2 n3 n4"},
@@ -665,12 +693,14 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 			r.progress[id].matchIndex = 2
 		}
 		require.Equal(t, both, r.AckedRound() == round, ids)
+
 		r.advanceCommit()
 		require.Equal(t, both, r.commitIndex == 2, ids)
 
 		r = newLeaderWithConfig(t, joint("n1 n2 n3", "n4 n5 n6"))
 		for range 60 {
-			if r.Tick(); r.role == Leader {
+			r.Tick()
+			if r.role == Leader {
 				for _, id := range strings.Fields(ids) {
 					r.Step(roundReply(id, 1, r.round))
 				}
@@ -684,7 +714,8 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
 	c := foundCluster(t, 4)
 	c.deliverAll()
-	c.drop = func(m Message) bool { return (m.To > "n2") != (m.From > "n2") } // n1 n2 | n3 n4
+	side := map[string]int{"n1": 1, "n2": 1, "n3": 2, "n4": 2}
+	c.drop = func(m Message) bool { return side[m.To] != side[m.From] }
 	c.changeMembers("n1", "n1 n2")
 	c.heartbeats(20)
 	require.Equal(t, "n1 n2 n3 n4, and then n1 n2", c.nodes["n1"].config.String())
@@ -705,7 +736,8 @@ func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
 // §6
 func TestJoint_AnyVoterMayLead(t *testing.T) {
 	for _, c := range []Configuration{joint("n1", "n2"), joint("n2", "n1")} {
-		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, []Entry{configEntry(1, 1, votersOnly(ids(c.Voters))), configEntry(2, 1, c)})
+		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{},
+			[]Entry{configEntry(1, 1, votersOnly(ids(c.Voters))), configEntry(2, 1, c)})
 		tick(r, 30)
 		r.Step(preVoteReply("n2", "n1", 1, true))
 		r.Step(voteReply("n2", "n1", 2, true))
@@ -726,10 +758,12 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	require.Empty(t, ready(r).Messages)
 	require.Equal(t, Leader, r.role, "its own log doesn't count")
 	require.EqualValues(t, 2, r.Status().CommitIndex)
+
 	r.Step(appendSuccess("n2", 1, 3))
 	require.Equal(t, []Message{timeoutNow("n1", "n3", 1)}, ready(r).Messages, "n3 has the longest log")
 	require.Equal(t, Follower, r.role)
 	require.EqualValues(t, 3, r.Status().CommitIndex)
+
 	for range 100 {
 		r.Tick()
 		requireReady(t, r)
@@ -738,27 +772,42 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 
 // D§4.2.2: it may be the only one that can win.
 func TestRemovedNode_MayLeadUntilCommit(t *testing.T) {
-	log := []Entry{configEntry(1, 1, votersOnly("n1 n2")), configEntry(2, 1, joint("n1 n2", "n2")), configEntry(3, 1, votersOnly("n2"))}
+	log := []Entry{
+		configEntry(1, 1, votersOnly("n1 n2")),
+		configEntry(2, 1, joint("n1 n2", "n2")),
+		configEntry(3, 1, votersOnly("n2")),
+	}
 	for _, commit := range []Index{0, 2} {
 		r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, log)
-		r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &AppendEntries{PrevLogIndex: 3, PrevLogTerm: 1, LeaderCommit: commit}})
+		r.Step(Message{
+			From:          "n2",
+			To:            "n1",
+			Term:          1,
+			AppendEntries: &AppendEntries{PrevLogIndex: 3, PrevLogTerm: 1, LeaderCommit: commit},
+		})
 		r.Ready()
 		tick(r, 30)
 		r.Step(preVoteReply("n2", "n1", 1, true))
 		r.Step(voteReply("n2", "n1", 2, true))
 		require.Equal(t, Leader, r.role)
+
 		drain(r)
 		require.Less(t, r.commitIndex, Index(3))
 		ackFrom(r, 4, "n2")
 		require.Equal(t, Follower, r.role)
 		require.EqualValues(t, 4, r.commitIndex)
+
 		tick(r, 100)
 		require.Equal(t, Follower, r.role)
 	}
 }
 
 func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
-	log := []Entry{configEntry(1, 1, votersOnly("n1 n2 n3")), configEntry(2, 1, joint("n1 n2 n3", "n2 n3")), configEntry(3, 1, votersOnly("n2 n3"))}
+	log := []Entry{
+		configEntry(1, 1, votersOnly("n1 n2 n3")),
+		configEntry(2, 1, joint("n1 n2 n3", "n2 n3")),
+		configEntry(3, 1, votersOnly("n2 n3")),
+	}
 	r := New(options("n1", 0).Options, HardState{Term: 1}, Snapshot{}, log)
 	tick(r, 30)
 	for _, step := range []struct {
@@ -892,6 +941,8 @@ func TestPreVote_IsNoVote(t *testing.T) {
 		want Role
 	}{
 		{voteReply("n2", "n1", 3, true), PreCandidate},
+		{preVoteReply("n2", "n1", 3, false), PreCandidate},
+		{preVoteReply("n2", "n1", 2, true), PreCandidate},
 		{preVoteReply("n2", "n1", 3, true), Candidate},
 		{preVoteReply("n2", "n1", 4, true), Candidate},
 		{preVoteReply("n3", "n1", 3, true), Candidate},
@@ -977,6 +1028,7 @@ func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
 	r.Ready()
 	require.NoError(t, r.TransferLeadership("n2"))
 	requireReady(t, r)
+
 	r.Step(appendSuccess("n3", 1, 2))
 	require.Empty(t, ready(r).Messages)
 	r.Step(appendSuccess("n2", 1, 2))
@@ -1069,7 +1121,10 @@ func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
 	}
 	r := newFollowerOfN1()
 	r.Step(timeoutNow("n1", "n2", 4))
-	requireReady(t, r, Ready{HardState: &HardState{5, "n2"}, Messages: []Message{requestVote("n2", "n1", 5, 0, 0), requestVote("n2", "n3", 5, 0, 0)}})
+	requireReady(t, r, Ready{
+		HardState: &HardState{5, "n2"},
+		Messages:  []Message{requestVote("n2", "n1", 5, 0, 0), requestVote("n2", "n3", 5, 0, 0)},
+	})
 
 	leader := newSyncedLeader(options("n1", 3))
 	leader.Step(timeoutNow("n2", "n1", 1))
