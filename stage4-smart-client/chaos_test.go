@@ -37,9 +37,14 @@ func (f *faultInjector) inject() {
 	nodes := f.Nodes()
 	f.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	for _, n := range nodes[:1+f.rand.IntN(len(nodes))] {
-		fault := [][2]string{{"kill ", "restart " + n.ID}, {"pause ", "resume " + n.ID}, {"isolate ", "heal"}}[f.rand.IntN(3)]
-		f.run(fault[0] + n.ID)
-		f.undo = append(f.undo, fault[1])
+		faults := []struct{ do, undo string }{
+			{"kill ", "restart " + n.ID},
+			{"pause ", "resume " + n.ID},
+			{"isolate ", "heal"},
+		}
+		fault := faults[f.rand.IntN(len(faults))]
+		f.run(fault.do + n.ID)
+		f.undo = append(f.undo, fault.undo)
 	}
 }
 
@@ -70,7 +75,8 @@ func (f *faultInjector) failover() {
 		var term, index int
 		fmt.Sscanf(f.run("log "+n.ID+" 1"), "%d@%d", &index, &term)
 		if best == "" || slices.Compare([]int{term, index}, last) > 0 {
-			best, last = n.ID, []int{term, index}
+			best = n.ID
+			last = []int{term, index}
 		}
 	}
 	f.run("lead " + best)

@@ -34,6 +34,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 		require.Equal(t, tc.stdout+"\n", stdout, tc.command)
 		require.Equal(t, exitOK, code, tc.command)
 	}
+
 	stdout, _, _ := output(t, "status", "-servers="+addr)
 	require.Contains(t, stdout, `"node": "n1"`)
 	stdout, _, _ = output(t, "get", "-json", "/app/size", "-servers="+addr)
@@ -43,7 +44,8 @@ func TestCommands_PrintResponses(t *testing.T) {
 	require.Contains(t, stdout, `"staleness_ms":`)
 	_, err := l.Run(t.Context(), "kill n2") // the others have a majority
 	require.NoError(t, err)
-	n2, n3 := l.Nodes()[1].Client, l.Nodes()[2].Client
+	n2 := l.Nodes()[1].Client
+	n3 := l.Nodes()[2].Client
 	for _, servers := range []string{n3, n2 + "," + n3} {
 		_, stderr, code := output(t, "put", "k", "v", "-servers", servers)
 		require.Empty(t, stderr, "the client finds the leader")
@@ -65,6 +67,7 @@ func TestCommands_ExplainMistakes(t *testing.T) {
 		{"get", "usage: get KEY\n", exitUsage},
 		{"get -h", "usage: get KEY [flags]\n", exitOK},
 		{"get a b", "usage: get KEY\n", exitUsage},
+		{"cas a", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"cas a b c -absent", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
 		{"get a -frob", "flag provided but not defined: -frob", exitUsage},
 		{"get \xff", `"\xff" is not valid UTF-8`, exitFailed},
@@ -88,11 +91,13 @@ func TestCommands_StopOnInterrupt(t *testing.T) {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	require.NoError(t, cmd.Start())
+
 	conn, err := l.Accept()
 	require.NoError(t, err)
 	defer conn.Close()
 	_, err = bufio.NewReader(conn).ReadString('\n')
 	require.NoError(t, err)
+
 	require.NoError(t, cmd.Process.Signal(os.Interrupt))
 	require.Error(t, cmd.Wait())
 	require.Equal(t, exitFailed, cmd.ProcessState.ExitCode())

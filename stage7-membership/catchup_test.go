@@ -43,14 +43,16 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 			require.NoError(t, err)
 			defer conn.Close()
 			for i := 0; ctx.Err() == nil; i++ {
-				_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: strconv.Itoa(n*1000 + i%1000), Value: &value})
+				key := strconv.Itoa(n*1000 + i%1000)
+				_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: key, Value: &value})
 				require.NoError(t, err)
 				writes.Add(1)
 			}
 		})
 	}
 	writesPerSecond := func(d time.Duration) float64 {
-		before, started := writes.Load(), time.Now()
+		before := writes.Load()
+		started := time.Now()
 		time.Sleep(d)
 		return float64(writes.Load()-before) / time.Since(started).Seconds()
 	}

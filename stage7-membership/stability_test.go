@@ -25,7 +25,8 @@ func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
 		case fields[4] == "-":
 			return "", ""
 		case leader == "":
-			leader, term = fields[4], fields[3]
+			leader = fields[4]
+			term = fields[3]
 		case leader != fields[4] || term != fields[3]:
 			return "", ""
 		}
@@ -45,7 +46,10 @@ func medianOutage(t *testing.T, flags ...string) time.Duration {
 	var outages []time.Duration
 	for range 10 {
 		var leader string
-		require.Eventually(t, func() bool { leader, _ = currentLeader(t, l); return leader != "" }, 10*time.Second, 5*time.Millisecond)
+		require.Eventually(t, func() bool {
+			leader, _ = currentLeader(t, l)
+			return leader != ""
+		}, 10*time.Second, 5*time.Millisecond)
 		require.NoError(t, c.Put(t.Context(), "x", "v"))
 		_, err := l.Run(t.Context(), "kill "+leader)
 		require.NoError(t, err)

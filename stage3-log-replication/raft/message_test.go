@@ -38,8 +38,10 @@ func TestMessage_String(t *testing.T) {
 	}{
 		{appendTo("n2", 2, appendEntries(3, 1, entries(4, 2, 2), 3)), "t2 append prev=3@1 [4@2 5@2] commit=3"},
 		{appendTo("n2", 2, appendEntries(3, 1, nil, 3)), "t2 append prev=3@1 [] commit=3"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)), "t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
-		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)), "t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1), 0)),
+			"t2 append prev=0@0 [1@1 2@1 3@1 4@1 5@1 6@1 7@1 8@1] commit=0"},
+		{appendTo("n2", 2, appendEntries(0, 0, entries(1, 1, 1, 1, 1, 1, 1, 1, 1, 2), 0)),
+			"t2 append prev=0@0 [1@1 ... 9@2] commit=0"},
 		{appendSuccess("n2", 2, 5), "t2 appended 5"},
 		{appendReply("n2", 2, AppendEntriesReply{Index: 5, HintIndex: 3, HintTerm: 1}), "t2 rejected prev=5, hint 3@1"},
 		{Message{Term: 2}, "t2 nothing"},
@@ -69,7 +71,10 @@ func FuzzStep(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		o := options("n1", 3)
-		o.MaxBatch, o.MaxInflight, o.HeartbeatTicks, o.Explain = 10, 2, 1, true
+		o.MaxBatch = 10
+		o.MaxInflight = 2
+		o.HeartbeatTicks = 1
+		o.Explain = true
 		lead := newSyncedLeader(o, entries(1, 1, 1)...) // and the no-op 3@4
 		for range 5 {
 			propose(t, lead, "abc")
@@ -85,7 +90,8 @@ func FuzzStep(f *testing.F) {
 				}
 				before := r.Status()
 				r.Step(m)
-				m.From, m.To = "n3", r.options.ID
+				m.From = "n3"
+				m.To = r.options.ID
 				r.Step(m)
 				r.Tick()
 				rounds := 0

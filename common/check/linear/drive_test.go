@@ -112,8 +112,7 @@ func TestDrive_FindsLeader(t *testing.T) {
 	} {
 		c := newClient(t, 10*time.Second, addrs...)
 		require.True(t, c.do(t.Context(), putK))
-		require.Equal(t, leader, c.addrs[0])
-		require.ElementsMatch(t, addrs, c.addrs)
+		require.Equal(t, leader, addrs[c.server])
 		require.True(t, c.do(t.Context(), getK))
 		require.Equal(t, fmt.Sprintf("1.%d,", c.attempts-1), c.lastRead)
 		count := outcomes(c.history)
@@ -142,8 +141,10 @@ func TestDrive_DetectsRejectedWriteThatWasApplied(t *testing.T) {
 		return reject(r, "not_leader", correct)
 	})
 	c := newClient(t, 10*time.Second, wrong, correct)
-	require.False(t, c.attempt(t.Context(), putK))
-	require.True(t, c.attempt(t.Context(), getK))
+	failed := c.attempt(t.Context(), putK)
+	require.True(t, failed)
+	failed = c.attempt(t.Context(), getK)
+	require.False(t, failed)
 	require.Equal(t, Violation, c.history.Check(10*time.Second).Verdict)
 }
 
