@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 )
 
@@ -65,22 +66,22 @@ n2     1| 1
 n3                 dead
 n4        1  2  2
 | ends the entries that a node knows to be committed`, "\n"), logTable([]row{
-		{&node{Node: Node{ID: "n1"}}, "running", leader, []string{"1@1 no-op", "2@1 put x 1", "3@3 no-op", "4@3 put x 2"}},
-		{&node{Node: Node{ID: "n2"}}, "running", commit("1"), []string{"1@1 no-op", "2@1 put x 1"}},
-		{&node{Node: Node{ID: "n3"}}, "dead", nil, nil},
-		{&node{Node: Node{ID: "n4"}}, "running", commit("0"), []string{"2@1 put x 1", "3@2 no-op", "4@2 put x 3"}},
+		{&node{Node: Node{ID: "n1"}}, running, leader, []string{"1@1 no-op", "2@1 put x 1", "3@3 no-op", "4@3 put x 2"}},
+		{&node{Node: Node{ID: "n2"}}, running, commit("1"), []string{"1@1 no-op", "2@1 put x 1"}},
+		{&node{Node: Node{ID: "n3"}}, dead, nil, nil},
+		{&node{Node: Node{ID: "n4"}}, running, commit("0"), []string{"2@1 put x 1", "3@2 no-op", "4@2 put x 3"}},
 	}))
 
 	var long []string
 	for i := 1; i <= 120; i++ {
 		long = append(long, fmt.Sprintf("%d@%d put x y", i, i))
 	}
-	table := logTable([]row{{&node{Node: Node{ID: "n1"}}, "running", leader, long}, {&node{Node: Node{ID: "n2"}}, "dead", nil, nil}})
+	table := logTable([]row{{&node{Node: Node{ID: "n1"}}, running, leader, long}, {&node{Node: Node{ID: "n2"}}, dead, nil, nil}})
 	for line := range strings.SplitSeq(table, "\n") {
-		require.LessOrEqual(t, len(line), screenWidth)
+		require.LessOrEqual(t, len(line), grammar.ScreenWidth)
 	}
 	require.Contains(t, table, " 119  120\n", "the last entries")
-	require.Equal(t, "no node that runs has any entries", logTable([]row{{&node{Node: Node{ID: "n1"}}, "dead", nil, nil}}))
+	require.Equal(t, "no node that runs has any entries", logTable([]row{{&node{Node: Node{ID: "n1"}}, dead, nil, nil}}))
 }
 
 func TestLog_ShowsLastEntries(t *testing.T) {

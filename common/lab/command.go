@@ -5,12 +5,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
-	"strings"
+	"strconv"
 	"syscall"
 
-	"golang.org/x/term"
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/prompt"
 )
 
 // Exit statuses.
@@ -24,119 +26,197 @@ const (
 // commands from a scene, a pipe or a prompt. It returns the exit status: 0, 1 if something failed, or 2 if args are
 // wrong.
 func Command(stage, nodes int, args []string) int {
-	opt := Options{Stage: stage, Out: os.Stderr}
-	scene, record := "", ""
-	flags := flag.NewFlagSet("lab", flag.ContinueOnError)
-	flags.IntVar(&opt.Nodes, "nodes", nodes, "`number` of nodes")
-	flags.StringVar(&opt.Bin, "bin", "", "`program` to run as the nodes, in any language (default: the stage's own); see common/lab/protocol")
-	flags.StringVar(&opt.Dir, "dir", "", "`directory` for the nodes' data (default: a temporary one, deleted at the end)")
-	flags.Func("flags", "more `flags` for every node, such as '-election 1s'", func(list string) error {
-		opt.Flags = strings.Fields(list)
-		return nil
-	})
-	flags.BoolVar(&opt.TLS, "tls", false, "nodes and clients authenticate each other with certificates (stage 7)")
-	flags.IntVar(&opt.Pace, "pace", 1, "make elections and links this many `times` slower, to watch them")
-	flags.StringVar(&record, "record", "", "write what happens to this `file`, an HTML page on which one can go back in time")
-	flags.StringVar(&scene, "scene", "", "`file` of commands to run instead of the prompt")
-	flags.Usage = func() {} // an error is one line
-	switch err := flags.Parse(args); {
-	case errors.Is(err, flag.ErrHelp):
-		flags.SetOutput(os.Stdout)
-		fmt.Println("usage: lab [flags]")
-		flags.PrintDefaults()
+	s := &session{opt: Options{Stage: stage, Nodes: nodes, Out: os.Stderr}}
+
+	err := s.parse(args)
+	if errors.Is(err, flag.ErrHelp) {
 		return succeeded
-	case err != nil:
+	}
+	if err != nil {
+		report(err)
 		return misused
-	case flags.NArg() > 0:
-		return fail(misused, fmt.Errorf("unexpected argument %q; type commands at the prompt, or pipe them in", flags.Arg(0)))
-	case opt.Nodes < 1:
-		return fail(misused, fmt.Errorf("-nodes is at least 1, not %d", opt.Nodes))
 	}
-	if err := opt.check(); err != nil {
-		return fail(misused, err)
+
+	if err := s.run(); err != nil {
+		report(err)
+		return failed
 	}
-	var p *prompt
-	use := func(ctx context.Context, l *Lab) error { return l.pipe(ctx, os.Stdin, os.Stdout, os.Stderr) }
-	switch {
-	case scene != "":
-		f, err := os.Open(scene)
-		if err != nil {
-			return fail(failed, err)
-		}
-		defer f.Close()
-		use = func(ctx context.Context, l *Lab) error {
-			if err := l.Scene(ctx, f, os.Stdout); err != nil {
-				return fmt.Errorf("%s: %w", scene, err)
-			}
-			return nil
-		}
-	case term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd())):
-		var err error
-		if p, err = newPrompt(); err != nil {
-			return fail(failed, err)
-		}
-		opt.Out, opt.Page, use = p, true, p.run
-	}
-	opt.Record = record != "" || scene != ""
-	return withLab(opt, p, func(ctx context.Context, l *Lab) error {
-		err := use(ctx, l)
-		if record != "" {
-			return errors.Join(err, l.WriteRecording(record))
-		}
-		if scene != "" && err != nil {
-			err = fmt.Errorf("%w\n%s", err, l.SaveRecording())
-		}
-		return err
-	})
+	return succeeded
 }
 
-// withLab starts a lab, calls use, and closes the lab, also if a signal ends all that early. Ctrl-C ends only the
-// running command if there is a prompt and a command runs. p may be nil.
-func withLab(opt Options, p *prompt, use func(context.Context, *Lab) error) int {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	defer cancel(nil)
-	// Writing to a closed pipe or connection is an error there, and must not end the lab.
-	signal.Ignore(syscall.SIGPIPE)
+// A session is one run of the "lab" command.
+type session struct {
+	opt        Options
+	sceneFile  string
+	recordFile string
+
+	// Commands come from one of these, or else from a pipe.
+	scene  *os.File
+	prompt *prompt.Prompt
+}
+
+func (s *session) flags() *flag.FlagSet {
+	flags := flag.NewFlagSet("lab", flag.ContinueOnError)
+	flags.SetOutput(io.Discard) // an error is one line, which Command prints
+
+	flags.IntVar(&s.opt.Nodes, "nodes", s.opt.Nodes, "`number` of nodes")
+	flags.StringVar(&s.opt.Bin, "bin", "",
+		"`program` to run as the nodes, in any language (default: the stage's own); see common/lab/protocol")
+	flags.StringVar(&s.opt.Dir, "dir", "",
+		"`directory` for the nodes' data (default: a temporary one, deleted at the end)")
+	flags.Func("flags", "more `flags` for every node, such as '-election 1s'", s.setNodeFlags)
+	flags.BoolVar(&s.opt.TLS, "tls", false, "nodes and clients authenticate each other with certificates (stage 7)")
+
+	flags.Func("port", fmt.Sprintf("`port` of the page (default: %d, or the next free one)", firstPagePort), s.setPort)
+	flags.IntVar(&s.opt.Pace, "pace", 1, "make elections and links this many `times` slower, to watch them")
+	flags.StringVar(&s.recordFile, "record", "",
+		"write what happens to this `file`, an HTML page on which one can go back in time")
+	flags.StringVar(&s.sceneFile, "scene", "", "`file` of commands to run instead of the prompt")
+	return flags
+}
+
+func (s *session) setNodeFlags(list string) error {
+	words, err := grammar.Split(list)
+	s.opt.Flags = grammar.Texts(words)
+	return err
+}
+
+func (s *session) setPort(text string) error {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || port == 0 {
+		return errors.New("a port is a number from 1 to 65535")
+	}
+
+	s.opt.Port = int(port)
+	s.opt.Page = true // also for a scene or a pipe
+	return nil
+}
+
+// parse reads the command line. For -h, it prints the help and returns flag.ErrHelp.
+func (s *session) parse(args []string) error {
+	flags := s.flags()
+	err := flags.Parse(args)
+	if errors.Is(err, flag.ErrHelp) {
+		fmt.Println("usage: lab [flags]")
+		flags.SetOutput(os.Stdout)
+		flags.PrintDefaults()
+	}
+
+	switch {
+	case err != nil:
+		return err
+	case flags.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q; type commands at the prompt, or pipe them in", flags.Arg(0))
+	case s.opt.Nodes < 1:
+		return fmt.Errorf("-nodes is at least 1, not %d", s.opt.Nodes)
+	}
+
+	s.opt.Record = s.recordFile != "" || s.sceneFile != ""
+	return s.opt.check()
+}
+
+// run opens the source of commands, and runs a lab until they end, or a signal comes.
+func (s *session) run() (err error) {
+	switch {
+	case s.sceneFile != "":
+		if s.scene, err = os.Open(s.sceneFile); err != nil {
+			return err
+		}
+		defer s.scene.Close()
+
+	case prompt.IsTerminal(os.Stdin) && prompt.IsTerminal(os.Stdout):
+		if s.prompt, err = prompt.New(); err != nil {
+			return err
+		}
+		defer s.prompt.End()
+		s.opt.Out = s.prompt
+		s.opt.Page = true
+	}
+
+	ctx := s.untilSignal()
+	err = s.runLab(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// untilSignal returns a context that a signal ends. While a command of the prompt runs, Ctrl-C ends only that.
+func (s *session) untilSignal() context.Context {
+	signal.Ignore(syscall.SIGPIPE) // writing to a closed pipe or connection is an error there, and must not end the lab
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+
+	ctx, cancel := context.WithCancelCause(context.Background())
 	go func() {
 		for sig := range signals {
-			if sig != os.Interrupt || p == nil || !p.interruptCommand() {
+			handled := false
+			if sig == os.Interrupt && s.prompt != nil {
+				handled = s.prompt.Interrupt()
+			}
+			if !handled {
 				cancel(fmt.Errorf("stopped by a signal: %v", sig))
 			}
 		}
 	}()
-
-	l, err := Start(ctx, opt)
-	if err == nil {
-		done := make(chan error, 1)
-		go func() { done <- use(ctx, l) }()
-		select {
-		case err = <-done:
-		case <-ctx.Done(): // use may still read standard input, which can't be interrupted, but the process exits soon
-		}
-		if crashes := l.Close(); crashes != nil {
-			err = errors.Join(err, crashes)
-		}
-	}
-	if p != nil {
-		p.end()
-	}
-	if ctx.Err() != nil {
-		err = context.Cause(ctx)
-	}
-	return fail(succeeded, err)
+	return ctx
 }
 
-// fail prints an error, if there is one, and returns the exit status. It gives up after a while if it is not read.
-func fail(status int, err error) int {
-	if err == nil {
-		return status
+// runLab starts a lab, uses it, and closes it, also if ctx ends all that early.
+func (s *session) runLab(ctx context.Context) error {
+	l, err := Start(ctx, s.opt)
+	if err != nil {
+		return err
 	}
-	if !errors.Is(err, errReported) {
-		o := startOutput(os.Stderr)
-		o.print(strings.Split(err.Error(), "\n")...)
-		o.close()
+
+	done := make(chan error, 1)
+	go func() { done <- s.use(ctx, l) }()
+	select {
+	case err = <-done:
+	case <-ctx.Done(): // use may still read standard input, which can't be interrupted, but the process exits soon
 	}
-	return max(status, failed)
+
+	return errors.Join(err, l.Close())
+}
+
+// use runs the commands. It writes the recording if the user wants it, or if a scene fails.
+func (s *session) use(ctx context.Context, l *Lab) error {
+	err := s.runCommands(ctx, l)
+
+	if s.recordFile != "" {
+		return errors.Join(err, l.WriteRecording(s.recordFile))
+	}
+	if s.scene != nil && err != nil {
+		return fmt.Errorf("%w\n%s", err, l.SaveRecording())
+	}
+	return err
+}
+
+func (s *session) runCommands(ctx context.Context, l *Lab) error {
+	if s.prompt != nil {
+		return s.prompt.Run(ctx, l.shell(ctx))
+	}
+
+	if s.opt.Page {
+		l.output.print("See it at " + l.URL())
+	}
+	if s.scene == nil {
+		return l.pipe(ctx, os.Stdin, os.Stdout, os.Stderr)
+	}
+
+	if err := l.Scene(ctx, s.scene, os.Stdout); err != nil {
+		return fmt.Errorf("%s: %w", s.sceneFile, err)
+	}
+	return nil
+}
+
+// report prints an error. It gives up after a while if it is not read.
+func report(err error) {
+	if errors.Is(err, errReported) {
+		return
+	}
+
+	o := startOutput(os.Stderr)
+	o.print(err.Error())
+	o.close()
 }

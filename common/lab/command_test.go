@@ -59,7 +59,8 @@ func TestPipe_PrintsAnswersAndEachErrorOnce(t *testing.T) {
 		cmd := stageBinary(t, "0")
 		cmd.Stdin = strings.NewReader(c.in)
 		var out, errs bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &out, &errs
+		cmd.Stdout = &out
+		cmd.Stderr = &errs
 		cmd.Run()
 		require.Equal(t, c.status, cmd.ProcessState.ExitCode(), "%.100s", c.in)
 		require.Equal(t, c.out, out.String(), "%.100s", c.in)
@@ -95,7 +96,8 @@ func TestCommand_PlaysScene(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("put x 1 => ok\nget x => 2\n"), 0o644))
 	cmd := stageBinary(t, "0", "-scene", file)
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	require.EqualError(t, cmd.Run(), "exit status 1")
 	require.Equal(t, "> put x 1\nok ✓\n> get x\n1 ✗\n", out.String())
 	failure, page, _ := strings.Cut(errs.String(), "\nTo see what happened, open ")
@@ -141,7 +143,8 @@ func startProcessLab(t *testing.T, stderr io.Writer) labProcess {
 	var err error
 	p.in, err = cmd.StdinPipe()
 	require.NoError(t, err)
-	cmd.Stdout, cmd.Stderr = p.out, p.errs
+	cmd.Stdout = p.out
+	cmd.Stderr = p.errs
 	if stderr != nil {
 		cmd.Stderr = stderr
 	}
@@ -213,7 +216,9 @@ func TestCommand_FailsWhenOutputIsClosed(t *testing.T) {
 	defer closed.Close()
 	cmd := stageBinary(t, "3")
 	var errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader("put x 1\nput crash now\n"), closed, &errs
+	cmd.Stdin = strings.NewReader("put x 1\nput crash now\n")
+	cmd.Stdout = closed
+	cmd.Stderr = &errs
 	require.EqualError(t, cmd.Run(), "exit status 1")
 	require.Equal(t, "write /dev/stdout: bad file descriptor\n", errs.String())
 	require.Empty(t, tempFiles(t, cmd))

@@ -85,8 +85,10 @@ func fakeNode() {
 	flags.StringVar(&f.id, "id", "", "")
 	flags.StringVar(&f.leader, "leader", "n1", "")
 	flags.StringVar(&f.via, "proxy", "", "")
-	listen, peer := flags.String("listen", "", ""), flags.String("peer", "", "")
-	cluster, dir := flags.String("cluster", "", ""), flags.String("data", "", "")
+	listen := flags.String("listen", "", "")
+	peer := flags.String("peer", "", "")
+	cluster := flags.String("cluster", "", "")
+	dir := flags.String("data", "", "")
 	leash := flags.Bool("exit-on-stdin-close", false, "")
 	for _, ignored := range []string{"trace", "json"} {
 		flags.Bool(ignored, false, "")
@@ -101,7 +103,8 @@ func fakeNode() {
 		f.leader = f.id
 	}
 	if *cluster == "" && *peer != "" {
-		*cluster, f.joining = f.id+"="+*peer+"/"+*listen, true
+		*cluster = f.id + "=" + *peer + "/" + *listen
+		f.joining = true
 	}
 	for m := range strings.SplitSeq(*cluster, ",") {
 		id, addrs, _ := strings.Cut(m, "=")
@@ -212,7 +215,8 @@ func (f *fake) refusal(r wire.Request) *wire.Error {
 
 // lead makes this node the leader. The caller holds the lock, unless f is new.
 func (f *fake) lead() {
-	f.leader, f.committed = f.id, false
+	f.leader = f.id
+	f.committed = false
 	time.AfterFunc(commitTime, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -413,7 +417,8 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 	f.changes++
 	switch why := os.Getenv("FAKE_CHANGE"); {
 	case told:
-		f.leader, f.joining = r.Key, false
+		f.leader = r.Key
+		f.joining = false
 		clear(f.peers)
 		clear(f.clients)
 		for uint64(len(f.log)) < r.MinIndex {
@@ -449,7 +454,8 @@ func (f *fake) status() map[string]any {
 	if f.joining {
 		last = 1200
 	}
-	role, commit := "follower", last
+	role := "follower"
+	commit := last
 	if f.id == f.leader {
 		role = "leader"
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/grammar"
 )
 
 // startLab starts a lab of fake nodes that is closed after the test. The test fails if a node crashed.
@@ -109,7 +111,8 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 func TestPorts_DifferBetweenLabs(t *testing.T) {
 	t.Parallel()
 	const labs = 20
-	all, errs := make([]*Lab, labs), make([]error, labs)
+	all := make([]*Lab, labs)
+	errs := make([]error, labs)
 	var wg sync.WaitGroup
 	for i := range labs {
 		wg.Go(func() { all[i], errs[i] = Start(t.Context(), Options{}) })
@@ -216,8 +219,9 @@ func TestFlags_FitEachStage(t *testing.T) {
 		7: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
 	} {
 		l := startLab(t, Options{Stage: stage})
-		n1, n2 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}, Node{ID: "n2", Client: ports{}.addr(2), Peer: ports{}.addr(102)}
-		if stage >= firstDurable {
+		n1 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}
+		n2 := Node{ID: "n2", Client: ports{}.addr(2), Peer: ports{}.addr(102)}
+		if stage >= grammar.FirstDurable {
 			n1.Dir = "/d/n1"
 		}
 		flags := strings.Join(l.flags(&node{Node: n1}, []Node{n1, n2}), " ")

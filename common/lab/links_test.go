@@ -37,14 +37,3 @@ func TestFaults_NeedForwarder(t *testing.T) {
 	run(t, l, "put x 1 => ok", "wait get x @n2 => 1")
 	requireErrors(t, l, []wrongLine{{"cut n1 n2", "without the forwarder"}})
 }
-
-func TestLinks_MustExist(t *testing.T) {
-	requireErrors(t, startLab(t, Options{Stage: 2, Nodes: 3}), []wrongLine{
-		{"cut n1", "n1 is not a link; write n1 n2 for both directions, n1>n2 for one, or client<n1"},
-		{"cut n1>n1", "n1>n1 is not a link"},
-		{"cut n1 n4", `there is no node "n4"; the nodes are n1, n2, n3, and client`},
-		{"slow n1 n2", "n2 is not a time"},
-		{"slow n1 n2 -1s", "-1s is not a time; write 200ms or 1.5s, up to 1h"},
-		{"partition all", "a partition needs two groups, such as: partition n1,n2 n3,n4,n5"},
-	})
-}

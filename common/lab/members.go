@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/trace"
 )
@@ -27,10 +27,11 @@ func (l *Lab) firstNames() []string {
 	for i := 1; i <= maxNodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		all = append(all, name)
-		if l.opt.Stage >= firstMembers && !isEmpty(filepath.Join(l.dataDir, name)) {
+		if l.opt.Stage >= grammar.FirstMembers && !isEmpty(filepath.Join(l.dataDir, name)) {
 			withData = append(withData, name)
 		}
 	}
+
 	if withData != nil {
 		return withData
 	}
@@ -51,6 +52,7 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 		}
 		members = append(members, member)
 	}
+
 	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Value: new(strings.Join(members, ","))})
 	if err == nil {
 		l.await(ctx, connectTime, func(n *node) bool { return l.status(ctx, n)["cluster"] != "" })
@@ -60,34 +62,42 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 
 // stopRemoved stops the nodes that have data, but aren't members any more. Without a leader, all keep running.
 func (l *Lab) stopRemoved(ctx context.Context) error {
-	members, err := l.leadersMembers(ctx, leaderTime*time.Duration(l.opt.Pace))
+	members, err := l.leadersMembers(ctx, l.opt.paced(leaderTime))
 	if err != nil {
 		return nil
 	}
+
 	for _, m := range members { // a member may have lost its data
 		if _, err := l.findOrAdd(trace.Names(m.ID)); err != nil {
 			return err
 		}
 	}
 	l.setMembers(members)
-	return each(l.pick(func(n *node) bool { return !n.member }), l.kill)
+
+	removed := l.pick(func(n *node) bool { return !n.member })
+	return each(removed, (*node).kill)
 }
 
 // identify asks a node who it is. It returns ID=PEER/CLIENT, and the node's cluster.
 func (l *Lab) identify(ctx context.Context, n *node) (member, cluster string, err error) {
-	var status struct{ ID, Cluster string }
 	resp, err := l.admin(ctx, n, wire.Request{Op: "status"})
-	if err == nil {
-		err = json.Unmarshal(resp.Status, &status)
+	if err != nil {
+		return "", "", err
 	}
-	return addresses(Node{ID: status.ID, Peer: n.Peer, Client: n.Client}), status.Cluster, err
+
+	var status struct{ ID, Cluster string }
+	if err := json.Unmarshal(resp.Status, &status); err != nil {
+		return "", "", err
+	}
+	return addresses(Node{ID: status.ID, Peer: n.Peer, Client: n.Client}), status.Cluster, nil
 }
 
 // leadersMembers asks the leader for the members, and waits up to limit for there to be one.
 func (l *Lab) leadersMembers(ctx context.Context, limit time.Duration) ([]wire.Member, error) {
 	for start := time.Now(); ; time.Sleep(pollPause) {
 		resp, err := l.admin(ctx, nil, wire.Request{Op: "members", Linearizable: true})
-		if err == nil || ctx.Err() != nil || time.Since(start) > limit {
+		timeIsUp := ctx.Err() != nil || time.Since(start) > limit
+		if err == nil || timeIsUp {
 			return resp.Members, err
 		}
 	}
@@ -112,16 +122,18 @@ func (n *node) idsAmong(members []wire.Member) (ids []string) {
 }
 
 // runInit runs the stage's own command init.
-func runInit(ctx context.Context, l *Lab, a arguments) (string, error) {
-	line := []word{{text: "init"}}
-	for _, n := range a.nodes {
-		line = append(line, word{text: addresses(n.Node)})
+func (l *Lab) runInit(ctx context.Context, call grammar.Call) (string, error) {
+	line := []string{"init"}
+	for _, n := range l.named(call.Nodes) {
+		line = append(line, addresses(n.Node))
 	}
-	if answer, err := runProgram(ctx, l, arguments{words: line}); err != nil || isError(answer) {
+
+	answer, err := l.runProgram(ctx, grammar.Call{Texts: line})
+	if err != nil || isError(answer) {
 		return answer, err
 	}
 
-	l.client.seen.Store(0) // the log may have begun again
+	l.client.forgetIndex() // the log may have begun again
 	members, err := l.leadersMembers(ctx, l.client.limit())
 	if err == nil {
 		l.setMembers(members)
@@ -130,47 +142,47 @@ func runInit(ctx context.Context, l *Lab, a arguments) (string, error) {
 }
 
 // runMembers shows the leader's list. With @NODE, or without a leader, it shows a list that may be stale.
-func runMembers(ctx context.Context, l *Lab, a arguments) (string, error) {
-	r := wire.Request{Op: "members"}
-	if a.at == nil {
+func (l *Lab) runMembers(ctx context.Context, call grammar.Call) (string, error) {
+	if call.Node == "" {
 		if members, err := l.leadersMembers(ctx, l.client.limit()); err == nil {
-			return l.answer(r, wire.Response{Members: members}, nil), nil
+			return membersAnswer(wire.Response{Members: members}), nil
 		}
 	}
-	resp, err := l.send(ctx, a.at, r)
+
+	r := wire.Request{Op: "members"}
+	resp, err := l.send(ctx, l.node(call.Node), r)
 	return l.answer(r, resp, err), nil
 }
 
 // runChange runs the commands that change the members. It starts the processes of new nodes if necessary, and leaves
 // those of removed nodes alone.
-func runChange(ctx context.Context, l *Lab, a arguments) (answer string, err error) {
-	add, remove := a.words, a.nodes
-	if a.command == "replace" {
-		add = a.words[1:]
-		if remove, err = l.list(ctx, a.words[:1]); err != nil {
-			return "", err
-		}
-	}
+func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) {
+	toRemove := l.named(call.Nodes)
+	toAdd := call.Texts
+
 	current, err := l.leadersMembers(ctx, l.client.limit())
 	if err != nil {
 		return "error " + l.explain(err), nil
 	}
 
 	var change []string
-	for _, n := range remove {
+	for _, n := range toRemove {
 		ids := n.idsAmong(current)
 		if ids == nil {
 			return "", fmt.Errorf("%s isn't a member; members lists them", n.ID)
 		}
-		change = append(change, "-"+strings.Join(ids, " -"))
+		for _, id := range ids {
+			change = append(change, "-"+id)
+		}
 	}
-	for _, w := range add {
-		member, err := l.startNew(ctx, w.text)
+
+	for _, name := range toAdd {
+		member, err := l.startNew(ctx, name)
 		if err != nil {
 			return "", err
 		}
 		change = append(change, "+"+member)
-		current = append(current, wire.Member{ID: w.text})
+		current = append(current, wire.Member{ID: name})
 	}
 
 	r := wire.Request{Op: "change", Value: new(strings.Join(change, " ")), TimeoutMS: changeTimeout.Milliseconds()}
@@ -187,28 +199,39 @@ func runChange(ctx context.Context, l *Lab, a arguments) (answer string, err err
 // startNew starts a node unless it runs, and returns its ID=PEER/CLIENT.
 func (l *Lab) startNew(ctx context.Context, name string) (member string, err error) {
 	n, err := l.findOrAdd(name)
-	if err == nil && n.state() == "dead" {
-		err = l.startNode(ctx, n, nil)
+	if err != nil {
+		return "", err
 	}
-	if err == nil {
-		member, _, err = l.identify(ctx, n)
+
+	if n.state() == dead {
+		if err := l.startNode(ctx, n, nil); err != nil {
+			return "", err
+		}
 	}
+
+	member, _, err = l.identify(ctx, n)
 	return member, err
 }
 
 // requestChange asks the leader for a membership change until it succeeds or is refused. It's safe to ask again for a
 // change that is in progress. After a timeout it isn't known whether the change will still succeed.
 func (l *Lab) requestChange(ctx context.Context, r wire.Request) (resp wire.Response, err error) {
-	var timedOut error
+	timedOut := false
 	limit := l.client.limit()
+
 	for start := time.Now(); time.Since(start) < limit && ctx.Err() == nil; time.Sleep(retryPause) {
 		resp, err = l.admin(ctx, nil, r)
 		if hasCode(err, "timeout") || errors.Is(err, wire.ErrUnknown) {
-			timedOut = &wire.Error{Code: "timeout", Message: "the change isn't complete yet, and may still succeed; members shows it"}
+			timedOut = true
 			limit = maxChange
 		} else if !otherNodeMay(err) {
 			return resp, err
 		}
 	}
-	return resp, cmp.Or(timedOut, err)
+
+	if timedOut {
+		const message = "the change isn't complete yet, and may still succeed; members shows it"
+		return resp, &wire.Error{Code: "timeout", Message: message}
+	}
+	return resp, err
 }

@@ -3,17 +3,19 @@ package lab
 import (
 	"io"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 )
 
 const (
-	// maxUnread is how many messages wait for a slow reader. More are lost.
-	maxUnread = 1024
+	// maxUnread is how many messages wait for a slow reader, and maxUnreadBytes how large they are together. More are
+	// lost.
+	maxUnread      = 1024
+	maxUnreadBytes = 4 << 20
 
 	// lastOutputTimeout bounds the wait for a reader at the end.
 	lastOutputTimeout = time.Second
@@ -25,26 +27,37 @@ const (
 // output prints what nodes write and what the lab reports about them. Nodes never wait for its reader, which may be a
 // stopped terminal or a full pipe.
 type output struct {
-	done chan struct{} // closed when everything is written
+	messages chan string
+	unread   atomic.Int64  // the size of messages, in bytes
+	done     chan struct{} // closed when everything is written
 
-	mu       sync.Mutex
-	messages chan string // nil once closed
-	missed   bool        // the last message was dropped
-	outages  map[string]time.Time
+	mu      sync.Mutex
+	closed  bool
+	missed  bool // the last message was dropped
+	outages map[string]time.Time
 }
 
 // startOutput starts to write to w, which may be nil. The caller must call close.
 func startOutput(w io.Writer) *output {
-	o := &output{messages: make(chan string, maxUnread), done: make(chan struct{}), outages: map[string]time.Time{}}
-	go func(messages <-chan string) {
-		defer close(o.done)
-		for m := range messages {
-			if w != nil {
-				io.WriteString(w, m+"\n")
-			}
-		}
-	}(o.messages)
+	if w == nil {
+		w = io.Discard
+	}
+
+	o := &output{
+		messages: make(chan string, maxUnread),
+		done:     make(chan struct{}),
+		outages:  map[string]time.Time{},
+	}
+	go o.writeTo(w)
 	return o
+}
+
+func (o *output) writeTo(w io.Writer) {
+	defer close(o.done)
+	for m := range o.messages {
+		io.WriteString(w, m+"\n")
+		o.unread.Add(-int64(len(m)))
+	}
 }
 
 // print adds lines that stay together. It doesn't block.
@@ -52,26 +65,32 @@ func (o *output) print(lines ...string) {
 	if len(lines) == 0 {
 		return
 	}
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
+	full := len(o.messages) == maxUnread || o.unread.Load() > maxUnreadBytes
+	if full || o.closed {
+		o.missed = true
+		return
+	}
+
 	message := printable(strings.Join(lines, "\n"))
 	if o.missed {
 		message = "(lines are missing here, because they came faster than they were read)\n" + message
-	}
-	select {
-	case o.messages <- message:
 		o.missed = false
-	default:
-		o.missed = true
 	}
+	o.unread.Add(int64(len(message)))
+	o.messages <- message
 }
 
 // close returns once everything is written, or after lastOutputTimeout. Later lines are dropped.
 func (o *output) close() {
 	o.mu.Lock()
 	close(o.messages)
-	o.messages = nil
+	o.closed = true
 	o.mu.Unlock()
+
 	select {
 	case <-o.done:
 	case <-time.After(lastOutputTimeout):
@@ -87,25 +106,30 @@ func (l *Lab) printNode(id string, lines []string) {
 	for _, line := range lines {
 		line = strings.TrimPrefix(line, id+": ")
 		m := lostLink.FindStringSubmatch(line)
-		switch {
-		case m == nil:
+		if m == nil {
 			kept = append(kept, id+" | "+line)
-		case l.newOutage(id, m[1]):
+			continue
+		}
+
+		isNews := l.noteOutage(id, m[1])
+		if isNews {
 			kept = append(kept, id+" lost "+m[1])
 		}
 	}
 	l.output.print(kept...)
 }
 
-// newOutage reports whether it's news that a node has lost another one: the other end hasn't reported it already, and
-// still runs.
-func (l *Lab) newOutage(id, other string) bool {
-	if !slices.ContainsFunc(l.running(), func(n *node) bool { return n.ID == other }) {
+// noteOutage notes that a node has lost another one. It reports whether that's news: the other end hasn't reported it
+// already, and still runs.
+func (l *Lab) noteOutage(id, other string) bool {
+	if n := l.node(other); n == nil || n.state() != running {
 		return false
 	}
-	link := min(id, other) + " " + max(id, other)
+
+	link := min(id, other) + " " + max(id, other) // the same for both ends
 	l.output.mu.Lock()
 	defer l.output.mu.Unlock()
+
 	if time.Since(l.output.outages[link]) < sameOutage {
 		return false
 	}
@@ -117,7 +141,8 @@ func (l *Lab) newOutage(id, other string) bool {
 func printable(s string) string {
 	var b strings.Builder
 	for _, r := range s {
-		if r == '\n' || r == '\t' || unicode.IsPrint(r) {
+		isLayout := r == '\n' || r == '\t'
+		if isLayout || unicode.IsPrint(r) {
 			b.WriteRune(r)
 		} else {
 			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))

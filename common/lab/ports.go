@@ -19,6 +19,9 @@ const (
 	blockSize = 200
 	maxNodes  = 98
 	blocks    = (32768 - firstPort) / blockSize
+
+	forwarderOffset = 99
+	peerOffset      = 100
 )
 
 // portsFile is a file next to the nodes' data. It holds the number of the block that the data belongs to, because
@@ -37,25 +40,37 @@ func claimPorts(dir string, n int) (p ports, err error) {
 	if dir == "" {
 		return claimAny(n)
 	}
+
 	name := filepath.Join(dir, portsFile)
 	text, err := os.ReadFile(name)
 	if errors.Is(err, os.ErrNotExist) {
-		isNew := isEmpty(dir)
-		if p, err = claimAny(n); err == nil && isNew {
-			err = os.WriteFile(name, fmt.Appendf(nil, "%d\n", p.block), 0o644)
-		}
+		return claimFor(dir, n)
+	}
+	if err != nil {
 		return p, err
 	}
+
 	block, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || block < 0 || block >= blocks {
+	inRange := 0 <= block && block < blocks
+	if err != nil || !inRange {
 		return p, fmt.Errorf("%s is damaged: it must contain a number from 0 to %d", name, blocks-1)
 	}
+
 	if p, err = claimBlock(block, n); err != nil {
 		first := firstPort + blockSize*block
-		err = fmt.Errorf("the data in %s needs the ports %d to %d, which are in use; stop the other lab, or use another directory: %w",
-			dir, first, first+blockSize-1, err)
+		return p, fmt.Errorf("the data in %s needs the ports %d to %d, which are in use; "+
+			"stop the other lab, or use another directory: %w", dir, first, first+blockSize-1, err)
 	}
-	return p, err
+	return p, nil
+}
+
+// claimFor claims the first free block, and writes its number to dir if that's empty.
+func claimFor(dir string, n int) (ports, error) {
+	p, err := claimAny(n)
+	if err != nil || !isEmpty(dir) {
+		return p, err
+	}
+	return p, os.WriteFile(filepath.Join(dir, portsFile), fmt.Appendf(nil, "%d\n", p.block), 0o644)
 }
 
 func claimAny(n int) (p ports, err error) {
@@ -69,11 +84,12 @@ func claimAny(n int) (p ports, err error) {
 
 func claimBlock(k, n int) (ports, error) {
 	p := ports{block: k}
-	l, err := net.Listen("tcp", p.addr(99))
+	l, err := net.Listen("tcp", p.addr(forwarderOffset))
 	if err != nil {
 		return ports{}, err
 	}
 	p.Listener = l
+
 	for i := 1; i <= n; i++ {
 		if err := p.checkFree(i); err != nil {
 			l.Close()
@@ -85,11 +101,13 @@ func claimBlock(k, n int) (ports, error) {
 
 // checkFree says why node i can't listen now.
 func (p ports) checkFree(i int) error {
-	return errors.Join(bindable(p.port(i)), bindable(p.port(100+i)))
+	return errors.Join(bindable(p.port(i)), bindable(p.port(peerOffset+i)))
 }
 
-func (p ports) addr(offset int) string { return fmt.Sprintf("127.0.0.1:%d", p.port(offset)) }
+func (p ports) addr(offset int) string { return loopback(p.port(offset)) }
 func (p ports) port(offset int) int    { return firstPort + blockSize*p.block + offset }
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 // bindable says why a port is not free. It binds the port but doesn't listen: a child process that starts at this
 // moment inherits open sockets until it executes its own program. A port that is only bound blocks no process
@@ -105,6 +123,7 @@ func bindable(port int) error {
 		return err
 	}
 	defer syscall.Close(s)
+
 	if err := syscall.SetsockoptInt(s, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
 		return err
 	}

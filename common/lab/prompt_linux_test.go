@@ -61,7 +61,9 @@ func startAtTerminal(t *testing.T, env ...string) *terminalSession {
 	person, program := openTerminal(t)
 	cmd := stageBinary(t, "2", "-nodes", "2")
 	cmd.Env = append(cmd.Env, env...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = program, program, program
+	cmd.Stdin = program
+	cmd.Stdout = program
+	cmd.Stderr = program
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true} // so that Ctrl-C is its signal
 	require.NoError(t, cmd.Start())
 	s := &terminalSession{t: t, keys: person, screen: new(lockedBuffer), program: program,

@@ -14,56 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCommands_ExplainWrongUse(t *testing.T) {
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	requireErrors(t, l, []wrongLine{
-		{"frobnicate", "unknown command frobnicate; help lists the commands"},
-		{"put x", `put: missing argument; usage: put KEY VALUE [@NODE], such as: put x "good morning"`},
-		{"put x 1 2", "put: unexpected argument 2; usage: put KEY VALUE"},
-		{"get x @n9", `there is no node "n9"; the nodes are n1, n2, n3`},
-		{"kill", "kill: name a node; usage: kill NODE..., such as: kill leader"},
-		{"isolate n1 n2", "isolate: unexpected argument n2; usage: isolate NODES"},
-		{"timeout soon", "soon is not a time; write 200ms or 1.5s, up to 1h"},
-		{"wait get x", "wait: can't be used here; usage: wait COMMAND => OUTCOME, such as: wait get x => 1"},
-		{"after 1s", "after: can't be used here; usage: after TIME COMMAND"},
-		{"add n6", "add needs stage 7 or later; this is stage 2"},
-	})
-	long := strings.Repeat("w", 10_000)
-	for _, line := range []string{long, "kill " + long, "cut " + long, "timeout " + long, `"` + long} {
-		_, err := l.Run(t.Context(), line)
-		require.ErrorContains(t, err, "www...")
-		require.Less(t, len(err.Error()), 300)
-	}
-}
-
-func TestHelp_FitsScreen(t *testing.T) {
-	for stage := range 8 {
-		l := &Lab{opt: Options{Stage: stage}}
-		help := answer(t, l, "help")
-		lines := strings.Split(help, "\n")
-		require.LessOrEqual(t, len(lines), 22) // and a line each for the command and the next prompt
-		for _, line := range lines {
-			require.LessOrEqual(t, len(line), screenWidth, line)
-		}
-		require.Equal(t, stage >= firstMembers, strings.Contains(help, "replace OLD NEW"))
-	}
-}
-
-func TestHelp_ExplainsEachCommand(t *testing.T) {
-	l := &Lab{opt: Options{Stage: 7}}
-	require.Equal(t, "kill NODE...\n  Kill a node, like a crash.\n  Example: kill leader", answer(t, l, "help kill"))
-	for _, c := range commands() {
-		require.Contains(t, answer(t, l, "help "+c.name), c.help)
-		ln, err := parse(c.example)
-		require.NoError(t, err)
-		_, err = l.lookUp(ln.words[0].text)
-		require.NoError(t, err)
-		for line := range strings.SplitSeq(c.help, "\n") {
-			require.LessOrEqual(t, len(line)+2, 100, line)
-		}
-	}
-}
-
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
 	l := startLab(t, Options{})
 	run(t, l, "wait append x a => 3", "get x => aaa")
@@ -91,7 +41,8 @@ func TestWait_IgnoresInterruptedAnswer(t *testing.T) {
 
 func TestSleep_WaitsAndCanBeInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, began := new(Lab), time.Now()
+		l := new(Lab)
+		began := time.Now()
 		require.Equal(t, "ok", answer(t, l, "sleep 3s"))
 		require.Equal(t, 3*time.Second, time.Since(began))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -17,6 +17,9 @@ import (
 // maxHead is the longest head of an HTTP request or response, in bytes.
 const maxHead = 4 << 10
 
+// longAgo is a deadline that interrupts reads and writes at once.
+var longAgo = time.Unix(1, 0)
+
 // Dial connects to target through the forwarder at proxy. Node self is the caller. The error wraps
 // syscall.ECONNREFUSED if nothing listens at target or proxy, and ctx's error if ctx ends first, which happens when the
 // link is cut. The connection is a *net.TCPConn.
@@ -25,6 +28,7 @@ func Dial(ctx context.Context, proxy, self, target string) (net.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("forwarder: %w", err)
 	}
+
 	if err := connect(ctx, conn, self, target); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("dial %s through the forwarder at %s: %w", target, proxy, err)
@@ -34,9 +38,11 @@ func Dial(ctx context.Context, proxy, self, target string) (net.Conn, error) {
 
 // connect asks the forwarder at the other end of conn for a connection to target.
 func connect(ctx context.Context, conn net.Conn, self, target string) error {
-	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(longAgo) })
 	err := request(conn, self, target)
-	if !stop() {
+
+	interrupted := !stop()
+	if interrupted {
 		return ctx.Err()
 	}
 	return err
@@ -47,6 +53,7 @@ func request(conn net.Conn, self, target string) error {
 	if err := r.Write(conn); err != nil {
 		return err
 	}
+
 	response, err := http.ReadResponse(headReader(conn), r)
 	switch {
 	case err != nil:
@@ -65,6 +72,7 @@ func readRequest(conn net.Conn) (self, target string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+
 	self = r.Header.Get("From")
 	if r.Method != http.MethodConnect || self == "" {
 		return "", "", errors.New("want a CONNECT request with a From header")
@@ -90,4 +98,9 @@ func headReader(conn net.Conn) *bufio.Reader {
 
 type byteReader struct{ io.Reader }
 
-func (r byteReader) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(1, len(p))]) }
+func (r byteReader) Read(p []byte) (int, error) {
+	if len(p) > 1 {
+		p = p[:1]
+	}
+	return r.Reader.Read(p)
+}

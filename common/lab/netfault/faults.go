@@ -1,21 +1,21 @@
 package netfault
 
 import (
-	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
 // A link is one direction between two nodes.
 type link struct{ from, to string }
 
-func (l link) reverse() link { return link{l.to, l.from} }
+func (l link) reverse() link { return link{from: l.to, to: l.from} }
 
 // faults are the faults of a link. They add up. The zero value is a healthy link.
 type faults struct {
-	cut, stall, reorder bool
-	delay               time.Duration
+	cut, stall bool
+	delay      time.Duration
 }
 
 // blocked reports whether nothing gets through.
@@ -23,32 +23,22 @@ func (f faults) blocked() bool { return f.cut || f.stall }
 
 // Cut silently drops all messages on the link, queued ones too.
 func (f *Forwarder) Cut(from, to string) {
-	f.change(link{from, to}, func(x *faults) { x.cut = true })
+	f.change(link{from: from, to: to}, func(x *faults) { x.cut = true })
 }
 
 // Delay delays each message by d; 0 ends the delay.
 func (f *Forwarder) Delay(from, to string, d time.Duration) {
-	f.change(link{from, to}, func(x *faults) { x.delay = max(d, 0) })
+	f.change(link{from: from, to: to}, func(x *faults) { x.delay = max(d, 0) })
 }
 
 // Stall holds all messages back until the link is healed. A sender blocks when 4 MiB are queued on its connection.
 func (f *Forwarder) Stall(from, to string) {
-	f.change(link{from, to}, func(x *faults) { x.stall = true })
-}
-
-// Reorder delays each message by a random time up to 20 ms, so that later ones may overtake it. It returns an error in
-// raw mode, because a reordered byte stream would be damaged.
-func (f *Forwarder) Reorder(from, to string) error {
-	if f.options.Raw {
-		return errors.New("can't reorder messages on encrypted links; start the cluster without TLS")
-	}
-	f.change(link{from, to}, func(x *faults) { x.reorder = true })
-	return nil
+	f.change(link{from: from, to: to}, func(x *faults) { x.stall = true })
 }
 
 // Heal removes all faults from a link. What it held back is sent at once, in order.
 func (f *Forwarder) Heal(from, to string) {
-	f.change(link{from, to}, func(x *faults) { *x = faults{} })
+	f.change(link{from: from, to: to}, func(x *faults) { *x = faults{} })
 }
 
 // HealAll removes all faults from all links.
@@ -60,29 +50,48 @@ func (f *Forwarder) HealAll() {
 	}
 }
 
-// Faults lists the current faults, sorted, for example "n1>n2 cut" or "n1>n2 delay 200ms".
-func (f *Forwarder) Faults() []string {
+// A Fault is one fault on one direction of a link.
+type Fault struct {
+	From, To string
+	Kind     string        // cut, delay or stall
+	Delay    time.Duration // 0 for the other kinds
+}
+
+// String returns "n1>n2 cut" or "n1>n2 delay 200ms", for example.
+func (f Fault) String() string {
+	text := fmt.Sprintf("%s>%s %s", f.From, f.To, f.Kind)
+	if f.Delay > 0 {
+		text += " " + f.Delay.String()
+	}
+	return text
+}
+
+// Faults lists the current faults, sorted by their text.
+func (f *Forwarder) Faults() []Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var list []string
+
+	var list []Fault
 	for l, x := range f.faults {
-		add := func(set bool, fault string) {
-			if set {
-				list = append(list, fmt.Sprintf("%s>%s %s", l.from, l.to, fault))
-			}
+		if x.cut {
+			list = append(list, Fault{From: l.from, To: l.to, Kind: "cut"})
 		}
-		add(x.cut, "cut")
-		add(x.delay > 0, fmt.Sprintf("delay %v", x.delay))
-		add(x.reorder, "reorder")
-		add(x.stall, "stall")
+		if x.delay > 0 {
+			list = append(list, Fault{From: l.from, To: l.to, Kind: "delay", Delay: x.delay})
+		}
+		if x.stall {
+			list = append(list, Fault{From: l.from, To: l.to, Kind: "stall"})
+		}
 	}
-	slices.Sort(list)
+
+	slices.SortFunc(list, func(a, b Fault) int { return strings.Compare(a.String(), b.String()) })
 	return list
 }
 
 func (f *Forwarder) change(l link, edit func(*faults)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	x := f.faults[l]
 	edit(&x)
 	f.setFaults(l, x)
@@ -94,6 +103,7 @@ func (f *Forwarder) setFaults(l link, x faults) {
 	for s := range f.sessions {
 		s.setFaults(l, x)
 	}
+
 	close(f.changed)
 	f.changed = make(chan struct{})
 }

@@ -1,4 +1,4 @@
-// Package netfault is the forwarder that all links of a lab run through. On request it cuts, delays, stalls or reorders
+// Package netfault is the forwarder that all links of a lab run through. On request it cuts, delays or stalls
 // what flows from one node to another.
 //
 // The forwarder is an HTTP CONNECT proxy. The caller gives its node name and the address it wants (see [Dial]). Faults
@@ -63,6 +63,7 @@ func New(l net.Listener, o Options) *Forwarder {
 	if o.dial == nil {
 		o.dial = new(net.Dialer).DialContext
 	}
+
 	f := &Forwarder{
 		listener: l,
 		options:  o,
@@ -73,6 +74,7 @@ func New(l net.Listener, o Options) *Forwarder {
 		changed:  make(chan struct{}),
 	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
+
 	f.running.Go(f.accept)
 	return f
 }
@@ -105,6 +107,7 @@ func (f *Forwarder) accept() {
 			time.Sleep(acceptPause)
 			continue
 		}
+
 		select {
 		case f.slots <- struct{}{}:
 			f.running.Go(func() {
@@ -120,23 +123,29 @@ func (f *Forwarder) accept() {
 // serve connects a caller to its target and forwards until the connection ends.
 func (f *Forwarder) serve(caller net.Conn) {
 	defer caller.Close()
-	defer context.AfterFunc(f.ctx, func() { caller.Close() })()
+	keepCaller := context.AfterFunc(f.ctx, func() { caller.Close() })
+	defer keepCaller()
+
 	caller.SetReadDeadline(time.Now().Add(headTimeout))
 	self, address, err := readRequest(caller)
 	if err != nil {
 		respond(caller, err)
 		return
 	}
+
 	l := f.link(self, address)
 	target, err := f.reach(caller, l, address)
 	if err != nil {
 		respond(caller, err)
 		return
 	}
+
 	s := f.add(l, caller, target)
 	defer f.remove(s)
-	defer context.AfterFunc(f.ctx, s.close)()
-	if respond(caller, nil) == nil {
+	keepSession := context.AfterFunc(f.ctx, s.close)
+	defer keepSession()
+
+	if err := respond(caller, nil); err == nil {
 		s.run()
 	}
 }
@@ -145,16 +154,18 @@ func (f *Forwarder) link(self, address string) link {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if node, ok := f.nodes[address]; ok {
-		return link{self, node}
+		return link{from: self, to: node}
 	}
-	return link{self, address}
+	return link{from: self, to: address}
 }
 
 // reach dials address as soon as the link is open in both directions. It gives up if the caller does.
 func (f *Forwarder) reach(caller net.Conn, l link, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(f.ctx, connectTimeout)
 	defer cancel()
-	defer watch(caller, cancel)()
+	stopWatching := watch(caller, cancel)
+	defer stopWatching()
+
 	for {
 		f.mu.Lock()
 		blocked := f.faults[l].blocked() || f.faults[l.reverse()].blocked()
@@ -163,6 +174,7 @@ func (f *Forwarder) reach(caller net.Conn, l link, address string) (net.Conn, er
 		if !blocked {
 			return f.options.dial(ctx, "tcp", address)
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -182,8 +194,9 @@ func watch(caller net.Conn, cancel func()) (stop func()) {
 			cancel()
 		}
 	}()
+
 	return func() {
-		caller.SetReadDeadline(time.Unix(1, 0))
+		caller.SetReadDeadline(longAgo)
 		<-ended
 		caller.SetReadDeadline(time.Time{})
 	}
@@ -192,6 +205,7 @@ func watch(caller net.Conn, cancel func()) (stop func()) {
 func (f *Forwarder) add(l link, caller, target net.Conn) session {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	s := newSession(l, caller, target, f.options)
 	s.setFaults(l, f.faults[l])
 	s.setFaults(l.reverse(), f.faults[l.reverse()])

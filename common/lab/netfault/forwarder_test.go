@@ -310,29 +310,6 @@ func TestForwarder_CutUnblocksStalledSender(t *testing.T) {
 	})
 }
 
-func TestForwarder_ReordersWholeLines(t *testing.T) {
-	withForwarder(t, Options{}, func(t *testing.T, l *testNetwork) {
-		a, b := l.connect("n1", "n2")
-		require.NoError(t, l.Reorder("n1", "n2"))
-		var sent, got []string
-		for i := range 50 {
-			sent = append(sent, fmt.Sprintf("line %d\n", i))
-		}
-		a.send(strings.Join(sent, ""))
-		for range sent {
-			line, err := b.r.ReadString('\n')
-			require.NoError(t, err)
-			got = append(got, line)
-		}
-		require.ElementsMatch(t, sent, got)
-		require.NotEqual(t, sent, got)
-		b.send("1\n2\n3\n")
-		for _, line := range []string{"1\n", "2\n", "3\n"} {
-			a.expect(line)
-		}
-	})
-}
-
 func TestForwarder_NeverSplitsLines(t *testing.T) {
 	for seed := range uint64(20) {
 		withForwarder(t, Options{}, func(t *testing.T, l *testNetwork) {
@@ -369,7 +346,8 @@ func TestForwarder_NeverSplitsLines(t *testing.T) {
 				}
 				l.HealAll()
 			}()
-			last, lines := -1, 0
+			last := -1
+			lines := 0
 			for {
 				line, err := b.r.ReadString('\n')
 				if err == io.EOF {
@@ -560,7 +538,6 @@ func TestForwarder_RawConnectionWithGapIsClosed(t *testing.T) {
 		a.expectEOF()
 		c.send("lost nothing\n")
 		d.expect("lost nothing\n")
-		require.Error(t, l.Reorder("n1", "n2"))
 	})
 }
 
@@ -569,14 +546,11 @@ func TestForwarder_ListsFaults(t *testing.T) {
 		l.Stall("n2", "n1")
 		l.Cut("n1", "n2")
 		l.Delay("n1", "n2", 200*time.Millisecond)
-		require.NoError(t, l.Reorder("client", "n1"))
 		l.Delay("client", "n2", time.Second)
 		l.Delay("client", "n2", 0)
-		require.Equal(t, []string{
-			"client>n1 reorder", "n1>n2 cut", "n1>n2 delay 200ms", "n2>n1 stall",
-		}, l.Faults())
+		require.Equal(t, "[n1>n2 cut n1>n2 delay 200ms n2>n1 stall]", fmt.Sprint(l.Faults()))
 		l.Heal("n1", "n2")
-		require.Equal(t, []string{"client>n1 reorder", "n2>n1 stall"}, l.Faults())
+		require.Equal(t, []Fault{{From: "n2", To: "n1", Kind: "stall"}}, l.Faults())
 		l.HealAll()
 		require.Empty(t, l.Faults())
 	})

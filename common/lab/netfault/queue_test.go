@@ -2,8 +2,6 @@ package netfault
 
 import (
 	"bufio"
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -66,26 +64,6 @@ func TestQueue_NewDelayAppliesToQueuedLines(t *testing.T) {
 	q.setFaults(faults{delay: time.Second}, start)
 	require.Empty(t, q.takeAll(start.Add(time.Second-1)))
 	require.Equal(t, "a\n", q.takeAll(start.Add(time.Second)))
-}
-
-func TestQueue_ReordersWithinWindow(t *testing.T) {
-	var q queue
-	q.setFaults(faults{reorder: true}, start)
-	for i := range 100 {
-		q.pushAll(start, fmt.Sprintf("%03d\n", i))
-	}
-	q.finish(finished, start)
-	lines := strings.Fields(q.takeAll(start.Add(reorderDelay)))
-	require.Equal(t, "FINISHED", lines[100], "the end comes last")
-	lines = lines[:100]
-	require.False(t, slices.IsSorted(lines))
-	for i, l := range lines {
-		var n int
-		fmt.Sscan(l, &n)
-		require.Less(t, n-i, reorderWindow, "line %d overtakes too many", n)
-	}
-	slices.Sort(lines)
-	require.Len(t, slices.Compact(lines), 100)
 }
 
 func TestQueue_EndWaitsForHeal(t *testing.T) {

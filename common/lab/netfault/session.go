@@ -20,8 +20,11 @@ type session [2]*flow
 func newSession(l link, caller, target net.Conn, o Options) session {
 	there := &flow{link: l, from: caller, to: target, queue: o.queue(l)}
 	back := &flow{link: l.reverse(), from: target, to: caller, queue: o.queue(l.reverse())}
-	there.back, back.back = back, there
-	there.changed.L, back.changed.L = &there.mu, &back.mu
+
+	there.back = back
+	back.back = there
+	there.changed.L = &there.mu
+	back.changed.L = &back.mu
 	return session{there, back}
 }
 
@@ -42,6 +45,7 @@ func (s session) run() {
 		readers.Go(f.read)
 		writers.Go(f.write)
 	}
+
 	writers.Wait()
 	s.close()
 	readers.Wait()
@@ -79,6 +83,7 @@ type flow struct {
 func (f *flow) update(change func(q *queue, now time.Time)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	change(&f.queue, time.Now())
 	f.changed.Broadcast()
 }
@@ -86,6 +91,7 @@ func (f *flow) update(change func(q *queue, now time.Time)) {
 func (f *flow) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	f.closed = true
 	f.changed.Broadcast()
 	f.from.Close()
@@ -96,9 +102,11 @@ func (f *flow) read() {
 	messages := bufio.NewScanner(f.from)
 	messages.Buffer(make([]byte, readSize), maxLine)
 	messages.Split(f.queue.splitMessages)
+
 	for f.waitForRoom() && messages.Scan() {
 		f.update(func(q *queue, now time.Time) { q.push(messages.Bytes(), now) })
 	}
+
 	end := finished
 	if messages.Err() != nil {
 		end = broken
@@ -110,6 +118,7 @@ func (f *flow) read() {
 func (f *flow) waitForRoom() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for f.queue.size >= maxQueue && !f.closed {
 		f.changed.Wait()
 	}
@@ -130,6 +139,7 @@ func (f *flow) write() {
 			session{f, f.back}.close()
 			return
 		}
+
 		if _, err := f.to.Write(m.data); err != nil {
 			// The receiver is gone. The sender learns it over the link back, under the faults of that link.
 			f.back.update(func(q *queue, now time.Time) { q.finish(broken, now) })
@@ -142,6 +152,7 @@ func (f *flow) write() {
 func (f *flow) next() (message, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	for !f.closed {
 		m, wait, ok := f.queue.take(time.Now())
 		if ok {
@@ -157,7 +168,8 @@ func (f *flow) next() (message, bool) {
 func (f *flow) sleep(limit time.Duration) {
 	if limit > 0 {
 		wake := func() { f.update(func(*queue, time.Time) {}) }
-		defer time.AfterFunc(limit, wake).Stop()
+		timer := time.AfterFunc(limit, wake)
+		defer timer.Stop()
 	}
 	f.changed.Wait()
 }

@@ -37,7 +37,6 @@ type Request struct {
 	Expect    *string `json:"expect,omitempty"`
 	Prefix    string  `json:"prefix,omitempty"`
 	Delimiter string  `json:"delimiter,omitempty"`
-	After     string  `json:"after,omitempty"`
 	Limit     int     `json:"limit,omitempty"`
 	TimeoutMS int64   `json:"timeout_ms,omitempty"`
 
@@ -70,9 +69,6 @@ type Response struct {
 
 	Members []Member `json:"members,omitempty"`
 	Stale   bool     `json:"stale,omitempty"`
-
-	// Raw is the whole line without its newline.
-	Raw []byte `json:"-"`
 }
 
 // A Member is a node of the cluster. State is "voter", "joining" or "leaving".
@@ -134,15 +130,22 @@ func (c *Conn) Do(ctx context.Context, r Request) (Response, error) {
 	if err := ctx.Err(); err != nil {
 		return Response{}, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
+
 	id, response, err := c.register()
 	if err != nil {
 		return Response{}, err
 	}
 	defer c.unregister(id)
+
 	r.ID = id
 	if err := c.send(r); err != nil {
 		return Response{}, err
 	}
+	return c.await(ctx, response)
+}
+
+// await waits for the response to a request that was sent.
+func (c *Conn) await(ctx context.Context, response <-chan Response) (Response, error) {
 	select {
 	case resp := <-response:
 		return resp, resp.err()
@@ -150,6 +153,7 @@ func (c *Conn) Do(ctx context.Context, r Request) (Response, error) {
 		return Response{}, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 	case <-c.done:
 	}
+
 	select {
 	case resp := <-response: // it arrived just before the connection ended
 		return resp, resp.err()
@@ -173,9 +177,11 @@ func (r Response) err() error {
 func (c *Conn) register() (uint64, chan Response, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if c.err != nil {
 		return 0, nil, fmt.Errorf("%w: connection lost: %w", ErrNotSent, c.err)
 	}
+
 	c.nextID++
 	response := make(chan Response, 1)
 	c.pending[c.nextID] = response
@@ -193,6 +199,7 @@ func (c *Conn) send(r Request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
+
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -206,16 +213,18 @@ func (c *Conn) send(r Request) error {
 // read delivers the responses until the connection ends.
 func (c *Conn) read() {
 	defer close(c.done)
+
 	lines := bufio.NewScanner(c.conn)
 	lines.Buffer(nil, MaxLine)
 	for lines.Scan() {
-		resp := Response{Raw: append([]byte(nil), lines.Bytes()...)}
-		if err := json.Unmarshal(resp.Raw, &resp); err != nil {
+		var resp Response
+		if err := json.Unmarshal(lines.Bytes(), &resp); err != nil {
 			c.end(fmt.Errorf("a line that is not a response: %w", err))
 			return
 		}
 		c.deliver(resp)
 	}
+
 	err := lines.Err()
 	if err == nil {
 		err = errors.New("the server closed it")
@@ -228,12 +237,15 @@ func (c *Conn) read() {
 func (c *Conn) deliver(resp Response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if response, ok := c.pending[resp.ID]; ok {
 		response <- resp
 		delete(c.pending, resp.ID)
 		return
 	}
-	if resp.ID == 0 && resp.Error != nil && c.err == nil {
+
+	closing := resp.ID == 0 && resp.Error != nil
+	if closing && c.err == nil {
 		c.err = errors.New(resp.Error.Error()) // not an *Error, because pending requests may have been executed
 	}
 }

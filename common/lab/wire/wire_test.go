@@ -49,7 +49,6 @@ func TestConn_MatchesResponsesByID(t *testing.T) {
 				resp, err := c.Do(t.Context(), Request{Op: "get", Key: key})
 				require.NoError(t, err)
 				require.Equal(t, key, *resp.Value)
-				require.JSONEq(t, fmt.Sprintf(`{"id":%d,"ok":true,"value":%q}`, resp.ID, key), string(resp.Raw))
 			})
 		}
 		requests := []Request{receive(t, in), receive(t, in), receive(t, in)}
@@ -119,7 +118,6 @@ func TestConn_SendsSessionAndStalenessFields(t *testing.T) {
 		}()
 		resp, err := c.Do(t.Context(), Request{Op: "get", Session: 2, Seq: 3, Done: 4, MinIndex: 5, MaxStalenessMS: new(uint64(0))})
 		require.NoError(t, err)
-		resp.Raw = nil
 		require.Equal(t, Response{ID: 1, OK: true, Session: 2, Index: 5, StalenessMS: new(uint64(0))}, resp)
 	})
 }

@@ -15,12 +15,12 @@ import (
 // all returns the events of a recording, without the first one and without times.
 func all(t *testing.T, r *Recording) (events []Event) {
 	t.Helper()
-	array, _ := r.JSON(1)
+	array, _ := r.JSON(0)
 	require.NoError(t, json.Unmarshal(array, &events))
 	for i := range events {
 		events[i].At = 0
 	}
-	return events
+	return events[1:]
 }
 
 func TestRecording_ForgetsAllButTheLatestState(t *testing.T) {

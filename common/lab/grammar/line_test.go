@@ -1,4 +1,4 @@
-package lab
+package grammar
 
 import (
 	"strings"
@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestShow_QuotesAmbiguousValues(t *testing.T) {
+func TestQuote_QuotesAmbiguousValues(t *testing.T) {
 	for value, want := range map[string]string{
 		"1":             "1",
 		"/app/db:x=>y":  "/app/db:x=>y",
@@ -25,23 +25,23 @@ func TestShow_QuotesAmbiguousValues(t *testing.T) {
 		"\u200b":        `"\u200b"`, // invisible
 		"Ünï→":          "Ünï→",
 	} {
-		require.Equal(t, want, show(value))
+		require.Equal(t, want, Quote(value))
 	}
 }
 
-func FuzzShow_CanBeReadBack(f *testing.F) {
+func FuzzQuote_CanBeReadBack(f *testing.F) {
 	for _, s := range []string{"", "a b", `"`, `\`, "=>", " => ", "absent", "\xff", "a\u2028b", "é"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		s = strings.ToValidUTF8(s, "?")
-		ln, err := parse("put " + show(s) + " " + show(s) + " => ok")
+		ln, err := Parse("put " + Quote(s) + " " + Quote(s) + " => ok")
 		require.NoError(t, err)
-		require.Len(t, ln.words, 3)
-		require.Equal(t, s, ln.words[1].text)
-		require.Equal(t, s, ln.words[2].text)
-		require.Equal(t, "ok", ln.outcome(0))
-		require.True(t, matches(show(s), show(s)))
+		require.Len(t, ln.Words, 3)
+		require.Equal(t, s, ln.Words[1].Text)
+		require.Equal(t, s, ln.Words[2].Text)
+		require.Equal(t, "ok", ln.OutcomeIn(0))
+		require.True(t, matches(Quote(s), Quote(s)))
 	})
 }
 
@@ -63,14 +63,10 @@ func TestParse_SplitsCommandAndOutcome(t *testing.T) {
 		{"after 1500ms wait get x => 1 | stage2: absent", "after 1.5s wait get x", "1"},
 		{"put after 1s", "put after 1s", ""},
 	} {
-		ln, err := parse(c.text)
+		ln, err := Parse(c.text)
 		require.NoError(t, err, c.text)
-		require.Equal(t, c.command, ln.command(), c.text)
-		if c.outcome == "" {
-			require.Nil(t, ln.outcomes, c.text)
-		} else {
-			require.Equal(t, c.outcome, ln.outcome(7), c.text)
-		}
+		require.Equal(t, c.command, ln.WithoutOutcome(), c.text)
+		require.Equal(t, c.outcome, ln.OutcomeIn(7), c.text)
 	}
 }
 
@@ -85,16 +81,16 @@ func TestParse_ExplainsErrors(t *testing.T) {
 		{"get x => stage2: 1", "wrong outcome after =>"},
 		{"after soon get x", "soon is not a time"},
 	} {
-		_, err := parse(c.text)
+		_, err := Parse(c.text)
 		require.ErrorContains(t, err, c.message, c.text)
 	}
 }
 
 func TestOutcome_DependsOnStage(t *testing.T) {
-	ln, err := parse(`get x => 1 | stage2: absent | stage4-5: error stale | stage6: "stage6:"`)
+	ln, err := Parse(`get x => 1 | stage2: absent | stage4-5: error stale | stage6: "stage6:"`)
 	require.NoError(t, err)
 	for stage, want := range []string{"1", "1", "absent", "1", "error stale", "error stale", `"stage6:"`, "1"} {
-		require.Equal(t, want, ln.outcome(stage), stage)
+		require.Equal(t, want, ln.OutcomeIn(stage), stage)
 	}
 }
 

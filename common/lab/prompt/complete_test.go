@@ -1,14 +1,16 @@
-package lab
+package prompt
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/grammar"
 )
 
 func TestComplete_FinishesWordOrListsChoices(t *testing.T) {
-	l := &Lab{opt: Options{Stage: 2}, known: []*node{{Node: Node{ID: "n1"}, member: true}, {Node: Node{ID: "n2"}, member: true}}}
+	cluster := grammar.Cluster{Stage: 2, Nodes: []string{"n1", "n2"}}
 	for _, c := range []struct{ typed, want, choices string }{
 		{"pau", "pause ", ""},
 		{"p", "p", "put pause partition"},
@@ -25,12 +27,12 @@ func TestComplete_FinishesWordOrListsChoices(t *testing.T) {
 		{"help part", "help partition ", ""},
 		{"transf", "transf", ""}, // from stage 7 on
 	} {
-		got, pos, choices := l.complete(c.typed, len(c.typed))
+		got, choices := complete(c.typed, cluster.Candidates)
 		require.Equal(t, c.want, got)
-		require.Equal(t, len(got), pos)
 		require.Equal(t, c.choices, strings.Join(choices, " "))
 	}
-	got, pos, _ := l.complete("kil 1", 3)
+
+	got, pos, _ := new(Prompt).handleKey(Shell{Candidates: cluster.Candidates}, "kil 1", 3, '\t')
 	require.Equal(t, "kill  1", got)
 	require.Equal(t, 5, pos)
 }

@@ -1,0 +1,175 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
+)
+
+// answer writes a response for the user, or the error in its place.
+func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
+	switch {
+	case err != nil:
+		return "error " + l.explain(err)
+	case r.Op == "list":
+		return keysAnswer(resp)
+	case r.Op == "members":
+		return membersAnswer(resp)
+	case r.Op == "log":
+		return asLines(resp.Log)
+	case resp.Length != nil:
+		return strconv.Itoa(*resp.Length)
+	case resp.Swapped != nil && *resp.Swapped:
+		return "swapped"
+	case resp.Swapped != nil:
+		return "not swapped: " + valueAnswer(resp)
+	default:
+		return valueAnswer(resp)
+	}
+}
+
+// okOr is the answer to a request whose response has nothing to show.
+func (l *Lab) okOr(err error) string {
+	if err != nil {
+		return "error " + l.explain(err)
+	}
+	return "ok"
+}
+
+func valueAnswer(resp wire.Response) string {
+	switch {
+	case resp.Found != nil && !*resp.Found:
+		return "absent"
+	case resp.Value != nil:
+		return grammar.Quote(*resp.Value)
+	default:
+		return "ok"
+	}
+}
+
+func keysAnswer(resp wire.Response) string {
+	var lines []string
+	for _, name := range slices.Concat(resp.Keys, resp.Prefixes) {
+		lines = append(lines, grammar.Quote(name))
+	}
+	if resp.More {
+		lines = append(lines, "... more")
+	}
+	return asLines(lines)
+}
+
+func membersAnswer(resp wire.Response) string {
+	var lines []string
+	for _, m := range resp.Members {
+		lines = append(lines, oneLine(trace.Names(m.ID)+" "+m.State))
+	}
+	if resp.Stale {
+		lines = append(lines, "(may be stale)")
+	}
+	return asLines(lines)
+}
+
+func asLines(lines []string) string {
+	if len(lines) == 0 {
+		return "nothing"
+	}
+	return printable(strings.Join(lines, "\n"))
+}
+
+// explain writes an error as CODE: MESSAGE. The code "timeout" means that the request may have been applied.
+func (l *Lab) explain(err error) string {
+	var refusal *wire.Error
+	if errors.As(err, &refusal) {
+		message := refusal.Error()
+		if leader := l.leaderIn(err); leader != "" {
+			message += " (the leader is " + leader + ")"
+		}
+		return oneLine(message)
+	}
+
+	prefix := "timeout: outcome unknown: "
+	late := fmt.Sprintf("no response within %v", l.client.limit())
+	if errors.Is(err, wire.ErrNotSent) {
+		prefix = "unavailable: not sent: "
+		late = "no connection in time"
+	}
+
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return prefix + "connection refused"
+	case errors.Is(err, context.Canceled):
+		return prefix + "interrupted"
+	case errors.Is(err, context.DeadlineExceeded):
+		return prefix + late
+	case errors.As(err, new(*net.OpError)), errors.Is(err, io.EOF):
+		return prefix + "connection lost"
+	}
+	return oneLine(prefix + strings.TrimPrefix(err.Error(), "not sent: "))
+}
+
+func isError(answer string) bool { return strings.HasPrefix(answer, "error ") }
+
+// display is an answer as the user sees it: without ok after "quiet", and with the reason if too few nodes run for a
+// write.
+func (l *Lab) display(answer string) string {
+	if answer == "ok" && l.quiet.Load() {
+		return ""
+	}
+	if !isError(answer) || l.opt.Stage < grammar.FirstCluster {
+		return answer
+	}
+
+	up := len(l.running())
+	all := len(l.members())
+	if quorum := all/2 + 1; up < quorum {
+		return fmt.Sprintf("%s (only %d of %d nodes run, and writes need %d; restart some)", answer, up, all, quorum)
+	}
+	return answer
+}
+
+// otherNodeMay reports whether a request wasn't applied and another node may accept it.
+func otherNodeMay(err error) bool {
+	return errors.Is(err, wire.ErrNotSent) || hasCode(err, "not_leader", "unavailable", "stale")
+}
+
+// hasCode reports whether a node refused a request with one of these codes.
+func hasCode(err error, codes ...string) bool {
+	var refusal *wire.Error
+	return errors.As(err, &refusal) && slices.Contains(codes, refusal.Code)
+}
+
+// leaderIn is the name of the leader that an error names, or empty.
+func (l *Lab) leaderIn(err error) string {
+	var refusal *wire.Error
+	if errors.As(err, &refusal) {
+		for _, n := range l.nodes() {
+			if n.Client == refusal.Leader {
+				return n.ID
+			}
+		}
+	}
+	return ""
+}
+
+// noLeader is the error of a request that needs a leader. It says what to do about it.
+func (l *Lab) noLeader() *wire.Error {
+	message := "there is no leader"
+	if l.byHand() {
+		message += "; compare the logs (log), and make the node with the most up-to-date one the leader (lead n2)"
+	}
+	return unavailable("%s", message)
+}
+
+func unavailable(format string, args ...any) *wire.Error {
+	return &wire.Error{Code: "unavailable", Message: fmt.Sprintf(format, args...)}
+}

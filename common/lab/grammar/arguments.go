@@ -1,0 +1,210 @@
+package grammar
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// An argument is one or more words of a command.
+type argument struct {
+	usage string // in brackets if it's optional
+	read  func(*reader)
+}
+
+// as returns the argument with another usage.
+func (a argument) as(usage string) argument { return argument{usage: usage, read: a.read} }
+
+func (a argument) optional() bool { return strings.HasPrefix(a.usage, "[") }
+
+var (
+	key      = argument{usage: "KEY", read: func(r *reader) { r.call.Key = r.take().Text }}
+	value    = argument{usage: "VALUE", read: func(r *reader) { r.call.Value = r.take().Text }}
+	oldValue = argument{usage: "OLD", read: (*reader).readOldValue}
+	prefix   = argument{usage: "[PREFIX [DELIMITER]]", read: (*reader).readPrefix}
+	within   = argument{usage: "[within TIME]", read: (*reader).readWithin}
+
+	node         = argument{usage: "NODE", read: func(r *reader) { r.call.Node = r.takeNode() }}
+	atNode       = argument{usage: "[@NODE]", read: func(*reader) {}} // Command.Read has taken it already
+	nodeAndCount = argument{usage: "[NODE [COUNT]]", read: (*reader).readNodeAndCount}
+	nodes        = argument{usage: "NODE...", read: (*reader).readNodes}
+	oldNodes     = argument{usage: "OLD", read: func(r *reader) { r.call.Nodes = r.takeNodes(nil) }}
+	among        = argument{usage: "[among NODES]", read: (*reader).readAmong}
+
+	link        = argument{usage: "LINK", read: func(r *reader) { r.call.Links = r.link(r.takeRest()) }}
+	linkAndTime = argument{usage: "LINK TIME", read: (*reader).readLinkAndTime}
+	group       = argument{usage: "NODES", read: func(r *reader) { r.call.Links = r.between(r.takeNodes(nil)) }}
+	groups      = argument{usage: "NODES NODES...", read: (*reader).readGroups}
+
+	duration = argument{usage: "TIME", read: func(r *reader) { r.call.Time = r.time(r.take()) }}
+	onOrOff  = argument{usage: "on|off", read: (*reader).readOnOrOff}
+	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
+	texts    = argument{read: func(r *reader) { r.call.Texts = Texts(r.takeRest()) }}
+
+	// otherCommand follows "wait" and "after". Parse has removed these words from every line that uses them correctly.
+	otherCommand = argument{read: func(r *reader) { r.misused("can't be used here") }}
+)
+
+func (r *reader) readOldValue() {
+	old := r.take()
+	if !old.Is("absent") {
+		r.call.Expect = &old.Text
+	}
+}
+
+func (r *reader) readPrefix() {
+	r.call.Prefix = r.take().Text
+	if len(r.words) > 0 {
+		r.call.Delimiter = r.take().Text
+	}
+}
+
+var errWithin = errors.New("a key may be followed by the staleness that you accept, such as: get x within 1s")
+
+func (r *reader) readWithin() {
+	if r.cluster.Stage < FirstSession {
+		r.fail(NotYet("within", FirstSession, r.cluster.Stage))
+	}
+
+	keyword := r.take()
+	if !keyword.Is("within") || len(r.words) == 0 {
+		r.fail(errWithin)
+	}
+
+	staleness, err := parseTime(r.take())
+	if err != nil {
+		r.fail(errWithin)
+	}
+	r.call.Time = staleness
+}
+
+// readAtNode takes the last word if it's @NODE.
+func (r *reader) readAtNode() {
+	last := len(r.words) - 1
+	if last < 0 || r.words[last].quoted {
+		return
+	}
+
+	if name, found := strings.CutPrefix(r.words[last].Text, "@"); found {
+		r.call.Node = r.node(name)
+		r.words = r.words[:last]
+	}
+}
+
+func (r *reader) readNodeAndCount() {
+	r.call.Node = r.takeNode()
+	if len(r.words) == 0 {
+		return
+	}
+
+	w := r.take()
+	count, err := strconv.Atoi(w.Text)
+	if err != nil {
+		r.fail(fmt.Errorf("%s is not a number of entries, such as: log n1 5", Shorten(w.Text)))
+	}
+	r.call.Count = count
+}
+
+func (r *reader) readNodes() {
+	r.call.Nodes = r.takeNodes(nil)
+	for len(r.words) > 0 && !r.words[0].Is("among") {
+		r.call.Nodes = r.takeNodes(r.call.Nodes)
+	}
+}
+
+func (r *reader) readAmong() {
+	if r.cluster.Stage >= FirstMembers {
+		r.fail(errors.New("this stage has its members in the log, and not in a flag; use init, add or remove"))
+	}
+
+	r.take() // "among", at which readNodes has stopped
+	r.call.Among = r.takeNodes(nil)
+}
+
+func (r *reader) readOnOrOff() {
+	w := r.take()
+	if !w.Is("on") && !w.Is("off") {
+		r.unexpected(w)
+	}
+	r.call.Off = w.Is("off")
+}
+
+func (r *reader) readLinkAndTime() {
+	words := r.takeRest()
+	if len(words) < 2 {
+		r.misused("missing argument")
+	}
+
+	last := len(words) - 1
+	r.call.Time = r.time(words[last])
+	r.call.Links = r.link(words[:last])
+}
+
+// linkPattern matches n1 n2 for both directions of a link, and n1>n2 or n2<n1 for one.
+var linkPattern = regexp.MustCompile(`^(\w+)([ <>])(\w+)$`)
+
+// link returns the directions of a link.
+func (r *reader) link(words []Word) []Link {
+	m := linkPattern.FindStringSubmatch(Join(words))
+	if m == nil || m[1] == m[3] {
+		r.fail(fmt.Errorf("%s is not a link; write n1 n2 for both directions, n1>n2 for one, or client<n1",
+			Shorten(Join(words))))
+		return nil
+	}
+
+	there := Link{From: r.endOfLink(m[1]), To: r.endOfLink(m[3])}
+	back := Link{From: there.To, To: there.From}
+	switch m[2] {
+	case ">":
+		return []Link{there}
+	case "<":
+		return []Link{back}
+	default:
+		return []Link{there, back}
+	}
+}
+
+func (r *reader) endOfLink(name string) string {
+	if name == Client {
+		return Client
+	}
+
+	n, err := r.cluster.node(name)
+	if err != nil {
+		r.fail(fmt.Errorf("%w, and client", err))
+	}
+	return n
+}
+
+func (r *reader) readGroups() {
+	all := [][]string{r.takeNodes(nil)}
+	for len(r.words) > 0 {
+		all = append(all, r.takeNodes(nil))
+	}
+	r.call.Links = r.between(all...)
+}
+
+// between returns all links between groups of nodes. Nodes that are in no group form another one.
+func (r *reader) between(groups ...[]string) (links []Link) {
+	groupOf := map[string]int{} // 0 for the other nodes
+	for i, members := range groups {
+		for _, n := range members {
+			groupOf[n] = i + 1
+		}
+	}
+
+	for _, from := range r.cluster.Nodes {
+		for _, to := range r.cluster.Nodes {
+			if groupOf[from] != groupOf[to] {
+				links = append(links, Link{From: from, To: to})
+			}
+		}
+	}
+
+	if len(links) == 0 {
+		r.fail(errors.New("a partition needs two groups, such as: partition n1,n2 n3,n4,n5"))
+	}
+	return links
+}

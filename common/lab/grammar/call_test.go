@@ -1,0 +1,119 @@
+package grammar
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func threeNodes(stage int) Cluster {
+	return Cluster{Stage: stage, Nodes: []string{"n1", "n2", "n3"}, Leader: func() string { return "n2" }}
+}
+
+// read reads a whole line.
+func read(text string, cluster Cluster) (Call, error) {
+	line, err := Parse(text)
+	if err != nil || len(line.Words) == 0 {
+		return Call{}, err
+	}
+
+	command, err := Find(line.Words[0].Text, cluster.Stage)
+	if err != nil {
+		return Call{}, err
+	}
+	return command.Read(line.Words[1:], cluster)
+}
+
+func TestRead_FillsInCall(t *testing.T) {
+	for text, want := range map[string]Call{
+		`put "a b" 1 @leader`:  {Name: "put", Key: "a b", Value: "1", Node: "n2"},
+		`put x "@n1"`:          {Name: "put", Key: "x", Value: "@n1"},
+		"get x within 1s @n3":  {Name: "get", Key: "x", Time: time.Second, Node: "n3"},
+		"cas x absent 1":       {Name: "cas", Key: "x", Value: "1"},
+		`cas x "absent" 1`:     {Name: "cas", Key: "x", Expect: new("absent"), Value: "1"},
+		"list @n1":             {Name: "list", Node: "n1"},
+		"list a /":             {Name: "list", Prefix: "a", Delimiter: "/"},
+		"run get @n1":          {Name: "run", Texts: []string{"get", "@n1"}},
+		"log n1 5":             {Name: "log", Node: "n1", Count: 5},
+		"kill n3,n2 leader":    {Name: "kill", Nodes: []string{"n3", "n2"}},
+		"restart n1 among all": {Name: "restart", Nodes: []string{"n1"}, Among: []string{"n1", "n2", "n3"}},
+		"trace off":            {Name: "trace", Off: true},
+		"cut client<leader":    {Name: "cut", Links: []Link{{"n2", Client}}},
+		"slow n1 n2 1s":        {Name: "slow", Links: []Link{{"n1", "n2"}, {"n2", "n1"}}, Time: time.Second},
+		"isolate n1":           {Name: "isolate", Links: []Link{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n1"}, {"n3", "n1"}}},
+		"heal":                 {Name: "heal"},
+		"quit":                 {Name: "exit"},
+	} {
+		got, err := read(text, threeNodes(6))
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
+	}
+}
+
+func TestRead_ExplainsMistakes(t *testing.T) {
+	for _, c := range []struct{ text, message string }{
+		{"frobnicate", "unknown command frobnicate; help lists the commands"},
+		{"put x", `put: missing argument; usage: put KEY VALUE [@NODE], such as: put x "good morning"`},
+		{"put x 1 2", "put: unexpected argument 2; usage: put KEY VALUE"},
+		{"get x @n9", `there is no node "n9"; the nodes are n1, n2, n3`},
+		{"kill", "kill: name a node; usage: kill NODE..., such as: kill leader"},
+		{"isolate n1 n2", "isolate: unexpected argument n2; usage: isolate NODES"},
+		{"timeout soon", "soon is not a time; write 200ms or 1.5s, up to 1h"},
+		{"wait get x", "wait: can't be used here; usage: wait COMMAND => OUTCOME, such as: wait get x => 1"},
+		{"after 1s", "after: can't be used here; usage: after TIME COMMAND"},
+		{"add n6", "add needs stage 7 or later; this is stage 2"},
+		{"cut n1", "n1 is not a link; write n1 n2 for both directions, n1>n2 for one, or client<n1"},
+		{"cut n1>n1", "n1>n1 is not a link"},
+		{"cut n1 n4", `there is no node "n4"; the nodes are n1, n2, n3, and client`},
+		{"slow n1 n2", "n2 is not a time"},
+		{"slow n1 n2 -1s", "-1s is not a time; write 200ms or 1.5s, up to 1h"},
+		{"partition all", "a partition needs two groups, such as: partition n1,n2 n3,n4,n5"},
+		{"quiet please", "quiet: unexpected argument please; usage: quiet [off]"},
+		{"restart n1 among", "restart: name a node"},
+	} {
+		_, err := read(c.text, threeNodes(2))
+		require.ErrorContains(t, err, c.message, c.text)
+	}
+}
+
+func FuzzRead_KeepsErrorsShort(f *testing.F) {
+	for _, before := range []string{"", "kill ", "cut ", "timeout ", `"`} {
+		f.Add(before + strings.Repeat("w", 10_000))
+	}
+	for _, c := range commands {
+		f.Add(c.Name)
+		f.Add(c.example + " more")
+	}
+
+	f.Fuzz(func(t *testing.T, text string) {
+		if _, err := read(text, threeNodes(7)); err != nil {
+			require.Less(t, len(err.Error()), 1000)
+		}
+	})
+}
+
+func TestHelp_FitsScreen(t *testing.T) {
+	for stage := range 8 {
+		help := overview(Names(stage))
+		require.Equal(t, stage >= FirstMembers, strings.Contains(help, "replace OLD NEW"))
+
+		lines := strings.Split(help, "\n")
+		require.LessOrEqual(t, len(lines), 22) // and a line each for the command and the next prompt
+		for _, line := range lines {
+			require.LessOrEqual(t, len(line), ScreenWidth, line)
+		}
+	}
+}
+
+func TestHelp_HasValidExamples(t *testing.T) {
+	cluster := threeNodes(7)
+	cluster.Nodes = append(cluster.Nodes, "n4", "n5")
+
+	for _, c := range commands {
+		_, err := read(c.example, cluster)
+		require.NoError(t, err, c.example)
+		require.LessOrEqual(t, len("  "+c.help), 100, c.help)
+	}
+}

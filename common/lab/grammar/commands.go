@@ -1,0 +1,347 @@
+package grammar
+
+import "fmt"
+
+// A Command is one that can be typed at a prompt, piped in, or stand in a scene.
+type Command struct {
+	Name   string
+	Answer AnswerKind
+
+	arguments []argument
+	group     string // its heading in the help
+	first     int    // the first stage that has it
+	help      string
+	example   string
+}
+
+// An AnswerKind says what to expect of a command when a session is played again.
+type AnswerKind int
+
+const (
+	Exact  AnswerKind = iota // the same answer
+	Lags                     // the same answer after a while, because a follower may lag behind
+	Varies                   // any answer, because it differs from run to run
+)
+
+// Names returns the names of a stage's commands.
+func Names(stage int) (names []string) {
+	for _, c := range commands {
+		if c.first <= stage {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Find returns the command with this name. It fails if there is none, or only in a later stage.
+func Find(name string, stage int) (Command, error) {
+	if name == "quit" {
+		name = "exit"
+	}
+
+	for _, c := range commands {
+		if c.Name != name {
+			continue
+		}
+		if stage < c.first {
+			return Command{}, NotYet(name, c.first, stage)
+		}
+		return c, nil
+	}
+	return Command{}, fmt.Errorf("unknown command %s; help lists the commands", Quote(Shorten(name)))
+}
+
+// commands are in the order in which help lists them.
+var commands = []Command{
+	{
+		Name:      "put",
+		arguments: []argument{key, value, atNode},
+		group:     "data",
+		help:      "Set a key.",
+		example:   `put x "good morning"`,
+	},
+	{
+		Name:      "get",
+		arguments: []argument{key, within, atNode},
+		group:     "data",
+		Answer:    Lags,
+		help:      `Print a value, or absent. From stage 4 on, "within 1s" accepts one that is 1s stale.`,
+		example:   "get x @n2",
+	},
+	{
+		Name:      "cas",
+		arguments: []argument{key, oldValue, value.as("NEW"), atNode},
+		group:     "data",
+		help:      "Set a key to NEW if it is OLD, or absent.",
+		example:   "cas x absent 1",
+	},
+	{
+		Name:      "append",
+		arguments: []argument{key, value.as("MORE"), atNode},
+		group:     "data",
+		help:      "Append to a value, and print its length.",
+		example:   "append x 1",
+	},
+	{
+		Name:      "delete",
+		arguments: []argument{key, atNode},
+		group:     "data",
+		help:      "Remove a key.",
+		example:   "delete x",
+	},
+	{
+		Name:      "list",
+		arguments: []argument{prefix, atNode},
+		group:     "data",
+		Answer:    Lags,
+		help:      "List keys by their prefix; with a delimiter, one level of them.",
+		example:   "list /app/ /",
+	},
+	{
+		Name:    "retry",
+		group:   "data",
+		help:    "Send the last write again, as if there had been no response.",
+		example: "retry",
+	},
+	{
+		Name:      "send",
+		arguments: []argument{texts.as("LINE..."), atNode},
+		group:     "data",
+		help:      "Send lines to a node as they are, and print its response. Faults on links don't affect it.",
+		example:   `send {"id":1,"op":"get","key":"x"}`,
+	},
+	{
+		Name:      "run",
+		arguments: []argument{texts.as("COMMAND...")},
+		group:     "data",
+		first:     FirstClient,
+		help:      `Run the stage's own client. Faults on the links of "client" don't affect it.`,
+		example:   "run put x 1 -timeout 10s",
+	},
+	{
+		Name:    "status",
+		group:   "nodes",
+		Answer:  Varies,
+		help:    "Show all nodes, and the faults that are set.",
+		example: "status",
+	},
+	{
+		Name:      "log",
+		arguments: []argument{nodeAndCount},
+		group:     "nodes",
+		first:     FirstDurable,
+		Answer:    Varies,
+		help:      "Compare the terms in all logs, or show the last entries of one log.",
+		example:   "log n1 5",
+	},
+	{
+		Name:      "kill",
+		arguments: []argument{nodes},
+		group:     "nodes",
+		help:      "Kill a node, like a crash.",
+		example:   "kill leader",
+	},
+	{
+		Name:      "restart",
+		arguments: []argument{nodes, among},
+		group:     "nodes",
+		help:      `Start a node again with its data. Up to stage 6, "among n1,n2,n3" changes its -cluster flag.`,
+		example:   "restart all",
+	},
+	{
+		Name:      "pause",
+		arguments: []argument{nodes},
+		group:     "nodes",
+		help:      "Freeze a node (SIGSTOP).",
+		example:   "pause n1 n2",
+	},
+	{
+		Name:      "resume",
+		arguments: []argument{nodes},
+		group:     "nodes",
+		help:      "Let a paused node continue.",
+		example:   "resume all",
+	},
+	{
+		Name:      "wipe",
+		arguments: []argument{nodes},
+		group:     "nodes",
+		first:     FirstDurable,
+		help:      "Delete the data of a dead node.",
+		example:   "wipe n3",
+	},
+	{
+		Name:      "lead",
+		arguments: []argument{node},
+		group:     "nodes",
+		first:     FirstDurable,
+		help:      "Make a node the leader; from stage 5 on, start an election on it, which it can lose.",
+		example:   "lead n2",
+	},
+	{
+		Name:      "trace",
+		arguments: []argument{onOrOff, nodes.as("[NODE...]")},
+		group:     "nodes",
+		first:     FirstDurable,
+		help:      "Print every step that nodes take.",
+		example:   "trace on leader",
+	},
+	{
+		Name:      "snapshot",
+		arguments: []argument{node},
+		group:     "nodes",
+		first:     FirstSnapshot,
+		Answer:    Varies,
+		help:      "Make a node compact its log.",
+		example:   "snapshot n1",
+	},
+	{
+		Name:      "members",
+		arguments: []argument{atNode},
+		group:     "members",
+		first:     FirstMembers,
+		Answer:    Lags,
+		help:      "List the members, as the leader or one node knows them.",
+		example:   "members @n2",
+	},
+	{
+		Name:      "add",
+		arguments: []argument{texts.as("NAME...")},
+		group:     "members",
+		first:     FirstMembers,
+		help:      "Start new nodes and add them to the cluster.",
+		example:   "add n6 n7",
+	},
+	{
+		Name:      "remove",
+		arguments: []argument{nodes},
+		group:     "members",
+		first:     FirstMembers,
+		help:      "Remove nodes from the cluster. They run until killed.",
+		example:   "remove n2",
+	},
+	{
+		Name:      "init",
+		arguments: []argument{nodes},
+		group:     "members",
+		first:     FirstMembers,
+		help:      "Found a cluster of empty nodes.",
+		example:   "init n1 n2 n3",
+	},
+	{
+		Name:      "replace",
+		arguments: []argument{oldNodes, text.as("NEW")},
+		group:     "members",
+		first:     FirstMembers,
+		help:      "Replace a node by a new one in one step. It may have the same name.",
+		example:   "replace n2 n6",
+	},
+	{
+		Name:      "transfer",
+		arguments: []argument{node},
+		group:     "members",
+		first:     FirstMembers,
+		help:      "Transfer leadership to a node.",
+		example:   "transfer n2",
+	},
+	{
+		Name:      "cut",
+		arguments: []argument{link},
+		group:     "links",
+		help:      "Lose all messages on a link.",
+		example:   "cut client<n1",
+	},
+	{
+		Name:      "stall",
+		arguments: []argument{link},
+		group:     "links",
+		help:      "Hold back all messages on a link until it is healed.",
+		example:   "stall n1 n2",
+	},
+	{
+		Name:      "slow",
+		arguments: []argument{linkAndTime},
+		group:     "links",
+		help:      "Delay all messages on a link.",
+		example:   "slow n1>n2 200ms",
+	},
+	{
+		Name:      "isolate",
+		arguments: []argument{group},
+		group:     "links",
+		first:     FirstCluster,
+		help:      "Cut a node off from all others, but not from clients.",
+		example:   "isolate n5",
+	},
+	{
+		Name:      "partition",
+		arguments: []argument{groups},
+		group:     "links",
+		first:     FirstCluster,
+		help:      "Cut all links between groups.",
+		example:   "partition n1,n2 n3,n4,n5",
+	},
+	{
+		Name:      "heal",
+		arguments: []argument{link.as("[LINK]")},
+		group:     "links",
+		help:      "Remove the faults from one link, or from all.",
+		example:   "heal n1 n2",
+	},
+	{
+		Name:      "timeout",
+		arguments: []argument{duration},
+		group:     "session",
+		help:      "Set how long to wait for a response (2s).",
+		example:   "timeout 300ms",
+	},
+	{
+		Name:      "wait",
+		arguments: []argument{otherCommand.as("COMMAND => OUTCOME")},
+		group:     "session",
+		help:      "Repeat a command until its answer is this, for up to 5s.",
+		example:   "wait get x => 1",
+	},
+	{
+		Name:      "after",
+		arguments: []argument{otherCommand.as("TIME COMMAND")},
+		group:     "session",
+		help:      "Run a command later, while you go on.",
+		example:   "after 1s kill leader",
+	},
+	{
+		Name:      "sleep",
+		arguments: []argument{duration},
+		group:     "session",
+		help:      "Do nothing for a while.",
+		example:   "sleep 3s",
+	},
+	{
+		Name:      "quiet",
+		arguments: []argument{onOrOff.as("[off]")},
+		group:     "session",
+		help:      "Don't print ok any more.",
+		example:   "quiet",
+	},
+	{
+		Name:      "save",
+		arguments: []argument{text.as("FILE")},
+		group:     "session",
+		help:      "Save this session as a scene, for: lab -scene FILE",
+		example:   "save /tmp/my.scene",
+	},
+	{
+		Name:      "help",
+		arguments: []argument{text.as("[COMMAND]")},
+		group:     "session",
+		Answer:    Varies,
+		help:      "List the commands, or explain one.",
+		example:   "help kill",
+	},
+	{
+		Name:    "exit",
+		group:   "session",
+		help:    "Stop the cluster and leave, like Ctrl-D.",
+		example: "exit",
+	},
+}

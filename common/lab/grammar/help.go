@@ -1,0 +1,79 @@
+package grammar
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// ScreenWidth is the longest line of a table, in characters.
+const ScreenWidth = 80
+
+const legend = `A NODE is n1, leader or all. @n1 asks that node alone. A LINK is n1 n2 for both
+directions, n1>n2 for one, or client<n1. "help kill" explains one command.`
+
+// Help answers a call of "help": it explains one command of the stage, or lists those that are offered.
+func Help(call Call, stage int, offered []string) (string, error) {
+	if len(call.Texts) == 0 {
+		return overview(offered), nil
+	}
+
+	c, err := Find(call.Texts[0], stage)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s\n  %s\n  Example: %s", c.usage(), c.help, c.example), nil
+}
+
+func overview(offered []string) string {
+	const gap = "   "
+	var lines []string
+	heading := ""
+
+	for _, c := range commands {
+		if !slices.Contains(offered, c.Name) {
+			continue
+		}
+
+		last := len(lines) - 1
+		switch {
+		case c.group != heading:
+			heading = c.group
+			lines = append(lines, fmt.Sprintf("%-9s%s", heading, c.usage()))
+		case len(lines[last]+gap+c.usage()) > ScreenWidth:
+			lines = append(lines, fmt.Sprintf("%-9s%s", "", c.usage()))
+		default:
+			lines[last] += gap + c.usage()
+		}
+	}
+	return strings.Join(lines, "\n") + "\n\n" + legend
+}
+
+// usage is how a command is written: put KEY VALUE [@NODE].
+func (c Command) usage() string {
+	usage := c.Name
+	for _, a := range c.arguments {
+		usage += " " + a.usage
+	}
+	return usage
+}
+
+// Candidates returns the words that may follow those before: a command first, and then most likely a node.
+func (c Cluster) Candidates(before []string) []string {
+	if len(before) > 1 && before[0] == "after" {
+		before = before[2:]
+	}
+	if len(before) == 0 {
+		return Names(c.Stage)
+	}
+
+	switch before[len(before)-1] {
+	case "wait", "help", "run":
+		return Names(c.Stage)
+	}
+
+	if command, _ := Find(before[0], c.Stage); command.group == "links" {
+		return append(slices.Clone(c.Nodes), "leader", Client)
+	}
+	return append(slices.Clone(c.Nodes), "leader", "all")
+}

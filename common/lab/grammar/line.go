@@ -1,0 +1,182 @@
+// Package grammar is the language in which a reader talks to a cluster: at the lab's prompt, in a scene, and on the
+// page of a simulated cluster. It knows all commands, with their arguments, their help and the errors for mistakes.
+// It runs none of them.
+//
+// [Parse] splits a line, [Find] finds its command, and [Command.Read] reads the arguments into a [Call].
+package grammar
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A Line is one line of a scene, a pipe or a prompt:
+//
+//	# a comment
+//	COMMAND
+//	COMMAND => OUTCOME       the answer must be this
+//	wait COMMAND => OUTCOME  the command is repeated until the answer is this
+//	after TIME COMMAND       the command runs later, with an outcome or without
+//
+// An outcome may have alternatives for some stages: 1 | stage2: absent | stage0-1: ok. The line may begin with "> ",
+// like one copied from a screen.
+type Line struct {
+	Words   []Word // the command and its arguments; none in a blank line or a comment
+	Wait    bool
+	After   time.Duration // 0 for now
+	Outcome string        // in most stages; empty if any will do
+
+	alternatives []alternative
+}
+
+// An alternative is the outcome in a range of stages.
+type alternative struct {
+	first, last int
+	outcome     string
+}
+
+var (
+	// withOutcome splits a line at its first => outside quotes.
+	withOutcome = regexp.MustCompile(`^((?:"(?:\\.|[^"\\])*"|[^"])*?)(?:^|\s+)=>\s*(.*)$`)
+
+	// forStages matches an alternative.
+	forStages = regexp.MustCompile(`^stage(\d)(?:-(\d))?:\s+(.+)$`)
+)
+
+// ErrUnexpected is the beginning of the error for an answer that isn't the expected one.
+var ErrUnexpected = errors.New("expected")
+
+var errOutcome = errors.New(`wrong outcome after =>; write one, such as 1 or "", and others for some stages, ` +
+	`such as: 1 | stage2: absent`)
+
+// Parse reads a line. It doesn't check the command or its arguments.
+func Parse(text string) (l Line, err error) {
+	text = withoutPrompt(text)
+	if text == "" || strings.HasPrefix(text, "#") {
+		return Line{}, nil
+	}
+
+	if m := withOutcome.FindStringSubmatch(text); m != nil {
+		text = m[1]
+		if l.Outcome, l.alternatives, err = parseOutcomes(m[2]); err != nil {
+			return Line{}, err
+		}
+	}
+
+	if l.Words, err = Split(text); err != nil {
+		return Line{}, err
+	}
+	if len(l.Words) == 0 {
+		return Line{}, errors.New("there is no command before =>")
+	}
+
+	if l.Words[0].Is("after") && len(l.Words) > 2 {
+		if l.After, err = parseTime(l.Words[1]); err != nil {
+			return Line{}, err
+		}
+		l.Words = l.Words[2:]
+	}
+
+	canWait := len(l.Words) > 1 && l.Outcome != ""
+	if l.Words[0].Is("wait") && canWait {
+		l.Wait = true
+		l.Words = l.Words[1:]
+	}
+	return l, nil
+}
+
+func withoutPrompt(text string) string {
+	text = strings.TrimSpace(text)
+	if text == ">" {
+		return ""
+	}
+	return strings.TrimSpace(strings.TrimPrefix(text, "> "))
+}
+
+// parseOutcomes reads what follows =>.
+func parseOutcomes(text string) (usual string, others []alternative, err error) {
+	parts := strings.Split(text, " | ")
+	usual = parts[0]
+	if usual == "" || forStages.MatchString(usual) {
+		return "", nil, errOutcome
+	}
+
+	for _, part := range parts[1:] {
+		m := forStages.FindStringSubmatch(part)
+		if m == nil {
+			return "", nil, errOutcome
+		}
+
+		first, _ := strconv.Atoi(m[1])
+		last := first
+		if m[2] != "" {
+			last, _ = strconv.Atoi(m[2])
+		}
+		others = append(others, alternative{first: first, last: last, outcome: m[3]})
+	}
+	return usual, others, nil
+}
+
+func parseTime(w Word) (time.Duration, error) {
+	d, err := time.ParseDuration(w.Text)
+	inRange := 0 < d && d <= time.Hour
+	if err != nil || !inRange {
+		return 0, fmt.Errorf("%s is not a time; write 200ms or 1.5s, up to 1h", Shorten(w.Text))
+	}
+	return d, nil
+}
+
+// WithoutOutcome writes the line up to its =>.
+func (l Line) WithoutOutcome() string {
+	text := Join(l.Words)
+	if l.Wait {
+		text = "wait " + text
+	}
+	if l.After > 0 {
+		text = fmt.Sprintf("after %v %s", l.After, text)
+	}
+	return text
+}
+
+// OutcomeIn is the expected answer in a stage; empty if any will do.
+func (l Line) OutcomeIn(stage int) string {
+	for _, a := range l.alternatives {
+		if a.first <= stage && stage <= a.last {
+			return a.outcome
+		}
+	}
+	return l.Outcome
+}
+
+// Check returns the error of [Line.Unexpected] if the line expects another answer in this stage.
+func (l Line) Check(stage int, answer string) error {
+	if l.Outcome == "" || matches(l.OutcomeIn(stage), answer) {
+		return nil
+	}
+	return l.Unexpected(stage, answer)
+}
+
+// Unexpected returns an error that names the outcome and the answer. It wraps [ErrUnexpected].
+func (l Line) Unexpected(stage int, answer string) error {
+	return fmt.Errorf("%w %s, got %s", ErrUnexpected, l.OutcomeIn(stage), Shorten(answer))
+}
+
+// matches compares an answer with an outcome. Line ends count as spaces. An expected error may be only the first words
+// of the actual one: "error timeout".
+func matches(outcome, answer string) bool {
+	answer = strings.ReplaceAll(answer, "\n", " ")
+	if !strings.HasPrefix(outcome, "error") {
+		return answer == outcome
+	}
+
+	rest, begins := strings.CutPrefix(answer, outcome)
+	next, _ := utf8.DecodeRuneInString(rest)
+	withinWord := unicode.IsLetter(next) || next == '_'
+	return begins && !withinWord
+}

@@ -1,0 +1,183 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+)
+
+const (
+	// startTimeout bounds the time from the start of a node's process until it's ready. A script may have to compile
+	// the node first. After slowStart, the lab says what it waits for.
+	startTimeout = time.Minute
+	slowStart    = 10 * time.Second
+
+	// probePause lies between two requests to a node that isn't ready yet.
+	probePause = 200 * time.Millisecond
+)
+
+func (l *Lab) runRestart(ctx context.Context, call grammar.Call) (string, error) {
+	cluster := l.initial
+	if call.Among != nil {
+		cluster = nil
+		for _, n := range l.named(call.Among) {
+			cluster = append(cluster, n.Node)
+		}
+	}
+
+	err := each(l.named(call.Nodes), func(n *node) error { return l.startNode(ctx, n, cluster) })
+	if err != nil {
+		return "", err
+	}
+
+	if call.Among == nil {
+		l.awaitConnections(ctx)
+	}
+	return "ok", nil
+}
+
+// startNode starts the process of a node, after killing the one that may run, and waits until it's ready.
+func (l *Lab) startNode(ctx context.Context, n *node, cluster []Node) error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+
+	if l.ctx.Err() != nil {
+		return errClosed
+	}
+	if err := n.killLocked(); err != nil {
+		return err
+	}
+
+	p := &process{id: n.ID}
+	p.print = func(lines []string) { l.printNode(n.ID, l.takeSteps(n, lines)) }
+	p.ended = func() { l.processEnded(n, p) }
+	if err := p.start(l.opt.Bin, l.flags(n, cluster)); err != nil {
+		return fmt.Errorf("%s can't start: %w; a node is an executable file, such as ./mynode, "+
+			"and a script begins with a line such as #!/bin/sh, without CR", n.ID, err)
+	}
+
+	n.mu.Lock()
+	n.proc = p
+	n.paused = false
+	n.mu.Unlock()
+
+	if err := l.awaitReady(ctx, n, p); err != nil {
+		return fmt.Errorf("%s can't start: %w", n.ID, errors.Join(err, n.killLocked()))
+	}
+	p.started.Store(true)
+	return nil
+}
+
+// awaitReady waits until a new process serves clients. If it says that it listens, we needn't wait for the next probe.
+func (l *Lab) awaitReady(ctx context.Context, n *node, p *process) error {
+	announced := p.announced
+	slow := time.After(slowStart)
+	timeout := time.After(startTimeout)
+
+	for {
+		select {
+		case <-announced:
+			announced = nil // once is enough
+		case <-time.After(probePause):
+		case <-slow:
+			l.output.print(fmt.Sprintf("%s doesn't respond at %s yet; waiting up to %v", n.ID, n.Client, startTimeout))
+
+		case <-p.exited:
+			return errors.New(p.exitReason())
+		case <-timeout:
+			return fmt.Errorf("it doesn't respond at %s, its -listen address, after %v", n.Client, startTimeout)
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-l.ctx.Done():
+			return errClosed
+		}
+
+		if l.isReady(ctx, n, p) {
+			return nil
+		}
+	}
+}
+
+// isReady reports whether a node responds to a request, if only with an error. If it has said that it listens, a
+// connection is proof enough.
+func (l *Lab) isReady(ctx context.Context, n *node, p *process) bool {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+
+	conn, err := l.dial(ctx, n, nil)
+	if err != nil {
+		return false
+	}
+	c := wire.New(conn)
+	defer c.Close()
+
+	_, err = c.Do(ctx, wire.Request{Op: "status"})
+	responded := err == nil || errors.As(err, new(*wire.Error))
+	return responded || isClosed(p.announced)
+}
+
+// flags are a node's flags after its name, as far as the stage has them.
+func (l *Lab) flags(n *node, cluster []Node) []string {
+	flags := []string{"-listen", n.Client, "-exit-on-stdin-close"}
+
+	if l.opt.Stage >= grammar.FirstCluster {
+		flags = append(flags, "-peer", n.Peer)
+		if l.opt.Stage < grammar.FirstMembers {
+			flags = append(flags, "-cluster", addresses(cluster...))
+		}
+		if !l.opt.Direct {
+			flags = append(flags, "-proxy", l.ports.Addr().String())
+		}
+	}
+	if l.opt.Stage == grammar.FirstCluster {
+		flags = append(flags, "-leader", "n1") // only this stage names the leader by flag
+	}
+	if n.Dir != "" {
+		flags = append(flags, "-data", n.Dir)
+	}
+
+	if l.recorder != nil && l.opt.Stage >= grammar.FirstDurable {
+		flags = append(flags, "-trace", "-json")
+	}
+	if l.opt.Pace > 1 && l.opt.Stage >= grammar.FirstElection {
+		flags = append(flags, "-heartbeat", l.opt.paced(heartbeat).String())
+		flags = append(flags, "-election", l.opt.paced(election).String())
+	}
+
+	return slices.Concat(flags, n.tls, l.opt.Flags)
+}
+
+// addresses writes nodes as flags and membership changes do: n1=PEER/CLIENT,n2=PEER/CLIENT.
+func addresses(nodes ...Node) string {
+	var all []string
+	for _, n := range nodes {
+		all = append(all, n.ID+"="+n.Peer+"/"+n.Client)
+	}
+	return strings.Join(all, ",")
+}
+
+// processEnded reports the end of a process that the lab didn't kill.
+func (l *Lab) processEnded(n *node, p *process) {
+	n.disconnect()
+	defer l.recordNodes()
+
+	hadStarted := p.started.Load() || isClosed(p.announced) // otherwise startNode reports it
+	if !hadStarted || p.killed.Load() {
+		return
+	}
+
+	message := n.ID + " exited on its own: "
+	l.output.print(message + p.cmd.ProcessState.String()) // it has printed the reason
+
+	if p.cmd.ProcessState.ExitCode() > 0 { // otherwise it was told to exit, or killed from outside
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.crashes = append(l.crashes, errors.New(message+p.exitReason()))
+	}
+}

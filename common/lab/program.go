@@ -1,0 +1,98 @@
+package lab
+
+import (
+	"context"
+	"os/exec"
+	"strings"
+	"time"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+)
+
+const (
+	// programTimeout bounds a run of the stage's own client, and maxOutput is how much of its output is shown, in
+	// bytes: at least one response of a server.
+	programTimeout = 30 * time.Second
+	maxOutput      = wire.MaxLine
+)
+
+// These variables tell a client which cluster to use. The reader may have set them for another one.
+const (
+	serversEnv = "RAFT_SERVERS"
+	clusterEnv = "RAFT_CLUSTER_ID"
+)
+
+// runProgram runs the stage's own client, like a shell does. It connects to the nodes itself, without the forwarder,
+// because a node may redirect it to any address. It has exited when runProgram returns.
+func (l *Lab) runProgram(ctx context.Context, call grammar.Call) (string, error) {
+	if err := l.beginTask(); err != nil {
+		return "", err
+	}
+	defer l.tasks.Done()
+
+	ctx, cancel := context.WithTimeout(ctx, programTimeout)
+	defer cancel()
+	stop := context.AfterFunc(l.ctx, cancel)
+	defer stop()
+
+	var out, errs limitedBuffer
+	cmd := l.clientCommand(ctx, call.Texts[0], call.Texts[1:])
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
+
+	began := time.Now()
+	g, err := startGroup(cmd)
+	if err != nil {
+		return "", err
+	}
+	defer g.close()
+	cmd.Wait() // ProcessState has the result
+
+	switch {
+	case cmd.ProcessState.Success() && out.String() == "":
+		return `""`, nil
+	case cmd.ProcessState.Success():
+		return out.String(), nil
+	case ctx.Err() != nil:
+		return "error timeout: outcome unknown: killed after " + time.Since(began).Round(time.Millisecond).String(), nil
+	case len(errs.kept) == 0:
+		return "error " + cmd.ProcessState.String(), nil
+	default:
+		why, _, _ := strings.Cut(errs.String(), "\n")
+		return "error " + oneLine(why), nil
+	}
+}
+
+// clientCommand returns a command of the stage's own client that uses this cluster.
+func (l *Lab) clientCommand(ctx context.Context, name string, args []string) *exec.Cmd {
+	line := []string{name}
+	if l.opt.Stage < grammar.FirstSession { // these clients know only one server, and no environment
+		line = append(line, "-servers", l.initial[0].Client)
+	}
+	if l.identity != nil {
+		line = append(line, l.identity.Args()...)
+	}
+	line = append(line, args...)
+
+	var servers []string
+	for _, n := range l.members() {
+		servers = append(servers, n.Client)
+	}
+
+	cmd := exec.CommandContext(ctx, l.program, line...)
+	cmd.Env = append(childEnviron(), serversEnv+"="+strings.Join(servers, ","), clusterEnv+"=")
+	cmd.WaitDelay = pipeTimeout
+	return cmd
+}
+
+// A limitedBuffer keeps the first maxOutput bytes that are written to it.
+type limitedBuffer struct{ kept []byte }
+
+func (l *limitedBuffer) Write(b []byte) (int, error) {
+	room := maxOutput - len(l.kept)
+	l.kept = append(l.kept, b[:min(len(b), room)]...)
+	return len(b), nil
+}
+
+func (l *limitedBuffer) String() string { return printable(strings.TrimSuffix(string(l.kept), "\n")) }

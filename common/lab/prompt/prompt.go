@@ -1,0 +1,211 @@
+// Package prompt reads commands from a terminal, with history, editing and completion. It doesn't know the commands.
+package prompt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"golang.org/x/term"
+)
+
+// maxTyped is the longest line that the terminal's editor accepts, in characters. It drops the rest.
+const maxTyped = 4096
+
+// The editor gets clearKey (Ctrl-G) in place of Ctrl-C, which would end its input.
+const (
+	ctrlC    = 3
+	clearKey = 7
+)
+
+// A Shell gives a meaning to what is typed.
+type Shell struct {
+	// Banner is shown first.
+	Banner string
+
+	// Candidates returns the words that may follow those before.
+	Candidates func(before []string) []string
+
+	// Run runs a line, and returns the answer or the error to show. io.EOF ends the prompt. Ctrl-C cancels ctx.
+	Run func(ctx context.Context, line string) (string, error)
+}
+
+// A Prompt owns the terminal. Other output goes through it, too, so that it appears above the line that is being typed.
+//
+// The terminal is in raw mode only while a line is read. At other times Ctrl-C is a signal.
+type Prompt struct {
+	terminal *term.Terminal
+	in       int // standard input
+	normal   *term.State
+	style    Style
+
+	mu        sync.Mutex
+	ended     bool   // never use raw mode again
+	interrupt func() // stops the running command; nil while a line is read
+}
+
+// New returns the prompt on standard input and output, which must be a terminal. The caller must call End.
+func New() (*Prompt, error) {
+	in := int(os.Stdin.Fd())
+	normal, err := term.GetState(in)
+	if err != nil {
+		return nil, err
+	}
+
+	screen := struct {
+		io.Reader
+		io.Writer
+	}{keyboard{os.Stdin}, os.Stdout}
+	return &Prompt{
+		terminal: term.NewTerminal(screen, "> "),
+		in:       in,
+		normal:   normal,
+		style:    StyleOf(os.Stdout),
+	}, nil
+}
+
+// A keyboard replaces Ctrl-C by clearKey.
+type keyboard struct{ io.Reader }
+
+func (k keyboard) Read(b []byte) (int, error) {
+	n, err := k.Reader.Read(b)
+	copy(b, bytes.ReplaceAll(b[:n], []byte{ctrlC}, []byte{clearKey}))
+	return n, err
+}
+
+// Write shows whole lines of other output, dimmed.
+func (p *Prompt) Write(b []byte) (int, error) {
+	return len(b), p.print(p.style.dim(strings.TrimSuffix(string(b), "\n")))
+}
+
+func (p *Prompt) print(text string) error {
+	_, err := fmt.Fprintln(p.terminal, text)
+	return err
+}
+
+// Run reads and runs lines until the user leaves, or the terminal fails.
+func (p *Prompt) Run(ctx context.Context, shell Shell) error {
+	p.terminal.AutoCompleteCallback = func(typed string, pos int, key rune) (string, int, bool) {
+		return p.handleKey(shell, typed, pos, key)
+	}
+
+	err := p.print(shell.Banner)
+	for err == nil {
+		err = p.runLine(ctx, shell)
+	}
+
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// handleKey returns the line and the cursor's position after Tab or Ctrl-C. It leaves other keys to the editor.
+func (p *Prompt) handleKey(shell Shell, typed string, pos int, key rune) (line string, newPos int, handled bool) {
+	switch key {
+	case '\t':
+		completed, choices := complete(typed[:pos], shell.Candidates)
+		if len(choices) > 0 {
+			p.print(strings.Join(choices, "  "))
+		}
+		return completed + typed[pos:], len(completed), true
+
+	case clearKey:
+		if typed == "" {
+			p.print("Type exit or press Ctrl-D to leave.")
+		}
+		return "", 0, true
+	}
+	return "", 0, false
+}
+
+// runLine reads a line, runs it and shows the answer. Its error ends the prompt.
+func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+
+	line, err := p.read(interrupt)
+	if err != nil {
+		p.print("") // what comes next gets a line of its own
+		return err
+	}
+	if utf8.RuneCountInString(line) >= maxTyped {
+		const tooLong = "this line is too long for the prompt; write it to a file, and run: lab -scene FILE"
+		return p.print(p.style.Bad(tooLong))
+	}
+
+	answer, err := shell.Run(ctx, line)
+	switch {
+	case err == io.EOF:
+		return err
+	case err != nil:
+		answer = p.style.Bad(err.Error())
+	case answer == "":
+		return nil
+	}
+
+	if ctx.Err() != nil {
+		answer = "\n" + answer // the line has ^C
+	}
+	return p.print(answer)
+}
+
+// read lets the user type a line. From then until the next read, Ctrl-C calls interrupt.
+func (p *Prompt) read(interrupt func()) (string, error) {
+	if err := p.beginEditing(); err != nil {
+		return "", err
+	}
+	defer p.endEditing(interrupt)
+
+	if width, height, err := term.GetSize(p.in); err == nil && width > 0 {
+		p.terminal.SetSize(width, height)
+	}
+	return p.terminal.ReadLine()
+}
+
+func (p *Prompt) beginEditing() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.ended {
+		return io.EOF
+	}
+	p.interrupt = nil
+	_, err := term.MakeRaw(p.in)
+	return err
+}
+
+func (p *Prompt) endEditing(interrupt func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.interrupt = interrupt
+	term.Restore(p.in, p.normal)
+}
+
+// End gives the terminal back for good, whatever Run is doing.
+func (p *Prompt) End() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.ended = true
+	term.Restore(p.in, p.normal)
+}
+
+// Interrupt stops the running command. It returns false if there is none.
+func (p *Prompt) Interrupt() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if p.interrupt == nil {
+		return false
+	}
+	p.interrupt()
+	return true
+}

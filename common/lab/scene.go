@@ -1,0 +1,202 @@
+package lab
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/prompt"
+)
+
+const (
+	// maxLine is the longest line of a scene or a pipe, in bytes. The largest value fits, even with escapes.
+	maxLine = 1 << 20
+
+	// byteOrderMark is what some editors put at the beginning of a file.
+	byteOrderMark = "\ufeff"
+)
+
+// A numberedLine is a line of a scene or a pipe.
+type numberedLine struct {
+	grammar.Line
+	number int
+	text   string
+	err    error // why it can't be parsed
+}
+
+// play calls do for each line until it fails or exits, and then waits for deferred commands.
+func (l *Lab) play(ctx context.Context, r io.Reader, do func(numberedLine) error) error {
+	err := eachLine(r, func(line numberedLine) error {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return do(line)
+	})
+	if err != nil && !errors.Is(err, errExit) {
+		return err
+	}
+
+	return l.deferred.await(ctx)
+}
+
+// playLine runs a line. It returns the answer as the user sees it, and the line's failure with its number.
+func (l *Lab) playLine(ctx context.Context, line numberedLine) (string, error) {
+	answer, err := l.Run(ctx, line.text)
+	if err = failure(line.Line, answer, err); err != nil {
+		err = fmt.Errorf("line %d: %s: %w", line.number, grammar.Shorten(line.text), err)
+	}
+	return l.display(answer), err
+}
+
+func eachLine(r io.Reader, do func(numberedLine) error) error {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, maxLine)
+
+	number := 1
+	for ; lines.Scan(); number++ {
+		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), byteOrderMark))
+		line, err := grammar.Parse(text)
+		if err := do(numberedLine{Line: line, number: number, text: text, err: err}); err != nil {
+			return err
+		}
+	}
+
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("line %d is longer than %d bytes", number, maxLine)
+	}
+	return lines.Err()
+}
+
+// Scene plays a scene and prints its comments, commands and answers to out. It stops at the first line that fails: one
+// that can't run, has another outcome than expected, or gets an error that it doesn't expect.
+func (l *Lab) Scene(ctx context.Context, scene io.Reader, out io.Writer) error {
+	style := prompt.StyleOf(out)
+
+	return l.play(ctx, scene, func(line numberedLine) error {
+		if _, err := fmt.Fprintln(out, line.echo()); err != nil {
+			return err
+		}
+
+		answer, err := l.playLine(ctx, line)
+		if errors.Is(err, errExit) {
+			return err
+		}
+		if err != nil {
+			printAnswer(out, strings.TrimSpace(answer+style.Bad(" ✗")))
+			return err
+		}
+
+		checked := line.Outcome != "" && line.After == 0
+		if checked && answer != "" {
+			answer += style.Good(" ✓")
+		}
+		return printAnswer(out, answer)
+	})
+}
+
+// echo is how a scene shows a line: a comment as plain text, and a command as if it were typed.
+func (line numberedLine) echo() string {
+	comment, isComment := strings.CutPrefix(line.text, "#")
+	switch {
+	case line.text == "":
+		return ""
+	case isComment:
+		return strings.TrimPrefix(comment, " ")
+	case len(line.Words) == 0:
+		return "> " + printable(line.text)
+	default:
+		return "> " + line.WithoutOutcome()
+	}
+}
+
+func printAnswer(out io.Writer, answer string) error {
+	if answer == "" {
+		return nil
+	}
+	_, err := fmt.Fprintln(out, answer)
+	return err
+}
+
+// errReported is the error of a pipe whose failures have been printed already.
+var errReported = errors.New("a line failed")
+
+// pipe plays all lines, also after one that fails. It prints answers to out, also those that are errors, and other
+// failures to errs.
+func (l *Lab) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) error {
+	anyFailed := false
+	err := l.play(ctx, in, func(line numberedLine) error {
+		answer, err := l.playLine(ctx, line)
+		if errors.Is(err, errExit) {
+			return err
+		}
+
+		if err != nil {
+			anyFailed = true
+			if !isError(answer) {
+				fmt.Fprintln(errs, oneLine(err.Error()))
+			}
+		}
+		return printAnswer(out, answer)
+	})
+
+	if err == nil && anyFailed {
+		return errReported
+	}
+	return err
+}
+
+// A Preview says how a scene would go in a stage.
+type Preview struct {
+	// Lacks is what the scene needs and the stage doesn't have, a command or a node; empty if it has everything.
+	Lacks string
+
+	// Wrong means that the scene shows a problem of this stage: it expects another outcome than in most stages.
+	Wrong bool
+}
+
+// nodeName matches the names of nodes in a command: kill n6, get x @n6, cut n1>n6.
+var nodeName = regexp.MustCompile(`[ @,<>]n(\d+)\b`)
+
+// Look reads a scene without running it, as a stage with this many nodes would play it. It fails if a line is wrong in
+// every stage.
+func Look(scene io.Reader, stage, nodes int) (p Preview, err error) {
+	err = eachLine(scene, func(line numberedLine) error {
+		if line.err != nil || len(line.Words) == 0 {
+			return line.err
+		}
+
+		if line.OutcomeIn(stage) != line.Outcome {
+			p.Wrong = true
+		}
+		if missing := lacks(line.Line, stage, nodes); missing != "" {
+			p.Lacks = missing
+		}
+		return nil
+	})
+	return p, err
+}
+
+// lacks returns what a line needs and a stage doesn't have, or "".
+func lacks(line grammar.Line, stage, nodes int) string {
+	command := line.WithoutOutcome()
+	if stage < grammar.FirstMembers {
+		for _, m := range nodeName.FindAllStringSubmatch(command, -1) {
+			if number(m[1]) > nodes {
+				return "node n" + m[1]
+			}
+		}
+	}
+
+	if stage < grammar.FirstSession && strings.Contains(command, " within ") {
+		return "within"
+	}
+	if _, err := grammar.Find(line.Words[0].Text, stage); err != nil {
+		return err.Error()
+	}
+	return ""
+}

@@ -1,0 +1,78 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+
+	"raftworkbook/common/lab/prompt"
+)
+
+// shell connects a prompt to the lab.
+func (l *Lab) shell(ctx context.Context) prompt.Shell {
+	return prompt.Shell{
+		Banner:     l.banner(),
+		Candidates: func(before []string) []string { return l.cluster(ctx).Candidates(before) },
+		Run:        l.runTyped,
+	}
+}
+
+// runTyped runs a line of the prompt, which shows the cluster's errors like the lab's own.
+func (l *Lab) runTyped(ctx context.Context, line string) (string, error) {
+	answer, err := l.Run(ctx, line)
+	switch {
+	case errors.Is(err, errExit):
+		return "", io.EOF
+	case err != nil:
+		return "", errors.New(oneLine(err.Error())) // with the answer, if that was unexpected
+	case isError(answer):
+		return "", errors.New(l.display(answer))
+	default:
+		return l.display(answer), nil
+	}
+}
+
+// banner says what runs, and how to use it.
+func (l *Lab) banner() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "Stage %d, nodes: %d. Clients connect to:\n\n", l.opt.Stage, len(l.initial))
+	for _, n := range l.initial {
+		fmt.Fprintf(&b, "  %s  %s\n", n.ID, n.Client)
+	}
+
+	fmt.Fprintf(&b, "\nSee it at %s\n", l.URL())
+	if l.byHand() && l.hadData {
+		fmt.Fprintf(&b, "\nThe data is from an earlier run, so %s.\n", l.noLeader().Message)
+	}
+
+	fmt.Fprintf(&b, "\nTry put x 1 and get x. Type help for more, exit to leave. In another terminal:\n\n")
+	fmt.Fprintf(&b, "  %s\n", l.exampleRequest())
+	return b.String()
+}
+
+// exampleRequest is a command for another terminal.
+func (l *Lab) exampleRequest() string {
+	addr := l.initial[0].Client
+	if l.identity == nil {
+		return `printf '{"id":1,"op":"put","key":"x","value":"1"}\n' | nc -w 1 ` + strings.Replace(addr, ":", " ", 1)
+	}
+
+	command := shellQuote(l.program) + " get"
+	for _, arg := range l.identity.Args() {
+		command += " " + shellQuote(arg)
+	}
+	return command + " -servers " + addr + " x"
+}
+
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+
+// shellQuote writes a path as one word for sh.
+func shellQuote(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

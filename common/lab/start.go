@@ -1,0 +1,267 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/auth"
+	"raftworkbook/common/web/recording"
+)
+
+const (
+	// connectTime bounds the wait for nodes to connect to each other, and leaderTime the wait for a leader.
+	connectTime = 3 * time.Second
+	leaderTime  = 5 * time.Second
+
+	// pollPause lies between two requests for the status of all nodes. Each one costs them more than a heartbeat.
+	pollPause = 40 * time.Millisecond
+
+	// heartbeat and election are the nodes' default timeouts, which Options.Pace stretches, and latency is what it adds
+	// to each link. On a link without latency, messages are too fast to see.
+	heartbeat = 50 * time.Millisecond
+	election  = 300 * time.Millisecond
+	latency   = 10 * time.Millisecond
+)
+
+// Start starts a cluster and waits until every node listens, and from stage 3 on until there is a leader. ctx bounds
+// only that wait. The caller must call Close.
+func Start(ctx context.Context, opt Options) (*Lab, error) {
+	if err := opt.check(); err != nil {
+		return nil, err
+	}
+	program, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+
+	opt.Nodes = max(opt.Nodes, 1)
+	opt.Pace = max(opt.Pace, 1)
+	if opt.Bin == "" {
+		opt.Bin = program
+	}
+
+	l := &Lab{opt: opt, program: program, client: newClient(), output: startOutput(opt.Out)}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	if opt.Record || opt.Page {
+		l.recorder = newRecorder(opt)
+	}
+
+	if err := l.start(ctx); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// paced stretches a time by the pace.
+func (o Options) paced(d time.Duration) time.Duration { return d * time.Duration(o.Pace) }
+
+func (o Options) check() error {
+	switch {
+	case o.Nodes > maxNodes:
+		return fmt.Errorf("%d nodes are too many; the limit is %d", o.Nodes, maxNodes)
+	case o.Nodes > 1 && o.Stage < grammar.FirstCluster:
+		return grammar.NotYet("a cluster of several nodes", grammar.FirstCluster, o.Stage)
+	case o.Dir != "" && o.Stage < grammar.FirstDurable:
+		return grammar.NotYet("a data directory", grammar.FirstDurable, o.Stage)
+	case o.TLS && o.Stage < grammar.FirstMembers:
+		return grammar.NotYet("TLS", grammar.FirstMembers, o.Stage)
+	}
+	return nil
+}
+
+func (l *Lab) start(ctx context.Context) error {
+	if err := l.makeDirs(); err != nil {
+		return err
+	}
+	if err := l.listen(); err != nil {
+		return err
+	}
+	if l.opt.TLS {
+		if err := l.makeAuthority(); err != nil {
+			return err
+		}
+	}
+
+	if err := l.startFirstNodes(ctx); err != nil {
+		return err
+	}
+	if l.opt.Stage >= grammar.FirstMembers {
+		if err := l.foundOrResume(ctx); err != nil {
+			return fmt.Errorf("the cluster can't start: %w", err)
+		}
+	}
+	l.recordNodes()
+
+	l.awaitConnections(ctx)
+	if err := l.awaitLeader(ctx); err != nil {
+		return err
+	}
+	l.recordLog(l.nodes()[0])
+	return nil
+}
+
+func (l *Lab) makeDirs() (err error) {
+	if l.tempDir, err = os.MkdirTemp("", "raftworkbook-"); err != nil {
+		return err
+	}
+	if l.opt.Stage < grammar.FirstDurable {
+		return nil
+	}
+
+	dir := l.opt.Dir
+	if dir == "" {
+		dir = l.tempDir
+	}
+	if l.dataDir, err = filepath.Abs(dir); err != nil { // so that the nodes' messages name it in full
+		return err
+	}
+	return os.MkdirAll(l.dataDir, 0o755)
+}
+
+// listen takes the lab's ports. The page goes first, so that the nodes avoid the port that the user chose for it.
+func (l *Lab) listen() (err error) {
+	if l.opt.Page {
+		if err := l.servePage(); err != nil {
+			return err
+		}
+	}
+
+	if l.ports, err = claimPorts(l.opt.Dir, l.opt.Nodes); err != nil {
+		return err
+	}
+	if !l.opt.Direct {
+		l.forwarder = netfault.New(l.ports, l.forwarderOptions())
+	}
+	return nil
+}
+
+// forwarderOptions slow all messages down, and let the recorder see them.
+func (l *Lab) forwarderOptions() netfault.Options {
+	o := netfault.Options{Raw: l.opt.TLS}
+	if l.opt.Pace > 1 {
+		o.Latency = l.opt.paced(latency)
+	}
+	if l.recorder != nil {
+		sampler := &recording.Sampler{Recording: l.recorder.Recording}
+		o.Watch = sampler.Watch
+	}
+	return o
+}
+
+// makeAuthority creates the authority for TLS, and the certificate of the prompt's client.
+func (l *Lab) makeAuthority() (err error) {
+	if l.authority, err = auth.NewAuthority(filepath.Join(l.tempDir, "tls")); err != nil {
+		return err
+	}
+	l.identity, err = l.authority.Issue(grammar.Client, false)
+	return err
+}
+
+func (l *Lab) startFirstNodes(ctx context.Context) error {
+	for _, name := range l.firstNames() {
+		n, err := l.findOrAdd(name)
+		if err != nil {
+			return err
+		}
+
+		n.member = true
+		l.initial = append(l.initial, n.Node)
+		if !isEmpty(n.Dir) {
+			l.hadData = true
+		}
+	}
+
+	return each(l.nodes(), func(n *node) error { return l.startNode(ctx, n, l.initial) })
+}
+
+// awaitConnections waits until all running members are connected to each other, as far as they report it. Until then
+// a request might find no majority. If there are faults on links, they may never be.
+func (l *Lab) awaitConnections(ctx context.Context) {
+	if len(l.faults()) > 0 {
+		return
+	}
+
+	var expected []*node
+	for _, r := range l.rows(ctx, 0) {
+		outside := r.status["cluster"] == "" || !slices.Contains(l.members(), r.node)
+		if r.state == running && !outside {
+			expected = append(expected, r.node)
+		}
+	}
+
+	l.await(ctx, connectTime, func(n *node) bool {
+		if !slices.Contains(expected, n) {
+			return true
+		}
+		peers := l.status(ctx, n)["peers"]
+		return peers == nil || number(peers) >= len(expected)-1
+	})
+}
+
+// byHand reports whether the operator chooses the leader.
+func (l *Lab) byHand() bool {
+	return l.opt.Stage >= grammar.FirstDurable && l.opt.Stage < grammar.FirstElection
+}
+
+// awaitLeader waits until all nodes know the first leader. If the operator chooses it, this is n1, unless there is
+// data: then the operator must compare the logs first.
+func (l *Lab) awaitLeader(ctx context.Context) error {
+	if l.opt.Stage < grammar.FirstDurable {
+		return nil
+	}
+	if l.byHand() && l.hadData {
+		return nil
+	}
+
+	if l.byHand() || l.opt.Order {
+		if _, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "lead"}); err != nil {
+			return fmt.Errorf("n1 can't become the leader: %w", err)
+		}
+	}
+
+	l.await(ctx, leaderTime, func(n *node) bool { return l.readyLeader(ctx, n) != "" })
+	return nil
+}
+
+// readyLeader is the leader that a node knows. It's empty until the node knows that its whole log is committed: before
+// that a leader takes no requests, and a follower may refuse reads.
+func (l *Lab) readyLeader(ctx context.Context, n *node) string {
+	status := l.status(ctx, n)
+	if number(status["commit_index"]) != number(status["last_index"]) {
+		return ""
+	}
+	leader, _ := status["leader"].(string)
+	return leader
+}
+
+// await waits until a condition holds for all running nodes, for a limited time.
+func (l *Lab) await(ctx context.Context, limit time.Duration, holds func(*node) bool) {
+	deadline := time.Now().Add(l.opt.paced(limit))
+	for time.Now().Before(deadline) && ctx.Err() == nil {
+		results := collect(l.running(), holds)
+		if !slices.Contains(results, false) {
+			return
+		}
+		time.Sleep(pollPause)
+	}
+}
+
+// isEmpty reports whether a directory is missing or has nothing in it. Hidden files such as .DS_Store don't count.
+func isEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return errors.Is(err, os.ErrNotExist)
+	}
+
+	visible := func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), ".") }
+	return !slices.ContainsFunc(entries, visible)
+}

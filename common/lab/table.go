@@ -1,0 +1,162 @@
+package lab
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"unicode/utf8"
+
+	"raftworkbook/common/lab/grammar"
+)
+
+// statusTable has a line for each node, and - for what a node doesn't report.
+func statusTable(rows []row) string {
+	var columns []column
+	for _, c := range statusColumns {
+		reports := func(r row) bool { return r.status[c.field] != nil }
+		if slices.ContainsFunc(rows, reports) {
+			columns = append(columns, c)
+		}
+	}
+
+	for len(columns) > 0 && !fitsScreen(tabulate(rows, columns)) {
+		columns = columns[:len(columns)-1]
+	}
+	return tabulate(rows, columns)
+}
+
+// A column of the status table has a heading and the field of the status that it shows.
+type column struct{ field, heading string }
+
+// statusColumns are in the order of importance: what doesn't fit on the screen is left out, from the end.
+var statusColumns = []column{
+	{field: "role", heading: "role"},
+	{field: "term", heading: "term"},
+	{field: "leader", heading: "leader"},
+	{field: "peers", heading: "peers"},
+	{field: "last_index", heading: "last"},
+	{field: "commit_index", heading: "commit"},
+	{field: "applied_index", heading: "applied"},
+	{field: "snapshot_index", heading: "snap"},
+	{field: "log_bytes", heading: "log"},
+	{field: "keys", heading: "keys"},
+	{field: "clients", heading: "clients"},
+}
+
+func tabulate(rows []row, columns []column) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+
+	fmt.Fprint(w, "node\tprocess")
+	for _, c := range columns {
+		fmt.Fprint(w, "\t", c.heading)
+	}
+
+	for _, r := range rows {
+		fmt.Fprint(w, "\n", r.node.ID, "\t", r.state)
+		for _, c := range columns {
+			fmt.Fprint(w, "\t", c.cell(r.status[c.field]))
+		}
+	}
+
+	w.Flush()
+	return b.String()
+}
+
+// cell writes a value: sizes in KiB.
+func (c column) cell(v any) string {
+	if v == nil || v == "" {
+		return "-"
+	}
+	if strings.HasSuffix(c.field, "_bytes") {
+		return fmt.Sprintf("%.1fK", float64(number(v))/1024)
+	}
+	return oneLine(fmt.Sprint(v))
+}
+
+func fitsScreen(table string) bool {
+	for line := range strings.SplitSeq(table, "\n") {
+		if utf8.RuneCountInString(line) > grammar.ScreenWidth {
+			return false
+		}
+	}
+	return true
+}
+
+// logTable shows the terms of the last entries in all logs, with a bar after the last entry that a node knows to be
+// committed.
+func logTable(rows []row) string {
+	g := gridFor(rows)
+	if g.last == 0 {
+		return "no node that runs has any entries"
+	}
+
+	lines := []string{g.header()}
+	for _, r := range rows {
+		lines = append(lines, g.line(r))
+	}
+	lines = append(lines, "| ends the entries that a node knows to be committed")
+	return strings.Join(lines, "\n")
+}
+
+// A grid is the layout of the table of logs.
+type grid struct {
+	first, last int // indexes
+	digits      int // of the longest index or term
+}
+
+// gridFor returns the grid with as many of the last entries as fit on the screen.
+func gridFor(rows []row) (g grid) {
+	for _, r := range rows {
+		for index, term := range r.terms() {
+			g.last = max(g.last, index)
+			g.digits = max(g.digits, len(strconv.Itoa(index)), len(term))
+		}
+	}
+
+	const room = grammar.ScreenWidth - len("index ") - len("  candidate")
+	columns := room / (g.digits + len(" |"))
+	g.first = max(1, g.last-columns+1)
+	return g
+}
+
+func (g grid) header() string {
+	line := "index "
+	for index := g.first; index <= g.last; index++ {
+		line += fmt.Sprintf(" %*d ", g.digits, index)
+	}
+	return strings.TrimRight(line, " ")
+}
+
+func (g grid) line(r row) string {
+	terms := r.terms()
+	line := fmt.Sprintf("%-6s", r.node.ID)
+	for index := g.first; index <= g.last; index++ {
+		end := " "
+		if index == number(r.status["commit_index"]) {
+			end = "|"
+		}
+		line += fmt.Sprintf(" %*s%s", g.digits, terms[index], end)
+	}
+
+	switch role := r.status["role"]; {
+	case r.state != running:
+		line += " " + r.state
+	case role != nil && role != "follower":
+		line += " " + oneLine(fmt.Sprint(role))
+	}
+	return strings.TrimRight(line, " ")
+}
+
+// terms returns the terms of a node's last entries, by index.
+func (r row) terms() map[int]string {
+	terms := map[int]string{}
+	for _, entry := range r.log {
+		position, _, _ := strings.Cut(entry, " ")
+		index, term, _ := strings.Cut(position, "@")
+		terms[number(index)] = oneLine(term)
+	}
+	return terms
+}
