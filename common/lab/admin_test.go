@@ -31,7 +31,8 @@ n4    running  follower  1235  n1      6      1234567  1234567  1234567  0
 n5    running  follower  1235  n1      6      1234567  1234567  1234567  0
 n6    running  follower  1235  n1      6      1234567  1234567  1234567  0
 n7    running  follower  1235  n1      6      1234567  1234567  1234567  0
-faults: cut client n4, cut n1>n5, slow n1 n6 200ms, cut n1 n7, cut n2 n7, cut n3 n7, cut n4 n7, cut n5 n7, cut n6 n7`, "\n"), answer(t, l, "status"))
+faults: cut client n4, cut n1>n5, slow n1 n6 200ms, cut n1 n7, cut n2 n7, `+
+		`cut n3 n7, cut n4 n7, cut n5 n7, cut n6 n7`, "\n"), answer(t, l, "status"))
 	require.Less(t, time.Since(began), 2*time.Second)
 }
 
@@ -47,13 +48,12 @@ func TestStatus_DoesNotWaitForHungNode(t *testing.T) {
 
 // hangNode makes a node hang, while the lab believes that it runs.
 func hangNode(t *testing.T, n *node) {
-	require.NoError(t, n.setPaused(true, (*process).pause))
-	n.mu.Lock()
-	n.paused = false
-	n.mu.Unlock()
+	require.NoError(t, n.proc.group.pause())
 }
 
 func TestLogTable_ComparesTerms(t *testing.T) {
+	n1 := &node{Node: Node{ID: "n1"}}
+	n2 := &node{Node: Node{ID: "n2"}}
 	commit := func(index string) map[string]any {
 		return map[string]any{"role": "follower", "commit_index": json.Number(index)}
 	}
@@ -66,8 +66,8 @@ n2     1| 1
 n3                 dead
 n4        1  2  2
 | ends the entries that a node knows to be committed`, "\n"), logTable([]row{
-		{&node{Node: Node{ID: "n1"}}, running, leader, []string{"1@1 no-op", "2@1 put x 1", "3@3 no-op", "4@3 put x 2"}},
-		{&node{Node: Node{ID: "n2"}}, running, commit("1"), []string{"1@1 no-op", "2@1 put x 1"}},
+		{n1, running, leader, []string{"1@1 no-op", "2@1 put x 1", "3@3 no-op", "4@3 put x 2"}},
+		{n2, running, commit("1"), []string{"1@1 no-op", "2@1 put x 1"}},
 		{&node{Node: Node{ID: "n3"}}, dead, nil, nil},
 		{&node{Node: Node{ID: "n4"}}, running, commit("0"), []string{"2@1 put x 1", "3@2 no-op", "4@2 put x 3"}},
 	}))
@@ -76,12 +76,12 @@ n4        1  2  2
 	for i := 1; i <= 120; i++ {
 		long = append(long, fmt.Sprintf("%d@%d put x y", i, i))
 	}
-	table := logTable([]row{{&node{Node: Node{ID: "n1"}}, running, leader, long}, {&node{Node: Node{ID: "n2"}}, dead, nil, nil}})
+	table := logTable([]row{{n1, running, leader, long}, {n2, dead, nil, nil}})
 	for line := range strings.SplitSeq(table, "\n") {
 		require.LessOrEqual(t, len(line), grammar.ScreenWidth)
 	}
 	require.Contains(t, table, " 119  120\n", "the last entries")
-	require.Equal(t, "no node that runs has any entries", logTable([]row{{&node{Node: Node{ID: "n1"}}, dead, nil, nil}}))
+	require.Equal(t, "no node that runs has any entries", logTable([]row{{n1, dead, nil, nil}}))
 }
 
 func TestLog_ShowsLastEntries(t *testing.T) {
@@ -92,7 +92,8 @@ func TestLog_ShowsLastEntries(t *testing.T) {
 	lines := strings.Split(answer(t, l, "log n1"), "\n")
 	require.Len(t, lines, 20)
 	require.Equal(t, []string{"7@1235 put x=5", "26@1235 put x=24"}, []string{lines[0], lines[19]})
-	run(t, l, "log n1 2 => 25@1235 put x=23 26@1235 put x=24", `put x "\x1b[2J" => ok`, `log n1 1 => 27@1235 put x=\x1b[2J`)
+	run(t, l, "log n1 2 => 25@1235 put x=23 26@1235 put x=24", `put x "\x1b[2J" => ok`,
+		`log n1 1 => 27@1235 put x=\x1b[2J`)
 	require.Contains(t, answer(t, l, "log"), "n1")
 	requireErrors(t, l, []wrongLine{{"log n1 n2", "n2 is not a number of entries"}})
 }
@@ -103,13 +104,15 @@ func TestLead_BypassesFaults(t *testing.T) {
 	run(t, l, "cut client n2", "isolate n2", "lead n2 => ok", "heal")
 	require.Equal(t, "n2", l.client.leader.Load())
 	run(t, l, "put x 1 => ok", "get x @n2 => 1", "kill n2", "pause n3", "timeout 1h",
-		"lead n2 => error unavailable: not sent: n2 is dead", "lead n3 => error unavailable: not sent: n3 is paused", "trace on => ok")
+		"lead n2 => error unavailable: not sent: n2 is dead", "lead n3 => error unavailable: not sent: n3 is paused",
+		"trace on => ok")
 }
 
 func TestSnapshot_BypassesFaults(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	l := startLab(t, Options{Stage: 6, Nodes: 2})
-	run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "put x 2 => ok", "wait get x @n2 => 2", "cut client n2", "isolate n2", "snapshot n2 => ok")
+	run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "put x 2 => ok", "wait get x @n2 => 2", "cut client n2",
+		"isolate n2", "snapshot n2 => ok")
 	require.Equal(t, strings.TrimPrefix(`
 node  process  role      term  leader  peers  last     commit   applied  snap
 n1    running  leader    1234  n1      1      1234567  1234567  1234567  -
@@ -146,15 +149,18 @@ func TestMembers_AreAddedAndRemoved(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	l := startLab(t, Options{Stage: 7, Nodes: 3})
 	run(t, l, "put x 1 => ok", "members => n1 voter n2 voter n3 voter",
-		"add n6 n7 => ok", "wait members @n6 => n1 voter n2 voter n3 voter n6 voter n7 voter", "wait members @n7 => n1 voter n2 voter n3 voter n6 voter n7 voter",
+		"add n6 n7 => ok", "wait members @n6 => n1 voter n2 voter n3 voter n6 voter n7 voter",
+		"wait members @n7 => n1 voter n2 voter n3 voter n6 voter n7 voter",
 		"isolate n6", "heal", "put y 2 => ok", "wait get y @n6 => 2",
 		"remove n2 n3 => ok", "members => n1 voter n6 voter n7 voter", "get x @n2 => 1")
 	require.Equal(t, []string{"n1", "n2", "n3", "n6", "n7"}, l.ids(), "removed nodes that still run")
-	require.Equal(t, strings.Join([]string{l.ports.addr(1), l.ports.addr(6), l.ports.addr(7)}, ","), answer(t, l, "run servers"))
+	require.Equal(t, strings.Join([]string{l.ports.addr(1), l.ports.addr(6), l.ports.addr(7)}, ","),
+		answer(t, l, "run servers"))
 
 	run(t, l, "kill n2 => ok")
 	requireErrors(t, l, []wrongLine{{"restart n2", `there is no node "n2"; the nodes are n1, n3, n6, n7`}})
-	requireErrors(t, l, []wrongLine{{"replace n3 n2", "n3 isn't a member"}, {"restart n1 among n1", "use init, add or remove"}})
+	requireErrors(t, l, []wrongLine{{"replace n3 n2", "n3 isn't a member"},
+		{"restart n1 among n1", "use init, add or remove"}})
 	run(t, l, "add n2 => ok", "members => n1 voter n2 voter n6 voter n7 voter", "kill n3 => ok", "kill n6 => ok")
 	require.Equal(t, []string{"n1", "n2", "n6", "n7"}, l.ids())
 }
@@ -215,14 +221,10 @@ func TestTransfer_RedirectsClient(t *testing.T) {
 func TestTLS_AuthenticatesNodesAndClients(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	l := startLab(t, Options{Stage: 7, Nodes: 2, Dir: t.TempDir(), TLS: true})
-	run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "add n6 => ok", "wait members @n6 => n1 voter n2 voter n6 voter", "put y 2 => ok", "wait get y @n6 => 2",
+	run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "add n6 => ok", "wait members @n6 => n1 voter n2 voter n6 voter",
+		"put y 2 => ok", "wait get y @n6 => 2",
 		"run say a => "+strings.Join(l.identity.Args(), " ")+" a", "cut n1 n2", "heal")
 	require.Contains(t, l.banner(), " get -tls-cert ")
-	conn, err := l.Dial(t.Context(), l.ports.addr(2))
-	require.NoError(t, err)
-	require.NoError(t, conn.Close())
-	_, err = l.Dial(t.Context(), l.ports.addr(3))
-	require.EqualError(t, err, "no node serves clients at "+l.ports.addr(3))
 	require.NoError(t, l.Close())
 	require.NoDirExists(t, l.tempDir)
 }

@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 )
 
@@ -95,14 +95,16 @@ func TestClient_SaysWhenNothingWasSent(t *testing.T) {
 	answer, err := l.Run(interrupted, "append x 2")
 	require.NoError(t, err)
 	require.Equal(t, "error unavailable: not sent: interrupted", answer)
-	run(t, l, "timeout 1ns", "append x 3 => error unavailable: not sent: no connection in time", "timeout 2s", "get x => 1")
+	run(t, l, "timeout 1ns", "append x 3 => error unavailable: not sent: no connection in time", "timeout 2s",
+		"get x => 1")
 }
 
 func TestRetry_IsAppliedOnceFromStage4On(t *testing.T) {
 	t.Parallel()
 	for _, opt := range []Options{{Stage: 0}, {Stage: 3, Nodes: 3}, {Stage: 4, Nodes: 3}} {
 		l := startLab(t, opt)
-		run(t, l, "append x a => 1", "retry => 1 | stage0-3: 2", "retry => 1 | stage0-3: 3", "get x => a | stage0-3: aaa",
+		run(t, l, "append x a => 1", "retry => 1 | stage0-3: 2", "retry => 1 | stage0-3: 3",
+			"get x => a | stage0-3: aaa",
 			"delete x => ok", "timeout 200ms", "cut client<n1", "append x b => error timeout", "heal", "timeout 5s",
 			"retry => 1 | stage0-3: 2", "get x => b | stage0-3: bb",
 			"cas lock absent me => swapped", "retry => swapped | stage0-3: not swapped: me")
@@ -113,7 +115,8 @@ func TestRetry_GoesToSameNode(t *testing.T) {
 	t.Parallel()
 	l := startLab(t, Options{Stage: 4, Nodes: 3})
 	run(t, l, "put x 1 @n2 => error not_leader", "retry => error not_leader", "put x 1 @n1 => ok")
-	requireErrors(t, startLab(t, Options{}), []wrongLine{{"retry", "there's no write to send again yet; start with put x 1"}})
+	requireErrors(t, startLab(t, Options{}),
+		[]wrongLine{{"retry", "there's no write to send again yet; start with put x 1"}})
 }
 
 func TestSession_IsReplacedWhenExpired(t *testing.T) {
@@ -165,15 +168,18 @@ func TestRead_KeepsStalenessBound(t *testing.T) {
 	for _, line := range []string{"get x within", "get x within soon", "get x 1s @n1", "get x since 1s"} {
 		requireErrors(t, l, []wrongLine{{line, "such as: get x within 1s"}})
 	}
-	requireErrors(t, startLab(t, Options{Stage: 2}), []wrongLine{{"get x within 1s", "within needs stage 4 or later; this is stage 2"}})
+	requireErrors(t, startLab(t, Options{Stage: 2}),
+		[]wrongLine{{"get x within 1s", "within needs stage 4 or later; this is stage 2"}})
 }
 
 func TestSend_PassesLinesAsTheyAre(t *testing.T) {
 	t.Parallel()
 	l := startLab(t, Options{Stage: 2, Nodes: 2})
-	run(t, l, `send {"id":7,"op":"put","key":"x","value":"1"} {"id":8,"op":"get","key":"x"} => {"id":7,"index":1,"ok":true} {"found":true,"id":8,"index":1,"ok":true,"value":"1"}`,
+	run(t, l, `send {"id":7,"op":"put","key":"x","value":"1"} {"id":8,"op":"get","key":"x"} => `+
+		`{"id":7,"index":1,"ok":true} {"found":true,"id":8,"index":1,"ok":true,"value":"1"}`,
 		"timeout 300ms", "pause n2", `send {"id":1,"op":"get","key":"x"} @n2 => error timeout`,
-		"kill n2", "send x @n2 => error unavailable", "send nonsense => error timeout: outcome unknown: connection lost")
+		"kill n2", "send x @n2 => error unavailable",
+		"send nonsense => error timeout: outcome unknown: connection lost")
 }
 
 func TestProgram_GetsServersAndFlags(t *testing.T) {
@@ -189,6 +195,14 @@ func TestProgram_GetsServersAndFlags(t *testing.T) {
 	}
 }
 
+func TestProgram_IgnoresOtherClusterInEnvironment(t *testing.T) {
+	t.Setenv(serversEnv, "example.com:7001")
+	t.Setenv(clusterEnv, "other")
+
+	l := startLab(t, Options{Stage: 4})
+	run(t, l, "run servers => "+l.ports.addr(1), `run cluster => ""`)
+}
+
 func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 	t.Parallel()
 	l := startLab(t, Options{Stage: 4})
@@ -201,40 +215,36 @@ func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// hang runs a command that doesn't end, and returns its processes.
-func hang(ctx context.Context, t *testing.T, l *Lab) (answer chan string, pids []int) {
-	file := filepath.Join(t.TempDir(), "pids")
+// hang runs a command that doesn't end, and returns its process group.
+func hang(ctx context.Context, t *testing.T, l *Lab) (answer chan string, group int) {
+	file := filepath.Join(t.TempDir(), "group")
 	answer = make(chan string, 1)
 	go func() {
-		a, _ := l.Run(ctx, "run hang "+file)
+		a, _ := l.Run(ctx, "run hang "+grammar.Quote(file))
 		answer <- a
 	}()
 	require.Eventually(t, func() bool {
 		b, _ := os.ReadFile(file)
-		pids = make([]int, 2)
-		n, _ := fmt.Sscanln(string(b), &pids[0], &pids[1])
-		return n == 2
+		n, _ := fmt.Sscan(string(b), &group)
+		return n == 1
 	}, 10*time.Second, time.Millisecond)
-	return answer, pids
+	return answer, group
 }
 
 func TestProgram_IsKilledWithItsChildren(t *testing.T) {
 	t.Parallel()
 	l, err := Start(t.Context(), Options{Stage: 4})
 	require.NoError(t, err)
-	gone := func(pids []int) {
-		require.ErrorIs(t, syscall.Kill(pids[0], 0), syscall.ESRCH)
-		require.Eventually(t, func() bool { return syscall.Kill(pids[1], 0) == syscall.ESRCH }, 10*time.Second, time.Millisecond)
-	}
+
 	ctx, interrupt := context.WithCancel(t.Context())
-	answer, pids := hang(ctx, t, l)
+	answer, group := hang(ctx, t, l)
 	interrupt()
 	require.Contains(t, <-answer, "error timeout: outcome unknown: killed after ")
-	gone(pids)
+	require.False(t, isAlive(t, group))
 
-	answer, pids = hang(t.Context(), t, l)
+	answer, group = hang(t.Context(), t, l)
 	require.NoError(t, l.Close())
-	gone(pids)
+	require.False(t, isAlive(t, group))
 	require.Contains(t, <-answer, "killed after ")
 	_, err = l.Run(t.Context(), "run say a")
 	require.ErrorIs(t, err, errClosed)

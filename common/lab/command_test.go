@@ -41,6 +41,7 @@ func TestPipe_PrintsAnswersAndEachErrorOnce(t *testing.T) {
 		status       int
 	}{
 		{"put x 1\n# a comment\n\nget x\n", "ok\n1\n", "", 0},
+		{"\ufeffput x 1\r\nget x => 1\r\n", "ok\n1\n", "", 0},
 		{"put x 1\nget x", "ok\n1\n", "", 0},
 		{"quiet\nput x 1\nget x\nquiet off\nput x 1\n", "1\nok\nok\n", "", 0},
 		{"", "", "", 0},
@@ -51,10 +52,12 @@ func TestPipe_PrintsAnswersAndEachErrorOnce(t *testing.T) {
 		{"put big 1\nget x\n", "error too_large: more than \"enough\"\nabsent\n", "", 1},
 		{"put big 1 => error too_large\n", "error too_large: more than \"enough\"\n", "", 0},
 		{"put x " + strings.Repeat("v", 128<<10) + " => ok\n", "ok\n", "", 0},
-		{"get x\nput x " + strings.Repeat("v", maxLine) + "\nget x\n", "absent\n", "line 2 is longer than 1048576 bytes\n", 1},
+		{"get x\nput x " + strings.Repeat("v", maxLine) + "\nget x\n", "absent\n",
+			"line 2 is longer than 1048576 bytes\n", 1},
 		{"put say hello\n", "ok\n", "n1 | hello\n", 0},
 		{"\x1b[2J\n", "", `line 1: \x1b[2J: unknown command "\x1b[2J"; help lists the commands` + "\n", 1},
-		{"after 50ms get x => 1\nput y 1\n", "ok\nok\n", "> get x\nexpected 1, got absent\nafter 50ms get x: expected 1, got absent\n", 1},
+		{"after 50ms get x => 1\nput y 1\n", "ok\nok\n",
+			"> get x\nexpected 1, got absent\nafter 50ms get x: expected 1, got absent\n", 1},
 	} {
 		cmd := stageBinary(t, "0")
 		cmd.Stdin = strings.NewReader(c.in)
@@ -77,6 +80,7 @@ func TestCommand_ExplainsWrongUse(t *testing.T) {
 	}{
 		{"-frob", "flag provided but not defined: -frob", 2},
 		{"put x 1", `unexpected argument "put"; type commands at the prompt, or pipe them in`, 2},
+		{"-port 70000", `invalid value "70000" for flag -port: a port is a number from 1 to 65535`, 2},
 		{"-nodes 0", "-nodes is at least 1, not 0", 2},
 		{"-nodes 3", "a cluster of several nodes needs stage 2 or later; this is stage 0", 2},
 		{"-scene /nonexistent", "open /nonexistent: no such file or directory", 1},
@@ -110,7 +114,7 @@ func TestCommand_RunsNodesInPython(t *testing.T) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("the example in common/lab/protocol needs python3, which isn't installed")
 	}
-	scenes, err := filepath.Glob("../../stage0-kvserver/scenes/*.scene")
+	scenes, err := filepath.Glob("../../stage0-kvserver/scenes/[a-z]*.scene") // not what editors leave there
 	require.NoError(t, err)
 	require.NotEmpty(t, scenes)
 	operations := filepath.Join(t.TempDir(), "operations.scene")
@@ -123,23 +127,38 @@ get a/b => 3
 delete a/b => ok
 get a/b => absent
 `), 0o644))
+
+	bin := writeScript(t, `python3 protocol/node.py "$@"`) // a zip file may have lost its mode
 	for _, scene := range append(scenes, operations) {
-		out, err := stageBinary(t, "0", "-bin", "protocol/node.py", "-scene", scene).CombinedOutput()
+		out, err := stageBinary(t, "0", "-bin", bin, "-scene", scene).CombinedOutput()
 		require.NoError(t, err, "%s: %s", scene, out)
 	}
 }
 
-// A labProcess is a lab of three nodes, one of them paused, in a process of its own.
+// A labProcess is a lab of three wrapped nodes in a process of its own.
 type labProcess struct {
 	cmd       *exec.Cmd
+	groups    string // the file that lists the process groups of its nodes
 	in        io.WriteCloser
 	out, errs *lockedBuffer
 }
 
+func newLabProcess(t *testing.T) labProcess {
+	bin := writeScript(t, `echo $$ >>"$0.groups"`+wrapper)
+	return labProcess{
+		cmd:    stageBinary(t, "3", "-nodes", "3", "-bin", bin),
+		groups: bin + ".groups",
+		out:    new(lockedBuffer),
+		errs:   new(lockedBuffer),
+	}
+}
+
+// startProcessLab starts a lab, and pauses one of its nodes.
 func startProcessLab(t *testing.T, stderr io.Writer) labProcess {
 	t.Helper()
-	cmd := stageBinary(t, "3", "-nodes", "3")
-	p := labProcess{cmd: cmd, out: new(lockedBuffer), errs: new(lockedBuffer)}
+	p := newLabProcess(t)
+	cmd := p.cmd
+
 	var err error
 	p.in, err = cmd.StdinPipe()
 	require.NoError(t, err)
@@ -156,11 +175,15 @@ func startProcessLab(t *testing.T, stderr io.Writer) labProcess {
 	return p
 }
 
-// nodes is the number of its nodes' processes, which are those that name its directory.
-func (p labProcess) nodes(t *testing.T) int {
-	list, err := exec.Command("ps", "-A", "-ww", "-o", "args=").Output()
-	require.NoError(t, err)
-	return strings.Count(string(list), " -data "+tempDir(p.cmd))
+// nodes is the number of nodes of which a process is left.
+func (p labProcess) nodes(t *testing.T) (alive int) {
+	list, _ := os.ReadFile(p.groups) // the first node creates it
+	for id := range strings.FieldsSeq(string(list)) {
+		if isAlive(t, number(id)) {
+			alive++
+		}
+	}
+	return alive
 }
 
 func TestCommand_CleansUp(t *testing.T) {
@@ -173,7 +196,8 @@ func TestCommand_CleansUp(t *testing.T) {
 		"SIGHUP":       func(p labProcess) int { p.cmd.Process.Signal(syscall.SIGHUP); return 1 },
 		"SIGINT twice during a command": func(p labProcess) int {
 			io.WriteString(p.in, "timeout 1h\nget x\nget x @n2\n")
-			require.Eventually(t, func() bool { return strings.HasSuffix(p.out.String(), "absent\n") }, 10*time.Second, time.Millisecond)
+			require.Eventually(t, func() bool { return strings.HasSuffix(p.out.String(), "absent\n") }, 10*time.Second,
+				time.Millisecond)
 			p.cmd.Process.Signal(os.Interrupt)
 			p.cmd.Process.Signal(os.Interrupt)
 			return 1
@@ -249,9 +273,9 @@ func TestCommand_EndsThoughNobodyReadsItsErrors(t *testing.T) {
 }
 
 func TestCommand_CanBeStoppedWhileStarting(t *testing.T) {
-	cmd := stageBinary(t, "3", "-nodes", "3")
+	p := newLabProcess(t)
+	cmd := p.cmd
 	cmd.Env = append([]string{"FAKE_SLOW=1"}, cmd.Env...)
-	p := labProcess{cmd: cmd}
 	var errs bytes.Buffer
 	cmd.Stderr = &errs
 	require.NoError(t, cmd.Start())
@@ -259,4 +283,5 @@ func TestCommand_CanBeStoppedWhileStarting(t *testing.T) {
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	require.EqualError(t, cmd.Wait(), "exit status 1")
 	require.Equal(t, "stopped by a signal: terminated\n", errs.String())
+	require.Zero(t, p.nodes(t))
 }

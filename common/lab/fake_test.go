@@ -51,8 +51,8 @@ func TestMain(m *testing.M) {
 // waiting for them. These variables change it:
 //   - FAKE_ELECTED names the leader from stage 5 on. Before, a node with data leads when it's told to.
 //   - FAKE_LACKS names an operation that it refuses.
-//   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time out),
-//     or never (refused).
+//   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time
+//     out), or never (refused).
 //
 // It remembers sessions only in memory and only where they were opened. Its staleness is the time since the last write.
 type fake struct {
@@ -80,8 +80,16 @@ const commitTime = 50 * time.Millisecond
 
 func fakeNode() {
 	flags := flag.NewFlagSet("node", flag.ExitOnError)
-	f := &fake{clients: map[string]string{}, peers: map[string]string{}, data: map[string]string{}, committed: true, term: 1234,
-		sessions: map[uint64]map[uint64]map[string]any{}, told: time.Now()}
+	f := &fake{
+		clients:   map[string]string{},
+		peers:     map[string]string{},
+		data:      map[string]string{},
+		sessions:  map[uint64]map[uint64]map[string]any{},
+		committed: true,
+		term:      1234,
+		told:      time.Now(),
+	}
+
 	flags.StringVar(&f.id, "id", "", "")
 	flags.StringVar(&f.leader, "leader", "n1", "")
 	flags.StringVar(&f.via, "proxy", "", "")
@@ -89,16 +97,18 @@ func fakeNode() {
 	peer := flags.String("peer", "", "")
 	cluster := flags.String("cluster", "", "")
 	dir := flags.String("data", "", "")
-	leash := flags.Bool("exit-on-stdin-close", false, "")
+	exitWithStdin := flags.Bool("exit-on-stdin-close", false, "")
 	for _, ignored := range []string{"trace", "json"} {
 		flags.Bool(ignored, false, "")
 	}
 	identity := auth.Flags(flags)
 	flags.Parse(os.Args[2:])
+
 	var err error
 	if f.identity, err = identity.Load(); err != nil {
 		f.die(err)
 	}
+
 	if *cluster == "" {
 		f.leader = f.id
 	}
@@ -110,15 +120,21 @@ func fakeNode() {
 		id, addrs, _ := strings.Cut(m, "=")
 		f.peers[id], f.clients[id], _ = strings.Cut(addrs, "/")
 	}
+
 	if *dir != "" {
 		f.load(*dir)
-		if f.leader = os.Getenv("FAKE_ELECTED"); f.leader == f.id {
+		f.leader = os.Getenv("FAKE_ELECTED")
+		if f.leader == f.id {
 			f.lead()
 		}
 		if f.joining {
 			f.leader = ""
 		}
 	}
+	if os.Getenv("FAKE_SLOW") != "" {
+		io.Copy(io.Discard, os.Stdin)
+	}
+
 	for _, addr := range []string{*listen, *peer} {
 		if addr != "" {
 			l, err := net.Listen("tcp", addr)
@@ -128,11 +144,9 @@ func fakeNode() {
 			go f.accept(f.identity.Listen(l, auth.Options{Log: log.Printf}))
 		}
 	}
-	if os.Getenv("FAKE_SLOW") != "" {
-		io.Copy(io.Discard, os.Stdin)
-	}
+
 	fmt.Printf("%s listening on %s\n", f.id, *listen)
-	if *leash {
+	if *exitWithStdin {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}
@@ -167,33 +181,37 @@ func (f *fake) accept(l net.Listener) {
 		if err != nil {
 			f.die(err)
 		}
-		go func() {
-			defer conn.Close()
-			lines := bufio.NewScanner(conn)
-			lines.Buffer(nil, wire.MaxLine)
-			for lines.Scan() {
-				var r struct {
-					wire.Request
-					Told bool `json:"told"` // by the leader
-				}
-				if json.Unmarshal(lines.Bytes(), &r) != nil {
-					return // another lab's node may look for its own here
-				}
-				if err := f.refusal(r.Request); err != nil && !r.Told {
-					respond(conn, r.ID, map[string]any{"error": err})
-					continue
-				}
-				if r.Key == "goodbye" {
-					respond(conn, 0, map[string]any{"error": wire.Error{Code: "unavailable", Message: "going down"}})
-					return
-				}
-				f.await(r.Request)
-				respond(conn, r.ID, f.once(r.Request, r.Told))
-				if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {
-					f.tell(r.Request)
-				}
-			}
-		}()
+		go f.serve(conn)
+	}
+}
+
+func (f *fake) serve(conn net.Conn) {
+	defer conn.Close()
+
+	lines := bufio.NewScanner(conn)
+	lines.Buffer(nil, wire.MaxLine)
+	for lines.Scan() {
+		var r struct {
+			wire.Request
+			Told bool `json:"told"` // by the leader
+		}
+		if json.Unmarshal(lines.Bytes(), &r) != nil {
+			return // another lab's node may look for its own here
+		}
+		if err := f.refusal(r.Request); err != nil && !r.Told {
+			respond(conn, r.ID, map[string]any{"error": err})
+			continue
+		}
+		if r.Key == "goodbye" {
+			respond(conn, 0, map[string]any{"error": wire.Error{Code: "unavailable", Message: "going down"}})
+			return
+		}
+
+		f.await(r.Request)
+		respond(conn, r.ID, f.once(r.Request, r.Told))
+		if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {
+			f.tell(r.Request)
+		}
 	}
 }
 
@@ -201,10 +219,13 @@ func (f *fake) accept(l net.Listener) {
 func (f *fake) refusal(r wire.Request) *wire.Error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	forLeader := []string{"put", "append", "cas", "delete", "register", "change", "transfer"}
+	leads := f.id == f.leader && f.committed
 	switch {
 	case r.Op == os.Getenv("FAKE_LACKS"):
 		return &wire.Error{Code: "unknown_op", Message: r.Op}
-	case !slices.Contains([]string{"put", "append", "cas", "delete", "register", "change", "transfer"}, r.Op) || f.id == f.leader && f.committed:
+	case leads || !slices.Contains(forLeader, r.Op):
 		return nil
 	case f.leader == "" || f.id == f.leader:
 		return &wire.Error{Code: "unavailable", Message: "no leader yet"}
@@ -250,6 +271,7 @@ func (f *fake) tell(r wire.Request) {
 		}
 		r.Key, r.Value, r.MinIndex, r.TimeoutMS = f.id, &all, uint64(len(f.log)), 0
 	}
+
 	line, _ := json.Marshal(struct {
 		wire.Request
 		Told bool `json:"told"`
@@ -314,6 +336,7 @@ func (f *fake) once(r wire.Request, told bool) (answer map[string]any) {
 		}
 		defer func() { answers[r.Seq] = maps.Clone(answer) }()
 	}
+
 	answer = f.apply(r, told)
 	answer["index"] = len(f.log)
 	return answer
@@ -324,6 +347,7 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 	if f.traced {
 		fmt.Fprintf(os.Stderr, "%s arrives\n  a detail of %s\n  another\n", r.Op, f.id)
 	}
+
 	old, found := f.data[r.Key]
 	switch r.Op {
 	case "register":
@@ -357,7 +381,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		return f.change(r, told)
 	case "transfer":
 		f.term++
-		if f.leader = r.Key; f.leader == f.id {
+		f.leader = r.Key
+		if f.leader == f.id {
 			f.lead()
 		}
 		return map[string]any{}
@@ -373,7 +398,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		case uint64(len(f.log)) < r.MinIndex:
 			return map[string]any{"error": wire.Error{Code: "stale", Message: f.id + " is behind"}}
 		case r.MaxStalenessMS != nil && f.id != f.leader && uint64(age) > *r.MaxStalenessMS:
-			return map[string]any{"error": wire.Error{Code: "stale", Message: fmt.Sprintf("%s is %d ms old", f.id, age)}}
+			return map[string]any{"error": wire.Error{Code: "stale",
+				Message: fmt.Sprintf("%s is %d ms old", f.id, age)}}
 		}
 		if r.Key == "pid" {
 			return map[string]any{"found": true, "value": fmt.Sprint(os.Getpid())}
@@ -396,7 +422,11 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		f.set(r.Key, old+*r.Value)
 		return map[string]any{"length": len(f.data[r.Key])}
 	case "cas":
-		if found != (r.Expect != nil) || found && old != *r.Expect {
+		matches := !found
+		if r.Expect != nil {
+			matches = found && old == *r.Expect
+		}
+		if !matches {
 			return map[string]any{"swapped": false, "found": found, "value": old}
 		}
 		f.set(r.Key, *r.Value)
@@ -429,6 +459,7 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 	case why == "never":
 		return map[string]any{"error": wire.Error{Code: "not_caught_up", Message: "it has not enough"}}
 	}
+
 	for order := range strings.FieldsSeq(*r.Value) {
 		id, addrs, _ := strings.Cut(order[1:], "=")
 		delete(f.peers, id)
@@ -462,6 +493,7 @@ func (f *fake) status() map[string]any {
 	if !f.committed {
 		commit--
 	}
+
 	status := map[string]any{
 		"node": f.id, "role": role, "term": f.term, "leader": f.leader, "peers": len(f.peers) - 1,
 		"last_index": last, "commit_index": commit, "applied_index": commit, "keys": len(f.data), "clients": 100,
@@ -500,6 +532,7 @@ func (f *fake) list(r wire.Request) map[string]any {
 		}
 		keys = append(keys, k)
 	}
+
 	slices.Sort(keys)
 	slices.Sort(prefixes)
 	more := len(keys) > 3
@@ -516,6 +549,8 @@ func fakeCommand(name string, args []string) int {
 		fmt.Println(strings.Join(args, "\n"))
 	case "servers":
 		fmt.Println(os.Getenv(serversEnv))
+	case "cluster":
+		fmt.Println(os.Getenv(clusterEnv))
 	case "nothing":
 		fmt.Println()
 	case "flood":
@@ -529,7 +564,7 @@ func fakeCommand(name string, args []string) int {
 	case "hang": // together with a child
 		child := exec.Command("sleep", "3600")
 		child.Start()
-		os.WriteFile(args[0], fmt.Appendf(nil, "%d %d\n", os.Getpid(), child.Process.Pid), 0o644)
+		os.WriteFile(args[0], fmt.Appendf(nil, "%d\n", os.Getpid()), 0o644)
 		child.Wait()
 	}
 	return 0

@@ -194,7 +194,9 @@ func TestPorts_BelongToData(t *testing.T) {
 
 	_, err := Start(t.Context(), Options{Stage: 3, Dir: dir})
 	require.ErrorIs(t, err, syscall.EADDRINUSE)
-	require.ErrorContains(t, err, fmt.Sprintf("the data in %s needs the ports %d to %d, which are in use; stop the other lab", dir, l.ports.port(0), l.ports.port(199)))
+	require.ErrorContains(t, err,
+		fmt.Sprintf("the data in %s needs the ports %d to %d, which are in use; stop the other lab", dir,
+			l.ports.port(0), l.ports.port(199)))
 
 	for _, wrong := range []string{"", "one\n", "-1\n", fmt.Sprint(blocks)} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, portsFile), []byte(wrong), 0o644))
@@ -211,12 +213,13 @@ func TestPorts_BelongToData(t *testing.T) {
 
 func TestFlags_FitEachStage(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
+	const always = "-listen 127.0.0.1:7001 -exit-on-stdin-close"
 	const cluster = "n1=127.0.0.1:7101/127.0.0.1:7001,n2=127.0.0.1:7102/127.0.0.1:7002"
 	for stage, want := range map[int]string{
-		0: "-listen 127.0.0.1:7001 -exit-on-stdin-close",
-		2: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -leader n1",
-		3: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -data /d/n1",
-		7: "-listen 127.0.0.1:7001 -exit-on-stdin-close -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
+		0: always,
+		2: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -leader n1",
+		3: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -data /d/n1",
+		7: always + " -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
 	} {
 		l := startLab(t, Options{Stage: stage})
 		n1 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}
@@ -243,7 +246,8 @@ func TestStart_ExplainsWhatIsWrong(t *testing.T) {
 		{Options{Stage: 2, Dir: "/tmp"}, "a data directory needs stage 3"},
 		{Options{Stage: 6, TLS: true}, "TLS needs stage 7"},
 		{Options{Bin: "/nonexistent/node"}, "n1 can't start: fork/exec"},
-		{Options{Stage: 3, Nodes: 3, Dir: broken}, "n2 can't start: exit status 1: the data is damaged: unexpected end of JSON input"},
+		{Options{Stage: 3, Nodes: 3, Dir: broken},
+			"n2 can't start: exit status 1: the data is damaged: unexpected end of JSON input"},
 		{Options{Stage: 3, Nodes: 3}, "n1 can't become the leader: unknown_op: lead"},
 	} {
 		l, err := Start(t.Context(), c.opt)
@@ -277,9 +281,11 @@ func TestStart_LeavesExistingDataToOperator(t *testing.T) {
 	require.NoError(t, l.Close())
 
 	l = startLab(t, Options{Stage: 3, Nodes: 4, Dir: dir})
-	const advice = "there is no leader; compare the logs (log), and make the node with the most up-to-date one the leader (lead n2)"
+	const advice = "there is no leader; compare the logs (log), " +
+		"and make the node with the most up-to-date one the leader (lead n2)"
 	require.Contains(t, l.banner(), "The data is from an earlier run, so "+advice)
-	run(t, l, "timeout 1s", "put x 2 => error unavailable: "+advice, "log n1 => nothing", "lead n3 => ok", "timeout 5s", "put x 2 => ok", "get x @n3 => 2")
+	run(t, l, "timeout 1s", "put x 2 => error unavailable: "+advice, "log n1 => nothing", "lead n3 => ok",
+		"timeout 5s", "put x 2 => ok", "get x @n3 => 2")
 }
 
 func TestStart_WaitsForElectedLeader(t *testing.T) {
@@ -303,8 +309,10 @@ func TestNodes_KeepDataAcrossCrashes(t *testing.T) {
 func TestPause_DelaysResponses(t *testing.T) {
 	t.Parallel()
 	l := startLab(t, Options{})
-	run(t, l, "put x 1 => ok", "timeout 50ms", "pause n1 => ok", "append x 2 => error timeout", "get x => error timeout",
-		"resume n1 => ok", "timeout 2s", "get x => 12", "pause n1", "kill n1 => ok", "restart n1 => ok", "get x => absent")
+	run(t, l, "put x 1 => ok", "timeout 50ms", "pause n1 => ok", "append x 2 => error timeout",
+		"get x => error timeout",
+		"resume n1 => ok", "timeout 2s", "get x => 12", "pause n1", "kill n1 => ok", "restart n1 => ok",
+		"get x => absent")
 }
 
 func TestNodes_AreNamedInSeveralWays(t *testing.T) {
@@ -369,11 +377,18 @@ func TestRun_IsSafeForConcurrentUse(t *testing.T) {
 	t.Parallel()
 	l := startLab(t, Options{Stage: 2, Nodes: 3})
 	var wg sync.WaitGroup
-	for _, line := range []string{"put x 1", "get x", "status", "restart n3", "restart n3", "cut n1 n2", "heal", "list"} {
+	for _, line := range []string{"put x 1", "get x", "status", "restart n3", "restart n3", "cut n1 n2", "heal",
+		"list"} {
 		for range 3 {
 			wg.Go(func() { l.Run(t.Context(), line) })
 		}
 	}
 	wg.Wait()
 	run(t, l, "heal", "put y 2 => ok", "wait get y @n3 => 2")
+}
+
+func TestIsEmpty_IgnoresHiddenFiles(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o644))
+	require.True(t, isEmpty(dir))
 }

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,7 +32,8 @@ func TestOutput_DropsLinesOfSlowReader(t *testing.T) {
 		o.print("last")
 		o.close()
 		o.print("too late")
-		require.Contains(t, w.String(), "x\n(lines are missing here, because they came faster than they were read)\nlast\n")
+		require.Contains(t, w.String(),
+			"x\n(lines are missing here, because they came faster than they were read)\nlast\n")
 		require.NotContains(t, w.String(), "too late")
 	})
 }
@@ -53,7 +55,8 @@ func TestOutput_ReportsLostLinkOnce(t *testing.T) {
 	l, err := Start(t.Context(), Options{Stage: 2, Nodes: 3, Out: &out})
 	require.NoError(t, err)
 	run(t, l, "kill n3")
-	l.printNode("n1", []string{"n1: can't connect to n2 at 127.0.0.1:7102: timeout; check that it runs", "n1: can't connect to n3 at 127.0.0.1:7103: timeout; check that it runs"})
+	l.printNode("n1", []string{"n1: can't connect to n2 at 127.0.0.1:7102: timeout; check that it runs",
+		"n1: can't connect to n3 at 127.0.0.1:7103: timeout; check that it runs"})
 	l.printNode("n2", []string{"n2: can't connect to n1 at 127.0.0.1:7101: timeout; check that it runs"})
 	l.printNode("n1", []string{"n1: can't connect to n2 at 127.0.0.1:7102: another cluster"})
 	require.NoError(t, l.Close())
@@ -62,4 +65,19 @@ func TestOutput_ReportsLostLinkOnce(t *testing.T) {
 
 func TestPrintable_EscapesControlCharacters(t *testing.T) {
 	require.Equal(t, "a\tb\nc\\x1b[2J\\u202e é", printable("a\tb\nc\x1b[2J\u202e é"))
+}
+
+func TestOutput_BoundsItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := haltingWriter{on: make(chan struct{})}
+		o := startOutput(&w)
+		line := strings.Repeat("x", maxOutputLine)
+		for range maxUnread {
+			o.print(line)
+		}
+
+		close(w.on)
+		o.close()
+		require.Less(t, len(w.String()), 2*maxUnreadBytes)
+	})
 }

@@ -176,7 +176,7 @@ func TestPrompt_ShowsOutputAboveTypedLine(t *testing.T) {
 }
 
 func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
-	s := startAtTerminal(t)
+	s := startAtTerminal(t, "NO_COLOR=")
 	s.types("timeout 1h\r")
 	s.sees("ok\n> ")
 	s.types("pause n1\r")

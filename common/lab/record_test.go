@@ -2,9 +2,12 @@ package lab
 
 import (
 	"encoding/json"
+	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -52,4 +55,40 @@ func TestRecording_HasLogFromBefore(t *testing.T) {
 	l := startLab(t, Options{Stage: 3, Nodes: 3, Record: true}) // fake nodes write no traces
 	events, _ := l.recorder.JSON(0)
 	require.Regexp(t, `"persist":"[^"]*no-op`, string(events))
+}
+
+func TestRecording_TakesOnlyStepsOfTheNode(t *testing.T) {
+	l := &Lab{recorder: newRecorder(Options{})}
+	n1 := &node{Node: Node{ID: "n1"}}
+
+	others := []string{
+		`{}`,
+		`null`,
+		`{"level":"info","msg":"hello"}`,
+		`{"time":"12:00","node":"n1","log":"hello"}`,
+		`{"node":"n1","after":"lunch"}`,
+		`{"node":"n9","after":{"role":"leader"}}`,
+		`{"node":"n1","after":{"role":"lea`,
+	}
+	require.Equal(t, others, l.takeSteps(n1, others))
+	require.Zero(t, l.recorder.steps.Load())
+
+	require.Empty(t, l.takeSteps(n1, []string{`{"node":"n1#5f0c9a17e2b4d638","after":{"role":"leader"}}`}))
+}
+
+func TestPage_HasPredictablePort(t *testing.T) {
+	var port int
+	for range 2 { // the second time, the first port is taken
+		listener, err := listenForPage(0)
+		require.NoError(t, err)
+		t.Cleanup(func() { listener.Close() })
+
+		port = listener.Addr().(*net.TCPAddr).Port
+		require.GreaterOrEqual(t, port, firstPagePort)
+		require.Less(t, port, firstPort)
+	}
+
+	out, err := stageBinary(t, "0", "-port", strconv.Itoa(port)).CombinedOutput()
+	require.EqualError(t, err, "exit status 1")
+	require.Contains(t, string(out), fmt.Sprintf("the page can't have port %d; choose another port", port))
 }

@@ -4,15 +4,37 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/grammar"
 )
+
+func TestHandlers_CoverGrammar(t *testing.T) {
+	handled := append(slices.Collect(maps.Keys(handlers)), "wait", "after")
+	require.ElementsMatch(t, grammar.Names(7), handled)
+}
+
+func TestHelp_KnowsStage(t *testing.T) {
+	l := &Lab{opt: Options{Stage: 2}}
+	require.Equal(t, "kill NODE...\n  Kill a node, like a crash.\n  Example: kill leader", answer(t, l, "help kill"))
+	require.NotContains(t, answer(t, l, "help"), "snapshot")
+}
+
+func TestScene_MayComeFromWindows(t *testing.T) {
+	const scene = "\ufeff# A comment.\r\n\r\nquiet off => ok\r\n"
+	var out strings.Builder
+	require.NoError(t, new(Lab).Scene(t.Context(), strings.NewReader(scene), &out))
+	require.Equal(t, "A comment.\n\n> quiet off\nok ✓\n", out.String())
+}
 
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
 	l := startLab(t, Options{})
@@ -21,18 +43,19 @@ func TestWait_RepeatsUntilOutcome(t *testing.T) {
 
 func TestWait_IgnoresInterruptedAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		get := command{usage: "KEY", most: 1, run: func(ctx context.Context, _ *Lab, _ arguments) (string, error) {
+		get := func(ctx context.Context) (string, error) {
 			select {
 			case <-time.After(3 * time.Second):
 				return "a", nil
 			case <-ctx.Done():
 				return "error timeout", nil
 			}
-		}}
+		}
+
 		for _, outcome := range []string{"b", "error"} {
-			ln, err := parse("wait get x => " + outcome)
+			ln, err := grammar.Parse("wait get x => " + outcome)
 			require.NoError(t, err)
-			answer, err := new(Lab).runNow(t.Context(), get, ln)
+			answer, err := new(Lab).runNow(t.Context(), ln, get)
 			require.Equal(t, "a", answer)
 			require.EqualError(t, err, "expected "+outcome+", got a after 5s")
 		}
@@ -64,10 +87,11 @@ func TestAfter_RunsLater(t *testing.T) {
 		{"after 1ms put x", "after 1ms put x: put: missing argument"},
 	} {
 		run(t, l, c.line)
-		require.ErrorContains(t, l.awaitDeferred(t.Context()), c.message)
+		require.ErrorContains(t, l.deferred.await(t.Context()), c.message)
 	}
 	require.NoError(t, l.Close())
-	require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
+	require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n"+
+		"> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
 }
 
 func TestAfter_IsBounded(t *testing.T) {
@@ -80,7 +104,7 @@ func TestAfter_IsBounded(t *testing.T) {
 	requireErrors(t, l, []wrongLine{{"after 1h kill n1", "16 commands wait already"}})
 	began := time.Now()
 	require.NoError(t, l.Close())
-	require.Less(t, time.Since(began), killTimeout)
+	require.Less(t, time.Since(began), signalTimeout)
 	_, err = l.Run(t.Context(), "after 1h kill n1")
 	require.ErrorIs(t, err, errClosed)
 }
@@ -138,7 +162,8 @@ func TestScene_FailsAtUnexpectedError(t *testing.T) {
 	l := startLab(t, Options{})
 	for _, c := range []struct{ scene, message string }{
 		{"put big 1\nget x", "line 1: put big 1: error too_large"},
-		{"put big 1 => error timeout", "line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
+		{"put big 1 => error timeout",
+			"line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
 		{"frob\n", "line 1: frob: unknown command frob"},
 		{"after 1ms get x => 1\nget x => absent\n", "after 1ms get x: expected 1, got absent"},
 		{"put x " + strings.Repeat("v", maxLine), "line 1 is longer than 1048576 bytes"},
@@ -171,16 +196,17 @@ func TestLook_FindsWhatStageLacks(t *testing.T) {
 
 func TestSave_WritesSceneThatPasses(t *testing.T) {
 	t.Parallel()
-	file := filepath.Join(t.TempDir(), "scene")
+	file := filepath.Join(t.TempDir(), "my scene")
 	l := startLab(t, Options{Stage: 2, Nodes: 3})
 	for _, line := range []string{
 		"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1", "list", "status", "help",
 		`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
-		"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment", "put x 2 @n2", "restart n3", "get x @n3",
+		"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
+		"put x 2 @n2", "restart n3", "get x @n3",
 	} {
 		l.Run(t.Context(), line) // some fail
 	}
-	run(t, l, "save "+file+" => ok")
+	run(t, l, "save "+grammar.Quote(file)+" => ok")
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, `# A session with stage 2, nodes: 3.
@@ -209,7 +235,7 @@ put x 2 @n2 => error not_leader
 restart n3 => ok
 wait get x @n3 => absent
 `, string(saved))
-	_, err = l.Run(t.Context(), "save "+file)
+	_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
 	require.ErrorIs(t, err, os.ErrExist)
 	require.NoError(t, startLab(t, Options{Stage: 2, Nodes: 3}).Scene(t.Context(), bytes.NewReader(saved), io.Discard))
 }
@@ -219,5 +245,6 @@ func TestSave_RefusesLongSession(t *testing.T) {
 	for range 17 {
 		l.history.add(strings.Repeat("x", 1<<20))
 	}
-	requireErrors(t, l, []wrongLine{{"save " + filepath.Join(t.TempDir(), "scene"), "too long to save"}})
+	requireErrors(t, l, []wrongLine{{"save " + grammar.Quote(filepath.Join(t.TempDir(), "my scene")),
+		"too long to save"}})
 }

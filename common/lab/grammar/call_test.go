@@ -42,9 +42,10 @@ func TestRead_FillsInCall(t *testing.T) {
 		"trace off":            {Name: "trace", Off: true},
 		"cut client<leader":    {Name: "cut", Links: []Link{{"n2", Client}}},
 		"slow n1 n2 1s":        {Name: "slow", Links: []Link{{"n1", "n2"}, {"n2", "n1"}}, Time: time.Second},
-		"isolate n1":           {Name: "isolate", Links: []Link{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n1"}, {"n3", "n1"}}},
-		"heal":                 {Name: "heal"},
-		"quit":                 {Name: "exit"},
+		"isolate n1": {Name: "isolate",
+			Links: []Link{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n1"}, {"n3", "n1"}}},
+		"heal": {Name: "heal"},
+		"quit": {Name: "exit"},
 	} {
 		got, err := read(text, threeNodes(6))
 		require.NoError(t, err, text)

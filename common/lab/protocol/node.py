@@ -14,7 +14,9 @@ lock = threading.Lock()  # held during each request, so that it's atomic
 
 
 def get(key):
-    return {"found": True, "value": store[key]} if key in store else {"found": False}
+    if key not in store:
+        return {"found": False}
+    return {"found": True, "value": store[key]}
 
 
 def put(key, value):
@@ -30,7 +32,8 @@ def cas(key, value, expect=None):
 
 
 def delete(key):
-    return {"found": store.pop(key, None) is not None}
+    old = store.pop(key, None)
+    return {"found": old is not None}
 
 
 def append(key, value):
@@ -39,34 +42,59 @@ def append(key, value):
 
 
 def list_keys(prefix="", delimiter="", after="", limit=1000):
-    groups = {}  # whether a name stands for all keys that begin with it
+    keys = set()
+    prefixes = set()  # each stands for all keys that begin with it
     for key in store:
-        if key.startswith(prefix):
-            end = key.find(delimiter, len(prefix)) if delimiter else -1
-            groups[key if end < 0 else key[:end + len(delimiter)]] = end >= 0
-    names = sorted(name for name in groups if name > after)
-    return {"keys": [name for name in names[:limit] if not groups[name]],
-            "prefixes": [name for name in names[:limit] if groups[name]],
-            "more": len(names) > limit}
+        if not key.startswith(prefix):
+            continue
+        rest = key[len(prefix):]
+        if delimiter and delimiter in rest:
+            prefixes.add(prefix + rest.split(delimiter)[0] + delimiter)
+        else:
+            keys.add(key)
+
+    names = sorted(name for name in keys | prefixes if name > after)
+    page = names[:limit]
+    return {
+        "keys": [name for name in page if name in keys],
+        "prefixes": [name for name in page if name in prefixes],
+        "more": len(names) > limit,
+    }
 
 
 def status():
     return {"status": {"node": flags.id, "keys": len(store)}}
 
 
-operations = {"get": get, "put": put, "cas": cas, "delete": delete, "append": append, "list": list_keys, "status": status}
+operations = {
+    "get": get,
+    "put": put,
+    "cas": cas,
+    "delete": delete,
+    "append": append,
+    "list": list_keys,
+    "status": status,
+}
+
+
+def error(request_id, code, message):
+    return {"id": request_id, "ok": False, "error": {"code": code, "message": message}}
 
 
 def respond(line):
-    request_id, code = 0, "bad_request"
+    request_id = 0
     try:
         request = json.loads(line)
-        request_id, op = request.pop("id"), request.pop("op")
-        code = "bad_request" if op in operations else "unknown_op"
+        request_id = request.pop("id")
+        op = request.pop("op")
+        if op not in operations:
+            return error(request_id, "unknown_op", f"there is no operation {op!r}")
+
         with lock:
-            return {"id": request_id, "ok": True, **operations[op](**request)}
+            result = operations[op](**request)
+        return {"id": request_id, "ok": True, **result}
     except Exception as problem:  # not a JSON object, or not the operation's fields
-        return {"id": request_id, "ok": False, "error": {"code": code, "message": repr(problem)}}
+        return error(request_id, "bad_request", repr(problem))
 
 
 class Connection(socketserver.StreamRequestHandler):
@@ -86,9 +114,11 @@ parser.add_argument("-id", default="n1")
 parser.add_argument("-listen", default="127.0.0.1:7001")
 parser.add_argument("-exit-on-stdin-close", action="store_true")
 flags = parser.parse_args()
+
 host, port = flags.listen.split(":")
 server = Server((host, int(port)), Connection)
 print(f"{flags.id} listening on {flags.listen}", flush=True)
+
 if flags.exit_on_stdin_close:
     threading.Thread(target=server.serve_forever, daemon=True).start()
     sys.stdin.read()

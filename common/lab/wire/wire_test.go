@@ -113,10 +113,12 @@ func TestConn_SendsSessionAndStalenessFields(t *testing.T) {
 		go func() {
 			line, err := in.ReadString('\n')
 			require.NoError(t, err)
-			require.JSONEq(t, `{"id":1,"op":"get","session":2,"seq":3,"done":4,"min_index":5,"max_staleness_ms":0}`, line)
+			require.JSONEq(t, `{"id":1,"op":"get","session":2,"seq":3,"done":4,"min_index":5,"max_staleness_ms":0}`,
+				line)
 			fmt.Fprintln(server, `{"id":1,"ok":true,"session":2,"index":5,"staleness_ms":0}`)
 		}()
-		resp, err := c.Do(t.Context(), Request{Op: "get", Session: 2, Seq: 3, Done: 4, MinIndex: 5, MaxStalenessMS: new(uint64(0))})
+		resp, err := c.Do(t.Context(),
+			Request{Op: "get", Session: 2, Seq: 3, Done: 4, MinIndex: 5, MaxStalenessMS: new(uint64(0))})
 		require.NoError(t, err)
 		require.Equal(t, Response{ID: 1, OK: true, Session: 2, Index: 5, StalenessMS: new(uint64(0))}, resp)
 	})

@@ -1,0 +1,97 @@
+package lab
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// writeScript writes a shell script to run as the nodes. In it, the command "node" runs a fake node.
+func writeScript(t *testing.T, body string) (file string) {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	text := fmt.Sprintf("#!/bin/sh\nnode() { %s \"$@\"; }\n%s\n", shellQuote(self), body)
+
+	// A child that inherited the open file would keep us from running it.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+
+	file = filepath.Join(t.TempDir(), "my node")
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o755))
+	return file
+}
+
+// wrapper starts a node, and another process that only SIGKILL ends.
+const wrapper = `
+trap '' HUP INT TERM
+sleep 600 >/dev/null 2>&1 &
+node "$@"
+exit $?`
+
+// isAlive reports whether anything is left of a process group.
+func isAlive(t *testing.T, id int) bool {
+	g := group{id: id}
+	states, err := g.states()
+	require.NoError(t, err)
+	return strings.Trim(states, exitedStates) != ""
+}
+
+func TestWrapper_SignalsReachAllProcesses(t *testing.T) {
+	t.Parallel()
+	l := startLab(t, Options{Bin: writeScript(t, wrapper)})
+	id := l.node("n1").proc.group.id
+
+	run(t, l, "put x 1", "pause n1", "timeout 50ms", "get x => error timeout")
+	run(t, l, "resume n1", "timeout 10s", "get x => 1")
+	require.True(t, isAlive(t, id))
+
+	run(t, l, "pause n1", "kill n1")
+	require.False(t, isAlive(t, id))
+	run(t, l, "restart n1", "get x => absent")
+}
+
+func TestWrapper_CrashLeavesNothing(t *testing.T) {
+	t.Parallel()
+	l, err := Start(t.Context(), Options{Bin: writeScript(t, wrapper)})
+	require.NoError(t, err)
+	p := l.node("n1").proc
+
+	run(t, l, "put crash now")
+	<-p.exited
+	require.False(t, isAlive(t, p.group.id))
+	require.EqualError(t, l.Close(), "n1 exited on its own: exit status 2: panic: now")
+}
+
+func TestNode_MayPrintAnything(t *testing.T) {
+	t.Parallel()
+	for name, script := range map[string]string{
+		"nothing":                `node "$@" >/dev/null 2>&1`,
+		"banner without newline": `printf 'starting... '; node "$@"`,
+		"announcement too early": `echo "n1 listening on $5"; node "$@"`,
+		"long binary line":       `head -c 300000 /dev/zero; printf '\377\033[2J' >&2; node "$@"`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			run(t, startLab(t, Options{Bin: writeScript(t, script), Record: true}), "put x 1 => ok")
+		})
+	}
+}
+
+func TestLineWriter_BoundsLinesAndDropsReturns(t *testing.T) {
+	var got []string
+	w := lineWriter{print: func(lines []string) { got = append(got, lines...) }}
+	long := strings.Repeat("x", maxOutputLine)
+
+	for _, text := range []string{"a\r\n\nb", "c\n", long, long, "end"} {
+		io.WriteString(&w, text)
+	}
+	w.flush()
+	require.Equal(t, []string{"a", "", "bc", long, long, "end"}, got)
+}
