@@ -63,7 +63,8 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 		p.put(key, "old")
 	}
 	p.append(s, 1, 1)
-	want, sessions := content(p.Store), restore(t, p).listSessions()
+	want := content(p.Store)
+	sessions := restore(t, p).listSessions()
 	snapshot := p.Freeze()
 
 	p.put("put", "1")
@@ -78,7 +79,8 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 	require.NoError(t, q.Restore(1, snapshot.Encode()))
 	require.Equal(t, want, content(q.Store))
 	require.True(t, reflect.DeepEqual(sessions, q.listSessions()))
-	require.Equal(t, map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"}, content(p.Store))
+	require.Equal(t, map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"},
+		content(p.Store))
 }
 
 // Run it with -race.
@@ -117,10 +119,13 @@ func TestEncode_RunsConcurrentlyWithRequests(t *testing.T) {
 func TestStore_BehavesLikeMap(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		p, model := newReplica(), map[string]string{}
-		snapshot, snapshotModel := p.Freeze(), map[string]string{}
+		p := newReplica()
+		model := map[string]string{}
+		snapshot := p.Freeze()
+		snapshotModel := map[string]string{}
 		for range 1000 {
-			key, value := fmt.Sprint(r.IntN(12)), fmt.Sprint(r.IntN(1000))
+			key := fmt.Sprint(r.IntN(12))
+			value := fmt.Sprint(r.IntN(1000))
 			old, exists := model[key]
 			switch r.IntN(8) {
 			case 0, 1:
@@ -130,7 +135,8 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 				require.Equal(t, exists, *p.delete(key).Found)
 				delete(model, key)
 			case 4:
-				require.Equal(t, len(old)+len(value), *p.apply(api.Request{ID: 1, Op: api.Append, Key: key, Value: &value}).Length)
+				require.Equal(t, len(old)+len(value),
+					*p.apply(api.Request{ID: 1, Op: api.Append, Key: key, Value: &value}).Length)
 				model[key] = old + value
 			case 5:
 				var expect *string
@@ -138,7 +144,11 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 					expect = &old
 				}
 				swapped := *p.apply(api.Request{ID: 1, Op: api.CAS, Key: key, Expect: expect, Value: &value}).Swapped
-				require.Equal(t, exists == (expect != nil), swapped)
+				if expect == nil {
+					require.Equal(t, !exists, swapped)
+				} else {
+					require.Equal(t, exists, swapped)
+				}
 				if swapped {
 					model[key] = value
 				}
@@ -149,7 +159,9 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 				q := New()
 				require.NoError(t, q.Restore(p.index, snapshot.Encode()))
 				require.Equal(t, snapshotModel, content(q))
-				snapshot, snapshotModel = p.Freeze(), maps.Clone(model)
+
+				snapshot = p.Freeze()
+				snapshotModel = maps.Clone(model)
 			}
 		}
 	}
@@ -157,11 +169,14 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 
 func TestEncode_SameLogGivesSameBytes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 0))
-	a, b := newReplica(), newReplica()
+	a := newReplica()
+	b := newReplica()
 	for n := range 2000 {
 		w := api.Request{ID: 1, Op: api.Register, Session: uint64(n + 1)}
 		if n > 10 {
-			w = api.Request{ID: 1, Op: []string{api.Put, api.Append, api.CAS, api.Delete}[r.IntN(4)], Key: fmt.Sprint(r.IntN(50)), Value: new("v"),
+			w = api.Request{
+				ID: 1, Op: []string{api.Put, api.Append, api.CAS, api.Delete}[r.IntN(4)],
+				Key: fmt.Sprint(r.IntN(50)), Value: new("v"),
 				Session: 1 + r.Uint64N(10), Seq: 1 + r.Uint64N(100)}
 			w.Done = r.Uint64N(w.Seq + 1)
 		}
@@ -196,12 +211,16 @@ func TestRetry_GetsFirstResponseAfterRestore(t *testing.T) {
 	var first []api.Response
 	for i := range writes {
 		w := &writes[i]
-		w.ID, w.Session, w.Seq, w.Done = 1, s, 3+uint64(i), 3
+		w.ID = 1
+		w.Session = s
+		w.Seq = 3 + uint64(i)
+		w.Done = 3
 		first = append(first, p.apply(*w))
 	}
 	q := restore(t, p)
 	before := content(q.Store)
 	require.Equal(t, api.SessionExpired, code(q.append(s, 2, 0)), "below done")
+
 	for i, w := range writes {
 		resp := q.apply(w)
 		resp.Index = first[i].Index
@@ -251,9 +270,21 @@ func TestRestore_InvalidDataChangesNothing(t *testing.T) {
 	p := newReplica()
 	s := p.register()
 	p.append(s, 1, 1)
-	before, sessions := content(p.Store), p.listSessions()
+	before := content(p.Store)
+	sessions := p.listSessions()
 	valid := string(p.Freeze().Encode())
-	for _, data := range []string{"x", "{", "[]\n", `"x"`, `{"key":1}`, `{"session":-1}`, `{"session":1,"answers":{"a":{}}}`, valid + "x", valid[:len(valid)-3]} {
+	invalid := []string{
+		"x",
+		"{",
+		"[]\n",
+		`"x"`,
+		`{"key":1}`,
+		`{"session":-1}`,
+		`{"session":1,"answers":{"a":{}}}`,
+		valid + "x",
+		valid[:len(valid)-3],
+	}
+	for _, data := range invalid {
 		require.ErrorContains(t, p.Restore(7, []byte(data)), "decode snapshot at ", data)
 	}
 	require.Equal(t, before, content(p.Store))

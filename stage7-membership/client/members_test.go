@@ -52,15 +52,18 @@ func (c *fakeCluster) servers() (addrs []string) {
 func TestMembers_ClientFollowsReplacedCluster(t *testing.T) {
 	withCluster(t, []handler{listMembers("n1", "n2"), nil, nil, nil, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		for i := range len(names) - 1 { // n2 replaces n1, then n3 replaces n2, and so on
-			here, next := names[i], names[i+1]
+			here := names[i]
+			next := names[i+1]
 			c.set(here, listMembers(here, next))
 			c.set(next, listMembers(next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			c.set(here, withMembers(listMembers(here, next), here, next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Subset(t, c.servers(), []string{next})
+
 			c.set(here, nil)
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Equal(t, []string{next}, c.servers())
@@ -76,10 +79,12 @@ func TestMembers_FetchedOncePerConnection(t *testing.T) {
 		}
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
 		require.Equal(t, []string{"n1"}, c.asked(api.Members))
+
 		c.set("n1", withMembers(acceptAll, "n1"))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1"}, c.servers())
 		require.Equal(t, []string{"n1"}, c.asked(api.Members))
+
 		c.set("n1", nil)
 		synctest.Wait() // until the client has noticed
 		c.set("n1", listMembers("n1", "n2"))
@@ -104,6 +109,7 @@ func TestMembers_OlderConfigurationIsIgnored(t *testing.T) {
 		c.set("n1", at(6, withMembers(acceptAll, "n4")))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
+
 		c.set("n1", at(7, withMembers(acceptAll, "n4")))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n4"}, c.servers())
@@ -140,7 +146,8 @@ func TestMembers_RemovedServerIsNotDialed(t *testing.T) {
 func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 	withCluster(t, []handler{listMembers("10.0.0.1")}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if addr != "n1" {
 				return hangingDial(ctx, network, addr)
@@ -152,6 +159,7 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 			require.Equal(t, []string{"10.0.0.1"}, c.servers())
 		}
 		require.Zero(t, time.Since(c.started), "the client remembers which address works")
+
 		c.MaxStaleness = time.Second
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
@@ -161,7 +169,8 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 func TestMembers_AllAddressesChange(t *testing.T) {
 	withCluster(t, []handler{listMembers("n2", "n3"), acceptAll, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
-		c.nodes, c.given = c.nodes[:1], c.given[:1]
+		c.nodes = c.nodes[:1]
+		c.given = c.given[:1]
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
 		for _, name := range names {
@@ -183,6 +192,7 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n3", "n2")(api.Request{}))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
+
 		status()
 		c.set("n1", nil)
 		synctest.Wait()
@@ -192,13 +202,15 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n2")(api.Request{}))
 		require.Equal(t, []string{"n2"}, c.servers())
+
 		status()
 		require.Equal(t, slices.Repeat([]string{"n1"}, 5), c.asked(api.Status))
 	})
 }
 
 func TestChange_NotCaughtUpIsFinal(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
 		var refused *api.Error
 		require.ErrorAs(t, err, &refused)
@@ -211,7 +223,8 @@ func TestChange_NotCaughtUpIsFinal(t *testing.T) {
 func TestChange_LostResponseIsUnknown(t *testing.T) {
 	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
 		for _, first := range []handler{failWith(api.Timeout), noResponse, disconnect} {
-			withCluster(t, []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			handlers := []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 				_, err := c.Do(t.Context(), r)
 				requireError(t, api.Timeout, err)
 			})
@@ -222,7 +235,8 @@ func TestChange_LostResponseIsUnknown(t *testing.T) {
 func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
 		for _, code := range []string{api.BadRequest, api.TooLarge, api.NotCaughtUp} {
-			withCluster(t, []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			handlers := []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 				_, err := c.Do(t.Context(), r)
 				requireError(t, api.Timeout, err)
 				require.EqualError(t, err, "timeout: injected error; the outcome of an earlier attempt is unknown")
@@ -233,7 +247,8 @@ func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 
 // The leader waits until the new member has caught up. A shorter attempt would start the change again and again.
 func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}, func(t *testing.T, c *fakeCluster) {
+	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
 		requireError(t, api.NotCaughtUp, err)
 		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
