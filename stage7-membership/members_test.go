@@ -13,6 +13,7 @@ import (
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/stage7-membership/client"
 )
 
@@ -108,9 +109,9 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 		{"run replace n3 " + strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`},
 		{"kill n2 n3", "ok"},
 		{"run members -timeout 2s -servers " + addr, `\nThis list may be stale`},
-		{"run recover -data " + n1.Dir, `^error .*another process`},
+		{"run recover -data " + grammar.Quote(n1.Dir), `^error .*another process`},
 		{"kill n1", "ok"},
-		{"run recover -data " + n1.Dir, `^n1 is the only member of the new cluster`},
+		{"run recover -data " + grammar.Quote(n1.Dir), `^n1 is the only member of the new cluster`},
 		{"restart n1", "ok"},
 		{"run members", `^n1 +voter .*$`},
 	} {

@@ -126,6 +126,7 @@ func TestTrace_KeepsEventsTogether(t *testing.T) {
 	l, err := Start(t.Context(), Options{Stage: 3, Nodes: 3, Out: &out})
 	require.NoError(t, err)
 	run(t, l, "trace on n1,n2 => ok")
+
 	const gets = 100
 	var wg sync.WaitGroup
 	for _, n := range l.nodes() {
@@ -136,6 +137,7 @@ func TestTrace_KeepsEventsTogether(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	run(t, l, "trace off => ok", "get y @n1")
 	require.NoError(t, l.Close())
 

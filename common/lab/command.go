@@ -119,13 +119,15 @@ func (s *session) parse(args []string) error {
 func (s *session) run() (err error) {
 	switch {
 	case s.sceneFile != "":
-		if s.scene, err = os.Open(s.sceneFile); err != nil {
+		s.scene, err = os.Open(s.sceneFile)
+		if err != nil {
 			return err
 		}
 		defer s.scene.Close()
 
 	case prompt.IsTerminal(os.Stdin) && prompt.IsTerminal(os.Stdout):
-		if s.prompt, err = prompt.New(); err != nil {
+		s.prompt, err = prompt.New()
+		if err != nil {
 			return err
 		}
 		defer s.prompt.End()

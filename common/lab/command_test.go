@@ -228,7 +228,7 @@ func TestCommand_KilledLeavesNoNodes(t *testing.T) {
 func TestCommand_SurvivesBrokenConnection(t *testing.T) {
 	t.Parallel()
 	p := startProcessLab(t, nil)
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGPIPE)) // the system sends it when the forwarder writes to a dead node
+	require.NoError(t, p.cmd.Process.Signal(syscall.SIGPIPE)) // as when the forwarder writes to a dead node
 	io.WriteString(p.in, "get x\nexit\n")
 	require.NoError(t, p.cmd.Wait(), p.errs)
 	require.Equal(t, "ok\nok\nok\nabsent\n", p.out.String())

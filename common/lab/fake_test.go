@@ -105,7 +105,8 @@ func fakeNode() {
 	flags.Parse(os.Args[2:])
 
 	var err error
-	if f.identity, err = identity.Load(); err != nil {
+	f.identity, err = identity.Load()
+	if err != nil {
 		f.die(err)
 	}
 
@@ -251,7 +252,8 @@ func (f *fake) add(what string) {
 }
 
 func respond(conn net.Conn, id uint64, fields map[string]any) {
-	fields["id"], fields["ok"] = id, fields["error"] == nil
+	fields["id"] = id
+	fields["ok"] = fields["error"] == nil
 	b, _ := json.Marshal(fields)
 	conn.Write(append(b, '\n'))
 }
@@ -269,7 +271,10 @@ func (f *fake) tell(r wire.Request) {
 		for id := range f.peers {
 			all += " +" + id + "=" + f.peers[id] + "/" + f.clients[id]
 		}
-		r.Key, r.Value, r.MinIndex, r.TimeoutMS = f.id, &all, uint64(len(f.log)), 0
+		r.Key = f.id
+		r.Value = &all
+		r.MinIndex = uint64(len(f.log))
+		r.TimeoutMS = 0
 	}
 
 	line, _ := json.Marshal(struct {
@@ -284,6 +289,7 @@ func (f *fake) tell(r wire.Request) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
+
 			var conn net.Conn
 			var err error
 			if f.via != "" {
@@ -294,9 +300,11 @@ func (f *fake) tell(r wire.Request) {
 			if err != nil {
 				return
 			}
-			if conn, err = f.identity.Connect(ctx, conn); err != nil {
+			conn, err = f.identity.Connect(ctx, conn)
+			if err != nil {
 				return
 			}
+
 			conn.Write(line)
 			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 			bufio.NewReader(conn).ReadString('\n')
@@ -503,7 +511,8 @@ func (f *fake) status() map[string]any {
 		status["cluster"] = ""
 	}
 	if f.snapshot > 0 {
-		status["snapshot_index"], status["log_bytes"] = f.snapshot, 4<<20
+		status["snapshot_index"] = f.snapshot
+		status["log_bytes"] = 4 << 20
 	}
 	return status
 }
@@ -513,7 +522,8 @@ func (f *fake) set(key, value string) {
 	if f.file != "" {
 		b, _ := json.Marshal(f.data)
 		err := os.WriteFile(f.file+".new", b, 0o644) // a kill at any moment leaves the old one or the new one
-		if err = errors.Join(err, os.Rename(f.file+".new", f.file)); err != nil {
+		err = errors.Join(err, os.Rename(f.file+".new", f.file))
+		if err != nil {
 			f.die(err)
 		}
 	}

@@ -326,6 +326,7 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 		}
 		require.Equal(t, want, strings.Join(got, " "))
 	}
+
 	run(t, l, "kill leader n3")
 	states("dead running dead running")
 	run(t, l, "pause all", "kill n1,n2")
@@ -335,6 +336,7 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 		{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
 		{"kill leader", "no running node is the leader now; status shows all nodes"},
 	})
+
 	run(t, l, "restart all")
 	states("running running running running")
 	run(t, l, "put x 1 @leader => ok", "isolate leader", "heal", "cut leader n2", "heal leader n2")

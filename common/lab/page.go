@@ -33,7 +33,8 @@ func (l *Lab) URL() string { return l.url }
 // listenForPage listens on a port, or with 0 on the first free one from firstPagePort on.
 func listenForPage(port int) (listener net.Listener, err error) {
 	if port != 0 {
-		if listener, err = net.Listen("tcp", loopback(port)); err != nil {
+		listener, err = net.Listen("tcp", loopback(port))
+		if err != nil {
 			return nil, fmt.Errorf("the page can't have port %d; choose another port, or none to get a free one: %w",
 				port, err)
 		}
@@ -41,7 +42,8 @@ func listenForPage(port int) (listener net.Listener, err error) {
 	}
 
 	for port := firstPagePort; port < firstPort; port++ {
-		if listener, err = net.Listen("tcp", loopback(port)); err == nil {
+		listener, err = net.Listen("tcp", loopback(port))
+		if err == nil {
 			return listener, nil
 		}
 	}

@@ -56,7 +56,8 @@ func claimPorts(dir string, n int) (p ports, err error) {
 		return p, fmt.Errorf("%s is damaged: it must contain a number from 0 to %d", name, blocks-1)
 	}
 
-	if p, err = claimBlock(block, n); err != nil {
+	p, err = claimBlock(block, n)
+	if err != nil {
 		first := firstPort + blockSize*block
 		return p, fmt.Errorf("the data in %s needs the ports %d to %d, which are in use; "+
 			"stop the other lab, or use another directory: %w", dir, first, first+blockSize-1, err)
@@ -75,7 +76,8 @@ func claimFor(dir string, n int) (ports, error) {
 
 func claimAny(n int) (p ports, err error) {
 	for block := range blocks {
-		if p, err = claimBlock(block, n); err == nil {
+		p, err = claimBlock(block, n)
+		if err == nil {
 			return p, nil
 		}
 	}

@@ -79,7 +79,8 @@ func (p *process) start(bin string, flags []string) (err error) {
 	if _, err := p.cmd.StdinPipe(); err != nil { // it stays open until Wait, or the node would exit
 		return err
 	}
-	if p.group, err = startGroup(p.cmd); err != nil {
+	p.group, err = startGroup(p.cmd)
+	if err != nil {
 		return err
 	}
 

@@ -22,6 +22,7 @@ func openTerminal(t *testing.T) (person, program *os.File) {
 	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { person.Close() })
+
 	var number, unlock int32
 	ioctl := func(request uintptr, arg *int32) {
 		raw, err := person.SyscallConn()
@@ -33,6 +34,7 @@ func openTerminal(t *testing.T) (person, program *os.File) {
 	}
 	ioctl(syscall.TIOCGPTN, &number)
 	ioctl(syscall.TIOCSPTLCK, &unlock)
+
 	program, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { program.Close() })
@@ -66,6 +68,7 @@ func startAtTerminal(t *testing.T, env ...string) *terminalSession {
 	cmd.Stderr = program
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true} // so that Ctrl-C is its signal
 	require.NoError(t, cmd.Start())
+
 	s := &terminalSession{t: t, keys: person, screen: new(lockedBuffer), program: program,
 		ended: make(chan int, 1), signal: cmd.Process.Signal}
 	watched := make(chan struct{})
@@ -77,6 +80,7 @@ func startAtTerminal(t *testing.T, env ...string) *terminalSession {
 		person.Close()
 		<-watched
 	})
+
 	s.sees("help for more")
 	s.sees("\n> ")
 	return s
@@ -144,6 +148,7 @@ func TestPrompt_EditsAndRunsLines(t *testing.T) {
 	s.sees("\n1\n> ")
 	s.types(up + up + "2\r") // put x 12, from the history
 	s.sees("\nok\n> ")
+
 	s.types("stat\t\r") // completed
 	s.sees("leader")
 	s.sees("> ")
@@ -151,6 +156,7 @@ func TestPrompt_EditsAndRunsLines(t *testing.T) {
 	s.sees("n1  n2  leader  all\n> kill ")
 	s.types(ctrlC + "frob\r")
 	s.sees("unknown command frob; help lists the commands\n> ")
+
 	s.types("put crash now\r")
 	s.sees("n1 exited on its own: exit status 2\n")
 	s.editing(true)
@@ -181,6 +187,7 @@ func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s.sees("ok\n> ")
 	s.types("pause n1\r")
 	s.sees("ok\n> ")
+
 	s.types("put x 1 @n1\r")
 	s.sees("put x 1 @n1\n")
 	s.editing(false)
@@ -189,6 +196,7 @@ func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s.sees("interrupted")
 	s.sees("> ")
 	s.editing(true)
+
 	s.types("half a line" + ctrlC + ctrlC)
 	s.sees("Type exit or press Ctrl-D to leave.\n> ")
 	s.types("quit\r")

@@ -44,7 +44,7 @@ func TestRecording_HasWhatHappened(t *testing.T) {
 		`"command":{"line":"put x 1","answer":"ok"}`,
 		`"command":{"line":"# The link is cut.","answer":""}`,
 		`"faults":["n1\u003en2 cut"]`,
-		`"process":{"node":"n3","state":dead}`,
+		`"process":{"node":"n3","state":"dead"}`,
 		`"message":{"from":"client","to":"n1"`,
 	} {
 		require.Contains(t, string(page), event)

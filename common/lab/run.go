@@ -131,7 +131,8 @@ func (l *Lab) runDeferred(line grammar.Line, try attempt) error {
 	}
 
 	answer, err := l.runNow(l.ctx, line, try)
-	if err = failure(line, answer, err); err != nil {
+	err = failure(line, answer, err)
+	if err != nil {
 		answer = err.Error()
 		err = fmt.Errorf("%s: %w", line.WithoutOutcome(), err)
 	}

@@ -47,7 +47,8 @@ func (l *Lab) play(ctx context.Context, r io.Reader, do func(numberedLine) error
 // playLine runs a line. It returns the answer as the user sees it, and the line's failure with its number.
 func (l *Lab) playLine(ctx context.Context, line numberedLine) (string, error) {
 	answer, err := l.Run(ctx, line.text)
-	if err = failure(line.Line, answer, err); err != nil {
+	err = failure(line.Line, answer, err)
+	if err != nil {
 		err = fmt.Errorf("line %d: %s: %w", line.number, grammar.Shorten(line.text), err)
 	}
 	return l.display(answer), err

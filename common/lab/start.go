@@ -110,7 +110,8 @@ func (l *Lab) start(ctx context.Context) error {
 }
 
 func (l *Lab) makeDirs() (err error) {
-	if l.tempDir, err = os.MkdirTemp("", "raftworkbook-"); err != nil {
+	l.tempDir, err = os.MkdirTemp("", "raftworkbook-")
+	if err != nil {
 		return err
 	}
 	if l.opt.Stage < grammar.FirstDurable {
@@ -121,7 +122,8 @@ func (l *Lab) makeDirs() (err error) {
 	if dir == "" {
 		dir = l.tempDir
 	}
-	if l.dataDir, err = filepath.Abs(dir); err != nil { // so that the nodes' messages name it in full
+	l.dataDir, err = filepath.Abs(dir) // so that the nodes' messages name it in full
+	if err != nil {
 		return err
 	}
 	return os.MkdirAll(l.dataDir, 0o755)
@@ -135,7 +137,8 @@ func (l *Lab) listen() (err error) {
 		}
 	}
 
-	if l.ports, err = claimPorts(l.opt.Dir, l.opt.Nodes); err != nil {
+	l.ports, err = claimPorts(l.opt.Dir, l.opt.Nodes)
+	if err != nil {
 		return err
 	}
 	if !l.opt.Direct {
@@ -159,7 +162,8 @@ func (l *Lab) forwarderOptions() netfault.Options {
 
 // makeAuthority creates the authority for TLS, and the certificate of the prompt's client.
 func (l *Lab) makeAuthority() (err error) {
-	if l.authority, err = auth.NewAuthority(filepath.Join(l.tempDir, "tls")); err != nil {
+	l.authority, err = auth.NewAuthority(filepath.Join(l.tempDir, "tls"))
+	if err != nil {
 		return err
 	}
 	l.identity, err = l.authority.Issue(grammar.Client, false)

@@ -3,14 +3,12 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"regexp"
-	"slices"
-	"strings"
 	"time"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/web/recording"
 )
 
@@ -39,7 +37,7 @@ type Cluster struct {
 	scene       []scenePart   // that is still to come, unless the user runs something
 	scenePartAt time.Duration // when its last part began
 	pending     []pendingLine
-	states      map[string]string // of the processes, as recorded
+	states      map[string]string // of the processes that the user sees, as recorded
 }
 
 // configuration matches an entry with members, which is described by their names alone.
@@ -50,11 +48,12 @@ type timedLine struct {
 	line string
 }
 
-// A pendingLine waits for its answer, which is "" until there is one.
+// A pendingLine waits for its answer.
 type pendingLine struct {
-	line     string
+	text     string
+	line     grammar.Line
 	deadline time.Duration
-	answer   func() string
+	answer   poll
 }
 
 // NewCluster starts a cluster, and plays the first scene in it.
@@ -66,21 +65,9 @@ func NewCluster(a core.Algorithm) *Cluster {
 
 // Rewind goes back to an earlier time, and forgets what the user did later.
 func (c *Cluster) Rewind(to time.Duration) {
-	r := rand.New(rand.NewPCG(2, 0)) // only one node starts an election in the first scene
-	s := &simulation{algorithm: c.algorithm, rand: r, traced: true, conditions: conditions{
-		Options: core.Options{Nodes: core.Names(clusterSize), HeartbeatTicks: 10, MaxBatch: 1 << 20, MaxInflight: 64, MaxUncommitted: 1 << 20, ElectionTicks: 40},
-		Delay:   span{30 * time.Millisecond, 50 * time.Millisecond},
-		Disk:    fast, SnapshotDisk: fast,
-		InOrder: true,
-		Inbox:   largeInbox,
-	}}
-	s.addNodes(core.Names(maxNodes), false) // no disk gets lost here, so names will do as IDs
 	past := c.lines
-	*c = Cluster{algorithm: c.algorithm, simulation: s, scene: firstScene, states: map[string]string{}, Recording: recording.New(recording.Cluster{
-		Title: "Raft", Contact: 400, Commands: slices.Sorted(maps.Keys(userCommands))})}
-	s.watch = c.recordMessage
-	s.startCluster(s.nodes[:clusterSize])
-	c.record()
+	c.reset()
+
 	for _, l := range past {
 		if l.at <= to {
 			c.Advance(l.at)
@@ -90,22 +77,69 @@ func (c *Cluster) Rewind(to time.Duration) {
 	c.Advance(to)
 }
 
+// reset starts a new simulation and a new recording.
+func (c *Cluster) reset() {
+	s := &simulation{
+		algorithm:  c.algorithm,
+		rand:       rand.New(rand.NewPCG(2, 0)), // only one node starts an election in the first scene
+		traced:     true,
+		conditions: clusterConditions(),
+		watch:      c.recordMessage,
+	}
+	s.addNodes(core.Names(maxNodes), false) // no disk gets lost here, so names will do as IDs
+
+	*c = Cluster{
+		Recording:  recording.New(recording.Cluster{Title: "Raft", Contact: 400, Commands: offered()}),
+		algorithm:  c.algorithm,
+		simulation: s,
+		scene:      firstScene,
+		states:     map[string]string{},
+	}
+
+	s.startCluster(s.nodes[:clusterSize])
+	c.record()
+}
+
+// clusterConditions have no faults, and messages that are slow enough to be seen.
+func clusterConditions() conditions {
+	return conditions{
+		Options: core.Options{
+			Nodes:          core.Names(clusterSize),
+			HeartbeatTicks: 10,
+			ElectionTicks:  40,
+			MaxBatch:       1 << 20,
+			MaxInflight:    64,
+			MaxUncommitted: 1 << 20,
+		},
+		Delay:        span{min: 30 * time.Millisecond, max: 50 * time.Millisecond},
+		Disk:         fast,
+		SnapshotDisk: fast,
+		InOrder:      true,
+		Inbox:        largeInbox,
+	}
+}
+
 // Advance lets the time pass until then, or until maxTime.
 func (c *Cluster) Advance(until time.Duration) {
-	if until = min(until, maxTime); until == maxTime && c.now < maxTime {
-		defer c.answer("# The simulation ends here. Go back in time to change something.", "")
-	}
+	until = min(until, maxTime)
+	ends := until == maxTime && c.now < maxTime
+
 	for len(c.queue) > 0 && c.queue[len(c.queue)-1].at <= until {
 		e := c.queue.pop()
 		c.now = e.at
 		e.do()
+
 		c.record()
-		c.pending = slices.DeleteFunc(c.pending, c.finish)
+		c.answerPending()
 		c.playScene()
 	}
+
 	c.now = max(c.now, until)
-	c.pending = slices.DeleteFunc(c.pending, c.finish) // nothing happens while all nodes are down
+	c.answerPending() // nothing happens while all nodes are down
 	c.AddAt(c.now, recording.Event{})
+	if ends {
+		c.answer("# The simulation ends here. Go back in time to change something.", "")
+	}
 }
 
 // Run runs a user's line. Its answer is in the recording, maybe later.
@@ -114,47 +148,52 @@ func (c *Cluster) Run(line string) {
 		c.scene = nil
 		c.answer(takeOver, "")
 	}
-	c.lines = append(c.lines, timedLine{c.now, line})
+
+	c.lines = append(c.lines, timedLine{at: c.now, line: line})
 	c.run(line)
 }
 
-func (c *Cluster) run(line string) {
-	words := strings.Fields(line)
-	if len(words) == 0 || strings.HasPrefix(line, "#") {
-		c.answer(line, "")
+func (c *Cluster) run(text string) {
+	line, err := grammar.Parse(text)
+	if err != nil {
+		c.answer(text, err.Error())
 		return
 	}
-	command, ok := userCommands[words[0]]
-	if !ok {
-		c.answer(line, "unknown command "+words[0]+"; there are "+strings.Join(slices.Sorted(maps.Keys(userCommands)), ", "))
+	if len(line.Words) == 0 {
+		c.answer(text, "")
 		return
 	}
-	if args := len(words) - 1; args < command.min || args > command.max {
-		c.answer(line, "expected: "+words[0]+" "+command.usage)
-		return
-	}
-	answer, err := command.run(c, words[1:])
+
+	answer, err := c.begin(line)
 	c.record()
-	switch {
-	case err != nil:
-		c.answer(line, err.Error())
-	case answer == nil:
-		c.answer(line, "ok")
-	default:
-		c.pending = append(c.pending, pendingLine{line, c.now + clientTimeout, answer})
+	if err != nil {
+		c.answer(text, err.Error())
+		return
 	}
+
+	c.pending = append(c.pending, pendingLine{text: text, line: line, deadline: c.now + clientTimeout, answer: answer})
+	c.answerPending()
 }
 
-// finish records the answer to a line, and reports whether there's one.
-func (c *Cluster) finish(p pendingLine) bool {
-	answer := p.answer()
-	if answer == "" && c.now >= p.deadline {
-		answer = fmt.Sprintf("no response within %v; a write may or may not be applied", clientTimeout)
+// answerPending records the answers that have come, or are overdue.
+func (c *Cluster) answerPending() {
+	var waiting []pendingLine
+	for _, p := range c.pending {
+		answer := p.answer()
+		if answer == "" && c.now < p.deadline {
+			waiting = append(waiting, p)
+			continue
+		}
+
+		if answer == "" {
+			answer = fmt.Sprintf("no response within %v; a write may or may not be applied", clientTimeout)
+		}
+		if err := p.line.Check(userStage, answer); err != nil {
+			answer = err.Error()
+		}
+		c.answer(p.text, answer)
 	}
-	if answer != "" {
-		c.answer(p.line, answer)
-	}
-	return answer != ""
+	c.pending = waiting
 }
 
 func (c *Cluster) answer(line, answer string) {
@@ -164,37 +203,63 @@ func (c *Cluster) answer(line, answer string) {
 // record records what nodes have done, and which of them are up.
 func (c *Cluster) record() {
 	for _, n := range c.nodes {
-		state := map[bool]string{true: "running", false: "dead"}[n.core != nil]
-		if n.paused {
-			state = "paused"
-		}
-		if state != c.states[n.id] && (n.core != nil || c.states[n.id] != "") {
-			c.states[n.id] = state
-			c.AddAt(c.now, recording.Event{Process: &recording.Process{Node: n.id, State: state}})
-		}
+		c.recordProcess(n)
 	}
 	for _, e := range c.trace {
-		if e.Before.Role == "" && e.After.Role != "" { // it has just started
-			e.Persist = fmt.Sprint(c.checker.node(e.Node).disk...)
-		}
-		e.Persist = configuration.ReplaceAllString(e.Persist, "$1 members $2")
-		if e.After.Role != "" && (e.Before != e.After || e.Persist != "" || len(e.Because) > 0) {
-			c.AddAt(c.now, recording.Event{Step: e})
-		}
+		c.recordStep(e)
 	}
 	c.trace = nil
+}
+
+func (c *Cluster) recordProcess(n *node) {
+	recorded, shown := c.states[n.id]
+	if !shown && !n.isUp() {
+		return
+	}
+
+	state := "dead"
+	switch {
+	case n.paused:
+		state = "paused"
+	case n.isUp():
+		state = "running"
+	}
+
+	if state != recorded {
+		c.states[n.id] = state
+		c.AddAt(c.now, recording.Event{Process: &recording.Process{Node: n.id, State: state}})
+	}
+}
+
+func (c *Cluster) recordStep(e *recording.Step) {
+	if e.After.Role == "" {
+		return // it isn't a step of a node that runs
+	}
+
+	if e.Before.Role == "" { // it has just started
+		e.Persist = fmt.Sprint(c.checker.node(e.Node).disk...)
+	}
+	e.Persist = configuration.ReplaceAllString(e.Persist, "$1 members $2")
+
+	changed := e.Before != e.After || e.Persist != ""
+	if changed || len(e.Because) > 0 {
+		c.AddAt(c.now, recording.Event{Step: e})
+	}
 }
 
 // recordMessage records a message that arrives, or gets lost after half of its way.
 func (c *Cluster) recordMessage(m *core.Message, sent time.Duration, lost bool) {
 	text, _ := json.Marshal(m.Body)
 	shown := recording.Parse(text)
-	shown.From, shown.To = m.From, m.To
+	shown.From = m.From
+	shown.To = m.To
 	c.showMessage(shown, sent, lost)
 }
 
 func (c *Cluster) showMessage(m recording.Message, sent time.Duration, lost bool) {
-	m.Sent, m.Lost = float64(sent.Microseconds())/1000, lost
+	m.Sent = float64(sent.Microseconds()) / 1000
+	m.Lost = lost
+
 	if lost && sent == c.now {
 		c.after(c.Delay.min/2, func() { c.AddAt(c.now, recording.Event{Message: &m}) })
 		return
@@ -205,7 +270,10 @@ func (c *Cluster) showMessage(m recording.Message, sent time.Duration, lost bool
 // leader returns the leader of the latest term, or nil.
 func (c *Cluster) leader() (latest *node) {
 	for _, n := range c.nodes {
-		if n.core != nil && n.state.Role == core.Leader && (latest == nil || n.state.Term > latest.state.Term) {
+		if !n.isUp() || n.state.Role != core.Leader {
+			continue
+		}
+		if latest == nil || n.state.Term > latest.state.Term {
 			latest = n
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/internal/toy"
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/web/recording"
 )
 
@@ -61,17 +62,36 @@ func TestCluster_ChangedPastHasNewFuture(t *testing.T) {
 	require.NotContains(t, all, "kill leader")
 }
 
-func TestCluster_RejectsWrongLines(t *testing.T) {
+func TestCluster_HasGrammarOfLab(t *testing.T) {
+	require.Subset(t, grammar.Names(userStage), offered())
+
 	c := NewCluster(toy.Algorithm(""))
-	for line, answer := range map[string]string{
-		"kill":         "expected: kill NODE, or leader, or all",
-		"kill n9":      "there is no n9",
-		"kill leader":  "there is no leader",
-		"cut n1>n1":    "there is no link n1>n1; links between nodes are called n1>n2",
-		"slow n1>n2 x": "x isn't a time; write 500ms, for example",
-		"transfer n1":  "there is no leader; try again later",
+	for _, test := range []struct{ line, answer string }{
+		{"kill", "kill: name a node; usage: kill NODE..."},
+		{"kill n9", `there is no node "n9"; the nodes are n1, n2, n3, n4, n5`},
+		{"kill leader", "no running node is the leader now"},
+		{"cut n1>n1", "n1>n1 is not a link"},
+		{"slow n1>n2 x", "x is not a time"},
+		{"transfer n1", "there is no leader; try again later"},
+		{"help", "kill NODE..."},
+		{"help kill", "Kill a node"},
+
+		{"run get x", "run needs real processes"},
+		{"cut client<n1", "a link of the client needs real processes"},
+		{"get x within 1s", "within needs real processes"},
+		{"after 1s kill n1", "after needs real processes"},
+
+		{"> lead n1", "ok"},
+		{`put "a b" "c d" @leader`, "ok"},
+		{"partition n1,n2 n3 n4", "ok"},
+		{"kill n4 n5 => absent", "expected absent, got ok"},
 	} {
-		c.Run(line)
-		require.Equal(t, answer, answers(t, c)[line])
+		c.Run(test.line)
+		c.Advance(c.now + time.Second)
+		require.Contains(t, answers(t, c)[test.line], test.answer, test.line)
 	}
+
+	applied := uint64(len(c.checker.applied))
+	require.Equal(t, `"c d"`, c.value("a b", applied))
+	require.Equal(t, "absent", c.value("a", applied))
 }

@@ -10,7 +10,9 @@ import (
 const maxNodes = maxVoters + 1
 
 // A network has a link from each node to every other, by their numbers.
-type network [maxNodes][maxNodes]struct {
+type network [maxNodes][maxNodes]linkState
+
+type linkState struct {
 	cutUntil    time.Duration
 	lastArrival time.Duration
 	slow        time.Duration // how much longer than usual it takes

@@ -5,35 +5,73 @@ import (
 	"time"
 )
 
-// A scenePart runs its lines when its condition holds, this long after the part before. NODE stands for the node that
+// A scenePart is played when its condition holds, this long after the part before. NODE stands for the node that
 // the condition returns, which is nil until it holds.
 type scenePart struct {
 	after time.Duration
 	when  func(c *Cluster) *node
-	lines []string
+	say   string
+	run   string // a command; may be empty
 }
 
 // firstScene shows what a leader, a term and a committed entry are.
 var firstScene = []scenePart{
-	{0, candidate, []string{"# Five nodes keep copies of the same data. They need a leader. " +
-		"NODE has founded the cluster, and asks the others for their votes."}},
-	{0, (*Cluster).leader, []string{"# A majority has voted for NODE, so it’s the leader of a new term. Its heartbeats keep the others from starting another election."}},
-	{200 * time.Millisecond, settled, []string{"# A client sends a write to the leader.", "put x 1"}},
-	{0, uncommitted, []string{"# NODE adds the write to its log, and sends it to the others. It’s dashed, because it could still get lost."}},
-	{0, settled, []string{"# A majority has stored it, so it’s committed. Now the client gets its answer: the write will survive any crash of two nodes."}},
-	{300 * time.Millisecond, settled, []string{"# Then the leader crashes.", "kill leader"}},
-	{0, candidate, []string{"# The others hear no heartbeats any more. " +
-		"NODE asks whether they would vote for it, and then starts an election."}},
-	{0, (*Cluster).leader, []string{"# NODE leads the next term, and has everything that was committed. That’s Raft."}},
-	{200 * time.Millisecond, settled, []string{"# Your turn! Select a node to kill, pause or isolate it. You can also drag the timeline back, and change the past."}},
+	{
+		when: candidate,
+		say: "Five nodes keep copies of the same data. They need a leader. NODE has founded the cluster," +
+			" and asks the others for their votes.",
+	},
+	{
+		when: (*Cluster).leader,
+		say: "A majority has voted for NODE, so it’s the leader of a new term. Its heartbeats keep the " +
+			"others from starting another election.",
+	},
+	{
+		after: 200 * time.Millisecond,
+		when:  settled,
+		say:   "A client sends a write to the leader.",
+		run:   "put x 1",
+	},
+	{
+		when: uncommitted,
+		say: "NODE adds the write to its log, and sends it to the others. It’s dashed, because it could " +
+			"still get lost.",
+	},
+	{
+		when: settled,
+		say: "A majority has stored it, so it’s committed. Now the client gets its answer: the write " +
+			"will survive any crash of two nodes.",
+	},
+	{
+		after: 300 * time.Millisecond,
+		when:  settled,
+		say:   "Then the leader crashes.",
+		run:   "kill leader",
+	},
+	{
+		when: candidate,
+		say: "The others hear no heartbeats any more. NODE asks whether they would vote for it, and then" +
+			" starts an election.",
+	},
+	{
+		when: (*Cluster).leader,
+		say:  "NODE leads the next term, and has everything that was committed. That’s Raft.",
+	},
+	{
+		after: 200 * time.Millisecond,
+		when:  settled,
+		say: "Your turn! Select a node to kill, pause or isolate it. You can also drag the timeline " +
+			"back, and change the past.",
+	},
 }
 
 // takeOver ends the scene.
-const takeOver = "# Now you decide what happens. You can also go back in time and change the past: the rest is computed again."
+const takeOver = "# Now you decide what happens. " +
+	"You can also go back in time and change the past: the rest is computed again."
 
 func candidate(c *Cluster) *node {
 	for _, n := range c.nodes {
-		if n.core != nil && strings.HasSuffix(n.state.Role, "candidate") {
+		if n.isUp() && strings.HasSuffix(n.state.Role, "candidate") {
 			return n
 		}
 	}
@@ -61,13 +99,18 @@ func (c *Cluster) playScene() {
 	if len(c.scene) == 0 {
 		return
 	}
+
 	part := c.scene[0]
 	n := part.when(c)
 	if n == nil || c.now < c.scenePartAt+part.after {
 		return
 	}
-	c.scene, c.scenePartAt = c.scene[1:], c.now
-	for _, line := range part.lines {
-		c.run(strings.ReplaceAll(line, "NODE", n.id))
+
+	c.scene = c.scene[1:]
+	c.scenePartAt = c.now
+
+	c.run("# " + strings.ReplaceAll(part.say, "NODE", n.id))
+	if part.run != "" {
+		c.run(part.run)
 	}
 }

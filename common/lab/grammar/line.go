@@ -64,12 +64,14 @@ func Parse(text string) (l Line, err error) {
 
 	if m := withOutcome.FindStringSubmatch(text); m != nil {
 		text = m[1]
-		if l.Outcome, l.alternatives, err = parseOutcomes(m[2]); err != nil {
+		l.Outcome, l.alternatives, err = parseOutcomes(m[2])
+		if err != nil {
 			return Line{}, err
 		}
 	}
 
-	if l.Words, err = Split(text); err != nil {
+	l.Words, err = Split(text)
+	if err != nil {
 		return Line{}, err
 	}
 	if len(l.Words) == 0 {
@@ -77,7 +79,8 @@ func Parse(text string) (l Line, err error) {
 	}
 
 	if l.Words[0].Is("after") && len(l.Words) > 2 {
-		if l.After, err = parseTime(l.Words[1]); err != nil {
+		l.After, err = parseTime(l.Words[1])
+		if err != nil {
 			return Line{}, err
 		}
 		l.Words = l.Words[2:]

@@ -329,6 +329,7 @@ func TestForwarder_NeverSplitsLines(t *testing.T) {
 				time.Sleep(time.Second)
 				a.Close()
 			}()
+
 			go func() {
 				random := rand.New(rand.NewPCG(seed, 3))
 				for range 200 {
@@ -346,6 +347,7 @@ func TestForwarder_NeverSplitsLines(t *testing.T) {
 				}
 				l.HealAll()
 			}()
+
 			last := -1
 			lines := 0
 			for {

@@ -72,6 +72,7 @@ func TestServe_RunsLinesFromItsOwnPageOnly(t *testing.T) {
 		require.NoError(t, err)
 		q.Host = test.host
 		q.Header.Set("Origin", test.origin)
+
 		response, err := http.DefaultClient.Do(q)
 		require.NoError(t, err)
 		body, err := io.ReadAll(response.Body)
@@ -99,6 +100,7 @@ func TestServe_StreamsOldAndNewEvents(t *testing.T) {
 	response, err := http.DefaultClient.Do(q)
 	require.NoError(t, err)
 	defer response.Body.Close()
+
 	lines := bufio.NewScanner(response.Body)
 	next := func() (events []recording.Event) {
 		for lines.Scan() {
@@ -110,6 +112,7 @@ func TestServe_StreamsOldAndNewEvents(t *testing.T) {
 		require.FailNow(t, "the stream has ended", lines.Err())
 		return nil
 	}
+
 	require.Equal(t, "test", next()[0].Cluster.Title)
 	r.Add(recording.Event{Command: &recording.Command{Line: "new"}})
 	for events := next(); events[0].Command == nil; events = next() { // only the time has passed

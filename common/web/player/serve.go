@@ -79,7 +79,7 @@ func servePage(w http.ResponseWriter, _ *http.Request) {
 
 // serveHint responds to a browser that has the port, but not the key.
 func serveHint(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, "open the whole address that the lab has printed; it ends in a new key each time", http.StatusNotFound)
+	http.Error(w, "open the whole address that the lab has printed, with its latest key", http.StatusNotFound)
 }
 
 func (c Live) serveRun(w http.ResponseWriter, q *http.Request) {

@@ -51,15 +51,15 @@ func TestRecording_BoundsItsMemory(t *testing.T) {
 
 func TestParse_TypesOfMessages(t *testing.T) {
 	for line, want := range map[string]Message{
-		`{"term":2,"append":{"prev_index":3,"entries":[{"index":4},{"index":5}]}}`: {Type: "append", Term: 2, Entries: 2},
-		`{"term":2,"append":{"prev_index":3}}`:                                     {Type: "heartbeat", Term: 2},
-		`{"term":2,"appended":{"success":false,"index":3}}`:                        {Type: "appended", Term: 2, Refused: true},
-		`{"term":3,"request_vote":{"last_index":3}}`:                               {Type: "request_vote", Term: 3},
-		`{"term":3,"voted":{"granted":true}}`:                                      {Type: "voted", Term: 3},
-		`{"id":1,"op":"put","key":"x"}`:                                            {Type: "put"},
-		`{"id":1,"op":"append","key":"x"}`:                                         {Type: "append_value"},
-		`{"id":1,"ok":false}`:                                                      {Type: "response", Refused: true},
-		"\x16\x03\x01":                                                             {},
+		`{"term":2,"append":{"entries":[{"index":4},{}]}}`:  {Type: "append", Term: 2, Entries: 2},
+		`{"term":2,"append":{"prev_index":3}}`:              {Type: "heartbeat", Term: 2},
+		`{"term":2,"appended":{"success":false,"index":3}}`: {Type: "appended", Term: 2, Refused: true},
+		`{"term":3,"request_vote":{"last_index":3}}`:        {Type: "request_vote", Term: 3},
+		`{"term":3,"voted":{"granted":true}}`:               {Type: "voted", Term: 3},
+		`{"id":1,"op":"put","key":"x"}`:                     {Type: "put"},
+		`{"id":1,"op":"append","key":"x"}`:                  {Type: "append_value"},
+		`{"id":1,"ok":false}`:                               {Type: "response", Refused: true},
+		"\x16\x03\x01":                                      {},
 	} {
 		require.Equal(t, want, Parse([]byte(line)), line)
 	}
@@ -88,7 +88,9 @@ func TestFromTrace_MatchesSentAndReceivedMessages(t *testing.T) {
 			{From: "n1", To: "n2", Text: "t1 append prev=0@0 [1@1] commit=0"},
 			{From: "n1", To: "n3", Text: "t1 append prev=0@0 [] commit=0", Fate: "LOST"},
 		}},
-		{Time: "4ms", Node: "n2", Inputs: []trace.Input{{Kind: "recv", From: "n1", Text: "t1 append prev=0@0 [1@1] commit=0"}}, After: follower},
+		{Time: "4ms", Node: "n2", After: follower, Inputs: []trace.Input{
+			{Kind: "recv", From: "n1", Text: "t1 append prev=0@0 [1@1] commit=0"},
+		}},
 		{Time: "5ms", Node: "n2", Inputs: []trace.Input{{Kind: "crash"}}},
 	})
 	var messages []Message
