@@ -23,7 +23,9 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 			synctest.Wait()
 		}
 		c.expect(`{"id":1,"ok":true}`)
-		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" + `{"id":5,"op":"get","key":"other"}` + "\n" + `{"id":6,"op":`)
+		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
+			`{"id":5,"op":"get","key":"other"}` + "\n" +
+			`{"id":6,"op":`)
 		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
 		c.write(`"delete","key":"k"}` + "\n")
 		c.expect(`{"id":6,"ok":true,"found":true}`)
@@ -33,7 +35,17 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newServer(t)).connect()
-		for _, line := range []string{"", "null", "[]", "{}", `"`, `{"id":2,"op":"put","key":[],"value":5}`, `{"id":2,"op":"put","key":"k"}`, "\xff\x00", "get x"} {
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			"{}",
+			`"`,
+			`{"id":2,"op":"put","key":[],"value":5}`,
+			`{"id":2,"op":"put","key":"k"}`,
+			"\xff\x00",
+			"get x",
+		} {
 			c.send(line)
 			require.Contains(t, c.line(), `"ok":false`, line)
 		}
@@ -67,7 +79,8 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 		c.expectError(0, api.TooLarge)
 		c.expectClosed()
 
-		begin, err := time.Now(), error(nil)
+		begin := time.Now()
+		var err error
 		for err == nil {
 			require.LessOrEqual(t, time.Since(begin), lingerTimeout)
 			time.Sleep(lingerTimeout / 10)

@@ -51,7 +51,12 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		for ms, want := range map[uint64]time.Duration{0: defaultTimeout, 50: 50 * time.Millisecond, 1 << 62: maxTimeout} {
+
+		for ms, want := range map[uint64]time.Duration{
+			0:       defaultTimeout,
+			50:      50 * time.Millisecond,
+			1 << 62: maxTimeout,
+		} {
 			r := put("x", "1")
 			r.TimeoutMS = ms
 			begin := time.Now()
@@ -83,7 +88,8 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		swap := func(value string) api.Request {
 			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
 		}
-		a, b := c.send("n1", swap("a")), c.send("n1", swap("b"))
+		a := c.send("n1", swap("a"))
+		b := c.send("n1", swap("b"))
 		require.True(t, *c.receive(a).Swapped)
 		require.False(t, *c.receive(b).Swapped)
 		c.requireValue("x", "a", "n1", "n2", "n3")
@@ -150,12 +156,14 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 		}
 		synctest.Wait()
 		require.Equal(t, 2, c.node("n1").transport.Connected())
+
 		go func() { // more than the connection and the queue can hold
 			for range 10_000 {
 				c.node("n1").transport.Send("n2", []byte("                                \n"))
 			}
 		}()
 		synctest.Wait()
+
 		begin := time.Now()
 		require.True(t, c.do("n1", put("x", "1")).OK)
 		require.Zero(t, time.Since(begin))
@@ -166,7 +174,8 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		n, waiting := c.node("n1"), c.send("n1", put("x", "1"))
+		n := c.node("n1")
+		waiting := c.send("n1", put("x", "1"))
 		synctest.Wait()
 		n.Close()
 		synctest.Wait()
@@ -179,11 +188,24 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 func TestNode_IgnoresInvalidMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		for _, line := range []string{"", "null", "[]", `{"from":"n3","to":"n1","done":1}`, `{"from":"n2","to":"n9","done":1}`,
-			`{"from":"n2","to":"n1","write":{"number":1,"command":5}}`, `{"from":"n2","to":"n1","done":-1}`} {
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			`{"from":"n3","to":"n1","done":1}`,
+			`{"from":"n2","to":"n9","done":1}`,
+			`{"from":"n2","to":"n1","write":{"number":1,"command":5}}`,
+			`{"from":"n2","to":"n1","done":-1}`,
+		} {
 			c.node("n1").deliver("n2", []byte(line))
 		}
-		for _, command := range []string{`"x"`, `{}`, `{"id":1,"op":"put","key":"x"}`, `{"id":1,"op":"get","key":"x"}`, `{"id":1,"op":"status"}`} {
+		for _, command := range []string{
+			`"x"`,
+			`{}`,
+			`{"id":1,"op":"put","key":"x"}`,
+			`{"id":1,"op":"get","key":"x"}`,
+			`{"id":1,"op":"status"}`,
+		} {
 			c.node("n2").deliver("n1", []byte(`{"from":"n1","to":"n2","write":{"number":1,"command":`+command+`}}`))
 		}
 		require.Zero(t, c.node("n2").store.Len())

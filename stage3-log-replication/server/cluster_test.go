@@ -61,12 +61,22 @@ func (c *cluster) start(id string) *Node {
 	c.t.Helper()
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
-	n, err := NewNode(Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
-		PeerAddr: id + ":7100", ClientAddr: id + ":7000"})
+	n, err := NewNode(Config{
+		ID:         id,
+		Members:    c.members,
+		Data:       "data",
+		Files:      c.disks[id],
+		Logf:       c.t.Logf,
+		Dial:       c.dialer(id),
+		PeerAddr:   id + ":7100",
+		ClientAddr: id + ":7000",
+	})
 	require.NoError(c.t, err)
+
 	c.mu.Lock()
 	c.nodes[id] = n
 	c.mu.Unlock()
+
 	served := make(chan struct{})
 	go func() { n.ServePeers(l); close(served) }()
 	c.t.Cleanup(func() { n.Close(); <-served })
@@ -220,7 +230,10 @@ func (c *cluster) connect(id string) *testClient {
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
 	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
-	require.Equal(t, []Member{{"n1", "127.0.0.1:7101", "127.0.0.1:7001"}, {"n2", "[::1]:7102", "localhost:7002"}}, members)
+	require.Equal(t, []Member{
+		{"n1", "127.0.0.1:7101", "127.0.0.1:7001"},
+		{"n2", "[::1]:7102", "localhost:7002"},
+	}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
 		{"n0", `"n0" isn't a member`},

@@ -157,7 +157,8 @@ func (c *chaos) failOver() {
 		}
 	}
 	synctest.Wait()
-	best, running := "", 0
+	best := ""
+	running := 0
 	var latest raft.Status
 	for _, id := range c.connected() {
 		s := c.status(id)
@@ -166,7 +167,8 @@ func (c *chaos) failOver() {
 		}
 		running++
 		if cmp.Or(cmp.Compare(s.LastTerm, latest.LastTerm), cmp.Compare(s.LastIndex, latest.LastIndex)) >= 0 {
-			best, latest = id, s
+			best = id
+			latest = s
 		}
 	}
 	if running > len(c.members)/2 {
@@ -199,7 +201,8 @@ func (c *chaos) injectFaults() {
 func (c *chaos) injectFault() {
 	id := c.anyNode()
 	other := c.anyNode()
-	n, spare := c.node(id), len(c.connected()) > len(c.members)/2+1
+	n := c.node(id)
+	spare := len(c.connected()) > len(c.members)/2+1
 	switch c.intN(9) {
 	case 0, 1:
 		if !c.isolated[id] && !c.isolated[other] {
@@ -272,7 +275,8 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 }
 
 func TestChaos_HistoryIsLinearizable(t *testing.T) {
-	runs, completed := 0, 0
+	runs := 0
+	completed := 0
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			completed += runChaos(t, seed)

@@ -14,7 +14,8 @@ import (
 // getAfter reads a store that has applied the entry at index.
 func getAfter(index uint64, timeout time.Duration) api.Request {
 	r := staleGet("x")
-	r.MinIndex, r.TimeoutMS = index, uint64(timeout.Milliseconds())
+	r.MinIndex = index
+	r.TimeoutMS = uint64(timeout.Milliseconds())
 	return r
 }
 
@@ -46,7 +47,11 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		for _, id := range []string{"n1", "n3"} {
-			for timeout, want := range map[time.Duration]time.Duration{0: defaultTimeout, 50 * time.Millisecond: 50 * time.Millisecond, time.Hour: maxTimeout} {
+			for timeout, want := range map[time.Duration]time.Duration{
+				0:                     defaultTimeout,
+				50 * time.Millisecond: 50 * time.Millisecond,
+				time.Hour:             maxTimeout,
+			} {
 				begin := time.Now()
 				require.Equal(t, api.Stale, c.do(id, getAfter(math.MaxUint64, timeout)).Error.Code)
 				require.GreaterOrEqual(t, time.Since(begin), want)
@@ -98,11 +103,20 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		c.waitForHeartbeat()
 		c.isolate("n3")
 		time.Sleep(10*time.Second + 137*time.Microsecond)
+
 		exact := time.Since(c.node("n3").staleReads.state.Load().freshAt)
 		age := uint64(exact.Milliseconds()) + 1 // rounded up
 		r := staleGet("x")
 		r.MaxStalenessMS = &age
-		require.Equal(t, api.Response{ID: 7, OK: true, Found: new(true), Value: new("1"), Index: index, StalenessMS: &age}, c.do("n3", r))
+		require.Equal(t, api.Response{
+			ID:          7,
+			OK:          true,
+			Found:       new(true),
+			Value:       new("1"),
+			Index:       index,
+			StalenessMS: &age,
+		}, c.do("n3", r))
+
 		r.MaxStalenessMS = new(age - 1)
 		require.Equal(t, api.Stale, c.do("n3", r).Error.Code)
 	})

@@ -143,13 +143,23 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 		for _, test := range []struct{ request, response string }{
 			{`{"id":1,"op":"put","key":"/app/color","value":"red"}`, `{"id":1,"ok":true}`},
 			{`{"id":2,"op":"get","key":"/app/color"}`, `{"id":2,"ok":true,"found":true,"value":"red"}`},
-			{`{"id":3,"op":"cas","key":"/app/color","expect":"blue","value":"x"}`, `{"id":3,"ok":true,"found":true,"value":"red","swapped":false}`},
+			{
+				`{"id":3,"op":"cas","key":"/app/color","expect":"blue","value":"x"}`,
+				`{"id":3,"ok":true,"found":true,"value":"red","swapped":false}`,
+			},
 			{`{"id":4,"op":"delete","key":"k"}`, `{"id":4,"ok":true,"found":false}`},
 			{`{"id":5,"op":"put","key":"/app/db/host","value":"<&>"}`, `{"id":5,"ok":true}`},
 			{`{"id":6,"op":"get","key":"/app/db/host"}`, `{"id":6,"ok":true,"found":true,"value":"<&>"}`},
-			{`{"id":7,"op":"list","prefix":"/app/","delimiter":"/"}`, `{"id":7,"ok":true,"keys":["/app/color"],"prefixes":["/app/db/"]}`},
+			{
+				`{"id":7,"op":"list","prefix":"/app/","delimiter":"/"}`,
+				`{"id":7,"ok":true,"keys":["/app/color"],"prefixes":["/app/db/"]}`,
+			},
 			{`{"id":8,"op":"append","key":"/app/color","value":"dish"}`, `{"id":8,"ok":true,"length":7}`},
-			{`{"id":9,"op":"status"}`, `{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1","last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1}}`},
+			{
+				`{"id":9,"op":"status"}`,
+				`{"id":9,"ok":true,"status":{"node":"n1","role":"leader","term":1,"leader":"n1",` +
+					`"last_index":6,"commit_index":6,"applied_index":6,"peers":0,"keys":2,"clients":1}}`,
+			},
 		} {
 			c.send(test.request)
 			c.expect(test.response)
@@ -235,7 +245,9 @@ func TestServer_AcceptsAgainAfterError(t *testing.T) {
 func TestShutdown_AnswersRequestsThatHaveArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startServer(t, newServer(t))
-		idle, busy, halfLine := s.connect(), s.connect(), s.connect()
+		idle := s.connect()
+		busy := s.connect()
+		halfLine := s.connect()
 		busy.write(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n" + `{"id":2,"op":"get","key":"other"}` + "\n")
 		halfLine.write(`{"id":3,"op":"put",`)
 		synctest.Wait()
@@ -263,6 +275,7 @@ func TestShutdown_DoesNotWaitForClients(t *testing.T) {
 		slow.expect(`{"id":1,"ok":true}`)
 		slow.write(strings.Repeat(`{"id":1,"op":"get","key":"k"}`+"\n", 20))
 		synctest.Wait()
+
 		left := make(chan struct{})
 		go func() { // it reads a little at a time, so no single write to it is late
 			defer close(left)
@@ -270,6 +283,7 @@ func TestShutdown_DoesNotWaitForClients(t *testing.T) {
 				_, err = io.CopyN(io.Discard, slow, 20<<10)
 			}
 		}()
+
 		begin := time.Now()
 		s.Shutdown()
 		require.Equal(t, api.WriteTimeout+lingerTimeout, time.Since(begin))

@@ -100,10 +100,12 @@ func (r *recorder) write(kind linear.Kind, key string, timeout time.Duration) er
 	if r.unknown { // each unknown outcome multiplies the time of the check, so one is enough
 		timeout = time.Minute
 	}
+
 	r.writes++
 	value := fmt.Sprintf("%d.%d,", r.number, r.writes)
 	call := r.history.Begin(linear.Op{Client: r.number, Kind: kind, Key: key, Value: value})
 	resp, err := r.call(api.Request{Op: string(kind), Key: key, Value: &value}, timeout)
+
 	switch e, failed := errors.AsType[*api.Error](err); {
 	case !failed:
 		call.Return(recorded(resp))

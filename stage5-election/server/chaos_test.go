@@ -144,7 +144,8 @@ func (c *chaos) injectFault() {
 		id = leader
 	}
 	other := c.anyNode()
-	n, spare := c.node(id), len(c.connected()) > len(c.members)/2+1
+	n := c.node(id)
+	spare := len(c.connected()) > len(c.members)/2+1
 	switch c.intN(7) {
 	case 0, 1:
 		if !c.isolated[id] && !c.isolated[other] {
@@ -197,7 +198,8 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 }
 
 func TestChaos_HistoryIsLinearizable(t *testing.T) {
-	runs, completed := 0, 0
+	runs := 0
+	completed := 0
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			completed += runChaos(t, seed)

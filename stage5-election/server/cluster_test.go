@@ -63,7 +63,13 @@ func withElections(c *Config) { c.Election = electionTimeout }
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}, options: options}
+	c := &cluster{
+		t:       t,
+		nodes:   map[string]*Node{},
+		disks:   map[string]*memdisk.Disk{},
+		links:   map[string]fault{},
+		options: options,
+	}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
@@ -89,9 +95,11 @@ func (c *cluster) start(id string) *Node {
 	}
 	n, err := NewNode(config)
 	require.NoError(c.t, err)
+
 	c.mu.Lock()
 	c.nodes[id] = n
 	c.mu.Unlock()
+
 	served := make(chan struct{})
 	go func() { n.ServePeers(l); close(served) }()
 	c.t.Cleanup(func() { n.Close(); <-served })
@@ -252,8 +260,11 @@ func (c *cluster) leader() (id string) {
 		if c.node(m.ID) == nil {
 			continue
 		}
-		if s := c.status(m.ID); s.Role == raft.Leader && s.CommitTerm == s.Term && s.Term > latest {
-			id, latest = m.ID, s.Term
+		s := c.status(m.ID)
+		hasCommitted := s.Role == raft.Leader && s.CommitTerm == s.Term
+		if hasCommitted && s.Term > latest {
+			id = m.ID
+			latest = s.Term
 		}
 	}
 	return id
@@ -378,7 +389,10 @@ func (c *cluster) connect(id string) *testClient {
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
 	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
-	require.Equal(t, []Member{{"n1", "127.0.0.1:7101", "127.0.0.1:7001"}, {"n2", "[::1]:7102", "localhost:7002"}}, members)
+	require.Equal(t, []Member{
+		{"n1", "127.0.0.1:7101", "127.0.0.1:7001"},
+		{"n2", "[::1]:7102", "localhost:7002"},
+	}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
 		{"n0", `"n0" isn't a member`},

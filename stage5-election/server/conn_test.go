@@ -24,7 +24,9 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 			synctest.Wait()
 		}
 		c.expect(`{"id":1,"ok":true}`)
-		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" + `{"id":5,"op":"get","key":"other"}` + "\n" + `{"id":6,"op":`)
+		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
+			`{"id":5,"op":"get","key":"other"}` + "\n" +
+			`{"id":6,"op":`)
 		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
 		c.write(`"delete","key":"k"}` + "\n")
 		c.expect(`{"id":6,"ok":true,"found":true}`)
@@ -34,7 +36,17 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newServer(t)).connect()
-		for _, line := range []string{"", "null", "[]", "{}", `"`, `{"id":2,"op":"put","key":[],"value":5}`, `{"id":2,"op":"put","key":"k"}`, "\xff\x00", "get x"} {
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			"{}",
+			`"`,
+			`{"id":2,"op":"put","key":[],"value":5}`,
+			`{"id":2,"op":"put","key":"k"}`,
+			"\xff\x00",
+			"get x",
+		} {
 			c.send(line)
 			require.Contains(t, c.line(), `"ok":false`, line)
 		}
@@ -68,7 +80,8 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 		c.expectError(0, api.TooLarge)
 		c.expectClosed()
 
-		begin, err := time.Now(), error(nil)
+		begin := time.Now()
+		var err error
 		for err == nil {
 			require.LessOrEqual(t, time.Since(begin), lingerTimeout)
 			time.Sleep(lingerTimeout / 10)
@@ -201,14 +214,19 @@ func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
 }
 
 func TestConn_BoundsWaitingWrites(t *testing.T) {
-	for length, batch := range map[int]int{1: maxReserved, 15 * reserveBytes: maxReserved / 16, api.MaxValue: maxReserved / 33} {
+	for length, batch := range map[int]int{
+		1:                 maxReserved,
+		15 * reserveBytes: maxReserved / 16,
+		api.MaxValue:      maxReserved / 33,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			c.crash("n2", "n3")
 			client := c.connect("n1")
 			begin := time.Now()
 			go func() {
-				io.WriteString(client, strings.Repeat(`{"id":1,"op":"put","key":"x","value":"`+strings.Repeat("v", length)+`"}`+"\n", 2*batch))
+				line := `{"id":1,"op":"put","key":"x","value":"` + strings.Repeat("v", length) + `"}` + "\n"
+				io.WriteString(client, strings.Repeat(line, 2*batch))
 				client.Conn.(*memnet.Conn).CloseWrite() // it still gets every response
 			}()
 			for i := range 2 * batch {

@@ -23,9 +23,16 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 		c.do("n1", api.Request{ID: 1, Op: api.CAS, Key: "a key", Expect: new(""), Value: new(strings.Repeat("é", 100))})
 		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
 		c.waitForHeartbeat()
+
 		entries, more := c.node("n2").Entries(0)
-		require.Equal(t, []string{"1@1 no-op", "2@1 put x 1", `3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`, `4@1 delete "x\n"`}, entries)
+		require.Equal(t, []string{
+			"1@1 no-op",
+			"2@1 put x 1",
+			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`4@1 delete "x\n"`,
+		}, entries)
 		require.False(t, more)
+
 		last, more := c.node("n2").Entries(1)
 		require.Equal(t, entries[len(entries)-1:], last)
 		require.True(t, more)

@@ -23,7 +23,8 @@ import (
 func TestRegister_IDsDifferBetweenClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		register := api.Request{ID: 1, Op: api.Register}
-		a, b := newCluster(t, 1).do("n1", register), newCluster(t, 1).do("n1", register)
+		a := newCluster(t, 1).do("n1", register)
+		b := newCluster(t, 1).do("n1", register)
 		require.NotZero(t, a.Session)
 		require.NotEqual(t, a.Session, b.Session)
 	})
@@ -83,7 +84,12 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		for ms, want := range map[uint64]time.Duration{0: defaultTimeout, 50: 50 * time.Millisecond, 1 << 62: maxTimeout} {
+
+		for ms, want := range map[uint64]time.Duration{
+			0:       defaultTimeout,
+			50:      50 * time.Millisecond,
+			1 << 62: maxTimeout,
+		} {
 			r := put("x", "1")
 			r.TimeoutMS = ms
 			begin := time.Now()
@@ -91,6 +97,7 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			require.GreaterOrEqual(t, time.Since(begin), want)
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
+
 		n := c.node("n1")
 		n.call(func() { require.Empty(t, n.writes.pending) })
 		require.Equal(t, "absent", c.value("n1", "x"))
@@ -117,7 +124,8 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		swap := func(value string) api.Request {
 			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
 		}
-		a, b := c.send("n1", swap("a")), c.send("n1", swap("b"))
+		a := c.send("n1", swap("a"))
+		b := c.send("n1", swap("b"))
 		require.True(t, *c.receive(a).Swapped)
 		require.False(t, *c.receive(b).Swapped)
 		c.requireValue("x", "a", "n1", "n2", "n3")
@@ -184,12 +192,14 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 		}
 		synctest.Wait()
 		require.Equal(t, 2, c.node("n1").transport.Connected())
+
 		go func() { // more than the connection and the queue can hold
 			for range 10_000 {
 				c.node("n1").transport.Send("n2", []byte("                                \n"))
 			}
 		}()
 		synctest.Wait()
+
 		begin := time.Now()
 		require.True(t, c.do("n1", put("x", "1")).OK)
 		require.Zero(t, time.Since(begin))
@@ -200,7 +210,8 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		n, waiting := c.node("n1"), c.send("n1", put("x", "1"))
+		n := c.node("n1")
+		waiting := c.send("n1", put("x", "1"))
 		synctest.Wait()
 		n.Close()
 		synctest.Wait()
@@ -213,12 +224,25 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 func TestNode_IgnoresInvalidMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		for _, line := range []string{"", "null", "[]", `{"from":"n3","to":"n1","term":1}`, `{"from":"n2","to":"n9","term":1}`,
-			`{"from":"n2","to":"n1","term":1}`, `{"from":"n2","to":"n1","term":-1,"append":{}}`,
-			`{"from":"n2","to":"n1","term":2,"appended":{"success":true,"index":9}}`} {
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			`{"from":"n3","to":"n1","term":1}`,
+			`{"from":"n2","to":"n9","term":1}`,
+			`{"from":"n2","to":"n1","term":1}`,
+			`{"from":"n2","to":"n1","term":-1,"append":{}}`,
+			`{"from":"n2","to":"n1","term":2,"appended":{"success":true,"index":9}}`,
+		} {
 			c.node("n1").deliver("n2", []byte(line))
 		}
-		for _, command := range []string{`"x"`, `{}`, `{"id":1,"op":"put","key":"x"}`, `{"id":1,"op":"get","key":"x"}`, `{"id":1,"op":"status"}`} {
+		for _, command := range []string{
+			`"x"`,
+			`{}`,
+			`{"id":1,"op":"put","key":"x"}`,
+			`{"id":1,"op":"get","key":"x"}`,
+			`{"id":1,"op":"status"}`,
+		} {
 			s := c.status("n2")
 			c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
 				PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: s.LastIndex + 1,
@@ -236,7 +260,8 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 		c.send("n1", put("x", "1"))
 		synctest.Wait()
 		s := c.status("n1")
-		ack := fmt.Appendf(nil, `{"from":"n3","to":"n1","term":%d,"appended":{"success":true,"index":%d}}`, s.Term, s.LastIndex)
+		ack := fmt.Appendf(nil, `{"from":"n3","to":"n1","term":%d,"appended":{"success":true,"index":%d}}`, s.Term,
+			s.LastIndex)
 		require.Error(t, c.node("n1").deliver("n2", ack))
 		c.requireValue("x", "absent", "n1")
 		require.NoError(t, c.node("n1").deliver("n3", ack))
@@ -247,8 +272,16 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 // Six bytes of JSON stand for each < in a command, and a message can have maxBatch bytes of other commands before it.
 func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	text := func(n int) string { return strings.Repeat("<", n) }
-	r := api.Request{ID: 1, Op: api.CAS, Key: text(api.MaxKey), Value: new(text(api.MaxValue)), Expect: new(text(api.MaxValue)),
-		Prefix: text(api.MaxKey), Delimiter: text(api.MaxKey), After: text(api.MaxKey)}
+	r := api.Request{
+		ID:        1,
+		Op:        api.CAS,
+		Key:       text(api.MaxKey),
+		Value:     new(text(api.MaxValue)),
+		Expect:    new(text(api.MaxValue)),
+		Prefix:    text(api.MaxKey),
+		Delimiter: text(api.MaxKey),
+		After:     text(api.MaxKey),
+	}
 	require.Nil(t, r.Check())
 	command, err := json.Marshal(r)
 	require.NoError(t, err)
@@ -361,17 +394,20 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3)
 				c.crash("n3")
-				n, broken := c.node(id), errors.New("no space left")
+				n := c.node(id)
+				broken := errors.New("no space left")
 				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
 					if op == memdisk.Write {
 						return broken
 					}
 					return nil
 				}
+
 				require.Equal(t, api.Timeout, c.do("n1", put("x", "1")).Error.Code, "the outcome is unknown")
 				<-n.Context().Done()
 				require.ErrorIs(t, n.Close(), broken)
 				require.Equal(t, api.Unavailable, c.do(id, put("x", "2")).Error.Code)
+
 				c.restart(id)
 				c.lead(other) // its log may be longer
 				c.put(other, "x", "3")
@@ -385,7 +421,8 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		s, responses := c.status("n1"), c.send("n1", put("x", "mine"))
+		s := c.status("n1")
+		responses := c.send("n1", put("x", "mine"))
 		synctest.Wait()
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
@@ -400,11 +437,16 @@ func TestLeader_MatchesResponsesByTermToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		s, responses := c.status("n1"), c.send("n1", put("x", "mine"))
+		s := c.status("n1")
+		responses := c.send("n1", put("x", "mine"))
 		synctest.Wait()
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1, AppendEntries: &raft.AppendEntries{
 			PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: s.LastIndex + 1,
-			Entries: []raft.Entry{{Index: s.LastIndex + 1, Term: s.Term + 1, Command: json.RawMessage(`{"id":1,"op":"put","key":"x","value":"other"}`)}}}})
+			Entries: []raft.Entry{{
+				Index:   s.LastIndex + 1,
+				Term:    s.Term + 1,
+				Command: json.RawMessage(`{"id":1,"op":"put","key":"x","value":"other"}`),
+			}}}})
 		require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
 		c.requireValue("x", "other", "n1")
 	})
@@ -489,6 +531,7 @@ func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		c.put("n1", "x", "1")
+
 		_, release := c.blockSyncs("n1")
 		responses := c.send("n1", put("x", "2"))
 		synctest.Wait()
@@ -496,9 +539,11 @@ func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
 		c.mu.Lock()
 		delete(c.nodes, "n1") // status would wait for it
 		c.mu.Unlock()
+
 		next := c.waitForLeader("n1")
 		c.put(next, "x", "3")
 		require.Empty(t, responses)
+
 		release()
 		synctest.Wait()
 		c.mu.Lock()
@@ -531,9 +576,15 @@ func TestLeader_StepsDownWithoutMajority(t *testing.T) {
 		c := newCluster(t, 5, withElections)
 		c.isolate("n1")
 		begin := time.Now()
-		write, read := put("x", "1"), get("x")
-		write.TimeoutMS, read.TimeoutMS = 5000, 5000
-		written, started, queued := c.send("n1", write), c.send("n1", read), c.send("n1", read)
+
+		write := put("x", "1")
+		read := get("x")
+		write.TimeoutMS = 5000
+		read.TimeoutMS = 5000
+		written := c.send("n1", write)
+		started := c.send("n1", read)
+		queued := c.send("n1", read)
+
 		require.Equal(t, api.Timeout, c.receive(written).Error.Code)
 		for _, responses := range []chan api.Response{started, queued} {
 			err := c.receive(responses).Error
@@ -555,10 +606,12 @@ func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
 		var read, written chan api.Response
 		n.call(func() {
 			n.deliver("n2", vote)
-			read, written = c.send("n1", get("x")), c.send("n1", put("x", "1"))
+			read = c.send("n1", get("x"))
+			written = c.send("n1", put("x", "1"))
 		})
 		synctest.Wait()
 		require.Equal(t, raft.Leader, c.status("n1").Role)
+
 		c.heal()
 		require.True(t, c.receive(read).OK)
 		require.True(t, c.receive(written).OK)
@@ -627,7 +680,12 @@ func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 		}
 	}
 	n.Trace(true)
-	c.deliver(raft.Message{From: from, To: to, Term: term, RequestVote: &raft.RequestVote{LastLogIndex: 9, LastLogTerm: term - 1}})
+	c.deliver(raft.Message{
+		From:        from,
+		To:          to,
+		Term:        term,
+		RequestVote: &raft.RequestVote{LastLogIndex: 9, LastLogTerm: term - 1},
+	})
 	n.Trace(false)
 	return sent
 }

@@ -15,7 +15,8 @@ import (
 // getAfter reads a store that has applied the entry at index.
 func getAfter(index uint64, timeout time.Duration) api.Request {
 	r := staleGet("x")
-	r.MinIndex, r.TimeoutMS = index, uint64(timeout.Milliseconds())
+	r.MinIndex = index
+	r.TimeoutMS = uint64(timeout.Milliseconds())
 	return r
 }
 
@@ -58,7 +59,11 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		for _, id := range []string{"n1", "n3"} {
-			for timeout, want := range map[time.Duration]time.Duration{0: defaultTimeout, 50 * time.Millisecond: 50 * time.Millisecond, time.Hour: maxTimeout} {
+			for timeout, want := range map[time.Duration]time.Duration{
+				0:                     defaultTimeout,
+				50 * time.Millisecond: 50 * time.Millisecond,
+				time.Hour:             maxTimeout,
+			} {
 				begin := time.Now()
 				require.Equal(t, api.Stale, c.do(id, getAfter(math.MaxUint64, timeout)).Error.Code)
 				require.GreaterOrEqual(t, time.Since(begin), want)
@@ -110,11 +115,20 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		c.waitForHeartbeat()
 		c.isolate("n3")
 		time.Sleep(10*time.Second + 137*time.Microsecond)
+
 		exact := time.Since(c.node("n3").staleReads.state.Load().freshAt)
 		age := uint64(exact.Milliseconds()) + 1 // rounded up
 		r := staleGet("x")
 		r.MaxStalenessMS = &age
-		require.Equal(t, api.Response{ID: 7, OK: true, Found: new(true), Value: new("1"), Index: index, StalenessMS: &age}, c.do("n3", r))
+		require.Equal(t, api.Response{
+			ID:          7,
+			OK:          true,
+			Found:       new(true),
+			Value:       new("1"),
+			Index:       index,
+			StalenessMS: &age,
+		}, c.do("n3", r))
+
 		r.MaxStalenessMS = new(age - 1)
 		require.Equal(t, api.Stale, c.do("n3", r).Error.Code)
 	})
@@ -175,7 +189,13 @@ func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
 		c := newCluster(t, 3)
 		index := c.put("n1", "x", "1").Index
 		begin := time.Now()
-		require.Equal(t, api.Response{ID: 7, OK: true, Found: new(true), Value: new("1"), Index: index}, c.do("n1", get("x")))
+		require.Equal(t, api.Response{
+			ID:    7,
+			OK:    true,
+			Found: new(true),
+			Value: new("1"),
+			Index: index,
+		}, c.do("n1", get("x")))
 		require.Zero(t, time.Since(begin))
 	})
 }
@@ -200,7 +220,11 @@ func TestGet_TimesOutWithoutMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		c.isolate("n1", "n2")
-		for timeout, want := range map[uint64]time.Duration{0: defaultTimeout, 50: 50 * time.Millisecond, math.MaxUint64: maxTimeout} {
+		for timeout, want := range map[uint64]time.Duration{
+			0:              defaultTimeout,
+			50:             50 * time.Millisecond,
+			math.MaxUint64: maxTimeout,
+		} {
 			r := get("x")
 			r.TimeoutMS = timeout
 			begin := time.Now()
@@ -259,14 +283,17 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 		c.put("n1", "x", "old")
 		c.waitForHeartbeat()
 		s := c.status("n1")
+
 		c.isolate("n1")
 		before := c.send("n1", get("x"))
 		synctest.Wait()
 		var round uint64
 		c.node("n1").call(func() { round = c.node("n1").readIndex.round })
+
 		c.lead("n3")
 		c.put("n3", "x", "new")
 		after := c.send("n1", get("x"))
+
 		for _, id := range []string{"n2", "n3"} {
 			c.deliver(raft.Message{From: id, To: "n1", Term: s.Term,
 				AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
@@ -274,6 +301,7 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 		require.Len(t, before, 1)
 		require.Equal(t, "old", *(<-before).Value)
 		require.Empty(t, after)
+
 		c.heal()
 		require.False(t, c.receive(after).OK)
 		require.Equal(t, "new", *c.do("n3", get("x")).Value)
@@ -311,6 +339,7 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 			waiting = append(waiting, c.send("n1", get("x")))
 			synctest.Wait()
 		}
+
 		s := c.status("n1")
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
@@ -318,6 +347,7 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 			require.Len(t, responses, 1)
 			require.Equal(t, "n2:7000", (<-responses).Error.Leader)
 		}
+
 		c.heal()
 		c.lead("n1")
 		require.True(t, c.do("n1", get("x")).OK)

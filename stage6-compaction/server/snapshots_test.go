@@ -27,7 +27,8 @@ func (c *cluster) appendTimes(id, letter string, times int) {
 
 // snapshot makes a node take a snapshot. The result comes later.
 func (c *cluster) snapshot(id string) chan *api.Error {
-	n, done := c.node(id), make(chan *api.Error, 1)
+	n := c.node(id)
+	done := make(chan *api.Error, 1)
 	go func() { done <- n.Snapshot() }()
 	synctest.Wait()
 	return done
@@ -41,6 +42,7 @@ func (c *cluster) blockSnapshot(id string) (started *atomic.Int32, release func(
 	released := make(chan struct{})
 	var first sync.Once
 	var file string
+
 	c.disks[id].Fault = func(op memdisk.Op, name string) error {
 		if op == memdisk.Write && strings.Contains(name, "snapshot") {
 			first.Do(func() { file = name })
@@ -51,6 +53,7 @@ func (c *cluster) blockSnapshot(id string) (started *atomic.Int32, release func(
 		}
 		return nil
 	}
+
 	release = sync.OnceFunc(func() { close(released) })
 	c.t.Cleanup(release)
 	return started, release
@@ -100,7 +103,8 @@ func TestSnapshot_DoesNotBlockNode(t *testing.T) {
 		c.appendTimes("n1", "a", 3)
 		index := c.status("n1").AppliedIndex
 		started, release := c.blockSnapshot("n1")
-		done, begin := c.snapshot("n1"), time.Now()
+		done := c.snapshot("n1")
+		begin := time.Now()
 		c.appendTimes("n1", "b", 100) // enough for another snapshot
 		require.Zero(t, time.Since(begin))
 		require.Empty(t, done)
@@ -181,8 +185,11 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 		c := newCluster(t, 3, withSnapshots(2000))
 		c.appendTimes("n1", "a", 3)
 		c.waitForHeartbeat()
+
 		_, release := c.blockSnapshot("n3")
-		taken, done := c.status("n3").AppliedIndex, c.snapshot("n3")
+		taken := c.status("n3").AppliedIndex
+		done := c.snapshot("n3")
+
 		c.isolate("n3")
 		c.appendTimes("n1", "a", 100)
 		c.heal()
@@ -190,9 +197,11 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 		installed := c.status("n3").SnapshotIndex
 		require.Greater(t, installed, taken)
 		require.Len(t, done, 1)
+
 		release()
 		synctest.Wait()
 		require.GreaterOrEqual(t, c.status("n3").SnapshotIndex, installed)
+
 		c.restart("n3")
 		require.GreaterOrEqual(t, c.status("n3").SnapshotIndex, installed)
 		c.requireValue("x", strings.Repeat("a", 103), "n3")
@@ -214,10 +223,12 @@ func TestSnapshot_IsRetriedAfterDiskError(t *testing.T) {
 				}
 				return nil
 			}
+
 			c.appendTimes("n1", "a", 100)
 			synctest.Wait()
 			require.Equal(t, 1, attempts)
 			require.Equal(t, api.Unavailable, (<-c.snapshot("n1")).Code)
+
 			full.Store(false)
 			time.Sleep(snapshotRetry + tick)
 			require.NotZero(t, c.status("n1").SnapshotIndex)
@@ -227,12 +238,15 @@ func TestSnapshot_IsRetriedAfterDiskError(t *testing.T) {
 }
 
 func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
-	continued, stopped := 0, 0
-	for nth, failed := 1, true; failed; nth++ {
+	continued := 0
+	stopped := 0
+	failed := true
+	for nth := 1; failed; nth++ {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 1)
 			c.appendTimes("n1", "a", 10)
 			synctest.Wait()
+
 			failed = false
 			fault := memdisk.Nth(nth, syscall.EIO)
 			c.disks["n1"].Fault = func(op memdisk.Op, name string) error {
@@ -240,7 +254,9 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 				failed = failed || err != nil
 				return err
 			}
-			n, err := c.node("n1"), <-c.snapshot("n1")
+
+			n := c.node("n1")
+			err := <-c.snapshot("n1")
 			synctest.Wait()
 			switch {
 			case n.Context().Err() != nil: // the log can't be written any more
@@ -250,11 +266,13 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 				require.NotNil(t, err)
 				continued++
 			}
+
 			c.restart("n1")
 			c.lead("n1")
 			c.requireValue("x", strings.Repeat("a", 10), "n1")
 		})
 	}
+
 	require.NotZero(t, continued)
 	require.NotZero(t, stopped)
 }
@@ -267,17 +285,23 @@ func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 			c.appendTimes("n1", "a", 20)
 			require.Nil(t, <-c.snapshot("n1"))                  // n3 needs entries that are gone
 			c.options = append(c.options, withSnapshots(1<<30)) // n3 takes none of its own
-			installing, fault := false, memdisk.Nth(nth+1, syscall.EIO)
+
+			installing := false
+			fault := memdisk.Nth(nth+1, syscall.EIO)
 			c.disks["n3"].Fault = func(op memdisk.Op, name string) error {
-				installing = installing || op == memdisk.Create && strings.Contains(name, "snapshot")
+				if op == memdisk.Create && strings.Contains(name, "snapshot") {
+					installing = true
+				}
 				if !installing {
 					return nil
 				}
 				return fault(op, name)
 			}
+
 			n := c.start("n3")
 			time.Sleep(reconnectTime)
 			require.ErrorIs(t, n.Close(), syscall.EIO)
+
 			c.restart("n3")
 			c.requireValue("x", strings.Repeat("a", 20), "n3")
 		})
@@ -289,11 +313,19 @@ func TestInstallSnapshot_InvalidDataLeavesDiskAlone(t *testing.T) {
 		c := newCluster(t, 3)
 		c.put("n1", "x", "1")
 		c.waitForHeartbeat()
-		before, n := c.status("n2"), c.node("n2")
+
+		before := c.status("n2")
+		n := c.node("n2")
 		c.deliver(raft.Message{From: "n1", To: "n2", Term: before.Term, InstallSnapshot: &raft.InstallSnapshot{
-			LastIncludedIndex: 99, LastIncludedTerm: before.Term, Data: []byte("not a snapshot"), Done: true, Round: 999}})
+			LastIncludedIndex: 99,
+			LastIncludedTerm:  before.Term,
+			Data:              []byte("not a snapshot"),
+			Done:              true,
+			Round:             999,
+		}})
 		<-n.Context().Done()
 		require.Error(t, n.Close())
+
 		c.restart("n2")
 		after := c.status("n2")
 		require.Zero(t, after.SnapshotIndex)
@@ -307,7 +339,8 @@ func TestClose_WaitsForSnapshotBeingWritten(t *testing.T) {
 		c := newCluster(t, 1)
 		c.appendTimes("n1", "a", 1)
 		_, release := c.blockSnapshot("n1")
-		done, closed := c.snapshot("n1"), make(chan struct{})
+		done := c.snapshot("n1")
+		closed := make(chan struct{})
 		go func() { c.node("n1").Close(); close(closed) }()
 		synctest.Wait()
 		require.Len(t, done, 1, "the client needn't wait")

@@ -78,10 +78,12 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 		c := newCluster(t, 5)
 		c.put("n1", "x", "old")
 		c.waitForHeartbeat()
+
 		c.isolate("n1", "n2")
 		cut := time.Now()
 		time.Sleep(time.Second)
 		c.requireStale(cut, "n1", "n2", "n3", "n4", "n5")
+
 		c.lead("n3")
 		c.put("n3", "x", "new")
 		for range 5 {
@@ -92,6 +94,7 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 			require.Equal(t, "new", *c.do("n4", staleGet("x")).Value)
 			c.setFault(fault{}, "n1>n4")
 		}
+
 		c.heal()
 		time.Sleep(reconnectTime)
 		c.requireFresh("n1", "n2", "n3", "n4", "n5")
@@ -250,7 +253,8 @@ func exchange(leader, follower *staleness, sent, replied, age time.Duration) env
 
 // newClocks returns clocks that were started at different times and show different numbers.
 func newClocks() (leader, follower *staleness) {
-	a, b := newStaleness(), newStaleness()
+	a := newStaleness()
+	b := newStaleness()
 	b.started = a.started.Add(-3 * time.Second)
 	return &a, &b
 }
@@ -305,7 +309,8 @@ func TestStaleness_NeverGoesBack(t *testing.T) {
 
 func TestStaleness_FollowerIsNeverFresherThanLeader(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
-	short := func() time.Duration { return time.Duration(random.IntN(5000)) } // nanoseconds; envelopes have microseconds
+	// In nanoseconds, while envelopes have microseconds.
+	short := func() time.Duration { return time.Duration(random.IntN(5000)) }
 	for range 3000 {
 		a, b := newClocks()
 		b.started = b.started.Add(short())
@@ -332,7 +337,11 @@ func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
 		{"echo from before the start", func(e *envelope) { e.Echo -= 10_000_000 }},
 		{"echo from the future", func(e *envelope) { e.Echo += 10_000_000 }},
 		{"largest echo", func(e *envelope) { e.Echo = math.MaxUint64 }},
-		{"largest of all", func(e *envelope) { e.Echo, e.Age, e.Stamp = math.MaxUint64, math.MaxUint64, math.MaxUint64 }},
+		{"largest of all", func(e *envelope) {
+			e.Echo = math.MaxUint64
+			e.Age = math.MaxUint64
+			e.Stamp = math.MaxUint64
+		}},
 		{"reply", func(e *envelope) { e.Message = appendReply }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -352,15 +361,23 @@ func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
 }
 
 func TestStaleness_ClockStartsAtRandom(t *testing.T) {
-	a, b := newStaleness(), newStaleness()
+	a := newStaleness()
+	b := newStaleness()
 	require.NotEqual(t, a.wrap(appendReply, a.started).Stamp, b.wrap(appendReply, b.started).Stamp)
 }
 
 func TestEnvelope_IsJSON(t *testing.T) {
-	e := envelope{Message: raft.Message{From: "n1", To: "n2", Term: 3, AppendEntries: &raft.AppendEntries{Round: 4}}, Stamp: 5, Echo: 6, Age: 7}
+	e := envelope{
+		Message: raft.Message{From: "n1", To: "n2", Term: 3, AppendEntries: &raft.AppendEntries{Round: 4}},
+		Stamp:   5,
+		Echo:    6,
+		Age:     7,
+	}
 	line, err := json.Marshal(e)
 	require.NoError(t, err)
-	require.Equal(t, `{"from":"n1","to":"n2","term":3,"append":{"prev_index":0,"prev_term":0,"commit":0,"round":4},"stamp":5,"echo":6,"age":7}`, string(line))
+	require.Equal(t,
+		`{"from":"n1","to":"n2","term":3,"append":{"prev_index":0,"prev_term":0,"commit":0,"round":4},`+
+			`"stamp":5,"echo":6,"age":7}`, string(line))
 	var decoded envelope
 	require.NoError(t, json.Unmarshal(line, &decoded))
 	require.Equal(t, e, decoded)

@@ -24,9 +24,16 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 		c.do("n1", api.Request{ID: 1, Op: api.CAS, Key: "a key", Expect: new(""), Value: new(strings.Repeat("é", 100))})
 		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
 		c.waitForHeartbeat()
+
 		entries, more := c.node("n2").Entries(0)
-		require.Equal(t, []string{"1@1 no-op", "2@1 put x 1", `3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`, `4@1 delete "x\n"`}, entries)
+		require.Equal(t, []string{
+			"1@1 no-op",
+			"2@1 put x 1",
+			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`4@1 delete "x\n"`,
+		}, entries)
 		require.False(t, more)
+
 		last, more := c.node("n2").Entries(1)
 		require.Equal(t, entries[len(entries)-1:], last)
 		require.True(t, more)
@@ -102,7 +109,12 @@ func TestTrace_ShowsInstalledSnapshot(t *testing.T) {
 		c := newCluster(t, 2)
 		text := c.trace("n2", func() {
 			c.deliver(raft.Message{From: "n1", To: "n2", Term: c.status("n1").Term,
-				InstallSnapshot: &raft.InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 1, Done: true, Round: 99}})
+				InstallSnapshot: &raft.InstallSnapshot{
+					LastIncludedIndex: 9,
+					LastIncludedTerm:  1,
+					Done:              true,
+					Round:             99,
+				}})
 		})
 		require.Contains(t, text, "persist   snapshot up to 9@1")
 	})

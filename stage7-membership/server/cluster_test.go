@@ -82,7 +82,13 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 
 // newEmpty starts nodes that are in no cluster.
 func newEmpty(t *testing.T, size int, options ...func(*Config)) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}, options: options}
+	c := &cluster{
+		t:       t,
+		nodes:   map[string]*Node{},
+		disks:   map[string]*memdisk.Disk{},
+		links:   map[string]fault{},
+		options: options,
+	}
 	c.ids = map[string]string{}
 	for i := range size {
 		c.add(fmt.Sprintf("n%d", i+1))
@@ -133,6 +139,7 @@ func (c *cluster) start(id string) *Node {
 	m := c.member(id)
 	l, err := c.network.Listen(m.Peer)
 	require.NoError(c.t, err)
+
 	config := Config{ID: id, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
 	config.PeerAddr = m.Peer
@@ -142,10 +149,12 @@ func (c *cluster) start(id string) *Node {
 	}
 	n, err := NewNode(config)
 	require.NoError(c.t, err)
+
 	c.mu.Lock()
 	c.nodes[id] = n
 	c.ids[id] = n.identity.id
 	c.mu.Unlock()
+
 	served := make(chan struct{})
 	go func() { n.ServePeers(l); close(served) }()
 	c.t.Cleanup(func() { n.Close(); <-served })
@@ -310,8 +319,11 @@ func (c *cluster) leader() (id string) {
 		if c.node(m.ID) == nil {
 			continue
 		}
-		if s := c.status(m.ID); s.Role == raft.Leader && s.CommitTerm == s.Term && s.Term > latest {
-			id, latest = m.ID, s.Term
+		s := c.status(m.ID)
+		hasCommitted := s.Role == raft.Leader && s.CommitTerm == s.Term
+		if hasCommitted && s.Term > latest {
+			id = m.ID
+			latest = s.Term
 		}
 	}
 	return id
@@ -439,7 +451,10 @@ func (c *cluster) connect(id string) *testClient {
 func TestParseCluster_ExplainsMistakes(t *testing.T) {
 	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
 	require.NoError(t, err)
-	require.Equal(t, []raft.Member{{ID: "n1", Peer: "127.0.0.1:7101", Client: "127.0.0.1:7001"}, {ID: "n2", Peer: "[::1]:7102", Client: "localhost:7002"}}, members)
+	require.Equal(t, []raft.Member{
+		{ID: "n1", Peer: "127.0.0.1:7101", Client: "127.0.0.1:7001"},
+		{ID: "n2", Peer: "[::1]:7102", Client: "localhost:7002"},
+	}, members)
 	for _, test := range []struct{ text, message string }{
 		{"", `"" isn't a member`},
 		{"n0", `"n0" isn't a member`},

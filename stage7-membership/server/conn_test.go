@@ -25,7 +25,9 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 			synctest.Wait()
 		}
 		c.expect(`{"id":1,"ok":true}`)
-		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" + `{"id":5,"op":"get","key":"other"}` + "\n" + `{"id":6,"op":`)
+		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
+			`{"id":5,"op":"get","key":"other"}` + "\n" +
+			`{"id":6,"op":`)
 		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
 		c.write(`"delete","key":"k"}` + "\n")
 		c.expect(`{"id":6,"ok":true,"found":true}`)
@@ -35,7 +37,17 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newServer(t)).connect()
-		for _, line := range []string{"", "null", "[]", "{}", `"`, `{"id":2,"op":"put","key":[],"value":5}`, `{"id":2,"op":"put","key":"k"}`, "\xff\x00", "get x"} {
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			"{}",
+			`"`,
+			`{"id":2,"op":"put","key":[],"value":5}`,
+			`{"id":2,"op":"put","key":"k"}`,
+			"\xff\x00",
+			"get x",
+		} {
 			c.send(line)
 			require.Contains(t, c.line(), `"ok":false`, line)
 		}
@@ -69,7 +81,8 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 		c.expectError(0, api.TooLarge)
 		c.expectClosed()
 
-		begin, err := time.Now(), error(nil)
+		begin := time.Now()
+		var err error
 		for err == nil {
 			require.LessOrEqual(t, time.Since(begin), lingerTimeout)
 			time.Sleep(lingerTimeout / 10)
@@ -202,14 +215,19 @@ func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
 }
 
 func TestConn_BoundsWaitingWrites(t *testing.T) {
-	for length, batch := range map[int]int{1: maxReserved, 15 * reserveBytes: maxReserved / 16, api.MaxValue: maxReserved / 33} {
+	for length, batch := range map[int]int{
+		1:                 maxReserved,
+		15 * reserveBytes: maxReserved / 16,
+		api.MaxValue:      maxReserved / 33,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			c.crash("n2", "n3")
 			client := c.connect("n1")
 			begin := time.Now()
 			go func() {
-				io.WriteString(client, strings.Repeat(`{"id":1,"op":"put","key":"x","value":"`+strings.Repeat("v", length)+`"}`+"\n", 2*batch))
+				line := `{"id":1,"op":"put","key":"x","value":"` + strings.Repeat("v", length) + `"}` + "\n"
+				io.WriteString(client, strings.Repeat(line, 2*batch))
 				client.Conn.(*memnet.Conn).CloseWrite() // it still gets every response
 			}()
 			for i := range 2 * batch {
@@ -225,12 +243,15 @@ func TestConn_BoundsWaitingWrites(t *testing.T) {
 func TestConn_TellsClientAboutNewMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startServer(t, newServer(t))
-		asked, silent := s.connect(), s.connect()
+		asked := s.connect()
+		silent := s.connect()
 		asked.send(`{"id":1,"op":"members"}`)
-		asked.expect(`{"id":1,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000","state":"voter"}],"stale":true}`)
+		asked.expect(`{"id":1,"ok":true,"members":[{"id":"n1","peer":"n1:7100","client":"n1:7000",` +
+			`"state":"voter"}],"stale":true}`)
 		asked.expectWorks()
 
-		one, two := raft.Member{ID: "n1"}, raft.Member{ID: "n2", Peer: "a:1", Client: "b:1"}
+		one := raft.Member{ID: "n1"}
+		two := raft.Member{ID: "n2", Peer: "a:1", Client: "b:1"}
 		s.node.members.set(raft.Configuration{Voters: []raft.Member{one}, Next: []raft.Member{one, two}})
 		asked.send(`{"id":3,"op":"cas"}`)
 		asked.expectError(3, api.BadRequest)
@@ -240,7 +261,8 @@ func TestConn_TellsClientAboutNewMembers(t *testing.T) {
 		asked.expect(`{"id":5,"ok":true,"more":true,"log":["2@2 no-op"]}`)
 		asked.send(`{"id":6,"op":"get","key":"x"}`)
 		asked.expect(`{"id":6,"ok":true,"found":false,"members":[` +
-			`{"id":"n1","peer":"","client":"","state":"voter"},{"id":"n2","peer":"a:1","client":"b:1","state":"joining"}]}`)
+			`{"id":"n1","peer":"","client":"","state":"voter"},` +
+			`{"id":"n2","peer":"a:1","client":"b:1","state":"joining"}]}`)
 		asked.expectWorks()
 		silent.expectWorks()
 	})

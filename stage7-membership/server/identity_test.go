@@ -27,6 +27,7 @@ func (c *cluster) command(f func(context.Context, *client.Client)) {
 	for _, m := range c.members {
 		addrs = append(addrs, m.Client)
 	}
+
 	operator := client.New(addrs...)
 	defer operator.Close()
 	operator.Dial = func(_ context.Context, _, addr string) (net.Conn, error) {
@@ -39,6 +40,7 @@ func (c *cluster) command(f func(context.Context, *client.Client)) {
 		New(n).start(far)
 		return near, nil
 	}
+
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 	defer cancel()
 	f(ctx, operator)

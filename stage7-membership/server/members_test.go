@@ -85,7 +85,8 @@ func TestChange_CanBeRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		c.add("n4")
-		first, second := c.send("n1", c.changeOf("+n4")), c.send("n1", c.changeOf("+n4"))
+		first := c.send("n1", c.changeOf("+n4"))
+		second := c.send("n1", c.changeOf("+n4"))
 		require.True(t, c.receive(first).OK)
 		require.True(t, c.receive(second).OK)
 		before := c.status("n1").LastIndex
@@ -113,6 +114,7 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		before := c.status("n1").LastIndex
+
 		for _, words := range []string{
 			"+n1=a:1/b:1",              // n1 has another address
 			"+n4=a:1/b:1 +n5=a:1/c:1",  // the same address for nodes
@@ -122,9 +124,11 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 			"-n1 -n2 -n3",
 		} {
 			require.Equal(t, api.BadRequest, c.do("n1", c.changeOf(words)).Error.Code, words)
-			require.Equal(t, api.NotLeader, c.do("n3", c.changeOf(words)).Error.Code, "a follower may know only old members")
+			require.Equal(t, api.NotLeader, c.do("n3", c.changeOf(words)).Error.Code,
+				"a follower may know only old members")
 		}
 		require.Equal(t, api.BadRequest, c.do("n1", transfer("n4")).Error.Code)
+
 		var many []string
 		for i := range maxMembers - 2 {
 			many = append(many, fmt.Sprintf("+m%d", i))
@@ -199,15 +203,31 @@ func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
 				c.isolate("n1")
 				responses := c.send("n1", c.changeOf(words))
 				synctest.Wait()
-				n, s := c.node("n1"), c.status("n1")
+
+				n := c.node("n1")
+				s := c.status("n1")
 				n.call(func() {
-					n.core.Step(raft.Message{From: c.id("n2"), To: s.ID, Term: s.Term + 1, AppendEntries: &raft.AppendEntries{
-						PrevLogIndex: s.LastIndex - 1, PrevLogTerm: s.Term, Entries: []raft.Entry{{Index: s.LastIndex, Term: s.Term + 1}}}})
+					n.core.Step(raft.Message{
+						From: c.id("n2"),
+						To:   s.ID,
+						Term: s.Term + 1,
+						AppendEntries: &raft.AppendEntries{
+							PrevLogIndex: s.LastIndex - 1,
+							PrevLogTerm:  s.Term,
+							Entries:      []raft.Entry{{Index: s.LastIndex, Term: s.Term + 1}},
+						},
+					})
 					if leadsAgain {
 						n.core.Campaign()
-						n.core.Step(raft.Message{From: c.id("n2"), To: s.ID, Term: s.Term + 2, RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
+						n.core.Step(raft.Message{
+							From:             c.id("n2"),
+							To:               s.ID,
+							Term:             s.Term + 2,
+							RequestVoteReply: &raft.RequestVoteReply{Granted: true},
+						})
 					}
 				})
+
 				require.Equal(t, leadsAgain, c.status("n1").Role == raft.Leader)
 				require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
 				require.Equal(t, "n1 n2 n3", names(n.members.list()))
@@ -338,14 +358,19 @@ func TestNode_RemembersClocksOnlyOfMembers(t *testing.T) {
 		n := c.node("n1")
 		for i := range 100 {
 			name := fmt.Sprint("stranger", i)
-			line, err := json.Marshal(envelope{Message: raft.Message{From: name, To: c.id("n1"), AppendEntriesReply: &raft.AppendEntriesReply{}}, Stamp: 1})
+			line, err := json.Marshal(envelope{
+				Message: raft.Message{From: name, To: c.id("n1"), AppendEntriesReply: &raft.AppendEntriesReply{}},
+				Stamp:   1,
+			})
 			require.NoError(t, err)
 			require.NoError(t, n.deliver(name, line))
 		}
+
 		c.add("n4")
 		c.change("+n4", "n1 n2 n3 n4")
 		c.change("-n4", "n1 n2 n3")
 		time.Sleep(time.Second)
+
 		var heard []string
 		n.call(func() { heard = slices.Sorted(maps.Keys(n.staleness.heard)) })
 		require.Equal(t, []string{c.id("n2"), c.id("n3")}, heard)

@@ -20,9 +20,17 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 		c.do("n1", api.Request{ID: 1, Op: api.CAS, Key: "a key", Expect: new(""), Value: new(strings.Repeat("é", 100))})
 		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
 		c.waitForHeartbeat()
+
 		entries, more := c.node("n2").Entries(0)
-		require.Equal(t, []string{"1@1 members n1 n2 n3", "2@2 no-op", "3@2 put x 1", `4@2 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`, `5@2 delete "x\n"`}, entries)
+		require.Equal(t, []string{
+			"1@1 members n1 n2 n3",
+			"2@2 no-op",
+			"3@2 put x 1",
+			`4@2 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`5@2 delete "x\n"`,
+		}, entries)
 		require.False(t, more)
+
 		last, more := c.node("n2").Entries(1)
 		require.Equal(t, entries[len(entries)-1:], last)
 		require.True(t, more)
@@ -98,7 +106,12 @@ func TestTrace_ShowsInstalledSnapshot(t *testing.T) {
 		c := newCluster(t, 2)
 		text := c.trace("n2", func() {
 			c.deliver(raft.Message{From: "n1", To: "n2", Term: c.status("n1").Term,
-				InstallSnapshot: &raft.InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 1, Done: true, Round: 99}})
+				InstallSnapshot: &raft.InstallSnapshot{
+					LastIncludedIndex: 9,
+					LastIncludedTerm:  1,
+					Done:              true,
+					Round:             99,
+				}})
 		})
 		require.Contains(t, text, "persist   snapshot up to 9@1")
 	})

@@ -44,10 +44,13 @@ func TestEvent_JSONIsOneLine(t *testing.T) {
 	line := exampleEvent().Line()
 	require.Equal(t, `{"node":"n2","inputs":[{"kind":"recv","from":"n1","text":"t1 append prev=1@1 [2@1] commit=1"},`+
 		`{"kind":"tick"},{"kind":"tick"}],`+
-		`"before":{"node":"n2","role":"follower","term":1,"last_index":1,"last_term":1,"commit_index":0,"applied_index":0},`+
-		`"after":{"node":"n2","role":"follower","term":1,"leader":"n1","last_index":2,"last_term":1,"commit_index":1,"applied_index":1},`+
+		`"before":{"node":"n2","role":"follower","term":1,"last_index":1,"last_term":1,"commit_index":0,`+
+		`"applied_index":0},`+
+		`"after":{"node":"n2","role":"follower","term":1,"leader":"n1","last_index":2,"last_term":1,`+
+		`"commit_index":1,"applied_index":1},`+
 		`"because":["commitIndex rises from 0 to 1"],"persist":"2@1 \"x=1\"",`+
-		`"send":[{"from":"n2","to":"n1","text":"t1 appended 2","fate":"LOST"},{"from":"n2","to":"n3","text":"t1 nothing"}],`+
+		`"send":[{"from":"n2","to":"n1","text":"t1 appended 2","fate":"LOST"},`+
+		`{"from":"n2","to":"n3","text":"t1 nothing"}],`+
 		`"commit":"1@1","log":"1..2@1"}`+"\n", string(line))
 	var back Event
 	require.NoError(t, json.Unmarshal(line, &back))
@@ -56,7 +59,8 @@ func TestEvent_JSONIsOneLine(t *testing.T) {
 
 func TestEvent_OmitsEmptyFields(t *testing.T) {
 	require.Equal(t, "n1   crash\n", Event{Node: "n1", Inputs: []Input{{Kind: "crash"}}}.String())
-	require.Equal(t, `{"node":"n1","inputs":[{"kind":"crash"}]}`+"\n", string(Event{Node: "n1", Inputs: []Input{{Kind: "crash"}}}.Line()))
+	require.Equal(t, `{"node":"n1","inputs":[{"kind":"crash"}]}`+"\n",
+		string(Event{Node: "n1", Inputs: []Input{{Kind: "crash"}}}.Line()))
 	require.Empty(t, Event{Node: "n1"}.String())
 }
 
@@ -97,7 +101,15 @@ func TestPositions_FormatsRangesPerTerm(t *testing.T) {
 
 // hostile is an event with s in every field.
 func hostile(s string) Event {
-	e := Event{Time: s, Node: s, Before: State{s, s, 1, s, 1, 1, 1, 1}, After: State{s, s, 2, s, 1, 1, 1, 1}, Persist: s, Commit: s, Log: s}
+	e := Event{
+		Time:    s,
+		Node:    s,
+		Before:  State{s, s, 1, s, 1, 1, 1, 1},
+		After:   State{s, s, 2, s, 1, 1, 1, 1},
+		Persist: s,
+		Commit:  s,
+		Log:     s,
+	}
 	for i := range 100 {
 		e.Inputs = append(e.Inputs, Input{s, s, fmt.Sprint(i) + s})
 		e.Because = append(e.Because, fmt.Sprint(i)+s)
@@ -129,7 +141,8 @@ func TestEvent_EscapesControlCharacters(t *testing.T) {
 }
 
 func TestEvent_EscapesLikeGoStrings(t *testing.T) {
-	require.Equal(t, `n1   persist   "\x1b[2J\xff\u202e" é`+"\n", Event{Node: "n1", Persist: "\"\x1b[2J\xff\u202e\" é"}.String())
+	require.Equal(t, `n1   persist   "\x1b[2J\xff\u202e" é`+"\n",
+		Event{Node: "n1", Persist: "\"\x1b[2J\xff\u202e\" é"}.String())
 }
 
 func TestEvent_LengthIsBounded(t *testing.T) {
@@ -160,7 +173,8 @@ func TestEvent_CountsOmittedItems(t *testing.T) {
 	require.Contains(t, hostile("x").String(), "     because   and 68 more\n")
 	require.Contains(t, hostile("x").String(), "     send      ... and 68 more\n")
 	require.Contains(t, hostile("x").String(), "     ...       and 68 more\n")
-	require.Equal(t, "n1   persist   "+strings.Repeat("é", 160)+"...\n", Event{Node: "n1", Persist: strings.Repeat("é", 161)}.String())
+	require.Equal(t, "n1   persist   "+strings.Repeat("é", 160)+"...\n",
+		Event{Node: "n1", Persist: strings.Repeat("é", 161)}.String())
 }
 
 func TestEvent_TextHasNamesAndJSONHasIDs(t *testing.T) {
