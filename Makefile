@@ -89,7 +89,7 @@ book: ## [STAGE=n] [UPDATE=1] check the code, commands, links and names in the c
 	@go run ./common/cmd/workbook book $(ONLY) $(if $(UPDATE),--update)
 
 site: ## write a page with a simulated cluster to .site/, for any host of static files
-	@go run ./common/web/site .site
+	@go run ./common/cmd/site .site
 
 browser: ## test the pages in Chromium, which must be installed
 	@cd common/web/browser && go test -count=1 ./...

@@ -2,88 +2,143 @@ package main
 
 import (
 	"context"
+	"errors"
+	"io"
 	"os"
+	"path/filepath"
+
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/explore"
+	"raftworkbook/common/internal/learn"
+	"raftworkbook/common/internal/matrix"
+	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
 
 type bugCommand struct {
-	Stage      string
-	Keep, Undo bool
-	Name       string `arg:"" optional:""`
+	Name  string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
+	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
+	Keep  bool   `xor:"files" help:"Leave the bug in the stage's files, and don't run the tests."`
+	Undo  bool   `xor:"files" help:"Take out the bug that --keep has left."`
 }
 
-func (bugCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
+func (c bugCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	if c.Undo {
+		return mutate.Undo(ctx, w)
+	}
+	if c.Keep && c.Name == "" {
+		return errors.New(`say which bug to keep, with NAME; "make bug" lists all`)
+	}
+
+	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err
 	}
-	return runBug(ctx, old, os.Args[2:])
+	bugs, err := catalogue.Load(w)
+	if err != nil {
+		return err
+	}
+	if c.Name == "" {
+		return bugs.List(out, selected)
+	}
+
+	bug, err := bugs.Find(c.Name)
+	if err != nil {
+		return err
+	}
+	mutant, err := mutate.Show(out, w, bug, c.Stage)
+	if err != nil {
+		return err
+	}
+
+	if c.Keep {
+		return mutant.Keep(out, w)
+	}
+	return mutant.Report(ctx, out)
 }
 
 type bugsCommand struct {
-	Stage         string
-	Pkg           string
-	Sample, Check bool
+	Stage  string `placeholder:"N" help:"Only this stage."`
+	Pkg    string `placeholder:"PACKAGE" help:"Only bugs that tests of this package catch."`
+	Sample bool   `help:"Only the rules of the paper, each in the first stage that has it."`
+	Check  bool   `help:"Run no tests; only see that each bug applies and that its tests exist."`
 }
 
-func (bugsCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
+func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err
 	}
-	return runBugs(ctx, old, os.Args[2:])
+	bugs, err := catalogue.Load(w)
+	if err != nil {
+		return err
+	}
+	trials, err := mutate.Trials(bugs, mutate.Selection{Stages: selected, Pkg: c.Pkg, Sample: c.Sample})
+	if err != nil {
+		return err
+	}
+
+	if c.Check {
+		return mutate.CheckAll(out, trials)
+	}
+	return mutate.TryAll(ctx, out, trials)
 }
 
 type learnCommand struct {
-	Stage string
-	Dir   string
-	Check int
+	Stage string `default:"3" help:"The stage to write."`
+	Dir   string `placeholder:"DIR" help:"The directory for your code; by default, mine."`
+	Check *int   `placeholder:"COUNT" help:"Instead, see the tests of so many exercises fail with an empty function."`
 }
 
-func (learnCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
+func (c learnCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	s, err := w.Stage(c.Stage)
 	if err != nil {
 		return err
 	}
-	return learn(ctx, old, os.Args[2:])
+	if c.Check != nil {
+		return learn.Check(ctx, out, w, s, *c.Check)
+	}
+
+	if c.Dir == "" {
+		c.Dir = filepath.Join(w.Root, "mine")
+	}
+	return learn.Run(ctx, os.Stdin, out, w, s, c.Dir)
 }
 
 type matrixCommand struct {
-	Stage       string
-	Bin, Engine string
+	Stage  string `placeholder:"N" help:"Only this stage."`
+	Bin    string `placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`
+	Engine string `placeholder:"PROGRAM" help:"Play the scenes of stage 5 also with this program as the nodes."`
 }
 
-func (matrixCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
+func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err
 	}
-	return matrix(ctx, old, os.Args[2:])
+	return matrix.Run(ctx, out, w, matrix.Options{Stages: selected, Bin: c.Bin, Engine: c.Engine})
 }
 
 type modelcheckCommand struct {
-	Stage  string
-	Bug    string
-	States int
+	Stage  string `default:"5" help:"The stage to explore."`
+	Bug    string `placeholder:"NAME" help:"Only search for this bug."`
+	States int    `default:"300000" help:"How many states to visit without the bug, at most."`
 }
 
-func (modelcheckCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
+func (c modelcheckCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	s, err := w.Stage(c.Stage)
 	if err != nil {
 		return err
 	}
-	return runModelCheck(ctx, old, os.Args[2:])
+	return explore.Run(ctx, out, w, explore.Options{Stage: s, Bug: c.Bug, States: c.States})
 }
 
 type bookCommand struct {
-	Stage  string
-	Update bool
+	Stage  string `placeholder:"N" help:"Only the chapter of this stage."`
+	Update bool   `help:"Replace output on the pages that has changed."`
 }
 
-func (bookCommand) Run(ctx context.Context, w stages.Workbook) error {
-	old, err := openWorkbook(w.Root)
-	if err != nil {
-		return err
-	}
-	return book(ctx, old, os.Args[2:])
+func (c bookCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	return book.Check(ctx, out, w, c.Stage, c.Update)
 }

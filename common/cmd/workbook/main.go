@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 )
 
 // commandLine has a field for each command. A command's fields are its options. Its method Run may ask for a
@@ -45,6 +46,7 @@ func run(command *kong.Context) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
+	toolchain.Adopt()
 	w, err := stages.Open(".")
 	if err != nil {
 		return err

@@ -124,4 +124,3 @@ func TestCarry_MergesIntoLaterStages(t *testing.T) {
 	require.Equal(t, "package stage2-c\none\n2\n3\n4\nfive\n", read(t, w.root, "stage2-c/x.go"))
 	require.Contains(t, read(t, w.root, "stage3-d/x.go"), "<<<<<<< this stage\nuno\n")
 }
-

@@ -95,6 +95,16 @@ func ReadTree(dir string) (map[string][]byte, error) {
 	return files, err
 }
 
+// WriteTree writes files below dir as WriteFile does. The keys are paths from dir.
+func WriteTree(dir string, files map[string][]byte) error {
+	for path, content := range files {
+		if err := WriteFile(filepath.Join(dir, path), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // leftover matches the names of files and directories that aren't part of the workbook.
 var leftover = regexp.MustCompile(strings.Join([]string{
 	`^[._]`,                          // Go ignores these too; they include Emacs's locks and macOS's ._ files

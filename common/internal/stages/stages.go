@@ -70,7 +70,7 @@ func Open(dir string) (Workbook, error) {
 			continue
 		}
 		if other, err := w.Stage(match[1]); err == nil {
-			return Workbook{}, fmt.Errorf("both %s and %s are stage %d; rename the copy", other.Name, name, other.Number)
+			return Workbook{}, fmt.Errorf("%s and %s have the same number; rename the copy", other.Name, name)
 		}
 
 		number, _ := strconv.Atoi(match[1]) // a digit

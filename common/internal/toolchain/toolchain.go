@@ -68,6 +68,15 @@ func goSettings() []string {
 	}
 }
 
+// Adopt gives this process the settings for go that its commands get. That is for libraries that run go themselves,
+// as golang.org/x/tools/imports does.
+func Adopt() {
+	for _, setting := range goSettings() {
+		name, value, _ := strings.Cut(setting, "=")
+		os.Setenv(name, value)
+	}
+}
+
 func builtWithTrimpath() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-trimpath", Value: "true"})

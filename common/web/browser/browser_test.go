@@ -282,7 +282,7 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 
 func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 	dir := t.TempDir()
-	goRun(t, root, "./common/web/site", filepath.Join(dir, "below", "a path"))
+	goRun(t, root, "./common/cmd/site", filepath.Join(dir, "below", "a path"))
 	files := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(files.Close)
 	p := open(t, files.URL+"/below/a%20path/")

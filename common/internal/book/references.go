@@ -1,0 +1,150 @@
+package book
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// checkQuotes looks for the quoted code in the Go files below the page's directory.
+func (c *checker) checkQuotes() {
+	var sources []string
+	for path, text := range c.files {
+		isBelow := c.dir == "." || strings.HasPrefix(path, c.dir+"/")
+		if isBelow && strings.HasSuffix(path, ".go") {
+			sources = append(sources, normalize(strings.Split(string(text), "\n"), nil))
+		}
+	}
+
+	for _, quote := range c.quotes {
+		for i := quote.first; i < quote.end; i++ {
+			soFar := regexp.MustCompile(`(?m)^` + pattern(c.lines[quote.first:i+1], nil))
+			if !slices.ContainsFunc(sources, soFar.MatchString) {
+				c.report(i, "%s doesn't have this line after the ones above it", c.dir)
+				break
+			}
+		}
+	}
+}
+
+// A nameKind is one kind of names that pages mention.
+type nameKind struct {
+	what           string
+	mention        *regexp.Regexp
+	suffix         string         // of the files that define such names
+	definition     *regexp.Regexp // in such a file; nil if the file's own name is the name
+	prefixIsEnough bool
+}
+
+var nameKinds = []nameKind{
+	{
+		what:       "make target",
+		mention:    regexp.MustCompile("(?:`|^\\$ )make (?:-s )?([a-z]+)"),
+		suffix:     "Makefile",
+		definition: regexp.MustCompile(`(?m)^([a-z]+):`),
+	},
+	{
+		what:           "test",
+		mention:        regexp.MustCompile(`\b((?:Test|Fuzz|Benchmark)[A-Z]\w*)`),
+		suffix:         "_test.go",
+		definition:     regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`),
+		prefixIsEnough: true, // as for "go test -run"
+	},
+	{
+		what:    "scene",
+		mention: regexp.MustCompile("(?:`|scenes/)([a-z0-9-]+)\\.scene\\b"),
+		suffix:  ".scene",
+	},
+	{
+		what:       "bug",
+		mention:    regexp.MustCompile(`\bNAME=(\w+)`),
+		suffix:     ".txt",
+		definition: regexp.MustCompile(`(?m)^== (\w+)$`),
+	},
+}
+
+// checkNames looks whether all names on the page exist.
+func (c *checker) checkNames() {
+	for _, kind := range nameKinds {
+		known := kind.definedIn(c.files)
+		for i, line := range c.lines {
+			for _, match := range kind.mention.FindAllStringSubmatch(line, -1) {
+				if !kind.isAmong(known, match[1]) {
+					c.report(i, "there is no %s %s", kind.what, match[1])
+				}
+			}
+		}
+	}
+}
+
+func (k nameKind) definedIn(files map[string][]byte) []string {
+	var names []string
+	for path, text := range files {
+		base, ok := strings.CutSuffix(filepath.Base(path), k.suffix)
+		if !ok {
+			continue
+		}
+		if k.definition == nil {
+			names = append(names, base)
+			continue
+		}
+
+		for _, match := range k.definition.FindAllSubmatch(text, -1) {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names
+}
+
+func (k nameKind) isAmong(known []string, name string) bool {
+	if k.prefixIsEnough {
+		return slices.ContainsFunc(known, func(whole string) bool { return strings.HasPrefix(whole, name) })
+	}
+	return slices.Contains(known, name)
+}
+
+var (
+	link        = regexp.MustCompile(`\]\(([^)\s:]*?)(?:#([^)\s]*))?\)`) // a colon is in "https:"
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
+)
+
+// checkLinks looks whether the files and headings exist that the page links to.
+func (c *checker) checkLinks() {
+	for _, i := range c.prose {
+		for _, match := range link.FindAllStringSubmatch(c.lines[i], -1) {
+			c.checkLink(i, match[1], match[2])
+		}
+	}
+}
+
+func (c *checker) checkLink(line int, target, anchor string) {
+	if target == "" {
+		target = "README.md"
+	}
+	file := filepath.Join(c.root, c.dir, target)
+
+	if _, err := os.Stat(file); err != nil {
+		c.report(line, "the link %s leads nowhere", target)
+		return
+	}
+	if anchor != "" && !slices.Contains(anchors(file), anchor) {
+		c.report(line, "%s has no heading #%s", filepath.Base(file), anchor)
+	}
+}
+
+// anchors returns the anchors of a page's headings, as forges name them.
+func anchors(file string) []string {
+	text, _ := stages.ReadFile(file) // a directory has none
+
+	var all []string
+	for _, match := range heading.FindAllStringSubmatch(string(text), -1) {
+		words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
+		all = append(all, strings.ReplaceAll(words, " ", "-"))
+	}
+	return all
+}

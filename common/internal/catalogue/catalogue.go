@@ -1,0 +1,200 @@
+// Package catalogue reads the bugs in common/course/bugs. Each bug breaks one rule, and names the tests that notice.
+//
+// A file's name begins with the number of the first stage that has its bugs. An entry looks like this:
+//
+//	# Elections (§5.2)                            the section, for all entries that follow
+//
+//	== one_vote_is_enough
+//	A candidate leads with any vote.              what the bug does
+//	rule    A majority elects a leader (§5.2).
+//	search  stages 5 to 6: {"Nodes": 3, …}        optional, and may repeat; see [Search]
+//	test    raft TestA, TestB/sub, server TestC   each of them must fail
+//	flags   -race -count=3                        optional, for go test
+//	until   stage 6                               optional: the last stage that can have the bug
+//	in raft Raft.countVotes                       see [Edit]
+//	-	if won == 1 {
+//	+	if len(r.votes) > 1 {
+//	from stage 6:                                 what differs from here on: test, flags or edits
+//	in raft Raft.tally
+//	…
+package catalogue
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/check/modelcheck"
+	"raftworkbook/common/internal/stages"
+)
+
+// A Catalogue is a list of bugs, in the order of the files.
+type Catalogue []Bug
+
+// A Bug is one entry.
+type Bug struct {
+	Name    string
+	Section string
+	Text    string // what the bug does
+	Rule    string // what it breaks
+	Stages  Range  // that can have it
+
+	searches []Search
+	variants []Variant // by stage; at least one
+}
+
+// A Range is the stages from First to Last, both included.
+type Range struct{ First, Last int }
+
+// Has reports whether the stage is in the range.
+func (r Range) Has(s stages.Stage) bool {
+	return r.First <= s.Number && s.Number <= r.Last
+}
+
+// A Variant is a bug as it looks from some stage on. It has at least one test and one edit.
+type Variant struct {
+	Tests []Tests
+	Flags []string // for go test
+	Edits []Edit
+
+	from int // the stage
+}
+
+// Tests are tests or subtests of one package.
+type Tests struct {
+	Pkg   string // the directory in the stage
+	Names []string
+}
+
+// An Edit replaces code in one declaration. In the catalogue it looks like a diff:
+//
+//	in server Node.run
+//	 	n.cancel()
+//	-	n.leave()
+//	+	n.log("left")
+//	...
+//	-	ticker.Stop()
+//
+// "..." begins another edit further down in the same declaration. The code is found by its tokens, so white space,
+// comments and line numbers don't matter, and a "-" line may be a part of a line. The first match counts.
+// Imports are added and removed as needed.
+type Edit struct {
+	Pkg  string // the directory in the stage
+	Decl string // "Func", "Type" or "Type.Method"; "file.go" is a whole file
+
+	Context string // the code before Old
+	Old     string // if it's empty, New is inserted after Context
+	New     string
+}
+
+// A Search tells "make modelcheck" what to explore. Within the bounds, the model checker must find the bug.
+// Without the bug, it must reach the goal.
+type Search struct {
+	Stages Range
+	Bounds modelcheck.Bounds
+}
+
+// In returns the bug as it looks in a stage that has it.
+func (b Bug) In(s stages.Stage) Variant {
+	current := b.variants[0]
+	for _, v := range b.variants {
+		if v.from <= s.Number {
+			current = v
+		}
+	}
+	return current
+}
+
+// SearchIn returns the search for the bug in a stage, if there is one.
+func (b Bug) SearchIn(s stages.Stage) (Search, bool) {
+	for _, search := range b.searches {
+		if search.Stages.Has(s) {
+			return search, true
+		}
+	}
+	return Search{}, false
+}
+
+// FromPaper reports whether the rule names a place in the paper or the dissertation.
+func (b Bug) FromPaper() bool {
+	return strings.Contains(b.Rule, "§") || strings.Contains(b.Rule, "Figure ")
+}
+
+// Fails reports whether the variant names this test, or one that it's a subtest of.
+func (v Variant) Fails(test string) bool {
+	for _, tests := range v.Tests {
+		for _, name := range tests.Names {
+			if test == name || strings.HasPrefix(test, name+"/") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Names returns the names of the bugs.
+func (c Catalogue) Names() []string {
+	var names []string
+	for _, b := range c {
+		names = append(names, b.Name)
+	}
+	return names
+}
+
+// Find returns the bug with the name. Its error suggests those that share the most words with it.
+func (c Catalogue) Find(name string) (Bug, error) {
+	names := c.Names()
+	if i := slices.Index(names, name); i >= 0 {
+		return c[i], nil
+	}
+
+	const suggestions = 3
+	slices.SortStableFunc(names, func(a, b string) int { return sharedWords(b, name) - sharedWords(a, name) })
+	if len(names) > suggestions {
+		names = names[:suggestions]
+	}
+	return Bug{}, fmt.Errorf(`there is no bug %s; did you mean %s? "make bug" lists all`,
+		name, strings.Join(names, " or "))
+}
+
+func sharedWords(a, b string) int {
+	shared := 0
+	for word := range strings.SplitSeq(a, "_") {
+		if slices.Contains(strings.Split(b, "_"), word) {
+			shared++
+		}
+	}
+	return shared
+}
+
+// NewIn returns the bugs that no earlier stage can have.
+func (c Catalogue) NewIn(s stages.Stage) Catalogue {
+	var bugs Catalogue
+	for _, b := range c {
+		if b.Stages.First == s.Number {
+			bugs = append(bugs, b)
+		}
+	}
+	return bugs
+}
+
+// List prints the bugs that are new in the selected stages, with their rules. It fails if there are none.
+func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
+	printed := "" // the last heading
+	for _, s := range selected {
+		for _, b := range c.NewIn(s) {
+			heading := fmt.Sprintf("Stage %d: %s", s.Number, b.Section)
+			if heading != printed {
+				fmt.Fprintf(out, "\n%s\n", heading)
+				printed = heading
+			}
+			fmt.Fprintf(out, "  %s\n      %s\n", b.Name, b.Rule)
+		}
+	}
+
+	if printed == "" {
+		return fmt.Errorf(`no bug is new in stage %s; "make bug" lists all`, stages.Numbers(selected))
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+// Package explore runs the model checker on a stage, with bugs of the catalogue and without.
+// It's behind "make modelcheck".
+package explore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"raftworkbook/common/check/modelcheck"
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/mutate"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/node/trace"
+)
+
+// maxStates ends a search for a bug that can't be found.
+const maxStates = 5_000_000
+
+// Options say what to explore.
+type Options struct {
+	Stage  stages.Stage
+	Bug    string // only this one; "" for all that have a search in the stage
+	States int    // how many states to visit without the bug, at most
+}
+
+// Run does each search twice. With the bug, it must find a violation, and prints the way there.
+// Without the bug, it must find none and reach its goal.
+func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error {
+	if o.States < 1 {
+		return errors.New("--states must be at least 1")
+	}
+	bugs, err := selectBugs(w, o)
+	if err != nil {
+		return err
+	}
+
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	correct, err := buildExplorer(ctx, filepath.Join(temp, "correct"), o.Stage, nil)
+	if err != nil {
+		return err
+	}
+
+	for _, b := range bugs {
+		fmt.Fprintf(out, "Bug: %s\n     %s\n\n", b.Name, b.Text)
+		search, _ := b.SearchIn(o.Stage)
+
+		m, err := mutate.New(o.Stage, b.In(o.Stage))
+		if err != nil {
+			return err
+		}
+		wrong, err := buildExplorer(ctx, filepath.Join(temp, "wrong"), o.Stage, m.Files)
+		if err != nil {
+			return err
+		}
+
+		if err := findViolation(ctx, out, wrong, search.Bounds); err != nil {
+			return fmt.Errorf("%s: %w", b.Name, err)
+		}
+		if err := reachGoal(ctx, out, correct, search.Bounds, o.States); err != nil {
+			return fmt.Errorf("%s: %w", b.Name, err)
+		}
+	}
+	return nil
+}
+
+// selectBugs returns the bugs to search for. If there are none, its error says what to choose instead.
+func selectBugs(w stages.Workbook, o Options) (catalogue.Catalogue, error) {
+	all, err := catalogue.Load(w)
+	if err != nil {
+		return nil, err
+	}
+
+	bugs := withSearch(all, o.Stage)
+	if len(bugs) == 0 {
+		var valid []stages.Stage
+		for _, s := range w.Stages {
+			if len(withSearch(all, s)) > 0 {
+				valid = append(valid, s)
+			}
+		}
+		return nil, fmt.Errorf("stage %d has no searches; choose one of: %s", o.Stage.Number, stages.Numbers(valid))
+	}
+	if o.Bug == "" {
+		return bugs, nil
+	}
+
+	i := slices.Index(bugs.Names(), o.Bug)
+	if i < 0 {
+		valid := strings.Join(bugs.Names(), " ")
+		return nil, fmt.Errorf("stage %d has no search for %s; choose one of: %s", o.Stage.Number, o.Bug, valid)
+	}
+	return catalogue.Catalogue{bugs[i]}, nil
+}
+
+func withSearch(all catalogue.Catalogue, s stages.Stage) catalogue.Catalogue {
+	var bugs catalogue.Catalogue
+	for _, b := range all {
+		if _, ok := b.SearchIn(s); ok {
+			bugs = append(bugs, b)
+		}
+	}
+	return bugs
+}
+
+func findViolation(ctx context.Context, out io.Writer, wrong explorer, bounds modelcheck.Bounds) error {
+	bounds.States = maxStates
+	result, err := wrong.explore(ctx, bounds)
+	if err != nil {
+		return err
+	}
+	if result.Violation == "" {
+		return fmt.Errorf("%d states have no violation", result.States)
+	}
+
+	if bounds.Elected {
+		fmt.Fprintln(out, "n1 is the leader, and all logs are the same.")
+	}
+	printPath(out, result.Path)
+	fmt.Fprintf(out, "\n%s\nFound in %s.\n", result.Violation, effort(result))
+	return nil
+}
+
+func reachGoal(ctx context.Context, out io.Writer, correct explorer, bounds modelcheck.Bounds, states int) error {
+	bounds.States = states
+	result, err := correct.explore(ctx, bounds)
+	if err != nil {
+		return err
+	}
+	if result.Violation != "" {
+		printPath(out, result.Path)
+		return errors.New("without the bug too: " + result.Violation)
+	}
+	if result.GoalAt == 0 {
+		return fmt.Errorf("without the bug, the goal isn't reached in %s: %v", effort(result), bounds.Goal)
+	}
+
+	extent := "more with --states"
+	if result.Complete {
+		extent = "all there are within the bounds"
+	}
+	fmt.Fprintf(out, "Without the bug, every property holds in %s (%s), and %v.\n\n",
+		effort(result), extent, bounds.Goal)
+	return nil
+}
+
+func effort(r modelcheck.Result) string {
+	rate := float64(r.States) / r.Seconds
+	return fmt.Sprintf("%d states, %.1f s of CPU time, %.0f states/s", r.States, r.Seconds, rate)
+}
+
+// printPath prints a line for each event: what happens to a node, and its state after that.
+func printPath(out io.Writer, path []trace.Event) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for i, e := range path {
+		log := e.Log
+		if log == "" {
+			log = "empty"
+		}
+		fmt.Fprintf(table, "%3d. %s %s\t%s, term %d\tlog %s\tcommit %d\n",
+			i+1, e.Node, describe(e), e.After.Role, e.After.Term, log, e.After.CommitIndex)
+	}
+	table.Flush()
+}
+
+// describe says what happens to the node in an event.
+func describe(e trace.Event) string {
+	input := e.Inputs[0]
+	if input.Kind == "lead" && e.After.Role == "leader" {
+		return "becomes the leader" // by manual failover, or alone
+	}
+
+	text := strings.TrimSpace(verbs[input.Kind] + " " + input.Text)
+	if input.From != "" {
+		text += " from " + input.From
+	}
+	return text
+}
+
+// verbs has the words for each kind of input.
+var verbs = map[string]string{
+	"recv":    "receives",
+	"lead":    "starts an election",
+	"propose": "gets a command",
+	"tick":    "sends heartbeats",
+	"restart": "crashes and restarts",
+	"compact": "takes a snapshot",
+	"change":  "is to make these the voters:",
+}

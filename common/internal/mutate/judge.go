@@ -1,0 +1,159 @@
+package mutate
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// A finding is what a test did with the bug in the code.
+type finding struct {
+	test    string
+	verdict verdict
+	how     string // how it was caught, if not by an assertion
+	detail  string // the line of the output that says most
+}
+
+type verdict string
+
+const (
+	caught       verdict = "caught"
+	gotAway      verdict = "GOT AWAY"
+	noSuchTest   verdict = "NO SUCH TEST"
+	doesNotBuild verdict = "DOES NOT BUILD"
+	doesNotApply verdict = "DOES NOT APPLY"
+)
+
+// result is the finding in a word or two.
+func (f finding) result() string {
+	if f.how == "" {
+		return string(f.verdict)
+	}
+	return string(f.verdict) + " (" + f.how + ")"
+}
+
+// test runs the tests that should fail, and returns a finding for each.
+func (m Mutant) test(ctx context.Context) ([]finding, error) {
+	var all []finding
+	for _, tests := range m.Tests {
+		findings, err := m.testPackage(ctx, tests)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, findings...)
+	}
+	return all, nil
+}
+
+// testPackage runs the tests together. One that didn't fail runs again alone, because another may have ended the
+// process.
+func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]finding, error) {
+	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files}
+	together, err := build.Test(ctx, tests.Pkg, tests.Names, m.Flags...)
+	if err != nil {
+		return nil, err
+	}
+	if len(tests.Names) == 1 {
+		return []finding{judge(together, tests.Names[0], true)}, nil
+	}
+
+	var findings []finding
+	for _, name := range tests.Names {
+		f := judge(together, name, false)
+		if f.verdict == gotAway || f.verdict == noSuchTest {
+			alone, err := build.Test(ctx, tests.Pkg, []string{name}, m.Flags...)
+			if err != nil {
+				return nil, err
+			}
+			f = judge(alone, name, true)
+		}
+		findings = append(findings, f)
+	}
+	return findings, nil
+}
+
+// judge says what became of a test. If it ran alone, the package's failure is its own: it may have left goroutines
+// behind.
+func judge(run toolchain.TestRun, test string, alone bool) finding {
+	var started, failed bool
+	var output strings.Builder
+	for _, e := range run.Events {
+		if e.Action == "build-fail" {
+			return finding{test: test, verdict: doesNotBuild, detail: firstLine(run.Output())}
+		}
+		isOwn := e.Test == test || strings.HasPrefix(e.Test, test+"/")
+		if !isOwn && !alone {
+			continue
+		}
+
+		output.WriteString(e.Output)
+		if e.Test == test {
+			started = true
+		}
+		if e.Action == "fail" {
+			failed = true
+		}
+	}
+
+	if !started {
+		return finding{test: test, verdict: noSuchTest, detail: firstLine(run.Output())}
+	}
+	if !failed {
+		return finding{test: test, verdict: gotAway, detail: "the test passes"}
+	}
+	how, detail := whyFailed(output.String(), run.Output())
+	return finding{test: test, verdict: caught, how: how, detail: detail}
+}
+
+// whyFailed looks for the reason in the test's own output, and then in all: go test reports a panic after the test.
+func whyFailed(own, all string) (how, detail string) {
+	for _, output := range []string{own, all} {
+		for _, c := range complaints {
+			matches := c.pattern.FindAllStringSubmatch(output, -1)
+			if matches == nil {
+				continue
+			}
+
+			last := matches[len(matches)-1]
+			words := strings.Fields(strings.Join(last[1:], ": "))
+			return c.how, strings.Join(words, " ")
+		}
+	}
+	return "", firstLine(own)
+}
+
+// complaints find the line that says why a test failed, the most telling first.
+var complaints = []struct {
+	how     string
+	pattern *regexp.Regexp
+}{
+	{how: "hangs", pattern: regexp.MustCompile(`(?m)^((?:panic: test timed out|.*all goroutines).*)`)},
+	{how: "race", pattern: regexp.MustCompile(`WARNING: (DATA RACE)\n(?:.*\n(?:  runtime\..*\n.*\n)*)  (.*)`)},
+	{how: "panic", pattern: regexp.MustCompile(`(?m)^((?:panic|fatal error): .*)`)},
+	{how: "leaks", pattern: regexp.MustCompile(`found unexpected (goroutines):\s+\[?(Goroutine .*) on top of`)},
+	{pattern: regexp.MustCompile(testifyPlace + testifyError + testifyEnd)},
+	{pattern: regexp.MustCompile(`(?m)^ +(\w+\.go:\d+): (.+)`)},
+}
+
+// testify prints a list of fields, and indents their further lines.
+const (
+	testifyIndent = `[ \t]+\t {12}\t`
+	testifyPlace  = `Error Trace:\t.*?([^/\n]+)\n(?:` + testifyIndent + `.*\n)*`
+	testifyError  = `\s+Error:      \t((?:.*\n` + testifyIndent + `)*?.*)\n`
+	testifyEnd    = `(?:` + testifyIndent + `Diff:|\s+\t(?:Test|Messages):)`
+)
+
+// firstLine returns the first line that says something.
+func firstLine(output string) string {
+	for line := range strings.Lines(output) {
+		line = strings.TrimSpace(line)
+		isHeading := strings.HasPrefix(line, "#") || strings.HasPrefix(line, "===")
+		if line != "" && !isHeading {
+			return line
+		}
+	}
+	return ""
+}

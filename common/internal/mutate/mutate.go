@@ -1,0 +1,175 @@
+// Package mutate builds a stage with a bug of the catalogue, and sees whether the tests catch it.
+// It's behind "make bug" and "make bugs".
+package mutate
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"go/scanner"
+	"go/token"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
+	"golang.org/x/tools/imports"
+
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/source"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// A Mutant is a stage with a bug in it. It exists only in memory.
+type Mutant struct {
+	Stage stages.Stage
+	Files toolchain.Overlay // those that the bug changes
+	Tests []catalogue.Tests // that should fail
+	Flags []string          // for go test
+}
+
+// New puts a bug into a stage. It fails if the stage lacks the code that the bug replaces, or if nothing changes.
+func New(s stages.Stage, v catalogue.Variant) (Mutant, error) {
+	changes, err := locate(s, v.Edits)
+	if err != nil {
+		return Mutant{}, err
+	}
+	if !slices.ContainsFunc(changes, change.hasEffect) {
+		return Mutant{}, errors.New("the bug changes no code")
+	}
+
+	// Work from the end, so that the offsets of the remaining changes hold.
+	slices.SortStableFunc(changes, func(a, b change) int { return b.Start - a.Start })
+	files := toolchain.Overlay{}
+	for _, c := range changes {
+		if changed, ok := files[c.Path]; ok {
+			c.Src = changed
+		}
+		files[c.Path] = c.Replace(c.replacement)
+	}
+
+	for path, src := range files {
+		files[path], err = imports.Process(filepath.Join(s.Dir, path), src, nil)
+		if err != nil {
+			return Mutant{}, fmt.Errorf("%s isn't Go with the bug in it: %w", path, err)
+		}
+	}
+	return Mutant{Stage: s, Files: files, Tests: v.Tests, Flags: v.Flags}, nil
+}
+
+// patch returns the bug as a unified diff.
+func (m Mutant) patch() (string, error) {
+	var patch strings.Builder
+	for _, path := range slices.Sorted(maps.Keys(m.Files)) {
+		original, err := stages.ReadFile(filepath.Join(m.Stage.Dir, path))
+		if err != nil {
+			return "", err
+		}
+
+		name := m.Stage.Name + "/" + path
+		patch.WriteString(udiff.Unified("a/"+name, "b/"+name, string(original), string(m.Files[path])))
+	}
+	return patch.String(), nil
+}
+
+// A change is an edit whose place has been found.
+type change struct {
+	source.Place
+	replacement string
+}
+
+func (c change) hasEffect() bool {
+	return !sameCode(split(c.Text()), split(c.replacement))
+}
+
+// locate finds the place of each edit.
+func locate(s stages.Stage, edits []catalogue.Edit) ([]change, error) {
+	var changes []change
+	var previous catalogue.Edit
+	for _, e := range edits {
+		within, err := source.FindDecl(s, e.Pkg, e.Decl)
+		if err != nil {
+			return nil, err
+		}
+		if e.Pkg == previous.Pkg && e.Decl == previous.Decl {
+			within.Start = changes[len(changes)-1].End
+		}
+
+		c, err := find(e, within)
+		if err != nil {
+			return nil, err
+		}
+		changes = append(changes, c)
+		previous = e
+	}
+	return changes, nil
+}
+
+// find returns the first match of an edit that begins within a place.
+func find(e catalogue.Edit, within source.Place) (change, error) {
+	context := split(e.Context)
+	old := split(e.Old)
+	match := firstMatch(split(string(within.Src[within.Start:])), slices.Concat(context, old))
+	if len(match) == 0 || within.Start+match[0].start >= within.End {
+		return change{}, fmt.Errorf("%s.%s doesn't have this code:\n%s%s", e.Pkg, e.Decl, e.Context, e.Old)
+	}
+
+	c := change{Place: within, replacement: strings.TrimSuffix(e.New, "\n")}
+	c.End = within.Start + match[len(match)-1].end
+	if len(old) > 0 {
+		c.Start = within.Start + match[len(context)].start
+		return c, nil
+	}
+
+	// Insert after the context's line, which may end with a comment.
+	restOfLine, _, _ := bytes.Cut(c.Src[c.End:], []byte("\n"))
+	c.End += len(restOfLine)
+	c.Start = c.End
+	c.replacement = "\n" + c.replacement
+	return c, nil
+}
+
+// firstMatch returns the first part of code that is the same as wanted, or nil.
+func firstMatch(code, wanted []piece) []piece {
+	for i := 0; i+len(wanted) <= len(code); i++ {
+		if part := code[i : i+len(wanted)]; sameCode(part, wanted) {
+			return part
+		}
+	}
+	return nil
+}
+
+// A piece is a token of Go code, and the range of bytes that it takes.
+type piece struct {
+	text       string
+	start, end int
+}
+
+func sameCode(a, b []piece) bool {
+	return slices.EqualFunc(a, b, func(x, y piece) bool { return x.text == y.text })
+}
+
+// split returns the tokens of Go code, complete or not. It leaves out comments and the ends of lines.
+func split(code string) []piece {
+	file := token.NewFileSet().AddFile("", 1, len(code))
+	var s scanner.Scanner
+	s.Init(file, []byte(code), nil, 0)
+
+	var pieces []piece
+	for {
+		position, kind, text := s.Scan()
+		switch {
+		case kind == token.EOF:
+			return pieces
+		case kind == token.SEMICOLON && text != ";":
+			continue
+		case kind.IsOperator():
+			text = kind.String()
+		}
+
+		start := file.Offset(position)
+		pieces = append(pieces, piece{text: text, start: start, end: start + len(text)})
+	}
+}

@@ -1,0 +1,64 @@
+package mutate
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/stages"
+)
+
+// The commands have their tests in common/cmd/workbook/testdata.
+
+const counter = `package counter
+
+import "time"
+
+// Counter counts.
+type Counter struct {
+	n int // never falls
+}
+
+func (c *Counter) Add(more int) int {
+	if more > 0 {
+		c.n += more // even 0
+	}
+	return c.n
+}
+
+func Wait() { time.Sleep(0) }
+`
+
+func mutateCounter(t *testing.T, edits ...catalogue.Edit) (string, error) {
+	s := stages.Stage{Dir: t.TempDir()}
+	require.NoError(t, stages.WriteFile(s.Dir+"/counter/counter.go", []byte(counter)))
+
+	m, err := New(s, catalogue.Variant{Edits: edits})
+	return string(m.Files["counter/counter.go"]), err
+}
+
+func TestNew_FindsCodeByTokens(t *testing.T) {
+	got, err := mutateCounter(t,
+		catalogue.Edit{Pkg: "counter", Decl: "Counter", Context: "n int", New: "last int"},
+		catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Old: "more>0", New: "more >= 0"},
+		catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Old: "more", New: "1"},
+		catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Context: "return", Old: "c.n", New: "c.last"},
+	)
+	require.NoError(t, err)
+
+	want := strings.NewReplacer(
+		"n int // never falls\n", "n    int // never falls\n\tlast int\n",
+		"more > 0", "more >= 0",
+		"+= more", "+= 1",
+		"return c.n", "return c.last",
+	).Replace(counter)
+	require.Empty(t, cmp.Diff(want, got))
+}
+
+func TestNew_StaysInsideDeclaration(t *testing.T) {
+	_, err := mutateCounter(t, catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Old: "time.Sleep(0)"})
+	require.EqualError(t, err, "counter.Counter.Add doesn't have this code:\ntime.Sleep(0)")
+}

@@ -1,0 +1,196 @@
+package mutate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/stages"
+)
+
+// A Trial is a bug to put into a stage.
+type Trial struct {
+	Name    string
+	Stage   stages.Stage
+	Variant catalogue.Variant
+}
+
+// A Selection says which bugs to try.
+type Selection struct {
+	Stages []stages.Stage
+	Pkg    string // only bugs that tests of this package catch; "" for all
+	Sample bool   // only the rules of the paper, each in the first stage that has it
+}
+
+// Trials returns a trial for each selected bug in each stage that can have it. It fails if there is none.
+func Trials(bugs catalogue.Catalogue, selection Selection) ([]Trial, error) {
+	var trials []Trial
+	for _, s := range selection.Stages {
+		for _, b := range bugs {
+			inSample := b.FromPaper() && b.Stages.First == s.Number
+			if selection.Sample && !inSample {
+				continue
+			}
+			if b.Stages.Has(s) {
+				trials = append(trials, Trial{Name: b.Name, Stage: s, Variant: b.In(s)})
+			}
+		}
+	}
+
+	switch numbers := stages.Numbers(selection.Stages); {
+	case len(trials) == 0 && selection.Sample:
+		return nil, fmt.Errorf("no rule of the paper is new in stage %s; leave out SAMPLE or STAGE", numbers)
+	case len(trials) == 0:
+		return nil, fmt.Errorf(`stage %s has no bugs; "make bug" lists all`, numbers)
+	case selection.Pkg != "":
+		return testedIn(trials, selection.Pkg)
+	}
+	return trials, nil
+}
+
+// testedIn returns the trials with a test in the package. Its error names the packages that have some.
+func testedIn(trials []Trial, pkg string) ([]Trial, error) {
+	var selected []Trial
+	others := map[string]bool{}
+	for _, t := range trials {
+		for _, tests := range t.Variant.Tests {
+			if tests.Pkg == pkg {
+				selected = append(selected, t)
+				break
+			}
+			others[tests.Pkg] = true
+		}
+	}
+
+	if len(selected) == 0 {
+		valid := strings.Join(slices.Sorted(maps.Keys(others)), " ")
+		return nil, fmt.Errorf("none of these bugs has a test in package %q; choose one of: %s", pkg, valid)
+	}
+	return selected, nil
+}
+
+// CheckAll sees, without running tests, that each bug applies and that its tests exist.
+func CheckAll(out io.Writer, trials []Trial) error {
+	var problems []error
+	for _, t := range trials {
+		if err := t.check(); err != nil {
+			problems = append(problems, fmt.Errorf("stage %d: %s: %w", t.Stage.Number, t.Name, err))
+		}
+	}
+
+	fmt.Fprintf(out, "%d of %d bugs apply, and their tests exist\n", len(trials)-len(problems), len(trials))
+	return errors.Join(problems...)
+}
+
+func (t Trial) check() error {
+	_, err := New(t.Stage, t.Variant)
+	for _, tests := range t.Variant.Tests {
+		for _, name := range tests.Names {
+			err = errors.Join(err, findTest(t.Stage, tests.Pkg, name))
+		}
+	}
+	return err
+}
+
+// findTest fails unless the package has the test. It doesn't look for subtests.
+func findTest(s stages.Stage, pkg, name string) error {
+	name, _, _ = strings.Cut(name, "/")
+	files, err := stages.List(filepath.Join(s.Dir, pkg), "_test.go")
+	if err != nil {
+		return err
+	}
+
+	for _, file := range files {
+		src, err := stages.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(src, []byte("\nfunc "+name+"(")) {
+			return nil
+		}
+	}
+	return fmt.Errorf("package %s has no %s", pkg, name)
+}
+
+// TryAll runs the tests of each trial, as many trials at once as there are CPUs. It fails unless all bugs are caught.
+func TryAll(ctx context.Context, out io.Writer, trials []Trial) error {
+	results := tally{out: out, total: len(trials)}
+
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(runtime.GOMAXPROCS(0))
+	for _, t := range trials {
+		workers.Go(func() error {
+			f, err := t.try(ctx)
+			if err != nil {
+				return fmt.Errorf("stage %d: %s: %w", t.Stage.Number, t.Name, err)
+			}
+			results.add(t, f)
+			return nil
+		})
+	}
+	if err := workers.Wait(); err != nil {
+		return err
+	}
+
+	if missed := results.missed; len(missed) > 0 {
+		return fmt.Errorf("%d of %d bugs were not caught:\n%s", len(missed), len(trials), strings.Join(missed, "\n"))
+	}
+	return nil
+}
+
+// try returns the finding of the first test that doesn't catch the bug, or else that of the last test.
+func (t Trial) try(ctx context.Context) (finding, error) {
+	if err := ctx.Err(); err != nil {
+		return finding{}, err
+	}
+
+	m, err := New(t.Stage, t.Variant)
+	if err != nil {
+		return finding{test: t.Name, verdict: doesNotApply, detail: err.Error()}, nil
+	}
+	findings, err := m.test(ctx)
+	if err != nil {
+		return finding{}, err
+	}
+
+	for _, f := range findings {
+		if f.verdict != caught {
+			return f, nil
+		}
+	}
+	return findings[len(findings)-1], nil
+}
+
+// A tally prints and counts the results of trials as they come in.
+type tally struct {
+	total int
+
+	mu     sync.Mutex // guards what follows
+	out    io.Writer
+	done   int
+	missed []string // the reports of bugs that weren't caught
+}
+
+func (r *tally) add(t Trial, f finding) {
+	report := fmt.Sprintf("stage %d %s: %s\n    %s: %.120s", t.Stage.Number, t.Name, f.result(), f.test, f.detail)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.done++
+	fmt.Fprintf(r.out, "%d/%d %s\n", r.done, r.total, report)
+	if f.verdict != caught {
+		r.missed = append(r.missed, report)
+	}
+}
