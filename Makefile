@@ -1,117 +1,175 @@
 # The commands of the workbook. "make help" lists them.
-
-STAGES  := $(patsubst %/,%,$(sort $(wildcard stage[0-7]-*/)))
-NUMBERS := $(foreach s,$(STAGES),$(patsubst stage%,%,$(firstword $(subst -, ,$(s)))))
-
-ifneq ($(strip $(STAGE)),)
-ifeq ($(filter $(NUMBERS),$(STAGE)),)
-$(error there is no stage "$(STAGE)"; STAGE is one of: $(NUMBERS))
-endif
-ONE := $(filter stage$(STAGE)-%,$(STAGES))
-endif
-
-# Without STAGE, RUN is the last stage, and PACKAGES are those of all stages.
-RUN      := $(or $(ONE),$(lastword $(STAGES)))
-PACKAGES := $(if $(ONE),./$(ONE)/...,./...)
-ONLY     := $(if $(ONE),--stage $(STAGE))
-
-# Fewer garbage collections make the tests faster by a third.
-TEST := GOGC=400 go test
-
-FUZZTIME ?= 30s
-
-# The engine is a module of its own, so that its libraries don't become the stages'.
-ENGINEBIN := $(CURDIR)/.tools/engine
+#
+# The comment after a command's name is its help, and also declares its options. [NAME=1] is a switch, and an option
+# without brackets is required. Keep this file within GNU Make 3.81, which is what macOS has.
 
 .DEFAULT_GOAL := help
-.PHONY: help run engine test race soak matrix bug bugs learn modelcheck lint book site browser fuzz bench diff carry
 
-$(if $(SCALE),,bench) $(if $(ENGINE),run matrix): engine
+### For readers
 
-help: ## list the commands
-	@awk -F ' ## ' '/^[a-z]+:.* ## /{split($$1, t, ":"); printf "  make %-10s %s\n", t[1], $$2}' Makefile
-	@echo
-	@echo "  STAGE is one of $(NUMBERS). What's in brackets is optional."
+run: ## [STAGE=n] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
+	@$(if $(call option,ENGINE),$(build_engine))
+	@$(interactive) go run ./$(or $(stage),$(default_stage)) lab $(call flag,port,PORT) $(nodes)
 
-run: ## [STAGE=n] [ENGINE=etcd-raft] [BIN=./mynode] start a cluster, with a prompt and a live page; without STAGE, the last stage; BIN: with your own program as the nodes
-ifdef ENGINE
-	@trap 'exit 0' INT; go run ./$(filter stage5-%,$(STAGES)) lab -bin $(ENGINEBIN) -flags '-engine $(ENGINE)'
-else
-	@trap 'exit 0' INT; go run ./$(RUN) $(if $(BIN),lab -bin '$(BIN)') # Ctrl-C isn't an error
-endif
+diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
+	@$(workbook) diff $(only) $(call flag,part,PART) $(call flag,from,FROM) $(call flag,to,TO) \
+		$(call flag,file,FILE) $(call switch,tests,TESTS)
 
-engine: ## [TESTS=1] build a node that uses a production library, etcd's raft or HashiCorp's, and test it
-	@cd common/engine && go build -o $(ENGINEBIN) . $(if $(TESTS),&& go vet . && $(TEST) .)
+# Each package gets one CPU, because several are tested at the same time.
+test: ## [STAGE=n] ## run the tests
+	@$(go_test) -cpu 1 $(packages)
 
-test: ## [STAGE=n] run the tests of one stage, or all
-	@$(TEST) -cpu 1 $(PACKAGES) # one CPU for each package, because several are tested at the same time
+learn: ## [STAGE=n] ## write a stage's functions yourself, one by one, in mine/
+	@$(interactive) $(workbook) learn $(only)
 
-race: ## [STAGE=n] run the tests with the race detector
-	@$(TEST) -race $(PACKAGES)
+bug: ## [STAGE=n] [NAME=bug] [KEEP=1] [UNDO=1] ## break a rule and see which tests fail; without NAME, list the bugs
+	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) $(call quoted,NAME)
 
-soak: ## STAGE=n run the tests of a stage many times, and long ones; takes an hour
-	$(call need,STAGE)
-	$(TEST) -count=30 -timeout=60m $(PACKAGES)
-	$(TEST) -count=10 -timeout=60m -race $(PACKAGES)
-	@echo "$(TEST) -count=10 -timeout=60m $(PACKAGES), with a busy loop on every CPU"
-	@busy=; trap 'kill $$busy' EXIT; trap 'exit 130' INT TERM; \
-	for i in $$(seq $$(getconf _NPROCESSORS_ONLN)); do sh -c 'while :; do :; done' & busy="$$busy $$!"; done; \
-	$(TEST) -count=10 -timeout=60m $(PACKAGES)
-	@echo "make matrix STAGE=$(STAGE), 10 times"
-	@for i in 1 2 3 4 5 6 7 8 9 10; do go run ./common/cmd/workbook matrix $(ONLY) || exit 1; done
-	RAFT_SOAK=1 $(TEST) -count=1 -timeout=60m -v -run '^TestSoak_' $(PACKAGES)
-	go run ./common/cmd/workbook learn $(ONLY) --check 1000
+matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage survives
+	@$(if $(call on,ENGINE),$(build_engine))
+	@$(workbook) matrix $(only) $(call flag,bin,BIN) $(if $(call on,ENGINE),--engine=$(engine))
 
-matrix: ## [STAGE=n] [ENGINE=1] [BIN=./mynode] play each scene in each stage, and print which ones fail; ENGINE: also on etcd's raft
-	@go run ./common/cmd/workbook matrix $(ONLY) $(if $(ENGINE),--engine $(ENGINEBIN)) $(if $(BIN),--bin '$(BIN)')
+modelcheck: ## [STAGE=n] ## try every order of events in a small cluster
+	@$(workbook) modelcheck $(only)
 
-bug: ## [NAME=bug] [STAGE=n] [KEEP=1] show a bug and the tests that fail with it, or list the bugs; KEEP: leave it in your files until UNDO=1
-	@go run ./common/cmd/workbook bug $(ONLY) $(if $(KEEP),--keep) $(if $(UNDO),--undo) $(NAME)
+bench: ## [STAGE=n] [SCALE=1] ## measure the stages beside etcd's raft; SCALE: how costs grow
+	@$(if $(call on,SCALE),,$(build_engine))
+	@go tool bench $(only) $(if $(call on,SCALE),--scale,--engine=$(engine))
 
-bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] check that the tests catch each bug; SAMPLE: only the paper's rules, each in the first stage that has it; CHECK: only check that the bugs apply
-	@go run ./common/cmd/workbook bugs $(ONLY) $(if $(PKG),--pkg $(PKG)) $(if $(SAMPLE),--sample) $(if $(CHECK),--check)
+### For authors
 
-learn: ## [STAGE=n] write the stage's functions yourself, one by one, in mine/
-	@trap 'exit 0' INT; go run ./common/cmd/workbook learn $(ONLY)
+carry: ## FILE=path FROM=n [BASE=revision] ## merge a change to one stage's file into all later stages
+	@$(workbook) carry $(call flag,file,FILE) $(call flag,from,FROM) $(call flag,base,BASE)
 
-modelcheck: ## [STAGE=n] explore every order of events in a small cluster, with known bugs and without
-	@go run ./common/cmd/workbook modelcheck $(ONLY)
-
-lint: ## check formatting, vet, staticcheck, the steps and borders of the stages, and the build for macOS
-	@files=$$("$$(go env GOROOT)/bin/gofmt" -l common stage*) && { test -z "$$files" || { echo "not formatted (gofmt -w):"; echo "$$files"; exit 1; }; }
-	@go vet ./...
-	@go tool -modfile=.tools/go.mod staticcheck ./...
-	@go run ./common/cmd/workbook check
+lint: ## ## check the format, imports and parts of the diffs; run vet and staticcheck
+	@files=$$("$$(go env GOROOT)/bin/gofmt" -l common $(stages)) || exit 1; \
+	test -z "$$files" || { echo "not formatted (gofmt -w):"; echo "$$files"; exit 1; }
+	@$(workbook) check
+	@set -e; staticcheck=$$(go tool -modfile=.tools/go.mod -n staticcheck); \
+	for module in ./go.mod $$(find ./common -name go.mod); do \
+		(cd "$${module%go.mod}"; go mod tidy -diff; go vet ./...; "$$staticcheck" ./...); \
+	done
 	@GOOS=darwin go vet ./...
-	@GOOS=darwin go build ./...
 
-book: ## [STAGE=n] [UPDATE=1] check the code, commands, links and names in the chapters; UPDATE: replace output that has changed
-	@go run ./common/cmd/workbook book $(ONLY) $(if $(UPDATE),--update)
+book: ## [STAGE=n] [UPDATE=1] ## check the chapters' code, commands and links; UPDATE: replace old output
+	@$(workbook) book $(only) $(call switch,update,UPDATE)
 
-site: ## write a page with a simulated cluster to .site/, for any host of static files
-	@go run ./common/web/site .site
+bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
+	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)
 
-browser: ## test the pages in Chromium, which must be installed
-	@cd common/web/browser && go test -count=1 ./...
+race: ## [STAGE=n] ## run the tests with the race detector
+	@$(go_test) -race $(packages)
 
-fuzz: ## [STAGE=n] [FUZZTIME=30s] run each fuzz test for a while
-	@set -e; for package in $$(go list $(PACKAGES)); do \
-		for test in $$(go test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
+fuzz: ## [STAGE=n] [FUZZTIME=30s] ## run each fuzz test for a while
+	@set -e; packages=$$(go list $(packages)); \
+	for package in $$packages; do \
+		tests=$$(go test -list '^Fuzz' $$package); \
+		for test in $$(echo "$$tests" | grep '^Fuzz'); do \
 			echo "$$package $$test"; \
-			go test -run '^$$' -fuzz "^$$test\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 1s $$package; \
+			go test -run '^$$' -fuzz "^$$test\$$" -fuzztime $(or $(call quoted,FUZZTIME),30s) \
+				-fuzzminimizetime 1s $$package; \
 		done; \
 	done
 
-bench: ## [STAGE=n] [SCALE=1] measure all stages, or one, beside etcd's raft and HashiCorp's; SCALE: how the last stage's costs grow
-	@go run ./common/cmd/bench $(ONLY) $(if $(SCALE),--scale,--engine '$(ENGINEBIN)')
+soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes an hour
+	$(go_test) -count=30 -timeout=60m $(packages)
+	$(go_test) -count=10 -timeout=60m -race $(packages)
+	@echo "$(go_test) -count=10 -timeout=60m $(packages), with a busy loop on every CPU"
+	@busy=; trap 'kill $$busy' EXIT; trap 'exit 130' INT TERM; \
+	for i in $$(seq $$(getconf _NPROCESSORS_ONLN)); do sh -c 'while :; do :; done' & busy="$$busy $$!"; done; \
+	$(go_test) -count=10 -timeout=60m $(packages)
+	for i in 1 2 3 4 5 6 7 8 9 10; do $(workbook) matrix $(only) || exit 1; done
+	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
+	$(workbook) learn $(only) --check=1000
 
-diff: ## [FROM=n TO=m] [TESTS=1] [FILE=path] show the code that a step changes, in reading order; or a table of all steps
-	@go run ./common/cmd/workbook diff $(if $(FROM),--from '$(FROM)') $(if $(TO),--to '$(TO)') $(if $(TESTS),--tests) $(if $(FILE),--file '$(FILE)')
+engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
+	@$(build_engine)
+	@$(if $(call on,TESTS),$(go_test) -C common/engine ./...)
 
-carry: ## FILE=path FROM=n [BASE=revision] merge a change to a file of one stage into all later stages
-	$(call need,FILE)
-	$(call need,FROM)
-	@go run ./common/cmd/workbook carry --file '$(FILE)' --from '$(FROM)' $(if $(BASE),--base '$(BASE)')
+site: ## ## write a page with a simulated cluster to .site/
+	@go run ./common/cmd/site .site
 
-# need stops, unless the variable is set.
-need = $(if $($(1)),,$(error say which: make $@ $(1)=...))
+browser: ## ## test the pages in Chromium, which must be installed
+	@go test -C common/web/browser -count=1 ./...
+
+### Help
+
+help: ## [AUTHORS=1] ## list the commands
+	@$(call explain,$(if $(call on,AUTHORS),authors,readers))
+	@echo
+	@echo "STAGE is one of $(numbers). What's in brackets is optional."
+	@echo
+	@echo "For the workbook's authors (make help AUTHORS=1):"
+	@echo "   " $$($(call section,authors) | cut -d : -f 1)
+
+hash   := \#
+section = awk '/^$(hash)$(hash)/ { inside = /For $1/ } inside && /^[a-z]+: /' Makefile
+explain = $(call section,$1) | awk -F ':? *$(hash)+ *' '{ print "make", $$1, $$2; print "   ", $$3 }'
+
+### Options
+
+# Only the command line counts, because shells export names such as NAME and STAGE for their own reasons.
+given := $(foreach name,$(.VARIABLES),$(if $(findstring command line,$(origin $(name))),$(name)))
+
+# With the option STAGE=3, "option" is 3, "quoted" is '3', and "flag" is --stage='3'. Without it, they're empty.
+option = $(if $(filter $1,$(given)),$(value $1))
+quoted = $(if $(call option,$1),'$(subst ','\'',$(value $1))')
+flag   = $(if $(call option,$2),--$1=$(call quoted,$2))
+on     = $(filter 1,$(call option,$1))
+switch = $(if $(call on,$2),--$1)
+
+# Go's settings for other projects don't apply: the workbook is in no workspace, and runs on this machine.
+export GOWORK := off
+unexport GOOS GOARCH
+
+stages   := $(sort $(patsubst %/main.go,%,$(filter stage%/main.go,$(wildcard stage[0-7]-*/main.go))))
+numbers  := $(sort $(foreach name,$(stages),$(patsubst stage%,%,$(firstword $(subst -, ,$(name))))))
+directory = $(firstword $(filter stage$1-%,$(stages)))
+stage    := $(call directory,$(call option,STAGE))
+packages := $(if $(stage),./$(stage)/...,./...)
+only     := $(call flag,stage,STAGE)
+
+workbook := go tool workbook
+
+# Fewer garbage collections make the tests faster by a third.
+go_test := GOGC=400 go test
+
+# Ctrl-C is a normal way to leave.
+interactive := trap 'exit 0' INT;
+
+# The engine is a module of its own, so that its libraries don't become the stages'. It does what stage 5 does.
+engine       := .tools/engine
+build_engine := go build -C common/engine -buildvcs=false -o ../../$(engine) .
+ifeq ($(call option,ENGINE),)
+default_stage := $(call directory,$(lastword $(numbers)))
+nodes         := $(call flag,bin,BIN)
+else
+default_stage := $(call directory,5)
+nodes         := --bin=$(engine) --flags=$(call flag,engine,ENGINE)
+endif
+
+### Mistakes
+
+goals    := $(or $(MAKECMDGOALS),help)
+commands := $(shell sed -n 's/^\([a-z]*\): $(hash).*/\1/p' Makefile)
+.PHONY: $(commands)
+
+$(foreach name,$(filter-out $(commands),$(goals)),\
+	$(error there is no command "$(name)"; options look like STAGE=3, and the commands are: $(commands)))
+
+declared := $(strip $(foreach name,$(goals),$(shell awk -F '$(hash)+' '/^$(name): / { print $$2 }' Makefile)))
+usage    := usage: $(strip make $(goals) $(declared))
+names_in  = $(foreach text,$1,$(firstword $(subst =, ,$(subst [,,$(text)))))
+is_one_of = $(and $(filter 1,$(words $1)),$(filter $2,$1))
+
+$(foreach name,$(filter-out GO% $(call names_in,$(declared)),$(given)),\
+	$(error there is no option $(name); $(usage)))
+$(foreach name,$(call names_in,$(filter-out [%,$(declared))) $(filter-out GO%,$(given)),\
+	$(if $(call option,$(name)),,$(error $(name) needs a value; $(usage))))
+$(foreach name,$(filter $(given),$(call names_in,$(filter %=1],$(declared)))),\
+	$(if $(call is_one_of,$(value $(name)),0 1),,$(error $(name) is 1 or 0; $(usage))))
+$(foreach name,$(filter $(given),STAGE FROM TO),\
+	$(if $(call is_one_of,$(value $(name)),$(numbers)),,\
+		$(error there is no stage "$(value $(name))"; $(name) is one of: $(numbers))))
+$(if $(and $(filter run,$(goals)),$(call option,ENGINE),$(filter BIN STAGE,$(given))),\
+	$(error ENGINE chooses the program and the stage, so leave out BIN and STAGE))

@@ -25,3 +25,8 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/tools v0.54.0 // indirect
 )
+
+tool (
+	raftworkbook/common/cmd/bench
+	raftworkbook/common/cmd/workbook
+)

@@ -4,64 +4,36 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/grammar"
 )
 
-func TestCommands_ExplainWrongUse(t *testing.T) {
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	requireErrors(t, l, []wrongLine{
-		{"frobnicate", "unknown command frobnicate; help lists the commands"},
-		{"put x", `put: missing argument; usage: put KEY VALUE [@NODE], such as: put x "good morning"`},
-		{"put x 1 2", "put: unexpected argument 2; usage: put KEY VALUE"},
-		{"get x @n9", `there is no node "n9"; the nodes are n1, n2, n3`},
-		{"kill", "kill: name a node; usage: kill NODE..., such as: kill leader"},
-		{"isolate n1 n2", "isolate: unexpected argument n2; usage: isolate NODES"},
-		{"timeout soon", "soon is not a time; write 200ms or 1.5s, up to 1h"},
-		{"wait get x", "wait: can't be used here; usage: wait COMMAND => OUTCOME, such as: wait get x => 1"},
-		{"after 1s", "after: can't be used here; usage: after TIME COMMAND"},
-		{"add n6", "add needs stage 7 or later; this is stage 2"},
-	})
-	long := strings.Repeat("w", 10_000)
-	for _, line := range []string{long, "kill " + long, "cut " + long, "timeout " + long, `"` + long} {
-		_, err := l.Run(t.Context(), line)
-		require.ErrorContains(t, err, "www...")
-		require.Less(t, len(err.Error()), 300)
-	}
+func TestHandlers_CoverGrammar(t *testing.T) {
+	handled := append(slices.Collect(maps.Keys(handlers)), "wait", "after")
+	require.ElementsMatch(t, grammar.Names(7), handled)
 }
 
-func TestHelp_FitsScreen(t *testing.T) {
-	for stage := range 8 {
-		l := &Lab{opt: Options{Stage: stage}}
-		help := answer(t, l, "help")
-		lines := strings.Split(help, "\n")
-		require.LessOrEqual(t, len(lines), 22) // and a line each for the command and the next prompt
-		for _, line := range lines {
-			require.LessOrEqual(t, len(line), screenWidth, line)
-		}
-		require.Equal(t, stage >= firstMembers, strings.Contains(help, "replace OLD NEW"))
-	}
-}
-
-func TestHelp_ExplainsEachCommand(t *testing.T) {
-	l := &Lab{opt: Options{Stage: 7}}
+func TestHelp_KnowsStage(t *testing.T) {
+	l := &Lab{opt: Options{Stage: 2}}
 	require.Equal(t, "kill NODE...\n  Kill a node, like a crash.\n  Example: kill leader", answer(t, l, "help kill"))
-	for _, c := range commands() {
-		require.Contains(t, answer(t, l, "help "+c.name), c.help)
-		ln, err := parse(c.example)
-		require.NoError(t, err)
-		_, err = l.lookUp(ln.words[0].text)
-		require.NoError(t, err)
-		for line := range strings.SplitSeq(c.help, "\n") {
-			require.LessOrEqual(t, len(line)+2, 100, line)
-		}
-	}
+	require.NotContains(t, answer(t, l, "help"), "snapshot")
+}
+
+func TestScene_MayComeFromWindows(t *testing.T) {
+	const scene = "\ufeff# A comment.\r\n\r\nquiet off => ok\r\n"
+	var out strings.Builder
+	require.NoError(t, new(Lab).Scene(t.Context(), strings.NewReader(scene), &out))
+	require.Equal(t, "A comment.\n\n> quiet off\nok ✓\n", out.String())
 }
 
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
@@ -71,18 +43,19 @@ func TestWait_RepeatsUntilOutcome(t *testing.T) {
 
 func TestWait_IgnoresInterruptedAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		get := command{usage: "KEY", most: 1, run: func(ctx context.Context, _ *Lab, _ arguments) (string, error) {
+		get := func(ctx context.Context) (string, error) {
 			select {
 			case <-time.After(3 * time.Second):
 				return "a", nil
 			case <-ctx.Done():
 				return "error timeout", nil
 			}
-		}}
+		}
+
 		for _, outcome := range []string{"b", "error"} {
-			ln, err := parse("wait get x => " + outcome)
+			ln, err := grammar.Parse("wait get x => " + outcome)
 			require.NoError(t, err)
-			answer, err := new(Lab).runNow(t.Context(), get, ln)
+			answer, err := new(Lab).runNow(t.Context(), ln, get)
 			require.Equal(t, "a", answer)
 			require.EqualError(t, err, "expected "+outcome+", got a after 5s")
 		}
@@ -91,7 +64,8 @@ func TestWait_IgnoresInterruptedAnswer(t *testing.T) {
 
 func TestSleep_WaitsAndCanBeInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, began := new(Lab), time.Now()
+		l := new(Lab)
+		began := time.Now()
 		require.Equal(t, "ok", answer(t, l, "sleep 3s"))
 		require.Equal(t, 3*time.Second, time.Since(began))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -113,10 +87,11 @@ func TestAfter_RunsLater(t *testing.T) {
 		{"after 1ms put x", "after 1ms put x: put: missing argument"},
 	} {
 		run(t, l, c.line)
-		require.ErrorContains(t, l.awaitDeferred(t.Context()), c.message)
+		require.ErrorContains(t, l.deferred.await(t.Context()), c.message)
 	}
 	require.NoError(t, l.Close())
-	require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
+	require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n"+
+		"> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
 }
 
 func TestAfter_IsBounded(t *testing.T) {
@@ -129,7 +104,7 @@ func TestAfter_IsBounded(t *testing.T) {
 	requireErrors(t, l, []wrongLine{{"after 1h kill n1", "16 commands wait already"}})
 	began := time.Now()
 	require.NoError(t, l.Close())
-	require.Less(t, time.Since(began), killTimeout)
+	require.Less(t, time.Since(began), signalTimeout)
 	_, err = l.Run(t.Context(), "after 1h kill n1")
 	require.ErrorIs(t, err, errClosed)
 }
@@ -187,7 +162,8 @@ func TestScene_FailsAtUnexpectedError(t *testing.T) {
 	l := startLab(t, Options{})
 	for _, c := range []struct{ scene, message string }{
 		{"put big 1\nget x", "line 1: put big 1: error too_large"},
-		{"put big 1 => error timeout", "line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
+		{"put big 1 => error timeout",
+			"line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
 		{"frob\n", "line 1: frob: unknown command frob"},
 		{"after 1ms get x => 1\nget x => absent\n", "after 1ms get x: expected 1, got absent"},
 		{"put x " + strings.Repeat("v", maxLine), "line 1 is longer than 1048576 bytes"},
@@ -220,16 +196,17 @@ func TestLook_FindsWhatStageLacks(t *testing.T) {
 
 func TestSave_WritesSceneThatPasses(t *testing.T) {
 	t.Parallel()
-	file := filepath.Join(t.TempDir(), "scene")
+	file := filepath.Join(t.TempDir(), "my scene")
 	l := startLab(t, Options{Stage: 2, Nodes: 3})
 	for _, line := range []string{
 		"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1", "list", "status", "help",
 		`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
-		"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment", "put x 2 @n2", "restart n3", "get x @n3",
+		"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
+		"put x 2 @n2", "restart n3", "get x @n3",
 	} {
 		l.Run(t.Context(), line) // some fail
 	}
-	run(t, l, "save "+file+" => ok")
+	run(t, l, "save "+grammar.Quote(file)+" => ok")
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, `# A session with stage 2, nodes: 3.
@@ -258,7 +235,7 @@ put x 2 @n2 => error not_leader
 restart n3 => ok
 wait get x @n3 => absent
 `, string(saved))
-	_, err = l.Run(t.Context(), "save "+file)
+	_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
 	require.ErrorIs(t, err, os.ErrExist)
 	require.NoError(t, startLab(t, Options{Stage: 2, Nodes: 3}).Scene(t.Context(), bytes.NewReader(saved), io.Discard))
 }
@@ -268,5 +245,6 @@ func TestSave_RefusesLongSession(t *testing.T) {
 	for range 17 {
 		l.history.add(strings.Repeat("x", 1<<20))
 	}
-	requireErrors(t, l, []wrongLine{{"save " + filepath.Join(t.TempDir(), "scene"), "too long to save"}})
+	requireErrors(t, l, []wrongLine{{"save " + grammar.Quote(filepath.Join(t.TempDir(), "my scene")),
+		"too long to save"}})
 }

@@ -95,6 +95,16 @@ func ReadTree(dir string) (map[string][]byte, error) {
 	return files, err
 }
 
+// WriteTree writes files below dir as WriteFile does. The keys are paths from dir.
+func WriteTree(dir string, files map[string][]byte) error {
+	for path, content := range files {
+		if err := WriteFile(filepath.Join(dir, path), content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // IsLeftover reports whether a file or directory of this name isn't part of the workbook.
 func IsLeftover(name string) bool {
 	return leftover.MatchString(name)

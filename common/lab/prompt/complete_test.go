@@ -1,0 +1,38 @@
+package prompt
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/grammar"
+)
+
+func TestComplete_FinishesWordOrListsChoices(t *testing.T) {
+	cluster := grammar.Cluster{Stage: 2, Nodes: []string{"n1", "n2"}}
+	for _, c := range []struct{ typed, want, choices string }{
+		{"pau", "pause ", ""},
+		{"p", "p", "put pause partition"},
+		{"pa", "pa", "pause partition"},
+		{"frob", "frob", ""},
+		{"kill ", "kill ", "n1 n2 leader all"},
+		{"kill n", "kill n", "n1 n2"},
+		{"kill l", "kill leader ", ""},
+		{"cut c", "cut client ", ""},
+		{"cut n1>cl", "cut n1>client", ""},
+		{"wait ge", "wait get ", ""},
+		{"after 1s ki", "after 1s kill ", ""},
+		{"run app", "run append ", ""},
+		{"help part", "help partition ", ""},
+		{"transf", "transf", ""}, // from stage 7 on
+	} {
+		got, choices := complete(c.typed, cluster.Candidates)
+		require.Equal(t, c.want, got)
+		require.Equal(t, c.choices, strings.Join(choices, " "))
+	}
+
+	got, pos, _ := new(Prompt).handleKey(Shell{Candidates: cluster.Candidates}, "kil 1", 3, '\t')
+	require.Equal(t, "kill  1", got)
+	require.Equal(t, 5, pos)
+}
