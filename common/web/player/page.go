@@ -70,10 +70,17 @@ func build(script, policy, events string) []byte {
 // moduleSyntax matches what connects the modules of the page.
 var moduleSyntax = regexp.MustCompile(`(?m)^import .*\n|^export `)
 
-// joinModules makes one module of all. cluster is the one that knows where the cluster runs.
+// joinModules makes one module of all, so their top-level names must differ. cluster is the one that knows where the
+// cluster runs.
 func joinModules(cluster string) string {
+	modules := []string{
+		"log.js", "safety.js", "model.js", // from events to a picture
+		"dom.js", "draw.js", "ring.js", "actions.js", // from a picture to elements
+		cluster, "main.js",
+	}
+
 	var script strings.Builder
-	for _, name := range []string{"model.js", "safety.js", "draw.js", cluster, "main.js"} {
+	for _, name := range modules {
 		script.WriteString(moduleSyntax.ReplaceAllString(read(name), ""))
 	}
 	return script.String()

@@ -1,128 +1,169 @@
-// The page: what time it shows, and what the visitor does.
-import { Recording } from './model.js'
-import { connect, simulate, send, simulated } from './lab.js'
-import { $, drawAnswers, drawLanes, drawLogs, drawRing, drawSafety, h, measure, redraw, set, write } from './draw.js'
+// The page: what time it shows, and what the visitor does. Times are in milliseconds.
+import { drawActions } from './actions.js'
+import { $, h, redraw, set, write } from './dom.js'
+import { drawAnswers, drawHeader, drawLanes, drawLogs, drawSafety, measure } from './draw.js'
+import { connect, send, simulate, simulated } from './lab.js'
+import { isSentence, Recording } from './model.js'
+import { drawRing } from './ring.js'
 
-const stored = JSON.parse($('recording').textContent)
+const stored = JSON.parse($('recording').textContent) // null, unless the events are in the file
 const still = matchMedia('(prefers-reduced-motion: reduce)')
-let recording = new Recording(), now = 0, live = !stored && !simulated, playing = true, speed = 1, selected = '', connected = !stored
+
+let recording = new Recording()
+let connected = !stored // there is a cluster that runs commands
+let selected = '' // a node or a link
+
+let now = 0 // the time that is shown
+let seen = 0 // the latest time that was shown, where the timeline ends
+let live = !stored && !simulated // the time follows a real cluster
+let playing = true
+let speed = 1
 let reading = 0 // how long the time stands still, so that a sentence can be read
 
 // The time that is shown.
 
-/** advance lets the time pass. Live, it lags as much as messages take, so that they can be seen on their way. */
-function advance(passed) {
-  if (!live) return play(passed)
-  const delay = Math.max(...recording.messages.slice(-100).map(m => m.at - m.sent), 0)
-  const behind = recording.end - Math.min(130 + delay, 1500) - now
-  if (Math.abs(behind) > 2000) now += behind
-  else now += passed + (behind - passed) * .1 // events don't come evenly
-  now = Math.max(recording.start, Math.min(now, recording.end))
+const withinRecording = t => Math.max(recording.start, Math.min(t, recording.end))
+
+/** keepUp follows a real cluster. It lags as much as messages take, so that they can be seen on their way. */
+function keepUp(passed) {
+  const delay = Math.max(0, ...recording.messages.slice(-100).map(m => m.at - m.sent))
+  const lag = Math.min(130 + delay, 1500)
+  const behind = recording.end - lag - now
+
+  if (Math.abs(behind) > 2000) {
+    now += behind
+  } else {
+    now += passed + (behind - passed) * .1 // events don't come evenly
+  }
+  now = withinRecording(now)
 }
 
 /** play lets the time of a recording pass, but stops for each sentence in it. */
 function play(passed) {
-  passed = Math.min(passed, 500) // nobody saw the rest: the tab was hidden, or the machine busy
-  if (reading > 0) return reading -= passed
+  passed = Math.min(passed, 500) // the visitor didn't see the rest: the tab was hidden, or the machine busy
+  if (reading > 0) {
+    reading -= passed
+    return
+  }
+
   let next = now + passed * speed
   if (simulated) receive(simulate(next))
-  next = Math.max(recording.start, Math.min(next, recording.end))
-  const sentence = recording.commands.find(({ at, line }) => at > now && at <= next && line.startsWith('#'))
-  if (sentence) reading = 800 + 40 * sentence.line.length
-  now = sentence?.at ?? next
+  next = withinRecording(next)
+
+  const sentence = recording.commands.filter(isSentence).find(({ at }) => now < at && at <= next)
+  if (sentence) {
+    next = sentence.at
+    reading = 800 + 40 * sentence.line.length
+  }
+  now = next
 }
 
-function stop(time) {
-  live = playing = false
+function stop(time = now) {
+  live = false
+  playing = false
   reading = 0
-  if (time !== undefined) now = time
+  now = time
   draw()
 }
 
+const stepBack = () => stop(recording.moments.findLast(t => t < now))
+const stepForward = () => stop(recording.moments.find(t => t > now))
+
+function playOrPause() {
+  if (playing) {
+    stop()
+    return
+  }
+
+  playing = true
+  if (!connected && now >= recording.end) now = recording.start
+}
+
+/** follow goes to the present of the cluster. Without one, it plays the recording from its start. */
 function follow() {
   live = connected
   playing = true
-  if (!connected) now = recording.start
-  speed = +($('speed').value = connected ? 1 : speed)
+  if (connected) {
+    setSpeed(1)
+  } else {
+    now = recording.start
+  }
 }
 
-function step(direction) {
-  const { moments } = recording
-  stop(direction > 0 ? moments.find(t => t > now) : moments.findLast(t => t < now))
+function setSpeed(value) {
+  speed = value
+  $('speed').value = value
+  if (speed !== 1) live = false
 }
 
-let frameTime = performance.now(), nextFrame = 0
+function advance(passed) {
+  if (live) {
+    keepUp(passed)
+  } else {
+    play(passed)
+  }
+
+  draw()
+  if (!live && now === recording.end) stop()
+}
+
+let lastFrame = performance.now()
+let nextFrame = 0
+
 function frame(time) {
-  const passed = time - frameTime
-  frameTime = time
-  if (playing && recording.nodes.size) advance(passed), draw()
-  if (playing && !live && recording.nodes.size && now === recording.end) stop()
-  nextFrame = Math.max(nextFrame + (still.matches ? 250 : 33), time) // 30 frames a second leave the cluster more of the machine
+  if (playing && recording.nodes.size > 0) advance(time - lastFrame)
+  lastFrame = time
+
+  const pause = still.matches ? 250 : 33 // 30 frames a second leave the cluster more of the machine
+  nextFrame = Math.max(nextFrame + pause, time)
   setTimeout(requestAnimationFrame, nextFrame - performance.now() - 8, frame)
 }
 
 // Drawing.
 
-measure()
-addEventListener('resize', () => { measure(); if (!playing) draw() })
+let timelineDrawn = 0
 
-let seen = 0 // the timeline ends at the latest time that was shown
-let lanesDrawn = 0
 function draw() {
-  const stay = 350 * speed, picture = recording.at(now, stay), { nodes, reason, sentence } = picture
+  const stay = 350 * speed
+  const picture = recording.at(now, stay)
+  seen = Math.max(seen, now)
+
+  drawHeader(picture, recording.cluster.title)
   drawRing(picture, { selected, t: now, stay, still: still.matches })
   drawLogs(picture, recording.texts)
   drawSafety(picture)
   drawAnswers(picture)
-  drawActions(nodes)
-  write($('title'), recording.cluster.title)
-  const leader = nodes.filter(node => node.role === 'leader').sort((a, b) => b.term - a.term)[0]
-  write($('leader'), !leader ? nodes.some(node => node.term) ? 'There is no leader' : '' : `${leader.name} is the leader` + (leader.term ? ` in term ${leader.term}` : ''))
-  write($('sentence'), sentence?.line.replace(/^#\s*/, '') ?? '')
-  set($('sentence'), 'class', /your turn|you decide/i.test($('sentence').textContent) ? 'turn' : '')
-  write($('reason'), reason ? `${reason.node}: ${reason.text}` : '')
+  if (connected) drawActions(recording, picture, selected)
+
   write($('play'), playing ? 'Pause' : 'Play')
   set($('live'), 'aria-pressed', live)
-  $('safety').hidden = $('legend').hidden = !nodes.some(node => node.term)
-  seen = Math.max(seen, now)
-  if (performance.now() - lanesDrawn < 200 && playing) return
-  lanesDrawn = performance.now()
-  drawLanes(recording, picture, seen)
-  write($('clock'), `${((now - recording.start) / 1000).toFixed(speed < .1 ? 5 : 2)} s`)
-  $('time').value = (now - recording.start) / (seen - recording.start || 1)
-  $('time').setAttribute('aria-valuetext', $('clock').textContent)
+  if (!playing || performance.now() - timelineDrawn >= 200) drawTimeline(picture)
 }
 
-/** drawActions offers lines for what is selected. A button shows the line that it runs. */
-function drawActions(nodes) {
-  if (!connected) return
-  const node = nodes.find(node => node.name === selected), [from, to] = selected.split('>'), all = nodes.map(node => node.name)
-  const next = 'n' + (1 + Math.max(...[...recording.nodes.keys()].map(name => +name.slice(1) || 0)))
-  let lines = ['put x 1', 'get x', recording.cluster.commands.includes('isolate') ? 'kill leader' : 'kill n1', 'restart all', 'heal', `add ${next}`]
-  if (to) lines = [`cut ${selected}`, `cut ${from} ${to}`, `slow ${selected} 500ms`, `stall ${selected}`, `heal ${from} ${to}`]
-  if (node) lines = { dead: ['restart', 'wipe'], paused: ['resume', 'kill'] }[node.state] ?? ['kill', 'pause', 'isolate', 'lead', 'transfer', 'snapshot', 'remove']
-  if (node) lines = [...lines.map(name => `${name} ${selected}`), ...(node.state === 'dead' && recording.cluster.commands.includes('replace') ? [`replace ${selected} ${next}`] : []), 'heal']
-  lines = lines.filter(line => recording.cluster.commands.includes(line.split(' ')[0]))
-  const links = node ? [...all, 'client'].filter(name => name !== selected).flatMap(name => [`${selected}>${name}`, `${name}>${selected}`]) : []
-  redraw('actions', [selected, lines, links], () => [
-    h('p', {}, selected ? `${to ? 'The link' : 'Node'} ${selected}:` : 'Select a node or a link, or draw a loop around nodes to cut them off.'),
-    ...lines.map(line => h('button', { 'data-line': line }, line)),
-    ...(links.length ? [h('select', { 'aria-label': 'Select a link' }, h('option', {}, 'link…'), ...links.map(link => h('option', {}, link)))] : []),
-  ])
+function drawTimeline(picture) {
+  timelineDrawn = performance.now()
+  drawLanes(recording, picture, seen)
+
+  const elapsed = now - recording.start
+  const length = seen - recording.start
+  $('time').value = length > 0 ? elapsed / length : 0
+
+  const clock = (elapsed / 1000).toFixed(speed < .1 ? 5 : 2) + ' s'
+  write($('clock'), clock)
+  set($('time'), 'aria-valuetext', clock)
 }
+
+addEventListener('resize', () => {
+  measure()
+  if (!playing) draw()
+})
 
 // Commands.
 
 async function run(line) {
   try {
     if (simulated) {
-      now = Math.floor(now * 1000) / 1000 // as exact as times in a recording
-      send(line, now)
-      recording = new Recording()
-      receive(simulate(now))
-      playing = true
-      seen = now
-      reading = 0
+      changePast(line)
     } else {
       follow()
       await send(line)
@@ -132,14 +173,31 @@ async function run(line) {
   }
 }
 
+/** changePast runs a line in the simulation at the time that is shown, and forgets what came after it. */
+function changePast(line) {
+  now = Math.floor(now * 1000) / 1000 // as exact as times in a recording
+  send(line, now)
+
+  recording = new Recording()
+  receive(simulate(now))
+
+  seen = now
+  playing = true
+  reading = 0
+}
+
 function select(name) {
   selected = selected === name ? '' : name
   draw()
   if (selected) $('actions').querySelector('button')?.focus({ preventScroll: true })
 }
 
-$('actions').onclick = ({ target }) => target.dataset.line && run(target.dataset.line)
+$('actions').onclick = ({ target }) => {
+  if (target.dataset.line) run(target.dataset.line)
+}
+
 $('actions').onchange = ({ target }) => select(target.value)
+
 $('prompt').onsubmit = event => {
   event.preventDefault()
   if ($('line').value.trim()) run($('line').value)
@@ -149,26 +207,59 @@ $('prompt').onsubmit = event => {
 // The ring: a click selects, and a loop around some nodes cuts them off from the others.
 
 const ring = $('ring')
-let loop = []
-const point = event => new DOMPoint(event.clientX, event.clientY).matrixTransform(ring.getScreenCTM().inverse())
-const drawLoop = () => $('loop').setAttribute('d', loop.length > 3 ? 'M' + loop.map(p => `${p.x.toFixed()} ${p.y.toFixed()}`).join('L') : '')
+let loop = [] // the points that the pointer has passed
 
-ring.onpointerdown = event => { loop = connected ? [point(event)] : [] }
+const pointOf = event => new DOMPoint(event.clientX, event.clientY).matrixTransform(ring.getScreenCTM().inverse())
+
+function drawLoop() {
+  const points = loop.map(p => `${p.x.toFixed()} ${p.y.toFixed()}`)
+  set($('loop'), 'd', points.length > 3 ? 'M' + points.join('L') : '')
+}
+
+/** inLoop reports whether a node is inside the loop: a ray from it crosses the loop an odd number of times. */
+function inLoop(element) {
+  if (loop.length <= 8) return false // that was a click
+  const { e: x, f: y } = element.transform.baseVal[0].matrix
+
+  let crossings = 0
+  loop.forEach((a, i) => {
+    const b = loop[(i + 1) % loop.length]
+    const atHeightOfRay = Math.min(a.y, b.y) <= y && y < Math.max(a.y, b.y)
+    if (!atHeightOfRay) return
+
+    const crossing = a.x + (b.x - a.x) * (y - a.y) / (b.y - a.y)
+    if (x < crossing) crossings++
+  })
+  return crossings % 2 === 1
+}
+
+ring.onpointerdown = event => {
+  loop = connected ? [pointOf(event)] : []
+}
+
 ring.onpointermove = event => {
-  if (!loop.length || !event.buttons) return
-  loop.push(point(event))
+  if (loop.length === 0 || !event.buttons) return
+  loop.push(pointOf(event))
   drawLoop()
 }
+
 ring.onpointerup = () => {
-  const inside = [...$('nodes').children].filter(g => contains(loop, g.transform.baseVal[0].matrix)).map(g => g.dataset.node)
-  if (inside.length && inside.length < $('nodes').children.length) run(inside.length > 1 ? `partition ${inside.join()}` : `isolate ${inside}`)
+  const all = [...$('nodes').children]
+  const inside = all.filter(inLoop).map(element => element.dataset.node)
+  if (0 < inside.length && inside.length < all.length) {
+    const command = inside.length === 1 ? 'isolate' : 'partition'
+    run(`${command} ${inside.join(',')}`)
+  }
+
   loop = []
   drawLoop()
 }
+
 ring.onclick = ({ target }) => {
-  const { node, link } = target.closest('[data-node], [data-link]')?.dataset ?? {}
-  if (node || link) select(node ?? link)
+  const element = target.closest('[data-node], [data-link]')
+  if (element) select(element.dataset.node ?? element.dataset.link)
 }
+
 ring.onkeydown = event => {
   if (event.key !== 'Enter' && event.key !== ' ') return
   event.preventDefault()
@@ -176,59 +267,70 @@ ring.onkeydown = event => {
   select(event.target.dataset.node)
 }
 
-/** contains reports whether a point is inside a loop: a ray from it crosses the loop an odd number of times. */
-function contains(loop, { e: x, f: y }) {
-  return loop.length > 8 && loop.filter((a, i) => {
-    const b = loop[(i + 1) % loop.length]
-    return a.y > y !== b.y > y && x < a.x + (b.x - a.x) * (y - a.y) / (b.y - a.y)
-  }).length % 2 === 1
-}
+// The controls of the time.
 
-// Time.
-
-$('back').onclick = () => step(-1)
-$('forward').onclick = () => step(1)
+$('back').onclick = stepBack
+$('forward').onclick = stepForward
+$('play').onclick = playOrPause
 $('live').onclick = follow
-$('play').onclick = () => {
-  if (playing) return stop()
-  playing = true
-  if (!connected && now >= recording.end) now = recording.start
-}
 $('time').oninput = ({ target }) => stop(recording.start + target.value * (seen - recording.start))
-$('speed').onchange = ({ target }) => {
-  speed = +target.value
-  live &&= speed === 1
-}
+$('speed').onchange = ({ target }) => setSpeed(Number(target.value))
+
+const KEYS = { ArrowLeft: stepBack, ArrowRight: stepForward, ' ': playOrPause, l: follow }
+
 addEventListener('keydown', event => {
-  if (event.target.matches('input, select, button') || event.ctrlKey || event.metaKey || event.altKey) return
-  const action = { ' ': $('play').onclick, ArrowLeft: () => step(-1), ArrowRight: () => step(1), l: follow }[event.key]
-  if (action) event.preventDefault(), action()
+  const modified = event.ctrlKey || event.metaKey || event.altKey
+  if (modified || event.target.matches('input, select, button')) return
+
+  const action = KEYS[event.key]
+  if (action) {
+    event.preventDefault()
+    action()
+  }
 })
 
-// Events.
+// Where the events come from.
 
 function receive(events) {
   for (const event of events) recording.add(event)
-  const { title, commands: names = [] } = recording.cluster
+
+  const { title, commands = [] } = recording.cluster
   document.title = title || 'Raft'
-  redraw('names', names, () => names.map(name => h('option', { value: name })))
+  redraw('names', commands, () => commands.map(name => h('option', { value: name })))
 }
 
-if (stored) {
+function disconnect() {
+  connected = false
+  live = false
+  for (const id of ['prompt', 'actions', 'live']) $(id).hidden = true
+}
+
+function showStored() {
   receive(stored)
-  now = recording.end
-  playing = false
-  if (recording.end - recording.start < 100 * recording.moments.length) speed = $('speed').value = .1
-  for (const id of ['prompt', 'actions']) $(id).hidden = true
-  $('live').hidden = true
-  draw()
-} else {
-  if (simulated) speed = $('speed').value = .1
-  $('live').hidden = simulated
+  disconnect()
+
+  const tooFast = recording.end - recording.start < 100 * recording.moments.length
+  if (tooFast) setSpeed(.1)
+  stop(recording.end)
+}
+
+function showCluster() {
+  if (simulated) {
+    setSpeed(.1)
+    $('live').hidden = true
+  }
+
   connect(receive, error => {
-    connected = live = false
-    $('prompt').hidden = $('actions').hidden = $('live').hidden = true
-    $('title').after(h('strong', {}, error ? `The simulation can’t start: ${error.message}` : 'The cluster has stopped.'))
+    disconnect()
+    const text = error ? `The simulation can’t start: ${error.message}` : 'The cluster has stopped.'
+    $('title').after(h('strong', {}, text))
   })
+}
+
+measure()
+if (stored) {
+  showStored()
+} else {
+  showCluster()
 }
 requestAnimationFrame(frame)

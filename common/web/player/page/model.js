@@ -1,33 +1,31 @@
-// A recording, and the picture of the cluster at any time. The picture depends on nothing but the recording and the time.
+// A recording, and the picture of the cluster at any time. The picture depends on nothing else.
+import { compactedAfter, logAfter, persistedEntries, positions } from './log.js'
 import { Checker, remember } from './safety.js'
 
-const KEPT = 60 // entries of a log that are remembered for each step
-const LISTED = 8 // entries that a node lists in a trace
 // Of a long run, the page remembers the end.
 const MAX_MOMENTS = 20_000
 const MAX_MESSAGES = 60_000
 
+const SHOWN_COMMANDS = 50
+
+/** isSentence reports whether a command is a comment, which tells the visitor what happens. */
+export const isSentence = command => command.line.startsWith('#')
+
+export const positionOf = entry => `${entry.index}@${entry.term}`
+
 /** latest returns the last item of a list that happened at t or before. Lists are in the order of time. */
-export function latest(list, t) { return list[after(list, t) - 1] }
+function latest(list, t) { return list[after(list, t) - 1] }
 
 /** after returns the position of the first item that happened after t. */
 function after(list, t) {
-  let low = 0, high = list.length
+  let low = 0
+  let high = list.length
   while (low < high) {
-    const middle = (low + high) >> 1
+    const middle = Math.floor((low + high) / 2)
     if (list[middle].at <= t) low = middle + 1
     else high = middle
   }
   return low
-}
-
-/** positions reads entries of a trace: "1..3@1 4@2". Of a long range it returns the end. */
-export function positions(text = '') {
-  const entries = []
-  for (const [, first, last, term] of text.matchAll(/(?:(\d+)\.\.)?(\d+)@(\d+)/g)) {
-    for (let index = Math.max(+(first ?? last), +last - KEPT); index <= +last; index++) entries.push({ index, term: +term })
-  }
-  return entries
 }
 
 /** nameOf returns what people call a node: n1 for n1#5f0c9a17e2b4d638. */
@@ -60,17 +58,25 @@ export class Recording {
 
   add(event) {
     this.end = Math.max(this.end, event.at)
+    const onlyTime = Object.keys(event).length === 1
+    if (onlyTime) return
+
     const { at, cluster, process, step, store, message, command, faults } = named(event)
     if (cluster) this.cluster = cluster
     if (process) this.node(process.node).processes.push({ at, state: process.state })
-    const begins = !this.moments.length, visible = step || command
-    if (begins && visible) this.start = at
     if (step) this.addStep(at, step)
     if (store) this.node(store.node).stores.push({ at, values: store.values })
-    if (message) return this.addMessage(at, message)
+    if (message) this.addMessage(at, message)
     if (command) this.commands.push({ at, ...command })
     if (faults) this.faults.push({ at, faults })
-    if (begins && !visible || Object.keys(event).length < 2) return // nothing to see yet, or only the time has passed
+
+    const hasBegun = this.moments.length > 0 // before the first step or command, there is nothing to see
+    const isMoment = hasBegun ? !message : step || command
+    if (isMoment) this.addMoment(at)
+  }
+
+  addMoment(at) {
+    if (this.moments.length === 0) this.start = at
     if (this.moments.at(-1) !== at) this.moments.push(at)
     if (this.moments.length > MAX_MOMENTS) this.forget()
   }
@@ -79,10 +85,13 @@ export class Recording {
   forget() {
     this.moments = this.moments.slice(MAX_MOMENTS / 2)
     this.start = this.moments[0]
-    for (const owner of [this, ...this.nodes.values()]) {
-      for (const [name, list] of Object.entries(owner)) {
-        if (list[0]?.at !== undefined) owner[name] = list.slice(Math.max(0, after(list, this.start) - 1))
-      }
+
+    const lists = [this.messages, this.commands, this.faults, this.reasons]
+    for (const node of this.nodes.values()) lists.push(node.processes, node.steps, node.stores, node.contacts)
+
+    for (const list of lists) {
+      const outdated = after(list, this.start) - 1
+      if (outdated > 0) list.splice(0, outdated)
     }
   }
 
@@ -91,89 +100,109 @@ export class Recording {
     return this.nodes.get(name)
   }
 
-  addStep(at, { node: name, before, after: state = {}, because = [], persist = '', commit, log }) {
-    const node = this.node(name), previous = node.steps.at(-1)
-    const persisted = []
-    for (const [, index, term, text] of persist.replace(/(up to|after) \d+@\d+/g, '').matchAll(/(\d+)@(\d+) (.*?)(?=,? *\d+@\d+ | and \d+ more|$)/g)) {
-      persisted.push({ index: +index, term: +term })
-      remember(this.texts, index + '@' + term, text.trim(), MAX_MOMENTS)
+  addStep(at, step) {
+    const persisted = persistedEntries(step.persist)
+    for (const e of persisted) remember(this.texts, positionOf(e), e.text, MAX_MOMENTS)
+    if (!step.after?.role) return // it only says what some entries hold
+
+    const { steps } = this.node(step.node)
+    const previous = steps.at(-1)
+    const compacted = compactedAfter(step, previous?.compacted)
+    const log = logAfter(step, persisted, previous?.log).filter(e => e.index > compacted)
+    const state = { at, ...step.after, compacted, log }
+    steps.push(state)
+
+    for (const { index, term } of log) {
+      if (index <= state.commit_index) remember(this.committed, index, { term, at })
     }
-    const compacted = before && !log ? state.last_index : beginning(log, state.last_index) ?? previous?.compacted ?? 0
-    const step = { at, ...state, compacted, log: extend(before ? previous?.log : [], persisted, positions(log), before?.last_index, state.last_index) }
-    step.log = step.log.filter(e => e.index > compacted)
-    if (!state.role) return // it isn't a step of a node
-    node.steps.push(step)
-    for (const { index, term } of step.log) if (index <= state.commit_index) remember(this.committed, index, { term, at })
+
     // A node that gets no votes tries again and again, for the same reason.
     const again = state.role.endsWith('candidate') && previous?.role === state.role
-    if (because.length && !again) this.reasons.push({ at, node: name, text: because.findLast(reason => reason.startsWith('§')) ?? because.at(-1) })
-    this.checker.step(step, name, positions(commit))
+    if (!again) this.addReason(at, step)
+
+    this.checker.step(state, step.node, positions(step.commit))
+  }
+
+  /** addReason keeps the last reason of a step, and prefers those that quote the paper. */
+  addReason(at, { node, because = [] }) {
+    const text = because.findLast(reason => reason.startsWith('§')) ?? because.at(-1)
+    if (text) this.reasons.push({ at, node, text })
   }
 
   addMessage(at, message) {
     if (message.from === message.to) return // a new node dials its predecessor, whose address it has now
+
     this.longest = Math.max(this.longest, at - message.sent)
     this.messages.push({ at, ...message })
     if (this.messages.length > MAX_MESSAGES * 1.2) this.messages = this.messages.slice(-MAX_MESSAGES)
-    if (/^(append|heartbeat|snapshot)$/.test(message.type) && !message.lost) {
-      const { contacts } = this.node(message.to), last = contacts.at(-1)
-      if (last?.term === message.term && at - last.end < this.cluster.contact) last.end = at
-      else contacts.push({ at, end: at, term: message.term })
+
+    const fromLeader = ['append', 'heartbeat', 'snapshot'].includes(message.type)
+    if (fromLeader && !message.lost) this.addContact(at, message)
+  }
+
+  /** addContact begins or extends a period in which a node receives messages from a leader. */
+  addContact(at, { to, term }) {
+    const { contacts } = this.node(to)
+    const last = contacts.at(-1)
+    if (this.lasts(last, term, at)) {
+      last.end = at
+    } else {
+      contacts.push({ at, end: at, term })
     }
   }
 
+  /** lasts reports whether a contact is with the leader of a term, and hasn't timed out at time t. */
+  lasts(contact, term, t) {
+    if (!contact) return false
+    return contact.term === term && t - contact.end < this.cluster.contact
+  }
+
   /** at returns the picture at time t. Messages stay in it for a while after they have arrived. */
-  at(t, stay = 0) {
+  at(t, stay) {
     const nodes = [...this.nodes.values()].map(node => this.nodeAt(node, t)).filter(node => node.state !== 'gone')
-    // A node that has restarted doesn't know yet what is committed, but it's still committed.
-    const committed = ({ index, term }) => this.committed.get(index)?.term === term && this.committed.get(index).at <= t
-    for (const node of nodes) node.log = node.log.map(e => ({ ...e, committed: e.index <= node.commit_index || committed(e) }))
+    nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }))
+
+    const arriving = this.messages.slice(after(this.messages, t - stay), after(this.messages, t + this.longest))
+    const commands = this.commands.slice(0, after(this.commands, t))
+
     return {
-      nodes: nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })),
-      messages: this.messages.slice(after(this.messages, t - stay), after(this.messages, t + this.longest)).filter(m => m.sent <= t),
+      nodes,
+      messages: arriving.filter(m => m.sent <= t),
       faults: latest(this.faults, t)?.faults ?? [],
       reason: latest(this.reasons, t),
-      sentence: this.commands.findLast(({ at, line }) => at <= t && line.startsWith('#')),
-      commands: this.commands.slice(Math.max(0, after(this.commands, t) - 50), after(this.commands, t)),
+      sentence: commands.findLast(isSentence),
+      commands: commands.slice(-SHOWN_COMMANDS),
       violations: this.checker.violations.filter(violation => violation.at <= t),
     }
   }
 
   nodeAt(node, t) {
-    const step = latest(node.steps, t), contact = latest(node.contacts, t)
-    const state = latest(node.processes, t)?.state ?? (step && !node.processes.length ? 'running' : 'gone')
+    const step = latest(node.steps, t) ?? { role: 'running', term: 0, commit_index: 0, log: [] }
+    const state = processAt(node, t)
+
+    // A node that has restarted doesn't know yet what is committed, but it's still committed.
+    const log = step.log.map(e => ({ ...e, committed: e.index <= step.commit_index || this.isCommitted(e, t) }))
+
     return {
-      name: node.name, state, term: 0, commit_index: 0, log: [], ...step,
-      role: state === 'running' ? step?.role ?? 'running' : state,
-      // Does it still receive messages from the leader?
-      contact: contact !== undefined && contact.term === step?.term && t - contact.end < this.cluster.contact,
+      ...step,
+      name: node.name,
+      state,
+      role: state === 'running' ? step.role : state,
+      log,
+      contact: this.lasts(latest(node.contacts, t), step.term, t),
       store: latest(node.stores, t)?.values,
     }
   }
-}
 
-/**
- * beginning returns the index before a log, which a snapshot replaces up to there. Long logs are listed from their
- * LISTED-th last entry on, so there it's unknown.
- */
-function beginning(log, last) {
-  const first = parseInt(log)
-  return first && last - first + 1 !== LISTED ? first - 1 : undefined
-}
-
-/**
- * extend returns the end of a log after a step: what it was before, up to the first entry that the step has persisted, then
- * these entries, and those that the trace lists.
- */
-function extend(log = [], persisted, listed, lastBefore = 0, last) {
-  const first = Math.min(lastBefore + 1, last + 1, ...persisted.map(e => e.index), ...listed.slice(0, 1).map(e => e.index))
-  const entries = new Map()
-  for (const e of [...log.filter(e => e.index < first), ...persisted, ...listed]) if (e.index <= last) entries.set(e.index, e)
-  const known = [...entries.values()].sort((a, b) => a.index - b.index), all = []
-  for (const e of known) { // terms never fall along a log, so what lies between two entries of a term has this term
-    const previous = all.at(-1)
-    if (previous?.term === e.term) for (let index = Math.max(previous.index + 1, e.index - KEPT); index < e.index; index++) all.push({ index, term: e.term })
-    all.push(e)
+  /** isCommitted reports whether any node has known by time t that an entry is committed. */
+  isCommitted(entry, t) {
+    const known = this.committed.get(entry.index)
+    return known?.term === entry.term && known.at <= t
   }
-  return all.slice(-KEPT)
+}
+
+/** processAt returns the state of a node's process. If that isn't recorded, the node runs from its first step on. */
+function processAt(node, t) {
+  if (node.processes.length > 0) return latest(node.processes, t)?.state ?? 'gone'
+  return latest(node.steps, t) ? 'running' : 'gone'
 }

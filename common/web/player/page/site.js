@@ -1,5 +1,5 @@
-// Takes the place of lab.js on a static site: the cluster is a simulation in this page. Its time passes only as far as it's
-// shown, so one can go back and change the past.
+// Takes the place of lab.js on a static site: the cluster is a simulation in this page. Its time passes only as far
+// as it's shown, so one can go back and change the past.
 
 export const simulated = true
 
@@ -8,8 +8,10 @@ const AHEAD = 50
 
 export async function connect(receive, stopped) {
   try {
-    const go = new Go(), program = await fetch('raft.wasm')
+    const go = new Go()
+    const program = await fetch('raft.wasm')
     if (!program.ok) throw new Error(`raft.wasm: ${program.status} ${program.statusText}`)
+
     const { instance } = await WebAssembly.instantiate(await program.arrayBuffer(), go.importObject)
     go.run(instance).then(stopped)
     receive(simulate(0))
