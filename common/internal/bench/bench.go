@@ -24,6 +24,7 @@ import (
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
 )
 
 const (
@@ -98,9 +99,9 @@ func (o Options) selectStages(w stages.Workbook) ([]stages.Stage, error) {
 		return nil, errors.New("--scale measures one stage alone; leave out --engine")
 	}
 	last := selected[len(selected)-1]
-	if last.Number < stages.FirstElection {
+	if last.Number < grammar.FirstElection {
 		return nil, fmt.Errorf("measuring how costs grow needs elections; choose a stage from %d to %d",
-			stages.FirstElection, w.Last().Number)
+			grammar.FirstElection, w.Last().Number)
 	}
 	return []stages.Stage{last}, nil
 }
@@ -159,10 +160,10 @@ func engineServers(program, dir string) ([]server, error) {
 // clusterOf says how to start a program that takes the flags of a stage.
 func clusterOf(stage int, program, dir string) lab.Options {
 	o := lab.Options{Stage: stage, Bin: program, Nodes: 1, Direct: true}
-	if stage >= stages.FirstCluster {
+	if stage >= grammar.FirstCluster {
 		o.Nodes = clusterSize
 	}
-	if stage >= stages.FirstDurable {
+	if stage >= grammar.FirstDurable {
 		o.Dir = filepath.Join(dir, "data")
 	}
 	return o

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/perf/benchmath"
 
-	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 )
 
 // The columns follow workloads. With one client the throughput is one request per latency, so that only the
@@ -36,7 +36,7 @@ func printTables(out io.Writer, rows []row) error {
 			}
 		}
 	}
-	fmt.Fprintf(out, footer, clusterSize, stages.FirstElection, small.valueSize, machine())
+	fmt.Fprintf(out, footer, clusterSize, grammar.FirstElection, small.valueSize, machine())
 
 	var failed error
 	for _, r := range rows {

@@ -12,6 +12,7 @@ import (
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 )
 
 // An exercise is a function to write again. The catalogue's bugs in that function give its rules and its tests.
@@ -36,7 +37,7 @@ func exercises(w stages.Workbook, s stages.Stage) ([]exercise, error) {
 
 	var all []exercise
 	for _, b := range bugs.NewIn(s) {
-		if s.Number >= stages.FirstDurable && !b.FromPaper() {
+		if s.Number >= grammar.FirstDurable && !b.FromPaper() {
 			continue
 		}
 

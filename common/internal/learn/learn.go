@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 )
 
 const (
@@ -38,7 +39,7 @@ func (l *lesson) run(ctx context.Context, in io.Reader) error {
 	fmt.Fprintf(l.out, "Your copy of stage %d is in %s. Delete it to start again.\n",
 		l.own.Number, shortPath(l.own.Dir))
 	fmt.Fprintln(l.out, "Save a file to test it. Missing imports are added for the test.")
-	if l.stage.Number >= stages.FirstDurable {
+	if l.stage.Number >= grammar.FirstDurable {
 		fmt.Fprintln(l.out,
 			"You needn't call because or n.tracer. They only explain decisions: without them, traces say less.")
 	}

@@ -17,6 +17,7 @@ import (
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
 )
 
 // clusterSize is how many nodes the lab starts, in the stages that have several.
@@ -202,7 +203,7 @@ func newCell(sc scene, col column) (*cell, error) {
 	file := v.owner.Name + "/scenes/" + sc.name + ".scene"
 
 	nodes := clusterSize
-	if col.stage.Number < stages.FirstCluster {
+	if col.stage.Number < grammar.FirstCluster {
 		nodes = 1
 	}
 	preview, err := lab.Look(bytes.NewReader(v.text), col.stage.Number, nodes)
@@ -214,7 +215,7 @@ func newCell(sc scene, col column) (*cell, error) {
 	}
 
 	// A scene from before elections relies on a leader that only the operator changes.
-	outdated := v.owner.Number < stages.FirstElection && col.stage.Number >= stages.FirstElection
+	outdated := v.owner.Number < grammar.FirstElection && col.stage.Number >= grammar.FirstElection
 	c := &cell{
 		column:       col,
 		scene:        sc.name,

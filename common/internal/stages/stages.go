@@ -14,24 +14,15 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"raftworkbook/common/lab/grammar"
 )
 
 // Module starts every import path of the workbook.
 const Module = "raftworkbook"
 
-// The first stage with each feature.
-const (
-	FirstClient   = 1 // a client program
-	FirstCluster  = 2 // several nodes
-	FirstDurable  = 3 // Raft's log on disk, and a leader that the operator chooses
-	FirstSession  = 4 // sessions, which make retries safe, and reads with a staleness bound
-	FirstElection = 5 // elections
-	FirstSnapshot = 6 // log compaction
-	FirstMembers  = 7 // membership changes, and TLS
-)
-
 // EngineStage is the stage whose flags and protocol common/engine has.
-const EngineStage = FirstElection
+const EngineStage = grammar.FirstElection
 
 // A Workbook is the tree that the tools work on.
 type Workbook struct {

@@ -3,27 +3,31 @@ package browser
 import (
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/mutate"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab"
 )
 
-// root is the directory of the workbook.
-const root = "../../.."
+// inRoot runs go in the directory of the workbook.
+var inRoot = toolchain.Go{Dir: "../../.."}
 
-// Nothing hangs: timeout bounds a test, and waitTimeout the wait for a change of the page. No test waits for the time.
+// Nothing hangs: timeout bounds a test, and waitTimeout the wait for a change of the page. No test sleeps.
 const (
 	timeout     = 3 * time.Minute
 	waitTimeout = 30 * time.Second
@@ -35,53 +39,90 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	options := chromedp.DefaultExecAllocatorOptions[:]
-	if os.Geteuid() == 0 { // Chromium's sandbox doesn't work for root
-		options = append(options, chromedp.NoSandbox)
-	}
-	var cancel, stop context.CancelFunc
-	browser, cancel = chromedp.NewExecAllocator(context.Background(), options...)
-	browser, stop = chromedp.NewContext(browser)
-	status := 1
-	if err := chromedp.Do(browser); err != nil {
-		fmt.Fprintln(os.Stderr, "these tests need a browser; install Chromium, so that it's on the PATH:", err)
-	} else if err := buildOnce(); err != nil {
+	if err := runTests(m); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-	} else {
-		status = m.Run()
+		os.Exit(1)
 	}
-	stop()
-	cancel()
-	os.RemoveAll(filepath.Dir(stage5))
-	os.Exit(status)
 }
 
-func buildOnce() error {
+// runTests returns an error if it can't start the tests. Their own result stays in m.
+func runTests(m *testing.M) error {
+	// chromedp knows the usual names and places of the browser. Its sandbox doesn't work for root or in most
+	// containers, and we open only our own pages.
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox)
+	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)
+	defer cancel()
+
+	browser, cancel = chromedp.NewContext(allocator)
+	defer cancel()
+	if err := chromedp.Do(browser); err != nil {
+		return fmt.Errorf("these tests need a browser; install Chromium or Chrome: %w", err)
+	}
+
 	dir, err := os.MkdirTemp("", "browser-test-")
 	if err != nil {
 		return err
 	}
+	defer os.RemoveAll(dir)
+
 	stage5 = filepath.Join(dir, "stage5")
-	_, err = command(root, "go", "build", "-o", stage5, "./stage5-election")
-	return err
-}
-
-func command(dir, name string, args ...string) (string, error) {
-	cmd := exec.Command(name, args...)
-	cmd.Dir = dir
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w\n%s", name, args, err, out)
+	if _, err := inRoot.Output(context.Background(), "build", "-o", stage5, "./stage5-election"); err != nil {
+		return err
 	}
-	return string(out), nil
+
+	m.Run()
+	return nil
 }
 
-// goRun runs a command of the workbook from the files in dir.
-func goRun(t *testing.T, dir string, args ...string) string {
+// buildWithBug returns the program of stage 5 with a bug of the catalogue.
+func buildWithBug(t *testing.T, name string) (bin string) {
 	t.Helper()
-	out, err := command(dir, "go", append([]string{"run"}, args...)...)
+	w, err := stages.Open(inRoot.Dir)
 	require.NoError(t, err)
-	return out
+	stage := w.Stages[5]
+
+	bugs, err := catalogue.Load(w)
+	require.NoError(t, err)
+	bug, err := bugs.Find(name)
+	require.NoError(t, err)
+	mutant, err := mutate.New(stage, bug.In(stage))
+	require.NoError(t, err)
+
+	bin = filepath.Join(t.TempDir(), name)
+	_, err = toolchain.Go{Dir: stage.Dir, Overlay: mutant.Files}.Output(t.Context(), "build", "-o", bin, ".")
+	require.NoError(t, err)
+	return bin
+}
+
+// forward passes the connections to a new port on to target, like ssh -L.
+func forward(t *testing.T, target string) (port int) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go relay(conn, target)
+		}
+	}()
+	return listener.Addr().(*net.TCPAddr).Port
+}
+
+func relay(near net.Conn, target string) {
+	defer near.Close()
+	far, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	defer far.Close()
+
+	go io.Copy(far, near)
+	io.Copy(near, far)
 }
 
 // A page is the page of a cluster, in a tab of its own.
@@ -97,18 +138,21 @@ func show(t *testing.T, bin string, pace int) *page {
 	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: bin, Nodes: 5, Pace: pace, Page: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
+
 	p := open(t, l.URL())
 	p.lab = l
-	p.wait(`document.querySelectorAll('.node').length === 5 && document.querySelectorAll('.node.leader').length === 1`)
+	p.wait(`document.querySelectorAll('.node').length === 5`)
+	p.wait(`document.querySelectorAll('.node.leader').length === 1`)
 	return p
 }
 
 // open opens a page in a new tab. An error on the console fails the test.
-func open(t *testing.T, url string) *page {
+func open(t *testing.T, address string) *page {
 	t.Helper()
 	tab, cancel := chromedp.NewContext(browser)
 	ctx, stop := context.WithTimeout(tab, timeout)
 	require.NoError(t, chromedp.Do(ctx))
+
 	var messages []string
 	watched := make(chan struct{})
 	watch, unwatch := context.WithCancel(ctx)
@@ -122,6 +166,7 @@ func open(t *testing.T, url string) *page {
 			messages = append(messages, m.String())
 		}
 	}()
+
 	t.Cleanup(func() {
 		unwatch()
 		<-watched
@@ -129,8 +174,9 @@ func open(t *testing.T, url string) *page {
 		cancel()
 		require.Empty(t, messages)
 	})
+
 	p := &page{t: t, ctx: ctx}
-	p.do(chromedp.Navigate(url))
+	p.do(chromedp.Navigate(address))
 	return p
 }
 
@@ -144,8 +190,12 @@ func (p *page) wait(condition string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, waitTimeout)
 	defer cancel()
-	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](fmt.Sprintf(
-		`new Promise(resolve => { const check = () => %s ? resolve(true) : requestAnimationFrame(check); check() })`, condition), chromedp.EvalAwaitPromise))
+
+	promise := `new Promise(resolve => {
+		const check = () => ` + condition + ` ? resolve(true) : requestAnimationFrame(check)
+		check()
+	})`
+	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](promise, chromedp.EvalAwaitPromise))
 	require.NoError(p.t, err, "%s\nThe page: %s", condition, p.text())
 }
 
@@ -185,21 +235,38 @@ func (p *page) term() int {
 // waitForLeader waits for a leader other than the old one, in a later term.
 func (p *page) waitForLeader(old string, term int) {
 	p.t.Helper()
-	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s]) .term')].some(e => +e.textContent.slice(5) > %d)`, old, term))
+	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s]) .term')]
+		.some(e => +e.textContent.slice(5) > %d)`, old, term))
 }
 
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
 	p := show(t, stage5, 1)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed b')].filter(e => e.textContent === 'put x 1').length === 5`)
+	p.wait(`[...document.querySelectorAll('.entry.committed b')]
+		.filter(e => e.textContent === 'put x 1').length === 5`)
 	p.run(`put <b>k</b> "<img src=x onerror=alert(1)>"`)
 	p.wait(`[...document.querySelectorAll('.entry.committed b')].some(e => e.textContent.startsWith('put <b>k</b>'))`)
 	require.Zero(t, eval[int](p, `document.querySelectorAll('b b, img').length`))
 }
 
+func TestPage_WorksThroughForwardedPort(t *testing.T) {
+	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: stage5, Page: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+
+	direct, err := url.Parse(l.URL())
+	require.NoError(t, err)
+	p := open(t, fmt.Sprintf("http://localhost:%d%s", forward(t, direct.Host), direct.Path))
+
+	p.wait(`document.querySelector('.node.leader')`)
+	p.run("put x 1")
+	p.wait(`[...document.querySelectorAll('.entry.committed b')].some(e => e.textContent === 'put x 1')`)
+}
+
 func TestPage_KillsLeaderByMouse(t *testing.T) {
 	p := show(t, stage5, 1)
-	old, term := p.leader(), p.term()
+	old := p.leader()
+	term := p.term()
 	p.click("[data-node=" + old + "]")
 	p.click(fmt.Sprintf("[data-line='kill %s']", old))
 	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead')`, old))
@@ -208,7 +275,8 @@ func TestPage_KillsLeaderByMouse(t *testing.T) {
 
 func TestPage_KillsLeaderByKeyboard(t *testing.T) {
 	p := show(t, stage5, 1)
-	old, term := p.leader(), p.term()
+	old := p.leader()
+	term := p.term()
 	for range 50 {
 		if eval[bool](p, fmt.Sprintf(`document.activeElement.dataset.node === '%s'`, old)) {
 			break
@@ -234,10 +302,12 @@ func TestPage_MarksCutDirection(t *testing.T) {
 func TestPage_UncommittedEntryDisappears(t *testing.T) {
 	p := show(t, stage5, 10) // the leader must not step down before it has the write
 	p.run("put x 1")
-	old, term := p.leader(), p.term()
+	old := p.leader()
+	term := p.term()
 	p.run("timeout 100ms")
 	p.run("isolate " + old)
 	p.run("put lost 1 @" + old)
+
 	const lost = `[...document.querySelectorAll('.entry b')].filter(e => e.textContent === 'put lost 1')`
 	p.wait(lost + `.length === 1`)
 	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches('.uncommitted')`))
@@ -251,6 +321,7 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	p := show(t, stage5, 1)
 	p.run("put x 1")
 	p.run("kill " + p.leader())
+
 	const picture = `document.querySelector('main').outerHTML + document.querySelector('#clock').textContent`
 	p.click("#play")
 	first := eval[string](p, picture)
@@ -259,9 +330,11 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	}
 	before := eval[string](p, picture)
 	require.NotEqual(t, first, before)
+
 	p.click("#back")
 	p.click("#forward")
 	require.Equal(t, before, eval[string](p, picture))
+
 	p.click("#live")
 	p.wait(`document.querySelector('#live').matches('[aria-pressed=true]')`)
 	p.wait(`document.querySelector('#time').value === '1'`) // nothing lies beyond what is shown
@@ -272,7 +345,10 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 	p.run("put x 1")
 	p.run("kill " + p.leader())
 	const logs = `document.querySelector('#logs').innerText`
-	p.wait(`document.querySelectorAll('.node.leader').length === 1 && new Set([...document.querySelectorAll('tr:not(.dead)[data-log]')].map(e => e.querySelectorAll('.committed').length)).size === 1`)
+	p.wait(`document.querySelectorAll('.node.leader').length === 1 &&
+		new Set([...document.querySelectorAll('tr:not(.dead)[data-log]')]
+			.map(e => e.querySelectorAll('.committed').length)).size === 1`)
+
 	file := filepath.Join(t.TempDir(), "recording.html")
 	require.NoError(t, p.lab.WriteRecording(file))
 	r := open(t, "file://"+file)
@@ -282,17 +358,22 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 
 func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 	dir := t.TempDir()
-	goRun(t, root, "./common/cmd/site", filepath.Join(dir, "below", "a path"))
+	_, err := inRoot.Output(t.Context(), "run", "./common/cmd/site", filepath.Join(dir, "below", "a path"))
+	require.NoError(t, err)
 	files := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(files.Close)
+
 	p := open(t, files.URL+"/below/a%20path/")
 	p.wait(`document.querySelectorAll('.node').length === 5`)
 	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed b')].filter(e => e.textContent === 'put x 1').length === 5`)
-	require.False(t, eval[bool](p, `document.querySelector('#answers').innerText.includes(document.querySelector('#sentence').innerText)`))
+	p.wait(`[...document.querySelectorAll('.entry.committed b')]
+		.filter(e => e.textContent === 'put x 1').length === 5`)
+	require.False(t, eval[bool](p, `document.querySelector('#answers').innerText
+		.includes(document.querySelector('#sentence').innerText)`))
 
-	old, term := p.leader(), p.term()
+	old := p.leader()
+	term := p.term()
 	p.click("[data-node=" + old + "]")
 	p.click(fmt.Sprintf("[data-line='kill %s']", old))
 	p.waitForLeader(old, term)
@@ -303,7 +384,8 @@ func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 		p.click("#back")
 	}
 	p.run("kill " + next)
-	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead') && document.querySelector('[data-node=%s]').matches('.leader')`, next, old))
+	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead') &&
+		document.querySelector('[data-node=%s]').matches('.leader')`, next, old))
 	require.Equal(t, term, p.term(), "the first leader isn't dead any more")
 }
 
@@ -311,35 +393,30 @@ func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
 	p := show(t, stage5, 1)
 	random := rand.New(rand.NewPCG(1, 0))
 	p.run("timeout 100ms")
+
 	for range 40 {
 		p.click(fmt.Sprintf("[data-node=n%d]", 1+random.IntN(5)))
 		// In one step, because the buttons change with the node's state.
-		eval[bool](p, fmt.Sprintf(`(buttons => { buttons[%d %% buttons.length]?.click(); return true })(document.querySelectorAll('#actions button'))`, random.IntN(100)))
+		eval[bool](p, fmt.Sprintf(`{
+			const buttons = document.querySelectorAll('#actions button')
+			buttons[%d %% buttons.length]?.click()
+			true
+		}`, random.IntN(100)))
 	}
 	require.Zero(t, eval[int](p, `document.querySelectorAll('#safety .violated').length`), p.text())
 }
 
 func TestSafety_NamesViolatedProperty(t *testing.T) {
-	dir := t.TempDir()
-	files, err := command(root, "git", "ls-files")
-	require.NoError(t, err)
-	for file := range strings.Lines(files) {
-		file = strings.TrimSpace(file)
-		text, err := os.ReadFile(filepath.Join(root, file))
-		require.NoError(t, err)
-		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, file), text, 0o644))
-	}
-	bug := regexp.MustCompile(`\bone_vote\w+`).FindString(goRun(t, dir, "./common/cmd/workbook", "bug"))
-	goRun(t, dir, "./common/cmd/workbook", "bug", "--stage", "5", "--keep", bug)
-	bin := filepath.Join(dir, "wrong")
-	_, err = command(dir, "go", "build", "-o", bin, "./stage5-election")
-	require.NoError(t, err)
-
-	p := show(t, bin, 1)
+	p := show(t, buildWithBug(t, "one_vote_is_enough"), 1)
 	leader := p.leader()
-	follower := map[bool]string{true: "n2", false: "n1"}[leader == "n1"]
+	follower := "n1"
+	if leader == "n1" {
+		follower = "n2"
+	}
+
 	p.run(fmt.Sprintf("partition %s,%s", leader, follower))
 	p.wait(`document.querySelector('#safety .violated')`)
-	require.Contains(t, p.text(), "Election Safety: ")
+
+	// Both sides elect a leader. If these have different terms, the later one lacks an entry.
+	require.Regexp(t, "(Election Safety|Leader Completeness): n", p.text())
 }
