@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"go/scanner"
 	"go/token"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/aymanbagabas/go-udiff"
 	"golang.org/x/tools/imports"
 
 	"raftworkbook/common/internal/catalogue"
@@ -57,21 +55,6 @@ func New(s stages.Stage, v catalogue.Variant) (Mutant, error) {
 		}
 	}
 	return Mutant{Stage: s, Files: files, Tests: v.Tests, Flags: v.Flags}, nil
-}
-
-// patch returns the bug as a unified diff.
-func (m Mutant) patch() (string, error) {
-	var patch strings.Builder
-	for _, path := range slices.Sorted(maps.Keys(m.Files)) {
-		original, err := stages.ReadFile(filepath.Join(m.Stage.Dir, path))
-		if err != nil {
-			return "", err
-		}
-
-		name := m.Stage.Name + "/" + path
-		patch.WriteString(udiff.Unified("a/"+name, "b/"+name, string(original), string(m.Files[path])))
-	}
-	return patch.String(), nil
 }
 
 // A change is an edit whose place has been found.
