@@ -51,8 +51,8 @@ func TestMain(m *testing.M) {
 // waiting for them. These variables change it:
 //   - FAKE_ELECTED names the leader from stage 5 on. Before, a node with data leads when it's told to.
 //   - FAKE_LACKS names an operation that it refuses.
-//   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time out),
-//     or never (refused).
+//   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time
+//     out), or never (refused).
 //
 // It remembers sessions only in memory and only where they were opened. Its staleness is the time since the last write.
 type fake struct {
@@ -80,42 +80,62 @@ const commitTime = 50 * time.Millisecond
 
 func fakeNode() {
 	flags := flag.NewFlagSet("node", flag.ExitOnError)
-	f := &fake{clients: map[string]string{}, peers: map[string]string{}, data: map[string]string{}, committed: true, term: 1234,
-		sessions: map[uint64]map[uint64]map[string]any{}, told: time.Now()}
+	f := &fake{
+		clients:   map[string]string{},
+		peers:     map[string]string{},
+		data:      map[string]string{},
+		sessions:  map[uint64]map[uint64]map[string]any{},
+		committed: true,
+		term:      1234,
+		told:      time.Now(),
+	}
+
 	flags.StringVar(&f.id, "id", "", "")
 	flags.StringVar(&f.leader, "leader", "n1", "")
 	flags.StringVar(&f.via, "proxy", "", "")
-	listen, peer := flags.String("listen", "", ""), flags.String("peer", "", "")
-	cluster, dir := flags.String("cluster", "", ""), flags.String("data", "", "")
-	leash := flags.Bool("exit-on-stdin-close", false, "")
+	listen := flags.String("listen", "", "")
+	peer := flags.String("peer", "", "")
+	cluster := flags.String("cluster", "", "")
+	dir := flags.String("data", "", "")
+	exitWithStdin := flags.Bool("exit-on-stdin-close", false, "")
 	for _, ignored := range []string{"trace", "json"} {
 		flags.Bool(ignored, false, "")
 	}
 	identity := auth.Flags(flags)
 	flags.Parse(os.Args[2:])
+
 	var err error
-	if f.identity, err = identity.Load(); err != nil {
+	f.identity, err = identity.Load()
+	if err != nil {
 		f.die(err)
 	}
+
 	if *cluster == "" {
 		f.leader = f.id
 	}
 	if *cluster == "" && *peer != "" {
-		*cluster, f.joining = f.id+"="+*peer+"/"+*listen, true
+		*cluster = f.id + "=" + *peer + "/" + *listen
+		f.joining = true
 	}
 	for m := range strings.SplitSeq(*cluster, ",") {
 		id, addrs, _ := strings.Cut(m, "=")
 		f.peers[id], f.clients[id], _ = strings.Cut(addrs, "/")
 	}
+
 	if *dir != "" {
 		f.load(*dir)
-		if f.leader = os.Getenv("FAKE_ELECTED"); f.leader == f.id {
+		f.leader = os.Getenv("FAKE_ELECTED")
+		if f.leader == f.id {
 			f.lead()
 		}
 		if f.joining {
 			f.leader = ""
 		}
 	}
+	if os.Getenv("FAKE_SLOW") != "" {
+		io.Copy(io.Discard, os.Stdin)
+	}
+
 	for _, addr := range []string{*listen, *peer} {
 		if addr != "" {
 			l, err := net.Listen("tcp", addr)
@@ -125,11 +145,9 @@ func fakeNode() {
 			go f.accept(f.identity.Listen(l, auth.Options{Log: log.Printf}))
 		}
 	}
-	if os.Getenv("FAKE_SLOW") != "" {
-		io.Copy(io.Discard, os.Stdin)
-	}
+
 	fmt.Printf("%s listening on %s\n", f.id, *listen)
-	if *leash {
+	if *exitWithStdin {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}
@@ -164,33 +182,37 @@ func (f *fake) accept(l net.Listener) {
 		if err != nil {
 			f.die(err)
 		}
-		go func() {
-			defer conn.Close()
-			lines := bufio.NewScanner(conn)
-			lines.Buffer(nil, wire.MaxLine)
-			for lines.Scan() {
-				var r struct {
-					wire.Request
-					Told bool `json:"told"` // by the leader
-				}
-				if json.Unmarshal(lines.Bytes(), &r) != nil {
-					return // another lab's node may look for its own here
-				}
-				if err := f.refusal(r.Request); err != nil && !r.Told {
-					respond(conn, r.ID, map[string]any{"error": err})
-					continue
-				}
-				if r.Key == "goodbye" {
-					respond(conn, 0, map[string]any{"error": wire.Error{Code: "unavailable", Message: "going down"}})
-					return
-				}
-				f.await(r.Request)
-				respond(conn, r.ID, f.once(r.Request, r.Told))
-				if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {
-					f.tell(r.Request)
-				}
-			}
-		}()
+		go f.serve(conn)
+	}
+}
+
+func (f *fake) serve(conn net.Conn) {
+	defer conn.Close()
+
+	lines := bufio.NewScanner(conn)
+	lines.Buffer(nil, wire.MaxLine)
+	for lines.Scan() {
+		var r struct {
+			wire.Request
+			Told bool `json:"told"` // by the leader
+		}
+		if json.Unmarshal(lines.Bytes(), &r) != nil {
+			return // another lab's node may look for its own here
+		}
+		if err := f.refusal(r.Request); err != nil && !r.Told {
+			respond(conn, r.ID, map[string]any{"error": err})
+			continue
+		}
+		if r.Key == "goodbye" {
+			respond(conn, 0, map[string]any{"error": wire.Error{Code: "unavailable", Message: "going down"}})
+			return
+		}
+
+		f.await(r.Request)
+		respond(conn, r.ID, f.once(r.Request, r.Told))
+		if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {
+			f.tell(r.Request)
+		}
 	}
 }
 
@@ -198,10 +220,13 @@ func (f *fake) accept(l net.Listener) {
 func (f *fake) refusal(r wire.Request) *wire.Error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
+	forLeader := []string{"put", "append", "cas", "delete", "register", "change", "transfer"}
+	leads := f.id == f.leader && f.committed
 	switch {
 	case r.Op == os.Getenv("FAKE_LACKS"):
 		return &wire.Error{Code: "unknown_op", Message: r.Op}
-	case !slices.Contains([]string{"put", "append", "cas", "delete", "register", "change", "transfer"}, r.Op) || f.id == f.leader && f.committed:
+	case leads || !slices.Contains(forLeader, r.Op):
 		return nil
 	case f.leader == "" || f.id == f.leader:
 		return &wire.Error{Code: "unavailable", Message: "no leader yet"}
@@ -212,7 +237,8 @@ func (f *fake) refusal(r wire.Request) *wire.Error {
 
 // lead makes this node the leader. The caller holds the lock, unless f is new.
 func (f *fake) lead() {
-	f.leader, f.committed = f.id, false
+	f.leader = f.id
+	f.committed = false
 	time.AfterFunc(commitTime, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -226,7 +252,8 @@ func (f *fake) add(what string) {
 }
 
 func respond(conn net.Conn, id uint64, fields map[string]any) {
-	fields["id"], fields["ok"] = id, fields["error"] == nil
+	fields["id"] = id
+	fields["ok"] = fields["error"] == nil
 	b, _ := json.Marshal(fields)
 	conn.Write(append(b, '\n'))
 }
@@ -244,8 +271,12 @@ func (f *fake) tell(r wire.Request) {
 		for id := range f.peers {
 			all += " +" + id + "=" + f.peers[id] + "/" + f.clients[id]
 		}
-		r.Key, r.Value, r.MinIndex, r.TimeoutMS = f.id, &all, uint64(len(f.log)), 0
+		r.Key = f.id
+		r.Value = &all
+		r.MinIndex = uint64(len(f.log))
+		r.TimeoutMS = 0
 	}
+
 	line, _ := json.Marshal(struct {
 		wire.Request
 		Told bool `json:"told"`
@@ -258,6 +289,7 @@ func (f *fake) tell(r wire.Request) {
 		go func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()
+
 			var conn net.Conn
 			var err error
 			if f.via != "" {
@@ -268,9 +300,11 @@ func (f *fake) tell(r wire.Request) {
 			if err != nil {
 				return
 			}
-			if conn, err = f.identity.Connect(ctx, conn); err != nil {
+			conn, err = f.identity.Connect(ctx, conn)
+			if err != nil {
 				return
 			}
+
 			conn.Write(line)
 			conn.SetReadDeadline(time.Now().Add(5 * time.Second))
 			bufio.NewReader(conn).ReadString('\n')
@@ -310,6 +344,7 @@ func (f *fake) once(r wire.Request, told bool) (answer map[string]any) {
 		}
 		defer func() { answers[r.Seq] = maps.Clone(answer) }()
 	}
+
 	answer = f.apply(r, told)
 	answer["index"] = len(f.log)
 	return answer
@@ -320,6 +355,7 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 	if f.traced {
 		fmt.Fprintf(os.Stderr, "%s arrives\n  a detail of %s\n  another\n", r.Op, f.id)
 	}
+
 	old, found := f.data[r.Key]
 	switch r.Op {
 	case "register":
@@ -353,7 +389,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		return f.change(r, told)
 	case "transfer":
 		f.term++
-		if f.leader = r.Key; f.leader == f.id {
+		f.leader = r.Key
+		if f.leader == f.id {
 			f.lead()
 		}
 		return map[string]any{}
@@ -369,7 +406,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		case uint64(len(f.log)) < r.MinIndex:
 			return map[string]any{"error": wire.Error{Code: "stale", Message: f.id + " is behind"}}
 		case r.MaxStalenessMS != nil && f.id != f.leader && uint64(age) > *r.MaxStalenessMS:
-			return map[string]any{"error": wire.Error{Code: "stale", Message: fmt.Sprintf("%s is %d ms old", f.id, age)}}
+			return map[string]any{"error": wire.Error{Code: "stale",
+				Message: fmt.Sprintf("%s is %d ms old", f.id, age)}}
 		}
 		if r.Key == "pid" {
 			return map[string]any{"found": true, "value": fmt.Sprint(os.Getpid())}
@@ -392,7 +430,11 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		f.set(r.Key, old+*r.Value)
 		return map[string]any{"length": len(f.data[r.Key])}
 	case "cas":
-		if found != (r.Expect != nil) || found && old != *r.Expect {
+		matches := !found
+		if r.Expect != nil {
+			matches = found && old == *r.Expect
+		}
+		if !matches {
 			return map[string]any{"swapped": false, "found": found, "value": old}
 		}
 		f.set(r.Key, *r.Value)
@@ -413,7 +455,8 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 	f.changes++
 	switch why := os.Getenv("FAKE_CHANGE"); {
 	case told:
-		f.leader, f.joining = r.Key, false
+		f.leader = r.Key
+		f.joining = false
 		clear(f.peers)
 		clear(f.clients)
 		for uint64(len(f.log)) < r.MinIndex {
@@ -424,6 +467,7 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 	case why == "never":
 		return map[string]any{"error": wire.Error{Code: "not_caught_up", Message: "it has not enough"}}
 	}
+
 	for order := range strings.FieldsSeq(*r.Value) {
 		id, addrs, _ := strings.Cut(order[1:], "=")
 		delete(f.peers, id)
@@ -449,13 +493,15 @@ func (f *fake) status() map[string]any {
 	if f.joining {
 		last = 1200
 	}
-	role, commit := "follower", last
+	role := "follower"
+	commit := last
 	if f.id == f.leader {
 		role = "leader"
 	}
 	if !f.committed {
 		commit--
 	}
+
 	status := map[string]any{
 		"node": f.id, "role": role, "term": f.term, "leader": f.leader, "peers": len(f.peers) - 1,
 		"last_index": last, "commit_index": commit, "applied_index": commit, "keys": len(f.data), "clients": 100,
@@ -465,7 +511,8 @@ func (f *fake) status() map[string]any {
 		status["cluster"] = ""
 	}
 	if f.snapshot > 0 {
-		status["snapshot_index"], status["log_bytes"] = f.snapshot, 4<<20
+		status["snapshot_index"] = f.snapshot
+		status["log_bytes"] = 4 << 20
 	}
 	return status
 }
@@ -475,7 +522,8 @@ func (f *fake) set(key, value string) {
 	if f.file != "" {
 		b, _ := json.Marshal(f.data)
 		err := os.WriteFile(f.file+".new", b, 0o644) // a kill at any moment leaves the old one or the new one
-		if err = errors.Join(err, os.Rename(f.file+".new", f.file)); err != nil {
+		err = errors.Join(err, os.Rename(f.file+".new", f.file))
+		if err != nil {
 			f.die(err)
 		}
 	}
@@ -494,6 +542,7 @@ func (f *fake) list(r wire.Request) map[string]any {
 		}
 		keys = append(keys, k)
 	}
+
 	slices.Sort(keys)
 	slices.Sort(prefixes)
 	more := len(keys) > 3
@@ -510,6 +559,8 @@ func fakeCommand(name string, args []string) int {
 		fmt.Println(strings.Join(args, "\n"))
 	case "servers":
 		fmt.Println(os.Getenv(serversEnv))
+	case "cluster":
+		fmt.Println(os.Getenv(clusterEnv))
 	case "nothing":
 		fmt.Println()
 	case "flood":
@@ -523,7 +574,7 @@ func fakeCommand(name string, args []string) int {
 	case "hang": // together with a child
 		child := exec.Command("sleep", "3600")
 		child.Start()
-		os.WriteFile(args[0], fmt.Appendf(nil, "%d %d\n", os.Getpid(), child.Process.Pid), 0o644)
+		os.WriteFile(args[0], fmt.Appendf(nil, "%d\n", os.Getpid()), 0o644)
 		child.Wait()
 	}
 	return 0

@@ -17,20 +17,23 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs testdata/*.txtar. Each script brings a tiny workbook of its own.
-// UPDATE_SCRIPTS=1 replaces the expected files that "cmp" finds different.
+// RAFT_UPDATE_SCRIPTS=1 replaces the expected files that "cmp" finds different.
 func TestScripts(t *testing.T) {
 	cache, err := exec.Command("go", "env", "GOCACHE").Output()
+	require.NoError(t, err)
+	makefile, err := filepath.Abs("../../../Makefile")
 	require.NoError(t, err)
 
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata",
-		UpdateScripts: os.Getenv("UPDATE_SCRIPTS") != "",
+		UpdateScripts: os.Getenv("RAFT_UPDATE_SCRIPTS") != "",
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"unpack":  unpack,
 			"replace": replace,
 		},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("GOCACHE", strings.TrimSpace(string(cache)))
+			env.Setenv("MAKEFILE", makefile)
 			return nil
 		},
 	})
