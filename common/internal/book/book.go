@@ -33,7 +33,7 @@ import (
 )
 
 // Check prints what is wrong in the chapter of a stage, and fails if anything is. If stage is "", it checks the front
-// page and all chapters. With update, it replaces output that has changed.
+// page, the map of common and all chapters. With update, it replaces output that has changed.
 func Check(ctx context.Context, out io.Writer, w stages.Workbook, stage string, update bool) error {
 	dirs, err := pageDirs(w, stage)
 	if err != nil {
@@ -74,7 +74,7 @@ func pageDirs(w stages.Workbook, stage string) ([]string, error) {
 
 	var dirs []string
 	if stage == "" {
-		dirs = append(dirs, ".")
+		dirs = append(dirs, ".", "common")
 	}
 	for _, s := range selected {
 		dirs = append(dirs, s.Name)
