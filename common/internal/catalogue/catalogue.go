@@ -81,7 +81,7 @@ type Tests struct {
 // Imports are added and removed as needed.
 type Edit struct {
 	Pkg  string // the directory in the stage
-	Decl string // "Func", "Type" or "Type.Method"; "file.go" is a whole file
+	Decl string // "Func", "Type" or "Type.Method"
 
 	Context string // the code before Old
 	Old     string // if it's empty, New is inserted after Context

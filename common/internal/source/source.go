@@ -49,7 +49,7 @@ func (p Place) LastLine() int {
 var anyDecl = regexp.MustCompile(`(?m)^(?:func|type|var|const)\b`)
 
 // FindDecl returns the place of a declaration in the package pkg, from its keyword to that of the next one.
-// The name is "Func", "Type" or "Type.Method"; "file.go" is a whole file. Tests aren't searched.
+// The name is "Func", "Type" or "Type.Method". Tests aren't searched.
 func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 	files, err := stages.List(filepath.Join(s.Dir, pkg), ".go")
 	if err != nil {
@@ -66,17 +66,14 @@ func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 		if err != nil {
 			return Place{}, err
 		}
-		p.End = len(p.Src)
 
-		if filepath.Base(file) == name {
-			return p, nil
-		}
 		match := decl.FindIndex(p.Src)
 		if match == nil || isExcluded(file) {
 			continue
 		}
 
 		p.Start = match[0]
+		p.End = len(p.Src)
 		if next := anyDecl.FindIndex(p.Src[match[1]:]); next != nil {
 			p.End = match[1] + next[0]
 		}

@@ -54,7 +54,7 @@ var unwanted = regexp.MustCompile(`^(` + strings.Join([]string{
 
 // goSettings override both the environment and "go env -w". None is empty, because that wouldn't override the latter.
 func goSettings() []string {
-	flags := "-buildvcs=false"
+	flags := "-buildvcs=false -ldflags=-w" // linking is much faster without data for debuggers
 	if builtWithTrimpath() {
 		flags += " -trimpath" // or else nothing in the user's build cache would fit
 	}

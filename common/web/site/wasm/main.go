@@ -14,7 +14,9 @@ import (
 
 // main lets the page control a simulated cluster. Times are in milliseconds, and events are in JSON.
 func main() {
-	cluster, next := sim.NewCluster(raft.Algorithm), 0
+	cluster := sim.NewCluster(raft.Algorithm)
+	next := 0 // the first event that the page doesn't have
+
 	js.Global().Set("simulation", map[string]any{
 		// advance(time) returns the events until then that it hasn't returned yet.
 		"advance": js.FuncOf(func(_ js.Value, args []js.Value) any {
