@@ -16,9 +16,10 @@ import (
 	"raftworkbook/stage3-log-replication/transport"
 )
 
+// heartbeatTicks is the number of ticks between heartbeats.
+const heartbeatTicks = 5
+
 const (
-	// heartbeatTicks is the number of ticks between heartbeats.
-	heartbeatTicks = 5
 	// maxBatch is how many bytes of commands go into one message. It leaves room for JSON and one long command in a
 	// line.
 	maxBatch = 64 << 10

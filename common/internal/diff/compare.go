@@ -136,12 +136,10 @@ func align[T any](before, after []T, key func(T) string) []pair[T] {
 		}
 		return list
 	}
-	edits := lcs.DiffLines(keys(before), keys(after))
-	edits = append(edits, lcs.Diff{Start: len(before)}) // changes nothing, but reaches the end
 
 	var pairs []pair[T]
 	var i, j int
-	for _, edit := range edits {
+	for _, edit := range edits(keys(before), keys(after)) {
 		for ; i < edit.Start; i++ {
 			pairs = append(pairs, pair[T]{kind: Same, before: before[i], after: after[j]})
 			j++
@@ -154,4 +152,23 @@ func align[T any](before, after []T, key func(T) string) []pair[T] {
 		}
 	}
 	return pairs
+}
+
+// edits returns what turns before into after. The last edit is empty, and marks the end.
+//
+// A new block that ends like the one above it could be inserted at several places. We take the lowest, so that the
+// edit is the block itself, and doesn't begin with the other one's "return" and closing brace.
+func edits(before, after []string) []lcs.Diff {
+	list := append(lcs.DiffLines(before, after), lcs.Diff{Start: len(before)})
+
+	for i := len(list) - 2; i >= 0; i-- {
+		e := &list[i]
+		for e.End < list[i+1].Start && before[e.Start] == after[e.ReplStart] {
+			e.Start++
+			e.End++
+			e.ReplStart++
+			e.ReplEnd++
+		}
+	}
+	return list
 }

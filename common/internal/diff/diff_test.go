@@ -77,6 +77,14 @@ func withoutPrinted(t *testing.T, files map[string][]string, output, sign string
 	return rest
 }
 
+func TestEdits_InsertWholeBlocks(t *testing.T) {
+	before := []string{"if a {", "return", "}", "x()", "end"}
+	after := []string{"start", "if a {", "return", "}", "if b {", "return", "}", "x()", "end"}
+
+	e := edits(before, after)[1]
+	require.Equal(t, []string{"if b {", "return", "}"}, after[e.ReplStart:e.ReplEnd])
+}
+
 func FuzzCompareFile_KeepsBothTexts(f *testing.F) {
 	f.Add("package a\nfunc f() {}\nfunc g() {}", "package a\nfunc g() {}\nfunc f() {}\n// The end.")
 	f.Add("package a; var (); type t struct{ a, b int; *c }", "package a\nfunc (q *q[T]) f() {\n}")
