@@ -118,9 +118,13 @@ flag   = $(if $(call option,$2),--$1=$(call quoted,$2))
 on     = $(filter 1,$(call option,$1))
 switch = $(if $(call on,$2),--$1)
 
-# Go's settings for other projects don't apply: the workbook is in no workspace, and runs on this machine.
-export GOWORK := off
-unexport GOOS GOARCH
+# Go's settings for other projects don't apply. None of these is empty, because that wouldn't override "go env -w".
+host := $(shell GOWORK=off GOTOOLCHAIN=local go env GOHOSTOS GOHOSTARCH)
+export GOOS        := $(word 1,$(host))
+export GOARCH      := $(word 2,$(host))
+export GOFLAGS     := -buildvcs=false $(filter -trimpath,$(GOFLAGS))
+export GOWORK      := off
+export GO111MODULE := on
 
 stages   := $(sort $(patsubst %/main.go,%,$(filter stage%/main.go,$(wildcard stage[0-7]-*/main.go))))
 numbers  := $(sort $(foreach name,$(stages),$(patsubst stage%,%,$(firstword $(subst -, ,$(name))))))
@@ -139,7 +143,7 @@ interactive := trap 'exit 0' INT;
 
 # The engine is a module of its own, so that its libraries don't become the stages'. It does what stage 5 does.
 engine       := .tools/engine
-build_engine := go build -C common/engine -buildvcs=false -o ../../$(engine) .
+build_engine := go build -C common/engine -o ../../$(engine) .
 ifeq ($(call option,ENGINE),)
 default_stage := $(call directory,$(lastword $(numbers)))
 nodes         := $(call flag,bin,BIN)

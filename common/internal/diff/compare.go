@@ -136,10 +136,12 @@ func align[T any](before, after []T, key func(T) string) []pair[T] {
 		}
 		return list
 	}
+	list := edits(keys(before), keys(after))
+	list = append(list, lcs.Diff{Start: len(before)}) // changes nothing, but reaches the end
 
 	var pairs []pair[T]
 	var i, j int
-	for _, edit := range edits(keys(before), keys(after)) {
+	for _, edit := range list {
 		for ; i < edit.Start; i++ {
 			pairs = append(pairs, pair[T]{kind: Same, before: before[i], after: after[j]})
 			j++
@@ -154,21 +156,23 @@ func align[T any](before, after []T, key func(T) string) []pair[T] {
 	return pairs
 }
 
-// edits returns what turns before into after. The last edit is empty, and marks the end.
+// edits returns what turns before into after.
 //
 // A new block that ends like the one above it could be inserted at several places. We take the lowest, so that the
 // edit is the block itself, and doesn't begin with the other one's "return" and closing brace.
 func edits(before, after []string) []lcs.Diff {
-	list := append(lcs.DiffLines(before, after), lcs.Diff{Start: len(before)})
+	list := lcs.DiffLines(before, after)
 
-	for i := len(list) - 2; i >= 0; i-- {
+	limit := len(before)
+	for i := range slices.Backward(list) {
 		e := &list[i]
-		for e.End < list[i+1].Start && before[e.Start] == after[e.ReplStart] {
+		for e.End < limit && before[e.Start] == after[e.ReplStart] {
 			e.Start++
 			e.End++
 			e.ReplStart++
 			e.ReplEnd++
 		}
+		limit = e.Start
 	}
 	return list
 }
