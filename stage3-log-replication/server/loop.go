@@ -114,7 +114,7 @@ func (n *Node) handleReady() error {
 			return nil
 		}
 
-		n.send(rd.Appends)
+		n.send(rd.Appends) // they promise nothing, so they needn't wait for the disk
 		if err := n.persist(rd); err != nil {
 			return err
 		}

@@ -240,9 +240,6 @@ func (n *node) dial() (*conn, *api.Error) {
 		return nil, n.unreachable(err)
 	}
 
-	if err != nil {
-		return nil, n.unreachable(err)
-	}
 	return newConn(fresh), nil
 }
 

@@ -192,8 +192,12 @@ func (r *Raft) Tick() {
 
 // Step handles a message from another node. Messages may be lost, duplicated or reordered. Invalid ones are ignored.
 func (r *Raft) Step(m Message) {
-	if why := m.validate(); why != "" || !r.isFromPeer(m) {
-		r.because("ignored: invalid, or not from another node to this one %s", why)
+	if why := m.validate(); why != "" {
+		r.because("ignored: invalid %s", why)
+		return
+	}
+	if !r.isFromPeer(m) {
+		r.because("ignored: not from another node to this one")
 		return
 	}
 
@@ -288,7 +292,7 @@ func (r *Raft) becomeCandidate() {
 }
 
 // becomeLeader makes this node the leader of currentTerm and appends an empty entry, the no-op. Entries of earlier
-// terms can only be committed together with one of the current term (§5.4.2), and clients may not send any (§8).
+// terms can only be committed together with one of the current term (§5.4.2), and the next write may be far off (§8).
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.leader = r.options.ID

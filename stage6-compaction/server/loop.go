@@ -134,7 +134,7 @@ func (n *Node) handleReady() error {
 
 		n.logDamaged(rd.DamagedFollowers)
 
-		n.send(rd.Appends)
+		n.send(rd.Appends) // they promise nothing, so they needn't wait for the disk
 		if err := n.persist(rd); err != nil {
 			return err
 		}

@@ -42,7 +42,7 @@ func (r *Raft) promoteLearners() {
 	}
 
 	if !allCaughtUp {
-		r.jointElapsed = 0 // the wait in enterJoint hasn't begun
+		r.jointWaitElapsed = 0 // the wait in enterJoint hasn't begun
 		return
 	}
 	r.enterJoint()
@@ -51,11 +51,12 @@ func (r *Raft) promoteLearners() {
 // update records the learner's progress, and starts the next pass if it has all entries of the current one. last is
 // the leader's last entry.
 func (c *catchUp) update(p *progress, last Index, electionTicks int) {
-	if !c.caughtUp && p.matchIndex >= c.target {
-		c.caughtUp = c.passes > 0 && c.elapsed < electionTicks
-		c.passes++
-		c.target = last
-		c.elapsed = 0
+	switch {
+	case c.passes == 0:
+		c.startPass(last)
+	case !c.caughtUp && p.matchIndex >= c.target:
+		c.caughtUp = c.elapsed < electionTicks
+		c.startPass(last)
 	}
 
 	// Both entries and chunks of a snapshot are progress.
@@ -68,6 +69,12 @@ func (c *catchUp) update(p *progress, last Index, electionTicks int) {
 		c.offset = offset
 		c.stalled = 0
 	}
+}
+
+func (c *catchUp) startPass(target Index) {
+	c.passes++
+	c.target = target
+	c.elapsed = 0
 }
 
 // failed reports whether the learner has used up its passes, or has received nothing for too long.
@@ -83,12 +90,15 @@ func (r *Raft) tickLearners() {
 		p.catchUp.elapsed++
 		p.catchUp.stalled++
 	}
-	r.jointElapsed++
+	r.jointWaitElapsed++
 }
 
-// learnerMustWait reports whether a node is a learner and this leader hasn't committed an entry of its term yet. If
-// only the learner got that entry before the leader fails, it would reject every candidate, and couldn't be one itself.
-// But a candidate with an earlier leader's joint configuration may need its vote.
+// learnerMustWait reports whether a node is a learner and this leader hasn't committed an entry of its term yet.
+//
+// A node that's a learner here may be a voter in the log of another node, which has an earlier leader's joint
+// configuration. As a candidate, that node needs the learner's vote. Now suppose that only the learner got this
+// leader's entry, and the leader fails. The learner would reject the candidate's older log, and couldn't campaign
+// itself.
 func (r *Raft) learnerMustWait(id string) bool {
 	return !r.config.isVoter(id) && !r.committedInTerm()
 }

@@ -1,7 +1,7 @@
 package raft
 
-// preCampaign asks whether this node would win an election, before it starts one (D§9.6). That starts no new term.
-// So a node that was partitioned and can't win doesn't depose the leader when it comes back.
+// preCampaign asks whether this node would win an election, before it starts one (D§9.6). The request has the current
+// term, not a new one. So a node that was partitioned and can't win doesn't depose the leader when it comes back.
 func (r *Raft) preCampaign() {
 	r.resetElectionTimer()
 	r.becomeFollower(r.currentTerm, None) // forget the leader, which is silent

@@ -17,8 +17,8 @@ const logVersion = 12
 type header struct {
 	Version int    `json:"version"`
 	Node    string `json:"node"` // its name
-	// Directory is the node's first ID. It tells the files of two nodes with one name apart.
-	Directory string `json:"directory"`
+	// FirstID is the node's ID before any recovery. It tells the files of two nodes with one name apart.
+	FirstID string `json:"directory"`
 }
 
 // A record is what one Save writes. Merged, all records are the saved state.

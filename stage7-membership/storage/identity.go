@@ -41,7 +41,7 @@ func OpenExisting(sys files.System, dir string) (*WAL, State, error) {
 	if err != nil {
 		return nil, State{}, err
 	}
-	return Open(sys, dir, owner.Node, owner.Directory)
+	return Open(sys, dir, owner.Node, owner.FirstID)
 }
 
 // readOwner returns which node a directory belongs to. It needs no lock, because that never changes.

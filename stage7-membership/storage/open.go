@@ -15,7 +15,7 @@ import (
 // a loss that looks like a crash or a first start: damage to the last record or the newline before it, a log that was
 // cut short, or an empty directory.
 func Open(sys files.System, dir, node, newID string) (*WAL, State, error) {
-	owner := header{Version: logVersion, Node: node, Directory: newID}
+	owner := header{Version: logVersion, Node: node, FirstID: newID}
 	w := &WAL{sys: sys, dir: dir, header: owner}
 	state, err := w.open()
 	if err != nil {
@@ -92,7 +92,7 @@ func (w *WAL) create() error {
 	}
 
 	h := logHeader{header: w.header}
-	h.Identity.ID = w.header.Directory
+	h.Identity.ID = w.header.FirstID
 	older := encodeLine(h)
 	h.Number = 1
 	h.PreviousSize = int64(len(older))

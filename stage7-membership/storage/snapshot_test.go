@@ -248,7 +248,7 @@ func TestOpen_RejectsWrongSnapshot(t *testing.T) {
 	d, c := smallDirectory(t, saveTerm(2, 1, 0, 3, 1), takeSnapshot(3))
 	for name, edit := range map[string]func(*header){
 		"other node":      func(h *header) { h.Node = "n2" },
-		"other directory": func(h *header) { h.Directory = "n1#2" },
+		"other directory": func(h *header) { h.FirstID = "n1#2" },
 		"other format":    func(h *header) { h.Version = 99 },
 	} {
 		h := n1(t)

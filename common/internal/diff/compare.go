@@ -95,8 +95,19 @@ func compareFile(before, after []byte) []Line {
 		}
 	}
 
+	attachBlankLines(lines)
 	number(lines)
 	return lines
+}
+
+// attachBlankLines gives a blank line at the end of a change to what is above it, so that no part shows it alone.
+func attachBlankLines(lines []Line) {
+	for i := 1; i+1 < len(lines); i++ {
+		endsChange := lines[i].Kind == lines[i-1].Kind && lines[i+1].Kind == Same
+		if lines[i].Text == "" && endsChange {
+			lines[i].names = lines[i-1].names
+		}
+	}
 }
 
 // number sets Before and After.

@@ -77,14 +77,6 @@ func withoutPrinted(t *testing.T, files map[string][]string, output, sign string
 	return rest
 }
 
-func TestEdits_InsertWholeBlocks(t *testing.T) {
-	before := []string{"if a {", "return", "}", "x()", "end"}
-	after := []string{"start", "if a {", "return", "}", "if b {", "return", "}", "x()", "end"}
-
-	e := edits(before, after)[1]
-	require.Equal(t, []string{"if b {", "return", "}"}, after[e.ReplStart:e.ReplEnd])
-}
-
 func FuzzCompareFile_KeepsBothTexts(f *testing.F) {
 	f.Add("package a\nfunc f() {}\nfunc g() {}", "package a\nfunc g() {}\nfunc f() {}\n// The end.")
 	f.Add("package a; var (); type t struct{ a, b int; *c }", "package a\nfunc (q *q[T]) f() {\n}")
@@ -104,4 +96,19 @@ func FuzzCompareFile_KeepsBothTexts(f *testing.F) {
 		require.Equal(t, before+"\n", gotBefore)
 		require.Equal(t, after+"\n", gotAfter)
 	})
+}
+
+func TestPatch_ShowsWholeBlocks(t *testing.T) {
+	const (
+		one = "if a {\nreturn\n}\nend\n"
+		two = "if a {\nreturn\n}\nif b {\nreturn\n}\nend\n"
+	)
+
+	removed, err := Patch("x.go", two, one)
+	require.NoError(t, err)
+	require.Contains(t, removed, "-if b {\n-return\n-}\n")
+
+	added, err := Patch("x.go", one, two)
+	require.NoError(t, err)
+	require.Contains(t, added, "+if b {\n+return\n+}\n")
 }

@@ -54,13 +54,15 @@ func (p *printer) table(steps []Step) {
 // contents prints the title and size of each part.
 func (p *printer) contents(step Step) {
 	const row = "%4v  %-50s  %11v  %7v"
-	p.line(bold, row, "part", fmt.Sprintf("from stage %d to %d", step.From.Number, step.To.Number), "lines added", "removed")
+	title := fmt.Sprintf("from stage %d to %d", step.From.Number, step.To.Number)
+	p.line(bold, row, "part", title, "lines added", "removed")
 
 	for i, part := range step.Parts {
 		added, removed := Size(part)
 		p.line(plain, row, i+1, part.Title, added, removed)
 	}
-	p.line(plain, "\nAdd PART=1 to see one part alone, or TESTS=1 to see the tests too.\n")
+	p.line(plain, "\nAdd PART=1 to see one part alone, or TESTS=1 to see the tests too.")
+	p.line(plain, "A file can be in several parts. § cites the Raft paper, D§ the dissertation.\n")
 }
 
 // parts prints the parts that aren't empty.
@@ -112,7 +114,17 @@ func hunkHeader(hunk []Line) string {
 	first := hunk[0]
 	before := lineRange(first.Before, count[Same]+count[Removed])
 	after := lineRange(first.After, count[Same]+count[Added])
-	return strings.TrimSpace(fmt.Sprintf("@@ -%s +%s @@ %s", before, after, first.Declaration))
+	return strings.TrimSpace(fmt.Sprintf("@@ -%s +%s @@ %s", before, after, subject(hunk)))
+}
+
+// subject names the first thing that a hunk changes.
+func subject(hunk []Line) string {
+	for _, line := range hunk {
+		if line.Kind != Same && len(line.names) > 0 {
+			return line.names[len(line.names)-1]
+		}
+	}
+	return ""
 }
 
 // lineRange names the first line of a range, or the line above an empty range.

@@ -62,18 +62,3 @@ func TestNew_StaysInsideDeclaration(t *testing.T) {
 	_, err := mutateCounter(t, catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Old: "time.Sleep(0)"})
 	require.EqualError(t, err, "counter.Counter.Add doesn't have this code:\ntime.Sleep(0)")
 }
-
-func TestUnified_ShowsWholeBlocks(t *testing.T) {
-	const (
-		one = "if a {\nreturn\n}\nend\n"
-		two = "if a {\nreturn\n}\nif b {\nreturn\n}\nend\n"
-	)
-
-	removed, err := unified("x.go", two, one)
-	require.NoError(t, err)
-	require.Contains(t, removed, "-if b {\n-return\n-}\n")
-
-	added, err := unified("x.go", one, two)
-	require.NoError(t, err)
-	require.Contains(t, added, "+if b {\n+return\n+}\n")
-}
