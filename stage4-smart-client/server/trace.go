@@ -13,6 +13,7 @@ import (
 type tracer struct {
 	on      bool
 	started time.Time
+	explain func(trace.Event)
 	turn    trace.Turn
 }
 
@@ -51,7 +52,7 @@ func (t *tracer) ready(rd raft.Ready) {
 }
 
 // endTurn passes the turn to explain, unless it's only heartbeats that change nothing.
-func (t *tracer) endTurn(core *raft.Raft, before raft.Status, explain func(trace.Event)) {
+func (t *tracer) endTurn(core *raft.Raft, before raft.Status) {
 	if !t.on {
 		return
 	}
@@ -59,7 +60,7 @@ func (t *tracer) endTurn(core *raft.Raft, before raft.Status, explain func(trace
 	after := core.Status()
 	if after != before || t.turn.Notable() {
 		log, _ := lastEntries(core, trace.MaxEntries)
-		explain(t.turn.Event(time.Since(t.started), traceState(before), traceState(after), tracePositions(log)))
+		t.explain(t.turn.Event(time.Since(t.started), traceState(before), traceState(after), tracePositions(log)))
 	}
 	t.turn = trace.Turn{}
 }

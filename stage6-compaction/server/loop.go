@@ -184,7 +184,7 @@ func (n *Node) afterReady() {
 		n.readIndex.failAll(n.members.notLeader(after.Leader))
 	}
 
-	n.tracer.endTurn(n.core, before, n.Explain)
+	n.tracer.endTurn(n.core, before)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

@@ -118,7 +118,7 @@ func NewNode(c Config) (*Node, error) {
 	}
 
 	n.writes = newWrites(c, n.store, n.members)
-	n.tracer = tracer{started: time.Now()}
+	n.tracer = tracer{started: time.Now(), explain: c.Explain}
 	n.staleReads = newStaleReads(c, n.store)
 	n.staleness = newStaleness()
 	n.readIndex = &readIndex{name: c.ID, members: n.members}

@@ -224,7 +224,7 @@ func (n *Node) afterReady() {
 	n.changes.finish(n.core)
 	n.transfers.finish(after.Leader)
 
-	n.tracer.endTurn(n.core, before, n.Explain)
+	n.tracer.endTurn(n.core, before)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

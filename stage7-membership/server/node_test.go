@@ -677,7 +677,7 @@ func TestVote_SurvivesPowerFailure(t *testing.T) {
 // requestVote asks a node for its vote, and returns what it sends.
 func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 	n := c.node(to)
-	n.Explain = func(e trace.Event) {
+	n.tracer.explain = func(e trace.Event) {
 		for _, m := range e.Send {
 			sent = append(sent, api.Name(m.To)+" "+m.Text)
 		}

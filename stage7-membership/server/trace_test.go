@@ -61,7 +61,7 @@ func TestLog_FitsOneLine(t *testing.T) {
 func (c *cluster) trace(id string, f func()) string {
 	var text strings.Builder
 	n := c.node(id)
-	n.Explain = func(e trace.Event) {
+	n.tracer.explain = func(e trace.Event) {
 		e.Time = ""
 		text.WriteString(e.String())
 	}
