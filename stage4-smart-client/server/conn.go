@@ -32,7 +32,7 @@ const (
 )
 
 // A conn serves one client. It passes the requests to the node one after the other. It doesn't read from a client that
-// doesn't read its responses, so such a client costs no memory beyond the buffers.
+// doesn't read its responses, so such a client costs a bounded amount of memory.
 type conn struct {
 	node    handler
 	client  net.Conn

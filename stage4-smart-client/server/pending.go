@@ -41,6 +41,10 @@ type pendingRequest struct {
 
 // respond finishes a request with its response.
 func (p *pendingRequest) respond(resp api.Response) {
+	// The client may be slow to take the response, and shouldn't hold on to long values until then.
+	p.request = api.Request{}
+	p.command = nil
+
 	p.response = resp
 	p.finished <- p
 }

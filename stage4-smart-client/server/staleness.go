@@ -33,7 +33,7 @@ type staleness struct {
 	started    time.Time
 	firstStamp uint64 // the Stamp at this node's start; random, so that echoes from before a restart can be told
 
-	sent  []sentRound       // by a leader: sent[0] is the newest acknowledged round, the others wait
+	sent  []sentRound       // by a leader: the newest acknowledged round, if any, and those after it
 	heard map[string]uint64 // the last Stamp from each node
 	next  *bound            // what a follower will know once it has applied enough, or nil
 }
@@ -109,7 +109,9 @@ func (s *staleness) unwrap(e envelope, now time.Time) {
 	}
 
 	echo := e.Echo - s.firstStamp // since our start; if it's from before a restart, this wraps around to a huge number
-	if e.Age > micros(maxAge) || echo > micros(now.Sub(s.started)) {
+	beforeRestart := echo > micros(now.Sub(s.started))
+	tooOld := e.Age > micros(maxAge)
+	if beforeRestart || tooOld {
 		return
 	}
 
@@ -134,8 +136,8 @@ func (s *staleness) update(status raft.Status, acked uint64, now time.Time) {
 	}
 }
 
-// updateLeader advances freshAt to when the round acked was sent. No newer leader existed then, so this one had
-// everything that was committed.
+// updateLeader advances freshAt to when the round acked was sent. No newer leader had committed anything by then, so
+// this one had everything that was committed.
 func (s *staleness) updateLeader(status raft.Status, acked uint64, now time.Time) {
 	for len(s.sent) > 0 && s.sent[0].number < acked {
 		s.sent = s.sent[1:]

@@ -24,7 +24,7 @@ var newlines = bytes.Repeat([]byte("\n"), growBy)
 //
 // The log is a text file. Each line is a record: a CRC-32C checksum and JSON. The first one is the header.
 //
-//	checksum {"version":6,"cluster":"c1","node":"n1"}
+//	checksum {"version":N,"cluster":"c1","node":"n1"}
 //	checksum {"term":1,"entries":[{"index":1,"term":1},{"index":2,"term":1,"command":"x=1"}]}
 //	checksum {"term":2,"entries":[]}
 //	checksum {"entries":[{"index":2,"term":2,"command":"x=2"}]}

@@ -142,7 +142,7 @@ type Response struct {
 
 	// Session is the one that register opened.
 	Session uint64 `json:"session,omitempty"`
-	// Index is the last entry that the node had applied.
+	// Index is a position in the log. The response reflects all entries up to there.
 	Index uint64 `json:"index,omitempty"`
 	// StalenessMS is how stale the response to a stale read can be, in milliseconds.
 	StalenessMS *uint64 `json:"staleness_ms,omitempty"`

@@ -17,7 +17,7 @@ func (r *Raft) ackRound(p *progress, round uint64) {
 }
 
 // AckedRound returns the latest round of this term that a majority has acknowledged, or 0 if this node isn't the
-// leader. When that round was sent, no other node led a newer term.
+// leader. When that round was sent, no leader of a newer term had committed anything.
 func (r *Raft) AckedRound() uint64 {
 	if r.role != Leader {
 		return 0

@@ -81,14 +81,16 @@ func (t *Transport) Send(to string, line []byte) {
 
 	size := int64(len(line))
 	queued := l.queued.Add(size)
-	if queued <= maxQueued {
-		select {
-		case l.queue <- line:
-			return
-		default:
-		}
+	if queued > maxQueued {
+		l.queued.Add(-size) // dropped: too many bytes
+		return
 	}
-	l.queued.Add(-size) // the line is dropped
+
+	select {
+	case l.queue <- line:
+	default:
+		l.queued.Add(-size) // dropped: too many lines
+	}
 }
 
 // Connected returns the number of peers that are connected.

@@ -146,7 +146,7 @@ type Response struct {
 
 	// Session is the one that register opened.
 	Session uint64 `json:"session,omitempty"`
-	// Index is the last entry that the node had applied.
+	// Index is a position in the log. The response reflects all entries up to there.
 	Index uint64 `json:"index,omitempty"`
 	// StalenessMS is how stale the response to a stale read can be, in milliseconds.
 	StalenessMS *uint64 `json:"staleness_ms,omitempty"`
@@ -200,7 +200,7 @@ type NodeStatus struct {
 
 	// SnapshotIndex is the last entry that the snapshot replaces; 0 without a snapshot.
 	SnapshotIndex uint64 `json:"snapshot_index"`
-	// LogBytes is the size of the log file.
+	// LogBytes is how much of the current log file is in use.
 	LogBytes int64 `json:"log_bytes"`
 }
 

@@ -137,17 +137,20 @@ type Raft struct {
 	progress         map[string]*progress // nextIndex and matchIndex of each node
 	heartbeatElapsed int                  // ticks
 	heartbeatDue     bool
-	uncommitted      int    // bytes
-	round            uint64 // counts the leader's calls of Ready, even if one sends nothing
-	checkedRound     uint64 // AckedRound at the last quorum check
+	uncommitted      int // bytes
+
+	round        uint64 // counts the leader's calls of Ready, even if one sends nothing
+	checkedRound uint64 // AckedRound at the last quorum check
 
 	pendingSnapshot Snapshot // the chunks received so far
 
 	// For the next Ready.
-	saved             HardState // as of the last Ready
-	messages          []Message
-	damagedFollowers  []string
-	reasons           []string
+	saved    HardState // as of the last Ready
+	messages []Message
+	reasons  []string
+
+	damagedFollowers []string
+
 	installedSnapshot *Snapshot
 }
 

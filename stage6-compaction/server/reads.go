@@ -84,6 +84,7 @@ func (s *readState) stalenessMS() *uint64 {
 }
 
 // checkStaleness returns an error unless the store's age is within a request's limit.
+// limit isn't nil, because a read without one is linearizable and doesn't get here.
 func (s *staleReads) checkStaleness(age, limit *uint64) *api.Error {
 	if age == nil {
 		return api.Errorf(api.Stale, "%s doesn't know how stale it is; retry, or ask the leader", s.name)

@@ -30,9 +30,9 @@ func newSession(id uint64) *session {
 	return s
 }
 
-// write executes a request exactly once, however often it's sent.
+// write executes a request at most once, however often it's sent.
 func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.Error) {
-	for round := 0; ; round++ {
+	for pass := 0; ; pass++ {
 		s, err := c.openSession(ctx)
 		if err != nil {
 			return api.Response{}, err
@@ -56,7 +56,7 @@ func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.E
 			err.Message += "; the outcome of an earlier attempt is unknown"
 			return resp, err
 		}
-		c.backOff(ctx, round) // the write had no effect, so it's safe to send it in a new session
+		c.backOff(ctx, pass) // the write had no effect, so it's safe to send it in a new session
 	}
 }
 

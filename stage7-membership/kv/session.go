@@ -25,7 +25,7 @@ type sessions struct {
 // A session belongs to one client.
 type session struct {
 	id        uint64
-	done      uint64                  // the client has the responses to all writes below this number
+	done      uint64                  // the client no longer waits for the writes below this number
 	responses map[uint64]api.Response // by the write's number
 }
 

@@ -63,8 +63,8 @@ type snapshotProgress struct {
 const maxCompactions = 4
 
 // Compact replaces log entries by a snapshot that has been saved. It keeps the last ones, up to keep bytes of commands,
-// so that a slow follower doesn't need the snapshot. Returns false, with no effect, if this node already has a newer
-// snapshot.
+// so that a slow follower doesn't need the snapshot. Returns false, with no effect, if this node already has a
+// snapshot that's at least as new.
 func (r *Raft) Compact(s Snapshot, keep int) bool {
 	if s.LastIncludedIndex <= r.snapshot.LastIncludedIndex {
 		return false
@@ -72,6 +72,13 @@ func (r *Raft) Compact(s Snapshot, keep int) bool {
 	r.snapshot = s
 
 	base := r.log.compactIndex(s.LastIncludedIndex, keep)
+	base = r.keepForFollowers(base)
+	r.log.compact(base)
+	return true
+}
+
+// keepForFollowers lowers the log's next base for the followers that are still receiving an older snapshot.
+func (r *Raft) keepForFollowers(base Index) Index {
 	for _, p := range r.progress {
 		sp := p.snapshot
 		if sp == nil {
@@ -87,9 +94,7 @@ func (r *Raft) Compact(s Snapshot, keep int) bool {
 		sp.advanced = false
 		sp.compactions++
 	}
-
-	r.log.compact(base)
-	return true
+	return base
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
@@ -164,7 +169,10 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 		r.send(m.From, Message{InstallSnapshotReply: &reply})
 		return
 	}
-	if s.LastIncludedIndex <= r.commitIndex || s.LastIncludedIndex < r.pendingSnapshot.LastIncludedIndex {
+
+	alreadyCommitted := s.LastIncludedIndex <= r.commitIndex
+	receivingNewer := s.LastIncludedIndex < r.pendingSnapshot.LastIncludedIndex
+	if alreadyCommitted || receivingNewer {
 		r.because("ignored: this node has something newer")
 		return
 	}

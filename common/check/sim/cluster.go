@@ -266,16 +266,3 @@ func (c *Cluster) showMessage(m recording.Message, sent time.Duration, lost bool
 	}
 	c.AddAt(c.now, recording.Event{Message: &m})
 }
-
-// leader returns the leader of the latest term, or nil.
-func (c *Cluster) leader() (latest *node) {
-	for _, n := range c.nodes {
-		if !n.isUp() || n.state.Role != core.Leader {
-			continue
-		}
-		if latest == nil || n.state.Term > latest.state.Term {
-			latest = n
-		}
-	}
-	return latest
-}
