@@ -23,11 +23,11 @@ learn: ## [STAGE=n] ## write a stage's functions yourself, one by one, in mine/
 	@$(interactive) $(workbook) learn $(only)
 
 bug: ## [STAGE=n] [NAME=bug] [KEEP=1] [UNDO=1] ## break a rule and see which tests fail; without NAME, list the bugs
-	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) $(call quoted,NAME)
+	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) -- $(call quoted,NAME)
 
 matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage survives
 	@$(if $(call on,ENGINE),$(build_engine))
-	@$(workbook) matrix $(only) $(call flag,bin,BIN) $(if $(call on,ENGINE),--engine=$(engine))
+	@$(workbook) matrix $(only) $(bin) $(if $(call on,ENGINE),--engine=$(engine))
 
 modelcheck: ## [STAGE=n] ## try every order of events in a small cluster
 	@$(workbook) modelcheck $(only)
@@ -126,12 +126,16 @@ export GOFLAGS     := -buildvcs=false $(filter -trimpath,$(GOFLAGS))
 export GOWORK      := off
 export GO111MODULE := on
 
-stages   := $(sort $(patsubst %/main.go,%,$(filter stage%/main.go,$(wildcard stage[0-7]-*/main.go))))
+# The catalogue has a file for each stage. A directory might be the reader's copy of one.
+stages   := $(sort $(patsubst common/course/bugs/%.txt,stage%,$(wildcard common/course/bugs/[0-7]-*.txt)))
 numbers  := $(sort $(foreach name,$(stages),$(patsubst stage%,%,$(firstword $(subst -, ,$(name))))))
 directory = $(firstword $(filter stage$1-%,$(stages)))
 stage    := $(call directory,$(call option,STAGE))
-packages := $(if $(stage),./$(stage)/...,./...)
+packages := $(patsubst %,./%/...,$(or $(stage),common $(stages)))
 only     := $(call flag,stage,STAGE)
+
+# zsh doesn't expand the tilde in BIN=~/mynode.
+bin := $(subst --bin='~/,--bin="$$HOME"'/,$(call flag,bin,BIN))
 
 workbook := go tool workbook
 
@@ -146,7 +150,7 @@ engine       := .tools/engine
 build_engine := go build -C common/engine -o ../../$(engine) .
 ifeq ($(call option,ENGINE),)
 default_stage := $(call directory,$(lastword $(numbers)))
-nodes         := $(call flag,bin,BIN)
+nodes         := $(bin)
 else
 default_stage := $(call directory,5)
 nodes         := --bin=$(engine) --flags=$(call flag,engine,ENGINE)
@@ -164,11 +168,11 @@ $(foreach name,$(filter-out $(commands),$(goals)),\
 declared := $(strip $(foreach name,$(goals),$(shell awk -F '$(hash)+' '/^$(name): / { print $$2 }' Makefile)))
 usage    := usage: $(strip make $(goals) $(declared))
 names_in  = $(foreach text,$1,$(firstword $(subst =, ,$(subst [,,$(text)))))
-is_one_of = $(and $(filter 1,$(words $1)),$(filter $2,$1))
+is_one_of = $(and $(filter 1,$(words <$1>)),$(filter $2,$1))
 
-$(foreach name,$(filter-out GO% $(call names_in,$(declared)),$(given)),\
+$(foreach name,$(filter-out GOFLAGS GOTOOLCHAIN $(call names_in,$(declared)),$(given)),\
 	$(error there is no option $(name); $(usage)))
-$(foreach name,$(call names_in,$(filter-out [%,$(declared))) $(filter-out GO%,$(given)),\
+$(foreach name,$(call names_in,$(filter-out [%,$(declared))) $(given),\
 	$(if $(call option,$(name)),,$(error $(name) needs a value; $(usage))))
 $(foreach name,$(filter $(given),$(call names_in,$(filter %=1],$(declared)))),\
 	$(if $(call is_one_of,$(value $(name)),0 1),,$(error $(name) is 1 or 0; $(usage))))
@@ -177,3 +181,5 @@ $(foreach name,$(filter $(given),STAGE FROM TO),\
 		$(error there is no stage "$(value $(name))"; $(name) is one of: $(numbers))))
 $(if $(and $(filter run,$(goals)),$(call option,ENGINE),$(filter BIN STAGE,$(given))),\
 	$(error ENGINE chooses the program and the stage, so leave out BIN and STAGE))
+$(if $(and $(filter run,$(goals)),$(filter-out etcd-raft hashicorp-raft,$(call option,ENGINE))),\
+	$(error there is no engine "$(value ENGINE)" to run here; ENGINE is etcd-raft or hashicorp-raft))

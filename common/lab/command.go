@@ -188,7 +188,8 @@ func (s *session) use(ctx context.Context, l *Lab) error {
 	if s.recordFile != "" {
 		return errors.Join(err, l.WriteRecording(s.recordFile))
 	}
-	if s.scene != nil && err != nil {
+	failed := err != nil && ctx.Err() == nil
+	if s.scene != nil && failed {
 		return fmt.Errorf("%w\n%s", err, l.SaveRecording())
 	}
 	return err

@@ -19,12 +19,15 @@ import (
 type bugCommand struct {
 	Name  string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
 	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
-	Keep  bool   `xor:"files" help:"Leave the bug in the stage's files, and don't run the tests."`
-	Undo  bool   `xor:"files" help:"Take out the bug that --keep has left."`
+	Keep  bool   `help:"Leave the bug in the stage's files, and don't run the tests."`
+	Undo  bool   `help:"Take out the bug that --keep has left."`
 }
 
 func (c bugCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
 	if c.Undo {
+		if c.Keep || c.Name != "" {
+			return errors.New("UNDO=1 takes out whichever bug was kept, so leave out NAME and KEEP")
+		}
 		return mutate.Undo(ctx, w)
 	}
 	if c.Keep && c.Name == "" {

@@ -158,7 +158,7 @@ func page(out io.Writer, text string) error {
 		return err
 	}
 
-	pager := exec.Command("sh", "-c", "exec "+program)
+	pager := exec.Command("sh", "-c", "exec env "+program)
 	pager.Env = append(os.Environ(), "LESS=-FRX -x5,9 "+os.Getenv("LESS")) // colors, and narrow tabs
 	pager.Stdin = strings.NewReader(text)
 	pager.Stdout = out

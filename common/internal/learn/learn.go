@@ -102,7 +102,8 @@ func (l *lesson) step(ctx context.Context, e exercise, input *keyboard) error {
 	case "w":
 		return l.record(ctx, e)
 	case "r":
-		return l.build().Run(ctx, input.in, l.out, l.out, "run", ".")
+		// Ctrl-C reaches the lab too, where it only interrupts a command. So the lab decides when it ends.
+		return l.build().Run(context.WithoutCancel(ctx), input.in, l.out, l.out, "run", ".")
 	case "q":
 		return errQuit
 	case "l":

@@ -16,7 +16,13 @@ import (
 // keptPatch is a file in the root. It holds the bug that Keep has left in the stage.
 const keptPatch = ".bug.patch"
 
-var errKept = errors.New("there is a bug in your files already; take it out first: make bug UNDO=1")
+// CheckNoneKept returns an error if Keep has left a bug in a stage.
+func CheckNoneKept(w stages.Workbook) error {
+	if hasKept(w) {
+		return errors.New("there is a bug in your files already; take it out first: make bug UNDO=1")
+	}
+	return nil
+}
 
 func hasKept(w stages.Workbook) bool {
 	_, err := os.Stat(filepath.Join(w.Root, keptPatch))
@@ -25,8 +31,8 @@ func hasKept(w stages.Workbook) bool {
 
 // Keep writes the bug into the stage's files. It fails if another one is there.
 func (m Mutant) Keep(out io.Writer, w stages.Workbook) error {
-	if hasKept(w) {
-		return errKept
+	if err := CheckNoneKept(w); err != nil {
+		return err
 	}
 
 	patch, err := m.patch()

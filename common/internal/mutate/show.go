@@ -27,7 +27,7 @@ func Show(out io.Writer, w stages.Workbook, b catalogue.Bug, stage string) (Muta
 
 	m, err := New(s, b.In(s))
 	if err != nil && hasKept(w) {
-		return Mutant{}, errKept // the likely reason
+		return Mutant{}, CheckNoneKept(w) // the likely reason
 	}
 	if err != nil {
 		return Mutant{}, err

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -60,6 +61,9 @@ func Open(dir string) (Workbook, error) {
 		if match == nil || !entry.IsDir() {
 			continue
 		}
+		if isCopy(root, name) {
+			continue
+		}
 		if other, err := w.Stage(match[1]); err == nil {
 			return Workbook{}, fmt.Errorf("%s and %s have the same number; rename the copy", other.Name, name)
 		}
@@ -72,6 +76,16 @@ func Open(dir string) (Workbook, error) {
 		return Workbook{}, fmt.Errorf("%s has no stages", root)
 	}
 	return w, nil
+}
+
+// isCopy reports whether a directory such as stage5-backup is the reader's copy of a stage. As in the Makefile, the
+// catalogue's files have the stages' real names.
+func isCopy(root, name string) bool {
+	const catalogue = "common/course/bugs/"
+	name = strings.TrimPrefix(name, "stage")
+
+	files, _ := fs.Glob(os.DirFS(root), catalogue+name[:1]+"-*.txt") // the pattern is valid
+	return len(files) > 0 && !slices.Contains(files, catalogue+name+".txt")
 }
 
 // findRoot goes up from dir to the workbook's go.mod, past those of nested modules.
