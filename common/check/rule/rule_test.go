@@ -1,0 +1,55 @@
+package rule
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A recorder is a test that only notes its failure.
+type recorder struct {
+	testing.TB
+	report string
+}
+
+func (r *recorder) Errorf(format string, args ...any) { r.report = fmt.Sprintf(format, args...) }
+func (r *recorder) FailNow()                          { panic("failed") }
+
+// failure returns what a check reports. The check must end the test.
+func failure(t *testing.T, check func(must T)) string {
+	r := &recorder{TB: t}
+	require.PanicsWithValue(t, "failed", func() { check(New(r, "the rule")) })
+	return r.report
+}
+
+func TestFailure_HasRuleSituationAndMessage(t *testing.T) {
+	report := failure(t, func(must T) {
+		must = must.Given("voter", "1 2")
+		must.Given("another", "situation")
+		require.False(New(must, "a rule (§5)").Given("candidate", "%d 1", 1), true, "it voted;\nit must not")
+	})
+	require.Equal(t, "\n✗ a rule (§5)\n    voter      1 2\n    candidate  1 1\n  it voted;\n  it must not", report)
+}
+
+func TestFailure_KeepsComplaintWithValue(t *testing.T) {
+	report := failure(t, func(must T) { require.NoError(must, io.EOF, "it failed") })
+	require.Equal(t, "\n✗ the rule\n  it failed\n  Received unexpected error:\n  EOF", report)
+}
+
+func TestEqual_ShowsValuesAsPeopleWriteThem(t *testing.T) {
+	Equal(t, "the log", nil, []int{})
+
+	for want, check := range map[string]func(T){
+		"the day is Friday; it must be Monday": func(must T) { Equal(must, "the day", time.Monday, time.Friday) },
+		"the index is 10; it must be 2":        func(must T) { Equal(must, "the index", 2, uint64(10)) },
+		`the vote is ""; it must be "n1"`:      func(must T) { Equal(must, "the vote", "n1", "") },
+		"the reply is wrong":                   func(must T) { Equal(must, "the reply", new(1), new(2)) },
+		"the line is wrong":                    func(must T) { Equal(must, "the line", "", strings.Repeat("x", 99)) },
+	} {
+		require.Contains(t, failure(t, check), want)
+	}
+}
