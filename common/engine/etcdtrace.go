@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math"
 	"strings"
 	"time"
 
@@ -17,9 +18,6 @@ import (
 	"raftworkbook/stage5-election/api"
 )
 
-// maxTraced is how many of the last entries a trace shows.
-const maxTraced = 8
-
 // send passes messages to the transport, which carries lines. Each line is JSON that says the same as stage 5's, for
 // the lab's page, and then the message in etcd's own format.
 func (n *etcdRaft) send(messages []*raftpb.Message) {
@@ -29,7 +27,11 @@ func (n *etcdRaft) send(messages []*raftpb.Message) {
 			panic(err)
 		}
 
-		line := fmt.Appendf(nil, `{"term":%d,%s,"raft":"`, m.GetTerm(), summary(m))
+		line := fmt.Appendf(nil, `{"term":%d,`, m.GetTerm())
+		if n.json { // the lab records; a benchmark shouldn't pay for this
+			line = append(line, summary(m)+","...)
+		}
+		line = append(line, `"raft":"`...)
 		line = base64.StdEncoding.AppendEncode(line, encoded)
 		line = append(line, "\"}\n"...)
 		n.transport.Send(n.name(m.GetTo()), line)
@@ -38,15 +40,21 @@ func (n *etcdRaft) send(messages []*raftpb.Message) {
 
 // summary returns the field that stage 5's JSON would have for a message.
 func summary(m *raftpb.Message) string {
-	switch m.GetType() {
+	switch kind := m.GetType(); kind {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat:
-		return `"append":{"entries":[` + strings.TrimSuffix(strings.Repeat("{},", len(m.Entries)), ",") + `]}`
+		var entries []string
+		for _, e := range m.Entries {
+			entries = append(entries, fmt.Sprintf(`{"index":%d,"term":%d}`, e.GetIndex(), e.GetTerm()))
+		}
+		return fmt.Sprintf(`"append":{"prev_index":%d,"prev_term":%d,"entries":[%s],"commit":%d}`,
+			m.GetIndex(), m.GetLogTerm(), strings.Join(entries, ","), m.GetCommit())
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
-		return fmt.Sprintf(`"appended":{"success":%t}`, !m.GetReject())
+		return fmt.Sprintf(`"appended":{"success":%t,"index":%d}`, !m.GetReject(), m.GetIndex())
 	case raftpb.MsgVote, raftpb.MsgPreVote:
-		return `"request_vote":{}`
+		return fmt.Sprintf(`"request_vote":{"last_index":%d,"last_term":%d,"pre_vote":%t}`,
+			m.GetIndex(), m.GetLogTerm(), kind == raftpb.MsgPreVote)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
-		return fmt.Sprintf(`"voted":{"granted":%t}`, !m.GetReject())
+		return fmt.Sprintf(`"voted":{"granted":%t,"pre_vote":%t}`, !m.GetReject(), kind == raftpb.MsgPreVoteResp)
 	}
 	return fmt.Sprintf(`"op":%q`, m.GetType())
 }
@@ -90,7 +98,10 @@ func (n *etcdRaft) local(r api.Request) api.Response {
 		n.call(func() { resp.Log, resp.More = n.entries(limit) })
 		return resp
 	case api.Trace:
-		n.call(func() { n.tracer.on = *r.Value == "on" })
+		n.call(func() {
+			n.tracer.on = *r.Value == "on"
+			n.tracer.turn = trace.Turn{}
+		})
 	case api.Lead:
 		n.call(n.lead)
 	}
@@ -130,10 +141,12 @@ func (n *etcdRaft) state() trace.State {
 	last, _ := n.log.LastIndex()
 	term, _ := n.log.Term(last)
 
-	role := "candidate" // or a pre-candidate
+	role := "candidate"
 	switch s.RaftState {
 	case raft.StateFollower:
 		role = "follower"
+	case raft.StatePreCandidate:
+		role = "precandidate"
 	case raft.StateLeader:
 		role = "leader"
 	}
@@ -158,34 +171,33 @@ func (n *etcdRaft) entries(limit uint64) (texts []string, more bool) {
 
 	texts = []string{}
 	for _, e := range entries {
-		texts = append(texts, entryText(e))
+		texts = append(texts, traceEntry(e).String())
 	}
 	return texts, first > 1
 }
 
-// entryText describes an entry: 7@2 put x 1.
-func entryText(e *raftpb.Entry) string {
-	return fmt.Sprintf("%d@%d %s", e.GetIndex(), e.GetTerm(), commandText(e.Data))
+func traceEntry(e *raftpb.Entry) trace.Entry {
+	entry := trace.Entry{Position: trace.Position{Index: e.GetIndex(), Term: e.GetTerm()}}
+	if _, r, ok := decodeCommand(e.Data); ok {
+		entry.Request = &trace.Request{Op: r.Op, Key: r.Key, Expect: r.Expect, Value: r.Value}
+	}
+	return entry
 }
 
-func commandText(data []byte) string {
-	_, r, ok := decodeCommand(data)
-	if !ok {
-		return "no-op"
-	}
+func commandText(data []byte) string { return traceEntry(&raftpb.Entry{Data: data}).Content().Text }
 
-	text := r.Op + " " + r.Key
-	if r.Value != nil {
-		text += fmt.Sprintf(" %.40s", *r.Value)
-	}
-	return text
+func (n *etcdRaft) traceMessage(m *raftpb.Message) trace.Message {
+	line := fmt.Appendf(nil, `{"term":%d,%s}`, m.GetTerm(), summary(m))
+	traced := trace.Decode(n.name(m.GetFrom()), n.name(m.GetTo()), line)
+	traced.Text = raft.DescribeMessage(m, commandText)
+	return traced
 }
 
 // A tracer collects what the event loop does in one turn. The reasons are the lines that etcd's raft writes to its
 // log.
 type tracer struct {
 	on      bool
-	event   trace.Event
+	turn    trace.Turn
 	before  trace.State
 	started time.Time // of the node
 }
@@ -197,18 +209,14 @@ func (t *tracer) logger() raft.Logger {
 // Write takes a line of the core's log.
 func (t *tracer) Write(line []byte) (int, error) {
 	if t.on {
-		t.event.Because = append(t.event.Because, strings.TrimSpace(string(line)))
+		t.turn.Decide([]string{strings.TrimSpace(string(line))})
 	}
 	return len(line), nil
 }
 
 func (t *tracer) received(n *etcdRaft, m *raftpb.Message) {
 	if t.on {
-		t.event.Inputs = append(t.event.Inputs, trace.Input{
-			Kind: "recv",
-			From: n.name(m.GetFrom()),
-			Text: raft.DescribeMessage(m, commandText),
-		})
+		t.turn.Input(trace.Received(n.traceMessage(m)))
 	}
 }
 
@@ -217,43 +225,62 @@ func (t *tracer) ready(n *etcdRaft, rd raft.Ready) {
 		return
 	}
 
-	for _, e := range rd.Entries {
-		t.event.Persist += entryText(e) + " "
-	}
+	t.turn.Decide(nil)
+	t.turn.PersistEntries(len(rd.Entries), func(i int) trace.Entry { return traceEntry(rd.Entries[i]) })
 	for _, m := range rd.Messages {
-		t.event.Send = append(t.event.Send, trace.Message{
-			From: n.id,
-			To:   n.name(m.GetTo()),
-			Text: raft.DescribeMessage(m, commandText),
-		})
+		t.turn.Send(n.traceMessage(m))
 	}
-	t.event.Commit += positions(rd.CommittedEntries) + " "
+	t.turn.Commit(positions(rd.CommittedEntries))
 }
 
-// emit prints what was collected, unless it's only heartbeats that change nothing.
+// emit ends the trace of a turn with the node's state.
 func (t *tracer) emit(n *etcdRaft) {
 	if !t.on {
 		return
 	}
 
-	e := t.event
 	after := n.state()
-	t.event = trace.Event{}
-	changed := t.before != after || e.Persist != ""
-	if !changed && len(e.Because) == 0 {
-		return
+	first := after.LastIndex + 1 - min(after.LastIndex, trace.MaxLog)
+	entries, _ := n.log.Entries(first, after.LastIndex+1, math.MaxUint64)
+
+	report := trace.Report{
+		Uptime:  time.Since(t.started),
+		Before:  t.before,
+		After:   after,
+		Changed: after != t.before,
+		Log:     positions(entries),
+		Entry:   func(i int) trace.Entry { return traceEntry(entries[i]) },
+		Store:   n.traceStore,
+		Inspect: n.inspect,
 	}
-
-	e.Time = time.Since(t.started).Round(time.Millisecond).String()
-	e.Node = n.id
-	e.Before = t.before
-	e.After = after
 	t.before = after
+	t.turn.End(report, n.printEvent)
+}
 
-	first := after.LastIndex + 1 - min(after.LastIndex, maxTraced)
-	entries, _ := n.log.Entries(first, after.LastIndex+1, api.MaxLine)
-	e.Log = positions(entries)
+func (n *etcdRaft) traceStore() trace.Store {
+	list := n.store.Do(api.Request{Op: api.List, Limit: trace.MaxKeys})
 
+	values := map[string]string{}
+	for _, key := range list.Keys {
+		values[key] = *n.store.Do(api.Request{Op: api.Get, Key: key}).Value
+	}
+	return trace.NewStore(values, list.More)
+}
+
+// inspect returns what etcd's raft tells about its inner state. The timer and the votes aren't among that.
+func (n *etcdRaft) inspect() any {
+	s := n.core.Status()
+	d := trace.Detail{VotedFor: n.name(s.GetVote())}
+	for _, m := range n.members {
+		d.Voters = append(d.Voters, m.ID)
+		if p, ok := s.Progress[n.number(m.ID)]; ok {
+			d.Progress = append(d.Progress, trace.Progress{Node: m.ID, MatchIndex: p.Match, NextIndex: p.Next})
+		}
+	}
+	return d
+}
+
+func (n *etcdRaft) printEvent(e trace.Event) {
 	if n.json {
 		trace.Stderr().Write(e.Line())
 	} else {
@@ -261,10 +288,10 @@ func (t *tracer) emit(n *etcdRaft) {
 	}
 }
 
-func positions(entries []*raftpb.Entry) string {
+func positions(entries []*raftpb.Entry) []trace.Position {
 	var all []trace.Position
 	for _, e := range entries {
 		all = append(all, trace.Position{Index: e.GetIndex(), Term: e.GetTerm()})
 	}
-	return trace.Positions(all)
+	return all
 }

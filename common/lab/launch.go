@@ -54,6 +54,7 @@ func (l *Lab) startNode(ctx context.Context, n *node, cluster []Node) error {
 		return err
 	}
 
+	began := time.Now()
 	p := &process{id: n.ID}
 	p.print = func(lines []string) { l.printNode(n.ID, l.takeSteps(n, lines)) }
 	p.ended = func() { l.processEnded(n, p) }
@@ -66,6 +67,7 @@ func (l *Lab) startNode(ctx context.Context, n *node, cluster []Node) error {
 	n.proc = p
 	n.paused = false
 	n.mu.Unlock()
+	l.recordProcess(n, running, began)
 
 	if err := l.awaitReady(ctx, n, p); err != nil {
 		return fmt.Errorf("%s can't start: %w", n.ID, errors.Join(err, n.killLocked()))
@@ -165,7 +167,7 @@ func addresses(nodes ...Node) string {
 // processEnded reports the end of a process that the lab didn't kill.
 func (l *Lab) processEnded(n *node, p *process) {
 	n.disconnect()
-	defer l.recordNodes()
+	l.recordProcess(n, dead, time.Now())
 
 	hadStarted := p.started.Load() || isClosed(p.announced) // otherwise startNode reports it
 	if !hadStarted || p.killed.Load() {

@@ -7,24 +7,23 @@ import (
 	"net"
 	"time"
 
-	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/web/player"
+	"raftworkbook/common/web/recording"
 )
 
 // firstPagePort is the page's port, unless it's taken. The ones after it, up to the nodes' ports, are for more labs.
 const firstPagePort = 6900
 
 const (
-	// loadPause lies between two looks at how busy the cluster is, and storePause between two looks at the stores of
-	// stages without logs.
-	loadPause  = 500 * time.Millisecond
-	storePause = time.Second
+	// lookPause lies between two looks at the cluster, and glancePause while it's busy.
+	lookPause   = 500 * time.Millisecond
+	glancePause = time.Second
 
 	// A cluster is busy if it takes more than maxSteps steps at once, or between eight looks. It's quiet again when
 	// commit indexes rise by less than quietEntries between two looks.
 	maxSteps     = 250
-	quietEntries = 12
+	quietEntries = 24
 )
 
 // URL is the address of the page that shows the cluster; empty without one.
@@ -63,11 +62,8 @@ func (l *Lab) servePage() error {
 		player.Serve(l.ctx, listener, key, player.Live{Recording: l.recorder.Recording, Run: l.runFromPage})
 	})
 
-	if l.opt.Stage < grammar.FirstDurable {
-		l.tasks.Go(l.followStores)
-	} else {
-		l.tasks.Go(l.followLoad)
-	}
+	l.tasks.Go(l.followSilent)
+	l.tasks.Go(l.followLoad)
 	return nil
 }
 
@@ -79,49 +75,60 @@ func (l *Lab) runFromPage(ctx context.Context, line string) string {
 	return answer
 }
 
-// followStores keeps recording the stores, in the stages that have no traces.
-func (l *Lab) followStores() {
+// followSilent keeps recording the nodes that write no trace.
+func (l *Lab) followSilent() {
 	for {
-		if err := sleep(l.ctx, storePause); err != nil {
+		if err := sleep(l.ctx, lookPause); err != nil {
 			return
 		}
-		each(l.running(), l.recordStore) // a node that doesn't respond stays as it was
+		l.recordSilent()
 	}
 }
 
-// followLoad turns the traces off while the cluster is busy, because they would slow it down. It records the nodes'
-// status in their place.
+// followLoad turns the traces off while the cluster is busy, because they would slow it down.
 func (l *Lab) followLoad() {
-	var (
-		busy      bool
-		steps     int // lately; older ones count less
-		committed int // at the last look
-	)
+	steps := 0 // lately; older ones count less
 	for {
-		if err := sleep(l.ctx, loadPause); err != nil {
+		if err := sleep(l.ctx, lookPause); err != nil {
 			return
 		}
 
 		steps = steps*7/8 + int(l.recorder.steps.Swap(0))
 		if steps > maxSteps {
-			busy = true
+			l.glanceWhileBusy()
 			steps = 0
-			l.setTraces("off")
-			continue // so that steps on their way arrive before the status, which is newer
-		}
-		if !busy {
-			continue
-		}
-
-		before := committed
-		committed = l.recordStatuses()
-		risen := committed - before // negative if a node doesn't respond
-		if 0 <= risen && risen < quietEntries {
-			busy = false
-			l.setTraces("on")
-			l.recordStatuses() // what has changed in between
+			l.recorder.steps.Store(0)
 		}
 	}
+}
+
+// glanceWhileBusy turns the traces on for just a moment at each look, until the cluster is quiet. That's enough for a
+// picture, because a trace begins with the node's whole state.
+func (l *Lab) glanceWhileBusy() {
+	for {
+		l.setTraces("off")
+		for _, n := range l.running() {
+			l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
+		}
+
+		before := l.sumOfCommits()
+		if err := sleep(l.ctx, glancePause); err != nil {
+			return
+		}
+		risen := l.sumOfCommits() - before // negative if a node doesn't respond
+
+		l.setTraces("on")
+		if 0 <= risen && risen < quietEntries {
+			return
+		}
+	}
+}
+
+func (l *Lab) sumOfCommits() (sum int) {
+	for _, r := range l.rows(l.ctx, 0) {
+		sum += number(r.status["commit_index"])
+	}
+	return sum
 }
 
 // setTraces turns the traces of all running nodes on or off, except that users keep theirs.

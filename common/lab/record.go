@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
@@ -17,9 +19,11 @@ import (
 )
 
 const (
-	// maxKeys is how much of a store is shown, and maxEntries how much of the log of a node that doesn't trace.
-	maxKeys    = 12
-	maxEntries = 8
+	// maxStepAge is how long ago a step can have been. A node that says otherwise has another clock, or none.
+	maxStepAge = time.Minute
+
+	// maxCaption is the size from which a caption takes no more lines, in bytes.
+	maxCaption = 2000
 )
 
 // A recorder records what happens in a lab.
@@ -27,28 +31,56 @@ type recorder struct {
 	*recording.Recording
 	steps atomic.Int64 // since followLoad has last looked
 
-	mu     sync.Mutex
-	latest map[string]string // what was last recorded, by what it's about
+	mu      sync.Mutex
+	latest  map[string]string // what was last recorded, by what it's about
+	caption string            // the comments since the last command
 }
 
 func newRecorder(o Options) *recorder {
 	cluster := recording.Cluster{
 		Title:    fmt.Sprintf("Stage %d", o.Stage),
+		Features: grammar.Features(o.Stage),
 		Commands: grammar.Names(o.Stage),
-		Contact:  float64(o.paced(election).Milliseconds()),
 	}
 	return &recorder{Recording: recording.New(cluster), latest: map[string]string{}}
 }
 
 // addNew records an event, unless it repeats what was last recorded about the same thing.
-func (r *recorder) addNew(about string, e recording.Event) {
+func (r *recorder) addNew(about string, at time.Time, e recording.Event) {
 	text, _ := json.Marshal(e)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.latest[about] != string(text) {
 		r.latest[about] = string(text)
-		r.Add(e)
+		r.AddAt(r.Time(at), e)
+	}
+}
+
+// forget makes all that a node reports next count as new.
+func (r *recorder) forget(n *node) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.latest, "step "+n.ID)
+	delete(r.latest, "store "+n.ID)
+}
+
+// addComment adds a line to the next caption.
+func (r *recorder) addComment(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.caption) < maxCaption {
+		r.caption = oneLine(r.caption + " " + text)
+	}
+}
+
+// endCaption records the comments since the last command, if there are any.
+func (r *recorder) endCaption() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.caption != "" {
+		r.Add(recording.Event{Caption: r.caption})
+		r.caption = ""
 	}
 }
 
@@ -66,22 +98,37 @@ func (l *Lab) takeSteps(n *node, lines []string) (rest []string) {
 			continue
 		}
 
-		l.recorder.steps.Add(1)
-		l.recorder.Add(recording.Event{Step: &step})
-		if n.traced.Load() {
+		n.explains.Store(true)
+		l.recorder.addStep(step)
+		if n.traced.Load() && !step.Minor {
 			rest = append(rest, strings.Split(strings.TrimSuffix(step.String(), "\n"), "\n")...)
 		}
 	}
 	return rest
 }
 
-// parseStep reads a line of a node's trace. A node may print other JSON, too, so a step must name this node and its
-// role.
+// parseStep reads a line of a node's trace. A node may print other JSON, too, so a step must name this node, and have
+// its role or its timer.
 func parseStep(id, line string) (step trace.Event, ok bool) {
 	if err := json.Unmarshal([]byte(line), &step); err != nil {
 		return trace.Event{}, false
 	}
-	return step, trace.Names(step.Node) == id && step.After.Role != ""
+	hasState := step.After.Role != "" || step.Timer.Timeout > 0
+	return step, hasState && trace.Names(step.Node) == id
+}
+
+// addStep records a step at the time when the node took it. The node writes it only after its fsync, and by then
+// others may have acted on its messages.
+func (r *recorder) addStep(step trace.Event) {
+	if age := time.Since(step.Clock); age < 0 || age > maxStepAge {
+		step.Clock = time.Now()
+	}
+	r.AddStep(r.Time(step.Clock), step)
+
+	isRequest := func(in trace.Input) bool { return in.Kind == "request" }
+	if !step.Minor || slices.ContainsFunc(step.Inputs, isRequest) { // the others don't come from load
+		r.steps.Add(1)
+	}
 }
 
 // WriteRecording writes what has happened so far to a file: a page on which one can go back in time.
@@ -89,6 +136,9 @@ func (l *Lab) WriteRecording(name string) error {
 	if l.recorder == nil {
 		return errors.New("nothing is recorded, because Options.Record is not set")
 	}
+
+	l.recorder.endCaption()
+	l.recordSilent()
 	return player.WriteFile(name, l.recorder.Recording)
 }
 
@@ -96,104 +146,141 @@ func (l *Lab) WriteRecording(name string) error {
 // that names the file, for the report of a failure. It needs Options.Record.
 func (l *Lab) SaveRecording() string { return player.Save(l.recorder.Recording) }
 
-// recordCommand records a line that was run, and what it has changed.
-func (l *Lab) recordCommand(line, answer string, err error) {
-	if l.recorder == nil || line == "" {
-		return
+// recordComment records a line without a command.
+func (l *Lab) recordComment(line string) {
+	if l.recorder != nil {
+		l.recorder.addComment(strings.TrimPrefix(line, "#"))
 	}
-	l.recordNodes()
-
-	if err != nil {
-		answer = err.Error()
-	}
-	l.recorder.Add(recording.Event{Command: &recording.Command{Line: printable(line), Answer: printable(answer)}})
 }
 
-// recordNodes records the processes and the faults on links, as far as they have changed.
-func (l *Lab) recordNodes() {
+// recordCommand records that a line begins to run. The result records its answer, and what it has changed.
+func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
+	if l.recorder == nil {
+		return func(string, error) {}
+	}
+
+	line = printable(line)
+	l.recorder.endCaption()
+	l.recorder.Add(recording.Event{Command: &recording.Command{Line: line}})
+	began := time.Now()
+
+	return func(answer string, err error) {
+		l.recordProcesses(began)
+		l.recordFaults(began)
+		if l.opt.Record { // a scene is over before the page would look
+			l.recordSilent()
+		}
+
+		if err != nil {
+			answer = err.Error()
+		}
+		l.recorder.Add(recording.Event{Command: &recording.Command{Line: line, Done: true, Answer: printable(answer)}})
+	}
+}
+
+// recordProcesses records the processes that a command has changed. One that runs again may have done so since the
+// command began.
+func (l *Lab) recordProcesses(began time.Time) {
+	for _, n := range l.pick(func(*node) bool { return true }) {
+		if state := n.state(); state == running {
+			l.recordProcess(n, state, began)
+		} else {
+			l.recordProcess(n, state, time.Now())
+		}
+	}
+}
+
+func (l *Lab) recordProcess(n *node, state string, at time.Time) {
 	if l.recorder == nil {
 		return
 	}
 
-	members := l.members()
-	for _, n := range l.pick(func(*node) bool { return true }) {
-		state := n.state()
-		if state == dead && !slices.Contains(members, n) {
+	if state == dead {
+		l.recorder.forget(n)
+		if !slices.Contains(l.members(), n) {
 			state = "gone"
 		}
-		l.recorder.addNew("process "+n.ID, recording.Event{Process: &recording.Process{Node: n.ID, State: state}})
 	}
+	l.recorder.addNew("process "+n.ID, at, recording.Event{Process: &recording.Process{Node: n.ID, State: state}})
+}
 
-	faults := []string{} // not nil, because it's an event that there are none
+func (l *Lab) recordWipe(n *node) {
+	if l.recorder != nil {
+		wiped := recording.Process{Node: n.ID, State: dead, Wiped: true}
+		l.recorder.addNew("process "+n.ID, time.Now(), recording.Event{Process: &wiped})
+	}
+}
+
+func (l *Lab) recordFaults(at time.Time) {
+	faults := []recording.Fault{} // not nil, because it's an event that there are none
 	for _, f := range l.faults() {
-		faults = append(faults, f.String())
+		delay := recording.Milliseconds(f.Delay)
+		faults = append(faults, recording.Fault{From: f.From, To: f.To, Kind: f.Kind, Delay: delay})
 	}
-	l.recorder.addNew("faults", recording.Event{Faults: faults})
+	l.recorder.addNew("faults", at, recording.Event{Faults: faults})
 }
 
-// statusStep returns a step that has only the state which a node reports.
-func (l *Lab) statusStep(n *node) (trace.Event, error) {
-	resp, err := l.admin(l.ctx, n, wire.Request{Op: "status"})
-	if err != nil {
-		return trace.Event{}, err
-	}
-
-	step := trace.Event{Node: n.ID}
-	err = json.Unmarshal(resp.Status, &step.After)
-	return step, err
-}
-
-// recordStatuses records the status of all running nodes, and returns the sum of their commit indexes.
-func (l *Lab) recordStatuses() (sum int) {
-	for _, commit := range collect(l.running(), l.recordStatus) {
-		sum += commit
-	}
-	return sum
-}
-
-// recordStatus records the status and the last entries of a node as a step, and returns its commit index.
-func (l *Lab) recordStatus(n *node) (commit int) {
-	step, err := l.statusStep(n)
-	if err != nil {
-		return 0
-	}
-
-	resp, _ := l.admin(l.ctx, n, wire.Request{Op: "log", Limit: maxEntries})
-	step.Persist = strings.Join(resp.Log, " ")
-	for _, entry := range resp.Log {
-		position, _, _ := strings.Cut(entry, " ")
-		step.Log += position + " "
-	}
-
-	l.recorder.addNew("step "+n.ID, recording.Event{Step: &step})
-	return int(step.After.CommitIndex)
-}
-
-// recordLog records what's in the log of a node from before, which no trace shows.
-func (l *Lab) recordLog(n *node) {
-	if l.recorder == nil || l.opt.Stage < grammar.FirstDurable {
+// recordSilent asks the nodes that write no trace for their status and their store.
+func (l *Lab) recordSilent() {
+	if l.recorder == nil {
 		return
 	}
 
-	resp, _ := l.admin(l.ctx, n, wire.Request{Op: "log"})
-	l.recorder.Add(recording.Event{Step: &trace.Event{Node: n.ID, Persist: strings.Join(resp.Log, " ")}})
+	silent := slices.DeleteFunc(l.running(), func(n *node) bool { return n.explains.Load() })
+	each(silent, l.recordByAsking) // a node that doesn't respond stays as it was
 }
 
-// recordStore records the role and the first keys of a node.
-func (l *Lab) recordStore(n *node) error {
-	step, err := l.statusStep(n)
+func (l *Lab) recordByAsking(n *node) error {
+	ctx, cancel := context.WithTimeout(l.ctx, statusTimeout)
+	defer cancel()
+
+	conn, err := l.dial(ctx, n, nil)
 	if err != nil {
 		return err
 	}
-	l.recorder.addNew("step "+n.ID, recording.Event{Step: &step})
+	c := wire.New(conn)
+	defer c.Close()
 
-	store := recording.Store{Node: n.ID, Values: []string{}}
-	resp, _ := l.admin(l.ctx, n, wire.Request{Op: "list", Limit: maxKeys})
-	for _, key := range resp.Keys {
-		r := wire.Request{Op: "get", Key: key}
-		resp, err := l.admin(l.ctx, n, r)
-		store.Values = append(store.Values, grammar.Shorten(key)+" = "+grammar.Shorten(l.answer(r, resp, err)))
+	return errors.Join(l.recordStatus(ctx, n, c), l.recordStore(ctx, n, c))
+}
+
+func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {
+	resp, err := c.Do(ctx, wire.Request{Op: "status"})
+	if err != nil {
+		return err
 	}
-	l.recorder.addNew("store "+n.ID, recording.Event{Store: &store})
+
+	step := trace.Event{Node: n.ID}
+	if err := json.Unmarshal(resp.Status, &step.After); err != nil {
+		return err
+	}
+	l.recorder.addNew("step "+n.ID, time.Now(), recording.Event{Step: new(step.Clean())})
+	return nil
+}
+
+func (l *Lab) recordStore(ctx context.Context, n *node, c *wire.Conn) error {
+	var staleness *uint64
+	if l.opt.Stage >= grammar.FirstSession {
+		staleness = new(uint64(time.Hour.Milliseconds())) // so that a follower responds, too
+	}
+
+	list, err := c.Do(ctx, wire.Request{Op: "list", Limit: trace.MaxKeys, MaxStalenessMS: staleness})
+	if err != nil {
+		return err
+	}
+
+	values := map[string]string{}
+	for _, key := range list.Keys {
+		resp, err := c.Do(ctx, wire.Request{Op: "get", Key: key, MaxStalenessMS: staleness})
+		if err != nil {
+			return err
+		}
+		if resp.Value != nil {
+			values[key] = *resp.Value
+		}
+	}
+
+	store := recording.Store{Node: n.ID, Store: trace.NewStore(values, list.More)}
+	l.recorder.addNew("store "+n.ID, time.Now(), recording.Event{Store: &store})
 	return nil
 }

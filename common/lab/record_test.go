@@ -35,15 +35,16 @@ func TestPage_RunsLines(t *testing.T) {
 
 func TestRecording_HasWhatHappened(t *testing.T) {
 	l := startLab(t, Options{Stage: 2, Nodes: 3, Record: true})
-	run(t, l, "put x 1", "# The link is cut.", "cut n1>n2", "kill n3")
+	run(t, l, "put x 1", "# The link", "# is cut.", "cut n1>n2", "kill n3")
 	file := filepath.Join(t.TempDir(), "page.html")
 	require.NoError(t, l.WriteRecording(file))
 	page, err := os.ReadFile(file)
 	require.NoError(t, err)
 	for _, event := range []string{
-		`"command":{"line":"put x 1","answer":"ok"}`,
-		`"command":{"line":"# The link is cut.","answer":""}`,
-		`"faults":["n1\u003en2 cut"]`,
+		`"command":{"line":"put x 1","done":true,"answer":"ok"}`,
+		`"caption":"The link is cut."`,
+		`"store":{"node":"n1","pairs":[{"key":"x","value":"1"}]}`,
+		`"faults":[{"from":"n1","to":"n2","kind":"cut"}]`,
 		`"process":{"node":"n3","state":"dead"}`,
 		`"message":{"from":"client","to":"n1"`,
 	} {
@@ -51,10 +52,14 @@ func TestRecording_HasWhatHappened(t *testing.T) {
 	}
 }
 
-func TestRecording_HasLogFromBefore(t *testing.T) {
+func TestRecording_HasNodesWithoutTrace(t *testing.T) {
 	l := startLab(t, Options{Stage: 3, Nodes: 3, Record: true}) // fake nodes write no traces
+	run(t, l, "kill n3", "wipe n3", "restart n2")
+
 	events, _ := l.recorder.JSON(0)
-	require.Regexp(t, `"persist":"[^"]*no-op`, string(events))
+	require.Contains(t, string(events), `"role":"leader"`)
+	require.Contains(t, string(events), `{"node":"n3","state":"dead","wiped":true}`)
+	require.Regexp(t, `"n2","state":"dead".*"n2","state":"running"`, string(events))
 }
 
 func TestRecording_TakesOnlyStepsOfTheNode(t *testing.T) {

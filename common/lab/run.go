@@ -26,16 +26,22 @@ const (
 // too.
 func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 	line, err := grammar.Parse(text)
-	if err != nil || len(line.Words) == 0 {
-		l.recordCommand(strings.TrimSpace(text), "", err)
-		return "", err
+	if err == nil && len(line.Words) == 0 {
+		l.recordComment(strings.TrimSpace(text))
+		return "", nil
 	}
-	command, err := grammar.Find(line.Words[0].Text, l.opt.Stage)
+
+	var command grammar.Command
+	if err == nil {
+		command, err = grammar.Find(line.Words[0].Text, l.opt.Stage)
+	}
 	if err != nil {
-		l.recordCommand(strings.TrimSpace(text), "", err)
+		done := l.recordCommand(strings.TrimSpace(text))
+		done("", err)
 		return "", err
 	}
 
+	done := l.recordCommand(line.WithoutOutcome())
 	try := func(ctx context.Context) (string, error) { return l.call(ctx, command, line.Words[1:]) }
 	if line.After > 0 {
 		answer, err = l.runLater(line, try)
@@ -46,7 +52,7 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 	if err == nil || errors.Is(err, grammar.ErrUnexpected) {
 		l.history.add(l.sceneLine(command, line, answer))
 	}
-	l.recordCommand(line.WithoutOutcome(), answer, err)
+	done(answer, err)
 	return answer, err
 }
 
@@ -130,6 +136,8 @@ func (l *Lab) runDeferred(line grammar.Line, try attempt) error {
 		return nil // the lab is closed
 	}
 
+	command := grammar.Join(line.Words)
+	done := l.recordCommand(command)
 	answer, err := l.runNow(l.ctx, line, try)
 	err = failure(line, answer, err)
 	if err != nil {
@@ -137,8 +145,7 @@ func (l *Lab) runDeferred(line grammar.Line, try attempt) error {
 		err = fmt.Errorf("%s: %w", line.WithoutOutcome(), err)
 	}
 
-	command := grammar.Join(line.Words)
-	l.recordCommand(command, answer, nil)
+	done(answer, nil)
 	l.output.print("> "+command, answer)
 	return err
 }

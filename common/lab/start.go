@@ -99,13 +99,13 @@ func (l *Lab) start(ctx context.Context) error {
 			return fmt.Errorf("the cluster can't start: %w", err)
 		}
 	}
-	l.recordNodes()
+	l.recordProcesses(time.Now())
 
 	l.awaitConnections(ctx)
 	if err := l.awaitLeader(ctx); err != nil {
 		return err
 	}
-	l.recordLog(l.nodes()[0])
+	l.recordSilent()
 	return nil
 }
 

@@ -63,6 +63,7 @@ func (n *Node) Lead() {
 func (n *Node) Trace(on bool) {
 	n.call(func() {
 		n.tracer.on = on
+		n.tracer.turn = trace.Turn{}
 		n.core.Explain(on)
 	})
 }

@@ -152,7 +152,7 @@ func (n *Node) afterReady() {
 		n.writes.abandonAll("leadership was lost")
 	}
 
-	n.tracer.endTurn(n.core, before)
+	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

@@ -31,7 +31,7 @@ func (t *tracer) request(r api.Request) {
 
 func (t *tracer) receive(m raft.Message) {
 	if t.on {
-		t.turn.Input(trace.Input{Kind: "recv", From: m.From, Text: m.String()})
+		t.turn.Input(trace.Received(trace.Describe(m.From, m.To, m)))
 	}
 }
 
@@ -40,29 +40,47 @@ func (t *tracer) ready(rd raft.Ready) {
 		return
 	}
 
-	t.turn.Because(rd.Because)
+	t.turn.Decide(rd.Because)
 	if rd.HardState != nil {
 		t.turn.PersistTerm(uint64(rd.HardState.Term))
 	}
 	t.turn.PersistEntries(len(rd.Entries), func(i int) trace.Entry { return traceEntry(rd.Entries[i]) })
 	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
-		t.turn.Send(trace.Message{From: m.From, To: m.To, Text: m.String()})
+		t.turn.Send(trace.Describe(m.From, m.To, m))
 	}
 	t.turn.Commit(tracePositions(rd.Committed))
 }
 
-// endTurn passes the turn to explain, unless it's only heartbeats that change nothing.
-func (t *tracer) endTurn(core *raft.Raft, before raft.Status) {
-	if !t.on {
+// traceTurn ends the trace of a turn with the node's state.
+func (n *Node) traceTurn(before, after raft.Status) {
+	if !n.tracer.on {
 		return
 	}
 
-	after := core.Status()
-	if after != before || t.turn.Notable() {
-		log, _ := lastEntries(core, trace.MaxEntries)
-		t.explain(t.turn.Event(time.Since(t.started), traceState(before), traceState(after), tracePositions(log)))
+	log, _ := lastEntries(n.core, trace.MaxLog)
+	report := trace.Report{
+		Uptime:  time.Since(n.tracer.started),
+		Before:  traceState(before),
+		After:   traceState(after),
+		Changed: after != before,
+		Log:     tracePositions(log),
+		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
+		Store:   n.traceStore,
+		Inspect: n.core.Inspect,
 	}
-	t.turn = trace.Turn{}
+	n.tracer.turn.End(report, n.tracer.explain)
+}
+
+func (n *Node) traceStore() trace.Store {
+	list := n.store.Do(api.Request{Op: api.List, Limit: trace.MaxKeys})
+
+	values := map[string]string{}
+	for _, key := range list.Keys {
+		if got := n.store.Do(api.Request{Op: api.Get, Key: key}); got.Value != nil {
+			values[key] = *got.Value
+		}
+	}
+	return trace.NewStore(values, list.More)
 }
 
 // lastEntries returns up to count entries from the end of the log. more tells that there are older ones.

@@ -115,6 +115,8 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	return s, ok
 }
 
+func (a *adapter) Inspect() any { return a.raft.Inspect() }
+
 func (a *adapter) State() trace.State {
 	s := a.raft.Status()
 	return trace.State{

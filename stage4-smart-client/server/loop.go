@@ -127,6 +127,7 @@ func (n *Node) handleReady() error {
 		}
 		n.send(rd.Messages)
 		for _, e := range rd.Committed {
+			n.traceRetry(e)
 			n.writes.apply(e)
 		}
 	}
@@ -167,7 +168,7 @@ func (n *Node) afterReady() {
 		n.writes.abandonAll("leadership was lost")
 	}
 
-	n.tracer.endTurn(n.core, before)
+	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

@@ -85,6 +85,18 @@ func (s *sessions) expire() {
 	}
 }
 
+// HasResponse reports whether a session remembers the response to a write, for traces. Only the goroutine that calls
+// Apply may ask.
+func (s *Store) HasResponse(id, seq uint64) bool {
+	e := s.sessions.byID[id]
+	if e == nil {
+		return false
+	}
+
+	_, ok := e.Value.(*session).responses[seq]
+	return ok
+}
+
 // size returns roughly how many bytes a response takes in memory.
 func size(r api.Response) int {
 	n := 256

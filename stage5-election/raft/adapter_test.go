@@ -119,6 +119,10 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	return s, ok
 }
 
+func (a *adapter) Inspect() any { return a.raft.Inspect() }
+
+func (a *adapter) ElectionTimer() (elapsed, timeout int) { return a.raft.ElectionTimer() }
+
 func (a *adapter) State() trace.State {
 	s := a.raft.Status()
 	return trace.State{

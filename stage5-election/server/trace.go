@@ -31,7 +31,7 @@ func (t *tracer) request(r api.Request) {
 
 func (t *tracer) receive(m raft.Message) {
 	if t.on {
-		t.turn.Input(trace.Input{Kind: "recv", From: m.From, Text: m.String()})
+		t.turn.Input(trace.Received(trace.Describe(m.From, m.To, m)))
 	}
 }
 
@@ -40,30 +40,69 @@ func (t *tracer) ready(rd raft.Ready) {
 		return
 	}
 
-	t.turn.Because(rd.Because)
+	t.turn.Decide(rd.Because)
 	if rd.HardState != nil {
 		t.turn.PersistTerm(uint64(rd.HardState.Term))
 		t.turn.PersistVote(rd.HardState.VotedFor)
 	}
 	t.turn.PersistEntries(len(rd.Entries), func(i int) trace.Entry { return traceEntry(rd.Entries[i]) })
 	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
-		t.turn.Send(trace.Message{From: m.From, To: m.To, Text: m.String()})
+		t.turn.Send(trace.Describe(m.From, m.To, m))
 	}
 	t.turn.Commit(tracePositions(rd.Committed))
 }
 
-// endTurn passes the turn to explain, unless it's only heartbeats that change nothing.
-func (t *tracer) endTurn(core *raft.Raft, before raft.Status) {
-	if !t.on {
+// traceRetry notes if the entry that's applied next is a retry.
+func (n *Node) traceRetry(e raft.Entry) {
+	if !n.tracer.on {
 		return
 	}
 
-	after := core.Status()
-	if after != before || t.turn.Notable() {
-		log, _ := lastEntries(core, trace.MaxEntries)
-		t.explain(t.turn.Event(time.Since(t.started), traceState(before), traceState(after), tracePositions(log)))
+	r, err := api.DecodeRequest(e.Command)
+	if err == nil && n.store.HasResponse(r.Session, r.Seq) {
+		n.tracer.turn.Retry(uint64(e.Index))
 	}
-	t.turn = trace.Turn{}
+}
+
+// traceTurn ends the trace of a turn with the node's state.
+func (n *Node) traceTurn(before, after raft.Status) {
+	if !n.tracer.on {
+		return
+	}
+
+	log, _ := lastEntries(n.core, trace.MaxLog)
+	report := trace.Report{
+		Uptime:  time.Since(n.tracer.started),
+		Before:  traceState(before),
+		After:   traceState(after),
+		Changed: after != before,
+		Log:     tracePositions(log),
+		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
+		Store:   n.traceStore,
+		Inspect: n.core.Inspect,
+		Reads:   traceReads(n.readIndex),
+	}
+	report.Timer.Elapsed, report.Timer.Timeout = n.core.ElectionTimer()
+	n.tracer.turn.End(report, n.tracer.explain)
+}
+
+func (n *Node) traceStore() trace.Store {
+	list := n.store.Do(api.Request{Op: api.List, Limit: trace.MaxKeys})
+
+	values := map[string]string{}
+	for _, key := range list.Keys {
+		if got := n.store.Do(api.Request{Op: api.Get, Key: key}); got.Value != nil {
+			values[key] = *got.Value
+		}
+	}
+	return trace.NewStore(values, list.More)
+}
+
+func traceReads(r *readIndex) trace.Reads {
+	if len(r.started) == 0 {
+		return trace.Reads{Count: r.count()}
+	}
+	return trace.Reads{Count: r.count(), Round: r.round, Index: uint64(r.index)}
 }
 
 // lastEntries returns up to count entries from the end of the log. more tells that there are older ones.
@@ -89,7 +128,7 @@ func traceState(s raft.Status) trace.State {
 }
 
 func traceRequest(r api.Request) *trace.Request {
-	return &trace.Request{Op: r.Op, Key: r.Key, Expect: r.Expect, Value: r.Value}
+	return &trace.Request{Op: r.Op, Key: r.Key, Expect: r.Expect, Value: r.Value, Session: r.Session, Seq: r.Seq}
 }
 
 func traceEntry(e raft.Entry) trace.Entry {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// tickMillis is the length of a tick in the workbook's server. Only Ready.Because uses it.
+// tickMillis is the length of a tick in the workbook's server. Only traces use it.
 const tickMillis = 10
 
 // Explain turns Options.Explain on or off.

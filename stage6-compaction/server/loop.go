@@ -140,6 +140,7 @@ func (n *Node) handleReady() error {
 		}
 		n.send(rd.Messages)
 		for _, e := range rd.Committed {
+			n.traceRetry(e)
 			n.writes.apply(e)
 		}
 	}
@@ -184,7 +185,7 @@ func (n *Node) afterReady() {
 		n.readIndex.failAll(n.members.notLeader(after.Leader))
 	}
 
-	n.tracer.endTurn(n.core, before)
+	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

@@ -197,6 +197,10 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	return s, ok
 }
 
+func (a *adapter) Inspect() any { return a.raft.Inspect() }
+
+func (a *adapter) ElectionTimer() (elapsed, timeout int) { return a.raft.ElectionTimer() }
+
 func (a *adapter) State() trace.State {
 	s := a.raft.Status()
 	return trace.State{
@@ -233,14 +237,7 @@ func members(ids ...string) (all []Member) {
 func voters(ids ...string) Configuration { return Configuration{Voters: members(ids...)} }
 
 func simConfig(c Configuration) core.Config {
-	return core.Config{Voters: idsOf(c.Voters), Next: idsOf(c.Next), Joint: c.Joint}
-}
-
-func idsOf(members []Member) (ids []string) {
-	for _, m := range members {
-		ids = append(ids, m.ID)
-	}
-	return ids
+	return core.Config{Voters: IDs(c.Voters), Next: IDs(c.Next), Joint: c.Joint}
 }
 
 func raftSnapshot(s core.Snapshot) Snapshot {

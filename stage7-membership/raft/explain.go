@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// tickMillis is the length of a tick in the workbook's server. Only Ready.Because uses it.
+// tickMillis is the length of a tick in the workbook's server. Only traces use it.
 const tickMillis = 10
 
 // Explain turns Options.Explain on or off.
@@ -126,10 +126,13 @@ func (c *Configuration) String() string {
 	return text
 }
 
-func ids(members []Member) string {
+func ids(members []Member) string { return strings.Join(IDs(members), " ") }
+
+// IDs returns the IDs of members.
+func IDs(members []Member) []string {
 	var all []string
 	for _, m := range members {
 		all = append(all, m.ID)
 	}
-	return strings.Join(all, " ")
+	return all
 }

@@ -32,7 +32,7 @@ func configEntry(index Index, term Term, c Configuration) Entry {
 func newLeaderWithConfig(t *testing.T, c Configuration) *Raft {
 	t.Helper()
 	o := options("n1", 0)
-	o.nodes = idsOf(c.Voters)
+	o.nodes = IDs(c.Voters)
 	r := newSyncedLeader(o)
 	r.appendConfig(c)
 	r.Ready()
@@ -123,7 +123,7 @@ func TestConfiguration_Members(t *testing.T) {
 		{joint("n1 n2", "n2 n3"), "n1 n2, and n2 n3", []string{"n1", "n2", "n3"}},
 	} {
 		require.Equal(t, tt.text, tt.c.String())
-		require.Equal(t, tt.ids, idsOf(tt.c.Members()))
+		require.Equal(t, tt.ids, IDs(tt.c.Members()))
 	}
 	c := Configuration{Voters: []Member{{ID: "n1", Peer: "old"}}, Next: []Member{{ID: "n1", Peer: "new"}}}
 	require.Equal(t, c.Next, c.Members())

@@ -165,6 +165,7 @@ func (n *Node) handleReady() error {
 		}
 		n.send(rd.Messages)
 		for _, e := range rd.Committed {
+			n.traceRetry(e)
 			n.writes.apply(e)
 		}
 	}
@@ -224,7 +225,7 @@ func (n *Node) afterReady() {
 	n.changes.finish(n.core)
 	n.transfers.finish(after.Leader)
 
-	n.tracer.endTurn(n.core, before)
+	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {
 		n.Logf("now %s", traceState(after).Summary())
 	}

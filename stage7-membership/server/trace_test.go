@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -57,18 +58,55 @@ func TestLog_FitsOneLine(t *testing.T) {
 	})
 }
 
-// trace returns the text of the events while f runs.
-func (c *cluster) trace(id string, f func()) string {
-	var text strings.Builder
+// events returns the events of a node while f runs.
+func (c *cluster) events(id string, f func()) (events []trace.Event) {
 	n := c.node(id)
-	n.tracer.explain = func(e trace.Event) {
-		e.Time = ""
-		text.WriteString(e.String())
-	}
+	n.tracer.explain = func(e trace.Event) { events = append(events, e) }
 	n.Trace(true)
 	f()
 	n.Trace(false)
+	return events
+}
+
+// trace returns their text.
+func (c *cluster) trace(id string, f func()) string {
+	var text strings.Builder
+	for _, e := range c.events(id, f) {
+		e.Uptime = nil
+		text.WriteString(e.String())
+	}
 	return text.String()
+}
+
+func TestTrace_BeginsWithWholeState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "1")
+		c.waitForHeartbeat()
+
+		e := c.events("n1", c.waitForHeartbeat)[0]
+		last := e.After.LastIndex
+		require.Equal(t, "put x 1", e.Entries[last-1].Text)
+		require.Equal(t, []trace.Pair{{Key: "x", Value: "1"}}, e.Store.Pairs)
+		require.Len(t, e.Detail.Voters, 3)
+		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
+		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
+	})
+}
+
+func TestTrace_MarksRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		write := put("x", "1")
+		write.Session = c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		write.Seq = 1
+
+		var retries []uint64
+		for _, e := range c.events("n1", func() { c.do("n1", write); c.do("n1", write) }) {
+			retries = append(retries, e.Retries...)
+		}
+		require.Equal(t, []uint64{uint64(c.status("n1").LastIndex)}, retries)
+	})
 }
 
 func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
@@ -89,6 +127,18 @@ n2   recv      n1 t2 append prev=3@2 [] commit=3
      commit    3@2
      log       1@1 2..3@2
 `, c.trace("n2", func() { c.put("n1", "x", "1"); c.waitForHeartbeat() }))
+	})
+}
+
+func TestTrace_ShowsReadThatWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.waitForHeartbeat()
+
+		events := c.events("n1", func() { c.do("n1", api.Request{ID: 1, Op: api.Get, Key: "x"}) })
+		waits := func(e trace.Event) bool { return e.Detail.Reads.Round > e.Detail.Progress[1].AckedRound }
+		require.True(t, slices.ContainsFunc(events, waits))
+		require.Zero(t, events[len(events)-1].Detail.Reads)
 	})
 }
 

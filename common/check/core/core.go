@@ -3,10 +3,8 @@
 package core
 
 import (
-	"fmt"
-	"slices"
+	"encoding/json"
 	"strconv"
-	"strings"
 
 	"raftworkbook/common/node/trace"
 )
@@ -32,6 +30,21 @@ type Algorithm struct {
 
 // ChangesMembers reports whether the members of a cluster can change.
 func (a Algorithm) ChangesMembers() bool { return a.Bootstrap != nil }
+
+// Features names what the algorithm has, for the page.
+func (a Algorithm) Features() []string {
+	features := []string{"cluster", "log"}
+	if a.Elects {
+		features = append(features, "elections")
+	}
+	if a.Snapshot != nil {
+		features = append(features, "snapshots")
+	}
+	if a.ChangesMembers() {
+		features = append(features, "members")
+	}
+	return features
+}
 
 // Options configure one node.
 type Options struct {
@@ -91,29 +104,18 @@ type Changer interface {
 	Configs() (latest, applied Config)
 }
 
-// A Config says whose majority decides: that of Voters, and if it's joint that of Next too. Next are the future voters,
-// nil if no change is under way.
-type Config struct {
-	Voters, Next []string
-	Joint        bool
+// An Inspector is a Core that tells the page more than its State. See [trace.Event.Inspect].
+type Inspector interface {
+	Inspect() any
 }
 
-// String returns "n1 n2", or during a change "n1 n2, and then n2 n3", or if it's joint "n1 n2, and n2 n3".
-func (c Config) String() string {
-	text := strings.Join(c.Voters, " ")
-	switch {
-	case c.Joint:
-		text += ", and " + strings.Join(c.Next, " ")
-	case c.Next != nil:
-		text += ", and then " + strings.Join(c.Next, " ")
-	}
-	return text
+// A Timed Core has an election timer.
+type Timed interface {
+	ElectionTimer() (elapsed, timeout int)
 }
 
-// Equal reports whether two configurations are the same. The order of the voters matters.
-func (c Config) Equal(d Config) bool {
-	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint
-}
+// A Config says whose majority decides.
+type Config = trace.Config
 
 // A Snapshot is the state machine after all entries up to Index.
 type Snapshot struct {
@@ -160,6 +162,19 @@ type Entry struct {
 // Position is the entry's index and term.
 func (e Entry) Position() trace.Position { return trace.Position{Index: e.Index, Term: e.Term} }
 
+// Content returns the entry as a trace has it. A command that's a string is shown without its quotes.
+func (e Entry) Content() trace.Content {
+	c := trace.Entry{Position: e.Position(), Config: e.Config}.Content()
+	if len(e.Command) == 0 {
+		return c
+	}
+
+	if err := json.Unmarshal(e.Command, &c.Text); err != nil {
+		c.Text = string(e.Command)
+	}
+	return c
+}
+
 // A Message goes from one node to another.
 type Message struct {
 	From, To string
@@ -175,7 +190,9 @@ type Message struct {
 
 // Traced returns the message as a trace has it. Its fate is "" unless it's an unusual one, such as "LOST".
 func (m Message) Traced(fate string) trace.Message {
-	return trace.Message{From: m.From, To: m.To, Text: fmt.Sprint(m.Body), Fate: fate}
+	traced := trace.Describe(m.From, m.To, m.Body)
+	traced.Fate = fate
+	return traced
 }
 
 // Positions describes entries as a trace does: "1..2@1 3@2".

@@ -6,12 +6,14 @@
 //
 // The nodes and the checks are the simulator's. So the safety properties must hold, but for those that a script
 // declares: "violates Leader Completeness".
+//
+// Each script is also a figure, which "make watch" shows. A comment is the caption of the picture that the commands
+// after it lead to.
 package golden
 
 import (
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -21,8 +23,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
-	"raftworkbook/common/web/player"
-	"raftworkbook/common/web/recording"
 )
 
 const (
@@ -125,11 +125,4 @@ func replay(t testing.TB, a core.Algorithm, text string) string {
 
 	s.end()
 	return strings.Join(sections, "\n")
-}
-
-// writePage leaves a page that plays the events so far, which go test -artifacts keeps.
-func (s *script) writePage() {
-	page := filepath.Join(s.t.ArtifactDir(), "recording.html")
-	title := path.Base(s.t.Name())
-	require.NoError(s.t, player.WriteFile(page, recording.FromTrace(title, s.events)))
 }

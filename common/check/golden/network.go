@@ -1,7 +1,6 @@
 package golden
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -85,8 +84,7 @@ func (s *script) arrive(m core.Message) {
 }
 
 func (s *script) lose(m core.Message) {
-	text := fmt.Sprintf("%s %v", link(m.From, m.To), m.Body)
-	s.Record(trace.Event{Node: "net", Inputs: []trace.Input{{Kind: "drop", Text: text}}})
+	s.Record(trace.Event{Node: "net", Inputs: []trace.Input{{Kind: "drop", Message: new(m.Traced(""))}}})
 }
 
 func (s *script) hold(m core.Message) { s.held = append(s.held, m) }
@@ -112,10 +110,11 @@ func (s *script) forge(args []string) {
 func (s *script) cutLinks(args []string) {
 	if len(args) == 2 {
 		s.cutBothWays(s.node(args[0]), s.node(args[1]))
-		return
+	} else {
+		from, to, _ := strings.Cut(args[0], ">")
+		s.cutOneWay(s.node(from), s.node(to))
 	}
-	from, to, _ := strings.Cut(args[0], ">")
-	s.cutOneWay(s.node(from), s.node(to))
+	s.drawFaults()
 }
 
 func (s *script) cutOneWay(from, to *node) { s.cut[link(from.ID(), to.ID())] = true }
@@ -130,6 +129,10 @@ func (s *script) isolate(args []string) {
 	for _, other := range s.nodes {
 		s.cutBothWays(n, other)
 	}
+	s.drawFaults()
 }
 
-func (s *script) heal([]string) { clear(s.cut) }
+func (s *script) heal([]string) {
+	clear(s.cut)
+	s.drawFaults()
+}

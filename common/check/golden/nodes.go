@@ -70,7 +70,7 @@ func (s *script) setNodes(args []string) {
 	for _, id := range ids {
 		n := s.add(id)
 		n.peers = ids
-		s.launch(n)
+		s.draw(s.launch(n))
 	}
 }
 
@@ -79,10 +79,10 @@ func (s *script) found(ids []string) {
 	s.reset(nil)
 	founder := s.add(ids[0])
 	founder.SetDisk(s.algorithm.Bootstrap(ids))
-	s.launch(founder)
+	s.draw(s.launch(founder))
 
 	for _, id := range ids[1:] {
-		s.launch(s.add(id))
+		s.draw(s.launch(s.add(id)))
 	}
 	founder.Lead(0)
 }

@@ -11,6 +11,7 @@ import (
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/sim"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/recording"
 )
 
 // A script runs commands against a cluster and writes the trace. Messages stay in flight until the script delivers
@@ -30,9 +31,11 @@ type script struct {
 	held     []core.Message  // by delay and duplicate
 	cut      map[string]bool // by link
 
-	shown  []string // the nodes whose events are written, or "all"
-	out    strings.Builder
-	events []*trace.Event // all of them, also those that aren't written
+	shown []string // the nodes whose events are written, or "all"
+	out   strings.Builder
+
+	figure  []recording.Event // has the events of all nodes
+	caption []string          // the words of the comments since the last command
 }
 
 func newScript(t testing.TB, a core.Algorithm) *script {
@@ -58,8 +61,10 @@ func newScript(t testing.TB, a core.Algorithm) *script {
 func (s *script) run(line string) {
 	words := strings.Fields(line)
 	if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+		s.comment(line)
 		return
 	}
+	s.endCaption()
 	s.line = strings.Join(words, " ")
 
 	c, ok := commands[words[0]]
@@ -120,7 +125,7 @@ func (s *script) show(args []string) { s.shown = args }
 
 // Record keeps an event, and writes it to the trace if its node is shown.
 func (s *script) Record(e trace.Event) {
-	s.events = append(s.events, &e)
+	s.draw(e)
 	if s.shown[0] == "all" || slices.Contains(s.shown, e.Node) {
 		s.out.WriteString(e.String())
 	}

@@ -63,7 +63,7 @@ func (r *replica) explain(in action) trace.Event {
 		Inputs:  []trace.Input{in.traced()},
 		Before:  before,
 		After:   r.core.State(),
-		Because: out.because,
+		Because: trace.Reasons(out.because),
 		Commit:  core.Positions(out.applied),
 		Log:     core.Positions(r.core.Log()),
 	}
@@ -78,8 +78,7 @@ func (a action) traced() trace.Input {
 	in := trace.Input{Kind: kindNames[a.kind]}
 	switch a.kind {
 	case receive:
-		in.From = a.message.From
-		in.Text = fmt.Sprint(a.message.Body)
+		in.Message = new(a.message.Traced(""))
 	case change:
 		in.Text = strings.Join(a.voters, " ")
 	}

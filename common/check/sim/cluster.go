@@ -1,14 +1,13 @@
 package sim
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"time"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/recording"
 )
 
@@ -37,11 +36,9 @@ type Cluster struct {
 	scene       []scenePart   // that is still to come, unless the user runs something
 	scenePartAt time.Duration // when its last part began
 	pending     []pendingLine
-	states      map[string]string // of the processes that the user sees, as recorded
+	states      map[string]string       // of the processes that the user sees, as recorded
+	writes      map[string]grammar.Call // of the user, by their commands in the log
 }
-
-// configuration matches an entry with members, which is described by their names alone.
-var configuration = regexp.MustCompile(`(\d@\d+) (n\d)`)
 
 type timedLine struct {
 	at   time.Duration
@@ -87,13 +84,18 @@ func (c *Cluster) reset() {
 		watch:      c.recordMessage,
 	}
 	s.addNodes(core.Names(maxNodes), false) // no disk gets lost here, so names will do as IDs
+	for _, n := range s.nodes {
+		n.brief = true
+	}
 
+	features := append(c.algorithm.Features(), "store")
 	*c = Cluster{
-		Recording:  recording.New(recording.Cluster{Title: "Raft", Contact: 400, Commands: offered()}),
+		Recording:  recording.New(recording.Cluster{Title: "Raft", Features: features, Commands: offered()}),
 		algorithm:  c.algorithm,
 		simulation: s,
 		scene:      firstScene,
 		states:     map[string]string{},
+		writes:     map[string]grammar.Call{},
 	}
 
 	s.startCluster(s.nodes[:clusterSize])
@@ -138,7 +140,7 @@ func (c *Cluster) Advance(until time.Duration) {
 	c.answerPending() // nothing happens while all nodes are down
 	c.AddAt(c.now, recording.Event{})
 	if ends {
-		c.answer("# The simulation ends here. Go back in time to change something.", "")
+		c.say("The simulation ends here. Go back in time to change something.")
 	}
 }
 
@@ -146,7 +148,7 @@ func (c *Cluster) Advance(until time.Duration) {
 func (c *Cluster) Run(line string) {
 	if len(c.lines) == 0 {
 		c.scene = nil
-		c.answer(takeOver, "")
+		c.say(takeOver)
 	}
 
 	c.lines = append(c.lines, timedLine{at: c.now, line: line})
@@ -154,6 +156,8 @@ func (c *Cluster) Run(line string) {
 }
 
 func (c *Cluster) run(text string) {
+	c.AddAt(c.now, recording.Event{Command: &recording.Command{Line: text}})
+
 	line, err := grammar.Parse(text)
 	if err != nil {
 		c.answer(text, err.Error())
@@ -197,18 +201,27 @@ func (c *Cluster) answerPending() {
 }
 
 func (c *Cluster) answer(line, answer string) {
-	c.AddAt(c.now, recording.Event{Command: &recording.Command{Line: line, Answer: answer}})
+	c.AddAt(c.now, recording.Event{Command: &recording.Command{Line: line, Done: true, Answer: answer}})
 }
+
+func (c *Cluster) say(caption string) { c.AddAt(c.now, recording.Event{Caption: caption}) }
 
 // record records what nodes have done, and which of them are up.
 func (c *Cluster) record() {
 	for _, n := range c.nodes {
 		c.recordProcess(n)
 	}
-	for _, e := range c.trace {
-		c.recordStep(e)
+
+	// A step is complete when its node has saved and sent. The ones after it wait, to stay in order.
+	for len(c.trace) > 0 && !c.isSaving(c.trace[0]) {
+		c.recordStep(*c.trace[0])
+		c.trace = c.trace[1:]
 	}
-	c.trace = nil
+}
+
+func (c *Cluster) isSaving(e *trace.Event) bool {
+	n := c.checker.node(e.Node)
+	return n != nil && n.event == e && n.saving
 }
 
 func (c *Cluster) recordProcess(n *node) {
@@ -231,38 +244,23 @@ func (c *Cluster) recordProcess(n *node) {
 	}
 }
 
-func (c *Cluster) recordStep(e *recording.Step) {
-	if e.After.Role == "" {
-		return // it isn't a step of a node that runs
+func (c *Cluster) recordStep(e trace.Event) {
+	started := e.Before.Role == "" && e.After.Role != ""
+	if started || e.After.AppliedIndex != e.Before.AppliedIndex {
+		e.Store = new(trace.NewStore(c.values(e.After.AppliedIndex), false))
 	}
-
-	if e.Before.Role == "" { // it has just started
-		e.Persist = fmt.Sprint(c.checker.node(e.Node).disk...)
-	}
-	e.Persist = configuration.ReplaceAllString(e.Persist, "$1 members $2")
-
-	changed := e.Before != e.After || e.Persist != ""
-	if changed || len(e.Because) > 0 {
-		c.AddAt(c.now, recording.Event{Step: e})
-	}
+	c.AddStep(*e.Uptime, e)
 }
 
-// recordMessage records a message that arrives, or gets lost after half of its way.
 func (c *Cluster) recordMessage(m *core.Message, sent time.Duration, lost bool) {
-	text, _ := json.Marshal(m.Body)
-	shown := recording.Parse(text)
-	shown.From = m.From
-	shown.To = m.To
-	c.showMessage(shown, sent, lost)
+	c.showMessage(m.Traced(""), sent, lost)
 }
 
-func (c *Cluster) showMessage(m recording.Message, sent time.Duration, lost bool) {
-	m.Sent = float64(sent.Microseconds()) / 1000
-	m.Lost = lost
-
+// showMessage records a message that arrives, or gets lost after half of its way.
+func (c *Cluster) showMessage(m trace.Message, sent time.Duration, lost bool) {
 	if lost && sent == c.now {
-		c.after(c.Delay.min/2, func() { c.AddAt(c.now, recording.Event{Message: &m}) })
+		c.after(c.Delay.min/2, func() { c.AddMessage(sent, c.now, m, lost) })
 		return
 	}
-	c.AddAt(c.now, recording.Event{Message: &m})
+	c.AddMessage(sent, c.now, m, lost)
 }

@@ -105,7 +105,10 @@ func (m *ManualNode) Snapshot() {
 }
 
 // Tick gives the node one tick.
-func (m *ManualNode) Tick() { m.input(m.node.replica.tick) }
+func (m *ManualNode) Tick() {
+	m.input(m.node.replica.tick)
+	m.cluster.driver.Record(m.node.timerEvent())
+}
 
 // Receive gives the node a message.
 func (m *ManualNode) Receive(message core.Message) { m.input(func() { m.node.recv(&message) }) }

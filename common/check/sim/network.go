@@ -30,7 +30,7 @@ func (s *simulation) send(n *node, messages []core.Message) {
 	for i := range messages {
 		m := &messages[i]
 		fate := s.transmit(n, m)
-		if n.event != nil {
+		if n.event != nil && !n.event.Minor {
 			n.event.Send = append(n.event.Send, m.Traced(fate))
 		}
 	}

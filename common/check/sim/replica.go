@@ -20,6 +20,7 @@ type replica struct {
 	snapshot core.Snapshot // the latest on disk
 
 	traced bool
+	brief  bool          // of heartbeats that change nothing, the event has only the timer
 	inputs []trace.Input // since the last event
 	before trace.State   // at the last event
 }
@@ -45,12 +46,11 @@ func (r *replica) start(a core.Algorithm, o core.Options) trace.Event {
 	r.core = a.Start(o, r.disk)
 	r.before = r.core.State()
 
-	return trace.Event{
-		Node:   r.id,
-		Inputs: []trace.Input{{Kind: "start"}},
-		After:  r.before,
-		Log:    core.Positions(r.core.Log()),
+	e := trace.Event{Node: r.id, Inputs: []trace.Input{{Kind: "start"}}, After: r.before}
+	if r.traced {
+		r.inspect(&e, r.core.Log())
 	}
+	return e
 }
 
 func (r *replica) crash() {
@@ -62,38 +62,40 @@ func (r *replica) crash() {
 func (r *replica) isUp() bool { return r.core != nil }
 
 // note records an input for the next event.
-func (r *replica) note(kind, from, format string, args ...any) {
+func (r *replica) note(kind, format string, args ...any) {
 	if r.traced {
 		text := trace.Names(fmt.Sprintf(format, args...))
-		r.inputs = append(r.inputs, trace.Input{Kind: kind, From: from, Text: text})
+		r.inputs = append(r.inputs, trace.Input{Kind: kind, Text: text})
 	}
 }
 
 func (r *replica) recv(m *core.Message) {
-	r.note("recv", m.From, "%v", m.Body)
+	if r.traced {
+		r.inputs = append(r.inputs, trace.Received(m.Traced("")))
+	}
 	r.core.Step(*m)
 }
 
 func (r *replica) tick() {
-	r.note("tick", "", "")
+	r.note("tick", "")
 	r.core.Tick()
 }
 
 func (r *replica) lead(after uint64) {
-	r.note("lead", "", "")
+	r.note("lead", "")
 	r.core.Lead(after)
 }
 
 func (r *replica) propose(command []byte) (index, term uint64, err error) {
 	index, term, err = r.core.Propose(command)
-	r.note("propose", "", "%s: %v", command, result(trace.Position{Index: index, Term: term}, err))
+	r.note("propose", "%s: %v", command, result(trace.Position{Index: index, Term: term}, err))
 	return index, term, err
 }
 
 func (r *replica) read(atLeast uint64) {
 	round, index, err := r.core.(core.Reader).ReadIndex()
 	read := pendingRead{term: r.core.State().Term, round: round, index: index, atLeast: atLeast}
-	r.note("read", "", "%v", result(read, err))
+	r.note("read", "%v", result(read, err))
 	if err == nil {
 		r.reads = append(r.reads, read)
 	}
@@ -101,12 +103,12 @@ func (r *replica) read(atLeast uint64) {
 
 func (r *replica) change(voters []string) {
 	err := r.core.(core.Changer).ChangeMembers(voters)
-	r.note("change", "", "%s: %v", strings.Join(voters, " "), result("ok", err))
+	r.note("change", "%s: %v", strings.Join(voters, " "), result("ok", err))
 }
 
 func (r *replica) transfer(to string) {
 	err := r.core.(core.Changer).TransferLeadership(to)
-	r.note("transfer", "", "%s: %v", to, result("ok", err))
+	r.note("transfer", "%s: %v", to, result("ok", err))
 }
 
 // result is what a call returned: the error, if there is one.
@@ -117,20 +119,22 @@ func result(value any, err error) any {
 	return value
 }
 
-// serveReads calls serve for each read that needn't wait any longer. A read is lost if its leader was deposed.
-func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost bool)) {
-	if len(r.reads) == 0 {
-		return
-	}
+// judge says whether a read may be served now, and whether it's lost, because its leader was deposed.
+func (r *replica) judge(read pendingRead) (due, lost bool) {
 	state := r.core.State()
 	acked := r.core.(core.Reader).AckedRound()
 
+	due = acked >= read.round && state.AppliedIndex >= read.index
+	lost = state.Role != core.Leader || state.Term != read.term
+	return due, lost
+}
+
+// serveReads calls serve for each read that needn't wait any longer.
+func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost bool)) {
 	waiting := r.reads[:0]
 	for _, read := range r.reads {
-		lost := state.Role != core.Leader || state.Term != read.term
-		due := acked >= read.round && state.AppliedIndex >= read.index
-		if lost || due {
-			serve(read, state.AppliedIndex, lost)
+		if due, lost := r.judge(read); due || lost {
+			serve(read, r.core.State().AppliedIndex, lost)
 		} else {
 			waiting = append(waiting, read)
 		}
@@ -166,7 +170,7 @@ func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 
 // compact tells the core that a snapshot is on disk, and returns what to do then.
 func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Event) {
-	r.note("compact", "", "%v", s)
+	r.note("compact", "%v", s)
 	rd.Save = r.core.(core.Snapshotter).Compact(s)
 	ok = rd.Save != nil
 	return rd, ok, r.describe(rd, ok)
@@ -195,7 +199,7 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 		Inputs:  r.inputs,
 		Before:  r.before,
 		After:   r.core.State(),
-		Because: rd.Because,
+		Because: trace.Reasons(rd.Because),
 		Commit:  core.Positions(rd.Committed),
 	}
 	r.inputs = nil
@@ -210,9 +214,66 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 	if len(e.Inputs) == 0 {
 		e.Inputs = []trace.Input{{Kind: "continue"}}
 	}
+	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+		e.Send = append(e.Send, m.Traced(""))
+	}
+
+	var saved []core.Entry
 	if rd.Save != nil {
 		e.Persist = trace.Names(fmt.Sprint(rd.Save.Record))
+		saved = rd.Save.Entries
 	}
-	e.Log = core.Positions(r.core.Log())
+
+	if r.brief && r.isRoutine(e) {
+		return new(r.timerEvent())
+	}
+	r.inspect(e, saved)
+	e.Send = nil // the node may crash before it has sent them
 	return e
+}
+
+// isRoutine reports whether a step has only heartbeats that change nothing, and that no read waits for.
+func (r *replica) isRoutine(e *trace.Event) bool {
+	changed := e.Before != e.After || len(e.Because) > 0
+	return !changed && len(r.reads) == 0 && e.OnlyHeartbeats()
+}
+
+// timerEvent returns an event that has only the election timer.
+func (r *replica) timerEvent() trace.Event {
+	e := trace.Event{Node: r.id, Minor: true}
+	if c, ok := r.core.(core.Timed); ok {
+		e.Timer.Elapsed, e.Timer.Timeout = c.ElectionTimer()
+	}
+	return e
+}
+
+// inspect adds to an event what the node knows now, and what its new entries hold.
+func (r *replica) inspect(e *trace.Event, entries []core.Entry) {
+	var log []trace.Position
+	for _, entry := range r.core.Log() {
+		log = append(log, entry.Position())
+	}
+	e.Log = trace.Positions(log)
+
+	for _, entry := range entries {
+		e.Entries = append(e.Entries, entry.Content())
+	}
+
+	var inspection any
+	if c, ok := r.core.(core.Inspector); ok {
+		inspection = c.Inspect()
+	}
+	e.Inspect(inspection, log)
+	e.Detail.Reads = r.waitingReads()
+	e.Timer = r.timerEvent().Timer
+}
+
+// waitingReads counts the reads that must go on waiting, and says what the oldest waits for.
+func (r *replica) waitingReads() (reads trace.Reads) {
+	for _, read := range slices.Backward(r.reads) {
+		if due, lost := r.judge(read); !due && !lost {
+			reads = trace.Reads{Count: reads.Count + 1, Round: read.round, Index: read.index}
+		}
+	}
+	return reads
 }

@@ -93,8 +93,17 @@ func (s *simulation) report(traced *simulation) string {
 			"or does something else when it explains itself.\n"
 	}
 
-	page := player.Save(recording.FromTrace(fmt.Sprintf("Seed %d", s.seed), traced.trace))
-	return text + page + "\n"
+	return text + player.Save(traced.recording()) + "\n"
+}
+
+// recording is the trace for the page.
+func (s *simulation) recording() *recording.Recording {
+	title := fmt.Sprintf("Seed %d", s.seed)
+	t := recording.NewTranscript(recording.Cluster{Title: title, Features: s.algorithm.Features()})
+	for _, e := range s.trace {
+		t.Step(*e)
+	}
+	return t.Recording
 }
 
 // text is the end of the trace as text.

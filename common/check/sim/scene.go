@@ -34,8 +34,8 @@ var firstScene = []scenePart{
 	},
 	{
 		when: uncommitted,
-		say: "NODE adds the write to its log, and sends it to the others. It’s dashed, because it could " +
-			"still get lost.",
+		say: "NODE adds the write to its log, and sends it to the others. It isn’t committed yet, " +
+			"so it could still get lost.",
 	},
 	{
 		when: settled,
@@ -66,7 +66,7 @@ var firstScene = []scenePart{
 }
 
 // takeOver ends the scene.
-const takeOver = "# Now you decide what happens. " +
+const takeOver = "Now you decide what happens. " +
 	"You can also go back in time and change the past: the rest is computed again."
 
 func candidate(c *Cluster) *node {
@@ -109,7 +109,7 @@ func (c *Cluster) playScene() {
 	c.scene = c.scene[1:]
 	c.scenePartAt = c.now
 
-	c.run("# " + strings.ReplaceAll(part.say, "NODE", n.id))
+	c.say(strings.ReplaceAll(part.say, "NODE", n.id))
 	if part.run != "" {
 		c.run(part.run)
 	}

@@ -191,7 +191,7 @@ func (s *simulation) hash(numbers ...uint64) {
 // record adds an event to the trace, unless it's nil.
 func (s *simulation) record(e *trace.Event) {
 	if e != nil && s.traced {
-		e.Time = s.now.Round(time.Microsecond).String()
+		e.Uptime = new(s.now)
 		s.trace = append(s.trace, e)
 	}
 }

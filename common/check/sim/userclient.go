@@ -1,13 +1,12 @@
 package sim
 
 import (
+	"encoding/json"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"raftworkbook/common/lab/grammar"
-	"raftworkbook/common/web/recording"
+	"raftworkbook/common/node/trace"
 )
 
 // A userRequest is a put, a get or a delete of the user's client.
@@ -46,9 +45,20 @@ func (r *userRequest) send() {
 
 	sent := c.now
 	c.after(c.Delay.min, func() {
-		c.showMessage(recording.Message{From: grammar.Client, To: n.id, Type: r.call.Name}, sent, !n.isUp())
+		m := trace.Message{From: grammar.Client, To: n.id, Kind: trace.ClientRequest, Text: r.text()}
+		m.Fields.Op = r.call.Name
+		c.showMessage(m, sent, !n.isUp())
 		c.input(n, func() { r.arrive(n) })
 	})
+}
+
+// text is the request as one types it.
+func (r *userRequest) text() string {
+	text := r.call.Name + " " + grammar.Quote(r.call.Key)
+	if r.call.Name == "put" {
+		text += " " + grammar.Quote(r.call.Value)
+	}
+	return text
 }
 
 func (r *userRequest) retry() {
@@ -59,13 +69,10 @@ func (r *userRequest) retry() {
 
 func (r *userRequest) arrive(n *node) {
 	var err error
-	switch r.call.Name {
-	case "get":
+	if r.call.Name == "get" {
 		err = r.read(n)
-	case "put":
-		err = r.write(n, putPrefix(r.call.Key)+grammar.Quote(r.call.Value))
-	case "delete":
-		err = r.write(n, deleteCommand(r.call.Key))
+	} else {
+		err = r.write(n)
 	}
 	if err == nil {
 		return
@@ -74,17 +81,19 @@ func (r *userRequest) arrive(n *node) {
 	if r.call.Node == "" {
 		r.retry()
 	} else {
-		r.respond(n, err.Error())
+		r.respond(n, false, err.Error())
 	}
 }
 
-func (r *userRequest) write(n *node, command string) error {
-	index, term, err := n.propose([]byte(command))
+func (r *userRequest) write(n *node) error {
+	command, _ := json.Marshal(r.text()) // can't fail for a string
+	index, term, err := n.propose(command)
 	if err != nil {
 		return err
 	}
 
 	c := r.cluster
+	c.writes[string(command)] = r.call
 	r.acceptedBy = n
 	r.number = len(c.clients.requests)
 	c.clients.requests = append(c.clients.requests, request{})
@@ -99,7 +108,7 @@ func (r *userRequest) read(n *node) error {
 		return errors.New("not the leader")
 	}
 
-	n.reads[before].reply = func(applied uint64) { r.respond(n, r.cluster.value(r.call.Key, applied)) }
+	n.reads[before].reply = func(applied uint64) { r.respond(n, true, r.cluster.value(r.call.Key, applied)) }
 	return nil
 }
 
@@ -108,38 +117,51 @@ func (r *userRequest) poll() string {
 	if r.acceptedBy != nil {
 		switch r.cluster.clients.requests[r.number].outcome {
 		case acknowledged:
-			r.respond(r.acceptedBy, "ok")
+			r.respond(r.acceptedBy, true, "ok")
 		case rejected:
-			r.respond(r.acceptedBy, "not written: a new leader has replaced the entry")
+			r.respond(r.acceptedBy, false, "not written: a new leader has replaced the entry")
 		}
 	}
 	return r.response
 }
 
 // respond sends a response on its way.
-func (r *userRequest) respond(n *node, response string) {
+func (r *userRequest) respond(n *node, ok bool, response string) {
 	r.acceptedBy = nil
 
 	c := r.cluster
 	sent := c.now
 	c.after(c.Delay.min, func() {
-		c.showMessage(recording.Message{From: n.id, To: grammar.Client, Type: "response"}, sent, false)
+		m := trace.Message{From: n.id, To: grammar.Client, Kind: trace.ClientResponse, Text: response}
+		m.Fields.OK = ok
+		c.showMessage(m, sent, false)
 		r.response = response
 	})
 }
 
-// value returns the value of a key after the first committed entries. These hold the commands as one types them.
+// value returns the response to a get after the first committed entries.
 func (c *Cluster) value(key string, applied uint64) string {
-	for _, e := range slices.Backward(c.checker.applied[:applied]) {
-		if value, isPut := strings.CutPrefix(string(e.Command), putPrefix(key)); isPut {
-			return value
-		}
-		if string(e.Command) == deleteCommand(key) {
-			break
-		}
+	value, found := c.values(applied)[key]
+	if !found {
+		return "absent"
 	}
-	return "absent"
+	return grammar.Quote(value)
 }
 
-func putPrefix(key string) string     { return "put " + grammar.Quote(key) + " " }
-func deleteCommand(key string) string { return "delete " + grammar.Quote(key) }
+// values returns the store after the first committed entries.
+func (c *Cluster) values(applied uint64) map[string]string {
+	values := map[string]string{}
+	for _, e := range c.checker.applied {
+		if e.Index > applied {
+			break
+		}
+
+		switch write := c.writes[string(e.Command)]; write.Name {
+		case "put":
+			values[write.Key] = write.Value
+		case "delete":
+			delete(values, write.Key)
+		}
+	}
+	return values
+}

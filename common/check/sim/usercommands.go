@@ -155,15 +155,16 @@ func (c *Cluster) link(from, to string) *linkState {
 }
 
 func (c *Cluster) recordFaults() {
-	faults := []string{} // not nil, because it's an event that there are none
+	faults := []recording.Fault{} // not nil, because it's an event that there are none
 	for _, from := range c.shown() {
 		for _, to := range c.shown() {
 			link := c.link(from, to)
 			if link.cutUntil == forever {
-				faults = append(faults, fmt.Sprintf("%s>%s cut", from, to))
+				faults = append(faults, recording.Fault{From: from, To: to, Kind: "cut"})
 			}
 			if link.slow > 0 {
-				faults = append(faults, fmt.Sprintf("%s>%s delay %v", from, to, link.slow))
+				delay := recording.Milliseconds(link.slow)
+				faults = append(faults, recording.Fault{From: from, To: to, Kind: "delay", Delay: delay})
 			}
 		}
 	}

@@ -182,8 +182,8 @@ func describe(e trace.Event) string {
 	}
 
 	text := strings.TrimSpace(verbs[input.Kind] + " " + input.Text)
-	if input.From != "" {
-		text += " from " + input.From
+	if m := input.Message; m != nil {
+		text += " " + m.Text + " from " + m.From
 	}
 	return text
 }

@@ -13,6 +13,24 @@ const (
 	FirstMembers  = 7 // membership changes, and TLS
 )
 
+// Features names what a stage has, for the page.
+func Features(stage int) []string {
+	added := []string{
+		FirstCluster:  "cluster",
+		FirstDurable:  "log",
+		FirstSession:  "sessions",
+		FirstElection: "elections",
+		FirstSnapshot: "snapshots",
+		FirstMembers:  "members",
+	}
+
+	features := []string{"store"}
+	for first := FirstCluster; first <= stage; first++ {
+		features = append(features, added[first])
+	}
+	return features
+}
+
 // NotYet returns the error for something that a stage lacks, because it begins with stage first.
 func NotYet(what string, first, stage int) error {
 	return fmt.Errorf("%s needs stage %d or later; this is stage %d", what, first, stage)

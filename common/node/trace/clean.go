@@ -15,21 +15,27 @@ const (
 	maxItems = 32  // items of a list
 )
 
-// clean returns a copy of the event that's safe to print: bounded, with unprintable characters escaped. Identical
-// reasons appear once. node says how to show a node: by its id, or by its name.
+// Clean returns a copy of the event that's safe to print: what peers and clients can choose is bounded, with
+// unprintable characters escaped. Identical reasons appear once.
+func (e Event) Clean() Event { return e.clean(id) }
+
+// clean is Clean, and node says how to show a node: by its id, or by its name.
 func (e Event) clean(node func(string) string) Event {
-	return Event{
-		Time:    name(e.Time),
-		Node:    node(e.Node),
-		Inputs:  e.cleanInputs(node),
-		Before:  e.Before.clean(node),
-		After:   e.After.clean(node),
-		Because: e.cleanReasons(),
-		Persist: line(e.Persist),
-		Send:    e.cleanMessages(node),
-		Commit:  line(e.Commit),
-		Log:     line(tail(e.Log)),
-	}
+	e.Node = node(e.Node)
+	e.Inputs = e.cleanInputs(node)
+	e.Before = e.Before.clean(node)
+	e.After = e.After.clean(node)
+	e.Because = e.cleanReasons()
+	e.Send = e.cleanMessages(node)
+
+	e.Persist = line(e.Persist)
+	e.Commit = line(e.Commit)
+	e.Log = line(tail(e.Log))
+
+	e.Detail = e.Detail.clean()
+	e.Entries = cleanAll(e.Entries, Content.clean)
+	e.Retries = last(e.Retries, MaxLog)
+	return e
 }
 
 func (e Event) cleanInputs(node func(string) string) []Input {
@@ -37,7 +43,10 @@ func (e Event) cleanInputs(node func(string) string) []Input {
 
 	var inputs []Input
 	for _, in := range kept {
-		inputs = append(inputs, Input{Kind: name(in.Kind), From: node(in.From), Text: line(in.Text)})
+		if in.Message != nil {
+			in.Message = new(in.Message.clean(node))
+		}
+		inputs = append(inputs, Input{Kind: name(in.Kind), Text: line(in.Text), Message: in.Message})
 	}
 	if more != "" {
 		inputs = append(inputs, Input{Kind: "...", Text: more})
@@ -50,7 +59,7 @@ func (e Event) cleanMessages(node func(string) string) []Message {
 
 	var messages []Message
 	for _, m := range kept {
-		messages = append(messages, Message{From: node(m.From), To: node(m.To), Text: line(m.Text), Fate: name(m.Fate)})
+		messages = append(messages, m.clean(node))
 	}
 	if more != "" {
 		messages = append(messages, Message{From: node(e.Node), To: "...", Text: more})
@@ -58,10 +67,10 @@ func (e Event) cleanMessages(node func(string) string) []Message {
 	return messages
 }
 
-func (e Event) cleanReasons() []string {
-	var distinct []string
+func (e Event) cleanReasons() []Reason {
+	var distinct []Reason
 	for _, reason := range e.Because {
-		reason = line(Names(reason))
+		reason = Reason{Rule: name(reason.Rule), Section: name(reason.Section), Text: line(Names(reason.Text))}
 		if !slices.Contains(distinct, reason) {
 			distinct = append(distinct, reason)
 		}
@@ -69,7 +78,7 @@ func (e Event) cleanReasons() []string {
 
 	reasons, more := first(distinct)
 	if more != "" {
-		reasons = append(reasons, more)
+		reasons = append(reasons, Reason{Text: more})
 	}
 	return reasons
 }
@@ -80,6 +89,57 @@ func (s State) clean(node func(string) string) State {
 	s.Leader = node(s.Leader)
 	return s
 }
+
+func (m Message) clean(node func(string) string) Message {
+	m.From = node(m.From)
+	m.To = node(m.To)
+	m.Text = line(m.Text)
+	m.Fate = name(m.Fate)
+	return m
+}
+
+func (d *Detail) clean() *Detail {
+	if d == nil {
+		return nil
+	}
+
+	c := *d
+	c.Config = d.Config.clean()
+	c.Cluster = name(d.Cluster)
+	c.VotedFor = id(d.VotedFor)
+	c.Votes = cleanAll(d.Votes, id)
+	c.Progress = cleanAll(d.Progress, Progress.clean)
+	return &c
+}
+
+func (p Progress) clean() Progress {
+	p.Node = id(p.Node)
+	return p
+}
+
+func (c Config) clean() Config {
+	return Config{Voters: cleanAll(c.Voters, id), Next: cleanAll(c.Next, id), Joint: c.Joint}
+}
+
+func (c Content) clean() Content {
+	c.Text = line(c.Text)
+	if c.Config != nil {
+		c.Config = new(c.Config.clean())
+	}
+	return c
+}
+
+// cleanAll returns clean copies of the last MaxLog items.
+func cleanAll[T any](items []T, clean func(T) T) []T {
+	var cleaned []T
+	for _, item := range last(items, MaxLog) {
+		cleaned = append(cleaned, clean(item))
+	}
+	return cleaned
+}
+
+// last returns up to count items from the end of a list.
+func last[T any](items []T, count int) []T { return items[max(0, len(items)-count):] }
 
 // first returns the first maxItems of a list, and says how many more there are.
 func first[T any](items []T) (kept []T, more string) {

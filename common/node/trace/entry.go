@@ -14,6 +14,7 @@ const MaxShown = 40
 type Request struct {
 	Op, Key       string
 	Expect, Value *string
+	Session, Seq  uint64
 }
 
 func (r Request) String() string {
@@ -48,20 +49,32 @@ type Entry struct {
 	Command []byte
 	Request *Request
 	// Config lists the members, if the entry is a configuration.
-	Config fmt.Stringer
+	Config *Config
 }
 
-func (e Entry) String() string {
+func (e Entry) String() string { return fmt.Sprintf("%v %s", e.Position, e.text()) }
+
+func (e Entry) text() string {
 	switch {
 	case e.Config != nil:
-		return fmt.Sprintf("%v members %s", e.Position, Names(e.Config.String()))
+		return "members " + Names(e.Config.String())
 	case e.Request != nil:
-		return fmt.Sprintf("%v %v", e.Position, e.Request)
+		return e.Request.String()
 	case len(e.Command) == 0:
-		return fmt.Sprintf("%v no-op", e.Position)
+		return "no-op"
 	default:
-		return fmt.Sprintf("%v %.*q", e.Position, MaxShown, e.Command)
+		return fmt.Sprintf("%.*q", MaxShown, e.Command)
 	}
+}
+
+// Content returns the entry as an event has it.
+func (e Entry) Content() Content {
+	c := Content{Index: e.Position.Index, Term: e.Position.Term, Text: e.text(), Config: e.Config}
+	if e.Request != nil {
+		c.Session = e.Request.Session
+		c.Seq = e.Request.Seq
+	}
+	return c
 }
 
 // LastThatFit returns as many of the last texts as take at most maxBytes in a JSON array, with or without escapes for

@@ -3,6 +3,7 @@ package trace
 import (
 	"fmt"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -12,16 +13,22 @@ const (
 	labelWidth = 10
 )
 
-// String is the event as text. The first line starts with the node's name.
+// String is the event as text. The first line starts with the node's name. A minor event has no text.
 func (e Event) String() string {
+	if e.Minor {
+		return ""
+	}
+
 	e = e.clean(name)
 	t := text{node: e.Node, width: max(nodeWidth, utf8.RuneCountInString(e.Node)+1)}
 
-	t.field("time", e.Time)
+	if e.Uptime != nil {
+		t.field("time", e.Uptime.Round(time.Microsecond).String())
+	}
 	t.inputs(e.Inputs)
 	t.states(e.Before, e.After)
 	for _, reason := range e.Because {
-		t.field("because", reason)
+		t.field("because", reason.String())
 	}
 	t.field("persist", e.Persist)
 	for _, m := range e.Send {
@@ -82,7 +89,7 @@ func (t *text) inputs(inputs []Input) {
 	for len(inputs) > 0 {
 		in := inputs[0]
 		times := 1
-		for times < len(inputs) && inputs[times] == in {
+		for times < len(inputs) && inputs[times].readsLike(in) {
 			times++
 		}
 
@@ -90,8 +97,24 @@ func (t *text) inputs(inputs []Input) {
 		if times > 1 {
 			repeated = fmt.Sprintf("(%d times)", times)
 		}
-		t.line(in.Kind, in.From, in.Text, repeated)
+		t.line(in.Kind, in.text(), repeated)
 		inputs = inputs[times:]
+	}
+}
+
+func (in Input) readsLike(other Input) bool {
+	return in.Kind == other.Kind && in.text() == other.text()
+}
+
+// text is what follows the input's kind.
+func (in Input) text() string {
+	switch m := in.Message; {
+	case m == nil:
+		return in.Text
+	case in.Kind == "drop":
+		return m.From + ">" + m.To + " " + m.Text
+	default:
+		return m.From + " " + m.Text
 	}
 }
 

@@ -13,42 +13,55 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // An Event is one step of a node: it takes its inputs, then does what they require. Empty fields are left out.
 type Event struct {
-	// Time is when it happened, by the clock of the program that recorded it.
-	Time string `json:"time,omitempty"`
-	Node string `json:"node"`
+	// Uptime is when it happened, since the start of the node or the simulation. A script has no time.
+	Uptime *time.Duration `json:"uptime,omitempty"`
+	// Clock is when a running node had taken its inputs, and not yet sent anything. On one machine, it puts the steps
+	// of all nodes in the order of cause and effect.
+	Clock time.Time `json:"clock,omitzero"`
+	Node  string    `json:"node"`
 	// Inputs arrived since the previous event. There may be none: one step can leave work for the next.
 	Inputs []Input `json:"inputs,omitempty"`
 	// Before and After are the node's state before and after the step.
-	Before State `json:"before,omitzero"`
-	After  State `json:"after,omitzero"`
-	// Because lists the reasons.
-	Because []string  `json:"because,omitempty"`
-	Persist string    `json:"persist,omitempty"`
+	Before  State     `json:"before,omitzero"`
+	After   State     `json:"after,omitzero"`
+	Because []Reason  `json:"because,omitempty"`
 	Send    []Message `json:"send,omitempty"`
-	// Commit and Log are positions in the log, formatted by Positions.
-	Commit string `json:"commit,omitempty"`
-	Log    string `json:"log,omitempty"`
+
+	// These are only for people: what the node saves, the positions that it applies, and those at the end of its log.
+	Persist string `json:"persist,omitempty"`
+	Commit  string `json:"commit,omitempty"`
+	Log     string `json:"log,omitempty"`
+
+	// The text leaves out the rest, and all of an event that's Minor.
+	Minor  bool    `json:"minor,omitempty"`
+	Detail *Detail `json:"detail,omitempty"`
+	// Entries are those that the node saves. When a trace begins, they're those that it has. MaxLog at most.
+	Entries []Content `json:"entries,omitempty"`
+	// Retries are the indexes of entries applied in this step, to which their session already had a response.
+	Retries []uint64 `json:"retries,omitempty"`
+	// Store is there if it may have changed.
+	Store *Store `json:"store,omitempty"`
+	// Timer is all that an event has, if nothing else has changed.
+	Timer Timer `json:"timer,omitzero"`
 }
 
-// An Input is one thing that a node received, for example {"recv", "n1", "t1 append ..."} or {"tick", "", ""}.
+// An Input is one thing that a node received.
 type Input struct {
+	// Kind is recv, request or lead. The simulator also has start, tick, continue, propose, read, serve, change,
+	// transfer and compact, and its faults.
 	Kind string `json:"kind"`
-	From string `json:"from,omitempty"`
 	Text string `json:"text,omitempty"`
+	// Message is that of a recv or a drop.
+	Message *Message `json:"message,omitempty"`
 }
 
-// A Message is one that a node sends.
-type Message struct {
-	From string `json:"from"`
-	To   string `json:"to"`
-	Text string `json:"text"`
-	// Fate is what the network does with it, if that's known and unusual: LOST.
-	Fate string `json:"fate,omitempty"`
-}
+// Received returns the input of a node that receives a message.
+func Received(m Message) Input { return Input{Kind: "recv", Message: &m} }
 
 // A State is a node's status.
 type State struct {
@@ -72,26 +85,34 @@ func (p Position) String() string { return fmt.Sprintf("%d@%d", p.Index, p.Term)
 // Positions formats positions in rising order. Consecutive ones of the same term become a range: 1..3@1 4@2.
 func Positions(all []Position) string {
 	var parts []string
-	for len(all) > 0 {
-		n := runLength(all)
-		if n == 1 {
-			parts = append(parts, all[0].String())
+	for _, run := range Runs(all) {
+		if run.First == run.Last {
+			parts = append(parts, fmt.Sprintf("%d@%d", run.Last, run.Term))
 		} else {
-			parts = append(parts, fmt.Sprintf("%d..%v", all[0].Index, all[n-1]))
+			parts = append(parts, fmt.Sprintf("%d..%d@%d", run.First, run.Last, run.Term))
 		}
-		all = all[n:]
 	}
 	return strings.Join(parts, " ")
 }
 
-// runLength returns how many positions at the start are consecutive and of one term.
-func runLength(all []Position) int {
+// A Run is the entries from First to Last, which have the same term.
+type Run struct {
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	Term  uint64 `json:"term"`
+}
+
+// Runs joins the positions that are consecutive and of one term.
+func Runs(all []Position) []Run {
+	var runs []Run
 	for i, p := range all {
-		if p.Term != all[0].Term || p.Index != all[0].Index+uint64(i) {
-			return i
+		continues := i > 0 && all[i-1] == Position{Index: p.Index - 1, Term: p.Term}
+		if !continues {
+			runs = append(runs, Run{First: p.Index, Term: p.Term})
 		}
+		runs[len(runs)-1].Last = p.Index
 	}
-	return len(all)
+	return runs
 }
 
 // Line is the event as one line of JSON, with its newline.
@@ -100,7 +121,7 @@ func (e Event) Line() []byte {
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false) // keeps n1>n2 readable
 
-	if err := encoder.Encode(e.clean(id)); err != nil {
+	if err := encoder.Encode(e.Clean()); err != nil {
 		panic(err) // impossible: it has only strings and numbers
 	}
 	return b.Bytes()

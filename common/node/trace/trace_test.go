@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
@@ -13,16 +14,20 @@ import (
 )
 
 func exampleEvent() Event {
+	received := Message{From: "n1", To: "n2", Text: "t1 append prev=1@1 [2@1] commit=1"}
 	return Event{
 		Node:    "n2",
-		Inputs:  []Input{{"recv", "n1", "t1 append prev=1@1 [2@1] commit=1"}, {Kind: "tick"}, {Kind: "tick"}},
+		Inputs:  []Input{Received(received), {Kind: "tick"}, {Kind: "tick"}},
 		Before:  State{"n2", "follower", 1, "", 1, 1, 0, 0},
 		After:   State{"n2", "follower", 1, "n1", 2, 1, 1, 1},
-		Because: []string{"commitIndex rises from 0 to 1"},
+		Because: []Reason{{Text: "commitIndex rises from 0 to 1"}},
 		Persist: `2@1 "x=1"`,
-		Send:    []Message{{"n2", "n1", "t1 appended 2", "LOST"}, {"n2", "n3", "t1 nothing", ""}},
-		Commit:  Positions([]Position{{1, 1}}),
-		Log:     Positions([]Position{{1, 1}, {2, 1}}),
+		Send: []Message{
+			{From: "n2", To: "n1", Text: "t1 appended 2", Fate: "LOST"},
+			{From: "n2", To: "n3", Text: "t1 nothing"},
+		},
+		Commit: Positions([]Position{{1, 1}}),
+		Log:    Positions([]Position{{1, 1}, {2, 1}}),
 	}
 }
 
@@ -42,16 +47,17 @@ func TestEvent_TextIsAligned(t *testing.T) {
 
 func TestEvent_JSONIsOneLine(t *testing.T) {
 	line := exampleEvent().Line()
-	require.Equal(t, `{"node":"n2","inputs":[{"kind":"recv","from":"n1","text":"t1 append prev=1@1 [2@1] commit=1"},`+
+	require.Equal(t, `{"node":"n2","inputs":[{"kind":"recv",`+
+		`"message":{"from":"n1","to":"n2","text":"t1 append prev=1@1 [2@1] commit=1"}},`+
 		`{"kind":"tick"},{"kind":"tick"}],`+
 		`"before":{"node":"n2","role":"follower","term":1,"last_index":1,"last_term":1,"commit_index":0,`+
 		`"applied_index":0},`+
 		`"after":{"node":"n2","role":"follower","term":1,"leader":"n1","last_index":2,"last_term":1,`+
 		`"commit_index":1,"applied_index":1},`+
-		`"because":["commitIndex rises from 0 to 1"],"persist":"2@1 \"x=1\"",`+
+		`"because":[{"text":"commitIndex rises from 0 to 1"}],`+
 		`"send":[{"from":"n2","to":"n1","text":"t1 appended 2","fate":"LOST"},`+
 		`{"from":"n2","to":"n3","text":"t1 nothing"}],`+
-		`"commit":"1@1","log":"1..2@1"}`+"\n", string(line))
+		`"persist":"2@1 \"x=1\"","commit":"1@1","log":"1..2@1"}`+"\n", string(line))
 	var back Event
 	require.NoError(t, json.Unmarshal(line, &back))
 	require.Empty(t, cmp.Diff(exampleEvent(), back))
@@ -66,10 +72,10 @@ func TestEvent_OmitsEmptyFields(t *testing.T) {
 
 func TestEvent_PrintsUnchangedStateOnce(t *testing.T) {
 	s := State{"leader", "leader", 3, "leader", 7, 2, 5, 4}
-	require.Equal(t, `leader time      5ms
+	require.Equal(t, `leader time      1s
        tick
        unchanged leader t3 leader=leader last=7@2 commit=5 applied=4
-`, Event{Time: "5ms", Node: "leader", Inputs: []Input{{Kind: "tick"}}, Before: s, After: s}.String())
+`, Event{Uptime: new(time.Second), Node: "leader", Inputs: []Input{{Kind: "tick"}}, Before: s, After: s}.String())
 }
 
 func TestEvent_PrintsSingleState(t *testing.T) {
@@ -79,7 +85,7 @@ func TestEvent_PrintsSingleState(t *testing.T) {
 }
 
 func TestEvent_PrintsIdenticalReasonsOnce(t *testing.T) {
-	e := Event{Node: "n1", Because: []string{"a", "b", "a", "a"}}
+	e := Event{Node: "n1", Because: Reasons([]string{"a", "b", "a", "a"})}
 	require.Equal(t, "n1   because   a\n     because   b\n", e.String())
 	require.Len(t, e.Because, 4, "the event itself is left alone")
 }
@@ -102,18 +108,21 @@ func TestPositions_FormatsRangesPerTerm(t *testing.T) {
 // hostile is an event with s in every field.
 func hostile(s string) Event {
 	e := Event{
-		Time:    s,
 		Node:    s,
 		Before:  State{s, s, 1, s, 1, 1, 1, 1},
 		After:   State{s, s, 2, s, 1, 1, 1, 1},
 		Persist: s,
 		Commit:  s,
 		Log:     s,
+		Detail:  &Detail{Config: Config{Voters: []string{s}}, VotedFor: s, Progress: []Progress{{Node: s}}},
+		Entries: []Content{{Text: s, Config: &Config{Next: []string{s}}}},
+		Store:   new(NewStore(map[string]string{s: s}, false)),
 	}
 	for i := range 100 {
-		e.Inputs = append(e.Inputs, Input{s, s, fmt.Sprint(i) + s})
-		e.Because = append(e.Because, fmt.Sprint(i)+s)
-		e.Send = append(e.Send, Message{s, s, fmt.Sprint(i) + s, s})
+		m := Message{From: s, To: s, Text: fmt.Sprint(i) + s, Fate: s}
+		e.Inputs = append(e.Inputs, Input{Kind: s, Message: &m})
+		e.Because = append(e.Because, Reason{Text: m.Text})
+		e.Send = append(e.Send, m)
 	}
 	return e
 }
@@ -154,7 +163,7 @@ func TestEvent_LengthIsBounded(t *testing.T) {
 			require.LessOrEqual(t, utf8.RuneCountInString(line), 300)
 		}
 		require.LessOrEqual(t, lines, 110)
-		require.Less(t, len(e.Line()), 80<<10)
+		require.Less(t, len(e.Line()), 96<<10)
 	}
 }
 
@@ -179,9 +188,31 @@ func TestEvent_CountsOmittedItems(t *testing.T) {
 
 func TestEvent_TextHasNamesAndJSONHasIDs(t *testing.T) {
 	const id = "n1#5f0c9a17e2b4d638"
-	e := Event{Node: id, Inputs: []Input{{Kind: "recv", From: id}}, After: State{Node: id, Leader: id},
-		Because: []string{"voted for " + id}, Send: []Message{{From: id, To: id}}}
+	e := Event{Node: id, Inputs: []Input{Received(Message{From: id})}, After: State{Node: id, Leader: id},
+		Because: []Reason{{Text: "voted for " + id}}, Send: []Message{{From: id, To: id}}}
 	require.NotContains(t, e.String(), "#")
 	require.Contains(t, e.String(), "leader=n1")
 	require.Equal(t, 6, strings.Count(string(e.Line()), `"`+id+`"`))
+}
+
+func TestReasons_HaveRuleAndSection(t *testing.T) {
+	for text, want := range map[string]Reason{
+		"commitIndex rises":        {Text: "commitIndex rises"},
+		"§5.4.2: too old":          {Section: "§5.4.2", Text: "too old"},
+		"2. (§5.3) no entry":       {Rule: "2.", Section: "§5.3", Text: "no entry"},
+		"7. 8. (§7) replaced":      {Rule: "7. 8.", Section: "§7", Text: "replaced"},
+		"ignored: late":            {Rule: "ignored", Text: "late"},
+		"ignored (D§4.2.3): alive": {Rule: "ignored", Section: "D§4.2.3", Text: "alive"},
+		"§5 says so":               {Text: "§5 says so"},
+	} {
+		require.Equal(t, []Reason{want}, Reasons([]string{text}))
+		require.Equal(t, text, want.String())
+	}
+}
+
+func TestNewStore_LongValuesStillDiffer(t *testing.T) {
+	long := strings.Repeat("x", 1000)
+	pairs := NewStore(map[string]string{"a": long + "1", "b": long + "2"}, false).Pairs
+	require.NotEqual(t, pairs[0].Value, pairs[1].Value)
+	require.Less(t, len(pairs[0].Value), 2*MaxShown)
 }

@@ -2,16 +2,21 @@ package trace
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
-// MaxEntries is how many entries a running node's event shows in one place.
+// MaxEntries is how many entries the text of a running node's event shows in one place.
 const MaxEntries = 8
 
-// A Turn collects what a running node does in one turn of its event loop, and makes an [Event] of it. The zero Turn is
-// empty.
+// A Turn collects what a running node does in one turn of its event loop, and makes an [Event] of it. Then it's ready
+// for the next turn. The zero Turn begins a trace, so its event has all that the node holds.
 type Turn struct {
-	event Event
+	event     Event
+	savedFrom uint64 // the first entry that the node saves, or 0
+
+	continues bool  // an earlier turn has ended
+	reads     Reads // at its end
 }
 
 // Input adds something that the node received.
@@ -19,9 +24,12 @@ func (t *Turn) Input(in Input) {
 	t.event.Inputs = append(t.event.Inputs, in)
 }
 
-// Because adds reasons for the node's decisions.
-func (t *Turn) Because(reasons []string) {
-	t.event.Because = append(t.event.Because, reasons...)
+// Decide adds that the node has taken its inputs, and the reasons for what it does next.
+func (t *Turn) Decide(because []string) {
+	if t.event.Clock.IsZero() {
+		t.event.Clock = time.Now()
+	}
+	t.event.Because = append(t.event.Because, Reasons(because)...)
 }
 
 // PersistTerm adds that the node saves its term.
@@ -44,7 +52,11 @@ func (t *Turn) PersistSnapshot(last Position) {
 // PersistEntries adds that the node saves count entries. It asks only for those that it shows, from entry(0) on.
 func (t *Turn) PersistEntries(count int, entry func(i int) Entry) {
 	for i := range min(count, MaxEntries) {
-		t.event.Persist += entry(i).String() + " "
+		e := entry(i)
+		t.event.Persist += e.String() + " "
+		if t.savedFrom == 0 {
+			t.savedFrom = e.Position.Index
+		}
 	}
 	if count > MaxEntries {
 		t.event.Persist += fmt.Sprintf("and %d more", count-MaxEntries)
@@ -58,21 +70,105 @@ func (t *Turn) Send(m Message) {
 
 // Commit adds entries that the node applies.
 func (t *Turn) Commit(entries []Position) {
-	t.event.Commit += Positions(entries) + " "
+	if len(entries) > 0 {
+		t.event.Commit += Positions(entries) + " "
+	}
 }
 
-// Notable reports whether the node has saved something or given a reason. It does neither for a plain heartbeat.
-func (t *Turn) Notable() bool {
-	return t.event.Persist != "" || len(t.event.Because) > 0
+// Retry adds that the node applies an entry to which its session already has a response.
+func (t *Turn) Retry(index uint64) {
+	t.event.Retries = append(t.event.Retries, index)
 }
 
-// Event returns the turn as an event. uptime is the time since the node's start, and log is the end of its log.
-func (t *Turn) Event(uptime time.Duration, before, after State, log []Position) Event {
+// A Report describes a node at the end of a turn. Its functions are called only if the event needs their results.
+type Report struct {
+	Uptime        time.Duration
+	Before, After State
+	// Changed says that the node's status has changed, which may have more than a State.
+	Changed bool
+
+	// Log has the last MaxLog positions of the log, and Entry returns the entry at Log[i].
+	Log   []Position
+	Entry func(i int) Entry
+	Store func() Store
+	// Inspect returns what [Event.Inspect] takes.
+	Inspect func() any
+
+	Timer   Timer
+	Reads   Reads
+	Cluster string
+}
+
+// End ends the turn, and passes its event to explain. Heartbeats that change nothing have none, or only the timer.
+func (t *Turn) End(r Report, explain func(Event)) {
 	e := t.event
-	e.Time = uptime.Round(time.Millisecond).String()
-	e.Node = after.Node
-	e.Before = before
-	e.After = after
-	e.Log = Positions(log)
+	e.Node = r.After.Node
+	e.Timer = r.Timer
+
+	decided := e.Persist != "" || len(e.Because) > 0
+	e.Minor = !r.Changed && !decided
+
+	received := slices.ContainsFunc(e.Inputs, func(in Input) bool { return in.Message != nil })
+	switch {
+	case t.isNews(e, r.Reads):
+		explain(t.complete(e, r))
+	case received && e.Timer != Timer{}:
+		explain(Event{Node: e.Node, Clock: e.Clock, Minor: true, Timer: e.Timer})
+	}
+	*t = Turn{continues: true, reads: r.Reads}
+}
+
+// isNews reports whether the page needs a turn's event.
+func (t *Turn) isNews(e Event, reads Reads) bool {
+	if !t.continues || !e.Minor {
+		return true
+	}
+	if reads != t.reads {
+		return true
+	}
+	if reads.Count > 0 && len(e.Inputs) > 0 {
+		return true // reads wait for the replies to heartbeats
+	}
+	return !e.OnlyHeartbeats()
+}
+
+// complete adds the node's state to an event.
+func (t *Turn) complete(e Event, r Report) Event {
+	e.Uptime = new(r.Uptime.Round(time.Millisecond))
+	e.Before = r.Before
+	e.After = r.After
+
+	e.Log = Positions(last(r.Log, MaxEntries))
+	e.Inspect(r.Inspect(), r.Log)
+	e.Detail.Reads = r.Reads
+	e.Detail.Cluster = r.Cluster
+
+	for i, p := range r.Log {
+		appended := p.Index > r.Before.LastIndex
+		saved := t.savedFrom > 0 && p.Index >= t.savedFrom
+		if !t.continues || appended || saved {
+			e.Entries = append(e.Entries, r.Entry(i).Content())
+		}
+	}
+
+	if !t.continues || r.After.AppliedIndex != r.Before.AppliedIndex {
+		e.Store = new(r.Store())
+	}
 	return e
+}
+
+// OnlyHeartbeats reports whether the node takes and sends nothing but ticks, heartbeats and acknowledgments.
+// Requests don't count, because one that a node accepts changes its log or its reads.
+func (e Event) OnlyHeartbeats() bool {
+	messages := slices.Clone(e.Send)
+	for _, in := range e.Inputs {
+		if in.Message != nil {
+			messages = append(messages, *in.Message)
+		} else if in.Kind != "tick" && in.Kind != "request" {
+			return false
+		}
+	}
+
+	isOther := func(m Message) bool { return !m.IsHeartbeat() && !m.Fields.Success }
+	return !slices.ContainsFunc(messages, isOther)
 }

@@ -6,19 +6,61 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// report is that of a node with two entries, whose status hasn't changed.
+func report() Report {
+	state := State{Node: "n1", Role: "follower", LastIndex: 2}
+	log := []Position{{1, 1}, {2, 1}}
+	return Report{
+		Before:  state,
+		After:   state,
+		Log:     log,
+		Entry:   func(i int) Entry { return Entry{Position: log[i]} },
+		Store:   func() Store { return Store{} },
+		Inspect: func() any { return Detail{Progress: []Progress{{Node: "n2", NextIndex: 3}}} },
+		Timer:   Timer{Timeout: 300},
+	}
+}
+
+// end returns the event of a turn, or the zero Event.
+func end(turn *Turn, r Report) (event Event) {
+	turn.End(r, func(e Event) { event = e })
+	return event
+}
+
+func TestTurn_ReportsOnlyWhatIsNew(t *testing.T) {
+	var turn Turn
+	first := end(&turn, report())
+	require.Len(t, first.Entries, 2)
+	require.NotNil(t, first.Store)
+	require.Empty(t, first.String())
+
+	require.Zero(t, end(&turn, report()), "a tick")
+
+	turn.Input(Received(Message{Kind: AppendEntries}))
+	require.Equal(t, Event{Node: "n1", Minor: true, Timer: report().Timer}, end(&turn, report()), "a heartbeat")
+
+	turn.Input(Received(Message{Kind: RequestVoteReply}))
+	vote := end(&turn, report())
+	require.NotNil(t, vote.Detail, "a vote changes the tally")
+	require.Empty(t, vote.Entries)
+
+	turn.PersistEntries(1, func(int) Entry { return report().Entry(1) })
+	require.Equal(t, []Content{{Index: 2, Term: 1, Text: "no-op"}}, end(&turn, report()).Entries, "a replaced entry")
+}
+
+func TestTurn_ShowsWhereNextIndexWas(t *testing.T) {
+	var turn Turn
+	turn.Send(Message{To: "n2", Kind: AppendEntries, Fields: Fields{Entries: []Run{{1, 2, 1}}}})
+	require.Equal(t, []Progress{{Node: "n2", NextIndex: 3, SentFrom: 1}}, end(&turn, report()).Detail.Progress)
+}
+
 func TestTurn_ShowsOnlyFirstEntries(t *testing.T) {
 	var turn Turn
-	turn.Input(Input{Kind: "recv", From: "n1"})
-	turn.PersistVote("")
-	turn.Commit(nil)
-	require.False(t, turn.Notable())
-
 	turn.PersistEntries(MaxEntries+3, func(i int) Entry {
 		require.Less(t, i, MaxEntries)
 		return Entry{Position: Position{Index: uint64(i + 1), Term: 2}}
 	})
-	require.True(t, turn.Notable())
-	require.Regexp(t, `^1@2 no-op .* 8@2 no-op and 3 more$`, turn.Event(0, State{}, State{}, nil).Persist)
+	require.Regexp(t, `^1@2 no-op .* 8@2 no-op and 3 more$`, end(&turn, report()).Persist)
 }
 
 func TestEntry_DescribesItsCommand(t *testing.T) {

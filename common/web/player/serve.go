@@ -22,8 +22,8 @@ const (
 	batchPause = 100 * time.Millisecond
 	maxBatch   = 1000
 
-	// idlePause is how long a browser hears nothing when nothing happens.
-	idlePause = 250 * time.Millisecond
+	// lag is how far the page is behind. Nodes report their steps a little late, and these must find their place.
+	lag = 200 * time.Millisecond
 
 	// headerTimeout bounds the wait for a request, and sendTimeout a write to a browser that doesn't read.
 	headerTimeout = 10 * time.Second
@@ -95,18 +95,19 @@ func (c Live) serveRun(w http.ResponseWriter, q *http.Request) {
 func (c Live) serveEvents(w http.ResponseWriter, q *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 
-	events, next, changed := c.Recording.Since(0)
+	var events recording.Encoded
+	next := 0
 	for {
-		if err := send(w, events); err != nil {
+		until := max(0, c.Recording.Time(time.Now())-lag)
+		events, next = c.Recording.Until(next, until)
+
+		clock := fmt.Appendf(nil, `{"at":%v}`, recording.Milliseconds(until)) // the browser's follows the events
+		if err := send(w, append(events, clock)); err != nil {
 			return
 		}
 
 		select {
-		case <-changed:
-			time.Sleep(batchPause)
-			events, next, changed = c.Recording.Since(next)
-		case <-time.After(idlePause): // the browser's clock follows the events
-			events = recording.Encoded{fmt.Appendf(nil, `{"at":%v}`, c.Recording.Now())}
+		case <-time.After(batchPause):
 		case <-q.Context().Done():
 			return
 		}

@@ -8,7 +8,9 @@ package recording
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -18,65 +20,21 @@ import (
 // maxSize bounds the memory for events, in bytes. When it's reached, the older half is forgotten.
 const maxSize = 32 << 20
 
-// An Event is one thing that happened. Besides the time it has one other field.
-type Event struct {
-	// At is when it happened, in milliseconds since the recording began.
-	At float64 `json:"at"`
-
-	Cluster *Cluster `json:"cluster,omitempty"`
-	Process *Process `json:"process,omitempty"`
-	Step    *Step    `json:"step,omitempty"`
-	Message *Message `json:"message,omitempty"`
-	Command *Command `json:"command,omitempty"`
-	Store   *Store   `json:"store,omitempty"`
-
-	// Faults are all faults on links from now on: "n1>n2 cut".
-	Faults []string `json:"faults,omitzero"`
-}
-
-// A Cluster says what is recorded.
-type Cluster struct {
-	Title string `json:"title"`
-	// Commands are those that the page can run.
-	Commands []string `json:"commands,omitempty"`
-	// Contact is how long a follower waits for a message from the leader before it may start an election, in
-	// milliseconds.
-	Contact float64 `json:"contact"`
-}
-
-// A Process is a node's process. State is running, paused, dead, or gone if the node doesn't belong to the cluster any
-// more.
-type Process struct {
-	Node  string `json:"node"`
-	State string `json:"state"`
-}
-
-// A Step is an event of a node's trace.
-type Step = trace.Event
-
-// A Store is what a node stores, as far as it's shown: "x = 1".
-type Store struct {
-	Node   string   `json:"node"`
-	Values []string `json:"values"`
-}
-
-// A Command is a line that a user or a scene ran, with its answer.
-type Command struct {
-	Line   string `json:"line"`
-	Answer string `json:"answer"`
-}
-
 // key is empty, or names what the event is the latest state of. This must not be forgotten.
 func (e Event) key() string {
 	switch {
 	case e.Cluster != nil:
 		return "cluster"
+	case e.Process != nil && e.Process.Wiped:
+		return "wipe " + e.Process.Node
 	case e.Process != nil:
 		return "process " + e.Process.Node
+	case e.Step != nil && len(e.Step.Entries) > 0: // no later step says what they hold
+		return fmt.Sprint("entries ", trace.Names(e.Step.Node), " ", e.Step.After.LastIndex%trace.MaxLog)
 	case e.Step != nil:
-		return "step " + e.Step.Node
+		return "step " + trace.Names(e.Step.Node)
 	case e.Store != nil:
-		return "store " + e.Store.Node
+		return "store " + trace.Names(e.Store.Node)
 	case e.Faults != nil:
 		return "faults"
 	}
@@ -91,50 +49,81 @@ type Recording struct {
 	events  []stored
 	first   int           // the number of events[0]; only the states that outlive others get new numbers
 	size    int           // of all events, in bytes
-	changed chan struct{} // closed, and replaced, when there are more events
+	settled time.Duration // readers have the events up to here, so no new one can be earlier
+
+	acknowledged map[link]trace.Position // by the latest reply
 }
 
 type stored struct {
+	at   time.Duration
 	key  string
 	json []byte
 }
 
 // New begins a recording.
 func New(c Cluster) *Recording {
-	r := &Recording{start: time.Now(), changed: make(chan struct{})}
+	r := &Recording{start: time.Now(), acknowledged: map[link]trace.Position{}}
 	r.AddAt(0, Event{Cluster: &c})
 	return r
 }
 
+// Time returns how long after the recording's beginning a time is.
+func (r *Recording) Time(t time.Time) time.Duration {
+	now := time.Now() // t may come from the wall clock, which can have jumped since the beginning
+	return now.Sub(r.start) - now.Sub(t)
+}
+
 // Add adds an event that happens now.
-func (r *Recording) Add(e Event) {
+func (r *Recording) Add(e Event) { r.AddAt(time.Since(r.start), e) }
+
+// AddAt adds an event that happens this long after the recording began.
+func (r *Recording) AddAt(at time.Duration, e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.add(time.Since(r.start), e)
-}
 
-// AddAt adds an event that happens this long after the recording began, and not before the previous event.
-func (r *Recording) AddAt(now time.Duration, e Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.add(now, e)
-}
-
-func (r *Recording) add(now time.Duration, e Event) {
-	e.At = milliseconds(now)
+	at = max(at, r.settled)
+	e.At = Milliseconds(at)
 	line, err := json.Marshal(e)
 	if err != nil {
 		panic(err) // impossible: it has only strings and numbers
 	}
 
-	r.events = append(r.events, stored{key: e.key(), json: line})
+	r.events = slices.Insert(r.events, r.countUntil(at), stored{at: at, key: e.key(), json: line})
 	r.size += len(line)
 	if r.size > maxSize {
 		r.forget(len(r.events) / 2)
 	}
+}
 
-	close(r.changed)
-	r.changed = make(chan struct{})
+// countUntil returns how many events aren't later than a time.
+func (r *Recording) countUntil(t time.Duration) int {
+	return sort.Search(len(r.events), func(i int) bool { return r.events[i].at > t })
+}
+
+// AddStep adds what an event of a node's trace has: the step, the store and the timer.
+func (r *Recording) AddStep(at time.Duration, e trace.Event) {
+	if e.After.Role != "" {
+		step := trace.Event{
+			Node:    e.Node,
+			Inputs:  e.Inputs,
+			Before:  e.Before,
+			After:   e.After,
+			Because: e.Because,
+			Send:    e.Send,
+			Persist: e.Persist,
+			Detail:  e.Detail,
+			Entries: e.Entries,
+			Retries: e.Retries,
+		}
+		r.AddAt(at, Event{Step: new(step.Clean())})
+	}
+
+	if e.Store != nil && e.Store.Pairs != nil {
+		r.AddAt(at, Event{Store: &Store{Node: e.Node, Store: *e.Store}})
+	}
+	if e.Timer.Timeout > 0 {
+		r.AddAt(at, Event{Timer: &Timer{Node: e.Node, Timer: e.Timer}})
+	}
 }
 
 // forget drops the first n events, except for the latest of each key.
@@ -157,26 +146,31 @@ func (r *Recording) forget(n int) {
 	r.events = append(kept, r.events[n:]...)
 }
 
-// Now is the time since the recording began, in milliseconds.
-func (r *Recording) Now() float64 { return milliseconds(time.Since(r.start)) }
-
-// JSON returns the events from number n on as a JSON array, and the number after them.
+// JSON returns the events from number n on as a JSON array, and the number after them. The first has the number 0.
 func (r *Recording) JSON(n int) (array []byte, next int) {
-	events, next, _ := r.Since(n)
-	return events.Array(), next
-}
-
-// Since returns the events from number n on, the number after them, and a channel that is closed when there are more.
-// The first event has the number 0.
-func (r *Recording) Since(n int) (events Encoded, next int, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	n = max(n, r.first)
-	for _, e := range r.events[n-r.first:] {
-		events = append(events, e.json)
+	events, next := r.read(n, r.events[len(r.events)-1].at)
+	return events.Array(), next
+}
+
+// Until returns the events from number n up to a time, and the number after them. Events that are added afterwards
+// count as no earlier than that time.
+func (r *Recording) Until(n int, until time.Duration) (events Encoded, next int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.read(n, until)
+}
+
+func (r *Recording) read(n int, until time.Duration) (events Encoded, next int) {
+	r.settled = max(r.settled, until)
+
+	end := r.first + r.countUntil(until)
+	for next = max(n, r.first); next < end; next++ {
+		events = append(events, r.events[next-r.first].json)
 	}
-	return events, r.first + len(r.events), r.changed
+	return events, next
 }
 
 // Encoded events are one JSON object each.
@@ -187,4 +181,5 @@ func (e Encoded) Array() []byte {
 	return slices.Concat([]byte("["), bytes.Join(e, []byte(",")), []byte("]"))
 }
 
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+// Milliseconds returns a time as events have it.
+func Milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

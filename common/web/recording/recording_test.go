@@ -25,19 +25,19 @@ func all(t *testing.T, r *Recording) (events []Event) {
 
 func TestRecording_ForgetsAllButTheLatestState(t *testing.T) {
 	r := New(Cluster{Title: "test"})
-	r.Add(Event{Process: &Process{"n1", "running"}})
-	r.Add(Event{Process: &Process{"n2", "running"}})
-	r.Add(Event{Process: &Process{"n1", "dead"}})
+	r.Add(Event{Process: &Process{Node: "n1", State: "running"}})
+	r.Add(Event{Process: &Process{Node: "n2", State: "running"}})
+	r.Add(Event{Process: &Process{Node: "n1", State: "dead"}})
 	r.Add(Event{Command: &Command{Line: "old"}})
-	_, next, _ := r.Since(0)
+	_, next := r.JSON(0)
 	r.Add(Event{Command: &Command{Line: "new"}})
 	r.forget(next)
 	require.Equal(t, []Event{
-		{Process: &Process{"n2", "running"}},
-		{Process: &Process{"n1", "dead"}},
+		{Process: &Process{Node: "n2", State: "running"}},
+		{Process: &Process{Node: "n1", State: "dead"}},
 		{Command: &Command{Line: "new"}},
 	}, all(t, r))
-	later, _, _ := r.Since(next)
+	later, _ := r.Until(next, time.Hour)
 	require.Len(t, later, 1, "a reader goes on where it was")
 }
 
@@ -46,22 +46,6 @@ func TestRecording_BoundsItsMemory(t *testing.T) {
 	for range 40 {
 		r.Add(Event{Command: &Command{Answer: strings.Repeat("x", 1<<20)}})
 		require.LessOrEqual(t, r.size, maxSize)
-	}
-}
-
-func TestParse_TypesOfMessages(t *testing.T) {
-	for line, want := range map[string]Message{
-		`{"term":2,"append":{"entries":[{"index":4},{}]}}`:  {Type: "append", Term: 2, Entries: 2},
-		`{"term":2,"append":{"prev_index":3}}`:              {Type: "heartbeat", Term: 2},
-		`{"term":2,"appended":{"success":false,"index":3}}`: {Type: "appended", Term: 2, Refused: true},
-		`{"term":3,"request_vote":{"last_index":3}}`:        {Type: "request_vote", Term: 3},
-		`{"term":3,"voted":{"granted":true}}`:               {Type: "voted", Term: 3},
-		`{"id":1,"op":"put","key":"x"}`:                     {Type: "put"},
-		`{"id":1,"op":"append","key":"x"}`:                  {Type: "append_value"},
-		`{"id":1,"ok":false}`:                               {Type: "response", Refused: true},
-		"\x16\x03\x01":                                      {},
-	} {
-		require.Equal(t, want, Parse([]byte(line)), line)
 	}
 }
 
@@ -81,26 +65,45 @@ func TestSampler_LimitsEachLink(t *testing.T) {
 	require.Equal(t, linkRate/2, passed("n1", time.Second/2))
 }
 
-func TestFromTrace_MatchesSentAndReceivedMessages(t *testing.T) {
-	follower := trace.State{Node: "n2", Role: "follower", Term: 1}
-	r := FromTrace("test", []*trace.Event{
-		{Time: "1ms", Node: "n1", After: trace.State{Node: "n1", Role: "leader", Term: 1}, Send: []trace.Message{
-			{From: "n1", To: "n2", Text: "t1 append prev=0@0 [1@1] commit=0"},
-			{From: "n1", To: "n3", Text: "t1 append prev=0@0 [] commit=0", Fate: "LOST"},
-		}},
-		{Time: "4ms", Node: "n2", After: follower, Inputs: []trace.Input{
-			{Kind: "recv", From: "n1", Text: "t1 append prev=0@0 [1@1] commit=0"},
-		}},
-		{Time: "5ms", Node: "n2", Inputs: []trace.Input{{Kind: "crash"}}},
-	})
+func TestRecording_SortsWhatNobodyHasRead(t *testing.T) {
+	r := New(Cluster{})
+	r.AddAt(2*time.Second, Event{Caption: "read"})
+	r.AddAt(5*time.Second, Event{Caption: "effect"})
+	r.Until(0, 3*time.Second)
+
+	r.AddAt(4*time.Second, Event{Caption: "cause"})
+	r.AddAt(time.Second, Event{Caption: "late"})
+	require.Equal(t, []Event{{Caption: "read"}, {Caption: "late"}, {Caption: "cause"}, {Caption: "effect"}}, all(t, r))
+}
+
+func TestRecording_RepeatedAcknowledgmentIsQuiet(t *testing.T) {
+	r := New(Cluster{})
+	for _, index := range []uint64{1, 1, 2} {
+		reply := trace.Message{Kind: trace.AppendEntriesReply, Fields: trace.Fields{Success: true, Index: index}}
+		r.AddMessage(0, 0, reply, false)
+	}
+
+	for i, e := range all(t, r) {
+		require.Equal(t, i == 1, e.Message.Quiet)
+	}
+}
+
+func TestTranscript_MatchesSentAndReceivedMessages(t *testing.T) {
+	arrives := trace.Message{From: "n1", To: "n2", Kind: trace.RequestVote, Key: "a"}
+	lost := trace.Message{From: "n1", To: "n3", Kind: trace.RequestVote, Key: "b", Fate: "LOST"}
+
+	r := NewTranscript(Cluster{})
+	r.Step(trace.Event{Uptime: new(time.Millisecond), Node: "n1", Send: []trace.Message{arrives, lost}})
+	r.Step(trace.Event{Uptime: new(time.Second), Node: "n2", Inputs: []trace.Input{trace.Received(arrives)}})
+
 	var messages []Message
-	for _, e := range all(t, r) {
+	for _, e := range all(t, r.Recording) {
 		if e.Message != nil {
 			messages = append(messages, *e.Message)
 		}
 	}
 	require.Empty(t, cmp.Diff([]Message{
-		{From: "n1", To: "n3", Sent: 1, Lost: true, Type: "heartbeat", Term: 1},
-		{From: "n1", To: "n2", Sent: 1, Type: "append", Term: 1, Entries: 1},
+		{Message: lost, Sent: 1, Lost: true},
+		{Message: arrives, Sent: 1},
 	}, messages))
 }

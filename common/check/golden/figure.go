@@ -1,0 +1,73 @@
+package golden
+
+import (
+	"flag"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
+	"raftworkbook/common/web/recording"
+)
+
+// comment adds a line to the next caption.
+func (s *script) comment(line string) {
+	text := strings.TrimPrefix(strings.TrimSpace(line), "#")
+	s.caption = append(s.caption, strings.Fields(text)...)
+}
+
+// endCaption adds the comments since the last command to the figure, if there are any.
+func (s *script) endCaption() {
+	if len(s.caption) > 0 {
+		s.figure = append(s.figure, recording.Event{Caption: strings.Join(s.caption, " ")})
+		s.caption = nil
+	}
+}
+
+// drawFaults adds the links that are cut now to the figure.
+func (s *script) drawFaults() {
+	faults := []recording.Fault{} // not nil, because it's an event that there are none
+	for _, from := range s.nodes {
+		for _, to := range s.nodes {
+			if from != to && s.cut[link(from.ID(), to.ID())] {
+				faults = append(faults, recording.Fault{From: from.ID(), To: to.ID(), Kind: "cut"})
+			}
+		}
+	}
+	s.figure = append(s.figure, recording.Event{Faults: faults})
+}
+
+// draw adds an event to the figure, but not to the trace.
+func (s *script) draw(e trace.Event) { s.figure = append(s.figure, recording.Event{Step: &e}) }
+
+// writePage leaves the figure so far, if go test -artifacts keeps it.
+func (s *script) writePage() {
+	if flag.Lookup("test.artifacts").Value.String() != "true" {
+		return
+	}
+
+	page := filepath.Join(s.t.ArtifactDir(), "recording.html")
+	require.NoError(s.t, player.WriteFile(page, s.recording()))
+}
+
+func (s *script) recording() *recording.Recording {
+	s.endCaption()
+
+	cluster := recording.Cluster{Title: path.Base(s.t.Name()), Features: s.algorithm.Features(), Figure: true}
+	for _, property := range s.declared {
+		cluster.Violates = append(cluster.Violates, string(property))
+	}
+
+	t := recording.NewTranscript(cluster)
+	for _, e := range s.figure {
+		if e.Step != nil {
+			t.Step(*e.Step)
+		} else {
+			t.Add(e)
+		}
+	}
+	return t.Recording
+}

@@ -1,0 +1,175 @@
+package trace
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// An event has the last MaxLog entries of a log at most, and the first MaxKeys keys of a store.
+const (
+	MaxLog  = 64
+	MaxKeys = 12
+)
+
+// A Detail is what a node knows after a step, besides its State. Only the page shows it. A stage leaves out what it
+// doesn't have.
+type Detail struct {
+	// Log has the terms of the log's last entries, MaxLog at most. The entries up to Compacted are gone.
+	Log       []Run  `json:"log,omitempty"`
+	Compacted uint64 `json:"compacted,omitempty"`
+
+	// Config says whose majority decides. It's from the entry at ConfigIndex, if members can change. A node that waits
+	// to join has no voters.
+	Config
+	ConfigIndex uint64 `json:"config_index,omitempty"`
+	// Cluster is the ID of the node's cluster, if it has one. Safety properties hold only within a cluster.
+	Cluster string `json:"cluster,omitempty"`
+
+	VotedFor string `json:"voted_for,omitempty"`
+	// Votes are those that a candidate or a pre-candidate has got, or that a leader has won with.
+	Votes []string `json:"votes,omitempty"`
+
+	// Progress is what a leader knows about each node, also about itself.
+	Progress []Progress `json:"progress,omitempty"`
+	// Reads are the linearizable reads that wait at a leader.
+	Reads Reads `json:"reads,omitzero"`
+
+	// SnapshotIndex is the last index that the latest snapshot covers. SnapshotReceived is how many bytes the node has
+	// of one that it's receiving.
+	SnapshotIndex    uint64 `json:"snapshot_index,omitempty"`
+	SnapshotReceived int    `json:"snapshot_received,omitempty"`
+}
+
+// Inspect sets the event's Detail. inspection is what a stage's core reports: anything with the JSON of a Detail, or of
+// a part of it. log is the end of the node's log.
+func (e *Event) Inspect(inspection any, log []Position) {
+	e.Detail = &Detail{Log: Runs(last(log, MaxLog))}
+
+	text, err := json.Marshal(inspection)
+	if err == nil {
+		err = json.Unmarshal(text, e.Detail)
+	}
+	if err != nil {
+		panic(err) // a mistake in the stage's type
+	}
+
+	for i, p := range e.Detail.Progress {
+		e.Detail.Progress[i].SentFrom = e.sentFrom(p.Node)
+	}
+}
+
+// sentFrom returns the index of the first entry that's sent to a node, or 0.
+func (e *Event) sentFrom(node string) uint64 {
+	for _, m := range e.Send {
+		if m.To == node && len(m.Fields.Entries) > 0 {
+			return m.Fields.PrevLogIndex + 1
+		}
+	}
+	return 0
+}
+
+// A Config says whose majority decides: that of Voters, and if it's joint that of Next too. Next are the future voters,
+// nil if no change is under way. Until it's joint, those that are only in Next are learners.
+type Config struct {
+	Voters []string `json:"voters,omitempty"`
+	Next   []string `json:"next,omitempty"`
+	Joint  bool     `json:"joint,omitempty"`
+}
+
+// String returns "n1 n2", or during a change "n1 n2, and then n2 n3", or if it's joint "n1 n2, and n2 n3".
+func (c Config) String() string {
+	text := strings.Join(c.Voters, " ")
+	switch {
+	case c.Joint:
+		text += ", and " + strings.Join(c.Next, " ")
+	case c.Next != nil:
+		text += ", and then " + strings.Join(c.Next, " ")
+	}
+	return text
+}
+
+// Equal reports whether two configurations are the same. The order of the voters matters.
+func (c Config) Equal(d Config) bool {
+	return slices.Equal(c.Voters, d.Voters) && slices.Equal(c.Next, d.Next) && c.Joint == d.Joint
+}
+
+// Progress is what a leader knows about one node.
+type Progress struct {
+	Node       string `json:"node"`
+	MatchIndex uint64 `json:"match_index"`
+	NextIndex  uint64 `json:"next_index"`
+	// SentFrom is where nextIndex was when the leader sent entries in this step, or 0. Sending advances nextIndex at
+	// once, so only this shows that a rejection has moved it back.
+	SentFrom uint64 `json:"sent_from,omitempty"`
+	// AckedRound is the latest round that the node has acknowledged.
+	AckedRound uint64 `json:"acked_round,omitempty"`
+	// The node has SnapshotOffset of the SnapshotSize bytes that the leader is sending.
+	SnapshotOffset int `json:"snapshot_offset,omitempty"`
+	SnapshotSize   int `json:"snapshot_size,omitempty"`
+}
+
+// Reads wait until a majority has acknowledged Round, and the entry at Index is applied. Round is 0 while a new leader
+// can't start one.
+type Reads struct {
+	Count int    `json:"count"`
+	Round uint64 `json:"round"`
+	Index uint64 `json:"index"`
+}
+
+// A Timer is an election timer, in milliseconds. A leader has the zero Timer.
+type Timer struct {
+	Elapsed int `json:"elapsed"`
+	Timeout int `json:"timeout"`
+}
+
+// A Content says what an entry holds.
+type Content struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// Text is "put x 1", "no-op" or "members n1 n2", for example.
+	Text   string  `json:"text"`
+	Config *Config `json:"config,omitempty"`
+	// Session and Seq identify a write. Its retries have the same.
+	Session uint64 `json:"session,omitempty"`
+	Seq     uint64 `json:"seq,omitempty"`
+}
+
+// A Store has a node's first keys, in their order. More says that there are others.
+type Store struct {
+	Pairs []Pair `json:"pairs"`
+	More  bool   `json:"more,omitempty"`
+}
+
+// A Pair is a key and its value. Long ones are cut, and end with a checksum, so that different ones still differ.
+type Pair struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+}
+
+// NewStore returns what's shown of a store that begins with these values. more says that it has others.
+func NewStore(values map[string]string, more bool) Store {
+	keys := slices.Sorted(maps.Keys(values))
+	if len(keys) > MaxKeys {
+		keys = keys[:MaxKeys]
+		more = true
+	}
+
+	s := Store{Pairs: []Pair{}, More: more}
+	for _, key := range keys {
+		s.Pairs = append(s.Pairs, Pair{Key: abridge(key), Value: abridge(values[key])})
+	}
+	return s
+}
+
+// abridge returns a short, printable text as it is, and of any other the beginning and a checksum.
+func abridge(s string) string {
+	shown := bounded(s, MaxShown)
+	if shown == s {
+		return s
+	}
+	return fmt.Sprintf("%s (%08x)", shown, crc32.ChecksumIEEE([]byte(s)))
+}

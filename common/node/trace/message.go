@@ -1,0 +1,65 @@
+package trace
+
+// The kinds of messages, each with the fields that it can have. Those of Figures 2 and 13 have the paper's names.
+const (
+	AppendEntries        = "AppendEntries"        // prevLogIndex prevLogTerm entries leaderCommit round
+	AppendEntriesReply   = "AppendEntriesReply"   // success index hintIndex hintTerm round
+	RequestVote          = "RequestVote"          // lastLogIndex lastLogTerm force
+	RequestVoteReply     = "RequestVoteReply"     // voteGranted
+	PreVote              = "PreVote"              // lastLogIndex lastLogTerm
+	PreVoteReply         = "PreVoteReply"         // voteGranted
+	InstallSnapshot      = "InstallSnapshot"      // lastIncludedIndex lastIncludedTerm offset bytes done round
+	InstallSnapshotReply = "InstallSnapshotReply" // lastIncludedIndex offset done round
+	TimeoutNow           = "TimeoutNow"
+
+	// These go between a client and a node, and in stage 2 between nodes. Their Text is short enough for a label.
+	ClientRequest  = "Request"  // op session seq
+	ClientResponse = "Response" // ok
+)
+
+// A Message goes from one node to another, or between a client and a node.
+type Message struct {
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Kind is empty if the message isn't in the workbook's format.
+	Kind   string `json:"kind,omitempty"`
+	Term   uint64 `json:"term,omitempty"`
+	Fields Fields `json:"fields,omitzero"`
+	// Key is the same where the message is sent, carried and received. A repetition has it too.
+	Key  string `json:"key,omitempty"`
+	Text string `json:"text,omitempty"`
+	// Fate is what the network does with it, if that's known and unusual: LOST.
+	Fate string `json:"fate,omitempty"`
+}
+
+// IsHeartbeat reports whether the message is an AppendEntries without entries.
+func (m Message) IsHeartbeat() bool { return m.Kind == AppendEntries && len(m.Fields.Entries) == 0 }
+
+// Fields are those of all kinds of messages. A stage's raft/message.go explains them.
+type Fields struct {
+	PrevLogIndex uint64 `json:"prevLogIndex,omitempty"`
+	PrevLogTerm  uint64 `json:"prevLogTerm,omitempty"`
+	Entries      []Run  `json:"entries,omitempty"`
+	LeaderCommit uint64 `json:"leaderCommit,omitempty"`
+	Success      bool   `json:"success,omitempty"`
+	Index        uint64 `json:"index,omitempty"`
+	HintIndex    uint64 `json:"hintIndex,omitempty"`
+	HintTerm     uint64 `json:"hintTerm,omitempty"`
+	Round        uint64 `json:"round,omitempty"`
+
+	LastLogIndex uint64 `json:"lastLogIndex,omitempty"`
+	LastLogTerm  uint64 `json:"lastLogTerm,omitempty"`
+	Force        bool   `json:"force,omitempty"`
+	VoteGranted  bool   `json:"voteGranted,omitempty"`
+
+	LastIncludedIndex uint64 `json:"lastIncludedIndex,omitempty"`
+	LastIncludedTerm  uint64 `json:"lastIncludedTerm,omitempty"`
+	Offset            uint64 `json:"offset,omitempty"`
+	Bytes             int    `json:"bytes,omitempty"`
+	Done              bool   `json:"done,omitempty"`
+
+	Op      string `json:"op,omitempty"`
+	Session uint64 `json:"session,omitempty"`
+	Seq     uint64 `json:"seq,omitempty"`
+	OK      bool   `json:"ok,omitempty"`
+}

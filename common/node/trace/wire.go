@@ -1,0 +1,149 @@
+package trace
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"strconv"
+)
+
+// Describe returns a stage's own message as a trace has it. It goes by the JSON, so the stages needn't convert their
+// messages, and agree with whoever decodes them on the way.
+func Describe(from, to string, message any) Message {
+	line, _ := json.Marshal(message) // without JSON, it has no kind
+	m := Decode(from, to, line)
+	m.Text = fmt.Sprint(message)
+	return m
+}
+
+// Decode reads a line that a node or a client has sent. It ignores what it doesn't know.
+func Decode(from, to string, line []byte) Message {
+	var m Message
+	var w wireMessage
+	if err := json.Unmarshal(line, &w); err == nil {
+		m = w.message()
+		m.Term = w.Term
+	}
+
+	content := fmt.Appendln(nil, Names(from), Names(to), m.Kind, m.Term, m.Fields)
+	m.Key = strconv.FormatUint(uint64(crc32.ChecksumIEEE(content)), 36)
+	m.From = from
+	m.To = to
+	return m
+}
+
+// A wireMessage has the fields of all lines in the workbook's protocols.
+type wireMessage struct {
+	Term uint64
+
+	Append, Appended    *wireBody
+	RequestVote         *wireBody `json:"request_vote"`
+	Voted               *wireBody
+	Snapshot, Installed *wireBody
+	TimeoutNow          *wireBody `json:"timeout_now"`
+
+	// Between the nodes of stage 2.
+	Write *struct{ Command Request }
+	Done  uint64
+
+	// Between a client and a node.
+	Request
+	OK    *bool
+	Error struct{ Code string }
+}
+
+// A wireBody has the arguments and results of all RPCs.
+type wireBody struct {
+	PrevIndex uint64 `json:"prev_index"`
+	PrevTerm  uint64 `json:"prev_term"`
+	HintIndex uint64 `json:"hint_index"`
+	HintTerm  uint64 `json:"hint_term"`
+	LastIndex uint64 `json:"last_index"`
+	LastTerm  uint64 `json:"last_term"`
+	PreVote   bool   `json:"pre_vote"`
+
+	Entries                       []Position
+	Data                          []byte
+	Commit, Index, Offset, Round  uint64
+	Success, Granted, Force, Done bool
+}
+
+func (w wireMessage) message() Message {
+	switch {
+	case w.Append != nil:
+		return w.Append.replication(AppendEntries)
+	case w.Appended != nil:
+		return w.Appended.replication(AppendEntriesReply)
+	case w.RequestVote != nil:
+		return w.RequestVote.election(RequestVote, PreVote)
+	case w.Voted != nil:
+		return w.Voted.election(RequestVoteReply, PreVoteReply)
+	case w.Snapshot != nil:
+		return w.Snapshot.snapshot(InstallSnapshot)
+	case w.Installed != nil:
+		return w.Installed.snapshot(InstallSnapshotReply)
+	case w.TimeoutNow != nil:
+		return Message{Kind: TimeoutNow}
+
+	case w.Op != "":
+		return w.Request.message()
+	case w.Write != nil:
+		return w.Write.Command.message()
+	case w.Done > 0:
+		return response(true, "done")
+	case w.OK == nil:
+		return Message{}
+	case !*w.OK:
+		return response(false, name(w.Error.Code))
+	case w.Value != nil:
+		return response(true, quote(*w.Value))
+	default:
+		return response(true, "ok")
+	}
+}
+
+func (b *wireBody) replication(kind string) Message {
+	return Message{Kind: kind, Fields: Fields{
+		PrevLogIndex: b.PrevIndex,
+		PrevLogTerm:  b.PrevTerm,
+		Entries:      last(Runs(b.Entries), maxItems),
+		LeaderCommit: b.Commit,
+		Success:      b.Success,
+		Index:        b.Index,
+		HintIndex:    b.HintIndex,
+		HintTerm:     b.HintTerm,
+		Round:        b.Round,
+	}}
+}
+
+func (b *wireBody) election(kind, preVoteKind string) Message {
+	if b.PreVote {
+		kind = preVoteKind
+	}
+	return Message{Kind: kind, Fields: Fields{
+		LastLogIndex: b.LastIndex,
+		LastLogTerm:  b.LastTerm,
+		Force:        b.Force,
+		VoteGranted:  b.Granted,
+	}}
+}
+
+func (b *wireBody) snapshot(kind string) Message {
+	return Message{Kind: kind, Fields: Fields{
+		LastIncludedIndex: b.LastIndex,
+		LastIncludedTerm:  b.LastTerm,
+		Offset:            b.Offset,
+		Bytes:             len(b.Data),
+		Done:              b.Done,
+		Round:             b.Round,
+	}}
+}
+
+func (r Request) message() Message {
+	fields := Fields{Op: name(r.Op), Session: r.Session, Seq: r.Seq}
+	return Message{Kind: ClientRequest, Fields: fields, Text: line(r.String())}
+}
+
+func response(ok bool, text string) Message {
+	return Message{Kind: ClientResponse, Fields: Fields{OK: ok}, Text: text}
+}

@@ -1,0 +1,73 @@
+package raft
+
+// An inspection is what the lab's page shows of a node, besides its status and its log.
+type inspection struct {
+	Voters   []string            `json:"voters"`
+	Progress []inspectedProgress `json:"progress"`
+
+	VotedFor string   `json:"voted_for"`
+	Votes    []string `json:"votes"`
+
+	Compacted        Index `json:"compacted"`
+	SnapshotIndex    Index `json:"snapshot_index"`
+	SnapshotReceived int   `json:"snapshot_received"`
+
+	Next        []string `json:"next"`
+	Joint       bool     `json:"joint"`
+	ConfigIndex Index    `json:"config_index"`
+}
+
+type inspectedProgress struct {
+	Node       string `json:"node"`
+	NextIndex  Index  `json:"next_index"`
+	MatchIndex Index  `json:"match_index"`
+	AckedRound uint64 `json:"acked_round"`
+
+	SnapshotOffset int `json:"snapshot_offset"`
+	SnapshotSize   int `json:"snapshot_size"`
+}
+
+// Inspect returns the node's inner state for traces, which encode it as JSON. Nothing else should depend on it.
+func (r *Raft) Inspect() any {
+	i := inspection{
+		Voters: IDs(r.config.Voters),
+
+		VotedFor: r.votedFor,
+
+		Compacted:        r.log.base(),
+		SnapshotIndex:    r.snapshot.LastIncludedIndex,
+		SnapshotReceived: len(r.pendingSnapshot.Data),
+
+		Next:        IDs(r.config.Next),
+		Joint:       r.config.Joint,
+		ConfigIndex: r.config.index,
+	}
+
+	for _, id := range r.config.nodes {
+		if p := r.progress[id]; p != nil {
+			i.Progress = append(i.Progress, p.inspect(id))
+		}
+		if r.role != Follower && r.votes[id] {
+			i.Votes = append(i.Votes, id)
+		}
+	}
+	return i
+}
+
+func (p *progress) inspect(id string) inspectedProgress {
+	i := inspectedProgress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex}
+	i.AckedRound = p.ackedRound
+	if p.snapshot != nil {
+		i.SnapshotOffset = p.snapshot.offset
+		i.SnapshotSize = len(p.snapshot.snapshot.Data)
+	}
+	return i
+}
+
+// ElectionTimer returns the election timer in milliseconds, for traces. The leader has none.
+func (r *Raft) ElectionTimer() (elapsed, timeout int) {
+	if r.role == Leader {
+		return 0, 0
+	}
+	return r.electionElapsed * tickMillis, r.electionTimeout * tickMillis
+}
