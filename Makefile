@@ -15,6 +15,9 @@ diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a
 	@$(workbook) diff $(only) $(call flag,part,PART) $(call flag,from,FROM) $(call flag,to,TO) \
 		$(call flag,file,FILE) $(call switch,tests,TESTS)
 
+watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the browser; without NAME, list them
+	@$(workbook) watch $(only) -- $(call quoted,NAME)
+
 # Each package gets one CPU, because several are tested at the same time.
 test: ## [STAGE=n] ## run the tests
 	@$(go_test) -cpu 1 $(packages)

@@ -210,7 +210,7 @@ func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 		"run fail timeout: too late => error timeout: too late", "run fall => error exit status 3",
 		`run fail "\x1b[2J" => error \x1b[2J`, `run say "\x1b[2J" => \x1b[2J`)
 	require.Equal(t, strings.Repeat("x", maxOutput), answer(t, l, "run flood"))
-	l.program = "/nonexistent"
+	l.opt.Program = "/nonexistent"
 	_, err := l.Run(t.Context(), "run say a")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }

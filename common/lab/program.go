@@ -80,7 +80,7 @@ func (l *Lab) clientCommand(ctx context.Context, name string, args []string) *ex
 		servers = append(servers, n.Client)
 	}
 
-	cmd := exec.CommandContext(ctx, l.program, line...)
+	cmd := exec.CommandContext(ctx, l.opt.Program, line...)
 	cmd.Env = append(childEnviron(), serversEnv+"="+strings.Join(servers, ","), clusterEnv+"=")
 	cmd.WaitDelay = pipeTimeout
 	return cmd

@@ -60,7 +60,7 @@ func (l *Lab) exampleRequest() string {
 		return `printf '{"id":1,"op":"put","key":"x","value":"1"}\n' | nc -w 1 ` + strings.Replace(addr, ":", " ", 1)
 	}
 
-	command := shellQuote(l.program) + " get"
+	command := shellQuote(l.opt.Program) + " get"
 	for _, arg := range l.identity.Args() {
 		command += " " + shellQuote(arg)
 	}

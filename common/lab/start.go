@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,11 +46,10 @@ func Start(ctx context.Context, opt Options) (*Lab, error) {
 
 	opt.Nodes = max(opt.Nodes, 1)
 	opt.Pace = max(opt.Pace, 1)
-	if opt.Bin == "" {
-		opt.Bin = program
-	}
+	opt.Program = cmp.Or(opt.Program, program)
+	opt.Bin = cmp.Or(opt.Bin, opt.Program)
 
-	l := &Lab{opt: opt, program: program, client: newClient(), output: startOutput(opt.Out)}
+	l := &Lab{opt: opt, client: newClient(), output: startOutput(opt.Out)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	if opt.Record || opt.Page {
 		l.recorder = newRecorder(opt)

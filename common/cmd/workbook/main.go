@@ -20,6 +20,7 @@ import (
 // context.Context, the stages.Workbook, and an io.Writer for its output.
 type commandLine struct {
 	Diff  diffCommand  `cmd:"" help:"Show the step between two stages."`
+	Watch watchCommand `cmd:"" help:"Open a figure or the recording of a scene, or list them."`
 	Carry carryCommand `cmd:"" help:"Merge a change to one stage into the later ones."`
 	Check checkCommand `cmd:"" help:"Check the steps, and who imports whom."`
 

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/watch"
+	"raftworkbook/common/lab/prompt"
+)
+
+type watchCommand struct {
+	Name  string `arg:"" optional:"" help:"The figure or scene. Without it, list them."`
+	Stage string `placeholder:"N" help:"The stage that plays it."`
+}
+
+func (c watchCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
+	if err != nil {
+		return err
+	}
+	scripts, err := watch.Scripts(w)
+	if err != nil {
+		return err
+	}
+	if c.Name == "" {
+		return watch.List(out, scripts, selected)
+	}
+
+	script, err := watch.Find(scripts, c.Name)
+	if err != nil {
+		return err
+	}
+	stage, err := script.Choose(selected)
+	if err != nil {
+		return err
+	}
+
+	fmt.Fprintf(out, "Stage %d plays %s.\n", stage.Number, script.Name)
+	page, err := script.Record(ctx, w, stage)
+	if page != "" {
+		fmt.Fprintln(out, "To see it, open", page)
+		if prompt.IsTerminal(os.Stdin) {
+			watch.Open(page)
+		}
+	}
+	return err
+}

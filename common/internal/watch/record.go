@@ -1,0 +1,93 @@
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// pagesDir is in the workbook, because a browser in a sandbox can't read the temporary directory. Git ignores it.
+const pagesDir = ".watch"
+
+// Record lets a stage play the script, and returns the file of the page. If the script fails midway, there's both an
+// error and a page that shows how.
+func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stage) (page string, err error) {
+	temp, err := stages.TempDir()
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(temp)
+
+	played, failure := s.play(ctx, stage, temp)
+	html, err := os.ReadFile(played)
+	if err != nil {
+		return "", errors.Join(errors.New("nothing was recorded"), failure)
+	}
+
+	page = filepath.Join(w.Root, pagesDir, fmt.Sprintf("stage%d-%s.html", stage.Number, s.fullName()))
+	if err := stages.WriteFile(page, html); err != nil {
+		return "", err
+	}
+	return page, failure
+}
+
+// play leaves the page somewhere in dir.
+func (s Script) play(ctx context.Context, stage stages.Stage, dir string) (page string, err error) {
+	if s.Kind == Figure {
+		pages, err := PlayFigures(ctx, stage, dir, s.Name)
+		return pages[s.Name], err
+	}
+
+	program := filepath.Join(dir, stage.Name)
+	if _, err := (toolchain.Go{Dir: stage.Dir}).Output(ctx, "build", "-o", program, "."); err != nil {
+		return "", err
+	}
+
+	page = filepath.Join(dir, "recording.html")
+	lab := toolchain.Command(ctx, "", program, "lab", "-scene", s.File(stage), "-record", page)
+	if output, err := lab.CombinedOutput(); err != nil {
+		return page, fmt.Errorf("the scene has failed: %w\n%s", err, output)
+	}
+	return page, nil
+}
+
+// PlayFigures runs a stage's test of some golden traces. It returns their pages by name, which are somewhere in dir.
+func PlayFigures(ctx context.Context, stage stages.Stage, dir string, names ...string) (map[string]string, error) {
+	var tests []string
+	for _, name := range names {
+		tests = append(tests, "TestGolden/"+name)
+	}
+	run, err := toolchain.Go{Dir: stage.Dir}.Test(ctx, "raft", tests, "-artifacts", "-outputdir", dir)
+	if err != nil {
+		return nil, err
+	}
+
+	pages := map[string]string{}
+	for _, e := range run.Events {
+		if e.Path != "" {
+			pages[path.Base(e.Test)] = filepath.Join(e.Path, "recording.html")
+		}
+	}
+
+	if !run.Passed {
+		return pages, fmt.Errorf("the figure's test has failed:\n%s", run.Output())
+	}
+	return pages, nil
+}
+
+// Open asks the desktop to show a page. It doesn't wait, and doesn't fail, because there may be no desktop.
+func Open(page string) {
+	opener := "xdg-open"
+	if runtime.GOOS == "darwin" {
+		opener = "open"
+	}
+	exec.Command(opener, page).Start()
+}
