@@ -89,6 +89,13 @@ engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
 site: ## ## write a page with a simulated cluster to .site/
 	@go run ./common/cmd/site .site
 
+page: ## [UPDATE=1] ## check the page's format and types, and test its model; needs npm; UPDATE: format it
+	@test -x $(npm_bin)/tsc || npm ci --prefix .ci --ignore-scripts --no-audit --no-fund
+	@$(npm_bin)/prettier --config .ci/prettier.json --log-level warn $(if $(call on,UPDATE),--write,--check) \
+		'common/web/player/**/*.{js,css,json}'
+	@$(npm_bin)/tsc --project common/web/player
+	@node --test --test-reporter=spec common/web/player/test/*.test.js
+
 browser: ## ## test the pages in Chromium, which must be installed
 	@go test -C common/web/browser -count=1 ./...
 
@@ -138,6 +145,7 @@ only     := $(call flag,stage,STAGE)
 bin := $(subst --bin='~/,--bin="$$HOME"'/,$(call flag,bin,BIN))
 
 workbook := go tool workbook
+npm_bin  := .ci/node_modules/.bin
 
 # Fewer garbage collections make the tests faster by a third.
 go_test := GOGC=400 go test

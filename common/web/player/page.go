@@ -11,7 +11,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
 	"raftworkbook/common/web/recording"
@@ -26,7 +25,7 @@ const noEvents = "null"
 // WriteFile writes the page with all events so far. The file can be opened without a server.
 func WriteFile(name string, r *recording.Recording) error {
 	events, _ := r.JSON(0)
-	return os.WriteFile(name, labPage(string(events)), 0o644)
+	return os.WriteFile(name, build(bundle("file.js"), "", string(events)), 0o644)
 }
 
 // Save writes the page to a file in the system's temporary directory, where it stays. It returns a sentence that names
@@ -46,17 +45,17 @@ func Save(r *recording.Recording) string {
 // Site returns the page for a simulated cluster. It loads raft.wasm from the same directory; loader is Go's script for
 // that.
 func Site(loader []byte) []byte {
-	return build(string(loader)+joinModules("site.js"), " 'wasm-unsafe-eval'", noEvents)
+	return build(string(loader)+bundle("site.js"), " 'wasm-unsafe-eval'", noEvents)
 }
 
-// labPage returns the page that shows a JSON array of events, or with noEvents asks its server for them.
-func labPage(events string) []byte {
-	return build(joinModules("lab.js"), "", events)
+// labPage returns the page that asks its server for the events.
+func labPage() []byte {
+	return build(bundle("lab.js"), "", noEvents)
 }
 
 // build fills in index.html. The page's policy lets only this script run, and what policy allows besides.
 func build(script, policy, events string) []byte {
-	style := read("style.css")
+	style := styles()
 	blanks := strings.NewReplacer(
 		"/*STYLE*/", style,
 		"STYLE_HASH", hash(style),
@@ -67,23 +66,13 @@ func build(script, policy, events string) []byte {
 	return []byte(blanks.Replace(read("index.html")))
 }
 
-// moduleSyntax matches what connects the modules of the page.
-var moduleSyntax = regexp.MustCompile(`(?m)^import .*\n|^export `)
-
-// joinModules makes one module of all, so their top-level names must differ. cluster is the one that knows where the
-// cluster runs.
-func joinModules(cluster string) string {
-	modules := []string{
-		"log.js", "safety.js", "model.js", // from events to a picture
-		"dom.js", "draw.js", "ring.js", "actions.js", // from a picture to elements
-		cluster, "main.js",
+// styles returns all style sheets. Later ones override earlier ones.
+func styles() string {
+	var all strings.Builder
+	for _, name := range []string{"tokens", "base", "cluster", "logs", "panels", "footer", "full", "figure"} {
+		all.WriteString(read("style/" + name + ".css"))
 	}
-
-	var script strings.Builder
-	for _, name := range modules {
-		script.WriteString(moduleSyntax.ReplaceAllString(read(name), ""))
-	}
-	return script.String()
+	return all.String()
 }
 
 // hash names a script or a style in the page's policy.

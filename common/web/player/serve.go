@@ -74,7 +74,7 @@ func onlyLocalHosts(next http.Handler) http.Handler {
 }
 
 func servePage(w http.ResponseWriter, _ *http.Request) {
-	w.Write(labPage(noEvents))
+	w.Write(labPage())
 }
 
 // serveHint responds to a browser that has the port, but not the key.

@@ -1,22 +1,34 @@
-// Connects the page to the cluster of a lab, which a server on the same machine runs.
+// The page of a lab's cluster, which a server on the same machine runs.
+import { start } from './start.js'
 
-export const simulated = false
+const player = start({ run })
+player.playback.goLive()
 
-/** connect calls receive with all events, and stopped when the cluster has stopped. */
-export function connect(receive, stopped) {
-  const source = new EventSource('events')
-  source.onmessage = ({ data }) => receive(JSON.parse(data))
-  source.onerror = () => { // another cluster may answer next time
-    source.close()
-    stopped()
-  }
+const events = new EventSource('events')
+const opened = performance.now()
+
+/** For this many milliseconds, the events are mostly old ones. The page skips them, and opens at the present. */
+const LOADING = 500
+
+/** @param {MessageEvent} event */
+events.onmessage = ({ data }) => {
+  const isLoading = player.recording.timeline.now === 0 || performance.now() - opened < LOADING
+  player.receive(JSON.parse(data))
+  if (!isLoading) return
+
+  player.playback.goLive()
+  document.title = player.recording.cluster.title
 }
 
-/** send runs a line. Its answer is among the events. */
-export async function send(line) {
+events.onerror = () => {
+  events.close() // another cluster may answer next time
+  player.disconnect('The cluster has stopped.')
+}
+
+/** run sends a line. Its answer is among the events. @param {string} line */
+async function run(line) {
+  player.playback.goLive()
+
   const response = await fetch('run', { method: 'POST', body: JSON.stringify(line) })
   if (!response.ok) throw new Error(await response.text())
 }
-
-/** simulate returns the events until a time, if they have to be computed. */
-export function simulate() { return [] }

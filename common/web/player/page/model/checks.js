@@ -1,0 +1,145 @@
+// The questions that Figure 2 has a node ask, answered from the values that it had. What the node then did is another
+// matter: it may have a bug.
+/** @import { Message } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Tally } from './quorum.js' */
+/** @import { Turn } from './timeline.js' */
+import { fieldsOf, nameOf, receivedIn } from './events.js'
+import { entryAt, isCampaigning } from './node.js'
+import { countAcks, countCopies, countVotes, verdictOf } from './quorum.js'
+import { names } from './words.js'
+
+/**
+ * @typedef {object} Check
+ * @property {boolean} ok
+ * @property {string} question
+ * @property {string} values
+ * @property {string} section
+ * @property {string} [objection] why the message must be rejected, unless it's ok
+ */
+
+/** checksOf returns the checks of a step in the code's order, up to the first objection. @param {Turn} turn */
+export function checksOf(turn) {
+  const ignored = turn.step.because?.some(reason => reason.rule === 'ignored')
+  if (ignored || !turn.before.traced) return []
+
+  const messages = receivedIn(turn.step)
+  const checks = messages.length === 1 ? receiverChecks(turn.before, messages[0]) : []
+  if (checks.length === 0) return majorityChecks(turn)
+
+  const failed = checks.findIndex(check => !check.ok)
+  return failed < 0 ? checks : checks.slice(0, failed + 1)
+}
+
+/** @param {Node} node @param {Message} m @returns {Check[]} */
+function receiverChecks(node, m) {
+  switch (m.kind) {
+    case 'RequestVote': return [termCheck(node, m), voteCheck(node, m), upToDateCheck(node, m)]
+    case 'PreVote': return [termCheck(node, m), upToDateCheck(node, m)]
+    case 'AppendEntries': return [termCheck(node, m), ...previousCheck(node, m)]
+    case 'InstallSnapshot': return [termCheck(node, m)]
+    default: return []
+  }
+}
+
+/** @param {Node} node @param {Message} m */
+function termCheck(node, { from, term = 0 }) {
+  const age = term > node.term ? 'newer' : 'older'
+  return {
+    ok: term >= node.term,
+    question: `Is ${nameOf(from)}’s term at least mine?`,
+    values: term === node.term ? `both are ${term}` : `${term} is ${age} than ${node.term}`,
+    section: '§5.1',
+    objection: `term ${term} is over`,
+  }
+}
+
+/** @param {Node} node @param {Message} m */
+function voteCheck(node, { from, term = 0 }) {
+  const vote = term > node.term ? '' : node.voted_for
+  const whom = vote === node.id ? 'itself' : nameOf(vote)
+  return {
+    ok: vote === '' || vote === from,
+    question: `Is my vote free for ${nameOf(from)}?`,
+    values: vote ? `voted for ${nameOf(vote)} in term ${term}` : `no vote yet in term ${term}`,
+    section: '§5.2',
+    objection: `it has voted for ${whom}`,
+  }
+}
+
+/** @param {Node} node @param {Message} m */
+function upToDateCheck(node, m) {
+  const { lastLogIndex: index, lastLogTerm: term } = fieldsOf(m)
+  const check = {
+    question: `Is ${nameOf(m.from)}’s log as up-to-date as mine?`,
+    section: '§5.4.1',
+    objection: `${nameOf(m.from)}’s log is behind its own`,
+  }
+
+  if (term !== node.last_term) {
+    return { ...check, ok: term > node.last_term, values: `it ends in term ${term}, mine in term ${node.last_term}` }
+  }
+  const ok = index >= node.last_index
+  return { ...check, ok, values: `both end in term ${term}, index ${index} ${ok ? '≥' : '<'} ${node.last_index}` }
+}
+
+/** previousCheck is empty if the entry lies before those that we see. @param {Node} node @param {Message} m */
+function previousCheck(node, m) {
+  const { prevLogIndex: index, prevLogTerm: term } = fieldsOf(m)
+  const check = { question: `Do I have entry ${index} from term ${term}?`, section: '§5.3' }
+
+  if (index > node.last_index) {
+    return [{ ...check, ok: false, values: `my log ends at ${node.last_index}`, objection: `it has no entry ${index}` }]
+  }
+
+  const own = entryAt(node, index)
+  if (!own) return []
+
+  const values = `my entry ${index} is from term ${own.term}`
+  return [{ ...check, ok: own.term === term, values, objection: `their logs differ at ${index}` }]
+}
+
+/** majorityChecks are about what a candidate or a leader waits for. @param {Turn} turn @returns {Check[]} */
+function majorityChecks({ step, before, after }) {
+  const replies = receivedIn(step).map(fieldsOf)
+  if (replies.length === 0 || before.term !== after.term) return []
+
+  if (isCampaigning(before) && after.votes.length > 0) {
+    if (after.role === 'precandidate') return tallyChecks(countVotes(after), 'say yes', 'D§9.6')
+    return tallyChecks(countVotes(after), 'vote for me', '§5.2')
+  }
+  if (after.role !== 'leader') return []
+
+  const counter = { ...before, progress: after.progress } // a new configuration counts from the next step on
+  const acknowledged = Math.max(...replies.map(reply => (reply.success ? reply.index : 0)))
+  if (acknowledged > before.commit_index) {
+    return commitChecks(counter, after.commit_index > before.commit_index ? after.commit_index : acknowledged)
+  }
+
+  const { round } = before.reads
+  return round ? tallyChecks(countAcks(counter, round), `confirm round ${round}`, '§8') : []
+}
+
+/** @param {Node} leader @param {number} index */
+function commitChecks(leader, index) {
+  const entry = entryAt(leader, index)
+  const tallies = countCopies(leader, index)
+  const isKnown = tallies.every(tally => tally.voters.every(id => leader.progress.some(p => p.node === id)))
+  if (!entry || !isKnown) return [] // a leader forgets the nodes that it removes
+
+  const checks = tallyChecks(tallies, `have entry ${index}`, leader.joint ? '§6' : '§5.3')
+  if (!checks.every(check => check.ok)) return checks
+
+  const values = `it’s from term ${entry.term}, I lead term ${leader.term}`
+  return [...checks, { ok: entry.term === leader.term, question: 'Is it from my own term?', values, section: '§5.4.2' }]
+}
+
+/** @param {Tally[]} tallies @param {string} what @param {string} section */
+function tallyChecks(tallies, what, section) {
+  return tallies.map(tally => ({
+    ok: tally.reached,
+    question: `Do most ${tally.name} ${what}?`,
+    values: `${names(tally.yes) || 'none'}: ${verdictOf(tally)}`,
+    section,
+  }))
+}

@@ -1,0 +1,136 @@
+// What a node did in a step, in sentences. They come from its state before and after, and from what it sent.
+/** @import { Message } from './events.js' */
+/** @import { Turn } from './timeline.js' */
+import { checksOf } from './checks.js'
+import { fieldsOf, nameOf, receivedIn } from './events.js'
+import { isRejection } from './messages.js'
+import { entryAt, isCampaigning, progressOf } from './node.js'
+import { entries, names } from './words.js'
+
+/** deedsOf returns sentences without a subject, the most important one first. @param {Turn} turn */
+export function deedsOf(turn) {
+  const topics = [verdicts, roles, retries, snapshots, commitsAsLeader, log, commits, reads, progress, votes, terms]
+  return topics.flatMap(topic => [...topic(turn)])
+}
+
+/** @param {Turn} turn */
+function* verdicts(turn) {
+  const objection = checksOf(turn).find(check => !check.ok)?.objection
+
+  for (const reply of turn.step.send ?? []) {
+    const verdict = verdictOf(reply)
+    if (!verdict) continue
+
+    if (objection) yield `${verdict}${isRejection(reply) ? ':' : ', although'} ${objection}`
+    else if (!fieldsOf(reply).success) yield verdict // otherwise, the log tells more
+  }
+}
+
+/** @param {Message} reply */
+function verdictOf(reply) {
+  const whom = nameOf(reply.to)
+  const no = isRejection(reply)
+  switch (reply.kind) {
+    case 'RequestVoteReply': return no ? `rejects ${whom}` : `votes for ${whom}`
+    case 'PreVoteReply': return no ? `wouldn’t vote for ${whom}` : `would vote for ${whom}`
+    case 'AppendEntriesReply': return `${no ? 'rejects' : 'accepts'} ${whom}’s message`
+    default: return ''
+  }
+}
+
+/** @param {Turn} turn */
+function* roles({ before, after }) {
+  if (before.role === after.role && before.term === after.term) return
+
+  if (after.role === 'leader') yield after.term ? `becomes the leader of term ${after.term}` : 'becomes the leader'
+  else if (after.role === 'candidate') yield `starts an election in term ${after.term}`
+  else if (after.role === 'precandidate') yield 'times out, and asks whether it could win'
+  else if (before.role === 'leader') yield 'steps down'
+  else if (isCampaigning(before)) yield 'gives up its election'
+}
+
+/** @param {Turn} turn */
+function* retries({ step }) {
+  for (const index of step.retries ?? []) yield `skips entry ${index}, a retry: its session has the response`
+}
+
+/** @param {Turn} turn */
+function* snapshots({ step, before, after }) {
+  if (after.snapshot_index > before.snapshot_index) {
+    const verb = after.snapshot_index > before.applied_index && before.role !== 'leader' ? 'installs' : 'takes'
+    yield `${verb} a snapshot up to entry ${after.snapshot_index}`
+  }
+  if (after.snapshot_received > before.snapshot_received) yield `has ${after.snapshot_received} bytes of the snapshot`
+  if (after.compacted > before.compacted) yield `discards its log up to entry ${after.compacted}`
+
+  const chunks = (step.send ?? []).filter(m => m.kind === 'InstallSnapshot' && fieldsOf(m).bytes > 0)
+  if (chunks.length > 0) yield `sends ${names(chunks.map(m => m.to))} a chunk of its snapshot`
+}
+
+/** @param {Turn} turn */
+function* log({ before, after }) {
+  const firstSeen = after.log[0]?.index ?? after.last_index + 1
+  const deleted = before.log.find(e => e.index >= firstSeen && entryAt(after, e.index)?.term !== e.term)
+  if (deleted) yield `deletes its conflicting ${entries(deleted.index, before.last_index)}`
+
+  const first = deleted?.index ?? Math.max(before.last_index, after.compacted) + 1
+  if (first > after.last_index) return
+
+  const text = first === after.last_index && entryAt(after, first)?.text
+  yield `appends ${entries(first, after.last_index)}${text ? `: ${text}` : ''}`
+}
+
+/** @param {Turn} turn */
+function* commitsAsLeader({ before, after }) {
+  if (before.role === 'leader' && after.commit_index > before.commit_index) {
+    yield `commits ${entries(before.commit_index + 1, after.commit_index)}`
+  }
+}
+
+/** @param {Turn} turn */
+function* commits({ before, after }) {
+  if (before.role !== 'leader' && after.commit_index > before.commit_index) {
+    yield `learns that the log is committed up to ${after.commit_index}`
+  }
+
+  const first = Math.max(before.applied_index, after.snapshot_index) + 1
+  if (first <= after.applied_index) yield `applies ${entries(first, after.applied_index)}`
+}
+
+/** @param {Turn} turn */
+function* reads({ before, after }) {
+  if (after.reads.count > before.reads.count) yield 'holds a read until a majority confirms that it leads'
+  else if (after.reads.count < before.reads.count) yield 'stops holding the read'
+  else if (after.reads.count > 0) yield 'still holds the read'
+}
+
+/** @param {Turn} turn */
+function* progress({ before, after }) {
+  for (const repair of after.repairs.filter(repair => !before.repairs.includes(repair))) {
+    yield `moves ${nameOf(repair.node)}’s nextIndex back from ${repair.was} to ${repair.next}`
+  }
+
+  for (const { node, match_index: match } of after.progress) {
+    const rose = match > (progressOf(before, node)?.match_index ?? 0)
+    if (rose && node !== after.id) yield `knows that ${nameOf(node)}’s log matches up to ${match}`
+  }
+}
+
+/** @param {Turn} turn */
+function* votes({ step, before, after }) {
+  if (!isCampaigning(after)) return
+
+  const noun = after.role === 'candidate' ? 'vote' : 'pre-vote'
+  const voters = after.votes.filter(id => id !== after.id && !before.votes.includes(id))
+  if (voters.length > 0) yield `counts the ${noun} of ${names(voters)}`
+
+  for (const reply of receivedIn(step).filter(isRejection)) yield `gets no ${noun} from ${nameOf(reply.from)}`
+}
+
+/** @param {Turn} turn */
+function* terms({ before, after }) {
+  if (after.role !== 'follower') return
+
+  if (after.term > before.term) yield `moves to term ${after.term}`
+  if (after.leader && after.leader !== before.leader) yield `learns that ${nameOf(after.leader)} is the leader`
+}

@@ -1,0 +1,76 @@
+// The fields of a node or a message, by the names of Figure 2.
+/** @import { Message, Run } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Picture } from './recording.js' */
+import { fieldsOf, nameOf } from './events.js'
+import { isDown } from './node.js'
+import { entries, names } from './words.js'
+
+/** These are shown even if they're zero or false. @type {Record<string, (keyof ReturnType<typeof fieldsOf>)[]>} */
+const ALWAYS = {
+  AppendEntries: ['prevLogIndex', 'prevLogTerm', 'entries', 'leaderCommit'],
+  AppendEntriesReply: ['success', 'index'],
+  RequestVote: ['lastLogIndex', 'lastLogTerm'],
+  RequestVoteReply: ['voteGranted'],
+  PreVote: ['lastLogIndex', 'lastLogTerm'],
+  PreVoteReply: ['voteGranted'],
+  InstallSnapshot: ['lastIncludedIndex', 'lastIncludedTerm', 'offset', 'bytes', 'done'],
+  InstallSnapshotReply: ['lastIncludedIndex', 'offset', 'done'],
+  Response: ['ok'],
+}
+
+/** @type {Record<string, string>} */
+const SENDER = { AppendEntries: 'leaderId', InstallSnapshot: 'leaderId', RequestVote: 'candidateId', PreVote: 'candidateId' }
+
+/** @param {Run[]} runs */
+const describeRuns = runs => runs.map(run => `${entries(run.first, run.last)} of term ${run.term}`).join(', ') || 'none'
+
+/** @param {Message} m */
+export function* messageFields(m) {
+  const { kind = '' } = m
+  const hasTerm = !['', 'Request', 'Response'].includes(kind)
+  yield hasTerm ? ['term', m.term ?? 0] : ['text', m.text ?? '']
+  if (SENDER[kind]) yield [SENDER[kind], nameOf(m.from)]
+
+  const always = Object.fromEntries((ALWAYS[kind] ?? []).map(name => [name, fieldsOf(m)[name]]))
+  for (const [name, value] of Object.entries({ ...always, ...m.fields })) {
+    yield Array.isArray(value) ? [`${name}[]`, describeRuns(value)] : [name, String(value)]
+  }
+}
+
+/** @param {Node} node @param {Picture} picture */
+export function* nodeFields(node, { features, timers }) {
+  if (features.includes('log')) {
+    yield* persistentFields(node, features)
+    if (!isDown(node)) yield* volatileFields(node)
+  }
+
+  const timer = timers.get(node.name)
+  if (timer) yield ['election timer', `${Math.round(timer.left)} of ${timer.timeout} ms left`]
+
+  if (node.store) {
+    const pairs = (node.store.pairs ?? []).map(({ key, value }) => `${key} = ${value}`)
+    yield ['store', [...pairs, ...(node.store.more ? ['…'] : [])].join(', ') || 'empty']
+  }
+}
+
+/** @param {Node} node @param {string[]} features */
+function* persistentFields(node, features) {
+  yield ['currentTerm', node.term]
+  if (features.includes('elections') && node.traced) yield ['votedFor', nameOf(node.voted_for) || 'none']
+  yield ['log[]', node.last_index ? `ends at ${node.last_index}, in term ${node.last_term}` : 'empty']
+  if (node.snapshot_index) yield ['lastIncludedIndex', node.snapshot_index]
+  if (features.includes('members')) yield ['voters', names(node.voters) || 'unknown']
+  if (node.next.length > 0) yield [node.joint ? 'new voters' : 'future voters', names(node.next)]
+}
+
+/** @param {Node} node */
+function* volatileFields(node) {
+  yield ['commitIndex', node.commit_index]
+  yield ['lastApplied', node.applied_index]
+
+  const followers = node.progress.filter(p => p.node !== node.id)
+  if (followers.length === 0) return
+  yield ['nextIndex[]', followers.map(p => `${nameOf(p.node)}: ${p.next_index}`).join(', ')]
+  yield ['matchIndex[]', followers.map(p => `${nameOf(p.node)}: ${p.match_index}`).join(', ')]
+}

@@ -1,0 +1,124 @@
+// What one node knows. A Node never changes: each event gives a new one.
+/** @import { Detail, Entry, Process, State, Step, Store } from './events.js' */
+import { fieldsOf, nameOf, receivedIn } from './events.js'
+import { range } from './lists.js'
+
+/**
+ * @typedef {State & Detail & Derived} Node
+ *
+ * @typedef {object} Derived
+ * @property {string} name
+ * @property {string} id
+ * @property {Process['state']} state
+ * @property {boolean} traced whether it has reported its Detail
+ * @property {Entry[]} log the end of it
+ * @property {number[]} retries the indexes of entries that a session has answered
+ * @property {Repair[]} repairs
+ * @property {Store} [store]
+ */
+
+/**
+ * A Repair says that a follower has rejected an index, and that its nextIndex has moved back.
+ * @typedef {{node: string, rejected: number, was: number, next: number}} Repair
+ */
+
+/** MAX_LOG is how many entries a node reports. */
+export const MAX_LOG = 64
+
+const EMPTY_MEMORY = {
+  role: '', leader: '', commit_index: 0, applied_index: 0, votes: [], progress: [],
+  reads: { count: 0, round: 0, index: 0 }, snapshot_received: 0, retries: [], repairs: [], store: undefined,
+}
+
+const EMPTY_DISK = {
+  term: 0, voted_for: '', log: [], last_index: 0, last_term: 0, compacted: 0, snapshot_index: 0,
+  voters: [], next: [], joint: false, config_index: 0, cluster: '',
+}
+
+/** @param {string} id @returns {Node} */
+export function newNode(id) {
+  return { name: nameOf(id), id, state: 'running', traced: false, ...EMPTY_MEMORY, ...EMPTY_DISK }
+}
+
+/** @param {{state: string}} node */
+export const isDown = node => node.state === 'dead' || node.state === 'gone'
+
+/** @param {Node} node */
+export const isCampaigning = node => node.role === 'candidate' || node.role === 'precandidate'
+
+/** @param {Node} node @param {number} index */
+export const entryAt = (node, index) => node.log.find(entry => entry.index === index)
+
+/** @param {Node} node @param {string} id */
+export const progressOf = (node, id) => node.progress.find(p => p.node === id)
+
+/** leaderOf returns the leader with the latest term. @param {Node[]} nodes */
+export const leaderOf = nodes => nodes.filter(node => node.role === 'leader').sort((a, b) => b.term - a.term).at(0)
+
+/** @param {Node} node @param {Process} process @returns {Node} */
+export function afterProcess(node, { state, wiped }) {
+  if (wiped) return { ...newNode(node.name), state }
+  if (isDown({ state })) return { ...node, ...EMPTY_MEMORY, state }
+  return { ...node, state }
+}
+
+/** @param {Node} node @param {Step} step @returns {Node} */
+export function afterStep(node, step) {
+  const after = {
+    ...newNode(step.node),
+    ...step.after,
+    ...step.detail,
+    traced: Boolean(step.detail),
+    store: node.store,
+    log: logAfter(node, step),
+    retries: [...node.retries, ...(step.retries ?? [])].slice(-MAX_LOG),
+    repairs: repairsAfter(node, step),
+  }
+  return afterProcess(after, { node: node.id, state: node.state })
+}
+
+/** logAfter joins the terms that a step reports with what the entries hold. @param {Node} node @param {Step} step */
+function logAfter(node, { detail, entries = [] }) {
+  const known = new Map([...node.log, ...entries].map(entry => [entry.index, entry]))
+
+  const log = (detail?.log ?? []).flatMap(({ first, last, term }) =>
+    range(Math.max(first, last - MAX_LOG), last).map(index => {
+      const entry = known.get(index)
+      return entry?.term === term ? entry : { index, term }
+    }))
+  return log.slice(-MAX_LOG)
+}
+
+/**
+ * repairsAfter keeps each repair until the follower's next reply. nextIndex alone wouldn't show it, because the leader
+ * sends the entries in the same step, and that advances nextIndex again.
+ * @param {Node} node @param {Step} step @returns {Repair[]}
+ */
+function repairsAfter(node, step) {
+  return (step.detail?.progress ?? []).flatMap(p => {
+    const reply = receivedIn(step).findLast(m => m.from === p.node)
+    if (!reply) return node.repairs.filter(repair => repair.node === p.node)
+
+    const was = progressOf(node, p.node)?.next_index ?? 0
+    const next = p.sent_from || p.next_index
+    return next < was ? [{ node: p.node, rejected: fieldsOf(reply).index, was, next }] : []
+  })
+}
+
+/** roleOf returns the one word for a node. @param {Node} node @param {string[]} features */
+export function roleOf(node, features) {
+  if (isDown(node)) return 'dead'
+  if (node.state === 'paused') return 'paused'
+
+  const knowsMembers = features.includes('members') && node.traced
+  if (knowsMembers && node.role === 'follower') return membershipOf(node)
+  return node.role || 'running'
+}
+
+/** membershipOf says what a follower is, by its own configuration. @param {Node} node */
+function membershipOf({ id, voters, next, joint }) {
+  if (voters.length === 0) return 'joining'
+  if (voters.includes(id)) return 'follower'
+  if (next.includes(id)) return joint ? 'follower' : 'learner'
+  return 'non-member'
+}

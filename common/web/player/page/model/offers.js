@@ -1,0 +1,45 @@
+// The lines that the page offers as buttons. They're about the present, whatever moment is shown.
+/** @import { Node } from './node.js' */
+/** @import { Recording } from './recording.js' */
+import { leaderOf } from './node.js'
+
+/** offers returns lines for a node, for a link such as n1>n2, or for the cluster. @param {Recording} recording */
+export function offers(recording, subject = '') {
+  const { commands = [] } = recording.cluster
+  const { nodes } = recording.timeline.last
+  const node = nodes.find(node => node.name === subject)
+
+  let lines = clusterLines(recording)
+  if (node) lines = nodeLines(node, newName(nodes))
+  else if (subject) lines = linkLines(subject)
+  return lines.filter(line => commands.includes(line.split(' ')[0]))
+}
+
+/** @param {Node[]} nodes */
+const newName = nodes => `n${Math.max(0, ...nodes.map(node => Number(node.name.slice(1)) || 0)) + 1}`
+
+/** @param {Recording} recording */
+function clusterLines({ cluster: { features }, timeline }) {
+  const { nodes, faults } = timeline.last
+  const lines = ['put x 1', 'get x', features.includes('cluster') ? 'kill leader' : 'kill n1']
+
+  const needsOperator = !features.includes('elections') && !leaderOf(nodes)
+  const running = nodes.find(node => node.state === 'running')
+  if (needsOperator && running) lines.push(`lead ${running.name}`)
+  if (nodes.some(node => node.state === 'dead')) lines.push('restart all')
+  if (faults.length > 0) lines.push('heal')
+  return [...lines, `add ${newName(nodes)}`]
+}
+
+/** @param {Node} node @param {string} successor */
+function nodeLines({ name, state }, successor) {
+  if (state === 'dead') return [`restart ${name}`, `wipe ${name}`, `replace ${name} ${successor}`]
+  if (state === 'paused') return [`resume ${name}`, `kill ${name}`]
+  return ['kill', 'pause', 'isolate', 'lead', 'transfer', 'snapshot', 'remove'].map(command => `${command} ${name}`)
+}
+
+/** @param {string} link */
+function linkLines(link) {
+  const both = link.replace('>', ' ')
+  return [`cut ${link}`, `cut ${both}`, `slow ${link} 500ms`, `stall ${link}`, `heal ${both}`]
+}

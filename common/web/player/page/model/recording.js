@@ -1,0 +1,197 @@
+// Turns events into frames and flights, and gives the picture at any time. Of a long run, it keeps the end.
+/** @import { Cluster, Command, Delivery, Event, Message, Process, Step, Store } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Turn } from './timeline.js' */
+import { linkOf, nameOf, receivedIn } from './events.js'
+import { FLIGHT, Flights } from './flights.js'
+import { byNumber, pushBounded, remember } from './lists.js'
+import { isHeartbeat } from './messages.js'
+import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
+import { Routine } from './routine.js'
+import { Checker } from './safety.js'
+import { Timeline } from './timeline.js'
+import { Timers } from './timers.js'
+
+/** @typedef {ReturnType<Recording['picture']>} Picture */
+
+// How long the playback takes at least: for a step, for a change of role, and for a timer that runs out.
+const STEP = 100
+const CHANGE = 500
+const TIMEOUT = 2500
+
+/** A message of which we hear no more disappears after this time. */
+const PATIENCE = 3000
+
+const MAX_COMMANDS = 400
+
+export class Recording {
+  /** @type {Cluster} */
+  cluster = { title: 'Raft', features: [] }
+  timeline = new Timeline()
+  flights = new Flights()
+  /** @type {(Command & {at: number, shown: number})[]} */
+  commands = []
+
+  #timers = new Timers()
+  #routine = new Routine()
+  /** One for each cluster ID. @type {Map<string, Checker>} */
+  #checkers = new Map()
+  /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
+  #background = new Map()
+
+  /** @param {Event} event */
+  add({ at, cluster, process, step, message, command, timer, store, caption, faults }) {
+    this.timeline.now = Math.max(this.timeline.now, at)
+
+    if (cluster) this.cluster = cluster
+    if (process) this.#addProcess(process)
+    if (step) this.#addStep(step)
+    if (message) this.#addMessage(message)
+    if (command) this.#addCommand(command)
+    if (timer) this.#timers.set(nameOf(timer.node), { ...timer, at, running: !this.cluster.figure })
+    if (store) this.#addStore(store)
+    if (caption) this.#addCaption(caption)
+    if (faults) this.timeline.add({ faults })
+  }
+
+  /** picture returns all that is drawn at a time of the playback. @param {number} shown */
+  picture(shown) {
+    const { frame, next, part } = this.timeline.around('shown', shown)
+    const at = frame.at + part * (next.at - frame.at)
+    const nodes = frame.nodes.filter(node => node.state !== 'gone')
+
+    return {
+      ...frame, at, shown, nodes,
+      features: this.cluster.features,
+      flights: this.flights.at(shown),
+      timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
+      stretched: next.shown - frame.shown > next.at - frame.at + 1,
+    }
+  }
+
+  /** @param {string} id */
+  #node(id) {
+    return this.timeline.last.nodes.find(node => node.name === nameOf(id))
+  }
+
+  /** @param {Node} node */
+  #nodesWith(node) {
+    const others = this.timeline.last.nodes.filter(other => other.name !== node.name)
+    return [...others, node].sort((a, b) => byNumber(a.name, b.name))
+  }
+
+  /** @param {string} text */
+  #addCaption(text) {
+    this.#routine.reset()
+    this.timeline.add({ caption: { text, shown: this.timeline.end }, act: {}, isStop: false })
+  }
+
+  /** @param {Command} command */
+  #addCommand(command) {
+    if (!command.done) this.#routine.reset()
+
+    const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
+    pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
+  }
+
+  /** @param {Process} process */
+  #addProcess(process) {
+    const before = this.#node(process.node)
+    const after = afterProcess(before ?? newNode(process.node), process)
+    const nodes = this.#nodesWith(after)
+
+    this.#timers.follow(after, this.timeline.now)
+    this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
+  }
+
+  /** @param {Store & {node: string}} store */
+  #addStore(store) {
+    const node = this.#node(store.node) ?? newNode(store.node)
+    if (isDown(node)) return
+
+    const { last, now } = this.timeline
+    const nodes = this.#nodesWith({ ...node, store })
+    if (last.at === now) last.nodes = nodes // it belongs to the step before it
+    else this.timeline.add({ nodes })
+  }
+
+  /** @param {Step} step */
+  #addStep(step) {
+    const before = this.#node(step.node) ?? newNode(step.node)
+    const after = afterStep(before, step)
+    const turn = { step, before, after }
+    const changes = { nodes: this.#nodesWith(after), violations: this.#check(turn) }
+
+    const onlyReports = !before.role && !step.send
+    if (onlyReports || !this.#routine.isNews(turn)) {
+      this.timeline.add(changes)
+      return
+    }
+
+    const arriving = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
+    const earliest = Math.max(this.#timeoutShown(turn), ...arriving.map(flight => flight.start + FLIGHT))
+    const hold = before.role === after.role ? STEP : CHANGE
+    const { shown } = this.timeline.add({ ...changes, act: { turn }, hold }, earliest)
+
+    for (const flight of arriving) this.flights.land(flight, shown)
+    this.#send(turn, shown)
+  }
+
+  /** #check returns all violations up to a step. @param {Turn} turn */
+  #check({ before, after }) {
+    const checker = remember(this.#checkers, after.cluster, new Checker())
+    if (this.cluster.features.includes('log')) checker.check(before, after)
+    return { ...checker.violations, ...this.timeline.last.violations }
+  }
+
+  /** #timeoutShown leaves time to watch the timer run out, if that has caused a step. @param {Turn} turn */
+  #timeoutShown({ step, after }) {
+    const timedOut = isCampaigning(after) && step.because && receivedIn(step).length === 0
+    const reset = this.#timers.lastReset(after.name)
+    return timedOut && reset !== undefined ? this.timeline.pin(reset) + TIMEOUT : 0
+  }
+
+  /** #bringForward gives a flight to a message that has turned out to matter. @param {Message} message */
+  #bringForward(message) {
+    const latest = this.#background.get(linkOf(message))
+    const sent = latest && latest.key === message.key ? latest.sent : this.timeline.now
+    return this.flights.depart(message, this.timeline.pin(sent))
+  }
+
+  /** @param {Turn} turn @param {number} shown */
+  #send({ step, after }, shown) {
+    for (const message of step.send ?? []) {
+      if (isHeartbeat(message) && after.reads.count === 0) continue
+
+      const receiver = this.#node(message.to)
+      const flight = this.flights.depart(message, shown, PATIENCE)
+if (!receiver || isDown(receiver)) this.flights.land(flight, shown + FLIGHT)
+    }
+  }
+
+  /** @param {Delivery} message */
+  #addMessage(message) {
+    const earlier = this.flights.find(message)
+if (earlier?.arrived) this.flights.land(earlier, earlier.end) // this is a repetition
+
+const flight = this.flights.find(message)
+if (flight && !message.lost) {
+flight.arrived = true
+      flight.end = Math.max(this.timeline.end, flight.start + FLIGHT) // the receiver's step may prolong it
+      return
+    }
+
+    const stepsTellOfIt = [message.from, message.to].every(id => id !== 'client') && this.#node(message.from)?.traced
+    const isBackground = message.quiet || stepsTellOfIt
+    if (!flight && isBackground) {
+      Object.assign(remember(this.#background, linkOf(message), { sent: 0 }), message)
+      this.flights.beat(message, this.timeline.end)
+      return
+    }
+
+    const ending = flight ?? this.flights.depart(message, this.timeline.pin(message.sent))
+    const { shown } = this.timeline.add({ act: { message }, hold: STEP }, ending.start + FLIGHT)
+    ending.lost = message.lost
+    this.flights.land(ending, shown)
+  }
+}

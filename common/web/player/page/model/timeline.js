@@ -1,0 +1,89 @@
+// The frames of a recording, on two clocks, both in milliseconds. `at` is the cluster's time. `shown` is the time of
+// the playback, in which the moments that are too fast to follow are stretched. Both have the same order.
+/** @import { Command, Delivery, Fault, Process, Step } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Violations } from './safety.js' */
+import { clamp, countUpTo, pushBounded } from './lists.js'
+
+/**
+ * @typedef {{step: Step, before: Node, after: Node}} Turn
+ * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command}} Act one of these
+ * @typedef {{text: string, shown: number}} Caption
+ */
+
+/**
+ * @typedef {object} Frame the cluster after an event
+ * @property {number} at
+ * @property {number} shown
+ * @property {number} hold how long it's shown at least
+ * @property {boolean} isStop whether act has just happened, so that stepping stops here
+ * @property {Act} act the latest thing that was worth a look
+ * @property {Node[]} nodes
+ * @property {Fault[]} faults
+ * @property {Violations} violations
+ * @property {Caption} [caption]
+ */
+
+export const MAX_FRAMES = 10_000
+
+/** INSTANT gives each frame a time of its own in the playback. */
+const INSTANT = 0.001
+
+export class Timeline {
+  /** @type {Frame[]} */
+  frames = [{ at: 0, shown: 0, hold: INSTANT, isStop: false, act: {}, nodes: [], faults: [], violations: {} }]
+  /** The cluster's time of the latest event. */
+  now = 0
+
+  get last() {
+    return this.frames[this.frames.length - 1]
+  }
+
+  /** The first frame with something to see. */
+  get first() {
+    return this.frames.find(frame => frame.nodes.length > 0) ?? this.last
+  }
+
+  /** Where the playback ends, so far. */
+  get end() {
+    return this.last.shown + Math.max(this.last.hold, this.now - this.last.at)
+  }
+
+  /** add adds a frame that happens now, and isn't shown before earliest. @param {Partial<Frame>} changes */
+  add(changes, earliest = 0) {
+    const times = { at: this.now, shown: Math.max(this.end, earliest), hold: INSTANT }
+    pushBounded(this.frames, { ...this.last, ...times, isStop: Boolean(changes.act), ...changes }, MAX_FRAMES)
+    return this.last
+  }
+
+  /** pin returns when a time is shown, and makes sure that only what follows gets stretched. @param {number} at */
+  pin(at) {
+    const { last } = this
+    if (at <= last.at) return this.shownAt(at)
+    return this.add({ at, shown: last.shown + Math.max(last.hold, at - last.at) }).shown
+  }
+
+  /**
+   * around returns the frame at a time, the times of the next one, and how much of the way there has passed.
+   * @param {'at' | 'shown'} clock @param {number} time
+   */
+  around(clock, time) {
+    const index = Math.max(0, countUpTo(this.frames, clock, time) - 1)
+    const frame = this.frames[index]
+    const next = this.frames[index + 1] ?? { at: this.now, shown: this.end }
+
+    const length = next[clock] - frame[clock]
+    return { frame, next, part: length > 0 ? clamp((time - frame[clock]) / length, 0, 1) : 0 }
+  }
+
+  /** shownAt converts the cluster's time to that of the playback. @param {number} at */
+  shownAt(at) {
+    const { frame, next, part } = this.around('at', at)
+    return frame.shown + part * (next.shown - frame.shown)
+  }
+
+  /** captionEnds returns the last frame of each caption, which shows what the caption says. */
+  captionEnds() {
+    return this.frames.filter((frame, i) => frame.caption && frame.caption !== this.frames[i + 1]?.caption)
+  }
+}

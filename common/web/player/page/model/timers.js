@@ -1,0 +1,45 @@
+// The nodes' election timers, in the cluster's time.
+/** @import { Node } from './node.js' */
+import { countUpTo, pushBounded, remember } from './lists.js'
+import { isDown } from './node.js'
+
+/** @typedef {{at: number, elapsed: number, timeout: number, running: boolean}} Reading */
+
+const MAX_READINGS = 20_000 // of each node
+
+/** @param {Reading} reading @param {number} at */
+const elapsedAt = (reading, at) => reading.elapsed + (reading.running ? at - reading.at : 0)
+
+export class Timers {
+  /** @type {Map<string, Reading[]>} */
+  #readings = new Map()
+
+  /** @param {string} name @param {Reading} reading */
+  set(name, reading) {
+    pushBounded(remember(this.#readings, name, []), reading, MAX_READINGS)
+  }
+
+  /** follow stops the timer of a node that is paused, and ends that of one that dies. @param {Node} node @param {number} at */
+  follow(node, at) {
+    const last = this.#readings.get(node.name)?.at(-1)
+    if (!last) return
+
+    const timeout = isDown(node) ? 0 : last.timeout
+    this.set(node.name, { at, elapsed: elapsedAt(last, at), timeout, running: false })
+  }
+
+  /** @param {string} name */
+  lastReset(name) {
+    const last = this.#readings.get(name)?.at(-1)
+    return last?.running ? last.at - last.elapsed : undefined
+  }
+
+  /** read returns nothing if a node has no timer, or if it's unknown. @param {Node} node @param {number} at */
+  read(node, at) {
+    const readings = this.#readings.get(node.name) ?? []
+    const reading = readings[countUpTo(readings, 'at', at) - 1]
+    if (!reading?.timeout || node.role === 'leader') return undefined
+
+    return { left: Math.max(0, reading.timeout - elapsedAt(reading, at)), timeout: reading.timeout }
+  }
+}

@@ -1,0 +1,203 @@
+// A player shows a recording in an element, as a full page or as a figure. A document can have several.
+//
+// Events become pictures in model/, which knows nothing of the browser. Pictures become elements in view/.
+/** @import { Event, Message } from './model/events.js' */
+import { Playback } from './model/playback.js'
+import { Recording } from './model/recording.js'
+import { clusterView } from './view/cluster.js'
+import { fill, render } from './view/dom.js'
+import { figureView } from './view/figure.js'
+import { fullView } from './view/full.js'
+import { lanesView } from './view/lanes.js'
+import { scrollLogs } from './view/logs.js'
+
+/**
+ * @typedef {object} Source what the cluster can do, if there is one
+ * @property {(line: string) => Promise<void>} [run]
+ * @property {(until: number) => void} [simulate] makes the player receive the events up to a time
+ *
+ * @typedef {{node?: string, link?: string, message?: Message}} Selection at most one of these
+ */
+
+// Times between two drawings of what moves, and of everything. They leave most of the machine to the cluster.
+const MOVE = 33
+const REFRESH = 200
+
+/** AHEAD is how far a simulation is ahead of the picture. A timeout must be known in time to be stretched. */
+const AHEAD = 1000
+
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
+
+export class Player {
+  playback = new Playback(new Recording())
+  compact = false
+  /** @type {Selection} */
+  selection = {}
+  /** The points of a loop that the reader is drawing. @type {import('./view/geometry.js').Point[]} */
+  loop = []
+  /** Why there's no cluster any more. */
+  notice = ''
+
+  #refreshed = 0
+
+  /** @param {HTMLElement} root @param {Source} source */
+  constructor(root, source) {
+    this.root = root
+    this.source = source
+
+    root.tabIndex = -1
+    root.addEventListener('click', event => this.#clicked(event))
+    addEventListener('resize', () => this.draw())
+    this.#animate(performance.now())
+  }
+
+  get recording() {
+    return this.playback.recording
+  }
+
+  get isMoving() {
+    return this.playback.playing && !reducedMotion.matches
+  }
+
+  /** @param {Event[]} events */
+  receive(events) {
+    for (const event of events) this.recording.add(event)
+  }
+
+  /** open shows a complete recording at its start. @param {{compact: boolean}} options */
+  open({ compact }) {
+    this.compact = compact
+    this.playback.open()
+    this.draw()
+  }
+
+  /** @param {string} notice */
+  disconnect(notice) {
+    this.notice = notice
+    this.source = {}
+    this.playback.live = false
+    this.draw()
+  }
+
+  back() {
+    this.playback.pause(this.playback.previousStop)
+  }
+
+  next() {
+    this.source.simulate?.(this.playback.picture().at + AHEAD)
+
+    const idle = this.source.simulate ? this.recording.timeline.end : undefined
+    this.playback.pause(this.playback.nextStop ?? idle)
+  }
+
+  playOrPause() {
+    const { playback } = this
+    if (playback.playing) {
+      playback.pause()
+      return
+    }
+
+    const isOver = !this.source.run && playback.nextStop === undefined
+    if (isOver) playback.position = playback.start
+    playback.playing = true
+  }
+
+  /** Whether there's a cluster whose time passes by itself. */
+  get canGoLive() {
+    return Boolean(this.source.run) && !this.source.simulate
+  }
+
+  /** @param {Selection} selection */
+  select(selection) {
+    this.selection = selection
+    this.draw()
+    this.#focus('.inspector button')
+  }
+
+  /** deselect closes the inspector, and returns the focus to its node. */
+  deselect() {
+    this.#focus('.node[aria-pressed=true]')
+    this.selection = {}
+  }
+
+  /** @param {string} line */
+  async run(line) {
+    try {
+      await this.source.run?.(line)
+    } catch (error) {
+      this.receive([{ at: this.recording.timeline.now, command: { line, done: true, answer: String(error) } }])
+    }
+  }
+
+  /** @type {Record<string, () => void>} */
+  #keys = {
+    ArrowLeft: () => this.back(),
+    ArrowRight: () => this.next(),
+    Home: () => this.playback.pause(this.playback.stops()[0]),
+    End: () => this.playback.pause(this.playback.stops().at(-1)),
+    Escape: () => this.deselect(),
+    ' ': () => this.playOrPause(),
+    l: () => this.canGoLive && this.playback.goLive(),
+  }
+
+  /** press handles a key, unless the element with the focus needs it. @param {KeyboardEvent} event */
+  press(event) {
+    const owners = event.key === ' ' ? '[type=text], button, summary' : '[type=text]'
+    const isTaken = event.target instanceof Element && event.target.matches(owners)
+    const isModified = event.ctrlKey || event.metaKey || event.altKey
+    const action = this.#keys[event.key]
+    if (isTaken || isModified || !action) return
+
+    event.preventDefault()
+    action()
+    this.draw()
+  }
+
+  /** #clicked takes the focus from a clicked button, or Space would press it again. @param {MouseEvent} event */
+  #clicked(event) {
+    const byPointer = event.detail > 0
+    if (byPointer && document.activeElement?.matches('button, summary')) this.root.focus({ preventScroll: true })
+    this.draw()
+  }
+
+  /** @param {string} selector */
+  #focus(selector) {
+    const element = this.root.querySelector(selector)
+    if (element instanceof HTMLElement) element.focus({ preventScroll: true })
+  }
+
+  draw(picture = this.playback.picture()) {
+    this.#refreshed = performance.now()
+    this.root.className = this.compact ? 'player figure' : 'player full'
+
+    render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
+    fill(this.root, '.lanes', size => lanesView(this.playback, picture, size))
+    fill(this.root, '.cluster', size => clusterView(this, picture, size))
+    scrollLogs(this.root)
+  }
+
+  /** @param {number} previous the time of the previous call */
+  #animate(previous) {
+    const now = performance.now()
+    const passed = Math.min(now - previous, 500) // the reader didn't see the rest: the tab was hidden
+
+    if (this.playback.playing) this.#advance(passed)
+    else if (this.canGoLive) this.draw() // the recording grows
+
+    setTimeout(requestAnimationFrame, this.isMoving ? MOVE - 8 : REFRESH, () => this.#animate(now))
+  }
+
+  /** @param {number} passed */
+  #advance(passed) {
+    const { playback } = this
+    const before = playback.picture()
+    this.source.simulate?.(before.at + AHEAD)
+    playback.advance(passed)
+    if (!this.source.run && playback.position >= playback.timeline.end) playback.pause()
+
+    const picture = playback.picture()
+    const hasChanged = picture.act !== before.act || !playback.playing
+    if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw(picture)
+    else fill(this.root, '.cluster', size => clusterView(this, picture, size))
+  }
+}

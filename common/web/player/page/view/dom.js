@@ -1,0 +1,77 @@
+// Views describe elements, and render makes the document match. It reuses elements, so they keep their focus and
+// their scroll position. Text is never taken for markup.
+
+/**
+ * @typedef {Record<string, string | number | boolean | undefined | ((event: any) => void)>} Attributes
+ * @typedef {{selector: string, attributes: Attributes, children: unknown[]}} Tag
+ * @typedef {{width: number, height: number}} Size
+ */
+
+/**
+ * h describes an element, such as 'p.note'. Children are tags, texts or lists of them. False and undefined are left
+ * out. Without any children, the element keeps what fill has put there.
+ * @param {string} selector @param {Attributes} attributes @param {unknown[]} children @returns {Tag}
+ */
+export const h = (selector, attributes = {}, ...children) => ({ selector, attributes, children })
+
+/** classes returns the names whose value is true. @param {Record<string, unknown>} flags */
+export const classes = flags => Object.keys(flags).filter(name => flags[name]).join(' ')
+
+/** @type {WeakMap<Node, Tag>} */
+const rendered = new WeakMap()
+
+/** @param {Element} parent @param {unknown} content */
+export function render(parent, content) {
+  const children = [content].flat(Infinity)
+
+  children.forEach((child, i) => {
+    const old = parent.childNodes[i]
+    const node = child instanceof Object ? renderTag(/** @type {Tag} */ (child), old, parent) : renderText(child, old)
+    if (!old) parent.append(node)
+    else if (node !== old) old.replaceWith(node)
+  })
+
+  while (parent.childNodes.length > children.length) parent.lastChild?.remove()
+}
+
+/**
+ * fill renders a view that depends on the size of its element, if there is that element.
+ * @param {Element} root @param {string} selector @param {(size: Size) => unknown} view
+ */
+export function fill(root, selector, view) {
+  const element = root.querySelector(selector)
+  if (element) render(element, view({ width: element.clientWidth, height: element.clientHeight }))
+}
+
+/** @param {unknown} value @param {Node | undefined} old */
+function renderText(value, old) {
+  const text = value === false ? '' : String(value ?? '')
+  return old instanceof Text && old.data === text ? old : new Text(text)
+}
+
+/** @param {Tag} tag @param {Node | undefined} old @param {Element} parent */
+function renderTag(tag, old, parent) {
+  const [name, ...classNames] = tag.selector.split('.')
+  const namespace = name === 'svg' ? 'http://www.w3.org/2000/svg' : parent.namespaceURI
+  const fits = old && rendered.get(old)?.selector === tag.selector
+  const element = /** @type {HTMLElement} */ (fits ? old : document.createElementNS(namespace, name))
+
+  const before = rendered.get(element)?.attributes ?? {}
+  /** @type {Attributes} */
+  const attributes = { ...tag.attributes, class: [...classNames, tag.attributes.class].join(' ').trim() || undefined }
+  for (const key of Object.keys({ ...before, ...attributes })) {
+    if (attributes[key] !== before[key]) setAttribute(element, key, attributes[key])
+  }
+
+  rendered.set(element, { ...tag, attributes })
+  if (tag.children.length > 0) render(element, tag.children)
+  return element
+}
+
+/** @param {HTMLElement} element @param {string} name @param {Attributes[string]} value */
+function setAttribute(element, name, value) {
+  if (name.startsWith('on') || name === 'value' || name === 'selected') Object.assign(element, { [name]: value })
+  else if (value === undefined) element.removeAttribute(name)
+  else if (name === 'style') element.style.cssText = String(value) // the page's policy forbids the attribute
+  else element.setAttribute(name, String(value))
+}

@@ -1,0 +1,41 @@
+// The player as a figure. It has only the parts that its captions need, and keeps its height.
+/** @import { Picture } from '../model/recording.js' */
+/** @import { Frame } from '../model/timeline.js' */
+/** @import { Player } from '../player.js' */
+import { MAX_LOG, isCampaigning } from '../model/node.js'
+import { bandsView } from './bands.js'
+import { captionView, counterView } from './captions.js'
+import { backButton, detailButton, nextButton } from './controls.js'
+import { h } from './dom.js'
+import { inspectorView } from './inspector.js'
+import { logsView } from './logs.js'
+import { noteView } from './notes.js'
+import { violationsView } from './safety.js'
+import { stepView } from './step.js'
+import { storesView } from './stores.js'
+
+/** @param {Player} player @param {Picture} picture */
+export function figureView(player, picture) {
+  const { playback, recording } = player
+  const ends = recording.timeline.captionEnds()
+  const nodes = ends.flatMap(frame => frame.nodes)
+
+  const hasRing = !playback.byCaption || nodes.some(isCampaigning)
+  const length = Math.max(0, ...nodes.map(node => node.last_index))
+  const hasData = !nodes.some(isCampaigning) || length > 1 // an election among empty logs needs only the ring
+const data = picture.features.includes('log') ? logsView(player, picture, length < MAX_LOG ? length : 0) : storesView(picture)
+
+  return [
+    h('header', {}, h('h2', {}, recording.cluster.title), ends.length > 0 && detailButton(player)),
+    hasRing && h('div.cluster'),
+    hasData && h('div.data', { style: `--rows:${recording.timeline.last.nodes.length}` }, data),
+    h('div.remarks', {}, h('div', {}, remarksView(picture)), ends.map(frame => h('div', { 'aria-hidden': true }, remarksView(frame)))),
+    inspectorView(player, picture),
+    captionView(ends, picture),
+    h('footer', {}, counterView(ends, picture), backButton(player), nextButton(player)),
+    !playback.byCaption && stepView(picture, playback.playing),
+  ]
+}
+
+/** remarksView is also laid out unseen for each caption, to reserve the room. @param {Frame} frame */
+const remarksView = frame => [noteView(frame.nodes), bandsView(frame), violationsView(frame)]

@@ -1,0 +1,40 @@
+// One line below the logs, about what the grid alone doesn't explain.
+/** @import { Node } from '../model/node.js' */
+import { nameOf } from '../model/events.js'
+import { leaderOf } from '../model/node.js'
+import { heldBack } from '../model/quorum.js'
+import { entries } from '../model/words.js'
+import { h } from './dom.js'
+
+/** @param {Node[]} nodes */
+export function noteView(nodes) {
+  const leader = leaderOf(nodes)
+  const note = leader && (snapshotNote(leader) ?? heldBackNote(leader) ?? retryNote(leader))
+  return note && h('p.note', {}, note)
+}
+
+/** @param {Node} leader */
+function snapshotNote(leader) {
+  const progress = leader.progress.find(p => p.snapshot_size)
+  if (!progress) return undefined
+
+  const { node, snapshot_offset: offset = 0, snapshot_size: size } = progress
+  return [h('b', {}, `Snapshot for ${nameOf(node)} `), h('progress', { max: size, value: offset }), ` ${offset} of ${size} bytes acknowledged`]
+}
+
+/** @param {Node} leader */
+function heldBackNote(leader) {
+  const held = heldBack(leader)
+  if (held.length === 0) return undefined
+
+  return [
+    h('b.held.bad', {}, `On a majority, but not committed: ${entries(held[0].index, held[held.length - 1].index)}.`),
+    ` ${leader.name} counts copies only for its own term, ${leader.term}.`,
+  ]
+}
+
+/** @param {Node} leader */
+function retryNote({ retries }) {
+  if (retries.length === 0) return undefined
+  return [h('b', {}, `↻ Entry ${retries.at(-1)} is a retry.`), ' Its session had the response, so the store didn’t change.']
+}

@@ -1,0 +1,67 @@
+// Commands: the line to type in, the answers, and buttons that show the line that they run.
+/** @import { Command } from '../model/events.js' */
+/** @import { Picture } from '../model/recording.js' */
+/** @import { Player } from '../player.js' */
+import { offers } from '../model/offers.js'
+import { h } from './dom.js'
+
+const SHOWN_ANSWERS = 50
+
+/** @param {Player} player @param {string} [subject] */
+export function offersView(player, subject) {
+  return offers(player.recording, subject).map(line =>
+    h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line))
+}
+
+/** @param {Player} player @param {Picture} picture */
+export function promptView(player, picture) {
+  // A real cluster's answers don't wait for the playback.
+  const commands = player.recording.commands.filter(command => player.canGoLive || command.shown <= picture.shown)
+  if (!player.source.run && player.recording.commands.length === 0) return undefined
+
+  return h('div.commands', {},
+    h('div.prompt', {}, player.source.run && lineView(player), answersView(commands)),
+    player.source.run && h('div.offers', {}, offersView(player)))
+}
+
+/** @param {Player} player */
+function lineView(player) {
+  /** @param {SubmitEvent & {target: HTMLFormElement}} event */
+  const onsubmit = event => {
+    event.preventDefault()
+    const line = event.target.line.value.trim()
+    if (line) player.run(line)
+    event.target.reset()
+  }
+
+  return h('form', { onsubmit },
+    h('b', {}, '>'),
+    h('input', { type: 'text', name: 'line', list: 'commands', placeholder: 'type a command', 'aria-label': 'Command',
+      autocomplete: 'off', autocapitalize: 'off', spellcheck: false }),
+    h('datalist', { id: 'commands' }, player.recording.cluster.commands?.map(value => h('option', { value }))))
+}
+
+/** answersView shows the latest answer, and unfolds to the earlier ones. @param {Command[]} commands */
+function answersView(commands) {
+  const last = commands.at(-1)
+  const answers = commands.filter(command => command.done).slice(-SHOWN_ANSWERS)
+
+  return h('details.answers', {},
+    h('summary', { 'aria-live': 'polite' }, last ? [`${last.line}: `, h('b', {}, last.done ? last.answer : '…')] : 'answers'),
+    h('div.popup.card', { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0 },
+      h('div', {}, answers.map(answerView))))
+}
+
+/** @param {Command} command */
+const answerView = ({ line, answer }) => h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', {}, answer))
+
+/** transcriptView takes the place of the step panel, if a step is a whole caption with commands. @param {Player} player @param {Picture} picture */
+export function transcriptView({ playback, recording }, { caption, shown }) {
+  if (!playback.byCaption || playback.playing) return undefined
+
+  const since = caption?.shown ?? 0
+  const answers = recording.commands.filter(c => c.done).filter(c => since <= c.shown && c.shown <= shown)
+  if (answers.length === 0) return undefined
+
+  return h('section.step.card', { 'aria-label': 'This step', tabindex: 0 }, h('p.cause', {}, h('span.eyebrow', {}, 'This step')), answers.map(answerView))
+}
