@@ -398,7 +398,7 @@ func TestNetwork_InOrderNeverReorders(t *testing.T) {
 		reordered := false
 		for i, call := range to.inbox {
 			call()
-			reordered = reordered || to.inputs[i].Text != strconv.Itoa(i)
+			reordered = reordered || to.inputs[i].Message.Text != strconv.Itoa(i)
 		}
 		require.Equal(t, !inOrder, reordered)
 	}
