@@ -25,7 +25,10 @@ events.onerror = () => {
   player.disconnect('The cluster has stopped.')
 }
 
-/** run sends a line. Its answer is among the events. @param {string} line */
+/**
+ * run sends a line. Its answer is among the events.
+ * @param {string} line
+ */
 async function run(line) {
   player.playback.goLive()
 

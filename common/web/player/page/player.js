@@ -64,7 +64,10 @@ export class Player {
     for (const event of events) this.recording.add(event)
   }
 
-  /** open shows a complete recording at its start. @param {{compact: boolean}} options */
+  /**
+   * open shows a complete recording at its start.
+   * @param {{compact: boolean}} options
+   */
   open({ compact }) {
     this.compact = compact
     this.playback.open()
@@ -140,7 +143,10 @@ export class Player {
     l: () => this.canGoLive && this.playback.goLive(),
   }
 
-  /** press handles a key, unless the element with the focus needs it. @param {KeyboardEvent} event */
+  /**
+   * press handles a key, unless the element with the focus needs it.
+   * @param {KeyboardEvent} event
+   */
   press(event) {
     const owners = event.key === ' ' ? '[type=text], button, summary' : '[type=text]'
     const isTaken = event.target instanceof Element && event.target.matches(owners)
@@ -153,7 +159,10 @@ export class Player {
     this.draw()
   }
 
-  /** #clicked takes the focus from a clicked button, or Space would press it again. @param {MouseEvent} event */
+  /**
+   * #clicked takes the focus from a clicked button, or Space would press it again.
+   * @param {MouseEvent} event
+   */
   #clicked(event) {
     const byPointer = event.detail > 0
     if (byPointer && document.activeElement?.matches('button, summary')) this.root.focus({ preventScroll: true })

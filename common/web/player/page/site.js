@@ -28,7 +28,10 @@ function simulate(until) {
   if (until > player.recording.timeline.now) player.receive(JSON.parse(wasm.simulation.advance(until)))
 }
 
-/** run runs a line at the time that is shown, and forgets what came after it. @param {string} line */
+/**
+ * run runs a line at the time that is shown, and forgets what came after it.
+ * @param {string} line
+ */
 async function run(line) {
   const { playback } = player
   const at = Math.floor(playback.picture().at * 1000) / 1000 // as exact as times in a recording

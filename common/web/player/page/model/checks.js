@@ -18,7 +18,10 @@ import { names } from './words.js'
  * @property {string} [objection] why the message must be rejected, unless it's ok
  */
 
-/** checksOf returns the checks of a step in the code's order, up to the first objection. @param {Turn} turn */
+/**
+ * checksOf returns the checks of a step in the code's order, up to the first objection.
+ * @param {Turn} turn
+ */
 export function checksOf(turn) {
   const ignored = turn.step.because?.some(reason => reason.rule === 'ignored')
   if (ignored || !turn.before.traced) return []
@@ -34,11 +37,16 @@ export function checksOf(turn) {
 /** @param {Node} node @param {Message} m @returns {Check[]} */
 function receiverChecks(node, m) {
   switch (m.kind) {
-    case 'RequestVote': return [termCheck(node, m), voteCheck(node, m), upToDateCheck(node, m)]
-    case 'PreVote': return [termCheck(node, m), upToDateCheck(node, m)]
-    case 'AppendEntries': return [termCheck(node, m), ...previousCheck(node, m)]
-    case 'InstallSnapshot': return [termCheck(node, m)]
-    default: return []
+    case 'RequestVote':
+      return [termCheck(node, m), voteCheck(node, m), upToDateCheck(node, m)]
+    case 'PreVote':
+      return [termCheck(node, m), upToDateCheck(node, m)]
+    case 'AppendEntries':
+      return [termCheck(node, m), ...previousCheck(node, m)]
+    case 'InstallSnapshot':
+      return [termCheck(node, m)]
+    default:
+      return []
   }
 }
 
@@ -83,7 +91,11 @@ function upToDateCheck(node, m) {
   return { ...check, ok, values: `both end in term ${term}, index ${index} ${ok ? '≥' : '<'} ${node.last_index}` }
 }
 
-/** previousCheck is empty if the entry lies before those that we see. @param {Node} node @param {Message} m */
+/**
+ * previousCheck is empty if the entry lies before those that we see.
+ * @param {Node} node
+ * @param {Message} m
+ */
 function previousCheck(node, m) {
   const { prevLogIndex: index, prevLogTerm: term } = fieldsOf(m)
   const check = { question: `Do I have entry ${index} from term ${term}?`, section: '§5.3' }
@@ -99,7 +111,11 @@ function previousCheck(node, m) {
   return [{ ...check, ok: own.term === term, values, objection: `their logs differ at ${index}` }]
 }
 
-/** majorityChecks are about what a candidate or a leader waits for. @param {Turn} turn @returns {Check[]} */
+/**
+ * majorityChecks are about what a candidate or a leader waits for.
+ * @param {Turn} turn
+ * @returns {Check[]}
+ */
 function majorityChecks({ step, before, after }) {
   const replies = receivedIn(step).map(fieldsOf)
   if (replies.length === 0 || before.term !== after.term) return []

@@ -2,12 +2,16 @@
 /** @import { Message } from './events.js' */
 /** @import { Turn } from './timeline.js' */
 import { checksOf } from './checks.js'
-import { fieldsOf, nameOf, receivedIn } from './events.js'
+import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, isCampaigning, progressOf } from './node.js'
+import { countAcks } from './quorum.js'
 import { entries, names } from './words.js'
 
-/** deedsOf returns sentences without a subject, the most important one first. @param {Turn} turn */
+/**
+ * deedsOf returns sentences without a subject, the most important one first.
+ * @param {Turn} turn
+ */
 export function deedsOf(turn) {
   const topics = [verdicts, roles, retries, snapshots, commitsAsLeader, log, commits, reads, progress, votes, terms]
   return topics.flatMap(topic => [...topic(turn)])
@@ -31,10 +35,14 @@ function verdictOf(reply) {
   const whom = nameOf(reply.to)
   const no = isRejection(reply)
   switch (reply.kind) {
-    case 'RequestVoteReply': return no ? `rejects ${whom}` : `votes for ${whom}`
-    case 'PreVoteReply': return no ? `wouldn’t vote for ${whom}` : `would vote for ${whom}`
-    case 'AppendEntriesReply': return `${no ? 'rejects' : 'accepts'} ${whom}’s message`
-    default: return ''
+    case 'RequestVoteReply':
+      return no ? `rejects ${whom}` : `votes for ${whom}`
+    case 'PreVoteReply':
+      return no ? `wouldn’t vote for ${whom}` : `would vote for ${whom}`
+    case 'AppendEntriesReply':
+      return `${no ? 'rejects' : 'accepts'} ${whom}’s message`
+    default:
+      return ''
   }
 }
 
@@ -99,8 +107,12 @@ function* commits({ before, after }) {
 
 /** @param {Turn} turn */
 function* reads({ before, after }) {
+  const { round } = before.reads
+  const confirmed = round > 0 && countAcks(after, round).every(tally => tally.reached)
+
   if (after.reads.count > before.reads.count) yield 'holds a read until a majority confirms that it leads'
-  else if (after.reads.count < before.reads.count) yield 'stops holding the read'
+  else if (after.reads.count < before.reads.count)
+    yield confirmed ? 'is confirmed, and releases the read' : 'stops holding the read'
   else if (after.reads.count > 0) yield 'still holds the read'
 }
 
@@ -118,17 +130,20 @@ function* progress({ before, after }) {
 
 /** @param {Turn} turn */
 function* votes({ step, before, after }) {
+  const hasReply = receivedIn(step).some(m => m.kind === 'RequestVoteReply' || m.kind === 'PreVoteReply')
+  if (hasReply && !isCampaigning(before)) yield 'gets a late reply: its election is over'
   if (!isCampaigning(after)) return
 
   const noun = after.role === 'candidate' ? 'vote' : 'pre-vote'
   const voters = after.votes.filter(id => id !== after.id && !before.votes.includes(id))
   if (voters.length > 0) yield `counts the ${noun} of ${names(voters)}`
 
-  for (const reply of receivedIn(step).filter(isRejection)) yield `gets no ${noun} from ${nameOf(reply.from)}`
+  for (const reply of receivedIn(step).filter(isRejection)) yield `gets a no from ${nameOf(reply.from)}`
 }
 
 /** @param {Turn} turn */
-function* terms({ before, after }) {
+function* terms({ step, before, after }) {
+  if (hasRequest(step) && after.role !== 'leader') yield 'gets a client’s request, but isn’t the leader'
   if (after.role !== 'follower') return
 
   if (after.term > before.term) yield `moves to term ${after.term}`

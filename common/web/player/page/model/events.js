@@ -10,7 +10,7 @@
  * @property {Delivery} [message]
  * @property {Command} [command]
  * @property {{node: string, elapsed: number, timeout: number}} [timer]
- * @property {Store & {node: string}} [store]
+ * @property {Store} [store]
  * @property {string} [caption]
  * @property {Fault[]} [faults]
  *
@@ -18,7 +18,7 @@
  * @typedef {'store' | 'cluster' | 'log' | 'sessions' | 'elections' | 'snapshots' | 'members'} Feature
  * @typedef {{node: string, state: 'running' | 'paused' | 'dead' | 'gone', wiped?: boolean}} Process
  * @typedef {{line: string, done?: boolean, answer?: string}} Command
- * @typedef {{pairs: {key: string, value: string}[] | null, more?: boolean}} Store
+ * @typedef {{node: string, pairs: {key: string, value: string}[] | null, more?: boolean}} Store
  * @typedef {{from: string, to: string, kind: string, delay?: number}} Fault
  */
 
@@ -91,19 +91,46 @@
  */
 
 const NO_FIELDS = {
-  prevLogIndex: 0, prevLogTerm: 0, entries: /** @type {Run[]} */ ([]), leaderCommit: 0, round: 0,
-  success: false, index: 0, hintIndex: 0, hintTerm: 0, lastLogIndex: 0, lastLogTerm: 0, voteGranted: false,
-  lastIncludedIndex: 0, lastIncludedTerm: 0, offset: 0, bytes: 0, done: false, ok: false,
+  prevLogIndex: 0,
+  prevLogTerm: 0,
+  entries: /** @type {Run[]} */ ([]),
+  leaderCommit: 0,
+  round: 0,
+  success: false,
+  index: 0,
+  hintIndex: 0,
+  hintTerm: 0,
+  lastLogIndex: 0,
+  lastLogTerm: 0,
+  voteGranted: false,
+  lastIncludedIndex: 0,
+  lastIncludedTerm: 0,
+  offset: 0,
+  bytes: 0,
+  done: false,
+  ok: false,
 }
 
-/** fieldsOf returns a message's fields, with those that were left out. @param {Message} message */
+/**
+ * fieldsOf returns a message's fields, with those that were left out.
+ * @param {Message} message
+ */
 export const fieldsOf = message => ({ ...NO_FIELDS, ...message.fields })
 
-/** nameOf returns what people call a node: n1 for n1#5f0c9a17e2b4d638. @param {string} id */
+/**
+ * nameOf returns what people call a node: n1 for n1#5f0c9a17e2b4d638.
+ * @param {string} id
+ */
 export const nameOf = id => id.split('#')[0]
 
-/** linkOf returns the name that commands have for a link: n1>n2. @param {{from: string, to: string}} ends */
+/**
+ * linkOf returns the name that commands have for a link: n1>n2.
+ * @param {{from: string, to: string}} ends
+ */
 export const linkOf = ({ from, to }) => `${nameOf(from)}>${nameOf(to)}`
 
 /** @param {Step} step */
 export const receivedIn = step => (step.inputs ?? []).flatMap(input => input.message ?? [])
+
+/** @param {Step} step */
+export const hasRequest = step => (step.inputs ?? []).some(input => input.kind === 'request')

@@ -8,7 +8,7 @@ import { deedsOf } from './deeds.js'
 import { nameOf, receivedIn } from './events.js'
 import { labelOf } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
-import { differingKeys } from './stores.js'
+import { describeStore, differingKeys } from './stores.js'
 import { names } from './words.js'
 
 /**
@@ -21,19 +21,23 @@ import { names } from './words.js'
  * @property {string} [output] of a command
  */
 
-/** actorOf returns the name of the node that acts, if one does. @param {Act} act */
-export function actorOf({ turn, process, message }) {
+/**
+ * actorOf returns the name of the node that acts, if one does.
+ * @param {Act} act
+ */
+export function actorOf({ turn, process, message, store }) {
   if (message) return message.lost ? '' : nameOf(message.to)
-  return nameOf(turn?.step.node ?? process?.node ?? '')
+  return nameOf(turn?.step.node ?? process?.node ?? store?.node ?? '')
 }
 
 /** @param {Act} act @returns {Explanation} */
-export function explain({ turn, process, message, command }) {
+export function explain({ turn, process, message, command, store }) {
   if (turn) return explainTurn(turn)
   if (process) return explainProcess(process)
   if (message) return explainMessage(message)
+  if (store) return { headline: `${nameOf(store.node)} changes its store.`, output: describeStore(store) }
   if (command) return { cause: 'a command is done', headline: `> ${command.line}`, output: command.answer }
-  return { headline: 'Nothing new so far.' }
+  return { headline: 'Before the next step', effect: '→ steps, and Space plays. Click a node to see what it knows.' }
 }
 
 /** @param {Turn} turn */
@@ -73,23 +77,33 @@ function explainProcess({ node, state, wiped }) {
   if (wiped) return { headline: `${name} loses its disk.`, effect: 'Its term and its log are gone.' }
 
   switch (state) {
-    case 'running': return { headline: `${name} runs.` }
-    case 'paused': return { headline: `${name} is paused.`, effect: 'It keeps its memory, and its messages wait.' }
-    case 'dead': return { headline: `${name} dies.`, effect: 'All that it had in memory is lost.' }
-    default: return { headline: `${name} is gone from the cluster.` }
+    case 'running':
+      return { headline: `${name} runs.` }
+    case 'paused':
+      return { headline: `${name} is paused.`, effect: 'It keeps its memory, and its messages wait.' }
+    case 'dead':
+      return { headline: `${name} dies.`, effect: 'All that it had in memory is lost.' }
+    default:
+      return { headline: `${name} is gone from the cluster.` }
   }
 }
+
+/** @param {string} id */
+const called = id => (id === 'client' ? 'the client' : nameOf(id))
 
 /** @param {Delivery} m */
 function explainMessage(m) {
   const cause = `${m.kind ?? 'a message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`
-  if (m.lost) return { cause, headline: `“${labelOf(m)}” gets lost.` }
+  if (m.lost) return { cause, headline: `“${labelOf(m)}” gets lost on its way to ${called(m.to)}.` }
 
   const receiver = m.to === 'client' ? 'The client' : nameOf(m.to)
-  return { cause, headline: `${receiver} receives “${labelOf(m)}”.` }
+  return { cause, headline: `${receiver} receives “${labelOf(m)}” from ${called(m.from)}.` }
 }
 
-/** summarize returns the state of the cluster, and maybe a remark on it. @param {Picture} picture */
+/**
+ * summarize returns the state of the cluster, and maybe a remark on it.
+ * @param {Picture} picture
+ */
 export function summarize({ nodes, features }) {
   if (!features.includes('cluster') || nodes.length === 0) return []
   if (!features.includes('log')) {

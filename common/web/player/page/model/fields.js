@@ -4,6 +4,7 @@
 /** @import { Picture } from './recording.js' */
 import { fieldsOf, nameOf } from './events.js'
 import { isDown } from './node.js'
+import { describeStore } from './stores.js'
 import { entries, names } from './words.js'
 
 /** These are shown even if they're zero or false. @type {Record<string, (keyof ReturnType<typeof fieldsOf>)[]>} */
@@ -20,7 +21,12 @@ const ALWAYS = {
 }
 
 /** @type {Record<string, string>} */
-const SENDER = { AppendEntries: 'leaderId', InstallSnapshot: 'leaderId', RequestVote: 'candidateId', PreVote: 'candidateId' }
+const SENDER = {
+  AppendEntries: 'leaderId',
+  InstallSnapshot: 'leaderId',
+  RequestVote: 'candidateId',
+  PreVote: 'candidateId',
+}
 
 /** @param {Run[]} runs */
 const describeRuns = runs => runs.map(run => `${entries(run.first, run.last)} of term ${run.term}`).join(', ') || 'none'
@@ -48,10 +54,7 @@ export function* nodeFields(node, { features, timers }) {
   const timer = timers.get(node.name)
   if (timer) yield ['election timer', `${Math.round(timer.left)} of ${timer.timeout} ms left`]
 
-  if (node.store) {
-    const pairs = (node.store.pairs ?? []).map(({ key, value }) => `${key} = ${value}`)
-    yield ['store', [...pairs, ...(node.store.more ? ['…'] : [])].join(', ') || 'empty']
-  }
+  if (node.store) yield ['store', describeStore(node.store)]
 }
 
 /** @param {Node} node @param {string[]} features */

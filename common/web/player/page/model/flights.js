@@ -2,6 +2,7 @@
 /** @import { Message } from './events.js' */
 import { linkOf } from './events.js'
 import { pushBounded, remember } from './lists.js'
+import { isReply } from './messages.js'
 
 /** @typedef {{message: Message, start: number, end: number, arrived?: boolean, lost?: boolean, quiet?: boolean}} Flight */
 
@@ -24,7 +25,8 @@ export class Flights {
 
   /**
    * depart starts a flight. Unless we hear of it again, it ends after duration.
-   * @param {Message} message @param {number} start
+   * @param {Message} message
+   * @param {number} start
    */
   depart(message, start, duration = FLIGHT) {
     const repeated = this.find(message)
@@ -40,6 +42,15 @@ export class Flights {
     return this.#open.get(keyOf(message))
   }
 
+  /**
+   * requestArrival returns when the message that a reply may answer has arrived, or 0.
+   * @param {Message} reply
+   */
+  requestArrival({ from, to }) {
+    const link = linkOf({ from: to, to: from })
+    return this.all.findLast(flight => flight.arrived && linkOf(flight.message) === link)?.end ?? 0
+  }
+
   /** @param {Flight} flight @param {number} end */
   land(flight, end) {
     flight.end = end
@@ -48,10 +59,11 @@ export class Flights {
 
   /**
    * beat shows a message in the background, unless its link has just had one. A reply waits for its request.
-   * @param {Message & {lost?: boolean}} message @param {number} time
+   * @param {Message & {lost?: boolean}} message
+   * @param {number} time
    */
   beat(message, time) {
-    const start = message.kind?.endsWith('Reply') ? time + FLIGHT : time
+    const start = isReply(message) ? time + FLIGHT : time
     const latest = remember(this.#beats, linkOf(message), { time: -Infinity })
     const period = 3 * FLIGHT
     if (Math.floor(time / period) === Math.floor(latest.time / period)) return
@@ -60,7 +72,10 @@ export class Flights {
     pushBounded(this.all, { message, start, end: start + FLIGHT, lost: message.lost, quiet: true }, MAX_FLIGHTS)
   }
 
-  /** at returns the flights at a time. Quiet ones give way to the others. @param {number} time */
+  /**
+   * at returns the flights at a time. Quiet ones give way to the others.
+   * @param {number} time
+   */
   at(time) {
     const flying = this.all.filter(flight => flight.start <= time && time <= flight.end)
     const loud = flying.filter(flight => !flight.quiet)

@@ -3,7 +3,9 @@
 /**
  * countUpTo returns how many items have a field of at most limit. The list is sorted by that field.
  * @template {string} K
- * @param {Record<K, number>[]} list @param {K} field @param {number} limit
+ * @param {Record<K, number>[]} list
+ * @param {K} field
+ * @param {number} limit
  */
 export function countUpTo(list, field, limit) {
   let low = 0
@@ -19,7 +21,9 @@ export function countUpTo(list, field, limit) {
 /**
  * pushBounded appends an item. Beyond the bound, it forgets the older half of the list.
  * @template T
- * @param {T[]} list @param {T} item @param {number} bound
+ * @param {T[]} list
+ * @param {T} item
+ * @param {number} bound
  */
 export function pushBounded(list, item, bound) {
   list.push(item)
@@ -31,7 +35,9 @@ const MAX_REMEMBERED = 2000
 /**
  * remember returns what a map has for a key, or else stores and returns value. A full map forgets its oldest key.
  * @template K, V
- * @param {Map<K, V>} map @param {K} key @param {V} value
+ * @param {Map<K, V>} map
+ * @param {K} key
+ * @param {V} value
  */
 export function remember(map, key, value) {
   const known = map.get(key) ?? value
@@ -44,11 +50,19 @@ export function remember(map, key, value) {
   return known
 }
 
-/** range returns the numbers from first to last. @param {number} first @param {number} last */
+/**
+ * range returns the numbers from first to last.
+ * @param {number} first
+ * @param {number} last
+ */
 export const range = (first, last) => Array.from({ length: last - first + 1 }, (_, i) => first + i)
 
 /** @param {number} value @param {number} low @param {number} high */
 export const clamp = (value, low, high) => Math.max(low, Math.min(value, high))
 
-/** byNumber sorts n2 before n10, and capitals first. @param {string} a @param {string} b */
+/**
+ * byNumber sorts n2 before n10, and capitals first.
+ * @param {string} a
+ * @param {string} b
+ */
 export const byNumber = (a, b) => a.length - b.length || (a < b ? -1 : 1)

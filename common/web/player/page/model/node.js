@@ -26,13 +26,32 @@ import { range } from './lists.js'
 export const MAX_LOG = 64
 
 const EMPTY_MEMORY = {
-  role: '', leader: '', commit_index: 0, applied_index: 0, votes: [], progress: [],
-  reads: { count: 0, round: 0, index: 0 }, snapshot_received: 0, retries: [], repairs: [], store: undefined,
+  role: '',
+  leader: '',
+  commit_index: 0,
+  applied_index: 0,
+  votes: [],
+  progress: [],
+  reads: { count: 0, round: 0, index: 0 },
+  snapshot_received: 0,
+  retries: [],
+  repairs: [],
+  store: undefined,
 }
 
 const EMPTY_DISK = {
-  term: 0, voted_for: '', log: [], last_index: 0, last_term: 0, compacted: 0, snapshot_index: 0,
-  voters: [], next: [], joint: false, config_index: 0, cluster: '',
+  term: 0,
+  voted_for: '',
+  log: [],
+  last_index: 0,
+  last_term: 0,
+  compacted: 0,
+  snapshot_index: 0,
+  voters: [],
+  next: [],
+  joint: false,
+  config_index: 0,
+  cluster: '',
 }
 
 /** @param {string} id @returns {Node} */
@@ -52,8 +71,15 @@ export const entryAt = (node, index) => node.log.find(entry => entry.index === i
 /** @param {Node} node @param {string} id */
 export const progressOf = (node, id) => node.progress.find(p => p.node === id)
 
-/** leaderOf returns the leader with the latest term. @param {Node[]} nodes */
-export const leaderOf = nodes => nodes.filter(node => node.role === 'leader').sort((a, b) => b.term - a.term).at(0)
+/**
+ * leaderOf returns the leader with the latest term.
+ * @param {Node[]} nodes
+ */
+export const leaderOf = nodes =>
+  nodes
+    .filter(node => node.role === 'leader')
+    .sort((a, b) => b.term - a.term)
+    .at(0)
 
 /** @param {Node} node @param {Process} process @returns {Node} */
 export function afterProcess(node, { state, wiped }) {
@@ -77,7 +103,11 @@ export function afterStep(node, step) {
   return afterProcess(after, { node: node.id, state: node.state })
 }
 
-/** logAfter joins the terms that a step reports with what the entries hold. @param {Node} node @param {Step} step */
+/**
+ * logAfter joins the terms that a step reports with what the entries hold.
+ * @param {Node} node
+ * @param {Step} step
+ */
 function logAfter(node, { detail, entries = [] }) {
   const known = new Map([...node.log, ...entries].map(entry => [entry.index, entry]))
 
@@ -85,14 +115,17 @@ function logAfter(node, { detail, entries = [] }) {
     range(Math.max(first, last - MAX_LOG), last).map(index => {
       const entry = known.get(index)
       return entry?.term === term ? entry : { index, term }
-    }))
+    }),
+  )
   return log.slice(-MAX_LOG)
 }
 
 /**
  * repairsAfter keeps each repair until the follower's next reply. nextIndex alone wouldn't show it, because the leader
  * sends the entries in the same step, and that advances nextIndex again.
- * @param {Node} node @param {Step} step @returns {Repair[]}
+ * @param {Node} node
+ * @param {Step} step
+ * @returns {Repair[]}
  */
 function repairsAfter(node, step) {
   return (step.detail?.progress ?? []).flatMap(p => {
@@ -105,7 +138,11 @@ function repairsAfter(node, step) {
   })
 }
 
-/** roleOf returns the one word for a node. @param {Node} node @param {string[]} features */
+/**
+ * roleOf returns the one word for a node.
+ * @param {Node} node
+ * @param {string[]} features
+ */
 export function roleOf(node, features) {
   if (isDown(node)) return 'dead'
   if (node.state === 'paused') return 'paused'
@@ -115,7 +152,10 @@ export function roleOf(node, features) {
   return node.role || 'running'
 }
 
-/** membershipOf says what a follower is, by its own configuration. @param {Node} node */
+/**
+ * membershipOf says what a follower is, by its own configuration.
+ * @param {Node} node
+ */
 function membershipOf({ id, voters, next, joint }) {
   if (voters.length === 0) return 'joining'
   if (voters.includes(id)) return 'follower'

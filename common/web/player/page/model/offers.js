@@ -3,7 +3,10 @@
 /** @import { Recording } from './recording.js' */
 import { leaderOf } from './node.js'
 
-/** offers returns lines for a node, for a link such as n1>n2, or for the cluster. @param {Recording} recording */
+/**
+ * offers returns lines for a node, for a link such as n1>n2, or for the cluster.
+ * @param {Recording} recording
+ */
 export function offers(recording, subject = '') {
   const { commands = [] } = recording.cluster
   const { nodes } = recording.timeline.last

@@ -21,8 +21,8 @@ export class Playback {
   speed = 1
   /** Whether a step is a whole caption. */
   byCaption = false
-/** Where the first caption of a complete recording begins. */
-#prepared = 0
+  /** Where the first caption of a complete recording begins. */
+  #prepared = 0
 
   /** @param {Recording} recording */
   constructor(recording) {
@@ -69,14 +69,14 @@ export class Playback {
   }
 
   /** open goes to the start of a complete recording. What comes before its first caption is preparation. */
-open() {
-const captioned = this.timeline.frames.find(frame => frame.caption)
-this.byCaption = Boolean(captioned)
-this.#prepared = captioned?.shown ?? 0
-this.pause(this.stops()[0])
-}
+  open() {
+    const captioned = this.timeline.frames.find(frame => frame.caption)
+    this.byCaption = Boolean(captioned)
+    this.#prepared = captioned?.shown ?? 0
+    this.pause(this.stops()[0])
+  }
 
-pause(position = this.position) {
+  pause(position = this.position) {
     this.position = position
     this.playing = false
     this.live = false
@@ -89,7 +89,10 @@ pause(position = this.position) {
     this.speed = 1
   }
 
-  /** advance lets some of the reader's time pass. At the end of a caption, it waits. @param {number} passed */
+  /**
+   * advance lets some of the reader's time pass. At the end of a caption, it waits.
+   * @param {number} passed
+   */
   advance(passed) {
     const { first, end } = this.timeline
     const target = this.live ? this.#follow(passed) : this.position + passed * this.speed
@@ -99,7 +102,10 @@ pause(position = this.position) {
     else this.position = clamp(target, first.shown, end)
   }
 
-  /** #follow returns the next position of a live page. @param {number} passed */
+  /**
+   * #follow returns the next position of a live page.
+   * @param {number} passed
+   */
   #follow(passed) {
     const { backlog, position } = this
     if (backlog > SKIP) return position + backlog
@@ -113,5 +119,8 @@ pause(position = this.position) {
   }
 }
 
-/** isEventful reports whether a moment needs its time. @param {import('./recording.js').Picture} picture */
+/**
+ * isEventful reports whether a moment needs its time.
+ * @param {import('./recording.js').Picture} picture
+ */
 export const isEventful = picture => picture.stretched || picture.flights.some(flight => !flight.quiet)

@@ -6,7 +6,9 @@ import { entryAt, progressOf } from './node.js'
 
 /**
  * tallies counts in each set of voters. A joint configuration has two.
- * @param {Node} node @param {(id: string) => boolean} agrees @returns {Tally[]}
+ * @param {Node} node
+ * @param {(id: string) => boolean} agrees
+ * @returns {Tally[]}
  */
 function tallies(node, agrees) {
   /** @param {string} name @param {string[]} voters */
@@ -34,14 +36,20 @@ export function verdictOf({ yes, voters, needed, reached }) {
   return `${yes.length} of ${voters.length}, ${reached ? 'a majority' : `needs ${needed}`}`
 }
 
-/** heldBack returns the entries of earlier terms that are on a majority, but not committed. @param {Node} leader */
+/**
+ * heldBack returns the entries of earlier terms that are on a majority, but not committed.
+ * @param {Node} leader
+ */
 export function heldBack(leader) {
   return leader.log
     .filter(entry => entry.index > leader.commit_index && entry.term < leader.term)
     .filter(entry => countCopies(leader, entry.index).every(tally => tally.reached))
 }
 
-/** isChanging reports whether a membership change is under way, or the last thing in the log. @param {Node} node */
+/**
+ * isChanging reports whether a membership change is under way, or the last thing in the log.
+ * @param {Node} node
+ */
 export function isChanging(node) {
   if (node.next.length > 0) return true
 

@@ -5,7 +5,7 @@
 import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
-import { isHeartbeat } from './messages.js'
+import { isHeartbeat, isReply } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
@@ -54,14 +54,20 @@ export class Recording {
     if (faults) this.timeline.add({ faults })
   }
 
-  /** picture returns all that is drawn at a time of the playback. @param {number} shown */
+  /**
+   * picture returns all that is drawn at a time of the playback.
+   * @param {number} shown
+   */
   picture(shown) {
     const { frame, next, part } = this.timeline.around('shown', shown)
     const at = frame.at + part * (next.at - frame.at)
     const nodes = frame.nodes.filter(node => node.state !== 'gone')
 
     return {
-      ...frame, at, shown, nodes,
+      ...frame,
+      at,
+      shown,
+      nodes,
       features: this.cluster.features,
       flights: this.flights.at(shown),
       timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
@@ -104,14 +110,19 @@ export class Recording {
     this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
   }
 
-  /** @param {Store & {node: string}} store */
+  /** @param {Store} store */
   #addStore(store) {
     const node = this.#node(store.node) ?? newNode(store.node)
     if (isDown(node)) return
 
     const { last, now } = this.timeline
     const nodes = this.#nodesWith({ ...node, store })
-    if (last.at === now) last.nodes = nodes // it belongs to the step before it
+    const isStep = node.store && !this.cluster.features.includes('log')
+    const changed = JSON.stringify(node.store) !== JSON.stringify(store)
+
+    if (isStep && changed) this.timeline.add({ nodes, act: { store }, hold: STEP })
+    else if (last.at === now)
+      last.nodes = nodes // it belongs to the step before it
     else this.timeline.add({ nodes })
   }
 
@@ -137,25 +148,35 @@ export class Recording {
     this.#send(turn, shown)
   }
 
-  /** #check returns all violations up to a step. @param {Turn} turn */
+  /**
+   * #check returns all violations up to a step.
+   * @param {Turn} turn
+   */
   #check({ before, after }) {
     const checker = remember(this.#checkers, after.cluster, new Checker())
     if (this.cluster.features.includes('log')) checker.check(before, after)
     return { ...checker.violations, ...this.timeline.last.violations }
   }
 
-  /** #timeoutShown leaves time to watch the timer run out, if that has caused a step. @param {Turn} turn */
+  /**
+   * #timeoutShown leaves time to watch the timer run out, if that has caused a step.
+   * @param {Turn} turn
+   */
   #timeoutShown({ step, after }) {
     const timedOut = isCampaigning(after) && step.because && receivedIn(step).length === 0
     const reset = this.#timers.lastReset(after.name)
     return timedOut && reset !== undefined ? this.timeline.pin(reset) + TIMEOUT : 0
   }
 
-  /** #bringForward gives a flight to a message that has turned out to matter. @param {Message} message */
+  /**
+   * #bringForward gives a flight to a message that has turned out to matter.
+   * @param {Message} message
+   */
   #bringForward(message) {
     const latest = this.#background.get(linkOf(message))
     const sent = latest && latest.key === message.key ? latest.sent : this.timeline.now
-    return this.flights.depart(message, this.timeline.pin(sent))
+    const caused = isReply(message) ? this.flights.requestArrival(message) : 0
+    return this.flights.depart(message, Math.max(this.timeline.pin(sent), caused))
   }
 
   /** @param {Turn} turn @param {number} shown */
@@ -165,18 +186,18 @@ export class Recording {
 
       const receiver = this.#node(message.to)
       const flight = this.flights.depart(message, shown, PATIENCE)
-if (!receiver || isDown(receiver)) this.flights.land(flight, shown + FLIGHT)
+      if (!receiver || isDown(receiver)) this.flights.land(flight, shown + FLIGHT)
     }
   }
 
   /** @param {Delivery} message */
   #addMessage(message) {
     const earlier = this.flights.find(message)
-if (earlier?.arrived) this.flights.land(earlier, earlier.end) // this is a repetition
+    if (earlier?.arrived) this.flights.land(earlier, earlier.end) // this is a repetition
 
-const flight = this.flights.find(message)
-if (flight && !message.lost) {
-flight.arrived = true
+    const flight = this.flights.find(message)
+    if (flight && !message.lost) {
+      flight.arrived = true
       flight.end = Math.max(this.timeline.end, flight.start + FLIGHT) // the receiver's step may prolong it
       return
     }

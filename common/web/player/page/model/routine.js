@@ -2,7 +2,7 @@
 /** @import { Message } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
-import { receivedIn } from './events.js'
+import { hasRequest, receivedIn } from './events.js'
 import { remember } from './lists.js'
 import { isRoutine, labelOf } from './messages.js'
 import { countAcks } from './quorum.js'
@@ -11,18 +11,20 @@ export class Routine {
   /** @type {Map<string, Turn>} */
   #seen = new Map()
 
-  /** isNews is false for heartbeats that change nothing, and for a step that only repeats one. @param {Turn} turn */
+  /**
+   * isNews is false for heartbeats that change nothing, and for a step that only repeats one.
+   * @param {Turn} turn
+   */
   isNews(turn) {
     const { step, before, after } = turn
     const messages = [...receivedIn(step), ...(step.send ?? [])]
 
     const changed = outline(before) !== outline(after)
-    const asked = step.inputs?.some(input => input.kind === 'request')
-    const hasCause = Boolean(step.because) || !messages.every(isRoutine)
-    if (asked) return true
-    if (!changed && !hasCause) return false
+    const hasCause = Boolean(step.because) || hasRequest(step)
+    const isIdle = !hasCause && messages.every(isRoutine)
+    if (!changed && isIdle) return false
 
-    const key = [outline(after), ...messages.map(outlineMessage)].join()
+    const key = [outline(after), hasRequest(step), ...messages.map(outlineMessage)].join()
     return remember(this.#seen, key, turn) === turn
   }
 
@@ -32,7 +34,10 @@ export class Routine {
   }
 }
 
-/** outline has what matters of a node. Rounds matter only while a read waits. @param {Node} node */
+/**
+ * outline has what matters of a node. Rounds matter only while a read waits.
+ * @param {Node} node
+ */
 function outline(node) {
   return JSON.stringify([
     [node.name, node.role, node.term, node.leader, node.voted_for, node.votes],

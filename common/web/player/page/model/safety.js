@@ -74,7 +74,10 @@ export class Checker {
   #checkApplied({ name, term }, entry) {
     const known = remember(this.#applied, entry.index, { ...entry, node: name, during: term })
     if (known.term !== entry.term) {
-      this.#violated('State Machine Safety', `${known.node} and ${name} applied different entries at index ${entry.index}`)
+      this.#violated(
+        'State Machine Safety',
+        `${known.node} and ${name} applied different entries at index ${entry.index}`,
+      )
     }
 
     known.during = Math.min(known.during, term)
@@ -95,7 +98,11 @@ export class Checker {
   }
 }
 
-/** lacks reports whether a node is known not to have an entry. @param {Node} node @param {Entry} entry */
+/**
+ * lacks reports whether a node is known not to have an entry.
+ * @param {Node} node
+ * @param {Entry} entry
+ */
 function lacks(node, entry) {
   if (entry.index > node.last_index) return true
 

@@ -1,13 +1,13 @@
 // The frames of a recording, on two clocks, both in milliseconds. `at` is the cluster's time. `shown` is the time of
 // the playback, in which the moments that are too fast to follow are stretched. Both have the same order.
-/** @import { Command, Delivery, Fault, Process, Step } from './events.js' */
+/** @import { Command, Delivery, Fault, Process, Step, Store } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Violations } from './safety.js' */
 import { clamp, countUpTo, pushBounded } from './lists.js'
 
 /**
  * @typedef {{step: Step, before: Node, after: Node}} Turn
- * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command}} Act one of these
+ * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command, store?: Store}} Act one of these
  * @typedef {{text: string, shown: number}} Caption
  */
 
@@ -49,14 +49,20 @@ export class Timeline {
     return this.last.shown + Math.max(this.last.hold, this.now - this.last.at)
   }
 
-  /** add adds a frame that happens now, and isn't shown before earliest. @param {Partial<Frame>} changes */
+  /**
+   * add adds a frame that happens now, and isn't shown before earliest.
+   * @param {Partial<Frame>} changes
+   */
   add(changes, earliest = 0) {
     const times = { at: this.now, shown: Math.max(this.end, earliest), hold: INSTANT }
     pushBounded(this.frames, { ...this.last, ...times, isStop: Boolean(changes.act), ...changes }, MAX_FRAMES)
     return this.last
   }
 
-  /** pin returns when a time is shown, and makes sure that only what follows gets stretched. @param {number} at */
+  /**
+   * pin returns when a time is shown, and makes sure that only what follows gets stretched.
+   * @param {number} at
+   */
   pin(at) {
     const { last } = this
     if (at <= last.at) return this.shownAt(at)
@@ -65,7 +71,8 @@ export class Timeline {
 
   /**
    * around returns the frame at a time, the times of the next one, and how much of the way there has passed.
-   * @param {'at' | 'shown'} clock @param {number} time
+   * @param {'at' | 'shown'} clock
+   * @param {number} time
    */
   around(clock, time) {
     const index = Math.max(0, countUpTo(this.frames, clock, time) - 1)
@@ -76,7 +83,10 @@ export class Timeline {
     return { frame, next, part: length > 0 ? clamp((time - frame[clock]) / length, 0, 1) : 0 }
   }
 
-  /** shownAt converts the cluster's time to that of the playback. @param {number} at */
+  /**
+   * shownAt converts the cluster's time to that of the playback.
+   * @param {number} at
+   */
   shownAt(at) {
     const { frame, next, part } = this.around('at', at)
     return frame.shown + part * (next.shown - frame.shown)

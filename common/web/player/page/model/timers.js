@@ -19,7 +19,11 @@ export class Timers {
     pushBounded(remember(this.#readings, name, []), reading, MAX_READINGS)
   }
 
-  /** follow stops the timer of a node that is paused, and ends that of one that dies. @param {Node} node @param {number} at */
+  /**
+   * follow stops the timer of a node that is paused, and ends that of one that dies.
+   * @param {Node} node
+   * @param {number} at
+   */
   follow(node, at) {
     const last = this.#readings.get(node.name)?.at(-1)
     if (!last) return
@@ -34,7 +38,11 @@ export class Timers {
     return last?.running ? last.at - last.elapsed : undefined
   }
 
-  /** read returns nothing if a node has no timer, or if it's unknown. @param {Node} node @param {number} at */
+  /**
+   * read returns nothing if a node has no timer, or if it's unknown.
+   * @param {Node} node
+   * @param {number} at
+   */
   read(node, at) {
     const readings = this.#readings.get(node.name) ?? []
     const reading = readings[countUpTo(readings, 'at', at) - 1]

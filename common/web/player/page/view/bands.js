@@ -9,7 +9,10 @@ import { countAcks, countCopies, countVotes, isChanging, verdictOf } from '../mo
 import { classes, h } from './dom.js'
 import { verdict } from './parts.js'
 
-/** pollOf returns the question that bands answer, if there is one. @param {Node[]} nodes */
+/**
+ * pollOf returns the question that bands answer, if there is one.
+ * @param {Node[]} nodes
+ */
 function pollOf(nodes) {
   const reader = nodes.find(node => node.reads.round > 0)
   if (reader) {
@@ -24,7 +27,9 @@ function pollOf(nodes) {
   }
 
   const candidate = nodes.find(node => node.joint && isCampaigning(node))
-  return candidate && { node: candidate, question: `Who says yes to ${candidate.name}?`, tallies: countVotes(candidate) }
+  return (
+    candidate && { node: candidate, question: `Who says yes to ${candidate.name}?`, tallies: countVotes(candidate) }
+  )
 }
 
 /** @param {Pick<Picture, 'nodes'>} picture */
@@ -34,9 +39,12 @@ export function bandsView({ nodes }) {
 
   const { node, question, tallies } = poll
   const members = [...new Set([...node.voters, ...node.next])].sort(byNumber)
-  return h('div.bands', { style: `--members:${members.length}` },
+  return h(
+    'div.bands',
+    { style: `--members:${members.length}` },
     h('p', {}, h('b', {}, question), isChanging(node) && phasesView(node)),
-    tallies.map(tally => bandView(tally, members, node.joint)))
+    tallies.map(tally => bandView(tally, members, node.joint)),
+  )
 }
 
 /** @param {Node} node */
@@ -44,18 +52,27 @@ function phasesView({ joint, next }) {
   const phases = {
     'learners catch up': next.length > 0 && !joint,
     'joint: both must agree': joint,
-    'done': next.length === 0,
+    done: next.length === 0,
   }
-  return h('span.phases', {}, Object.entries(phases).map(([name, on]) => h('span', { 'aria-current': on }, name)))
+  return h(
+    'span.phases',
+    {},
+    Object.entries(phases).map(([name, on]) => h('span', { 'aria-current': on }, name)),
+  )
 }
 
 /** @param {Tally} tally @param {string[]} members @param {boolean} joint */
 function bandView(tally, members, joint) {
   const cells = members.map(id => {
-    if (!tally.voters.includes(id)) return h('span', {}, !joint && h('i.learner', {}, nameOf(id), h('small', {}, ' learner')))
+    if (!tally.voters.includes(id))
+      return h('span', {}, !joint && h('i.learner', {}, nameOf(id), h('small', {}, ' learner')))
 
     const yes = tally.yes.includes(id)
-    return h('span.voter', {}, h('i', { class: classes({ yes }) }, nameOf(id), h('small', {}, yes ? ' has' : ' not yet')))
+    return h(
+      'span.voter',
+      {},
+      h('i', { class: classes({ yes }) }, nameOf(id), h('small', {}, yes ? ' has' : ' not yet')),
+    )
   })
   return h('div.band', {}, h('b.set', {}, tally.name), cells, verdict(tally.reached, verdictOf(tally)))
 }

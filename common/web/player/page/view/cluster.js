@@ -32,21 +32,41 @@ export function clusterView(player, picture, size) {
   const flights = flightsView(canvas)
   const links = linksView(canvas)
 
-  return h('div.ring', { class: classes({ small }), ...(player.source.run && loopHandlers(canvas)) },
+  return h(
+    'div.ring',
+    { class: classes({ small }), ...(player.source.run && loopHandlers(canvas)) },
     groundView(picture, places),
-    h('svg', {}, h('g', {}, links), h('g', {}, flights.map(flight => flight.arrow)), h('path.loop', { d: pathOf(player.loop) })),
+    h(
+      'svg',
+      {},
+      h('g', {}, links),
+      h(
+        'g',
+        {},
+        flights.map(flight => flight.arrow),
+      ),
+      h('path.loop', { d: pathOf(player.loop) }),
+    ),
     withClient && h('div.client', { style: styleOf(clientBox) }, 'client'),
     picture.nodes.map((node, i) => nodeView(canvas, node, places[i])),
-    flights.map(flight => flight.label))
+    flights.map(flight => flight.label),
+  )
 }
 
-/** showsClient leaves the middle to the nodes' messages, while the client has no part. @param {Player} player @param {Picture} picture */
+/**
+ * showsClient leaves the middle to the nodes' messages, while the client has no part.
+ * @param {Player} player
+ * @param {Picture} picture
+ */
 function showsClient({ selection }, { features, flights, faults }) {
   if (!features.includes('log') || selection.link?.includes('client')) return true
   return [...flights.map(flight => flight.message), ...faults].some(({ from, to }) => [from, to].includes('client'))
 }
 
-/** loopHandlers let the reader draw a loop around some nodes, to cut them off. @param {Canvas} canvas */
+/**
+ * loopHandlers let the reader draw a loop around some nodes, to cut them off.
+ * @param {Canvas} canvas
+ */
 function loopHandlers({ player, picture, discs }) {
   return {
     /** @param {PointerEvent & {currentTarget: Element}} event */
@@ -61,16 +81,24 @@ function loopHandlers({ player, picture, discs }) {
       player.loop = []
       if (loop.length <= 8) return // that was a click
 
-      const inside = [...discs].filter(([name, disc]) => name !== 'client' && encloses(loop, disc)).map(([name]) => name)
+      const inside = [...discs]
+        .filter(([name, disc]) => name !== 'client' && encloses(loop, disc))
+        .map(([name]) => name)
       if (inside.length === 0 || inside.length === picture.nodes.length) return
       player.run(`${inside.length === 1 ? 'isolate' : 'partition'} ${inside.join(',')}`)
     },
   }
 }
 
-/** clusterLegend explains the marks that are in the picture. @param {Picture} picture */
+/**
+ * clusterLegend explains the marks that are in the picture.
+ * @param {Picture} picture
+ */
 export function clusterLegend({ timers }) {
   const hasTimers = [...timers.values()].some(Boolean)
-  return h('p.legend', {},
-    hasTimers && h('span', {}, h('i.arc'), 'Election timer. When it runs out, the node tries to get elected.'))
+  return h(
+    'p.legend',
+    {},
+    hasTimers && h('span', {}, h('i.arc'), 'Election timer. When it runs out, the node tries to get elected.'),
+  )
 }

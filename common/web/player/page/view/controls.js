@@ -23,15 +23,26 @@ export function nextButton(player) {
 /** @param {Player} player */
 function playButton(player) {
   const attributes = { 'data-do': 'play', class: classes({ filled: player.source.run }), title: 'Space' }
-  return h('button.button', { ...attributes, onclick: () => player.playOrPause() }, player.playback.playing ? 'Pause' : '▶ Play')
+  return h(
+    'button.button',
+    { ...attributes, onclick: () => player.playOrPause() },
+    player.playback.playing ? 'Pause' : '▶ Play',
+  )
 }
 
-/** detailButton chooses between steps of whole captions and single steps. @param {Player} player */
+/**
+ * detailButton chooses between steps of whole captions and single steps.
+ * @param {Player} player
+ */
 export function detailButton({ playback }) {
   const onclick = () => {
     playback.byCaption = !playback.byCaption
   }
-  return h('button.plain', { 'data-do': 'detail', onclick }, playback.byCaption ? 'Show every message' : 'Step by captions')
+  return h(
+    'button.plain',
+    { 'data-do': 'detail', onclick },
+    playback.byCaption ? 'Show every message' : 'Step by captions',
+  )
 }
 
 /** @param {Player} player */
@@ -41,8 +52,11 @@ function speedMenu({ playback }) {
     playback.speed = SPEEDS[target.selectedIndex]
     playback.live = false
   }
-  return h('select.button', { 'aria-label': 'Speed', onchange },
-    SPEEDS.map(speed => h('option', { selected: speed === playback.speed }, `${speed}×`)))
+  return h(
+    'select.button',
+    { 'aria-label': 'Speed', onchange },
+    SPEEDS.map(speed => h('option', { selected: speed === playback.speed }, `${speed}×`)),
+  )
 }
 
 /** @param {Player} player */
@@ -50,8 +64,15 @@ export function controlsView(player) {
   const { playback } = player
   const live = { 'data-do': 'live', 'aria-pressed': playback.live, title: 'L', onclick: () => playback.goLive() }
 
-  return h('div.controls', {}, backButton(player), playButton(player), nextButton(player), speedMenu(player),
-    player.canGoLive && h('button.button', live, playback.live && !playback.isBehind ? '● Live' : 'Go live »'))
+  return h(
+    'div.controls',
+    {},
+    backButton(player),
+    playButton(player),
+    nextButton(player),
+    speedMenu(player),
+    player.canGoLive && h('button.button', live, playback.live && !playback.isBehind ? '● Live' : 'Go live »'),
+  )
 }
 
 /** @param {Player} player @param {Picture} picture */
@@ -65,13 +86,28 @@ export function sliderView(player, picture) {
     playback.pause(start + target.valueAsNumber * length)
     player.draw()
   }
-  return h('div.slider', { style: `--lanes:${timeline.last.nodes.length}` },
+  return h(
+    'div.slider',
+    { style: `--lanes:${timeline.last.nodes.length}` },
     h('div.lanes'),
-    h('input', { type: 'range', min: 0, max: 1, step: 'any', value: (picture.shown - start) / length,
-      'aria-label': 'Time', 'aria-valuetext': clockOf(playback, picture), oninput }))
+    h('input', {
+      type: 'range',
+      min: 0,
+      max: 1,
+      step: 'any',
+      value: (picture.shown - start) / length,
+      'aria-label': 'Time',
+      'aria-valuetext': clockOf(playback, picture),
+      oninput,
+    }),
+  )
 }
 
-/** paceView says when the playback isn't as fast as the cluster. @param {Player} player @param {Picture} picture */
+/**
+ * paceView says when the playback isn't as fast as the cluster.
+ * @param {Player} player
+ * @param {Picture} picture
+ */
 export function paceView({ playback, recording }, picture) {
   if (!playback.playing || recording.cluster.figure) return undefined
 

@@ -10,12 +10,21 @@
 /**
  * h describes an element, such as 'p.note'. Children are tags, texts or lists of them. False and undefined are left
  * out. Without any children, the element keeps what fill has put there.
- * @param {string} selector @param {Attributes} attributes @param {unknown[]} children @returns {Tag}
+ * @param {string} selector
+ * @param {Attributes} attributes
+ * @param {unknown[]} children
+ * @returns {Tag}
  */
 export const h = (selector, attributes = {}, ...children) => ({ selector, attributes, children })
 
-/** classes returns the names whose value is true. @param {Record<string, unknown>} flags */
-export const classes = flags => Object.keys(flags).filter(name => flags[name]).join(' ')
+/**
+ * classes returns the names whose value is true.
+ * @param {Record<string, unknown>} flags
+ */
+export const classes = flags =>
+  Object.keys(flags)
+    .filter(name => flags[name])
+    .join(' ')
 
 /** @type {WeakMap<Node, Tag>} */
 const rendered = new WeakMap()
@@ -36,7 +45,9 @@ export function render(parent, content) {
 
 /**
  * fill renders a view that depends on the size of its element, if there is that element.
- * @param {Element} root @param {string} selector @param {(size: Size) => unknown} view
+ * @param {Element} root
+ * @param {string} selector
+ * @param {(size: Size) => unknown} view
  */
 export function fill(root, selector, view) {
   const element = root.querySelector(selector)
@@ -72,6 +83,7 @@ function renderTag(tag, old, parent) {
 function setAttribute(element, name, value) {
   if (name.startsWith('on') || name === 'value' || name === 'selected') Object.assign(element, { [name]: value })
   else if (value === undefined) element.removeAttribute(name)
-  else if (name === 'style') element.style.cssText = String(value) // the page's policy forbids the attribute
+  else if (name === 'style')
+    element.style.cssText = String(value) // the page's policy forbids the attribute
   else element.setAttribute(name, String(value))
 }

@@ -23,13 +23,20 @@ export function figureView(player, picture) {
   const hasRing = !playback.byCaption || nodes.some(isCampaigning)
   const length = Math.max(0, ...nodes.map(node => node.last_index))
   const hasData = !nodes.some(isCampaigning) || length > 1 // an election among empty logs needs only the ring
-const data = picture.features.includes('log') ? logsView(player, picture, length < MAX_LOG ? length : 0) : storesView(picture)
+  const data = picture.features.includes('log')
+    ? logsView(player, picture, length < MAX_LOG ? length : 0)
+    : storesView(picture)
 
   return [
     h('header', {}, h('h2', {}, recording.cluster.title), ends.length > 0 && detailButton(player)),
     hasRing && h('div.cluster'),
     hasData && h('div.data', { style: `--rows:${recording.timeline.last.nodes.length}` }, data),
-    h('div.remarks', {}, h('div', {}, remarksView(picture)), ends.map(frame => h('div', { 'aria-hidden': true }, remarksView(frame)))),
+    h(
+      'div.remarks',
+      {},
+      h('div', {}, remarksView(picture)),
+      ends.map(frame => h('div', { 'aria-hidden': true }, remarksView(frame))),
+    ),
     inspectorView(player, picture),
     captionView(ends, picture),
     h('footer', {}, counterView(ends, picture), backButton(player), nextButton(player)),
@@ -37,5 +44,8 @@ const data = picture.features.includes('log') ? logsView(player, picture, length
   ]
 }
 
-/** remarksView is also laid out unseen for each caption, to reserve the room. @param {Frame} frame */
+/**
+ * remarksView is also laid out unseen for each caption, to reserve the room.
+ * @param {Frame} frame
+ */
 const remarksView = frame => [noteView(frame.nodes), bandsView(frame), violationsView(frame)]

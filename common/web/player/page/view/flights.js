@@ -35,7 +35,11 @@ function isVisible({ player, picture }, { message, quiet, end }) {
   return !picture.flights.some(reply => reply.start === end && linkOf(reply.message) === back)
 }
 
-/** partOf returns how far a message is, from 0 to 1. A lost one gets halfway. @param {Canvas} canvas @param {Flight} flight */
+/**
+ * partOf returns how far a message is, from 0 to 1. A lost one gets halfway.
+ * @param {Canvas} canvas
+ * @param {Flight} flight
+ */
 function partOf({ player, picture }, { start, end, lost }) {
   const part = clamp((picture.shown - start) / (end - start || 1), 0, 1) * (lost ? 0.5 : 1)
   return player.isMoving ? part : 0.4 + 0.3 * part
@@ -76,8 +80,13 @@ function flightView(canvas, flight, line) {
 
 /** @param {Line} line @param {Point} point @param {string} className */
 function arrowView(line, point, className) {
-  return h('g.arrow', { class: className },
-    h('path', { d: pathOf([line.from, point]) }), h('path.ahead', { d: pathOf([point, line.to]) }), arrowhead(line))
+  return h(
+    'g.arrow',
+    { class: className },
+    h('path', { d: pathOf([line.from, point]) }),
+    h('path.ahead', { d: pathOf([point, line.to]) }),
+    arrowhead(line),
+  )
 }
 
 /** @param {Line} line */

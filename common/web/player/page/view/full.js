@@ -23,12 +23,24 @@ export function fullView(player, picture) {
     headerView(player, picture),
     storyView(player, picture),
     violationsView(picture),
-    h('main', { style: `--rows:${picture.nodes.length}` },
-      h('section.nodes', { 'aria-label': 'Nodes and links' }, h('div.cluster'), paceView(player, picture), clusterLegend(picture)),
-      h('div.side', {},
+    h(
+      'main',
+      { style: `--rows:${picture.nodes.length}` },
+      h(
+        'section.nodes',
+        { 'aria-label': 'Nodes and links' },
+        h('div.cluster'),
+        paceView(player, picture),
+        clusterLegend(picture),
+      ),
+      h(
+        'div.side',
+        {},
         inspectorView(player, picture) ?? transcriptView(player, picture) ?? stepView(picture, player.playback.playing),
-        h('div.data', {}, data, noteView(picture.nodes))),
-      bandsView(picture)),
+        h('div.data', {}, data, noteView(picture.nodes)),
+      ),
+      bandsView(picture),
+    ),
     h('footer', {}, sliderView(player, picture), controlsView(player), promptView(player, picture)),
   ]
 }
@@ -36,12 +48,28 @@ export function fullView(player, picture) {
 /** @param {Player} player @param {Picture} picture */
 function headerView(player, picture) {
   const [state, remark] = summarize(picture)
-  return h('header', {},
-    h('b.brand', {}, h('svg', { viewBox: '0 0 22 20', 'aria-hidden': true }, h('path', { d: 'M3 3h16M3 10h16M3 17h7' })), 'The Raft workbook'),
+  return h(
+    'header',
+    {},
+    h(
+      'b.brand',
+      {},
+      h('svg', { viewBox: '0 0 22 20', 'aria-hidden': true }, h('path', { d: 'M3 3h16M3 10h16M3 17h7' })),
+      'The Raft workbook',
+    ),
     h('h1', {}, player.recording.cluster.title),
-    h('p.summary', { role: 'status' }, h('b.bad', {}, player.notice), ' ', h('b', {}, state), ' ', h('span', {}, remark)),
+    h(
+      'p.summary',
+      { role: 'status' },
+      h('b.bad', {}, player.notice),
+      ' ',
+      h('b', {}, state),
+      ' ',
+      h('span', {}, remark),
+    ),
     safetyView(picture),
-    helpView(player))
+    helpView(player),
+  )
 }
 
 /** @param {Player} player @param {Picture} picture */
@@ -49,7 +77,12 @@ function storyView(player, picture) {
   const ends = player.recording.timeline.captionEnds()
   if (ends.length === 0) return undefined
 
-  return h('div.story', {}, captionView(ends, picture), !player.source.run && h('div', {}, counterView(ends, picture), detailButton(player)))
+  return h(
+    'div.story',
+    {},
+    captionView(ends, picture),
+    !player.source.run && h('div', {}, counterView(ends, picture), detailButton(player)),
+  )
 }
 
 /** @param {Player} player */
@@ -59,11 +92,22 @@ function helpView({ source, recording, canGoLive }) {
     '← and → step, Space plays or pauses, Home and End jump. Drag across the lanes to go to any moment.',
     canGoLive && 'L returns to the present.',
     'Click a node or a message to see its fields. Escape closes them.',
-    source.run && features.includes('cluster') && 'Click a link to break it, or draw a loop around nodes to cut them off.',
+    source.run &&
+      features.includes('cluster') &&
+      'Click a link to break it, or draw a loop around nodes to cut them off.',
     'Messages are too fast to see, so the playback and the lanes stretch the moments in which something happens.',
     features.includes('log') && 'A colour is a term: a period with at most one leader (★). t2 means term 2.',
     features.includes('log') && 'Small dots are some of the heartbeats and repetitions. Stepping skips them.',
     features.includes('log') && '§ is a section of the Raft paper, and D§ one of the dissertation.',
   ]
-  return h('details.help', {}, h('summary', {}, 'Help'), h('ul.popup.card', {}, tips.map(tip => tip && h('li', {}, tip))))
+  return h(
+    'details.help',
+    {},
+    h('summary', {}, 'Help'),
+    h(
+      'ul.popup.card',
+      {},
+      tips.map(tip => tip && h('li', {}, tip)),
+    ),
+  )
 }

@@ -11,7 +11,11 @@ import { clamp } from '../model/lists.js'
  * @typedef {ReturnType<typeof arrange>} Ring
  */
 
-/** arrange puts nodes on a ring, with their words outside, and the client inside. @param {number} count @param {Size} size */
+/**
+ * arrange puts nodes on a ring, with their words outside, and the client inside.
+ * @param {number} count
+ * @param {Size} size
+ */
 export function arrange(count, { width, height }) {
   const rows = Math.max(2, Math.ceil(count / 2))
   const small = width < 520 || height / rows < 66
@@ -34,7 +38,11 @@ export function arrange(count, { width, height }) {
   return { places, client, small, width, height }
 }
 
-/** onRing goes clockwise from the top. across is from -1 to 1, and down from 0 to 1. @param {number} i @param {number} count */
+/**
+ * onRing goes clockwise from the top. across is from -1 to 1, and down from 0 to 1.
+ * @param {number} i
+ * @param {number} count
+ */
 function onRing(i, count) {
   if (count <= 2) return { across: i === count - 1 ? 1 : -1, down: count === 1 ? 0.5 : 0.2 }
 
@@ -50,7 +58,10 @@ function beside(disc, size, side) {
   return { ...disc, side, words: { ...size, x: disc.x + (side === 'left' ? -distance : distance), y: disc.y } }
 }
 
-/** widen gives the messages of five nodes more room, by using the empty corners for words. @param {Place[]} places */
+/**
+ * widen gives the messages of five nodes more room, by using the empty corners for words.
+ * @param {Place[]} places
+ */
 function widen(places) {
   for (const i of [1, 4]) {
     const { words, y, r } = places[i]
@@ -63,7 +74,11 @@ function widen(places) {
   }
 }
 
-/** way returns the line from one disc to another, a little beside the way back. @param {Disc} a @param {Disc} b */
+/**
+ * way returns the line from one disc to another, a little beside the way back.
+ * @param {Disc} a
+ * @param {Disc} b
+ */
 export function way(a, b) {
   const length = Math.hypot(b.x - a.x, b.y - a.y)
   const dx = (b.x - a.x) / length
@@ -74,8 +89,15 @@ export function way(a, b) {
   return { from: shift(a, a.r + 2), to: shift(b, -b.r - 2) }
 }
 
-/** along returns the point after a part of a line, from 0 to 1. @param {Line} line @param {number} part */
-export const along = ({ from, to }, part) => ({ x: from.x + (to.x - from.x) * part, y: from.y + (to.y - from.y) * part })
+/**
+ * along returns the point after a part of a line, from 0 to 1.
+ * @param {Line} line
+ * @param {number} part
+ */
+export const along = ({ from, to }, part) => ({
+  x: from.x + (to.x - from.x) * part,
+  y: from.y + (to.y - from.y) * part,
+})
 
 /** @param {Point[]} points */
 export const pathOf = points => points.map((p, i) => `${i ? 'L' : 'M'}${p.x.toFixed(1)} ${p.y.toFixed(1)}`).join('')
@@ -103,12 +125,14 @@ export class Room {
 
   /**
    * claim returns the free box on a line that is nearest to a part of it, if there is one.
-   * @param {Line} line @param {number} part @param {Size} size
+   * @param {Line} line
+   * @param {number} part
+   * @param {Size} size
    */
   claim(line, part, size) {
     const obstacles = [...this.taken, boxOf({ ...line.to, r: 6 })] // the arrow's head too
 
-for (let distance = 0; distance < 1; distance += 0.02) {
+    for (let distance = 0; distance < 1; distance += 0.02) {
       const boxes = [part - distance, part + distance].map(p => ({ ...along(line, clamp(p, 0, 1)), ...size }))
       const free = boxes.find(box => !obstacles.some(other => overlap(box, other)))
       if (!free) continue
@@ -120,7 +144,11 @@ for (let distance = 0; distance < 1; distance += 0.02) {
   }
 }
 
-/** encloses reports whether a ray from a point crosses a loop an odd number of times. @param {Point[]} loop @param {Point} point */
+/**
+ * encloses reports whether a ray from a point crosses a loop an odd number of times.
+ * @param {Point[]} loop
+ * @param {Point} point
+ */
 export function encloses(loop, { x, y }) {
   const crossings = loop.filter((a, i) => {
     const b = loop[(i + 1) % loop.length]

@@ -16,17 +16,25 @@ export function inspectorView(player, picture) {
 
   const { node, link } = player.selection
   const target = player.source.run && (node ?? link)
-  return h('section.inspector.card', { 'aria-label': subject.title },
+  return h(
+    'section.inspector.card',
+    { 'aria-label': subject.title },
     h('h2', {}, subject.title),
     target && h('div.offers', {}, offersView(player, target), node && linkMenu(player, node, picture)),
-    h('dl', {}, [...subject.fields].map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value)))),
-    h('button.close', { 'aria-label': 'Close', onclick: () => player.deselect() }, '✕'))
+    h(
+      'dl',
+      {},
+      [...subject.fields].map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))),
+    ),
+    h('button.close', { 'aria-label': 'Close', onclick: () => player.deselect() }, '✕'),
+  )
 }
 
 /** @param {Player} player @param {Picture} picture */
 function inspect({ selection }, picture) {
   const { message: m, link } = selection
-  if (m) return { title: `${m.kind ?? 'A message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`, fields: messageFields(m) }
+  if (m)
+    return { title: `${m.kind ?? 'A message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`, fields: messageFields(m) }
   if (link) return { title: `The link ${link}`, fields: [['faults', describeFaults(picture.faults, link) || 'none']] }
 
   const node = picture.nodes.find(node => node.name === selection.node)
@@ -38,6 +46,9 @@ function linkMenu(player, name, { nodes }) {
   const others = [...nodes.map(node => node.name), 'client'].filter(other => other !== name)
   const links = others.flatMap(other => [`${name}>${other}`, `${other}>${name}`])
 
-  return h('select.button', { 'aria-label': 'Select a link', onchange: event => player.select({ link: event.target.value }) },
-    ['link…', ...links].map(link => h('option', {}, link)))
+  return h(
+    'select.button',
+    { 'aria-label': 'Select a link', onchange: event => player.select({ link: event.target.value }) },
+    ['link…', ...links].map(link => h('option', {}, link)),
+  )
 }

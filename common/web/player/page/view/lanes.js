@@ -26,25 +26,41 @@ export function lanesView(playback, picture, { width, height }) {
   const pitch = (height - TOP) / nodes.length
   const periods = periodsOf(timeline.frames)
   const lanes = nodes.map(({ name }, i) =>
-    h('g.lane', { transform: `translate(0 ${TOP + i * pitch})` },
+    h(
+      'g.lane',
+      { transform: `translate(0 ${TOP + i * pitch})` },
       h('text.soft', { x: -30, y: pitch / 2 + 3 }, name),
-      periods.get(name)?.map(period => periodView(period, x, pitch))))
+      periods.get(name)?.map(period => periodView(period, x, pitch)),
+    ),
+  )
 
   const commands = recording.commands.filter(command => !command.done && command.shown >= start)
-const now = x(picture.shown)
+  const now = x(picture.shown)
   const clock = clockOf(playback, picture)
   const pill = { width: textWidth(clock) + 10, x: 0 }
   pill.x = clamp(now - pill.width / 2, 0, width - pill.width)
 
-  return h('svg', { 'aria-hidden': true },
+  return h(
+    'svg',
+    { 'aria-hidden': true },
     h('g', {}, lanes),
     h('g.ticks', {}, ticksView(commands, x, pill, width)),
     h('rect.future', { x: now, y: TOP, width: width - now, height: height - TOP }),
-    h('g.present', {}, h('rect', { x: now - 1, y: 9, width: 2, height: height - 7 }), h('rect', { ...pill, height: 19, rx: 9.5 }),
-      h('text', { x: pill.x + pill.width / 2, y: 14 }, clock)))
+    h(
+      'g.present',
+      {},
+      h('rect', { x: now - 1, y: 9, width: 2, height: height - 7 }),
+      h('rect', { ...pill, height: 19, rx: 9.5 }),
+      h('text', { x: pill.x + pill.width / 2, y: 14 }, clock),
+    ),
+  )
 }
 
-/** clockOf says where we are, and how long the recording is. @param {Playback} playback @param {Picture} picture */
+/**
+ * clockOf says where we are, and how long the recording is.
+ * @param {Playback} playback
+ * @param {Picture} picture
+ */
 export function clockOf({ recording, timeline, start, live }, { at, shown }) {
   if (!recording.cluster.figure) return live ? seconds(at) : `${seconds(at)} of ${seconds(timeline.now)}`
 
@@ -52,7 +68,10 @@ export function clockOf({ recording, timeline, start, live }, { at, shown }) {
   return `step ${steps.filter(frame => frame.shown <= shown).length} of ${steps.length}`
 }
 
-/** periodsOf joins the frames in which a node's lane looks the same. @param {Frame[]} frames */
+/**
+ * periodsOf joins the frames in which a node's lane looks the same.
+ * @param {Frame[]} frames
+ */
 function periodsOf(frames) {
   /** @type {Map<string, Period[]>} */
   const lanes = new Map()
@@ -63,7 +82,7 @@ function periodsOf(frames) {
       const periods = lanes.get(name) ?? []
       const last = periods.at(-1)
       const sameColour = last?.term === term || state === 'dead'
-if (sameColour && last?.kind === kind) continue
+      if (sameColour && last?.kind === kind) continue
 
       if (last) last.to = shown
       periods.push({ from: shown, to: Infinity, term, kind })
@@ -83,11 +102,18 @@ function periodView(period, x, pitch) {
   const down = period.kind === 'dead' || period.kind === 'paused'
   const bar = down ? { y: pitch / 2 - 1, height: 1 } : { height: pitch * 0.88, rx: 3 }
 
-  return h('g', { class: `${termClass(period.term)} ${classes({ down, leads: period.kind === 'leader' })}` },
-    h('rect', { x: left, width, ...bar }), label && h('text', { x: left + 5, y: pitch / 2 + 3 }, label))
+  return h(
+    'g',
+    { class: `${termClass(period.term)} ${classes({ down, leads: period.kind === 'leader' })}` },
+    h('rect', { x: left, width, ...bar }),
+    label && h('text', { x: left + 5, y: pitch / 2 + 3 }, label),
+  )
 }
 
-/** labelsOf returns the best label first, and the shortest last. @param {Period} period */
+/**
+ * labelsOf returns the best label first, and the shortest last.
+ * @param {Period} period
+ */
 function labelsOf({ kind, term }) {
   if (kind === 'dead') return ['✕ dead', '✕']
   if (kind === 'paused') return ['paused']
@@ -97,7 +123,10 @@ function labelsOf({ kind, term }) {
 
 /**
  * ticksView marks where each command began, with its line if there's room.
- * @param {Playback['recording']['commands']} commands @param {Scale} x @param {{x: number, width: number}} pill @param {number} width
+ * @param {Playback['recording']['commands']} commands
+ * @param {Scale} x
+ * @param {{x: number, width: number}} pill
+ * @param {number} width
  */
 function ticksView(commands, x, pill, width) {
   const ticks = commands.map(({ line, shown }) => ({ line, left: x(shown) }))

@@ -14,9 +14,16 @@ export function linksView(canvas) {
   return ends.flatMap(([from, a]) => ends.map(([to, b]) => from !== to && linkView(canvas, { from, to }, way(a, b))))
 }
 
-/** describeFaults returns "cut" or "+500 ms", for example. @param {Fault[]} faults @param {string} link */
+/**
+ * describeFaults returns "cut" or "+500 ms", for example.
+ * @param {Fault[]} faults
+ * @param {string} link
+ */
 export function describeFaults(faults, link) {
-  return faults.filter(fault => linkOf(fault) === link).map(({ kind, delay }) => (delay ? `+${delay} ms` : kind)).join(', ')
+  return faults
+    .filter(fault => linkOf(fault) === link)
+    .map(({ kind, delay }) => (delay ? `+${delay} ms` : kind))
+    .join(', ')
 }
 
 /** @param {Canvas} canvas @param {{from: string, to: string}} ends @param {Line} line */
@@ -31,10 +38,20 @@ function linkView({ player, picture, room }, { from, to }, line) {
   const box = faulty && room.claim(line, 0.5, { width: textWidth(faults), height: 16 })
 
   const attributes = {
-    class: classes({ faulty, selected }), 'data-link': link, role: 'img', 'aria-hidden': !faults,
-    'aria-label': `${from} to ${to}: ${faults}`, onclick: () => player.select({ link }),
+    class: classes({ faulty, selected }),
+    'data-link': link,
+    role: 'img',
+    'aria-hidden': !faults,
+    'aria-label': `${from} to ${to}: ${faults}`,
+    onclick: () => player.select({ link }),
   }
   const d = pathOf([line.from, line.to])
-  return h('g.link', attributes, h('path.hit', { d }), h('path', { d }),
-    (selected || !mutual) && arrowhead(line), box && h('text', { x: box.x, y: box.y + 4 }, faults))
+  return h(
+    'g.link',
+    attributes,
+    h('path.hit', { d }),
+    h('path', { d }),
+    (selected || !mutual) && arrowhead(line),
+    box && h('text', { x: box.x, y: box.y + 4 }, faults),
+  )
 }

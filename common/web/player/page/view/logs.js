@@ -25,10 +25,17 @@ function gridOf(picture, length) {
   const column = (/** @type {number} */ index) => clamp(index, first - 1, last) - first + 3
 
   return {
-    picture, actor, leader, first, last,
+    picture,
+    actor,
+    leader,
+    first,
+    last,
     held: leader ? heldBack(leader) : [],
     conflicts: conflictsOf(picture, leader),
-    /** span returns the style of something that covers some indexes. @param {number} from */
+    /**
+     * span returns the style of something that covers some indexes.
+     * @param {number} from
+     */
     span: (from, to = from) => `grid-column:${column(from)}/${column(to) + 1}`,
   }
 }
@@ -40,14 +47,34 @@ export function logsView(player, picture, length = 0) {
   const hasStore = picture.features.includes('store') && !player.compact
   const focus = clamp(leader?.repairs[0]?.next ?? (actor ?? leader)?.last_index ?? last, first, last)
 
-  const head = h('div.row.head', {},
+  const head = h(
+    'div.row.head',
+    {},
     h('span.name', {}, 'index'),
-    range(first, last).map(index => h('span', { style: grid.span(index), class: classes({ focus: index === focus }) }, index)),
-    h('span.end', {}, h('span.commit', {}, 'commit'), hasStore && h('span.store', {}, 'store')))
+    range(first, last).map(index =>
+      h('span', { style: grid.span(index), class: classes({ focus: index === focus }) }, index),
+    ),
+    h('span.end', {}, h('span.commit', {}, 'commit'), hasStore && h('span.store', {}, 'store')),
+  )
 
-  const attributes = { class: classes({ wide: hasStore }), role: 'region', 'aria-label': 'Logs', tabindex: 0, style: `--columns:${last - first + 1}` }
+  const attributes = {
+    class: classes({ wide: hasStore }),
+    role: 'region',
+    'aria-label': 'Logs',
+    tabindex: 0,
+    style: `--columns:${last - first + 1}`,
+  }
   return [
-    h('div.logs', attributes, h('div.grid', {}, head, picture.nodes.map(node => rowView(player, grid, node, hasStore)))),
+    h(
+      'div.logs',
+      attributes,
+      h(
+        'div.grid',
+        {},
+        head,
+        picture.nodes.map(node => rowView(player, grid, node, hasStore)),
+      ),
+    ),
     legendView(grid),
   ]
 }
@@ -57,18 +84,37 @@ function rowView(player, grid, node, hasStore) {
   const { picture, first } = grid
   const role = `${spell(roleOf(node, picture.features))}, term ${node.term}`
 
-  return h('div.row', { 'data-log': node.name, class: classes({ acts: node === grid.actor, dead: isDown(node) }) },
-    h('button.name', { onclick: () => player.select({ node: node.name }) }, h('b', {}, signedName(node)), h('small', {}, role)),
+  return h(
+    'div.row',
+    { 'data-log': node.name, class: classes({ acts: node === grid.actor, dead: isDown(node) }) },
+    h(
+      'button.name',
+      { onclick: () => player.select({ node: node.name }) },
+      h('b', {}, signedName(node)),
+      h('small', {}, role),
+    ),
     startView(grid, node),
     node.log.filter(entry => entry.index >= first).map(entry => entryView(grid, node, entry)),
-    grid.conflicts.filter(c => c.name === node.name && c.index > node.last_index).slice(0, 1)
+    grid.conflicts
+      .filter(c => c.name === node.name && c.index > node.last_index)
+      .slice(0, 1)
       .map(({ index }) => h('span.missing', { style: grid.span(index) }, 'none')),
     node.commit_index >= first && h('span.hook', { style: grid.span(first, node.commit_index) }),
     progressView(grid, node),
-    h('span.end', {}, h('b.commit', {}, isDown(node) ? '–' : node.commit_index), hasStore && storeView(node, picture.nodes)))
+    h(
+      'span.end',
+      {},
+      h('b.commit', {}, isDown(node) ? '–' : node.commit_index),
+      hasStore && storeView(node, picture.nodes),
+    ),
+  )
 }
 
-/** startView stands for the entries that aren't drawn. @param {Grid} grid @param {Node} node */
+/**
+ * startView stands for the entries that aren't drawn.
+ * @param {Grid} grid
+ * @param {Node} node
+ */
 function startView({ first, last, span }, node) {
   if (node.compacted >= first) {
     const text = node.compacted - first < 2 ? 'snap' : `snapshot up to ${node.snapshot_index}`
@@ -88,12 +134,19 @@ function entryView(grid, node, { index, term, text = '', config }) {
 
   const attributes = {
     class: `${termClass(term)} ${classes({ committed, retry, held, config })}`,
-    style: grid.span(index), 'data-index': index, 'data-term': term,
+    style: grid.span(index),
+    'data-index': index,
+    'data-term': term,
     title: `${text} (index ${index}, term ${term}${committed ? ', committed' : ''})`,
   }
-  return h('span.entry', attributes,
-    h('b', {}, `t${term}`), h('span.text', {}, config ? phaseOf(config) : text),
-    differs && h('i.badge', {}, '≠'), retry && h('i.badge', {}, '↻'))
+  return h(
+    'span.entry',
+    attributes,
+    h('b', {}, `t${term}`),
+    h('span.text', {}, config ? phaseOf(config) : text),
+    differs && h('i.badge', {}, '≠'),
+    retry && h('i.badge', {}, '↻'),
+  )
 }
 
 /** @param {import('../model/events.js').Config} config */
@@ -104,18 +157,25 @@ function phaseOf({ joint, next }) {
 
 /** @param {Grid} grid */
 function legendView({ picture: { nodes }, leader }) {
-  return h('p.legend', {},
-    leader && leader.progress.length > 1 && [
-      h('span', {}, h('b', {}, '● matchIndex'), `: ${leader.name} knows it’s equal up to here`),
-      h('span', {}, h('b', {}, '▲ nextIndex'), `: ${leader.name} sends from here`),
-    ],
-    nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'))
+  return h(
+    'p.legend',
+    {},
+    leader &&
+      leader.progress.length > 1 && [
+        h('span', {}, h('b', {}, '● matchIndex'), `: ${leader.name} knows it’s equal up to here`),
+        h('span', {}, h('b', {}, '▲ nextIndex'), `: ${leader.name} sends from here`),
+      ],
+    nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'),
+  )
 }
 
 /** @type {WeakMap<Element, string>} */
 const scrolledTo = new WeakMap()
 
-/** scrollLogs brings the index of the step into view. While that stays, the reader may scroll. @param {Element} root */
+/**
+ * scrollLogs brings the index of the step into view. While that stays, the reader may scroll.
+ * @param {Element} root
+ */
 export function scrollLogs(root) {
   const logs = root.querySelector('.logs')
   const focus = logs?.querySelector('.focus')

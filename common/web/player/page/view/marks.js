@@ -7,11 +7,16 @@ import { isRejection } from '../model/messages.js'
 import { entryAt, progressOf } from '../model/node.js'
 import { h } from './dom.js'
 
-/** conflictsOf returns the entries that a rejection is about, while they differ. @param {Picture} picture @param {Node} [leader] */
+/**
+ * conflictsOf returns the entries that a rejection is about, while they differ.
+ * @param {Picture} picture
+ * @param {Node} [leader]
+ */
 export function conflictsOf({ nodes, flights }, leader) {
   if (!leader) return []
 
-  const underWay = flights.map(flight => flight.message)
+  const underWay = flights
+    .map(flight => flight.message)
     .filter(m => m.kind === 'AppendEntriesReply' && isRejection(m))
     .map(m => ({ node: m.from, rejected: fieldsOf(m).index }))
 
@@ -42,7 +47,11 @@ export function progressView(grid, node) {
 function repairView({ span }, { next, was }) {
   const hasRoom = was - next >= 3
   return [
-    h('span.mark.moved', { style: `${span(next, was)};--span:${was - next + 1}` }, h('span', {}, hasRoom ? `▲ next ${next}` : '▲', h('i'))),
+    h(
+      'span.mark.moved',
+      { style: `${span(next, was)};--span:${was - next + 1}` },
+      h('span', {}, hasRoom ? `▲ next ${next}` : '▲', h('i')),
+    ),
     h('span.mark.next', { style: span(was) }, h('span', {}, hasRoom ? `△ was ${was}` : `△ next ${next}, was ${was}`)),
   ]
 }

@@ -31,21 +31,40 @@ export function nodeView({ player, picture, small }, node, place) {
   const term = hasTerm && h('small', {}, small ? `t${node.term}` : `term ${node.term}`)
 
   return [
-    h('button.node', attributes, timerView(picture.timers.get(node.name)), h('span.disc', {}, h('b', {}, signedName(node)), term)),
-    h('div.words', { class: `${place.side} ${termClass(node.term)}`, style: styleOf(place.words) },
-      h('b', {}, spell(role)), remarks(node, picture, small)),
+    h(
+      'button.node',
+      attributes,
+      timerView(picture.timers.get(node.name)),
+      h('span.disc', {}, h('b', {}, signedName(node)), term),
+    ),
+    h(
+      'div.words',
+      { class: `${place.side} ${termClass(node.term)}`, style: styleOf(place.words) },
+      h('b', {}, spell(role)),
+      remarks(node, picture, small),
+    ),
   ]
 }
 
-/** groundView marks the node that acts. @param {Picture} picture @param {Place[]} places */
+/**
+ * groundView marks the node that acts.
+ * @param {Picture} picture
+ * @param {Place[]} places
+ */
 export function groundView({ nodes, act }, places) {
   const place = places[nodes.findIndex(node => node.name === actorOf(act))]
   if (!place) return undefined
 
   const { x, y, r, words, side } = place
-  const box = side === 'above'
-    ? { x, y: y - words.height / 4, width: words.width, height: 2 * r + words.height / 2 + 16 }
-    : { x: x + (Math.sign(words.x - x) * (words.width + 4)) / 2, y, width: 2 * r + words.width + 12, height: 2 * r + 6 }
+  const box =
+    side === 'above'
+      ? { x, y: y - words.height / 4, width: words.width, height: 2 * r + words.height / 2 + 16 }
+      : {
+          x: x + (Math.sign(words.x - x) * (words.width + 4)) / 2,
+          y,
+          width: 2 * r + words.width + 12,
+          height: 2 * r + 6,
+        }
   return h('div.ground', { style: styleOf(box) })
 }
 
@@ -55,8 +74,12 @@ function timerView(timer) {
 
   const circle = { cx: 50, cy: 50, r: 47, pathLength: 100 }
   const left = Math.round((100 * timer.left) / timer.timeout)
-  return h('svg.timer', { viewBox: '0 0 100 100', 'data-left': left },
-    h('circle', circle), h('circle.left', { ...circle, 'stroke-dasharray': `${left} 100` }))
+  return h(
+    'svg.timer',
+    { viewBox: '0 0 100 100', 'data-left': left },
+    h('circle', circle),
+    h('circle.left', { ...circle, 'stroke-dasharray': `${left} 100` }),
+  )
 }
 
 /** @param {Node} node @param {Picture} picture @param {boolean} small */
@@ -88,8 +111,15 @@ function votesView(node, small) {
   ])
 }
 
-/** slots has one for each vote that is needed. @param {Tally} tally @param {boolean} tentative */
+/**
+ * slots has one for each vote that is needed.
+ * @param {Tally} tally
+ * @param {boolean} tentative
+ */
 function slots({ yes, needed }, tentative) {
-  return h('span.tally', { class: classes({ tentative }) },
-    range(0, needed - 1).map(i => h('i', { class: classes({ filled: yes[i] }) }, nameOf(yes[i] ?? ''))))
+  return h(
+    'span.tally',
+    { class: classes({ tentative }) },
+    range(0, needed - 1).map(i => h('i', { class: classes({ filled: yes[i] }) }, nameOf(yes[i] ?? ''))),
+  )
 }

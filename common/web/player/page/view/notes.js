@@ -19,7 +19,11 @@ function snapshotNote(leader) {
   if (!progress) return undefined
 
   const { node, snapshot_offset: offset = 0, snapshot_size: size } = progress
-  return [h('b', {}, `Snapshot for ${nameOf(node)} `), h('progress', { max: size, value: offset }), ` ${offset} of ${size} bytes acknowledged`]
+  return [
+    h('b', {}, `Snapshot for ${nameOf(node)} `),
+    h('progress', { max: size, value: offset }),
+    ` ${offset} of ${size} bytes acknowledged`,
+  ]
 }
 
 /** @param {Node} leader */
@@ -36,5 +40,8 @@ function heldBackNote(leader) {
 /** @param {Node} leader */
 function retryNote({ retries }) {
   if (retries.length === 0) return undefined
-  return [h('b', {}, `↻ Entry ${retries.at(-1)} is a retry.`), ' Its session had the response, so the store didn’t change.']
+  return [
+    h('b', {}, `↻ Entry ${retries.at(-1)} is a retry.`),
+    ' Its session had the response, so the store didn’t change.',
+  ]
 }

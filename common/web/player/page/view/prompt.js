@@ -10,7 +10,8 @@ const SHOWN_ANSWERS = 50
 /** @param {Player} player @param {string} [subject] */
 export function offersView(player, subject) {
   return offers(player.recording, subject).map(line =>
-    h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line))
+    h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
+  )
 }
 
 /** @param {Player} player @param {Picture} picture */
@@ -19,9 +20,12 @@ export function promptView(player, picture) {
   const commands = player.recording.commands.filter(command => player.canGoLive || command.shown <= picture.shown)
   if (!player.source.run && player.recording.commands.length === 0) return undefined
 
-  return h('div.commands', {},
+  return h(
+    'div.commands',
+    {},
     h('div.prompt', {}, player.source.run && lineView(player), answersView(commands)),
-    player.source.run && h('div.offers', {}, offersView(player)))
+    player.source.run && h('div.offers', {}, offersView(player)),
+  )
 }
 
 /** @param {Player} player */
@@ -34,28 +38,60 @@ function lineView(player) {
     event.target.reset()
   }
 
-  return h('form', { onsubmit },
+  return h(
+    'form',
+    { onsubmit },
     h('b', {}, '>'),
-    h('input', { type: 'text', name: 'line', list: 'commands', placeholder: 'type a command', 'aria-label': 'Command',
-      autocomplete: 'off', autocapitalize: 'off', spellcheck: false }),
-    h('datalist', { id: 'commands' }, player.recording.cluster.commands?.map(value => h('option', { value }))))
+    h('input', {
+      type: 'text',
+      name: 'line',
+      list: 'commands',
+      placeholder: 'type a command',
+      'aria-label': 'Command',
+      autocomplete: 'off',
+      autocapitalize: 'off',
+      spellcheck: false,
+    }),
+    h(
+      'datalist',
+      { id: 'commands' },
+      player.recording.cluster.commands?.map(value => h('option', { value })),
+    ),
+  )
 }
 
-/** answersView shows the latest answer, and unfolds to the earlier ones. @param {Command[]} commands */
+/**
+ * answersView shows the latest answer, and unfolds to the earlier ones.
+ * @param {Command[]} commands
+ */
 function answersView(commands) {
   const last = commands.at(-1)
   const answers = commands.filter(command => command.done).slice(-SHOWN_ANSWERS)
 
-  return h('details.answers', {},
-    h('summary', { 'aria-live': 'polite' }, last ? [`${last.line}: `, h('b', {}, last.done ? last.answer : '…')] : 'answers'),
-    h('div.popup.card', { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0 },
-      h('div', {}, answers.map(answerView))))
+  return h(
+    'details.answers',
+    {},
+    h(
+      'summary',
+      { 'aria-live': 'polite' },
+      last ? [`${last.line}: `, h('b', {}, last.done ? last.answer : '…')] : 'answers',
+    ),
+    h(
+      'div.popup.card',
+      { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0 },
+      h('div', {}, answers.map(answerView)),
+    ),
+  )
 }
 
 /** @param {Command} command */
 const answerView = ({ line, answer }) => h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', {}, answer))
 
-/** transcriptView takes the place of the step panel, if a step is a whole caption with commands. @param {Player} player @param {Picture} picture */
+/**
+ * transcriptView takes the place of the step panel, if a step is a whole caption with commands.
+ * @param {Player} player
+ * @param {Picture} picture
+ */
 export function transcriptView({ playback, recording }, { caption, shown }) {
   if (!playback.byCaption || playback.playing) return undefined
 
@@ -63,5 +99,10 @@ export function transcriptView({ playback, recording }, { caption, shown }) {
   const answers = recording.commands.filter(c => c.done).filter(c => since <= c.shown && c.shown <= shown)
   if (answers.length === 0) return undefined
 
-  return h('section.step.card', { 'aria-label': 'This step', tabindex: 0 }, h('p.cause', {}, h('span.eyebrow', {}, 'This step')), answers.map(answerView))
+  return h(
+    'section.step.card',
+    { 'aria-label': 'This step', tabindex: 0 },
+    h('p.cause', {}, h('span.eyebrow', {}, 'This step')),
+    answers.map(answerView),
+  )
 }

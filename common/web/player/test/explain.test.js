@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { explain } from '../page/model/explain.js'
+import { message, record, step } from './events.js'
+
+/** @param {Parameters<typeof record>} events */
+const explainLast = (...events) => explain(record(...events).timeline.last.act)
+
+/** @param {boolean} voteGranted */
+function askWithStaleLog(voteGranted) {
+  const recv = message('n1>n3', 'RequestVote', 2, { lastLogIndex: 1, lastLogTerm: 1 })
+  const send = [message('n3>n1', 'RequestVoteReply', 2, { voteGranted })]
+  return explainLast(step('n3', { log: [1, 1] }), step('n3', { term: 2, log: [1, 1] }, { recv, send }))
+}
+
+test('the checks go up to the one that decides', () => {
+  const { headline, checks } = askWithStaleLog(false)
+  assert.equal(headline, 'n3 rejects n1: n1’s log is behind its own.')
+  assert.deepEqual(
+    checks?.map(check => `${check.section} ${check.ok}`),
+    ['§5.1 true', '§5.2 true', '§5.4.1 false'],
+  )
+})
+
+test('the verdict is what the node did, also with a bug', () => {
+  assert.equal(askWithStaleLog(true).headline, 'n3 votes for n1, although n1’s log is behind its own.')
+})
+
+test('nextIndex moves back, although sending has advanced it again', () => {
+  const progress = { node: 'n2', match_index: 0, next_index: 7 }
+  const recv = message('n2>n1', 'AppendEntriesReply', 1, { index: 5 })
+  const { headline } = explainLast(
+    step('n1', { role: 'leader' }, { detail: { progress: [progress] } }),
+    step('n1', { role: 'leader' }, { recv, detail: { progress: [{ ...progress, sent_from: 4 }] } }),
+  )
+
+  assert.equal(headline, 'n1 moves n2’s nextIndex back from 7 to 4.')
+})
+
+test('a majority is not enough for an entry of an earlier term', () => {
+  const leader = { role: 'leader', term: 4, log: [2, 4] }
+  const progress = [2, 1, 0].map((match, i) => ({ node: `n${i + 1}`, match_index: match, next_index: 3 }))
+  const recv = message('n2>n1', 'AppendEntriesReply', 4, { success: true, index: 1 })
+  const { checks } = explainLast(step('n1', leader), step('n1', leader, { recv, detail: { progress } }))
+
+  assert.deepEqual(
+    checks?.map(check => `${check.section} ${check.ok}`),
+    ['§5.3 true', '§5.4.2 false'],
+  )
+})

@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { roleOf } from '../page/model/node.js'
+import { countVotes } from '../page/model/quorum.js'
+import { differingKeys } from '../page/model/stores.js'
+import { record, step } from './events.js'
+
+/** @param {Parameters<typeof record>} events */
+const nodesAfter = (...events) => record(...events).timeline.last.nodes
+
+test('a dead node keeps only its disk, and a wiped one nothing', () => {
+  const leads = step('n1#5f', { role: 'leader', term: 2, log: [1], commit_index: 1 })
+  const [dead] = nodesAfter(leads, { process: { node: 'n1', state: 'dead' } })
+  assert.deepEqual([dead.role, dead.commit_index, dead.term, dead.log.length], ['', 0, 2, 1])
+
+  const [wiped] = nodesAfter(leads, { process: { node: 'n1', state: 'dead', wiped: true } })
+  assert.deepEqual([wiped.term, wiped.log.length], [0, 0])
+})
+
+test('an entry keeps its text until it is replaced', () => {
+  const entries = [1, 2].map(index => ({ index, term: 1, text: 'put order "3@5 each"' }))
+  const [node] = nodesAfter(step('n1', { log: [1, 1] }, { entries }), step('n1', { log: [1, 2] }))
+  assert.deepEqual(node.log, [entries[0], { index: 2, term: 2 }])
+})
+
+test('a new node joins, learns, and then votes', () => {
+  const details = [{ voters: [] }, { next: ['n4'] }, { next: ['n4'], joint: true }]
+  const roles = details.map(detail => roleOf(nodesAfter(step('n4', {}, { detail }))[0], ['members']))
+  assert.deepEqual(roles, ['joining', 'learner', 'follower'])
+})
+
+test('a joint configuration has two majorities', () => {
+  const detail = { next: ['n1', 'n2', 'n3', 'n4', 'n5'], joint: true, votes: ['n3', 'n4', 'n5'] }
+  const [node] = nodesAfter(step('n3', {}, { detail }))
+  assert.deepEqual(
+    countVotes(node).map(tally => tally.reached),
+    [false, true],
+  )
+})
+
+test('a missing key is a difference only in a store that is reported whole', () => {
+  const full = { store: { node: 'n1', pairs: [{ key: 'x', value: '' }] } }
+  assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [] } })).size, 1)
+  assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [], more: true } })).size, 0)
+})

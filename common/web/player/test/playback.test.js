@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { FLIGHT, MAX_FLIGHTS } from '../page/model/flights.js'
+import { Playback } from '../page/model/playback.js'
+import { MAX_FRAMES } from '../page/model/timeline.js'
+import { election, message, record, step } from './events.js'
+
+const TICK = 10
+
+/**
+ * watch follows a cluster that is idle from now on.
+ * @param {Playback} playback
+ * @param {number} duration
+ */
+function watch(playback, duration) {
+  playback.live = true
+  return Array.from({ length: duration / TICK }, () => {
+    playback.recording.add({ at: playback.timeline.now + TICK })
+    playback.advance(TICK)
+    return playback.picture()
+  })
+}
+
+test('a live election is stretched, in causal order, and then the page catches up', () => {
+  const playback = new Playback(record(...election))
+  const pictures = watch(playback, 6000)
+  const seen = pictures.map(({ flights, nodes }) => flights[0]?.message.kind ?? nodes[0].role)
+
+  assert.deepEqual([...new Set(seen)], ['follower', 'RequestVote', 'RequestVoteReply', 'leader'])
+  for (const phase of new Set(seen)) assert.ok(seen.filter(s => s === phase).length >= FLIGHT / TICK - 1, phase)
+  assert.equal(Math.round(pictures[124].timers.get('n1')?.left ?? 0), 150, 'half of the timer takes 1.25 s')
+  assert.equal(playback.isBehind, false)
+})
+
+test('a reply to a heartbeat leaves after the heartbeat has arrived', () => {
+  const heartbeat = message('n1>n2', 'AppendEntries', 1, { round: 7 })
+  const reply = message('n2>n1', 'AppendEntriesReply', 1, { success: true, round: 7 })
+  const { flights } = record(
+    step('n2'),
+    step('n1', { role: 'leader' }, { send: [heartbeat], detail: { reads: { count: 1, round: 7, index: 0 } } }),
+    { message: { ...heartbeat, sent: 0.04, quiet: true } },
+    step('n1', { role: 'leader' }, { recv: reply }),
+  )
+
+  assert.ok(flights.all[1].start >= flights.all[0].end)
+})
+
+test('stepping skips heartbeats and repetitions, but not a new commit index', () => {
+  const heartbeat = { recv: message('n1>n2', 'AppendEntries', 1) }
+  const asks = step('n3', { role: 'precandidate' }, { send: [message('n3>n1', 'PreVote', 1)] })
+  const { timeline } = record(
+    step('n2'),
+    step('n2', {}, heartbeat),
+    asks,
+    asks,
+    step('n2', { commit_index: 1 }, heartbeat),
+  )
+
+  assert.deepEqual(
+    timeline.frames.filter(frame => frame.isStop).map(frame => frame.act.turn?.after.name),
+    ['n3', 'n2'],
+  )
+})
+
+test('a recording opens at its start, and waits at the end of a caption', () => {
+  const playback = new Playback(record(step('n1'), { caption: 'one' }, ...election, { caption: 'two' }, step('n1')))
+  playback.open()
+  assert.equal(playback.picture().nodes[0].role, 'follower')
+
+  playback.playing = true
+  playback.advance(60_000)
+  assert.equal(playback.playing, false)
+  assert.equal(playback.picture().caption?.text, 'one')
+  assert.equal(playback.picture().nodes[0].role, 'leader')
+})
+
+test('of a long run, only the end is kept, with the state of all nodes', () => {
+  const recording = record(step('n2', { log: [1] }))
+  for (let term = 1; term < 3 * MAX_FRAMES; term++) {
+    recording.add({ at: term, ...step('n1', { term }, { send: [message('n1>n2', 'RequestVote', term)] }) })
+    recording.add({ at: term, command: { line: 'status' } })
+  }
+  assert.ok(recording.timeline.frames.length <= MAX_FRAMES)
+  assert.ok(recording.flights.all.length <= MAX_FLIGHTS)
+  assert.ok(recording.commands.length <= MAX_FRAMES)
+
+  const playback = new Playback(recording)
+  const [picture] = watch(playback, TICK)
+  assert.equal(playback.isBehind, false)
+  assert.equal(picture.nodes[1].log.length, 1)
+})

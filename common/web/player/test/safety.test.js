@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { record, step } from './events.js'
+
+const role = 'leader'
+const applied = { commit_index: 1, applied_index: 1 }
+
+const violating = {
+  'Election Safety': [step('n1', { role }), step('n2', { role })],
+  'Leader Append-Only': [step('n1', { role, log: [1] }), step('n1', { role })],
+  'Log Matching': [step('n1', { log: [1, 3] }), step('n2', { log: [2, 3] })],
+  'Leader Completeness': [step('n1', { log: [1], ...applied }), step('n2', { role, term: 2 })],
+  'State Machine Safety': [step('n1', { log: [1], ...applied }), step('n2', { log: [2], ...applied })],
+}
+
+for (const [property, events] of Object.entries(violating)) {
+  test(`${property} is reported from the step that violates it`, () => {
+    const { frames } = record(...events).timeline
+    assert.deepEqual(
+      frames.map(frame => Object.keys(frame.violations)),
+      [[], [], [property]],
+    )
+  })
+}
+
+test('a new cluster owes nothing to the old one', () => {
+  const { timeline } = record(
+    step('n1', { role }, { detail: { cluster: 'old' } }),
+    step('n2', { role }, { detail: { cluster: 'new' } }),
+  )
+  assert.deepEqual(timeline.last.violations, {})
+})
