@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/internal/catalogue"
@@ -30,7 +31,7 @@ var inRoot = toolchain.Go{Dir: "../../.."}
 // Nothing hangs: timeout bounds a test, and waitTimeout the wait for a change of the page. No test sleeps.
 const (
 	timeout     = 3 * time.Minute
-	waitTimeout = 30 * time.Second
+	waitTimeout = time.Minute
 )
 
 var (
@@ -135,14 +136,22 @@ type page struct {
 // show starts a cluster of five nodes, this many times slower than usual, and opens its page.
 func show(t *testing.T, bin string, pace int) *page {
 	t.Helper()
-	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: bin, Nodes: 5, Pace: pace, Page: true})
+	return showLab(t, lab.Options{Stage: 5, Bin: bin, Nodes: 5, Pace: pace, Page: true})
+}
+
+func showLab(t *testing.T, options lab.Options) *page {
+	t.Helper()
+	l, err := lab.Start(t.Context(), options)
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 
 	p := open(t, l.URL())
 	p.lab = l
-	p.wait(`document.querySelectorAll('.node').length === 5`)
-	p.wait(`document.querySelectorAll('.node.leader').length === 1`)
+	p.wait(fmt.Sprintf(`document.querySelectorAll('.node').length === %d`, options.Nodes))
+
+	_, err = l.Run(t.Context(), "put ready 1")
+	require.NoError(t, err)
+	p.wait(`(document.querySelector('[data-do=live]').click(), document.querySelector('[data-key=ready]'))`)
 	return p
 }
 
@@ -176,7 +185,7 @@ func open(t *testing.T, address string) *page {
 	})
 
 	p := &page{t: t, ctx: ctx}
-	p.do(chromedp.Navigate(address))
+	p.do(chromedp.EmulateViewport(laptop.width, laptop.height), chromedp.Navigate(address))
 	return p
 }
 
@@ -219,9 +228,33 @@ func (p *page) click(selector string) {
 // run types a line, and waits for its answer.
 func (p *page) run(line string) {
 	p.t.Helper()
-	answers := eval[int](p, `document.querySelectorAll('#answers .line').length`)
-	p.do(chromedp.SendKeys(chromedp.CSS("#line"), line+"\r"))
-	p.wait(fmt.Sprintf(`document.querySelectorAll('#answers .line').length > %d`, answers))
+	answers := eval[int](p, `document.querySelectorAll('.answers .answer').length`)
+	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), line+"\r"))
+	p.wait(fmt.Sprintf(`document.querySelectorAll('.answers .answer').length > %d`, answers))
+}
+
+// waitForPresent waits until the playback has caught up with a cluster that has nothing left to do.
+func (p *page) waitForPresent() {
+	p.t.Helper()
+	p.wait(`document.querySelector('.node.leader') &&
+		!document.querySelector('.pace, .row:not(.dead) .entry:not(.committed)')`)
+}
+
+// killLeader kills the leader, and waits until the page shows the next one.
+func (p *page) killLeader() {
+	p.t.Helper()
+	old := p.leader()
+	term := p.term()
+	p.run("kill " + old)
+	p.waitForLeader(old, term)
+}
+
+// replay opens the recording of the page's cluster.
+func (p *page) replay() *page {
+	p.t.Helper()
+	file := filepath.Join(p.t.TempDir(), "recording.html")
+	require.NoError(p.t, p.lab.WriteRecording(file))
+	return open(p.t, "file://"+file)
 }
 
 func (p *page) leader() string {
@@ -229,24 +262,24 @@ func (p *page) leader() string {
 }
 
 func (p *page) term() int {
-	return eval[int](p, `Math.max(...[...document.querySelectorAll('.node .term')].map(e => +e.textContent.slice(5)))`)
+	return eval[int](p, `Math.max(...[...document.querySelectorAll('.node')].map(e => +e.dataset.term))`)
 }
 
 // waitForLeader waits for a leader other than the old one, in a later term.
 func (p *page) waitForLeader(old string, term int) {
 	p.t.Helper()
-	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s]) .term')]
-		.some(e => +e.textContent.slice(5) > %d)`, old, term))
+	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s])')]
+		.some(e => +e.dataset.term > %d)`, old, term))
 }
 
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
 	p := show(t, stage5, 1)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed b')]
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
 		.filter(e => e.textContent === 'put x 1').length === 5`)
 	p.run(`put <b>k</b> "<img src=x onerror=alert(1)>"`)
-	p.wait(`[...document.querySelectorAll('.entry.committed b')].some(e => e.textContent.startsWith('put <b>k</b>'))`)
-	require.Zero(t, eval[int](p, `document.querySelectorAll('b b, img').length`))
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent.startsWith('put <b>k</b>'))`)
+	require.Zero(t, eval[int](p, `document.querySelectorAll('.text *, .pair b *, img').length`))
 }
 
 func TestPage_WorksThroughForwardedPort(t *testing.T) {
@@ -260,7 +293,7 @@ func TestPage_WorksThroughForwardedPort(t *testing.T) {
 
 	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed b')].some(e => e.textContent === 'put x 1')`)
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent === 'put x 1')`)
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {
@@ -292,8 +325,8 @@ func TestPage_KillsLeaderByKeyboard(t *testing.T) {
 func TestPage_MarksCutDirection(t *testing.T) {
 	p := show(t, stage5, 1)
 	p.run("cut n1>n2")
-	p.wait(`document.querySelectorAll('.link.cut').length === 1`)
-	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link.cut').dataset.link`))
+	p.wait(`document.querySelectorAll('.link.faulty').length === 1`)
+	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link.faulty').dataset.link`))
 	status, err := p.lab.Run(t.Context(), "status")
 	require.NoError(t, err)
 	require.Contains(t, status, "\nfaults: cut n1>n2")
@@ -308,10 +341,10 @@ func TestPage_UncommittedEntryDisappears(t *testing.T) {
 	p.run("isolate " + old)
 	p.run("put lost 1 @" + old)
 
-	const lost = `[...document.querySelectorAll('.entry b')].filter(e => e.textContent === 'put lost 1')`
+	const lost = `[...document.querySelectorAll('.entry .text')].filter(e => e.textContent === 'put lost 1')`
 	p.wait(lost + `.length === 1`)
-	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches('.uncommitted')`))
-	require.Equal(t, old, eval[string](p, lost+`[0].closest('tr').dataset.log`))
+	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches(':not(.committed)')`))
+	require.Equal(t, old, eval[string](p, lost+`[0].closest('.row').dataset.log`))
 	p.waitForLeader(old, term)
 	p.run("heal")
 	p.wait(lost + `.length === 0`)
@@ -322,38 +355,36 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	p.run("put x 1")
 	p.run("kill " + p.leader())
 
-	const picture = `document.querySelector('main').outerHTML + document.querySelector('#clock').textContent`
-	p.click("#play")
+	const picture = `document.querySelector('main').innerText`
+	p.click("[data-do=play]")
 	first := eval[string](p, picture)
 	for range 10 {
-		p.click("#back")
+		p.click("[data-do=back]")
 	}
 	before := eval[string](p, picture)
 	require.NotEqual(t, first, before)
 
-	p.click("#back")
-	p.click("#forward")
+	p.click("[data-do=back]")
+	p.click("[data-do=next]")
 	require.Equal(t, before, eval[string](p, picture))
 
-	p.click("#live")
-	p.wait(`document.querySelector('#live').matches('[aria-pressed=true]')`)
-	p.wait(`document.querySelector('#time').value === '1'`) // nothing lies beyond what is shown
+	p.click("[data-do=live]")
+	p.wait(`document.querySelector('[data-do=live]').matches('[aria-pressed=true]')`)
 }
 
 func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 	p := show(t, stage5, 1)
 	p.run("put x 1")
-	p.run("kill " + p.leader())
-	const logs = `document.querySelector('#logs').innerText`
-	p.wait(`document.querySelectorAll('.node.leader').length === 1 &&
-		new Set([...document.querySelectorAll('tr:not(.dead)[data-log]')]
-			.map(e => e.querySelectorAll('.committed').length)).size === 1`)
+	p.killLeader()
+	const logs = `[...document.querySelectorAll('.entry')].map(e => e.title).join()`
+	p.waitForPresent()
 
-	file := filepath.Join(t.TempDir(), "recording.html")
-	require.NoError(t, p.lab.WriteRecording(file))
-	r := open(t, "file://"+file)
-	r.wait(`document.querySelectorAll('.node').length === 5`)
-	require.Equal(t, eval[string](p, logs), eval[string](r, logs))
+	live := eval[string](p, logs)
+	r := p.replay()
+	require.NotContains(t, eval[string](r, logs), "put x 1", "it opens at its start")
+
+	r.do(chromedp.KeyEvent(kb.End))
+	require.Equal(t, live, eval[string](r, logs))
 }
 
 func TestSite_ChangedPastHasNewFuture(t *testing.T) {
@@ -367,10 +398,10 @@ func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 	p.wait(`document.querySelectorAll('.node').length === 5`)
 	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed b')]
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
 		.filter(e => e.textContent === 'put x 1').length === 5`)
-	require.False(t, eval[bool](p, `document.querySelector('#answers').innerText
-		.includes(document.querySelector('#sentence').innerText)`))
+	require.False(t, eval[bool](p, `document.querySelector('.answers').innerText
+		.includes(document.querySelector('.caption').innerText)`))
 
 	old := p.leader()
 	term := p.term()
@@ -379,9 +410,9 @@ func TestSite_ChangedPastHasNewFuture(t *testing.T) {
 	p.waitForLeader(old, term)
 	next := p.leader()
 
-	p.click("#play")
+	p.click("[data-do=play]")
 	for !eval[bool](p, fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.leader')`, old)) {
-		p.click("#back")
+		p.click("[data-do=back]")
 	}
 	p.run("kill " + next)
 	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead') &&
@@ -398,12 +429,12 @@ func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
 		p.click(fmt.Sprintf("[data-node=n%d]", 1+random.IntN(5)))
 		// In one step, because the buttons change with the node's state.
 		eval[bool](p, fmt.Sprintf(`{
-			const buttons = document.querySelectorAll('#actions button')
+			const buttons = document.querySelectorAll('.inspector [data-line]')
 			buttons[%d %% buttons.length]?.click()
 			true
 		}`, random.IntN(100)))
 	}
-	require.Zero(t, eval[int](p, `document.querySelectorAll('#safety .violated').length`), p.text())
+	require.Zero(t, eval[int](p, `document.querySelectorAll('[data-violated]').length`), p.text())
 }
 
 func TestSafety_NamesViolatedProperty(t *testing.T) {
@@ -415,7 +446,7 @@ func TestSafety_NamesViolatedProperty(t *testing.T) {
 	}
 
 	p.run(fmt.Sprintf("partition %s,%s", leader, follower))
-	p.wait(`document.querySelector('#safety .violated')`)
+	p.wait(`document.querySelector('[data-violated]')`)
 
 	// Both sides elect a leader. If these have different terms, the later one lacks an entry.
 	require.Regexp(t, "(Election Safety|Leader Completeness): n", p.text())

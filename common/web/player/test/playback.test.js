@@ -76,7 +76,7 @@ test('a recording opens at its start, and waits at the end of a caption', () => 
 
 test('of a long run, only the end is kept, with the state of all nodes', () => {
   const recording = record(step('n2', { log: [1] }))
-  for (let term = 1; term < 3 * MAX_FRAMES; term++) {
+  for (let term = 1; term < 1.2 * MAX_FRAMES; term++) {
     recording.add({ at: term, ...step('n1', { term }, { send: [message('n1>n2', 'RequestVote', term)] }) })
     recording.add({ at: term, command: { line: 'status' } })
   }

@@ -4,7 +4,15 @@ import { linkOf } from './events.js'
 import { pushBounded, remember } from './lists.js'
 import { isReply } from './messages.js'
 
-/** @typedef {{message: Message, start: number, end: number, arrived?: boolean, lost?: boolean, quiet?: boolean}} Flight */
+/**
+ * @typedef {object} Flight
+ * @property {Message} message
+ * @property {number} start
+ * @property {number} end
+ * @property {boolean} [arrived] the network has delivered it
+ * @property {boolean} [lost]
+ * @property {boolean} [quiet] it stays in the background
+ */
 
 /** FLIGHT is the least time for which a message travels. */
 export const FLIGHT = 600

@@ -21,7 +21,7 @@ export class Playback {
   speed = 1
   /** Whether a step is a whole caption. */
   byCaption = false
-  /** Where the first caption of a complete recording begins. */
+  /** Where the preparation of a complete recording ends. */
   #prepared = 0
 
   /** @param {Recording} recording */
@@ -70,9 +70,13 @@ export class Playback {
 
   /** open goes to the start of a complete recording. What comes before its first caption is preparation. */
   open() {
-    const captioned = this.timeline.frames.find(frame => frame.caption)
-    this.byCaption = Boolean(captioned)
-    this.#prepared = captioned?.shown ?? 0
+    const { frames } = this.timeline
+    const caption = frames.find(frame => frame.caption)?.caption
+    const opening = frames.filter(frame => frame.caption === caption)
+    const beforeFirstStep = opening.find((_, i) => opening[i + 1]?.isStop ?? true)
+
+    this.byCaption = Boolean(caption)
+    this.#prepared = beforeFirstStep?.shown ?? 0
     this.pause(this.stops()[0])
   }
 

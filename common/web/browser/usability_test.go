@@ -1,0 +1,119 @@
+package browser
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/web/player"
+	"raftworkbook/common/web/recording"
+)
+
+type screen struct{ width, height int64 }
+
+var (
+	laptop = screen{width: 1366, height: 768}
+	phone  = screen{width: 390, height: 664}
+)
+
+// outOfSight lists what should be on the first screen, but is outside it or covered.
+const outOfSight = `[...document.querySelectorAll('h1, .node, [data-log] .name, .controls > *, [name=line]')]
+	.filter(e => {
+		const box = e.getBoundingClientRect()
+		return !e.contains(document.elementFromPoint(box.x + box.width / 2, box.bottom - 4))
+	}).map(e => e.outerHTML)`
+
+// overlappingLabels steps to the end, and lists the labels that cover each other.
+const overlappingLabels = `{
+	const labels = '.disc > *, .words > *, .message:not(.dot), .client, .link text, .mark > span, .lanes text'
+	const overlap = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1 &&
+		Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2
+
+	const found = []
+	const next = document.querySelector('[data-do=next]')
+	while (next.ariaDisabled !== 'true') {
+		next.click()
+		const all = [...document.querySelectorAll(labels)].map(e => [e.textContent, e.getBoundingClientRect()])
+		all.forEach(([text, box], i) => {
+			for (const [other] of all.slice(0, i).filter(([, b]) => overlap(box, b))) found.push(text + ' / ' + other)
+		})
+	}
+	found
+}`
+
+func TestPage_SevenNodesFitBothScreens(t *testing.T) {
+	p := showLab(t, lab.Options{Stage: 5, Bin: stage5, Nodes: 7, Page: true})
+	p.run("cut n1>n2")
+	p.run("kill leader")
+	p.run("put x 1")
+	p.click("[data-do=play]")
+
+	for _, s := range []screen{laptop, phone} {
+		p.do(chromedp.EmulateViewport(s.width, s.height), chromedp.KeyEvent(kb.End))
+		require.Empty(t, eval[[]string](p, outOfSight), "%v", s)
+		require.Equal(t, s.width, eval[int64](p, `document.documentElement.scrollWidth`))
+	}
+
+	r := p.replay()
+	for _, s := range []screen{laptop, phone} {
+		r.do(chromedp.EmulateViewport(s.width, s.height), chromedp.KeyEvent(kb.Home))
+		require.Empty(t, eval[[]string](r, overlappingLabels), "%v", s)
+	}
+}
+
+func TestPage_KeysWorkAfterClick(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.click("[data-node=n2]")
+	require.Contains(t, p.text(), "votedFor")
+	p.click("[data-line='kill n2']")
+	p.wait(`document.querySelector('[data-node=n2].dead')`)
+
+	p.do(chromedp.KeyEvent(" "))
+	require.Contains(t, p.text(), "▶ Play")
+
+	p.do(chromedp.KeyEvent("l"))
+	p.run("status")
+	require.NotContains(t, eval[string](p, `document.querySelector('.answers').textContent`), "restart")
+}
+
+func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
+	p := show(t, stage5, 1)
+	p.waitForPresent()
+	eval[bool](p, `{
+		const sights = ['.node.dead', '.timer:is([data-left^="1"]:not([data-left="100"]), [data-left="0"])',
+			'[data-kind=RequestVote]', '[data-kind=RequestVoteReply]', '.node.leader']
+		window.missed = sights
+
+		// Each must be in a later picture than the one before it.
+		new MutationObserver(() => {
+			const slow = document.querySelector('.pace')?.textContent.includes('Slow motion')
+			if (slow && document.querySelector(sights[0])) sights.shift()
+		}).observe(document.body, { subtree: true, attributes: true })
+		true
+	}`)
+
+	p.killLeader()
+	p.waitForPresent()
+	require.Empty(t, eval[[]string](p, `missed`))
+}
+
+func TestPage_ShowsItsOwnError(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "damaged.html")
+	require.NoError(t, player.WriteFile(file, recording.New(recording.Cluster{})))
+	html, err := os.ReadFile(file)
+	require.NoError(t, err)
+	damaged := strings.Replace(string(html), `"cluster":`, `"step":`, 1)
+	require.NoError(t, os.WriteFile(file, []byte(damaged), 0o644))
+
+	tab, cancel := chromedp.NewContext(browser) // open would fail the test
+	defer cancel()
+	p := &page{t: t, ctx: tab}
+	p.do(chromedp.Navigate("file://" + file))
+	p.wait(`document.querySelector('.error')?.innerText.includes('TypeError')`)
+}
