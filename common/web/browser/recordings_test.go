@@ -181,6 +181,7 @@ func (s *sample) check(t *testing.T) {
 // stepToEnd clicks on Next for as long as it can, and returns how often.
 const stepToEnd = `(() => {
 	const next = () => document.querySelector('button[data-do=next]:not([aria-disabled=true])')
+	document.querySelector('[data-do=detail]')?.click() // every step, not only every caption
 	let steps = 0
 	for (; next() && !document.querySelector('.error'); steps++) next().click()
 	return steps
