@@ -99,45 +99,57 @@ func (l *Lab) followLoad() {
 			steps = 0
 			l.recorder.steps.Store(0)
 		}
+		each(l.running(), l.resumeTrace) // at every look, because a node may have been paused
 	}
 }
 
-// glanceWhileBusy turns the traces on for just a moment at each look, until the cluster is quiet. That's enough for a
-// picture, because a trace begins with the node's whole state.
+// glanceWhileBusy records only a glance at each node from time to time, until the cluster is quiet.
 func (l *Lab) glanceWhileBusy() {
+	committed := l.glanceAtAll()
 	for {
-		l.setTraces("off")
-		for _, n := range l.running() {
-			l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
-		}
-
-		before := l.sumOfCommits()
 		if err := sleep(l.ctx, glancePause); err != nil {
 			return
 		}
-		risen := l.sumOfCommits() - before // negative if a node doesn't respond
 
-		l.setTraces("on")
+		before := committed
+		committed = l.glanceAtAll()
+		risen := committed - before // negative if a node doesn't respond
 		if 0 <= risen && risen < quietEntries {
 			return
 		}
 	}
 }
 
-func (l *Lab) sumOfCommits() (sum int) {
-	for _, r := range l.rows(l.ctx, 0) {
-		sum += number(r.status["commit_index"])
+// glanceAtAll returns the sum of the nodes' commit indexes.
+func (l *Lab) glanceAtAll() (sum int) {
+	for _, commit := range collect(l.running(), l.glance) {
+		sum += commit
 	}
 	return sum
 }
 
-// setTraces turns the traces of all running nodes on or off, except that users keep theirs.
-func (l *Lab) setTraces(value string) {
-	each(l.running(), func(n *node) error {
-		if n.traced.Load() {
-			return nil
-		}
-		_, err := l.admin(l.ctx, n, wire.Request{Op: "trace", Value: &value})
-		return err
-	})
+// glance turns a node's trace on and off, unless the user wants it, and returns its commit index. That's enough for a
+// picture, because a trace begins with the node's whole state.
+func (l *Lab) glance(n *node) (commit int) {
+	if !n.traced.Load() {
+		l.visit(n, func(ctx context.Context, c *wire.Conn) error {
+			c.Do(ctx, wire.Request{Op: "trace", Value: new("on")})
+			_, err := c.Do(ctx, wire.Request{Op: "trace", Value: new("off")})
+			return err
+		})
+		n.muted.Store(true)
+		l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
+	}
+	return number(l.status(l.ctx, n)["commit_index"])
+}
+
+// resumeTrace turns a node's trace on again, if a glance has turned it off.
+func (l *Lab) resumeTrace(n *node) error {
+	if !n.muted.Load() {
+		return nil
+	}
+
+	_, err := l.admin(l.ctx, n, wire.Request{Op: "trace", Value: new("on")})
+	n.muted.Store(err != nil)
+	return err
 }

@@ -231,6 +231,13 @@ func (l *Lab) recordSilent() {
 }
 
 func (l *Lab) recordByAsking(n *node) error {
+	return l.visit(n, func(ctx context.Context, c *wire.Conn) error {
+		return errors.Join(l.recordStatus(ctx, n, c), l.recordStore(ctx, n, c))
+	})
+}
+
+// visit lends out a connection to a node for a moment. It bypasses all faults on links.
+func (l *Lab) visit(n *node, use func(context.Context, *wire.Conn) error) error {
 	ctx, cancel := context.WithTimeout(l.ctx, statusTimeout)
 	defer cancel()
 
@@ -241,7 +248,7 @@ func (l *Lab) recordByAsking(n *node) error {
 	c := wire.New(conn)
 	defer c.Close()
 
-	return errors.Join(l.recordStatus(ctx, n, c), l.recordStore(ctx, n, c))
+	return use(ctx, c)
 }
 
 func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {

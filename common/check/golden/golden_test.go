@@ -43,6 +43,16 @@ func TestGolden_ReplaysFile(t *testing.T) {
 	}
 }
 
+func TestGolden_CommentsBecomeCaptions(t *testing.T) {
+	s := newScript(t, toy.Algorithm(""))
+	for line := range strings.Lines("nodes 2\nshow nothing\n# n1 leads,\n# alone.\ncut n1>n2\nlead n1\n# The end.\n") {
+		s.run(line)
+	}
+
+	events, _ := s.recording().JSON(0)
+	require.Regexp(t, `"caption":"n1 leads, alone.".*"kind":"cut".*"leader".*"caption":"The end."`, string(events))
+}
+
 // A trace is written only after its replay, so this holds with -update too.
 func TestGolden_ViolationMustBeDeclared(t *testing.T) {
 	const twoLeaders, declaration = "lead n1\ndeliver\nlead n2\n", "violates Election Safety\n"

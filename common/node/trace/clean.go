@@ -166,6 +166,11 @@ func tail(log string) string {
 
 // bounded escapes unprintable characters as Go strings do, and cuts s after limit characters.
 func bounded(s string, limit int) string {
+	isUnusual := func(r rune) bool { return r < ' ' || r > '~' }
+	if len(s) <= limit && !strings.ContainsFunc(s, isUnusual) {
+		return s // nearly always, and much faster
+	}
+
 	var b strings.Builder
 	length := 0
 	for len(s) > 0 {
