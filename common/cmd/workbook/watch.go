@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/watch"
-	"raftworkbook/common/lab/prompt"
 )
 
 type watchCommand struct {
@@ -42,9 +40,7 @@ func (c watchCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook)
 	page, err := script.Record(ctx, w, stage)
 	if page != "" {
 		fmt.Fprintln(out, "To see it, open", page)
-		if prompt.IsTerminal(os.Stdin) {
-			watch.Open(page)
-		}
+		watch.Open(page)
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/lab/prompt"
 )
 
 // pagesDir is in the workbook, because a browser in a sandbox can't read the temporary directory. Git ignores it.
@@ -85,6 +86,10 @@ func PlayFigures(ctx context.Context, stage stages.Stage, dir string, names ...s
 
 // Open asks the desktop to show a page. It doesn't wait, and doesn't fail, because there may be no desktop.
 func Open(page string) {
+	if !prompt.IsTerminal(os.Stdin) {
+		return // a script has asked, not a person
+	}
+
 	opener := "xdg-open"
 	if runtime.GOOS == "darwin" {
 		opener = "open"
