@@ -38,3 +38,10 @@ test('a cluster ends when most disks are wiped, and no sooner', () => {
   assert.ok(record(...old, wipes[0], step('n3', { role })).timeline.last.violations['Election Safety'])
   assert.deepEqual(record(...old, ...wipes, step('n3', { role })).timeline.last.violations, {})
 })
+
+test('two commands at one position are different entries', () => {
+  const steps = ['n1', 'n2'].map(node =>
+    step(node, { log: [1], ...applied }, { entries: [{ index: 1, term: 1, text: `put x ${node}` }] }),
+  )
+  assert.deepEqual(Object.keys(record(...steps).timeline.last.violations), ['Log Matching', 'State Machine Safety'])
+})

@@ -96,13 +96,13 @@ function* commitsAsLeader({ before, after }) {
 }
 
 /** @param {Turn} turn */
-function* commits({ before, after }) {
+function* commits({ step, before, after }) {
   if (before.role !== 'leader' && after.commit_index > before.commit_index) {
     yield `learns that the log is committed up to ${after.commit_index}`
   }
 
   const first = Math.max(before.applied_index, after.snapshot_index) + 1
-  if (first <= after.applied_index) yield `applies ${entries(first, after.applied_index)}`
+  if (first <= after.applied_index && !step.retries) yield `applies ${entries(first, after.applied_index)}`
 }
 
 /** @param {Turn} turn */

@@ -58,7 +58,12 @@ function explainTurn(turn) {
 
 /** @param {Step} step */
 function causeOf(step) {
-  const messages = receivedIn(step).map(m => `${m.kind ?? 'a message'} from ${nameOf(m.from)}`)
+  const received = receivedIn(step)
+  const messages = [...new Set(received.map(m => m.kind))].map(kind => {
+    const senders = received.filter(m => m.kind === kind).map(m => m.from)
+    return `${kind ?? 'a message'} from ${names(senders)}`
+  })
+
   if (messages.length > 0) return `${nameOf(step.node)} receives ${messages.join(', ')}`
   return (step.inputs ?? []).map(({ kind, text }) => (text ? `${kind}: ${text}` : kind)).join(', ')
 }

@@ -63,6 +63,9 @@ export function newNode(id) {
 export const isDown = node => node.state === 'dead' || node.state === 'gone'
 
 /** @param {Node} node */
+export const isVoter = node => membershipOf(node) === 'follower'
+
+/** @param {Node} node */
 export const isCampaigning = node => node.role === 'candidate' || node.role === 'precandidate'
 
 /** @param {Node} node @param {number} index */

@@ -19,7 +19,8 @@ function tallies(node, agrees) {
   }
 
   if (node.joint) return [tally('old voters', node.voters), tally('new voters', node.next)]
-  return node.voters.length > 0 ? [tally('voters', node.voters)] : []
+  if (node.voters.length === 0) return []
+  return [tally(node.config_index ? 'voters' : 'nodes', node.voters)]
 }
 
 /** @param {Node} node */

@@ -22,8 +22,8 @@ export class Checker {
   violations = {}
   /** The leader of each term, as it began. @type {Map<number, Node>} */
   #leaders = new Map()
-  /** The term of the entry before each position. @type {Map<string, {term: number, node: string}>} */
-  #predecessors = new Map()
+  /** What was first seen at each position. @type {Map<string, {entry: Entry, previous?: Entry, node: string}>} */
+  #positions = new Map()
   /** @type {Map<number, Applied>} */
   #applied = new Map()
 
@@ -61,19 +61,20 @@ export class Checker {
 
   /** @param {Node} node */
   #checkLogMatching({ name, log }) {
-    for (let i = 1; i < log.length; i++) {
-      const { index, term } = log[i]
-      const known = remember(this.#predecessors, `${index}@${term}`, { term: log[i - 1].term, node: name })
-      if (known.term === log[i - 1].term) continue
+    log.forEach((entry, i) => {
+      const previous = log[i - 1]
+      const known = remember(this.#positions, `${entry.index}@${entry.term}`, { entry, previous, node: name })
+      if (!differ(known.entry, entry) && !differ(known.previous, previous)) return
 
-      this.#violated('Log Matching', `${known.node} and ${name} share entry ${index}, but not the one before it`)
-    }
+      const both = `${known.node} and ${name} have an entry ${entry.index} of term ${entry.term}`
+      this.#violated('Log Matching', `${both}, but their logs aren’t the same up to it`)
+    })
   }
 
   /** @param {Node} node @param {Entry} entry */
   #checkApplied({ name, term }, entry) {
     const known = remember(this.#applied, entry.index, { ...entry, node: name, during: term })
-    if (known.term !== entry.term) {
+    if (differ(known, entry)) {
       this.#violated(
         'State Machine Safety',
         `${known.node} and ${name} applied different entries at index ${entry.index}`,
@@ -106,6 +107,16 @@ export class Checker {
 function lacks(node, entry) {
   if (entry.index > node.last_index) return true
 
-  const own = entryAt(node, entry.index) // we see only the end of the log
-  return own !== undefined && own.term !== entry.term
+  return differ(entryAt(node, entry.index), entry) // we see only the end of the log
+}
+
+/**
+ * differ reports whether two entries at one index are known to differ.
+ * @param {Entry} [a]
+ * @param {Entry} [b]
+ */
+function differ(a, b) {
+  if (!a || !b) return false
+  if (a.term !== b.term) return true
+  return Boolean(a.text && b.text) && a.text !== b.text
 }

@@ -1,7 +1,7 @@
 // The nodes' election timers, in the cluster's time.
 /** @import { Node } from './node.js' */
 import { countUpTo, pushBounded, remember } from './lists.js'
-import { isDown } from './node.js'
+import { isDown, isVoter } from './node.js'
 
 /** @typedef {{at: number, elapsed: number, timeout: number, running: boolean}} Reading */
 
@@ -46,7 +46,8 @@ export class Timers {
   read(node, at) {
     const readings = this.#readings.get(node.name) ?? []
     const reading = readings[countUpTo(readings, 'at', at) - 1]
-    if (!reading?.timeout || node.role === 'leader') return undefined
+    const mayRun = node.role !== 'leader' && isVoter(node)
+    if (!reading?.timeout || !mayRun) return undefined
 
     return { left: Math.max(0, reading.timeout - elapsedAt(reading, at)), timeout: reading.timeout }
   }

@@ -39,12 +39,13 @@ export function clusterView(player, picture, size) {
     h(
       'svg',
       {},
-      h('g', {}, links),
+
       h(
         'g',
         {},
         flights.map(flight => flight.arrow),
       ),
+      h('g', {}, links),
       h('path.loop', { d: pathOf(player.loop) }),
     ),
     withClient && h('div.client', { style: styleOf(clientBox) }, 'client'),

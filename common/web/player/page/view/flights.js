@@ -3,6 +3,7 @@
 /** @import { Canvas } from './cluster.js' */
 /** @import { Line, Point } from './geometry.js' */
 import { linkOf, nameOf } from '../model/events.js'
+import { actorOf } from '../model/explain.js'
 import { clamp } from '../model/lists.js'
 import { isRejection, labelOf } from '../model/messages.js'
 import { shorten } from '../model/words.js'
@@ -52,9 +53,11 @@ function flightView(canvas, flight, line) {
   const part = partOf(canvas, flight)
   const colour = termClass(message.term ?? 0)
 
-  const isOver = flight.end === picture.shown
+  const actor = actorOf(picture.act)
+  const isNew = flight.start === picture.shown && actor === nameOf(message.from)
+  const isOver = flight.end === picture.shown && (flight.lost || actor === nameOf(message.to))
   const lost = flight.lost && (isOver || (player.isMoving && part > 0.25))
-  const bold = isOver || flight.start === picture.shown
+  const bold = isNew || isOver
   const term = message.term ? `t${message.term}` : ''
   const text = (lost ? 'lost: ' : '') + shorten(labelOf(message), small ? 16 : 22)
 

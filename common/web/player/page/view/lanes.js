@@ -129,17 +129,13 @@ function labelsOf({ kind, term }) {
  * @param {number} width
  */
 function ticksView(commands, x, pill, width) {
-  const ticks = commands.map(({ line, shown }) => ({ line, left: x(shown) }))
-  let free = 0 // where the previous label ends
+  return commands.map(({ line, shown }, i) => {
+    const left = x(shown)
+    const next = commands[i + 1] ? x(commands[i + 1].shown) : width
+    const limit = left < pill.x + pill.width ? Math.min(next, pill.x) : next
 
-  return ticks.map(({ line, left }) => {
-    const text = shorten(line, 22)
-    const right = left + 8 + text.length * CHARACTER
-    const underPill = right > pill.x && left < pill.x + pill.width
-    const hasRoom = left >= free && right <= width
-    if (underPill || !hasRoom) return h('path', { d: `M${left} 17v4` })
-
-    free = right
-    return [h('path', { d: `M${left} 4v17` }), h('text', { x: left + 4, y: 13 }, text)]
+    const room = Math.floor((limit - left - 6) / CHARACTER)
+    if (room < Math.min(line.length, 8)) return h('path', { d: `M${left} 17v4` })
+    return [h('path', { d: `M${left} 4v17` }), h('text', { x: left + 4, y: 13 }, shorten(line, room))]
   })
 }

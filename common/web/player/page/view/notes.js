@@ -38,10 +38,7 @@ function heldBackNote(leader) {
 }
 
 /** @param {Node} leader */
-function retryNote({ retries }) {
-  if (retries.length === 0) return undefined
-  return [
-    h('b', {}, `↻ Entry ${retries.at(-1)} is a retry.`),
-    ' Its session had the response, so the store didn’t change.',
-  ]
+function retryNote({ retries, applied_index: index }) {
+  if (!retries.includes(index)) return undefined
+  return [h('b', {}, `↻ Entry ${index} is a retry.`), ' Its session had the response, so the store didn’t change.']
 }

@@ -2,10 +2,16 @@
 /** @import { Node } from '../model/node.js' */
 /** @import { Picture } from '../model/recording.js' */
 import { actorOf } from '../model/explain.js'
-import { isDown } from '../model/node.js'
+import { isDown, leaderOf } from '../model/node.js'
 import { differingKeys, keysOf, reports, valueOf } from '../model/stores.js'
 import { classes, h } from './dom.js'
 import { signedName } from './parts.js'
+
+/**
+ * referenceOf returns the node with which the others are compared.
+ * @param {Node[]} nodes
+ */
+const referenceOf = nodes => leaderOf(nodes) ?? nodes.find(node => node.store) ?? nodes[0]
 
 /**
  * storesView is for the stages without a log.
@@ -26,7 +32,7 @@ export function storesView({ nodes, act }) {
     h(
       'p.legend',
       {},
-      differingKeys(nodes).size > 0 && h('span', {}, h('b.bad', {}, '≠'), ' The nodes disagree on this key.'),
+      differingKeys(nodes).size > 0 && h('span', {}, h('b.bad', {}, '≠'), ` differs from ${referenceOf(nodes).name}`),
     ),
   ]
 }
@@ -37,13 +43,14 @@ export function storesView({ nodes, act }) {
  * @param {Node[]} nodes
  */
 export function storeView(node, nodes) {
-  const differing = differingKeys(nodes)
-  const keys = [...new Set([...differing, ...keysOf(nodes)])].filter(key => reports(node, key))
+  const reference = referenceOf(nodes)
+  const keys = [...new Set([...differingKeys(nodes), ...keysOf(nodes)])].filter(key => reports(node, key))
 
   const pairs = keys.map(key => {
     const value = valueOf(node, key)
+    const differs = reports(reference, key) && value !== valueOf(reference, key)
     const content = value === undefined ? `no ${key}` : [`${key}=`, h('b', { 'data-key': key }, value)]
-    return h('span.pair', { class: classes({ differs: differing.has(key) }) }, content)
+    return h('span.pair', { class: classes({ differs }) }, content)
   })
 
   const nothing = node.store ? 'empty' : '–'
