@@ -99,7 +99,7 @@ func (l *Lab) takeSteps(n *node, lines []string) (rest []string) {
 		}
 
 		n.explains.Store(true)
-		l.recorder.addStep(step)
+		l.recorder.addStep(n, step)
 		if n.traced.Load() && !step.Minor {
 			rest = append(rest, strings.Split(strings.TrimSuffix(step.String(), "\n"), "\n")...)
 		}
@@ -119,11 +119,12 @@ func parseStep(id, line string) (step trace.Event, ok bool) {
 
 // addStep records a step at the time when the node took it. The node writes it only after its fsync, and by then
 // others may have acted on its messages.
-func (r *recorder) addStep(step trace.Event) {
+func (r *recorder) addStep(n *node, step trace.Event) {
 	if age := time.Since(step.Clock); age < 0 || age > maxStepAge {
 		step.Clock = time.Now()
 	}
-	r.AddStep(r.Time(step.Clock), step)
+	n.lastStep = max(n.lastStep, r.Time(step.Clock)) // whatever its clock says, a node's steps keep their order
+	r.AddStep(n.lastStep, step)
 
 	isRequest := func(in trace.Input) bool { return in.Kind == "request" }
 	if !step.Minor || slices.ContainsFunc(step.Inputs, isRequest) { // the others don't come from load
@@ -255,6 +256,10 @@ func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {
 	resp, err := c.Do(ctx, wire.Request{Op: "status"})
 	if err != nil {
 		return err
+	}
+
+	if n.explains.Load() {
+		return nil // its first step has come meanwhile, and may be newer
 	}
 
 	step := trace.Event{Node: n.ID}

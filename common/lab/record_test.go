@@ -10,8 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/trace"
 )
 
 func TestPage_RunsLines(t *testing.T) {
@@ -79,6 +82,19 @@ func TestRecording_TakesOnlyStepsOfTheNode(t *testing.T) {
 	require.Zero(t, l.recorder.steps.Load())
 
 	require.Empty(t, l.takeSteps(n1, []string{`{"node":"n1#5f0c9a17e2b4d638","after":{"role":"leader"}}`}))
+}
+
+func TestRecording_KeepsOrderOfEachNode(t *testing.T) {
+	r := newRecorder(Options{})
+	n1 := &node{}
+	earlier := time.Now().Add(-time.Second)
+
+	r.addStep(n1, trace.Event{After: trace.State{Role: "candidate"}})
+	r.addStep(n1, trace.Event{After: trace.State{Role: "leader"}, Clock: earlier})
+	r.addStep(&node{}, trace.Event{After: trace.State{Role: "follower"}, Clock: earlier})
+
+	events, _ := r.JSON(0)
+	require.Regexp(t, `"follower".*"candidate".*"leader"`, string(events))
 }
 
 func TestPage_HasPredictablePort(t *testing.T) {

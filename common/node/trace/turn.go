@@ -101,6 +101,7 @@ type Report struct {
 
 // End ends the turn, and passes its event to explain. Heartbeats that change nothing have none, or only the timer.
 func (t *Turn) End(r Report, explain func(Event)) {
+	t.Decide(nil) // if there was nothing to do
 	e := t.event
 	e.Node = r.After.Node
 	e.Timer = r.Timer

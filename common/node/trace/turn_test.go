@@ -37,7 +37,8 @@ func TestTurn_ReportsOnlyWhatIsNew(t *testing.T) {
 	require.Zero(t, end(&turn, report()), "a tick")
 
 	turn.Input(Received(Message{Kind: AppendEntries}))
-	require.Equal(t, Event{Node: "n1", Minor: true, Timer: report().Timer}, end(&turn, report()), "a heartbeat")
+	heartbeat := end(&turn, report())
+	require.Equal(t, Event{Node: "n1", Clock: heartbeat.Clock, Minor: true, Timer: report().Timer}, heartbeat)
 
 	turn.Input(Received(Message{Kind: RequestVoteReply}))
 	vote := end(&turn, report())

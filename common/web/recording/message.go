@@ -29,6 +29,10 @@ func (r *Recording) noteAcknowledgment(m trace.Message) (repeats bool) {
 	if !m.Fields.Success {
 		return false
 	}
+	if m.Fields.Index == 0 {
+		return true // it acknowledges nothing
+	}
+
 	l := link{from: m.From, to: m.To}
 	acknowledged := trace.Position{Index: m.Fields.Index, Term: m.Term}
 
