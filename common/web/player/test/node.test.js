@@ -3,7 +3,7 @@ import test from 'node:test'
 import { roleOf } from '../page/model/node.js'
 import { countVotes } from '../page/model/quorum.js'
 import { differingKeys } from '../page/model/stores.js'
-import { record, step } from './events.js'
+import { message, record, step } from './events.js'
 
 /** @param {Parameters<typeof record>} events */
 const nodesAfter = (...events) => record(...events).timeline.last.nodes
@@ -42,4 +42,20 @@ test('a missing key is a difference only in a store that is reported whole', () 
   const full = { store: { node: 'n1', pairs: [{ key: 'x', value: '' }] } }
   assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [] } })).size, 1)
   assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [], more: true } })).size, 0)
+})
+
+test('without a log, a store changes with the write, not after the response', () => {
+  const { timeline } = record(
+    { cluster: { title: '', features: ['store'] } },
+    { store: { node: 'n1', pairs: [] } },
+    { message: { ...message('client>n1', 'Request', 0, { op: 'put' }), sent: 0 } },
+    { message: { ...message('n1>client', 'Response', 0), sent: 0 } },
+    { store: { node: 'n1', pairs: [{ key: 'x', value: '1' }] } },
+  )
+
+  const stops = timeline.frames.filter(frame => frame.isStop)
+  assert.deepEqual(
+    stops.map(frame => frame.nodes[0].store?.pairs?.length),
+    [1, 1],
+  )
 })

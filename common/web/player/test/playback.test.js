@@ -89,3 +89,11 @@ test('of a long run, only the end is kept, with the state of all nodes', () => {
   assert.equal(playback.isBehind, false)
   assert.equal(picture.nodes[1].log.length, 1)
 })
+
+test('endless elections go on in the background', () => {
+  const elections = [2, 3, 4, 5].map(term => step('n1', { role: 'candidate', term }))
+  const { timeline } = record(step('n1'), ...elections)
+
+  assert.equal(timeline.frames.filter(frame => frame.isStop).length, 2)
+  assert.equal(timeline.last.nodes[0].term, 5)
+})

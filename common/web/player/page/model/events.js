@@ -109,6 +109,7 @@ const NO_FIELDS = {
   bytes: 0,
   done: false,
   ok: false,
+  op: '',
 }
 
 /**

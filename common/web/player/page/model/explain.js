@@ -35,7 +35,7 @@ export function explain({ turn, process, message, command, store }) {
   if (turn) return explainTurn(turn)
   if (process) return explainProcess(process)
   if (message) return explainMessage(message)
-  if (store) return { headline: `${nameOf(store.node)} changes its store.`, output: describeStore(store) }
+  if (store) return { headline: `${nameOf(store.node)} reports what it stores by now.`, output: describeStore(store) }
   if (command) return { cause: 'a command is done', headline: `> ${command.line}`, output: command.answer }
   return { headline: 'Before the next step', effect: '→ steps, and Space plays. Click a node to see what it knows.' }
 }

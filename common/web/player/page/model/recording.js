@@ -9,6 +9,7 @@ import { isHeartbeat, isReply } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
+import { sinceOnlyWrite } from './stores.js'
 import { Timeline } from './timeline.js'
 import { Timers } from './timers.js'
 
@@ -119,15 +120,22 @@ export class Recording {
     const node = this.#node(store.node) ?? newNode(store.node)
     if (isDown(node)) return
 
-    const { last, now } = this.timeline
+    const { frames, last, now } = this.timeline
     const nodes = this.#nodesWith({ ...node, store })
-    const isStep = node.store && !this.cluster.features.includes('log')
-    const changed = JSON.stringify(node.store) !== JSON.stringify(store)
+    const isPolled = node.store && !this.cluster.features.includes('log')
+    if (!isPolled) {
+      if (last.at === now)
+        last.nodes = nodes // it belongs to the step before it
+      else this.timeline.add({ nodes })
+      return
+    }
 
-    if (isStep && changed) this.timeline.add({ nodes, act: { store }, hold: STEP })
-    else if (last.at === now)
-      last.nodes = nodes // it belongs to the step before it
-    else this.timeline.add({ nodes })
+    const changed = JSON.stringify(node.store) !== JSON.stringify(store)
+    const since = changed ? sinceOnlyWrite(frames, node) : []
+    for (const frame of since) frame.nodes = frame.nodes.map(n => (n.name === node.name ? { ...n, store } : n))
+
+    const isNews = changed && since.length === 0
+    this.timeline.add(isNews ? { nodes, act: { store }, hold: STEP } : { nodes })
   }
 
   /** @param {Step} step */

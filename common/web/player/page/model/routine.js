@@ -7,25 +7,31 @@ import { remember } from './lists.js'
 import { isRoutine, labelOf } from './messages.js'
 import { countAcks } from './quorum.js'
 
+/** A minority holds the same election again and again. It's news in this many terms. */
+const MAX_TERMS = 2
+
 export class Routine {
-  /** @type {Map<string, Turn>} */
+  /** The terms in which a step was news. @type {Map<string, number[]>} */
   #seen = new Map()
 
   /**
    * isNews is false for heartbeats that change nothing, and for a step that only repeats one.
    * @param {Turn} turn
    */
-  isNews(turn) {
-    const { step, before, after } = turn
+  isNews({ step, before, after }) {
     const messages = [...receivedIn(step), ...(step.send ?? [])]
 
-    const changed = outline(before) !== outline(after)
+    const changed = before.term !== after.term || outline(before) !== outline(after)
     const hasCause = Boolean(step.because) || hasRequest(step)
     const isIdle = !hasCause && messages.every(isRoutine)
     if (!changed && isIdle) return false
 
     const key = [outline(after), hasRequest(step), ...messages.map(outlineMessage)].join()
-    return remember(this.#seen, key, turn) === turn
+    const terms = remember(this.#seen, key, [])
+    if (terms.includes(after.term) || terms.length === MAX_TERMS) return false
+
+    terms.push(after.term)
+    return true
   }
 
   /** reset makes repetitions news again, because the situation has changed. */
@@ -35,12 +41,12 @@ export class Routine {
 }
 
 /**
- * outline has what matters of a node. Rounds matter only while a read waits.
+ * outline has what matters of a node, besides its term. Rounds matter only while a read waits.
  * @param {Node} node
  */
 function outline(node) {
   return JSON.stringify([
-    [node.name, node.role, node.term, node.leader, node.voted_for, node.votes],
+    [node.name, node.role, node.leader, node.voted_for, node.votes],
     [node.last_index, node.last_term, node.commit_index, node.applied_index],
     [node.compacted, node.snapshot_index, node.snapshot_received],
     node.progress.map(p => [p.match_index, p.snapshot_offset]),

@@ -1,5 +1,7 @@
 // Compares what the nodes store.
 /** @import { Node } from './node.js' */
+/** @import { Frame } from './timeline.js' */
+import { fieldsOf } from './events.js'
 
 /** @param {Node[]} nodes */
 export function keysOf(nodes) {
@@ -37,4 +39,21 @@ export function describeStore({ pairs, more }) {
   const texts = (pairs ?? []).map(({ key, value }) => `${key} = ${value}`)
   if (more) texts.push('…')
   return texts.join(', ') || 'empty'
+}
+
+const WRITES = ['put', 'append', 'cas', 'delete']
+
+/**
+ * sinceOnlyWrite returns the frames from the one write that a node has received since its last report, or else none.
+ * A node without a log reports its store only when it's asked, which would show a change after its response.
+ * @param {Frame[]} frames
+ * @param {Node} node
+ */
+export function sinceOnlyWrite(frames, node) {
+  const unreported = frames.slice(frames.findLastIndex(frame => !frame.nodes.includes(node)) + 1)
+  const writes = unreported.filter(({ isStop, act: { message } }) => {
+    if (!isStop || message?.to !== node.name) return false
+    return !message.lost && WRITES.includes(fieldsOf(message).op)
+  })
+  return writes.length === 1 ? unreported.slice(unreported.indexOf(writes[0])) : []
 }

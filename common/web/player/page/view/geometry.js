@@ -19,7 +19,7 @@ import { clamp } from '../model/lists.js'
 export function arrange(count, { width, height }) {
   const rows = Math.max(2, Math.ceil(count / 2))
   const small = width < 520 || height / rows < 66
-  const r = clamp(height / rows / 2 - 4, 20, small ? 27 : 44)
+  const r = clamp(height / rows / 2 - 4, 20, small ? 27 : Math.min(44, 240 / count))
   const words = { width: small ? 84 : 122, height: small ? 32 : Math.min(82, height / rows) }
   const margin = Math.max(r, words.height / 2) + 2
 

@@ -152,7 +152,7 @@ function entryView(grid, node, { index, term, text = '', config }) {
 /** @param {import('../model/events.js').Config} config */
 function phaseOf({ joint, next }) {
   if (joint) return 'joint'
-  return next ? 'learners' : 'voters'
+  return next ? 'change' : 'voters'
 }
 
 /** @param {Grid} grid */

@@ -92,7 +92,8 @@ function remarks(node, { features, act }, small) {
   if (!features.includes('elections')) return undefined
 
   if (node.role === 'leader') return node.votes.length > 0 && h('span', {}, `got ${count(node.votes.length, 'vote')}`)
-  if (node.voted_for) return h('span', {}, 'voted for ', h('b', {}, nameOf(node.voted_for)))
+  if (node.voted_for)
+    return h('span', {}, 'voted for ', h('b', {}, node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)))
   return h('span', {}, roleOf(node, features) === 'follower' ? 'hasn’t voted' : 'doesn’t count')
 }
 

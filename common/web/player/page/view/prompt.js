@@ -46,7 +46,7 @@ function lineView(player) {
       type: 'text',
       name: 'line',
       list: 'commands',
-      placeholder: 'type a command',
+      placeholder: 'command',
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',
@@ -74,7 +74,7 @@ function answersView(commands) {
     h(
       'summary',
       { 'aria-live': 'polite' },
-      last ? [`${last.line}: `, h('b', {}, last.done ? last.answer : '…')] : 'answers',
+      last ? [h('span', {}, `${last.line}: `), h('b', {}, last.done ? last.answer : '…')] : 'answers',
     ),
     h(
       'div.popup.card',
