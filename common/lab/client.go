@@ -196,6 +196,9 @@ func (l *Lab) runSend(ctx context.Context, call grammar.Call) (string, error) {
 	return asLines(lines), nil
 }
 
+// roundTime is how long a leader on a busy machine may need to confirm a linearizable read.
+const roundTime = 150 * time.Millisecond
+
 // runRead runs get and list. From stage 4 on, the answer is no older than what this client has seen.
 func (l *Lab) runRead(ctx context.Context, call grammar.Call) (string, error) {
 	at := l.node(call.Node)
@@ -205,11 +208,22 @@ func (l *Lab) runRead(ctx context.Context, call grammar.Call) (string, error) {
 	}
 	if l.opt.Stage >= grammar.FirstSession {
 		r.MinIndex = l.client.minIndex()
-		r.TimeoutMS = l.catchUpTime(at).Milliseconds()
+		r.TimeoutMS = l.readTime(at, call.Time).Milliseconds()
 	}
 
 	resp, err := l.send(ctx, at, r)
 	return l.answer(r, resp, err), nil
+}
+
+// readTime is how long a node may take for a read that allows this staleness.
+func (l *Lab) readTime(at *node, staleness time.Duration) time.Duration {
+	linearizable := l.opt.Stage >= grammar.FirstElection && staleness == 0
+	if !linearizable {
+		return l.catchUpTime(at)
+	}
+
+	round := min(roundTime, l.client.limit()/2)
+	return max(l.catchUpTime(at), round)
 }
 
 // catchUpTime is how long a node may wait until it has caught up for a read. If at is nil, any node may get the read,

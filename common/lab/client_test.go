@@ -249,3 +249,14 @@ func TestProgram_IsKilledWithItsChildren(t *testing.T) {
 	_, err = l.Run(t.Context(), "run say a")
 	require.ErrorIs(t, err, errClosed)
 }
+
+func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
+	l := &Lab{opt: Options{Stage: 5}, client: newClient()}
+	for range 5 {
+		l.known = append(l.known, &node{member: true})
+	}
+	l.client.timeout.Store(int64(300 * time.Millisecond))
+
+	require.Equal(t, roundTime, l.readTime(nil, 0))
+	require.Equal(t, 30*time.Millisecond, l.readTime(nil, time.Second), "each node may wait for a stale read")
+}

@@ -105,6 +105,9 @@ func (l *Lab) followLoad() {
 
 // glanceWhileBusy records only a glance at each node from time to time, until the cluster is quiet.
 func (l *Lab) glanceWhileBusy() {
+	l.recorder.messages.Off.Store(true)
+	defer l.recorder.messages.Off.Store(false)
+
 	committed := l.glanceAtAll()
 	for {
 		if err := sleep(l.ctx, glancePause); err != nil {

@@ -29,7 +29,8 @@ const (
 // A recorder records what happens in a lab.
 type recorder struct {
 	*recording.Recording
-	steps atomic.Int64 // since followLoad has last looked
+	messages *recording.Sampler
+	steps    atomic.Int64 // since followLoad has last looked
 
 	mu      sync.Mutex
 	latest  map[string]string // what was last recorded, by what it's about
@@ -42,7 +43,8 @@ func newRecorder(o Options) *recorder {
 		Features: grammar.Features(o.Stage),
 		Commands: grammar.Names(o.Stage),
 	}
-	return &recorder{Recording: recording.New(cluster), latest: map[string]string{}}
+	r := recording.New(cluster)
+	return &recorder{Recording: r, messages: &recording.Sampler{Recording: r}, latest: map[string]string{}}
 }
 
 // addNew records an event, unless it repeats what was last recorded about the same thing.

@@ -15,7 +15,6 @@ import (
 	"raftworkbook/common/lab/netfault"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/auth"
-	"raftworkbook/common/web/recording"
 )
 
 const (
@@ -154,8 +153,7 @@ func (l *Lab) forwarderOptions() netfault.Options {
 		o.Latency = l.opt.paced(latency)
 	}
 	if l.recorder != nil {
-		sampler := &recording.Sampler{Recording: l.recorder.Recording}
-		o.Watch = sampler.Watch
+		o.Watch = l.recorder.messages.Watch
 	}
 	return o
 }

@@ -28,8 +28,14 @@ const scenesAtOnce = 4
 
 // sceneViolations are the properties that scenes violate on purpose. Figures declare theirs.
 var sceneViolations = map[string][]core.Property{
-	"stage3/unsafe-manual-failover": {core.LeaderCompleteness, core.StateMachineSafety},
-	"stage4/unsafe-manual-failover": {core.LeaderCompleteness, core.StateMachineSafety},
+	"stage3/unsafe-manual-failover":      {core.LeaderCompleteness, core.StateMachineSafety},
+	"stage4/unsafe-manual-failover":      {core.LeaderCompleteness, core.StateMachineSafety},
+	"stage6/changed-flags-split-cluster": {core.StateMachineSafety},
+}
+
+// chanceViolations may come on top. They depend on the terms in which the two halves of a cluster elect their leaders.
+var chanceViolations = map[string][]core.Property{
+	"stage6/changed-flags-split-cluster": {core.ElectionSafety, core.LogMatching, core.LeaderCompleteness},
 }
 
 // epilogue follows each scene. Its keys and values look like traces and markup.
@@ -170,8 +176,9 @@ func (s *sample) check(t *testing.T) {
 	require.Empty(t, eval[string](p, `document.querySelector('.error')?.textContent ?? ''`))
 	require.Zero(t, eval[int](p, `document.images.length`), "a key has become markup")
 
-	violated := `[...new Set([...document.querySelectorAll('[data-violated]')].map(e => e.dataset.violated))]`
-	require.ElementsMatch(t, s.violations, eval[[]core.Property](p, violated))
+	violated := eval[[]core.Property](p, readViolations)
+	byChance := func(property core.Property) bool { return slices.Contains(chanceViolations[s.name], property) }
+	require.ElementsMatch(t, s.violations, slices.DeleteFunc(violated, byChance))
 
 	for name, want := range s.nodes {
 		want.requireIn(t, eval[nodeView](p, fmt.Sprintf("(%s)(%q)", readNode, name)), name)
@@ -186,6 +193,8 @@ const stepToEnd = `(() => {
 	for (; next() && !document.querySelector('.error'); steps++) next().click()
 	return steps
 })()`
+
+const readViolations = `[...document.querySelectorAll('[data-violated]')].map(e => e.dataset.violated)`
 
 // readNode returns the nodeView that's drawn.
 const readNode = `name => {

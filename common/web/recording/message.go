@@ -3,6 +3,7 @@ package recording
 import (
 	"bytes"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftworkbook/common/node/trace"
@@ -46,6 +47,8 @@ func (r *Recording) noteAcknowledgment(m trace.Message) (repeats bool) {
 // A Sampler records the messages that pass a forwarder. On a busy link it records only some of them.
 type Sampler struct {
 	*Recording
+	// Off makes it record nothing.
+	Off atomic.Bool
 
 	mu    sync.Mutex
 	links map[link]*budget
@@ -62,6 +65,9 @@ type budget struct {
 
 // Watch is called for each message. It doesn't keep data.
 func (s *Sampler) Watch(from, to string, data []byte, sent time.Time, lost bool) {
+	if s.Off.Load() {
+		return
+	}
 	if len(bytes.TrimSpace(data)) == 0 {
 		return // it only shows that the connection works
 	}
