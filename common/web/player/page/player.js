@@ -2,7 +2,7 @@
 //
 // Events become pictures in model/, which knows nothing of the browser. Pictures become elements in view/.
 /** @import { Event, Message } from './model/events.js' */
-import { Playback } from './model/playback.js'
+import { isEventful, Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
 import { clusterView } from './view/cluster.js'
 import { fill, render } from './view/dom.js'
@@ -19,8 +19,9 @@ import { scrollLogs } from './view/logs.js'
  * @typedef {{node?: string, link?: string, message?: Message}} Selection at most one of these
  */
 
-// Times between two drawings of what moves, and of everything. They leave most of the machine to the cluster.
-const MOVE = 33
+// Pauses between two drawings: of messages, of heartbeats, and of everything. They leave the machine to the cluster.
+const MOVE = 25
+const IDLE = 60
 const REFRESH = 200
 
 /** AHEAD is how far a simulation is ahead of the picture. A timeout must be known in time to be stretched. */
@@ -193,7 +194,8 @@ export class Player {
     if (this.playback.playing) this.#advance(passed)
     else if (this.canGoLive) this.draw() // the recording grows
 
-    setTimeout(requestAnimationFrame, this.isMoving ? MOVE - 8 : REFRESH, () => this.#animate(now))
+    const interval = isEventful(this.playback.picture()) ? MOVE : IDLE
+    setTimeout(requestAnimationFrame, this.isMoving ? interval : REFRESH, () => this.#animate(now))
   }
 
   /** @param {number} passed */

@@ -21,6 +21,7 @@ const { instance } = await WebAssembly.instantiate(await program.arrayBuffer(), 
 go.run(instance).then(() => player.disconnect('The simulation has stopped.'))
 
 player.source = { run, simulate }
+player.playback.idleSpeed = 0.1
 player.playback.playing = true
 
 /** @param {number} until */

@@ -97,3 +97,10 @@ test('endless elections go on in the background', () => {
   assert.equal(timeline.frames.filter(frame => frame.isStop).length, 2)
   assert.equal(timeline.last.nodes[0].term, 5)
 })
+
+test('a playback that runs on leaves time to read a caption', () => {
+  const playback = new Playback(record(step('n1'), { caption: 'This takes more than a second to read.' }, ...election))
+  playback.advance(TICK)
+  playback.advance(1000)
+  assert.equal(playback.position, TICK)
+})

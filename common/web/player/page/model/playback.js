@@ -12,6 +12,9 @@ const CATCH_UP = 10
 const HURRY = 20_000
 const SKIP = 60_000
 
+/** READING is how long a reader needs for each character of a caption. */
+const READING = 40
+
 export class Playback {
   /** The time of the playback. */
   position = 0
@@ -19,10 +22,14 @@ export class Playback {
   /** Whether it follows a real cluster. */
   live = false
   speed = 1
+  /** The factor on the speed while nothing happens. A simulation has only so much time. */
+  idleSpeed = 1
   /** Whether a step is a whole caption. */
   byCaption = false
   /** Where the preparation of a complete recording ends. */
   #prepared = 0
+  /** How long the time still stands, so that a caption can be read. */
+  #reading = 0
 
   /** @param {Recording} recording */
   constructor(recording) {
@@ -82,6 +89,7 @@ export class Playback {
 
   pause(position = this.position) {
     this.position = position
+    this.#reading = 0
     this.playing = false
     this.live = false
   }
@@ -99,11 +107,30 @@ export class Playback {
    */
   advance(passed) {
     const { first, end } = this.timeline
-    const target = this.live ? this.#follow(passed) : this.position + passed * this.speed
+    const target = this.live ? this.#follow(passed) : this.#play(passed * this.speed)
     const stop = this.byCaption ? this.nextStop : undefined
 
     if (stop !== undefined && stop <= target) this.pause(stop)
     else this.position = clamp(target, first.shown, end)
+  }
+
+  /**
+   * #play returns the next position in a recording. Unless the reader steps by captions, it leaves time to read them.
+   * @param {number} passed
+   */
+  #play(passed) {
+    if (this.#reading > 0) {
+      this.#reading -= passed
+      return this.position
+    }
+
+    const picture = this.picture()
+    const target = this.position + passed * (isEventful(picture) ? 1 : this.idleSpeed)
+
+    const { caption } = this.timeline.around('shown', target).frame
+    const isNew = caption && caption !== picture.caption
+    if (isNew && !this.byCaption) this.#reading = READING * caption.text.length
+    return target
   }
 
   /**

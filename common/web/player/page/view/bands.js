@@ -32,7 +32,7 @@ function pollOf(nodes) {
   )
 }
 
-/** @param {Pick<Picture, 'nodes'>} picture */
+/** @param {Picture} picture */
 export function bandsView({ nodes }) {
   const poll = pollOf(nodes)
   if (!poll) return undefined

@@ -5,11 +5,12 @@
 import { MAX_LOG, isCampaigning } from '../model/node.js'
 import { bandsView } from './bands.js'
 import { captionView, counterView } from './captions.js'
+import { clusterLegend } from './cluster.js'
 import { backButton, detailButton, nextButton } from './controls.js'
 import { h } from './dom.js'
 import { inspectorView } from './inspector.js'
 import { logsView } from './logs.js'
-import { noteView } from './notes.js'
+import { networkView, noteView } from './notes.js'
 import { violationsView } from './safety.js'
 import { stepView } from './step.js'
 import { storesView } from './stores.js'
@@ -34,8 +35,8 @@ export function figureView(player, picture) {
     h(
       'div.remarks',
       {},
-      h('div', {}, remarksView(picture)),
-      ends.map(frame => h('div', { 'aria-hidden': true }, remarksView(frame))),
+      h('div', {}, remarksView(picture, hasRing)),
+      ends.map(frame => h('div', { 'aria-hidden': true }, remarksView(recording.picture(frame.shown), hasRing))),
     ),
     inspectorView(player, picture),
     captionView(ends, picture),
@@ -46,6 +47,14 @@ export function figureView(player, picture) {
 
 /**
  * remarksView is also laid out unseen for each caption, to reserve the room.
- * @param {Frame} frame
+ * @param {Picture} picture
+ * @param {boolean} hasRing
  */
-const remarksView = frame => [noteView(frame.nodes), bandsView(frame), violationsView(frame)]
+function remarksView(picture, hasRing) {
+  return [
+    hasRing ? clusterLegend(picture) : networkView(picture),
+    noteView(picture.nodes),
+    bandsView(picture),
+    violationsView(picture),
+  ]
+}

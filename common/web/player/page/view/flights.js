@@ -63,12 +63,12 @@ function flightView(canvas, flight, line) {
 
   const size = { width: textWidth(term + text) + (term ? 26 : 16), height: small ? 22 : 26 }
   const box = quiet ? undefined : room.claim(line, part, size)
-  const dot = { ...along(line, part), width: quiet ? 8 : 13, height: quiet ? 8 : 13 }
+  const place = box ?? dotOf(room, line, part, quiet)
 
   const tentative = message.kind?.startsWith('PreVote')
   const attributes = {
     class: `${colour} ${classes({ dot: !box, quiet, bold, lost, tentative, bad: lost || isRejection(message) })}`,
-    style: styleOf(box ?? dot),
+    style: styleOf(place),
     tabindex: quiet ? -1 : undefined,
     'data-kind': message.kind,
     'aria-label': `${nameOf(message.from)} to ${nameOf(message.to)}: ${text}`,
@@ -76,9 +76,17 @@ function flightView(canvas, flight, line) {
     onclick: () => player.select({ message }),
   }
   return {
-    arrow: !quiet && arrowView(line, box ?? dot, classes({ bold, arrived: isOver && !lost })),
+    arrow: !quiet && arrowView(line, place, classes({ bold, arrived: isOver && !lost })),
     label: h('button.message', attributes, box && [term && h('span.chip', {}, term), text]),
   }
+}
+
+/** @param {Canvas['room']} room @param {Line} line @param {number} part */
+function dotOf(room, line, part, quiet = false) {
+  if (quiet) return { ...along(line, part), width: 8, height: 8 }
+
+  const size = { width: 13, height: 13 }
+  return room.claim(line, part, size) ?? { ...along(line, part), ...size }
 }
 
 /** @param {Line} line @param {Point} point @param {string} className */

@@ -108,7 +108,13 @@ function votesView(node, small) {
   const noun = node.role === 'precandidate' ? 'pre-vote' : 'vote'
   return tallies.map(tally => [
     slots(tally, node.role === 'precandidate'),
-    !small && h('span', {}, h('b', {}, count(tally.yes.length, noun)), `, needs ${tally.needed}`),
+    !small &&
+      h(
+        'span',
+        {},
+        h('b', {}, count(tally.yes.length, noun)),
+        tally.reached ? ', a majority' : `, needs ${tally.needed}`,
+      ),
   ])
 }
 

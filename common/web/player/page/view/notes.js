@@ -1,6 +1,7 @@
-// One line below the logs, about what the grid alone doesn't explain.
+// Lines below the logs, about what the grid alone doesn't explain.
 /** @import { Node } from '../model/node.js' */
-import { nameOf } from '../model/events.js'
+import { linkOf, nameOf } from '../model/events.js'
+import { labelOf } from '../model/messages.js'
 import { leaderOf } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
 import { entries } from '../model/words.js'
@@ -32,8 +33,8 @@ function heldBackNote(leader) {
   if (held.length === 0) return undefined
 
   return [
-    h('b.held.bad', {}, `On a majority, but not committed: ${entries(held[0].index, held[held.length - 1].index)}.`),
-    ` ${leader.name} counts copies only for its own term, ${leader.term}.`,
+    h('b.held.bad', {}, `On a majority: ${entries(held[0].index, held[held.length - 1].index)}.`),
+    ` ${leader.name} can’t commit by that, because it counts copies only for its own term, ${leader.term}.`,
   ]
 }
 
@@ -41,4 +42,27 @@ function heldBackNote(leader) {
 function retryNote({ retries, applied_index: index }) {
   if (!retries.includes(index)) return undefined
   return [h('b', {}, `↻ Entry ${index} is a retry.`), ' Its session had the response, so the store didn’t change.']
+}
+
+/**
+ * networkView tells in words what a ring would show: cut links, and the latest messages that are on their way.
+ * @param {import('../model/recording.js').Picture} picture
+ */
+export function networkView({ faults, flights, shown }) {
+  const cuts = faults.filter(fault => fault.kind === 'cut')
+  const links = cuts.flatMap(({ from, to }) => {
+    const mutual = cuts.some(cut => cut.from === to && cut.to === from)
+    if (!mutual) return linkOf({ from, to })
+    return from < to ? `${nameOf(from)}–${nameOf(to)}` : []
+  })
+
+  const flying = flights.filter(flight => !flight.quiet && flight.end > shown)
+  const messages = flying.map(({ message: m }) => `${nameOf(m.from)} → ${nameOf(m.to)} “${labelOf(m)}”`)
+
+  return h(
+    'p.note',
+    {},
+    links.length > 0 && [h('b.bad', {}, 'Cut: '), links.join(', '), '. '],
+    messages.length > 0 && [h('b', {}, 'On the way: '), messages.slice(-3).join(', '), messages.length > 3 && ', …'],
+  )
 }

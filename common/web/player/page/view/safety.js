@@ -23,7 +23,7 @@ export function safetyView({ violations, features }) {
   )
 }
 
-/** @param {Pick<Picture, 'violations'>} picture */
+/** @param {Picture} picture */
 export function violationsView({ violations }) {
   return h(
     'div.violations',
