@@ -89,6 +89,10 @@ export class Recording {
 
   /** @param {string} text */
   #addCaption(text) {
+    // The last picture of the previous caption mustn't show messages on their way that have arrived.
+    const arriving = this.flights.at(this.timeline.end).filter(flight => flight.arrived)
+    if (arriving.length > 0) this.timeline.add({}, Math.max(...arriving.map(flight => flight.end)) + STEP)
+
     this.#routine.reset()
     this.timeline.add({ caption: { text, shown: this.timeline.end }, act: {}, isStop: false })
   }

@@ -1,6 +1,5 @@
 // The player as a figure. It has only the parts that its captions need, and keeps its height.
 /** @import { Picture } from '../model/recording.js' */
-/** @import { Frame } from '../model/timeline.js' */
 /** @import { Player } from '../player.js' */
 import { MAX_LOG, isCampaigning } from '../model/node.js'
 import { bandsView } from './bands.js'

@@ -18,6 +18,7 @@ import { nodeData, signedName, spell, termClass } from './parts.js'
 export function nodeView({ player, picture, small }, node, place) {
   const role = roleOf(node, picture.features)
   const hasTerm = picture.features.includes('log')
+  const acts = actorOf(picture.act) === node.name
   const isSelected = player.selection.node === node.name
 
   const attributes = {
@@ -39,7 +40,7 @@ export function nodeView({ player, picture, small }, node, place) {
     ),
     h(
       'div.words',
-      { class: `${place.side} ${termClass(node.term)}`, style: styleOf(place.words) },
+      { class: `${place.side} ${termClass(node.term)} ${classes({ acts })}`, style: styleOf(place.words) },
       h('b', {}, spell(role)),
       remarks(node, picture, small),
     ),

@@ -34,7 +34,7 @@ function heldBackNote(leader) {
 
   return [
     h('b.held.bad', {}, `On a majority: ${entries(held[0].index, held[held.length - 1].index)}.`),
-    ` ${leader.name} can’t commit by that, because it counts copies only for its own term, ${leader.term}.`,
+    ` ${leader.name} may not commit yet: only copies from its own term, ${leader.term}, count.`,
   ]
 }
 
