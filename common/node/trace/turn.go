@@ -15,8 +15,9 @@ type Turn struct {
 	event     Event
 	savedFrom uint64 // the first entry that the node saves, or 0
 
-	continues bool  // an earlier turn has ended
-	reads     Reads // at its end
+	continues bool       // an earlier turn has ended
+	reads     Reads      // at its end
+	progress  []Progress // in the last event
 }
 
 // Input adds something that the node received.
@@ -112,11 +113,13 @@ func (t *Turn) End(r Report, explain func(Event)) {
 	received := slices.ContainsFunc(e.Inputs, func(in Input) bool { return in.Message != nil })
 	switch {
 	case t.isNews(e, r.Reads):
-		explain(t.complete(e, r))
+		e = t.complete(e, r)
+		t.progress = e.Detail.Progress
+		explain(e)
 	case received && e.Timer != Timer{}:
 		explain(Event{Node: e.Node, Clock: e.Clock, Minor: true, Timer: e.Timer})
 	}
-	*t = Turn{continues: true, reads: r.Reads}
+	*t = Turn{continues: true, reads: r.Reads, progress: t.progress}
 }
 
 // isNews reports whether the page needs a turn's event.
@@ -130,7 +133,17 @@ func (t *Turn) isNews(e Event, reads Reads) bool {
 	if reads.Count > 0 && len(e.Inputs) > 0 {
 		return true // reads wait for the replies to heartbeats
 	}
-	return !e.OnlyHeartbeats()
+	return !e.OnlyHeartbeats() || slices.ContainsFunc(e.Inputs, t.acknowledgesMore)
+}
+
+// acknowledgesMore reports whether an input may raise a matchIndex. A core needn't give a reason for that.
+func (t *Turn) acknowledgesMore(in Input) bool {
+	if in.Message == nil {
+		return false
+	}
+
+	isBehind := func(p Progress) bool { return p.Node == in.Message.From && p.MatchIndex < in.Message.Fields.Index }
+	return slices.ContainsFunc(t.progress, isBehind)
 }
 
 // complete adds the node's state to an event.

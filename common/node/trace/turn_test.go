@@ -45,6 +45,9 @@ func TestTurn_ReportsOnlyWhatIsNew(t *testing.T) {
 	require.NotNil(t, vote.Detail, "a vote changes the tally")
 	require.Empty(t, vote.Entries)
 
+	turn.Input(Received(Message{From: "n2", Kind: AppendEntriesReply, Fields: Fields{Success: true, Index: 2}}))
+	require.NotNil(t, end(&turn, report()).Detail, "a reply raises matchIndex, and the core gives no reason")
+
 	turn.PersistEntries(1, func(int) Entry { return report().Entry(1) })
 	require.Equal(t, []Content{{Index: 2, Term: 1, Text: "no-op"}}, end(&turn, report()).Entries, "a replaced entry")
 }
