@@ -36,13 +36,17 @@ const overlappingLabels = `{
 		Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2
 
 	const found = []
-	const next = document.querySelector('[data-do=next]')
-	while (next.ariaDisabled !== 'true') {
-		next.click()
-		const all = [...document.querySelectorAll(labels)].map(e => [e.textContent, e.getBoundingClientRect()])
+	const check = region => {
+		const all = [...region.querySelectorAll(labels)].map(e => [e.textContent, e.getBoundingClientRect()])
 		all.forEach(([text, box], i) => {
 			for (const [other] of all.slice(0, i).filter(([, b]) => overlap(box, b))) found.push(text + ' / ' + other)
 		})
+	}
+
+	const next = document.querySelector('[data-do=next]')
+	while (next.ariaDisabled !== 'true') {
+		next.click()
+		document.querySelectorAll('.cluster, .logs, .lanes').forEach(check) // the logs hide what scrolls out of them
 	}
 	found
 }`

@@ -31,12 +31,15 @@ test('a new cluster owes nothing to the old one', () => {
   assert.deepEqual(timeline.last.violations, {})
 })
 
-test('a cluster ends when most disks are wiped, and no sooner', () => {
+test('a cluster ends when all nodes are down and most disks are wiped', () => {
   const old = [step('n1', { role }), step('n2'), step('n3')]
   const wipes = ['n1', 'n2'].map(node => /** @type {const} */ ({ process: { node, state: 'dead', wiped: true } }))
 
-  assert.ok(record(...old, wipes[0], step('n3', { role })).timeline.last.violations['Election Safety'])
-  assert.deepEqual(record(...old, ...wipes, step('n3', { role })).timeline.last.violations, {})
+  const kill = /** @type {const} */ ({ process: { node: 'n3', state: 'dead' } })
+  const restart = /** @type {const} */ ({ process: { node: 'n3', state: 'running' } })
+
+  assert.ok(record(...old, ...wipes, step('n3', { role })).timeline.last.violations['Election Safety'])
+  assert.deepEqual(record(...old, kill, ...wipes, restart, step('n3', { role })).timeline.last.violations, {})
 })
 
 test('two commands at one position are different entries', () => {

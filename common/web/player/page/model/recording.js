@@ -111,9 +111,9 @@ export class Recording {
     const after = afterProcess(before ?? newNode(process.node), process)
     const nodes = this.#nodesWith(after)
 
-    // Raft promises nothing once most disks are lost. What follows is a new cluster, even without a new ID.
+    // Once all nodes are down and most disks are lost, what follows is a new cluster, even without a new ID.
     const empty = nodes.filter(node => node.term === 0)
-    if (process.wiped && empty.length > nodes.length / 2) this.#checkers.clear()
+    if (nodes.every(isDown) && empty.length > nodes.length / 2) this.#checkers.clear()
 
     this.#timers.follow(after, this.timeline.now)
     this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
