@@ -3,11 +3,15 @@ package raft
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // nodeIDs returns n1, n2 and so on.
@@ -92,7 +96,7 @@ func statusAfterReady(r *Raft) Status {
 	return r.Status()
 }
 
-func propose(t *testing.T, r *Raft, text string) {
+func propose(t testing.TB, r *Raft, text string) {
 	t.Helper()
 	_, _, err := r.Propose(command(text))
 	require.NoError(t, err)
@@ -141,29 +145,112 @@ func appendSuccess(by string, term Term, index Index) Message {
 	return appendReply(by, term, AppendEntriesReply{Success: true, Index: index})
 }
 
-// requireReady requires these Readys, and no more.
-func requireReady(t *testing.T, r *Raft, wants ...Ready) {
-	t.Helper()
-	for _, want := range wants {
-		rd, ok := r.Ready()
-		require.True(t, ok, "no Ready")
-		requireSame(t, want, rd)
+// terms formats a log as the row of its terms: "1 1 2".
+func terms(log []Entry) string {
+	if len(log) == 0 {
+		return "(empty)"
 	}
-	rd, ok := r.Ready()
-	requireSame(t, Ready{}, rd)
-	require.False(t, ok)
+
+	var row []string
+	for _, e := range log {
+		row = append(row, fmt.Sprint(e.Term))
+	}
+	return strings.Join(row, " ")
 }
 
-// requireSame shows how two values differ. Nil and empty slices are equal. The order of receivers doesn't matter.
-// Rounds don't count, because they have their own tests.
-func requireSame(t *testing.T, want, got any, args ...any) {
+// requireReady requires these Readys, and no more.
+func requireReady(t testing.TB, r *Raft, wants ...Ready) {
 	t.Helper()
-	rounds := cmp.Options{
-		cmpopts.IgnoreFields(AppendEntries{}, "Round"),
-		cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
+	for i, want := range append(wants, Ready{}) {
+		when := ""
+		if i > 0 {
+			when = fmt.Sprintf("in call %d of Ready:", i+1)
+		}
+
+		rd, ok := r.Ready()
+		requireSame(t, want, rd, when)
+		rule.Equal(t, "Ready's result ok", i < len(wants), ok)
 	}
-	byReceiver := cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To })
-	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty(), byReceiver, rounds); diff != "" {
-		require.Fail(t, "wanted -, got +\n"+diff, args...)
+}
+
+// requireSame says how two values differ. The args are a heading, as for fmt.Sprintf.
+func requireSame(t testing.TB, want, got any, args ...any) {
+	t.Helper()
+	if cmp.Equal(want, got, sameness) {
+		return
 	}
+
+	heading := ""
+	if len(args) > 0 {
+		heading = fmt.Sprintf(fmt.Sprint(args[0]), args[1:]...)
+	}
+	t.Fatalf("%s", strings.TrimSpace(heading+"\n"+differences(want, got)))
+}
+
+// sameness makes nil and empty slices equal. The order of receivers doesn't matter.
+// Rounds don't count, because they have their own tests.
+var sameness = cmp.Options{
+	cmpopts.EquateEmpty(),
+	cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To }),
+	cmpopts.IgnoreFields(AppendEntries{}, "Round"),
+	cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
+}
+
+// differences describes each field in which two structs differ, and other values as a whole.
+func differences(want, got any) (text string) {
+	w := reflect.ValueOf(want)
+	g := reflect.ValueOf(got)
+	if w.Kind() != reflect.Struct {
+		return difference("the result", want, got)
+	}
+
+	for i := range w.NumField() {
+		name := w.Type().Name() + "." + w.Type().Field(i).Name
+		text += difference(name, w.Field(i).Interface(), g.Field(i).Interface())
+	}
+	return text
+}
+
+// difference says what a value is and what it must be, or nothing if that's the same.
+func difference(name string, want, got any) string {
+	const longest = 40 // bytes of both values in a sentence
+
+	diff := cmp.Diff(want, got, sameness)
+	is := readable(got)
+	must := readable(want)
+	switch {
+	case diff == "":
+		return ""
+	case is == must:
+		return fmt.Sprintf("%s is wrong (- what it must be, + what it is):\n%s", name, diff)
+	case len(is+must) <= longest:
+		return fmt.Sprintf("%s is %s; it must be %s\n", name, is, must)
+	}
+	return fmt.Sprintf("%s is\n    %s\nit must be\n    %s\n", name, is, must)
+}
+
+// readable formats entries and messages as traces do, and other structs as JSON.
+func readable(value any) string {
+	v := reflect.ValueOf(value)
+	if v.Kind() == reflect.Slice && v.Len() == 0 {
+		return "empty"
+	}
+	if v.Kind() == reflect.Pointer && v.IsNil() {
+		return "nil"
+	}
+
+	switch value := value.(type) {
+	case []Message:
+		var lines []string
+		for _, m := range value {
+			lines = append(lines, fmt.Sprintf("to %s: %v", m.To, m))
+		}
+		return strings.Join(lines, "\n    ")
+	case []Entry, fmt.Stringer:
+		return fmt.Sprint(value)
+	case []byte:
+		return fmt.Sprintf("%q", value)
+	}
+	text, _ := json.Marshal(value)
+	return string(text)
 }
