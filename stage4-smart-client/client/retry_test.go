@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/api"
 )
 
@@ -573,25 +574,66 @@ func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
 	})
 }
 
-func TestRead_StaleReadAsksLeaderLast(t *testing.T) {
-	first := 0
-	for seed := range uint64(50) {
-		handlers := []handler{failWith(api.Stale), acceptAll, failWith(api.Stale)}
-		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			c.MaxStaleness = time.Second
-			c.intN = seeded(seed)
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-			switch n := len(c.asked(api.Get)); n {
-			case 1:
-				first++
-			default:
-				require.Equal(t, len(names), n)
-			}
-		})
+// possibleNodes returns the servers that nextNode picks with one random number or another, such as "n1 n3" or "nil".
+func possibleNodes(t testing.TB, c *call, asked []*node) string {
+	nodes := c.client.allNodes()
+	var picked []string
+	for random := range names {
+		c.client.intN = func(n int) int { return random % n }
+		addr := "nil"
+		if n := c.nextNode(asked); n != nil {
+			addr = n.addr
+		}
+
+		require.True(t, c.client.mu.TryLock(), "nextNode left client.mu locked; it must unlock it on every path")
+		c.client.mu.Unlock()
+		require.True(t, slices.Equal(nodes, c.client.nodes), "nextNode changed client.nodes; it must filter a copy")
+
+		if !slices.Contains(picked, addr) {
+			picked = append(picked, addr)
+		}
 	}
-	require.InDelta(t, 10, first, 8)
+	return strings.Join(picked, " ")
+}
+
+func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
+	const (
+		once  = "each server is asked once in a pass, or redirects could go in circles"
+		spare = "after a failed attempt, a stale read asks the leader last"
+	)
+	write := api.Request{Op: api.Put}
+	read := api.Request{Op: api.Get, MaxStalenessMS: new(uint64(1000))}
+	for _, tc := range []struct {
+		rule                string
+		request             api.Request
+		leader, asked, want string
+	}{
+		{"a write goes to the leader first (§8)", write, "n2", "", "n2"},
+		{"a write follows a redirect at once (§8)", write, "n4", "n1", "n4"},
+		{"without a known leader, a write goes to a random server (§8)", write, "unknown", "", "n1 n2 n3 n4 n5"},
+		{once, write, "unknown", "n1 n3", "n2 n4 n5"},
+		{once, write, "n2", "n2", "n1 n3 n4 n5"},
+		{once, write, "n2", "n1 n2 n3 n4 n5", "nil"},
+		{"all servers share the first attempts of stale reads, the leader too", read, "n2", "", "n1 n2 n3 n4 n5"},
+		{spare, read, "n2", "n1", "n3 n4 n5"},
+		{spare, read, "n2", "n1 n3 n4 n5", "n2"},
+		{once, read, "n2", "n1 n2 n3 n4 n5", "nil"},
+	} {
+		must := rule.New(t, tc.rule).
+			Given("request", "%s", tc.request.Op).
+			Given("leader", "%s", tc.leader).
+			Given("asked", "[%s] of %v", tc.asked, names)
+
+		c := New(names...)
+		c.leader = findNode(c.nodes, tc.leader)
+		var asked []*node
+		for _, addr := range strings.Fields(tc.asked) {
+			asked = append(asked, findNode(c.nodes, addr))
+		}
+
+		got := possibleNodes(must, &call{client: c, request: tc.request}, asked)
+		rule.Equal(must, "as client.intN returns 0, 1, 2 and so on, nextNode's choice", tc.want, got)
+	}
 }
 
 func TestRetry_BackoffIsRandomAndDoubles(t *testing.T) {

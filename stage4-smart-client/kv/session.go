@@ -74,7 +74,8 @@ func (s *sessions) record(of *session, seq uint64, resp api.Response) {
 	s.expire()
 }
 
-// expire removes the least recently used sessions until all limits hold.
+// expire removes the least recently used sessions, from s.byUse and s.byID, until there are at most maxSessions, and
+// s.bytes is at most maxBytes (D§6.3). s.bytes remains the sum of size(response) over all sessions.
 func (s *sessions) expire() {
 	for s.byUse.Len() > maxSessions || s.bytes > maxBytes {
 		oldest := s.byUse.Remove(s.byUse.Back()).(*session)
@@ -106,8 +107,13 @@ func (s *Store) Apply(index uint64, r api.Request) api.Response {
 	return resp
 }
 
-// apply executes a write, unless it's a retry. It rejects a write that may be a retry of a forgotten one, and one
-// that's maxResponses or more ahead of the oldest pending write.
+// apply executes a write with s.do, unless it's a retry (§8). An api.Register opens the session r.Session instead, and
+// returns that ID in Response.Session. A write with session 0 has none, and is always executed.
+//
+// Any other write is a use of its session (s.sessions.use). A retry gets the response that was recorded for r.Seq,
+// even if that's an error. These writes are neither executed nor recorded (see reject):
+//   - api.SessionExpired: the session is unknown, or r.Seq is below the session's done. It may have been applied.
+//   - api.Unavailable: r.Seq, which can be any uint64, is maxResponses or more above the session's done.
 func (s *Store) apply(r api.Request) api.Response {
 	if r.Op == api.Register {
 		s.sessions.register(r.Session)

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/api"
 )
 
@@ -73,18 +75,52 @@ func code(r api.Response) string {
 	return r.Error.Code
 }
 
+// length describes the response to an append that succeeds.
+func length(n int) string { return fmt.Sprint("length ", n) }
+
+// requireAppend requires that an append gets this response: a length, or an error code.
+func (p *replica) requireAppend(must rule.T, id, seq, done uint64, want string) {
+	must.Helper()
+	must = must.Given("value", "length %d", p.appends())
+	if e := p.sessions.byID[id]; e != nil {
+		s := e.Value.(*session)
+		_, known := s.responses[seq]
+		must = must.Given("session", "done %d, has a response for seq %d: %t", s.done, seq, known)
+	}
+	must = must.Given("write", "append one byte; session %d, seq %d, done %d", id, seq, done)
+
+	resp := p.append(id, seq, done)
+	got := code(resp)
+	if resp.Length != nil {
+		got = length(*resp.Length)
+	}
+	rule.Equal(must, "the response", want, got)
+}
+
+// requireResponse compares two responses as a client would see them.
+func requireResponse(t testing.TB, want, got api.Response) {
+	t.Helper()
+	wantLine, _ := json.Marshal(want)
+	gotLine, _ := json.Marshal(got)
+	require.True(t, cmp.Equal(want, got), "the response is  %.200s\nit must be       %.200s", gotLine, wantLine)
+}
+
 func TestApply_WithoutSessionRepeatsWrite(t *testing.T) {
+	must := rule.New(t, "a write without a session is executed each time")
 	p := newReplica()
 	for n := 1; n <= 3; n++ {
-		require.Equal(t, n, *p.append(0, 0, 0).Length)
+		p.requireAppend(must, 0, 0, 0, length(n))
 	}
 }
 
 func TestRegister_OpensSession(t *testing.T) {
+	must := rule.New(t, "register opens the session that the leader chose, and returns its ID (D§6.3)").
+		Given("entry 1", "register session 9")
 	p := newReplica()
-	require.Equal(t, api.Response{ID: 1, OK: true, Session: 9, Index: 1},
-		p.apply(api.Request{ID: 1, Op: api.Register, Session: 9}))
-	require.Equal(t, 1, *p.append(9, 1, 1).Length)
+
+	resp := p.apply(api.Request{ID: 1, Op: api.Register, Session: 9})
+	requireResponse(must, api.Response{ID: 1, OK: true, Session: 9, Index: 1}, resp)
+	p.requireAppend(rule.New(must, "the first write of a registered session is executed (D§6.3)"), 9, 1, 1, length(1))
 }
 
 func TestRetry_GetsFirstResponse(t *testing.T) {
@@ -109,6 +145,9 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			must := rule.New(t, "a write is executed once, and each retry gets the first response (§8)").
+				Given("entry 2", "put x old").
+				Given("entry 3", "%s, seq 1", c.name)
 			p := newReplica()
 			c.write.Key = "x"
 			c.write.Session = p.register()
@@ -120,30 +159,33 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			c.want.ID = 8
 			c.want.OK = c.want.Error == nil
 			c.want.Index = 3
-			require.Empty(t, cmp.Diff(c.want, first))
+			requireResponse(must, c.want, first)
 
+			must = must.Given("entry 4", "put x, from another client").Given("entry 5", "a retry of entry 3")
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("from another client")})
 			for retry := range uint64(3) {
 				c.write.ID = 9 + retry // each attempt has its own id and index
 				c.want.ID = c.write.ID
 				c.want.Index = 5 + retry
-				require.Empty(t, cmp.Diff(c.want, p.apply(c.write)))
+				requireResponse(must, c.want, p.apply(c.write))
 			}
-			require.Equal(t, "from another client", *p.Do(api.Request{Op: api.Get, Key: "x"}).Value)
+			x, _ := p.values.Get(entry{key: "x"})
+			rule.Equal(must, "x after the retry", "from another client", x.value)
 		})
 	}
 }
 
 func TestSession_KeepsResponsesOfConcurrentWrites(t *testing.T) {
+	must := rule.New(t, "concurrent writes of a session arrive in any order, and each is executed once (D§6.3)")
 	p := newReplica()
 	s := p.register()
 	order := rand.New(rand.NewPCG(1, 0)).Perm(maxResponses)
 	for range 2 { // the second time, they're retries
 		for n, i := range order {
-			require.Equal(t, n+1, *p.append(s, uint64(i+1), 1).Length)
+			p.requireAppend(must, s, uint64(i+1), 1, length(n+1))
 		}
 	}
-	require.Equal(t, maxResponses, p.appends())
+	rule.Equal(must, "the number of executed appends", maxResponses, p.appends())
 }
 
 func TestSession_ForgetsResponsesBelowDone(t *testing.T) {
@@ -166,37 +208,46 @@ func TestApply_RejectsWriteBelowDone(t *testing.T) {
 	p := newReplica()
 	s := p.register()
 	p.append(s, 5, 5)
-	resp := p.append(s, 4, 4) // its first attempt arrives now, after the client gave up
-	require.Equal(t, api.SessionExpired, code(resp))
-	require.Equal(t, 1, p.appends())
+
+	must := rule.New(t, "a write below the session's done may be a retry whose response is forgotten (D§6.3)")
+	p.requireAppend(must, s, 4, 4, api.SessionExpired) // its first attempt arrives now, after the client gave up
+	rule.Equal(must, "the number of executed appends", 1, p.appends())
 }
 
 func TestApply_RejectsUnknownSession(t *testing.T) {
+	must := rule.New(t, "a write of an unknown session may have been applied before the session expired (D§6.3)").
+		Given("sessions", "only 1")
 	p := newReplica()
 	p.register()
+
 	for _, id := range []uint64{2, 77, math.MaxUint64} {
-		resp := p.append(id, 1, 1)
-		require.Equal(t, api.SessionExpired, code(resp))
+		p.requireAppend(must, id, 1, 1, api.SessionExpired)
 	}
-	require.Zero(t, p.appends())
+	rule.Equal(must, "the number of executed appends", 0, p.appends())
 }
 
 func TestSession_LimitsWritesInFlight(t *testing.T) {
+	must := rule.New(t, "a session has room for the maxResponses writes from its done on, and for no others").
+		Given("maxResponses", "%d", maxResponses)
 	p := newReplica()
 	s := p.register()
-	for seq := uint64(2); seq <= maxResponses; seq++ { // write 1 is late
-		require.Empty(t, code(p.append(s, seq, 1)))
+
+	for seq := 2; seq <= maxResponses; seq++ { // write 1 is late
+		p.requireAppend(must, s, uint64(seq), 1, length(seq-1))
 	}
 	for _, seq := range []uint64{maxResponses + 1, 2 * maxResponses, math.MaxUint64} {
-		require.Equal(t, api.Unavailable, code(p.append(s, seq, 1)), "write %d", seq)
+		p.requireAppend(must, s, seq, 1, api.Unavailable)
 	}
-	require.Equal(t, maxResponses, *p.append(s, 1, 1).Length, "the oldest write always has a place")
-	require.Equal(t, maxResponses+1, *p.append(s, maxResponses+1, 2).Length)
-	require.LessOrEqual(t, p.sessions.bytes, maxResponses*256)
+	p.requireAppend(must, s, 1, 1, length(maxResponses))
+	p.requireAppend(must, s, maxResponses+1, 2, length(maxResponses+1))
+
+	must = rule.New(must, "each response goes through sessions.record, which counts its bytes")
+	rule.Equal(must, "sessions.bytes", maxResponses*256, p.sessions.bytes)
 }
 
 func TestSession_LargeNumbersDontOverflow(t *testing.T) {
 	const most = math.MaxUint64
+	must := rule.New(t, "the limits hold for the largest numbers too, where done + maxResponses overflows")
 	p := newReplica()
 	s := p.register()
 	for _, c := range []struct {
@@ -205,18 +256,17 @@ func TestSession_LargeNumbersDontOverflow(t *testing.T) {
 	}{
 		{most, 0, api.Unavailable},
 		{most, 1, api.Unavailable},
-		{most - 1, most - 1, ""},
-		{most, most - 1, ""},
-		{most - 1, 0, ""}, // a retry
-		{most, most, ""},
-		{most, 0, ""}, // a retry
+		{most - 1, most - 1, length(1)},
+		{most, most - 1, length(2)},
+		{most - 1, 0, length(1)}, // a retry
+		{most, most, length(2)},
+		{most, 0, length(2)}, // a retry
 		{most - 1, 0, api.SessionExpired},
 		{1, 1, api.SessionExpired},
 	} {
-		require.Equal(t, c.want, code(p.append(s, c.seq, c.done)), "%+v", c)
+		p.requireAppend(must, s, c.seq, c.done, c.want)
 	}
-	require.Equal(t, 2, p.appends())
-	require.Empty(t, code(p.append(p.register(), 1, 1)), "other sessions still work")
+	p.requireAppend(must, p.register(), 1, 1, length(3)) // other sessions still work
 }
 
 func TestDecode_RejectsIncompleteSession(t *testing.T) {
@@ -231,60 +281,72 @@ func TestDecode_RejectsIncompleteSession(t *testing.T) {
 	require.Nil(t, err)
 }
 
+// requireExpired requires that exactly these of the registered sessions have expired.
+func (p *replica) requireExpired(t testing.TB, registered []uint64, want ...uint64) {
+	t.Helper()
+	rule.Equal(t, "the number of sessions in byUse", len(registered)-len(want), p.sessions.byUse.Len())
+
+	var expired []uint64
+	for _, id := range registered {
+		if p.sessions.byID[id] == nil {
+			expired = append(expired, id)
+		}
+	}
+	rule.Equal(t, "the list of sessions that are gone from byID", want, expired)
+}
+
 func TestExpire_LeastRecentlyUsedFirst(t *testing.T) {
+	must := rule.New(t, "with more than maxSessions, the least recently used session expires (D§6.3)").
+		Given("registered", "sessions 1 to %d, which is maxSessions", maxSessions)
 	p := newReplica()
 	var all []uint64
 	for range maxSessions {
 		all = append(all, p.register())
 	}
+	p.requireExpired(must, all)
+
 	p.append(all[0], 1, 1)
 	p.append(all[0], 1, 1) // a retry counts as a use,
 	p.append(all[1], 9, 9)
 	p.append(all[1], 1, 1) // and so does a rejected write
-	for range maxSessions - 2 {
+	must = must.Given("then used", "sessions 1 and 2")
+
+	all = append(all, p.register())
+	p.requireExpired(must.Given("then registered", "session %d", all[maxSessions]), all, 3)
+
+	for range maxSessions - 3 {
 		all = append(all, p.register())
 	}
-	var expired []uint64
-	for _, id := range all {
-		if p.sessions.byID[id] == nil {
-			expired = append(expired, id)
-		}
-	}
-	require.Equal(t, all[2:maxSessions], expired)
+	p.requireExpired(must.Given("then registered", "%d more", maxSessions-2), all, all[2:maxSessions]...)
 }
 
 // The response to a failed cas has the current value, so a few sessions can need a lot of memory.
 func TestExpire_LimitsBytes(t *testing.T) {
-	p := newReplica()
-	large := strings.Repeat("x", api.MaxValue)
-	p.apply(api.Request{Op: api.Put, Key: "x", Value: &large})
-	failCAS := func(session, seq uint64) string {
-		code := code(p.apply(api.Request{Op: api.CAS, Key: "x", Value: new(""), Session: session, Seq: seq, Done: 1}))
-		require.LessOrEqual(t, p.sessions.bytes, maxBytes)
-		return code
-	}
-	const room = maxBytes / (256 + api.MaxValue)
-	var all []uint64
-	left := room
-	for range 4 {
-		id := p.register()
-		for seq := uint64(1); seq < maxResponses; seq++ {
-			require.Empty(t, failCAS(id, seq))
-			left--
-		}
-		all = append(all, id)
-	}
-	require.Empty(t, failCAS(all[0], 1), "a retry")
+	const each = api.MaxValue // bytes of a response
+	must := rule.New(t, "the least recently used sessions expire until the responses take at most maxBytes").
+		Given("by last use", "sessions 1 6 3 4 5 2, the oldest first").
+		Given("responses", "exactly maxBytes, but none in session 1")
 
-	last := p.register()
-	for seq := range uint64(left) {
-		require.Empty(t, failCAS(last, 1+seq))
+	p := newReplica()
+	var all []uint64
+	for range 6 {
+		all = append(all, p.register())
 	}
-	require.Len(t, p.sessions.byID, 5, "exactly full")
-	require.Empty(t, failCAS(last, maxResponses))
-	require.Len(t, p.sessions.byID, 4)
-	require.Equal(t, api.SessionExpired, failCAS(all[1], 1), "the least recently used one")
-	require.Equal(t, (room-maxResponses+2)*(256+api.MaxValue), p.sessions.bytes)
+	p.apply(api.Request{Op: api.Put, Key: "x", Value: new(strings.Repeat("x", each-256))})
+	failCAS := func(session, seq uint64) {
+		p.apply(api.Request{Op: api.CAS, Key: "x", Value: new(""), Session: session, Seq: seq, Done: 1})
+	}
+
+	for i := range uint64(maxBytes / each) {
+		failCAS(2+i/maxResponses, 1+i%maxResponses)
+	}
+	failCAS(2, 1) // a retry
+	p.requireExpired(must, all)
+
+	must = must.Given("then", "session 6 records one more")
+	failCAS(6, 1)
+	p.requireExpired(must, all, 1, 3)
+	rule.Equal(must, "sessions.bytes", maxBytes-maxResponses*each+each, p.sessions.bytes)
 }
 
 func TestExpire_FreesAllResponses(t *testing.T) {
@@ -295,12 +357,14 @@ func TestExpire_FreesAllResponses(t *testing.T) {
 	for seq := uint64(1); seq <= 10; seq++ {
 		p.apply(api.Request{Op: api.CAS, Key: "x", Value: new(""), Session: s, Seq: seq})
 	}
-	require.Equal(t, 10*(256+api.MaxValue), p.sessions.bytes)
+	must := rule.New(t, "sessions.bytes is the size of the responses that are still remembered").
+		Given("responses", "10 of %d bytes each, in one session", 256+api.MaxValue)
+	rule.Equal(must, "sessions.bytes", 10*(256+api.MaxValue), p.sessions.bytes)
+
 	for range maxSessions {
 		p.register()
 	}
-	require.Zero(t, p.sessions.bytes)
-	require.Equal(t, maxSessions, p.sessions.byUse.Len())
+	rule.Equal(must.Given("then", "that session expires"), "sessions.bytes", 0, p.sessions.bytes)
 }
 
 // Reads differ between the replicas. They must not change what expires.

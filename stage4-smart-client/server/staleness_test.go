@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/raft"
 )
@@ -254,42 +255,76 @@ func newClocks() (leader, follower *staleness) {
 	return &a, &b
 }
 
+// requireFreshAt requires the follower's freshAt: a time since the leader's start, such as "700ms", or "unknown".
+func requireFreshAt(t testing.TB, leader, follower *staleness, want string) {
+	t.Helper()
+	got := "unknown"
+	if !follower.freshAt.IsZero() {
+		got = follower.freshAt.Sub(leader.started).Round(5 * time.Microsecond).String()
+	}
+	rule.Equal(t, "the follower's freshAt", want, got)
+}
+
+func TestStaleness_EchoesEveryStamp(t *testing.T) {
+	s := newStaleness()
+	s.next = &bound{commit: 9}
+	for _, m := range []raft.Message{appendMessage(1, 9), appendReply} {
+		must := rule.New(t, "a node notes the Stamp of every message, to return it as its next Echo").
+			Given("envelope", "from %s, with Stamp 1000 and no bound", m.From).
+			Given("message", "%v", m)
+		s.unwrap(envelope{Message: m, Stamp: 1000}, s.started)
+		rule.Equal(must, "heard["+m.From+"]", 1000, s.heard[m.From])
+	}
+}
+
 func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
+	must := rule.New(t, "with LeaderCommit applied, a follower is fresh as of its echoed time minus the leader's Age").
+		Given("at 1s", "the follower sends its Stamp").
+		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
+		Given("at 5s", "that arrives")
 	a, b := newClocks()
 	e := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
-	now := a.started.Add(5 * time.Second) // however late the envelope is
+	now := a.started.Add(5 * time.Second)
+
 	b.unwrap(e, now)
 	b.update(following(8), 0, now)
-	require.Zero(t, b.freshAt, "the leader had committed 9 entries")
+	requireFreshAt(must.Given("applied", "only up to 8"), a, b, "unknown")
 	b.update(following(9), 0, now)
-	require.WithinDuration(t, a.started.Add(700*time.Millisecond), b.freshAt, 3*time.Microsecond)
+	requireFreshAt(must.Given("applied", "up to 9"), a, b, "700ms")
 
-	before := b.freshAt
 	b.unwrap(e, now)
 	b.update(following(9), 0, now)
-	require.Equal(t, before, b.freshAt, "a second copy")
+	requireFreshAt(must.Given("then", "a second copy arrives"), a, b, "700ms")
 }
 
 // A follower that's behind gets envelope after envelope with a commit index that it hasn't reached. If it kept only the
 // last, it would never know its staleness.
 func TestStaleness_FollowerKeepsFirstBound(t *testing.T) {
+	must := rule.New(t, "a bound stays in s.next until the store has reached it").
+		Given("first bound", "fresh at 1s, with LeaderCommit 9").
+		Given("second bound", "fresh at 2s, with LeaderCommit 50").
+		Given("then applied", "up to 10")
 	a, b := newClocks()
 	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
 	later := exchange(a, b, 2*time.Second, 2*time.Second, 0)
 	later.AppendEntries.LeaderCommit = 50
 	b.unwrap(later, a.started.Add(2*time.Second))
 	b.update(following(10), 0, a.started.Add(2*time.Second))
-	require.WithinDuration(t, a.started.Add(time.Second), b.freshAt, 3*time.Microsecond)
+	requireFreshAt(must, a, b, "1s")
 }
 
 func TestStaleness_FollowerIgnoresOldBound(t *testing.T) {
+	must := rule.New(t, "a bound that's no better than s.freshAt is dropped, or it would block s.next").
+		Given("follower", "fresh at 1s").
+		Given("first bound", "fresh at 500ms").
+		Given("second bound", "fresh at 2s")
 	a, b := newClocks()
 	b.freshAt = a.started.Add(time.Second)
 	now := a.started.Add(2 * time.Second)
 	b.unwrap(exchange(a, b, time.Second/2, time.Second/2, 0), now) // from a deposed leader
 	b.unwrap(exchange(a, b, 2*time.Second, 2*time.Second, 0), now)
 	b.update(following(10), 0, now)
-	require.WithinDuration(t, now, b.freshAt, 3*time.Microsecond)
+	requireFreshAt(must, a, b, "2s")
 }
 
 func TestStaleness_NeverGoesBack(t *testing.T) {
@@ -340,6 +375,8 @@ func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
 		{"reply", func(e *envelope) { e.Message = appendReply }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			must := rule.New(t, "a bound needs an AppendEntries, a valid Echo and an Age from 1 to micros(maxAge)").
+				Given("envelope", "%s", test.name)
 			a, b := newClocks()
 			valid := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
 			invalid := valid
@@ -347,10 +384,11 @@ func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
 			now := a.started.Add(3 * time.Second)
 			b.unwrap(invalid, now)
 			b.update(following(9), 0, now)
-			require.Zero(t, b.freshAt)
+			requireFreshAt(must, a, b, "unknown")
+
 			b.unwrap(valid, now)
 			b.update(following(9), 0, now)
-			require.NotZero(t, b.freshAt)
+			requireFreshAt(must.Given("then", "a valid one"), a, b, "700ms")
 		})
 	}
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage5-election/api"
 )
 
@@ -203,17 +205,28 @@ func TestSession_LostWriteStaysUnknown(t *testing.T) {
 	}
 }
 
+// requireFailedPut requires that a put fails with this code and the server's message, if attempts get these responses.
+func requireFailedPut(t *testing.T, because, situation, code string, attempts ...handler) {
+	withCluster(t, []handler{inSequence(attempts...), nil}, func(t *testing.T, c *fakeCluster) {
+		must := rule.New(t, because).Given("attempts", "%s", situation)
+
+		err, failed := errors.AsType[*api.Error](c.Put(t.Context(), "k", "v"))
+		require.True(must, failed, "the put succeeded; it must fail with %s", code)
+		rule.Equal(must, "the code of the call's error", code, err.Code)
+		require.Contains(must, err.Message, "injected error", "the call's error must include the server's message")
+	})
+}
+
 // The second server may run another version, or the retry may be a longer line.
 func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
-	for _, code := range []string{api.BadRequest, api.UnknownOp, api.TooLarge} {
-		withCluster(t, []handler{inSequence(failWith(code)), nil}, func(t *testing.T, c *fakeCluster) {
-			requireError(t, code, c.Put(t.Context(), "k", "v"))
-		})
-		withCluster(t, []handler{inSequence(disconnect, failWith(code)), nil}, func(t *testing.T, c *fakeCluster) {
-			err := c.Put(t.Context(), "k", "v")
-			require.EqualError(t, err, "timeout: injected error; the outcome of an earlier attempt is unknown")
-		})
+	for _, code := range []string{api.BadRequest, api.UnknownOp, api.TooLarge, api.Unavailable} {
+		requireFailedPut(t, "a write that was only ever rejected has definitely failed",
+			code, code, failWith(code))
+		requireFailedPut(t, "after a lost response, the outcome is unknown whatever later attempts get (§8)",
+			"no response, then "+code, api.Timeout, disconnect, failWith(code))
 	}
+	requireFailedPut(t, "an error that isn't definite keeps its code, because it promises nothing",
+		"no response, then session_expired", api.SessionExpired, disconnect, failWith(api.SessionExpired))
 }
 
 func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {

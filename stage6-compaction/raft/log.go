@@ -172,7 +172,9 @@ func (l *log) upToDate(index Index, term Term) bool {
 	return index >= l.lastIndex()
 }
 
-// compact removes the entries up to index. It copies the rest, so that the old array can be freed.
+// compact removes the entries up to index, which is between l.base() and l.stable. Only the position of the last one
+// stays, as l.entries[0] (§7). It copies the rest, so that the old array can be freed, and doesn't change that array,
+// because messages may still use it.
 func (l *log) compact(index Index) {
 	l.entries = slices.Clone(l.entries[l.offset(index):])
 	l.entries[0] = l.entries[0].position()

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // roundsOf returns the round of the message to each node.
@@ -93,7 +95,49 @@ func TestAppendReply_RepeatsRound(t *testing.T) {
 	}
 }
 
+// A follower starts again with an older copy of its data.
+func TestRejection_FollowerHasLostEntries(t *testing.T) {
+	const (
+		lost = "a follower that rejects an entry after it has acknowledged it has lost entries"
+		late = "a rejection may be older than the acknowledgment, unless its round began after that arrived"
+	)
+	for _, tt := range []struct {
+		rule    string
+		index   Index  // that n2 rejects
+		round   uint64 // of the rejection
+		match   Index
+		damaged []string
+	}{
+		{lost, 4, 6, 0, []string{"n2"}},
+		{lost, 3, 6, 0, []string{"n2"}},
+		{late, 4, 4, 4, nil},
+		{late, 4, 5, 4, nil},
+		{"a follower may lack an entry that it has never acknowledged (§5.3)", 5, 6, 4, nil},
+	} {
+		must := rule.New(t, tt.rule).
+			Given("leader", "learned in round 5 that n2 has the entries up to 4").
+			Given("n2", "replies to round %d that it lacks entry %d", tt.round, tt.index)
+		r := newLeader(options("n1", 3), entries(1, 1, 1, 1, 1)...)
+		r.round = 5
+		r.Step(appendSuccess("n2", 4, 4))
+		drain(r)
+
+		r.Step(appendReply("n2", 4, AppendEntriesReply{Index: tt.index, HintIndex: 1, HintTerm: 1, Round: tt.round}))
+		rule.Equal(must, "matchIndex of n2", tt.match, r.progress["n2"].matchIndex)
+		rd := ready(r)
+		rule.Equal(must, "Ready.DamagedFollowers", tt.damaged, rd.DamagedFollowers)
+		if tt.damaged != nil {
+			require.NotEmpty(must, rd.Appends, "the leader must send the lost entries again")
+			rule.Equal(must, "PrevLogIndex of the next message", 1, rd.Appends[0].AppendEntries.PrevLogIndex)
+		}
+
+		r.Step(appendSuccess("n2", 4, 5))
+		rule.Equal(must.Given("then", "n2 acknowledges entry 5"), "matchIndex of n2", 5, r.progress["n2"].matchIndex)
+	}
+}
+
 func TestAckedRound_NeedsMajority(t *testing.T) {
+	must := rule.New(t, "a round counts once more than half of all nodes have acknowledged it or a later one (D§6.4)")
 	for _, tt := range []struct {
 		followers []uint64 // the last round that each has acknowledged
 		want      uint64
@@ -114,11 +158,13 @@ func TestAckedRound_NeedsMajority(t *testing.T) {
 			r.progress[id].ackedRound = 0
 			r.Step(roundReply(id, 1, round))
 		}
-		require.Equal(t, tt.want, r.AckedRound(), "%v", tt.followers)
+		must := must.Given("leader", "round %d", r.round).Given("followers", "rounds %v", tt.followers)
+		rule.Equal(must, "AckedRound", tt.want, r.AckedRound())
 	}
+
 	r := newLeader(options("n1", 1))
 	require.Positive(t, r.round)
-	require.Equal(t, r.round, r.AckedRound(), "a single node is a majority")
+	rule.Equal(must.Given("leader", "round %d, the only node", r.round), "AckedRound", r.round, r.AckedRound())
 }
 
 func TestAckedRound_NeverDecreases(t *testing.T) {
@@ -163,16 +209,22 @@ func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
 func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 	r, last := newLeaderInRound6(t, 3)
 	r.Step(roundReply("n2", 1, last))
-	require.Equal(t, last, r.AckedRound())
+	must := rule.New(t, "only the leader has acknowledged rounds, and only those of its term (D§6.4)").
+		Given("term 1", "n1 leads three nodes, and n2 acknowledges round %d", last)
+	rule.Equal(must, "AckedRound", last, r.AckedRound())
 
 	r.Step(Message{From: "n2", To: "n1", Term: 2, AppendEntries: &AppendEntries{}})
-	require.Zero(t, r.AckedRound(), "not the leader")
+	must = must.Given("term 2", "n1 is a follower, so r.progress is nil")
+	rule.Equal(must, "AckedRound", 0, r.AckedRound())
+
 	winElection(r)
 	r.Ready()
 	r.Step(roundReply("n2", 1, last))
-	require.Zero(t, r.AckedRound())
+	must = must.Given("later", "n1 leads again, and gets a copy of n2's old reply")
+	rule.Equal(must, "AckedRound", 0, r.AckedRound())
+
 	r.Step(roundReply("n2", r.currentTerm, 1))
-	require.EqualValues(t, 1, r.AckedRound())
+	rule.Equal(must.Given("then", "n2 acknowledges the new round 1"), "AckedRound", 1, r.AckedRound())
 }
 
 // If a majority acknowledges a round, no majority had heard of a newer term when the round was sent. So no newer leader

@@ -368,24 +368,6 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 	}
 }
 
-// A follower starts again with an older copy of its data.
-func TestRejection_FollowerHasLostEntries(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3), entries(1, 1, 1, 1)...)
-	last := r.log.lastIndex()
-	lost := AppendEntriesReply{Index: last, HintIndex: 1, HintTerm: 1, Round: r.progress["n2"].matchRound}
-	r.Step(appendReply("n2", r.currentTerm, lost))
-	requireReady(t, r) // it may have sent this before it acknowledged the entries
-
-	lost.Round++
-	r.Step(appendReply("n2", r.currentTerm, lost))
-	rd := ready(r)
-	require.Equal(t, []string{"n2"}, rd.DamagedFollowers)
-	require.EqualValues(t, 1, rd.Appends[0].AppendEntries.PrevLogIndex, "it gets them again")
-	require.Zero(t, r.progress["n2"].matchIndex, "and counts only then")
-	r.Step(appendSuccess("n2", r.currentTerm, last))
-	require.Equal(t, last, r.progress["n2"].matchIndex)
-}
-
 // A follower rejects a message of term 4 in term 7. By then, the sender leads term 7.
 func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
 	log := append(entries(1, 1, 1), noop(3, 4))

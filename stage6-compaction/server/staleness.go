@@ -95,9 +95,13 @@ func (s *staleness) rememberRound(number uint64, now time.Time) {
 
 func micros(d time.Duration) uint64 { return uint64(d.Microseconds()) }
 
-// unwrap learns from an envelope. The sender had our Echo when it sent this message, so it was sent after that moment
-// of our clock. What was committed Age before then is in the sender's store, and in ours once we've applied its commit
-// index.
+// unwrap learns from an envelope. It notes every Stamp in s.heard, and sets s.next if an AppendEntries has a bound.
+//
+// The sender had our Echo when it sent this message, so it was sent after that moment of our clock (s.echoTime). What
+// was committed Age microseconds before then is in the sender's store, and in ours once we've applied LeaderCommit.
+//
+// There's no bound if the Echo is invalid, or Age is 0 or above micros(maxAge). A bound is dropped if it's no better
+// than s.freshAt, or if s.next still has one: otherwise a follower that's always behind would never reach any.
 func (s *staleness) unwrap(e envelope, now time.Time) {
 	s.heard[e.From] = e.Stamp
 
@@ -108,17 +112,25 @@ func (s *staleness) unwrap(e envelope, now time.Time) {
 		return // the store hasn't reached the last bound yet
 	}
 
-	echo := e.Echo - s.firstStamp // since our start; if it's from before a restart, this wraps around to a huge number
-	beforeRestart := echo > micros(now.Sub(s.started))
+	echoed, valid := s.echoTime(e, now)
 	tooOld := e.Age > micros(maxAge)
-	if beforeRestart || tooOld {
+	if !valid || tooOld {
 		return
 	}
 
-	freshAt := s.started.Add(time.Duration(int64(echo)-int64(e.Age)) * time.Microsecond)
+	freshAt := echoed.Add(-time.Duration(e.Age) * time.Microsecond)
 	if freshAt.After(s.freshAt) { // otherwise it's old news, and must not take the place of a better bound
 		s.next = &bound{commit: e.AppendEntries.LeaderCommit, freshAt: freshAt}
 	}
+}
+
+// echoTime returns when this node sent the Stamp that an envelope echoes. One from before a restart isn't valid.
+func (s *staleness) echoTime(e envelope, now time.Time) (at time.Time, valid bool) {
+	echo := e.Echo - s.firstStamp // since our start; if it's from before a restart, this wraps around to a huge number
+	if echo > micros(now.Sub(s.started)) {
+		return time.Time{}, false
+	}
+	return s.started.Add(time.Duration(echo) * time.Microsecond), true
 }
 
 // update advances freshAt: on the leader to the time of the last acknowledged round, on a follower to the pending bound

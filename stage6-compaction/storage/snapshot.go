@@ -39,9 +39,11 @@ func (w *WAL) Size() int64 { return w.end }
 // later.
 func (w *WAL) WriteSnapshot(s raft.Snapshot) error { return w.writeSnapshotFile(takenName, s) }
 
-// UseSnapshot makes s, which WriteSnapshot has written, the node's snapshot. The log continues in a new file, unless
-// both files still have entries that the snapshot doesn't cover. That takes the same time for every log. After an
-// error, the node can go on, unless Err returns the error too.
+// UseSnapshot makes s, which WriteSnapshot has written to takenName, the node's snapshot (replaceSnapshot). If s covers
+// the older log file, which ends with entry w.previousIndex, a new file replaces that one (startFile). That takes the
+// same time for every log. In either case, w.snapshotEnd is w.end afterwards, for NeedsSnapshot.
+//
+// It stops at the first error. The node can go on then, unless Err returns the error too.
 func (w *WAL) UseSnapshot(s raft.Snapshot) error {
 	if err := w.replaceSnapshot(takenName, s); err != nil {
 		return err
@@ -80,8 +82,12 @@ func (w *WAL) writeSnapshotFile(name string, s raft.Snapshot) error {
 	return writeFile(w.sys, filepath.Join(w.dir, name), append(header, s.Data...))
 }
 
-// replaceSnapshot makes a file that has been written the node's snapshot. The log stays, because a crash could
-// otherwise leave neither. Open can combine it with either snapshot.
+// replaceSnapshot makes the file name in w.dir, which has s and is synced, the node's snapshot (Figure 13, step 5).
+// A crash leaves the old or the new one under snapshotName, and only the new one once this has returned nil. The log
+// stays, because Open can combine it with either.
+//
+// It needs two operations of w.sys, and returns the first error. It notes the length of s.Data in w.snapshotSize.
+// If a write has failed before, it returns w.err and changes nothing.
 func (w *WAL) replaceSnapshot(name string, s raft.Snapshot) error {
 	if w.err != nil {
 		return w.err

@@ -29,8 +29,10 @@ type row struct {
 	Responses map[uint64]api.Response `json:"answers,omitempty"`
 }
 
-// Freeze takes a snapshot. It copies the sessions, but not the keys, so many keys don't delay the next write. Don't
-// call it concurrently with Apply.
+// Freeze takes a snapshot, which later writes don't change. Don't call it concurrently with Apply.
+//
+// It copies each session into a row, the least recently used first. It doesn't copy the keys, so many keys don't delay
+// the next write: the tree's Clone is copy-on-write (D§5.1.1). Clone changes the tree, so it needs the write lock.
 func (s *Store) Freeze() *Snapshot {
 	snapshot := &Snapshot{}
 	for e := s.sessions.byUse.Back(); e != nil; e = e.Prev() { // Restore registers them in this order

@@ -5,12 +5,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -56,31 +58,69 @@ func TestEncode_WritesReadableText(t *testing.T) {
 	}, strings.Split(strings.TrimSpace(string(p.Freeze().Encode())), "\n"))
 }
 
+// requireFrozen requires that a snapshot has these values, and these sessions in this order.
+func requireFrozen(t testing.TB, s *Snapshot, values map[string]string, sessions ...string) {
+	t.Helper()
+	require.True(t, s != nil && s.values != nil, "Freeze must return a snapshot with a tree of values")
+	restored := New()
+	require.NoError(t, restored.Restore(1, s.Encode()), "a store must be able to restore the snapshot")
+	rule.Equal(t, "the snapshot's content", values, content(restored))
+
+	rule.Equal(t, "the number of sessions in the snapshot", len(sessions), len(s.sessions))
+	for i, r := range s.sessions {
+		seqs := slices.Sorted(maps.Keys(r.Responses))
+		got := fmt.Sprintf("session %d, done %d, responses %v", r.Session, r.Done, seqs)
+		rule.Equal(t, fmt.Sprintf("sessions[%d]", i), sessions[i], got)
+	}
+}
+
 func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 	p := newReplica()
-	s := p.register()
+	for range 3 {
+		p.register()
+	}
 	for _, key := range []string{"put", "cas", "delete", "append"} {
 		p.put(key, "old")
 	}
-	p.append(s, 1, 1)
-	want := content(p.Store)
-	sessions := restore(t, p).listSessions()
+	p.append(1, 1, 1)
+	values := content(p.Store)
+	sessions := []string{
+		"session 2, done 0, responses []",
+		"session 3, done 0, responses []",
+		"session 1, done 1, responses [1]",
+	}
+
+	must := rule.New(t, "a snapshot has the keys, and the sessions in the order in which they expire (§7, §8)").
+		Given("before Freeze", "sessions 1, 2 and 3 register, five keys are set, and session 1 writes seq 1")
 	snapshot := p.Freeze()
+	requireFrozen(must, snapshot, values, sessions...)
 
 	p.put("put", "1")
 	p.put("new", "2")
-	require.True(t, *p.apply(api.Request{ID: 1, Op: api.CAS, Key: "cas", Expect: new("old"), Value: new("3")}).Swapped)
+	p.apply(api.Request{ID: 1, Op: api.CAS, Key: "cas", Expect: new("old"), Value: new("3")})
 	p.apply(api.Request{ID: 1, Op: api.Append, Key: "append", Value: new("4")})
-	require.True(t, *p.delete("delete").Found)
-	require.Equal(t, 2, *p.append(s, 2, 1).Length)
+	p.delete("delete")
+	p.append(1, 2, 1)
 	p.register()
 
-	q := newReplica()
-	require.NoError(t, q.Restore(1, snapshot.Encode()))
-	require.Equal(t, want, content(q.Store))
-	require.True(t, reflect.DeepEqual(sessions, q.listSessions()))
-	require.Equal(t, map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"},
-		content(p.Store))
+	must = rule.New(must, "a snapshot shares nothing that later writes change (D§5.1.1)").
+		Given("after Freeze", "all keys change, session 1 writes seq 2, and another one registers")
+	requireFrozen(must, snapshot, values, sessions...)
+	changed := map[string]string{"put": "1", "new": "2", "cas": "3", "append": "old4", "x": "aa"}
+	rule.Equal(must, "the store's content", changed, content(p.Store))
+}
+
+func TestFreeze_CopiesNoKeys(t *testing.T) {
+	const keys = 3000
+	must := rule.New(t, "the node waits for Freeze, so its time must not grow with the keys (D§5.1.1)").
+		Given("store", "%d keys", keys)
+	p := newReplica()
+	for i := range keys {
+		p.put(fmt.Sprint(i), "v")
+	}
+
+	n := testing.AllocsPerRun(10, func() { p.Freeze() })
+	require.True(must, n < 20, "Freeze allocates memory %v times; it must share the tree, not copy it", n)
 }
 
 // Run it with -race.

@@ -222,6 +222,15 @@ var sameness = cmp.Options{
 	cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
 	cmpopts.IgnoreFields(InstallSnapshot{}, "Round"),
 	cmpopts.IgnoreFields(InstallSnapshotReply{}, "Round"),
+	cmpopts.AcyclicTransformer("reply", withoutFinalOffset),
+}
+
+// withoutFinalOffset clears the offset of a reply that's done, because the leader doesn't look at it.
+func withoutFinalOffset(reply InstallSnapshotReply) InstallSnapshotReply {
+	if reply.Done {
+		reply.Offset = 0
+	}
+	return reply
 }
 
 // differences describes each field in which two structs differ, and other values as a whole.
@@ -276,6 +285,8 @@ func readable(value any) string {
 		return strings.Join(lines, "\n    ")
 	case []Entry, fmt.Stringer:
 		return fmt.Sprint(value)
+	case *Snapshot:
+		return fmt.Sprintf("%v with data %q", value.position(), value.Data)
 	case []byte:
 		return fmt.Sprintf("%q", value)
 	}

@@ -4,7 +4,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func TestLog_RejectsGapsOnDisk(t *testing.T) {
@@ -301,19 +304,33 @@ func TestLog_TailIsLimitedInBytes(t *testing.T) {
 	}
 }
 
+func TestLog_CompactionKeepsLastPosition(t *testing.T) {
+	all := entries(1, 1, 1, 2, 2, 3, 3)
+	l := newLog(Entry{}, all)
+	for _, index := range []Index{2, 3, 3, 6} {
+		must := rule.New(t, "a compacted log begins with the position of the last entry that it has removed (§7)").
+			Given("l.entries", "%v", l.entries).
+			Given("compact", "up to index %d", index)
+
+		l.compact(index)
+		rule.Equal(must, "l.entries", positions(all[index-1:]), positions(l.entries))
+		require.True(must, len(l.entries[0].Command) == 0, "l.entries[0] has a command; only its position must stay")
+		requireSame(must, all[index:], l.entries[1:], "the entries after it must keep their commands:")
+	}
+}
+
 func TestLog_CompactionFreesMemory(t *testing.T) {
+	must := rule.New(t, "compaction copies the rest of the log, and changes nothing else").
+		Given("log", "1 1 1 1 1 1, saved up to 5").
+		Given("compact", "up to index 3")
 	l := newLog(Entry{}, entries(1, 1, 1, 1, 1, 1))
-	out := l.slice(1, 5, 1000)
-	before := entries(1, 1, 1, 1, 1, 1)
-	l.compact(3)
-	require.Len(t, l.entries, 1+2)
-	require.LessOrEqual(t, cap(l.entries), 8)
-	require.NotSame(t, &out[3], &l.entries[1])
-	require.Empty(t, l.entries[0].Command)
-	require.Equal(t, before, out, "returned entries must not change")
 	l.append(entries(6, 1)...)
-	require.Equal(t, entries(6, 1), l.takeUnstable())
-	l.append(entries(7, 1, 1)...)
-	l.compact(5)
-	require.Equal(t, entries(7, 1, 1), l.takeUnstable(), "compaction must keep unstable entries unstable")
+	old := l.entries
+	before := slices.Clone(old)
+
+	l.compact(3)
+	require.False(must, &old[3] == &l.entries[0], "the log still uses its old array, so that can never be freed")
+	require.True(must, cmp.Equal(before, old), "compact changed the old array, which messages may still use")
+	require.True(must, cap(l.entries) <= 8, "the new array has room for %d entries; it needs 4", cap(l.entries))
+	rule.Equal(must, "what remains to be saved", entries(6, 1), l.takeUnstable())
 }

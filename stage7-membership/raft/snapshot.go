@@ -40,7 +40,7 @@ type InstallSnapshot struct {
 // one also says what the follower has, because chunks can get lost, be delayed or arrive twice.
 type InstallSnapshotReply struct {
 	LastIncludedIndex Index `json:"last_index"`
-	// Offset is how many bytes of the snapshot the follower has.
+	// Offset is how many bytes of the snapshot the follower has. With Done, it doesn't matter.
 	Offset int `json:"offset,omitempty"`
 	// Done is set once the follower has everything up to LastIncludedIndex, from the snapshot or in its log.
 	Done bool `json:"done,omitempty"`
@@ -101,7 +101,9 @@ func (r *Raft) keepForFollowers(base Index) Index {
 // entry is only the position that the others follow.
 func (r *Raft) Log() []Entry { return slices.Clone(r.log.entries) }
 
-// SnapshotMetadata returns a snapshot without data. It ends at the last entry that Ready has returned in Committed.
+// SnapshotMetadata returns a snapshot without data. It has the index and term of the last entry that Ready has returned
+// in Committed, or of the snapshot that came after that (§7).
+//
 // Once that entry has been applied, add the data and pass the snapshot to Compact. A state machine that applies entries
 // in a goroutine of its own must keep the metadata with them, because a later call describes later entries.
 func (r *Raft) SnapshotMetadata() Snapshot {
@@ -113,15 +115,23 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 	}
 }
 
-// nextChunk returns the next chunk of a snapshot for a follower that needs entries which the log no longer has. Only
-// one chunk is in flight at a time. Until it's acknowledged, heartbeats go without data, and their replies show whether
-// the chunk got lost.
-func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
+// snapshotFor returns how far a follower has got with its snapshot. If it has none yet, it starts with the latest.
+func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
 		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.nextIndex, r.log.base())
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot, advanced: true}
 	}
-	sp := p.snapshot
+	return p.snapshot
+}
+
+// nextChunk returns a Message, with From, To and Term, for a follower that needs entries which the log no longer has.
+// Its InstallSnapshot (Figure 13, arguments) has the current round, and the snapshot and offset from r.snapshotFor.
+//
+// A chunk has Options.MaxBatch bytes, or the rest. Only one is in flight at a time: nextChunk sets inflight and
+// sentRound, and only a reply moves the offset. Until then ok is false, unless r.heartbeatDue is set. That heartbeat
+// has no Data and isn't Done, and its reply shows whether the chunk got lost.
+func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
+	sp := r.snapshotFor(to, p)
 	if sp.inflight && !r.heartbeatDue {
 		return Message{}, false
 	}
@@ -145,9 +155,16 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 	return Message{From: r.options.ID, To: to, Term: r.currentTerm, InstallSnapshot: &s}, true
 }
 
-// handleInstallSnapshot implements the receiver's steps in Figure 13. Step 6 comes early here: a follower whose log has
-// the snapshot's last entry needs no data, and an old snapshot never replaces a newer state machine. Like
-// handleAppendEntries, it ignores what no correct leader sends.
+// handleInstallSnapshot implements the receiver's steps in Figure 13. A message from an older term gets an empty reply,
+// and the leader ignores one of its own term. Any other counts as a heartbeat (becomeFollower), and its reply repeats
+// LastIncludedIndex and Round.
+//
+// Step 6 comes early here. If the log has the snapshot's last entry, that entry is committed, and the reply is Done
+// without any data. Otherwise a snapshot that ends at or before commitIndex, or before r.pendingSnapshot, is ignored.
+//
+// The chunks are collected in r.pendingSnapshot, which starts empty for a newer snapshot. A chunk counts only if it
+// begins where the data ends, and the reply says how much there is. With the last one, r.install gets the snapshot, and
+// the reply is Done.
 func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	// 1. Reply immediately to a message from an older term.
 	if m.Term < r.currentTerm {
@@ -200,7 +217,11 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	r.send(m.From, Message{InstallSnapshotReply: &reply})
 }
 
-// install replaces the whole log and the state machine by a snapshot (Figure 13, steps 7 and 8).
+// install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
+// and 8). The log continues after the snapshot (log.restore), and all that it covers counts as committed and applied.
+//
+// It becomes r.snapshot, and r.pendingSnapshot is empty again. The next Ready returns r.installedSnapshot, so that the
+// event loop saves it and loads it into the state machine.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())
 	r.log.restore(s.position())

@@ -1,10 +1,14 @@
 package raft
 
 import (
+	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // snapshotData is sent in three chunks if MaxBatch is 4.
@@ -67,17 +71,38 @@ func messagesTo(id string, messages []Message) (all []Message) {
 }
 
 // requireChunksSent requires that n1, the leader of term 4, sends n3 these chunks and nothing else.
-func requireChunksSent(t *testing.T, r *Raft, want ...InstallSnapshot) {
+func requireChunksSent(t testing.TB, r *Raft, want ...InstallSnapshot) {
 	t.Helper()
 	var messages, sent []Message
 	for _, s := range want {
 		messages = append(messages, installTo("n3", 4, s))
 	}
-	for rd, ok := r.Ready(); ok; rd, ok = r.Ready() {
-		sent = append(sent, messagesTo("n3", rd.Appends)...)
-		require.Less(t, len(sent), 100)
+
+	for rd, ok := r.Ready(); ok && len(sent) <= len(want); rd, ok = r.Ready() {
+		for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+			if m.InstallSnapshot != nil {
+				rule.Equal(t, "InstallSnapshot.Round", r.round, m.InstallSnapshot.Round)
+			}
+			if m.To != "n2" {
+				sent = append(sent, m)
+			}
+		}
 	}
-	requireSame(t, messages, sent)
+	requireSame(t, messages, sent, "what the leader sends:")
+}
+
+// sendingRule returns a rule for newLeaderWithSnapshot(smallBatches()).
+func sendingRule(t testing.TB, text string) rule.T {
+	return rule.New(t, text).Given("leader", "term 4, snapshot 4@1 of 10 bytes, MaxBatch 4")
+}
+
+// requireInstallReply returns the only message in a Ready, which must be a reply to InstallSnapshot.
+func requireInstallReply(t testing.TB, rd Ready) InstallSnapshotReply {
+	t.Helper()
+	rule.Equal(t, "the number of replies", 1, len(rd.Messages))
+	reply := rd.Messages[0].InstallSnapshotReply
+	require.NotNil(t, reply, "the follower sent %v; it must send an InstallSnapshotReply", rd.Messages[0])
+	return *reply
 }
 
 // ackSnapshot delivers n3's reply to the latest round: it has this many bytes of the snapshot.
@@ -85,16 +110,72 @@ func ackSnapshot(r *Raft, index Index, offset int) {
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: index, Offset: offset, Round: r.round}))
 }
 
-// The receiver's steps in Figure 13. The follower is in term 4.
+// A receiverCase is a follower in term 4 that gets one chunk.
+type receiverCase struct {
+	name   string
+	log    []Term
+	commit Index
+	term   Term // of the message
+	s      InstallSnapshot
+	reply  *InstallSnapshotReply // nil for none
+	base   Index                 // the snapshot that replaced the log; 0 for none
+	want   []Term                // the log after it
+	after  Index                 // commitIndex and lastApplied after the message
+}
+
+func testReceiver(t *testing.T, text string, cases []receiverCase) {
+	for _, tt := range cases {
+		t.Run(tt.name, func(t *testing.T) {
+			log := entries(1, tt.log...)
+			m := installTo("n2", tt.term, tt.s)
+			must := rule.New(t, text).
+				Given("follower", "log %s, term 4, commitIndex %d", terms(log), tt.commit).
+				Given("message", "%v", m)
+
+			r := newFollowerWithCommit(tt.commit, log...)
+			r.Step(m)
+
+			rule.Equal(must, "the last index that a snapshot has replaced in the log", tt.base, r.log.base())
+			rule.Equal(must, "the rest of the log", entries(tt.base+1, tt.want...), r.Entries(0))
+			rule.Equal(must, "commitIndex", tt.after, r.commitIndex)
+			rule.Equal(must, "lastApplied, before Ready,", max(tt.commit, tt.base), r.lastApplied)
+			if tt.base > 0 {
+				rule.Equal(must, "the log's last term", tt.s.LastIncludedTerm, r.log.lastTerm())
+				rule.Equal(must, "r.snapshot.LastIncludedIndex", tt.base, r.snapshot.LastIncludedIndex)
+				rule.Equal(must, "r.pendingSnapshot.Data", nil, r.pendingSnapshot.Data)
+				rule.Equal(must, "log.stable, the last index that needn't be saved again,", tt.base, r.log.stable)
+			}
+
+			requireSame(must, tt.wantReady(), ready(r))
+			requireReady(must, r)
+		})
+	}
+}
+
+func (tt receiverCase) wantReady() (want Ready) {
+	if tt.term > 4 {
+		want.HardState = &HardState{Term: tt.term}
+	}
+	if tt.reply != nil {
+		want.Messages = []Message{{From: "n2", To: "n1", Term: max(4, tt.term), InstallSnapshotReply: tt.reply}}
+	}
+	if tt.base > 0 {
+		s := snapshotAt(tt.s.LastIncludedIndex, tt.s.LastIncludedTerm)
+		want.Snapshot = &s
+		want.Config = &s.Config
+	} else {
+		want.Committed = entries(1, tt.log...)[tt.commit:tt.after]
+	}
+	return want
+}
+
+// The receiver's steps in Figure 13.
 func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 	partial := func(index Index, offset int) *InstallSnapshotReply {
 		return &InstallSnapshotReply{LastIncludedIndex: index, Offset: offset}
 	}
 	hasAll := func(index Index) *InstallSnapshotReply {
 		return &InstallSnapshotReply{LastIncludedIndex: index, Done: true}
-	}
-	installed := func(index Index) *InstallSnapshotReply {
-		return &InstallSnapshotReply{LastIncludedIndex: index, Offset: len(snapshotData), Done: true}
 	}
 	whole := func(index Index, term Term) InstallSnapshot {
 		return chunk(snapshotAt(index, term), 0, len(snapshotData))
@@ -103,70 +184,56 @@ func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 	invalid := func(offset int) InstallSnapshot {
 		return InstallSnapshot{LastIncludedIndex: 5, LastIncludedTerm: 2, Offset: offset, Data: []byte("x"), Done: true}
 	}
-	for _, tt := range []struct {
-		name   string
-		log    []Term
-		commit Index
-		term   Term // of the message
-		s      InstallSnapshot
-		reply  *InstallSnapshotReply // nil for none
-		base   Index                 // the snapshot that replaced the log; 0 for none
-		want   []Term                // the log after it
-		after  Index                 // commitIndex and lastApplied after the message
-	}{
-		{"1 older term", []Term{1, 1}, 1, 3, whole(5, 2), partial(0, 0), 0, []Term{1, 1}, 1},
 
-		{"3 missing chunk before", []Term{1}, 1, 4, part(4, 8), partial(5, 0), 0, []Term{1}, 1},
-		{"3 missing chunk before last", []Term{1}, 1, 4, part(4, 10), partial(5, 0), 0, []Term{1}, 1},
-		{"3 negative offset", []Term{1}, 1, 4, invalid(-1), partial(5, 0), 0, []Term{1}, 1},
-		{"3 huge offset", []Term{1}, 1, 4, invalid(math.MaxInt), partial(5, 0), 0, []Term{1}, 1},
-		{"4 first chunk", []Term{1}, 1, 4, part(0, 4), partial(5, 4), 0, []Term{1}, 1},
-		{"4 heartbeat", []Term{1}, 1, 4, part(0, 0), partial(5, 0), 0, []Term{1}, 1},
-
-		{"6 entries after snapshot stay", []Term{1, 1, 2, 2, 3}, 1, 4,
-			whole(3, 2), hasAll(3), 0, []Term{1, 1, 2, 2, 3}, 3},
-		{"6 log ends with snapshot", []Term{1, 1, 2}, 1, 4, whole(3, 2), hasAll(3), 0, []Term{1, 1, 2}, 3},
-		{"6 without data", []Term{1, 1, 2}, 1, 4, chunk(snapshotAt(3, 2), 0, 0), hasAll(3), 0, []Term{1, 1, 2}, 3},
-
-		{"7 empty log", nil, 0, 4, whole(5, 2), installed(5), 5, nil, 5},
-		{"7 shorter log", []Term{1, 1}, 1, 4, whole(5, 2), installed(5), 5, nil, 5},
-		{"7 newer term", []Term{1, 1}, 1, 7, whole(5, 2), installed(5), 5, nil, 5},
-		{"7 conflicting log", []Term{1, 1, 1, 1, 1}, 1, 4, whole(3, 2), installed(3), 3, nil, 3},
-		{"7 conflicting newer log", []Term{1, 3, 3, 3, 3}, 1, 4, whole(3, 2), installed(3), 3, nil, 3},
-
-		{"older than commit index", []Term{1, 1, 2, 2}, 4, 4, whole(2, 1), hasAll(2), 0, []Term{1, 1, 2, 2}, 4},
-		{"at commit index", []Term{1, 1, 2, 2}, 4, 4, whole(4, 2), hasAll(4), 0, []Term{1, 1, 2, 2}, 4},
-		{"conflict with committed entry", []Term{1, 1, 2, 2}, 4, 4, whole(2, 2), nil, 0, []Term{1, 1, 2, 2}, 4},
-		{"empty", []Term{1, 1}, 1, 4, InstallSnapshot{Done: true}, hasAll(0), 0, []Term{1, 1}, 1},
-		{"index 0 with a term", []Term{1, 1}, 1, 4,
-			InstallSnapshot{LastIncludedTerm: 3, Done: true}, nil, 0, []Term{1, 1}, 1},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			log := entries(1, tt.log...)
-			r := newFollowerWithCommit(tt.commit, log...)
-			r.Step(installTo("n2", tt.term, tt.s))
-			var want Ready
-			if tt.term > 4 {
-				want.HardState = &HardState{Term: tt.term}
-			}
-			if tt.reply != nil {
-				want.Messages = []Message{{From: "n2", To: "n1", Term: max(4, tt.term), InstallSnapshotReply: tt.reply}}
-			}
-			if tt.base > 0 {
-				s := snapshotAt(tt.s.LastIncludedIndex, tt.s.LastIncludedTerm)
-				want.Snapshot = &s
-				want.Config = &s.Config
-			} else {
-				want.Committed = log[tt.commit:tt.after]
-			}
-			requireSame(t, want, ready(r))
-			requireReady(t, r)
-			require.Equal(t, tt.base, r.log.base())
-			requireSame(t, entries(tt.base+1, tt.want...), r.Entries(0))
-			require.Equal(t, tt.after, r.Status().CommitIndex)
-			require.Equal(t, tt.after, r.Status().AppliedIndex)
+	testReceiver(t, "a chunk from an older term only gets an empty reply (Figure 13, 1)",
+		[]receiverCase{
+			{"1 older term", []Term{1, 1}, 1, 3, whole(5, 2), partial(0, 0), 0, []Term{1, 1}, 1},
 		})
-	}
+
+	testReceiver(t, "until the last chunk, the follower only replies how much it has (Figure 13, 2 to 4)",
+		[]receiverCase{
+			{"4 first chunk", []Term{1}, 1, 4, part(0, 4), partial(5, 4), 0, []Term{1}, 1},
+			{"4 heartbeat", []Term{1}, 1, 4, part(0, 0), partial(5, 0), 0, []Term{1}, 1},
+		})
+
+	testReceiver(t, "a chunk counts only if it begins where the received data ends (Figure 13, 3)",
+		[]receiverCase{
+			{"3 missing chunk before", []Term{1}, 1, 4, part(4, 8), partial(5, 0), 0, []Term{1}, 1},
+			{"3 missing chunk before last", []Term{1}, 1, 4, part(4, 10), partial(5, 0), 0, []Term{1}, 1},
+			{"3 negative offset", []Term{1}, 1, 4, invalid(-1), partial(5, 0), 0, []Term{1}, 1},
+			{"3 huge offset", []Term{1}, 1, 4, invalid(math.MaxInt), partial(5, 0), 0, []Term{1}, 1},
+		})
+
+	testReceiver(t, "a complete snapshot replaces the whole log and the state machine (Figure 13, 7 and 8)",
+		[]receiverCase{
+			{"7 empty log", nil, 0, 4, whole(5, 2), hasAll(5), 5, nil, 5},
+			{"7 shorter log", []Term{1, 1}, 1, 4, whole(5, 2), hasAll(5), 5, nil, 5},
+			{"7 newer term", []Term{1, 1}, 1, 7, whole(5, 2), hasAll(5), 5, nil, 5},
+			{"7 conflicting log", []Term{1, 1, 1, 1, 1}, 1, 4, whole(3, 2), hasAll(3), 3, nil, 3},
+			{"7 conflicting newer log", []Term{1, 3, 3, 3, 3}, 1, 4, whole(3, 2), hasAll(3), 3, nil, 3},
+		})
+
+	testReceiver(t, "a log that has the snapshot's last entry stays, and is committed up to there (Figure 13, 6)",
+		[]receiverCase{
+			{"6 entries after snapshot stay", []Term{1, 1, 2, 2, 3}, 1, 4,
+				whole(3, 2), hasAll(3), 0, []Term{1, 1, 2, 2, 3}, 3},
+			{"6 log ends with snapshot", []Term{1, 1, 2}, 1, 4, whole(3, 2), hasAll(3), 0, []Term{1, 1, 2}, 3},
+			{"6 without data", []Term{1, 1, 2}, 1, 4, chunk(snapshotAt(3, 2), 0, 0), hasAll(3), 0, []Term{1, 1, 2}, 3},
+		})
+
+	testReceiver(t, "a late snapshot changes nothing, but the leader hears that it's done (Figure 13, 6)",
+		[]receiverCase{
+			{"older than commit index", []Term{1, 1, 2, 2}, 4, 4, whole(2, 1), hasAll(2), 0, []Term{1, 1, 2, 2}, 4},
+			{"at commit index", []Term{1, 1, 2, 2}, 4, 4, whole(4, 2), hasAll(4), 0, []Term{1, 1, 2, 2}, 4},
+			{"empty", []Term{1, 1}, 1, 4, InstallSnapshot{Done: true}, hasAll(0), 0, []Term{1, 1}, 1},
+		})
+
+	testReceiver(t, "a snapshot that conflicts with a committed entry is ignored, without a reply (§5.4.3)",
+		[]receiverCase{
+			{"conflict with committed entry", []Term{1, 1, 2, 2}, 4, 4, whole(2, 2), nil, 0, []Term{1, 1, 2, 2}, 4},
+			{"index 0 with a term", []Term{1, 1}, 1, 4,
+				InstallSnapshot{LastIncludedTerm: 3, Done: true}, nil, 0, []Term{1, 1}, 1},
+		})
 }
 
 // Chunks get lost, delayed and duplicated. The follower always replies how many bytes it has.
@@ -197,12 +264,14 @@ func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
 		{"older snapshot late", []InstallSnapshot{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)},
 			[]int{4, 4, optional, 10}, &s},
 		{"older snapshot installed first", []InstallSnapshot{older(0, 10), newer(0, 10)}, []int{10, 10}, &s},
-		{"last one again", []InstallSnapshot{newer(0, 10), newer(8, 10)}, []int{10, 0}, &s},
+		{"last one again", []InstallSnapshot{newer(0, 10), newer(8, 10)}, []int{10, 10}, &s},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newFollowerWithCommit(1, entries(1, 1, 1)...)
+			must := rule.New(t, "only the next chunk of the newest snapshot adds to the data (Figure 13, 2 to 5)")
 			var got *Snapshot
 			for i, s := range tt.chunks {
+				must = must.Given(fmt.Sprint("message ", i+1), "%s", s.describe())
 				r.Step(installTo("n2", 4, s))
 				rd := ready(r)
 				if rd.Snapshot != nil {
@@ -211,11 +280,13 @@ func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
 				if tt.offsets[i] == optional {
 					continue
 				}
-				reply := rd.Messages[0].InstallSnapshotReply
-				require.Equal(t, tt.offsets[i], reply.Offset, "reply to chunk %d", i)
-				require.Equal(t, s.LastIncludedIndex, reply.LastIncludedIndex)
+
+				want := InstallSnapshotReply{LastIncludedIndex: s.LastIncludedIndex, Offset: tt.offsets[i]}
+				want.Done = want.Offset == len(snapshotData)
+				reply := requireInstallReply(must, rd)
+				rule.Equal(must, "the last reply", want.describe(), reply.describe())
 			}
-			requireSame(t, tt.want, got)
+			requireSame(must, tt.want, got, "the installed snapshot:")
 		})
 	}
 }
@@ -328,19 +399,24 @@ func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newFollowerWithCommit(1, entries(1, 1)...)
+			must := rule.New(t, "every InstallSnapshot from the current leader counts as a heartbeat (§5.2, §7)").
+				Given("follower", "log 1, term 4, election timeout 30 ticks").
+				Given("every 29 ticks", "from n1: %v", installTo("n2", 4, s))
 			for range 5 {
 				tick(r, 29)
+				require.False(must, wantsVotes(r), "the follower started an election; it must reset its timer")
 				r.Step(installTo("n2", 4, s))
-				require.Equal(t, Follower, r.Status().Role)
-				require.Equal(t, "n1", r.Status().Leader)
+				rule.Equal(must, "the leader that it knows", "n1", r.Status().Leader)
 			}
-			tick(r, 29)
-			r.Step(installTo("n2", 3, s)) // from a deposed leader
-			tick(r, 1)
-			require.True(t, wantsVotes(r))
 
-			r.Step(installTo("n2", 5, s)) // from a new leader
-			require.Equal(t, Follower, r.Status().Role)
+			must = must.Given("then", "the same from a deposed leader, in term 3")
+			tick(r, 29)
+			r.Step(installTo("n2", 3, s))
+			tick(r, 1)
+			require.True(must, wantsVotes(r), "that reset the timer; the follower must start an election")
+
+			r.Step(installTo("n2", 5, s))
+			rule.Equal(must.Given("then", "an election, and the same in term 5"), "the role", Follower, r.Status().Role)
 		})
 	}
 }
@@ -361,9 +437,14 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 	} {
 		r := newFollower(4)
 		r.Step(m)
-		requireReady(t, r)
-		require.Zero(t, r.Status().CommitIndex, name)
+		must := rule.New(t, "an invalid message is ignored").Given("message", "%s", name)
+		requireReady(must, r)
+		rule.Equal(must, "commitIndex", 0, r.Status().CommitIndex)
 	}
+
+	must := rule.New(t, "a term has only one leader, so the leader ignores a chunk of its own term (§5.2)").
+		Given("n1", "the leader of term 4").
+		Given("message", "a snapshot from n2, in term 4")
 	r := newLeaderWithSnapshot(options("n1", 3))
 	r.Ready()
 	r.Step(Message{
@@ -372,8 +453,8 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 		Term:            4,
 		InstallSnapshot: &InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 4, Done: true},
 	})
-	requireReady(t, r)
-	require.Equal(t, Leader, r.Status().Role, "there's only one leader in a term")
+	rule.Equal(must, "the role of n1", Leader, r.Status().Role)
+	requireReady(must, r)
 }
 
 // The node's own snapshots.
@@ -409,16 +490,24 @@ func TestNew_StartsFromSnapshot(t *testing.T) {
 
 func TestSnapshotMetadata_FollowsCommitted(t *testing.T) {
 	o := options("n2", 3)
-	o.MaxBatch = 5 // one entry
-	r := newNode(o, HardState{Term: 1}, entries(1, 1, 1, 1))
-	r.Step(appendTo("n2", 1, appendEntries(3, 1, nil, 3)))
-	for want := Index(0); want <= 3; want++ {
-		require.Equal(t, want, r.SnapshotMetadata().LastIncludedIndex)
+	o.MaxBatch = 5 // each Ready returns one entry
+	log := entries(1, 1, 1, 2, 3)
+	r := newNode(o, HardState{Term: 4}, log)
+	r.Step(appendTo("n2", 4, appendEntries(4, 3, nil, 3)))
+
+	must := rule.New(t, "a snapshot has the index and term of the last applied entry (§7)").
+		Given("log", "%s", terms(log)).
+		Given("node", "term 4, commitIndex 3")
+	for applied, want := range []string{"0@0", "1@1", "2@1", "3@2"} {
+		s := r.SnapshotMetadata()
+		rule.Equal(must.Given("applied", "%d of these entries", applied), "index@term", want, s.position().String())
 		r.Ready()
 	}
-	want := snapshotAt(3, 1)
+
+	r.Compact(snapshotAt(2, 1), 0)
+	want := snapshotAt(3, 2)
 	want.Data = nil
-	requireSame(t, want, r.SnapshotMetadata())
+	requireSame(must.Given("then", "entries 1 and 2 are compacted"), want, r.SnapshotMetadata())
 }
 
 func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
@@ -520,16 +609,20 @@ func TestSnapshot_SentByNewLeader(t *testing.T) {
 }
 
 func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
+	must := sendingRule(t, "the leader sends one chunk at a time, and marks the last one (Figure 13, arguments)")
 	s := snapshotAt(4, 1)
 	r := newLeaderWithSnapshot(smallBatches())
-	requireChunksSent(t, r, chunk(s, 0, 4))
+	requireChunksSent(must.Given("n3", "has nothing, and doesn't reply yet"), r, chunk(s, 0, 4))
+
+	waiting := must.Given("n3", "hasn't replied to the first chunk")
 	propose(t, r, "a")
-	requireChunksSent(t, r)
+	requireChunksSent(waiting, r)
+	rule.Equal(waiting, "the offset in its snapshotProgress", 0, r.progress["n3"].snapshot.offset)
 
 	ackSnapshot(r, 4, 4)
-	requireChunksSent(t, r, chunk(s, 4, 8))
+	requireChunksSent(must.Given("n3", "replies that it has 4 bytes"), r, chunk(s, 4, 8))
 	ackSnapshot(r, 4, 8)
-	requireChunksSent(t, r, chunk(s, 8, 10))
+	requireChunksSent(must.Given("n3", "replies that it has 8 bytes"), r, chunk(s, 8, 10))
 
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 10, Done: true, Round: r.round}))
 	require.EqualValues(t, 4, r.progress["n3"].matchIndex)
@@ -544,29 +637,43 @@ func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
 	requireSame(t, append(entries(5, 1), noop(6, 4), entry(7, 4, "a")), sent)
 }
 
+func TestSnapshot_LastChunkMayBeFull(t *testing.T) {
+	must := rule.New(t, "the chunk that reaches the snapshot's end is the last (Figure 13, arguments)").
+		Given("leader", "snapshot 4@1 of 10 bytes, MaxBatch 10")
+	o := options("n1", 3)
+	o.MaxBatch = 10
+	requireChunksSent(must, newLeaderWithSnapshot(o), chunk(snapshotAt(4, 1), 0, 10))
+}
+
 func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
 	s := snapshotAt(4, 1)
 	for lost := 0; lost < 12; lost += 4 {
+		must := sendingRule(t, "while a chunk is in flight, heartbeats without data find out whether it got lost (§7)")
 		r := newLeaderWithSnapshot(smallBatches())
 		end := min(lost+4, 10)
 		for at := 0; at < lost; at += 4 {
-			requireChunksSent(t, r, chunk(s, at, at+4))
+			requireChunksSent(must, r, chunk(s, at, at+4))
 			ackSnapshot(r, 4, at+4)
 		}
-		requireChunksSent(t, r, chunk(s, lost, end))
+		sent := r.round + 1
+		requireChunksSent(must, r, chunk(s, lost, end))
 
-		sent := r.progress["n3"].snapshot.sentRound
-		for range 3 { // without a reply, only heartbeats
-			requireSame(t, []Message{installTo("n3", 4, chunk(s, lost, lost))}, messagesTo("n3", sendHeartbeat(r)))
+		must = must.Given("in flight", "the chunk from byte %d, sent in round %d", lost, sent).
+			Given("then", "a heartbeat is due")
+		for range 3 {
+			tick(r, r.options.HeartbeatTicks)
+			requireChunksSent(must, r, chunk(s, lost, lost))
+			rule.Equal(must, "sentRound", sent, r.progress["n3"].snapshot.sentRound)
 		}
 		r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: lost, Round: sent}))
-		requireChunksSent(t, r) // the follower may not have had the chunk yet
+		requireChunksSent(must.Given("n3", "lacks the chunk in round %d, but may still get it", sent), r)
 
+		must = must.Given("n3", "replies to the heartbeat that it has %d bytes", lost)
 		reply := installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: lost, Round: r.round})
 		r.Step(reply)
-		requireChunksSent(t, r, chunk(s, lost, end))
+		requireChunksSent(must, r, chunk(s, lost, end))
 		r.Step(reply)
-		requireChunksSent(t, r)
+		requireChunksSent(must.Given("then", "a copy of that reply arrives"), r)
 	}
 }
 
@@ -639,22 +746,30 @@ func TestInstallReply_AcknowledgesRound(t *testing.T) {
 	} {
 		tt.s.Round = 7
 		follower.Step(installTo("n2", tt.term, tt.s))
-		require.Equal(t, tt.want, ready(follower).Messages[0].InstallSnapshotReply.Round)
+		must := rule.New(t, "a reply repeats the round of a chunk, unless that's from an older term").
+			Given("follower", "term 4, commitIndex %d afterwards", follower.commitIndex).
+			Given("round 7", "%v", installTo("n2", tt.term, tt.s))
+		rule.Equal(must, "the reply's Round", tt.want, requireInstallReply(must, ready(follower)).Round)
 	}
 }
 
 // The leader keeps the entries that follow the snapshot, as long as the follower makes progress.
 func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
+	must := sendingRule(t, "a follower gets all its chunks from one snapshot, and then the entries after it (§7)")
 	r := newLeaderWithSnapshot(smallBatches())
-	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 0, 4))
-	require.True(t, r.Compact(snapshotAt(5, 1), 0))
-	require.EqualValues(t, 4, r.log.base())
-	ackSnapshot(r, 4, 4)
-	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 4, 8))
-	require.True(t, r.Compact(snapshotAt(6, 4), 0))
-	require.EqualValues(t, 4, r.log.base())
-	ackSnapshot(r, 4, 8)
-	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 8, 10))
+	requireChunksSent(must, r, chunk(snapshotAt(4, 1), 0, 4))
+
+	for i, newer := range []Snapshot{snapshotAt(5, 1), snapshotAt(6, 4)} {
+		has := 4 * (i + 1)
+		must = must.Given("then", "the leader takes snapshot %v, and n3 has %d bytes of 4@1", newer.position(), has)
+		newer.Data = []byte("0123456789")
+		require.True(must, r.Compact(newer, 0), "Compact must accept a newer snapshot")
+		rule.Equal(must, "the last compacted index", 4, r.log.base())
+
+		ackSnapshot(r, 4, has)
+		requireChunksSent(must, r, chunk(snapshotAt(4, 1), has, min(has+4, 10)))
+	}
+
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Done: true}))
 	require.EqualValues(t, 4, r.progress["n3"].matchIndex)
 	requireSame(t, appendTo("n3", 4, appendEntries(4, 1, entries(5, 1), 6)), messagesTo("n3", ready(r).Appends)[0])
@@ -725,7 +840,9 @@ func TestSnapshot_WithoutData(t *testing.T) {
 	r.Compact(Snapshot{LastIncludedIndex: 2, LastIncludedTerm: 1}, 0)
 	r.Step(appendReply("n3", 4, AppendEntriesReply{Index: 2}))
 	s := InstallSnapshot{LastIncludedIndex: 2, LastIncludedTerm: 1, Done: true}
-	requireChunksSent(t, r, s)
+	must := rule.New(t, "the chunk that reaches the snapshot's end is the last (Figure 13, arguments)")
+	requireChunksSent(must.Given("leader", "snapshot 2@1 of 0 bytes"), r, s)
+
 	follower := newFollower(3)
 	follower.Step(installTo("n2", 3, s))
 	requireSame(t, &Snapshot{LastIncludedIndex: 2, LastIncludedTerm: 1}, ready(follower).Snapshot)

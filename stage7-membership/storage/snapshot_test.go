@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
@@ -189,10 +191,14 @@ func TestSnapshot_FailsAfterFailedSave(t *testing.T) {
 	err := w.Save(nil, entries(1, 3, 30))
 	require.ErrorIs(t, err, syscall.EIO)
 	disk.Fault = nil
-	require.Equal(t, err, takeSnapshot(2).run(w, c))
-	require.Equal(t, err, installSnapshot(1, 10, 20, 30).run(w, c))
-	_, openErr := disk.Open(snapshotPath)
-	require.ErrorIs(t, openErr, fs.ErrNotExist)
+
+	must := rule.New(t, "after a failed write to the log, no snapshot replaces anything").Given("w.err", "%v", err)
+	for _, s := range []step{takeSnapshot(2), installSnapshot(1, 10, 20, 30)} {
+		got := s.run(w, c)
+		require.True(must, errors.Is(got, err), "the result is %v; it must be w.err", got)
+	}
+	found, _ := exists(disk, snapshotPath)
+	require.False(must, found, "the file was renamed to %s; it must stay as it is", snapshotPath)
 }
 
 // snapshotFile returns the text of a snapshot file.
