@@ -7,23 +7,23 @@
 
 ### For readers
 
-run: ## [STAGE=n] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
+run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
 	@$(if $(call option,ENGINE),$(build_engine))
-	@$(interactive) go run ./$(or $(stage),$(default_stage)) lab $(call flag,port,PORT) $(nodes)
+	@$(interactive) $(lab) $(call flag,port,PORT) $(nodes)
 
 diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
 	@$(workbook) diff $(only) $(call flag,part,PART) $(call flag,from,FROM) $(call flag,to,TO) \
 		$(call flag,file,FILE) $(call switch,tests,TESTS)
 
 # Each package gets one CPU, because several are tested at the same time.
-test: ## [STAGE=n] ## run the tests
-	@$(go_test) -cpu 1 $(packages)
+test: ## [STAGE=n] [BUG=name] ## run the tests
+	@$(if $(bug),$(workbook) test $(only) $(bug),$(go_test) -cpu 1 $(packages))
 
 learn: ## [STAGE=n] ## write a stage's functions yourself, one by one, in mine/
 	@$(interactive) $(workbook) learn $(only)
 
-bug: ## [STAGE=n] [NAME=bug] [KEEP=1] [UNDO=1] ## break a rule and see which tests fail; without NAME, list the bugs
-	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) -- $(call quoted,NAME)
+bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
+	@$(workbook) bug $(only) -- $(call quoted,NAME)
 
 matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage survives
 	@$(if $(call on,ENGINE),$(build_engine))
@@ -156,6 +156,10 @@ default_stage := $(call directory,5)
 nodes         := --bin=$(engine) --flags=$(call flag,engine,ENGINE)
 endif
 
+# A stage with a bug is built on the side, so the reader's files stay as they are.
+bug := $(call flag,bug,BUG)
+lab := $(if $(bug),$(workbook) run $(only) $(bug) --,go run ./$(or $(stage),$(default_stage)) lab)
+
 ### Mistakes
 
 goals    := $(or $(MAKECMDGOALS),help)
@@ -179,6 +183,8 @@ $(foreach name,$(filter $(given),$(call names_in,$(filter %=1],$(declared)))),\
 $(foreach name,$(filter $(given),STAGE FROM TO),\
 	$(if $(call is_one_of,$(value $(name)),$(numbers)),,\
 		$(error there is no stage "$(value $(name))"; $(name) is one of: $(numbers))))
+$(if $(and $(bug),$(filter BIN ENGINE,$(given))),\
+	$(error BUG changes a stage's own program, so leave out BIN and ENGINE))
 $(if $(and $(filter run,$(goals)),$(call option,ENGINE),$(filter BIN STAGE,$(given))),\
 	$(error ENGINE chooses the program and the stage, so leave out BIN and STAGE))
 $(if $(and $(filter run,$(goals)),$(filter-out etcd-raft hashicorp-raft,$(call option,ENGINE))),\

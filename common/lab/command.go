@@ -68,6 +68,7 @@ func (s *session) flags() *flag.FlagSet {
 	flags.BoolVar(&s.opt.TLS, "tls", false, "nodes and clients authenticate each other with certificates (stage 7)")
 
 	flags.Func("port", fmt.Sprintf("`port` of the page (default: %d, or the next free one)", firstPagePort), s.setPort)
+	flags.StringVar(&s.opt.Label, "label", "", "`text` that the prompt and the page show, to tell this lab from others")
 	flags.IntVar(&s.opt.Pace, "pace", 1, "make elections and links this many `times` slower, to watch them")
 	flags.StringVar(&s.recordFile, "record", "",
 		"write what happens to this `file`, an HTML page on which one can go back in time")
@@ -126,7 +127,7 @@ func (s *session) run() (err error) {
 		defer s.scene.Close()
 
 	case prompt.IsTerminal(os.Stdin) && prompt.IsTerminal(os.Stdout):
-		s.prompt, err = prompt.New()
+		s.prompt, err = prompt.New(s.opt.promptText())
 		if err != nil {
 			return err
 		}

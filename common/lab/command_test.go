@@ -285,3 +285,14 @@ func TestCommand_CanBeStoppedWhileStarting(t *testing.T) {
 	require.Equal(t, "stopped by a signal: terminated\n", errs.String())
 	require.Zero(t, p.nodes(t))
 }
+
+func TestLabel_IsOnPromptAndPage(t *testing.T) {
+	t.Parallel()
+	page := filepath.Join(t.TempDir(), "page.html")
+	require.NoError(t, stageBinary(t, "0", "-nodes", "1", "-label", "bug double_vote", "-record", page).Run())
+
+	html, err := os.ReadFile(page)
+	require.NoError(t, err)
+	require.True(t, bytes.Contains(html, []byte("Stage 0 (bug double_vote)")), "the page lacks the label")
+	require.Equal(t, "(bug double_vote) > ", Options{Label: "bug double_vote"}.promptText())
+}

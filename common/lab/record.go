@@ -3,7 +3,6 @@ package lab
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -33,7 +32,7 @@ type recorder struct {
 
 func newRecorder(o Options) *recorder {
 	cluster := recording.Cluster{
-		Title:    fmt.Sprintf("Stage %d", o.Stage),
+		Title:    o.title(),
 		Commands: grammar.Names(o.Stage),
 		Contact:  float64(o.paced(election).Milliseconds()),
 	}

@@ -35,10 +35,26 @@ func (l *Lab) runTyped(ctx context.Context, line string) (string, error) {
 	}
 }
 
+// title names what runs, for the banner and the page.
+func (o Options) title() string {
+	if o.Label == "" {
+		return fmt.Sprintf("Stage %d", o.Stage)
+	}
+	return fmt.Sprintf("Stage %d (%s)", o.Stage, o.Label)
+}
+
+// promptText stands before each line that the user types.
+func (o Options) promptText() string {
+	if o.Label == "" {
+		return "> "
+	}
+	return "(" + o.Label + ") > "
+}
+
 // banner says what runs, and how to use it.
 func (l *Lab) banner() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Stage %d, nodes: %d. Clients connect to:\n\n", l.opt.Stage, len(l.initial))
+	fmt.Fprintf(&b, "%s, nodes: %d. Clients connect to:\n\n", l.opt.title(), len(l.initial))
 	for _, n := range l.initial {
 		fmt.Fprintf(&b, "  %s  %s\n", n.ID, n.Client)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,51 +14,6 @@ import (
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
-
-type bugCommand struct {
-	Name  string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
-	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
-	Keep  bool   `help:"Leave the bug in the stage's files, and don't run the tests."`
-	Undo  bool   `help:"Take out the bug that --keep has left."`
-}
-
-func (c bugCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	if c.Undo {
-		if c.Keep || c.Name != "" {
-			return errors.New("UNDO=1 takes out whichever bug was kept, so leave out NAME and KEEP")
-		}
-		return mutate.Undo(ctx, w)
-	}
-	if c.Keep && c.Name == "" {
-		return errors.New(`say which bug to keep, with NAME; "make bug" lists all`)
-	}
-
-	selected, err := w.Select(c.Stage)
-	if err != nil {
-		return err
-	}
-	bugs, err := catalogue.Load(w)
-	if err != nil {
-		return err
-	}
-	if c.Name == "" {
-		return bugs.List(out, selected)
-	}
-
-	bug, err := bugs.Find(c.Name)
-	if err != nil {
-		return err
-	}
-	mutant, err := mutate.Show(out, w, bug, c.Stage)
-	if err != nil {
-		return err
-	}
-
-	if c.Keep {
-		return mutant.Keep(out, w)
-	}
-	return mutant.Report(ctx, out)
-}
 
 type bugsCommand struct {
 	Stage  string `placeholder:"N" help:"Only this stage."`

@@ -24,6 +24,8 @@ type commandLine struct {
 	Check checkCommand `cmd:"" help:"Check the steps, and who imports whom."`
 
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
+	Run        runCommand        `cmd:"" help:"Start a stage's lab with a bug."`
+	Test       testCommand       `cmd:"" help:"Run all tests of a stage with a bug."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
 	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`

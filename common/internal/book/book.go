@@ -6,10 +6,12 @@
 //   - Lines after "$ " are commands for bash, with their output below. Output that isn't
 //     shown isn't compared, but the command must succeed. A line "..." stands for any lines.
 //   - Lines after "> " are typed at the lab's prompt. All such blocks under one heading
-//     talk to the same lab.
+//     talk to the same lab. A block that begins with "$ make run" starts a new one, with its options.
 //   - A block ```go quotes the stage. A line "..." leaves lines out.
 //
-// Comments before a block change that. They don't show on the page:
+// No command may change a file of the workbook.
+//
+// Comments before a block change how it's checked. They don't show on the page:
 //
 //	<!-- book: not run: WHY -->
 //	<!-- book: not compared: WHY -->
@@ -110,7 +112,7 @@ func (c *checker) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.page, err = parsePage(string(text))
+	c.page, err = parsePage(c.dir, string(text))
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ type page struct {
 
 // A session is a number of commands for one shell or one lab.
 type session struct {
-	inLab    bool
+	lab      string // the command that starts the lab; "" for a shell
 	commands []command
 	output   *block // a block of its own that shows what all commands print; usually nil
 }
@@ -60,12 +60,13 @@ const (
 // A parser reads a page from top to bottom.
 type parser struct {
 	page
+	dir  string   // the page's, from the root
 	next block    // has the comments for the next block
 	lab  *session // the lab under the current heading, or nil
 }
 
-func parsePage(text string) (page, error) {
-	var p parser
+func parsePage(dir, text string) (page, error) {
+	p := parser{dir: dir}
 	p.lines = strings.Split(text, "\n")
 
 	for i := 0; i < len(p.lines); i++ {
@@ -142,10 +143,12 @@ func (p *parser) add(b block, opening string) {
 		p.sessions[len(p.sessions)-1].output = &b
 	case opening == fence+"go":
 		p.quotes = append(p.quotes, b)
+	case makeRun.MatchString(p.lines[b.first]):
+		p.startLab(strings.TrimPrefix(p.lines[b.first], shellPrompt))
+		p.lab.commands = p.commands(b, labPrompt)
 	case forLab:
 		if p.lab == nil {
-			p.lab = &session{inLab: true}
-			p.sessions = append(p.sessions, p.lab)
+			p.startLab("go run ./" + p.dir + " lab")
 		}
 		p.lab.commands = append(p.lab.commands, p.commands(b, labPrompt)...)
 	case forShell && besideLab:
@@ -155,12 +158,21 @@ func (p *parser) add(b block, opening string) {
 	}
 }
 
-// commands returns the commands in a block that begins with the prompt.
+var makeRun = regexp.MustCompile(`^\$ make run( \w+=\S+)*$`)
+
+func (p *parser) startLab(start string) {
+	p.lab = &session{lab: start}
+	p.sessions = append(p.sessions, p.lab)
+}
+
+// commands returns the commands in a block that begins with the prompt, or with "make run".
 func (p *parser) commands(b block, prompt string) []command {
 	var commands []command
 	for i := b.first; i < b.end; i++ {
 		typed, isCommand := strings.CutPrefix(p.lines[i], prompt)
-		if !isCommand {
+		if i == b.first && !isCommand {
+			typed = "" // nothing is typed yet, and the output is what the lab prints when it starts
+		} else if !isCommand {
 			commands[len(commands)-1].output.end++
 			continue
 		}

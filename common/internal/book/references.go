@@ -61,7 +61,7 @@ var nameKinds = []nameKind{
 	},
 	{
 		what:       "bug",
-		mention:    regexp.MustCompile(`\bNAME=(\w+)`),
+		mention:    regexp.MustCompile(`\b(?:NAME|BUG)=(\w+)`),
 		suffix:     ".txt",
 		definition: regexp.MustCompile(`(?m)^== (\w+)$`),
 	},

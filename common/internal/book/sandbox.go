@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -23,8 +24,8 @@ type sandbox struct {
 	tmp      string // takes the place of /tmp
 }
 
-// newSandbox fills an empty directory. The copy is a repository of its own, so that pages can use "git checkout".
-func newSandbox(ctx context.Context, dir string, files map[string][]byte) (sandbox, error) {
+// newSandbox fills an empty directory.
+func newSandbox(dir string, files map[string][]byte) (sandbox, error) {
 	box := sandbox{workbook: filepath.Join(dir, "workbook"), tmp: filepath.Join(dir, "tmp")}
 	if err := os.Mkdir(box.tmp, 0o755); err != nil {
 		return sandbox{}, err
@@ -41,13 +42,20 @@ func newSandbox(ctx context.Context, dir string, files map[string][]byte) (sandb
 			return sandbox{}, err
 		}
 	}
+	return box, nil
+}
 
-	for _, command := range []string{"init", "add --force .", "-c user.name=x -c user.email=x commit -m copy"} {
-		if err := toolchain.Git(ctx, box.workbook, strings.Fields(command)...); err != nil {
-			return sandbox{}, err
+// changed returns those of the files that the copy no longer has as they were.
+func (box sandbox) changed(files map[string][]byte) []string {
+	var paths []string
+	for path, original := range files {
+		text, err := os.ReadFile(filepath.Join(box.workbook, path))
+		if err != nil || !bytes.Equal(text, original) {
+			paths = append(paths, path)
 		}
 	}
-	return box, nil
+	slices.Sort(paths)
+	return paths
 }
 
 // run runs a script for bash and returns its output, whatever the exit status. Nothing that it starts outlives it.
@@ -56,7 +64,6 @@ func (box sandbox) run(ctx context.Context, script string) (string, error) {
 	defer cancel()
 
 	cmd := toolchain.Command(ctx, box.workbook, "bash", "-c", strings.ReplaceAll(script, "/tmp/", box.tmp+"/"))
-	cmd.Env = toolchain.WithoutGitSettings(cmd.Env)
 	cmd.Env = append(cmd.Env, "GOFLAGS=-trimpath") // so that all copies share one build cache
 
 	killGroup := func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -36,32 +36,38 @@ func (c *checker) checkSessions(ctx context.Context) error {
 	}
 	defer os.RemoveAll(temp)
 
-	box, err := newSandbox(ctx, temp, c.files)
+	box, err := newSandbox(temp, c.files)
 	if err != nil {
 		return fmt.Errorf("copying the workbook: %w", err)
 	}
 
 	for _, s := range c.sessions {
-		output, err := s.run(ctx, box, c.dir)
+		line := s.commands[0].output.first - 1
+		output, err := s.run(ctx, box)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
-			c.report(s.commands[0].output.first-1, "%v", err)
+			c.report(line, "%v", err)
 		default:
 			c.checkOutput(s, output)
+		}
+
+		if changed := box.changed(c.files); len(changed) > 0 {
+			c.report(line, "these commands must leave the reader's files alone: %s", strings.Join(changed, " "))
+			return nil // later commands would run other code
 		}
 	}
 	return nil
 }
 
-// run returns the output of the commands, with a separator after each. A lab is that of the stage in dir.
-func (s *session) run(ctx context.Context, box sandbox, dir string) (string, error) {
-	if !s.inLab {
+// run returns the output of the commands, with a separator after each.
+func (s *session) run(ctx context.Context, box sandbox) (string, error) {
+	if s.lab == "" {
 		return box.run(ctx, s.shellScript())
 	}
 
-	output, err := box.run(ctx, s.labScript(dir))
+	output, err := box.run(ctx, s.labScript())
 	output = labEnd.ReplaceAllString(output, separator)
 	return labError.ReplaceAllString(output, ""), err
 }
@@ -78,7 +84,7 @@ func (s *session) shellScript() string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *session) labScript(dir string) string {
+func (s *session) labScript() string {
 	var lines []string
 	for _, cmd := range s.commands {
 		if cmd.forShell {
@@ -88,12 +94,12 @@ func (s *session) labScript(dir string) string {
 		}
 		lines = append(lines, "echo "+endOfOutput)
 	}
-	return fmt.Sprintf("{\n%s\n} | go run ./%s lab 2>&1", strings.Join(lines, "\n"), dir)
+	return fmt.Sprintf("{\n%s\n} | %s 2>&1", strings.Join(lines, "\n"), s.lab)
 }
 
 // mustSucceed reports whether a command is judged by its exit status, because its output isn't compared.
 func (s *session) mustSucceed(cmd command) bool {
-	if s.inLab || s.output != nil {
+	if s.lab != "" || s.output != nil {
 		return false
 	}
 	return cmd.output.isEmpty() || cmd.output.mark == notCompared
@@ -150,6 +156,7 @@ var fleeting = regexp.MustCompile(strings.Join([]string{
 	`\b\d+(\.\d+)? ?(µs|ms|s)\b`, // times
 	`\(cached\)`,                 // in place of a test's time
 	`127\.0\.0\.1:\d+`,           // ports
+	`_test\.go:\d+`,              // lines of tests
 	`^[0-9a-f]{8} \{`,            // checksums
 	`^n\d+ running .*`,           // a node's role, term and leader
 }, "|"))

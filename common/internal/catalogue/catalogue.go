@@ -22,6 +22,8 @@ package catalogue
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -50,6 +52,14 @@ type Range struct{ First, Last int }
 // Has reports whether the stage is in the range.
 func (r Range) Has(s stages.Stage) bool {
 	return r.First <= s.Number && s.Number <= r.Last
+}
+
+// String returns the range for a message: "stage 3", or "a stage from 3 to 7".
+func (r Range) String() string {
+	if r.First == r.Last {
+		return fmt.Sprintf("stage %d", r.First)
+	}
+	return fmt.Sprintf("a stage from %d to %d", r.First, r.Last)
 }
 
 // A Variant is a bug as it looks from some stage on. It has at least one test and one edit.
@@ -179,18 +189,31 @@ func (c Catalogue) NewIn(s stages.Stage) Catalogue {
 	return bugs
 }
 
-// List prints the bugs that are new in the selected stages, with their rules. It fails if there are none.
+// List prints the bugs that are new in the selected stages or that their chapters name, each under its first stage.
+// It fails if there are none.
 func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
-	printed := "" // the last heading
+	var wanted []string
 	for _, s := range selected {
-		for _, b := range c.NewIn(s) {
-			heading := fmt.Sprintf("Stage %d: %s", s.Number, b.Section)
-			if heading != printed {
-				fmt.Fprintf(out, "\n%s\n", heading)
-				printed = heading
-			}
-			fmt.Fprintf(out, "  %s\n      %s\n", b.Name, b.Rule)
+		chapter, err := stages.ReadFile(filepath.Join(s.Dir, "README.md"))
+		if err != nil {
+			return err
 		}
+		wanted = append(wanted, bugName.FindAllString(string(chapter), -1)...)
+		wanted = append(wanted, c.NewIn(s).Names()...)
+	}
+
+	printed := "" // the last heading
+	for _, b := range c {
+		if !slices.Contains(wanted, b.Name) {
+			continue
+		}
+
+		heading := fmt.Sprintf("Stage %d: %s", b.Stages.First, b.Section)
+		if heading != printed {
+			fmt.Fprintf(out, "\n%s\n", heading)
+			printed = heading
+		}
+		fmt.Fprintf(out, "  %s\n      %s\n", b.Name, b.Rule)
 	}
 
 	if printed == "" {
@@ -198,3 +221,6 @@ func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
 	}
 	return nil
 }
+
+// bugName matches the words of a chapter that may be names of bugs.
+var bugName = regexp.MustCompile(`\w+_\w+`)

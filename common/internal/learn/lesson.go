@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 )
@@ -44,10 +43,6 @@ type progress struct {
 
 // openLesson continues the lesson on a stage in dir, or begins it.
 func openLesson(out io.Writer, w stages.Workbook, s stages.Stage, dir string) (*lesson, error) {
-	if err := mutate.CheckNoneKept(w); err != nil { // it would become part of the solutions
-		return nil, err
-	}
-
 	all, err := exercises(w, s)
 	if err != nil {
 		return nil, err

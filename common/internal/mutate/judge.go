@@ -2,10 +2,12 @@ package mutate
 
 import (
 	"context"
+	"os"
 	"regexp"
 	"strings"
 
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
 
@@ -15,6 +17,8 @@ type finding struct {
 	verdict verdict
 	how     string // how it was caught, if not by an assertion
 	detail  string // the line of the output that says most
+
+	situation []string // the lines below the detail, if that is a broken rule
 }
 
 type verdict string
@@ -51,8 +55,7 @@ func (m Mutant) test(ctx context.Context) ([]finding, error) {
 // testPackage runs the tests together. One that didn't fail runs again alone, because another may have ended the
 // process.
 func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]finding, error) {
-	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files}
-	together, err := build.Test(ctx, tests.Pkg, tests.Names, m.Flags...)
+	together, err := m.goTest(ctx, tests.Pkg, tests.Names, m.Flags...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +67,7 @@ func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]findi
 	for _, name := range tests.Names {
 		f := judge(together, name, false)
 		if f.verdict == gotAway || f.verdict == noSuchTest {
-			alone, err := build.Test(ctx, tests.Pkg, []string{name}, m.Flags...)
+			alone, err := m.goTest(ctx, tests.Pkg, []string{name}, m.Flags...)
 			if err != nil {
 				return nil, err
 			}
@@ -73,6 +76,18 @@ func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]findi
 		findings = append(findings, f)
 	}
 	return findings, nil
+}
+
+// goTest runs tests with the bug, and removes the temporary files that they leave when they fail or crash.
+func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ...string) (toolchain.TestRun, error) {
+	temp, err := stages.TempDir()
+	if err != nil {
+		return toolchain.TestRun{}, err
+	}
+	defer os.RemoveAll(temp)
+
+	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp}}
+	return build.Test(ctx, pkg, names, flags...)
 }
 
 // judge says what became of a test. If it ran alone, the package's failure is its own: it may have left goroutines
@@ -104,8 +119,37 @@ func judge(run toolchain.TestRun, test string, alone bool) finding {
 	if !failed {
 		return finding{test: test, verdict: gotAway, detail: "the test passes"}
 	}
+	if lines := brokenRule(output.String()); lines != nil {
+		return finding{test: test, verdict: caught, detail: lines[0], situation: lines[1:]}
+	}
 	how, detail := whyFailed(output.String(), run.Output())
 	return finding{test: test, verdict: caught, how: how, detail: detail}
+}
+
+// maxSituation is how many lines are shown below a broken rule.
+const maxSituation = 24
+
+var ruleLine = regexp.MustCompile(`(?m)^( *)(✗ .*)\n((?s).*)`)
+
+// brokenRule returns the lines of the first failure that package rule has written, or nil.
+func brokenRule(output string) []string {
+	match := ruleLine.FindStringSubmatch(output)
+	if match == nil {
+		return nil
+	}
+	indent := match[1]
+
+	lines := []string{match[2]}
+	for line := range strings.SplitSeq(match[3], "\n") {
+		if !strings.HasPrefix(line, indent+" ") {
+			break
+		}
+		if len(lines) > maxSituation {
+			return append(lines, "  ...")
+		}
+		lines = append(lines, strings.TrimPrefix(line, indent))
+	}
+	return lines
 }
 
 // whyFailed looks for the reason in the test's own output, and then in all: go test reports a panic after the test.

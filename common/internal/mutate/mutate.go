@@ -1,5 +1,5 @@
 // Package mutate builds a stage with a bug of the catalogue, and sees whether the tests catch it.
-// It's behind "make bug" and "make bugs".
+// It's behind "make bug", "make bugs", and the option BUG of "make run" and "make test".
 package mutate
 
 import (

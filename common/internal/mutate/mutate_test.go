@@ -9,6 +9,7 @@ import (
 
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 )
 
 // The commands have their tests in common/cmd/workbook/testdata.
@@ -61,4 +62,32 @@ func TestNew_FindsCodeByTokens(t *testing.T) {
 func TestNew_StaysInsideDeclaration(t *testing.T) {
 	_, err := mutateCounter(t, catalogue.Edit{Pkg: "counter", Decl: "Counter.Add", Old: "time.Sleep(0)"})
 	require.EqualError(t, err, "counter.Counter.Add doesn't have this code:\ntime.Sleep(0)")
+}
+
+func failedWith(output string) finding {
+	events := []toolchain.Event{{Test: "TestVote", Output: output}, {Test: "TestVote", Action: "fail"}}
+	return judge(toolchain.TestRun{Events: events}, "TestVote", true)
+}
+
+func TestDescribe_ShowsOneBrokenRuleWhole(t *testing.T) {
+	f := failedWith(`    vote_test.go:12:
+        ✗ one vote per term
+            voter  n1
+          it voted twice
+    cluster_test.go:7: the trace
+panic: deadlock
+`)
+
+	require.Empty(t, cmp.Diff(`TestVote: caught
+    ✗ one vote per term
+        voter  n1
+      it voted twice
+TestVote: caught
+    ✗ one vote per term
+`, describe([]finding{f, f})))
+}
+
+func TestJudge_CutsLongSituation(t *testing.T) {
+	f := failedWith("  ✗ a rule\n" + strings.Repeat("    a row\n", 1000))
+	require.Len(t, f.situation, maxSituation+1)
 }

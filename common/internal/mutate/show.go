@@ -4,60 +4,112 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/diff"
 	"raftworkbook/common/internal/stages"
 )
 
-// Show puts a bug into a stage, and prints what it does and what it changes.
-// The stage is a number as the user has typed it, or "" for the first that can have the bug.
-func Show(out io.Writer, w stages.Workbook, b catalogue.Bug, stage string) (Mutant, error) {
+// An Experiment is a bug that the reader has chosen, in a stage.
+type Experiment struct {
+	Mutant
+	bug catalogue.Bug
+}
+
+// Choose puts the named bug into a stage.
+// The stage is a number as the reader has typed it, or "" for the first that can have the bug.
+func Choose(w stages.Workbook, name, stage string) (Experiment, error) {
+	bugs, err := catalogue.Load(w)
+	if err != nil {
+		return Experiment{}, err
+	}
+	b, err := bugs.Find(name)
+	if err != nil {
+		return Experiment{}, err
+	}
+
 	if stage == "" {
 		stage = strconv.Itoa(b.Stages.First)
 	}
 	s, err := w.Stage(stage)
 	if err != nil {
-		return Mutant{}, err
+		return Experiment{}, err
 	}
 	if !b.Stages.Has(s) {
-		return Mutant{}, fmt.Errorf("stage %d can't have %s; choose one from %d to %d",
-			s.Number, b.Name, b.Stages.First, b.Stages.Last)
+		return Experiment{}, fmt.Errorf("stage %d can't have %s; choose %v", s.Number, name, b.Stages)
 	}
 
 	m, err := New(s, b.In(s))
-	if err != nil && hasKept(w) {
-		return Mutant{}, CheckNoneKept(w) // the likely reason
-	}
 	if err != nil {
-		return Mutant{}, err
+		return Experiment{}, fmt.Errorf("%s doesn't fit into %s; have you changed that code?\n%w", name, s.Name, err)
 	}
-	patch, err := m.patch()
-	if err != nil {
-		return Mutant{}, err
-	}
-
-	fmt.Fprintf(out, "%s\nRule: %s\n\n%s\n", b.Text, b.Rule, patch)
-	return m, nil
+	return Experiment{Mutant: m, bug: b}, nil
 }
 
-// Report runs the tests that should fail, and prints what each did. It fails unless all catch the bug.
-func (m Mutant) Report(ctx context.Context, out io.Writer) error {
-	findings, err := m.test(ctx)
-	if err != nil {
+// Show prints the bug, its change, and what the tests do that should fail. It fails unless all of them catch the bug.
+func (e Experiment) Show(ctx context.Context, out io.Writer) error {
+	e.introduce(out)
+	if err := e.printChange(out); err != nil {
 		return err
 	}
 
+	findings, err := e.test(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(out, "\n", describe(findings))
+
 	missed := 0
 	for _, f := range findings {
-		fmt.Fprintf(out, "%s: %s\n    %.160s\n", f.test, f.result(), f.detail)
 		if f.verdict != caught {
 			missed++
 		}
 	}
-
 	if missed > 0 {
 		return fmt.Errorf("%d of %d tests didn't catch the bug", missed, len(findings))
 	}
 	return nil
+}
+
+func (e Experiment) introduce(out io.Writer) {
+	fmt.Fprintf(out, "Bug:  %s\nRule: %s\n\n", e.bug.Text, e.bug.Rule)
+}
+
+// printChange prints the bug as a unified diff.
+func (e Experiment) printChange(out io.Writer) error {
+	for _, path := range slices.Sorted(maps.Keys(e.Files)) {
+		original, err := stages.ReadFile(filepath.Join(e.Stage.Dir, path))
+		if err != nil {
+			return err
+		}
+
+		patch, err := diff.Patch(e.Stage.Name+"/"+path, string(original), string(e.Files[path]))
+		if err != nil {
+			return err
+		}
+		fmt.Fprint(out, patch)
+	}
+	return nil
+}
+
+// describe lists findings with their reasons. Only one reason gets more than a line, because they tend to be alike.
+func describe(findings []finding) string {
+	whole := slices.IndexFunc(findings, func(f finding) bool { return len(f.situation) > 0 })
+
+	var text strings.Builder
+	for i, f := range findings {
+		fmt.Fprintf(&text, "%s: %s\n    %.160s\n", f.test, f.result(), f.detail)
+		if i != whole {
+			continue
+		}
+		for _, line := range f.situation {
+			fmt.Fprintf(&text, "    %.200s\n", line)
+		}
+	}
+	return text.String()
 }

@@ -5,9 +5,7 @@
 package toolchain
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -80,22 +78,4 @@ func Adopt() {
 func builtWithTrimpath() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-trimpath", Value: "true"})
-}
-
-// WithoutGitSettings returns env, changed so that git behaves as if it had just been installed.
-// Command doesn't do that, because go may need the user's settings for git to download modules.
-func WithoutGitSettings(env []string) []string {
-	env = slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "GIT_") })
-	return append(env, "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
-}
-
-// Git runs git in dir, without the user's settings. Its error has what git has printed.
-func Git(ctx context.Context, dir string, args ...string) error {
-	cmd := Command(ctx, dir, "git", args...)
-	cmd.Env = WithoutGitSettings(cmd.Env)
-
-	if output, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("git: %w\n%s", err, bytes.TrimSpace(output))
-	}
-	return nil
 }

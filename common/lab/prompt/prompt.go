@@ -50,8 +50,9 @@ type Prompt struct {
 	interrupt func() // stops the running command; nil while a line is read
 }
 
-// New returns the prompt on standard input and output, which must be a terminal. The caller must call End.
-func New() (*Prompt, error) {
+// New returns a prompt with this text on standard input and output, which must be a terminal.
+// The caller must call End.
+func New(text string) (*Prompt, error) {
 	in := int(os.Stdin.Fd())
 	normal, err := term.GetState(in)
 	if err != nil {
@@ -63,7 +64,7 @@ func New() (*Prompt, error) {
 		io.Writer
 	}{keyboard{os.Stdin}, os.Stdout}
 	return &Prompt{
-		terminal: term.NewTerminal(screen, "> "),
+		terminal: term.NewTerminal(screen, text),
 		in:       in,
 		normal:   normal,
 		style:    StyleOf(os.Stdout),

@@ -1,0 +1,38 @@
+package toolchain
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// Interact builds the program in g.Dir, and runs it in the current directory with this process's input and outputs.
+//
+// ctx bounds only the build. After that, the program decides what Ctrl-C means, and gets it from the terminal.
+// Signals that end this process end the program first.
+func (g Go) Interact(ctx context.Context, args ...string) error {
+	untilEnded, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	program := filepath.Join(temp, filepath.Base(g.Dir))
+	if _, err := g.Output(ctx, "build", "-o", program, "."); err != nil {
+		return err
+	}
+
+	cmd := Command(untilEnded, "", program, args...)
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	return cmd.Run()
+}
