@@ -16,7 +16,8 @@ type progress struct {
 	ackedRound uint64
 }
 
-// tickHeartbeat makes a heartbeat due every HeartbeatTicks (Figure 2, leaders, rule 1).
+// tickHeartbeat counts one tick of the leader in heartbeatElapsed, and sets heartbeatDue every options.HeartbeatTicks
+// (Figure 2, leaders, rule 1). The next Ready sends the heartbeats and clears heartbeatDue.
 func (r *Raft) tickHeartbeat() {
 	r.heartbeatElapsed++
 	if r.heartbeatElapsed >= r.options.HeartbeatTicks {

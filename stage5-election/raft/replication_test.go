@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // The receiver's steps in the AppendEntries box of Figure 2. The follower is in term 4. Its first entry is committed.
@@ -180,34 +182,39 @@ func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
 // What a leader sends.
 
 func TestHeartbeat_SentWhenIdle(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3)) // HeartbeatTicks is 5
-	requireHeartbeat := func(a AppendEntries) {
-		t.Helper()
-		requireReady(t, r, Ready{Appends: []Message{appendTo("n2", 1, a), appendTo("n3", 1, a)}})
-	}
-	for range 3 {
-		for range 4 {
-			r.Tick()
-			requireReady(t, r)
+	r := newSyncedLeader(options("n1", 3))
+	toBoth := func(a AppendEntries) []Message { return []Message{appendTo("n2", 1, a), appendTo("n3", 1, a)} }
+
+	must := rule.New(t, "an idle leader sends heartbeats once per interval (Figure 2, leaders, rule 1)").
+		Given("HeartbeatTicks", "5")
+	for now := 1; now <= 15; now++ {
+		r.Tick()
+		must := must.Given("now", "tick %d", now)
+		if now%5 == 0 {
+			requireReady(must, r, Ready{Appends: toBoth(appendEntries(1, 1, nil, 1))})
+		} else {
+			requireReady(must, r)
 		}
-		r.Tick()
-		requireHeartbeat(appendEntries(1, 1, nil, 1))
 	}
 
+	must = rule.New(must, "a message with entries takes the place of a heartbeat (§5.2)")
 	for range 5 {
 		r.Tick()
 	}
-	propose(t, r, "a")
+	propose(must, r, "a")
 	a := appendEntries(1, 1, []Entry{entry(2, 1, "a")}, 1)
-	requireReady(t, r, Ready{Appends: []Message{appendTo("n2", 1, a), appendTo("n3", 1, a)}, Entries: a.Entries})
-
-	// The next heartbeat follows the new entry, so a follower that lacks it rejects the heartbeat.
+	requireReady(must, r, Ready{Appends: toBoth(a), Entries: a.Entries})
 	r.Step(appendSuccess("n2", 1, 2))
-	requireReady(t, r, Ready{Committed: a.Entries})
-	for range 5 {
+	requireReady(must, r, Ready{Committed: a.Entries})
+
+	// A follower that lacks the new entry rejects this heartbeat.
+	must = rule.New(must, "a heartbeat stays due until Ready sends it, and follows the last entry sent (§5.2)").
+		Given("leader", "%s", terms(r.log.entries)).
+		Given("now", "6 ticks after the last Ready")
+	for range 6 {
 		r.Tick()
 	}
-	requireHeartbeat(appendEntries(2, 1, nil, 2))
+	requireReady(must, r, Ready{Appends: toBoth(appendEntries(2, 1, nil, 2))})
 }
 
 func TestPipeline_StopsAtMaxInflight(t *testing.T) {

@@ -12,8 +12,9 @@ type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }
 
-// tickElection advances the election timer of a node that isn't the leader. After a timeout, the node tries to get
-// elected (§5.2). A candidate asks again at each heartbeat interval, because requests and replies can get lost.
+// tickElection counts one tick of a node that isn't the leader in electionElapsed. When that reaches electionTimeout,
+// the node campaigns (Figure 2, followers, rule 2; candidates, rule 4). Until then, a candidate calls requestVotes
+// again every options.HeartbeatTicks of its election, because requests and replies can get lost.
 func (r *Raft) tickElection() {
 	r.electionElapsed++
 	if r.electionElapsed >= r.electionTimeout {
@@ -28,15 +29,14 @@ func (r *Raft) tickElection() {
 	}
 }
 
-// Campaign starts an election in a new term at once (Figure 2, candidates, rule 1). An operator may call it at any
-// time. The node may lose. Campaign has no effect on the leader.
+// Campaign starts an election in a new term at once. An operator may call it at any time. The node may lose.
+// Campaign has no effect on the leader.
 func (r *Raft) Campaign() {
 	if r.role == Leader {
 		return
 	}
 
 	r.becomeCandidate()
-	r.requestVotes()
 }
 
 // requestVotes asks every node that hasn't granted its vote. It also counts the votes, because in a cluster of one
@@ -57,9 +57,11 @@ func (r *Raft) requestVotes() {
 	r.countVotes()
 }
 
-// handleRequestVote implements the receiver's steps in the RequestVote box of Figure 2. Only the first grant of a vote
-// resets the election timer. A candidate that hears no replies asks again and again, and would otherwise keep its
-// voters from ever starting an election.
+// handleRequestVote implements the receiver's steps in the RequestVote box of Figure 2, and always sends m.From a
+// RequestVoteReply. Step has adopted a newer m.Term already, and Ready has votedFor saved before the reply goes out.
+//
+// A candidate that asks again can get the same vote again, but only the first grant calls resetElectionTimer. Otherwise
+// a candidate that hears no replies would keep its voters from ever starting an election.
 func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 	granted := false
 	switch {
@@ -97,7 +99,8 @@ func (r *Raft) handleRequestVoteReply(m Message, reply RequestVoteReply) {
 	}
 }
 
-// countVotes makes a candidate the leader once a majority has voted for it (§5.2).
+// countVotes calls becomeLeader once a majority of config has voted for this candidate (Figure 2, candidates, rule 2).
+// votes has the nodes that have granted their vote, including this one.
 func (r *Raft) countVotes() {
 	won := r.config.hasQuorum(func(id string) bool { return r.votes[id] })
 	if !won {

@@ -163,8 +163,8 @@ func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	}
 }
 
-// upToDate reports whether a log that ends at index and term is at least as up-to-date as this one: the later last term
-// wins, then the longer log (§5.4.1).
+// upToDate reports whether a log that ends at index and term is at least as up-to-date as this one, which ends at
+// lastIndex and lastTerm. The later last term wins, then the longer log (§5.4.1). An empty log ends at 0 and 0.
 func (l *log) upToDate(index Index, term Term) bool {
 	if term != l.lastTerm() {
 		return term > l.lastTerm()

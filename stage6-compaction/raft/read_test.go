@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // roundsOf returns the round of the message to each node.
@@ -238,72 +240,93 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 }
 
 // requireReadIndex requires that the leader accepts a read.
-func requireReadIndex(t *testing.T, r *Raft) (round uint64, index Index) {
+func requireReadIndex(t testing.TB, r *Raft) (round uint64, index Index) {
 	t.Helper()
 	round, index, err := r.ReadIndex()
-	require.NoError(t, err)
+	require.True(t, err == nil, "ReadIndex returned the error %q; it must accept the read", err)
 	return round, index
+}
+
+// requireReadError requires that the node refuses a read.
+func requireReadError(t testing.TB, r *Raft, want error) {
+	t.Helper()
+	_, _, err := r.ReadIndex()
+	require.Error(t, err, "ReadIndex accepted the read; it must return the error %q", want)
+	require.True(t, err == want, "ReadIndex returned the error %q; it must return the package's %q", err, want)
+}
+
+// givenLeader adds the leader's log and commitIndex to the situation.
+func givenLeader(t rule.T, r *Raft) rule.T {
+	return t.
+		Given("leader", "%s   in term %d", terms(r.log.entries), r.currentTerm).
+		Given("commitIndex", "%d", r.commitIndex)
 }
 
 func TestReadIndex_OnlyOnLeader(t *testing.T) {
 	for _, role := range []Role{Follower, Candidate} {
+		must := rule.New(t, "a node that isn't the leader refuses a linearizable read with ErrNotLeader (§8)").
+			Given("n1", "%v in term 4", role)
 		r := newInRole(role)
-		_, _, err := r.ReadIndex()
-		require.ErrorIs(t, err, ErrNotLeader)
-		requireReady(t, r)
+		requireReadError(must, r, ErrNotLeader)
+		requireReady(must, r)
 	}
 }
 
 // §8: a new leader has all committed entries, but doesn't know which ones are committed.
 func TestReadIndex_NeedsCommitInTerm(t *testing.T) {
+	must := rule.New(t, "a leader returns ErrNotReady until an entry of its own term is committed (§8)")
 	r := newLeader(options("n1", 3), entries(1, 1, 1)...) // term 4
-	requireNotReady := func() {
-		t.Helper()
-		_, _, err := r.ReadIndex()
-		require.ErrorIs(t, err, ErrNotReady)
-	}
-	requireNotReady()
+	requireReadError(givenLeader(must, r), r, ErrNotReady)
 
 	r.Step(appendSuccess("n2", 4, 2)) // an earlier leader may have committed this one
 	r.Ready()
-	requireNotReady()
+	requireReadError(givenLeader(must, r), r, ErrNotReady)
+
 	r.Step(appendSuccess("n2", 4, 3))
 	r.Ready()
-	_, index := requireReadIndex(t, r)
-	require.EqualValues(t, 3, index)
+	_, index := requireReadIndex(givenLeader(must, r), r)
+	rule.Equal(givenLeader(must, r), "the read's index", 3, index)
 
 	r.Step(Message{From: "n2", To: "n1", Term: 5, AppendEntries: &AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4}})
 	winElection(r)
-	requireNotReady()
+	requireReadError(givenLeader(must, r), r, ErrNotReady)
 }
 
 func TestReadIndex_NeedsLaterRound(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	before := roundsOf(sendHeartbeat(r))["n2"]
-	round, _ := requireReadIndex(t, r)
+	must := rule.New(t, "a read waits for the first round that begins after it has arrived (§8, D§6.4)").
+		Given("leader", "has sent round %d, and then gets a read", before)
+	round, _ := requireReadIndex(must, r)
+	rule.Equal(must, "the read's round", before+1, round)
+	require.True(must, r.round == before, "ReadIndex changed r.round; it must leave that to Ready")
+
 	r.Step(roundReply("n2", 1, before)) // another leader may have been elected since that was sent
 	r.Step(roundReply("n3", 1, before))
-	require.Less(t, r.AckedRound(), round)
+	sent := roundsOf(ready(r).Appends)
+	require.True(must, len(sent) > 0, "the next Ready sent nothing; ReadIndex must make a heartbeat due at once")
+	rule.Equal(must, "the round sent to each follower", map[string]uint64{"n2": round, "n3": round}, sent)
+	rule.Equal(must, "before any reply to the read's round, AckedRound", before, r.AckedRound())
 
-	require.Equal(t, map[string]uint64{"n2": round, "n3": round},
-		roundsOf(ready(r).Appends), "without waiting for a heartbeat")
-	require.Less(t, r.AckedRound(), round)
 	later := roundsOf(sendHeartbeat(r))["n2"] // the first one got lost
 	r.Step(roundReply("n2", 1, later))
-	require.GreaterOrEqual(t, r.AckedRound(), round)
+	require.True(must, r.AckedRound() >= round, "the read still waits; a reply to round %d must confirm it", later)
 }
 
 func TestReadIndex_SharesRound(t *testing.T) {
+	must := rule.New(t, "reads that arrive together share one round (D§6.4)").
+		Given("leader", "has two followers, and gets 100 reads before the next Ready")
 	r := newSyncedLeader(options("n1", 3))
-	round, _ := requireReadIndex(t, r)
+	round, _ := requireReadIndex(must, r)
 	for range 99 {
-		same, _ := requireReadIndex(t, r)
-		require.Equal(t, round, same)
+		same, _ := requireReadIndex(must, r)
+		rule.Equal(must, "a further read's round", round, same)
 	}
-	require.Len(t, ready(r).Appends, 2)
-	require.Empty(t, ready(r).Appends)
-	next, _ := requireReadIndex(t, r)
-	require.Greater(t, next, round)
+	rule.Equal(must, "the number of heartbeats", 2, len(ready(r).Appends))
+	rule.Equal(must, "the number of heartbeats in the Ready after that", 0, len(ready(r).Appends))
+
+	next, _ := requireReadIndex(must, r)
+	require.True(must, next > round, "a later read got round %d, which is sent already; it must get a new one", next)
 }
 
 func TestReadIndex_ReachesFollowersWithFullWindow(t *testing.T) {
@@ -320,14 +343,23 @@ func TestReadIndex_ReachesFollowersWithFullWindow(t *testing.T) {
 
 func TestReadIndex_IsCommitIndex(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
+	r.options.MaxBatch = 1 // each Ready applies one entry
+	requireIndex := func(want Index) {
+		t.Helper()
+		must := rule.New(t, "a read waits for all committed entries, and for no others (D§6.4)")
+		must = givenLeader(must, r).Given("lastApplied", "%d", r.lastApplied)
+		_, index := requireReadIndex(must, r)
+		rule.Equal(must, "the read's index", want, index)
+	}
+
 	propose(t, r, "a")
+	propose(t, r, "b")
 	r.Ready()
-	_, index := requireReadIndex(t, r)
-	require.EqualValues(t, 1, index)
-	r.Step(appendSuccess("n2", 1, 2))
+	requireIndex(1)
+
+	r.Step(appendSuccess("n2", 1, 3))
 	r.Ready()
-	_, index = requireReadIndex(t, r)
-	require.EqualValues(t, 2, index)
+	requireIndex(3)
 }
 
 func TestReadIndex_SingleNode(t *testing.T) {
