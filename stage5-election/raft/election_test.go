@@ -286,7 +286,7 @@ func TestVote_RejectsOlderTerm(t *testing.T) {
 
 func TestVote_OnePerTerm(t *testing.T) {
 	r := newNode(options("n1", 3), HardState{Term: 3}, nil)
-	must := rule.New(t, "").Given("voter", "n1 in term 3, with an empty log")
+	must := rule.New(t, "a node has one vote per term (§5.2)").Given("voter", "n1 in term 3, with an empty log")
 	for _, step := range []struct {
 		request Message
 		want    bool
