@@ -110,8 +110,8 @@ func (s *Store) Apply(index uint64, r api.Request) api.Response {
 // apply executes a write with s.do, unless it's a retry (§8). An api.Register opens the session r.Session instead, and
 // returns that ID in Response.Session. A write with session 0 has none, and is always executed.
 //
-// Any other write is a use of its session (s.sessions.use). A retry gets the response that was recorded for r.Seq,
-// even if that's an error. These writes are neither executed nor recorded (see reject):
+// Any other write is a use of its session (s.sessions.use). Its response is kept (s.sessions.record), even if it's an
+// error, and a retry with the same r.Seq gets it again. These writes are neither executed nor recorded (see reject):
 //   - api.SessionExpired: the session is unknown, or r.Seq is below the session's done. It may have been applied.
 //   - api.Unavailable: r.Seq, which can be any uint64, is maxResponses or more above the session's done.
 func (s *Store) apply(r api.Request) api.Response {

@@ -110,7 +110,7 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 	rule.Equal(must, "the store's content", changed, content(p.Store))
 }
 
-func TestFreeze_CopiesNoKeys(t *testing.T) {
+func TestFreeze_DoesntCopyKeys(t *testing.T) {
 	const keys = 3000
 	must := rule.New(t, "the node waits for Freeze, so its time must not grow with the keys (D§5.1.1)").
 		Given("store", "%d keys", keys)
@@ -120,7 +120,7 @@ func TestFreeze_CopiesNoKeys(t *testing.T) {
 	}
 
 	n := testing.AllocsPerRun(10, func() { p.Freeze() })
-	require.True(must, n < 20, "Freeze allocates memory %v times; it must share the tree, not copy it", n)
+	require.True(must, n < 10, "Freeze allocates memory %v times; it must share the tree, not copy it", n)
 }
 
 // Run it with -race.
@@ -344,14 +344,6 @@ func TestEncode_SizeDoesntDependOnHistory(t *testing.T) {
 		p.delete(key)
 	}
 	require.Less(t, len(p.Freeze().Encode()), 200)
-}
-
-func TestFreeze_DoesntCopyKeys(t *testing.T) {
-	p := newReplica()
-	for i := range 100_000 {
-		p.put(fmt.Sprint(i), "v")
-	}
-	require.Less(t, testing.AllocsPerRun(10, func() { p.Freeze() }), 10.0)
 }
 
 func BenchmarkFreeze(b *testing.B) {

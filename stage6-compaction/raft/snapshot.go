@@ -213,8 +213,8 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 // install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
 // and 8). The log continues after the snapshot (log.restore), and all that it covers counts as committed and applied.
 //
-// It becomes r.snapshot, and r.pendingSnapshot is empty again. The next Ready returns r.installedSnapshot, so that the
-// event loop saves it and loads it into the state machine.
+// It becomes r.snapshot, and r.pendingSnapshot is empty again. It's also put into r.installedSnapshot for the next
+// Ready, so that the event loop saves it and loads it into the state machine.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())
 	r.log.restore(s.position())

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -83,7 +84,15 @@ func TestReplaceSnapshot_SurvivesPowerFailure(t *testing.T) {
 		s := snapshotOf(saved.entries[:2])
 		require.NoError(t, w.writeSnapshotFile(name, s))
 
+		var ops []memdisk.Op
+		disk.Fault = func(op memdisk.Op, _ string) error {
+			ops = append(ops, op)
+			return nil
+		}
 		require.NoError(must, w.replaceSnapshot(name, s), "replaceSnapshot must succeed, with paths in w.dir")
+		must = must.Given("operations", "%v", ops)
+		require.False(must, slices.Contains(ops, memdisk.Remove),
+			"a crash after the remove would leave no snapshot; the rename must replace the old one")
 		rule.Equal(must, "w.snapshotSize", int64(len(s.Data)), w.snapshotSize)
 
 		disk.Restart(memdisk.Nothing)
@@ -102,7 +111,7 @@ func TestUseSnapshot_ReplacesOnlyCoveredFile(t *testing.T) {
 		{3, "snapshot up to entry 3, log from 4 to 6"},
 		{2, "snapshot up to entry 2, log from 1 to 6"},
 	} {
-		s := newSnapshotTest(t, "the older log file goes as soon as the snapshot covers all of it (§7)", 1)
+		s := newSnapshotTest(t, "the older log file goes if, and only if, the snapshot covers all of it (§7)", 1)
 		s.must = s.must.Given("takes", "a snapshot up to entry %d", c.last)
 		require.NoError(s.must, takeSnapshot(c.last).run(s.w, s.saved), "the disk works, so the snapshot must succeed")
 		rule.Equal(s.must, "what a restart finds", c.want, s.restart(memdisk.Nothing))
@@ -118,7 +127,7 @@ func TestSnapshot_ErrorAtEachStepLosesNothing(t *testing.T) {
 	for n := 1; failed; n++ {
 		s := newSnapshotTest(t, "whichever step fails, the error is returned, and the disk still has every entry", 2)
 		failed = s.takeWithFault(n, syscall.EIO)
-		s.restart(memdisk.Everything)
+		s.restart(memdisk.Memory)
 	}
 }
 

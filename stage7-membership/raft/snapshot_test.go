@@ -135,21 +135,30 @@ func testReceiver(t *testing.T, text string, cases []receiverCase) {
 			r := newFollowerWithCommit(tt.commit, log...)
 			r.Step(m)
 
-			rule.Equal(must, "the last index that a snapshot has replaced in the log", tt.base, r.log.base())
-			rule.Equal(must, "the rest of the log", entries(tt.base+1, tt.want...), r.Entries(0))
+			if tt.base > 0 {
+				requireInstalled(must, r, Entry{Index: tt.base, Term: tt.s.LastIncludedTerm})
+			} else {
+				require.True(must, r.log.base() == 0, "the follower installed the snapshot; it must keep its log")
+			}
+			rule.Equal(must, "the log", entries(tt.base+1, tt.want...), r.Entries(0))
 			rule.Equal(must, "commitIndex", tt.after, r.commitIndex)
 			rule.Equal(must, "lastApplied, before Ready,", max(tt.commit, tt.base), r.lastApplied)
-			if tt.base > 0 {
-				rule.Equal(must, "the log's last term", tt.s.LastIncludedTerm, r.log.lastTerm())
-				rule.Equal(must, "r.snapshot.LastIncludedIndex", tt.base, r.snapshot.LastIncludedIndex)
-				rule.Equal(must, "r.pendingSnapshot.Data", nil, r.pendingSnapshot.Data)
-				rule.Equal(must, "log.stable, the last index that needn't be saved again,", tt.base, r.log.stable)
-			}
 
 			requireSame(must, tt.wantReady(), ready(r))
 			requireReady(must, r)
 		})
 	}
+}
+
+// requireInstalled requires that a follower continues from a snapshot that ends at the position last.
+func requireInstalled(t testing.TB, r *Raft, last Entry) {
+	t.Helper()
+	require.True(t, r.log.base() > 0, "the follower kept its log, which has no entry %d of term %d; it must replace it",
+		last.Index, last.Term)
+	rule.Equal(t, "the position at the start of the log", last, r.log.entries[0])
+	rule.Equal(t, "log.stable, the last index that needn't be saved,", last.Index, r.log.stable)
+	rule.Equal(t, "the position of r.snapshot", last, r.snapshot.position())
+	rule.Equal(t, "r.pendingSnapshot.Data", nil, r.pendingSnapshot.Data)
 }
 
 func (tt receiverCase) wantReady() (want Ready) {
@@ -661,7 +670,7 @@ func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
 		must = must.Given("in flight", "the chunk from byte %d, sent in round %d", lost, sent).
 			Given("then", "a heartbeat is due")
 		for range 3 {
-			tick(r, r.options.HeartbeatTicks)
+			r.heartbeatDue = true
 			requireChunksSent(must, r, chunk(s, lost, lost))
 			rule.Equal(must, "sentRound", sent, r.progress["n3"].snapshot.sentRound)
 		}
