@@ -19,8 +19,8 @@ diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a
 test: ## [STAGE=n] ## run the tests
 	@$(go_test) -cpu 1 $(packages)
 
-learn: ## [STAGE=n] ## write a stage's functions yourself, one by one, in mine/
-	@$(interactive) $(workbook) learn $(only)
+learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in mine/
+	@$(interactive) $(workbook) learn $(only) -- $(call quoted,EX)
 
 bug: ## [STAGE=n] [NAME=bug] [KEEP=1] [UNDO=1] ## break a rule and see which tests fail; without NAME, list the bugs
 	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) -- $(call quoted,NAME)
@@ -57,6 +57,9 @@ book: ## [STAGE=n] [UPDATE=1] ## check the chapters' code, commands and links; U
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
 	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)
 
+exercises: ## [STAGE=n] ## check that each exercise fails when empty, and that two solutions pass
+	@$(workbook) exercises $(only)
+
 race: ## [STAGE=n] ## run the tests with the race detector
 	@$(go_test) -race $(packages)
 
@@ -80,7 +83,6 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes an 
 	$(go_test) -count=10 -timeout=60m $(packages)
 	for i in 1 2 3 4 5 6 7 8 9 10; do $(workbook) matrix $(only) || exit 1; done
 	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
-	$(workbook) learn $(only) --check=1000
 
 engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
 	@$(build_engine)

@@ -26,6 +26,9 @@ require (
 	golang.org/x/sys v0.51.0 // indirect
 )
 
+// The reader's attempts at the exercises needn't compile.
+ignore ./mine
+
 tool (
 	raftworkbook/common/cmd/bench
 	raftworkbook/common/cmd/workbook

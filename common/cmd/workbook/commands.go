@@ -5,10 +5,10 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/explore"
 	"raftworkbook/common/internal/learn"
 	"raftworkbook/common/internal/matrix"
@@ -89,24 +89,28 @@ func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 }
 
 type learnCommand struct {
-	Stage string `default:"3" help:"The stage to write."`
-	Dir   string `placeholder:"DIR" help:"The directory for your code; by default, mine."`
-	Check *int   `placeholder:"COUNT" help:"Instead, see the tests of so many exercises fail with an empty function."`
+	Name  string `arg:"" optional:"" help:"The exercise. Without it, continue where you have stopped."`
+	Stage string `placeholder:"N" help:"Only this stage."`
 }
 
-func (c learnCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	s, err := w.Stage(c.Stage)
+func (c learnCommand) Run(out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err
 	}
-	if c.Check != nil {
-		return learn.Check(ctx, out, w, s, *c.Check)
-	}
+	return learn.Run(os.Stdin, out, w, selected, c.Name)
+}
 
-	if c.Dir == "" {
-		c.Dir = filepath.Join(w.Root, "mine")
+type exercisesCommand struct {
+	Stage string `placeholder:"N" help:"Only this stage."`
+}
+
+func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
+	if err != nil {
+		return err
 	}
-	return learn.Run(ctx, os.Stdin, out, w, s, c.Dir)
+	return exercise.Check(ctx, out, selected)
 }
 
 type matrixCommand struct {

@@ -26,6 +26,7 @@ type commandLine struct {
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
+	Exercises  exercisesCommand  `cmd:"" help:"Check that each exercise fails when empty, and that its solutions pass."`
 	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`
 	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`
 	Book       bookCommand       `cmd:"" help:"Check the code, commands, links and names in the chapters."`

@@ -1,209 +1,156 @@
-// Package learn lets the reader write the functions of a stage, one after the other, in a copy of the stage.
-// It's behind "make learn".
+// Package learn leads the reader through the exercises, and keeps their work in mine/. It's behind "make learn".
 package learn
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"regexp"
-	"slices"
-	"strings"
+	"os/signal"
+	"sync"
+	"syscall"
 	"time"
 
 	"raftworkbook/common/internal/stages"
-	"raftworkbook/common/lab/grammar"
 )
 
-const (
-	keys     = "h hint   s skip   w watch your code fail   r run the cluster with your code   l list   q quit"
-	pollTime = 200 * time.Millisecond
+// pollTime is how often the files are checked for a save.
+const pollTime = 100 * time.Millisecond
+
+// A lesson is one run of the tool. Its job reads step and tested, so they change only while no job runs.
+type lesson struct {
+	*screen
+	in       io.Reader
+	workbook stages.Workbook
+
+	step   step
+	tested []folder // the step's own, or all that were solved when together began
+	files  scan     // as they were when the last save was answered
+	hints  int      // how many the reader has seen in this step
+
+	cancelJob context.CancelFunc
+	job       sync.WaitGroup
+}
+
+// Two commands end the wait for commands.
+var (
+	errQuit    = errors.New("the reader quits")
+	errCluster = errors.New("the reader wants a cluster")
 )
 
-// Run continues the lesson on a stage, or begins it. The reader's copy is below dir.
-// It returns nil when all functions are done, the reader quits, the input ends or ctx does.
-func Run(ctx context.Context, in io.Reader, out io.Writer, w stages.Workbook, s stages.Stage, dir string) error {
-	l, err := openLesson(out, w, s, dir)
-	if err != nil {
-		return err
-	}
-	return l.run(ctx, in)
-}
+// Run opens the exercise with a name in the selected stages. Without a name, it continues where the reader has stopped.
+// It returns nil when the reader quits, after a signal, or when the input has ended and the tests are done.
+func Run(in io.Reader, out io.Writer, w stages.Workbook, selected []stages.Stage, name string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
 
-var errQuit = errors.New("the reader has quit")
+	l := &lesson{screen: newScreen(out), in: in, workbook: w, cancelJob: func() {}}
+	defer l.print("") // ends a line of dots
+	go l.showDots(ctx)
 
-func (l *lesson) run(ctx context.Context, in io.Reader) error {
-	fmt.Fprintf(l.out, "Your copy of stage %d is in %s. Delete it to start again.\n",
-		l.own.Number, shortPath(l.own.Dir))
-	fmt.Fprintln(l.out, "Save a file to test it. Missing imports are added for the test.")
-	if l.stage.Number >= grammar.FirstDurable {
-		fmt.Fprintln(l.out,
-			"You needn't call because or n.tracer. They only explain decisions: without them, traces say less.")
+	err := l.converse(ctx, func(ctx context.Context) error { return l.start(ctx, selected, name) })
+	for errors.Is(err, errCluster) {
+		l.report(l.runCluster(ctx)) // Ctrl-C belongs to the cluster's prompt now
+		err = l.converse(ctx, l.comeBack)
 	}
 
-	input := &keyboard{in: in, scanner: bufio.NewScanner(in)}
-	for i, e := range l.exercises {
-		if l.isDone(e) {
-			continue
-		}
-		if err := l.begin(i); err != nil {
-			return err
-		}
-
-		for !l.isDone(e) {
-			err := l.step(ctx, e, input)
-			if errors.Is(err, errQuit) || ctx.Err() != nil {
-				return nil
-			}
-			if err != nil {
-				fmt.Fprintln(l.out, err)
-			}
-		}
-	}
-
-	fmt.Fprintf(l.out, "You have been through all %d functions of stage %d.\n", len(l.exercises), l.stage.Number)
-	return nil
-}
-
-// begin makes an exercise the current one, and says what to do.
-func (l *lesson) begin(i int) error {
-	e := l.exercises[i]
-	attempt, err := l.attempt(e)
-	if err != nil {
-		return err
-	}
-
-	l.lastSave = time.Time{}
-	if l.progress.Current != e.String() {
-		l.progress.Current = e.String()
-		l.progress.Hints = 0
-	}
-
-	fmt.Fprintf(l.out, "\n%d of %d: write %s\n", i+1, len(l.exercises), e.decl)
-	fmt.Fprintf(l.out, "%s:%d\n%s\n", shortPath(l.file(attempt.Path)), attempt.FirstLine(), keys)
-	return l.saveProgress()
-}
-
-// step answers the reader's next key, or else looks for a saved file. Its error is for the reader, or errQuit.
-func (l *lesson) step(ctx context.Context, e exercise, input *keyboard) error {
-	line, typed := input.wait(pollTime)
-	if !typed {
-		return l.testIfSaved(ctx, e)
-	}
-
-	switch line {
-	case "h":
-		return l.hint(e)
-	case "s":
-		return l.skip(e)
-	case "w":
-		return l.record(ctx, e)
-	case "r":
-		// Ctrl-C reaches the lab too, where it only interrupts a command. So the lab decides when it ends.
-		return l.build().Run(context.WithoutCancel(ctx), input.in, l.out, l.out, "run", ".")
-	case "q":
-		return errQuit
-	case "l":
-		for _, other := range l.exercises {
-			fmt.Fprintf(l.out, "%-8s %s\n", l.progress.Done[other.String()], other)
-		}
-	default:
-		fmt.Fprintln(l.out, keys)
-	}
-	return nil
-}
-
-// A keyboard reads a line only when one is wanted, so that the cluster's prompt can have the terminal in between.
-type keyboard struct {
-	in      io.Reader
-	scanner *bufio.Scanner
-	pending chan string // gets the line that is being read; nil if none is
-}
-
-// wait returns the next line, if it's typed in time. The end of the input is "q".
-func (k *keyboard) wait(timeout time.Duration) (line string, typed bool) {
-	if k.pending == nil {
-		k.pending = make(chan string, 1)
-		go k.read(k.pending)
-	}
-
-	select {
-	case line := <-k.pending:
-		k.pending = nil
-		return line, true
-	case <-time.After(timeout):
-		return "", false
-	}
-}
-
-func (k *keyboard) read(line chan<- string) {
-	if k.scanner.Scan() {
-		line <- strings.TrimSpace(k.scanner.Text())
-	} else {
-		line <- "q"
-	}
-}
-
-// testIfSaved tests the function if its file has been saved since the last time.
-func (l *lesson) testIfSaved(ctx context.Context, e exercise) error {
-	attempt, err := l.attempt(e)
-	if err != nil || !isWritten(attempt) {
-		return nil // it's being edited
-	}
-	info, err := os.Stat(l.file(attempt.Path))
-	if err != nil || info.ModTime().Equal(l.lastSave) {
+	if errors.Is(err, errQuit) || errors.Is(err, context.Canceled) {
 		return nil
 	}
-	l.lastSave = info.ModTime()
+	return err
+}
 
-	fmt.Fprintf(l.out, "Testing %s...\n", e.decl)
-	if err := l.test(ctx, e); err != nil {
+// converse calls first, and then answers commands and saves. Ctrl-C ends it.
+func (l *lesson) converse(ctx context.Context, first func(context.Context) error) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	defer l.stopJob()
+
+	if err := first(ctx); err != nil {
 		return err
 	}
 
-	fmt.Fprintf(l.out, "It passes. This is the workbook's version:\n\n%s\n", e.solution.Text())
-	l.progress.Done[e.String()] = "solved"
-	return l.saveProgress()
+	poll := time.Tick(pollTime)
+	typed := readLine(l.in)
+	for {
+		select {
+		case <-ctx.Done():
+			return errQuit
+		case <-poll:
+			l.report(l.answerSaves(ctx))
+		case line, ok := <-typed:
+			if !ok {
+				l.job.Wait()
+				return errQuit
+			}
+
+			err := l.execute(ctx, line)
+			if errors.Is(err, errQuit) || errors.Is(err, errCluster) {
+				return err
+			}
+			l.report(err)
+			typed = readLine(l.in)
+		}
+	}
 }
 
-// hint prints the next hint, or the last one again.
-func (l *lesson) hint(e exercise) error {
-	hints := e.hints()
-	l.progress.Hints++
-	if l.progress.Hints > len(hints) {
-		l.progress.Hints = len(hints)
+// start shows the reader's progress, and opens the first step.
+func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string) error {
+	var courses []course
+	for _, s := range selected {
+		c, err := loadCourse(l.workbook, s)
+		if err != nil {
+			return err
+		}
+		courses = append(courses, c)
 	}
 
-	fmt.Fprintf(l.out, "Hint %d of %d. %s\n", l.progress.Hints, len(hints), hints[l.progress.Hints-1])
-	return l.saveProgress()
+	if name != "" {
+		named, err := find(courses, name)
+		if err != nil {
+			return err
+		}
+		return l.open(ctx, named)
+	}
+
+	if err := l.rebuildProgress(ctx, courses...); err != nil {
+		return err
+	}
+	next := resume(courses)
+	if len(courses) > 1 {
+		l.say("%s\nFor another stage, run: make learn STAGE=n", overview(courses))
+	} else {
+		l.say("%s", next.list())
+	}
+	return l.open(ctx, next)
 }
 
-var (
-	bodyComment = regexp.MustCompile(`(?m)^\s*//.*$`)
-	statement   = regexp.MustCompile(`(?m)^(\t+)[^\t/}](?:[^{\n]|\{\S)*[^{:\n]$`) // but not control flow
-	usedName    = regexp.MustCompile(`\b[a-zA-Z]\w*(?:\.\w+)+|\b\w+\(|\b[a-z]+[A-Z]\w*`)
-)
+func (l *lesson) comeBack(context.Context) error {
+	l.say("\nYou're back at %s.\n%s", l.step.name(), shortHelp)
+	return nil
+}
 
-// hints returns the hints, each of which says more than the one before. The last is the solution.
-func (e exercise) hints() []string {
-	_, body, _ := strings.Cut(e.solution.Text(), "{")
-	hints := []string{"It follows these rules:\n" + listRules(e.bugs)}
+// startJob does long work in the background, so that the next command or save needn't wait. It ends the job before.
+func (l *lesson) startJob(ctx context.Context, work func(context.Context) error) {
+	l.stopJob()
 
-	names := usedName.FindAllString(bodyComment.ReplaceAllString(body, ""), -1)
-	if len(names) > 0 {
-		slices.Sort(names)
-		list := strings.Join(slices.Compact(names), ", ")
-		hints = append(hints, "The workbook's version uses "+strings.ReplaceAll(list, "(", "()"))
+	ctx, l.cancelJob = context.WithCancel(ctx)
+	l.job.Go(func() {
+		err := work(ctx)
+		if ctx.Err() == nil {
+			l.report(err)
+		}
+	})
+}
+
+func (l *lesson) stopJob() {
+	l.cancelJob()
+	l.job.Wait()
+}
+
+// report shows an error that doesn't end the lesson.
+func (l *lesson) report(err error) {
+	if err != nil && !errors.Is(err, context.Canceled) {
+		l.say("%v", err)
 	}
-
-	outline := strings.Split(statement.ReplaceAllString(body, "$1..."), "\n")
-	outline = slices.Compact(outline)
-	if len(outline) > 3 { // more than "..." in braces
-		hints = append(hints, "This is its outline:"+strings.Join(outline, "\n"))
-	}
-
-	return append(hints, e.solution.Text())
 }

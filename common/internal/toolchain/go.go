@@ -32,7 +32,7 @@ func (g Go) Output(ctx context.Context, verb string, args ...string) ([]byte, er
 	var stdout, stderr bytes.Buffer
 	err := g.Run(ctx, nil, &stdout, &stderr, verb, args...)
 	if err != nil {
-		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, originalPaths(stderr.String()))
+		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, OriginalPaths(stderr.String()))
 	}
 	return stdout.Bytes(), err
 }
@@ -94,7 +94,7 @@ func (o Overlay) write(dir string) (index string, err error) {
 
 var copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
 
-// originalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
-func originalPaths(output string) string {
+// OriginalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
+func OriginalPaths(output string) string {
 	return copyPrefix.ReplaceAllString(output, "")
 }

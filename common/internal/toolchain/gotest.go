@@ -62,7 +62,7 @@ func parseEvents(output []byte) []Event {
 		}
 
 		if e.Action == "build-output" {
-			e.Output = originalPaths(e.Output)
+			e.Output = OriginalPaths(e.Output)
 		}
 		events = append(events, e)
 	}

@@ -1,0 +1,113 @@
+package exercise
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"runtime"
+
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// Check proves that the stages' exercises can be done. For each, the files that the reader gets compile, the empty
+// function fails, and both solutions pass. It's behind "make exercises".
+func Check(ctx context.Context, out io.Writer, selected []stages.Stage) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for _, s := range selected {
+		group.Go(func() error {
+			all, err := Load(s)
+			if err != nil {
+				return err
+			}
+
+			if err := checkStage(ctx, s, all); err != nil {
+				return fmt.Errorf("stage %d: %w", s.Number, err)
+			}
+			fmt.Fprintf(out, "stage %d: %d exercises fail when empty, and pass with both solutions\n", s.Number, len(all))
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+func checkStage(ctx context.Context, s stages.Stage, all []Exercise) error {
+	if err := checkChapter(s, all); err != nil {
+		return err
+	}
+
+	var own, others []Attempt
+	for _, e := range all {
+		solution, err := e.Solution()
+		if err != nil {
+			return err
+		}
+		own = append(own, e.attempt(e.file(solution.Text())))
+		others = append(others, e.attempt(e.file(e.another)))
+	}
+	if err := checkPass(ctx, s, others, true); err != nil {
+		return fmt.Errorf("with the other solutions:\n%w", err)
+	}
+	if err := checkPass(ctx, s, own, false); err != nil { // their longer tests are "make test"
+		return fmt.Errorf("with the stage's own solutions:\n%w", err)
+	}
+
+	for _, e := range all {
+		if err := e.checkHandout(ctx); err != nil {
+			return fmt.Errorf("%s: %w", e.Name, err)
+		}
+	}
+	return nil
+}
+
+func (e Exercise) attempt(src []byte) Attempt {
+	return Attempt{Exercise: e, Files: map[string][]byte{path.Join("attempt", e.Stage.Name, e.Name+".go"): src}}
+}
+
+func checkPass(ctx context.Context, s stages.Stage, attempts []Attempt, longer bool) error {
+	b, err := NewBuild(s, attempts...)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	for _, a := range attempts {
+		if _, err := b.TestExercise(ctx, a.Exercise); err != nil {
+			return err
+		}
+	}
+	if !longer {
+		return nil
+	}
+	return b.TestTogether(ctx, func(string) {})
+}
+
+// checkHandout requires that the reader's two files compile by themselves, and that the empty function fails.
+func (e Exercise) checkHandout(ctx context.Context) error {
+	blank, err := e.Blank()
+	if err != nil {
+		return err
+	}
+	given, err := e.Given()
+	if err != nil {
+		return err
+	}
+	editor := toolchain.Go{Dir: e.Stage.Dir, Overlay: toolchain.Overlay{"new/blank.go": blank, "new/given.go": given}}
+	if _, err := editor.Output(ctx, "build", "./new"); err != nil {
+		return err
+	}
+
+	err = checkPass(ctx, e.Stage, []Attempt{e.attempt(blank)}, false)
+	if err == nil {
+		return errors.New("its tests pass with an empty function")
+	}
+	if _, failed := errors.AsType[Failure](err); failed {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,79 @@
+package exercise
+
+import (
+	"bytes"
+	"go/ast"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/ast/astutil"
+	"golang.org/x/tools/imports"
+
+	"raftworkbook/common/internal/source"
+)
+
+// fixImports formats a file of the exercise's package, with the imports that it needs. It prefers the known ones,
+// because a name like json or rand fits several packages. It fails if the file has a syntax error.
+func (e Exercise) fixImports(src []byte, known []*ast.ImportSpec) ([]byte, error) {
+	name := filepath.Join(e.Stage.Dir, e.Pkg, "*.go")
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, name, src, parser.ParseComments)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, spec := range known {
+		sameName := func(other *ast.ImportSpec) bool { return importName(other) == importName(spec) }
+		if !slices.ContainsFunc(file.Imports, sameName) {
+			astutil.AddNamedImport(positions, file, importAlias(spec), importPath(spec))
+		}
+	}
+
+	var withAll bytes.Buffer
+	if err := format.Node(&withAll, positions, file); err != nil {
+		return nil, err
+	}
+	return imports.Process(name, withAll.Bytes(), nil)
+}
+
+// header returns the place from the beginning of a file to the end of its imports. It's empty if that isn't Go.
+func header(src []byte) source.Place {
+	file, err := parser.ParseFile(token.NewFileSet(), "", src, parser.ImportsOnly)
+	if err != nil {
+		return source.Place{Src: src}
+	}
+	return source.Place{Src: src, End: int(file.End() - file.FileStart)}
+}
+
+func importsOf(src []byte) []*ast.ImportSpec {
+	file, _ := parser.ParseFile(token.NewFileSet(), "", src, parser.ImportsOnly) // it returns what it could read
+	return file.Imports
+}
+
+func importPath(spec *ast.ImportSpec) string {
+	return strings.Trim(spec.Path.Value, `"`)
+}
+
+func importAlias(spec *ast.ImportSpec) string {
+	if spec.Name == nil {
+		return ""
+	}
+	return spec.Name.Name
+}
+
+// majorVersion may end an import path, but isn't the package's name.
+var majorVersion = regexp.MustCompile(`/v\d+$`)
+
+// importName returns the name by which the file refers to the package.
+func importName(spec *ast.ImportSpec) string {
+	if alias := importAlias(spec); alias != "" {
+		return alias
+	}
+	return path.Base(majorVersion.ReplaceAllString(importPath(spec), ""))
+}

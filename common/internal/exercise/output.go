@@ -1,0 +1,114 @@
+package exercise
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+)
+
+const (
+	maxLines  = 20      // of prints, or of a failure, that are shown
+	maxWidth  = 300     // characters of a line that are shown
+	maxLine   = 4 << 10 // bytes of a line that are kept
+	maxReport = 4 << 20 // bytes
+
+	noTests = "testing: warning: no tests to run"
+)
+
+// An output takes what a test program writes, in bounded memory. The program holds back its report until a test is
+// over, so all that comes before was printed by the code under test.
+type output struct {
+	line   []byte   // not yet complete
+	prints []string // the last lines before the report
+	cut    int      // the number of lines before those
+	report strings.Builder
+}
+
+func (o *output) Write(data []byte) (int, error) {
+	for part := range bytes.Lines(data) {
+		o.line = append(o.line, part...)
+		if len(o.line) > maxLine { // keep the end too, where a report may begin
+			o.line = append(o.line[:maxLine/2], o.line[len(o.line)-maxLine/2:]...)
+		}
+		if bytes.HasSuffix(part, []byte("\n")) {
+			o.endLine()
+		}
+	}
+	return len(data), nil
+}
+
+func (o *output) endLine() {
+	line := string(o.line)
+	o.line = o.line[:0]
+
+	if o.report.Len() == 0 {
+		start := reportStart(line)
+		o.addPrint(line[:start])
+		line = line[start:]
+	}
+	if o.report.Len() < maxReport {
+		o.report.WriteString(line)
+	}
+}
+
+// reportStart returns where in a line the report begins, or the line's length. A print needn't end its line.
+func reportStart(line string) int {
+	for _, mark := range []string{"--- FAIL: ", "panic: ", "fatal error: ", "runtime: goroutine", "PASS\n", noTests} {
+		if i := strings.Index(line, mark); i >= 0 {
+			return i
+		}
+	}
+	return len(line)
+}
+
+func (o *output) addPrint(line string) {
+	if line == "" || strings.HasPrefix(line, "=== ARTIFACTS") {
+		return
+	}
+
+	o.prints = append(o.prints, strings.TrimSuffix(line, "\n"))
+	if len(o.prints) > maxLines {
+		o.prints = o.prints[1:]
+		o.cut++
+	}
+}
+
+// printed returns a paragraph with the prints, or "" if there are none.
+func (o *output) printed(until string) string {
+	if len(o.prints) == 0 {
+		return ""
+	}
+
+	text := strings.Join(o.prints, "\n")
+	if o.cut > 0 {
+		text = fmt.Sprintf("(%d earlier lines are cut)\n%s", o.cut, text)
+	}
+	return fmt.Sprintf("Your code printed, up to the end of %s:\n%s\n\n", until, indent(text))
+}
+
+// firstLines cuts a text that is too long to show.
+func firstLines(text string) string {
+	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
+	if len(lines) > 2*maxLines {
+		lines = append(lines[:2*maxLines], "…")
+	}
+	return strings.Join(lines, "\n")
+}
+
+var longLine = regexp.MustCompile(fmt.Sprintf(`(?m)^(.{%d}).+`, maxWidth))
+
+// harmless cuts long lines, and replaces the characters that would steer a terminal.
+func harmless(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == '\n' || r == '\t' || !unicode.IsControl(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, longLine.ReplaceAllString(text, "$1…"))
+}
+
+func indent(text string) string {
+	return "  " + strings.ReplaceAll(harmless(text), "\n", "\n  ")
+}

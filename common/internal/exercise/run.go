@@ -1,0 +1,94 @@
+package exercise
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"raftworkbook/common/internal/toolchain"
+)
+
+const (
+	quickTimeout = 10 * time.Second // for one of an exercise's own tests
+	longTimeout  = 2 * time.Minute  // for all tests of a package
+
+	// ownWording matches the tests that a correct solution may fail, because they compare its reasons or its prints.
+	ownWording = "^TestGoldenReasons$|^TestExplain_|^TestTrace_|^Example"
+	simulator  = "^TestSim_"
+)
+
+// memoryGuard is added to the tests. An endless loop that appends would fill the machine's memory before it times out.
+const memoryGuard = `import (
+	guardDebug "runtime/debug"
+	guardMetrics "runtime/metrics"
+	guardTime "time"
+)
+
+func init() { guardMemory() }
+
+func guardMemory() {
+	heap := []guardMetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	guardMetrics.Read(heap)
+	if heap[0].Value.Uint64() > 2<<30 {
+		guardDebug.SetTraceback("all")
+		panic("it uses more than 2 GB of memory; is there an endless loop?")
+	}
+	guardTime.AfterFunc(100*guardTime.Millisecond, guardMemory)
+}
+`
+
+// A Failure is the error of a test that has failed. Its text explains that to the reader.
+type Failure string
+
+func (f Failure) Error() string { return string(f) }
+
+// TestExercise runs an exercise's own tests in their order, up to the first [Failure]. If all pass, it returns a
+// paragraph with what they've printed, or "".
+func (b *Build) TestExercise(ctx context.Context, e Exercise) (printed string, err error) {
+	for _, name := range e.Tests {
+		out, err := b.test(ctx, e.Pkg, quickTimeout, "-test.run=^"+name+"$", "-test.parallel=1")
+		if err != nil {
+			return "", err
+		}
+		if strings.Contains(out.report.String(), noTests) {
+			return "", fmt.Errorf("%s/%s has no %s", b.stage.Name, e.Pkg, name)
+		}
+
+		if printed == "" {
+			printed = out.printed(name)
+		}
+	}
+	return printed, nil
+}
+
+// test runs the tests' program itself. Unlike "go test", that can be stopped at once and buffers no output.
+func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, flags ...string) (*output, error) {
+	program, err := b.testProgram(ctx, pkg)
+	if err != nil {
+		return nil, err
+	}
+
+	out := &output{}
+	flags = append(flags, "-test.failfast", "-test.paniconexit0", "-test.timeout="+timeout.String())
+	limited, cancel := context.WithTimeout(ctx, 2*timeout) // the tests' own timeout doesn't cover init functions
+	defer cancel()
+	cmd := toolchain.Command(limited, filepath.Join(b.stage.Dir, pkg), program, flags...)
+	cmd.Cancel = func() error { return cmd.Process.Kill() }
+	cmd.Env = append(cmd.Env, "TMPDIR="+b.temp, "GOTMPDIR="+b.temp)
+	cmd.Stdout = out
+	cmd.Stderr = out
+
+	err = cmd.Run()
+	out.endLine()
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case cmd.ProcessState == nil: // it didn't start
+		return nil, err
+	case err != nil:
+		return nil, b.explain(pkg, out, err)
+	}
+	return out, nil
+}

@@ -1,0 +1,187 @@
+package learn
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	shortHelp = "Type a letter and Enter:  h hint   n next   l list   ? more   q quit"
+
+	help = `  h       show the next hint; the solution comes after the second
+  a       show the answer, which is the workbook's solution
+  n or s  go to the next exercise, or skip this one; your files stay
+  l       list the stage's exercises; type a number to open one
+  t       test again
+  w       record how your code goes wrong, to watch in a browser (package raft)
+  r       run a cluster with your code
+  reset   start this exercise over, and keep a copy of your files
+  q       quit`
+)
+
+// execute does what the reader has typed.
+func (l *lesson) execute(ctx context.Context, command string) error {
+	switch command {
+	case "":
+		l.say(shortHelp)
+	case "?", "help":
+		l.say(help)
+	case "l":
+		l.say("%s\nType a number to open an exercise.", l.step.list())
+	case "t":
+		l.startJob(ctx, l.test)
+	case "w":
+		l.startJob(ctx, l.record)
+	case "n", "s":
+		return l.next(ctx)
+	case "h", "a", "reset":
+		return l.executeInExercise(ctx, command)
+	case "r":
+		return errCluster
+	case "q", "quit":
+		return errQuit
+	default:
+		named, err := find([]course{l.step.course}, command)
+		if err != nil {
+			return fmt.Errorf("%.40q is no command and no exercise; these are the commands:\n%s", command, help)
+		}
+		return l.open(ctx, named)
+	}
+	return nil
+}
+
+func (l *lesson) executeInExercise(ctx context.Context, command string) error {
+	if l.step.isTogether() {
+		return fmt.Errorf("%s is for a single exercise; type its number first", command)
+	}
+
+	f := l.step.folder()
+	switch command {
+	case "h":
+		return l.hint(f)
+	case "a":
+		return l.showSolution(f)
+	}
+	return l.reset(ctx, f)
+}
+
+// open makes a step the current one, says what to do, and tests what's there.
+func (l *lesson) open(ctx context.Context, s step) error {
+	l.stopJob()
+	if s.isTogether() {
+		return l.openTogether(ctx, s)
+	}
+
+	f := s.folder()
+	if err := f.createBlank(); err != nil {
+		return err
+	}
+	kept, err := f.refreshGiven()
+	if kept != "" {
+		l.say("%s differed from the stage, so it's new. The old one is in %s.", givenFile, kept)
+	}
+	l.report(err)
+	l.report(f.update(func(p *progress) { p.Opened = time.Now() }))
+
+	l.enter(s, f)
+	a, err := f.attempt()
+	l.report(err)
+	l.say("\n── Stage %d, %d of %d: %s (about %d minutes)\n", s.stage.Number, s.index+1, len(s.folders), f.Name, f.Minutes)
+	l.say("%s\n\n%s:%d\n", wrap(f.Task), f.mainFile(), f.Line(a.Files[f.mainFile()]))
+	l.say("%s\n%s", wrap(advice(f)), shortHelp)
+
+	if !a.IsBlank() {
+		l.startJob(ctx, l.test)
+	}
+	return nil
+}
+
+func advice(f folder) string {
+	text := fmt.Sprintf("Edit that file. Each save is tested, with missing imports added. "+
+		"%s beside it shows the rest of the package. The background is %s.", givenFile, f.Reading())
+
+	solution, err := f.Solution()
+	if err == nil && strings.Contains(solution.Text(), ".because(") {
+		text += " You needn't call r.because, which only explains decisions."
+	}
+	return text
+}
+
+func (l *lesson) openTogether(ctx context.Context, s step) error {
+	if err := l.rebuildProgress(ctx, s.course); err != nil {
+		return err
+	}
+
+	l.enter(s, s.solved()...)
+	l.say("\n── Stage %d: your functions together\n\n%s", s.stage.Number, s.list())
+	if len(l.tested) < len(s.folders) {
+		l.say("The workbook's functions stand in for those without ✓. Type a number to go back.")
+	}
+	l.startJob(ctx, l.test)
+	return nil
+}
+
+func (l *lesson) enter(s step, tested ...folder) {
+	l.step = s
+	l.tested = tested
+	l.hints = 0
+	l.files = scanFiles(l.workbook, s.stage)
+}
+
+// next opens the next exercise that isn't solved. After the last comes together, and then the next stage.
+func (l *lesson) next(ctx context.Context) error {
+	if !l.step.isTogether() {
+		return l.open(ctx, l.step.unsolvedFrom(l.step.index+1))
+	}
+	if l.step.stage == l.workbook.Last() {
+		l.say(`This is the last stage. "make learn" shows what's left in the others.`)
+		return nil
+	}
+
+	following := l.workbook.Stages[slices.Index(l.workbook.Stages, l.step.stage)+1]
+	c, err := loadCourse(l.workbook, following)
+	if err != nil {
+		return err
+	}
+	return l.open(ctx, c.unsolvedFrom(0))
+}
+
+// hint shows the next hint. After the last, it shows the solution.
+func (l *lesson) hint(f folder) error {
+	if l.hints == len(f.Hints) {
+		l.hints = 0
+		return l.showSolution(f)
+	}
+
+	l.say("\n%s", wrap(fmt.Sprintf("Hint %d of %d. %s", l.hints+1, len(f.Hints), f.Hints[l.hints])))
+	l.hints++
+	if l.hints == len(f.Hints) {
+		l.say("Another h shows the solution.")
+	}
+	return nil
+}
+
+func (l *lesson) showSolution(f folder) error {
+	solution, err := f.Solution()
+	if err != nil {
+		return err
+	}
+
+	l.say("\nThe workbook's solution, from %s/%s:\n\n%s\n\nYour file stays as it is.",
+		f.Stage.Name, solution.Path, solution.Text())
+	return nil
+}
+
+func (l *lesson) reset(ctx context.Context, f folder) error {
+	l.stopJob()
+	kept, err := f.startOver()
+	if err != nil {
+		return err
+	}
+
+	l.say("Your attempt is now in %s", kept)
+	return l.open(ctx, l.step)
+}

@@ -1,0 +1,162 @@
+package learn
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"syscall"
+	"time"
+
+	"raftworkbook/common/internal/exercise"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// test tests the current step, and says what to do next.
+func (l *lesson) test(ctx context.Context) error {
+	if l.step.isTogether() {
+		return l.testTogether(ctx)
+	}
+
+	f := l.step.folder()
+	l.begin("\nTesting %s at %s", f.Name, time.Now().Format(time.TimeOnly))
+	if err := l.judge(ctx, f, l.screen); err != nil {
+		return err
+	}
+
+	l.say("✓ %s is solved. Type a to compare it with our answer, or n to go on.", f.Name)
+	return nil
+}
+
+// judge tests the attempt in a folder, and saves the verdict. It shows on a screen how far it is.
+func (l *lesson) judge(ctx context.Context, f folder, s *screen) error {
+	a, err := f.attempt()
+	if err != nil {
+		return err
+	}
+
+	err = testAttempt(ctx, a, s)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	l.report(f.saveVerdict(a, err == nil))
+	return err
+}
+
+func testAttempt(ctx context.Context, a exercise.Attempt, s *screen) error {
+	b, err := exercise.NewBuild(a.Stage, a)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	printed, err := b.TestExercise(ctx, a.Exercise)
+	if err != nil {
+		return err
+	}
+	s.say("%s✓ it passes its own tests; now the longer ones:", printed)
+	return b.TestLonger(ctx, s.beginPart)
+}
+
+func (s *screen) beginPart(name string) {
+	s.begin("  %s", name)
+}
+
+// rebuildProgress tests the attempts that have no verdict, because it's lost or they've changed since.
+func (l *lesson) rebuildProgress(ctx context.Context, courses ...course) error {
+	for _, c := range courses {
+		for _, f := range c.folders {
+			if ctx.Err() == nil && f.state() == untested {
+				l.begin("Testing what you wrote in %s", f.dir())
+				l.judge(ctx, f, newScreen(io.Discard)) // opening the exercise explains a failure
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+func (l *lesson) testTogether(ctx context.Context) error {
+	b, err := l.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	l.say("\nTesting them together:")
+	if err := b.TestTogether(ctx, l.beginPart); err != nil {
+		return err
+	}
+
+	l.say("✓ Stage %d works with your code in %d of %d exercises.", l.step.stage.Number, len(l.tested), len(l.step.folders))
+	l.say("Type r to run it live, or n to go on.")
+	return nil
+}
+
+// build puts the attempts of the current step into the stage. The caller closes the result.
+func (l *lesson) build() (*exercise.Build, error) {
+	var attempts []exercise.Attempt
+	for _, f := range l.tested {
+		a, err := f.attempt()
+		if err != nil {
+			return nil, err
+		}
+		if !a.IsBlank() {
+			attempts = append(attempts, a)
+		}
+	}
+
+	if len(attempts) == 0 {
+		return nil, errors.New("there is no code of yours to run yet; write it first, or type n to go on")
+	}
+	return exercise.NewBuild(l.step.stage, attempts...)
+}
+
+// record saves a page that plays how the reader's code goes wrong.
+func (l *lesson) record(ctx context.Context) error {
+	i := slices.IndexFunc(l.tested, folder.CanRecord)
+	if i < 0 {
+		return errors.New("only code in package raft can be recorded; type r to watch yours in a live cluster")
+	}
+	f := l.tested[i]
+	b, err := l.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	l.begin("\nLooking for a run that goes wrong")
+	page, failure, err := b.Record(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.replace(recordingFile, page); err != nil {
+		return err
+	}
+
+	l.say("%s\n\nTo watch that run, open %s", failure, path.Join(f.dir(), recordingFile))
+	return nil
+}
+
+// runCluster gives the terminal to the lab, whose nodes run the reader's code.
+func (l *lesson) runCluster(ctx context.Context) error {
+	b, err := l.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	l.begin("\nBuilding stage %d with your code", l.step.stage.Number)
+	program, err := b.Program(ctx)
+	if err != nil {
+		return err
+	}
+
+	l.say("To come back to the exercises, type quit.")
+	lab := toolchain.Command(ctx, l.workbook.Root, program, "lab")
+	lab.Cancel = func() error { return lab.Process.Signal(syscall.SIGTERM) } // an interrupt only ends a command there
+	lab.Stdin = l.in
+	lab.Stdout = l.out
+	lab.Stderr = l.out
+	return lab.Run()
+}

@@ -1,0 +1,98 @@
+package learn
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"time"
+
+	"raftworkbook/common/internal/exercise"
+)
+
+// progress is what a folder's progressFile holds. It only saves time: without it, the attempt is tested again.
+type progress struct {
+	Opened time.Time
+	Tested string // the fingerprint of the attempt that was tested last
+	Passed bool
+}
+
+// progress reads the folder's progress. A file that is missing or damaged counts as empty.
+func (f folder) progress() progress {
+	text, _ := os.ReadFile(f.abs(progressFile))
+
+	var p progress
+	if json.Unmarshal(text, &p) != nil {
+		return progress{}
+	}
+	return p
+}
+
+func (f folder) update(change func(*progress)) error {
+	p := f.progress()
+	change(&p)
+
+	text, err := json.MarshalIndent(p, "", "\t")
+	if err != nil {
+		return err
+	}
+	return f.replace(progressFile, append(text, '\n'))
+}
+
+func (f folder) saveVerdict(a exercise.Attempt, passed bool) error {
+	return f.update(func(p *progress) {
+		p.Tested = fingerprint(a)
+		p.Passed = passed
+	})
+}
+
+func fingerprint(a exercise.Attempt) string {
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", a.Files))) // fmt sorts the keys
+}
+
+// A state is how far the reader is with an exercise.
+type state int
+
+const (
+	blank state = iota
+	untested
+	failing
+	solved
+)
+
+func (f folder) state() state {
+	a, err := f.attempt()
+	p := f.progress()
+	switch {
+	case err != nil:
+		return failing // opening it shows the error
+	case a.IsBlank():
+		return blank
+	case p.Tested != fingerprint(a):
+		return untested
+	case p.Passed:
+		return solved
+	}
+	return failing
+}
+
+const legend = "✓ solved   ~ started   · not started"
+
+func (s state) mark() string {
+	switch s {
+	case blank:
+		return "·"
+	case solved:
+		return "✓"
+	}
+	return "~"
+}
+
+// saved returns when the file with the function was last written, or the zero time.
+func (f folder) saved() time.Time {
+	info, err := os.Stat(f.abs(f.Name + ".go"))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
