@@ -128,7 +128,7 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 // ErrCompile is wrapped by the error of a build that doesn't compile.
 var ErrCompile = errors.New("✗ it doesn't compile")
 
-var compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n`)
+var compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
 
 func (b *Build) compile(ctx context.Context, verb string, args ...string) error {
 	var output bytes.Buffer

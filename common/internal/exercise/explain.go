@@ -27,12 +27,16 @@ type message struct {
 }
 
 // explain says why a test program has failed, after what the code has printed.
-func (b *Build) explain(pkg string, out *output, exit error) Failure {
+func (b *Build) explain(pkg string, out *output) Failure {
 	report := b.shortPaths(out.report.String())
 	test, messages := firstFailure(report)
 	if match := hangingTest.FindStringSubmatch(report); match != nil {
 		test = match[1]
 	}
+	if test == "" {
+		test = "a test"
+	}
+
 	m, isAssertion := mostTelling(messages)
 	crashed := crash.FindStringSubmatch(report)
 
@@ -43,14 +47,13 @@ func (b *Build) explain(pkg string, out *output, exit error) Failure {
 	case len(messages) > 0:
 		text = fmt.Sprintf("%s\n\n  %s\n  %s", explainMessage(m.text), test, path.Join(b.stage.Name, pkg, m.place))
 	default:
-		text = fmt.Sprintf("✗ the tests ended with %v\n%s", exit, indent(firstLines(report)))
+		text = fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(firstLines(report)))
 	}
-	return Failure(out.printed("the test that failed") + text)
+	return Failure(out.printed(test) + text)
 }
 
 // firstFailure returns the first test that has failed, down to its subtest, and what they've logged.
 func firstFailure(report string) (test string, messages []message) {
-	test = "a test"
 	parent := ""   // what the names of its subtests begin with
 	margin := "\n" // what the further lines of a message begin with
 

@@ -24,6 +24,7 @@ type output struct {
 	prints []string // the last lines before the report
 	cut    int      // the number of lines before those
 	report strings.Builder
+	exit   error // nil if the tests have passed
 }
 
 func (o *output) Write(data []byte) (int, error) {
@@ -76,7 +77,7 @@ func (o *output) addPrint(line string) {
 }
 
 // printed returns a paragraph with the prints, or "" if there are none.
-func (o *output) printed(until string) string {
+func (o *output) printed(test string) string {
 	if len(o.prints) == 0 {
 		return ""
 	}
@@ -85,7 +86,7 @@ func (o *output) printed(until string) string {
 	if o.cut > 0 {
 		text = fmt.Sprintf("(%d earlier lines are cut)\n%s", o.cut, text)
 	}
-	return fmt.Sprintf("Your code printed, up to the end of %s:\n%s\n\n", until, indent(text))
+	return fmt.Sprintf("Your code printed this in %s:\n%s\n\n", test, indent(text))
 }
 
 // firstLines cuts a text that is too long to show.

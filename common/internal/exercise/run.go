@@ -48,7 +48,7 @@ func (f Failure) Error() string { return string(f) }
 // paragraph with what they've printed, or "".
 func (b *Build) TestExercise(ctx context.Context, e Exercise) (printed string, err error) {
 	for _, name := range e.Tests {
-		out, err := b.test(ctx, e.Pkg, quickTimeout, "-test.run=^"+name+"$", "-test.parallel=1")
+		out, err := b.test(ctx, e.Pkg, quickTimeout, only(name), "-test.parallel=1")
 		if err != nil {
 			return "", err
 		}
@@ -63,8 +63,29 @@ func (b *Build) TestExercise(ctx context.Context, e Exercise) (printed string, e
 	return printed, nil
 }
 
-// test runs the tests' program itself. Unlike "go test", that can be stopped at once and buffers no output.
+// test runs tests of a package, up to the first [Failure].
 func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, flags ...string) (*output, error) {
+	out, err := b.run(ctx, pkg, timeout, flags...)
+	if err != nil || out.exit == nil {
+		return out, err
+	}
+
+	failed, _ := firstFailure(out.report.String())
+	if failed != "" && len(out.prints) > 0 { // some may be from cases that have passed
+		alone, err := b.run(ctx, pkg, timeout, only(failed))
+		if err == nil && alone.exit != nil {
+			out = alone
+		}
+	}
+	return nil, b.explain(pkg, out)
+}
+
+func only(test string) string {
+	return "-test.run=" + toolchain.Exactly([]string{test})
+}
+
+// run runs the tests' program itself. Unlike "go test", that can be stopped at once and buffers no output.
+func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flags ...string) (*output, error) {
 	program, err := b.testProgram(ctx, pkg)
 	if err != nil {
 		return nil, err
@@ -80,15 +101,10 @@ func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, fla
 	cmd.Stdout = out
 	cmd.Stderr = out
 
-	err = cmd.Run()
-	out.endLine()
-	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case cmd.ProcessState == nil: // it didn't start
-		return nil, err
-	case err != nil:
-		return nil, b.explain(pkg, out, err)
+	out.exit = cmd.Run()
+	if cmd.ProcessState == nil { // it didn't start
+		return nil, out.exit
 	}
-	return out, nil
+	out.endLine()
+	return out, ctx.Err()
 }

@@ -27,7 +27,7 @@ type Event struct {
 //
 // A package that doesn't build and a test that fails are results. An error means that there is no result.
 func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...string) (TestRun, error) {
-	args := []string{"-json", "-count=1", "-vet=off", "-timeout=60s", "-run", exactly(names)}
+	args := []string{"-json", "-count=1", "-vet=off", "-timeout=60s", "-run", Exactly(names)}
 	args = append(args, flags...)
 	args = append(args, "./"+pkg)
 
@@ -43,8 +43,8 @@ func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...strin
 	return TestRun{Passed: err == nil, Events: events}, nil
 }
 
-// exactly returns the pattern for -run that matches these tests and no others.
-func exactly(names []string) string {
+// Exactly returns the pattern for -run that matches these tests and no others.
+func Exactly(names []string) string {
 	var patterns []string
 	for _, name := range names {
 		levels := strings.Split(regexp.QuoteMeta(name), "/")
