@@ -6,7 +6,6 @@ import (
 	"io"
 	"path"
 	"slices"
-	"syscall"
 	"time"
 
 	"raftworkbook/common/internal/exercise"
@@ -153,10 +152,5 @@ func (l *lesson) runCluster(ctx context.Context) error {
 	}
 
 	l.say("To come back to the exercises, type quit.")
-	lab := toolchain.Command(ctx, l.workbook.Root, program, "lab")
-	lab.Cancel = func() error { return lab.Process.Signal(syscall.SIGTERM) } // an interrupt only ends a command there
-	lab.Stdin = l.in
-	lab.Stdout = l.out
-	lab.Stderr = l.out
-	return lab.Run()
+	return toolchain.HandOver(program, "lab", "-label", "your code")
 }

@@ -20,7 +20,6 @@ const pollTime = 100 * time.Millisecond
 // A lesson is one run of the tool. Its job reads step and tested, so they change only while no job runs.
 type lesson struct {
 	*screen
-	in       io.Reader
 	workbook stages.Workbook
 
 	step   step
@@ -39,12 +38,12 @@ var (
 )
 
 // Run opens the exercise with a name in the selected stages. Without a name, it continues where the reader has stopped.
-// It returns nil when the reader quits, after a signal, or when the input has ended and the tests are done.
-func Run(in io.Reader, out io.Writer, w stages.Workbook, selected []stages.Stage, name string) error {
+// It returns nil when the reader quits, after a signal, or when the standard input has ended and the tests are done.
+func Run(out io.Writer, w stages.Workbook, selected []stages.Stage, name string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
-	l := &lesson{screen: newScreen(out), in: in, workbook: w, cancelJob: func() {}}
+	l := &lesson{screen: newScreen(out), workbook: w, cancelJob: func() {}}
 	defer l.print("") // ends a line of dots
 	go l.showDots(ctx)
 
@@ -71,7 +70,7 @@ func (l *lesson) converse(ctx context.Context, first func(context.Context) error
 	}
 
 	poll := time.Tick(pollTime)
-	typed := readLine(l.in)
+	typed := readLine(os.Stdin)
 	for {
 		select {
 		case <-ctx.Done():
@@ -89,7 +88,7 @@ func (l *lesson) converse(ctx context.Context, first func(context.Context) error
 				return err
 			}
 			l.report(err)
-			typed = readLine(l.in)
+			typed = readLine(os.Stdin)
 		}
 	}
 }

@@ -1,0 +1,87 @@
+package exercise
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/stages"
+)
+
+func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
+	sentenceEnd := regexp.MustCompile(`[.?!]"?( |$)`)
+	w, err := stages.Open(".")
+	require.NoError(t, err)
+
+	for _, s := range w.Stages {
+		all, err := Load(s)
+		require.NoError(t, err)
+		require.NoError(t, checkChapter(s, all))
+		require.True(t, 4 <= len(all) && len(all) <= 8, "%s has %d exercises", s.Name, len(all))
+
+		given, err := all[0].Given()
+		require.NoError(t, err)
+		for _, e := range all {
+			solution, err := e.Solution()
+			require.NoError(t, err)
+			require.NotContains(t, string(given), solution.Text())
+			require.Len(t, sentenceEnd.FindAllString(e.Task, -1), 2, e.Task)
+		}
+	}
+}
+
+// explained returns what a reader sees for the output of a test program.
+func explained(text string) string {
+	attempt := Attempt{Files: map[string][]byte{"mine/stage0-a/add/add.go": nil}}
+	b := &Build{stage: stages.Stage{Name: "stage0-a", Dir: "/my book/stage0-a"}, attempts: []Attempt{attempt}}
+
+	out := &output{exit: errors.New("exit status 1")}
+	fmt.Fprint(out, text)
+	out.endLine()
+	return string(b.explain("kv", out))
+}
+
+func TestExplain_CutsEndlessOutput(t *testing.T) {
+	text := explained(strings.Repeat("again\n", 1019) + "\x1b[2J" + strings.Repeat("x", 1<<20) + "panic: at last\n")
+
+	require.Contains(t, text, "(1000 earlier lines are cut)")
+	require.Contains(t, text, "✗ a test panics\n  at last")
+	require.NotContains(t, text, "\x1b")
+	require.Less(t, len(text), 1000)
+}
+
+func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
+	require.Equal(t, "✗ after a retry\n\n  TestSum/twice\n  stage0-a/kv/sum_test.go:33", explained(`--- FAIL: TestSum (0.00s)
+    --- FAIL: TestSum/twice (0.00s)
+        sum_test.go:30: listening
+        sum_test.go:33:
+            	Error Trace:	/my book/stage0-a/kv/sum_test.go:33
+            	Error:      	Should be true
+            	Test:       	TestSum/twice
+            	Messages:   	after a retry
+        sum_test.go:40: closing
+    --- FAIL: TestSum/other (0.00s)
+panic: deadlock
+`))
+}
+
+func TestExplain_FindsTheLoopOfAHang(t *testing.T) {
+	const want = "✗ TestSum/twice never ends\n  test timed out after 10s\n    mine/stage0-a/add/add.go:7, in add"
+	require.Equal(t, want, explained(`panic: test timed out after 10s
+	running tests:
+		TestSum (10s)
+		TestSum/twice (10s)
+
+goroutine 6 [chan receive]:
+raftworkbook/stage0-a/kv.TestSum(0xc000)
+	/my book/stage0-a/kv/sum_test.go:20 +0x1d
+
+goroutine 7 [runnable]:
+raftworkbook/stage0-a/kv.(*Store).add(...)
+	/my book/mine/stage0-a/add/add.go:7
+`))
+}
