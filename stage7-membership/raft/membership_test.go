@@ -1,12 +1,16 @@
 package raft
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // In these tests, configurations and groups of nodes are strings such as "n1 n2 n3".
@@ -37,6 +41,87 @@ func newLeaderWithConfig(t *testing.T, c Configuration) *Raft {
 	r.appendConfig(c)
 	r.Ready()
 	return r
+}
+
+// A leaderState says what a leader is waiting for.
+type leaderState int
+
+const (
+	allCommitted      leaderState = iota
+	configUncommitted             // but an entry of its term is committed
+	termUncommitted               // but the configuration is committed
+	transferring                  // to n2
+)
+
+// newLeaderInState returns n1, the leader of term 2. It never calls Ready, so it takes no step of a change.
+func newLeaderInState(c Configuration, state leaderState) *Raft {
+	r := newNode(options("n1", 3), HardState{Term: 2}, []Entry{configEntry(1, 1, c)})
+	r.becomeLeader()
+	r.commitIndex = 2
+
+	switch state {
+	case configUncommitted:
+		r.appendConfig(c)
+	case termUncommitted:
+		r.commitIndex = 1
+	case transferring:
+		r.transferee = "n2"
+	}
+	return r
+}
+
+// configFields formats a configuration like its literal.
+func configFields(c Configuration) string {
+	text := "Voters: " + ids(c.Voters)
+	if c.Next != nil {
+		text += ", Next: " + ids(c.Next)
+	}
+	if c.Joint {
+		text += ", Joint: true"
+	}
+	return "{" + text + "}"
+}
+
+// changeRule returns a rule whose situation is all that a membership change depends on.
+func changeRule(t testing.TB, text string, r *Raft) rule.T {
+	must := rule.New(t, text).
+		Given(r.options.ID, "%v in term %d", r.role, r.currentTerm).
+		Given("log", "%s, committed up to index %d", terms(r.Entries(0)), r.commitIndex).
+		Given("configuration", "%s at index %d", configFields(r.config.Configuration), r.config.index)
+	if r.transferee != None {
+		must = must.Given("transferee", "%s", r.transferee)
+	}
+	return must
+}
+
+// requireConfigAppended requires that the log has only want after index last, and that the node uses it.
+// If want is nil, the log must end there.
+func requireConfigAppended(t testing.TB, r *Raft, last Index, want *Configuration) {
+	t.Helper()
+	var appended []string
+	for _, e := range r.Entries(last) {
+		require.NotNil(t, e.Config, "the node appended entry %v; it may only append configurations", e)
+		appended = append(appended, configFields(*e.Config))
+	}
+
+	got := cmp.Or(strings.Join(appended, " and "), "nothing")
+	if want == nil {
+		require.True(t, appended == nil, "the node appended %s; it must append nothing", got)
+		return
+	}
+	require.True(t, got == configFields(*want), "the node appended %s\nit must append    %s", got, configFields(*want))
+	require.True(t, r.config.index > last, "the node doesn't use the new configuration; it must call appendConfig")
+}
+
+// requireChange calls ChangeMembers, and requires this error and this new entry. Both may be nil.
+func requireChange(must rule.T, r *Raft, next []Member, wantErr error, want *Configuration) {
+	must.Helper()
+	must = must.Given("next", "%s", cmp.Or(ids(next), "(empty)"))
+	last := r.log.lastIndex()
+
+	err := r.ChangeMembers(next)
+	require.True(must, errors.Is(err, wantErr), "ChangeMembers returned: %v\nit must return:         %v", err, wantErr)
+	requireConfigAppended(must, r, last, want)
 }
 
 // ackFrom delivers replies of these nodes to the latest round: their logs match up to index.
@@ -130,28 +215,37 @@ func TestConfiguration_Members(t *testing.T) {
 }
 
 func TestMajority_JointNeedsBoth(t *testing.T) {
+	const (
+		plain    = "a quorum is more than half of the voters (§5.2)"
+		learning = "before joint consensus, the old voters decide alone (§6)"
+		both     = "joint consensus needs a majority of Voters, and separately a majority of Next (§6)"
+	)
 	for _, tt := range []struct {
+		rule string
 		c    Configuration
 		acks string
 		want bool
 	}{
-		{Configuration{}, "n1 n2 n3", false},
-		{votersOnly("n1 n2 n3"), "n1 n2", true},
-		{votersOnly("n1 n2 n3"), "n1 n4 n5", false},
-		{learners("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n2", true},
-		{learners("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n4 n5", false},
-		{joint("n1 n2 n3", "n3 n4 n5"), "n1 n2", false},
-		{joint("n1 n2 n3", "n3 n4 n5"), "n4 n5", false},
-		{joint("n1 n2 n3", "n3 n4 n5"), "n2 n3 n4", true},
-		{joint("n1 n2 n3", "n3 n4 n5"), "n1 n2 n4 n5", true},
-		{joint("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n2", false},
-		{joint("n1 n2 n3", "n1 n2 n3 n4 n5"), "n3 n4 n5", false},
-		{joint("n1", "n2"), "n1", false},
-		{joint("n1", ""), "n1", false},
+		{plain, votersOnly("n1 n2 n3"), "n1 n2", true},
+		{plain, votersOnly("n1 n2 n3"), "n1 n4 n5", false},
+		{plain, votersOnly("n1 n2 n3 n4"), "n1 n2", false},
+		{plain, Configuration{}, "n1 n2 n3", false},
+		{learning, learners("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n2", true},
+		{learning, learners("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n4 n5", false},
+		{both, joint("n1 n2 n3", "n3 n4 n5"), "n1 n2", false},
+		{both, joint("n1 n2 n3", "n3 n4 n5"), "n4 n5", false},
+		{both, joint("n1 n2 n3", "n3 n4 n5"), "n2 n3 n4", true},
+		{both, joint("n1 n2 n3", "n3 n4 n5"), "n1 n2 n4 n5", true},
+		{both, joint("n1 n2 n3", "n1 n2 n3 n4 n5"), "n1 n2", false},
+		{both, joint("n1 n2 n3", "n1 n2 n3 n4 n5"), "n3 n4 n5", false},
+		{both, joint("n1", "n2"), "n1", false},
+		{both, joint("n1", ""), "n1", false},
 	} {
-		c := newConfig(tt.c, 1)
-		got := c.hasQuorum(func(id string) bool { return slices.Contains(strings.Fields(tt.acks), id) })
-		require.Equal(t, tt.want, got, "%v: %s", &tt.c, tt.acks)
+		must := rule.New(t, tt.rule).
+			Given("configuration", "%s", configFields(tt.c)).
+			Given("these agree", "%s", tt.acks)
+		agrees := func(id string) bool { return slices.Contains(strings.Fields(tt.acks), id) }
+		rule.Equal(must, "hasQuorum", tt.want, newConfig(tt.c, 1).hasQuorum(agrees))
 	}
 }
 
@@ -206,34 +300,46 @@ func TestChange_ReplacesVoters(t *testing.T) {
 	}
 }
 
+func TestChange_BeginsWithOldVoters(t *testing.T) {
+	for _, next := range []string{"n1 n2 n3 n4", "n1 n2 n4", "n1 n2"} {
+		r := newLeaderInState(votersOnly("n1 n2 n3"), allCommitted)
+		must := changeRule(t, "a change's first entry names the next voters, but the old ones still decide (§6)", r)
+		want := learners("n1 n2 n3", next)
+		requireChange(must, r, want.Next, nil, &want)
+	}
+}
+
 func TestChange_AddressesInOneStep(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3))
+	r := newLeaderInState(votersOnly("n1 n2 n3"), allCommitted)
 	next := []Member{{ID: "n1", Peer: "new"}, {ID: "n2"}, {ID: "n3"}}
-	require.NoError(t, r.ChangeMembers(next))
-	c, committed := r.Configuration()
-	require.Equal(t, Configuration{Voters: next}, c)
-	require.False(t, committed)
-	require.ErrorIs(t, r.ChangeMembers(members("n1")), ErrChanging)
+	must := changeRule(t, "a new address changes no majority, so it takes one step", r).Given("new address", "of n1")
+
+	requireChange(must, r, next, nil, &Configuration{Voters: next})
+	rule.Equal(must, "the address of n1", "new", r.config.Voters[0].Peer)
 }
 
 func TestChange_RepeatedCallHasNoEffect(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3))
-	for _, tt := range []struct {
-		next string
-		last Index
-	}{{"n1 n2 n3", 1}, {"n1 n2", 2}, {"n1 n2", 3}} {
-		for range 3 {
-			require.NoError(t, r.ChangeMembers(members(strings.Fields(tt.next)...)))
-			r.Ready()
+	for _, c := range []Configuration{votersOnly("n1 n2"), learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2")} {
+		for _, state := range []leaderState{allCommitted, configUncommitted, termUncommitted, transferring} {
+			r := newLeaderInState(c, state)
+			must := changeRule(t, "a change that's in progress or done can always be repeated, without effect", r)
+			requireChange(must, r, members("n1", "n2"), nil, nil)
 		}
-		require.Equal(t, tt.last, r.Status().LastIndex)
-		ackFrom(r, 2, "n2") // after the second step, the change is joint
 	}
 }
 
 func TestChange_Errors(t *testing.T) {
-	transferring := newSyncedLeader(options("n1", 3))
-	require.NoError(t, transferring.TransferLeadership("n2"))
+	rules := map[error]string{
+		ErrNotLeader:    "only the leader changes the members (§6)",
+		ErrNoVoters:     "a cluster without voters could never decide anything again",
+		ErrNotReady:     "a leader commits an entry of its own term before it starts a change (D§4.1, erratum)",
+		ErrChanging:     "a change waits until the previous one has ended and is committed (D§4.1)",
+		ErrTransferring: "a leader appends nothing during a leadership transfer (D§3.10)",
+	}
+	three := votersOnly("n1 n2 n3")
+	learning := learners("n1 n2 n3", "n1 n2 n4")
+	both := joint("n1 n2 n3", "n1 n2 n4")
+
 	for _, tt := range []struct {
 		name string
 		r    *Raft
@@ -241,22 +347,96 @@ func TestChange_Errors(t *testing.T) {
 		want error
 	}{
 		{"follower", newFollower(1), "n1 n2 n3 n4", ErrNotLeader},
-		{"no voters", newSyncedLeader(options("n1", 3)), "", ErrNoVoters},
-		{"no commit in term", newLeader(options("n1", 3), entries(1, 1)...), "n1 n2 n3 n4", ErrNotReady},
-		{"learners", newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2")), "n1 n2 n3 n4", ErrChanging},
-		{"joint", newLeaderWithConfig(t, joint("n1 n2 n3", "n1 n2")), "n1 n2 n3 n4", ErrChanging},
-		{"cancel joint", newLeaderWithConfig(t, joint("n1 n2 n3", "n1 n2 n4")), "n1 n2 n3", ErrChanging},
-		{"cancel uncommitted", newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n4")), "n1 n2 n3", ErrChanging},
-		{"uncommitted", newLeaderWithConfig(t, votersOnly("n1 n2 n3 n5")), "n1 n2 n3 n4", ErrChanging},
-		{"transfer", transferring, "n1 n2 n3 n4", ErrTransferring},
+		{"follower with these voters", newFollower(1), "n1 n2 n3", ErrNotLeader},
+		{"no voters", newLeaderInState(three, allCommitted), "", ErrNoVoters},
+		{"no commit in term", newLeaderInState(three, termUncommitted), "n1 n2 n3 n4", ErrNotReady},
+		{"learners", newLeaderInState(learning, allCommitted), "n1 n2 n3 n4", ErrChanging},
+		{"joint", newLeaderInState(both, allCommitted), "n1 n2 n3 n4", ErrChanging},
+		{"uncommitted", newLeaderInState(three, configUncommitted), "n1 n2 n3 n4", ErrChanging},
+		{"cancel joint", newLeaderInState(both, allCommitted), "n1 n2 n3", ErrChanging},
+		{"cancel uncommitted", newLeaderInState(learning, configUncommitted), "n1 n2 n3", ErrChanging},
+		{"transfer", newLeaderInState(three, transferring), "n1 n2 n3 n4", ErrTransferring},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			before := tt.r.config
-			last := tt.r.Status().LastIndex
-			require.ErrorIs(t, tt.r.ChangeMembers(members(strings.Fields(tt.next)...)), tt.want)
-			require.Equal(t, before, tt.r.config)
-			require.Equal(t, last, tt.r.Status().LastIndex)
+			must := changeRule(t, rules[tt.want], tt.r)
+			before, _ := tt.r.Configuration()
+
+			requireChange(must, tt.r, members(strings.Fields(tt.next)...), tt.want, nil)
+			rule.Equal(must, "the configuration after the error", before, tt.r.config.Configuration)
 		})
+	}
+}
+
+// changeSteps are what n1 does with a committed configuration.
+var changeSteps = []struct {
+	rule    string
+	c       Configuration
+	appends *Configuration
+	role    Role
+}{
+	{
+		"without a change, there's no step to take",
+		votersOnly("n1 n2 n3"), nil, Leader,
+	},
+	{
+		"the new configuration follows the joint one (§6)",
+		joint("n1 n2 n3", "n1 n2"), new(votersOnly("n1 n2")), Leader,
+	},
+	{
+		"promoteLearners starts joint consensus if no learner has to catch up (§6)",
+		learners("n1 n2 n3", "n1 n2"), new(joint("n1 n2 n3", "n1 n2")), Leader,
+	},
+	{
+		"the change waits until promoteLearners has seen the new member catch up (D§4.2.1)",
+		learners("n1 n2 n3", "n1 n2 n3 n4"), nil, Leader,
+	},
+	{
+		"a removed leader leads until the new configuration is committed (§6)",
+		joint("n1 n2 n3", "n2 n3"), new(votersOnly("n2 n3")), Leader,
+	},
+	{
+		"a removed leader steps down once the new configuration is committed (§6)",
+		votersOnly("n2 n3"), nil, Follower,
+	},
+}
+
+// requireStep calls advanceChange, and requires this new entry, which may be nil, and this role.
+// All of Voters have the leader's log and reply.
+func requireStep(t testing.TB, r *Raft, want *Configuration, role Role) {
+	t.Helper()
+	last := r.log.lastIndex()
+	for _, m := range r.config.Voters {
+		r.progress[m.ID] = &progress{matchIndex: last, ackedRound: 1}
+	}
+
+	r.advanceChange()
+	requireConfigAppended(t, r, last, want)
+	rule.Equal(t, "the role of n1", role, r.role)
+	if role == Follower {
+		require.True(t, len(r.messages) > 0, "n1 told no member to start an election; it must call leaveCluster")
+	}
+}
+
+func TestChange_LeaderTakesNextStep(t *testing.T) {
+	for _, step := range changeSteps {
+		r := newLeaderInState(step.c, allCommitted)
+		requireStep(changeRule(t, step.rule, r), r, step.appends, step.role)
+	}
+}
+
+func TestChange_LeaderWaitsBeforeEachStep(t *testing.T) {
+	for _, tt := range []struct {
+		rule  string
+		state leaderState
+	}{
+		{"the next step waits until the current configuration is committed (§6)", configUncommitted},
+		{"a new leader commits an entry of its own term before it takes a step (D§4.1, erratum)", termUncommitted},
+		{"during a leadership transfer, the next step is left to the next leader (D§3.10)", transferring},
+	} {
+		for _, step := range changeSteps {
+			r := newLeaderInState(step.c, tt.state)
+			requireStep(changeRule(t, tt.rule, r), r, nil, Leader)
+		}
 	}
 }
 
@@ -309,32 +489,45 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 	}
 }
 
-// The new leader knows that the last step is committed. It must still commit an entry of its own first (D§4.1).
-func TestChange_NextLeaderCommitsFirst(t *testing.T) {
-	configs := []Configuration{learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), votersOnly("n2 n3")}
-	for _, begun := range configs {
-		r := newNode(options("n1", 3), HardState{Term: 1}, []Entry{noop(1, 1), configEntry(2, 1, begun)})
-		r.Step(Message{
-			From:          "n2",
-			To:            "n1",
-			Term:          1,
-			AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, LeaderCommit: 2},
-		})
-		drain(r)
-		require.EqualValues(t, 2, r.commitIndex)
-		r.currentTerm = 2
-		r.role = Candidate
-		r.votes = map[string]bool{"n1": true, "n2": true, "n3": true}
-		r.countVotes()
-		drain(r)
-		require.Equal(t, Leader, r.role)
-		require.Equal(t, begun, r.config.Configuration)
-		ackFrom(r, 3, "n2 n3")
-		require.True(t, r.role == Follower || r.config.index > 3)
+// Which configuration a node uses.
+
+func TestConfiguration_LatestUpToIndex(t *testing.T) {
+	const (
+		latest    = "a node uses the latest configuration in its log, committed or not (§6)"
+		truncated = "without the entries after an index, the configuration before them applies (D§4.1)"
+		compacted = "if no entry up to the index has a configuration, that of the snapshot applies (§7)"
+	)
+	s := snapshotAt(2, 1)
+	first := learners("n1 n2 n3", "n1 n2")
+	second := joint("n1 n2 n3", "n1 n2")
+	log := []Entry{noop(3, 1), configEntry(4, 1, first), noop(5, 1), configEntry(6, 1, second), noop(7, 1)}
+	r := restore(options("n2", 3), HardState{Term: 1}, s, log)
+
+	for _, tt := range []struct {
+		rule  string
+		index Index
+		want  config
+	}{
+		{latest, 7, newConfig(second, 6)},
+		{latest, 6, newConfig(second, 6)},
+		{truncated, 5, newConfig(first, 4)},
+		{truncated, 4, newConfig(first, 4)},
+		{compacted, 3, newConfig(s.Config, 2)},
+		{compacted, 2, newConfig(s.Config, 2)},
+	} {
+		must := rule.New(t, tt.rule).
+			Given("snapshot", "%s, up to index 2", configFields(s.Config)).
+			Given("log", "entries 3 to 7, none of them committed").
+			Given("entry 4", "%s", configFields(first)).
+			Given("entry 6", "%s", configFields(second))
+		call := fmt.Sprintf("configAt(%d)", tt.index)
+
+		got := r.configAt(tt.index)
+		rule.Equal(must, call, configFields(tt.want.Configuration), configFields(got.Configuration))
+		rule.Equal(must, call+".index, where the configuration was found,", tt.want.index, got.index)
+		rule.Equal(must, call+".nodes, which newConfig fills in,", tt.want.nodes, got.nodes)
 	}
 }
-
-// Which configuration a node uses.
 
 // §6
 func TestConfiguration_UsedBeforeCommit(t *testing.T) {
@@ -401,6 +594,7 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 		log  []Entry
 		want string
 	}{
+		{"in first entry", Snapshot{}, []Entry{configEntry(1, 1, votersOnly("n2"))}, "n2"},
 		{"in log", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
 		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)},
 			"n1 n2, and n2 n3"},
@@ -409,8 +603,12 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 		{"before snapshot", s, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
 		{"none", Snapshot{}, nil, ""},
 	} {
+		must := rule.New(t, "a node starts with the latest configuration on its disk (§6)").
+			Given("snapshot", "up to index %d", tt.s.LastIncludedIndex).
+			Given("log", "%v", tt.log).
+			Given("latest configuration", "%s", tt.name)
 		r := New(options("n2", 0).Options, HardState{Term: 1}, tt.s, tt.log)
-		require.Equal(t, tt.want, ready(r).Config.String(), tt.name)
+		rule.Equal(must, "the node's configuration", tt.want, ready(r).Config.String())
 	}
 }
 
@@ -641,14 +839,15 @@ func TestLearner_CannotBlockElection(t *testing.T) {
 }
 
 func TestChange_CancelledWhileLearning(t *testing.T) {
-	r := newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n4"))
-	ackFrom(r, 2, "n2")
-	require.NoError(t, r.ChangeMembers(members("n1", "n2", "n3")))
-	require.Equal(t, "n1 n2 n3", r.config.String())
-	require.Nil(t, r.progress["n4"])
-	require.ErrorIs(t, r.ChangeMembers(members("n1", "n2")), ErrChanging)
+	r := newLeaderInState(learners("n1 n2 n3", "n1 n2 n4"), allCommitted)
+	must := changeRule(t, "before joint consensus, a change back to the current voters cancels in one step", r)
+	requireChange(must, r, members("n1", "n2", "n3"), nil, new(votersOnly("n1 n2 n3")))
+	require.True(must, r.progress["n4"] == nil, "the leader still replicates to n4; it must stop")
+
+	drain(r)
 	ackFrom(r, 3, "n3")
-	require.NoError(t, r.ChangeMembers(members("n1", "n2")))
+	must = changeRule(t, "once the cancellation is committed, another change may start", r)
+	requireChange(must, r, members("n1", "n2"), nil, new(learners("n1 n2 n3", "n1 n2")))
 }
 
 func TestChange_ReplacesFailedMember(t *testing.T) {
@@ -681,6 +880,59 @@ func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
 }
 
 // Joint consensus.
+
+func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
+	const (
+		begins  = "joint consensus begins once a majority of Next is ready (§6)"
+		waits   = "without a majority of Next, joint consensus could commit nothing (§6)"
+		both    = "a node is ready only if it has the change's entry, and still replies"
+		givesUp = "a change is abandoned if it's still not ready after more than ten election timeouts (D§4.2.1)"
+		limit   = maxStalledTimeouts * 30 // ticks
+	)
+	entered := new(joint("n1 n2 n3", "n1 n4 n5"))
+
+	for _, tt := range []struct {
+		rule        string
+		have, reply string
+		waited      int
+		want        *Configuration
+	}{
+		{begins, "n1 n2 n3 n4 n5", "n1 n2 n3 n4 n5", 0, entered},
+		{waits, "n1 n2 n3", "n1 n2 n3", 0, nil},
+		{begins, "n1 n2 n4", "n1 n4", 0, entered},
+		{both, "n1 n2 n4", "n1 n2", 0, nil},
+		{both, "n1 n2", "n1 n2 n4", 0, nil},
+		{both, "n1 n2 n4", "n1 n2 n5", 0, nil},
+		{givesUp, "n1 n2", "n1 n2", limit, nil},
+		{givesUp, "n1 n2", "n1 n2", limit + 1, new(votersOnly("n1 n2 n3"))},
+		{begins, "n1 n2 n4", "n1 n2 n4", limit + 1, entered},
+	} {
+		r := newLeaderInState(learners("n1 n2 n3", "n1 n4 n5"), configUncommitted)
+		r.commitTo(r.config.index)
+		r.appendCommand(command("no node needs this"))
+		r.jointWaitElapsed = tt.waited
+		r.checkedRound = 7
+		must := changeRule(t, tt.rule, r).
+			Given("waited", "%d ticks; ElectionTicks is 30", tt.waited).
+			Given("checkedRound", "%d", r.checkedRound)
+
+		for _, id := range r.config.nodes {
+			p := r.progress[id]
+			p.ackedRound = r.checkedRound
+			if strings.Contains(tt.reply, id) {
+				p.ackedRound++
+			}
+			if strings.Contains(tt.have, id) {
+				p.matchIndex = r.config.index
+			}
+			must = must.Given("progress of "+id, "matchIndex %d, ackedRound %d", p.matchIndex, p.ackedRound)
+		}
+
+		last := r.log.lastIndex()
+		r.enterJoint()
+		requireConfigAppended(must, r, last, tt.want)
+	}
+}
 
 func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 	for _, ids := range []string{"n2 n3", "n4 n5 n6", "n2 n4 n5"} {
@@ -894,24 +1146,38 @@ func TestLeader_IgnoresNonMembers(t *testing.T) {
 
 func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 	for _, tt := range []struct {
-		name     string
+		rule     string
+		votedFor string
 		term     Term
-		index    Index
-		lastTerm Term
+		log      []Entry
 		want     bool
 	}{
-		{"up-to-date log", 4, 2, 1, true},
-		{"stale log", 4, 1, 1, false},
-		{"older term", 3, 9, 3, false},
+		{"a node would vote for a log that's as up-to-date as its own (D§9.6)", None, 4, entries(1, 1, 2), true},
+		{"a shorter log with the same last term is less up-to-date (§5.4.1)", None, 4, entries(1, 2), false},
+		{"a longer log with an older last term is less up-to-date (§5.4.1)", None, 4, entries(1, 1, 1, 1), false},
+		{"a shorter log with a newer last term is more up-to-date (§5.4.1)", None, 4, entries(1, 3), true},
+		{"a request from an older term is rejected (§5.1)", None, 3, entries(1, 1, 2, 3), false},
+		{"a pre-vote is about the next term, in which the vote is still free (D§9.6)", "n3", 4, entries(1, 1, 2), true},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := newNode(options("n2", 3), HardState{4, "n3"}, entries(1, 1, 1))
-			tick(r, 20)
-			r.Step(requestPreVote("n1", "n2", tt.term, tt.index, tt.lastTerm))
-			requireReady(t, r, Ready{Messages: []Message{preVoteReply("n2", "n1", 4, tt.want)}})
-			require.Equal(t, "n3", r.votedFor)
-			require.Equal(t, 20, r.electionElapsed)
-		})
+		r := newNode(options("n2", 3), HardState{4, tt.votedFor}, entries(1, 1, 2))
+		tick(r, 20)
+		must := rule.New(t, tt.rule).
+			Given("voter n2", "term 4, log %s, votedFor %q", terms(r.Entries(0)), tt.votedFor).
+			Given("sender n1", "term %d, log %s", tt.term, terms(tt.log))
+
+		last := lastEntry(tt.log)
+		r.Step(requestPreVote("n1", "n2", tt.term, last.Index, last.Term))
+
+		unchanged := rule.New(must, "a pre-vote changes neither the voter's vote nor its timer (D§9.6)")
+		rule.Equal(unchanged, "votedFor", tt.votedFor, r.votedFor)
+		rule.Equal(unchanged, "electionElapsed", 20, r.electionElapsed)
+
+		replies := rule.New(must, "each request gets a reply, marked so that it can't count as a real vote (D§9.6)")
+		rule.Equal(replies, "the number of replies", 1, len(r.messages))
+		require.NotNil(replies, r.messages[0].RequestVoteReply, "the voter's message must be a RequestVoteReply")
+		rule.Equal(replies, "the reply's PreVote", true, r.messages[0].RequestVoteReply.PreVote)
+
+		requireReady(must, r, Ready{Messages: []Message{preVoteReply("n2", "n1", 4, tt.want)}})
 	}
 }
 
@@ -962,27 +1228,58 @@ func TestPreCandidate_FollowsLeader(t *testing.T) {
 }
 
 func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
-	for _, pre := range []bool{true, false} {
-		request := Message{From: "n3", To: "n2", Term: 9, RequestVote: &RequestVote{9, 9, pre, false}}
-		for _, elapsed := range []int{0, 29, 30} { // since the last heartbeat
-			o := options("n2", 3)
-			o.Random = func(int) int { return 29 }
-			r := newNode(o, HardState{Term: 1}, nil)
-			r.Step(appendTo("n2", 1, AppendEntries{}))
-			r.Ready()
-			tick(r, elapsed)
-			r.Step(request)
-			if elapsed == 30 {
-				require.True(t, grantsVote(t, r))
-				continue
-			}
-			requireReady(t, r)
-			require.EqualValues(t, 1, r.currentTerm)
+	const (
+		live    = "a node with a live leader ignores requests for votes and pre-votes, whatever their term (§6)"
+		silent  = "a leader is live for less than the minimum election timeout after its last message (§6)"
+		unknown = "a node that knows no leader handles requests for votes (§5.2)"
+		forced  = "a request with Force is handled, because the leader or an operator wants the election (D§4.2.3)"
+		others  = "only requests for votes can be disruptive (§6)"
+	)
+	vote := Message{From: "n3", To: "n2", Term: 9, RequestVote: &RequestVote{LastLogIndex: 9, LastLogTerm: 9}}
+	preVote := requestPreVote("n3", "n2", 9, 9, 9)
+
+	for _, tt := range []struct {
+		rule    string
+		leader  string
+		elapsed int
+		m       Message
+		ignored bool
+	}{
+		{live, "n1", 0, vote, true},
+		{live, "n1", 29, vote, true},
+		{live, "n1", 29, preVote, true},
+		{live, "n1", 0, requestPreVote("n3", "n2", 1, 1, 1), true},
+		{live, "n2", 0, vote, true},
+		{live, "n2", 0, preVote, true},
+		{silent, "n1", 30, vote, false},
+		{silent, "n1", 30, preVote, false},
+		{unknown, None, 0, vote, false},
+		{forced, "n1", 0, requestVote("n3", "n2", 9, 9, 9), false},
+		{forced, "n2", 0, requestVote("n3", "n2", 9, 9, 9), false},
+		{others, "n1", 0, appendTo("n2", 9, AppendEntries{}), false},
+		{others, "n2", 0, appendTo("n2", 9, AppendEntries{}), false},
+	} {
+		r := newFollower(1)
+		r.leader = tt.leader
+		if tt.leader == "n2" {
+			r.becomeLeader()
 		}
-		r := newSyncedLeader(options("n2", 3))
-		r.Step(request)
-		requireReady(t, r)
-		require.Equal(t, Leader, r.role)
+		r.electionTimeout = 59
+		tick(r, tt.elapsed)
+		drain(r)
+
+		must := rule.New(t, tt.rule).
+			Given("n2", "%v in term 1; its leader is %s", r.role, cmp.Or(r.leader, "None")).
+			Given("timer", "electionElapsed %d, ElectionTicks 30, electionTimeout 59", tt.elapsed).
+			Given("message", "%v", tt.m)
+		rule.Equal(must, "isDisruptive", tt.ignored, r.isDisruptive(tt.m))
+
+		r.Step(tt.m)
+		if tt.ignored {
+			requireReady(must, r)
+		} else {
+			rule.Equal(must, "the term after Step", tt.m.Term, r.currentTerm)
+		}
 	}
 }
 
@@ -1015,24 +1312,39 @@ func timeoutNow(from, to string, term Term) Message {
 }
 
 func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3))
-	require.NoError(t, r.TransferLeadership("n2"))
-	requireReady(t, r, Ready{Messages: []Message{timeoutNow("n1", "n2", 1)}})
-	tick(r, 5)
-	requireReady(t, r)
-	require.NoError(t, r.TransferLeadership("n3"))
-	requireReady(t, r, Ready{Messages: []Message{timeoutNow("n1", "n3", 1)}})
+	r := newLeader(options("n1", 3))
+	requireSent := func(text string, want ...Message) {
+		t.Helper()
+		transferee := r.transferee
+		must := rule.New(t, text).
+			Given("leader n1", "last index %d, commitIndex %d", r.log.lastIndex(), r.commitIndex).
+			Given("transferee", "%s", cmp.Or(transferee, "None"))
+		if p := r.progress[transferee]; p != nil {
+			must = must.Given("its progress", "matchIndex %d, nextIndex %d", p.matchIndex, p.nextIndex)
+		}
+		requireSame(must, Ready{Messages: want}, Ready{Messages: ready(r).Messages})
 
-	r = newSyncedLeader(options("n1", 3))
+		must = rule.New(must, "the transfer goes on after TimeoutNow, so that the leader accepts no writes (D§3.10)")
+		rule.Equal(must, "the transferee", transferee, r.transferee)
+	}
+
+	r.Step(appendSuccess("n2", 1, 1))
 	propose(t, r, "a")
-	r.Ready()
+	requireSent("without a transfer, no node gets TimeoutNow")
+
 	require.NoError(t, r.TransferLeadership("n2"))
-	requireReady(t, r)
+	requireSent("TimeoutNow waits until the transferee has acknowledged all entries, committed or not (D§3.10)")
 
 	r.Step(appendSuccess("n3", 1, 2))
-	require.Empty(t, ready(r).Messages)
+	requireSent("the transferee itself needs all entries, or it can't win (D§3.10)")
+
 	r.Step(appendSuccess("n2", 1, 2))
-	requireSame(t, []Message{timeoutNow("n1", "n2", 1)}, ready(r).Messages)
+	requireSent("a transferee that has all entries gets TimeoutNow (D§3.10)", timeoutNow("n1", "n2", 1))
+	requireSent("a transfer has one TimeoutNow, and the previous Ready has sent it")
+
+	tick(r, 5)
+	require.NoError(t, r.TransferLeadership("n3"))
+	requireSent("a new transfer has a TimeoutNow of its own", timeoutNow("n1", "n3", 1))
 }
 
 func TestTransfer_Errors(t *testing.T) {

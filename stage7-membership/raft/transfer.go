@@ -36,14 +36,15 @@ func (r *Raft) TransferLeadership(to string) error {
 	return nil
 }
 
-// sendTimeoutNow sends TimeoutNow to the transferee once it has all entries.
+// sendTimeoutNow sends TimeoutNow to the transferee, if there is one and it has acknowledged all entries (D§3.10).
+// The leader calls it in each Ready, so it notes in timeoutNowSent that this transfer has had its message. The
+// transferee stays set, because the leader mustn't accept writes during the election.
 func (r *Raft) sendTimeoutNow() {
 	if r.transferee == None || r.timeoutNowSent {
 		return
 	}
 
-	p := r.progress[r.transferee]
-	if p != nil && p.matchIndex == r.log.lastIndex() {
+	if r.progress[r.transferee].matchIndex == r.log.lastIndex() {
 		r.send(r.transferee, Message{TimeoutNow: &TimeoutNow{}})
 		r.timeoutNowSent = true
 	}
