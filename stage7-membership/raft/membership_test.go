@@ -391,7 +391,7 @@ var changeSteps = []struct {
 		learners("n1 n2 n3", "n1 n2 n3 n4"), nil, Leader,
 	},
 	{
-		"a removed leader leads until the new configuration is committed (§6)",
+		"a leader that has just appended its removal leads until that entry is committed (§6)",
 		joint("n1 n2 n3", "n2 n3"), new(votersOnly("n2 n3")), Leader,
 	},
 	{
@@ -883,7 +883,7 @@ func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
 
 func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
 	const (
-		begins  = "joint consensus begins once a majority of Next is ready (§6)"
+		begins  = "joint consensus begins once a majority of Next has the configuration's entry, and replies (§6)"
 		waits   = "without a majority of Next, joint consensus could commit nothing (§6)"
 		both    = "a node is ready only if it has the change's entry, and still replies"
 		givesUp = "a change is abandoned if it's still not ready after more than ten election timeouts (D§4.2.1)"
