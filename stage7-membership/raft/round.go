@@ -19,7 +19,8 @@ func (r *Raft) ackRound(p *progress, round uint64) {
 // AckedRound returns the latest round of this term that a majority has acknowledged, or 0 if this node isn't the
 // leader. When that round was sent, no leader of a newer term had committed anything.
 //
-// Each node's progress has its ackedRound, the leader's own too. Acknowledging a round counts for all earlier ones.
+// Each node's progress has its ackedRound, the leader's own too. Acknowledging a round counts for all earlier ones,
+// as with indexes in config.quorumIndex. Only a leader has r.progress.
 func (r *Raft) AckedRound() uint64 {
 	if r.role != Leader {
 		return 0
