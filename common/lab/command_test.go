@@ -248,7 +248,7 @@ func TestCommand_FailsWhenOutputIsClosed(t *testing.T) {
 	require.Empty(t, tempFiles(t, cmd))
 }
 
-// fullPipe is a pipe that nobody reads.
+// fullPipe is a pipe that is never read.
 func fullPipe(t *testing.T) *os.File {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)

@@ -25,13 +25,15 @@ import (
 // startLab starts a lab of fake nodes that is closed after the test. The test fails if a node crashed.
 func startLab(t *testing.T, opt Options) *Lab {
 	t.Helper()
-	l, err := Start(t.Context(), opt)
-	for try := 0; try < 100 && errors.Is(err, syscall.EADDRINUSE); try++ {
-		// The ports belong to the data of a lab that was just closed. Children that are being started inherit them for
-		// a moment.
-		time.Sleep(10 * time.Millisecond)
+
+	// Old data needs its old ports, which another test's lab or its starting children may hold for a while.
+	var l *Lab
+	var err error
+	require.Eventually(t, func() bool {
 		l, err = Start(t.Context(), opt)
-	}
+		return !errors.Is(err, syscall.EADDRINUSE)
+	}, time.Minute, 10*time.Millisecond, "the ports stay in use")
+
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	return l

@@ -33,7 +33,7 @@ func (x *explorer) expandLeader(s *state, node int) {
 	x.event(*s, node, action{kind: heartbeat})
 
 	if x.local(s, node).voters != x.Nodes {
-		return // it knows of a change already
+		return // its log has a change already
 	}
 	for i, voters := range x.Changes {
 		bit := uint8(1) << i
@@ -83,7 +83,7 @@ func (x *explorer) event(s state, node int, in action) {
 	x.visit(s, node, x.inputNumber(in))
 }
 
-// mayStart reports whether a node may start an election, or be made the leader if there are none.
+// mayStart reports whether a node may start an election, or be made the leader by manual failover.
 func (x *explorer) mayStart(s *state, node int) bool {
 	if x.algorithm.ChangesMembers() && x.local(s, node).voters == 0 {
 		return false // it knows no members yet

@@ -100,10 +100,8 @@ func (c change) merge(ctx context.Context, name string, current []byte) error {
 	defer os.RemoveAll(dir)
 
 	versions := map[string][]byte{"this stage": current, "before": c.before, "carried": c.after}
-	for version, text := range versions {
-		if err := stages.WriteFile(filepath.Join(dir, version), text); err != nil {
-			return err
-		}
+	if err := stages.WriteTree(dir, versions); err != nil {
+		return err
 	}
 
 	merged, err := toolchain.Command(ctx, dir, "git", "merge-file", "-p", "this stage", "before", "carried").Output()
