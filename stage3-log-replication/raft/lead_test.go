@@ -5,18 +5,44 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func TestLead_StartsTermWithNoop(t *testing.T) {
 	r := newNode(options("n1", 3), HardState{Term: 2}, entries(1, 1, 2))
+	must := rule.New(t, "a new leader begins its term with a no-op (§5.4.2, §8)").
+		Given("n1", "1 2   (becomes the leader of term 4)")
+
 	r.Lead()
-	requireSame(t, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
+	requireSame(must, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
+
+	must = rule.New(must, "a new leader knows of no match, and probes each follower with the no-op (Figure 2, state)")
+	requireProgress(must, r, "n2", progress{nextIndex: 3, probing: true})
+	requireProgress(must, r, "n3", progress{nextIndex: 3, probing: true})
+	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")
+
 	first := AppendEntries{PrevLogIndex: 2, PrevLogTerm: 2, Entries: []Entry{noop(3, 4)}}
-	requireReady(t, r, Ready{
+	requireReady(must, r, Ready{
 		HardState: &HardState{Term: 4},
 		Entries:   []Entry{noop(3, 4)},
 		Messages:  []Message{appendTo("n2", 4, first), appendTo("n3", 4, first)}, // after the term is saved
 	})
+}
+
+func TestLead_ReinitializesLeaderState(t *testing.T) {
+	r := newBareLeader(3, 1, entries(1, 1, 1, 1)...)
+	r.Step(appendSuccess("n2", 1, 1))
+	r.commitTo(1)
+	r.Tick()
+	must := givenLeader(rule.New(t, "a leader's state starts afresh in each term (Figure 2, state)"), r, "n2").
+		Given("commands", "5 bytes each").
+		Given("then", "it becomes the leader of term 4")
+
+	r.Lead()
+	requireProgress(must, r, "n2", progress{nextIndex: 4, probing: true})
+	rule.Equal(must, "r.heartbeatElapsed", 0, r.heartbeatElapsed)
+	rule.Equal(must, "r.uncommitted", 2*5, r.uncommitted)
 }
 
 func TestLead_EachTermHasOneOwner(t *testing.T) {

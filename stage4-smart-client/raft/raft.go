@@ -210,8 +210,8 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 	return e.Index, e.Term, nil
 }
 
-// appendCommand appends an entry of the current term to the leader's log. A leader never changes the entries it has
-// (§5.3).
+// appendCommand appends an entry of the current term to the leader's log, and returns it (Figure 2, leaders, rule 2).
+// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted.
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
 	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)
@@ -229,6 +229,10 @@ func (r *Raft) becomeFollower(term Term, leader string) {
 
 // becomeLeader makes this node the leader of currentTerm and appends an empty entry, the no-op. Entries of earlier
 // terms can only be committed together with one of the current term (§5.4.2), and the next write may be far off (§8).
+//
+// r.progress starts afresh, for all of r.config.nodes: nothing is known to match, so the leader is probing, and the
+// no-op is the next entry to send (Figure 2, state on leaders). r.heartbeatElapsed starts again too, and r.uncommitted
+// is the r.log.size of what follows commitIndex.
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.leader = r.options.ID

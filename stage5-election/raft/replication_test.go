@@ -6,16 +6,32 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // The receiver's steps in the AppendEntries box of Figure 2. The follower is in term 4. Its first entry is committed.
 func TestAppendEntries_ReceiverSteps(t *testing.T) {
+	const (
+		older     = "a message of an older term changes nothing, and gets an empty reply (step 1, §5.1)"
+		check     = "a follower rejects a message unless it has the previous entry, with that term (step 2, §5.3)"
+		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
+		hint      = "a rejection's hint is the last position where the logs may match (step 2, §5.3)"
+		conflict  = "new entries replace the first conflicting entry and all that follow it (step 3, §5.3)"
+		missing   = "a follower appends only the entries that it lacks (step 4, §5.3)"
+		late      = "a message may be late, so it neither deletes nor confirms the entries beyond it (step 3, §5.3)"
+		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
+		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
+		monotonic = "commitIndex never decreases (step 5, §5.3)"
+		committed = "a follower ignores a message that conflicts with a committed entry (§5.4)"
+	)
 	ok := func(index Index) *AppendEntriesReply { return &AppendEntriesReply{Success: true, Index: index} }
 	reject := func(index, hint Index, hintTerm Term) *AppendEntriesReply {
 		return &AppendEntriesReply{Index: index, HintIndex: hint, HintTerm: hintTerm}
 	}
 	for _, tt := range []struct {
 		name   string
+		rule   string
 		log    []Term
 		term   Term // of the message
 		a      AppendEntries
@@ -24,77 +40,131 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		saved  Index               // the first entry to save; 0 for none
 		commit Index
 	}{
-		{"1 older term", []Term{1, 1}, 3, appendEntries(2, 1, entries(3, 3), 2), reject(0, 0, 0), []Term{1, 1}, 0, 1},
-		{"1 heartbeat of older term", []Term{1, 1}, 3, appendEntries(2, 1, nil, 2),
+		{"1 older term", older, []Term{1, 1}, 3, appendEntries(2, 1, entries(3, 3), 2),
+			reject(0, 0, 0), []Term{1, 1}, 0, 1},
+		{"1 heartbeat of older term", older, []Term{1, 1}, 3, appendEntries(2, 1, nil, 2),
 			reject(0, 0, 0), []Term{1, 1}, 0, 1},
 
-		{"2 gap", []Term{1, 1}, 4, appendEntries(5, 1, entries(6, 4), 6), reject(5, 2, 1), []Term{1, 1}, 0, 1},
-		{"2 heartbeat after gap", []Term{1, 1}, 4, appendEntries(3, 1, nil, 3), reject(3, 2, 1), []Term{1, 1}, 0, 1},
-		{"2 other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4),
+		{"2 gap", check, []Term{1, 1}, 4, appendEntries(5, 1, entries(6, 4), 6),
+			reject(5, 2, 1), []Term{1, 1}, 0, 1},
+		{"2 heartbeat after gap", heartbeat, []Term{1, 1}, 4, appendEntries(3, 1, nil, 3),
+			reject(3, 2, 1), []Term{1, 1}, 0, 1},
+		{"2 other term", check, []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4),
 			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 heartbeat after other term", []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3),
+		{"2 heartbeat after other term", heartbeat, []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3),
 			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 hint skips newer terms", []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4),
+		{"2 hint skips newer terms", hint, []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4),
 			reject(4, 2, 1), []Term{1, 1, 3, 3}, 0, 1},
 
-		{"3 conflict deletes the rest", []Term{1, 2, 2, 2, 2}, 4,
-			appendEntries(1, 1, entries(2, 3), 1), ok(2), []Term{1, 3}, 2, 1},
-		{"3 entries before conflict stay", []Term{1, 2, 2, 3, 3},
-			4, appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1), ok(6), []Term{1, 2, 2, 4, 4, 4}, 4, 1},
-		{"3 older entry replaces newer", []Term{1, 3, 3}, 4,
-			appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2}, 2, 1},
+		{"3 conflict deletes the rest", conflict, []Term{1, 2, 2, 2, 2}, 4, appendEntries(1, 1, entries(2, 3), 1),
+			ok(2), []Term{1, 3}, 2, 1},
+		{"3 entries before conflict stay", conflict, []Term{1, 2, 2, 3, 3}, 4,
+			appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1), ok(6), []Term{1, 2, 2, 4, 4, 4}, 4, 1},
+		{"3 older entry replaces newer", conflict, []Term{1, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 1),
+			ok(2), []Term{1, 2}, 2, 1},
 
-		{"4 new entries", []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1), ok(3), []Term{1, 4, 4}, 2, 1},
-		{"4 no new entries", []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
+		{"4 new entries", missing, []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1),
+			ok(3), []Term{1, 4, 4}, 2, 1},
+		{"4 no new entries", missing, []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
 			ok(3), []Term{1, 2, 2}, 0, 1},
-		{"4 some new entries", []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
+		{"4 some new entries", missing, []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
 			ok(4), []Term{1, 2, 2, 4}, 4, 1},
-		{"4 entries beyond message stay", []Term{1, 2, 2, 4}, 4,
-			appendEntries(1, 1, entries(2, 2), 1), ok(2), []Term{1, 2, 2, 4}, 0, 1},
-		{"4 entries beyond heartbeat stay", []Term{1, 2, 2, 4}, 4,
-			appendEntries(1, 1, nil, 1), ok(1), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 entries beyond message stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, entries(2, 2), 1),
+			ok(2), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 entries beyond heartbeat stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1),
+			ok(1), []Term{1, 2, 2, 4}, 0, 1},
 
-		{"5 commit", []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4, 4), 3), ok(4), []Term{1, 2, 4, 4}, 3, 3},
-		{"5 commit by heartbeat", []Term{1, 2, 4}, 4, appendEntries(3, 4, nil, 3), ok(3), []Term{1, 2, 4}, 0, 3},
-		{"5 no commit beyond log", []Term{1, 2}, 4,
-			appendEntries(2, 2, entries(3, 4), 9), ok(3), []Term{1, 2, 4}, 3, 3},
-		{"5 no commit beyond heartbeat", []Term{1, 2, 3, 3}, 4,
-			appendEntries(2, 2, nil, 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
-		{"5 no commit beyond message", []Term{1, 2, 3, 3}, 4,
-			appendEntries(1, 1, entries(2, 2), 4), ok(2), []Term{1, 2, 3, 3}, 0, 2},
-		{"5 commit index never decreases", []Term{1, 2}, 4, appendEntries(2, 2, nil, 0), ok(2), []Term{1, 2}, 0, 1},
+		{"5 commit", commit, []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4, 4), 3),
+			ok(4), []Term{1, 2, 4, 4}, 3, 3},
+		{"5 commit by heartbeat", commit, []Term{1, 2, 4}, 4, appendEntries(3, 4, nil, 3),
+			ok(3), []Term{1, 2, 4}, 0, 3},
+		{"5 no commit beyond log", covered, []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4), 9),
+			ok(3), []Term{1, 2, 4}, 3, 3},
+		{"5 no commit beyond heartbeat", covered, []Term{1, 2, 3, 3}, 4, appendEntries(2, 2, nil, 4),
+			ok(2), []Term{1, 2, 3, 3}, 0, 2},
+		{"5 no commit beyond message", covered, []Term{1, 2, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 4),
+			ok(2), []Term{1, 2, 3, 3}, 0, 2},
+		{"5 commit index never decreases", monotonic, []Term{1, 2}, 4, appendEntries(2, 2, nil, 0),
+			ok(2), []Term{1, 2}, 0, 1},
 
-		{"conflict with committed entry", []Term{1, 2}, 4,
-			appendEntries(0, 0, entries(1, 3, 4), 2), nil, []Term{1, 2}, 0, 1},
-		{"empty log", nil, 7, appendEntries(3, 1, entries(4, 7), 0), reject(3, 0, 0), nil, 0, 0},
-		{"first entries", nil, 7, appendEntries(0, 0, entries(1, 1, 7), 1), ok(2), []Term{1, 7}, 1, 1},
+		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2),
+			nil, []Term{1, 2}, 0, 1},
+		{"empty log", check, nil, 7, appendEntries(3, 1, entries(4, 7), 0),
+			reject(3, 0, 0), nil, 0, 0},
+		{"first entries", missing, nil, 7, appendEntries(0, 0, entries(1, 1, 7), 1),
+			ok(2), []Term{1, 7}, 1, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newFollower(4, entries(1, tt.log...)...)
-			if len(tt.log) > 0 {
-				r.Step(appendTo("n2", 4, appendEntries(1, 1, nil, 1)))
-			}
-			r.Ready()
-			before := r.Status()
+			r.commitTo(min(1, r.log.lastIndex()))
+			applied := len(ready(r).Committed)
+			m := appendTo("n2", tt.term, tt.a)
+			must := givenAppend(rule.New(t, tt.rule), r, m)
 
-			r.Step(appendTo("n2", tt.term, tt.a))
-			want := Ready{}
+			r.Step(m)
 			log := entries(1, tt.want...)
+			rule.Equal(must, "currentTerm", max(4, tt.term), r.currentTerm)
+			rule.Equal(must, "the follower's log", terms(log), terms(r.Entries(0)))
+			requireSame(must, log, r.Entries(0), "the follower's entries:")
+			rule.Equal(must, "commitIndex", tt.commit, r.commitIndex)
+			requireAppendReply(must, r, tt.reply)
+
+			want := Ready{Committed: log[applied:tt.commit]}
 			if tt.term > 4 {
 				want.HardState = &HardState{Term: tt.term}
 			}
 			if tt.reply != nil {
-				want.Messages = []Message{{From: "n2", To: "n1", Term: max(4, tt.term), AppendEntriesReply: tt.reply}}
+				want.Messages = []Message{appendReply("n2", max(4, tt.term), *tt.reply)}
 			}
 			if tt.saved > 0 {
 				want.Entries = log[tt.saved-1:]
 			}
-			want.Committed = log[before.CommitIndex:tt.commit]
-			requireSame(t, want, ready(r))
-			requireReady(t, r)
-			requireSame(t, log, r.Entries(0))
-			require.Equal(t, tt.commit, r.Status().CommitIndex)
+			must = rule.New(must, "matching entries stay, so only new ones are saved before the reply (steps 3 and 4)")
+			requireSame(must, want, ready(r))
+			requireReady(must, r)
 		})
+	}
+}
+
+// givenAppend adds a node and the AppendEntries message that it gets to the situation.
+func givenAppend(must rule.T, r *Raft, m Message) rule.T {
+	a := m.AppendEntries
+	return must.
+		Given(r.role.String(), "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex).
+		Given("message", "from %s, term %d, previous entry %d@%d, entries %v, LeaderCommit %d",
+			m.From, m.Term, a.PrevLogIndex, a.PrevLogTerm, a.Entries, a.LeaderCommit)
+}
+
+// requireAppendReply requires that this reply waits for the next Ready, or none if it's nil.
+func requireAppendReply(t testing.TB, r *Raft, want *AppendEntriesReply) {
+	t.Helper()
+	if want == nil {
+		rule.Equal(t, "the number of replies", 0, len(r.messages))
+		return
+	}
+
+	rule.Equal(t, "the number of replies", 1, len(r.messages))
+	rule.Equal(t, "the reply's receiver", "n1", r.messages[0].To)
+	got := r.messages[0].AppendEntriesReply
+	require.NotNil(t, got, "the reply has no body; it must have an AppendEntriesReply")
+	requireSame(t, *want, *got)
+}
+
+func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
+	for _, tt := range []struct {
+		m      Message
+		leader string
+	}{
+		{appendTo("n2", 4, appendEntries(1, 1, nil, 0)), "n1"},
+		{appendTo("n2", 4, appendEntries(2, 1, nil, 0)), "n1"},
+		{appendTo("n2", 3, appendEntries(1, 1, nil, 0)), None},
+	} {
+		r := newFollower(4, entries(1, 1)...)
+		must := rule.New(t, "a node follows a sender of its own term, whether or not their logs match (§5.2)")
+		must = givenAppend(must, r, tt.m)
+
+		r.Step(tt.m)
+		rule.Equal(must, "r.leader", tt.leader, r.leader)
 	}
 }
 
@@ -148,10 +218,22 @@ func TestFollower_IgnoresReplies(t *testing.T) {
 func TestLeader_IgnoresSecondLeaderOfTerm(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	before := r.Status()
-	a := appendEntries(1, 1, entries(2, 1), 2)
-	r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntries: &a})
-	requireReady(t, r)
-	requireSame(t, before, r.Status())
+	m := Message{From: "n2", To: "n1", Term: 1, AppendEntries: new(appendEntries(1, 1, entries(2, 1), 2))}
+	must := givenAppend(rule.New(t, "a term has one leader, so that leader ignores a second one (§5.2)"), r, m)
+
+	r.Step(m)
+	requireSame(must, before, r.Status())
+	requireReady(must, r)
+}
+
+func TestLeader_RejectsLeaderOfOlderTerm(t *testing.T) {
+	r := newBareLeader(3, 4, entries(1, 1, 4)...)
+	m := Message{From: "n2", To: "n1", Term: 2, AppendEntries: &AppendEntries{}}
+	must := givenAppend(rule.New(t, "a leader, too, replies to a message of an older term (step 1, §5.1)"), r, m)
+
+	r.Step(m)
+	reply := Message{From: "n1", To: "n2", Term: 4, AppendEntriesReply: &AppendEntriesReply{}}
+	requireReady(must, r, Ready{Messages: []Message{reply}})
 }
 
 func TestLeader_StepsDownAfterReplyOfNewerTerm(t *testing.T) {
@@ -274,6 +356,70 @@ func TestProbe_OneMessageAtATime(t *testing.T) {
 	require.Empty(t, ready(r).Appends)
 }
 
+func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
+	const (
+		lacks     = "a follower gets the entries from its nextIndex on, at once (§5.3)"
+		idle      = "an empty message goes out only if a heartbeat is due and there's nothing else to send (§5.2)"
+		batches   = "the leader sends one batch after the other, without waiting for replies (D§10.2.2)"
+		window    = "at most MaxInflight messages with entries are in flight, and one while probing (D§10.2.2)"
+		heartbeat = "each follower gets a message when a heartbeat is due, even if its window is full (§5.2)"
+	)
+	log := entries(1, 1, 1, 2, 4, 4)
+	after := func(prev, last Index) Message {
+		return appendTo("n2", 4, appendEntries(prev, lastEntry(log[:prev]).Term, log[prev:last], 0))
+	}
+	for _, tt := range []struct {
+		name string
+		rule string
+		p    progress
+		due  bool
+		want []Message
+	}{
+		{"one entry", lacks, progress{nextIndex: 5}, false, []Message{after(4, 5)}},
+		{"two entries", lacks, progress{nextIndex: 4}, false, []Message{after(3, 5)}},
+		{"nothing", idle, progress{nextIndex: 6}, false, nil},
+		{"heartbeat", heartbeat, progress{nextIndex: 6}, true, []Message{after(5, 5)}},
+		{"entries replace heartbeat", idle, progress{nextIndex: 5}, true, []Message{after(4, 5)}},
+		{"two batches", batches, progress{nextIndex: 3}, false, []Message{after(2, 4), after(4, 5)}},
+		{"window", window, progress{nextIndex: 1}, false, []Message{after(0, 2), after(2, 4)}},
+		{"half window", window, progress{nextIndex: 2, inflight: []Index{1}}, false, []Message{after(1, 3)}},
+		{"probing", window, progress{nextIndex: 1, probing: true}, false, []Message{after(0, 2)}},
+		{"full window", heartbeat, progress{nextIndex: 3, inflight: []Index{1, 2}}, true, []Message{after(2, 2)}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newBareLeader(2, 4, log...)
+			r.options.MaxBatch = 2 * len(log[0].Command)
+			r.options.MaxInflight = 2
+			r.progress["n2"] = &tt.p
+			r.heartbeatDue = tt.due
+			must := givenLeader(rule.New(t, tt.rule), r, "n2").
+				Given("limits", "MaxBatch holds two entries, MaxInflight is 2").
+				Given("heartbeatDue", "%t", tt.due)
+
+			requireSame(must, tt.want, r.replicate())
+
+			must = rule.New(must, "what has been sent isn't sent again by the next call")
+			rule.Equal(must, "r.heartbeatDue", false, r.heartbeatDue)
+			requireSame(must, []Message{}, r.replicate(), "in a second call of replicate:")
+		})
+	}
+}
+
+func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
+	r := newBareLeader(9, 1, entries(1, 1)...)
+	r.progress["n2"].nextIndex = 1
+	r.heartbeatDue = true
+	must := rule.New(t, "a heartbeat reaches all other nodes (§5.2), in a fixed order so that runs can be repeated").
+		Given("nodes", "n1 to n9; n1 is the leader, and only n2 lacks an entry").
+		Given("heartbeatDue", "true")
+
+	var receivers []string
+	for _, m := range r.replicate() {
+		receivers = append(receivers, m.To)
+	}
+	rule.Equal(must, "the list of receivers", nodeIDs(9)[1:], receivers)
+}
+
 func TestBacklog_SplitByMaxBatch(t *testing.T) {
 	o := options("n1", 2)
 	o.MaxBatch = 10
@@ -296,50 +442,74 @@ func TestBacklog_SplitByMaxBatch(t *testing.T) {
 // What a leader learns from replies (Figure 2, leaders, rule 3). It has sent 2@1 and 3@1, one after the other, but not
 // 4@1.
 func TestAppendReply_UpdatesProgress(t *testing.T) {
+	const (
+		success   = "a success acknowledges the messages up to its index, and later ones stay in flight (§5.3)"
+		monotonic = "a late or repeated success takes nothing back (Figure 2, state on leaders)"
+		foreign   = "a reply counts only if it's to a message of this leader and term (§5.1)"
+		rejection = "after a rejection, the leader goes back and probes (§5.3)"
+		matched   = "entries that are known to match aren't sent again (§5.3)"
+		late      = "a rejection is late if its index is known to match, or isn't before nextIndex (§5.3)"
+		found     = "any success ends probing, and leaves nextIndex beyond matchIndex (§5.3)"
+	)
 	ack := func(index Index) Message { return appendSuccess("n2", 1, index) }
 	reject := func(index, hint Index) Message {
 		return appendReply("n2", 1, AppendEntriesReply{Index: index, HintIndex: hint, HintTerm: 1})
 	}
+	sending := func(match, next Index, inflight ...Index) progress {
+		return progress{matchIndex: match, nextIndex: next, inflight: inflight}
+	}
+	unchanged := sending(1, 4, 2, 3)
+	probing := progress{matchIndex: 1, nextIndex: 2, probing: true}
+
 	for _, tt := range []struct {
 		name    string
+		rule    string
 		replies []Message
-		match   Index
-		next    Index
+		want    progress
 	}{
-		{"none", nil, 1, 4},
-		{"first", []Message{ack(2)}, 2, 4},
-		{"both", []Message{ack(2), ack(3)}, 3, 4},
-		{"second only", []Message{ack(3)}, 3, 4},
-		{"out of order", []Message{ack(3), ack(2)}, 3, 4},
-		{"duplicate", []Message{ack(2), ack(2)}, 2, 4},
-		{"older term", []Message{appendSuccess("n2", 0, 3)}, 1, 4},
-		{"beyond log", []Message{ack(5)}, 1, 4},
+		{"first", success, []Message{ack(2)}, sending(2, 4, 3)},
+		{"both", success, []Message{ack(2), ack(3)}, sending(3, 4)},
+		{"second only", success, []Message{ack(3)}, sending(3, 4)},
+		{"out of order", monotonic, []Message{ack(3), ack(2)}, sending(3, 4)},
+		{"duplicate", monotonic, []Message{ack(2), ack(2)}, sending(2, 4, 3)},
+		{"older term", foreign, []Message{appendSuccess("n2", 0, 3)}, unchanged},
+		{"beyond log", foreign, []Message{ack(5)}, unchanged},
 
-		{"rejection", []Message{reject(2, 1)}, 1, 2},
-		{"rejection with hint before match", []Message{reject(2, 0)}, 1, 2},
-		{"rejection before match", []Message{reject(1, 0)}, 1, 4},
-		{"rejection after newer success", []Message{ack(2), reject(2, 1)}, 2, 4},
-		{"rejection of unsent entry", []Message{reject(4, 1)}, 1, 4},
-		{"rejection of older term",
-			[]Message{appendReply("n2", 0, AppendEntriesReply{Index: 2, HintIndex: 1, HintTerm: 1})}, 1, 4},
-		{"duplicate rejection", []Message{reject(3, 1), reject(3, 1)}, 1, 2},
-		{"rejection before older success", []Message{reject(3, 1), ack(2)}, 2, 3},
+		{"rejection", rejection, []Message{reject(2, 1)}, probing},
+		{"rejection with hint before match", matched, []Message{reject(2, 0)}, probing},
+		{"rejection before match", late, []Message{reject(1, 0)}, unchanged},
+		{"rejection after newer success", late, []Message{ack(2), reject(2, 1)}, sending(2, 4, 3)},
+		{"rejection of unsent entry", late, []Message{reject(4, 1)}, unchanged},
+		{"rejection of older term", foreign,
+			[]Message{appendReply("n2", 0, AppendEntriesReply{Index: 2, HintIndex: 1, HintTerm: 1})}, unchanged},
+		{"duplicate rejection", late, []Message{reject(3, 1), reject(3, 1)}, probing},
+		{"rejection before older success", found, []Message{reject(3, 1), ack(2)}, sending(2, 3)},
+		{"rejection before known success", found, []Message{reject(3, 1), ack(1)}, sending(1, 2)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newSyncedLeader(options("n1", 3))
-			for range 2 {
-				propose(t, r, "a")
-				require.Len(t, ready(r).Appends, 2)
-			}
-			propose(t, r, "a")
+			r := newBareLeader(3, 1, entries(1, 1, 1, 1, 1)...)
+			r.progress["n2"] = new(sending(1, 4, 2, 3))
+
+			var must rule.T // has the situation before the last reply
 			for _, m := range tt.replies {
+				must = givenReply(rule.New(t, tt.rule), r, m)
 				r.Step(m)
 			}
-			require.Equal(t, tt.match, r.progress["n2"].matchIndex)
-			require.Equal(t, tt.next, r.progress["n2"].nextIndex)
-			require.Equal(t, tt.match, statusAfterReady(r).CommitIndex, "n1 and n2 are a majority")
+			requireProgress(must, r, "n2", tt.want)
+			rule.Equal(must, "commitIndex", tt.want.matchIndex, statusAfterReady(r).CommitIndex)
 		})
 	}
+}
+
+// givenReply adds a leader and the reply that it gets to the situation.
+func givenReply(must rule.T, r *Raft, m Message) rule.T {
+	must = givenLeader(must, r, m.From)
+	reply := m.AppendEntriesReply
+	if reply.Success {
+		return must.Given("reply", "term %d, success, index %d", m.Term, reply.Index)
+	}
+	return must.Given("reply", "term %d, rejection, index %d, hint %d@%d",
+		m.Term, reply.Index, reply.HintIndex, reply.HintTerm)
 }
 
 func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
@@ -360,11 +530,17 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 		log := entries(1, tt.log...)
 		r := newLeader(options("n1", 3), log...)
 		last := lastEntry(log)
-		r.Step(appendReply("n2", r.currentTerm,
-			AppendEntriesReply{Index: last.Index, HintIndex: tt.hint, HintTerm: tt.term}))
+		reply := AppendEntriesReply{Index: last.Index, HintIndex: tt.hint, HintTerm: tt.term}
+		m := appendReply("n2", r.currentTerm, reply)
+		must := rule.New(t, "the leader starts again after the last of its own entries that can match the hint (§5.3)")
+		must = givenReply(must, r, m)
+
+		r.Step(m)
+		requireProgress(must, r, "n2", progress{nextIndex: tt.next, probing: true})
+
 		log = append(log, noop(last.Index+1, r.currentTerm))
 		want := appendEntries(tt.next-1, lastEntry(log[:tt.next-1]).Term, log[tt.next-1:], 0)
-		requireReady(t, r, Ready{Appends: []Message{appendTo("n2", r.currentTerm, want)}})
+		requireReady(must, r, Ready{Appends: []Message{appendTo("n2", r.currentTerm, want)}})
 	}
 }
 
@@ -398,41 +574,73 @@ func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
 
 // What a leader commits (Figure 2, leaders, rule 4).
 
+// requireCommit requires that the leader's next Ready raises commitIndex to want, or leaves it there.
+func requireCommit(must rule.T, r *Raft, want Index) {
+	must.Helper()
+	log := r.Entries(0)
+	must = must.Given("leader", "%s   (term %d, commitIndex %d, saved up to %d)",
+		terms(log), r.currentTerm, r.commitIndex, r.log.stable)
+	for _, id := range r.config.nodes[1:] {
+		must = must.Given(id, "%s", terms(log[:r.progress[id].matchIndex]))
+	}
+
+	applied := r.lastApplied
+	rd := ready(r)
+	rule.Equal(must, "commitIndex", want, r.commitIndex)
+	rule.Equal(must, "Ready.Committed", log[applied:want], rd.Committed)
+
+	must = rule.New(must, "r.uncommitted is the size of the commands after commitIndex")
+	rule.Equal(must, fmt.Sprintf("with commitIndex %d, r.uncommitted", want), r.log.size(want), r.uncommitted)
+}
+
+func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
+	r := newBareLeader(5, 1, entries(1, 1, 1, 1, 1, 1)...)
+	r.Step(appendSuccess("n2", 1, 2))
+	r.Step(appendSuccess("n3", 1, 5))
+	r.Step(appendSuccess("n4", 1, 1))
+	r.Step(appendSuccess("n5", 1, 4))
+	requireCommit(rule.New(t, "the leader commits all that a majority has, and counts itself too (§5.3)"), r, 4)
+
+	r.progress["n5"].matchIndex = 0
+	requireCommit(rule.New(t, "commitIndex never decreases (Figure 2, state)"), r, 4)
+}
+
 func TestCommit_NeedsMajority(t *testing.T) {
 	for _, tt := range []struct{ size, followers int }{{1, 0}, {2, 1}, {3, 1}, {4, 2}, {5, 2}, {6, 3}, {7, 3}} {
 		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
-			r := newSyncedLeader(options("n1", tt.size))
+			r := newBareLeader(tt.size, 1)
 			propose(t, r, "a")
-			require.Empty(t, ready(r).Committed, "the leader hasn't saved it")
-			for acks := range tt.size {
-				if acks > 0 {
-					r.Step(appendSuccess(nodeIDs(tt.size)[acks], 1, 2))
-					r.Step(appendSuccess(nodeIDs(tt.size)[acks], 1, 2))
-				}
-				committed := ready(r).Committed
-				if acks == tt.followers {
-					requireSame(t, []Entry{entry(2, 1, "a")}, committed)
-				} else {
-					require.Empty(t, committed, "%d followers have it", acks)
-				}
+			requireCommit(rule.New(t, "the leader's own copy counts only once it's saved (D§10.2.1)"), r, 0)
+
+			must := rule.New(t, "an entry is committed once more than half of all nodes have it (§5.3)")
+			followers := nodeIDs(tt.size)[1:]
+			for _, id := range followers[:tt.followers] {
+				requireCommit(must, r, 0)
+				r.Step(appendSuccess(id, 1, 1))
+				r.Step(appendSuccess(id, 1, 1))
+			}
+			requireCommit(must, r, 1)
+
+			for _, id := range followers[tt.followers:] {
+				r.Step(appendSuccess(id, 1, 1))
+				requireCommit(must, r, 1)
 			}
 		})
 	}
 }
 
-// §5.4.2 and Figure 8: an entry of an older term is committed only by an entry of the current term that follows it.
 func TestCommit_OldTermsOnlyWithCurrentTerm(t *testing.T) {
-	log := entries(1, 1, 1, 2, 2)
-	r := newLeader(options("n1", 5), log...)
-	term := r.currentTerm
+	r := newBareLeader(5, 6, entries(1, 1, 1, 2, 2, 6)...)
+	must := rule.New(t, "a majority doesn't commit an entry of an older term (§5.4.2, Figure 8)")
 	for index := Index(1); index <= 4; index++ {
 		for _, id := range []string{"n2", "n3", "n4", "n5"} {
-			r.Step(appendSuccess(id, term, index))
-			require.Zero(t, statusAfterReady(r).CommitIndex, "%s has entry %d", id, index)
+			r.Step(appendSuccess(id, 6, index))
+			requireCommit(must, r, 0)
 		}
 	}
-	r.Step(appendSuccess("n2", term, 5))
-	require.Zero(t, statusAfterReady(r).CommitIndex)
-	r.Step(appendSuccess("n3", term, 5))
-	requireReady(t, r, Ready{Committed: append(log, noop(5, term))})
+	r.Step(appendSuccess("n2", 6, 5))
+	requireCommit(must, r, 0)
+
+	r.Step(appendSuccess("n3", 6, 5))
+	requireCommit(rule.New(t, "an entry of the current term commits the older ones before it (§5.4.2)"), r, 5)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
@@ -322,16 +323,64 @@ func TestNode_WritesShareOneSync(t *testing.T) {
 	})
 }
 
+func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		syncs, release := c.blockSyncs("n1")
+		release()
+		must := rule.New(t, "a node saves an entry, and applies it once it's committed (§5.3)").
+			Given("cluster", "only n1, so the next Ready commits what it has saved").
+			Given("client", "put x 1")
+
+		c.send("n1", put("x", "1"))
+		synctest.Wait()
+		atOnce := c.value("n1", "x")
+		c.waitForHeartbeat()
+		rule.Equal(must, "the number of fsyncs", 1, syncs.Load())
+		rule.Equal(must, "x in the store", "1", c.value("n1", "x"))
+		require.True(must, atOnce == "1", "the write waited for a tick; handleReady must call Ready until ok is false")
+	})
+}
+
+func TestFollower_AppliesAfterSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		s := c.status("n2")
+		c.crash("n1")
+		_, release := c.blockSyncs("n2")
+		must := rule.New(t, "a node saves Ready.Entries before it applies Ready.Committed").
+			Given("n2", "gets the entry put x 1, which is committed already")
+
+		command := json.RawMessage(`{"id":1,"op":"put","key":"x","value":"1"}`)
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
+			PrevLogIndex: s.LastIndex,
+			PrevLogTerm:  s.LastTerm,
+			Entries:      []raft.Entry{{Index: s.LastIndex + 1, Term: s.Term, Command: command}},
+			LeaderCommit: s.LastIndex + 1,
+		}})
+		rule.Equal(must, "during the fsync, x in the store", "absent", c.value("n2", "x"))
+
+		release()
+		synctest.Wait()
+		rule.Equal(must, "after the fsync, x in the store", "1", c.value("n2", "x"))
+	})
+}
+
 func TestLeader_SendsEntriesBeforeItsOwnSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		before := c.status("n2").LastIndex
 		_, release := c.blockSyncs("n1")
+		must := rule.New(t, "the leader sends entries while it saves them itself (D§10.2.1)").
+			Given("n1", "the leader, waits for the fsync of put x 1")
+
 		responses := c.send("n1", put("x", "1"))
 		synctest.Wait()
-		require.Equal(t, before+1, c.status("n2").LastIndex)
+		arrived := c.status("n2").LastIndex == before+1
+		require.True(must, arrived, "n2 lacks the entry; Ready.Appends must be sent before the fsync")
+
 		release()
-		require.True(t, c.receive(responses).OK)
+		require.True(must, c.receive(responses).OK, "the write failed; it must succeed after the fsync")
 	})
 }
 
@@ -361,11 +410,17 @@ func TestFollower_AcknowledgesAfterSync(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n3")
 		_, release := c.blockSyncs("n2")
+		must := rule.New(t, "a follower saves an entry, and then acknowledges it (Figure 2, persistent state)").
+			Given("n1", "the leader, gets put x 1").
+			Given("n2", "has a slow fsync").
+			Given("n3", "is down")
+
 		responses := c.send("n1", put("x", "1"))
 		time.Sleep(defaultTimeout / 2)
-		require.Empty(t, responses)
+		require.True(must, len(responses) == 0, "the client was answered during n2's fsync; Ready.Messages must wait")
+
 		release()
-		require.True(t, c.receive(responses).OK)
+		require.True(must, c.receive(responses).OK, "the write failed; Ready.Appends and Ready.Messages must be sent")
 	})
 }
 
@@ -402,10 +457,15 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 					}
 					return nil
 				}
+				must := rule.New(t, "a node that can't save acknowledges nothing (Figure 2, persistent state)").
+					Given("cluster", "n1 is the leader, n3 is down").
+					Given(id, "can't write put x 1 to its disk")
 
-				require.Equal(t, api.Timeout, c.do("n1", put("x", "1")).Error.Code, "the outcome is unknown")
-				<-n.Context().Done()
-				require.ErrorIs(t, n.Close(), broken)
+				resp := c.do("n1", put("x", "1"))
+				require.False(must, resp.OK, "the client got ok; handleReady must return the disk's error at once")
+				require.Error(must, n.Context().Err(), "%s still runs; handleReady must return the disk's error", id)
+				require.ErrorIs(must, n.Close(), broken, "handleReady must return the disk's error, or wrap it")
+				rule.Equal(must, "the client's error", api.Timeout, resp.Error.Code) // the outcome is unknown
 				require.Equal(t, api.Unavailable, c.do(id, put("x", "2")).Error.Code)
 
 				c.restart(id)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func TestNew_StartsAsFollowerWithStateFromDisk(t *testing.T) {
@@ -194,14 +196,24 @@ func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
 }
 
 func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3), entries(1, 1)...) // and the no-op 2@4
-	for want := Index(3); want < 6; want++ {
-		index, term, err := r.Propose(command("a"))
-		require.NoError(t, err)
-		require.Equal(t, want, index)
-		require.EqualValues(t, 4, term)
+	log := []Entry{noop(1, 1), noop(2, 2)}
+	r := newBareLeader(3, 4, log...)
+	for i := range 3 {
+		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)")
+		must = givenLeader(must, r).Given("uncommitted", "%d bytes", r.uncommitted).Given("command", `"a", 3 bytes`)
+		want := entry(Index(3+i), 4, "a")
+		log = append(log, want)
+
+		index, term, err := r.Propose(want.Command)
+		require.NoError(must, err)
+		rule.Equal(must, "the log, as index@term,", positions(log), positions(r.Entries(0)))
+		rule.Equal(must, "the new entry's command", `"a"`, string(lastEntry(r.Entries(0)).Command))
+		rule.Equal(must, "the returned entry", noop(want.Index, want.Term), noop(index, term))
+
+		must = rule.New(must, "a new command is uncommitted until a majority has it (§5.3)")
+		rule.Equal(must, "commitIndex", 0, r.commitIndex)
+		rule.Equal(must, "r.uncommitted", 3*(i+1), r.uncommitted)
 	}
-	requireSame(t, []Entry{entry(3, 4, "a"), entry(4, 4, "a"), entry(5, 4, "a")}, r.Entries(2))
 }
 
 func TestPropose_AcceptsLongCommandAlone(t *testing.T) {

@@ -3,6 +3,9 @@ package raft
 // advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
 // An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
 // of the current term that follows it (§5.4.2).
+//
+// A follower has the entries up to its matchIndex in r.progress. The leader has those that it has saved, up to
+// r.log.stable. commitIndex never decreases, and r.uncommitted remains the r.log.size of what follows it.
 func (r *Raft) advanceCommit() {
 	r.progress[r.options.ID].matchIndex = r.log.stable // the leader's own copy counts once it's saved
 

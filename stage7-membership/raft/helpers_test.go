@@ -105,6 +105,43 @@ func newSyncedLeader(o testOptions, log ...Entry) *Raft {
 	return r
 }
 
+// newBareLeader returns n1 as the leader of term, with exactly this log, all saved and sent. It runs none of the
+// leader's code, so a mistake there shows in the test, and not in its set-up.
+func newBareLeader(size int, term Term, log ...Entry) *Raft {
+	r := newNode(options("n1", size), HardState{Term: term}, log)
+	r.role = Leader
+	r.leader = "n1"
+	r.uncommitted = r.log.size(0)
+
+	r.progress = map[string]*progress{}
+	for _, id := range nodeIDs(size) {
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1}
+	}
+	return r
+}
+
+// givenLeader adds a leader's log and what it knows about these followers to the situation.
+func givenLeader(must rule.T, r *Raft, followers ...string) rule.T {
+	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex)
+	for _, id := range followers {
+		p := r.progress[id]
+		must = must.Given(id, "matchIndex %d, nextIndex %d, probing %t, inflight %v",
+			p.matchIndex, p.nextIndex, p.probing, p.inflight)
+	}
+	return must
+}
+
+// requireProgress requires what a leader knows about a follower.
+func requireProgress(t testing.TB, r *Raft, id string, want progress) {
+	t.Helper()
+	p := r.progress[id]
+	require.NotNil(t, p, "the leader has no progress for %s; it needs one for each node", id)
+	rule.Equal(t, id+"'s matchIndex", want.matchIndex, p.matchIndex)
+	rule.Equal(t, id+"'s nextIndex", want.nextIndex, p.nextIndex)
+	rule.Equal(t, id+"'s probing", want.probing, p.probing)
+	rule.Equal(t, id+"'s inflight", want.inflight, p.inflight)
+}
+
 // ready returns the next Ready, which may be empty.
 func ready(r *Raft) Ready {
 	rd, _ := r.Ready()

@@ -9,6 +9,7 @@
 package golden
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
@@ -17,7 +18,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
@@ -59,9 +59,49 @@ func withoutReasons(trace string) string { return reasons.ReplaceAllString(trace
 
 func compare(t *testing.T, file, want, got string) {
 	t.Helper()
-	if diff := cmp.Diff(strings.Split(want, "\n"), strings.Split(got, "\n")); diff != "" {
-		t.Fatalf("%s differs (-want +got); to accept the new trace, run the test with -update\n%s", file, diff)
+	if want != got {
+		t.Fatalf("%s:%s\nIf the new trace is right, run the test with -update.", file, firstDifference(want, got))
 	}
+}
+
+// firstDifference describes the first line in which two different traces differ. Before it come the script of its
+// section and the event so far.
+func firstDifference(want, got string) string {
+	wantLines := strings.Split(want, "\n")
+	gotLines := strings.Split(got, "\n")
+	same := 0
+	for same < min(len(wantLines), len(gotLines))-1 && wantLines[same] == gotLines[same] {
+		same++
+	}
+
+	text := "\n✗ the nodes must do what the golden trace says\n"
+	for _, line := range situation(wantLines[:same]) {
+		text += "    " + line + "\n"
+	}
+	return text + fmt.Sprintf("  the next line is\n    %s\n  it must be\n    %s",
+		cmp.Or(gotLines[same], "(nothing more)"), cmp.Or(wantLines[same], "(nothing more)"))
+}
+
+// situation returns the last section of a trace, without the events before its last one.
+func situation(lines []string) []string {
+	var script, event []string
+	inScript := true
+	for _, line := range lines {
+		switch {
+		case line == "":
+			script = nil
+			event = nil
+			inScript = true
+		case inScript:
+			script = append(script, line)
+			inScript = line+"\n" != separator
+		case strings.HasPrefix(line, " "):
+			event = append(event, line)
+		default:
+			event = []string{line}
+		}
+	}
+	return append(script, event...)
 }
 
 // forEachFile runs a subtest with the path and the text of each script in dir.

@@ -81,6 +81,20 @@ func directoryWith(t *testing.T, files map[string]string) string {
 	return dir
 }
 
+func TestGolden_ShowsFirstDifference(t *testing.T) {
+	const same = "lead n1\n----\nn1 lead\n\ndeliver\n----\nn2 recv\n  log 1\nn3 recv\n  log 2\n"
+	require.Equal(t, `
+✗ the nodes must do what the golden trace says
+    deliver
+    ----
+    n3 recv
+      log 2
+  the next line is
+    (nothing more)
+  it must be
+      send n1`, firstDifference(same+"  send n1\n  send n2\n", same))
+}
+
 func TestGolden_UpdatesFile(t *testing.T) {
 	dir := directoryWith(t, map[string]string{"crash.trace": strings.ReplaceAll(goldenFile, "t1", "t7")})
 	Run(t, toy.Algorithm(""), dir, true)
