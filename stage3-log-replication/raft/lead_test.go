@@ -35,7 +35,7 @@ func TestLead_ReinitializesLeaderState(t *testing.T) {
 	r.Step(appendSuccess("n2", 1, 1))
 	r.commitTo(1)
 	r.Tick()
-	must := givenLeader(rule.New(t, "a leader's state starts afresh in each term (Figure 2, state)"), r, "n2").
+	must := givenProgress(rule.New(t, "a leader's state starts afresh in each term (Figure 2, state)"), r, "n2").
 		Given("commands", "5 bytes each").
 		Given("then", "it becomes the leader of term 4")
 

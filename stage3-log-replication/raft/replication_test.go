@@ -397,7 +397,7 @@ func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 			r.options.MaxInflight = 2
 			r.progress["n2"] = &tt.p
 			r.heartbeatDue = tt.due
-			must := givenLeader(rule.New(t, tt.rule), r, "n2").
+			must := givenProgress(rule.New(t, tt.rule), r, "n2").
 				Given("limits", "MaxBatch holds two entries, MaxInflight is 2").
 				Given("heartbeatDue", "%t", tt.due)
 
@@ -508,7 +508,7 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 
 // givenReply adds a leader and the reply that it gets to the situation.
 func givenReply(must rule.T, r *Raft, m Message) rule.T {
-	must = givenLeader(must, r, m.From)
+	must = givenProgress(must, r, m.From)
 	reply := m.AppendEntriesReply
 	if reply.Success {
 		return must.Given("reply", "term %d, success, index %d", m.Term, reply.Index)

@@ -200,7 +200,7 @@ func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
 	r := newBareLeader(3, 4, log...)
 	for i := range 3 {
 		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)")
-		must = givenLeader(must, r).Given("uncommitted", "%d bytes", r.uncommitted).Given("command", `"a", 3 bytes`)
+		must = givenProgress(must, r).Given("uncommitted", "%d bytes", r.uncommitted).Given("command", `"a", 3 bytes`)
 		want := entry(Index(3+i), 4, "a")
 		log = append(log, want)
 

@@ -99,8 +99,8 @@ func newBareLeader(size int, term Term, log ...Entry) *Raft {
 	return r
 }
 
-// givenLeader adds a leader's log and what it knows about these followers to the situation.
-func givenLeader(must rule.T, r *Raft, followers ...string) rule.T {
+// givenProgress adds a leader's log and what it knows about these followers to the situation.
+func givenProgress(must rule.T, r *Raft, followers ...string) rule.T {
 	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex)
 	for _, id := range followers {
 		p := r.progress[id]
