@@ -10,14 +10,8 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// Interact builds the program in g.Dir, and runs it in the current directory with this process's input and outputs.
-//
-// ctx bounds only the build. After that, the program decides what Ctrl-C means, and gets it from the terminal.
-// Signals that end this process end the program first.
+// Interact builds the program in g.Dir, and runs it as [HandOver] does. ctx bounds only the build.
 func (g Go) Interact(ctx context.Context, args ...string) error {
-	untilEnded, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
-
 	temp, err := stages.TempDir()
 	if err != nil {
 		return err
@@ -28,6 +22,14 @@ func (g Go) Interact(ctx context.Context, args ...string) error {
 	if _, err := g.Output(ctx, "build", "-o", program, "."); err != nil {
 		return err
 	}
+	return HandOver(program, args...)
+}
+
+// HandOver runs a program in the current directory, with this process's input and outputs. The program decides what
+// Ctrl-C means, and gets it from the terminal. Signals that end this process end the program first.
+func HandOver(program string, args ...string) error {
+	untilEnded, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
 
 	cmd := Command(untilEnded, "", program, args...)
 	cmd.Stdin = os.Stdin

@@ -1,0 +1,251 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/tools/txtar"
+)
+
+const (
+	addDir  = "mine/stage0-first/Add/"
+	addFile = addDir + "Add.go"
+	prompt  = "q quit"
+)
+
+// A reader has a workbook with exercises, and an editor.
+type reader struct {
+	t          *testing.T
+	root, temp string
+}
+
+func newReader(t *testing.T) reader {
+	archive, err := txtar.ParseFile("testdata/workbooks/course.txtar")
+	require.NoError(t, err)
+	files, err := txtar.FS(archive)
+	require.NoError(t, err)
+
+	r := reader{t: t, root: filepath.Join(t.TempDir(), "my [raft] course"), temp: t.TempDir()}
+	require.NoError(t, os.CopyFS(r.root, files))
+	return r
+}
+
+// save writes a file in one step, so that there's one answer to it.
+func (r reader) save(file, text string) {
+	file = filepath.Join(r.root, file)
+	swap := filepath.Join(r.temp, "swap")
+	require.NoError(r.t, os.MkdirAll(filepath.Dir(file), 0o755))
+	require.NoError(r.t, os.WriteFile(swap, []byte(text), 0o644))
+	require.NoError(r.t, os.Rename(swap, file))
+}
+
+// files returns the texts of all files below mine, and of all others.
+func (r reader) files() (mine, others map[string]string) {
+	mine = map[string]string{}
+	others = map[string]string{}
+	tree := os.DirFS(r.root)
+	require.NoError(r.t, fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+
+		text, err := fs.ReadFile(tree, path)
+		if strings.HasPrefix(path, "mine/") {
+			mine[path] = string(text)
+		} else {
+			others[path] = string(text)
+		}
+		return err
+	}))
+	return mine, others
+}
+
+// A terminal runs "workbook learn" in a process group of its own.
+type terminal struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	keys  io.Writer
+	lines *bufio.Scanner
+}
+
+func (r reader) learn(args ...string) terminal {
+	cmd := exec.Command("workbook", append([]string{"learn"}, args...)...)
+	cmd.Dir = r.root
+	cmd.Env = append(cmd.Environ(), "TMPDIR="+r.temp)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+
+	keys, err := cmd.StdinPipe()
+	require.NoError(r.t, err)
+	out, err := cmd.StdoutPipe()
+	require.NoError(r.t, err)
+	require.NoError(r.t, out.(*os.File).SetReadDeadline(time.Now().Add(3*time.Minute)))
+	cmd.Stderr = cmd.Stdout
+	require.NoError(r.t, cmd.Start())
+
+	term := terminal{t: r.t, cmd: cmd, keys: keys, lines: bufio.NewScanner(out)}
+	r.t.Cleanup(term.kill)
+	return term
+}
+
+func (term terminal) signal(s syscall.Signal) {
+	syscall.Kill(-term.cmd.Process.Pid, s)
+}
+
+func (term terminal) kill() {
+	if term.cmd.ProcessState == nil {
+		term.signal(syscall.SIGKILL)
+		term.cmd.Wait()
+	}
+}
+
+func (term terminal) enter(line string) {
+	fmt.Fprintln(term.keys, line)
+}
+
+// until returns the output up to the next line that contains a text.
+func (term terminal) until(text string) string {
+	term.t.Helper()
+	output := ""
+	for term.lines.Scan() {
+		output += term.lines.Text() + "\n"
+		if strings.Contains(term.lines.Text(), text) {
+			return output
+		}
+	}
+	require.FailNow(term.t, "the output lacks "+text, output)
+	return ""
+}
+
+// add returns a file whose fourth line is the body of Add.
+func add(body string) string {
+	return "package raft\n\nfunc (c *Counter) Add(more int) int {\n" + body + "\n}\n"
+}
+
+func TestLearn_AnswersEverySave(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	_, workbook := r.files()
+	term := r.learn()
+	term.until(prompt)
+
+	const test = "stage0-first/raft/counter_test.go"
+	for _, save := range []struct{ file, text, answer string }{
+		{addFile, add("if true {"), addFile + ":5:3: syntax error"},
+		{addFile, "", "func (c *Counter) Add(more int) int"},
+		{addFile, strings.ReplaceAll(add("return help(os.Args)"), "\n", "\r\n"), addFile + ":4:8: undefined: help"},
+		{addDir + "help.go", "package raft\nfunc help(any) int { panic(1) }", addDir + "help.go:2, in help"},
+		{addDir + "given.go", "package raft", "no effect"},
+		{addDir + "notes.txt", "an idea", "It isn't tested"},
+		{"mine/stage0-first/Name/Name.go", "broken", "type 2"},
+		{addFile, add("c.n += more; return c.n"), "✗ the counter fell"},
+		{test, strings.Replace(workbook[test], "Add(-1)", "Add(1)", 1), "Add is solved"},
+	} {
+		r.save(save.file, save.text)
+		term.until(save.answer)
+	}
+}
+
+func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.save(addFile, add(`fmt.Print("more is ", more); return -more * more`))
+	term := r.learn("Add")
+
+	output := term.until("stage0-first/raft/counter_test.go:13")
+	require.Contains(t, output, "in TestAdd_ReturnsSum/2:\n  more is 2\n\n✗ the sum is -4; it must be 2\n")
+
+	term.enter("w")
+	term.until("open " + addDir + "recording.html")
+	mine, _ := r.files()
+	require.Equal(t, "the fall", mine[addDir+"recording.html"])
+}
+
+func TestLearn_InterruptLeavesOnlyTheCluster(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.save(addFile, add("for {}"))
+	term := r.learn("Add")
+
+	term.enter("r")
+	term.until("the cluster runs")
+	term.signal(syscall.SIGINT)
+	term.until("back at Add")
+
+	term.enter("t")
+	term.until("")
+	term.signal(syscall.SIGINT)
+	require.NoError(t, term.cmd.Wait())
+	left, err := os.ReadDir(r.temp)
+	require.NoError(t, err)
+	require.Empty(t, left)
+}
+
+func TestLearn_NeverLosesAnAttempt(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(2) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { playAtRandom(t, seed) })
+	}
+}
+
+// playAtRandom edits, types, kills and damages, with two runs of the tool at a time. The seed fixes the actions. Where
+// exactly they hit the tool varies, and the result must not.
+func playAtRandom(t *testing.T, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
+
+	r := newReader(t)
+	_, workbook := r.files()
+	saved := map[string]string{}
+	terminals := []terminal{r.learn(), r.learn()}
+
+	for step := range 200 {
+		term := &terminals[random.IntN(len(terminals))]
+		dir := "mine/" + pick("stage0-first/Add", "stage0-first/Name", "stage1-second/Wait")
+		unique := fmt.Sprintf("// step %d\n", step)
+
+		switch pick("edit", "edit", "key", "key", "key", "wait", "kill", "lose", "damage", "update") {
+		case "edit":
+			file := dir + "/" + pick(filepath.Base(dir), filepath.Base(dir), "help", "given") + ".go"
+			saved[file] = unique + pick("func {", add("return 0"), add("\tpanic(\"not written yet\")"))
+			r.save(file, saved[file])
+		case "key":
+			term.enter(pick("h", "a", "s", "n", "1", "2", "l", "t", "reset", "reset", "\x00"))
+		case "wait": // until it has executed all keys, and shown that it still works
+			term.enter(fmt.Sprint("step-", step))
+			term.until(fmt.Sprint("step-", step))
+		case "kill":
+			term.kill()
+			*term = r.learn(pick("Add", "Name", "Wait", ""))
+		case "lose":
+			os.Remove(filepath.Join(r.root, dir, "progress.json"))
+		case "damage":
+			r.save(dir+"/progress.json", pick("", "{", "null", `{"Passed": true}`, `{"Opened": 1}`))
+		case "update":
+			const file = "stage0-first/raft/counter.go"
+			workbook[file] += unique
+			r.save(file, workbook[file])
+		}
+	}
+
+	for _, term := range terminals {
+		term.kill()
+	}
+	mine, others := r.files()
+	require.Equal(t, workbook, others)
+	for file, text := range saved {
+		require.True(t, slices.Contains(slices.Collect(maps.Values(mine)), text), "lost %s:\n%s", file, text)
+	}
+}
