@@ -84,8 +84,8 @@ func (s *Store) put(key, value string) api.Response {
 	return api.Response{}
 }
 
-// cas writes value if the key has the expected value, or doesn't exist if expect is nil. Otherwise it returns what's
-// there.
+// cas writes value if matches finds the key as expected, in one atomic step. Otherwise it changes nothing, and returns
+// what lookup finds. Either way, the response has Swapped.
 func (s *Store) cas(key string, expect *string, value string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +100,7 @@ func (s *Store) cas(key string, expect *string, value string) api.Response {
 	return api.Response{Swapped: new(true)}
 }
 
-// matches reports whether a key is as cas expects it. The caller holds mu.
+// matches reports whether a key has the expected value, or doesn't exist if expect is nil. The caller holds mu.
 func (s *Store) matches(key string, expect *string) bool {
 	old, found := s.values.Get(entry{key: key})
 	if expect == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage1-client/api"
 )
 
@@ -55,35 +56,65 @@ func TestPut_ReplacesValue(t *testing.T) {
 }
 
 func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
-	play(t, New(), `
-		> {"id":1,"op":"cas","key":"a","expect":"","value":"x"}
-		{"id":1,"ok":true,"found":false,"swapped":false}
-		> {"id":2,"op":"get","key":"a"}
-		{"id":2,"ok":true,"found":false}
-		> {"id":3,"op":"cas","key":"a","value":"x"}
-		{"id":3,"ok":true,"swapped":true}
-		> {"id":4,"op":"cas","key":"a","value":"y"}
-		{"id":4,"ok":true,"found":true,"value":"x","swapped":false}
-		> {"id":5,"op":"cas","key":"a","expect":"y","value":"z"}
-		{"id":5,"ok":true,"found":true,"value":"x","swapped":false}
-		> {"id":6,"op":"cas","key":"a","expect":"x","value":"z"}
-		{"id":6,"ok":true,"swapped":true}
-		> {"id":7,"op":"get","key":"a"}
-		{"id":7,"ok":true,"found":true,"value":"z"}`)
+	for _, c := range []struct {
+		rule                  string
+		before, expect, after *string
+		response              string
+	}{
+		{"a cas writes if the key has the expected value", new("x"), new("x"), new("z"),
+			`{"id":1,"ok":true,"swapped":true}`},
+		{"a cas that finds another value returns it, and writes nothing", new("x"), new("y"), new("x"),
+			`{"id":1,"ok":true,"found":true,"value":"x","swapped":false}`},
+		{"a cas that expects no key creates it", nil, nil, new("z"),
+			`{"id":1,"ok":true,"swapped":true}`},
+		{"a cas that expects no key doesn't overwrite one", new("x"), nil, new("x"),
+			`{"id":1,"ok":true,"found":true,"value":"x","swapped":false}`},
+		{"a missing key isn't an empty value", nil, new(""), nil,
+			`{"id":1,"ok":true,"found":false,"swapped":false}`},
+	} {
+		must := rule.New(t, c.rule).
+			Given("key", "%s", quote(c.before)).
+			Given("cas", `expects %s, writes "z"`, quote(c.expect))
+		s := New()
+		if c.before != nil {
+			s.put("k", *c.before)
+		}
+
+		response, err := json.Marshal(s.Do(api.Request{ID: 1, Op: api.CAS, Key: "k", Expect: c.expect, Value: new("z")}))
+		require.NoError(t, err)
+		require.True(must, string(response) == c.response, "the response is %s\nbut it must be  %s", response, c.response)
+		require.True(must, s.mu.TryLock(), "cas returned with mu locked; it must unlock it")
+
+		after := quote(s.lookup("k").Value)
+		require.True(must, after == quote(c.after), "the key is now %s; it must be %s", after, quote(c.after))
+	}
+}
+
+func quote(value *string) string {
+	if value == nil {
+		return "absent"
+	}
+	return strconv.Quote(*value)
 }
 
 func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
+	must := rule.New(t, "a request is atomic: no other comes between its read and its write").
+		Given("client A", "sends a cas that expects no key, while another request holds the read lock")
+
 	s := New()
-	swapped := make(chan bool)
+	swapped := make(chan bool, 1)
 	s.mu.RLock() // lets others read, but not write
 	go func() { swapped <- *s.Do(api.Request{Op: api.CAS, Key: "k", Value: new("a")}).Swapped }()
 	for s.mu.TryRLock() { // until the cas waits to write
 		s.mu.RUnlock()
+		require.True(must, len(swapped) == 0, "cas finished without the write lock; it must wait for mu.Lock")
 		runtime.Gosched()
 	}
-	s.values.ReplaceOrInsert(entry{"k", "b"}) // another write comes first
+
+	must = must.Given("client B", "creates the key, just before A gets the write lock")
+	s.values.ReplaceOrInsert(entry{"k", "b"})
 	s.mu.RUnlock()
-	require.False(t, <-swapped)
+	require.False(must, <-swapped, "cas overwrote B's value; it must compare while it holds the write lock")
 }
 
 func TestCAS_OnlyOneConcurrentSwapWins(t *testing.T) {

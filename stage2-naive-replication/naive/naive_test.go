@@ -1,14 +1,17 @@
 package naive
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func command(text string) json.RawMessage { return json.RawMessage(`"` + text + `"`) }
@@ -27,122 +30,168 @@ func nodeIDs(n int) (ids []string) {
 }
 
 // requireReady requires this Ready, and no more. Messages may be sent to the nodes in any order.
-func requireReady(t *testing.T, want Ready, n *Naive) {
+func requireReady(t testing.TB, want Ready, n *Naive) {
 	t.Helper()
 	rd, ok := n.Ready()
-	require.True(t, ok)
 	slices.SortStableFunc(rd.Messages, func(a, b Message) int { return strings.Compare(a.To, b.To) })
-	require.Empty(t, cmp.Diff(want, rd))
-	rd, ok = n.Ready()
-	require.False(t, ok)
-	require.Empty(t, cmp.Diff(Ready{}, rd))
+	require.True(t, actions(rd) == actions(want), "%s wants to\n%sbut it must\n%s", n.id, actions(rd), actions(want))
+	rule.Equal(t, "Ready's ok", len(want.Committed)+len(want.Messages) > 0, ok)
+
+	rd, _ = n.Ready()
+	rule.Equal(t, "the next Ready", Ready{}, rd)
 }
 
+// actions says what a Ready asks for, with one indented line for each entry and message.
+func actions(rd Ready) string {
+	var text strings.Builder
+	for _, e := range rd.Committed {
+		fmt.Fprintf(&text, "  commit entry %d %s\n", e.Number, e.Command)
+	}
+	for _, m := range rd.Messages {
+		fmt.Fprintf(&text, "  send %s\n", describe(m))
+	}
+	return cmp.Or(text.String(), "  do nothing\n")
+}
+
+func describe(m Message) string {
+	text := fmt.Sprintf("%s → %s:", cmp.Or(m.From, "(no From)"), cmp.Or(m.To, "(no To)"))
+	if m.Write != nil {
+		text += fmt.Sprintf(" Write %d %s", m.Write.Number, m.Write.Command)
+	}
+	if m.Done != 0 {
+		text += fmt.Sprintf(" Done %d", m.Done)
+	}
+	return text
+}
+
+// step delivers a message, and adds it to the situation.
+func step(must rule.T, n *Naive, m Message) rule.T {
+	must.Helper()
+	must = must.Given("receives", "%s", describe(m))
+	require.NotPanics(must, func() { n.Step(m) }, "%s must survive this message", n.id)
+	return must
+}
+
+// propose proposes a command, and adds it to the situation. Its messages count as sent.
+func propose(must rule.T, n *Naive, text string) rule.T {
+	n.Propose(command(text))
+	n.ready.Messages = nil
+	return must.Given("leader", "n1, in a cluster of %d, proposes %q", len(n.cluster), text)
+}
+
+// done is a node's reply to the leader.
+func done(from string, number uint64) Message { return Message{From: from, To: "n1", Done: number} }
+
 func TestPropose_SendsWriteToAllFollowers(t *testing.T) {
+	must := rule.New(t, "the leader numbers its writes from 1, sends each to all followers, and waits for a majority")
 	n := newLeader(3)
-	number, err := n.Propose(command("a"))
-	require.NoError(t, err)
-	require.EqualValues(t, 1, number)
-	e := &Entry{1, command("a")}
-	requireReady(t, Ready{Messages: []Message{
-		{From: "n1", To: "n2", Write: e},
-		{From: "n1", To: "n3", Write: e},
-	}}, n)
+	for _, e := range []*Entry{{1, command("a")}, {2, command("b")}} {
+		must = must.Given("leader", "n1, in a cluster of 3, proposes %s", e.Command)
+		number, err := n.Propose(e.Command)
+		require.True(must, err == nil, "Propose returned the error %q; the leader must accept the write", err)
+		rule.Equal(must, "the number that Propose returns", e.Number, number)
+		requireReady(must, Ready{Messages: []Message{
+			{From: "n1", To: "n2", Write: e},
+			{From: "n1", To: "n3", Write: e},
+		}}, n)
+		require.NotNil(must, n.pending[number], "entry %d isn't in n.pending; it must wait there", number)
+	}
 }
 
 func TestStep_FollowerAppliesAtOnce(t *testing.T) {
+	must := rule.New(t, "a naive follower applies each write at once, in any order, and replies with its number").
+		Given("follower", "n2, whose leader is n1")
 	n := newFollower()
-	n.Step(Message{From: "n1", To: "n2", Write: &Entry{7, command("a")}})
-	n.Step(Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}}) // the order doesn't matter
-	requireReady(t, Ready{
+	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{7, command("a")}})
+	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}})
+	requireReady(must, Ready{
 		Committed: []Entry{{7, command("a")}, {3, command("b")}},
-		Messages:  []Message{{From: "n2", To: "n1", Done: 7}, {From: "n2", To: "n1", Done: 3}},
+		Messages:  []Message{done("n2", 7), done("n2", 3)},
 	}, n)
 }
 
 func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
+	must := rule.New(t, "only the leader accepts writes (§5.1)").Given("follower", `n2 is asked to propose "a"`)
 	n := newFollower()
 	_, err := n.Propose(command("a"))
-	require.ErrorIs(t, err, ErrNotLeader)
-	_, ok := n.Ready()
-	require.False(t, ok)
+	require.True(must, errors.Is(err, ErrNotLeader), "Propose returned the error %v; it must return ErrNotLeader", err)
+	requireReady(must, Ready{}, n)
 }
 
 func TestStep_FollowerIgnoresOtherNodes(t *testing.T) {
-	n := newFollower()
-	n.Step(Message{From: "n3", To: "n2", Write: &Entry{1, command("a")}})
-	n.Step(Message{From: "n1", To: "n2", Done: 1})
-	_, ok := n.Ready()
-	require.False(t, ok)
+	must := rule.New(t, "a follower takes only writes, and only from its leader").
+		Given("follower", "n2, whose leader is n1")
+	for _, m := range []Message{
+		{From: "n3", To: "n2", Write: &Entry{1, command("a")}},
+		{From: "n1", To: "n2", Done: 1},
+	} {
+		n := newFollower()
+		requireReady(step(must, n, m), Ready{}, n)
+	}
 }
 
 func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
-	for _, tt := range []struct{ size, followers int }{{1, 0}, {2, 1}, {3, 1}, {4, 2}, {5, 2}, {6, 3}, {7, 3}} {
+	for _, tt := range []struct{ size, majority int }{{3, 2}, {5, 3}, {4, 3}, {1, 1}, {2, 2}, {6, 4}, {7, 4}} {
 		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
+			must := rule.New(t, "an entry is committed as soon as more than half of all nodes have it, the leader included")
 			n := newLeader(tt.size)
-			number, err := n.Propose(command("a"))
-			require.NoError(t, err)
-			committed := 0
-			for done, id := range nodeIDs(tt.size) { // the first is the leader, which has the entry already
-				if done > 0 {
-					n.Step(Message{From: id, To: "n1", Done: number})
-				}
-				rd, _ := n.Ready()
-				committed += len(rd.Committed)
-				require.Equal(t, done >= tt.followers, committed == 1, "with %d followers", done)
+			ids := nodeIDs(tt.size)
+
+			must = propose(must, n, "a")
+			for _, id := range ids[1:tt.majority] {
+				requireReady(must, Ready{}, n)
+				must = step(must, n, done(id, 1))
 			}
-			require.Equal(t, 1, committed, "once")
+			requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
+
+			must = rule.New(must, "an entry is committed only once").Given("commits", "entry 1")
+			require.True(must, len(n.pending) == 0, "the entry is still in n.pending; it must leave when it's committed")
+			for _, id := range ids[tt.majority:] {
+				must = step(must, n, done(id, 1))
+				requireReady(must, Ready{}, n)
+			}
 		})
 	}
 }
 
 func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
 	n := newLeader(5)
-	number, err := n.Propose(command("a"))
-	require.NoError(t, err)
-	n.Ready()
-	for range 3 {
-		n.Step(Message{From: "n2", To: "n1", Done: number})
-		n.Step(Message{From: "n1", To: "n1", Done: number})
+	must := propose(rule.New(t, "each node counts once, however often it replies"), n, "a")
+	for _, id := range []string{"n2", "n2", "n1", "n2"} {
+		must = step(must, n, done(id, 1))
+		requireReady(must, Ready{}, n)
 	}
-	_, ok := n.Ready()
-	require.False(t, ok)
-	n.Step(Message{From: "n4", To: "n1", Done: number})
-	requireReady(t, Ready{Committed: []Entry{{number, command("a")}}}, n)
+
+	must = step(must, n, done("n4", 1))
+	requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
 }
 
 func TestStep_LeaderIgnoresUnknownNodes(t *testing.T) {
 	n := newLeader(3)
-	number, err := n.Propose(command("a"))
-	require.NoError(t, err)
-	n.Ready()
-	n.Step(Message{From: "n4", To: "n1", Done: number})
-	_, ok := n.Ready()
-	require.False(t, ok)
+	must := propose(rule.New(t, "only nodes of the cluster count towards its majority"), n, "a")
+	must = step(must, n, done("stranger", 1))
+	requireReady(must, Ready{}, n)
 }
 
 func TestStep_LeaderCommitsOutOfOrder(t *testing.T) {
+	must := rule.New(t, "a naive leader commits each entry when it has its own majority, in any order")
 	n := newLeader(3)
-	for _, text := range []string{"a", "b"} {
-		_, err := n.Propose(command(text))
-		require.NoError(t, err)
-	}
-	n.Ready()
-	n.Step(Message{From: "n2", To: "n1", Done: 2})
-	n.Step(Message{From: "n3", To: "n1", Done: 1})
-	requireReady(t, Ready{Committed: []Entry{{2, command("b")}, {1, command("a")}}}, n)
+	must = propose(must, n, "a")
+	must = propose(must, n, "b")
+
+	must = step(must, n, done("n2", 2))
+	must = step(must, n, done("n3", 1))
+	requireReady(must, Ready{Committed: []Entry{{2, command("b")}, {1, command("a")}}}, n)
 }
 
 func TestAbandon_IgnoresLateReplies(t *testing.T) {
 	n := newLeader(3)
-	number, err := n.Propose(command("a"))
-	require.NoError(t, err)
-	n.Ready()
-	n.Abandon(number)
-	require.Empty(t, n.pending)
-	n.Step(Message{From: "n2", To: "n1", Done: number})
-	_, ok := n.Ready()
-	require.False(t, ok, "a late Done must be ignored")
+	must := propose(rule.New(t, "a reply for an entry that isn't pending is ignored"), n, "a")
+	n.Abandon(1)
+
+	must = step(must.Given("abandons", "entry 1"), n, done("n2", 1))
+	requireReady(must, Ready{}, n)
+	rule.Equal(must, "the number of pending entries", 0, len(n.pending))
 }
 
 // This is the stage's main bug: two followers that get the same writes in a different order never agree again.

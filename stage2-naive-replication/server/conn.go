@@ -86,7 +86,7 @@ func (c *conn) serve() {
 // readRequests handles one line after the other, and returns why it can't go on.
 func (c *conn) readRequests() error {
 	for {
-		line, err := c.next()
+		line, err := c.nextLine()
 		if err != nil {
 			return err
 		}
@@ -169,9 +169,12 @@ func (c *conn) flush() error {
 	return c.out.Flush()
 }
 
-// next returns the next line. It sends the responses so far only when it has to wait for a line, so requests that
-// arrive together are answered with one write.
-func (c *conn) next() ([]byte, error) {
+// nextLine returns the next of c.lines, or the first error. It flushes the responses so far only when no line is Ready,
+// so requests that arrive together are answered with one write.
+//
+// It waits for the line's first byte with waitIdle, for at most idleTimeout. From then on, the client has lineTimeout
+// for the rest. Both limits go through setReadDeadline.
+func (c *conn) nextLine() ([]byte, error) {
 	if c.lines.Ready() {
 		return c.lines.Next()
 	}
@@ -182,10 +185,7 @@ func (c *conn) next() ([]byte, error) {
 	if err := c.setReadDeadline(idleTimeout); err != nil {
 		return nil, err
 	}
-	c.idleSince.Store(time.Now().UnixNano())
-	err := c.lines.Wait()
-	c.idleSince.Store(0)
-	if err != nil {
+	if err := c.waitIdle(); err != nil {
 		return nil, err
 	}
 
@@ -197,6 +197,14 @@ func (c *conn) next() ([]byte, error) {
 	return c.lines.Next()
 }
 
+// waitIdle waits for the first byte of a line. Until then, the client counts as idle.
+func (c *conn) waitIdle() error {
+	c.idleSince.Store(time.Now().UnixNano())
+	defer c.idleSince.Store(0)
+	return c.lines.Wait()
+}
+
+// setReadDeadline makes all reads fail once d has passed. It returns an error if the connection must end now.
 func (c *conn) setReadDeadline(d time.Duration) error {
 	c.client.SetReadDeadline(time.Now().Add(d))
 	if c.stopped.Load() != nil { // checked last, because stop also sets a deadline

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage2-naive-replication/api"
 )
@@ -102,33 +105,73 @@ func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
 	})
 }
 
+func TestConn_FlushesOnlyBeforeItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "responses are sent when the server has to wait for a line, and no earlier").
+			Given("client", `sends "a\nb\n" at once, and waits for the responses`)
+		client, server := memnet.Pipe(0)
+		newClient(t, client).write("a\nb\n")
+		c := newConn(nil, server)
+
+		line, _ := c.nextLine()
+		rule.Equal(must, "the first line", "a", string(line))
+		c.respond(api.Response{ID: 1})
+
+		line, _ = c.nextLine()
+		rule.Equal(must, "the second line", "b", string(line))
+		require.True(must, c.out.Buffered() > 0, "nextLine flushed although b was ready; it must just return that line")
+
+		go c.nextLine()
+		synctest.Wait()
+		require.True(must, c.out.Buffered() == 0, "nextLine waits with a response in the buffer; it must flush first")
+
+		must = rule.New(must, "a client between two lines is idle, so a full server can replace it")
+		_, idle := c.idle()
+		require.True(must, idle, "the client doesn't count as idle; nextLine must wait with waitIdle")
+	})
+}
+
+// expectTimeout checks that the server ends the connection after exactly this time, and says why.
+func (c *testClient) expectTimeout(t testing.TB, want time.Duration) {
+	t.Helper()
+	begin := time.Now()
+	c.SetReadDeadline(begin.Add(time.Hour))
+	_, err := c.in.Peek(1)
+	require.False(t, errors.Is(err, os.ErrDeadlineExceeded),
+		"the server still waits after an hour; it must give up after %s", want)
+
+	c.expectError(0, api.Unavailable)
+	c.expectClosed()
+	rule.Equal(t, "the time until the server gives up", want, time.Since(begin))
+}
+
 func TestConn_ClosesIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a client may be silent for idleTimeout before each line")
 		s := startServer(t, newServer(t))
+		s.connect().expectTimeout(must.Given("client", "connects, and sends nothing"), idleTimeout)
+
 		c := s.connect()
 		time.Sleep(idleTimeout - time.Nanosecond)
 		c.expectWorks()
-		begin := time.Now()
-		c.expectError(0, api.Unavailable)
-		c.expectClosed()
-		require.Equal(t, idleTimeout, time.Since(begin))
+		c.expectTimeout(must.Given("client", "sends a request just in time, and then nothing"), idleTimeout)
+
 		time.Sleep(lingerTimeout) // the client doesn't close its end
-		require.Zero(t, s.connections())
+		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
 	})
 }
 
 func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a line must end within lineTimeout of its first byte").
+			Given("client", "begins a line, adds a byte each second for 9s, and never ends it")
 		c := startServer(t, newServer(t)).connect()
 		time.Sleep(time.Minute)
-		begin := time.Now()
-		for range 10 {
-			c.write(" ")
-			time.Sleep(time.Second)
+
+		for i := range 10 {
+			time.AfterFunc(time.Duration(i)*time.Second, func() { io.WriteString(c, " ") })
 		}
-		c.expectError(0, api.Unavailable)
-		c.expectClosed()
-		require.Equal(t, lineTimeout, time.Since(begin))
+		c.expectTimeout(must, lineTimeout)
 	})
 }
 
@@ -181,7 +224,11 @@ func TestConn_ShutdownEndsWaitThatBeginsMeanwhile(t *testing.T) {
 			synctest.Wait() // until all connections have been told
 		}})
 		<-done
-		require.LessOrEqual(t, time.Since(begin), lingerTimeout)
+
+		must := rule.New(t, "a silent client can't delay a shutdown").
+			Given("server", "begins to shut down just before nextLine sets a deadline")
+		require.True(must, time.Since(begin) <= lingerTimeout,
+			"the shutdown took %s; nextLine must return the error of setReadDeadline at once", time.Since(begin))
 	})
 }
 

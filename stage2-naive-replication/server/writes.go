@@ -51,7 +51,10 @@ func (w *writes) start(core *naive.Naive, p *pendingRequest) {
 	w.pending[number] = p
 }
 
-// apply executes a replicated write, and answers the client if it waits at this node.
+// apply executes a replicated write, and answers the client if it waits at this node: the request leaves w.pending,
+// and gets the store's response (respond).
+//
+// The command is a line for api.DecodeRequest. If it's invalid, or its Kind isn't api.Write, it's logged and ignored.
 func (w *writes) apply(e naive.Entry) {
 	r, err := api.DecodeRequest(e.Command)
 	if err != nil || r.Kind() != api.Write {
@@ -67,6 +70,7 @@ func (w *writes) apply(e naive.Entry) {
 }
 
 // expire abandons the writes whose deadline has passed.
+// The core must Abandon them too, or it would wait for their majority forever.
 func (w *writes) expire(core *naive.Naive, now time.Time) {
 	for id, p := range w.pending {
 		if now.After(p.deadline) {

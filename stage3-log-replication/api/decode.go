@@ -12,7 +12,8 @@ import (
 // DecodeRequest reads one line. Unlike encoding/json it rejects unknown and repeated fields,
 // names in the wrong case and invalid UTF-8, so that a client's typo can't pass unnoticed.
 //
-// With an error, the request has nothing but its ID, or 0 if the line has none.
+// A line that can't be decoded is a BadRequest, in the words of explain. Any other must pass [Request.Check].
+// With an error, the request has nothing but its ID, as readID finds it.
 func DecodeRequest(line []byte) (Request, *Error) {
 	var r Request
 	err := json.Unmarshal(line, &r, json.RejectUnknownMembers(true))

@@ -3,12 +3,16 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func encode(t *testing.T, v any) []byte {
@@ -30,38 +34,82 @@ func readAll(r io.Reader) (lines []string, err error) {
 	}
 }
 
+// abridge quotes a text, and counts long runs of one byte: "a\n[5000 × b]".
+func abridge(text string) string {
+	var short strings.Builder
+	for text != "" {
+		first := text[:1]
+		run := len(text) - len(strings.TrimLeft(text, first))
+		if run > 20 {
+			fmt.Fprintf(&short, "[%d × %s]", run, first)
+		} else {
+			short.WriteString(text[:run])
+		}
+		text = text[run:]
+	}
+	return fmt.Sprintf("%.200q", short.String())
+}
+
+// requireLines requires that Next returns these lines, and then the error end.
+func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
+	t.Helper()
+	l := NewLineReader(r)
+	for i, want := range lines {
+		line, err := l.Next()
+		require.True(t, err == nil, "for line %d, Next returned the error %q; it must return %s", i+1, err, abridge(want))
+		require.True(t, string(line) == want, "line %d is %s; it must be %s", i+1, abridge(string(line)), abridge(want))
+	}
+
+	line, err := l.Next()
+	require.Error(t, err, "at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)
+	require.True(t, errors.Is(err, end), "at the end, Next returned the error %q; it must return %q", err, end)
+}
+
 func TestLineReader_SplitsAnyStream(t *testing.T) {
-	long := strings.Repeat("x", 5000) // more than the buffer holds
-	want := []string{"a", "", long, "b"}
-	stream := strings.Join(want, "\n") + "\n"
+	long := strings.Repeat("x", 4096) + strings.Repeat("y", 4096) + strings.Repeat("z", 100)
 	for _, c := range []struct {
-		name string
-		r    io.Reader
+		rule  string
+		lines []string
 	}{
-		{"at once", strings.NewReader(stream)},
-		{"byte by byte", iotest.OneByteReader(strings.NewReader(stream))},
-		{"in halves", iotest.HalfReader(strings.NewReader(stream))},
-		{"with the end in the last piece", iotest.DataErrReader(strings.NewReader(stream))},
+		{"a newline ends a line, and isn't part of it", []string{"a", "", " b "}},
+		{"a long line stays whole, although each read overwrites the buffer of 4096 bytes", []string{"a", long, "b"}},
 	} {
-		lines, err := readAll(c.r)
-		require.Equal(t, io.EOF, err, c.name)
-		require.Equal(t, want, lines, c.name)
+		stream := strings.Join(c.lines, "\n") + "\n"
+		must := rule.New(t, c.rule).Given("stream", "%s", abridge(stream))
+		for _, arrival := range []struct {
+			name string
+			r    io.Reader
+		}{
+			{"at once", strings.NewReader(stream)},
+			{"byte by byte", iotest.OneByteReader(strings.NewReader(stream))},
+			{"in halves", iotest.HalfReader(strings.NewReader(stream))},
+			{"with the end in the last piece", iotest.DataErrReader(strings.NewReader(stream))},
+		} {
+			requireLines(must.Given("arrives", "%s", arrival.name), arrival.r, c.lines, io.EOF)
+		}
 	}
 }
 
 func TestLineReader_RejectsHalfALine(t *testing.T) {
 	for _, half := range []string{"b", strings.Repeat("b", 5000)} {
-		lines, err := readAll(strings.NewReader("a\n" + half))
-		require.Equal(t, io.ErrUnexpectedEOF, err)
-		require.Equal(t, []string{"a"}, lines)
+		stream := "a\n" + half
+		must := rule.New(t, "half a line is neither a request nor a clean end, so what was read of it matters").
+			Given("stream", "%s", abridge(stream))
+		requireLines(must.Given("then", "it ends"), strings.NewReader(stream), []string{"a"}, io.ErrUnexpectedEOF)
+
+		must = rule.New(must, "the stream's own error is returned as it is").Given("then", "a read times out")
+		failing := io.MultiReader(strings.NewReader(stream), iotest.ErrReader(iotest.ErrTimeout))
+		requireLines(must, failing, []string{"a"}, iotest.ErrTimeout)
 	}
 }
 
 func TestLineReader_EnforcesTheLimit(t *testing.T) {
 	longest := strings.Repeat("x", MaxLine-1)
-	lines, err := readAll(strings.NewReader(longest + "\n" + longest + "x\n"))
-	require.Equal(t, ErrLineTooLong, err)
-	require.Equal(t, []string{longest}, lines)
+	stream := longest + "\n" + longest + "x\n"
+	must := rule.New(t, "a line may have MaxLine bytes with its newline, and not one more").
+		Given("MaxLine", "%d", MaxLine).
+		Given("stream", "%s", abridge(stream))
+	requireLines(must, strings.NewReader(stream), []string{longest}, ErrLineTooLong)
 }
 
 // endless is a client that never ends its line. It counts what was read of it, and gives up a reader that does
@@ -80,10 +128,14 @@ func (e *endless) Read(b []byte) (int, error) {
 }
 
 func TestLineReader_RejectsEndlessLines(t *testing.T) {
+	must := rule.New(t, "a client can use only a bounded amount of the server's memory").
+		Given("stream", "xxx… without an end or a newline")
+
 	var e endless
 	_, err := NewLineReader(&e).Next()
-	require.Equal(t, ErrLineTooLong, err)
-	require.LessOrEqual(t, e.read, MaxLine+4096)
+	require.True(must, e.read <= MaxLine+4096,
+		"the reader collected %d bytes; it must give up as soon as it has more than %d", e.read, MaxLine)
+	require.True(must, errors.Is(err, ErrLineTooLong), "the error is %v; it must be ErrLineTooLong", err)
 }
 
 func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage5-election/api"
@@ -144,12 +145,12 @@ func (c *testClient) conn() *conn {
 }
 
 // requireError checks the code. Among the codes used here, only timeout means that the outcome is unknown.
-func requireError(t *testing.T, code string, err error) {
+func requireError(t testing.TB, code string, err error) {
 	t.Helper()
-	var e *api.Error
-	require.ErrorAs(t, err, &e)
-	require.Equal(t, code, e.Code, err)
-	require.Equal(t, code != api.Timeout, e.Definite())
+	e, _ := errors.AsType[*api.Error](err)
+	require.NotNil(t, e, "the error is %v; it must be an *api.Error with the code %s", err, code)
+	require.True(t, e.Code == code, "the error is %q; its code must be %s", e, code)
+	rule.Equal(t, "Definite for "+code, code != api.Timeout, e.Definite())
 }
 
 func TestClient_MatchesResponsesByID(t *testing.T) {
@@ -189,7 +190,7 @@ func TestClient_DropsLateResponse(t *testing.T) {
 		s.replyValue(slow.ID, "value of a")
 		s.replyValue(next.ID, "value of b")
 		s.replyValue(next.ID, "duplicate")
-		require.Equal(t, "value of b", (<-second).value)
+		rule.Equal(t, "the result of get b", "value of b", (<-second).value)
 	})
 }
 
@@ -413,34 +414,6 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 	})
 }
 
-func closedConn() *conn {
-	here, there := memnet.Pipe(0)
-	c := newConn(here)
-	there.Close()
-	c.running.Wait()
-	return c
-}
-
-func TestConn_PrefersResponseOverErrors(t *testing.T) {
-	c := closedConn()
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	for range 100 { // a select with several ready cases picks one at random
-		p := &pendingRequest{response: make(chan api.Response, 1)}
-		p.response <- api.Response{OK: true}
-		_, err := c.wait(ctx, p)
-		require.Nil(t, err)
-	}
-}
-
-func TestConn_SendsNothingAfterClose(t *testing.T) {
-	c := closedConn()
-	p := &pendingRequest{id: 1}
-	c.add(p)
-	require.False(t, c.markSent(p))
-	requireError(t, api.Unavailable, c.abandon(p, io.EOF))
-}
-
 func TestClient_ReportsWhyServerClosed(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
@@ -545,12 +518,6 @@ func TestConn_UnsentRequestExpectsNoResponse(t *testing.T) {
 		time.Sleep(2 * readTimeout)
 		require.True(t, conn.alive())
 	})
-}
-
-func TestError_UnknownCodeIsNotDefinite(t *testing.T) {
-	require.False(t, (&api.Error{Code: "new_in_a_later_version"}).Definite())
-	require.False(t, (&api.Error{}).Definite())
-	require.True(t, (&api.Error{Code: api.BadRequest}).Definite())
 }
 
 func TestClient_ForgetsFinishedRequests(t *testing.T) {

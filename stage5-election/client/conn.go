@@ -118,7 +118,10 @@ func encode(r api.Request) ([]byte, *api.Error) {
 	return line.Bytes(), nil
 }
 
-// wait returns the response to a queued request. If ctx or the connection ends first, it abandons the request.
+// wait returns the response to a queued request, which arrives on p.response, and that response's Error.
+//
+// If ctx ends first, it abandons the request because of context.Cause(ctx). If the connection does (c.done), it
+// abandons it because of c.err. A response that has arrived counts, even if they have ended too.
 func (c *conn) wait(ctx context.Context, p *pendingRequest) (api.Response, *api.Error) {
 	var why error
 	select {
@@ -144,7 +147,8 @@ func (c *conn) add(p *pendingRequest) {
 	c.pending[p.id] = p
 }
 
-// abandon forgets a request. The error is definite if the request was never sent.
+// abandon removes a request from c.pending, and returns the error for its call, a newError with the cause why.
+// The error is definite (api.Unavailable) if the request was never sent, and api.Timeout otherwise.
 func (c *conn) abandon(p *pendingRequest, why error) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,8 +192,10 @@ func (c *conn) send(out *bufio.Writer, p *pendingRequest) error {
 	return out.Flush()
 }
 
-// markSent records that a request is about to be written. It returns false if the request was abandoned or the
-// connection is closed. The request must not be sent then.
+// markSent records that a request is about to be written, in p.sent and with markUnanswered, and returns true.
+//
+// If the request was abandoned (it has left c.pending) or the connection is closed (c.err), it changes nothing and
+// returns false. The request must not be sent then.
 func (c *conn) markSent(p *pendingRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,11 +205,16 @@ func (c *conn) markSent(p *pendingRequest) bool {
 	}
 
 	p.sent = true
+	c.markUnanswered()
+	return true
+}
+
+// markUnanswered notes that the server owes one more response. The first starts the read timeout. The caller holds mu.
+func (c *conn) markUnanswered() {
 	if c.unanswered == 0 {
 		c.SetReadDeadline(time.Now().Add(readTimeout))
 	}
 	c.unanswered++
-	return true
 }
 
 // readLoop delivers responses until the connection is closed.
@@ -221,7 +232,11 @@ func (c *conn) readLoop() {
 	}
 }
 
-// dispatch hands a response to the request with its ID. It drops the response if the request was abandoned.
+// dispatch decodes a line, and hands the response to the request with its ID, which leaves c.pending. It drops the
+// response if that request was abandoned or isn't sent yet. Either way it calls markAnswered.
+//
+// It returns an error if the connection must close: that of decode, the Error of a response with ID 0, or
+// errInvalidResponse if a response is OK but lacks what the request's op promises ([api.Response.Answers]).
 func (c *conn) dispatch(line []byte) error {
 	resp, err := decode(line)
 	if err != nil {

@@ -7,15 +7,20 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 func TestDecode_ReadsEveryField(t *testing.T) {
-	got, err := DecodeRequest([]byte(`{"id":18446744073709551615,"op":"cas","key":"k","value":"","expect":"old",` +
-		`"prefix":"p","delimiter":"/","after":"a","limit":7,"timeout_ms":8}`))
-	require.Nil(t, err)
+	line := `{"id":18446744073709551615,"op":"cas","key":"k","value":"","expect":"old",` +
+		`"prefix":"p","delimiter":"/","after":"a","limit":7,"timeout_ms":8}`
+	must := rule.New(t, "a valid line becomes a request with all its fields").Given("line", "%s", line)
+
+	got, err := DecodeRequest([]byte(line))
+	require.True(must, err == nil, "DecodeRequest returned the error %q; it must accept this line", err)
 	want := Request{ID: 1<<64 - 1, Op: CAS, Key: "k", Value: new(""), Expect: new("old"),
 		Prefix: "p", Delimiter: "/", After: "a", Limit: 7, TimeoutMS: 8}
-	require.Empty(t, cmp.Diff(want, got))
+	rule.Equal(must, "the request", want, got)
 }
 
 func TestDecode_KeepsEveryCharacter(t *testing.T) {
@@ -103,11 +108,19 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			must := rule.New(t, "the server rejects what it doesn't understand, and says why").
+				Given("line", "%#.70q", c.line).
+				Given("mistake", "%s", c.name)
+
 			r, err := DecodeRequest([]byte(c.line))
-			require.NotNil(t, err)
-			require.Equal(t, c.code, err.Code)
-			require.Contains(t, err.Message, c.says)
-			require.Empty(t, cmp.Diff(Request{ID: c.id}, r), "nothing but the id")
+			require.NotNil(must, err, "DecodeRequest accepted the line; it must return the error %s", c.code)
+			rule.Equal(must, "the error's code", c.code, err.Code)
+			require.True(must, strings.Contains(err.Message, c.says),
+				"the error's message is %#.200q; it must contain %#q", err.Message, c.says)
+
+			must = rule.New(must, "a rejected request keeps only its ID, so that the client knows which one failed")
+			rule.Equal(must, "the request's ID", c.id, r.ID)
+			rule.Equal(must, "the request", Request{ID: c.id}, r)
 		})
 	}
 }

@@ -1,0 +1,290 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memnet"
+	"raftworkbook/stage5-election/api"
+)
+
+// manualConn returns a connection without its goroutines, so the test decides what happens in which order.
+func manualConn() *conn {
+	here, _ := memnet.Pipe(0)
+	return &conn{
+		Conn:    here,
+		done:    make(chan struct{}),
+		pending: map[uint64]*pendingRequest{},
+	}
+}
+
+// queuedGet adds a request that waits to be sent.
+func (c *conn) queuedGet(id uint64) *pendingRequest {
+	p := &pendingRequest{id: id, op: api.Get, response: make(chan api.Response, 1)}
+	c.add(p)
+	return p
+}
+
+// sentGet adds a request that waits for its response.
+func (c *conn) sentGet(id uint64) *pendingRequest {
+	p := c.queuedGet(id)
+	c.markSent(p)
+	return p
+}
+
+func (c *conn) requireUnlocked(t testing.TB, function string) {
+	t.Helper()
+	must := rule.New(t, "a lock is released on every path")
+	require.True(must, c.mu.TryLock(), "%s returned with c.mu locked; it must unlock it", function)
+	c.mu.Unlock()
+}
+
+func TestConn_GuardsRequestsWithOneLock(t *testing.T) {
+	must := rule.New(t, "one lock decides whether a request is sent, abandoned or answered first").
+		Given("c.mu", "is held by another goroutine")
+	procs := runtime.GOMAXPROCS(1) // so that a function runs as far as it can while the test yields
+	defer runtime.GOMAXPROCS(procs)
+
+	c := manualConn()
+	p := c.queuedGet(1)
+	for _, function := range []struct {
+		name string
+		call func()
+	}{
+		{"markSent", func() { c.markSent(p) }},
+		{"abandon", func() { c.abandon(p, io.EOF) }},
+		{"dispatch", func() { c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)) }},
+	} {
+		c.mu.Lock()
+		returned := start(function.call)
+		for range 10 {
+			runtime.Gosched()
+		}
+		require.True(must, len(returned) == 0, "%s ran without the lock; it must wait for c.mu", function.name)
+
+		c.mu.Unlock()
+		<-returned
+	}
+}
+
+// start calls a function on a new goroutine. The channel has a value once it has returned.
+func start(function func()) <-chan struct{} {
+	returned := make(chan struct{}, 1)
+	go func() {
+		function()
+		returned <- struct{}{}
+	}()
+	return returned
+}
+
+func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
+	for _, tc := range []struct {
+		rule, event string
+		happen      func(c *conn, p *pendingRequest)
+		sent        bool
+		unanswered  int
+	}{
+		{"a request counts as sent before its first byte is written", "its turn comes",
+			func(*conn, *pendingRequest) {}, true, 1},
+		{"after a definite error, the request is never sent", "its call gives up, and abandon reports \"not sent\"",
+			func(c *conn, p *pendingRequest) { c.abandon(p, context.Canceled) }, false, 0},
+		{"a closed connection sends nothing, so the error can be definite", "the connection closes",
+			func(c *conn, _ *pendingRequest) { c.close(io.EOF) }, false, 0},
+	} {
+		must := rule.New(t, tc.rule).Given("request", "waits in the queue").Given("then", "%s", tc.event)
+		c := manualConn()
+		p := c.queuedGet(1)
+		tc.happen(c, p)
+
+		wanted := c.markSent(p)
+		c.requireUnlocked(must, "markSent")
+		rule.Equal(must, "the result of markSent", tc.sent, wanted)
+		rule.Equal(must, "p.sent", tc.sent, p.sent)
+		rule.Equal(must, "the number of responses that the server owes (markUnanswered)", tc.unanswered, c.unanswered)
+	}
+}
+
+func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
+	for _, tc := range []struct {
+		sent bool
+		why  error
+		code string
+	}{
+		{true, context.DeadlineExceeded, api.Timeout},
+		{false, context.DeadlineExceeded, api.Unavailable},
+		{true, io.EOF, api.Timeout},
+		{false, io.EOF, api.Unavailable},
+	} {
+		must := rule.New(t, "the error depends on how far the request got, not on why the call ended").
+			Given("sent", "%t", tc.sent).
+			Given("why", "%s", describe(tc.why))
+		c := manualConn()
+		p := c.queuedGet(1)
+		p.sent = tc.sent
+		if tc.why == io.EOF {
+			c.close(tc.why)
+		}
+
+		err := c.abandon(p, tc.why)
+		c.requireUnlocked(must, "abandon")
+		requireError(must, tc.code, err)
+		requireCause(must, tc.why, err)
+
+		must = rule.New(must, "an abandoned request is forgotten, so it's neither sent nor answered later")
+		require.True(must, len(c.pending) == 0, "the request is still in c.pending; abandon must remove it")
+	}
+}
+
+func requireCause(t testing.TB, want error, err *api.Error) {
+	t.Helper()
+	must := rule.New(t, "an error keeps the reason why the call ended")
+	require.True(must, errors.Is(err, want), "the error's Cause is %v; it must be %v", err.Cause, want)
+}
+
+func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
+	for _, tc := range []struct {
+		rule, line        string
+		answered, pending []uint64
+	}{
+		{"a response answers the request with its ID, once",
+			`{"id":3,"ok":true,"found":false}`, []uint64{3}, []uint64{2, 4}},
+		{"an error is a response too, and needs no other fields",
+			`{"id":3,"ok":false,"error":{"code":"unavailable"}}`, []uint64{3}, []uint64{2, 4}},
+		{"a late response is dropped, but shows that the server is alive",
+			`{"id":1,"ok":true,"found":false}`, nil, []uint64{2, 3, 4}},
+		{"a request that isn't sent yet can't have a response",
+			`{"id":4,"ok":true,"found":false}`, nil, []uint64{2, 3, 4}},
+	} {
+		must := rule.New(t, tc.rule).
+			Given("requests", "1 was sent and abandoned, 2 and 3 are sent, 4 is in the queue").
+			Given("line", "%s", tc.line)
+		c := manualConn()
+		requests := []*pendingRequest{c.sentGet(1), c.sentGet(2), c.sentGet(3), c.queuedGet(4)}
+		c.abandon(requests[0], context.Canceled)
+
+		err := c.dispatch([]byte(tc.line))
+		c.requireUnlocked(must, "dispatch")
+		require.True(must, err == nil, "dispatch returned %q, which closes the connection; it must return nil", err)
+		rule.Equal(must, "the list of requests that got the response", tc.answered, withResponse(requests))
+		rule.Equal(must, "the list of requests in c.pending", tc.pending, slices.Sorted(maps.Keys(c.pending)))
+		rule.Equal(must, "the number of responses that the server owes (markAnswered)", 2, c.unanswered)
+	}
+}
+
+func withResponse(requests []*pendingRequest) (ids []uint64) {
+	for _, p := range requests {
+		if len(p.response) > 0 {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
+	for _, tc := range []struct{ rule, line, err string }{
+		{"after a line that isn't a response, the client can't trust the rest",
+			"HTTP/1.1 400 Bad Request", errInvalidResponse.Error()},
+		{"a response must have what its operation promises, such as found for a get",
+			`{"id":1,"ok":true}`, errInvalidResponse.Error()},
+		{"an error with ID 0 is about the whole connection",
+			`{"id":0,"ok":false,"error":{"code":"unavailable","message":"full"}}`, "unavailable: full"},
+	} {
+		must := rule.New(t, tc.rule).Given("request 1", "a get that is sent").Given("line", "%s", tc.line)
+		c := manualConn()
+		p := c.sentGet(1)
+
+		err := c.dispatch([]byte(tc.line))
+		require.True(must, strings.Contains(fmt.Sprint(err), tc.err), "dispatch returned %v; it must return %q", err, tc.err)
+		require.True(must, len(p.response) == 0, "dispatch handed the response to request 1; it must not")
+		c.requireUnlocked(must, "dispatch")
+	}
+}
+
+// startWait calls wait, and lets it block. The returned function requires that it has ended, and returns its results.
+func (c *conn) startWait(t testing.TB, ctx context.Context, p *pendingRequest) func() (api.Response, *api.Error) {
+	var resp api.Response
+	var err *api.Error
+	ended := start(func() { resp, err = c.wait(ctx, p) })
+	t.Cleanup(func() { close(p.response) }) // ends a wait that notices nothing else
+	synctest.Wait()
+
+	return func() (api.Response, *api.Error) {
+		t.Helper()
+		synctest.Wait()
+		require.True(t, len(ended) > 0, "wait is still blocked; it must return at once")
+		return resp, err
+	}
+}
+
+func TestWait_ReturnsResponseAndItsError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, want := range []api.Response{{ID: 1, OK: true}, {ID: 1, Error: api.Errorf(api.Unavailable, "busy")}} {
+			must := rule.New(t, "a call ends with its response, and fails if the server rejected the request").
+				Given("response", "arrives with the Error %v", want.Error)
+			c := manualConn()
+			p := c.sentGet(1)
+			results := c.startWait(must, t.Context(), p)
+
+			p.response <- want
+			resp, err := results()
+			rule.Equal(must, "the error that wait returns", want.Error, err)
+			rule.Equal(must, "the response that wait returns", want, resp)
+		}
+	})
+}
+
+func TestWait_EndsWithContextOrConnection(t *testing.T) {
+	for _, tc := range []struct {
+		event string
+		end   func(c *conn, cancel context.CancelCauseFunc)
+		why   error
+	}{
+		{"ctx ends, with the context.Cause", func(_ *conn, cancel context.CancelCauseFunc) { cancel(errClosed) }, errClosed},
+		{"the connection closes, with c.err", func(c *conn, _ context.CancelCauseFunc) { c.close(io.EOF) }, io.EOF},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			must := rule.New(t, "a call gives up as soon as its context or its connection ends").
+				Given("request", "is sent, and has no response").
+				Given("then", "%s %q", tc.event, tc.why)
+			c := manualConn()
+			ctx, cancel := context.WithCancelCause(t.Context())
+			results := c.startWait(must, ctx, c.sentGet(1))
+
+			tc.end(c, cancel)
+			_, err := results()
+			require.True(must, len(c.pending) == 0, "the request is still pending; wait must abandon it")
+			requireError(must, api.Timeout, err)
+			requireCause(must, tc.why, err)
+		})
+	}
+}
+
+func TestConn_PrefersResponseOverErrors(t *testing.T) {
+	must := rule.New(t, "an outcome isn't unknown if the response is there").
+		Given("response", "has arrived").
+		Given("ctx", "has ended").
+		Given("connection", "is closed")
+	c := manualConn()
+	c.close(io.EOF)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for range 100 {
+		p := c.queuedGet(1)
+		p.response <- api.Response{OK: true}
+		_, err := c.wait(ctx, p)
+		require.True(must, err == nil,
+			"wait gave up; it must return the response every time, although select picks a ready case at random")
+	}
+}

@@ -1,0 +1,26 @@
+package api
+
+import (
+	"testing"
+
+	"raftworkbook/common/check/rule"
+)
+
+func TestError_IsDefiniteOnlyWhenCertain(t *testing.T) {
+	for _, c := range []struct {
+		rule     string
+		codes    []string
+		definite bool
+	}{
+		{"a request that was rejected had no effect", []string{BadRequest, UnknownOp, TooLarge}, true},
+		{"a request that no server took had no effect", []string{Unavailable}, true},
+		{"a request without a response may have been executed", []string{Timeout}, false},
+		{"a code that this client doesn't know promises nothing", []string{"new_in_a_later_version", ""}, false},
+	} {
+		for _, code := range c.codes {
+			must := rule.New(t, c.rule).Given("code", "%q", code)
+			err := &Error{Code: code}
+			rule.Equal(must, "Definite", c.definite, err.Definite())
+		}
+	}
+}
