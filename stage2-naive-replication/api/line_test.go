@@ -56,12 +56,14 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 	l := NewLineReader(r)
 	for i, want := range lines {
 		line, err := l.Next()
-		require.True(t, err == nil, "for line %d, Next returned the error %q; it must return %s", i+1, err, abridge(want))
+		require.True(t, err == nil,
+			"for line %d, Next returned the error %q; it must return %s", i+1, err, abridge(want))
 		require.True(t, string(line) == want, "line %d is %s; it must be %s", i+1, abridge(string(line)), abridge(want))
 	}
 
 	line, err := l.Next()
-	require.Error(t, err, "at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)
+	require.Error(t, err,
+		"at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)
 	require.True(t, errors.Is(err, end), "at the end, Next returned the error %q; it must return %q", err, end)
 }
 

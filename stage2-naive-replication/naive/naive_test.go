@@ -133,7 +133,7 @@ func TestStep_FollowerIgnoresOtherNodes(t *testing.T) {
 func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
 	for _, tt := range []struct{ size, majority int }{{3, 2}, {5, 3}, {4, 3}, {1, 1}, {2, 2}, {6, 4}, {7, 4}} {
 		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
-			must := rule.New(t, "an entry is committed as soon as more than half of all nodes have it, the leader included")
+			must := rule.New(t, "an entry is committed when more than half of all nodes have it, the leader included")
 			n := newLeader(tt.size)
 			ids := nodeIDs(tt.size)
 
@@ -145,7 +145,7 @@ func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
 			requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
 
 			must = rule.New(must, "an entry is committed only once").Given("commits", "entry 1")
-			require.True(must, len(n.pending) == 0, "the entry is still in n.pending; it must leave when it's committed")
+			require.True(must, len(n.pending) == 0, "the entry is still in n.pending; it must be removed")
 			for _, id := range ids[tt.majority:] {
 				must = step(must, n, done(id, 1))
 				requireReady(must, Ready{}, n)

@@ -205,7 +205,8 @@ func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
 		p := c.sentGet(1)
 
 		err := c.dispatch([]byte(tc.line))
-		require.True(must, strings.Contains(fmt.Sprint(err), tc.err), "dispatch returned %v; it must return %q", err, tc.err)
+		require.True(must, strings.Contains(fmt.Sprint(err), tc.err),
+			"dispatch returned %v; it must return %q", err, tc.err)
 		require.True(must, len(p.response) == 0, "dispatch handed the response to request 1; it must not")
 		c.requireUnlocked(must, "dispatch")
 	}
@@ -250,8 +251,10 @@ func TestWait_EndsWithContextOrConnection(t *testing.T) {
 		end   func(c *conn, cancel context.CancelCauseFunc)
 		why   error
 	}{
-		{"ctx ends, with the context.Cause", func(_ *conn, cancel context.CancelCauseFunc) { cancel(errClosed) }, errClosed},
-		{"the connection closes, with c.err", func(c *conn, _ context.CancelCauseFunc) { c.close(io.EOF) }, io.EOF},
+		{"ctx ends, with the context.Cause",
+			func(_ *conn, cancel context.CancelCauseFunc) { cancel(errClosed) }, errClosed},
+		{"the connection closes, with c.err",
+			func(c *conn, _ context.CancelCauseFunc) { c.close(io.EOF) }, io.EOF},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			must := rule.New(t, "a call gives up as soon as its context or its connection ends").

@@ -80,9 +80,11 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 			s.put("k", *c.before)
 		}
 
-		response, err := json.Marshal(s.Do(api.Request{ID: 1, Op: api.CAS, Key: "k", Expect: c.expect, Value: new("z")}))
+		cas := api.Request{ID: 1, Op: api.CAS, Key: "k", Expect: c.expect, Value: new("z")}
+		response, err := json.Marshal(s.Do(cas))
 		require.NoError(t, err)
-		require.True(must, string(response) == c.response, "the response is %s\nbut it must be  %s", response, c.response)
+		require.True(must, string(response) == c.response,
+			"the response is %s\nbut it must be  %s", response, c.response)
 		require.True(must, s.mu.TryLock(), "cas returned with mu locked; it must unlock it")
 
 		after := quote(s.lookup("k").Value)
