@@ -116,6 +116,9 @@ var (
 	testifyFields = regexp.MustCompile(`(?s)\tError: +\t(.*?)\n\tTest: [^\n]*(?:\n\tMessages: +\t(.*))?`)
 	testifyIndent = regexp.MustCompile(`\n\t +\t`)
 
+	// testifyPanic finds the value of a panic, and the first place in its stack after the panic itself.
+	testifyPanic = regexp.MustCompile(`(?s).*Panic value:\t([^\n]*).*?\npanic\([^\n]*\n[^\n]*\n.*?(\w+\.go:\d+).*`)
+
 	// saysNothing matches the complaints that an assertion's own message replaces.
 	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but got nil\.|Expected value not to be nil\.)$`)
 )
@@ -129,6 +132,7 @@ func Plain(report string) string {
 	}
 
 	complaint := strings.TrimSpace(testifyIndent.ReplaceAllString(fields[1], "\n"))
+	complaint = testifyPanic.ReplaceAllString(complaint, "panic at $2: $1")
 	message := strings.TrimSpace(testifyIndent.ReplaceAllString(fields[2], "\n"))
 	switch {
 	case message == "":

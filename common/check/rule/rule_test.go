@@ -40,6 +40,11 @@ func TestFailure_KeepsComplaintWithValue(t *testing.T) {
 	require.Equal(t, "\n✗ the rule\n  it failed\n  Received unexpected error:\n  EOF", report)
 }
 
+func TestFailure_ShowsPanicWithoutStack(t *testing.T) {
+	report := failure(t, func(must T) { require.NotPanics(must, func() { panic("no entry") }, "it must not") })
+	require.Regexp(t, `^\n✗ the rule\n  it must not\n  panic at rule_test.go:\d+: no entry$`, report)
+}
+
 func TestEqual_ShowsValuesAsPeopleWriteThem(t *testing.T) {
 	Equal(t, "the log", nil, []int{})
 
