@@ -173,7 +173,8 @@ func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
 		requests := []*pendingRequest{c.sentGet(1), c.sentGet(2), c.sentGet(3), c.queuedGet(4)}
 		c.abandon(requests[0], context.Canceled)
 
-		err := c.dispatch([]byte(tc.line))
+		var err error
+		require.NotPanics(must, func() { err = c.dispatch([]byte(tc.line)) }, "dispatch must survive this line")
 		c.requireUnlocked(must, "dispatch")
 		require.True(must, err == nil, "dispatch returned %q, which closes the connection; it must return nil", err)
 		rule.Equal(must, "the list of requests that got the response", tc.answered, withResponse(requests))

@@ -58,7 +58,7 @@ func describe(m Message) string {
 	if m.Write != nil {
 		text += fmt.Sprintf(" Write %d %s", m.Write.Number, m.Write.Command)
 	}
-	if m.Done != 0 {
+	if m.Done != 0 || m.Write == nil {
 		text += fmt.Sprintf(" Done %d", m.Done)
 	}
 	return text

@@ -111,7 +111,7 @@ func TestConn_FlushesOnlyBeforeItWaits(t *testing.T) {
 			Given("client", `sends "a\nb\n" at once, and waits for the responses`)
 		client, server := memnet.Pipe(0)
 		newClient(t, client).write("a\nb\n")
-		c := newConn(nil, server)
+		c := newConn(newServer(t).node, server)
 
 		line, _ := c.nextLine()
 		rule.Equal(must, "the first line", "a", string(line))

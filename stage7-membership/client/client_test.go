@@ -191,7 +191,10 @@ func TestClient_DropsLateResponse(t *testing.T) {
 		s.replyValue(slow.ID, "value of a")
 		s.replyValue(next.ID, "value of b")
 		s.replyValue(next.ID, "duplicate")
-		rule.Equal(t, "the result of get b", "value of b", (<-second).value)
+
+		must := rule.New(t, "a response belongs to the call with its ID").
+			Given("get a", "gives up, and its response arrives during get b")
+		rule.Equal(must, "the result of get b", "value of b", (<-second).value)
 	})
 }
 
@@ -307,7 +310,8 @@ func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		requireError(t, api.Timeout, c.put(ctx, "large", strings.Repeat("x", api.MaxValue)))
+		must := rule.New(t, "a request that's partly written may still be executed")
+		requireError(must, api.Timeout, c.put(ctx, "large", strings.Repeat("x", api.MaxValue)))
 		require.Equal(t, "large", c.accept().receive().Key, "the rest is still sent")
 	})
 }
