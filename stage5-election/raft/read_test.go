@@ -202,6 +202,12 @@ func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
 	require.LessOrEqual(t, r.AckedRound(), last)
 }
 
+func panics(f func()) (did bool) {
+	defer func() { did = recover() != nil }()
+	f()
+	return false
+}
+
 func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 	r, last := newLeaderInRound6(t, 3)
 	r.Step(roundReply("n2", 1, last))
@@ -211,6 +217,7 @@ func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 
 	r.Step(Message{From: "n2", To: "n1", Term: 2, AppendEntries: &AppendEntries{}})
 	must = must.Given("term 2", "n1 is a follower, so r.progress is nil")
+	require.False(must, panics(func() { r.AckedRound() }), "AckedRound panics; it must return 0")
 	rule.Equal(must, "AckedRound", 0, r.AckedRound())
 
 	winElection(r)
