@@ -148,14 +148,16 @@ func (c *testClient) expectTimeout(t testing.TB, want time.Duration) {
 
 func TestConn_ClosesIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a client may be silent for idleTimeout before each line")
+		must := rule.New(t, "a client may be silent for idleTimeout before each line").
+			Given("client", "connects, and is silent for almost %s", idleTimeout)
 		s := startServer(t, newServer(t))
-		s.connect().expectTimeout(must.Given("client", "connects, and sends nothing"), idleTimeout)
-
 		c := s.connect()
 		time.Sleep(idleTimeout - time.Nanosecond)
+		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
+
+		must = must.Given("then", "sends one request, and nothing more")
 		c.expectWorks()
-		c.expectTimeout(must.Given("client", "sends a request just in time, and then nothing"), idleTimeout)
+		c.expectTimeout(must, idleTimeout)
 
 		time.Sleep(lingerTimeout) // the client doesn't close its end
 		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
