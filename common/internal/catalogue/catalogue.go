@@ -131,18 +131,6 @@ func (b Bug) FromPaper() bool {
 	return strings.Contains(b.Rule, "§") || strings.Contains(b.Rule, "Figure ")
 }
 
-// Fails reports whether the variant names this test, or one that it's a subtest of.
-func (v Variant) Fails(test string) bool {
-	for _, tests := range v.Tests {
-		for _, name := range tests.Names {
-			if test == name || strings.HasPrefix(test, name+"/") {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // Names returns the names of the bugs.
 func (c Catalogue) Names() []string {
 	var names []string
@@ -178,33 +166,22 @@ func sharedWords(a, b string) int {
 	return shared
 }
 
-// NewIn returns the bugs that no earlier stage can have.
-func (c Catalogue) NewIn(s stages.Stage) Catalogue {
-	var bugs Catalogue
-	for _, b := range c {
-		if b.Stages.First == s.Number {
-			bugs = append(bugs, b)
-		}
-	}
-	return bugs
-}
-
 // List prints the bugs that are new in the selected stages or that their chapters name, each under its first stage.
 // It fails if there are none.
 func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
-	var wanted []string
+	var named []string
 	for _, s := range selected {
 		chapter, err := stages.ReadFile(filepath.Join(s.Dir, "README.md"))
 		if err != nil {
 			return err
 		}
-		wanted = append(wanted, bugName.FindAllString(string(chapter), -1)...)
-		wanted = append(wanted, c.NewIn(s).Names()...)
+		named = append(named, bugName.FindAllString(string(chapter), -1)...)
 	}
 
 	printed := "" // the last heading
 	for _, b := range c {
-		if !slices.Contains(wanted, b.Name) {
+		isNew := slices.ContainsFunc(selected, func(s stages.Stage) bool { return s.Number == b.Stages.First })
+		if !isNew && !slices.Contains(named, b.Name) {
 			continue
 		}
 

@@ -133,7 +133,7 @@ var compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
 func (b *Build) compile(ctx context.Context, verb string, args ...string) error {
 	var output bytes.Buffer
 	tool := toolchain.Go{Dir: root(b.stage), Overlay: b.files, Env: []string{"GOTMPDIR=" + b.temp}}
-	err := tool.Run(ctx, nil, &output, &output, verb, args...)
+	err := tool.Run(ctx, &output, &output, verb, args...)
 	if err == nil || output.Len() == 0 {
 		return err
 	}

@@ -21,9 +21,9 @@ import (
 
 // A Trial is a bug to put into a stage.
 type Trial struct {
-	Name    string
-	Stage   stages.Stage
-	Variant catalogue.Variant
+	name    string
+	stage   stages.Stage
+	variant catalogue.Variant
 }
 
 // A Selection says which bugs to try.
@@ -43,7 +43,7 @@ func Trials(bugs catalogue.Catalogue, selection Selection) ([]Trial, error) {
 				continue
 			}
 			if b.Stages.Has(s) {
-				trials = append(trials, Trial{Name: b.Name, Stage: s, Variant: b.In(s)})
+				trials = append(trials, Trial{name: b.Name, stage: s, variant: b.In(s)})
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func testedIn(trials []Trial, pkg string) ([]Trial, error) {
 	var selected []Trial
 	others := map[string]bool{}
 	for _, t := range trials {
-		for _, tests := range t.Variant.Tests {
+		for _, tests := range t.variant.Tests {
 			if tests.Pkg == pkg {
 				selected = append(selected, t)
 				break
@@ -85,7 +85,7 @@ func CheckAll(out io.Writer, trials []Trial) error {
 	var problems []error
 	for _, t := range trials {
 		if err := t.check(); err != nil {
-			problems = append(problems, fmt.Errorf("stage %d: %s: %w", t.Stage.Number, t.Name, err))
+			problems = append(problems, fmt.Errorf("stage %d: %s: %w", t.stage.Number, t.name, err))
 		}
 	}
 
@@ -94,10 +94,10 @@ func CheckAll(out io.Writer, trials []Trial) error {
 }
 
 func (t Trial) check() error {
-	_, err := New(t.Stage, t.Variant)
-	for _, tests := range t.Variant.Tests {
+	_, err := New(t.stage, t.variant)
+	for _, tests := range t.variant.Tests {
 		for _, name := range tests.Names {
-			err = errors.Join(err, findTest(t.Stage, tests.Pkg, name))
+			err = errors.Join(err, findTest(t.stage, tests.Pkg, name))
 		}
 	}
 	return err
@@ -133,7 +133,7 @@ func TryAll(ctx context.Context, out io.Writer, trials []Trial) error {
 		workers.Go(func() error {
 			f, err := t.try(ctx)
 			if err != nil {
-				return fmt.Errorf("stage %d: %s: %w", t.Stage.Number, t.Name, err)
+				return fmt.Errorf("stage %d: %s: %w", t.stage.Number, t.name, err)
 			}
 			results.add(t, f)
 			return nil
@@ -155,9 +155,9 @@ func (t Trial) try(ctx context.Context) (finding, error) {
 		return finding{}, err
 	}
 
-	m, err := New(t.Stage, t.Variant)
+	m, err := New(t.stage, t.variant)
 	if err != nil {
-		return finding{test: t.Name, verdict: doesNotApply, detail: err.Error()}, nil
+		return finding{test: t.name, verdict: doesNotApply, detail: err.Error()}, nil
 	}
 	findings, err := m.test(ctx)
 	if err != nil {
@@ -183,7 +183,7 @@ type tally struct {
 }
 
 func (r *tally) add(t Trial, f finding) {
-	report := fmt.Sprintf("stage %d %s: %s\n    %s: %.120s", t.Stage.Number, t.Name, f.result(), f.test, f.detail)
+	report := fmt.Sprintf("stage %d %s: %s\n    %s: %.120s", t.stage.Number, t.name, f.result(), f.test, f.detail)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

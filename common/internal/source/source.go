@@ -6,7 +6,6 @@ package source
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"go/build"
 	"path"
@@ -34,11 +33,6 @@ func (p Place) Text() string {
 // Replace returns the whole file, with other text in the place.
 func (p Place) Replace(text string) []byte {
 	return slices.Concat(p.Src[:p.Start], []byte(text), p.Src[p.End:])
-}
-
-// FirstLine returns the number of the line in which the place begins.
-func (p Place) FirstLine() int {
-	return 1 + bytes.Count(p.Src[:p.Start], []byte("\n"))
 }
 
 // LastLine returns the number of the line in which the place ends.
@@ -100,9 +94,6 @@ func isExcluded(file string) bool {
 	return err == nil && !matches
 }
 
-// ErrNotFunc means that a declaration exists, but isn't a function.
-var ErrNotFunc = errors.New("not a function with gofmt's layout")
-
 // funcEnd matches the end of a function: of its only line, or a brace on a line of its own.
 var funcEnd = regexp.MustCompile(`\A.*\}\n|(?m:^\}$)`)
 
@@ -116,7 +107,7 @@ func FindFunc(s stages.Stage, pkg, name string) (Place, error) {
 	text := p.Text()
 	end := funcEnd.FindStringIndex(text)
 	if end == nil || !strings.HasPrefix(text, "func") {
-		return Place{}, fmt.Errorf("%s: %w", name, ErrNotFunc)
+		return Place{}, fmt.Errorf("%s isn't a function with gofmt's layout", name)
 	}
 
 	p.End = p.Start + len(strings.TrimSpace(text[:end[1]]))

@@ -30,17 +30,16 @@ type Overlay map[string][]byte
 // Output runs "go verb args…" and returns its standard output, also if it fails. The error has its standard error.
 func (g Go) Output(ctx context.Context, verb string, args ...string) ([]byte, error) {
 	var stdout, stderr bytes.Buffer
-	err := g.Run(ctx, nil, &stdout, &stderr, verb, args...)
+	err := g.Run(ctx, &stdout, &stderr, verb, args...)
 	if err != nil {
 		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, OriginalPaths(stderr.String()))
 	}
 	return stdout.Bytes(), err
 }
 
-// Run runs "go verb args…" with the given input and outputs.
-func (g Go) Run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, verb string, args ...string) error {
+// Run runs "go verb args…" with the given outputs.
+func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args ...string) error {
 	cmd := Command(ctx, g.Dir, "go", verb)
-	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 
