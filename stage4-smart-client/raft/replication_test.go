@@ -56,23 +56,23 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		{"2 hint skips newer terms", hint, []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4),
 			reject(4, 2, 1), []Term{1, 1, 3, 3}, 0, 1},
 
+		{"4 new entries", missing, []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1),
+			ok(3), []Term{1, 4, 4}, 2, 1},
+		{"4 entries beyond message stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, entries(2, 2), 1),
+			ok(2), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 entries beyond heartbeat stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1),
+			ok(1), []Term{1, 2, 2, 4}, 0, 1},
+		{"4 no new entries", missing, []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
+			ok(3), []Term{1, 2, 2}, 0, 1},
+		{"4 some new entries", missing, []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
+			ok(4), []Term{1, 2, 2, 4}, 4, 1},
+
 		{"3 conflict deletes the rest", conflict, []Term{1, 2, 2, 2, 2}, 4, appendEntries(1, 1, entries(2, 3), 1),
 			ok(2), []Term{1, 3}, 2, 1},
 		{"3 entries before conflict stay", conflict, []Term{1, 2, 2, 3, 3}, 4,
 			appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1), ok(6), []Term{1, 2, 2, 4, 4, 4}, 4, 1},
 		{"3 older entry replaces newer", conflict, []Term{1, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 1),
 			ok(2), []Term{1, 2}, 2, 1},
-
-		{"4 new entries", missing, []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1),
-			ok(3), []Term{1, 4, 4}, 2, 1},
-		{"4 no new entries", missing, []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
-			ok(3), []Term{1, 2, 2}, 0, 1},
-		{"4 some new entries", missing, []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
-			ok(4), []Term{1, 2, 2, 4}, 4, 1},
-		{"4 entries beyond message stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, entries(2, 2), 1),
-			ok(2), []Term{1, 2, 2, 4}, 0, 1},
-		{"4 entries beyond heartbeat stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1),
-			ok(1), []Term{1, 2, 2, 4}, 0, 1},
 
 		{"5 commit", commit, []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4, 4), 3),
 			ok(4), []Term{1, 2, 4, 4}, 3, 3},
@@ -414,7 +414,7 @@ func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 	r := newBareLeader(9, 1, entries(1, 1)...)
 	r.progress["n2"].nextIndex = 1
 	r.heartbeatDue = true
-	must := rule.New(t, "a heartbeat reaches all other nodes (§5.2), in a fixed order so that runs can be repeated").
+	must := rule.New(t, "a heartbeat reaches all other nodes (§5.2), in the order of r.config.nodes").
 		Given("nodes", "n1 to n9; n1 is the leader, and only n2 lacks an entry").
 		Given("heartbeatDue", "true")
 
@@ -448,12 +448,12 @@ func TestBacklog_SplitByMaxBatch(t *testing.T) {
 // 4@1.
 func TestAppendReply_UpdatesProgress(t *testing.T) {
 	const (
-		success   = "a success acknowledges the messages up to its index, and later ones stay in flight (§5.3)"
+		success   = "a success acknowledges up to its index; later entries stay in flight, and aren't resent (§5.3)"
 		monotonic = "a late or repeated success takes nothing back (Figure 2, state on leaders)"
 		foreign   = "a reply counts only if it's to a message of this leader and term (§5.1)"
 		rejection = "after a rejection, the leader goes back and probes (§5.3)"
 		matched   = "entries that are known to match aren't sent again (§5.3)"
-		late      = "a rejection is late if its index is known to match, or isn't before nextIndex (§5.3)"
+		late      = "a rejection is late, and ignored, if its index is known to match, or isn't before nextIndex (§5.3)"
 		found     = "any success ends probing, and leaves nextIndex beyond matchIndex (§5.3)"
 	)
 	ack := func(index Index) Message { return appendSuccess("n2", 1, index) }
