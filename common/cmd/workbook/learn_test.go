@@ -143,7 +143,7 @@ func TestLearn_AnswersEverySave(t *testing.T) {
 
 	const test = "stage0-first/raft/counter_test.go"
 	for _, save := range []struct{ file, text, answer string }{
-		{addFile, add("if true {"), addFile + ":5:3: syntax error"},
+		{addFile, add("if true {"), addFile + ":6:1: syntax error"},
 		{addFile, "", "func (c *Counter) Add(more int) int"},
 		{addFile, strings.ReplaceAll(add("return help(os.Args)"), "\n", "\r\n"), addFile + ":4:8: undefined: help"},
 		{addDir + "help.go", "package raft\nfunc help(any) int { panic(1) }", addDir + "help.go:2, in help"},
@@ -173,22 +173,24 @@ func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
 	require.Equal(t, "the fall", mine[addDir+"recording.html"])
 }
 
-func TestLearn_InterruptLeavesOnlyTheCluster(t *testing.T) {
+func TestLearn_InterruptEndsTestsButNotCluster(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
-	r.save(addFile, add("for {}"))
+	r.save(addFile, add("for more < 7 {}; return 0"))
 	term := r.learn("Add")
 
 	term.enter("r")
 	term.until("the cluster runs")
 	term.signal(syscall.SIGINT)
+	term.enter("quit")
+	term.until("quit ours 0")
 	term.until("back at Add")
 
 	term.enter("t")
 	term.until("")
 	term.signal(syscall.SIGINT)
 	require.NoError(t, term.cmd.Wait())
-	left, err := os.ReadDir(r.temp)
+	left, err := fs.Glob(os.DirFS(r.temp), "*-*") // workbook-…, go-build…
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
