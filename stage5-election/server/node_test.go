@@ -739,13 +739,19 @@ func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 			sent = append(sent, m.To+" "+m.Text)
 		}
 	}
-	n.Trace(true)
-	c.deliver(raft.Message{
+	request := raft.Message{
 		From:        from,
 		To:          to,
 		Term:        term,
 		RequestVote: &raft.RequestVote{LastLogIndex: 9, LastLogTerm: term - 1},
+	}
+
+	n.Trace(true)
+	n.call(func() {
+		n.tracer.turn.Because([]string{"a test asks"}) // a turn without a change or a reason isn't traced
+		n.core.Step(request)
 	})
+	synctest.Wait()
 	n.Trace(false)
 	return sent
 }

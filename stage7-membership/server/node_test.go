@@ -742,13 +742,19 @@ func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 			sent = append(sent, api.Name(m.To)+" "+m.Text)
 		}
 	}
-	n.Trace(true)
-	c.deliver(raft.Message{
-		From:        from,
-		To:          to,
+	request := raft.Message{
+		From:        c.id(from),
+		To:          c.id(to),
 		Term:        term,
 		RequestVote: &raft.RequestVote{LastLogIndex: 9, LastLogTerm: term - 1},
+	}
+
+	n.Trace(true)
+	n.call(func() {
+		n.tracer.turn.Because([]string{"a test asks"}) // a turn without a change or a reason isn't traced
+		n.core.Step(request)
 	})
+	synctest.Wait()
 	n.Trace(false)
 	return sent
 }
