@@ -191,18 +191,23 @@ func TestAppendEntries_AnyOrder(t *testing.T) {
 		var applied []Entry
 		acked := Index(0)
 		for _, a := range slices.Concat(order, order[:2], messages) {
-			before := r.Status().CommitIndex
-			r.Step(appendTo("n2", 1, a))
+			before := r.commitIndex
+			m := appendTo("n2", 1, a)
+			must := givenAppend(rule.New(t, "late and repeated messages take nothing back (§5.3)"), r, m)
+
+			r.Step(m)
 			rd := ready(r)
 			applied = append(applied, rd.Committed...)
 			if reply := rd.Messages[0].AppendEntriesReply; reply.Success {
 				acked = max(acked, reply.Index)
 			}
-			require.GreaterOrEqual(t, r.Status().CommitIndex, before)
-			require.GreaterOrEqual(t, r.Status().LastIndex, acked)
-			requireSame(t, log[:r.Status().LastIndex], r.Entries(0))
+
+			last := r.log.lastIndex()
+			require.True(must, r.commitIndex >= before, "commitIndex fell to %d; it must never decrease", r.commitIndex)
+			require.True(must, last >= acked, "the log ends at %d; it must keep the acknowledged entry %d", last, acked)
+			requireSame(must, log[:last], r.Entries(0), "the follower's entries:")
 		}
-		requireSame(t, log, applied)
+		requireSame(rule.New(t, "each committed entry is applied once, in order (§5.3)"), log, applied)
 	}
 	permute(nil, messages)
 }
