@@ -113,6 +113,7 @@ func (n *Node) startRequest(p *pendingRequest) {
 // nothing that depends on the write has been sent or applied.
 //
 // Each [raft.Ready] comes from n.core.Ready, and its fields go to n.send, n.persist and n.writes.apply.
+// n.tracer.ready gets each one first, even if it's empty, so that traces and the page can show it.
 func (n *Node) handleReady() error {
 	for {
 		rd, ok := n.core.Ready()
