@@ -120,7 +120,7 @@ var (
 	testifyPanic = regexp.MustCompile(`(?s).*Panic value:\t([^\n]*).*?\npanic\([^\n]*\n[^\n]*\n.*?(\w+\.go:\d+).*`)
 
 	// saysNothing matches the complaints that an assertion's own message replaces.
-	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but got nil\.|Expected value not to be nil\.)$`)
+	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but .*|.* not to be nil\.)$`)
 )
 
 // Plain returns the message of a failed assertion, and then testify's own complaint if that adds anything.

@@ -138,15 +138,20 @@ func TestLearn_AnswersEverySave(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	_, workbook := r.files()
+	require.NoError(t, os.Mkdir(filepath.Join(r.root, "mine"), 0o755))
+	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(r.root, "mine/stage0-first")))
 	term := r.learn()
 	term.until(prompt)
 
 	const test = "stage0-first/raft/counter_test.go"
 	for _, save := range []struct{ file, text, answer string }{
-		{addFile, add("if true {"), addFile + ":6:1: syntax error"},
+		{addFile, add("if true {"), "syntax error: unexpected EOF"},
 		{addFile, "", "func (c *Counter) Add(more int) int"},
 		{addFile, strings.ReplaceAll(add("return help(os.Args)"), "\n", "\r\n"), addFile + ":4:8: undefined: help"},
 		{addDir + "help.go", "package raft\nfunc help(any) int { panic(1) }", addDir + "help.go:2, in help"},
+		{addFile, add("return 0 }\nfunc TestSim_NeverFalls() {"), "The name TestSim_NeverFalls is taken"},
+		{addFile, add("return 0 }\nfunc (*Counter) Add() {"), "already declared at "},
+		{"stage1-second/client/wait.go", "", "STAGE=1"},
 		{addDir + "given.go", "package raft", "no effect"},
 		{addDir + "notes.txt", "an idea", "It isn't tested"},
 		{"mine/stage0-first/Name/Name.go", "broken", "type 2"},
@@ -184,7 +189,7 @@ func TestLearn_InterruptEndsTestsButNotCluster(t *testing.T) {
 	term.signal(syscall.SIGINT)
 	term.enter("quit")
 	term.until("quit ours 0")
-	term.until("back at Add")
+	term.until("back at the exercises")
 
 	term.enter("t")
 	term.until("")
@@ -224,7 +229,7 @@ func playAtRandom(t *testing.T, seed uint64) {
 			saved[file] = unique + pick("func {", add("return 0"), add("\tpanic(\"not written yet\")"))
 			r.save(file, saved[file])
 		case "key":
-			term.enter(pick("h", "a", "s", "n", "1", "2", "l", "t", "reset", "reset", "\x00"))
+			term.enter(pick("h", "c", "s", "n", "1", "2", "l", "t", "reset", "reset", "\x00"))
 		case "wait": // until it has executed all keys, and shown that it still works
 			term.enter(fmt.Sprint("step-", step))
 			term.until(fmt.Sprint("step-", step))

@@ -3,7 +3,6 @@ package exercise
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -25,7 +24,8 @@ type Attempt struct {
 // IsBlank reports whether the reader has yet to write anything.
 func (a Attempt) IsBlank() bool {
 	for _, src := range a.Files {
-		if !bytes.HasSuffix(src, []byte(emptyBody)) {
+		hasHelpers := bytes.Count(src, []byte("\nfunc ")) > 1
+		if hasHelpers || !bytes.HasSuffix(src, []byte(emptyBody)) {
 			return false
 		}
 	}
@@ -40,6 +40,7 @@ type Build struct {
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
 	compiled map[string]string // the tests' programs, by package
+	printed  string            // by the first test that has passed with prints
 }
 
 // NewBuild puts attempts into a stage. It compiles nothing yet. The caller closes the result.
@@ -54,6 +55,11 @@ func NewBuild(s stages.Stage, attempts ...Attempt) (*Build, error) {
 	var err error
 	b.temp, err = stages.TempDir()
 	return b, err
+}
+
+// Printed returns a paragraph with the first prints of a test that has passed, or "". A [Failure] has its own.
+func (b *Build) Printed() string {
+	return b.printed
 }
 
 // Close removes the build's temporary files.
@@ -96,7 +102,7 @@ func (a Attempt) compilable(name string, src []byte, solution source.Place) []by
 
 	fixed, err := a.fixImports(src, importsOf(solution.Src))
 	if err != nil {
-		return append([]byte(nextLineIs(1)), src...) // the compiler says what's wrong
+		return []byte(nextLineIs(1) + string(src) + " ") // the compiler says what's wrong, also in an empty file
 	}
 	old := header(src)
 	return old.Replace(nextLineIs(1) + header(fixed).Text() + nextLineIs(old.LastLine()))
@@ -125,21 +131,24 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	return program, nil
 }
 
-// ErrCompile is wrapped by the error of a build that doesn't compile.
-var ErrCompile = errors.New("✗ it doesn't compile")
-
-var compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
+var (
+	redeclared    = regexp.MustCompile(`(?m)^.*: (\w+) redeclared in this block\n\t.*`)
+	compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
+)
 
 func (b *Build) compile(ctx context.Context, verb string, args ...string) error {
 	var output bytes.Buffer
-	tool := toolchain.Go{Dir: root(b.stage), Overlay: b.files, Env: []string{"GOTMPDIR=" + b.temp}}
+	tool := toolchain.Go{Dir: root(b.stage), Overlay: b.files}
 	err := tool.Run(ctx, &output, &output, verb, args...)
 	if err == nil || output.Len() == 0 {
 		return err
 	}
 
 	errs := toolchain.OriginalPaths(compilerNoise.ReplaceAllString(output.String(), ""))
-	return fmt.Errorf("%w\n%s%s", ErrCompile, indent(firstLines(b.shortPaths(errs))), b.missingSignatures())
+	if match := redeclared.FindStringSubmatch(errs); match != nil { // the other errors follow from it
+		errs = fmt.Sprintf("%s\nThe name %s is taken, so rename yours.", match[0], match[1])
+	}
+	return fmt.Errorf("✗ it doesn't compile\n%s%s", indent(firstLines(b.shortPaths(errs))), b.missingSignatures())
 }
 
 // missingSignatures explains errors in the stage's own files. The reader may have changed the function's first line,
@@ -149,7 +158,7 @@ func (b *Build) missingSignatures() string {
 	for _, a := range b.attempts {
 		solution, err := a.Solution()
 		if err == nil && !a.has(signature(solution)) {
-			text += "\nThe stage expects this function:\n  " + signature(solution)
+			text += "\nThe stage expects this function. For a new file with it, type reset.\n  " + signature(solution)
 		}
 	}
 	return text

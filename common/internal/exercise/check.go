@@ -29,7 +29,7 @@ func Check(ctx context.Context, out io.Writer, selected []stages.Stage) error {
 			if err := checkStage(ctx, s, all); err != nil {
 				return fmt.Errorf("stage %d: %w", s.Number, err)
 			}
-			fmt.Fprintf(out, "stage %d: %d exercises fail when empty, and pass with both solutions\n", s.Number, len(all))
+			fmt.Fprintf(out, "stage %d: %d exercises fail when empty, and both solutions pass\n", s.Number, len(all))
 			return nil
 		})
 	}
@@ -50,10 +50,10 @@ func checkStage(ctx context.Context, s stages.Stage, all []Exercise) error {
 		own = append(own, e.attempt(e.file(solution.Text())))
 		others = append(others, e.attempt(e.file(e.another)))
 	}
-	if err := checkPass(ctx, s, others, true); err != nil {
+	if err := checkPass(ctx, s, others, allTests); err != nil {
 		return fmt.Errorf("with the other solutions:\n%w", err)
 	}
-	if err := checkPass(ctx, s, own, false); err != nil { // their longer tests are "make test"
+	if err := checkPass(ctx, s, own, ownTests); err != nil { // their longer tests are "make test"
 		return fmt.Errorf("with the stage's own solutions:\n%w", err)
 	}
 
@@ -69,7 +69,15 @@ func (e Exercise) attempt(src []byte) Attempt {
 	return Attempt{Exercise: e, Files: map[string][]byte{path.Join("attempt", e.Stage.Name, e.Name+".go"): src}}
 }
 
-func checkPass(ctx context.Context, s stages.Stage, attempts []Attempt, longer bool) error {
+// A scope says which tests must pass.
+type scope int
+
+const (
+	ownTests scope = iota
+	allTests
+)
+
+func checkPass(ctx context.Context, s stages.Stage, attempts []Attempt, tests scope) error {
 	b, err := NewBuild(s, attempts...)
 	if err != nil {
 		return err
@@ -77,11 +85,11 @@ func checkPass(ctx context.Context, s stages.Stage, attempts []Attempt, longer b
 	defer b.Close()
 
 	for _, a := range attempts {
-		if _, err := b.TestExercise(ctx, a.Exercise); err != nil {
+		if err := b.TestExercise(ctx, a.Exercise); err != nil {
 			return err
 		}
 	}
-	if !longer {
+	if tests == ownTests {
 		return nil
 	}
 	return b.TestTogether(ctx, func(string) {})
@@ -102,7 +110,7 @@ func (e Exercise) checkHandout(ctx context.Context) error {
 		return err
 	}
 
-	err = checkPass(ctx, e.Stage, []Attempt{e.attempt(blank)}, false)
+	err = checkPass(ctx, e.Stage, []Attempt{e.attempt(blank)}, ownTests)
 	if err == nil {
 		return errors.New("its tests pass with an empty function")
 	}

@@ -39,14 +39,14 @@ func explained(text string) string {
 	attempt := Attempt{Files: map[string][]byte{"mine/stage0-a/add/add.go": nil}}
 	b := &Build{stage: stages.Stage{Name: "stage0-a", Dir: "/my book/stage0-a"}, attempts: []Attempt{attempt}}
 
-	out := &output{exit: errors.New("exit status 1")}
+	out := &output{}
 	fmt.Fprint(out, text)
-	out.endLine()
+	out.end(errors.New("exit status 1"))
 	return string(b.explain("kv", out))
 }
 
 func TestExplain_CutsEndlessOutput(t *testing.T) {
-	text := explained(strings.Repeat("again\n", 1019) + "\x1b[2J" + strings.Repeat("x", 1<<20) + "panic: at last\n")
+	text := explained(strings.Repeat("again\n", 1019) + "\x1b[2J" + strings.Repeat("x", 1<<20) + "\npanic: at last\n")
 
 	require.Contains(t, text, "(1000 earlier lines are cut)")
 	require.Contains(t, text, "✗ a test panics\n  at last")
@@ -55,7 +55,8 @@ func TestExplain_CutsEndlessOutput(t *testing.T) {
 }
 
 func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
-	require.Equal(t, "✗ after a retry\n\n  TestSum/twice\n  stage0-a/kv/sum_test.go:33", explained(`--- FAIL: TestSum (0.00s)
+	const want = "✗ after a retry\n\n  TestSum/twice\n  stage0-a/kv/sum_test.go:33"
+	require.Equal(t, want, explained(`--- FAIL: TestSum (0.00s)
     --- FAIL: TestSum/twice (0.00s)
         sum_test.go:30: listening
         sum_test.go:33:
@@ -84,4 +85,27 @@ goroutine 7 [runnable]:
 raftworkbook/stage0-a/kv.(*Store).add(...)
 	/my book/mine/stage0-a/add/add.go:7
 `))
+}
+
+func TestOutput_TellsPrintsFromVerdict(t *testing.T) {
+	out := &output{}
+	fmt.Fprint(out, "check PASS\nabout to panic: x\nno newlinePASS\n")
+	out.end(nil)
+	require.NoError(t, out.exit)
+	require.Equal(t, []string{"check PASS", "about to panic: x", "no newline"}, out.prints)
+
+	silent := &output{}
+	silent.end(nil)
+	require.Error(t, silent.exit, "an early exit isn't a pass")
+}
+
+func TestAttempt_WithEmptyHelperIsNotBlank(t *testing.T) {
+	src := "package kv\nfunc add() {}\nfunc helper()" + emptyBody
+	require.False(t, Attempt{Files: map[string][]byte{"add.go": []byte(src)}}.IsBlank())
+}
+
+func TestHandout_ListsOnlyNamedFunctions(t *testing.T) {
+	const code = "func (r *Raft) send(m Message) {\n}\nfunc commitTo() {}\nfunc reply() {}\n"
+	list := namedFunctions("Call commitTo, and reply with r.send.", code)
+	require.True(t, strings.HasSuffix(list, "//\tfunc (r *Raft) send(m Message)\n//\tfunc commitTo()\n\n"), list)
 }

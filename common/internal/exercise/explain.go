@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"raftworkbook/common/check/rule"
@@ -37,15 +38,17 @@ func (b *Build) explain(pkg string, out *output) Failure {
 		test = "a test"
 	}
 
-	m, isAssertion := mostTelling(messages)
+	assertion := slices.IndexFunc(messages, message.isAssertion)
 	crashed := crash.FindStringSubmatch(report)
 
 	var text string
 	switch {
-	case crashed != nil && !isAssertion: // after an assertion, a crash is only its consequence
+	case assertion >= 0: // a crash after it is only its consequence
+		text = b.explainMessage(pkg, test, messages[assertion])
+	case crashed != nil:
 		text = b.explainCrash(test, crashed[1], crashed[2])
 	case len(messages) > 0:
-		text = fmt.Sprintf("%s\n\n  %s\n  %s", explainMessage(m.text), test, path.Join(b.stage.Name, pkg, m.place))
+		text = b.explainMessage(pkg, test, messages[len(messages)-1])
 	default:
 		text = fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(firstLines(report)))
 	}
@@ -54,8 +57,9 @@ func (b *Build) explain(pkg string, out *output) Failure {
 
 // firstFailure returns the first test that has failed, down to its subtest, and what they've logged.
 func firstFailure(report string) (test string, messages []message) {
-	parent := ""   // what the names of its subtests begin with
-	margin := "\n" // what the further lines of a message begin with
+	parent := "" // what the names of its subtests begin with
+	margin := "" // what the further lines of the last message begin with
+	inMessage := false
 
 	for line := range strings.Lines(report) {
 		failed := failedTest.FindStringSubmatch(line)
@@ -66,10 +70,11 @@ func firstFailure(report string) (test string, messages []message) {
 		case failed != nil:
 			test = failed[1]
 			parent = test + "/"
-			margin = "\n"
-		case len(messages) > 0 && strings.HasPrefix(line, margin):
+			inMessage = false
+		case inMessage && strings.HasPrefix(line, margin):
 			messages[len(messages)-1].text += strings.TrimPrefix(line, margin)
 		case logged != nil:
+			inMessage = true
 			margin = logged[1] + "    "
 			messages = append(messages, message{place: logged[2], text: logged[3]})
 		}
@@ -77,22 +82,16 @@ func firstFailure(report string) (test string, messages []message) {
 	return test, messages
 }
 
-// mostTelling returns the first failed assertion. Without one, it returns the last message.
-func mostTelling(messages []message) (m message, isAssertion bool) {
-	for _, m = range messages {
-		if strings.HasPrefix(m.text, "\n✗") || strings.HasPrefix(m.text, "\n\tError Trace:") {
-			return m, true
-		}
-	}
-	return m, false
+func (m message) isAssertion() bool {
+	return strings.HasPrefix(m.text, "\n✗") || strings.HasPrefix(m.text, "\n\tError Trace:")
 }
 
-func explainMessage(text string) string {
-	text = strings.TrimSpace(stageOnly.ReplaceAllString(rule.Plain(text)+"\n", ""))
-	if strings.HasPrefix(text, "✗") {
-		return harmless(firstLines(text))
+func (b *Build) explainMessage(pkg, test string, m message) string {
+	text := strings.TrimSpace(stageOnly.ReplaceAllString(rule.Plain(m.text)+"\n", ""))
+	if !strings.HasPrefix(text, "✗") {
+		text = "✗ " + strings.TrimSpace(indent(text))
 	}
-	return "✗ " + strings.TrimSpace(indent(firstLines(text)))
+	return fmt.Sprintf("%s\n\n  %s\n  %s", harmless(firstLines(text)), test, path.Join(b.stage.Name, pkg, m.place))
 }
 
 func (b *Build) explainCrash(test, reason, stack string) string {

@@ -20,17 +20,51 @@ const (
 
 // This is the rest of %s/%s, for you and your editor to read.
 // The tests use the stage's own files, so a change here has no effect.
+// The exercises of earlier stages are solved in here, so do those first.
 
 `
 )
 
 // Blank returns the file that a reader starts with: the function with its doc comment, and without its body.
+// Above it are the signatures of the package's functions that the task and the doc comment name.
 func (e Exercise) Blank() ([]byte, error) {
 	solution, err := e.Solution()
 	if err != nil {
 		return nil, err
 	}
-	return e.fixImports(e.file(docComment(solution)+signature(solution)+emptyBody), importsOf(solution.Src))
+	given, err := e.Given()
+	if err != nil {
+		return nil, err
+	}
+
+	doc := docComment(solution)
+	decls := namedFunctions(e.Task+"\n"+doc, string(given)) + doc + signature(solution) + emptyBody
+	return e.fixImports(e.file(decls), importsOf(solution.Src))
+}
+
+var (
+	anySignature = regexp.MustCompile(`(?m)^(func (?:\(.*?\) )?(\w+).*?) \{`)
+	nameInProse  = regexp.MustCompile(`\.\w+|\b[a-z]+[A-Z]\w*`) // r.send or commitTo, but not the word "send"
+)
+
+// namedFunctions returns a comment with the signatures of those functions in code that prose names, or "".
+func namedFunctions(prose, code string) string {
+	named := map[string]bool{}
+	for _, name := range nameInProse.FindAllString(prose, -1) {
+		named[strings.TrimPrefix(name, ".")] = true
+	}
+
+	list := ""
+	for _, match := range anySignature.FindAllStringSubmatch(code, -1) {
+		if named[match[2]] {
+			list += "//\t" + match[1] + "\n"
+		}
+	}
+
+	if list == "" {
+		return ""
+	}
+	return "// The task mentions these functions. Their code and comments are in given.go.\n//\n" + list + "\n"
 }
 
 // Given returns one file with the rest of the exercise's package. It has no solution of the stage's exercises.

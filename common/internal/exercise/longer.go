@@ -78,7 +78,7 @@ func (b *Build) Record(ctx context.Context) (page []byte, failure Failure, err e
 		err = b.simulate(ctx)
 	}
 	if err == nil {
-		return nil, "", errors.New("your code fails in no golden trace and no simulation, so there's nothing to watch")
+		return nil, "", errors.New("none of these runs goes wrong with your code, so there's nothing to watch")
 	}
 
 	newest := newestPage(b.temp) // the tests stop at the first failure

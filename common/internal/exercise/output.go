@@ -2,6 +2,7 @@ package exercise
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -23,8 +24,11 @@ type output struct {
 	line   []byte   // not yet complete
 	prints []string // the last lines before the report
 	cut    int      // the number of lines before those
-	report strings.Builder
-	exit   error // nil if the tests have passed
+
+	reporting bool
+	report    strings.Builder
+	sawPass   bool
+	exit      error // nil if the tests have passed
 }
 
 func (o *output) Write(data []byte) (int, error) {
@@ -44,19 +48,47 @@ func (o *output) endLine() {
 	line := string(o.line)
 	o.line = o.line[:0]
 
-	if o.report.Len() == 0 {
+	if strings.HasSuffix(line, "PASS\n") {
+		o.sawPass = true
+	}
+
+	if !o.reporting {
 		start := reportStart(line)
 		o.addPrint(line[:start])
 		line = line[start:]
+		o.reporting = line != ""
 	}
 	if o.report.Len() < maxReport {
 		o.report.WriteString(line)
 	}
 }
 
-// reportStart returns where in a line the report begins, or the line's length. A print needn't end its line.
+// end takes the result of the program.
+func (o *output) end(exit error) {
+	o.endLine()
+	if last := len(o.prints) - 1; last >= 0 && o.sawPass {
+		line := o.prints[last]
+		o.prints = o.prints[:last]
+		o.addPrint(strings.TrimSuffix(line, "PASS"))
+	}
+
+	o.exit = exit
+	if exit == nil && !o.sawPass {
+		o.exit = errors.New("an exit before they were done")
+	}
+}
+
+// reportMarks begin a report even in the middle of a line, because a print needn't end its line.
+var reportMarks = []string{
+	"--- FAIL: ", "panic: test timed out", "panic: runtime error", "runtime: goroutine stack", "goleak: ", noTests,
+}
+
+// reportStart returns where in a line the report begins, or the line's length.
 func reportStart(line string) int {
-	for _, mark := range []string{"--- FAIL: ", "panic: ", "fatal error: ", "runtime: goroutine", "PASS\n", noTests} {
+	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+		return 0
+	}
+	for _, mark := range reportMarks {
 		if i := strings.Index(line, mark); i >= 0 {
 			return i
 		}

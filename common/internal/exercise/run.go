@@ -44,30 +44,31 @@ type Failure string
 
 func (f Failure) Error() string { return string(f) }
 
-// TestExercise runs an exercise's own tests in their order, up to the first [Failure]. If all pass, it returns a
-// paragraph with what they've printed, or "".
-func (b *Build) TestExercise(ctx context.Context, e Exercise) (printed string, err error) {
+// TestExercise runs an exercise's own tests in their order, up to the first [Failure].
+func (b *Build) TestExercise(ctx context.Context, e Exercise) error {
 	for _, name := range e.Tests {
 		out, err := b.test(ctx, e.Pkg, quickTimeout, only(name), "-test.parallel=1")
 		if err != nil {
-			return "", err
+			return err
 		}
 		if strings.Contains(out.report.String(), noTests) {
-			return "", fmt.Errorf("%s/%s has no %s", b.stage.Name, e.Pkg, name)
-		}
-
-		if printed == "" {
-			printed = out.printed(name)
+			return fmt.Errorf("%s/%s has no %s", b.stage.Name, e.Pkg, name)
 		}
 	}
-	return printed, nil
+	return nil
 }
 
 // test runs tests of a package, up to the first [Failure].
 func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, flags ...string) (*output, error) {
 	out, err := b.run(ctx, pkg, timeout, flags...)
-	if err != nil || out.exit == nil {
-		return out, err
+	if err != nil {
+		return nil, err
+	}
+	if out.exit == nil {
+		if b.printed == "" {
+			b.printed = out.printed("tests that pass")
+		}
+		return out, nil
 	}
 
 	failed, _ := firstFailure(out.report.String())
@@ -101,10 +102,10 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	cmd.Stdout = out
 	cmd.Stderr = out
 
-	out.exit = cmd.Run()
+	err = cmd.Run()
 	if cmd.ProcessState == nil { // it didn't start
-		return nil, out.exit
+		return nil, err
 	}
-	out.endLine()
+	out.end(err)
 	return out, ctx.Err()
 }

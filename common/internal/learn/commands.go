@@ -12,7 +12,7 @@ const (
 	shortHelp = "Type a letter and Enter:  h hint   n next   l list   ? more   q quit"
 
 	help = `  h       show the next hint; the solution comes after the second
-  a       show the answer, which is the workbook's solution
+  c       compare: show the workbook's solution
   n or s  go to the next exercise, or skip this one; your files stay
   l       list the stage's exercises; type a number to open one
   t       test again
@@ -37,16 +37,16 @@ func (l *lesson) execute(ctx context.Context, command string) error {
 		l.startJob(ctx, l.record)
 	case "n", "s":
 		return l.next(ctx)
-	case "h", "a", "reset":
+	case "h", "c", "reset":
 		return l.executeInExercise(ctx, command)
 	case "r":
 		return errCluster
-	case "q", "quit":
+	case "q", "quit", "exit":
 		return errQuit
 	default:
 		named, err := find([]course{l.step.course}, command)
 		if err != nil {
-			return fmt.Errorf("%.40q is no command and no exercise; these are the commands:\n%s", command, help)
+			return fmt.Errorf("unknown command %.40q; type one of these:\n%s", command, help)
 		}
 		return l.open(ctx, named)
 	}
@@ -62,7 +62,7 @@ func (l *lesson) executeInExercise(ctx context.Context, command string) error {
 	switch command {
 	case "h":
 		return l.hint(f)
-	case "a":
+	case "c":
 		return l.showSolution(f)
 	}
 	return l.reset(ctx, f)
@@ -71,6 +71,11 @@ func (l *lesson) executeInExercise(ctx context.Context, command string) error {
 // open makes a step the current one, says what to do, and tests what's there.
 func (l *lesson) open(ctx context.Context, s step) error {
 	l.stopJob()
+	for _, f := range l.tested {
+		if f.state() == untested {
+			l.say("The tests of %s didn't finish. They'll run again at the end of the stage.", f.Name)
+		}
+	}
 	if s.isTogether() {
 		return l.openTogether(ctx, s)
 	}
@@ -81,7 +86,7 @@ func (l *lesson) open(ctx context.Context, s step) error {
 	}
 	kept, err := f.refreshGiven()
 	if kept != "" {
-		l.say("%s differed from the stage, so it's new. The old one is in %s.", givenFile, kept)
+		l.say("%s is up to date again. The old one is now in %s", givenFile, kept)
 	}
 	l.report(err)
 	l.report(f.update(func(p *progress) { p.Opened = time.Now() }))
@@ -89,7 +94,8 @@ func (l *lesson) open(ctx context.Context, s step) error {
 	l.enter(s, f)
 	a, err := f.attempt()
 	l.report(err)
-	l.say("\n── Stage %d, %d of %d: %s (about %d minutes)\n", s.stage.Number, s.index+1, len(s.folders), f.Name, f.Minutes)
+	l.say("\n── Stage %d, %d of %d: %s (about %d minutes)\n",
+		s.stage.Number, s.index+1, len(s.folders), f.Name, f.Minutes)
 	l.say("%s\n\n%s:%d\n", wrap(f.Task), f.mainFile(), f.Line(a.Files[f.mainFile()]))
 	l.say("%s\n%s", wrap(advice(f)), shortHelp)
 
@@ -101,7 +107,7 @@ func (l *lesson) open(ctx context.Context, s step) error {
 
 func advice(f folder) string {
 	text := fmt.Sprintf("Edit that file. Each save is tested, with missing imports added. "+
-		"%s beside it shows the rest of the package. The background is %s.", givenFile, f.Reading())
+		"%s in the same folder shows the rest of the package. The background is %s.", givenFile, f.Reading())
 
 	solution, err := f.Solution()
 	if err == nil && strings.Contains(solution.Text(), ".because(") {
@@ -111,7 +117,7 @@ func advice(f folder) string {
 }
 
 func (l *lesson) openTogether(ctx context.Context, s step) error {
-	if err := l.rebuildProgress(ctx, s.course); err != nil {
+	if err := l.retest(ctx, []course{s.course}, untested, failing); err != nil { // the stage may have changed
 		return err
 	}
 
@@ -128,7 +134,7 @@ func (l *lesson) enter(s step, tested ...folder) {
 	l.step = s
 	l.tested = tested
 	l.hints = 0
-	l.files = scanFiles(l.workbook, s.stage)
+	l.files = l.scanFiles()
 }
 
 // next opens the next exercise that isn't solved. After the last comes together, and then the next stage.

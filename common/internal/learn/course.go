@@ -2,6 +2,9 @@ package learn
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,6 +32,20 @@ func loadCourse(w stages.Workbook, s stages.Stage) (course, error) {
 	return c, err
 }
 
+// strays returns the reader's directories that belong to no exercise, as after an update of the workbook.
+func (c course) strays(w stages.Workbook) []string {
+	entries, _ := os.ReadDir(filepath.Join(w.Root, mine, c.stage.Name)) // it needn't exist
+
+	var names []string
+	for _, entry := range entries {
+		isKnown := slices.Contains(c.names(), entry.Name()) || stages.IsLeftover(entry.Name())
+		if entry.IsDir() && !isKnown {
+			names = append(names, entry.Name())
+		}
+	}
+	return names
+}
+
 // A step is a place in a course: one of its exercises, or together, which comes after the last.
 type step struct {
 	course
@@ -41,10 +58,6 @@ func (s step) isTogether() bool {
 
 func (s step) folder() folder {
 	return s.folders[s.index]
-}
-
-func (s step) name() string {
-	return s.names()[s.index]
 }
 
 // names returns the names of the course's steps.

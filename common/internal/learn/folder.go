@@ -31,8 +31,8 @@ const (
 // A folder holds a reader's work on one exercise, such as mine/stage3-log-replication/advanceCommit.
 //
 // This file has all the code that writes below mine. It follows one rule: a Go file is created only where none exists,
-// and it's never changed or deleted, only moved. Each of those is one system call. So there's no moment at which a kill,
-// a second run or an editor could make it lose anything.
+// and it's never changed or deleted, only moved. So there's no moment at which a kill, a second run or an editor could
+// make it lose anything.
 type folder struct {
 	exercise.Exercise
 	root string // of the workbook
@@ -73,7 +73,8 @@ func (f folder) attempt() (exercise.Attempt, error) {
 		if !f.owns(file) {
 			continue
 		}
-		if a.Files[file], err = stages.ReadFile(name); err != nil {
+		a.Files[file], err = stages.ReadFile(name)
+		if err != nil {
 			return a, err
 		}
 	}
@@ -99,7 +100,8 @@ func (f folder) refreshGiven() (kept string, err error) {
 
 	old, err := stages.ReadFile(f.abs(givenFile))
 	if err == nil && !bytes.Equal(old, given) {
-		if kept, err = f.setAside(givenFile); err != nil {
+		kept, err = f.setAside(givenFile)
+		if err != nil {
 			return "", err
 		}
 	}

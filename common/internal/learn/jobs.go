@@ -20,11 +20,16 @@ func (l *lesson) test(ctx context.Context) error {
 
 	f := l.step.folder()
 	l.begin("\nTesting %s at %s", f.Name, time.Now().Format(time.TimeOnly))
-	if err := l.judge(ctx, f, l.screen); err != nil {
+	err := l.judge(ctx, f, l.screen)
+	if _, failed := errors.AsType[exercise.Failure](err); failed && f.CanRecord() {
+		l.say("%v\n\nType h for a hint, or w to watch a cluster go wrong with this code.", err)
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 
-	l.say("✓ %s is solved. Type a to compare it with our answer, or n to go on.", f.Name)
+	l.say("✓ %s is solved. Type c to compare it with our solution, or n to go on.", f.Name)
 	return nil
 }
 
@@ -50,23 +55,28 @@ func testAttempt(ctx context.Context, a exercise.Attempt, s *screen) error {
 	}
 	defer b.Close()
 
-	printed, err := b.TestExercise(ctx, a.Exercise)
-	if err != nil {
+	if err := b.TestExercise(ctx, a.Exercise); err != nil {
 		return err
 	}
-	s.say("%s✓ it passes its own tests; now the longer ones:", printed)
-	return b.TestLonger(ctx, s.beginPart)
+	shown := b.Printed()
+	s.say("%sIt passes its own tests. Wait for the longer ones:", shown)
+
+	err = b.TestLonger(ctx, s.beginPart)
+	if err == nil && shown == "" {
+		s.print(b.Printed())
+	}
+	return err
 }
 
 func (s *screen) beginPart(name string) {
 	s.begin("  %s", name)
 }
 
-// rebuildProgress tests the attempts that have no verdict, because it's lost or they've changed since.
-func (l *lesson) rebuildProgress(ctx context.Context, courses ...course) error {
+// retest tests the attempts that are in one of these states. That is how lost progress comes back.
+func (l *lesson) retest(ctx context.Context, courses []course, states ...state) error {
 	for _, c := range courses {
 		for _, f := range c.folders {
-			if ctx.Err() == nil && f.state() == untested {
+			if ctx.Err() == nil && slices.Contains(states, f.state()) {
 				l.begin("Testing what you wrote in %s", f.dir())
 				l.judge(ctx, f, newScreen(io.Discard)) // opening the exercise explains a failure
 			}
@@ -87,7 +97,7 @@ func (l *lesson) testTogether(ctx context.Context) error {
 		return err
 	}
 
-	l.say("✓ Stage %d works with your code in %d of %d exercises.", l.step.stage.Number, len(l.tested), len(l.step.folders))
+	l.say("✓ The stage works with your code in %d of %d exercises.", len(l.tested), len(l.step.folders))
 	l.say("Type r to run it live, or n to go on.")
 	return nil
 }
@@ -124,7 +134,7 @@ func (l *lesson) record(ctx context.Context) error {
 	}
 	defer b.Close()
 
-	l.begin("\nLooking for a run that goes wrong")
+	l.begin("\nPlaying scripted and random runs of a cluster, until one goes wrong")
 	page, failure, err := b.Record(ctx)
 	if err != nil {
 		return err
@@ -151,6 +161,6 @@ func (l *lesson) runCluster(ctx context.Context) error {
 		return err
 	}
 
-	l.say("To come back to the exercises, type quit.")
+	l.say("Try the experiments of chapter %d on your code. Then exit brings you back.", l.step.stage.Number)
 	return toolchain.HandOver(program, "lab", "-label", "your code")
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -15,7 +16,7 @@ import (
 )
 
 // pollTime is how often the files are checked for a save.
-const pollTime = 100 * time.Millisecond
+const pollTime = 150 * time.Millisecond
 
 // A lesson is one run of the tool. Its job reads step and tested, so they change only while no job runs.
 type lesson struct {
@@ -40,11 +41,11 @@ var (
 // Run opens the exercise with a name in the selected stages. Without a name, it continues where the reader has stopped.
 // It returns nil when the reader quits, after a signal, or when the standard input has ended and the tests are done.
 func Run(out io.Writer, w stages.Workbook, selected []stages.Stage, name string) error {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
 
 	l := &lesson{screen: newScreen(out), workbook: w, cancelJob: func() {}}
-	defer l.print("") // ends a line of dots
+	defer l.endWait()
 	go l.showDots(ctx)
 
 	err := l.converse(ctx, func(ctx context.Context) error { return l.start(ctx, selected, name) })
@@ -102,6 +103,11 @@ func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string
 			return err
 		}
 		courses = append(courses, c)
+
+		if strays := c.strays(l.workbook); len(strays) > 0 {
+			l.say("%s/%s also has %s.", mine, s.Name, strings.Join(strays, ", "))
+			l.say("No exercise uses that now, but any code that you wrote is still there.")
+		}
 	}
 
 	if name != "" {
@@ -112,7 +118,7 @@ func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string
 		return l.open(ctx, named)
 	}
 
-	if err := l.rebuildProgress(ctx, courses...); err != nil {
+	if err := l.retest(ctx, courses, untested); err != nil {
 		return err
 	}
 	next := resume(courses)
@@ -124,8 +130,12 @@ func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string
 	return l.open(ctx, next)
 }
 
-func (l *lesson) comeBack(context.Context) error {
-	l.say("\nYou're back at %s.\n%s", l.step.name(), shortHelp)
+func (l *lesson) comeBack(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return errQuit
+	}
+
+	l.say("\nYou're back at the exercises. Type n to go on, or ? for all commands.")
 	return nil
 }
 

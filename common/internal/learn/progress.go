@@ -46,8 +46,11 @@ func (f folder) saveVerdict(a exercise.Attempt, passed bool) error {
 	})
 }
 
+// fingerprint changes with the reader's files, and when an update of the workbook changes the exercise.
 func fingerprint(a exercise.Attempt) string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", a.Files))) // fmt sorts the keys
+	solution, _ := a.Solution()                                             // without one, the test says what's wrong
+	text := fmt.Appendf(nil, "%q %q %q", a.Files, a.Tests, solution.Text()) // fmt sorts a map's keys
+	return fmt.Sprintf("%x", sha256.Sum256(text))
 }
 
 // A state is how far the reader is with an exercise.

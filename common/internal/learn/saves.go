@@ -21,10 +21,10 @@ type version struct {
 	size    int64
 }
 
-// scanFiles looks at all the reader's files, and at the code of the stage.
-func scanFiles(w stages.Workbook, s stages.Stage) scan {
+// scanFiles looks at all the reader's files, and at the code of the stages.
+func (l *lesson) scanFiles() scan {
 	files := scan{}
-	tree := os.DirFS(w.Root)
+	tree := os.DirFS(l.workbook.Root)
 	visit := func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !isWatched(file) {
 			return nil
@@ -37,7 +37,12 @@ func scanFiles(w stages.Workbook, s stages.Stage) scan {
 	}
 
 	fs.WalkDir(tree, mine, visit)
-	fs.WalkDir(tree, s.Name, visit)
+	for _, f := range l.step.folders {
+		fs.WalkDir(tree, f.dir(), visit) // it may be behind a symbolic link
+	}
+	for _, s := range l.workbook.Stages {
+		fs.WalkDir(tree, s.Name, visit)
+	}
 	return files
 }
 
@@ -74,14 +79,12 @@ func (now scan) changedSince(before scan) []string {
 
 // answerSaves tests again if a saved file can change the result. For any other file, it says why not.
 func (l *lesson) answerSaves(ctx context.Context) error {
-	now := scanFiles(l.workbook, l.step.stage)
+	now := l.scanFiles()
 	changed := now.changedSince(l.files)
 	l.files = now
 
+	l.explainUntested(slices.DeleteFunc(slices.Clone(changed), l.isBuilt))
 	if !slices.ContainsFunc(changed, l.isBuilt) {
-		if len(changed) > 0 {
-			l.say("\n%s has changed.\n%s", changed[0], wrap(l.whyNotTested(changed[0])))
-		}
 		return nil
 	}
 
@@ -101,6 +104,18 @@ func (l *lesson) isBuilt(file string) bool {
 	return slices.ContainsFunc(l.tested, func(f folder) bool { return f.owns(file) })
 }
 
+func (l *lesson) explainUntested(files []string) {
+	const maxShown = 3
+
+	for i, file := range files {
+		if i == maxShown {
+			l.say("Other changed files that aren't tested: %d.", len(files)-i)
+			return
+		}
+		l.say("\n%s has changed.\n%s", file, wrap(l.whyNotTested(file)))
+	}
+}
+
 func (l *lesson) whyNotTested(file string) string {
 	if path.Base(file) == givenFile {
 		return "That has no effect, because it's only a copy to read. Put helpers and prints into your own file."
@@ -108,6 +123,11 @@ func (l *lesson) whyNotTested(file string) string {
 	for i, f := range l.step.folders {
 		if f.owns(file) {
 			return fmt.Sprintf("It belongs to another exercise. To open and test that one, type %d.", i+1)
+		}
+	}
+	for _, s := range l.workbook.Stages {
+		if s != l.step.stage && strings.Contains(file, s.Name+"/") {
+			return fmt.Sprintf("It belongs to another stage. For that, quit and run: make learn STAGE=%d", s.Number)
 		}
 	}
 

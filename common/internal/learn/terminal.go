@@ -39,6 +39,11 @@ func (s *screen) begin(format string, args ...any) {
 	s.print(fmt.Sprintf(format, args...) + " .")
 }
 
+// endWait ends the line with the dots, if there is one.
+func (s *screen) endWait() {
+	s.print("")
+}
+
 func (s *screen) print(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

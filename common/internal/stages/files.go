@@ -111,12 +111,12 @@ func IsLeftover(name string) bool {
 }
 
 var leftover = regexp.MustCompile(strings.Join([]string{
-	`^[._]`,                          // Go ignores these too; they include Emacs's locks and macOS's ._ files
-	`^#|~$|\.(bak|swo|swp|tmp)$`,     // editors
-	`\.(orig|rej)$`,                  // merges and patches
-	`\.(exe|out|prof|test)$`,         // Go's tools
-	`:Zone\.Identifier$|^Thumbs\.db`, // Windows
-	`^(mine|node_modules|vendor)$`,   // the reader's code, and other people's
+	`^[._]`,                             // Go ignores these too; they include Emacs's locks and macOS's ._ files
+	`^#|~$|___jb_|\.(bak|swo|swp|tmp)$`, // editors
+	`\.(orig|rej)$`,                     // merges and patches
+	`\.(exe|out|prof|test)$`,            // Go's tools
+	`:Zone\.Identifier$|^Thumbs\.db`,    // Windows
+	`^(mine|node_modules|vendor)$`,      // the reader's code, and other people's
 }, "|"))
 
 // IsCode reports whether path, a key of ReadTree, is Go code that isn't a test.

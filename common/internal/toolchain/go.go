@@ -43,18 +43,19 @@ func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	cmd.Env = append(cmd.Env, "GOTMPDIR="+temp) // go doesn't clean up when it's interrupted
 	cmd.Env = append(cmd.Env, g.Env...)
 	if slices.Contains(args, "-race") {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // the race detector needs it
 	}
 
 	if len(g.Overlay) > 0 {
-		temp, err := stages.TempDir()
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(temp)
-
 		index, err := g.Overlay.write(temp)
 		if err != nil {
 			return err
@@ -91,9 +92,15 @@ func (o Overlay) write(dir string) (index string, err error) {
 	return index, stages.WriteFile(index, text)
 }
 
-var copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
+var (
+	copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
+
+	// After a position that comes from a //line directive, the compiler may add the copy's, in brackets.
+	copyPosition = regexp.MustCompile(`(\.go:[\d:]+)\[.*?/` + copiesDir + `/.*?\.go:[\d:]+\]`)
+)
 
 // OriginalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
 func OriginalPaths(output string) string {
+	output = copyPosition.ReplaceAllString(output, "$1")
 	return copyPrefix.ReplaceAllString(output, "")
 }
