@@ -13,7 +13,7 @@ import (
 // The receiver's steps in the AppendEntries box of Figure 2. The follower is in term 4. Its first entry is committed.
 func TestAppendEntries_ReceiverSteps(t *testing.T) {
 	const (
-		older     = "a message of an older term changes nothing, and gets an empty reply (step 1, §5.1)"
+		older     = "a message of an older term changes nothing, and gets a zero AppendEntriesReply (step 1, §5.1)"
 		check     = "a follower rejects a message unless it has the previous entry, with that term (step 2, §5.3)"
 		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
 		hint      = "a rejection's hint is the last position where the logs may match (step 2, §5.3)"
@@ -23,6 +23,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
 		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
 		monotonic = "commitIndex never decreases (step 5, §5.3)"
+		behind    = "commitIndex never decreases, even if the message ends before it (step 5, §5.3)"
 		committed = "a follower ignores a message that conflicts with a committed entry (§5.4)"
 	)
 	ok := func(index Index) *AppendEntriesReply { return &AppendEntriesReply{Success: true, Index: index} }
@@ -86,6 +87,8 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 			ok(2), []Term{1, 2, 3, 3}, 0, 2},
 		{"5 commit index never decreases", monotonic, []Term{1, 2}, 4, appendEntries(2, 2, nil, 0),
 			ok(2), []Term{1, 2}, 0, 1},
+		{"5 message ends before commit index", behind, []Term{1, 2}, 4, appendEntries(0, 0, nil, 2),
+			ok(0), []Term{1, 2}, 0, 1},
 
 		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2),
 			nil, []Term{1, 2}, 0, 1},
@@ -164,7 +167,7 @@ func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
 		must = givenAppend(must, r, tt.m)
 
 		r.Step(tt.m)
-		rule.Equal(must, "r.leader", tt.leader, r.leader)
+		requireKnownLeader(must, r, tt.leader)
 	}
 }
 

@@ -104,7 +104,7 @@ func (n *Node) startRequest(p *pendingRequest) {
 	}
 }
 
-// handleReady does what the core wants, in its order, until there's nothing left. After an error, which is the disk's,
+// handleReady saves, sends and applies each Ready, until ok is false. After an error, which is the disk's,
 // nothing that depends on the write has been sent or applied.
 //
 // Each [raft.Ready] comes from n.core.Ready, and its fields go to n.send, n.persist and n.writes.apply.

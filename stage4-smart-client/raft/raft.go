@@ -211,7 +211,8 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 }
 
 // appendCommand appends an entry of the current term to the leader's log, and returns it (Figure 2, leaders, rule 2).
-// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted.
+// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted, by which Propose
+// limits the bytes that wait for a majority.
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
 	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)

@@ -87,7 +87,8 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) {
 	r.send(m.From, Message{RequestVoteReply: &RequestVoteReply{Granted: granted}})
 }
 
-// handleRequestVoteReply counts a vote. It ignores replies that belong to an earlier election.
+// handleRequestVoteReply records a vote for the running election in votes, and lets countVotes decide (§5.2). Any other
+// reply changes nothing. Replies can arrive late or twice, and Step has adopted a newer m.Term already.
 func (r *Raft) handleRequestVoteReply(m Message, reply RequestVoteReply) {
 	if r.role != Candidate || m.Term != r.currentTerm {
 		return

@@ -5,7 +5,7 @@ package raft
 // of the current term that follows it (§5.4.2).
 //
 // A follower has the entries up to its matchIndex in r.progress. The leader has those that it has saved, up to
-// r.log.stable. commitIndex never decreases, and r.uncommitted remains the r.log.size of what follows it.
+// r.log.stable. commitIndex never decreases. When it rises, r.uncommitted is set to the r.log.size of what follows it.
 func (r *Raft) advanceCommit() {
 	r.progress[r.options.ID].matchIndex = r.log.stable // the leader's own copy counts once it's saved
 

@@ -256,7 +256,8 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 }
 
 // appendCommand appends an entry of the current term to the leader's log, and returns it (Figure 2, leaders, rule 2).
-// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted.
+// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted, by which Propose
+// limits the bytes that wait for a majority.
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
 	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)
@@ -265,7 +266,7 @@ func (r *Raft) appendCommand(command json.RawMessage) Entry {
 }
 
 // becomeFollower makes this node a follower in term, which must be >= currentTerm. leader may be None.
-// A follower has no progress. Its vote, votedFor, lasts exactly as long as its term.
+// A follower's r.progress is nil. Its vote, votedFor, lasts exactly as long as its term.
 // It calls resetElectionTimer if there's a leader, or if this node was the leader. A higher term alone doesn't reset
 // the timer: it may come from a candidate that can't win (§5.2).
 func (r *Raft) becomeFollower(term Term, leader string) {
@@ -283,8 +284,8 @@ func (r *Raft) becomeFollower(term Term, leader string) {
 	r.progress = nil
 }
 
-// becomeCandidate starts an election in the next term, which has no leader yet (Figure 2, candidates, rule 1).
-// The node's own vote is in votedFor, and is the only one in votes. It calls resetElectionTimer and requestVotes.
+// becomeCandidate starts an election (Figure 2, candidates, rule 1), with the help of resetElectionTimer and
+// requestVotes. votedFor is the vote that a node has given in its term, and votes has those that it has received.
 func (r *Raft) becomeCandidate() {
 	r.currentTerm++
 	r.votedFor = r.options.ID

@@ -9,9 +9,10 @@ var ErrNotReady = errors.New("the new leader hasn't committed an entry yet")
 // the state machine may be read. Drop all pending reads when this node stops being the leader, even if it's elected
 // again. Returns ErrNotLeader, or ErrNotReady until an entry of this term is committed (committedInTerm).
 //
-// The round is the one after r.round, and heartbeatDue makes the next Ready begin and send it. A majority that
-// acknowledges it proves that no newer leader had been elected when ReadIndex was called, and so that no entry after
-// index had been committed. Reads that arrive together share a round.
+// The round must begin after this call, without waiting for the next heartbeat. A majority that acknowledges it proves
+// that no newer leader had been elected when ReadIndex was called, and so that no entry after index had been committed.
+// Only Ready begins rounds, counts them in r.round, and sends them to all followers if heartbeatDue is set. So reads
+// that arrive together share a round.
 func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 	if r.role != Leader {
 		return 0, 0, ErrNotLeader

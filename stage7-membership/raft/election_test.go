@@ -198,16 +198,28 @@ func TestVoteRequest_RepeatedUntilGranted(t *testing.T) {
 	}
 }
 
+func TestVoteRequest_IntervalStartsWithElection(t *testing.T) {
+	must := rule.New(t, "a candidate counts the ticks until it asks again from the start of each election (§5.2)").
+		Given("n1", "candidate in term 4 for 3 ticks, then in term 5").
+		Given("HeartbeatTicks", "5")
+	r := newInRole(Candidate)
+	tick(r, 3)
+
+	r.Campaign()
+	r.Ready()
+	requireSilence(must, r, 4)
+}
+
 func TestCandidate_HasNoLeader(t *testing.T) {
 	must := rule.New(t, "a node knows only the leader of its current term (§5.2)").
 		Given("n2", "gets a heartbeat from n1 in term 1")
 	r := newFollower(0)
 	r.Step(appendTo("n2", 1, AppendEntries{}))
-	rule.Equal(must, "its leader", "n1", r.Status().Leader)
+	requireKnownLeader(must, r, "n1")
 
 	must = must.Given("then", "it becomes a candidate")
 	r.Campaign()
-	rule.Equal(must, "its leader", None, r.Status().Leader)
+	requireKnownLeader(must, r, None)
 	_, _, err := r.Propose(command("a"))
 	require.ErrorIs(must, err, ErrNotLeader, "a candidate must refuse commands")
 }
@@ -463,10 +475,15 @@ func TestLateVote_ChangesNothing(t *testing.T) {
 	lost.Step(Message{From: "n2", To: "n1", Term: 4, AppendEntries: &AppendEntries{}})
 	lost.Ready()
 	for _, r := range []*Raft{lost, newInRole(Leader)} {
+		must := rule.New(t, "a vote changes nothing once the candidate has lost or won (§5.2)").
+			Given("n1", "was a candidate in term 4, and is now a %v in that term", r.role).
+			Given("then", "the vote of n3 for term 4 arrives")
 		before := r.Status()
+
 		r.Step(voteReply("n3", "n1", 4, true))
-		requireReady(t, r)
-		requireSame(t, before, r.Status())
+		rule.Equal(must, "n1's role", before.Role, r.role)
+		requireReady(must, r)
+		requireSame(must, before, r.Status())
 	}
 }
 
@@ -540,7 +557,7 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 			m.To = "n1"
 			m.Term = 6
 			must := rule.New(t, "a newer term makes any node a follower that hasn't voted yet (§5.1)").
-				Given("n1", "%v in term 4, votedFor %q", role, r.votedFor).
+				Given("n1", "%v in term 4, votedFor %s", role, nameOrNone(r.votedFor)).
 				Given("from n2", "%v", m)
 			leader := None
 			if m.AppendEntries != nil {
@@ -549,7 +566,7 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 
 			r.Step(m)
 			rule.Equal(must, "the role", Follower, r.role)
-			rule.Equal(must, "the leader", leader, r.leader)
+			requireKnownLeader(must, r, leader)
 			requireSame(must, Ready{HardState: &HardState{Term: 6}}, Ready{HardState: ready(r).HardState})
 		}
 	}

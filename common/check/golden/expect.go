@@ -1,7 +1,10 @@
 package golden
 
 import (
+	"cmp"
+	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,19 +28,35 @@ func (s *script) expect(args []string) {
 
 	switch want[0] {
 	case "log":
-		s.expectWords(want[1:], n.terms())
+		s.expectWords(n.ID()+"'s log", want[1:], n.terms())
 	case "voters":
 		config, _ := n.Core().(core.Changer).Configs()
-		s.expectWords(want[1:], strings.Fields(config.String()))
+		s.expectWords(n.ID()+"'s configuration", want[1:], strings.Fields(config.String()))
 	default:
 		s.expectState(n, want)
 	}
 }
 
-func (s *script) expectWords(want, got []string) {
+func (s *script) expectWords(what string, want, got []string) {
 	if !slices.Equal(want, got) {
-		s.fail("got %s", strings.Join(got, " "))
+		s.unexpected("%s is %s; it must be %s", what, row(got), row(want))
 	}
+}
+
+func row(words []string) string { return cmp.Or(strings.Join(words, " "), "empty") }
+
+var comments = regexp.MustCompile(`(?m)(^#.*\n)+`)
+
+// unexpected ends the test with the script's last comment, which tells the situation, and with what's wrong.
+func (s *script) unexpected(format string, args ...any) {
+	s.t.Helper()
+	text := "\n✗ the nodes must do what the script expects\n"
+	if all := comments.FindAllString(s.played, -1); len(all) > 0 {
+		for line := range strings.Lines(all[len(all)-1]) {
+			text += "    " + line
+		}
+	}
+	s.t.Fatalf("%s    %s\n  %s", text, s.line, fmt.Sprintf(format, args...))
 }
 
 // expectState requires that a trace would show each of the words in the node's state.
@@ -46,7 +65,7 @@ func (s *script) expectState(n *node, want []string) {
 	state := strings.Fields(line)[2:] // without "n1 after"
 	for _, word := range want {
 		if !slices.Contains(state, word) {
-			s.fail("got %s", strings.Join(state, " "))
+			s.unexpected("%s's state is %q; it must have %q", n.ID(), row(state), word)
 		}
 	}
 }
@@ -76,7 +95,7 @@ func (s *script) expectSameLogs() {
 	first := up[0]
 	for _, n := range up[1:] {
 		if !sameLog(first, n) {
-			s.fail("%s has %s, but %s has %s",
+			s.unexpected("%s has %s, but %s has %s; their logs must be the same",
 				first.ID(), core.Positions(first.Core().Log()), n.ID(), core.Positions(n.Core().Log()))
 		}
 	}

@@ -69,9 +69,11 @@ func compare(t *testing.T, file, want, got string) {
 func firstDifference(want, got string) string {
 	wantLines := strings.Split(want, "\n")
 	gotLines := strings.Split(got, "\n")
-	same := 0
-	for same < min(len(wantLines), len(gotLines))-1 && wantLines[same] == gotLines[same] {
-		same++
+
+	// A longer word widens its column in the lines above it too. So padding counts only if nothing else differs.
+	same := commonLines(want, got)
+	if withoutPadding(want) != withoutPadding(got) {
+		same = commonLines(withoutPadding(want), withoutPadding(got))
 	}
 
 	text := "\n✗ the nodes must do what the golden trace says\n"
@@ -80,6 +82,19 @@ func firstDifference(want, got string) string {
 	}
 	return text + fmt.Sprintf("  the next line is\n    %s\n  it must be\n    %s",
 		cmp.Or(gotLines[same], "(nothing more)"), cmp.Or(wantLines[same], "(nothing more)"))
+}
+
+var padding = regexp.MustCompile(` +`)
+
+func withoutPadding(trace string) string { return padding.ReplaceAllString(trace, " ") }
+
+// commonLines counts the complete lines with which both texts begin.
+func commonLines(a, b string) int {
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	return strings.Count(a[:same], "\n")
 }
 
 // situation returns the last section of a trace, without the events before its last one.

@@ -95,6 +95,12 @@ func TestGolden_ShowsFirstDifference(t *testing.T) {
       send n1`, firstDifference(same+"  send n1\n  send n2\n", same))
 }
 
+func TestGolden_BlamesPaddingLast(t *testing.T) {
+	const want = "before follower  t0\nafter  candidate t1\n"
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  leader   t1\n"), "must be\n    after")
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  candidate t1\n"), "must be\n    before")
+}
+
 func TestGolden_UpdatesFile(t *testing.T) {
 	dir := directoryWith(t, map[string]string{"crash.trace": strings.ReplaceAll(goldenFile, "t1", "t7")})
 	Run(t, toy.Algorithm(""), dir, true)

@@ -18,6 +18,7 @@ import (
 // it.
 type script struct {
 	t        testing.TB
+	played   string          // the lines so far
 	line     string          // the command that runs
 	declared []core.Property // the script violates them on purpose
 
@@ -56,6 +57,8 @@ func newScript(t testing.TB, a core.Algorithm) *script {
 
 // run runs one line.
 func (s *script) run(line string) {
+	s.played += strings.TrimSpace(line) + "\n"
+
 	words := strings.Fields(line)
 	if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 		return

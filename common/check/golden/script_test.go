@@ -159,9 +159,10 @@ func TestScript_ExplainsErrors(t *testing.T) {
 		{"restart n1", "restart n1: n1 is up"},
 		{"crash n1\ntick n1", "tick n1: n1 is down"},
 		{"snapshot n1", "snapshot n1: n1 has applied nothing"},
-		{"lead n1\nexpect n1 follower", "expect n1 follower: got leader t3 last=1@3 commit=0 applied=0"},
-		{"log n1 1 2\nexpect n1 log 1 1", "expect n1 log 1 1: got 1 2"},
-		{"log n1 1 2\nlog n2 1 1\nlog n3 1 2\nexpect same", "expect same: n1 has 1@1 2@2, but n2 has 1..2@1"},
+		{"lead n1\nexpect n1 follower", `state is "leader t3 last=1@3 commit=0 applied=0"; it must have "follower"`},
+		{"log n1 1 2\nexpect n1 log 1 1", "n1's log is 1 2; it must be 1 1"},
+		{"# a\nlead n1\n# b\n# c\ntick n1\nexpect n1 t9", "expects\n    # b\n    # c\n    expect n1 t9\n"},
+		{"log n1 1 2\nlog n2 1 1\nlog n3 1 2\nexpect same", "n1 has 1@1 2@2, but n2 has 1..2@1"},
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			require.Contains(t, runScript(t, toy.Algorithm(""), c.lines), c.want)
@@ -174,7 +175,7 @@ func TestScript_ChangesMembers(t *testing.T) {
 		{"lead n1\nchange n1 n1 n4", "n1   change    n1 n4: ok\n"},
 		{"change n1 n1 n4", "n1   change    n1 n4: not the leader\n"},
 		{"transfer n1 n2", "n1   transfer  n2: not supported\n"},
-		{"expect n1 voters n1", "expect n1 voters n1: got n1 n2"},
+		{"expect n1 voters n1", "n1's configuration is n1 n2; it must be n1"},
 		{"start n3", "n3   start\n     after     follower t0 last=0@0 commit=0 applied=0\n"},
 		{"start n1", "start n1: n1 is up"},
 	} {

@@ -18,8 +18,8 @@ import (
 	"raftworkbook/common/web/recording"
 )
 
-// lastEvents is how many events a report shows.
-const lastEvents = 40
+// lastEvents is how many events a report shows. Its page has all of them.
+const lastEvents = 3
 
 // Run runs the seeds from 1 to count, or a single one unless that's 0, and requires that every property holds.
 // Failovers by the operator are safe.
@@ -83,9 +83,9 @@ func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe b
 func (s *simulation) report(traced *simulation) string {
 	v := s.checker.violations[len(s.checker.violations)-1]
 	replay := fmt.Sprintf("go test %s -run Sim -seed=%d", packagePath(s.algorithm), s.seed)
-	text := fmt.Sprintf("%s is violated at event %d of seed %d (to replay it: %s): %s\n\n",
-		v.Property, v.Event, s.seed, replay, trace.Names(v.Text))
-	text += fmt.Sprintf("%+v\n\n", s.conditions)
+	text := fmt.Sprintf("\n✗ %s is violated: %s\n", v.Property, trace.Names(v.Text))
+	text += fmt.Sprintf("  To replay it: %s\n", replay)
+	text += fmt.Sprintf("  The simulator found that at event %d of seed %d. The last events:\n", v.Event, s.seed)
 
 	text += traced.text(lastEvents)
 	if !slices.Contains(traced.checker.violations, v) {

@@ -241,8 +241,8 @@ func TestRun_ReportsSeeds(t *testing.T) {
 	}{
 		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
 		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
-		{"failure", "Persist Before Send is violated at event ", func(t testing.TB) { Run(t, broken, 3, 0) }},
-		{"replay command", "of seed 7 (to replay it: go test raftworkbook/common/check/sim -run Sim -seed=7): n",
+		{"failure", "✗ Persist Before Send is violated: n", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"replay command", "  To replay it: go test raftworkbook/common/check/sim -run Sim -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
 		{"trace", "after     leader", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
