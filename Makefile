@@ -7,9 +7,9 @@
 
 ### For readers
 
-run: ## [STAGE=n] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
+run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
 	@$(if $(call option,ENGINE),$(build_engine))
-	@$(interactive) go run ./$(or $(stage),$(default_stage)) lab $(call flag,port,PORT) $(nodes)
+	@$(interactive) $(lab) $(call flag,port,PORT) $(nodes)
 
 diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
 	@$(workbook) diff $(only) $(call flag,part,PART) $(call flag,from,FROM) $(call flag,to,TO) \
@@ -19,14 +19,14 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 	@$(workbook) watch $(only) -- $(call quoted,NAME)
 
 # Each package gets one CPU, because several are tested at the same time.
-test: ## [STAGE=n] ## run the tests
-	@$(go_test) -cpu 1 $(packages)
+test: ## [STAGE=n] [BUG=name] ## run the tests
+	@$(if $(bug),$(workbook) test $(only) $(bug),$(go_test) -cpu 1 $(packages))
 
-learn: ## [STAGE=n] ## write a stage's functions yourself, one by one, in mine/
-	@$(interactive) $(workbook) learn $(only)
+learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in mine/
+	@$(interactive) $(workbook) learn $(only) -- $(call quoted,EX)
 
-bug: ## [STAGE=n] [NAME=bug] [KEEP=1] [UNDO=1] ## break a rule and see which tests fail; without NAME, list the bugs
-	@$(workbook) bug $(only) $(call switch,keep,KEEP) $(call switch,undo,UNDO) -- $(call quoted,NAME)
+bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
+	@$(workbook) bug $(only) -- $(call quoted,NAME)
 
 matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage survives
 	@$(if $(call on,ENGINE),$(build_engine))
@@ -60,6 +60,9 @@ book: ## [STAGE=n] [UPDATE=1] ## check the chapters' code, commands and links; U
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
 	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)
 
+exercises: ## [STAGE=n] ## check that each exercise fails when empty, and that two solutions pass
+	@$(workbook) exercises $(only)
+
 race: ## [STAGE=n] ## run the tests with the race detector
 	@$(go_test) -race $(packages)
 
@@ -83,7 +86,6 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes an 
 	$(go_test) -count=10 -timeout=60m $(packages)
 	for i in 1 2 3 4 5 6 7 8 9 10; do $(workbook) matrix $(only) || exit 1; done
 	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
-	$(workbook) learn $(only) --check=1000
 
 engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
 	@$(build_engine)
@@ -167,6 +169,10 @@ default_stage := $(call directory,5)
 nodes         := --bin=$(engine) --flags=$(call flag,engine,ENGINE)
 endif
 
+# A stage with a bug is built on the side, so the reader's files stay as they are.
+bug := $(call flag,bug,BUG)
+lab := $(if $(bug),$(workbook) run $(only) $(bug) --,go run ./$(or $(stage),$(default_stage)) lab)
+
 ### Mistakes
 
 goals    := $(or $(MAKECMDGOALS),help)
@@ -190,6 +196,8 @@ $(foreach name,$(filter $(given),$(call names_in,$(filter %=1],$(declared)))),\
 $(foreach name,$(filter $(given),STAGE FROM TO),\
 	$(if $(call is_one_of,$(value $(name)),$(numbers)),,\
 		$(error there is no stage "$(value $(name))"; $(name) is one of: $(numbers))))
+$(if $(and $(bug),$(filter BIN ENGINE,$(given))),\
+	$(error BUG changes a stage's own program, so leave out BIN and ENGINE))
 $(if $(and $(filter run,$(goals)),$(call option,ENGINE),$(filter BIN STAGE,$(given))),\
 	$(error ENGINE chooses the program and the stage, so leave out BIN and STAGE))
 $(if $(and $(filter run,$(goals)),$(filter-out etcd-raft hashicorp-raft,$(call option,ENGINE))),\

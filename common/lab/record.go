@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -39,7 +38,7 @@ type recorder struct {
 
 func newRecorder(o Options) *recorder {
 	cluster := recording.Cluster{
-		Title:    fmt.Sprintf("Stage %d", o.Stage),
+		Title:    o.title(),
 		Features: grammar.Features(o.Stage),
 		Commands: grammar.Names(o.Stage),
 	}

@@ -3,11 +3,15 @@ package raft
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
 )
 
 // nodeIDs returns n1, n2 and so on.
@@ -75,6 +79,57 @@ func newSyncedLeader(o Options, log ...Entry) *Raft {
 	return r
 }
 
+// newBareLeader returns n1 as the leader of term, with exactly this log, all saved and sent. It runs none of the
+// leader's code, so a mistake there shows in the test, and not in its set-up.
+func newBareLeader(size int, term Term, log ...Entry) *Raft {
+	r := newNode(options("n1", size), HardState{Term: term}, log)
+	r.role = Leader
+	r.leader = "n1"
+	r.uncommitted = r.log.size(0)
+
+	r.progress = map[string]*progress{}
+	for _, id := range nodeIDs(size) {
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1}
+	}
+	return r
+}
+
+// givenProgress adds a leader's log and what it knows about these followers to the situation.
+func givenProgress(must rule.T, r *Raft, followers ...string) rule.T {
+	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex)
+	for _, id := range followers {
+		p := r.progress[id]
+		must = must.Given(id, "matchIndex %d, nextIndex %d, probing %t, inflight %v",
+			p.matchIndex, p.nextIndex, p.probing, p.inflight)
+	}
+	return must
+}
+
+// requireProgress requires what a leader knows about a follower.
+func requireProgress(t testing.TB, r *Raft, id string, want progress) {
+	t.Helper()
+	p := r.progress[id]
+	require.NotNil(t, p, "the leader has no progress for %s; it needs one for each node", id)
+	rule.Equal(t, id+"'s matchIndex", want.matchIndex, p.matchIndex)
+	rule.Equal(t, id+"'s nextIndex", want.nextIndex, p.nextIndex)
+	rule.Equal(t, id+"'s probing", want.probing, p.probing)
+	rule.Equal(t, id+"'s inflight", want.inflight, p.inflight)
+}
+
+// requireKnownLeader requires which leader a node knows of.
+func requireKnownLeader(t testing.TB, r *Raft, want string) {
+	t.Helper()
+	got := r.Status().Leader
+	require.True(t, got == want, "r.leader is %s; it must be %s", nameOrNone(got), nameOrNone(want))
+}
+
+func nameOrNone(id string) string {
+	if id == None {
+		return "None"
+	}
+	return id
+}
+
 // ready returns the next Ready, which may be empty.
 func ready(r *Raft) Ready {
 	rd, _ := r.Ready()
@@ -92,7 +147,7 @@ func statusAfterReady(r *Raft) Status {
 	return r.Status()
 }
 
-func propose(t *testing.T, r *Raft, text string) {
+func propose(t testing.TB, r *Raft, text string) {
 	t.Helper()
 	_, _, err := r.Propose(command(text))
 	require.NoError(t, err)
@@ -141,29 +196,112 @@ func appendSuccess(by string, term Term, index Index) Message {
 	return appendReply(by, term, AppendEntriesReply{Success: true, Index: index})
 }
 
-// requireReady requires these Readys, and no more.
-func requireReady(t *testing.T, r *Raft, wants ...Ready) {
-	t.Helper()
-	for _, want := range wants {
-		rd, ok := r.Ready()
-		require.True(t, ok, "no Ready")
-		requireSame(t, want, rd)
+// terms formats a log as the row of its terms: "1 1 2".
+func terms(log []Entry) string {
+	if len(log) == 0 {
+		return "(empty)"
 	}
-	rd, ok := r.Ready()
-	requireSame(t, Ready{}, rd)
-	require.False(t, ok)
+
+	var row []string
+	for _, e := range log {
+		row = append(row, fmt.Sprint(e.Term))
+	}
+	return strings.Join(row, " ")
 }
 
-// requireSame shows how two values differ. Nil and empty slices are equal. The order of receivers doesn't matter.
-// Rounds don't count, because they have their own tests.
-func requireSame(t *testing.T, want, got any, args ...any) {
+// requireReady requires these Readys, and no more.
+func requireReady(t testing.TB, r *Raft, wants ...Ready) {
 	t.Helper()
-	rounds := cmp.Options{
-		cmpopts.IgnoreFields(AppendEntries{}, "Round"),
-		cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
+	for i, want := range append(wants, Ready{}) {
+		when := ""
+		if i > 0 {
+			when = fmt.Sprintf("in call %d of Ready:", i+1)
+		}
+
+		rd, ok := r.Ready()
+		requireSame(t, want, rd, when)
+		rule.Equal(t, "Ready's result ok", i < len(wants), ok)
 	}
-	byReceiver := cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To })
-	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty(), byReceiver, rounds); diff != "" {
-		require.Fail(t, "wanted -, got +\n"+diff, args...)
+}
+
+// requireSame says how two values differ. The args are a heading, as for fmt.Sprintf.
+func requireSame(t testing.TB, want, got any, args ...any) {
+	t.Helper()
+	if cmp.Equal(want, got, sameness) {
+		return
 	}
+
+	heading := ""
+	if len(args) > 0 {
+		heading = fmt.Sprintf(fmt.Sprint(args[0]), args[1:]...)
+	}
+	t.Fatalf("%s", strings.TrimSpace(heading+"\n"+differences(want, got)))
+}
+
+// sameness makes nil and empty slices equal. The order of receivers doesn't matter.
+// Rounds don't count, because they have their own tests.
+var sameness = cmp.Options{
+	cmpopts.EquateEmpty(),
+	cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To }),
+	cmpopts.IgnoreFields(AppendEntries{}, "Round"),
+	cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
+}
+
+// differences describes each field in which two structs differ, and other values as a whole.
+func differences(want, got any) (text string) {
+	w := reflect.ValueOf(want)
+	g := reflect.ValueOf(got)
+	if w.Kind() != reflect.Struct {
+		return difference("the result", want, got)
+	}
+
+	for i := range w.NumField() {
+		name := w.Type().Name() + "." + w.Type().Field(i).Name
+		text += difference(name, w.Field(i).Interface(), g.Field(i).Interface())
+	}
+	return text
+}
+
+// difference says what a value is and what it must be, or nothing if that's the same.
+func difference(name string, want, got any) string {
+	const longest = 40 // bytes of both values in a sentence
+
+	diff := cmp.Diff(want, got, sameness)
+	is := readable(got)
+	must := readable(want)
+	switch {
+	case diff == "":
+		return ""
+	case is == must:
+		return fmt.Sprintf("%s is wrong (- what it must be, + what it is):\n%s", name, diff)
+	case len(is+must) <= longest:
+		return fmt.Sprintf("%s is %s; it must be %s\n", name, is, must)
+	}
+	return fmt.Sprintf("%s is\n    %s\nit must be\n    %s\n", name, is, must)
+}
+
+// readable formats entries and messages as traces do, and other structs as JSON.
+func readable(value any) string {
+	v := reflect.ValueOf(value)
+	if v.Kind() == reflect.Slice && v.Len() == 0 {
+		return "empty"
+	}
+	if v.Kind() == reflect.Pointer && v.IsNil() {
+		return "nil"
+	}
+
+	switch value := value.(type) {
+	case []Message:
+		var lines []string
+		for _, m := range value {
+			lines = append(lines, fmt.Sprintf("to %s: %v", m.To, m))
+		}
+		return strings.Join(lines, "\n    ")
+	case []Entry, fmt.Stringer:
+		return fmt.Sprint(value)
+	case []byte:
+		return fmt.Sprintf("%q", value)
+	}
+	text, _ := json.Marshal(value)
+	return string(text)
 }

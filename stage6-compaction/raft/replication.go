@@ -18,7 +18,8 @@ type progress struct {
 	snapshot *snapshotProgress
 }
 
-// tickHeartbeat makes a heartbeat due every HeartbeatTicks (Figure 2, leaders, rule 1).
+// tickHeartbeat counts one tick of the leader in heartbeatElapsed, and sets heartbeatDue every options.HeartbeatTicks
+// (Figure 2, leaders, rule 1). The next Ready sends the heartbeats and clears heartbeatDue.
 func (r *Raft) tickHeartbeat() {
 	r.heartbeatElapsed++
 	if r.heartbeatElapsed >= r.options.HeartbeatTicks {
@@ -27,8 +28,11 @@ func (r *Raft) tickHeartbeat() {
 	}
 }
 
-// replicate returns messages with the entries that followers lack. Entries don't wait for a heartbeat, and window(p)
-// messages may be unacknowledged. If a heartbeat is due, followers that get no entries get an empty AppendEntries.
+// replicate returns messages with the entries that followers lack, in the order of r.config.nodes (Figure 2, leaders,
+// rule 3). Entries don't wait for a heartbeat. Each message is made by newAppend, from one r.log.slice of up to
+// Options.MaxBatch bytes, and window(p) of them may be in flight to a follower.
+//
+// If r.heartbeatDue is set, replicate clears it, and followers that get no entries get an empty AppendEntries.
 func (r *Raft) replicate() (appends []Message) {
 	r.beginRound() // even if nothing is sent
 
@@ -70,6 +74,7 @@ func (r *Raft) window(p *progress) int {
 }
 
 // newAppend returns a message with entries, which start at nextIndex, and advances nextIndex past them.
+// If there are any, it adds the message to p.inflight.
 func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
 	prev := p.nextIndex - 1
 	prevTerm, _ := r.log.term(prev)
@@ -88,8 +93,16 @@ func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
 	return Message{From: r.options.ID, To: to, Term: r.currentTerm, AppendEntries: &a}
 }
 
-// handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2. It ignores what no correct
-// leader sends: a message to the leader of the same term, and an entry that conflicts with a committed one.
+// handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2, and replies with r.send.
+// Step has already adopted a newer term. What no correct leader sends is ignored, and gets no reply.
+//
+//  1. A message of an older term gets a zero AppendEntriesReply. A leader ignores a message of its own term. Any other
+//     node follows the sender, by becomeFollower.
+//  2. If the consistency check fails, the reply's Index is PrevLogIndex. Its hint, which tells the leader where to
+//     retry, is what r.log.findConflictByTerm returns for the message's previous entry.
+//  3. A conflicting entry is deleted, with all that follow it. But if it's committed, the message is ignored.
+//  4. The entries that the log lacks are appended.
+//  5. commitTo raises commitIndex to LeaderCommit, but not past a.last(). The reply is a success with Index a.last().
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply has
 	// no index, because by now the sender may lead the newer term, and mustn't take it for a reply to a new message.
@@ -169,8 +182,9 @@ func (r *Raft) expectsReply(m Message) bool {
 	return r.role == Leader && m.Term == r.currentTerm
 }
 
-// updateMatch records that a follower's log matches up to index. Replies may arrive out of order, so matchIndex never
-// decreases.
+// updateMatch records that a follower's log matches up to index (Figure 2, leaders, rule 3). Replies may arrive out of
+// order, so matchIndex never decreases. It raises nextIndex to at least matchIndex+1, and never lowers it, because
+// later entries may be on their way. Any success ends p.probing, and the messages up to matchIndex leave p.inflight.
 func (r *Raft) updateMatch(from string, p *progress, index Index) {
 	if index > p.matchIndex {
 		r.because("%s's log matches up to %d", from, index)
@@ -191,6 +205,10 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 
 // handleRejection moves nextIndex back to where the logs can match. Plain Raft moves it by one entry for each
 // rejection, the optimization at the end of §5.3 by one term. Here both sides skip every entry that can't match.
+//
+// The leader skips with r.log.findConflictByTerm, but never goes back to an entry that is known to match. It gives up
+// on the messages in flight, and probes. A late rejection changes nothing: by now, the follower has acknowledged the
+// entry at reply.Index, or the leader has already gone back to send that entry again.
 func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesReply) {
 	r.detectLostEntries(from, p, reply)
 	alreadyMatched := reply.Index <= p.matchIndex // also if the request was from an older term

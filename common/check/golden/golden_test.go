@@ -91,6 +91,26 @@ func directoryWith(t *testing.T, files map[string]string) string {
 	return dir
 }
 
+func TestGolden_ShowsFirstDifference(t *testing.T) {
+	const same = "lead n1\n----\nn1 lead\n\ndeliver\n----\nn2 recv\n  log 1\nn3 recv\n  log 2\n"
+	require.Equal(t, `
+✗ the nodes must do what the golden trace says
+    deliver
+    ----
+    n3 recv
+      log 2
+  the next line is
+    (nothing more)
+  it must be
+      send n1`, firstDifference(same+"  send n1\n  send n2\n", same))
+}
+
+func TestGolden_BlamesPaddingLast(t *testing.T) {
+	const want = "before follower  t0\nafter  candidate t1\n"
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  leader   t1\n"), "must be\n    after")
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  candidate t1\n"), "must be\n    before")
+}
+
 func TestGolden_UpdatesFile(t *testing.T) {
 	dir := directoryWith(t, map[string]string{"crash.trace": strings.ReplaceAll(goldenFile, "t1", "t7")})
 	Run(t, toy.Algorithm(""), dir, true)

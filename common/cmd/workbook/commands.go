@@ -2,64 +2,17 @@ package main
 
 import (
 	"context"
-	"errors"
 	"io"
-	"os"
-	"path/filepath"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/explore"
 	"raftworkbook/common/internal/learn"
 	"raftworkbook/common/internal/matrix"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
-
-type bugCommand struct {
-	Name  string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
-	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
-	Keep  bool   `help:"Leave the bug in the stage's files, and don't run the tests."`
-	Undo  bool   `help:"Take out the bug that --keep has left."`
-}
-
-func (c bugCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	if c.Undo {
-		if c.Keep || c.Name != "" {
-			return errors.New("UNDO=1 takes out whichever bug was kept, so leave out NAME and KEEP")
-		}
-		return mutate.Undo(ctx, w)
-	}
-	if c.Keep && c.Name == "" {
-		return errors.New(`say which bug to keep, with NAME; "make bug" lists all`)
-	}
-
-	selected, err := w.Select(c.Stage)
-	if err != nil {
-		return err
-	}
-	bugs, err := catalogue.Load(w)
-	if err != nil {
-		return err
-	}
-	if c.Name == "" {
-		return bugs.List(out, selected)
-	}
-
-	bug, err := bugs.Find(c.Name)
-	if err != nil {
-		return err
-	}
-	mutant, err := mutate.Show(out, w, bug, c.Stage)
-	if err != nil {
-		return err
-	}
-
-	if c.Keep {
-		return mutant.Keep(out, w)
-	}
-	return mutant.Report(ctx, out)
-}
 
 type bugsCommand struct {
 	Stage  string `placeholder:"N" help:"Only this stage."`
@@ -89,24 +42,28 @@ func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 }
 
 type learnCommand struct {
-	Stage string `default:"3" help:"The stage to write."`
-	Dir   string `placeholder:"DIR" help:"The directory for your code; by default, mine."`
-	Check *int   `placeholder:"COUNT" help:"Instead, see the tests of so many exercises fail with an empty function."`
+	Name  string `arg:"" optional:"" help:"The exercise. Without it, continue where you have stopped."`
+	Stage string `placeholder:"N" help:"Only this stage."`
 }
 
-func (c learnCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	s, err := w.Stage(c.Stage)
+func (c learnCommand) Run(out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err
 	}
-	if c.Check != nil {
-		return learn.Check(ctx, out, w, s, *c.Check)
-	}
+	return learn.Run(out, w, selected, c.Name)
+}
 
-	if c.Dir == "" {
-		c.Dir = filepath.Join(w.Root, "mine")
+type exercisesCommand struct {
+	Stage string `placeholder:"N" help:"Only this stage."`
+}
+
+func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
+	if err != nil {
+		return err
 	}
-	return learn.Run(ctx, os.Stdin, out, w, s, c.Dir)
+	return exercise.Check(ctx, out, selected)
 }
 
 type matrixCommand struct {

@@ -22,6 +22,8 @@ package catalogue
 import (
 	"fmt"
 	"io"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -50,6 +52,14 @@ type Range struct{ First, Last int }
 // Has reports whether the stage is in the range.
 func (r Range) Has(s stages.Stage) bool {
 	return r.First <= s.Number && s.Number <= r.Last
+}
+
+// String returns the range for a message: "stage 3", or "a stage from 3 to 7".
+func (r Range) String() string {
+	if r.First == r.Last {
+		return fmt.Sprintf("stage %d", r.First)
+	}
+	return fmt.Sprintf("a stage from %d to %d", r.First, r.Last)
 }
 
 // A Variant is a bug as it looks from some stage on. It has at least one test and one edit.
@@ -121,18 +131,6 @@ func (b Bug) FromPaper() bool {
 	return strings.Contains(b.Rule, "§") || strings.Contains(b.Rule, "Figure ")
 }
 
-// Fails reports whether the variant names this test, or one that it's a subtest of.
-func (v Variant) Fails(test string) bool {
-	for _, tests := range v.Tests {
-		for _, name := range tests.Names {
-			if test == name || strings.HasPrefix(test, name+"/") {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // Names returns the names of the bugs.
 func (c Catalogue) Names() []string {
 	var names []string
@@ -168,29 +166,31 @@ func sharedWords(a, b string) int {
 	return shared
 }
 
-// NewIn returns the bugs that no earlier stage can have.
-func (c Catalogue) NewIn(s stages.Stage) Catalogue {
-	var bugs Catalogue
-	for _, b := range c {
-		if b.Stages.First == s.Number {
-			bugs = append(bugs, b)
-		}
-	}
-	return bugs
-}
-
-// List prints the bugs that are new in the selected stages, with their rules. It fails if there are none.
+// List prints the bugs that are new in the selected stages or that their chapters name, each under its first stage.
+// It fails if there are none.
 func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
-	printed := "" // the last heading
+	var named []string
 	for _, s := range selected {
-		for _, b := range c.NewIn(s) {
-			heading := fmt.Sprintf("Stage %d: %s", s.Number, b.Section)
-			if heading != printed {
-				fmt.Fprintf(out, "\n%s\n", heading)
-				printed = heading
-			}
-			fmt.Fprintf(out, "  %s\n      %s\n", b.Name, b.Rule)
+		chapter, err := stages.ReadFile(filepath.Join(s.Dir, "README.md"))
+		if err != nil {
+			return err
 		}
+		named = append(named, bugName.FindAllString(string(chapter), -1)...)
+	}
+
+	printed := "" // the last heading
+	for _, b := range c {
+		isNew := slices.ContainsFunc(selected, func(s stages.Stage) bool { return s.Number == b.Stages.First })
+		if !isNew && !slices.Contains(named, b.Name) {
+			continue
+		}
+
+		heading := fmt.Sprintf("Stage %d: %s", b.Stages.First, b.Section)
+		if heading != printed {
+			fmt.Fprintf(out, "\n%s\n", heading)
+			printed = heading
+		}
+		fmt.Fprintf(out, "  %s\n      %s\n", b.Name, b.Rule)
 	}
 
 	if printed == "" {
@@ -198,3 +198,6 @@ func (c Catalogue) List(out io.Writer, selected []stages.Stage) error {
 	}
 	return nil
 }
+
+// bugName matches the words of a chapter that may be names of bugs.
+var bugName = regexp.MustCompile(`\w+_\w+`)

@@ -30,32 +30,32 @@ type Overlay map[string][]byte
 // Output runs "go verb args…" and returns its standard output, also if it fails. The error has its standard error.
 func (g Go) Output(ctx context.Context, verb string, args ...string) ([]byte, error) {
 	var stdout, stderr bytes.Buffer
-	err := g.Run(ctx, nil, &stdout, &stderr, verb, args...)
+	err := g.Run(ctx, &stdout, &stderr, verb, args...)
 	if err != nil {
-		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, originalPaths(stderr.String()))
+		err = fmt.Errorf("go %s in %s: %w\n%s", verb, filepath.Base(g.Dir), err, OriginalPaths(stderr.String()))
 	}
 	return stdout.Bytes(), err
 }
 
-// Run runs "go verb args…" with the given input and outputs.
-func (g Go) Run(ctx context.Context, stdin io.Reader, stdout, stderr io.Writer, verb string, args ...string) error {
+// Run runs "go verb args…" with the given outputs.
+func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args ...string) error {
 	cmd := Command(ctx, g.Dir, "go", verb)
-	cmd.Stdin = stdin
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	cmd.Env = append(cmd.Env, "GOTMPDIR="+temp) // go doesn't clean up when it's interrupted
 	cmd.Env = append(cmd.Env, g.Env...)
 	if slices.Contains(args, "-race") {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // the race detector needs it
 	}
 
 	if len(g.Overlay) > 0 {
-		temp, err := stages.TempDir()
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(temp)
-
 		index, err := g.Overlay.write(temp)
 		if err != nil {
 			return err
@@ -92,9 +92,15 @@ func (o Overlay) write(dir string) (index string, err error) {
 	return index, stages.WriteFile(index, text)
 }
 
-var copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
+var (
+	copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
 
-// originalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
-func originalPaths(output string) string {
+	// After a position that comes from a //line directive, the compiler may add the copy's, in brackets.
+	copyPosition = regexp.MustCompile(`(\.go:[\d:]+)\[.*?/` + copiesDir + `/.*?\.go:[\d:]+\]`)
+)
+
+// OriginalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
+func OriginalPaths(output string) string {
+	output = copyPosition.ReplaceAllString(output, "$1")
 	return copyPrefix.ReplaceAllString(output, "")
 }

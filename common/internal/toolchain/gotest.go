@@ -19,7 +19,6 @@ type Event struct {
 	Action string
 	Test   string // empty for the package as a whole
 	Output string
-	Path   string // where the test leaves files, with the flag -artifacts
 }
 
 // Test runs tests or subtests of the package in the directory pkg. Without names, it runs all.
@@ -27,7 +26,7 @@ type Event struct {
 //
 // A package that doesn't build and a test that fails are results. An error means that there is no result.
 func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...string) (TestRun, error) {
-	args := []string{"-json", "-count=1", "-vet=off", "-timeout=60s", "-run", exactly(names)}
+	args := []string{"-json", "-count=1", "-vet=off", "-timeout=60s", "-run", Exactly(names)}
 	args = append(args, flags...)
 	args = append(args, "./"+pkg)
 
@@ -43,8 +42,8 @@ func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...strin
 	return TestRun{Passed: err == nil, Events: events}, nil
 }
 
-// exactly returns the pattern for -run that matches these tests and no others.
-func exactly(names []string) string {
+// Exactly returns the pattern for -run or -skip that matches these tests and no others.
+func Exactly(names []string) string {
 	var patterns []string
 	for _, name := range names {
 		levels := strings.Split(regexp.QuoteMeta(name), "/")
@@ -62,7 +61,7 @@ func parseEvents(output []byte) []Event {
 		}
 
 		if e.Action == "build-output" {
-			e.Output = originalPaths(e.Output)
+			e.Output = OriginalPaths(e.Output)
 		}
 		events = append(events, e)
 	}

@@ -53,7 +53,7 @@ func (s Script) play(ctx context.Context, stage stages.Stage, dir string) (page 
 	}
 
 	page = filepath.Join(dir, "recording.html")
-	lab := toolchain.Command(ctx, "", program, "lab", "-scene", s.File(stage), "-record", page)
+	lab := toolchain.Command(ctx, "", program, "lab", "-scene", s.File(stage), "-record", page, "-label", s.Name)
 	if output, err := lab.CombinedOutput(); err != nil {
 		return page, fmt.Errorf("the scene has failed: %w\n%s", err, output)
 	}
