@@ -747,10 +747,7 @@ func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
 	}
 
 	n.Trace(true)
-	n.call(func() {
-		n.tracer.turn.Because([]string{"a test asks"}) // a turn without a change or a reason isn't traced
-		n.core.Step(request)
-	})
+	n.call(func() { n.core.Step(request) })
 	synctest.Wait()
 	n.Trace(false)
 	return sent

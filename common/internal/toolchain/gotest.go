@@ -19,6 +19,7 @@ type Event struct {
 	Action string
 	Test   string // empty for the package as a whole
 	Output string
+	Path   string // where the test leaves files, with the flag -artifacts
 }
 
 // Test runs tests or subtests of the package in the directory pkg. Without names, it runs all.

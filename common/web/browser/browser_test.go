@@ -278,7 +278,8 @@ func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
 	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
 		.filter(e => e.textContent === 'put x 1').length === 5`)
 	p.run(`put <b>k</b> "<img src=x onerror=alert(1)>"`)
-	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent.startsWith('put <b>k</b>'))`)
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
+		.some(e => e.textContent.startsWith('put <b>k</b>'))`)
 	require.Zero(t, eval[int](p, `document.querySelectorAll('.text *, .pair b *, img').length`))
 }
 
