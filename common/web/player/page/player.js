@@ -176,7 +176,11 @@ export class Player {
     if (element instanceof HTMLElement) element.focus({ preventScroll: true })
   }
 
-  draw(picture = this.playback.picture()) {
+  draw() {
+    const { byCaption, playing, position } = this.playback
+    const restsAtCaption = byCaption && !playing
+    const picture = this.compact && restsAtCaption ? this.recording.outcome(position) : this.playback.picture()
+
     this.#refreshed = performance.now()
     this.root.className = this.compact ? 'player figure' : 'player full'
 
@@ -208,7 +212,7 @@ export class Player {
 
     const picture = playback.picture()
     const hasChanged = picture.act !== before.act || !playback.playing
-    if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw(picture)
+    if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw()
     else fill(this.root, '.cluster', size => clusterView(this, picture, size))
   }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { roleOf } from '../page/model/node.js'
+import { isStale, roleOf } from '../page/model/node.js'
 import { countVotes } from '../page/model/quorum.js'
 import { differingKeys } from '../page/model/stores.js'
 import { message, record, step } from './events.js'
@@ -57,5 +57,13 @@ test('without a log, a store changes with the write, not after the response', ()
   assert.deepEqual(
     stops.map(frame => frame.nodes[0].store?.pairs?.length),
     [1, 1],
+  )
+})
+
+test('a leader is stale once a later term has one', () => {
+  const nodes = nodesAfter(step('n1', { role: 'leader' }), step('n2', { role: 'leader', term: 2 }), step('n3'))
+  assert.deepEqual(
+    nodes.map(node => isStale(node, nodes)),
+    [true, false, false],
   )
 })

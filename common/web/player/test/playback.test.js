@@ -104,3 +104,21 @@ test('a playback that runs on leaves time to read a caption', () => {
   playback.advance(1000)
   assert.equal(playback.position, TICK)
 })
+
+test('the outcome of a caption singles out no node, and no message that has arrived', () => {
+  const recording = record(...election)
+  const { act, flights } = recording.outcome(recording.timeline.last.shown)
+  assert.deepEqual([act, flights], [{}, []])
+})
+
+test('the outcome of a caption has all messages that were lost at its end', () => {
+  const send = ['n1>n2', 'n1>n3'].map(link => message(link, 'RequestVote', 1))
+  const losses = send.map(m => ({ message: { ...m, sent: 0, lost: true } }))
+  const recording = record(step('n2'), step('n3'), step('n1', { role: 'candidate' }, { send }), ...losses)
+
+  const { flights } = recording.outcome(recording.timeline.last.shown)
+  assert.deepEqual(
+    flights.map(flight => flight.message),
+    send.toReversed(),
+  )
+})

@@ -84,6 +84,13 @@ export const leaderOf = nodes =>
     .sort((a, b) => b.term - a.term)
     .at(0)
 
+/**
+ * isStale reports whether a later term has a leader too. The node itself doesn't know that.
+ * @param {Node} node
+ * @param {Node[]} nodes
+ */
+export const isStale = (node, nodes) => node.role === 'leader' && node.term < (leaderOf(nodes)?.term ?? 0)
+
 /** @param {Node} node @param {Process} process @returns {Node} */
 export function afterProcess(node, { state, wiped }) {
   if (wiped) return { ...newNode(node.name), state }

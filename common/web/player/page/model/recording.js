@@ -50,6 +50,7 @@ export class Recording {
     if (message) this.#addMessage(message)
     if (command) this.#addCommand(command)
     if (timer) this.#timers.set(nameOf(timer.node), { ...timer, at, running: !this.cluster.figure })
+    if (timer && this.cluster.figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
     if (store) this.#addStore(store)
     if (caption) this.#addCaption(caption)
     if (faults) this.timeline.add({ faults })
@@ -74,6 +75,21 @@ export class Recording {
       timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
       stretched: next.shown - frame.shown > next.at - frame.at + 1,
     }
+  }
+
+  /**
+   * outcome is the picture for a whole caption, which isn't about whoever happened to act last. It has the messages
+   * that are still on their way, and those that were lost since the last step.
+   * @param {number} shown
+   * @returns {Picture}
+   */
+  outcome(shown) {
+    const picture = this.picture(shown)
+    const since = this.timeline.frames.findLast(frame => frame.shown <= shown && !frame.act.message?.lost)?.shown ?? 0
+
+    const ended = this.flights.all.filter(flight => since < flight.end && flight.end <= shown)
+    const flying = picture.flights.filter(flight => flight.end > shown)
+    return { ...picture, act: {}, flights: [...flying, ...ended.filter(flight => flight.lost).reverse()] }
   }
 
   /** @param {string} id */

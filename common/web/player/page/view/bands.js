@@ -22,7 +22,7 @@ function pollOf(nodes) {
 
   const leader = leaderOf(nodes.filter(node => node.joint)) ?? leaderOf(nodes.filter(isChanging))
   if (leader) {
-    const question = `${leader.name} counts: who has its entry ${leader.config_index}?`
+    const question = `${leader.name}’s view: who has confirmed its entry ${leader.config_index}?`
     return { node: leader, question, tallies: countCopies(leader, leader.config_index) }
   }
 
@@ -71,7 +71,7 @@ function bandView(tally, members, joint) {
     return h(
       'span.voter',
       {},
-      h('i', { class: classes({ yes }) }, nameOf(id), h('small', {}, yes ? ' has' : ' not yet')),
+      h('i', { class: classes({ yes }) }, nameOf(id), h('small', {}, yes ? ' ✓' : ' unconfirmed')),
     )
   })
   return h('div.band', {}, h('b.set', {}, tally.name), cells, verdict(tally.reached, verdictOf(tally)))

@@ -8,7 +8,7 @@ import { clusterLegend } from './cluster.js'
 import { backButton, detailButton, nextButton } from './controls.js'
 import { h } from './dom.js'
 import { inspectorView } from './inspector.js'
-import { logsView } from './logs.js'
+import { configsLegend, logsView } from './logs.js'
 import { networkView, noteView } from './notes.js'
 import { violationsView } from './safety.js'
 import { stepView } from './step.js'
@@ -51,6 +51,7 @@ export function figureView(player, picture) {
  */
 function remarksView(picture, hasRing) {
   return [
+    configsLegend(picture),
     hasRing ? clusterLegend(picture) : networkView(picture),
     noteView(picture.nodes),
     bandsView(picture),

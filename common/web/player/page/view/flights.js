@@ -55,9 +55,9 @@ function flightView(canvas, flight, line) {
 
   const actor = actorOf(picture.act)
   const isNew = flight.start === picture.shown && actor === nameOf(message.from)
-  const isOver = flight.end === picture.shown && (flight.lost || actor === nameOf(message.to))
+  const isOver = flight.end <= picture.shown && (flight.lost || actor === nameOf(message.to))
   const lost = flight.lost && (isOver || (player.isMoving && part > 0.25))
-  const bold = isNew || isOver
+  const bold = isNew || (isOver && !lost)
   const term = message.term ? `t${message.term}` : ''
   const text = (lost ? 'lost: ' : '') + shorten(labelOf(message), small ? 16 : 22)
 
@@ -76,7 +76,7 @@ function flightView(canvas, flight, line) {
     onclick: () => player.select({ message }),
   }
   return {
-    arrow: !quiet && arrowView(line, place, classes({ bold, arrived: isOver && !lost })),
+    arrow: !quiet && arrowView(line, place, classes({ bold, lost, arrived: isOver && !lost })),
     label: h('button.message', attributes, box && [term && h('span.chip', {}, term), text]),
   }
 }

@@ -3,10 +3,9 @@
 /** @import { Player } from '../player.js' */
 import { nameOf } from '../model/events.js'
 import { messageFields, nodeFields } from '../model/fields.js'
-import { roleOf } from '../model/node.js'
 import { h } from './dom.js'
 import { describeFaults } from './links.js'
-import { spell } from './parts.js'
+import { spellRole } from './parts.js'
 import { offersView } from './prompt.js'
 
 /** @param {Player} player @param {Picture} picture */
@@ -38,7 +37,7 @@ function inspect({ selection }, picture) {
   if (link) return { title: `The link ${link}`, fields: [['faults', describeFaults(picture.faults, link) || 'none']] }
 
   const node = picture.nodes.find(node => node.name === selection.node)
-  return node && { title: `${node.name}, ${spell(roleOf(node, picture.features))}`, fields: nodeFields(node, picture) }
+  return node && { title: `${node.name}, ${spellRole(node, picture)}`, fields: nodeFields(node, picture) }
 }
 
 /** @param {Player} player @param {string} name @param {Picture} picture */

@@ -5,11 +5,11 @@
 /** @import { Player } from '../player.js' */
 import { actorOf } from '../model/explain.js'
 import { clamp, range } from '../model/lists.js'
-import { isDown, leaderOf, MAX_LOG, roleOf } from '../model/node.js'
+import { isDown, leaderOf, MAX_LOG } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
 import { classes, h } from './dom.js'
 import { conflictsOf, progressView } from './marks.js'
-import { signedName, spell, termClass } from './parts.js'
+import { signedName, spellRole, termClass } from './parts.js'
 import { storeView } from './stores.js'
 
 /** @typedef {ReturnType<typeof gridOf>} Grid */
@@ -82,7 +82,7 @@ export function logsView(player, picture, length = 0) {
 /** @param {Player} player @param {Grid} grid @param {Node} node @param {boolean} hasStore */
 function rowView(player, grid, node, hasStore) {
   const { picture, first } = grid
-  const role = `${spell(roleOf(node, picture.features))}, term ${node.term}`
+  const role = `${spellRole(node, picture)}, term ${node.term}`
 
   return h(
     'div.row',
@@ -90,7 +90,7 @@ function rowView(player, grid, node, hasStore) {
     h(
       'button.name',
       { onclick: () => player.select({ node: node.name }) },
-      h('b', {}, signedName(node)),
+      h('b', {}, signedName(node, picture.nodes)),
       h('small', {}, role),
     ),
     startView(grid, node),
@@ -155,6 +155,24 @@ function phaseOf({ joint, next }) {
   return next ? 'change' : 'voters'
 }
 
+/**
+ * configsLegend names the members in the logs' configurations, for which an entry has no room.
+ * @param {Picture} picture
+ */
+export function configsLegend({ nodes }) {
+  const entries = nodes.flatMap(node => node.log)
+  const labels = new Map(
+    entries.flatMap(({ config, text, index }) => (config ? [[text, `${phaseOf(config)} at ${index}`]] : [])),
+  )
+  if (labels.size === 0) return undefined
+
+  return h(
+    'p.legend.configs',
+    {},
+    [...labels].map(([text, label]) => h('span', {}, h('b', {}, label), `: ${text}`)),
+  )
+}
+
 /** @param {Grid} grid */
 function legendView({ picture: { nodes }, leader }) {
   return h(
@@ -163,7 +181,7 @@ function legendView({ picture: { nodes }, leader }) {
     leader &&
       leader.progress.length > 1 && [
         h('span', {}, h('b', {}, '● matchIndex'), `: ${leader.name} knows it’s equal up to here`),
-        h('span', {}, h('b', {}, '▲ nextIndex'), `: ${leader.name} sends from here`),
+        h('span', {}, h('b', {}, '▲ nextIndex'), ': advances on sending'),
       ],
     nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'),
   )

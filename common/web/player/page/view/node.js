@@ -12,7 +12,7 @@ import { countVotes } from '../model/quorum.js'
 import { count } from '../model/words.js'
 import { classes, h } from './dom.js'
 import { boxOf, styleOf } from './geometry.js'
-import { nodeData, signedName, spell, termClass } from './parts.js'
+import { nodeData, signedName, spellRole, termClass } from './parts.js'
 
 /** @param {Canvas} canvas @param {Node} node @param {Place} place */
 export function nodeView({ player, picture, small }, node, place) {
@@ -36,12 +36,12 @@ export function nodeView({ player, picture, small }, node, place) {
       'button.node',
       attributes,
       timerView(picture.timers.get(node.name)),
-      h('span.disc', {}, h('b', {}, signedName(node)), term),
+      h('span.disc', {}, h('b', {}, signedName(node, picture.nodes)), term),
     ),
     h(
       'div.words',
       { class: `${place.side} ${termClass(node.term)} ${classes({ acts })}`, style: styleOf(place.words) },
-      h('b', {}, spell(role)),
+      h('b', {}, spellRole(node, picture)),
       remarks(node, picture, small),
     ),
   ]
@@ -92,7 +92,10 @@ function remarks(node, { features, act }, small) {
   if (node.reads.count > 0) return h('span', {}, `holds ${count(node.reads.count, 'read')}`)
   if (!features.includes('elections')) return undefined
 
-  if (node.role === 'leader') return node.votes.length > 0 && h('span', {}, `got ${count(node.votes.length, 'vote')}`)
+  if (node.role === 'leader')
+    return (
+      node.votes.length > 0 && h('span', {}, `won with ${small ? node.votes.length : count(node.votes.length, 'vote')}`)
+    )
   if (node.voted_for)
     return h('span', {}, 'voted for ', h('b', {}, node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)))
   return h('span', {}, roleOf(node, features) === 'follower' ? 'hasn’t voted' : 'doesn’t count')

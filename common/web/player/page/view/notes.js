@@ -1,6 +1,6 @@
 // Lines below the logs, about what the grid alone doesn't explain.
 /** @import { Node } from '../model/node.js' */
-import { linkOf, nameOf } from '../model/events.js'
+import { nameOf } from '../model/events.js'
 import { labelOf } from '../model/messages.js'
 import { leaderOf } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
@@ -34,7 +34,7 @@ function heldBackNote(leader) {
 
   return [
     h('b.held.bad', {}, `On a majority: ${entries(held[0].index, held[held.length - 1].index)}.`),
-    ` ${leader.name} may not commit yet: only copies from its own term, ${leader.term}, count.`,
+    ` ${leader.name} may not commit yet: it counts copies only of entries created in term ${leader.term}.`,
   ]
 }
 
@@ -52,8 +52,8 @@ export function networkView({ faults, flights, shown }) {
   const cuts = faults.filter(fault => fault.kind === 'cut')
   const links = cuts.flatMap(({ from, to }) => {
     const mutual = cuts.some(cut => cut.from === to && cut.to === from)
-    if (!mutual) return linkOf({ from, to })
-    return from < to ? `${nameOf(from)}–${nameOf(to)}` : []
+    if (!mutual) return `from ${nameOf(from)} to ${nameOf(to)}`
+    return from < to ? `between ${nameOf(from)} and ${nameOf(to)}` : []
   })
 
   const flying = flights.filter(flight => !flight.quiet && flight.end > shown)

@@ -1,4 +1,6 @@
 // Small things that several views have.
+/** @import { Node } from '../model/node.js' */
+import { isStale, roleOf } from '../model/node.js'
 import { h } from './dom.js'
 
 /**
@@ -12,17 +14,23 @@ export const verdict = (ok, text) => h('b', { class: ok ? 'good' : 'bad' }, ok ?
 
 /**
  * signedName returns a name with the sign of a leader or a dead node.
- * @param {import('../model/node.js').Node} node
+ * @param {Node} node
+ * @param {Node[]} nodes
  */
-export function signedName({ name, role, state }) {
-  if (state === 'dead') return `✕ ${name}`
-  return role === 'leader' ? `★ ${name}` : name
+export function signedName(node, nodes) {
+  if (node.state === 'dead') return `✕ ${node.name}`
+  if (isStale(node, nodes)) return `☆ ${node.name}`
+  return node.role === 'leader' ? `★ ${node.name}` : node.name
 }
 
-/** @param {string} role */
-export const spell = role => (role === 'precandidate' ? 'pre-candidate' : role)
+/** @param {Node} node @param {import('../model/recording.js').Picture} picture */
+export function spellRole(node, { nodes, features }) {
+  const role = roleOf(node, features)
+  if (role === 'leader' && isStale(node, nodes)) return 'stale leader'
+  return role === 'precandidate' ? 'pre-candidate' : role
+}
 
-/** @param {import('../model/node.js').Node} node @param {string} role */
+/** @param {Node} node @param {string} role */
 export const nodeData = (node, role) => ({
   'data-node': node.name,
   'data-role': node.state === 'running' ? node.role : role,

@@ -22,7 +22,7 @@ export function storesView({ nodes, act }) {
     h(
       'div.row',
       { class: classes({ acts: node.name === actorOf(act), dead: isDown(node) }) },
-      h('b.name', {}, signedName(node)),
+      h('b.name', {}, signedName(node, nodes)),
       storeView(node, nodes),
     ),
   )
