@@ -84,6 +84,9 @@ func TestPage_KeysWorkAfterClick(t *testing.T) {
 	p.do(chromedp.KeyEvent("l"))
 	p.run("status")
 	require.NotContains(t, eval[string](p, `document.querySelector('.answers').textContent`), "restart")
+
+	p.do(chromedp.KeyEvent(kb.Escape), chromedp.KeyEvent(" ")) // Escape leaves the command field
+	require.Contains(t, p.text(), "▶ Play")
 }
 
 func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {

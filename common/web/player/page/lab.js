@@ -30,7 +30,7 @@ events.onerror = () => {
  * @param {string} line
  */
 async function run(line) {
-  player.playback.goLive()
+  player.playback.stayLive()
 
   const response = await fetch('run', { method: 'POST', body: JSON.stringify(line) })
   if (!response.ok) throw new Error(await response.text())

@@ -149,6 +149,8 @@ export class Player {
    * @param {KeyboardEvent} event
    */
   press(event) {
+    if (event.key === 'Escape' && this.root.querySelector('[type=text]:focus')) this.root.focus({ preventScroll: true })
+
     const owners = event.key === ' ' ? '[type=text], button, summary' : '[type=text]'
     const isTaken = event.target instanceof Element && event.target.matches(owners)
     const isModified = event.ctrlKey || event.metaKey || event.altKey

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { isStale, roleOf } from '../page/model/node.js'
-import { countVotes } from '../page/model/quorum.js'
-import { differingKeys } from '../page/model/stores.js'
+import { offers } from '../page/model/offers.js'
+import { countVotes, pollOf } from '../page/model/quorum.js'
+import { compareStores, differingKeys } from '../page/model/stores.js'
 import { message, record, step } from './events.js'
 
 /** @param {Parameters<typeof record>} events */
@@ -66,4 +67,41 @@ test('a leader is stale once a later term has one', () => {
     nodes.map(node => isStale(node, nodes)),
     [true, false, false],
   )
+})
+
+test('stores that are reported in part are not called the same', () => {
+  assert.doesNotMatch(compareStores(nodesAfter({ store: { node: 'n1', pairs: [], more: true } })), /same/)
+})
+
+test('a repair ends when the logs match, even if the reply was left out', () => {
+  /** @param {number} match_index @param {number} next_index @param {ReturnType<typeof message>} [recv] */
+  const leads = (match_index, next_index, recv) =>
+    step('n1', { role: 'leader' }, { recv, detail: { progress: [{ node: 'n2', match_index, next_index }] } })
+  const rejected = [leads(0, 7), leads(0, 1, message('n2>n1', 'AppendEntriesReply', 1))]
+
+  assert.equal(nodesAfter(...rejected, leads(0, 7))[0].repairs.length, 1)
+  assert.equal(nodesAfter(...rejected, leads(6, 7))[0].repairs.length, 0)
+})
+
+test('a removed candidate does not make a finished change look stuck', () => {
+  const removed = step('n3', { role: 'precandidate' }, { detail: { joint: true, next: ['n1'], config_index: 4 } })
+  const leads = step('n1', { role: 'leader', commit_index: 6 }, { detail: { config_index: 5 } })
+
+  assert.ok(pollOf(nodesAfter(removed)))
+  assert.equal(pollOf(nodesAfter(removed, leads)), undefined)
+})
+
+test('a leader has its votes until its configuration changes', () => {
+  const votes = ['n1', 'n2']
+  const steps = [1, 1, 4, 4].map(config_index => step('n1', { role: 'leader' }, { detail: { votes, config_index } }))
+  const { frames } = record(...steps).timeline
+  assert.deepEqual(
+    frames.slice(1).map(frame => frame.nodes[0].votes),
+    [votes, votes, [], []],
+  )
+})
+
+test('only dead nodes are offered a restart', () => {
+  const cluster = { title: '', features: [], commands: ['restart'] }
+  assert.deepEqual(offers(record({ cluster }, step('n1'), { process: { node: 'n2', state: 'dead' } })), ['restart n2'])
 })

@@ -122,3 +122,27 @@ test('the outcome of a caption has all messages that were lost at its end', () =
     send.toReversed(),
   )
 })
+
+test('a repetition is no news because a heartbeat is in the same step', () => {
+  const recv = message('n3>n1', 'PreVote', 1)
+  const send = [message('n1>n2', 'AppendEntries', 1)]
+  const { timeline } = record(step('n1'), step('n1', {}, { recv }), step('n1', {}, { recv, send }))
+  assert.equal(timeline.frames.filter(frame => frame.isStop).length, 1)
+})
+
+test('a command does not skip the election that a live page is showing', () => {
+  const playback = new Playback(record(...election))
+  watch(playback, 1000)
+  playback.stayLive()
+  assert.equal(playback.isBehind, true)
+
+  playback.pause()
+  playback.stayLive()
+  assert.equal(playback.isBehind, false)
+})
+
+test('a live page that has half a minute to play skips to the present', () => {
+  const playback = new Playback(record(...election, { at: 30_000 }))
+  watch(playback, TICK)
+  assert.equal(playback.isBehind, false)
+})

@@ -31,15 +31,24 @@ test('a new cluster owes nothing to the old one', () => {
   assert.deepEqual(timeline.last.violations, {})
 })
 
-test('a cluster ends when all nodes are down and most disks are wiped', () => {
-  const old = [step('n1', { role }), step('n2'), step('n3')]
-  const wipes = ['n1', 'n2'].map(node => /** @type {const} */ ({ process: { node, state: 'dead', wiped: true } }))
+test('a cluster ends only when all disks are wiped', () => {
+  const names = ['n1', 'n2', 'n3']
+  const kills = names.map(node => /** @type {const} */ ({ process: { node, state: 'dead' } }))
+  const wipes = kills.map(({ process }) => ({ process: { ...process, wiped: true } }))
 
-  const kill = /** @type {const} */ ({ process: { node: 'n3', state: 'dead' } })
-  const restart = /** @type {const} */ ({ process: { node: 'n3', state: 'running' } })
+  const old = [step('n1', { role }), step('n2'), step('n3'), ...kills]
+  const again = [/** @type {const} */ ({ process: { node: 'n3', state: 'running' } }), step('n3', { role })]
 
-  assert.ok(record(...old, ...wipes, step('n3', { role })).timeline.last.violations['Election Safety'])
-  assert.deepEqual(record(...old, kill, ...wipes, restart, step('n3', { role })).timeline.last.violations, {})
+  assert.ok(record(...old, ...wipes.slice(1), ...again).timeline.last.violations['Election Safety'])
+  assert.deepEqual(record(...old, ...wipes, ...again).timeline.last.violations, {})
+})
+
+test('after steps were left out, the checks stay incomplete', () => {
+  const { frames } = record(step('n1'), { timer: { node: 'n1', elapsed: 0, timeout: 0 } }, step('n1')).timeline
+  assert.deepEqual(
+    frames.map(frame => Boolean(frame.hasGaps)),
+    [false, false, true, true],
+  )
 })
 
 test('two commands at one position are different entries', () => {

@@ -9,7 +9,7 @@
  * @property {Step} [step]
  * @property {Delivery} [message]
  * @property {Command} [command]
- * @property {{node: string, elapsed: number, timeout: number}} [timer]
+ * @property {Timer} [timer]
  * @property {Store} [store]
  * @property {string} [caption]
  * @property {Fault[]} [faults]
@@ -17,6 +17,7 @@
  * @typedef {{title: string, features: Feature[], commands?: string[], figure?: boolean}} Cluster
  * @typedef {'store' | 'cluster' | 'log' | 'sessions' | 'elections' | 'snapshots' | 'members'} Feature
  * @typedef {{node: string, state: 'running' | 'paused' | 'dead' | 'gone', wiped?: boolean}} Process
+ * @typedef {{node: string, elapsed: number, timeout: number}} Timer
  * @typedef {{line: string, done?: boolean, answer?: string}} Command
  * @typedef {{node: string, pairs: {key: string, value: string}[] | null, more?: boolean}} Store
  * @typedef {{from: string, to: string, kind: string, delay?: number}} Fault

@@ -8,7 +8,7 @@ import { deedsOf } from './deeds.js'
 import { nameOf, receivedIn } from './events.js'
 import { labelOf } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
-import { describeStore, differingKeys } from './stores.js'
+import { compareStores, describeStore } from './stores.js'
 import { names } from './words.js'
 
 /**
@@ -31,7 +31,8 @@ export function actorOf({ turn, process, message, store }) {
 }
 
 /** @param {Act} act @returns {Explanation} */
-export function explain({ turn, process, message, command, store }) {
+export function explain({ turn, process, message, command, store, gap }) {
+  if (gap) return { headline: 'Steps are left out here.', effect: 'Tracing them would slow the busy cluster down.' }
   if (turn) return explainTurn(turn)
   if (process) return explainProcess(process)
   if (message) return explainMessage(message)
@@ -111,9 +112,7 @@ function explainMessage(m) {
  */
 export function summarize({ nodes, features }) {
   if (!features.includes('cluster') || nodes.length === 0) return []
-  if (!features.includes('log')) {
-    return [differingKeys(nodes).size > 0 ? 'The nodes have different data.' : 'The running nodes have the same data.']
-  }
+  if (!features.includes('log')) return [compareStores(nodes)]
 
   const leader = leaderOf(nodes)
   if (leader) {

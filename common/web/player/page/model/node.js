@@ -109,8 +109,20 @@ export function afterStep(node, step) {
     log: logAfter(node, step),
     retries: [...node.retries, ...(step.retries ?? [])].slice(-MAX_LOG),
     repairs: repairsAfter(node, step),
+    votes: votesAfter(node, step),
   }
   return afterProcess(after, { node: node.id, state: node.state })
+}
+
+/**
+ * votesAfter forgets a leader's votes once its configuration changes: they were a majority of other voters.
+ * @param {Node} node
+ * @param {Step} step
+ */
+function votesAfter(node, { after, detail }) {
+  const stillLeads = node.role === 'leader' && node.term === after?.term
+  if (!stillLeads) return detail?.votes ?? []
+  return node.config_index === (detail?.config_index ?? 0) ? node.votes : []
 }
 
 /**
@@ -140,7 +152,7 @@ function logAfter(node, { detail, entries = [] }) {
 function repairsAfter(node, step) {
   return (step.detail?.progress ?? []).flatMap(p => {
     const reply = receivedIn(step).findLast(m => m.from === p.node)
-    if (!reply) return node.repairs.filter(repair => repair.node === p.node)
+    if (!reply) return node.repairs.filter(repair => repair.node === p.node && p.match_index < repair.next)
 
     const was = progressOf(node, p.node)?.next_index ?? 0
     const next = p.sent_from || p.next_index

@@ -29,7 +29,7 @@ function clusterLines({ cluster: { features }, timeline }) {
   const needsOperator = !features.includes('elections') && !leaderOf(nodes)
   const running = nodes.find(node => node.state === 'running')
   if (needsOperator && running) lines.push(`lead ${running.name}`)
-  if (nodes.some(node => node.state === 'dead')) lines.push('restart all')
+  for (const { name } of nodes.filter(node => node.state === 'dead')) lines.push(`restart ${name}`)
   if (faults.length > 0) lines.push('heal')
   return [...lines, `add ${newName(nodes)}`]
 }

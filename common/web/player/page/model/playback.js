@@ -8,9 +8,8 @@ const LAG = 400
 /** CATCH_UP is the speed of a live page that is behind, while nothing happens. */
 const CATCH_UP = 10
 
-// If a live page is this far behind, it also hurries while something happens, or it skips to the present.
-const HURRY = 20_000
-const SKIP = 60_000
+/** If a live page has this much to play, it skips to the present. */
+const SKIP = 25_000
 
 /** READING is how long a reader needs for each character of a caption. */
 const READING = 40
@@ -101,6 +100,11 @@ export class Playback {
     this.speed = 1
   }
 
+  /** stayLive returns to the present, but doesn't skip what a live page has yet to show. */
+  stayLive() {
+    if (!this.live) this.goLive()
+  }
+
   /**
    * advance lets some of the reader's time pass. At the end of a caption, it waits.
    * @param {number} passed
@@ -142,7 +146,7 @@ export class Playback {
     if (backlog > SKIP) return position + backlog
     if (backlog < 0) return position + passed / 2
 
-    const steady = position + passed * Math.max(1, backlog / HURRY) ** 2
+    const steady = position + passed
     if (!this.isBehind || isEventful(this.picture())) return steady
 
     const { next } = this.timeline.around('shown', position)

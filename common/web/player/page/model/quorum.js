@@ -1,6 +1,6 @@
 // Majorities, as one node counts them.
 /** @import { Node } from './node.js' */
-import { entryAt, progressOf } from './node.js'
+import { entryAt, isCampaigning, leaderOf, progressOf } from './node.js'
 
 /** @typedef {{name: string, voters: string[], yes: string[], needed: number, reached: boolean}} Tally */
 
@@ -56,4 +56,28 @@ export function isChanging(node) {
 
   const endsChange = node.config_index > 1 && Boolean(entryAt(node, node.config_index))
   return endsChange && node.config_index >= node.commit_index
+}
+
+/**
+ * pollOf returns the question that bands answer, if there is one.
+ * @param {Node[]} nodes
+ */
+export function pollOf(nodes) {
+  const reader = nodes.find(node => node.reads.round > 0)
+  if (reader) {
+    const question = `A read waits at ${reader.name}. Who has confirmed round ${reader.reads.round}?`
+    return { node: reader, question, tallies: countAcks(reader, reader.reads.round) }
+  }
+
+  const leader = leaderOf(nodes.filter(node => node.joint)) ?? leaderOf(nodes.filter(isChanging))
+  if (leader) {
+    const question = `${leader.name}’s view: who has confirmed its entry ${leader.config_index}?`
+    return { node: leader, question, tallies: countCopies(leader, leader.config_index) }
+  }
+
+  const latest = leaderOf(nodes)?.config_index ?? 0 // a removed node may never learn that the change is over
+  const candidate = nodes.filter(node => node.config_index >= latest).find(node => node.joint && isCampaigning(node))
+  return (
+    candidate && { node: candidate, question: `Who says yes to ${candidate.name}?`, tallies: countVotes(candidate) }
+  )
 }

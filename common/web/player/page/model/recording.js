@@ -1,5 +1,5 @@
 // Turns events into frames and flights, and gives the picture at any time. Of a long run, it keeps the end.
-/** @import { Cluster, Command, Delivery, Event, Message, Process, Step, Store } from './events.js' */
+/** @import { Cluster, Command, Delivery, Event, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
 import { linkOf, nameOf, receivedIn } from './events.js'
@@ -49,8 +49,7 @@ export class Recording {
     if (step) this.#addStep(step)
     if (message) this.#addMessage(message)
     if (command) this.#addCommand(command)
-    if (timer) this.#timers.set(nameOf(timer.node), { ...timer, at, running: !this.cluster.figure })
-    if (timer && this.cluster.figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
+    if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
     if (caption) this.#addCaption(caption)
     if (faults) this.timeline.add({ faults })
@@ -103,6 +102,15 @@ export class Recording {
     return [...others, node].sort((a, b) => byNumber(a.name, b.name))
   }
 
+  /** @param {Timer} timer @param {number} at */
+  #addTimer(timer, at) {
+    const { figure } = this.cluster
+    this.#timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
+
+    if (figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
+    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true }, isStop: false })
+  }
+
   /** @param {string} text */
   #addCaption(text) {
     // The last picture of the previous caption mustn't show messages on their way that have arrived.
@@ -127,9 +135,8 @@ export class Recording {
     const after = afterProcess(before ?? newNode(process.node), process)
     const nodes = this.#nodesWith(after)
 
-    // Once all nodes are down and most disks are lost, what follows is a new cluster, even without a new ID.
-    const empty = nodes.filter(node => node.term === 0)
-    if (nodes.every(isDown) && empty.length > nodes.length / 2) this.#checkers.clear()
+    // Once all disks are lost, what follows is a new cluster, even without a new ID.
+    if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
     this.#timers.follow(after, this.timeline.now)
     this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })

@@ -19,11 +19,11 @@ export class Routine {
    * @param {Turn} turn
    */
   isNews({ step, before, after }) {
-    const messages = [...receivedIn(step), ...(step.send ?? [])]
+    const messages = [...receivedIn(step), ...(step.send ?? [])].filter(m => !isRoutine(m))
 
     const changed = before.term !== after.term || outline(before) !== outline(after)
     const hasCause = Boolean(step.because) || hasRequest(step)
-    const isIdle = !hasCause && messages.every(isRoutine)
+    const isIdle = !hasCause && messages.length === 0
     if (!changed && isIdle) return false
 
     const key = [outline(after), hasRequest(step), ...messages.map(outlineMessage)].join()

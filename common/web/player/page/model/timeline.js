@@ -7,7 +7,7 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
 
 /**
  * @typedef {{step: Step, before: Node, after: Node}} Turn
- * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command, store?: Store}} Act one of these
+ * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command, store?: Store, gap?: true}} Act
  * @typedef {{text: string, shown: number}} Caption
  */
 
@@ -21,6 +21,7 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
  * @property {Node[]} nodes
  * @property {Fault[]} faults
  * @property {Violations} violations
+ * @property {boolean} [hasGaps] whether steps before it were left out, because the cluster was busy
  * @property {Caption} [caption]
  */
 

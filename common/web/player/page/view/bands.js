@@ -4,33 +4,9 @@
 /** @import { Picture } from '../model/recording.js' */
 import { nameOf } from '../model/events.js'
 import { byNumber } from '../model/lists.js'
-import { isCampaigning, leaderOf } from '../model/node.js'
-import { countAcks, countCopies, countVotes, isChanging, verdictOf } from '../model/quorum.js'
+import { isChanging, pollOf, verdictOf } from '../model/quorum.js'
 import { classes, h } from './dom.js'
 import { verdict } from './parts.js'
-
-/**
- * pollOf returns the question that bands answer, if there is one.
- * @param {Node[]} nodes
- */
-function pollOf(nodes) {
-  const reader = nodes.find(node => node.reads.round > 0)
-  if (reader) {
-    const question = `A read waits at ${reader.name}. Who has confirmed round ${reader.reads.round}?`
-    return { node: reader, question, tallies: countAcks(reader, reader.reads.round) }
-  }
-
-  const leader = leaderOf(nodes.filter(node => node.joint)) ?? leaderOf(nodes.filter(isChanging))
-  if (leader) {
-    const question = `${leader.name}’s view: who has confirmed its entry ${leader.config_index}?`
-    return { node: leader, question, tallies: countCopies(leader, leader.config_index) }
-  }
-
-  const candidate = nodes.find(node => node.joint && isCampaigning(node))
-  return (
-    candidate && { node: candidate, question: `Who says yes to ${candidate.name}?`, tallies: countVotes(candidate) }
-  )
-}
 
 /** @param {Picture} picture */
 export function bandsView({ nodes }) {

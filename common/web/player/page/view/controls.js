@@ -112,7 +112,8 @@ export function paceView({ playback, recording }, picture) {
   if (!playback.playing || recording.cluster.figure) return undefined
 
   if (isEventful(picture)) {
-    return h('p.pace', {}, h('b', {}, 'Slow motion'), playback.live && h('span', {}, 'The cluster keeps its speed.'))
+    const lag = `${Math.ceil((playback.timeline.now - picture.at) / 1000)} s behind the cluster`
+    return h('p.pace', {}, h('b', {}, 'Slow motion'), playback.live && h('span', {}, lag))
   }
   return playback.live && playback.isBehind && h('p.pace', {}, h('b', {}, 'Catching up »'))
 }

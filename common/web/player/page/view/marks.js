@@ -37,8 +37,9 @@ export function progressView(grid, node) {
   if (next < grid.first) return h('span.mark.early', { style: span(0, grid.last) }, `● match ${match} ▲ next ${next}`)
 
   const repair = leader.repairs.find(repair => repair.node === node.id)
+  const place = match < grid.first ? { class: 'before', style: span(0, grid.last) } : { style: span(match) }
   return [
-    h('span.mark.match', { style: span(match) }, h('span', {}, `match ${match} ●`)),
+    h('span.mark.match', place, h('span', {}, `match ${match} ●`)),
     repair ? repairView(grid, repair) : h('span.mark.next', { style: span(next) }, h('span', {}, `▲ next ${next}`)),
   ]
 }

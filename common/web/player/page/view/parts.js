@@ -7,7 +7,7 @@ import { h } from './dom.js'
  * termClass gives an element the colour of a term.
  * @param {number} term
  */
-export const termClass = term => (term ? `t${((term - 1) % 5) + 1}` : 't0')
+export const termClass = term => (term ? `t${((term - 1) % 8) + 1}` : 't0')
 
 /** @param {boolean} ok @param {string} text */
 export const verdict = (ok, text) => h('b', { class: ok ? 'good' : 'bad' }, ok ? '✓ ' : '✗ ', text)

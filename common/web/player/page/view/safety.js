@@ -5,17 +5,19 @@ import { h } from './dom.js'
 import { verdict } from './parts.js'
 
 /** @param {Picture} picture */
-export function safetyView({ violations, features }) {
+export function safetyView({ violations, features, hasGaps }) {
   if (!features.includes('log')) return undefined
 
   const broken = Object.keys(violations).length
+  const unbroken = hasGaps ? h('b', {}, '? not all steps checked') : verdict(true, '5 safety rules hold')
   return h(
     'details.safety',
     {},
-    h('summary', {}, verdict(broken === 0, broken ? `${broken} of 5 rules broken` : '5 safety rules hold')),
+    h('summary', {}, broken ? verdict(false, `${broken} of 5 rules broken`) : unbroken),
     h(
       'ul.popup.card',
       { 'aria-label': 'Safety properties' },
+      hasGaps && h('li', {}, 'While the cluster was busy, steps were left out. In the others:'),
       Object.entries(PROPERTIES).map(([name, meaning]) =>
         h('li', {}, verdict(!violations[name], name), `: ${meaning}`),
       ),
