@@ -50,6 +50,7 @@ type sample struct {
 	name, file string
 	nodes      map[string]nodeView // those that run
 	violations []core.Property
+	everyStep  bool // is drawn, and not only the last one of each caption; too slow for all scenes
 }
 
 func TestRecordings_OfFigures(t *testing.T) {
@@ -63,7 +64,7 @@ func TestRecordings_OfFigures(t *testing.T) {
 
 		for _, name := range names {
 			events := readEvents(t, files[name])
-			s := sample{name: sampleName(stage, name), file: files[name], nodes: lastReports(events)}
+			s := sample{name: sampleName(stage, name), file: files[name], nodes: lastReports(events), everyStep: true}
 			for _, name := range events[0].Cluster.Violates {
 				if property := core.Property(name); property != core.Durability { // the page sees no disks
 					s.violations = append(s.violations, property)
@@ -88,7 +89,7 @@ func TestRecordings_OfScenes(t *testing.T) {
 	players.SetLimit(scenesAtOnce)
 	for stage, scripts := range scenes {
 		for _, scene := range scripts {
-			s := &sample{name: sampleName(stage, scene.Name)}
+			s := &sample{name: sampleName(stage, scene.Name), everyStep: isInChapter(t, stage, scene)}
 			s.file = filepath.Join(dir, stage.Name+scene.Name+".html")
 			s.violations = sceneViolations[s.name]
 			samples = append(samples, s)
@@ -106,6 +107,13 @@ func TestRecordings_OfScenes(t *testing.T) {
 			t.Run(s.name, s.check)
 		}
 	}
+}
+
+// isInChapter reports whether a stage's chapter tells the reader to watch a scene.
+func isInChapter(t *testing.T, stage stages.Stage, scene watch.Script) bool {
+	chapter, err := os.ReadFile(filepath.Join(stage.Dir, "README.md"))
+	require.NoError(t, err)
+	return bytes.Contains(chapter, []byte("make watch NAME="+scene.Name))
 }
 
 func sampleName(stage stages.Stage, name string) string {
@@ -172,6 +180,9 @@ func (s *sample) check(t *testing.T) {
 	t.Parallel()
 	p := open(t, (&url.URL{Scheme: "file", Path: s.file, Fragment: "full"}).String())
 
+	if s.everyStep {
+		eval[bool](p, `document.querySelector('[data-do=detail]')?.click(), true`)
+	}
 	require.Positive(t, eval[int](p, stepToEnd))
 	require.Empty(t, eval[string](p, `document.querySelector('.error')?.textContent ?? ''`))
 	require.Zero(t, eval[int](p, `document.images.length`), "a key has become markup")
@@ -188,7 +199,6 @@ func (s *sample) check(t *testing.T) {
 // stepToEnd clicks on Next for as long as it can, and returns how often.
 const stepToEnd = `(() => {
 	const next = () => document.querySelector('button[data-do=next]:not([aria-disabled=true])')
-	document.querySelector('[data-do=detail]')?.click() // every step, not only every caption
 	let steps = 0
 	for (; next() && !document.querySelector('.error'); steps++) next().click()
 	return steps
