@@ -152,7 +152,7 @@ func (l *Lab) resumeTrace(n *node) error {
 		return nil
 	}
 
-	_, err := l.admin(l.ctx, n, wire.Request{Op: "trace", Value: new("on")})
+	err := l.beginTrace(n)
 	n.muted.Store(err != nil)
 	return err
 }

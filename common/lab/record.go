@@ -124,13 +124,42 @@ func (r *recorder) addStep(n *node, step trace.Event) {
 	if age := time.Since(step.Clock); age < 0 || age > maxStepAge {
 		step.Clock = time.Now()
 	}
-	n.lastStep = max(n.lastStep, r.Time(step.Clock)) // whatever its clock says, a node's steps keep their order
-	r.AddStep(n.lastStep, step)
 
-	isRequest := func(in trace.Input) bool { return in.Kind == "request" }
-	if !step.Minor || slices.ContainsFunc(step.Inputs, isRequest) { // the others don't come from load
+	at := max(time.Duration(n.lastStep.Load()), r.Time(step.Clock)) // whatever its clock says, steps keep their order
+	r.AddStep(at, step)
+	n.lastStep.Store(int64(at))
+
+	if isLoad(step) {
 		r.steps.Add(1)
 	}
+}
+
+// isLoad reports whether a step works for clients. Others, such as those of elections, come at a bounded rate.
+func isLoad(step trace.Event) bool {
+	appends := step.After.LastIndex != step.Before.LastIndex
+	commits := step.After.CommitIndex != step.Before.CommitIndex
+	requested := slices.ContainsFunc(step.Inputs, func(in trace.Input) bool { return in.Kind == "request" })
+	return appends || commits || requested
+}
+
+// completeRecording adds what's still on its way, because a node responds to its client before it writes the step.
+// Each node begins its trace again, and that step comes after all earlier ones.
+func (l *Lab) completeRecording() *recording.Recording {
+	l.recorder.endCaption()
+	l.recordSilent()
+
+	now := l.recorder.Time(time.Now())
+	tracing := slices.DeleteFunc(l.running(), func(n *node) bool { return !n.explains.Load() })
+	each(tracing, l.beginTrace)
+	l.await(l.ctx, statusTimeout, func(n *node) bool {
+		return !slices.Contains(tracing, n) || time.Duration(n.lastStep.Load()) >= now
+	})
+	return l.recorder.Recording
+}
+
+func (l *Lab) beginTrace(n *node) error {
+	_, err := l.admin(l.ctx, n, wire.Request{Op: "trace", Value: new("on")})
+	return err
 }
 
 // WriteRecording writes what has happened so far to a file: a page on which one can go back in time.
@@ -138,15 +167,12 @@ func (l *Lab) WriteRecording(name string) error {
 	if l.recorder == nil {
 		return errors.New("nothing is recorded, because Options.Record is not set")
 	}
-
-	l.recorder.endCaption()
-	l.recordSilent()
-	return player.WriteFile(name, l.recorder.Recording)
+	return player.WriteFile(name, l.completeRecording())
 }
 
 // SaveRecording writes the recording to a file that stays in the system's temporary directory. It returns a sentence
 // that names the file, for the report of a failure. It needs Options.Record.
-func (l *Lab) SaveRecording() string { return player.Save(l.recorder.Recording) }
+func (l *Lab) SaveRecording() string { return player.Save(l.completeRecording()) }
 
 // recordComment records a line without a command.
 func (l *Lab) recordComment(line string) {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -95,6 +96,33 @@ func TestRecording_KeepsOrderOfEachNode(t *testing.T) {
 
 	events, _ := r.JSON(0)
 	require.Regexp(t, `"follower".*"candidate".*"leader"`, string(events))
+}
+
+func TestRecording_IgnoredVotesAreNoLoad(t *testing.T) {
+	r := newRecorder(Options{})
+	state := trace.State{Role: "follower", LastIndex: 3}
+
+	r.addStep(&node{}, trace.Event{Before: state, After: state, Because: []trace.Reason{{Rule: "ignored"}}})
+	require.Zero(t, r.steps.Load())
+
+	r.addStep(&node{}, trace.Event{Before: state, After: trace.State{Role: "follower", LastIndex: 4}})
+	require.EqualValues(t, 1, r.steps.Load())
+}
+
+func TestRecording_WaitsForLastSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n1 := &node{proc: &process{}}
+		n1.explains.Store(true)
+		l := &Lab{opt: Options{Pace: 1}, ctx: t.Context(), client: newClient(), known: []*node{n1}}
+		l.recorder = newRecorder(l.opt)
+		time.Sleep(time.Second) // in virtual time
+
+		late := trace.Event{After: trace.State{Role: "leader"}}
+		time.AfterFunc(statusTimeout/2, func() { l.recorder.addStep(n1, late) })
+
+		events, _ := l.completeRecording().JSON(0)
+		require.Contains(t, string(events), `"leader"`)
+	})
 }
 
 func TestPage_HasPredictablePort(t *testing.T) {
