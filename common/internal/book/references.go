@@ -35,7 +35,7 @@ func (c *checker) checkQuotes() {
 type nameKind struct {
 	what           string
 	mention        *regexp.Regexp
-	suffix         string         // of the files that define such names
+	suffixes       []string       // of the files that define such names
 	definition     *regexp.Regexp // in such a file; nil if the file's own name is the name
 	prefixIsEnough bool
 }
@@ -44,25 +44,30 @@ var nameKinds = []nameKind{
 	{
 		what:       "make target",
 		mention:    regexp.MustCompile("(?:`|^\\$ )make (?:-s )?([a-z]+)"),
-		suffix:     "Makefile",
+		suffixes:   []string{"Makefile"},
 		definition: regexp.MustCompile(`(?m)^([a-z]+):`),
 	},
 	{
 		what:           "test",
 		mention:        regexp.MustCompile(`\b((?:Test|Fuzz|Benchmark)[A-Z]\w*)`),
-		suffix:         "_test.go",
+		suffixes:       []string{"_test.go"},
 		definition:     regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`),
 		prefixIsEnough: true, // as for "go test -run"
 	},
 	{
-		what:    "scene",
-		mention: regexp.MustCompile("(?:`|scenes/)([a-z0-9-]+)\\.scene\\b"),
-		suffix:  ".scene",
+		what:     "scene",
+		mention:  regexp.MustCompile("(?:`|scenes/)([a-z0-9-]+)\\.scene\\b"),
+		suffixes: []string{".scene"},
+	},
+	{
+		what:     "figure or scene",
+		mention:  regexp.MustCompile(`\bwatch (?:STAGE=\d )?NAME=([\w-]+)`),
+		suffixes: []string{".trace", ".scene"},
 	},
 	{
 		what:       "bug",
-		mention:    regexp.MustCompile(`\b(?:NAME|BUG)=(\w+)`),
-		suffix:     ".txt",
+		mention:    regexp.MustCompile(`\b(?:bug (?:STAGE=\d )?NAME|BUG)=(\w+)`),
+		suffixes:   []string{".txt"},
 		definition: regexp.MustCompile(`(?m)^== (\w+)$`),
 	},
 }
@@ -84,12 +89,12 @@ func (c *checker) checkNames() {
 func (k nameKind) definedIn(files map[string][]byte) []string {
 	var names []string
 	for path, text := range files {
-		base, ok := strings.CutSuffix(filepath.Base(path), k.suffix)
-		if !ok {
+		endsPath := func(suffix string) bool { return strings.HasSuffix(path, suffix) }
+		if !slices.ContainsFunc(k.suffixes, endsPath) {
 			continue
 		}
 		if k.definition == nil {
-			names = append(names, base)
+			names = append(names, strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)))
 			continue
 		}
 
