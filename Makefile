@@ -32,8 +32,8 @@ matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage
 	@$(if $(call on,ENGINE),$(build_engine))
 	@$(workbook) matrix $(only) $(bin) $(if $(call on,ENGINE),--engine=$(engine))
 
-modelcheck: ## [STAGE=n] ## try every order of events in a small cluster
-	@$(workbook) modelcheck $(only)
+modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
+	@$(workbook) modelcheck $(only) $(bug)
 
 bench: ## [STAGE=n] [SCALE=1] ## measure the stages beside etcd's raft; SCALE: how costs grow
 	@$(if $(call on,SCALE),,$(build_engine))
@@ -54,8 +54,8 @@ lint: ## ## check the format, imports and parts of the diffs; run vet and static
 	done
 	@GOOS=darwin go vet ./...
 
-book: ## [STAGE=n] [UPDATE=1] ## check the chapters' code, commands and links; UPDATE: replace old output
-	@$(workbook) book $(only) $(call switch,update,UPDATE)
+book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice
+	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW)
 
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
 	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)
@@ -77,7 +77,7 @@ fuzz: ## [STAGE=n] [FUZZTIME=30s] ## run each fuzz test for a while
 		done; \
 	done
 
-soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes an hour
+soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two hours
 	$(go_test) -count=30 -timeout=60m $(packages)
 	$(go_test) -count=10 -timeout=60m -race $(packages)
 	@echo "$(go_test) -count=10 -timeout=60m $(packages), with a busy loop on every CPU"
@@ -86,6 +86,7 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes an 
 	$(go_test) -count=10 -timeout=60m $(packages)
 	for i in 1 2 3 4 5 6 7 8 9 10; do $(workbook) matrix $(only) || exit 1; done
 	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
+	$(workbook) book --slow
 
 engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
 	@$(build_engine)

@@ -35,7 +35,6 @@ func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 	l, err := lab.Start(t.Context(), lab.Options{
 		Stage:  stage,
 		Nodes:  3,
-		Order:  true,
 		Flags:  flags,
 		Out:    t.Output(),
 		Record: true,

@@ -21,7 +21,7 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
-	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Order: true, Direct: true})
+	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Direct: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	run := func(command string) string {

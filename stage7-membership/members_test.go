@@ -49,7 +49,7 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 	for _, command := range changes {
 		answer, err := l.Run(t.Context(), command)
 		require.NoError(t, err, command)
-		require.Equal(t, "ok", answer, command)
+		require.NotContains(t, answer, "error", command)
 		removed := strings.Fields(command)[1:]
 		switch {
 		case strings.HasPrefix(command, "add"):
@@ -101,18 +101,18 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 		{"run remove n3", `^removed n3\nn1 +voter .*\nn2 +voter .*$`},
 		{"run add " + member, `^added n3\n`},
 		{"run add " + member, `^nothing changed`},
-		{"kill n3", "ok"},
-		{"wipe n3", "ok"},
-		{"restart n3", "ok"},
+		{"kill n3", "killed n3"},
+		{"wipe n3", "wiped n3"},
+		{"restart n3", "restarted n3"},
 		{"run add " + member, `^error .*run: replace n3 n3=`},
 		{"run replace n3 " + member, `^removed n3, added n3\n`},
 		{"run replace n3 " + strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`},
-		{"kill n2 n3", "ok"},
+		{"kill n2 n3", "killed n2 n3"},
 		{"run members -timeout 2s -servers " + addr, `\nThis list may be stale`},
 		{"run recover -data " + grammar.Quote(n1.Dir), `^error .*another process`},
-		{"kill n1", "ok"},
+		{"kill n1", "killed n1"},
 		{"run recover -data " + grammar.Quote(n1.Dir), `^n1 is the only member of the new cluster`},
-		{"restart n1", "ok"},
+		{"restart n1", "restarted n1"},
 		{"run members", `^n1 +voter .*$`},
 	} {
 		answer, err := l.Run(t.Context(), step.line)

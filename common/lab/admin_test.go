@@ -23,16 +23,15 @@ func TestStatus_FitsScreenWithSevenNodes(t *testing.T) {
 	run(t, l, "kill n2", "pause n3", "cut client n4", "cut n1>n5", "slow n1 n6 200ms", "isolate n7")
 	began := time.Now()
 	require.Equal(t, strings.TrimPrefix(`
-node  process  role      term  leader  peers  last     commit   applied  keys
-n1    running  leader    1235  n1      6      1234567  1234567  1234567  0
-n2    dead     -         -     -       -      -        -        -        -
-n3    paused   -         -     -       -      -        -        -        -
-n4    running  follower  1235  n1      6      1234567  1234567  1234567  0
-n5    running  follower  1235  n1      6      1234567  1234567  1234567  0
-n6    running  follower  1235  n1      6      1234567  1234567  1234567  0
-n7    running  follower  1235  n1      6      1234567  1234567  1234567  0
-faults: cut client n4, cut n1>n5, slow n1 n6 200ms, cut n1 n7, cut n2 n7, `+
-		`cut n3 n7, cut n4 n7, cut n5 n7, cut n6 n7`, "\n"), answer(t, l, "status"))
+node  process  role      term  leader  last     commit
+n1    running  leader    1235  n1      1234567  1234567
+n2    dead     -         -     -       -        -
+n3    paused   -         -     -       -        -
+n4    running  follower  1235  n1      1234567  1234567
+n5    running  follower  1235  n1      1234567  1234567
+n6    running  follower  1235  n1      1234567  1234567
+n7    running  follower  1235  n1      1234567  1234567
+faults: isolate n7, cut client n4, cut n1>n5, slow n1 n6 200ms`, "\n"), answer(t, l, "status"))
 	require.Less(t, time.Since(began), 2*time.Second)
 }
 
@@ -112,12 +111,12 @@ func TestSnapshot_BypassesFaults(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	l := startLab(t, Options{Stage: 6, Nodes: 2})
 	run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "put x 2 => ok", "wait get x @n2 => 2", "cut client n2",
-		"isolate n2", "snapshot n2 => ok")
+		"isolate n2", "snapshot n2 => n2 has a snapshot up to index 4")
 	require.Equal(t, strings.TrimPrefix(`
-node  process  role      term  leader  peers  last     commit   applied  snap
-n1    running  leader    1234  n1      1      1234567  1234567  1234567  -
-n2    running  follower  1234  n1      1      1234567  1234567  1234567  3
-faults: cut client n2, cut n1 n2`, "\n"), answer(t, l, "status"))
+node  process  role      term  leader  last     commit   snap  log
+n1    running  leader    1     n1      1234567  1234567  -     -
+n2    running  follower  1     n1      1234567  1234567  4     4096.0K
+faults: partition n1 n2, cut client n2`, "\n"), answer(t, l, "status"))
 }
 
 func TestTrace_KeepsEventsTogether(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 	switch {
 	case err != nil:
-		return "error " + l.explain(err)
+		return l.errorAnswer(err)
 	case r.Op == "list":
 		return keysAnswer(resp)
 	case r.Op == "members":
@@ -38,13 +38,7 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 	}
 }
 
-// okOr is the answer to a request whose response has nothing to show.
-func (l *Lab) okOr(err error) string {
-	if err != nil {
-		return "error " + l.explain(err)
-	}
-	return "ok"
-}
+func (l *Lab) errorAnswer(err error) string { return "error " + l.explain(err) }
 
 func valueAnswer(resp wire.Response) string {
 	switch {
@@ -119,12 +113,8 @@ func (l *Lab) explain(err error) string {
 
 func isError(answer string) bool { return strings.HasPrefix(answer, "error ") }
 
-// display is an answer as the user sees it: without ok after "quiet", and with the reason if too few nodes run for a
-// write.
+// display is an answer as the user sees it: with the reason if too few nodes run for a write.
 func (l *Lab) display(answer string) string {
-	if answer == "ok" && l.quiet.Load() {
-		return ""
-	}
 	if !isError(answer) || l.opt.Stage < grammar.FirstCluster {
 		return answer
 	}
@@ -165,7 +155,7 @@ func (l *Lab) leaderIn(err error) string {
 func (l *Lab) noLeader() *wire.Error {
 	message := "there is no leader"
 	if l.byHand() {
-		message += "; compare the logs (log), and make the node with the most up-to-date one the leader (lead n2)"
+		message += `; choose one with lead NODE (first read "Manual failover" in chapter 3)`
 	}
 	return unavailable("%s", message)
 }

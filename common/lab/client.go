@@ -1,13 +1,10 @@
 package lab
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,6 +28,9 @@ const (
 type client struct {
 	timeout atomic.Int64 // for one response, in nanoseconds
 	leader  atomic.Value // the name of the node that was the leader as far as we know
+
+	served    atomic.Value // the name of the node that took the last request to the cluster
+	announced atomic.Value // the name of the leader that the user knows
 
 	mu   sync.Mutex
 	seen uint64 // the highest index of any response
@@ -96,7 +96,23 @@ func (l *Lab) write(ctx context.Context, w write) string {
 	if hasCode(err, "session_expired") {
 		resp, err = l.writeOnce(ctx, w)
 	}
-	return l.answer(w.request, resp, err)
+
+	answer := l.answer(w.request, resp, err)
+	toLeader := w.at == nil && l.opt.Stage >= grammar.FirstElection
+	if answer == "ok" && toLeader {
+		answer += l.client.announceLeader()
+	}
+	return answer
+}
+
+// announceLeader names the node that has just taken a write, unless the user knows that it's the leader.
+func (c *client) announceLeader() string {
+	leader := c.served.Load()
+	known := c.announced.Swap(leader)
+	if leader == known {
+		return ""
+	}
+	return fmt.Sprintf(" (%s is the leader now)", leader)
 }
 
 // writeOnce numbers a write, from stage 4 on, and sends it. The caller holds writing.
@@ -158,42 +174,6 @@ func (l *Lab) runRetry(ctx context.Context, _ grammar.Call) (string, error) {
 
 	resp, err := l.send(ctx, w.at, w.request)
 	return l.answer(w.request, resp, err), nil
-}
-
-// runSend sends each word as a line to a node, and returns as many lines of its response.
-func (l *Lab) runSend(ctx context.Context, call grammar.Call) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.client.limit())
-	defer cancel()
-
-	n := l.node(call.Node)
-	if n == nil {
-		n = l.members()[0]
-	}
-	conn, err := l.dial(ctx, n, nil)
-	if err != nil {
-		return "error " + l.explain(fmt.Errorf("%w: %w", wire.ErrNotSent, err)), nil
-	}
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-
-	fmt.Fprintln(conn, strings.Join(call.Texts, "\n")) // after an error, there is no response
-
-	var lines []string
-	responses := bufio.NewScanner(conn)
-	responses.Buffer(nil, wire.MaxLine)
-	for len(lines) < len(call.Texts) && responses.Scan() {
-		lines = append(lines, responses.Text())
-	}
-
-	if len(lines) < len(call.Texts) {
-		why := io.EOF
-		if ctx.Err() != nil {
-			why = ctx.Err()
-		}
-		lines = append(lines, "error "+l.explain(why))
-	}
-	return asLines(lines), nil
 }
 
 // roundTime is how long a leader on a busy machine may need to confirm a linearizable read.
@@ -268,6 +248,7 @@ func (l *Lab) requestAny(ctx context.Context, r wire.Request) (wire.Response, er
 			n, todo = l.takeLikelyLeader(todo)
 			resp, err := l.request(ctx, n, r, limit)
 			if !otherNodeMay(err) {
+				l.client.served.Store(n.ID)
 				return resp, err
 			}
 			if first == nil {
@@ -365,8 +346,10 @@ func (l *Lab) connect(ctx context.Context, n *node, lost *wire.Conn) (*wire.Conn
 	return n.conn, nil
 }
 
-// disconnect closes the client's connection to a node. Requests that wait for a response on it fail.
+// disconnect closes the client's connections to a node. Requests that wait for a response on them fail.
 func (n *node) disconnect() {
+	n.setUnanswered(nil)
+
 	n.connecting.Lock()
 	defer n.connecting.Unlock()
 

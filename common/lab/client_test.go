@@ -182,6 +182,15 @@ func TestSend_PassesLinesAsTheyAre(t *testing.T) {
 		"send nonsense => error timeout: outcome unknown: connection lost")
 }
 
+func TestSend_GetsLateResponseOfPreviousSend(t *testing.T) {
+	t.Parallel()
+	l := startLab(t, Options{Stage: 0, Nodes: 1})
+	run(t, l, "timeout 300ms", "pause n1", `send {"id":1,"op":"get","key":"x"} => error timeout`)
+
+	run(t, l, "timeout 10s", "resume n1")
+	require.Contains(t, answer(t, l, `send {"id":2,"op":"get","key":"x"}`), `"id":1`)
+}
+
 func TestProgram_GetsServersAndFlags(t *testing.T) {
 	t.Parallel()
 	for stage, want := range map[int]string{1: "-servers\nN1\na\nb c", 3: "-servers\nN1\na\nb c", 4: "a\nb c"} {

@@ -26,7 +26,7 @@ const (
 // commands from a scene, a pipe or a prompt. It returns the exit status: 0, 1 if something failed, or 2 if args are
 // wrong.
 func Command(stage, nodes int, args []string) int {
-	s := &session{opt: Options{Stage: stage, Nodes: nodes, Out: os.Stderr}}
+	s := &session{opt: Options{Stage: stage, Nodes: nodes, Out: os.Stderr}, usualNodes: nodes}
 
 	err := s.parse(args)
 	if errors.Is(err, flag.ErrHelp) {
@@ -47,6 +47,7 @@ func Command(stage, nodes int, args []string) int {
 // A session is one run of the "lab" command.
 type session struct {
 	opt        Options
+	usualNodes int
 	sceneFile  string
 	recordFile string
 
@@ -167,45 +168,46 @@ func (s *session) untilSignal() context.Context {
 
 // runLab starts a lab, uses it, and closes it, also if ctx ends all that early.
 func (s *session) runLab(ctx context.Context) error {
-	l, err := Start(ctx, s.opt)
+	c, err := startConsole(ctx, s.opt, s.usualNodes)
 	if err != nil {
 		return err
 	}
 
 	done := make(chan error, 1)
-	go func() { done <- s.use(ctx, l) }()
+	go func() { done <- s.use(ctx, c) }()
 	select {
 	case err = <-done:
 	case <-ctx.Done(): // use may still read standard input, which can't be interrupted, but the process exits soon
 	}
 
-	return errors.Join(err, l.Close())
+	return errors.Join(err, c.close())
 }
 
 // use runs the commands. It writes the recording if the user wants it, or if a scene fails.
-func (s *session) use(ctx context.Context, l *Lab) error {
-	err := s.runCommands(ctx, l)
+func (s *session) use(ctx context.Context, c *console) error {
+	err := s.runCommands(ctx, c)
 
 	if s.recordFile != "" {
-		return errors.Join(err, l.WriteRecording(s.recordFile))
+		return errors.Join(err, c.lab().WriteRecording(s.recordFile))
 	}
 	failed := err != nil && ctx.Err() == nil
 	if s.scene != nil && failed {
-		return fmt.Errorf("%w\n%s", err, l.SaveRecording())
+		return fmt.Errorf("%w\n%s", err, c.lab().SaveRecording())
 	}
 	return err
 }
 
-func (s *session) runCommands(ctx context.Context, l *Lab) error {
+func (s *session) runCommands(ctx context.Context, c *console) error {
 	if s.prompt != nil {
-		return s.prompt.Run(ctx, l.shell(ctx))
+		return s.prompt.Run(ctx, c.shell())
 	}
 
+	l := c.lab()
 	if s.opt.Page {
 		l.output.print("See it at " + l.URL())
 	}
 	if s.scene == nil {
-		return l.pipe(ctx, os.Stdin, os.Stdout, os.Stderr)
+		return c.pipe(ctx, os.Stdin, os.Stdout, os.Stderr)
 	}
 
 	if err := l.Scene(ctx, s.scene, os.Stdout); err != nil {

@@ -43,7 +43,7 @@ func TestPipe_PrintsAnswersAndEachErrorOnce(t *testing.T) {
 		{"put x 1\n# a comment\n\nget x\n", "ok\n1\n", "", 0},
 		{"\ufeffput x 1\r\nget x => 1\r\n", "ok\n1\n", "", 0},
 		{"put x 1\nget x", "ok\n1\n", "", 0},
-		{"quiet\nput x 1\nget x\nquiet off\nput x 1\n", "1\nok\nok\n", "", 0},
+		{"put x 1\nreset\nget x\n", "ok\nstarted n1 afresh\nabsent\n", "", 0},
 		{"", "", "", 0},
 		{"exit\nget x\n", "", "", 0},
 		{"quit\nget x\n", "", "", 0},
@@ -170,7 +170,8 @@ func startProcessLab(t *testing.T, stderr io.Writer) labProcess {
 	t.Cleanup(func() { p.in.Close() })
 	require.NoError(t, cmd.Start())
 	io.WriteString(p.in, "put say 1\npause n2\nput ready 1\n")
-	require.Eventually(t, func() bool { return p.out.String() == "ok\nok\nok\n" }, 10*time.Second, 5*time.Millisecond)
+	isReady := func() bool { return p.out.String() == "ok\npaused n2\nok\n" }
+	require.Eventually(t, isReady, 10*time.Second, 5*time.Millisecond)
 	require.Equal(t, 3, p.nodes(t))
 	return p
 }
@@ -231,7 +232,7 @@ func TestCommand_SurvivesBrokenConnection(t *testing.T) {
 	require.NoError(t, p.cmd.Process.Signal(syscall.SIGPIPE)) // as when the forwarder writes to a dead node
 	io.WriteString(p.in, "get x\nexit\n")
 	require.NoError(t, p.cmd.Wait(), p.errs)
-	require.Equal(t, "ok\nok\nok\nabsent\n", p.out.String())
+	require.Equal(t, "ok\npaused n2\nok\nabsent\n", p.out.String())
 }
 
 func TestCommand_FailsWhenOutputIsClosed(t *testing.T) {

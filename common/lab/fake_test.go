@@ -50,6 +50,7 @@ func TestMain(m *testing.M) {
 // A fake is a node that does just enough. It has a map, and a leader that sends each write to all others without
 // waiting for them. These variables change it:
 //   - FAKE_ELECTED names the leader from stage 5 on. Before, a node with data leads when it's told to.
+//   - FAKE_EARLY names a file. The node that deletes it has timed out twice when it starts.
 //   - FAKE_LACKS names an operation that it refuses.
 //   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time
 //     out), or never (refused).
@@ -125,6 +126,12 @@ func fakeNode() {
 	if *dir != "" {
 		f.load(*dir)
 		f.leader = os.Getenv("FAKE_ELECTED")
+		if f.leader != "" {
+			f.term = 0
+		}
+		if err := os.Remove(os.Getenv("FAKE_EARLY")); err == nil {
+			f.term += 2
+		}
 		if f.leader == f.id {
 			f.lead()
 		}

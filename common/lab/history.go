@@ -31,9 +31,12 @@ func (h *history) add(line string) {
 // sceneLine is a command with its actual outcome. For an error, that is its code.
 func (l *Lab) sceneLine(c grammar.Command, line grammar.Line, answer string) string {
 	if c.Answer == grammar.Varies || line.After > 0 {
-		return line.WithoutOutcome()
+		return line.AsTyped(l.opt.Stage)
 	}
 
+	if line.IsOK(answer) {
+		answer = "ok" // the rest may name another node or term next time
+	}
 	if isError(answer) {
 		answer, _, _ = strings.Cut(answer, ":")
 	}
@@ -58,5 +61,5 @@ func (l *Lab) runSave(_ context.Context, call grammar.Call) (string, error) {
 
 	title := fmt.Sprintf("# A session with stage %d, nodes: %d.\n\n", l.opt.Stage, len(l.initial))
 	_, err = f.WriteString(title + l.history.text.String())
-	return "ok", errors.Join(err, f.Close())
+	return "saved " + printable(call.Texts[0]), errors.Join(err, f.Close())
 }

@@ -107,7 +107,6 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 
 	_, err = l.Run(t.Context(), "restart n1")
 	require.ErrorContains(t, err, "closed")
-	require.Contains(t, answer(t, l, "put x 1 @n1"), "error unavailable")
 }
 
 func TestPorts_DifferBetweenLabs(t *testing.T) {
@@ -130,7 +129,7 @@ func TestPorts_DifferBetweenLabs(t *testing.T) {
 }
 
 func TestPorts_MustBeFreeForEachNode(t *testing.T) {
-	p, err := claimPorts("", 3)
+	p, err := claimPorts("", 0, 3)
 	require.NoError(t, err)
 	defer p.Close()
 	for _, addr := range []string{p.addr(3), p.addr(103)} {
@@ -147,7 +146,7 @@ func TestPorts_MustBeFreeForEachNode(t *testing.T) {
 
 // A child process inherits open sockets until it executes its own program.
 func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
-	p, err := claimPorts("", maxNodes)
+	p, err := claimPorts("", 0, maxNodes)
 	require.NoError(t, err)
 	defer p.Close()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -283,17 +282,20 @@ func TestStart_LeavesExistingDataToOperator(t *testing.T) {
 	require.NoError(t, l.Close())
 
 	l = startLab(t, Options{Stage: 3, Nodes: 4, Dir: dir})
-	const advice = "there is no leader; compare the logs (log), " +
-		"and make the node with the most up-to-date one the leader (lead n2)"
+	const advice = `there is no leader; choose one with lead NODE (first read "Manual failover" in chapter 3)`
 	require.Contains(t, l.banner(), "The data is from an earlier run, so "+advice)
 	run(t, l, "timeout 1s", "put x 2 => error unavailable: "+advice, "log n1 => nothing", "lead n3 => ok",
 		"timeout 5s", "put x 2 => ok", "get x @n3 => 2")
 }
 
-func TestStart_WaitsForElectedLeader(t *testing.T) {
+func TestStart_AcceptsLeaderOfOtherProgram(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n2")
-	l := startLab(t, Options{Stage: 5, Nodes: 3})
-	run(t, l, "log n1 => nothing", "put x 1 @n2 => ok", "log n2 => 1@1234 register 2@1234 put x=1",
+	t.Setenv("FAKE_LACKS", "lead")
+	bin, err := os.Executable()
+	require.NoError(t, err)
+
+	l := startLab(t, Options{Stage: 5, Nodes: 3, Bin: bin, Program: "the stage"})
+	run(t, l, "log n1 => nothing", "put x 1 @n2 => ok", "log n2 => 1@0 register 2@0 put x=1",
 		"kill leader", "timeout 1s", "put x 2 => error unavailable: there is no leader")
 }
 

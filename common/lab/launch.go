@@ -39,7 +39,7 @@ func (l *Lab) runRestart(ctx context.Context, call grammar.Call) (string, error)
 	if call.Among == nil {
 		l.awaitConnections(ctx)
 	}
-	return "ok", nil
+	return call.Report(), nil
 }
 
 // startNode starts the process of a node, after killing the one that may run, and waits until it's ready.

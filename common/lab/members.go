@@ -138,7 +138,7 @@ func (l *Lab) runInit(ctx context.Context, call grammar.Call) (string, error) {
 	if err == nil {
 		l.setMembers(members)
 	}
-	return "ok", nil
+	return call.Report(), nil
 }
 
 // runMembers shows the leader's list. With @NODE, or without a leader, it shows a list that may be stale.
@@ -162,7 +162,7 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 
 	current, err := l.leadersMembers(ctx, l.client.limit())
 	if err != nil {
-		return "error " + l.explain(err), nil
+		return l.errorAnswer(err), nil
 	}
 
 	var change []string
@@ -190,10 +190,11 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	switch {
 	case err == nil:
 		l.setMembers(resp.Members)
+		return call.Report() + "; the members are " + strings.Join(ids(l.members()), " "), nil
 	case hasCode(err, "timeout"): // it may still succeed, so old and new ones count
 		l.setMembers(current)
 	}
-	return l.answer(r, resp, err), nil
+	return l.errorAnswer(err), nil
 }
 
 // startNew starts a node unless it runs, and returns its ID=PEER/CLIENT.

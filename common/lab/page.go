@@ -2,8 +2,9 @@ package lab
 
 import (
 	"context"
-	"crypto/rand"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
@@ -56,19 +57,22 @@ func (l *Lab) servePage() error {
 		return err
 	}
 
-	key := rand.Text()
+	l.pagePort = listener.Addr().(*net.TCPAddr).Port
+	key := player.NewKey(l.pagePort)
 	l.url = fmt.Sprintf("http://%v/%s/", listener.Addr(), key)
 	l.tasks.Go(func() {
 		player.Serve(l.ctx, listener, key, player.Live{Recording: l.recorder.Recording, Run: l.runFromPage})
 	})
 
 	l.tasks.Go(l.followSilent)
-	l.tasks.Go(l.followLoad)
 	return nil
 }
 
 func (l *Lab) runFromPage(ctx context.Context, line string) string {
 	answer, err := l.Run(ctx, line)
+	if request, ok := errors.AsType[resetRequest](err); ok && l.opt.console != nil {
+		answer, err = l.opt.console.serve(l.opt.console.ctx, request, io.Discard) // ctx ends with this lab
+	}
 	if err != nil {
 		return err.Error()
 	}
@@ -141,6 +145,7 @@ func (l *Lab) glance(n *node) (commit int) {
 			return err
 		})
 		n.muted.Store(true)
+		l.recorder.decisions.miss()
 		l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
 	}
 	return number(l.status(l.ctx, n)["commit_index"])

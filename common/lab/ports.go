@@ -35,10 +35,10 @@ type ports struct {
 }
 
 // claimPorts claims a block for n nodes: the one that the data in dir belongs to, or else the first free one. An empty
-// dir belongs to that block from now on. dir may be "".
-func claimPorts(dir string, n int) (p ports, err error) {
+// dir belongs to that block from now on. dir may be "", and then the search begins at the block first.
+func claimPorts(dir string, first, n int) (p ports, err error) {
 	if dir == "" {
-		return claimAny(n)
+		return claimAny(first, n)
 	}
 
 	name := filepath.Join(dir, portsFile)
@@ -67,15 +67,15 @@ func claimPorts(dir string, n int) (p ports, err error) {
 
 // claimFor claims the first free block, and writes its number to dir if that's empty.
 func claimFor(dir string, n int) (ports, error) {
-	p, err := claimAny(n)
+	p, err := claimAny(0, n)
 	if err != nil || !isEmpty(dir) {
 		return p, err
 	}
 	return p, os.WriteFile(filepath.Join(dir, portsFile), fmt.Appendf(nil, "%d\n", p.block), 0o644)
 }
 
-func claimAny(n int) (p ports, err error) {
-	for block := range blocks {
+func claimAny(first, n int) (p ports, err error) {
+	for block := first; block < blocks; block++ {
 		p, err = claimBlock(block, n)
 		if err == nil {
 			return p, nil

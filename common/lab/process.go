@@ -59,8 +59,9 @@ type process struct {
 	killed    atomic.Bool
 
 	// These belong to the goroutine that reads the output, until exited is closed.
-	lastLine string // the last line that it wrote, or the first of a Go program's crash
-	crashed  bool
+	lastLine   string // the last line that it wrote, or the first of a Go program's crash
+	crashed    bool
+	listsFlags bool // it has rejected a flag, and the rest of its output would bury that
 }
 
 // start runs: bin node -id ID FLAGS... It doesn't wait until the node is ready.
@@ -100,6 +101,8 @@ func (p *process) handleOutput(lines []string) {
 		switch {
 		case strings.HasPrefix(line, p.id+" listening on ") && !isClosed(p.announced):
 			close(p.announced)
+		case p.listsFlags || strings.HasPrefix(line, "Usage of "):
+			p.listsFlags = true
 		case !routine.MatchString(line):
 			p.noteReason(line)
 			shown = append(shown, line)
@@ -114,13 +117,9 @@ var routine = regexp.MustCompile(`^n\d+(: now .* in term \d+$| keeps its data in
 // crash matches the line with which a Go program's crash begins.
 var crash = regexp.MustCompile(`^(panic: |fatal error: |WARNING: DATA RACE)`)
 
-// noteReason remembers a line if it may say why the process exits. A stack or a list of flags doesn't.
+// noteReason remembers a line if it may say why the process exits. A stack doesn't.
 func (p *process) noteReason(line string) {
 	if p.crashed || line == "" {
-		return
-	}
-	if strings.HasPrefix(line, "Usage of ") {
-		p.crashed = true
 		return
 	}
 

@@ -186,7 +186,7 @@ func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s.types("timeout 1h\r")
 	s.sees("ok\n> ")
 	s.types("pause n1\r")
-	s.sees("ok\n> ")
+	s.sees("paused n1\n> ")
 
 	s.types("put x 1 @n1\r")
 	s.sees("put x 1 @n1\n")

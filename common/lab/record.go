@@ -28,8 +28,9 @@ const (
 // A recorder records what happens in a lab.
 type recorder struct {
 	*recording.Recording
-	messages *recording.Sampler
-	steps    atomic.Int64 // since followLoad has last looked
+	messages  *recording.Sampler
+	decisions decisions
+	steps     atomic.Int64 // since followLoad has last looked
 
 	mu      sync.Mutex
 	latest  map[string]string // what was last recorded, by what it's about
@@ -43,7 +44,12 @@ func newRecorder(o Options) *recorder {
 		Commands: grammar.Names(o.Stage),
 	}
 	r := recording.New(cluster)
-	return &recorder{Recording: r, messages: &recording.Sampler{Recording: r}, latest: map[string]string{}}
+	return &recorder{
+		Recording: r,
+		messages:  &recording.Sampler{Recording: r},
+		decisions: decisions{previous: map[string]trace.Event{}},
+		latest:    map[string]string{},
+	}
 }
 
 // addNew records an event, unless it repeats what was last recorded about the same thing.
@@ -127,6 +133,7 @@ func (r *recorder) addStep(n *node, step trace.Event) {
 
 	at := max(time.Duration(n.lastStep.Load()), r.Time(step.Clock)) // whatever its clock says, steps keep their order
 	r.AddStep(at, step)
+	r.decisions.add(n.ID, step)
 	n.lastStep.Store(int64(at))
 
 	if isLoad(step) {
@@ -142,19 +149,23 @@ func isLoad(step trace.Event) bool {
 	return appends || commits || requested
 }
 
-// completeRecording adds what's still on its way, because a node responds to its client before it writes the step.
-// Each node begins its trace again, and that step comes after all earlier ones.
+// completeRecording adds what's still on its way.
 func (l *Lab) completeRecording() *recording.Recording {
 	l.recorder.endCaption()
 	l.recordSilent()
+	l.awaitSteps()
+	return l.recorder.Recording
+}
 
+// awaitSteps waits for the steps up to now, because a node responds to its client before it writes the step.
+// Each node begins its trace again, and that step comes after all earlier ones.
+func (l *Lab) awaitSteps() {
 	now := l.recorder.Time(time.Now())
 	tracing := slices.DeleteFunc(l.running(), func(n *node) bool { return !n.explains.Load() })
 	each(tracing, l.beginTrace)
 	l.await(l.ctx, statusTimeout, func(n *node) bool {
 		return !slices.Contains(tracing, n) || time.Duration(n.lastStep.Load()) >= now
 	})
-	return l.recorder.Recording
 }
 
 func (l *Lab) beginTrace(n *node) error {
@@ -199,7 +210,7 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 			l.recordSilent()
 		}
 
-		if err != nil {
+		if err != nil && !errors.As(err, new(resetRequest)) {
 			answer = err.Error()
 		}
 		l.recorder.Add(recording.Event{Command: &recording.Command{Line: line, Done: true, Answer: printable(answer)}})

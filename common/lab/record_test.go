@@ -22,7 +22,7 @@ func TestPage_RunsLines(t *testing.T) {
 	l := startLab(t, Options{Stage: 2, Nodes: 3, Page: true})
 	for line, want := range map[string]string{
 		"put x 1":    "ok",
-		"cut n1>n2":  "ok",
+		"cut n1>n2":  "dropping messages from n1 to n2",
 		"frobnicate": "unknown command frobnicate; help lists the commands",
 		"exit":       errExit.Error(),
 	} {

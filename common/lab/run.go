@@ -20,10 +20,10 @@ const (
 	maxDeferred = 16
 )
 
-// Run runs one line of a scene, like the prompt does, and returns the answer: what the cluster said, or "ok". An error
-// of the cluster is an answer, too: "error not_leader: ...". Run's own error means that the line is wrong, that the lab
-// couldn't run it, or that the answer isn't the one that the line expects. Only in the last case there is an answer,
-// too.
+// Run runs one line of a scene, like the prompt does, and returns the answer: what the cluster said, or what was
+// done. An error of the cluster is an answer, too: "error not_leader: ...". Run's own error means that the line is
+// wrong, that the lab couldn't run it, or that the answer isn't the one that the line expects. Only in the last case
+// there is an answer, too.
 func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 	line, err := grammar.Parse(text)
 	if err == nil && len(line.Words) == 0 {
@@ -41,7 +41,7 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 		return "", err
 	}
 
-	done := l.recordCommand(line.WithoutOutcome())
+	done := l.recordCommand(line.AsTyped(l.opt.Stage))
 	try := func(ctx context.Context) (string, error) { return l.call(ctx, command, line.Words[1:]) }
 	if line.After > 0 {
 		answer, err = l.runLater(line, try)

@@ -30,10 +30,10 @@ func TestHelp_KnowsStage(t *testing.T) {
 }
 
 func TestScene_MayComeFromWindows(t *testing.T) {
-	const scene = "\ufeff# A comment.\r\n\r\nquiet off => ok\r\n"
+	const scene = "\ufeff# A comment.\r\n\r\nsleep 1ms => ok\r\n"
 	var out strings.Builder
 	require.NoError(t, new(Lab).Scene(t.Context(), strings.NewReader(scene), &out))
-	require.Equal(t, "A comment.\n\n> quiet off\nok ✓\n", out.String())
+	require.Equal(t, "A comment.\n\n> sleep 1ms\nok ✓\n", out.String())
 }
 
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
@@ -124,12 +124,11 @@ restart n1
 wait get x => absent
 after 50ms put x 3 => ok
 wait get x => 3
-quiet
 put x 4 => ok
 get x => 5
 get x
 `), &out)
-	require.EqualError(t, err, "line 15: get x => 5: expected 5, got 4")
+	require.EqualError(t, err, "line 14: get x => 5: expected 5, got 4")
 	require.Equal(t, `The server dies.
 > put x 1
 ok ✓
@@ -139,20 +138,20 @@ ok ✓
 > list
 x
 > kill n1
-ok
+killed n1
 > put x 2
 error unavailable: not sent: connection refused ✓
 > restart n1
-ok
+restarted n1
 And everything is gone.
-> wait get x
+> wait get x => absent
 absent ✓
 > after 50ms put x 3
 ok
-> wait get x
+> wait get x => 3
 3 ✓
-> quiet
 > put x 4
+ok ✓
 > get x
 4 ✗
 `, out.String())

@@ -29,29 +29,26 @@ type numberedLine struct {
 	err    error // why it can't be parsed
 }
 
-// play calls do for each line until it fails or exits, and then waits for deferred commands.
-func (l *Lab) play(ctx context.Context, r io.Reader, do func(numberedLine) error) error {
+// play calls do for each line until it fails or exits.
+func play(ctx context.Context, r io.Reader, do func(numberedLine) error) error {
 	err := eachLine(r, func(line numberedLine) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		return do(line)
 	})
-	if err != nil && !errors.Is(err, errExit) {
-		return err
+	if errors.Is(err, errExit) {
+		return nil
 	}
-
-	return l.deferred.await(ctx)
+	return err
 }
 
-// playLine runs a line. It returns the answer as the user sees it, and the line's failure with its number.
-func (l *Lab) playLine(ctx context.Context, line numberedLine) (string, error) {
-	answer, err := l.Run(ctx, line.text)
-	err = failure(line.Line, answer, err)
-	if err != nil {
-		err = fmt.Errorf("line %d: %s: %w", line.number, grammar.Shorten(line.text), err)
+// failure is why the line has failed, with its number; nil if it hasn't.
+func (line numberedLine) failure(answer string, err error) error {
+	if err := failure(line.Line, answer, err); err != nil {
+		return fmt.Errorf("line %d: %s: %w", line.number, grammar.Shorten(line.text), err)
 	}
-	return l.display(answer), err
+	return nil
 }
 
 func eachLine(r io.Reader, do func(numberedLine) error) error {
@@ -76,32 +73,45 @@ func eachLine(r io.Reader, do func(numberedLine) error) error {
 // Scene plays a scene and prints its comments, commands and answers to out. It stops at the first line that fails: one
 // that can't run, has another outcome than expected, or gets an error that it doesn't expect.
 func (l *Lab) Scene(ctx context.Context, scene io.Reader, out io.Writer) error {
-	style := prompt.StyleOf(out)
+	return l.playScene(ctx, scene, out, prompt.StyleOf(out))
+}
 
-	return l.play(ctx, scene, func(line numberedLine) error {
-		if _, err := fmt.Fprintln(out, line.echo()); err != nil {
-			return err
-		}
+func (l *Lab) playScene(ctx context.Context, scene io.Reader, out io.Writer, style prompt.Style) error {
+	err := play(ctx, scene, func(line numberedLine) error { return l.playLine(ctx, line, out, style) })
+	if err != nil {
+		return err
+	}
+	return l.deferred.await(ctx)
+}
 
-		answer, err := l.playLine(ctx, line)
-		if errors.Is(err, errExit) {
-			return err
-		}
-		if err != nil {
-			printAnswer(out, strings.TrimSpace(answer+style.Bad(" ✗")))
-			return err
-		}
+func (l *Lab) playLine(ctx context.Context, line numberedLine, out io.Writer, style prompt.Style) error {
+	if _, err := fmt.Fprintln(out, line.echo(l.opt.Stage)); err != nil {
+		return err
+	}
 
-		checked := line.Outcome != "" && line.After == 0
-		if checked && answer != "" {
-			answer += style.Good(" ✓")
-		}
-		return printAnswer(out, answer)
-	})
+	answer, err := l.Run(ctx, line.text)
+	if errors.Is(err, errExit) {
+		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // the answer of an interrupted line says nothing
+	}
+
+	shown := l.display(answer)
+	if err := line.failure(answer, err); err != nil {
+		printAnswer(out, strings.TrimSpace(shown+style.Bad(" ✗")))
+		return err
+	}
+
+	checked := line.Outcome != "" && line.After == 0
+	if checked {
+		shown += style.Good(" ✓")
+	}
+	return printAnswer(out, shown)
 }
 
 // echo is how a scene shows a line: a comment as plain text, and a command as if it were typed.
-func (line numberedLine) echo() string {
+func (line numberedLine) echo(stage int) string {
 	comment, isComment := strings.CutPrefix(line.text, "#")
 	switch {
 	case line.text == "":
@@ -111,7 +121,7 @@ func (line numberedLine) echo() string {
 	case len(line.Words) == 0:
 		return "> " + printable(line.text)
 	default:
-		return "> " + line.WithoutOutcome()
+		return "> " + line.AsTyped(stage)
 	}
 }
 
@@ -128,15 +138,15 @@ var errReported = errors.New("a line failed")
 
 // pipe plays all lines, also after one that fails. It prints answers to out, also those that are errors, and other
 // failures to errs.
-func (l *Lab) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) error {
+func (c *console) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) error {
 	anyFailed := false
-	err := l.play(ctx, in, func(line numberedLine) error {
-		answer, err := l.playLine(ctx, line)
+	err := play(ctx, in, func(line numberedLine) error {
+		answer, err := c.run(ctx, line.text, out)
 		if errors.Is(err, errExit) {
 			return err
 		}
 
-		if err != nil {
+		if err := line.failure(answer, err); err != nil {
 			anyFailed = true
 			if !isError(answer) {
 				fmt.Fprintln(errs, oneLine(err.Error()))
@@ -145,6 +155,9 @@ func (l *Lab) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) error
 		return printAnswer(out, answer)
 	})
 
+	if err == nil {
+		err = c.lab().deferred.await(ctx)
+	}
 	if err == nil && anyFailed {
 		return errReported
 	}

@@ -11,27 +11,29 @@ import (
 	"raftworkbook/common/lab/prompt"
 )
 
-// shell connects a prompt to the lab.
-func (l *Lab) shell(ctx context.Context) prompt.Shell {
-	return prompt.Shell{
-		Banner:     l.banner(),
-		Candidates: func(before []string) []string { return l.cluster(ctx).Candidates(before) },
-		Run:        l.runTyped,
-	}
+// shell connects a prompt to the console.
+func (c *console) shell() prompt.Shell {
+	return prompt.Shell{Banner: c.lab().banner(), Candidates: c.candidates, Run: c.runTyped}
+}
+
+func (c *console) candidates(before []string) []string {
+	cluster := c.lab().cluster(c.ctx)
+	_, cluster.Scenes = findScenes(cluster.Stage)
+	return cluster.Candidates(before)
 }
 
 // runTyped runs a line of the prompt, which shows the cluster's errors like the lab's own.
-func (l *Lab) runTyped(ctx context.Context, line string) (string, error) {
-	answer, err := l.Run(ctx, line)
+func (c *console) runTyped(ctx context.Context, line string, out io.Writer) (string, error) {
+	answer, err := c.run(ctx, line, out)
 	switch {
 	case errors.Is(err, errExit):
 		return "", io.EOF
 	case err != nil:
 		return "", errors.New(oneLine(err.Error())) // with the answer, if that was unexpected
 	case isError(answer):
-		return "", errors.New(l.display(answer))
+		return "", errors.New(answer)
 	default:
-		return l.display(answer), nil
+		return answer, nil
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/netfault"
-	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/auth"
 )
 
@@ -21,6 +20,9 @@ const (
 	// connectTime bounds the wait for nodes to connect to each other, and leaderTime the wait for a leader.
 	connectTime = 3 * time.Second
 	leaderTime  = 5 * time.Second
+
+	// maxStarts is how often a new cluster is started, if the machine is too busy for n1 to win the first election.
+	maxStarts = 5
 
 	// pollPause lies between two requests for the status of all nodes. Each one costs them more than a heartbeat.
 	pollPause = 40 * time.Millisecond
@@ -32,8 +34,8 @@ const (
 	latency   = 10 * time.Millisecond
 )
 
-// Start starts a cluster and waits until every node listens, and from stage 3 on until there is a leader. ctx bounds
-// only that wait. The caller must call Close.
+// Start starts a cluster and waits until every node listens, and from stage 3 on until there is a leader. In a new
+// cluster, that is n1. ctx bounds only that wait. The caller must call Close.
 func Start(ctx context.Context, opt Options) (*Lab, error) {
 	if err := opt.check(); err != nil {
 		return nil, err
@@ -48,14 +50,36 @@ func Start(ctx context.Context, opt Options) (*Lab, error) {
 	opt.Program = cmp.Or(opt.Program, program)
 	opt.Bin = cmp.Or(opt.Bin, opt.Program)
 
+	for range maxStarts - 1 {
+		l, err := startOnce(ctx, opt)
+		if err != nil || l.startedAsUsual(ctx) {
+			return l, err
+		}
+		if err := errors.Join(l.Close(), each(l.nodes(), l.wipe)); err != nil {
+			return nil, err
+		}
+	}
+	return startOnce(ctx, opt)
+}
+
+func startOnce(ctx context.Context, opt Options) (*Lab, error) {
 	l := &Lab{opt: opt, client: newClient(), output: startOutput(opt.Out)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if opt.Record || opt.Page {
+	piped := opt.console != nil && !opt.Record
+	live := opt.Page || piped
+	if opt.Record || live {
 		l.recorder = newRecorder(opt)
 	}
 
 	if err := l.start(ctx); err != nil {
 		return nil, errors.Join(err, l.Close())
+	}
+
+	if l.recorder != nil {
+		l.recorder.decisions.begin()
+	}
+	if live {
+		l.tasks.Go(l.followLoad)
 	}
 	return l, nil
 }
@@ -100,8 +124,7 @@ func (l *Lab) start(ctx context.Context) error {
 	}
 	l.recordProcesses(time.Now())
 
-	l.awaitConnections(ctx)
-	if err := l.awaitLeader(ctx); err != nil {
+	if err := l.chooseFirstLeader(ctx); err != nil {
 		return err
 	}
 	l.recordSilent()
@@ -136,7 +159,7 @@ func (l *Lab) listen() (err error) {
 		}
 	}
 
-	l.ports, err = claimPorts(l.opt.Dir, l.opt.Nodes)
+	l.ports, err = claimPorts(l.opt.Dir, l.opt.firstBlock, l.opt.Nodes)
 	if err != nil {
 		return err
 	}
@@ -182,7 +205,24 @@ func (l *Lab) startFirstNodes(ctx context.Context) error {
 		}
 	}
 
+	if l.fixesElection() && l.opt.Stage < grammar.FirstMembers { // later, a new node waits for its cluster
+		return l.startTogether(ctx)
+	}
 	return each(l.nodes(), func(n *node) error { return l.startNode(ctx, n, l.initial) })
+}
+
+// startTogether pauses each node until all are ready, so that its election timer doesn't run out meanwhile.
+func (l *Lab) startTogether(ctx context.Context) error {
+	err := each(l.nodes(), func(n *node) error {
+		if err := l.startNode(ctx, n, l.initial); err != nil {
+			return err
+		}
+		return n.pause()
+	})
+	if err != nil {
+		return err
+	}
+	return each(l.nodes(), (*node).resume)
 }
 
 // awaitConnections waits until all running members are connected to each other, as far as they report it. Until then
@@ -193,11 +233,8 @@ func (l *Lab) awaitConnections(ctx context.Context) {
 	}
 
 	var expected []*node
-	for _, r := range l.rows(ctx, 0) {
-		outside := r.status["cluster"] == "" || !slices.Contains(l.members(), r.node)
-		if r.state == running && !outside {
-			expected = append(expected, r.node)
-		}
+	for _, r := range l.survey(ctx).rows {
+		expected = append(expected, r.node)
 	}
 
 	l.await(ctx, connectTime, func(n *node) bool {
@@ -207,42 +244,6 @@ func (l *Lab) awaitConnections(ctx context.Context) {
 		peers := l.status(ctx, n)["peers"]
 		return peers == nil || number(peers) >= len(expected)-1
 	})
-}
-
-// byHand reports whether the operator chooses the leader.
-func (l *Lab) byHand() bool {
-	return l.opt.Stage >= grammar.FirstDurable && l.opt.Stage < grammar.FirstElection
-}
-
-// awaitLeader waits until all nodes know the first leader. If the operator chooses it, this is n1, unless there is
-// data: then the operator must compare the logs first.
-func (l *Lab) awaitLeader(ctx context.Context) error {
-	if l.opt.Stage < grammar.FirstDurable {
-		return nil
-	}
-	if l.byHand() && l.hadData {
-		return nil
-	}
-
-	if l.byHand() || l.opt.Order {
-		if _, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "lead"}); err != nil {
-			return fmt.Errorf("n1 can't become the leader: %w", err)
-		}
-	}
-
-	l.await(ctx, leaderTime, func(n *node) bool { return l.readyLeader(ctx, n) != "" })
-	return nil
-}
-
-// readyLeader is the leader that a node knows. It's empty until the node knows that its whole log is committed: before
-// that a leader takes no requests, and a follower may refuse reads.
-func (l *Lab) readyLeader(ctx context.Context, n *node) string {
-	status := l.status(ctx, n)
-	if number(status["commit_index"]) != number(status["last_index"]) {
-		return ""
-	}
-	leader, _ := status["leader"].(string)
-	return leader
 }
 
 // await waits until a condition holds for all running nodes, for a limited time.

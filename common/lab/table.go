@@ -12,11 +12,11 @@ import (
 )
 
 // statusTable has a line for each node, and - for what a node doesn't report.
-func statusTable(rows []row) string {
+func statusTable(stage int, rows []row) string {
 	var columns []column
 	for _, c := range statusColumns {
 		reports := func(r row) bool { return r.status[c.field] != nil }
-		if slices.ContainsFunc(rows, reports) {
+		if c.mattersIn(stage) && slices.ContainsFunc(rows, reports) {
 			columns = append(columns, c)
 		}
 	}
@@ -28,21 +28,23 @@ func statusTable(rows []row) string {
 }
 
 // A column of the status table has a heading and the field of the status that it shows.
-type column struct{ field, heading string }
+type column struct {
+	field, heading string
+	until          int // the first stage that has more important things to show; 0 for none
+}
+
+func (c column) mattersIn(stage int) bool { return c.until == 0 || stage < c.until }
 
 // statusColumns are in the order of importance: what doesn't fit on the screen is left out, from the end.
 var statusColumns = []column{
 	{field: "role", heading: "role"},
 	{field: "term", heading: "term"},
 	{field: "leader", heading: "leader"},
-	{field: "peers", heading: "peers"},
 	{field: "last_index", heading: "last"},
 	{field: "commit_index", heading: "commit"},
-	{field: "applied_index", heading: "applied"},
-	{field: "snapshot_index", heading: "snap"},
-	{field: "log_bytes", heading: "log"},
-	{field: "keys", heading: "keys"},
-	{field: "clients", heading: "clients"},
+	{field: "snapshot_index", heading: "snap", until: grammar.FirstMembers},
+	{field: "log_bytes", heading: "log", until: grammar.FirstMembers},
+	{field: "keys", heading: "keys", until: grammar.FirstDurable},
 }
 
 func tabulate(rows []row, columns []column) string {

@@ -7,7 +7,8 @@ package raft
 //
 //   - make sure that the old leader is dead or has stepped down,
 //   - choose the node with the most up-to-date log (last term, then last index) of a running majority,
-//   - repeat the command until the new term is higher than any earlier leader's.
+//   - repeat the command until the new term is higher than any earlier leader's, even a dead one's,
+//   - keep the node isolated until then, because what it commits in a lower term can be lost.
 func (r *Raft) Lead() {
 	term := r.currentTerm + 1
 	for r.config.owner(term) != r.options.ID {

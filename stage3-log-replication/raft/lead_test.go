@@ -108,3 +108,44 @@ func TestLead_OnLeaderStartsNewTerm(t *testing.T) {
 	requireReady(t, r)
 	require.EqualValues(t, 1, r.Status().CommitIndex)
 }
+
+// n3 has led term 3, but no running node knows that. The next terms of n2 are 2 and 5.
+func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		term Term   // in which n2 commits a write
+		next string // the node with the most up-to-date log after that
+		kept bool
+	}{
+		{name: "lower term loses the write", term: 2, next: "n3", kept: false},
+		{name: "higher term keeps it", term: 5, next: "n2", kept: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newCluster(t, options("", 0), entries(1, 1), entries(1, 1), entries(1, 1, 3))
+			c.kill("n3")
+
+			c.drop = isolate("n2")
+			for c.nodes["n2"].currentTerm < tt.term {
+				c.forceLeader("n2")
+			}
+			require.Zero(t, c.nodes["n2"].commitIndex, "while it's isolated")
+
+			c.drop = nil
+			c.heartbeat()
+			index, term := c.propose("n2", "x")
+			require.Equal(t, index, c.nodes["n2"].commitIndex)
+
+			for id := range c.nodes {
+				c.start(id) // after a power failure
+			}
+			for _, log := range c.disks {
+				require.GreaterOrEqual(t, lastEntry(c.disks[tt.next]).Term, lastEntry(log).Term)
+			}
+
+			c.forceLeader(tt.next)
+			for id, r := range c.nodes {
+				require.Equal(t, tt.kept, r.log.has(index, term), "whether %s has the write", id)
+			}
+		})
+	}
+}

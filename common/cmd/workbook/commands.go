@@ -81,9 +81,8 @@ func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook
 }
 
 type modelcheckCommand struct {
-	Stage  string `default:"5" help:"The stage to explore."`
-	Bug    string `placeholder:"NAME" help:"Only search for this bug."`
-	States int    `default:"300000" help:"How many states to visit without the bug, at most."`
+	Stage string `default:"5" help:"The stage to explore."`
+	Bug   string `placeholder:"NAME" help:"Only search for this bug."`
 }
 
 func (c modelcheckCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -91,14 +90,23 @@ func (c modelcheckCommand) Run(ctx context.Context, out io.Writer, w stages.Work
 	if err != nil {
 		return err
 	}
-	return explore.Run(ctx, out, w, explore.Options{Stage: s, Bug: c.Bug, States: c.States})
+	return explore.Run(ctx, out, w, explore.Options{Stage: s, Bug: c.Bug})
 }
 
 type bookCommand struct {
-	Stage  string `placeholder:"N" help:"Only the chapter of this stage."`
-	Update bool   `help:"Replace output on the pages that has changed."`
+	Stage  string `xor:"pages" placeholder:"N" help:"Only the chapter of this stage."`
+	Page   string `xor:"pages" placeholder:"PATH" help:"Only this page."`
+	Update bool   `xor:"how" help:"Replace output on the pages that has changed."`
+	Slow   bool   `xor:"how" help:"Take two seconds for each line, and play each section twice."`
 }
 
 func (c bookCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	return book.Check(ctx, out, w, c.Stage, c.Update)
+	if c.Stage != "" {
+		s, err := w.Stage(c.Stage)
+		if err != nil {
+			return err
+		}
+		c.Page = s.Name + "/README.md"
+	}
+	return book.Check(ctx, out, w, book.Options{Page: c.Page, Update: c.Update, Slow: c.Slow})
 }

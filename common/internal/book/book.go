@@ -1,60 +1,67 @@
-// Package book checks that the front page and the chapters are true: the code that they quote, the output that they
-// show, the links, and the names of tests, scenes and so on. It's behind "make book".
+// Package book checks that the Markdown pages are true: the code that they quote, the output that they show, the
+// links, and the names of tests, scenes and so on. It's behind "make book".
 //
-// These blocks of a page are checked:
+// It plays a page from top to bottom, as a reader does, in a copy of the workbook. No command may change its files.
 //
-//   - Lines after "$ " are commands for bash, with their output below. Output that isn't
-//     shown isn't compared, but the command must succeed. A line "..." stands for any lines.
-//   - Lines after "> " are typed at the lab's prompt. All such blocks under one heading
-//     talk to the same lab. A block that begins with "$ make run" starts a new one, with its options.
-//   - A block ```go quotes the stage. A line "..." leaves lines out.
-//
-// No command may change a file of the workbook.
+//   - "$ make run" and "$ go run ./stage… lab" leave the lab's prompt, and open a new one.
+//   - Lines after "> " are typed at that prompt, with the answer below. In each section ("## "), the first one follows
+//     the start of a lab, or is "reset" or "play".
+//   - Other lines after "$ " go to bash in a second terminal. If no output is shown, the command must succeed.
+//   - A block ```go quotes the chapter's stage, or any code if the page isn't a chapter.
+//   - A line "..." stands for any lines of output or code.
 //
 // Comments before a block change how it's checked. They don't show on the page:
 //
+//	<!-- book: varies /REGEXP/: WHY -->   its groups, or else the match, may differ; never for an experiment's result
+//	<!-- book: any order: WHY -->         the lines of each answer may have any order
+//	<!-- book: keeps running: WHY -->     each command has its own terminal, until the section ends
+//	<!-- book: ctrl-c /REGEXP/: WHY -->   stops those of them that match
 //	<!-- book: not run: WHY -->
-//	<!-- book: not compared: WHY -->
-//	<!-- book: varies /REGULAR EXPRESSION/: WHY -->
-//	<!-- book: output: of the commands in the block before -->
-//	<!-- book:
-//	$ commands that only run
-//	-->
 package book
 
 import (
 	"context"
 	"fmt"
 	"io"
-	"path"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"raftworkbook/common/internal/stages"
 )
 
-// Check prints what is wrong in the chapter of a stage, and fails if anything is. If stage is "", it checks the front
-// page, the map of common and all chapters. With update, it replaces output that has changed.
-func Check(ctx context.Context, out io.Writer, w stages.Workbook, stage string, update bool) error {
-	dirs, err := pageDirs(w, stage)
+// Options say what to check, and how.
+type Options struct {
+	Page   string // only this one, by its path from the root; "" for all
+	Update bool   // replace output that has changed
+	Slow   bool   // take two seconds for each line, and play each section twice
+}
+
+// Check prints each page's path and what is wrong on it, and fails if anything is.
+func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error {
+	files, err := stages.ReadTree(w.Root)
 	if err != nil {
 		return err
 	}
-	files, err := stages.ReadTree(w.Root)
+	pages, err := selectPages(w, files, o.Page)
 	if err != nil {
 		return err
 	}
 
 	problems := 0
-	for _, dir := range dirs {
-		c := checker{out: out, root: w.Root, files: files, dir: dir}
+	for _, path := range pages {
+		fmt.Fprintln(out, path)
+
+		c := checker{out: out, options: o, root: w.Root, files: files, path: path}
 		if err := c.check(ctx); err != nil {
-			return fmt.Errorf("%s: %w", c.path(), err)
+			return fmt.Errorf("%s: %w", path, err)
 		}
 		problems += c.problems
 
-		if update && len(c.updates) > 0 {
+		if o.Update && len(c.updates) > 0 {
 			if err := c.update(); err != nil {
 				return err
 			}
@@ -67,29 +74,35 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, stage string, 
 	return nil
 }
 
-// pageDirs returns the directories whose README.md is to be checked.
-func pageDirs(w stages.Workbook, stage string) ([]string, error) {
-	selected, err := w.Select(stage)
+// selectPages returns the paths of all pages, or only the given one.
+func selectPages(w stages.Workbook, files map[string][]byte, only string) ([]string, error) {
+	pages, err := fs.Glob(os.DirFS(w.Root), ".github/*.md") // files has no hidden directories
 	if err != nil {
 		return nil, err
 	}
+	for path := range files {
+		if strings.HasSuffix(path, ".md") {
+			pages = append(pages, path)
+		}
+	}
+	slices.Sort(pages)
 
-	var dirs []string
-	if stage == "" {
-		dirs = append(dirs, ".", "common")
+	if only == "" {
+		return pages, nil
 	}
-	for _, s := range selected {
-		dirs = append(dirs, s.Name)
+	if !slices.Contains(pages, only) {
+		return nil, fmt.Errorf("there is no page %s; choose one of: %s", only, strings.Join(pages, " "))
 	}
-	return dirs, nil
+	return []string{only}, nil
 }
 
 // A checker checks one page.
 type checker struct {
-	out   io.Writer
-	root  string
-	files map[string][]byte // of the whole workbook
-	dir   string            // the page's, from the root
+	out     io.Writer
+	options Options
+	root    string
+	files   map[string][]byte // of the whole workbook
+	path    string            // the page's, from the root
 
 	page
 	problems int
@@ -102,17 +115,12 @@ type replacement struct {
 	lines      []string
 }
 
-// path returns the page's path from the root.
-func (c *checker) path() string {
-	return path.Join(c.dir, "README.md")
-}
-
 func (c *checker) check(ctx context.Context) error {
-	text, err := stages.ReadFile(filepath.Join(c.root, c.path()))
+	text, err := stages.ReadFile(filepath.Join(c.root, c.path))
 	if err != nil {
 		return err
 	}
-	c.page, err = parsePage(c.dir, string(text))
+	c.page, err = parsePage(string(text))
 	if err != nil {
 		return err
 	}
@@ -120,13 +128,39 @@ func (c *checker) check(ctx context.Context) error {
 	c.checkNames()
 	c.checkLinks()
 	c.checkQuotes()
-	return c.checkSessions(ctx)
+	for _, s := range c.sections {
+		c.checkSection(s)
+	}
+	return c.play(ctx)
+}
+
+var (
+	startsAfresh = regexp.MustCompile(`^(reset|play|exit)\b`)
+	clutter      = regexp.MustCompile(`/tmp\b|2> ?/dev/null`)
+)
+
+// checkSection looks whether a section says which cluster it starts from, and has no clutter in its commands.
+func (c *checker) checkSection(steps section) {
+	usedLab := false
+	for _, s := range steps {
+		if found := clutter.FindString(s.typed); found != "" {
+			c.report(s.line(), "a reader shouldn't need %s; do this at the prompt", found)
+		}
+
+		continuesLab := s.action == typeInLab && !startsAfresh.MatchString(s.typed)
+		if continuesLab && !usedLab {
+			c.report(s.line(), `begin this section with "$ make run", "> reset" or "> play"`)
+		}
+		if s.action == openLab || s.action == typeInLab {
+			usedLab = true
+		}
+	}
 }
 
 // report prints a problem in lines[i].
 func (c *checker) report(i int, format string, args ...any) {
 	c.problems++
-	fmt.Fprintf(c.out, "%s:%d: %s\n", c.path(), i+1, fmt.Sprintf(format, args...))
+	fmt.Fprintf(c.out, "%s:%d: %s\n", c.path, i+1, fmt.Sprintf(format, args...))
 }
 
 // update writes the page with the real output. It works from the end, so that the remaining indexes hold.
@@ -135,5 +169,5 @@ func (c *checker) update() error {
 	for _, u := range c.updates {
 		c.lines = slices.Replace(c.lines, u.first, u.end, u.lines...)
 	}
-	return stages.WriteFile(filepath.Join(c.root, c.path()), []byte(strings.Join(c.lines, "\n")))
+	return stages.WriteFile(filepath.Join(c.root, c.path), []byte(strings.Join(c.lines, "\n")))
 }

@@ -1,6 +1,7 @@
 package book
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,23 +11,38 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// checkQuotes looks for the quoted code in the Go files below the page's directory.
-func (c *checker) checkQuotes() {
-	var sources []string
-	for path, text := range c.files {
-		isBelow := c.dir == "." || strings.HasPrefix(path, c.dir+"/")
-		if isBelow && strings.HasSuffix(path, ".go") {
-			sources = append(sources, normalize(strings.Split(string(text), "\n"), nil))
+// FindQuote returns where the lines of a block ```go begin: the file's path and the line, counted from 1. files are
+// the workbook's, and page is the path of the page that has the block. A chapter quotes only its own stage.
+func FindQuote(files map[string][]byte, page string, quote []string) (file string, line int, found bool) {
+	dir := ""
+	if strings.HasPrefix(page, "stage") {
+		dir = filepath.Dir(page) + "/"
+	}
+	code := regexp.MustCompile(`(?m)^` + pattern(strings.TrimPrefix(join(quote), "...\n")))
+
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if !strings.HasPrefix(path, dir) || !strings.HasSuffix(path, ".go") {
+			continue
+		}
+		text := join(strings.Split(string(files[path]), "\n"))
+		if span := code.FindStringIndex(text); span != nil {
+			return path, 1 + strings.Count(text[:span[0]], "\n"), true
 		}
 	}
+	return "", 0, false
+}
 
+// checkQuotes reports the first wrong line of each quotation.
+func (c *checker) checkQuotes() {
 	for _, quote := range c.quotes {
-		for i := quote.first; i < quote.end; i++ {
-			soFar := regexp.MustCompile(`(?m)^` + pattern(c.lines[quote.first:i+1], nil))
-			if !slices.ContainsFunc(sources, soFar.MatchString) {
-				c.report(i, "%s doesn't have this line after the ones above it", c.dir)
+		end := quote.end
+		for ; end > quote.first; end-- {
+			if _, _, found := FindQuote(c.files, c.path, c.lines[quote.first:end]); found {
 				break
 			}
+		}
+		if end < quote.end {
+			c.report(end, "the code doesn't have this line after the ones above it")
 		}
 	}
 }
@@ -57,6 +73,11 @@ var nameKinds = []nameKind{
 	{
 		what:     "scene",
 		mention:  regexp.MustCompile("(?:`|scenes/)([a-z0-9-]+)\\.scene\\b"),
+		suffixes: []string{".scene"},
+	},
+	{
+		what:     "scene",
+		mention:  regexp.MustCompile("`play ([a-z0-9-]+)`"),
 		suffixes: []string{".scene"},
 	},
 	{
@@ -129,9 +150,9 @@ func (c *checker) checkLinks() {
 
 func (c *checker) checkLink(line int, target, anchor string) {
 	if target == "" {
-		target = "README.md"
+		target = filepath.Base(c.path)
 	}
-	file := filepath.Join(c.root, c.dir, target)
+	file := filepath.Join(c.root, filepath.Dir(c.path), target)
 
 	if _, err := os.Stat(file); err != nil {
 		c.report(line, "the link %s leads nowhere", target)

@@ -20,22 +20,18 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// maxStates ends a search for a bug that can't be found.
+// maxStates ends a search whose bounds are too wide.
 const maxStates = 5_000_000
 
 // Options say what to explore.
 type Options struct {
-	Stage  stages.Stage
-	Bug    string // only this one; "" for all that have a search in the stage
-	States int    // how many states to visit without the bug, at most
+	Stage stages.Stage
+	Bug   string // only this one; "" for all that have a search in the stage
 }
 
 // Run does each search twice. With the bug, it must find a violation, and prints the way there.
-// Without the bug, it must find none and reach its goal.
+// Without the bug, it must visit every state within the same bounds, find none, and reach its goal.
 func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error {
-	if o.States < 1 {
-		return errors.New("--states must be at least 1")
-	}
 	bugs, err := selectBugs(w, o)
 	if err != nil {
 		return err
@@ -55,6 +51,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 	for _, b := range bugs {
 		fmt.Fprintf(out, "Bug: %s\n     %s\n\n", b.Name, b.Text)
 		search, _ := b.SearchIn(o.Stage)
+		search.Bounds.States = maxStates
 
 		m, err := mutate.New(o.Stage, b.In(o.Stage))
 		if err != nil {
@@ -68,7 +65,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 		if err := findViolation(ctx, out, wrong, search.Bounds); err != nil {
 			return fmt.Errorf("%s: %w", b.Name, err)
 		}
-		if err := reachGoal(ctx, out, correct, search.Bounds, o.States); err != nil {
+		if err := reachGoal(ctx, out, correct, search.Bounds); err != nil {
 			return fmt.Errorf("%s: %w", b.Name, err)
 		}
 	}
@@ -115,7 +112,6 @@ func withSearch(all catalogue.Catalogue, s stages.Stage) catalogue.Catalogue {
 }
 
 func findViolation(ctx context.Context, out io.Writer, wrong explorer, bounds modelcheck.Bounds) error {
-	bounds.States = maxStates
 	result, err := wrong.explore(ctx, bounds)
 	if err != nil {
 		return err
@@ -132,8 +128,7 @@ func findViolation(ctx context.Context, out io.Writer, wrong explorer, bounds mo
 	return nil
 }
 
-func reachGoal(ctx context.Context, out io.Writer, correct explorer, bounds modelcheck.Bounds, states int) error {
-	bounds.States = states
+func reachGoal(ctx context.Context, out io.Writer, correct explorer, bounds modelcheck.Bounds) error {
 	result, err := correct.explore(ctx, bounds)
 	if err != nil {
 		return err
@@ -142,22 +137,20 @@ func reachGoal(ctx context.Context, out io.Writer, correct explorer, bounds mode
 		printPath(out, result.Path)
 		return errors.New("without the bug too: " + result.Violation)
 	}
+	if !result.Complete {
+		return fmt.Errorf("without the bug, there are more than %d states; narrow the search's bounds", maxStates)
+	}
 	if result.GoalAt == 0 {
 		return fmt.Errorf("without the bug, the goal isn't reached in %s: %v", effort(result), bounds.Goal)
 	}
 
-	extent := "more with --states"
-	if result.Complete {
-		extent = "all there are within the bounds"
-	}
-	fmt.Fprintf(out, "Without the bug, every property holds in %s (%s), and %v.\n\n",
-		effort(result), extent, bounds.Goal)
+	fmt.Fprintf(out, "Without the bug, every property holds within the same bounds: in all %s.\n", effort(result))
+	fmt.Fprintf(out, "In some of them, %v.\n\n", bounds.Goal)
 	return nil
 }
 
 func effort(r modelcheck.Result) string {
-	rate := float64(r.States) / r.Seconds
-	return fmt.Sprintf("%d states, %.1f s of CPU time, %.0f states/s", r.States, r.Seconds, rate)
+	return fmt.Sprintf("%d states (%.1f s)", r.States, r.Seconds)
 }
 
 // printPath prints a line for each event: what happens to a node, and its state after that.

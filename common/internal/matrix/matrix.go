@@ -248,6 +248,8 @@ func (c *cell) unexpected() bool {
 	return !failedLine.MatchString(c.err.Error())
 }
 
+const legend = "✓ goes well   ✗ shows a problem   · can't be played there   ? ends unexpectedly"
+
 func printTable(out io.Writer, columns []column, rows [][]*cell) {
 	fmt.Fprint(out, "| scene |")
 	for _, col := range columns {
@@ -262,6 +264,7 @@ func printTable(out io.Writer, columns []column, rows [][]*cell) {
 		}
 		fmt.Fprintln(out)
 	}
+	fmt.Fprintf(out, "\n%s\n", legend)
 }
 
 func (col column) title() string {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -35,11 +36,12 @@ var (
 
 	link        = argument{usage: "LINK", read: func(r *reader) { r.call.Links = r.link(r.takeRest()) }}
 	linkAndTime = argument{usage: "LINK TIME", read: (*reader).readLinkAndTime}
-	group       = argument{usage: "NODES", read: func(r *reader) { r.call.Links = r.between(r.takeNodes(nil)) }}
+	group       = argument{usage: "NODES", read: func(r *reader) { r.partition(r.takeNodes(nil)) }}
 	groups      = argument{usage: "NODES NODES...", read: (*reader).readGroups}
 
 	duration = argument{usage: "TIME", read: func(r *reader) { r.call.Time = r.time(r.take()) }}
-	onOrOff  = argument{usage: "on|off", read: (*reader).readOnOrOff}
+	onOrOff  = argument{usage: "[on|off]", read: (*reader).readOnOrOff}
+	size     = argument{usage: "[COUNT]", read: (*reader).readSize}
 	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
 	texts    = argument{read: func(r *reader) { r.call.Texts = Texts(r.takeRest()) }}
 
@@ -124,11 +126,22 @@ func (r *reader) readAmong() {
 }
 
 func (r *reader) readOnOrOff() {
-	w := r.take()
-	if !w.Is("on") && !w.Is("off") {
-		r.unexpected(w)
+	if r.words[0].Is("on") || r.words[0].Is("off") {
+		r.call.Value = r.take().Text
 	}
-	r.call.Off = w.Is("off")
+}
+
+func (r *reader) readSize() {
+	if strings.HasPrefix(r.words[0].Text, "-") {
+		return // a flag
+	}
+
+	w := r.take()
+	count, err := strconv.Atoi(w.Text)
+	if err != nil || count < 1 {
+		r.fail(fmt.Errorf("%s is not a number of nodes, such as: reset 3", Quote(Shorten(w.Text))))
+	}
+	r.call.Count = count
 }
 
 func (r *reader) readLinkAndTime() {
@@ -183,11 +196,11 @@ func (r *reader) readGroups() {
 	for len(r.words) > 0 {
 		all = append(all, r.takeNodes(nil))
 	}
-	r.call.Links = r.between(all...)
+	r.partition(all...)
 }
 
-// between returns all links between groups of nodes. Nodes that are in no group form another one.
-func (r *reader) between(groups ...[]string) (links []Link) {
+// partition notes groups of nodes, and all links between them. Nodes that are in no group form another one.
+func (r *reader) partition(groups ...[]string) {
 	groupOf := map[string]int{} // 0 for the other nodes
 	for i, members := range groups {
 		for _, n := range members {
@@ -198,13 +211,18 @@ func (r *reader) between(groups ...[]string) (links []Link) {
 	for _, from := range r.cluster.Nodes {
 		for _, to := range r.cluster.Nodes {
 			if groupOf[from] != groupOf[to] {
-				links = append(links, Link{From: from, To: to})
+				r.call.Links = append(r.call.Links, Link{From: from, To: to})
 			}
 		}
 	}
 
-	if len(links) == 0 {
+	r.call.Groups = groups
+	others := slices.DeleteFunc(slices.Clone(r.cluster.Nodes), func(n string) bool { return groupOf[n] > 0 })
+	if len(others) > 0 {
+		r.call.Groups = append(groups, others)
+	}
+
+	if len(r.call.Links) == 0 {
 		r.fail(errors.New("a partition needs two groups, such as: partition n1,n2 n3,n4,n5"))
 	}
-	return links
 }

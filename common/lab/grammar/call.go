@@ -13,8 +13,9 @@ const Client = "client"
 
 // A Cluster is what arguments refer to.
 type Cluster struct {
-	Stage int
-	Nodes []string // their names
+	Stage  int
+	Nodes  []string // their names
+	Scenes []string // only for completion
 
 	// Leader returns the leader's name, or "" if there is none. It's called only for the word "leader".
 	Leader func() string
@@ -25,18 +26,18 @@ type Cluster struct {
 type Call struct {
 	Name string
 
-	Key, Value        string
+	Key, Value        string  // the value may also be that of a switch: on or off
 	Expect            *string // the old value of cas; nil for absent
 	Prefix, Delimiter string
 
-	Node  string   // NODE or @NODE
-	Nodes []string // NODE..., or those to replace
-	Among []string
-	Links []Link // the directions of a LINK, or all that a partition cuts
+	Node   string   // NODE or @NODE
+	Nodes  []string // NODE..., or those to replace
+	Among  []string
+	Groups [][]string // of a partition
+	Links  []Link     // the directions of a LINK, or all that a partition cuts
 
 	Time  time.Duration
 	Count int
-	Off   bool
 	Texts []string // anything else: lines to send, a program's arguments, new names, a file, a topic of help
 }
 

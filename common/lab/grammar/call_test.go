@@ -39,10 +39,13 @@ func TestRead_FillsInCall(t *testing.T) {
 		"log n1 5":             {Name: "log", Node: "n1", Count: 5},
 		"kill n3,n2 leader":    {Name: "kill", Nodes: []string{"n3", "n2"}},
 		"restart n1 among all": {Name: "restart", Nodes: []string{"n1"}, Among: []string{"n1", "n2", "n3"}},
-		"trace off":            {Name: "trace", Off: true},
+		"trace off":            {Name: "trace", Value: "off"},
+		"trace n1":             {Name: "trace", Nodes: []string{"n1"}},
+		"reset 3 -a b":         {Name: "reset", Count: 3, Texts: []string{"-a", "b"}},
+		"reset -a":             {Name: "reset", Texts: []string{"-a"}},
 		"cut client<leader":    {Name: "cut", Links: []Link{{"n2", Client}}},
 		"slow n1 n2 1s":        {Name: "slow", Links: []Link{{"n1", "n2"}, {"n2", "n1"}}, Time: time.Second},
-		"isolate n1": {Name: "isolate",
+		"isolate n1": {Name: "isolate", Groups: [][]string{{"n1"}, {"n2", "n3"}},
 			Links: []Link{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n1"}, {"n3", "n1"}}},
 		"heal": {Name: "heal"},
 		"quit": {Name: "exit"},
@@ -71,7 +74,7 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"slow n1 n2", "n2 is not a time"},
 		{"slow n1 n2 -1s", "-1s is not a time; write 200ms or 1.5s, up to 1h"},
 		{"partition all", "a partition needs two groups, such as: partition n1,n2 n3,n4,n5"},
-		{"quiet please", "quiet: unexpected argument please; usage: quiet [off]"},
+		{"reset please", "please is not a number of nodes"},
 		{"restart n1 among", "restart: name a node"},
 	} {
 		_, err := read(c.text, threeNodes(2))
@@ -116,5 +119,27 @@ func TestHelp_HasValidExamples(t *testing.T) {
 		_, err := read(c.example, cluster)
 		require.NoError(t, err, c.example)
 		require.LessOrEqual(t, len("  "+c.help), 100, c.help)
+	}
+}
+
+func TestReport_SaysWhatWasDone(t *testing.T) {
+	for text, want := range map[string]string{
+		"kill leader":     "killed n2",
+		"pause n1,n3":     "paused n1 n3",
+		"replace n1 n4":   "replaced n1 by n4",
+		"isolate n1":      "isolated n1",
+		"partition n1,n2": "partitioned into n1,n2 and n3",
+		"cut client<n1":   "dropping messages from n1 to client",
+		"slow n1 n2 1s":   "delaying messages between n1 and n2 by 1s",
+		"heal":            "healed all links",
+	} {
+		call, err := read(text, threeNodes(7))
+		require.NoError(t, err)
+		require.Equal(t, want, call.Report())
+
+		line, err := Parse(text + " => ok")
+		require.NoError(t, err)
+		require.NoError(t, line.Check(7, want))
+		require.Error(t, line.Check(7, "error unavailable"))
 	}
 }

@@ -70,6 +70,8 @@ func (c Cluster) Candidates(before []string) []string {
 	switch before[len(before)-1] {
 	case "wait", "help", "run":
 		return Names(c.Stage)
+	case "play":
+		return c.Scenes
 	}
 
 	if command, _ := Find(before[0], c.Stage); command.group == "links" {

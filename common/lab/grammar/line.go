@@ -25,7 +25,7 @@ import (
 //	after TIME COMMAND       the command runs later, with an outcome or without
 //
 // An outcome may have alternatives for some stages: 1 | stage2: absent | stage0-1: ok. The line may begin with "> ",
-// like one copied from a screen.
+// like one copied from a screen. The outcome "ok" also stands for an answer that says what was done: killed n1.
 type Line struct {
 	Words   []Word // the command and its arguments; none in a blank line or a comment
 	Wait    bool
@@ -147,6 +147,14 @@ func (l Line) WithoutOutcome() string {
 	return text
 }
 
+// AsTyped writes the line as a reader would type it in a stage: only "wait" needs its outcome.
+func (l Line) AsTyped(stage int) string {
+	if l.Wait {
+		return l.WithoutOutcome() + " => " + l.OutcomeIn(stage)
+	}
+	return l.WithoutOutcome()
+}
+
 // OutcomeIn is the expected answer in a stage; empty if any will do.
 func (l Line) OutcomeIn(stage int) string {
 	for _, a := range l.alternatives {
@@ -160,6 +168,9 @@ func (l Line) OutcomeIn(stage int) string {
 // Check returns the error of [Line.Unexpected] if the line expects another answer in this stage.
 func (l Line) Check(stage int, answer string) error {
 	if l.Outcome == "" || matches(l.OutcomeIn(stage), answer) {
+		return nil
+	}
+	if l.OutcomeIn(stage) == "ok" && l.IsOK(answer) {
 		return nil
 	}
 	return l.Unexpected(stage, answer)

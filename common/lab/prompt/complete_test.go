@@ -13,7 +13,7 @@ func TestComplete_FinishesWordOrListsChoices(t *testing.T) {
 	cluster := grammar.Cluster{Stage: 2, Nodes: []string{"n1", "n2"}}
 	for _, c := range []struct{ typed, want, choices string }{
 		{"pau", "pause ", ""},
-		{"p", "p", "put pause partition"},
+		{"p", "p", "put pause partition play"},
 		{"pa", "pa", "pause partition"},
 		{"frob", "frob", ""},
 		{"kill ", "kill ", "n1 n2 leader all"},

@@ -33,7 +33,8 @@ type Shell struct {
 	Candidates func(before []string) []string
 
 	// Run runs a line, and returns the answer or the error to show. io.EOF ends the prompt. Ctrl-C cancels ctx.
-	Run func(ctx context.Context, line string) (string, error)
+	// What it writes to out is shown at once.
+	Run func(ctx context.Context, line string, out io.Writer) (string, error)
 }
 
 // A Prompt owns the terminal. Other output goes through it, too, so that it appears above the line that is being typed.
@@ -141,7 +142,7 @@ func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
 		return p.print(p.style.Bad(tooLong))
 	}
 
-	answer, err := shell.Run(ctx, line)
+	answer, err := shell.Run(ctx, line, p.terminal)
 	switch {
 	case err == io.EOF:
 		return err

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -295,6 +297,32 @@ func TestPage_WorksThroughForwardedPort(t *testing.T) {
 	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
 	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent === 'put x 1')`)
+}
+
+func TestPage_FollowsNextLab(t *testing.T) {
+	first, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: stage5, Page: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { first.Close() })
+
+	// Unlike open, this tab may report the connections that fail between the two labs.
+	tab, cancel := chromedp.NewContext(browser)
+	defer cancel()
+	p := &page{t: t, ctx: tab}
+	p.do(chromedp.Navigate(first.URL()))
+	p.wait(`document.querySelector('.node.leader')`)
+
+	address, err := url.Parse(first.URL())
+	require.NoError(t, err)
+	port, err := strconv.Atoi(address.Port())
+	require.NoError(t, err)
+
+	require.NoError(t, first.Close())
+	next, err := lab.Start(t.Context(), lab.Options{Stage: 5, Bin: stage5, Page: true, Port: port, Label: "the next"})
+	require.NoError(t, err)
+	t.Cleanup(func() { next.Close() })
+
+	follows := func() bool { return strings.Contains(p.text(), "the next") }
+	require.Eventually(t, follows, waitTimeout, 50*time.Millisecond)
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {

@@ -44,10 +44,26 @@ func serve(t *testing.T, r *recording.Recording) string {
 	go func() {
 		defer close(done)
 		run := func(_ context.Context, line string) string { return "ran " + line }
-		Serve(ctx, l, "key", Live{Recording: r, Run: run})
+		Serve(ctx, l, testKey, Live{Recording: r, Run: run})
 	}()
 	t.Cleanup(func() { cancel(); <-done })
 	return l.Addr().String()
+}
+
+var testKey = Key{secret: "secret", nonce: "nonce"}
+
+// base is the path of the page.
+var base = "/" + testKey.String() + "/"
+
+func TestSecret_OutlivesProcess(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", "")
+	first := loadSecret()
+	require.Equal(t, first, loadSecret())
+	require.NotEqual(t, NewKey(6900).secret, NewKey(6901).secret)
+
+	t.Setenv("HOME", "")
+	require.NotContains(t, []string{first, ""}, loadSecret())
 }
 
 func TestServe_RunsLinesFromItsOwnPageOnly(t *testing.T) {
@@ -68,7 +84,7 @@ func TestServe_RunsLinesFromItsOwnPageOnly(t *testing.T) {
 		{address, "null", http.StatusForbidden},
 		{"example.com", "http://example.com", http.StatusForbidden},
 	} {
-		q, err := http.NewRequest(http.MethodPost, "http://"+address+"/key/run", strings.NewReader(`"status"`))
+		q, err := http.NewRequest(http.MethodPost, "http://"+address+base+"run", strings.NewReader(`"status"`))
 		require.NoError(t, err)
 		q.Host = test.host
 		q.Header.Set("Origin", test.origin)
@@ -95,7 +111,7 @@ func TestServe_NeedsKey(t *testing.T) {
 
 func TestServe_StreamsOldAndNewEvents(t *testing.T) {
 	r := recording.New(recording.Cluster{Title: "test"})
-	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+serve(t, r)+"/key/events", nil)
+	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+serve(t, r)+base+"events", nil)
 	require.NoError(t, err)
 	response, err := http.DefaultClient.Do(q)
 	require.NoError(t, err)

@@ -40,13 +40,15 @@ type Live struct {
 
 // Serve shows a cluster at /KEY/ until ctx ends. It closes the listener.
 //
-// The key keeps out other users of this machine, who can connect too. Requests from pages of other origins, or with
-// a foreign host name, are refused, because any page on the web can make a browser send them.
-func Serve(ctx context.Context, l net.Listener, key string, cluster Live) {
+// Requests from pages of other origins, or with a foreign host name, are refused, because any page on the web can make
+// a browser send them.
+func Serve(ctx context.Context, l net.Listener, key Key, cluster Live) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /"+key+"/{$}", servePage)
-	mux.HandleFunc("GET /"+key+"/events", cluster.serveEvents)
-	mux.HandleFunc("POST /"+key+"/run", cluster.serveRun)
+	mux.HandleFunc("GET /"+key.String()+"/{$}", servePage)
+	mux.HandleFunc("GET /"+key.String()+"/events", cluster.serveEvents)
+	mux.HandleFunc("POST /"+key.String()+"/run", cluster.serveRun)
+	mux.HandleFunc("GET /"+key.String()+"/secret", serveText(key.secret))
+	mux.HandleFunc("GET /nonce", serveText(key.nonce))
 	mux.HandleFunc("GET /", serveHint)
 
 	server := &http.Server{
@@ -75,6 +77,10 @@ func onlyLocalHosts(next http.Handler) http.Handler {
 
 func servePage(w http.ResponseWriter, _ *http.Request) {
 	w.Write(labPage())
+}
+
+func serveText(text string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, text) }
 }
 
 // serveHint responds to a browser that has the port, but not the key.

@@ -75,6 +75,21 @@ export class Player {
     this.draw()
   }
 
+  /**
+   * connect forgets the recording, to show another cluster at the same speed.
+   * @param {Source} source
+   */
+  connect(source) {
+    const { speed } = this.playback
+    this.playback = new Playback(new Recording())
+    this.playback.speed = speed
+    this.playback.goLive()
+
+    this.source = source
+    this.selection = {}
+    this.notice = ''
+  }
+
   /** @param {string} notice */
   disconnect(notice) {
     this.notice = notice

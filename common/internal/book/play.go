@@ -1,0 +1,246 @@
+package book
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// typingTime is how long a slow reader takes for a line. That's longer than any timeout of a node.
+const typingTime = 2 * time.Second
+
+// errGaveUp follows the report of a problem after which the rest of a page can't be played.
+var errGaveUp = errors.New("gave up")
+
+// A reader types the commands of one page.
+type reader struct {
+	*checker
+	workbook string // a copy
+
+	shell   *terminal
+	lab     *terminal   // nil if no prompt is open
+	servers []*terminal // the commands that keep running
+}
+
+// play runs the page's commands, and compares their output with the page.
+func (c *checker) play(ctx context.Context) error {
+	if len(c.sections) == 0 {
+		return nil
+	}
+
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	r := reader{checker: c, workbook: filepath.Join(temp, "workbook")}
+	if err := r.copyWorkbook(); err != nil {
+		return fmt.Errorf("copying the workbook: %w", err)
+	}
+
+	err = r.playPage(ctx)
+	if errors.Is(err, errGaveUp) {
+		return nil
+	}
+	return err
+}
+
+func (r *reader) copyWorkbook() error {
+	if err := stages.WriteTree(r.workbook, r.files); err != nil {
+		return err
+	}
+
+	for path, text := range r.files {
+		if !bytes.HasPrefix(text, []byte("#!")) {
+			continue
+		}
+		if err := os.Chmod(filepath.Join(r.workbook, path), 0o755); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reader) playPage(ctx context.Context) (err error) {
+	r.shell, err = openTerminal(r.workbook, "bash")
+	if err != nil {
+		return err
+	}
+	defer r.shell.close()
+	defer r.leaveLab()
+
+	for _, s := range r.sections {
+		lab := r.lab
+		if err := r.playSection(ctx, s); err != nil {
+			return err
+		}
+		if !r.options.Slow {
+			continue
+		}
+
+		if err := r.returnTo(ctx, lab); err != nil {
+			return err
+		}
+		if err := r.playSection(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// returnTo opens a lab again if the reader has left it. lab may be nil.
+func (r *reader) returnTo(ctx context.Context, lab *terminal) error {
+	if lab == r.lab {
+		return nil
+	}
+	if lab == nil {
+		r.leaveLab()
+		return nil
+	}
+	_, err := r.openLab(ctx, lab.command)
+	return err
+}
+
+func (r *reader) playSection(ctx context.Context, s section) error {
+	defer r.stopServers(regexp.MustCompile(``))
+
+	for _, step := range s {
+		output, err := r.take(ctx, step)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			r.report(step.line(), "%s\n%v%s", step.typed, err, indented(output))
+			return errGaveUp
+		}
+	}
+
+	if changed := r.changedFiles(); len(changed) > 0 {
+		r.report(s[0].line(), "this section must leave the reader's files alone: %s", strings.Join(changed, " "))
+		return errGaveUp
+	}
+	return nil
+}
+
+// take takes one step, and reports wrong output. An error means that the step is impossible, and output may say why.
+func (r *reader) take(ctx context.Context, s step) (output []string, err error) {
+	if r.options.Slow {
+		time.Sleep(typingTime)
+	}
+
+	switch s.action {
+	case openLab:
+		return r.openLab(ctx, s.typed)
+	case typeInLab:
+		return r.typeInLab(ctx, s)
+	case typeInShell:
+		return r.typeInShell(ctx, s)
+	case startServer:
+		return nil, r.startServer(s.typed)
+	case readServer:
+		return r.readServer(ctx, s)
+	case stopServers:
+		r.stopServers(s.servers)
+	}
+	return nil, nil
+}
+
+func (r *reader) openLab(ctx context.Context, command string) (output []string, err error) {
+	r.leaveLab()
+
+	r.lab, err = openTerminal(r.workbook, command)
+	if err != nil {
+		return nil, err
+	}
+	return r.lab.askLab(ctx, "") // waits for the prompt
+}
+
+func (r *reader) leaveLab() {
+	r.lab.close()
+	r.lab = nil
+}
+
+func (r *reader) typeInLab(ctx context.Context, s step) ([]string, error) {
+	if r.lab == nil {
+		return nil, errors.New(`no prompt is open; begin with "$ make run"`)
+	}
+	if s.typed == "exit" {
+		r.leaveLab()
+		return nil, nil
+	}
+
+	output, err := r.lab.askLab(ctx, s.typed)
+	if err == nil {
+		r.compare(s, output)
+	}
+	return output, err
+}
+
+func (r *reader) typeInShell(ctx context.Context, s step) ([]string, error) {
+	output, succeeded, err := r.shell.askShell(ctx, s.typed)
+	if err != nil {
+		return output, err
+	}
+
+	testedNothing := strings.Contains(indented(output), "no tests to run")
+	if !s.output.isEmpty() {
+		r.compare(s, output)
+	} else if !succeeded || testedNothing {
+		r.report(s.line(), "%s\nfails%s", s.typed, indented(output))
+	}
+	return output, nil
+}
+
+func (r *reader) startServer(command string) error {
+	r.leaveLab() // it has the same ports
+
+	server, err := openTerminal(r.workbook, command)
+	if err != nil {
+		return err
+	}
+	r.servers = append(r.servers, server)
+	return nil
+}
+
+// readServer waits until a server has printed what the page shows, and at least one line.
+func (r *reader) readServer(ctx context.Context, s step) ([]string, error) {
+	i := slices.IndexFunc(r.servers, func(t *terminal) bool { return t.command == s.typed })
+	return r.servers[i].readUntil(ctx, func(output []string) bool {
+		return s.output.isEmpty() || r.shows(s.output, output)
+	})
+}
+
+func (r *reader) stopServers(commands *regexp.Regexp) {
+	var running []*terminal
+	for _, server := range r.servers {
+		if commands.MatchString(server.command) {
+			server.close()
+		} else {
+			running = append(running, server)
+		}
+	}
+	r.servers = running
+}
+
+// changedFiles returns the workbook's files that the copy no longer has as they were.
+func (r *reader) changedFiles() []string {
+	var paths []string
+	for path, original := range r.files {
+		text, err := os.ReadFile(filepath.Join(r.workbook, path))
+		if err != nil || !bytes.Equal(text, original) {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}

@@ -1,0 +1,150 @@
+package book
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"regexp"
+	"syscall"
+	"time"
+
+	"raftworkbook/common/internal/toolchain"
+)
+
+const (
+	// answerTime is how long one command may take, and stopTime how long a program may take to end after Ctrl-C.
+	answerTime = 3 * time.Minute
+	stopTime   = 10 * time.Second
+
+	// maxLines and maxLineBytes bound the output of one command.
+	maxLines     = 10_000
+	maxLineBytes = 1 << 20
+
+	// endOfOutput marks the end of a command's output. The shell echoes it, and the lab rejects it as unknown.
+	endOfOutput = "end-of-output"
+)
+
+var (
+	shellEnd = regexp.MustCompile(`^` + endOfOutput + ` \d+$`)
+	labEnd   = regexp.MustCompile(`^line \d+: ` + endOfOutput)
+
+	// lineNumber precedes the lab's complaints about a line from a pipe. A reader at the prompt doesn't get it.
+	lineNumber = regexp.MustCompile(`^line \d+: .*?: `)
+
+	errEnded = errors.New("the program has ended")
+)
+
+// A terminal is one of the reader's windows, with a program in it.
+type terminal struct {
+	command  string
+	process  *exec.Cmd
+	keyboard io.WriteCloser
+	screen   chan string // lines of both output streams; closed when the program and its children have ended
+}
+
+// openTerminal starts a command for bash in dir. The caller must call close.
+func openTerminal(dir, command string) (*terminal, error) {
+	process := toolchain.Command(context.Background(), dir, "bash", "-c", command)
+	process.Env = append(process.Env, "GOFLAGS=-trimpath") // so that all copies of the workbook share one build cache
+	process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+
+	keyboard, err := process.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	output, err := process.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	process.Stderr = process.Stdout
+	if err := process.Start(); err != nil {
+		return nil, err
+	}
+
+	t := &terminal{command: command, process: process, keyboard: keyboard, screen: make(chan string, maxLines)}
+	go t.show(output)
+	return t, nil
+}
+
+func (t *terminal) show(output io.Reader) {
+	defer close(t.screen)
+
+	lines := bufio.NewScanner(output)
+	lines.Buffer(nil, maxLineBytes)
+	for lines.Scan() {
+		t.screen <- lines.Text()
+	}
+}
+
+// readUntil reads lines until they're enough. With an error, it returns the lines so far.
+func (t *terminal) readUntil(ctx context.Context, enough func(lines []string) bool) ([]string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTime, fmt.Errorf("this takes longer than %v", answerTime))
+	defer cancel()
+
+	var lines []string
+	for len(lines) < maxLines {
+		select {
+		case <-ctx.Done():
+			return lines, context.Cause(ctx)
+		case line, ok := <-t.screen:
+			if !ok {
+				return lines, errEnded
+			}
+			lines = append(lines, line)
+		}
+
+		if enough(lines) {
+			return lines, nil
+		}
+	}
+	return nil, fmt.Errorf("this prints more than %d lines", maxLines)
+}
+
+// enter types text, and returns the output before the line that matches end, and that line.
+func (t *terminal) enter(ctx context.Context, text string, end *regexp.Regexp) ([]string, string, error) {
+	fmt.Fprintln(t.keyboard, text) // if the program has ended, reading reports that, with its last words
+
+	lines, err := t.readUntil(ctx, func(lines []string) bool { return end.MatchString(lines[len(lines)-1]) })
+	if err != nil {
+		return lines, "", err
+	}
+	last := len(lines) - 1
+	return lines[:last], lines[last], nil
+}
+
+// askLab types a line at the lab's prompt, and returns the answer.
+func (t *terminal) askLab(ctx context.Context, typed string) ([]string, error) {
+	lines, _, err := t.enter(ctx, typed+"\n"+endOfOutput, labEnd)
+	for i, line := range lines {
+		lines[i] = lineNumber.ReplaceAllString(line, "")
+	}
+	return lines, err
+}
+
+// askShell types a command for bash, and returns its output and whether it has succeeded.
+func (t *terminal) askShell(ctx context.Context, typed string) (lines []string, succeeded bool, err error) {
+	script := "{ " + typed + "\n} < /dev/null; printf '\\n" + endOfOutput + " %d\\n' $?"
+	lines, last, err := t.enter(ctx, script, shellEnd)
+	return lines, last == endOfOutput+" 0", err
+}
+
+// close presses Ctrl-C, and waits for the end. Nothing that the terminal has started outlives it. t may be nil.
+func (t *terminal) close() {
+	if t == nil {
+		return
+	}
+	group := -t.process.Process.Pid
+
+	t.keyboard.Close()
+	syscall.Kill(group, syscall.SIGINT)
+
+	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	defer cancel()
+	t.readUntil(ctx, func([]string) bool { return false })
+
+	syscall.Kill(group, syscall.SIGKILL)
+	t.process.Wait()
+}

@@ -1,0 +1,186 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/prompt"
+)
+
+// sceneSuffix ends the name of a scene's file.
+const sceneSuffix = ".scene"
+
+// A console runs the lines of a prompt or a pipe, and those of the page. It outlives its lab: "reset" and "play" close
+// that one and start another, so nothing is left of the old cluster.
+type console struct {
+	ctx        context.Context // ends with the session
+	sceneNodes int             // the number of nodes that the stage's scenes are written for
+
+	mu      sync.Mutex // held while the lab is replaced
+	opt     Options
+	current *Lab
+	closed  bool
+	crashes error // of the latest lab that had any
+}
+
+// A resetRequest is the error with which a lab asks its console for a new cluster.
+type resetRequest struct {
+	nodes int      // 0 for the usual number
+	flags []string // more for the nodes
+	scene string   // the file to play then, if any
+}
+
+func (resetRequest) Error() string {
+	return "reset and play don't work in a scene, or with after; type them at the prompt"
+}
+
+// startConsole starts the first lab. The caller must call close.
+func startConsole(ctx context.Context, opt Options, sceneNodes int) (c *console, err error) {
+	c = &console{ctx: ctx, opt: opt, sceneNodes: sceneNodes}
+	c.opt.console = c
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.current, err = Start(ctx, c.opt)
+	c.closed = err != nil
+	return c, err
+}
+
+func (c *console) lab() *Lab {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current
+}
+
+func (c *console) close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.closed = true
+	return errors.Join(c.crashes, c.current.Close())
+}
+
+// run is [Lab.Run] for a line that is typed or pasted. A scene is printed to out while it plays.
+func (c *console) run(ctx context.Context, text string, out io.Writer) (string, error) {
+	l := c.lab()
+	l.settleBefore(ctx, text)
+
+	answer, err := l.Run(ctx, text)
+	if request, ok := errors.AsType[resetRequest](err); ok {
+		return c.serve(ctx, request, out)
+	}
+	if errors.Is(err, errClosed) {
+		return "", errors.New("no cluster runs; reset starts one")
+	}
+	return l.display(answer), err
+}
+
+func (c *console) serve(ctx context.Context, r resetRequest, out io.Writer) (string, error) {
+	if r.scene == "" {
+		return c.reset(r)
+	}
+
+	scene, err := os.Open(r.scene)
+	if err != nil {
+		return "", err
+	}
+	defer scene.Close()
+
+	r.nodes = cmp.Or(r.nodes, c.sceneNodes)
+	if _, err := c.reset(r); err != nil {
+		return "", err
+	}
+
+	err = c.lab().playScene(ctx, scene, out, prompt.StyleOf(os.Stdout))
+	switch {
+	case ctx.Err() != nil:
+		return "", errors.New("interrupted; the cluster stays as the scene has left it")
+	case err != nil:
+		return "", fmt.Errorf("the scene has failed: %w", err)
+	}
+	return "", nil
+}
+
+// reset replaces the lab. Ctrl-C doesn't interrupt that, because it would leave the user without a cluster.
+func (c *console) reset(r resetRequest) (answer string, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return "", errClosed
+	}
+
+	old := c.current
+	opt := c.opt
+	opt.Nodes = cmp.Or(r.nodes, opt.Nodes)
+	opt.Flags = slices.Concat(opt.Flags, r.flags)
+	opt.Dir = "" // the user wants to keep that data
+	opt.Port = old.pagePort
+	opt.firstBlock = old.ports.block
+
+	c.crashes = cmp.Or(old.Close(), c.crashes)
+	l, err := Start(c.ctx, opt)
+	if err != nil {
+		first, _, _ := strings.Cut(err.Error(), "\n") // the other nodes say the same
+		return "", fmt.Errorf("%s; no cluster runs until you reset again", first)
+	}
+	c.current = l
+
+	answer = "started " + strings.Join(l.ids(), " ") + " afresh"
+	if leader := l.leader(c.ctx); leader != nil && opt.Stage >= grammar.FirstDurable {
+		answer += "; " + l.leadership(c.ctx, leader)
+	}
+	return answer, nil
+}
+
+func (l *Lab) runReset(_ context.Context, call grammar.Call) (string, error) {
+	opt := l.opt
+	opt.Nodes = call.Count
+	if err := opt.check(); err != nil {
+		return "", err
+	}
+	return "", resetRequest{nodes: call.Count, flags: call.Texts}
+}
+
+// runPlay lists the stage's scenes, or asks for one to be played. A file from "save" gets as many nodes as this lab.
+func (l *Lab) runPlay(_ context.Context, call grammar.Call) (string, error) {
+	name := strings.Join(call.Texts, "")
+	if strings.HasSuffix(name, sceneSuffix) {
+		return "", resetRequest{nodes: len(l.initial), scene: name}
+	}
+
+	dir, scenes := findScenes(l.opt.Stage)
+	switch {
+	case len(scenes) == 0:
+		return "", errors.New("there are no scenes here; start the lab in the workbook's directory")
+	case name == "":
+		return asLines(scenes), nil
+	case !slices.Contains(scenes, name):
+		return "", fmt.Errorf("stage %d has no scene %q; play lists them", l.opt.Stage, grammar.Shorten(name))
+	}
+	return "", resetRequest{scene: filepath.Join(dir, name+sceneSuffix)}
+}
+
+// findScenes returns the names of a stage's scenes, in the workbook that the working directory belongs to.
+func findScenes(stage int) (dir string, scenes []string) {
+	pattern := fmt.Sprintf("stage%d-*/scenes/[^.]*%s", stage, sceneSuffix)
+
+	root, _ := os.Getwd() // without one, nothing is found
+	for ; scenes == nil && root != filepath.Dir(root); root = filepath.Dir(root) {
+		files, _ := fs.Glob(os.DirFS(root), pattern)
+		for _, file := range files {
+			dir = filepath.Join(root, filepath.Dir(file))
+			scenes = append(scenes, strings.TrimSuffix(filepath.Base(file), sceneSuffix))
+		}
+	}
+	return dir, scenes
+}

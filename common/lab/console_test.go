@@ -1,0 +1,102 @@
+package lab
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func openConsole(t *testing.T, opt Options) *console {
+	t.Helper()
+	c, err := startConsole(t.Context(), opt, 1)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.close()) })
+	return c
+}
+
+// typed returns all that the prompt shows for a line.
+func typed(c *console, line string) string {
+	var out strings.Builder
+	answer, err := c.runTyped(c.ctx, line, &out)
+	if err != nil {
+		answer = err.Error()
+	}
+	return out.String() + answer
+}
+
+func TestReset_ForgetsClusterButKeepsDirectory(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := openConsole(t, Options{Stage: 3, Nodes: 2, Dir: dir})
+	run(t, c.lab(), "put x 1", "cut client n1", "after 1h kill n1", "timeout 1ns")
+
+	require.Equal(t, "started n1 afresh; n1 leads term 1235", typed(c, "reset 1"))
+	require.Equal(t, "absent", typed(c, "get x"))
+	require.FileExists(t, filepath.Join(dir, "n1", "data"))
+	require.Contains(t, typed(c, "reset"), "started n1 n2 afresh")
+}
+
+func TestReset_SurvivesMistakes(t *testing.T) {
+	t.Parallel()
+	c := openConsole(t, Options{})
+
+	for _, step := range []struct{ line, shown string }{
+		{"put x kept", "ok"},
+		{"reset 0", "0 is not a number of nodes"},
+		{"reset 2", "needs stage 2"},
+		{"play missing.scene", "no such file"},
+		{"get x", "kept"},
+		{"reset -frob", "flag provided but not defined: -frob"},
+		{"get x", "no cluster runs; reset starts one"},
+		{"reset", "started n1 afresh"},
+		{"get x", "absent"},
+	} {
+		require.Contains(t, typed(c, step.line), step.shown, step.line)
+	}
+}
+
+func TestReset_WorksFromPage(t *testing.T) {
+	t.Parallel()
+	c := openConsole(t, Options{})
+	old := c.lab()
+
+	require.Equal(t, "started n1 afresh", old.runFromPage(old.ctx, "reset"))
+	require.NotSame(t, old, c.lab())
+}
+
+func TestPlay_FindsScenesOfStage(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "my [raft]", "stage0-first", "scenes")
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	t.Chdir(dir)
+	for name, text := range map[string]string{
+		"fresh":   "wait get x => 1 | stage0: absent",
+		"nested":  "play nested",
+		"._fresh": "",
+	} {
+		require.NoError(t, os.WriteFile(name+sceneSuffix, []byte(text), 0o644))
+	}
+	t.Setenv("NO_COLOR", "1")
+	c := openConsole(t, Options{})
+
+	require.Equal(t, "fresh\nnested", typed(c, "play"))
+	require.Equal(t, []string{"fresh", "nested"}, c.candidates([]string{"play"}))
+	require.Equal(t, `stage 0 has no scene "frob"; play lists them`, typed(c, "play frob"))
+	require.Contains(t, typed(c, "play nested"), "don't work in a scene")
+
+	const played = "> wait get x => absent\nabsent ✓\n"
+	typed(c, "put x 1")
+	require.Equal(t, played, typed(c, "play fresh"))
+	require.Equal(t, "saved my.scene", typed(c, "save my.scene"))
+	require.Contains(t, typed(c, "play my.scene"), played)
+
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := c.run(interrupted, "play fresh", io.Discard)
+	require.ErrorContains(t, err, "interrupted")
+	require.Equal(t, "ok", typed(c, "put x 1"))
+}

@@ -1,0 +1,207 @@
+package lab
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftworkbook/common/node/trace"
+)
+
+// maxDecisions is how many decisions are kept for "trace", and maxTraceLines how many lines it shows.
+const (
+	maxDecisions  = 1000
+	maxTraceLines = 24
+)
+
+// A decision is something that a node did, or its reason.
+type decision struct {
+	node, text string
+	at         time.Time
+}
+
+// decisions collects what "trace" shows.
+type decisions struct {
+	mu         sync.Mutex
+	since      time.Time
+	list       []decision
+	incomplete bool
+	previous   map[string]trace.Event // the latest step of each node
+}
+
+// begin ignores all steps up to now, also those that a node has yet to write.
+func (d *decisions) begin() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	d.since = time.Now()
+	d.list = nil
+}
+
+// miss notes that nodes take steps without writing them.
+func (d *decisions) miss() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.incomplete = true
+}
+
+func (d *decisions) latest(node string) trace.Event {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.previous[node]
+}
+
+func (d *decisions) add(node string, step trace.Event) {
+	if step.After.Role == "" {
+		return // it has only the timer
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	previous := d.previous[node]
+	d.previous[node] = step
+	if step.Clock.Before(d.since) {
+		return
+	}
+
+	for _, text := range slices.Concat(lostEntries(previous, step), decisionsIn(step)) {
+		d.list = append(d.list, decision{node: node, text: oneLine(trace.Names(text)), at: step.Clock})
+	}
+	if extra := len(d.list) - maxDecisions; extra > 0 {
+		d.list = d.list[extra:]
+		d.incomplete = true
+	}
+}
+
+// take writes the decisions of some nodes, and forgets those of all.
+func (d *decisions) take(nodes []string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	lines := decisionLines(d.list, nodes)
+	if extra := len(lines) - maxTraceLines; extra > 0 {
+		const half = maxTraceLines / 2
+		lines = slices.Replace(lines, half, half+extra+1, fmt.Sprintf("(%d more lines)", extra+1))
+	}
+	if d.incomplete {
+		lines = append(lines, "(some decisions are missing, because there were too many)")
+	}
+
+	d.list = nil
+	d.incomplete = false
+	return cmp.Or(strings.Join(lines, "\n"), "no new decisions")
+}
+
+// decisionLines has one line for each text, with all nodes that have it, in the order of their first appearance.
+func decisionLines(list []decision, nodes []string) (lines []string) {
+	slices.SortStableFunc(list, func(a, b decision) int { return a.at.Compare(b.at) })
+
+	var texts []string
+	deciders := map[string][]string{}
+	for _, d := range list {
+		if !slices.Contains(nodes, d.node) {
+			continue
+		}
+		if deciders[d.text] == nil {
+			texts = append(texts, d.text)
+		}
+		deciders[d.text] = append(deciders[d.text], d.node)
+	}
+
+	for _, text := range texts {
+		slices.Sort(deciders[text])
+		lines = append(lines, strings.Join(slices.Compact(deciders[text]), " ")+": "+text)
+	}
+	return lines
+}
+
+// decisionsIn returns the reasons of a step that cite the paper, and then what the node did.
+func decisionsIn(step trace.Event) (texts []string) {
+	for _, reason := range step.Because {
+		repeats := func(e trace.Content) bool {
+			return e.Config != nil && trace.Names(e.Config.String()) == reason.Text
+		}
+		if reason.Section != "" && !slices.ContainsFunc(step.Entries, repeats) {
+			texts = append(texts, fmt.Sprintf("%s (%s)", reason.Text, reason.Section))
+		}
+	}
+
+	texts = append(texts, roleChange(step.Before, step.After))
+	texts = append(texts, logChanges(step)...)
+	for _, m := range step.Send {
+		texts = append(texts, decisionSent(m))
+	}
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
+}
+
+func roleChange(before, after trace.State) string {
+	same := before.Role == after.Role && before.Term == after.Term
+	switch {
+	case same || before.Role == "":
+		return ""
+	case after.Role == "leader":
+		return fmt.Sprintf("became the leader of term %d", after.Term)
+	case after.Role != "follower":
+		return fmt.Sprintf("became a %s in term %d", after.Role, after.Term)
+	case before.Role == "leader":
+		return fmt.Sprintf("stepped down as the leader of term %d", before.Term)
+	}
+	return ""
+}
+
+func logChanges(step trace.Event) (texts []string) {
+	truncated := slices.ContainsFunc(step.Because, func(r trace.Reason) bool { return r.Rule == "3." })
+	for _, e := range step.Entries {
+		if truncated || e.Index > step.Before.LastIndex { // a trace begins with old entries
+			texts = append(texts, fmt.Sprintf("appended %d@%d %s", e.Index, e.Term, e.Text))
+		}
+	}
+
+	if step.After.Role == "leader" && step.After.CommitIndex > step.Before.CommitIndex {
+		texts = append(texts, fmt.Sprintf("committed up to index %d", step.After.CommitIndex))
+	}
+	for _, index := range step.Retries {
+		texts = append(texts, fmt.Sprintf("recognized entry %d as a retry", index))
+	}
+	return texts
+}
+
+// decisionSent returns the decision that a message tells, or "".
+func decisionSent(m trace.Message) string {
+	verdict := "rejected"
+	if m.Fields.VoteGranted {
+		verdict = "granted"
+	}
+
+	switch {
+	case m.Kind == trace.RequestVoteReply:
+		return fmt.Sprintf("%s %s's request for a vote in term %d", verdict, m.To, m.Term)
+	case m.Kind == trace.PreVoteReply:
+		return fmt.Sprintf("%s %s's request for a pre-vote", verdict, m.To)
+	case m.Kind == trace.InstallSnapshot && m.Fields.Done:
+		return fmt.Sprintf("sent snapshot %d@%d to %s", m.Fields.LastIncludedIndex, m.Fields.LastIncludedTerm, m.To)
+	case m.Kind == trace.TimeoutNow:
+		return fmt.Sprintf("told %s to start an election", m.To)
+	}
+	return ""
+}
+
+// lostEntries names the followers whose matchIndex a leader has lowered since its previous step.
+func lostEntries(previous, step trace.Event) (texts []string) {
+	detailed := previous.Detail != nil && step.Detail != nil
+	if !detailed || previous.After.Term != step.After.Term {
+		return nil
+	}
+
+	for _, old := range previous.Detail.Progress {
+		lowered := func(p trace.Progress) bool { return p.Node == old.Node && p.MatchIndex < old.MatchIndex }
+		if slices.ContainsFunc(step.Detail.Progress, lowered) {
+			texts = append(texts, fmt.Sprintf("%s had acknowledged %d, and has lost it", old.Node, old.MatchIndex))
+		}
+	}
+	return texts
+}

@@ -1,0 +1,68 @@
+package lab
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/trace"
+)
+
+func TestDecisions_AreOrderedAndMerged(t *testing.T) {
+	d := &newRecorder(Options{}).decisions
+	follower := trace.State{Role: "follower", Term: 1, LastIndex: 1}
+	vote := trace.Event{
+		Clock:   time.Unix(2, 0),
+		Before:  follower,
+		After:   follower,
+		Entries: []trace.Content{{Index: 1, Term: 1, Text: "old"}},
+		Send: []trace.Message{
+			{Kind: trace.RequestVoteReply, To: "n1", Term: 2, Fields: trace.Fields{VoteGranted: true}},
+			{Kind: trace.AppendEntriesReply},
+		},
+	}
+	for _, node := range []string{"n3", "n2", "n3", "n4"} {
+		d.add(node, vote)
+	}
+	d.add("n1", trace.Event{
+		Clock:   time.Unix(1, 0),
+		Before:  follower,
+		After:   trace.State{Role: "candidate", Term: 2},
+		Because: trace.Reasons([]string{"§5.2: no leader", "a detail"}),
+	})
+
+	require.Equal(t, `n1: no leader (§5.2)
+n1: became a candidate in term 2
+n2 n3: granted n1's request for a vote in term 2`, d.take([]string{"n1", "n2", "n3"}))
+
+	d.begin()
+	d.add("n4", vote)
+	require.Equal(t, "no new decisions", d.take([]string{"n4"}))
+}
+
+func TestDecisions_AreBounded(t *testing.T) {
+	d := &newRecorder(Options{}).decisions
+	for index := range uint64(2 * maxDecisions) {
+		d.add("n1", trace.Event{After: trace.State{Role: "leader", CommitIndex: index}})
+	}
+	require.Len(t, d.list, maxDecisions)
+
+	lines := strings.Split(d.take([]string{"n1"}), "\n")
+	require.Equal(t, "(977 more lines)", lines[maxTraceLines/2])
+	require.Equal(t, []string{
+		"n1: committed up to index 1999",
+		"(some decisions are missing, because there were too many)",
+	}, lines[maxTraceLines-1:])
+}
+
+func TestDecisions_NameLostEntries(t *testing.T) {
+	step := func(term, match uint64) trace.Event {
+		progress := []trace.Progress{{Node: "n2", MatchIndex: match}}
+		return trace.Event{After: trace.State{Term: term}, Detail: &trace.Detail{Progress: progress}}
+	}
+
+	require.Equal(t, []string{"n2 had acknowledged 3, and has lost it"}, lostEntries(step(1, 3), step(1, 0)))
+	require.Empty(t, lostEntries(step(1, 3), step(2, 0)))
+}

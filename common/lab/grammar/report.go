@@ -1,0 +1,69 @@
+package grammar
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Report says what a call has done to nodes, members or links, once it has succeeded: "killed n1".
+func (c Call) Report() string {
+	nodes := strings.Join(c.Nodes, " ")
+	added := strings.Join(c.Texts, " ")
+
+	switch c.Name {
+	case "kill", "restart":
+		return c.Name + "ed " + nodes
+	case "pause", "resume", "wipe", "remove":
+		return c.Name + "d " + nodes
+	case "add":
+		return "added " + added
+	case "replace":
+		return "replaced " + nodes + " by " + added
+	case "init":
+		return "founded a cluster of " + nodes
+
+	case "isolate":
+		return "isolated " + strings.Join(c.Groups[0], " ")
+	case "partition":
+		return "partitioned into " + strings.Join(JoinGroups(c.Groups), " and ")
+	case "cut":
+		return "dropping messages " + c.way()
+	case "stall":
+		return "holding back messages " + c.way()
+	case "slow":
+		return fmt.Sprintf("delaying messages %s by %v", c.way(), c.Time)
+	case "heal":
+		if len(c.Links) == 0 {
+			return "healed all links"
+		}
+		return "healed the link " + c.way()
+	}
+	return "ok"
+}
+
+// way names the one or two directions of a LINK.
+func (c Call) way() string {
+	link := c.Links[0]
+	if len(c.Links) == 1 {
+		return "from " + link.From + " to " + link.To
+	}
+	return "between " + link.From + " and " + link.To
+}
+
+// JoinGroups writes each group of nodes as one word: n1,n2.
+func JoinGroups(groups [][]string) (words []string) {
+	for _, group := range groups {
+		words = append(words, strings.Join(group, ","))
+	}
+	return words
+}
+
+// IsOK reports whether an answer to this line counts as "ok", although it may say more.
+func (l Line) IsOK(answer string) bool {
+	reports := func(c Command) bool { return c.Name == l.Words[0].Text && c.Answer == Reports }
+	if slices.ContainsFunc(commands, reports) {
+		return !strings.HasPrefix(answer, "error ")
+	}
+	return answer == "ok" || strings.HasPrefix(answer, "ok (")
+}

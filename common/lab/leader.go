@@ -1,0 +1,179 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
+)
+
+// electionTime bounds the wait for the end of an election. It's longer than the usual election timeouts.
+const electionTime = 3 * election
+
+// byHand reports whether the operator chooses the leader.
+func (l *Lab) byHand() bool {
+	return l.opt.Stage >= grammar.FirstDurable && l.opt.Stage < grammar.FirstElection
+}
+
+// fixesElection reports whether n1 is to win the very first election. That takes new nodes whose timers the lab knows.
+func (l *Lab) fixesElection() bool {
+	ownNodes := l.opt.Bin == l.opt.Program
+	return l.opt.Stage >= grammar.FirstElection && ownNodes && !l.hadData
+}
+
+// startedAsUsual reports whether n1 has won the very first election, if it was to.
+func (l *Lab) startedAsUsual(ctx context.Context) bool {
+	if !l.fixesElection() {
+		return true
+	}
+
+	term := 1
+	if l.opt.Stage >= grammar.FirstMembers {
+		term++ // the first is that of the founder's configuration
+	}
+	rows := l.rows(ctx, 0)
+	return rows[0].leads() && !slices.ContainsFunc(rows, func(r row) bool { return number(r.status["term"]) > term })
+}
+
+// chooseFirstLeader makes n1 the leader of a new cluster, and waits until all nodes know their leader. If there is
+// data, the logs decide: in an election, or when the operator has compared them.
+func (l *Lab) chooseFirstLeader(ctx context.Context) error {
+	n1 := l.nodes()[0]
+	if l.fixesElection() {
+		l.lead(ctx, n1) // before any timer runs out; if it fails, startedAsUsual notices
+	}
+	l.awaitConnections(ctx)
+
+	switch {
+	case l.opt.Stage < grammar.FirstDurable, l.byHand() && l.hadData:
+		return nil
+	case l.byHand():
+		if err := l.lead(ctx, n1); err != nil {
+			return fmt.Errorf("n1 can't become the leader: %w", err)
+		}
+	case !l.hadData && !l.fixesElection():
+		l.awaitLeader(ctx)
+		l.runLead(ctx, grammar.Call{Node: n1.ID}) // another program may refuse, and then keeps its leader
+	}
+
+	l.awaitLeader(ctx)
+	if leader := l.leader(ctx); leader != nil {
+		l.client.announced.Store(leader.ID)
+	}
+	return nil
+}
+
+func (l *Lab) awaitLeader(ctx context.Context) {
+	l.await(ctx, leaderTime, func(n *node) bool { return l.readyLeader(ctx, n) != "" })
+}
+
+// readyLeader is the leader that a node knows. It's empty until the node knows that its whole log is committed: before
+// that a leader takes no requests, and a follower may refuse reads.
+func (l *Lab) readyLeader(ctx context.Context, n *node) string {
+	status := l.status(ctx, n)
+	if number(status["commit_index"]) != number(status["last_index"]) {
+		return ""
+	}
+	leader, _ := status["leader"].(string)
+	return leader
+}
+
+// leader is the running node that says it's the leader, in the latest term if there are several; nil if there is none.
+func (l *Lab) leader(ctx context.Context) (leader *node) {
+	term := -1
+	for _, r := range l.rows(ctx, 0) {
+		if r.leads() && number(r.status["term"]) > term {
+			leader = r.node
+			term = number(r.status["term"])
+		}
+	}
+	return leader
+}
+
+func (l *Lab) term(ctx context.Context, n *node) int { return number(l.status(ctx, n)["term"]) }
+
+func (l *Lab) lead(ctx context.Context, n *node) error {
+	_, err := l.admin(ctx, n, wire.Request{Op: "lead"})
+	return err
+}
+
+func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
+	n := l.node(call.Node)
+	before := l.term(ctx, n)
+	if err := l.lead(ctx, n); err != nil {
+		return l.errorAnswer(err), nil
+	}
+	if l.byHand() {
+		return l.followLeader(ctx, n), nil
+	}
+
+	term := max(before+1, l.term(ctx, n)) // with a pre-vote, the new term hasn't begun yet
+	l.await(ctx, electionTime, func(other *node) bool { return other != n || electionIsOver(l.status(ctx, n), term) })
+
+	switch status := l.status(ctx, n); {
+	case status["role"] == "leader":
+		return l.followLeader(ctx, n), nil
+	case electionIsOver(status, term):
+		return fmt.Sprintf("%s lost the election of term %d", n.ID, term), nil
+	default:
+		return fmt.Sprintf("%s has no majority in term %d", n.ID, term) + l.votesFor(n), nil
+	}
+}
+
+// votesFor names the voters of a candidate, if its trace has them.
+func (l *Lab) votesFor(n *node) string {
+	if l.recorder == nil {
+		return ""
+	}
+
+	detail := l.recorder.decisions.latest(n.ID).Detail
+	if detail == nil || len(detail.Votes) == 0 {
+		return ""
+	}
+	return ": only " + oneLine(trace.Names(strings.Join(detail.Votes, " "))) + " voted for it"
+}
+
+// electionIsOver reports whether the node with this status has won, or is past its candidacy in a term.
+func electionIsOver(status map[string]any, term int) bool {
+	if status["role"] == "leader" {
+		return true
+	}
+	if current := number(status["term"]); current != term {
+		return current > term
+	}
+	return status["role"] != "candidate"
+}
+
+func (l *Lab) runTransfer(ctx context.Context, call grammar.Call) (string, error) {
+	r := wire.Request{Op: "transfer", Key: call.Node, TimeoutMS: l.client.limit().Milliseconds()}
+	if _, err := l.admin(ctx, nil, r); err != nil {
+		return l.errorAnswer(err), nil
+	}
+	return l.followLeader(ctx, l.node(call.Node)), nil
+}
+
+// followLeader waits a moment for a node to take over, so that the next request doesn't go to the old leader. It
+// returns the answer for the user.
+func (l *Lab) followLeader(ctx context.Context, leader *node) string {
+	l.client.leader.Store(leader.ID)
+	l.client.announced.Store(leader.ID)
+
+	l.await(ctx, statusTimeout, func(n *node) bool { return n != leader || l.readyLeader(ctx, n) == n.ID })
+	return l.leadership(ctx, leader)
+}
+
+// leadership says what has become of a node that was to lead.
+func (l *Lab) leadership(ctx context.Context, n *node) string {
+	status := l.status(ctx, n)
+	switch {
+	case status == nil:
+		return n.ID + " has accepted, but doesn't respond now"
+	case status["role"] != "leader":
+		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, number(status["term"]))
+	}
+	return fmt.Sprintf("%s leads term %d", n.ID, number(status["term"]))
+}
