@@ -35,9 +35,8 @@ matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@$(workbook) modelcheck $(only) $(bug)
 
-bench: ## [STAGE=n] [SCALE=1] ## measure the stages beside etcd's raft; SCALE: how costs grow
-	@$(if $(call on,SCALE),,$(build_engine))
-	@go tool bench $(only) $(if $(call on,SCALE),--scale,--engine=$(engine))
+bench: ## [STAGE=n] [BASE=revision] [ROUNDS=10] [SCALE=1] ## measure the stages beside two libraries; SCALE: how costs grow
+	@go tool bench $(only) $(call flag,base,BASE) $(call flag,rounds,ROUNDS) $(call switch,scale,SCALE)
 
 ### For authors
 

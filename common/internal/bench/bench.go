@@ -1,53 +1,39 @@
-// Package bench measures how fast the stages' servers are, and how much CPU time a request costs. It also measures the
-// program in common/engine, which keeps the same store with libraries that companies run.
+// Package bench measures how fast the stages are, and what a request costs. It's behind "make bench". README.md has
+// the results, and says what the stages are compared with.
 //
-// Two limits are measured beside them. "echo" only sends each request back, so it shows the cost of the
-// network and of the client. "durable" also appends each put to a file and fsyncs it first, as every server
-// must that acknowledges only what survives a crash.
-//
-// Each client sends its next request when the response to the last one has arrived (a closed loop). All
-// processes share this machine. The servers take turns in every round and the table has the median of the
-// rounds, so that other work on the machine affects all of them alike.
+// Each client sends its next request when the response to the last one has arrived (a closed loop). All processes share
+// this machine. The servers take turns in every round, so that other work on the machine affects all of them alike.
 package bench
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"runtime"
 	"slices"
-	"time"
 
 	"raftworkbook/common/internal/stages"
-	"raftworkbook/common/internal/toolchain"
-	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/grammar"
 )
-
-const (
-	rounds = 5
-	length = 500 * time.Millisecond // of one measurement
-
-	clusterSize = 3 // nodes, in the stages that have several
-)
-
-// engines are the names that the engine's -engine flag takes.
-var engines = []string{"etcd-raft", "hashicorp-raft"}
 
 // Options say what to measure.
 type Options struct {
 	// Stage is a number, as a user has typed it. "" means all stages, or with Scale the last.
 	Stage string
-	// Engine is the path of a program built from common/engine, or "" to leave it out.
-	Engine string
+	// Base is a revision for Git, or "". Its version of the last of these stages is measured too.
+	Base string
+	// Rounds is how often each server is measured.
+	Rounds int
 	// Scale measures how the costs of one stage grow with its size, instead of comparing servers.
 	Scale bool
+	// JSON is the path of a file that gets the Results, or "".
+	JSON string
 }
 
-// Run measures, and prints tables to out. That takes minutes. It fails if ctx ends or a row has no figures.
+// Run measures, and prints tables to out. That takes minutes. It fails if ctx ends or a server has no figures.
 //
 // It starts the running program again with the command "node", which must call [RunLimit].
 func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Writer) (err error) {
@@ -62,27 +48,19 @@ func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Wri
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	libraries, err := engineServers(o.Engine, dir)
-	if err != nil {
-		return err
-	}
-	ours, err := buildStages(ctx, selected, dir)
-	if err != nil {
-		return err
-	}
-	if o.Scale {
-		return scale(ctx, ours[0], out)
-	}
+	r := run{Options: o, root: w.Root, dir: dir, out: out, progress: progress}
+	r.results.Machine = fmt.Sprintf("%d cores, %s/%s, %s",
+		runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 
-	fastest, err := limits(dir)
-	if err != nil {
-		return err
+	if o.Scale {
+		err = r.scale(ctx, selected[0])
+	} else {
+		err = r.compare(ctx, selected)
 	}
-	rows, err := measureAll(ctx, slices.Concat(fastest, ours, libraries), rounds, length, progress)
-	if err != nil {
-		return err
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
 	}
-	return printTables(out, rows)
+	return errors.Join(err, r.save())
 }
 
 // selectStages returns the stages to measure, or an error that says what's valid.
@@ -91,12 +69,15 @@ func (o Options) selectStages(w stages.Workbook) ([]stages.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Rounds < 1 {
+		return nil, errors.New("ROUNDS must be at least 1, and at least 6 for confidence intervals")
+	}
 	if !o.Scale {
 		return selected, nil
 	}
 
-	if o.Engine != "" {
-		return nil, errors.New("--scale measures one stage alone; leave out --engine")
+	if o.Base != "" {
+		return nil, errors.New("SCALE measures one stage alone; leave out BASE")
 	}
 	last := selected[len(selected)-1]
 	if last.Number < grammar.FirstElection {
@@ -114,57 +95,61 @@ func dataDir() (string, error) {
 	return os.MkdirTemp("/var/tmp", "workbook-") // /tmp is often in memory, where an fsync costs nothing
 }
 
-// A server is something to measure: one or more processes that speak the workbook's protocol.
-type server struct {
-	name string
-	// cluster says how to start the processes. Clients connect to the node that accepts writes.
-	cluster lab.Options
+// A run is one call of Run.
+type run struct {
+	Options
+	root          string // of the workbook
+	dir           string // for the programs and their data
+	out, progress io.Writer
+
+	results Results
 }
 
-// buildStages compiles stages into dir.
-func buildStages(ctx context.Context, list []stages.Stage, dir string) ([]server, error) {
-	var servers []server
-	for _, s := range list {
-		program := filepath.Join(dir, s.Name)
-		_, err := toolchain.Go{Dir: s.Dir}.Output(ctx, "build", "-o", program, ".")
-		if err != nil {
-			return nil, err
-		}
-		servers = append(servers, server{name: s.Name, cluster: clusterOf(s.Number, program, dir)})
-	}
-	return servers, nil
-}
-
-// engineServers returns a server for each library in the engine's program, or none if that's "".
-func engineServers(program, dir string) ([]server, error) {
-	if program == "" {
-		return nil, nil
-	}
-	path, err := stages.RealPath(program)
-	if err == nil {
-		_, err = exec.LookPath(path)
-	}
+// compare measures the stages between the limits and the libraries. The last stage is also compared with the baseline,
+// and with its older version.
+func (r *run) compare(ctx context.Context, selected []stages.Stage) error {
+	older, err := r.buildBase(ctx, selected[len(selected)-1]) // first, because the revision may be a typo
 	if err != nil {
-		return nil, fmt.Errorf("--engine takes the path of the program that \"make engine\" builds: %w", err)
+		return err
+	}
+	fastest, err := limits(r.dir)
+	if err != nil {
+		return err
+	}
+	ours, err := r.buildStages(ctx, selected)
+	if err != nil {
+		return err
+	}
+	baseline, etcdRaft, err := r.buildLibraries(ctx)
+	if err != nil {
+		return err
 	}
 
-	var servers []server
-	for _, name := range engines {
-		cluster := clusterOf(stages.EngineStage, path, dir)
-		cluster.Flags = []string{"-engine", name}
-		servers = append(servers, server{name: name, cluster: cluster})
+	last := ours[len(ours)-1]
+	rivals := append(older, baseline)
+	if err := r.measureAll(ctx, slices.Concat(fastest, ours, rivals, []server{etcdRaft})); err != nil {
+		return err
 	}
-	return servers, nil
+	r.printTables(last, rivals)
+
+	if last.cluster.Stage < grammar.FirstElection {
+		return nil
+	}
+	if err := r.measureFailovers(ctx, slices.Concat([]server{last}, rivals)); err != nil {
+		return err
+	}
+	r.printFailovers()
+	return nil
 }
 
-// clusterOf says how to start a program that takes the flags of a stage.
-func clusterOf(stage int, program, dir string) lab.Options {
-	o := lab.Options{Stage: stage, Bin: program, Nodes: 1, Direct: true}
-	if stage >= grammar.FirstCluster {
-		o.Nodes = clusterSize
+func (r *run) save() error {
+	if r.JSON == "" {
+		return nil
 	}
-	if stage >= grammar.FirstDurable {
-		o.Dir = filepath.Join(dir, "data")
+
+	text, err := json.Marshal(r.results)
+	if err != nil {
+		return err
 	}
-	return o
+	return stages.WriteFile(r.JSON, text)
 }

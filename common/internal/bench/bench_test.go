@@ -2,15 +2,15 @@ package bench
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"os/exec"
-	"sync/atomic"
+	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -20,25 +20,30 @@ import (
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/wire"
 )
 
-// TestMain also runs the limits, and a process that uses CPU time.
+// TestMain also runs the limits, and a process that uses CPU time and memory.
 func TestMain(m *testing.M) {
 	switch {
 	case lab.Child():
 		fmt.Fprintln(os.Stderr, RunLimit(os.Args[2:]))
 		os.Exit(1)
 	case os.Getenv("RAFT_TEST_BURN") != "":
-		for start := ownCPU(); ownCPU() < start+burned; {
+		memory := slices.Repeat([]byte{1}, burnedBytes)
+		for ownCPU() < burnedTime {
 		}
-		fmt.Println("done")
+		fmt.Println(memory[burnedBytes-1])
 		io.Copy(io.Discard, os.Stdin)
 	default:
 		os.Exit(m.Run())
 	}
 }
 
-const burned = 200 * time.Millisecond
+const (
+	burnedTime  = 200 * time.Millisecond
+	burnedBytes = 50 << 20
+)
 
 func ownCPU() time.Duration {
 	var u syscall.Rusage
@@ -48,10 +53,7 @@ func ownCPU() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func TestCPUTime_IncludesChildren(t *testing.T) {
-	before, err := cpuTime()
-	require.NoError(t, err)
-
+func TestUsage_IsThatOfOneProcess(t *testing.T) {
 	child := exec.Command(os.Args[0])
 	child.Env = append(os.Environ(), "RAFT_TEST_BURN=1")
 	stdin, err := child.StdinPipe()
@@ -62,34 +64,55 @@ func TestCPUTime_IncludesChildren(t *testing.T) {
 	_, err = bufio.NewReader(stdout).ReadString('\n')
 	require.NoError(t, err)
 
-	after, err := cpuTime()
+	used, err := usageOf(child.Process.Pid)
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, after-before, burned*9/10)
 	require.NoError(t, stdin.Close())
 	require.NoError(t, child.Wait())
+
+	require.GreaterOrEqual(t, used.cpu, burnedTime*9/10)
+	require.LessOrEqual(t, used.cpu, child.ProcessState.UserTime()+child.ProcessState.SystemTime()+burnedTime/10)
+	require.GreaterOrEqual(t, used.memory, int64(burnedBytes))
 }
 
-func TestRun_CountsRequestsOfAllClients(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer listener.Close()
+func TestClients_AllRequestsAreCounted(t *testing.T) {
+	puts := make(chan []byte, 1<<20)
+	var conns []*wire.Conn
+	for range 8 {
+		client, server := net.Pipe()
+		go echo(server, func(line []byte) { puts <- line })
+		conn := wire.New(client)
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
 
-	var puts atomic.Int64
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go echo(conn, func([]byte) { puts.Add(1) })
-		}
-	}()
-
-	w := workload{op: "put", clients: 8, dataset: small}
-	r, err := w.run(t.Context(), listener.Addr().String(), time.Millisecond)
+	w := Workload{Op: "put", Dataset: small}
+	latencies, err := w.runClients(t.Context(), conns, time.Now().Add(time.Millisecond))
 	require.NoError(t, err)
-	require.Equal(t, puts.Load(), r.requests)
-	require.GreaterOrEqual(t, r.requests, int64(8))
+	require.EqualValues(t, len(puts), latencies.TotalCount())
+	require.GreaterOrEqual(t, len(puts), len(conns))
+}
+
+func TestSample_KeepsNodesAndClientsApart(t *testing.T) {
+	latencies := newHistogram()
+	require.NoError(t, latencies.RecordValues(100, 1000))
+
+	before := reading{leader: usage{cpu: time.Hour}, followers: usage{cpu: time.Minute}}
+	after := reading{
+		at:        before.at.Add(2 * time.Second),
+		leader:    usage{cpu: time.Hour + 30*time.Millisecond, memory: 5},
+		followers: usage{cpu: time.Minute + 20*time.Millisecond, memory: 7},
+		clients:   usage{cpu: 10 * time.Millisecond, memory: 9},
+	}
+
+	want := Sample{
+		Throughput: 500,
+		P99:        100,
+		Nodes:      50 * time.Microsecond,
+		Followers:  20 * time.Microsecond,
+		Clients:    10 * time.Microsecond,
+		Memory:     7,
+	}
+	require.Equal(t, want, newSample(latencies, before, after))
 }
 
 func TestDurable_FsyncsBeforeResponse(t *testing.T) {
@@ -129,43 +152,57 @@ func TestInterrupt_LeavesNoProcess(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(500*time.Millisecond, cancel)
-	_, err = measureAll(ctx, servers, 1, time.Minute, io.Discard)
-	require.EqualError(t, err, "interrupted")
+
+	r := run{Options: Options{Rounds: 1000}, progress: io.Discard}
+	require.ErrorIs(t, r.measureAll(ctx, servers), context.Canceled)
 	_, err = syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 	require.Equal(t, syscall.ECHILD, err, "a child process is left")
 }
 
-func TestTable_ShowsMediansOfRounds(t *testing.T) {
-	round := func(factor time.Duration) (results []result) {
-		for range workloads {
-			results = append(results, result{
-				requests: 1000, elapsed: factor * 10 * time.Millisecond,
-				p50: factor * 17_400, p99: factor * 1_234_567, cpu: factor * 41 * time.Millisecond,
-			})
-		}
-		return results
-	}
+func TestMeasure_BrokenServerFailsTheRun(t *testing.T) {
+	broken := server{name: "broken", cluster: lab.Options{Bin: filepath.Join(t.TempDir(), "missing"), Direct: true}}
 
-	var out bytes.Buffer
-	err := printTables(&out, []row{
-		{name: "stage2-naive-replication", rounds: [][]result{round(9), round(1), round(2)}},
-		{name: "broken", err: errors.New("disk full")},
-	})
-	require.EqualError(t, err, "broken failed in every round: disk full")
-	line := "stage2-naive-replication  35µs 2.5ms  82µs   50.0k  35µs 2.5ms  82µs   50.0k  35µs 2.5ms  82µs\n"
-	require.Contains(t, out.String(), fmt.Sprintf(header, "put")+line+fmt.Sprintf(header, "get")+line+"\nCPU is")
+	r := run{Options: Options{Rounds: 2}, progress: io.Discard}
+	require.EqualError(t, r.measureAll(t.Context(), []server{broken}), "broken has failed in every round")
+}
+
+// series returns a server whose nodes need these microseconds in its rounds. 0 is a round that failed.
+func series(name string, cpu ...time.Duration) Series {
+	s := Series{Name: name, Rounds: make([][]Sample, len(cpu))}
+	for round, micros := range cpu {
+		if micros > 0 {
+			s.Rounds[round] = slices.Repeat([]Sample{{Nodes: micros * time.Microsecond}}, len(Workloads))
+		}
+	}
+	return s
+}
+
+func TestTable_RatiosPairTheRounds(t *testing.T) {
+	var out strings.Builder
+	r := run{out: &out}
+	r.results.Servers = []Series{
+		series("ours", 10, 20, 30, 40, 50, 60, 70),
+		series("rival", 20, 0, 60, 80, 100, 120, 140),
+		series("unlucky", 0, 0, 0, 0, 0, 9, 11),
+	}
+	r.printTables(server{name: "ours"}, []server{{name: "rival"}})
+
+	_, table, _ := strings.Cut(out.String(), "CPU time of all nodes")
+	require.Regexp(t, `\nours +40\.0 ±75% `, table)
+	require.Regexp(t, `\n÷ rival +0\.50 ±0% `, table)
+	require.Regexp(t, `\nunlucky +10\.0 +10\.0 `, table, "two rounds are too few for an interval")
 }
 
 func TestRun_MistakesSayWhatIsValid(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	w := stages.Workbook{Stages: []stages.Stage{{Number: 4}, {Number: 5}, {Number: 6}}}
+	w := stages.Workbook{Root: t.TempDir(), Stages: []stages.Stage{{Number: 4}, {Number: 5}, {Number: 6}}}
 	for options, want := range map[Options]string{
-		{Stage: "9"}:               "choose one of: 4 5 6",
-		{Stage: "*"}:               "choose one of: 4 5 6",
-		{Stage: "4", Scale: true}:  "choose a stage from 5 to 6",
-		{Engine: "x", Scale: true}: "leave out --engine",
-		{Engine: "etcd-raft"}:      "--engine takes the path",
-		{Engine: "."}:              "--engine takes the path",
+		{Rounds: 1, Stage: "9"}:                "choose one of: 4 5 6",
+		{Rounds: 1, Stage: "*"}:                "choose one of: 4 5 6",
+		{Rounds: 1, Stage: "4", Scale: true}:   "choose a stage from 5 to 6",
+		{Rounds: 1, Base: "HEAD", Scale: true}: "leave out BASE",
+		{Rounds: 1, Base: "--help"}:            "BASE must be a revision",
+		{Rounds: 0}:                            "ROUNDS must be at least 1",
 	} {
 		require.ErrorContains(t, Run(t.Context(), w, options, io.Discard, io.Discard), want, "%+v", options)
 	}

@@ -3,12 +3,10 @@ package bench
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/wire"
 )
@@ -26,176 +24,160 @@ const (
 )
 
 // sizes are the clusters to compare. Each differs in one respect from the second.
-var sizes = []struct {
-	nodes int
-	dataset
-}{
-	{nodes: 1, dataset: dataset{keys: 1000, valueSize: 100}},
-	{nodes: 3, dataset: dataset{keys: 1000, valueSize: 100}},
-	{nodes: 5, dataset: dataset{keys: 1000, valueSize: 100}},
-	{nodes: 7, dataset: dataset{keys: 1000, valueSize: 100}},
-	{nodes: 3, dataset: dataset{keys: 1000, valueSize: 1000}},
-	{nodes: 3, dataset: dataset{keys: 1000, valueSize: 10_000}},
-	{nodes: 3, dataset: dataset{keys: 1000, valueSize: 100_000}},
-	{nodes: 3, dataset: dataset{keys: 1_000_000, valueSize: 100}},
+var sizes = []Size{
+	{Nodes: 1, Dataset: Dataset{Keys: 1000, ValueSize: 100}},
+	{Nodes: 3, Dataset: Dataset{Keys: 1000, ValueSize: 100}},
+	{Nodes: 5, Dataset: Dataset{Keys: 1000, ValueSize: 100}},
+	{Nodes: 7, Dataset: Dataset{Keys: 1000, ValueSize: 100}},
+	{Nodes: 3, Dataset: Dataset{Keys: 1000, ValueSize: 1000}},
+	{Nodes: 3, Dataset: Dataset{Keys: 1000, ValueSize: 10_000}},
+	{Nodes: 3, Dataset: Dataset{Keys: 1000, ValueSize: 100_000}},
+	{Nodes: 3, Dataset: Dataset{Keys: 1_000_000, ValueSize: 100}},
 }
 
 // states are the sizes of all values together, in megabytes.
-var states = []int{10, 100, 300}
+var states = []int{10, 30, 100, 300}
 
 const scaleFooter = `
-%d clients write for %v in each row of the first table. CPU is the CPU time of all processes, there per put.
+%d clients write for %v in each row of the first table. CPU is the CPU time of all nodes, there per put.
 Stale is how old a follower's data was at most. In the second table, values have %d bytes.
 %s.
 `
 
-// scale prints how the costs of a stage grow with its size. The stage must have elections.
-func scale(ctx context.Context, s server, out io.Writer) error {
-	var failed error
-
-	fmt.Fprintln(out, "nodes     keys   value   puts/s     p99     CPU    stale  elections")
-	for _, size := range sizes {
-		s.cluster.Nodes = size.nodes
-		fmt.Fprintf(out, "%5d %8d %7d", size.nodes, size.keys, size.valueSize)
-		err := s.printRow(ctx, out, func(t trial) error { return t.printPuts(ctx, size.dataset) })
-		if ctx.Err() != nil {
-			return errInterrupted
-		}
-		failed = errors.Join(failed, err)
-	}
-
-	fmt.Fprintln(out, "\n state  catch-up     CPU   restart     CPU    stale  elections")
-	s.cluster.Nodes = clusterSize
-	for _, megabytes := range states {
-		fmt.Fprintf(out, "%3d MB", megabytes)
-		err := s.printRow(ctx, out, func(t trial) error { return t.printRestarts(ctx, megabytes) })
-		if ctx.Err() != nil {
-			return errInterrupted
-		}
-		failed = errors.Join(failed, err)
-	}
-
-	fmt.Fprintf(out, scaleFooter, scaleClients, scaleLength, stateValue, machine())
-	return failed
-}
-
-// A trial is the running cluster of one row.
-type trial struct {
-	out       io.Writer
-	cluster   *lab.Lab
-	leader    string     // its address
-	followers []lab.Node // the first may be killed, and the last is watched
-}
-
-// printRow starts a cluster, and lets measure print its figures. A row that fails has the error instead.
-func (s server) printRow(ctx context.Context, out io.Writer, measure func(trial) error) error {
-	err := s.run(ctx, func(cluster *lab.Lab, leader string) error {
-		followers := slices.DeleteFunc(cluster.Nodes(), func(n lab.Node) bool { return n.Client == leader })
-		t := trial{out: out, cluster: cluster, leader: leader, followers: followers}
-		return t.watch(ctx, measure)
-	})
+// scale prints how the costs of a stage grow with its size, row by row. The stage must have elections.
+func (r *run) scale(ctx context.Context, stage stages.Stage) error {
+	s, err := r.build(ctx, stage.Name, stage.Dir, stage.Number)
 	if err != nil {
-		fmt.Fprintln(out, " ", err)
+		return err
 	}
+
+	fmt.Fprintln(r.out, "nodes     keys   value   puts/s     p99     CPU    stale  elections")
+	for _, size := range sizes {
+		if err := size.measure(ctx, s); err != nil {
+			return err
+		}
+		r.results.Sizes = append(r.results.Sizes, size)
+		fmt.Fprintf(r.out, "%5d %8d %7d %8.0f %7s %7s %s\n", size.Nodes, size.Keys, size.ValueSize,
+			size.Sample.Throughput, short(size.Sample.P99), short(size.Sample.Nodes), size.columns())
+	}
+
+	fmt.Fprintln(r.out, "\n state  catch-up     CPU   restart     CPU    stale  elections")
+	for _, megabytes := range states {
+		restart := Restart{Megabytes: megabytes}
+		if err := restart.measure(ctx, s); err != nil {
+			return err
+		}
+		r.results.Restarts = append(r.results.Restarts, restart)
+		fmt.Fprintf(r.out, "%3d MB  %s  %s %s\n", megabytes,
+			restart.CatchUp.columns(), restart.FromDisk.columns(), restart.columns())
+	}
+
+	fmt.Fprintf(r.out, scaleFooter, scaleClients, scaleLength, stateValue, r.results.Machine)
+	return nil
+}
+
+func (c Calm) columns() string { return fmt.Sprintf("%8v %10d", c.Stale, c.Elections) }
+func (c Cost) columns() string { return fmt.Sprintf("%8s %7s", short(c.Elapsed), short(c.CPU)) }
+
+// measure fills in the figures of a size.
+func (size *Size) measure(ctx context.Context, s server) (err error) {
+	s.cluster.Nodes = size.Nodes
+	puts := Workload{Op: "put", Clients: scaleClients, Dataset: size.Dataset}
+
+	size.Calm, err = s.watch(ctx, func(c cluster) (err error) {
+		if err := size.fill(ctx, c.leader.Client); err != nil {
+			return err
+		}
+		size.Sample, err = puts.measure(ctx, c, scaleLength)
+		return err
+	})
 	return err
 }
 
-// watch calls measure. Then it prints how stale a follower was at most meanwhile, and how many elections there were.
-func (t trial) watch(ctx context.Context, measure func(trial) error) error {
-	watched := t.leader // there may be no other node
-	if len(t.followers) > 0 {
-		watched = t.followers[len(t.followers)-1].Client
-	}
-	before, err := statusOf(ctx, watched)
-	if err != nil {
-		return err
-	}
+// measure fills in the figures of a restart.
+func (r *Restart) measure(ctx context.Context, s server) (err error) {
+	state := Dataset{Keys: r.Megabytes * 1e6 / stateValue, ValueSize: stateValue}
 
-	watching, stop := context.WithCancel(ctx)
-	stale := make(chan time.Duration, 1)
-	go func() { stale <- highestStaleness(watching, watched) }()
-	err = measure(t)
-	stop()
-	if err != nil {
+	r.Calm, err = s.watch(ctx, func(c cluster) (err error) {
+		r.CatchUp, err = c.restart(ctx, state)
+		if err != nil {
+			return err
+		}
+		r.FromDisk, err = c.restart(ctx, Dataset{})
 		return err
-	}
-
-	after, err := statusOf(ctx, watched)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(t.out, " %8v %10d\n", <-stale, after.Term-before.Term)
-	return nil
+	})
+	return err
 }
 
-// printPuts measures puts to a cluster that has a dataset.
-func (t trial) printPuts(ctx context.Context, d dataset) error {
-	if err := d.fill(ctx, t.leader); err != nil {
-		return err
-	}
+// watch starts a cluster, and watches its last follower while use runs.
+func (s server) watch(ctx context.Context, use func(cluster) error) (calm Calm, err error) {
+	err = s.start(ctx, func(c cluster) error {
+		watched := c.leader // there may be no other node
+		if len(c.followers) > 0 {
+			watched = c.followers[len(c.followers)-1]
+		}
+		before, err := statusOf(ctx, watched)
+		if err != nil {
+			return err
+		}
 
-	puts := workload{op: "put", clients: scaleClients, dataset: d}
-	r, err := puts.run(ctx, t.leader, scaleLength)
-	if err != nil {
+		watching, stop := context.WithCancel(ctx)
+		stale := make(chan time.Duration, 1)
+		go func() { stale <- highestStaleness(watching, watched.Client) }()
+		err = use(c)
+		stop()
+		if err != nil {
+			return err
+		}
+
+		after, err := statusOf(ctx, watched)
+		calm = Calm{Stale: <-stale, Elections: after.Term - before.Term}
 		return err
-	}
-	fmt.Fprintf(t.out, " %8.0f %7s %7s", r.throughput(), short(r.p99), short(r.cpuPerRequest()))
-	return nil
+	})
+	return calm, err
 }
 
-// printRestarts measures a follower's restart twice: when it has missed all of a state, and when it has that on disk.
-func (t trial) printRestarts(ctx context.Context, megabytes int) error {
-	state := dataset{keys: megabytes * 1e6 / stateValue, valueSize: stateValue}
-	if err := t.printRestart(ctx, state); err != nil {
-		return err
+// restart kills the first follower, writes what it's to miss, and measures its restart.
+func (c cluster) restart(ctx context.Context, missed Dataset) (Cost, error) {
+	follower := c.followers[0]
+	if _, err := c.Run(ctx, "kill "+follower.ID); err != nil {
+		return Cost{}, err
 	}
-	return t.printRestart(ctx, dataset{})
-}
-
-// printRestart kills a follower, writes what it's to miss, and measures its restart.
-func (t trial) printRestart(ctx context.Context, missed dataset) error {
-	follower := t.followers[0]
-	if _, err := t.cluster.Run(ctx, "kill "+follower.ID); err != nil {
-		return err
-	}
-	if err := missed.fill(ctx, t.leader); err != nil {
-		return err
+	if err := missed.fill(ctx, c.leader.Client); err != nil {
+		return Cost{}, err
 	}
 
-	cpuBefore, err := cpuTime()
+	others := append([]lab.Node{c.leader}, c.followers[1:]...)
+	before, err := c.usageOf(others...)
 	if err != nil {
-		return err
+		return Cost{}, err
 	}
 	start := time.Now()
-	if err := t.catchUp(ctx, follower); err != nil {
-		return err
+	if err := c.catchUp(ctx, follower); err != nil {
+		return Cost{}, err
 	}
 	elapsed := time.Since(start)
-	cpuAfter, err := cpuTime()
-	if err != nil {
-		return err
-	}
 
-	fmt.Fprintf(t.out, "  %8s %7s", short(elapsed), short(cpuAfter-cpuBefore))
-	return nil
+	after, err := c.usageOf(c.Nodes()...)
+	return Cost{Elapsed: elapsed, CPU: after.cpu - before.cpu}, err
 }
 
 // catchUp starts a dead node, and waits until it has applied what the leader has committed.
-func (t trial) catchUp(ctx context.Context, n lab.Node) error {
+func (c cluster) catchUp(ctx context.Context, n lab.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	_, err := t.cluster.Run(ctx, "restart "+n.ID)
+	_, err := c.Run(ctx, "restart "+n.ID)
 	if err != nil {
 		return err
 	}
 
 	var have, want status
 	for have.Applied == 0 || have.Applied < want.Commit {
-		want, err = statusOf(ctx, t.leader)
+		want, err = statusOf(ctx, c.leader)
 		if err != nil {
 			return err
 		}
-		have, err = statusOf(ctx, n.Client)
+		have, err = statusOf(ctx, n)
 		if err != nil {
 			return err
 		}
@@ -230,14 +212,8 @@ type status struct {
 	Applied uint64 `json:"applied_index"`
 }
 
-func statusOf(ctx context.Context, addr string) (s status, err error) {
-	conn, err := wire.Dial(ctx, addr)
-	if err != nil {
-		return s, err
-	}
-	defer conn.Close()
-
-	resp, err := conn.Do(ctx, wire.Request{Op: "status"})
+func statusOf(ctx context.Context, n lab.Node) (s status, err error) {
+	resp, err := ask(ctx, n, wire.Request{Op: "status"})
 	if err != nil {
 		return s, err
 	}

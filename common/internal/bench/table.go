@@ -1,92 +1,128 @@
 package bench
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"strings"
+	"math"
+	"slices"
+	"strconv"
 	"time"
-
-	"golang.org/x/perf/benchmath"
 
 	"raftworkbook/common/lab/grammar"
 )
 
-// The columns follow workloads. With one client the throughput is one request per latency, so that only the
-// latency is shown.
-const header = `
-%-24s         1 client                64 clients               256 clients
-                           p50   p99   CPU   ops/s   p50   p99   CPU   ops/s   p50   p99   CPU
+// The metrics that are plotted, too.
+var (
+	Throughput Metric = func(s Sample) float64 { return s.Throughput / 1000 }
+	P99        Metric = func(s Sample) float64 { return s.P99.Seconds() * 1000 }
+	NodesCPU   Metric = func(s Sample) float64 { return micros(s.Nodes) }
+)
+
+func micros(d time.Duration) float64 { return d.Seconds() * 1e6 }
+
+// A table has a row for each server, and a column for each workload.
+type table struct {
+	title  string
+	metric Metric
+	ratios bool // it ends with the last stage's ratios to its rivals
+}
+
+var tables = []table{
+	{title: "Peak memory of a node so far, in MB", metric: func(s Sample) float64 { return float64(s.Memory) / 1e6 }},
+	{title: "CPU time of the clients per request, in µs", metric: func(s Sample) float64 { return micros(s.Clients) }},
+	{title: "CPU time of the followers per request, in µs", metric: func(s Sample) float64 { return micros(s.Followers) }},
+	{title: "Requests per second, in thousands", metric: Throughput, ratios: true},
+	{title: "99th percentile of the latency, in ms", metric: P99, ratios: true},
+	{title: "CPU time of all nodes per request, in µs", metric: NodesCPU, ratios: true},
+}
+
+const (
+	nameColumn = "%-25s"
+	cellColumn = " %10s"
+)
+
+const footer = `Each figure is the median of %d rounds, with its 95%% confidence interval. "put 64" means 64 clients.
+A row with ÷ has the ratios of %s to that server, taken round by round.
+Clusters have %d nodes. From stage %d on, gets are linearizable. Values have %d bytes.
+%s.
 `
 
-const footer = `
-CPU is the CPU time per request of all processes, clients included. Clusters have %d nodes.
-From stage %d on gets are linearizable. Values have %d bytes. %s.
-`
+// printTables prints all tables, the most important one last.
+func (r *run) printTables(last server, rivals []server) {
+	ours := r.results.Series(last.name)
+	for _, t := range tables {
+		fmt.Fprintln(r.out, t.title)
+		printRow(r.out, "", func(w int) string { return fmt.Sprint(Workloads[w].Op, " ", Workloads[w].Clients) })
 
-// printTables prints the medians of each server's rounds, in a table for each operation. The error names the servers
-// that failed in all rounds.
-func printTables(out io.Writer, rows []row) error {
-	for _, op := range []string{"put", "get"} {
-		fmt.Fprintf(out, header, op)
-		for _, r := range rows {
-			if len(r.rounds) > 0 {
-				fmt.Fprintf(out, "%-24s%s\n", r.name, r.cells(op))
+		for _, s := range r.results.Servers {
+			printRow(r.out, s.Name, func(w int) string { return cell(s.Figures(w, t.metric)) })
+		}
+		if t.ratios {
+			for _, rival := range rivals {
+				theirs := r.results.Series(rival.name)
+				printRow(r.out, "÷ "+rival.name, func(w int) string { return cell(ours.ratios(theirs, w, t.metric)) })
 			}
 		}
+		fmt.Fprintln(r.out)
 	}
-	fmt.Fprintf(out, footer, clusterSize, grammar.FirstElection, small.valueSize, machine())
 
-	var failed error
-	for _, r := range rows {
-		if len(r.rounds) == 0 {
-			failed = errors.Join(failed, fmt.Errorf("%s failed in every round: %w", r.name, r.err))
-		}
-	}
-	return failed
+	fmt.Fprintf(r.out, footer,
+		r.Rounds, last.name, clusterSize, grammar.FirstElection, small.ValueSize, r.results.Machine)
 }
 
-// cells returns the columns of the workloads with an operation.
-func (r row) cells(op string) string {
-	var text strings.Builder
-	for i, w := range workloads {
-		if w.op != op {
-			continue
-		}
-
-		var throughput []float64
-		var p50, p99, cpu []time.Duration
-		for _, results := range r.rounds {
-			throughput = append(throughput, results[i].throughput())
-			p50 = append(p50, results[i].p50)
-			p99 = append(p99, results[i].p99)
-			cpu = append(cpu, results[i].cpuPerRequest())
-		}
-
-		if w.clients > 1 {
-			fmt.Fprintf(&text, "%7.1fk", median(throughput)/1000)
-		}
-		fmt.Fprintf(&text, "%6s%6s%6s", short(median(p50)), short(median(p99)), short(median(cpu)))
+func printRow(out io.Writer, name string, cell func(workload int) string) {
+	fmt.Fprintf(out, nameColumn, name)
+	for w := range Workloads {
+		fmt.Fprintf(out, cellColumn, cell(w))
 	}
-	return text.String()
+	fmt.Fprintln(out)
 }
 
-// median returns the median of at least one figure.
-func median[T float64 | time.Duration](figures []T) T {
-	var values []float64
-	for _, figure := range figures {
-		values = append(values, float64(figure))
+// printFailovers prints a row for each server, and a column for each timeout.
+func (r *run) printFailovers() {
+	fmt.Fprintln(r.out, "\nPause after the leader is killed, in seconds, by the minimum election timeout")
+	fmt.Fprintf(r.out, nameColumn, "")
+	for _, timeout := range elections {
+		fmt.Fprintf(r.out, cellColumn, timeout)
 	}
+	fmt.Fprintln(r.out)
 
-	const confidence = 0.95 // of an interval that the tables don't show
-	sample := benchmath.NewSample(values, &benchmath.DefaultThresholds)
-	return T(benchmath.AssumeNothing.Summary(sample, confidence).Center)
+	for row := range slices.Chunk(r.results.Failovers, len(elections)) {
+		fmt.Fprintf(r.out, nameColumn, row[0].Name)
+		for _, f := range row {
+			var seconds []float64
+			for _, pause := range f.Pauses {
+				seconds = append(seconds, pause.Seconds())
+			}
+			fmt.Fprintf(r.out, cellColumn, cell(seconds))
+		}
+		fmt.Fprintln(r.out)
+	}
 }
 
-// machine says where the figures come from: "2 cores, linux/amd64, go1.26.8".
-func machine() string {
-	return fmt.Sprintf("%d cores, %s/%s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
+// cell writes the median of some figures, and how far its confidence interval reaches if there is one: "41.3 ±3%".
+func cell(figures []float64) string {
+	if len(figures) == 0 {
+		return "-"
+	}
+	s := Summarize(figures)
+	if s.Center == 0 {
+		return "-" // a single node has no followers
+	}
+
+	decimals := 2
+	switch {
+	case s.Center >= 100:
+		decimals = 0
+	case s.Center >= 10:
+		decimals = 1
+	}
+	median := strconv.FormatFloat(s.Center, 'f', decimals, 64)
+
+	if math.IsInf(s.Hi, 0) {
+		return median
+	}
+	return median + " ±" + s.PctRangeString()
 }
 
 // short writes a duration with two significant digits: 17µs, 1.7ms.

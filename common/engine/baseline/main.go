@@ -1,0 +1,132 @@
+// Baseline is what "make bench" compares the stages with: a store on hashicorp/raft that is as fast as we could make
+// it. It shares no code with the workbook. It has only put, get and status, and trusts its clients.
+//
+// It takes the flags of stage 5's node, so the lab can start it. It runs until its standard input is closed.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+	wal "github.com/hashicorp/raft-wal"
+)
+
+var (
+	id       = flag.String("id", "", "`name` of this node")
+	listen   = flag.String("listen", "", "`address` for clients")
+	peer     = flag.String("peer", "", "`address` for other nodes")
+	cluster  = flag.String("cluster", "", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	data     = flag.String("data", "", "`directory` for the log")
+	election = flag.Duration("election", 300*time.Millisecond, "minimum election `timeout`")
+	_        = flag.Bool("exit-on-stdin-close", true, "exit when standard input is closed; it always does")
+)
+
+const (
+	maxAppendEntries = 1024 // the most that the library allows; its default is 64
+	cachedEntries    = 4 * maxAppendEntries
+	idleConns        = 3 // to each other node
+	rpcTimeout       = 10 * time.Second
+)
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) < 2 || os.Args[1] != "node" {
+		log.Fatal(`usage: baseline node [flags]; "make bench" starts it`)
+	}
+	flag.CommandLine.Parse(os.Args[2:])
+
+	go func() {
+		io.Copy(io.Discard, os.Stdin)
+		os.Exit(0)
+	}()
+	log.Fatal(run())
+}
+
+// run serves clients until it fails.
+func run() error {
+	s := newServer()
+	if err := s.startRaft(); err != nil {
+		return err
+	}
+	go s.confirmReads()
+
+	clients, err := net.Listen("tcp", *listen)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s listening on %s\n", *id, clients.Addr())
+
+	for {
+		client, err := clients.Accept()
+		if err != nil {
+			return err
+		}
+		go s.serve(client)
+	}
+}
+
+// startRaft starts the library with what's in the data directory. Like our log, raft-wal has one fsync for each batch.
+func (s *server) startRaft() error {
+	if err := os.MkdirAll(*data, 0o755); err != nil {
+		return err
+	}
+	disk, err := wal.Open(*data)
+	if err != nil {
+		return err
+	}
+	cached, err := raft.NewLogCache(cachedEntries, disk)
+	if err != nil {
+		return err
+	}
+	transport, err := raft.NewTCPTransport(*peer, nil, idleConns, rpcTimeout, io.Discard)
+	if err != nil {
+		return err
+	}
+
+	s.raft, err = raft.NewRaft(options(), s.store, cached, disk, raft.NewDiscardSnapshotStore(), transport)
+	if err != nil {
+		return err
+	}
+
+	err = s.raft.BootstrapCluster(members()).Error()
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		return nil // it has a log already
+	}
+	return err
+}
+
+func options() *raft.Config {
+	o := raft.DefaultConfig()
+	o.LocalID = raft.ServerID(*id)
+
+	o.BatchApplyCh = true
+	o.MaxAppendEntries = maxAppendEntries
+	o.NoLegacyTelemetry = true
+	o.LogOutput = io.Discard
+	o.LogLevel = "off"
+
+	// With -election 1s, these are the library's defaults.
+	o.HeartbeatTimeout = *election
+	o.ElectionTimeout = *election
+	o.LeaderLeaseTimeout = *election / 2
+	return o
+}
+
+// members returns the nodes of -cluster.
+func members() raft.Configuration {
+	var c raft.Configuration
+	for member := range strings.SplitSeq(*cluster, ",") {
+		name, addresses, _ := strings.Cut(member, "=")
+		address, _, _ := strings.Cut(addresses, "/")
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(address)})
+	}
+	return c
+}

@@ -1,0 +1,124 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/wire"
+)
+
+const (
+	// leaderTimeout bounds the wait for a node that accepts writes, and probePause lies between two attempts.
+	leaderTimeout = 20 * time.Second
+	probePause    = 5 * time.Millisecond
+)
+
+// A cluster is a server that runs.
+type cluster struct {
+	*lab.Lab
+	leader    lab.Node // the node that accepts writes
+	followers []lab.Node
+}
+
+// start starts a server with nothing but the small dataset, calls use, and stops the server.
+func (s server) start(ctx context.Context, use func(cluster) error) (err error) {
+	if s.cluster.Dir != "" {
+		s.cluster.Dir, err = os.MkdirTemp(s.cluster.Dir, "data")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(s.cluster.Dir)
+	}
+
+	var c cluster
+	c.Lab, err = lab.Start(ctx, s.cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+
+	c.leader, err = findLeader(ctx, c.Nodes())
+	if err != nil {
+		return err
+	}
+	for _, n := range c.Nodes() {
+		if n != c.leader {
+			c.followers = append(c.followers, n)
+		}
+	}
+
+	if err := small.fill(ctx, c.leader.Client); err != nil {
+		return err
+	}
+	return use(c)
+}
+
+// findLeader sends a put to one node after the other, and returns the first that acknowledges it.
+func findLeader(ctx context.Context, nodes []lab.Node) (lab.Node, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+
+	for {
+		var err error
+		for _, n := range nodes {
+			_, err = ask(ctx, n, small.request("put", 0))
+			if err == nil {
+				return n, nil
+			}
+		}
+
+		select {
+		case <-time.After(probePause):
+		case <-ctx.Done():
+			return lab.Node{}, fmt.Errorf("no node accepts writes: %w", err)
+		}
+	}
+}
+
+// ask sends one request on a connection of its own.
+func ask(ctx context.Context, n lab.Node, r wire.Request) (wire.Response, error) {
+	conn, err := wire.Dial(ctx, n.Client)
+	if err != nil {
+		return wire.Response{}, err
+	}
+	defer conn.Close()
+	return conn.Do(ctx, r)
+}
+
+// A usage is what processes have used since their start.
+type usage struct {
+	cpu    time.Duration // of all together
+	memory int64         // the peak of the largest, in bytes
+}
+
+// usageOf returns what some running nodes have used.
+func (c cluster) usageOf(nodes ...lab.Node) (total usage, err error) {
+	for _, n := range nodes {
+		u, err := usageOf(c.PID(n.ID))
+		if err != nil {
+			return usage{}, fmt.Errorf("%s: %w", n.ID, err)
+		}
+		total.cpu += u.cpu
+		total.memory = max(total.memory, u.memory)
+	}
+	return total, nil
+}
+
+// A reading is what all processes of a measurement have used until some moment.
+type reading struct {
+	at                         time.Time
+	leader, followers, clients usage
+}
+
+func (c cluster) read() (reading, error) {
+	leader, errLeader := c.usageOf(c.leader)
+	followers, errFollowers := c.usageOf(c.followers...)
+	clients, errClients := usageOf(os.Getpid())
+
+	r := reading{at: time.Now(), leader: leader, followers: followers, clients: clients}
+	return r, errors.Join(errLeader, errFollowers, errClients)
+}

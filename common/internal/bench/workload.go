@@ -1,0 +1,182 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/lab/wire"
+)
+
+const (
+	// writers is how many requests fill has under way at once.
+	writers = 256
+
+	// warmUp is how long clients run before they're measured, so that buffers and stacks have grown.
+	warmUp = 50 * time.Millisecond
+	// responseTimeout is how long after the end of a measurement responses may still arrive.
+	responseTimeout = 5 * time.Second
+)
+
+// A Dataset is what the clients read and write.
+type Dataset struct {
+	Keys      int
+	ValueSize int // bytes
+}
+
+var small = Dataset{Keys: 100, ValueSize: 100}
+
+// A Workload is what clients do, each on a connection of its own.
+type Workload struct {
+	Op      string
+	Clients int
+	Dataset
+}
+
+// Workloads are measured of each server.
+var Workloads = []Workload{
+	{Op: "put", Clients: 1, Dataset: small},
+	{Op: "put", Clients: 8, Dataset: small},
+	{Op: "put", Clients: 64, Dataset: small},
+	{Op: "put", Clients: 256, Dataset: small},
+	{Op: "get", Clients: 1, Dataset: small},
+	{Op: "get", Clients: 8, Dataset: small},
+	{Op: "get", Clients: 64, Dataset: small},
+	{Op: "get", Clients: 256, Dataset: small},
+}
+
+// fill writes all keys, so that every get finds a value.
+func (d Dataset) fill(ctx context.Context, addr string) error {
+	conn, err := wire.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	var group errgroup.Group
+	for first := range writers {
+		group.Go(func() error {
+			for key := first; key < d.Keys; key += writers {
+				if _, err := conn.Do(ctx, d.request("put", key)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+func (d Dataset) request(op string, key int) wire.Request {
+	r := wire.Request{Op: op, Key: fmt.Sprint("key-", key%d.Keys)}
+	if d.ValueSize > small.ValueSize {
+		r.TimeoutMS = responseTimeout.Milliseconds() // many long values need more than the servers' default
+	}
+	if op == "put" {
+		r.Value = new(strings.Repeat("x", d.ValueSize))
+	}
+	return r
+}
+
+// measure has all clients send requests to the leader for the given time.
+func (w Workload) measure(ctx context.Context, c cluster, length time.Duration) (Sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, warmUp+length+responseTimeout)
+	defer cancel()
+
+	var conns []*wire.Conn
+	for range w.Clients {
+		conn, err := wire.Dial(ctx, c.leader.Client)
+		if err != nil {
+			return Sample{}, err
+		}
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
+	if _, err := w.runClients(ctx, conns, time.Now().Add(warmUp)); err != nil {
+		return Sample{}, err
+	}
+
+	before, err := c.read()
+	if err != nil {
+		return Sample{}, err
+	}
+	latencies, err := w.runClients(ctx, conns, before.at.Add(length))
+	if err != nil {
+		return Sample{}, err
+	}
+	after, err := c.read()
+	if err != nil {
+		return Sample{}, err
+	}
+	return newSample(latencies, before, after), nil
+}
+
+// newSample describes the requests between two readings.
+func newSample(latencies *histogram, before, after reading) Sample {
+	requests := latencies.TotalCount()
+	perRequest := func(before, after usage) time.Duration { return (after.cpu - before.cpu) / time.Duration(requests) }
+
+	followers := perRequest(before.followers, after.followers)
+	return Sample{
+		Throughput: float64(requests) / after.at.Sub(before.at).Seconds(),
+		P99:        time.Duration(latencies.ValueAtQuantile(99)),
+		Nodes:      perRequest(before.leader, after.leader) + followers,
+		Followers:  followers,
+		Clients:    perRequest(before.clients, after.clients),
+		Memory:     max(after.leader.memory, after.followers.memory),
+	}
+}
+
+// runClients runs a client on each connection until end, and returns the latencies of all their requests.
+func (w Workload) runClients(ctx context.Context, conns []*wire.Conn, end time.Time) (*histogram, error) {
+	var mu sync.Mutex
+	latencies := newHistogram()
+	record := func(latency time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		latencies.RecordValue(int64(latency))
+	}
+
+	var group errgroup.Group
+	for i, conn := range conns {
+		group.Go(func() error { return w.runClient(ctx, conn, i, end, record) })
+	}
+	return latencies, group.Wait()
+}
+
+type histogram = hdrhistogram.Histogram
+
+// newHistogram returns a histogram of nanoseconds, exact to 1%.
+func newHistogram() *histogram {
+	return hdrhistogram.New(1, int64(time.Minute), 2)
+}
+
+// runClient sends one request after the other until end, at least one.
+func (w Workload) runClient(
+	ctx context.Context, conn *wire.Conn, key int, end time.Time, record func(latency time.Duration),
+) error {
+	sent := time.Now()
+	for {
+		resp, err := conn.Do(ctx, w.request(w.Op, key))
+		if err != nil {
+			return err
+		}
+		if resp.Found != nil && !*resp.Found {
+			return errors.New("a key is missing that was written before")
+		}
+
+		now := time.Now()
+		record(now.Sub(sent))
+		if now.After(end) {
+			return nil
+		}
+		sent = now
+		key++
+	}
+}
