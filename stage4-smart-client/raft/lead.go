@@ -6,6 +6,7 @@ package raft
 // But nothing checks that this node has all committed entries. If it doesn't, they are lost. So the operator must
 //
 //   - make sure that the old leader is dead or has stepped down,
+//   - kill every node that hasn't responded to this command, because it may still execute it,
 //   - choose the node with the most up-to-date log (last term, then last index) of a running majority,
 //   - repeat the command until the new term is higher than any earlier leader's, even a dead one's,
 //   - keep the node isolated until then, because what it commits in a lower term can be lost.
