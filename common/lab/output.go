@@ -19,9 +19,6 @@ const (
 
 	// lastOutputTimeout bounds the wait for a reader at the end.
 	lastOutputTimeout = time.Second
-
-	// sameOutage is how long the reports of a lost connection by both of its ends may be apart.
-	sameOutage = 20 * time.Second
 )
 
 // output prints what nodes write and what the lab reports about them. Nodes never wait for its reader, which may be a
@@ -31,10 +28,9 @@ type output struct {
 	unread   atomic.Int64  // the size of messages, in bytes
 	done     chan struct{} // closed when everything is written
 
-	mu      sync.Mutex
-	closed  bool
-	missed  bool // the last message was dropped
-	outages map[string]time.Time
+	mu     sync.Mutex
+	closed bool
+	missed bool // the last message was dropped
 }
 
 // startOutput starts to write to w, which may be nil. The caller must call close.
@@ -46,7 +42,6 @@ func startOutput(w io.Writer) *output {
 	o := &output{
 		messages: make(chan string, maxUnread),
 		done:     make(chan struct{}),
-		outages:  map[string]time.Time{},
 	}
 	go o.writeTo(w)
 	return o
@@ -97,44 +92,36 @@ func (o *output) close() {
 	}
 }
 
-// lostLink matches what a node prints when it can't reach another one. A node that's rejected prints something else.
-var lostLink = regexp.MustCompile(`^can't connect to (n\d+) at .*; check that it runs`)
+// lostLink matches what a node prints when it hasn't reached another one for a while.
+var lostLink = regexp.MustCompile(`^can't connect to (n\d+) at `)
 
-// printNode prints what a node writes, after its name.
+// printNode prints what a node writes, after its name. It leaves out complaints about what the user has done.
 func (l *Lab) printNode(id string, lines []string) {
 	var kept []string
 	for _, line := range lines {
 		line = strings.TrimPrefix(line, id+": ")
-		m := lostLink.FindStringSubmatch(line)
-		if m == nil {
-			kept = append(kept, id+" | "+line)
+		if m := lostLink.FindStringSubmatch(line); m != nil && l.keepsApart(id, m[1]) {
 			continue
 		}
-
-		isNews := l.noteOutage(id, m[1])
-		if isNews {
-			kept = append(kept, id+" lost "+m[1])
-		}
+		kept = append(kept, id+" | "+line)
 	}
 	l.output.print(kept...)
 }
 
-// noteOutage notes that a node has lost another one. It reports whether that's news: the other end hasn't reported it
-// already, and still runs.
-func (l *Lab) noteOutage(id, other string) bool {
+// keepsApart reports whether the other node doesn't run, or there's a fault between the two.
+func (l *Lab) keepsApart(id, other string) bool {
 	if n := l.node(other); n == nil || n.state() != running {
-		return false
+		return true
 	}
 
-	link := min(id, other) + " " + max(id, other) // the same for both ends
-	l.output.mu.Lock()
-	defer l.output.mu.Unlock()
-
-	if time.Since(l.output.outages[link]) < sameOutage {
-		return false
+	for _, f := range l.faults() {
+		there := f.From == id && f.To == other
+		back := f.From == other && f.To == id
+		if there || back {
+			return true
+		}
 	}
-	l.output.outages[link] = time.Now()
-	return true
+	return false
 }
 
 // printable escapes characters that could change the terminal or hide text, but not tabs and newlines.

@@ -50,17 +50,20 @@ func TestOutput_CloseDoesNotWaitForever(t *testing.T) {
 	})
 }
 
-func TestOutput_ReportsLostLinkOnce(t *testing.T) {
+func TestOutput_HidesComplaintsAboutFaults(t *testing.T) {
 	var out lockedBuffer
-	l, err := Start(t.Context(), Options{Stage: 2, Nodes: 3, Out: &out})
+	l, err := Start(t.Context(), Options{Stage: 2, Nodes: 4, Out: &out})
 	require.NoError(t, err)
 	run(t, l, "kill n3")
-	l.printNode("n1", []string{"n1: can't connect to n2 at 127.0.0.1:7102: timeout; check that it runs",
-		"n1: can't connect to n3 at 127.0.0.1:7103: timeout; check that it runs"})
-	l.printNode("n2", []string{"n2: can't connect to n1 at 127.0.0.1:7101: timeout; check that it runs"})
-	l.printNode("n1", []string{"n1: can't connect to n2 at 127.0.0.1:7102: another cluster"})
+	run(t, l, "cut n4>n1")
+
+	l.printNode("n1", []string{
+		"n1: can't connect to n2 at 127.0.0.1:7102: another cluster",
+		"n1: can't connect to n3 at 127.0.0.1:7103: connection refused",
+		"n1: can't connect to n4 at 127.0.0.1:7104: context deadline exceeded",
+	})
 	require.NoError(t, l.Close())
-	require.Equal(t, "n1 lost n2\nn1 | can't connect to n2 at 127.0.0.1:7102: another cluster\n", out.String())
+	require.Equal(t, "n1 | can't connect to n2 at 127.0.0.1:7102: another cluster\n", out.String())
 }
 
 func TestPrintable_EscapesControlCharacters(t *testing.T) {

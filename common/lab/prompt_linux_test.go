@@ -162,6 +162,7 @@ func TestPrompt_EditsAndRunsLines(t *testing.T) {
 	s.editing(true)
 	s.types(ctrlD)
 	s.ends(1) // a node has crashed
+	require.NotContains(t, s.sees("n1 exited"), "\n> ", "the prompt is drawn again after Ctrl-D")
 }
 
 func TestPrompt_ShowsOutputAboveTypedLine(t *testing.T) {

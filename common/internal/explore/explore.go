@@ -176,7 +176,7 @@ func describe(e trace.Event) string {
 
 	text := strings.TrimSpace(verbs[input.Kind] + " " + input.Text)
 	if m := input.Message; m != nil {
-		text += " " + m.Text + " from " + m.From
+		text += ` "` + m.Text + `" from ` + m.From
 	}
 	return text
 }

@@ -270,7 +270,7 @@ var commands = []Command{
 		arguments: []argument{link},
 		group:     "links",
 		Answer:    Reports,
-		help:      "Hold back all messages on a link until it is healed.",
+		help:      "Hold back all messages on a link until it is healed. Nodes give up such a link after 10 s.",
 		example:   "stall n1 n2",
 	},
 	{

@@ -134,7 +134,7 @@ func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
 
 	line, err := p.read(interrupt)
 	if err != nil {
-		p.print("") // what comes next gets a line of its own
+		fmt.Println() // what comes next gets a line of its own; p.print would draw the prompt again
 		return err
 	}
 	if utf8.RuneCountInString(line) >= maxTyped {

@@ -49,6 +49,7 @@ type wireMessage struct {
 	// Between a client and a node.
 	Request
 	OK    *bool
+	Found *bool
 	Error struct{ Code string }
 }
 
@@ -97,6 +98,8 @@ func (w wireMessage) message() Message {
 		return response(false, name(w.Error.Code))
 	case w.Value != nil:
 		return response(true, quote(*w.Value))
+	case w.Found != nil && !*w.Found:
+		return response(true, "absent")
 	default:
 		return response(true, "ok")
 	}
