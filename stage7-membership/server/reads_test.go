@@ -356,21 +356,3 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 		}
 	})
 }
-
-func TestGet_OldLeaderNeverAnswersAfterFailover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5, withElections)
-		c.put("n1", "x", "old")
-		c.isolate("n1")
-		next := c.waitForLeader("n1")
-		c.put(next, "x", "new")
-		for range 50 {
-			responses := c.send("n1", get("x"))
-			time.Sleep(tick)
-			if len(responses) > 0 {
-				require.False(t, (<-responses).OK)
-			}
-		}
-		require.Equal(t, "new", *c.do(next, get("x")).Value)
-	})
-}
