@@ -26,6 +26,8 @@ type Workload struct {
 	CASReads bool
 	// Seed determines the operations, but not their timing.
 	Seed uint64
+	// Until makes the clients go on after their Ops, until it's closed. It may be nil.
+	Until <-chan struct{}
 }
 
 // Drive runs the workload against the servers at addrs, and records it in h. A client begins with the first server.
@@ -82,11 +84,21 @@ type client struct {
 // sendOps sends the client's operations, until it gives up on one.
 func (c *client) sendOps(ctx context.Context, random *rand.Rand) {
 	defer c.disconnect()
-	for range c.Ops {
+	for sent := 0; sent < c.Ops || c.goesOn(); sent++ {
 		ok := c.do(ctx, c.randomOp(random))
 		if !ok {
 			return
 		}
+	}
+}
+
+// goesOn reports whether there's an Until that is still open.
+func (w Workload) goesOn() bool {
+	select {
+	case <-w.Until:
+		return false
+	default:
+		return w.Until != nil
 	}
 }
 

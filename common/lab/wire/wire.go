@@ -37,6 +37,7 @@ type Request struct {
 	Expect    *string `json:"expect,omitempty"`
 	Prefix    string  `json:"prefix,omitempty"`
 	Delimiter string  `json:"delimiter,omitempty"`
+	After     string  `json:"after,omitempty"`
 	Limit     int     `json:"limit,omitempty"`
 	TimeoutMS int64   `json:"timeout_ms,omitempty"`
 

@@ -1,0 +1,97 @@
+package conformance
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/lab/wire"
+)
+
+// keys is how many keys the clients use during faults. With fewer, the check of the history takes long.
+const keys = 40
+
+// linearizableDuringFaults has three kinds of clients. Those of the workload have no sessions, so their history shows
+// a write that was rejected but applied. One more reads stale values, and shows a staleness that's too low. And stage
+// 7's client must get its writes through each fault, exactly once.
+func linearizableDuringFaults(c *client) {
+	history := linear.NewHistory()
+	faults, endFaults := context.WithCancel(c.t.Context())
+	workload := linear.Workload{
+		Clients:  4,
+		Ops:      20,
+		Keys:     keys,
+		Timeout:  patience,
+		CASReads: c.StaleGets,
+		Until:    faults.Done(),
+	}
+
+	var clients errgroup.Group
+	clients.Go(func() error { return workload.Drive(c.t.Context(), history, c.Addrs...) })
+	var readers sync.WaitGroup
+	for i, addr := range c.Addrs {
+		readers.Go(func() { readStale(faults, history, 100+i, addr) })
+	}
+	defer endFaults()
+
+	c.appendDuringFaults()
+	endFaults()
+	readers.Wait()
+	require.NoError(c.t, clients.Wait())
+	linear.Require(c.t, history)
+}
+
+// appendDuringFaults appends before, during and after each fault.
+func (c *client) appendDuringFaults() {
+	ctx, app := newStage7Client(c.t, c.Addrs)
+	total := 0
+	appendSome := func() {
+		for range 10 {
+			total++
+			length, err := app.Append(ctx, "faults", "x")
+			require.NoError(c.t, err)
+			require.Equal(c.t, total, length, "each acknowledged append must be applied once")
+		}
+	}
+
+	appendSome()
+	for _, fault := range c.Faults {
+		repair := fault(c.t)
+		appendSome()
+		repair()
+		appendSome()
+	}
+
+	value, _, err := app.Get(ctx, "faults")
+	require.NoError(c.t, err)
+	require.Equal(c.t, strings.Repeat("x", total), value)
+}
+
+// readStale reads the workload's keys at one node, until ctx ends. It records the responses with their staleness.
+func readStale(ctx context.Context, history *linear.History, client int, addr string) {
+	for i := 0; ctx.Err() == nil; i++ {
+		time.Sleep(2 * pause)
+		key := fmt.Sprint("k", i%keys)
+		call := history.Begin(linear.Op{Client: client, Kind: linear.Get, Key: key})
+
+		resp, err := Send(ctx, addr, within(anHour, get(key)))
+		if err != nil || resp.StalenessMS == nil {
+			call.Failed() // a read has no effect
+			continue
+		}
+		call.ReturnStale(asRead(resp), time.Duration(*resp.StalenessMS)*time.Millisecond)
+	}
+}
+
+func asRead(resp wire.Response) linear.Response {
+	if resp.Value == nil {
+		return linear.Response{}
+	}
+	return linear.Response{Found: true, Value: *resp.Value}
+}

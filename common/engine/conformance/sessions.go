@@ -1,0 +1,75 @@
+package conformance
+
+import (
+	"math"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/stage7-membership/api"
+)
+
+// window is how many writes of a session may be in flight.
+const window = 128
+
+// sessionIDFitsJavaScript reads IDs as JavaScript does, where every number is a float64.
+func sessionIDFitsJavaScript(c *client) {
+	for range 5 {
+		session := c.register()
+		require.LessOrEqual(c.t, session, uint64(1<<53))
+		c.expect(in(uint64(float64(session)), 1, 1, put("js", "")), ok)
+	}
+}
+
+func retryGetsFirstResponse(c *client) {
+	session := c.register()
+	for range 2 {
+		c.expect(in(session, 1, 1, appendTo("retry", "a")), length(1))
+		c.expect(in(session, 2, 1, cas("retry", new("b"), "c")), notSwapped(found("a")))
+		c.expect(in(session, 4, 1, cas("retry", new("a"), "b")), swapped) // any order will do
+		c.expect(in(session, 3, 1, remove("retry")), deleted)
+		c.expect(in(session, 5, 1, put("retry", "d")), ok)
+		c.do(put("retry", "b"))
+	}
+
+	c.expect(in(session, 5, 1, put("retry", "d")), ok)
+	c.expect(get("retry"), found("b"))
+}
+
+// retryGetsFirstRefusal matters because "too_large" has told the client that the write will never be applied.
+func retryGetsFirstRefusal(c *client) {
+	refused := in(c.register(), 1, 1, appendTo("full", "b"))
+	c.do(put("full", strings.Repeat("a", api.MaxValue)))
+	c.expect(refused, refusal(api.TooLarge))
+
+	c.do(put("full", "a"))
+	c.expect(refused, refusal(api.TooLarge))
+	c.expect(get("full"), found("a"))
+}
+
+// lateWriteIsRejected sends writes for which the client has said, with "done", that it no longer waits.
+func lateWriteIsRejected(c *client) {
+	session := c.register()
+	c.expect(in(session, 1, 1, put("late", "applied before")), ok)
+	c.expect(in(session, 3, 3, put("late", "new")), ok)
+	c.expect(in(session, 4, 1, put("late too", "")), ok) // "done" never falls
+
+	c.expect(in(session, 2, 2, put("late", "delayed")), refusal(api.SessionExpired))
+	c.expect(in(session, 1, 1, put("late", "applied before")), refusal(api.SessionExpired))
+	c.expect(get("late"), found("new"))
+
+	c.expect(in(session, 6, 5, put("late", "newer")), ok)
+	c.expect(in(session, 6, 6, put("late", "newer")), ok) // the "done" of a retry counts too
+	c.expect(in(session, 5, 5, put("late", "delayed")), refusal(api.SessionExpired))
+}
+
+func sessionLimits(c *client) {
+	session := c.register()
+	c.expect(in(session^1<<40, 1, 1, appendTo("window", "unknown session")), refusal(api.SessionExpired))
+	c.expect(in(session, 1+window, 1, appendTo("window", "too far ahead")), refusal(api.Unavailable))
+	c.expect(in(session, math.MaxUint64, 1, appendTo("window", "much too far")), refusal(api.Unavailable))
+
+	c.expect(in(session, window, 1, appendTo("window", "a")), length(1))
+	c.expect(in(session, 1+window, 2, appendTo("window", "b")), length(2))
+	c.expect(in(session, math.MaxUint64, math.MaxUint64, appendTo("window", "c")), length(3))
+}

@@ -1,0 +1,71 @@
+package conformance
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/stage7-membership/api"
+)
+
+// anHour allows any staleness that a test can cause, in milliseconds.
+const anHour = 3_600_000
+
+// readYourWrites reads with "min_index", at one node after the other.
+func readYourWrites(c *client) {
+	for i := range 2 * len(c.Addrs) {
+		written := c.do(put("mine", fmt.Sprint(i)))
+		require.NotZero(c.t, written.Index, `the response to a write must have its "index"`)
+
+		read := c.retry(within(anHour, get("mine")), api.NotLeader, api.Unavailable, api.Stale)
+		require.Equal(c.t, new(fmt.Sprint(i)), read.Value)
+		require.GreaterOrEqual(c.t, read.Index, written.Index)
+		require.NotNil(c.t, read.StalenessMS, `a read with "max_staleness_ms" must get "staleness_ms"`)
+	}
+
+	ahead := within(anHour, get("mine"))
+	ahead.MinIndex = c.index + 1e9
+	ahead.TimeoutMS = 100
+	c.expect(ahead, refusal(api.Stale))
+}
+
+func isolatedFollowerIsStale(c *client) {
+	if c.links == nil {
+		c.t.Skip("this store promises no reads from followers")
+	}
+	follower := findNode(c.t, c.links, "follower")
+	c.do(put("isolated", "old"))
+	c.awaitValue(follower.Client, "isolated", "old")
+
+	command(c.t, c.links, "isolate "+follower.ID)
+	defer command(c.t, c.links, "heal")
+	c.do(put("isolated", "new"))
+	const age = 300 // in milliseconds; the old value is at least this stale
+	time.Sleep(age * time.Millisecond)
+
+	resp := c.send(follower.Client, within(anHour, get("isolated")))
+	require.Equal(c.t, new("old"), resp.Value, "an isolated follower must answer a read that allows it: %v", resp.Error)
+	require.NotNil(c.t, resp.StalenessMS)
+	require.GreaterOrEqual(c.t, *resp.StalenessMS, uint64(age))
+
+	tooOld := within(age-1, get("isolated"))
+	behind := within(anHour, get("isolated"))
+	behind.MinIndex = c.index
+	for _, r := range []wire.Request{tooOld, behind} {
+		r.TimeoutMS = 100
+		resp := c.send(follower.Client, r)
+		require.NotNil(c.t, resp.Error, describe(r))
+		require.Equal(c.t, api.Stale, resp.Error.Code, describe(r))
+	}
+}
+
+// awaitValue waits until a node has a value.
+func (c *client) awaitValue(addr, key, want string) {
+	c.t.Helper()
+	await(c.t, "the follower has the value", func() bool {
+		value := c.send(addr, within(anHour, get(key))).Value
+		return value != nil && *value == want
+	})
+}
