@@ -28,9 +28,12 @@ learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in m
 bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
 	@$(workbook) bug $(only) -- $(call quoted,NAME)
 
-matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=1] ## show which failures each stage survives
-	@$(if $(call on,ENGINE),$(build_engine))
-	@$(workbook) matrix $(only) $(bin) $(if $(call on,ENGINE),--engine=$(engine))
+matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## show which failures each stage survives
+	@$(if $(call option,ENGINE),$(build_engine))
+	@$(workbook) matrix $(only) $(bin) $(if $(call option,ENGINE),--engine=$(engine))
+
+conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol on real clusters, from stage 4 on
+	@$(clean_up) $(cluster_test) -v $(suite)
 
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@$(workbook) modelcheck $(only) $(bug)
@@ -88,9 +91,9 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two
 	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
 	$(workbook) book --slow
 
-engine: ## [TESTS=1] ## build the node that runs on etcd's raft or HashiCorp's
+engine: ## [TESTS=1] ## build the node that runs on production engines; TESTS: with the race detector
 	@$(build_engine)
-	@$(if $(call on,TESTS),$(go_test) -C common/engine ./...)
+	@$(if $(call on,TESTS),$(clean_up) $(cluster_test) -race .)
 
 site: ## ## write a page with a simulated cluster to .site/
 	@go run ./common/cmd/site .site
@@ -111,9 +114,7 @@ help: ## [AUTHORS=1] ## list the commands
 	@$(call explain,$(if $(call on,AUTHORS),authors,readers))
 	@echo
 	@echo "STAGE is one of $(numbers). What's in brackets is optional."
-	@echo
-	@echo "For the workbook's authors (make help AUTHORS=1):"
-	@echo "   " $$($(call section,authors) | cut -d : -f 1)
+	@echo "make help AUTHORS=1 lists the commands for the workbook's authors."
 
 hash   := \#
 section = awk '/^$(hash)$(hash)/ { inside = /For $1/ } inside && /^[a-z]+: /' Makefile
@@ -156,6 +157,12 @@ npm_bin  := .ci/node_modules/.bin
 # Fewer garbage collections make the tests faster by a third.
 go_test := GOGC=400 go test
 
+# These tests mostly wait for clusters. Interrupted, they leave their files behind, so they get a directory for them.
+# It stays if a failed test has left a drawing there.
+cluster_test := go test -C common/engine -count=1 -parallel 4
+clean_up     := TMPDIR=$$(mktemp -d) || exit 1; export TMPDIR; \
+	trap 'rmdir "$$TMPDIR" 2> /dev/null' EXIT; trap 'rm -rf "$$TMPDIR"; exit 130' INT TERM HUP;
+
 # Ctrl-C is a normal way to leave.
 interactive := trap 'exit 0' INT;
 
@@ -165,10 +172,18 @@ build_engine := go build -C common/engine -o ../../$(engine) .
 ifeq ($(call option,ENGINE),)
 default_stage := $(call directory,$(lastword $(numbers)))
 nodes         := $(bin)
+suite         := ./conformance -args $(only) $(bin)
 else
 default_stage := $(call directory,5)
 nodes         := --bin=$(engine) --flags=$(call flag,engine,ENGINE)
+suite         := -run '^TestConformance$$/^$(call option,ENGINE)$$' .
 endif
+
+# ENGINE names the engine that runs as the nodes. The lab can't start etcd, and can't cut hashicorp/raft's links, which
+# the scenes need.
+engines_run         := etcd-raft hashicorp-raft
+engines_matrix      := etcd-raft
+engines_conformance := etcd-raft hashicorp-raft etcd
 
 # A stage with a bug is built on the side, so the reader's files stay as they are.
 bug := $(call flag,bug,BUG)
@@ -199,7 +214,12 @@ $(foreach name,$(filter $(given),STAGE FROM TO),\
 		$(error there is no stage "$(value $(name))"; $(name) is one of: $(numbers))))
 $(if $(and $(bug),$(filter BIN ENGINE,$(given))),\
 	$(error BUG changes a stage's own program, so leave out BIN and ENGINE))
-$(if $(and $(filter run,$(goals)),$(call option,ENGINE),$(filter BIN STAGE,$(given))),\
+$(if $(and $(call option,ENGINE),$(filter BIN STAGE,$(given))),\
 	$(error ENGINE chooses the program and the stage, so leave out BIN and STAGE))
-$(if $(and $(filter run,$(goals)),$(filter-out etcd-raft hashicorp-raft,$(call option,ENGINE))),\
-	$(error there is no engine "$(value ENGINE)" to run here; ENGINE is etcd-raft or hashicorp-raft))
+$(foreach name,$(if $(call option,ENGINE),$(filter run matrix conformance,$(goals))),\
+	$(if $(call is_one_of,$(value ENGINE),$(engines_$(name))),,\
+		$(error make $(name) has no engine "$(value ENGINE)"; ENGINE is one of: $(engines_$(name)))))
+$(if $(and $(filter conformance,$(goals)),$(filter 0 1 2 3,$(call option,STAGE))),\
+	$(error the suite needs sessions, which begin in stage 4))
+$(if $(and $(filter conformance,$(goals)),$(bin),$(if $(only),,missing)),\
+	$(error BIN needs STAGE, which says what your node promises))

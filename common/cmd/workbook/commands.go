@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"strconv"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
@@ -67,12 +68,15 @@ func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workb
 }
 
 type matrixCommand struct {
-	Stage  string `placeholder:"N" help:"Only this stage."`
-	Bin    string `placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`
-	Engine string `placeholder:"PROGRAM" help:"Play the scenes of stage 5 also with this program as the nodes."`
+	Stage  string `xor:"stage" placeholder:"N" help:"Only this stage."`
+	Bin    string `xor:"bin" placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`
+	Engine string `xor:"stage,bin" placeholder:"PROGRAM" help:"Run this build of common/engine as stage 5's nodes."`
 }
 
 func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	if c.Engine != "" {
+		c.Stage = strconv.Itoa(stages.EngineStage)
+	}
 	selected, err := w.Select(c.Stage)
 	if err != nil {
 		return err

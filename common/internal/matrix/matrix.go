@@ -3,6 +3,7 @@ package matrix
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ const clusterSize = 5
 type Options struct {
 	Stages []stages.Stage
 	Bin    string // a program to run as the nodes, instead of each stage's own
-	Engine string // a program for one more column, with the scenes of stages.EngineStage
+	Engine string // the program of common/engine, instead of Bin
 }
 
 // Run plays the scenes and prints the table, in Markdown. It fails if a scene doesn't end as it says.
@@ -67,32 +68,21 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 type column struct {
 	stage    stages.Stage
 	bin      string // an absolute path; "" for the stage's own program
-	isEngine bool   // it has the stage's commands, but none of its known problems
+	isEngine bool   // it has the stage's commands, but of its known problems only engineProblem
 }
 
 func (o Options) columns() ([]column, error) {
-	bin, err := findProgram(o.Bin)
+	isEngine := o.Engine != ""
+	bin, err := findProgram(cmp.Or(o.Engine, o.Bin))
 	if err != nil {
 		return nil, err
-	}
-	var columns []column
-	for _, s := range o.Stages {
-		columns = append(columns, column{stage: s, bin: bin})
-	}
-	if o.Engine == "" {
-		return columns, nil
 	}
 
-	engine, err := findProgram(o.Engine)
-	if err != nil {
-		return nil, err
-	}
+	var columns []column
 	for _, s := range o.Stages {
-		if s.Number == stages.EngineStage {
-			return append(columns, column{stage: s, bin: engine, isEngine: true}), nil
-		}
+		columns = append(columns, column{stage: s, bin: bin, isEngine: isEngine})
 	}
-	return nil, fmt.Errorf("the engine plays the scenes of stage %d; choose that stage, or all", stages.EngineStage)
+	return columns, nil
 }
 
 // findProgram returns the absolute path of a program, or "" for "".
@@ -170,7 +160,7 @@ type cell struct {
 
 	playable     bool // the stage has all that the scene needs
 	showsProblem bool // the scene expects a wrong outcome from this stage
-	mayFail      bool // the scene was written for a later stage, or for other nodes
+	mayFail      bool // the scene was written for a later stage
 
 	err error // what ended differently than the scene says
 }
@@ -194,6 +184,9 @@ func plan(scenes []scene, columns []column) ([][]*cell, error) {
 	}
 	return rows, nil
 }
+
+// engineProblem is the one scene that goes wrong on the engine, because it takes its members from a flag.
+const engineProblem = "changed-flags-split-cluster"
 
 // otherOutcomes matches the outcomes of a scene's line that only some stages have.
 var otherOutcomes = regexp.MustCompile(`(?m) \| stage.*$`)
@@ -226,9 +219,11 @@ func newCell(sc scene, col column) (*cell, error) {
 	}
 
 	if col.isEngine {
+		c.mayFail = false
+	}
+	if col.isEngine && sc.name != engineProblem {
 		c.text = otherOutcomes.ReplaceAll(v.text, nil)
 		c.showsProblem = false
-		c.mayFail = true
 	}
 	return c, nil
 }
