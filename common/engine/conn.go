@@ -2,7 +2,10 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
+	"errors"
+	"io"
 	"net"
 	"time"
 
@@ -12,6 +15,8 @@ import (
 const (
 	maxClients  = 1024
 	idleTimeout = 5 * time.Minute
+	// lingerTimeout is how long a node waits for a client to close a connection that the node ends.
+	lingerTimeout = 500 * time.Millisecond
 
 	// maxReserved is how many requests of one client may wait.
 	maxReserved = 128
@@ -45,14 +50,35 @@ func serveClient(client net.Conn, e engine) {
 	replies := make(chan api.Response, maxReserved)
 	go sendReplies(client, replies, reserved)
 
+	reason := readRequests(client, e, replies, reserved)
+	for range maxReserved { // until every request has its response
+		reserved <- struct{}{}
+	}
+	close(replies)
+
+	if reason != nil {
+		sendLastError(client, reason)
+	}
+}
+
+// readRequests passes requests to the engine. It returns why the connection must end, or nil if the client has left.
+func readRequests(client net.Conn, e engine, replies chan<- api.Response, reserved chan<- struct{}) *api.Error {
 	lines := api.NewLineReader(client)
 	for {
 		if !lines.Ready() {
 			client.SetReadDeadline(time.Now().Add(idleTimeout))
 		}
+
 		line, err := lines.Next()
-		if err != nil {
-			break
+		switch {
+		case errors.Is(err, api.ErrLineTooLong):
+			return api.Errorf(api.TooLarge, "the line has more than %d bytes", api.MaxLine)
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			return api.Errorf(api.BadRequest, "the last line has no newline, so it was ignored")
+		case err != nil:
+			return nil
+		case isHTTP(line): // or a web page could send a body that contains requests
+			return api.Errorf(api.BadRequest, "this isn't a web server; send one JSON object per line")
 		}
 
 		reserved <- struct{}{}
@@ -62,11 +88,18 @@ func serveClient(client net.Conn, e engine) {
 			e.do(r, func(resp api.Response) { replies <- resp })
 		}
 	}
+}
 
-	for range maxReserved { // until every request has its response
-		reserved <- struct{}{}
-	}
-	close(replies)
+func isHTTP(line []byte) bool {
+	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+}
+
+// sendLastError tells the client why the connection ends, and waits a little for the client to close it. If the node
+// closed it while it has unread bytes, TCP would send a reset, which can overtake the responses.
+func sendLastError(client net.Conn, reason *api.Error) {
+	json.NewEncoder(api.DeadlineWriter{Conn: client}).Encode(api.ErrorResponse(0, reason))
+	client.SetReadDeadline(time.Now().Add(lingerTimeout))
+	io.Copy(io.Discard, client)
 }
 
 // sendReplies sends responses. Those that come together leave together.
@@ -94,4 +127,19 @@ func deadline(r api.Request) time.Time {
 		limit = time.Duration(millis) * time.Millisecond
 	}
 	return time.Now().Add(limit)
+}
+
+// withStaleness completes the response of an engine whose reads are all linearizable, if the request allows staleness.
+func withStaleness(r api.Request, resp api.Response) api.Response {
+	allowsStale := r.Kind() == api.Read && r.MaxStalenessMS != nil
+	if !allowsStale || !resp.OK {
+		return resp
+	}
+	if resp.Index < r.MinIndex {
+		return api.ErrorResponse(r.ID, api.Errorf(api.Stale,
+			"this store has no index %d; restart a client that has moved from another cluster", r.MinIndex))
+	}
+
+	resp.StalenessMS = new(uint64(0))
+	return resp
 }

@@ -1,64 +1,228 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/signal"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
 
-	"raftworkbook/stage5-election/api"
-	"raftworkbook/stage5-election/client"
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/node/auth"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
 )
 
-// copyPage is how many keys copyKeys lists at once.
-const copyPage = 100
+const (
+	// copyWorkers is how many keys are copied or compared at once.
+	copyWorkers = 32
+	// copyPage is how many keys are listed at once.
+	copyPage = 100
+	// maxNamed is how many of the keys that differ are named.
+	maxNamed = 10
+)
 
 // runCopy is the copy command.
-func runCopy(args []string) error {
+func runCopy(args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("copy", flag.ExitOnError)
-	from := flags.String("from", "", "`addresses` of the servers to read: A,B,C")
-	to := flags.String("to", "", "`addresses` of the servers to write to")
+	openSource := clusterFlags(flags, "from", "`addresses` of the servers to read: HOST:PORT,HOST:PORT,...")
+	openTarget := clusterFlags(flags, "to", "`addresses` of the servers to write to")
 	flags.Parse(args)
-
-	source := client.New(strings.Split(*from, ",")...)
-	target := client.New(strings.Split(*to, ",")...)
-	defer source.Close()
-	defer target.Close()
-
-	copied, err := copyKeys(context.Background(), source, target)
-	fmt.Printf("copied %d keys\n", copied)
-	return err
-}
-
-// copyKeys copies all keys. It misses writes to the source that happen meanwhile.
-func copyKeys(ctx context.Context, from, to *client.Client) (copied int, err error) {
-	after := ""
-	for {
-		page, err := from.Do(ctx, api.Request{Op: api.List, After: after, Limit: copyPage})
-		if err != nil {
-			return copied, err
-		}
-
-		for _, key := range page.Keys {
-			if err := copyKey(ctx, from, to, key); err != nil {
-				return copied, fmt.Errorf("%s: %w", key, err)
-			}
-			after = key
-			copied++
-		}
-		if !page.More {
-			return copied, nil
-		}
+	if flags.NArg() > 0 {
+		return fmt.Errorf("unexpected argument %q: copy takes only flags", flags.Arg(0))
 	}
-}
 
-func copyKey(ctx context.Context, from, to *client.Client, key string) error {
-	value, found, err := from.Get(ctx, key)
+	from, err := openSource()
 	if err != nil {
 		return err
 	}
-	if !found {
-		return nil // deleted since it was listed
+	defer from.Close()
+	to, err := openTarget()
+	if err != nil {
+		return err
 	}
-	return to.Put(ctx, key, value)
+	defer to.Close()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	err = copier{from: from, to: to, out: out, interval: time.Second}.run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted; run the same command again to finish")
+	}
+	return err
+}
+
+// A cluster is one side of a copy.
+type cluster struct {
+	*client.Client
+	flag string // that names it, such as -from
+}
+
+// clusterFlags defines -NAME for a cluster's addresses, and -NAME-tls-cert and so on. Call open after they're parsed.
+func clusterFlags(flags *flag.FlagSet, name, usage string) (open func() (cluster, error)) {
+	addrs := flags.String(name, "", usage)
+	var tlsFlags flag.FlagSet
+	files := auth.Flags(&tlsFlags)
+	tlsFlags.VisitAll(func(f *flag.Flag) { flags.Var(f.Value, name+"-"+f.Name, f.Usage) })
+
+	return func() (c cluster, err error) {
+		c.flag = "-" + name
+		if err := checkAddresses(c.flag, *addrs); err != nil {
+			return c, err
+		}
+		credentials, err := files.Load()
+		if err != nil {
+			return c, fmt.Errorf("the TLS flags for %s: %w", c.flag, err)
+		}
+
+		c.Client = client.New(strings.Split(*addrs, ",")...)
+		c.Credentials = credentials
+		return c, nil
+	}
+}
+
+// do sends a request. Its error says to which side.
+func (c cluster) do(ctx context.Context, r api.Request) (api.Response, error) {
+	resp, err := c.Do(ctx, r)
+	if err != nil {
+		return resp, fmt.Errorf("%s: %s: %w", c.flag, strings.TrimSpace(r.Op+" "+r.Key), err)
+	}
+	return resp, nil
+}
+
+// eachKey calls visit for every key, several at once, until the first error.
+func (c cluster) eachKey(ctx context.Context, visit func(ctx context.Context, key string) error) error {
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(copyWorkers)
+
+	for list := (api.Request{Op: api.List, Limit: copyPage}); ; {
+		page, err := c.do(ctx, list)
+		if err != nil {
+			return cmp.Or(workers.Wait(), err) // a worker's error has canceled ctx
+		}
+
+		for _, key := range page.Keys {
+			workers.Go(func() error { return visit(ctx, key) })
+			list.After = key
+		}
+		if !page.More {
+			return workers.Wait()
+		}
+	}
+}
+
+// A copier copies all keys. It remembers nothing: a second run finds out what's missing, and writes only that.
+type copier struct {
+	from, to cluster
+	out      io.Writer
+	interval time.Duration // between two lines of progress
+}
+
+func (c copier) run(ctx context.Context) error {
+	if err := c.copy(ctx); err != nil {
+		return err
+	}
+	return c.compare(ctx)
+}
+
+func (c copier) copy(ctx context.Context) error {
+	var written atomic.Int64
+	seen, err := c.pass(ctx, "copying", c.from, func(ctx context.Context, key string) error {
+		value, same, err := c.read(ctx, key)
+		if err != nil || same || value == nil {
+			return err
+		}
+
+		written.Add(1)
+		_, err = c.to.do(ctx, api.Request{Op: api.Put, Key: key, Value: value})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	fmt.Fprintf(c.out, "copied %d keys; %d were there already\n", written.Load(), int64(seen)-written.Load())
+	return nil
+}
+
+// compare fails unless both sides have the same keys and values.
+func (c copier) compare(ctx context.Context) error {
+	var mu sync.Mutex
+	different := map[string]bool{}
+	check := func(ctx context.Context, key string) error {
+		_, same, err := c.read(ctx, key)
+		if err == nil && !same {
+			mu.Lock()
+			defer mu.Unlock()
+			different[key] = true
+		}
+		return err
+	}
+
+	if _, err := c.pass(ctx, "comparing -from with -to", c.from, check); err != nil {
+		return err
+	}
+	seen, err := c.pass(ctx, "comparing -to with -from", c.to, check)
+	if err != nil {
+		return err
+	}
+
+	if keys := slices.Sorted(maps.Keys(different)); len(keys) > 0 {
+		return fmt.Errorf("the two sides differ in %d keys, such as %q; stop all writers, "+
+			"delete the keys that only -to has, and copy again", len(keys), keys[:min(len(keys), maxNamed)])
+	}
+	fmt.Fprintf(c.out, "both sides have the same %d keys and values\n", seen)
+	return nil
+}
+
+// read returns a key's value at the source, or nil, and whether the target has the same.
+func (c copier) read(ctx context.Context, key string) (value *string, same bool, err error) {
+	get := api.Request{Op: api.Get, Key: key}
+	source, err := c.from.do(ctx, get)
+	if err != nil {
+		return nil, false, err
+	}
+	target, err := c.to.do(ctx, get)
+	if err != nil {
+		return nil, false, err
+	}
+
+	if source.Value == nil || target.Value == nil {
+		return source.Value, *source.Found == *target.Found, nil
+	}
+	return source.Value, *source.Value == *target.Value, nil
+}
+
+// pass visits the keys of one side, and returns their number. Meanwhile, it prints how far it is.
+func (c copier) pass(
+	ctx context.Context, doing string, side cluster, visit func(context.Context, string) error,
+) (seen int, err error) {
+	var mu sync.Mutex
+	printed := time.Now()
+	err = side.eachKey(ctx, func(ctx context.Context, key string) error {
+		if err := visit(ctx, key); err != nil {
+			return err
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		seen++
+		if time.Since(printed) >= c.interval {
+			printed = time.Now()
+			fmt.Fprintf(c.out, "%s: %d keys so far\n", doing, seen)
+		}
+		return nil
+	})
+	return seen, err
 }

@@ -1,23 +1,19 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"math/rand/v2"
-	"net"
-	"net/url"
+	"encoding/base64"
 	"os"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/raft/v3"
 
-	"raftworkbook/common/check/linear"
+	"raftworkbook/common/engine/conformance"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/lab/wire"
-	"raftworkbook/stage5-election/client"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/kv"
 )
 
 // TestMain lets the test binary also be a node.
@@ -29,150 +25,92 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A fault is a command of the lab about one node, with the command that undoes it, if there is one.
-type fault struct{ do, undo string }
-
-// injectFaults crashes, pauses and isolates nodes at random until ctx ends, sometimes all at once. It leaves none of
-// them so.
-func injectFaults(ctx context.Context, t *testing.T, l *lab.Lab, direct bool, faults []fault) {
-	random := rand.New(rand.NewPCG(1, 0))
-	run := func(command string) {
-		_, err := l.Run(context.Background(), command)
-		require.NoError(t, err, command)
-	}
-	for ctx.Err() == nil {
-		var undo []string
-		for _, n := range l.Nodes() {
-			if random.IntN(2) == 0 {
-				f := faults[random.IntN(len(faults))]
-				run(f.do + " " + n.ID)
-				if f.undo != "" {
-					undo = append(undo, f.undo+" "+n.ID)
-				}
-			}
-		}
-		time.Sleep(time.Duration(random.IntN(500)) * time.Millisecond) // sometimes long enough for an election
-
-		for _, command := range undo {
-			run(command)
-		}
-		if !direct {
-			run("heal")
-		}
-		run("wait put healed yes => ok")
-	}
+// labOptions make a lab run this binary as its nodes.
+func labOptions(t *testing.T, stage int, flags ...string) lab.Options {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	// With another Program, the lab doesn't start over until n1 wins the first election.
+	return lab.Options{Stage: stage, Bin: self, Program: os.DevNull, Flags: flags, Out: t.Output()}
 }
 
-func TestEngines_LinearizableDuringFaults(t *testing.T) {
-	crash := fault{do: "kill", undo: "restart"}
-	pause := fault{do: "pause", undo: "resume"}
-	isolate := fault{do: "isolate"}
-	for _, c := range []struct {
-		engine string
-		direct bool // its messages aren't lines, so they can't go through the lab's forwarder
-		faults []fault
-	}{
-		{"etcd-raft", false, []fault{crash, pause, isolate}},
-		{"hashicorp-raft", true, []fault{crash, pause}},
-	} {
-		t.Run(c.engine, func(t *testing.T) {
+func TestConformance(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"etcd-raft", "hashicorp-raft"} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l, err := lab.Start(t.Context(), lab.Options{
-				Stage:  5,
-				Nodes:  3,
-				Direct: c.direct,
-				Flags:  []string{"-engine", c.engine},
-				Out:    t.Output(),
-			})
-			require.NoError(t, err)
-			defer func() { require.NoError(t, l.Close()) }()
-			var addrs []string
-			for _, n := range l.Nodes() {
-				addrs = append(addrs, n.Client)
-			}
-
-			ctx, cancel := context.WithCancel(t.Context())
-			var injecting sync.WaitGroup
-			injecting.Go(func() { injectFaults(ctx, t, l, c.direct, c.faults) })
-			h := linear.NewHistory()
-			w := linear.Workload{Clients: 6, Ops: 100, Keys: 40, Seed: 1, Timeout: 10 * time.Second}
-			err = w.Drive(t.Context(), h, addrs...)
-			cancel()
-			injecting.Wait()
-			require.NoError(t, err)
-			linear.Require(t, h)
+			// With the race detector on a busy machine, the default timeouts make leaders come and go.
+			o := labOptions(t, 5, "-engine", name, "-election", "1s", "-heartbeat", "100ms")
+			o.Direct = name == "hashicorp-raft"
+			conformance.Run(t, conformance.Start(t, o))
 		})
 	}
-}
 
-// startEtcdNode starts an etcd server, and a node in front of it. It returns the node's address.
-func startEtcdNode(t *testing.T) (addr string) {
-	c := embed.NewConfig()
-	c.Dir = t.TempDir()
-	c.LogLevel = "fatal"
-	local, err := url.Parse("http://127.0.0.1:0")
-	require.NoError(t, err)
-	c.ListenClientUrls = []url.URL{*local}
-	c.ListenPeerUrls = []url.URL{*local}
-	etcd, err := embed.StartEtcd(c)
-	require.NoError(t, err)
-	t.Cleanup(etcd.Close)
-	<-etcd.Server.ReadyNotify()
+	t.Run("etcd", func(t *testing.T) {
+		t.Parallel()
+		etcd := startMembers(t, 3, nil)
+		first := startFront(t, etcd)
+		second := startFront(t, etcd)
 
-	e, err := startEtcd(config{etcd: etcd.Clients[0].Addr().String()})
-	require.NoError(t, err)
-	t.Cleanup(e.close)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { l.Close() })
-	go serve(l, e)
-	return l.Addr().String()
-}
-
-func TestEtcd_ClientsAreLinearizable(t *testing.T) {
-	h := linear.NewHistory()
-	w := linear.Workload{Clients: 6, Ops: 50, Keys: 5, Seed: 1, Timeout: 10 * time.Second}
-	require.NoError(t, w.Drive(t.Context(), h, startEtcdNode(t)))
-	linear.Require(t, h)
-}
-
-func TestEtcd_RetryIsAppliedOnce(t *testing.T) {
-	addr := startEtcdNode(t)
-	conn, err := wire.Dial(t.Context(), addr)
-	require.NoError(t, err)
-	defer conn.Close()
-	session, err := conn.Do(t.Context(), wire.Request{Op: "register"})
-	require.NoError(t, err)
-	for range 2 {
-		resp, err := conn.Do(t.Context(), wire.Request{
-			Op:      "append",
-			Key:     "x",
-			Value:   new("a"),
-			Session: session.Session,
-			Seq:     1,
+		restartFront := func(t *testing.T) func() {
+			_, err := first.Run(t.Context(), "restart n1")
+			require.NoError(t, err)
+			return func() {}
+		}
+		conformance.Run(t, conformance.Cluster{
+			Addrs:  []string{first.addr, second.addr},
+			Faults: []conformance.Fault{restartFront, etcd.stopLeader},
 		})
-		require.NoError(t, err)
-		require.Equal(t, 1, *resp.Length)
-	}
-	_, err = conn.Do(t.Context(), wire.Request{Op: "put", Key: "x", Value: new("b"), Session: 1, Seq: 1})
-	require.ErrorContains(t, err, "session_expired")
-	resp, err := conn.Do(t.Context(), wire.Request{Op: "list"})
-	require.NoError(t, err)
-	require.Equal(t, []string{"x"}, resp.Keys)
+	})
 }
 
-func TestCopy_CopiesEveryKey(t *testing.T) {
-	from := client.New(startEtcdNode(t))
-	to := client.New(startEtcdNode(t))
-	defer from.Close()
-	defer to.Close()
-	for i := range copyPage + 1 {
-		require.NoError(t, from.Put(t.Context(), fmt.Sprint(i), fmt.Sprint("value ", i)))
+// A follower learns the leader's commit index, and takes two seconds to apply that much. Then it's two seconds stale.
+func TestEtcdRaft_LaggingFollowerReportsItsStaleness(t *testing.T) {
+	core, err := raft.NewRawNode(&raft.Config{
+		ID:              1,
+		Storage:         raft.NewMemoryStorage(),
+		HeartbeatTick:   1,
+		ElectionTick:    10,
+		MaxInflightMsgs: 1,
+		Logger:          new(tracer).logger(),
+	})
+	require.NoError(t, err)
+	n := &etcdRaft{core: core, store: kv.New()}
+	n.heartbeat = 50 * time.Millisecond
+	n.election = 300 * time.Millisecond
+
+	n.reads.askedAt = time.Now().Add(-2 * time.Second)
+	n.reads.confirm(raft.ReadState{Index: 100, RequestCtx: n.reads.name()})
+	n.answerReads()
+	n.reads.applied = 100
+
+	var resp api.Response
+	n.reads.waiting = []request{{
+		Request: api.Request{Op: api.Get, Key: "x", MaxStalenessMS: new(uint64(3_600_000))},
+		arrived: time.Now(),
+		reply:   func(r api.Response) { resp = r },
+	}}
+	n.answerReads()
+	require.NotNil(t, resp.StalenessMS)
+	require.GreaterOrEqual(t, *resp.StalenessMS, uint64(2000))
+}
+
+// An entry that no message can carry would block the log forever.
+func TestEtcdRaft_LongestWriteFitsAMessage(t *testing.T) {
+	const maxMessage = 2 << 20 // of stage 5's transport
+	value := strings.Repeat("<", api.MaxValue)
+	command := encodeCommand(1, api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: &value, Value: &value})
+	require.Less(t, base64.StdEncoding.EncodedLen(len(command)+maxBatch), maxMessage)
+}
+
+func TestFlags_MistakesAreNamed(t *testing.T) {
+	node, _ := newCredentials(t)
+	for want, args := range map[string][]string{
+		`-etcd needs addresses`:     {"-engine", "etcd"},
+		`not "http://localhost:1"`:  {"-engine", "etcd", "-etcd", "http://localhost:1"},
+		`need -etcd-ca`:             {"-engine", "etcd", "-etcd", "localhost:1", "-etcd-cert", "c", "-etcd-key", "k"},
+		`only -engine etcd has TLS`: append(node.Args(), "-data", "d"),
+	} {
+		_, err := parseFlags(args)
+		require.ErrorContains(t, err, want)
 	}
-	copied, err := copyKeys(t.Context(), from, to)
-	require.NoError(t, err)
-	require.Equal(t, copyPage+1, copied)
-	value, _, err := to.Get(t.Context(), "99")
-	require.NoError(t, err)
-	require.Equal(t, "value 99", value)
 }

@@ -1,14 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"strings"
+	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
@@ -18,25 +26,72 @@ const (
 	// Keys and sessions have prefixes of their own in etcd.
 	keyPrefix     = "kv/"
 	sessionPrefix = "session/"
-	// sessionTime is how long etcd remembers the writes of a session, in seconds. A client then opens a new one.
-	sessionTime = 3600
 	// maxRequests is how many requests may wait for etcd.
 	maxRequests = 1024
+	// maxFetch is how many keys a list fetches from etcd at once.
+	maxFetch = 10_000
+	// pingTime is how long a member of etcd may be silent before it's pinged, and then before it's given up.
+	pingTime = 10 * time.Second
+	// logInterval is the least time between two lines about failed requests.
+	logInterval = 10 * time.Second
 )
 
 // An etcdCluster passes requests on to a cluster of etcd, which keeps the data. Any number of these nodes can run, and
 // none of them has state.
 type etcdCluster struct {
+	id     string
 	client *clientv3.Client
 	slots  chan struct{} // has an element for each request that waits
+
+	turns [256]chan struct{} // locks, which the keys share by their hash; see takeTurn
+	seed  maphash.Seed
 }
 
 func startEtcd(c config) (engine, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(c.etcd, ","), DialTimeout: maxLimit})
+	var secure *tls.Config
+	if c.etcdTLS.TrustedCAFile != "" {
+		var err error
+		secure, err = c.etcdTLS.ClientConfig()
+		if err != nil {
+			return nil, fmt.Errorf("-etcd-cert, -etcd-key or -etcd-ca: %w", err)
+		}
+	}
+
+	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: maxLimit}
+	redial.Backoff.MaxDelay = time.Second // by default, it may take two minutes to notice that etcd is back
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints:            strings.Split(c.etcd, ","),
+		TLS:                  secure,
+		DialKeepAliveTime:    pingTime,
+		DialKeepAliveTimeout: pingTime,
+		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(redial), logFailures(c.logf)},
+		Logger:               zap.NewNop(), // it would write a line for each request that fails
+	})
 	if err != nil {
 		return nil, err
 	}
-	return &etcdCluster{client: client, slots: make(chan struct{}, maxRequests)}, nil
+
+	e := &etcdCluster{id: c.id, client: client, slots: make(chan struct{}, maxRequests), seed: maphash.MakeSeed()}
+	for i := range e.turns {
+		e.turns[i] = make(chan struct{}, 1)
+	}
+	return e, nil
+}
+
+// logFailures logs why a request to etcd has failed, now and then. A client only learns that it timed out, even if the
+// reason is a wrong certificate.
+func logFailures(logf func(format string, args ...any)) grpc.DialOption {
+	sometimes := rate.Sometimes{Interval: logInterval}
+	return grpc.WithChainUnaryInterceptor(func(
+		ctx context.Context, method string, request, reply any,
+		conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+	) error {
+		err := invoke(ctx, method, request, reply, conn, options...)
+		if err != nil {
+			sometimes.Do(func() { logf("a request to etcd has failed: %v", err) })
+		}
+		return err
+	})
 }
 
 func (e *etcdCluster) close() { e.client.Close() }
@@ -56,127 +111,116 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 
 		resp, err := e.execute(ctx, r)
 		if err != nil {
-			resp.Error = failure(r, err)
+			resp = api.Response{Error: failure(err)}
 		}
 		resp.ID = r.ID
 		resp.OK = resp.Error == nil
-		reply(resp)
+		reply(withStaleness(r, resp))
 	}()
 }
 
-// failure translates an error of etcd. Only a write can have an unknown outcome.
-func failure(r api.Request, err error) *api.Error {
-	switch {
-	case errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return api.Errorf(api.SessionExpired,
-			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
-	case r.Kind() == api.Write:
-		return api.Errorf(api.Timeout, "etcd: %v; the write may or may not be applied", err)
+// errUnknown marks the error of a write that etcd may have applied.
+var errUnknown = errors.New("the write may or may not be applied")
+
+// failure translates an error of etcd.
+func failure(err error) *api.Error {
+	advice := "retry"
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		advice = "etcd's quota is full: compact its history, defragment it, and disarm the alarm"
 	}
-	return api.Errorf(api.Unavailable, "etcd: %v; retry", err)
+
+	code := api.Unavailable
+	if errors.Is(err, errUnknown) {
+		code = api.Timeout
+	}
+	return api.Errorf(code, "etcd: %v; %s", err, advice)
 }
 
+// execute returns the response to a request. Its Index is etcd's revision.
 func (e *etcdCluster) execute(ctx context.Context, r api.Request) (api.Response, error) {
 	switch {
 	case r.Op == api.Status:
-		return api.Response{Status: &api.NodeStatus{Node: "etcd", Role: "follower"}}, nil
+		return e.status(ctx)
 	case r.Kind() == api.Local:
 		return api.Response{Error: api.Errorf(api.UnknownOp, "%s isn't available with etcd", r.Op)}, nil
-	case r.Op == api.Register: // a session is a lease: when it ends, etcd deletes what it remembers of the session
-		lease, err := e.client.Grant(ctx, sessionTime)
-		if err != nil {
-			return api.Response{}, err
-		}
-		return api.Response{Session: uint64(lease.ID)}, nil
+	case r.Op == api.Register:
+		return e.register(ctx)
 	case r.Op == api.List:
 		return e.list(ctx, r)
+	case r.Op == api.Get:
+		return e.get(ctx, r)
 	}
-	return e.update(ctx, r)
+	return e.write(ctx, r)
 }
 
-// update runs a request on a store that has only its key, and then writes the key back, unless another client has
-// changed it meanwhile. The response to a session's write is kept in the same transaction, so a retry gets it instead
-// of writing again.
-func (e *etcdCluster) update(ctx context.Context, r api.Request) (api.Response, error) {
-	for {
-		found, err := e.client.Txn(ctx).Then(clientv3.OpGet(keyPrefix+r.Key), clientv3.OpGet(responseKey(r))).Commit()
-		if err != nil {
-			return api.Response{}, err
-		}
-		current := found.Responses[0].GetResponseRange().Kvs
-		earlier := found.Responses[1].GetResponseRange().Kvs
-
-		if len(earlier) > 0 {
-			var resp api.Response
-			err := json.Unmarshal(earlier[0].Value, &resp)
-			return resp, err
-		}
-
-		store := kv.New()
-		var revision int64 // 0 if there's no such key
-		if len(current) > 0 {
-			store.Do(api.Request{Op: api.Put, Key: r.Key, Value: new(string(current[0].Value))})
-			revision = current[0].ModRevision
-		}
-		resp := store.Do(r)
-		if r.Kind() == api.Read || resp.Error != nil {
-			return resp, nil
-		}
-
-		value := store.Do(api.Request{Op: api.Get, Key: r.Key}).Value
-		written, err := e.writeBack(ctx, r, resp, value, revision)
-		if err != nil || written {
-			return resp, err
-		}
-	}
-}
-
-// writeBack sets a request's key to value, or deletes it if value is nil, and keeps the response. It does nothing if
-// the key has changed since revision, or another attempt of the request was faster.
-func (e *etcdCluster) writeBack(
-	ctx context.Context, r api.Request, resp api.Response, value *string, revision int64,
-) (written bool, err error) {
-	key := keyPrefix + r.Key
-	unchanged := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", revision)}
-	var writes []clientv3.Op
-	if value == nil {
-		writes = append(writes, clientv3.OpDelete(key))
-	} else {
-		writes = append(writes, clientv3.OpPut(key, *value))
-	}
-
-	if r.Session != 0 {
-		kept, err := json.Marshal(resp)
-		if err != nil {
-			return false, err
-		}
-		lease := clientv3.WithLease(clientv3.LeaseID(r.Session))
-		unchanged = append(unchanged, clientv3.Compare(clientv3.CreateRevision(responseKey(r)), "=", 0))
-		writes = append(writes, clientv3.OpPut(responseKey(r), string(kept), lease))
-	}
-
-	done, err := e.client.Txn(ctx).If(unchanged...).Then(writes...).Commit()
+// status is a linearizable read, so it fails unless etcd has a leader.
+func (e *etcdCluster) status(ctx context.Context) (api.Response, error) {
+	found, err := e.client.Get(ctx, keyPrefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
-		return false, err
+		return api.Response{}, err
 	}
-	return done.Succeeded, nil
+	status := &api.NodeStatus{Node: e.id, Role: "follower", Term: found.Header.RaftTerm, Keys: int(found.Count)}
+	return api.Response{Status: status}, nil
 }
 
-// responseKey is where etcd keeps the response to a session's write.
-func responseKey(r api.Request) string {
-	return fmt.Sprintf("%s%d/%d", sessionPrefix, r.Session, r.Seq)
-}
-
-// list reads all keys with the prefix, and leaves the rest to a store that has only these.
-func (e *etcdCluster) list(ctx context.Context, r api.Request) (api.Response, error) {
-	found, err := e.client.Get(ctx, keyPrefix+r.Prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+func (e *etcdCluster) get(ctx context.Context, r api.Request) (api.Response, error) {
+	found, err := e.client.Get(ctx, keyPrefix+r.Key)
 	if err != nil {
 		return api.Response{}, err
 	}
 
+	resp := storeOf(found.Kvs).Do(r)
+	resp.Index = uint64(found.Header.Revision)
+	return resp, nil
+}
+
+// list fetches keys, all at one revision, until a store that has only these can respond.
+func (e *etcdCluster) list(ctx context.Context, r api.Request) (api.Response, error) {
+	batch := min(cmp.Or(r.Limit, api.DefaultLimit), maxFetch) + 2 // r.After, and the key that tells if there's more
+	from := max(r.Prefix, r.After)
+	end := clientv3.GetPrefixRangeEnd(keyPrefix + r.Prefix)
+
 	store := kv.New()
-	for _, k := range found.Kvs {
-		store.Do(api.Request{Op: api.Put, Key: strings.TrimPrefix(string(k.Key), keyPrefix), Value: new("")})
+	var revision int64 // 0 means the latest
+	for {
+		found, err := e.client.Get(ctx, keyPrefix+from, clientv3.WithRange(end),
+			clientv3.WithLimit(int64(batch)), clientv3.WithRev(revision), clientv3.WithKeysOnly())
+		if err != nil {
+			return api.Response{}, err
+		}
+		revision = cmp.Or(revision, found.Header.Revision)
+
+		for _, k := range found.Kvs {
+			from = after(r, load(store, k))
+		}
+		if resp := store.Do(r); resp.More || !found.More {
+			resp.Index = uint64(revision)
+			return resp, nil
+		}
 	}
-	return store.Do(r), nil
+}
+
+// after returns where a list goes on after a key. It skips the rest of the key's group.
+func after(r api.Request, key string) string {
+	name, _, grouped := strings.Cut(key[len(r.Prefix):], r.Delimiter)
+	if r.Delimiter == "" || !grouped {
+		return key + "\x00"
+	}
+	return clientv3.GetPrefixRangeEnd(r.Prefix + name + r.Delimiter)
+}
+
+// storeOf returns a store with some of etcd's keys. So the operations mean what they do in the stages.
+func storeOf(found []*mvccpb.KeyValue) *kv.Store {
+	store := kv.New()
+	for _, k := range found {
+		load(store, k)
+	}
+	return store
+}
+
+// load puts one of etcd's keys into a store, and returns its name there.
+func load(store *kv.Store, k *mvccpb.KeyValue) (key string) {
+	key = strings.TrimPrefix(string(k.Key), keyPrefix)
+	store.Do(api.Request{Op: api.Put, Key: key, Value: new(string(k.Value))})
+	return key
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -369,11 +370,13 @@ func (n *etcdRaft) apply(e *raftpb.Entry) {
 // encodeCommand returns the data of an entry: a write with a number that tells it from all others. Stage 5 knows a
 // write by its entry's index and term instead, but etcd's Propose doesn't return them.
 func encodeCommand(number uint64, r api.Request) []byte {
-	command, err := json.Marshal(r)
-	if err != nil {
+	command := bytes.NewBuffer(binary.LittleEndian.AppendUint64(nil, number))
+	encoder := json.NewEncoder(command)
+	encoder.SetEscapeHTML(false) // or two long values might not fit a message
+	if err := encoder.Encode(r); err != nil {
 		panic(err) // it was decoded from JSON
 	}
-	return append(binary.LittleEndian.AppendUint64(nil, number), command...)
+	return command.Bytes()
 }
 
 // decodeCommand returns false if the data isn't a write.

@@ -59,7 +59,7 @@ func (n *etcdRaft) answerReads() {
 		case r.applied < read.MinIndex:
 			waiting = append(waiting, read)
 		default:
-			read.reply(n.read(read.Request))
+			read.reply(n.read(read))
 		}
 	}
 	r.waiting = waiting
@@ -67,9 +67,10 @@ func (n *etcdRaft) answerReads() {
 	age := time.Since(r.askedAt)
 	answered := r.freshAt.Equal(r.askedAt)
 	due := tooStale || age > n.heartbeat
-	lost := age > n.election // questions get lost when the leader changes
+	lost := r.index == 0 && age > n.election // questions get lost when the leader changes
 	if (answered && due) || lost {
 		r.askedAt = time.Now()
+		r.index = 0 // an answer says nothing about a later time
 		n.core.ReadIndex(r.name())
 	}
 }
@@ -83,10 +84,12 @@ func staleness(r api.Request) time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-func (n *etcdRaft) read(r api.Request) api.Response {
-	resp := n.store.Do(r)
+// read executes a read. Like isFresh, it measures staleness from the read's arrival.
+func (n *etcdRaft) read(r request) api.Response {
+	resp := n.store.Do(r.Request)
 	if r.MaxStalenessMS != nil {
-		resp.StalenessMS = new(uint64(time.Since(n.reads.freshAt).Milliseconds()) + 1)
+		roundedUp := max(r.arrived.Sub(n.reads.freshAt), 0) + time.Millisecond - 1
+		resp.StalenessMS = new(uint64(roundedUp.Milliseconds()))
 	}
 	return resp
 }

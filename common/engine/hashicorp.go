@@ -164,15 +164,15 @@ func (h *hashicorpRaft) write(r api.Request, reply func(api.Response)) {
 	applied := h.raft.Apply(command, time.Until(deadline(r)))
 	go func() {
 		if err := applied.Error(); err != nil {
-			reply(api.ErrorResponse(r.ID, h.failure(err)))
+			reply(api.ErrorResponse(r.ID, h.failure(r, err)))
 			return
 		}
 		reply(applied.Response().(api.Response))
 	}()
 }
 
-// failure translates an error of the library.
-func (h *hashicorpRaft) failure(err error) *api.Error {
+// failure translates an error of the library. Only a write can have an unknown outcome.
+func (h *hashicorpRaft) failure(r api.Request, err error) *api.Error {
 	_, id := h.raft.LeaderWithID()
 	otherLeads := id != "" && string(id) != h.id
 
@@ -181,7 +181,8 @@ func (h *hashicorpRaft) failure(err error) *api.Error {
 		e := api.Errorf(api.NotLeader, "%s is not the leader; ask %s", h.id, id)
 		e.Leader = h.member(string(id)).Client
 		return e
-	case errors.Is(err, raft.ErrNotLeader),
+	case r.Kind() == api.Read,
+		errors.Is(err, raft.ErrNotLeader),
 		errors.Is(err, raft.ErrEnqueueTimeout),
 		errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return api.Errorf(api.Unavailable, "%v; retry, or ask another node", err)
@@ -206,9 +207,9 @@ func (h *hashicorpRaft) answerReads() {
 		err := h.confirmLeader()
 		for _, r := range batch {
 			if err != nil {
-				r.fail(h.failure(err))
+				r.fail(h.failure(r.Request, err))
 			} else {
-				r.reply(h.store.Do(r.Request))
+				r.reply(withStaleness(r.Request, h.store.Do(r.Request)))
 			}
 		}
 	}

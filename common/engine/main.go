@@ -18,11 +18,15 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	etcdtls "go.etcd.io/etcd/client/pkg/v3/transport"
+
 	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/server"
@@ -56,6 +60,9 @@ type config struct {
 	proxy            string
 	exitOnStdinClose bool
 
+	credentials *auth.Credentials // for clients; nil without TLS
+	etcdTLS     etcdtls.TLSInfo
+
 	logf func(format string, args ...any)
 }
 
@@ -72,15 +79,34 @@ func (c config) member(id string) server.Member {
 // check returns an error if the engine lacks a flag that it needs.
 func (c config) check() error {
 	if c.engine == "etcd" {
-		if c.etcd == "" {
-			return errors.New("-etcd is missing: it names the cluster that keeps the data")
-		}
-		return nil
+		return c.checkEtcd()
+	}
+	if c.credentials != nil {
+		return errors.New("only -engine etcd has TLS, because the other engines' nodes talk to each other without it")
 	}
 
 	isMember := c.member(c.id).ID != ""
 	if !isMember || c.data == "" {
 		return errors.New("-cluster must have the node's -id, and -data must name a directory")
+	}
+	return nil
+}
+
+func (c config) checkEtcd() error {
+	hasCertificate := c.etcdTLS.CertFile != "" || c.etcdTLS.KeyFile != ""
+	if hasCertificate && c.etcdTLS.TrustedCAFile == "" {
+		return errors.New("-etcd-cert and -etcd-key need -etcd-ca, which turns on TLS")
+	}
+	return checkAddresses("-etcd", c.etcd)
+}
+
+// checkAddresses returns an error unless the value of a flag is a list of addresses.
+func checkAddresses(flag, list string) error {
+	for addr := range strings.SplitSeq(list, ",") {
+		_, port, _ := net.SplitHostPort(addr)
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return fmt.Errorf("%s needs addresses like HOST:PORT,HOST:PORT, and not %q", flag, list)
+		}
 	}
 	return nil
 }
@@ -108,7 +134,7 @@ func main() {
 	case "node":
 		err = run(os.Args[2:])
 	case "copy":
-		err = runCopy(os.Args[2:])
+		err = runCopy(os.Args[2:], os.Stdout)
 	default:
 		fmt.Fprintln(os.Stderr, usage)
 		os.Exit(2)
@@ -140,8 +166,16 @@ func parseFlags(args []string) (c config, err error) {
 	flags.BoolVar(&c.exitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
 	flags.StringVar(&c.engine, "engine", "etcd-raft", "`name` of the engine: "+names)
 	flags.StringVar(&c.etcd, "etcd", "", "`addresses` of an etcd cluster, for -engine etcd: HOST:PORT,HOST:PORT,...")
+	flags.StringVar(&c.etcdTLS.TrustedCAFile, "etcd-ca", "", "`file` with etcd's authority; turns on TLS to etcd")
+	flags.StringVar(&c.etcdTLS.CertFile, "etcd-cert", "", "`file` with the certificate that this node shows to etcd")
+	flags.StringVar(&c.etcdTLS.KeyFile, "etcd-key", "", "`file` with that certificate's key")
+	files := auth.Flags(flags)
 	flags.Parse(args)
 
+	c.credentials, err = files.Load()
+	if err != nil {
+		return c, err
+	}
 	if engines[c.engine] == nil {
 		return c, fmt.Errorf("-engine %s doesn't exist; use one of %s", c.engine, names)
 	}
@@ -154,6 +188,8 @@ func parseFlags(args []string) (c config, err error) {
 	c.logf = log.New(trace.Stderr(), c.id+": ", 0).Printf
 	return c, c.check()
 }
+
+var errOnlyTLS = api.Errorf(api.BadRequest, "this node accepts only TLS; set -tls-cert, -tls-key and -tls-ca")
 
 // run starts a node and serves it until a signal arrives or standard input is closed.
 func run(args []string) error {
@@ -174,6 +210,9 @@ func run(args []string) error {
 	clients, err := net.Listen("tcp", c.listen)
 	if err != nil {
 		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
+	}
+	if c.engine == "etcd" {
+		clients = c.credentials.Listen(clients, auth.Options{Log: c.logf, Refusal: api.ErrorResponse(0, errOnlyTLS)})
 	}
 	start := engines[c.engine]
 	e, err := start(c)

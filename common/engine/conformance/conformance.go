@@ -21,6 +21,8 @@ import (
 const (
 	// patience bounds every wait. It's long, because a busy machine makes no node wrong.
 	patience = 30 * time.Second
+	// attemptTime is how long a node may take for a request.
+	attemptTime = 3 * time.Second
 	// pause lies between two attempts of a request.
 	pause = 10 * time.Millisecond
 )
@@ -106,6 +108,9 @@ func (c *client) do(r wire.Request) wire.Response {
 func (c *client) retry(r wire.Request, codes ...string) wire.Response {
 	c.t.Helper()
 	r = c.complete(r)
+	if r.TimeoutMS == 0 {
+		r.TimeoutMS = attemptTime.Milliseconds()
+	}
 
 	leader := ""
 	for began := time.Now(); ; time.Sleep(pause) {

@@ -83,7 +83,9 @@ func badRequests(c *client) {
 
 // badStreams get one error, and then the node closes the connection.
 func badStreams(c *client) {
-	tooLong := strings.Repeat(" ", api.MaxLine) + "\n"
+	longest := strings.Repeat(" ", api.MaxLine-len(statusLine)) + statusLine
+	require.Equal(c.t, []outcome{{ID: 9}}, c.exchange(longest), "a line at the limit")
+	tooLong := " " + longest
 	require.Equal(c.t, []outcome{{0, api.TooLarge}}, c.exchange(tooLong+statusLine), "a line beyond the limit")
 
 	unfinished := strings.TrimSpace(statusLine)

@@ -35,7 +35,7 @@ func operations(c *client) {
 
 func limits(c *client) {
 	key := strings.Repeat("k", api.MaxKey)
-	value := strings.Repeat("\x01", api.MaxValue) // six bytes each, as JSON
+	value := strings.Repeat("v", api.MaxValue)
 	c.expect(put(key, value), ok)
 
 	c.expect(put(key+"k", ""), refusal(api.TooLarge))
@@ -73,7 +73,7 @@ func paging(c *client) {
 func pagingOfLongKeys(c *client) {
 	var keys []string
 	for i := range 180 {
-		keys = append(keys, fmt.Sprintf("long/%03d", i)+strings.Repeat("\x01", 1000))
+		keys = append(keys, fmt.Sprintf("long/%03d", i)+strings.Repeat("\x01", 1000)) // six bytes each, as JSON
 	}
 	c.putAll(keys)
 

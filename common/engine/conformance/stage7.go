@@ -25,6 +25,7 @@ func newStage7Client(t *testing.T, addrs []string) (context.Context, *stage7.Cli
 func (c *client) putAll(keys []string) {
 	ctx, app := newStage7Client(c.t, c.Addrs)
 	var writers errgroup.Group
+	writers.SetLimit(8)
 	for _, key := range keys {
 		writers.Go(func() error { return app.Put(ctx, key, "") })
 	}

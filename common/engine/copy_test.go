@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
+	"raftworkbook/stage7-membership/server"
+)
+
+// startStage7 founds a cluster of one node in this process, and returns its address. Without TLS, node and app are nil.
+func startStage7(t *testing.T, node, app *auth.Credentials) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	member := api.Member{ID: "n1", Peer: "127.0.0.1:1", Client: l.Addr().String()}
+
+	n, err := server.NewNode(server.Config{
+		ID:            member.ID,
+		PeerAddr:      member.Peer,
+		ClientAddr:    member.Client,
+		Data:          t.TempDir(),
+		Files:         files.OS{},
+		Heartbeat:     10 * time.Millisecond,
+		Election:      100 * time.Millisecond,
+		SnapshotBytes: 4 << 20,
+		Logf:          t.Logf,
+	})
+	require.NoError(t, err)
+	s := server.New(n)
+	go s.Serve(node.Listen(l, auth.Options{Log: t.Logf}))
+	t.Cleanup(func() {
+		require.NoError(t, n.Close())
+		s.Shutdown()
+	})
+
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err = newClient(t, member.Client, app).Init(ctx, []api.Member{member})
+	require.NoError(t, err)
+	return member.Client
+}
+
+// fill writes keys whose values differ. One is empty.
+func fill(t *testing.T, c *client.Client, keys int) {
+	var writers errgroup.Group
+	writers.SetLimit(copyWorkers)
+	for i := range keys {
+		writers.Go(func() error { return c.Put(t.Context(), fmt.Sprint("key", i), strings.Repeat("v", i)) })
+	}
+	require.NoError(t, writers.Wait())
+}
+
+// sideFlags returns the flags for one side of a copy.
+func sideFlags(name, addr string, credentials *auth.Credentials) []string {
+	flags := []string{name, addr}
+	for _, arg := range credentials.Args() {
+		if strings.HasPrefix(arg, "-") {
+			arg = name + arg
+		}
+		flags = append(flags, arg)
+	}
+	return flags
+}
+
+func TestCopy_FromStage7ToEtcdWithTLS(t *testing.T) {
+	t.Parallel()
+	oldNode, oldApp := newCredentials(t)
+	from := startStage7(t, oldNode, oldApp)
+	fill(t, newClient(t, from, oldApp), copyPage+1)
+	newNode, newApp := newCredentials(t)
+	to := startFront(t, startMembers(t, 1, nil), newNode.Args()...).addr
+
+	var out strings.Builder
+	require.NoError(t, runCopy(append(sideFlags("-from", from, oldApp), sideFlags("-to", to, newApp)...), &out))
+	require.Contains(t, out.String(), "copied 101 keys; 0 were there already\n")
+	require.Contains(t, out.String(), "both sides have the same 101 keys and values\n")
+
+	value, _, err := newClient(t, to, newApp).Get(t.Context(), "key99")
+	require.NoError(t, err)
+	require.Equal(t, strings.Repeat("v", 99), value)
+}
+
+// newCopier returns a copier between two new clusters. It prints its progress after each key.
+func newCopier(t *testing.T, out io.Writer) copier {
+	return copier{
+		from: cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
+		to:   cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
+		out:  out,
+	}
+}
+
+// A watcher is called with each line of output.
+type watcher func(line string)
+
+func (w watcher) Write(line []byte) (int, error) {
+	w(string(line))
+	return len(line), nil
+}
+
+func TestCopy_FinishesAfterInterruption(t *testing.T) {
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	c := newCopier(t, watcher(func(line string) {
+		if line == "copying: 10 keys so far\n" {
+			interrupt()
+		}
+	}))
+	fill(t, c.from.Client, 100)
+	require.Error(t, c.run(ctx))
+
+	var out strings.Builder
+	c.out = &out
+	require.NoError(t, c.run(t.Context()))
+	require.Regexp(t, `copied \d\d keys; \d\d were there already\n`, out.String())
+	require.Contains(t, out.String(), "both sides have the same 100 keys and values\n")
+}
+
+func TestCopy_ComparesBothSides(t *testing.T) {
+	t.Parallel()
+	var c copier
+	c = newCopier(t, watcher(func(line string) {
+		if strings.HasPrefix(line, "copied ") { // a writer that wasn't stopped
+			require.NoError(t, c.from.Put(t.Context(), "key1", "changed"))
+			require.NoError(t, c.from.Put(t.Context(), "new", ""))
+		}
+	}))
+	fill(t, c.from.Client, 3)
+	require.NoError(t, c.to.Put(t.Context(), "extra", ""))
+
+	require.ErrorContains(t, c.run(t.Context()), `differ in 3 keys, such as ["extra" "key1" "new"]`)
+}
+
+func TestCopy_MistakesAreNamed(t *testing.T) {
+	for want, args := range map[string]string{
+		`-from needs addresses`:   "",
+		`-to needs addresses`:     "-from a:1 -to b",
+		`the TLS flags for -to`:   "-from a:1 -to b:1 -to-tls-ca x",
+		`unexpected argument "a"`: "a b",
+	} {
+		require.ErrorContains(t, runCopy(strings.Fields(args), io.Discard), want)
+	}
+}

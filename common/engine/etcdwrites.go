@@ -1,0 +1,210 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"math/rand/v2"
+	"strconv"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"raftworkbook/stage5-election/api"
+)
+
+// etcd keeps a session as stage 5's kv/session.go does, in keys that share a lease:
+//
+//	session/ID      its done: the client no longer waits for the writes below this number
+//	session/ID/SEQ  the response to a write
+const (
+	// sessionTime is how long a session lasts, in seconds. A client then opens a new one.
+	sessionTime = 3600
+	// maxResponses is how many writes of a session may be in flight.
+	maxResponses = 128
+)
+
+func sessionKey(session uint64) string       { return sessionPrefix + digits(session) }
+func responseKey(session, seq uint64) string { return sessionKey(session) + "/" + digits(seq) }
+
+// digits writes a number so that etcd, which compares bytes, finds the order of the numbers.
+func digits(n uint64) string { return fmt.Sprintf("%020d", n) }
+
+// register opens a session. Its ID isn't the lease's, because JavaScript would round that.
+func (e *etcdCluster) register(ctx context.Context) (api.Response, error) {
+	lease, err := e.client.Grant(ctx, sessionTime)
+	if err != nil {
+		return api.Response{}, err
+	}
+
+	session := 1 + rand.Uint64N(1<<53)
+	written, err := e.client.Put(ctx, sessionKey(session), digits(0), clientv3.WithLease(lease.ID))
+	if err != nil {
+		return api.Response{}, err // even if the session exists, no client knows it
+	}
+	return api.Response{Session: session, Index: uint64(written.Header.Revision)}, nil
+}
+
+// write reads what a write depends on, and decides what to do. One transaction does that, unless the reasons have
+// changed meanwhile. Then write starts over.
+func (e *etcdCluster) write(ctx context.Context, r api.Request) (api.Response, error) {
+	if r.Op != api.Put { // which doesn't depend on its key
+		endTurn, err := e.takeTurn(ctx, r.Key)
+		if err != nil {
+			return api.Response{}, err
+		}
+		defer endTurn()
+	}
+
+	for {
+		t, err := e.prepare(ctx, r)
+		if err != nil || len(t.writes) == 0 {
+			return t.response, err
+		}
+
+		result, err := e.client.Txn(ctx).If(t.conditions...).Then(t.writes...).Commit()
+		if err != nil {
+			return api.Response{}, e.outcome(ctx, t, err)
+		}
+		if result.Succeeded {
+			t.response.Index = uint64(result.Header.Revision)
+			return t.response, nil
+		}
+	}
+}
+
+// takeTurn waits for this node's other writes to a key. Of those that read it at the same time, all but one would have
+// to start over.
+func (e *etcdCluster) takeTurn(ctx context.Context, key string) (end func(), err error) {
+	turn := e.turns[maphash.String(e.seed, key)%uint64(len(e.turns))]
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, errors.New("timed out behind other writes")
+	}
+}
+
+// outcome adds errUnknown to the error of a transaction, unless it certainly had no effect. Even "no space" doesn't
+// prove that: etcd applies the transaction that exceeds its quota, and then returns that error.
+func (e *etcdCluster) outcome(ctx context.Context, t transaction, err error) error {
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		now, readErr := e.client.Get(ctx, keyPrefix)
+		if readErr == nil && uint64(now.Header.Revision) == t.response.Index {
+			return err // nothing at all has been written since prepare
+		}
+	}
+	return fmt.Errorf("%w; %w", err, errUnknown)
+}
+
+// A transaction is what etcd must do for a write, and what the client gets then.
+type transaction struct {
+	conditions []clientv3.Cmp
+	writes     []clientv3.Op
+	response   api.Response
+}
+
+// prepare returns the transaction for a write. The Index of its response is the revision that it has read.
+func (e *etcdCluster) prepare(ctx context.Context, r api.Request) (t transaction, err error) {
+	found, err := e.client.Txn(ctx).Then(
+		clientv3.OpGet(keyPrefix+r.Key),
+		clientv3.OpGet(sessionKey(r.Session)),
+		clientv3.OpGet(responseKey(r.Session, r.Seq)),
+	).Commit()
+	if err != nil {
+		return t, err
+	}
+	current := found.Responses[0].GetResponseRange().Kvs
+	session := found.Responses[1].GetResponseRange().Kvs
+	earlier := found.Responses[2].GetResponseRange().Kvs
+
+	switch {
+	case r.Session == 0:
+		t.execute(r, current)
+	case len(session) == 0:
+		t.response.Error = api.Errorf(api.SessionExpired,
+			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
+	default:
+		err = t.executeOnce(r, current, session[0], earlier)
+	}
+
+	t.response.Index = uint64(found.Header.Revision)
+	return t, err
+}
+
+// execute runs a write on a store that has only its key, and writes the key back. current is empty without one.
+func (t *transaction) execute(r api.Request, current []*mvccpb.KeyValue) {
+	key := keyPrefix + r.Key
+	if r.Op != api.Put {
+		var revision int64 // 0 if there's no such key
+		if len(current) > 0 {
+			revision = current[0].ModRevision
+		}
+		t.require(clientv3.ModRevision(key), "=", revision)
+	}
+
+	store := storeOf(current)
+	t.response = store.Do(r)
+	notSwapped := r.Op == api.CAS && !*t.response.Swapped
+	if notSwapped || t.response.Error != nil {
+		return
+	}
+
+	if value := store.Do(api.Request{Op: api.Get, Key: r.Key}).Value; value != nil {
+		t.writes = append(t.writes, clientv3.OpPut(key, *value))
+	} else {
+		t.writes = append(t.writes, clientv3.OpDelete(key))
+	}
+}
+
+// executeOnce executes a write of a session and keeps the response, even an error. A retry finds that in earlier.
+func (t *transaction) executeOnce(
+	r api.Request, current []*mvccpb.KeyValue, session *mvccpb.KeyValue, earlier []*mvccpb.KeyValue,
+) error {
+	done, err := strconv.ParseUint(string(session.Value), 10, 64)
+	if err != nil {
+		return err
+	}
+	lease := clientv3.WithLease(clientv3.LeaseID(session.Lease))
+	if r.Done > done {
+		done = r.Done
+		t.forget(r.Session, done, lease)
+	}
+
+	switch {
+	case len(earlier) > 0:
+		return json.Unmarshal(earlier[0].Value, &t.response)
+	case r.Seq < done:
+		t.response.Error = api.Errorf(api.SessionExpired,
+			"the client no longer waits for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)
+		return nil
+	case r.Seq-done >= maxResponses:
+		t.response.Error = api.Errorf(api.Unavailable,
+			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, done)
+		return nil
+	}
+
+	// The session's other writes may change done meanwhile, as long as they don't pass this one.
+	t.require(clientv3.Value(sessionKey(r.Session)), "<", digits(r.Seq)+"\x00") // etcd has no <=
+	t.require(clientv3.CreateRevision(responseKey(r.Session, r.Seq)), "=", 0)
+	t.execute(r, current)
+
+	kept, err := json.Marshal(t.response)
+	t.writes = append(t.writes, clientv3.OpPut(responseKey(r.Session, r.Seq), string(kept), lease))
+	return err
+}
+
+// forget raises a session's done, unless it's higher by then, and drops the responses below it.
+func (t *transaction) forget(session, done uint64, lease clientv3.OpOption) {
+	isLower := clientv3.Compare(clientv3.Value(sessionKey(session)), "<", digits(done))
+	raise := clientv3.OpPut(sessionKey(session), digits(done), lease)
+	drop := clientv3.OpDelete(responseKey(session, 0), clientv3.WithRange(responseKey(session, done)))
+	t.writes = append(t.writes, clientv3.OpTxn([]clientv3.Cmp{isLower}, []clientv3.Op{raise, drop}, nil))
+}
+
+func (t *transaction) require(what clientv3.Cmp, relation string, value any) {
+	t.conditions = append(t.conditions, clientv3.Compare(what, relation, value))
+}
