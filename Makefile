@@ -32,7 +32,7 @@ matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## show which failures ea
 	@$(if $(call option,ENGINE),$(build_engine))
 	@$(workbook) matrix $(only) $(bin) $(if $(call option,ENGINE),--engine=$(engine))
 
-conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol on real clusters, from stage 4 on
+conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on
 	@$(clean_up) $(cluster_test) -v $(suite)
 
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster

@@ -42,11 +42,11 @@ func ask(e engine, r api.Request) api.Response {
 
 func TestEtcd_WritesToOneKeyTakeOneEntryEach(t *testing.T) {
 	t.Parallel()
-	const clients, writes = 32, 3
+	const writes = 3
 	etcd := startMembers(t, 1, nil)
 	e := connect(t, etcd)
 
-	for _, op := range []string{api.Put, api.Append} {
+	for op, clients := range map[string]int{api.Put: 32, api.Append: 6} { // appends take turns
 		before := etcd[0].Server.AppliedIndex()
 		var all errgroup.Group
 		for range clients {

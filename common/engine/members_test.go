@@ -23,7 +23,7 @@ const patience = 30 * time.Second
 // A member is a server of etcd that runs in this process.
 type member struct {
 	*embed.Etcd
-	stop func() // like a crash: it doesn't hand over its leadership
+	stop func() // like a crash: it doesn't transfer its leadership
 }
 
 type members []member

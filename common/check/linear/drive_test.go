@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
@@ -201,4 +202,21 @@ func TestDrive_RecordsOutcomes(t *testing.T) {
 			require.Equal(t, c.want, r.Verdict, r.Reason)
 		})
 	}
+}
+
+func TestDrive_GoesOnUntilTold(t *testing.T) {
+	s := server{values: map[string]string{}}
+	until := make(chan struct{})
+	requests := 0
+	c := newClient(t, 10*time.Second, serve(t, func(r request) string {
+		requests++
+		if requests == 5 {
+			close(until)
+		}
+		return s.do(r)
+	}))
+	c.Workload = Workload{Ops: 1, Keys: 1, Timeout: c.Timeout, Until: until}
+
+	c.sendOps(t.Context(), rand.New(rand.NewPCG(1, 1)))
+	require.Equal(t, 5, c.attempts)
 }

@@ -61,6 +61,7 @@ func Run(t *testing.T, cluster Cluster) {
 		{"SessionLimits", sessionLimits},
 		{"ReadYourWrites", readYourWrites},
 		{"IsolatedFollowerIsStale", isolatedFollowerIsStale},
+		{"DeposedLeaderServesNoOldValue", deposedLeaderServesNoOldValue},
 		{"Stage7Client", stage7Client},
 		{"OldClusterIDIsRefused", oldClusterIDIsRefused},
 		{"LinearizableDuringFaults", linearizableDuringFaults},
