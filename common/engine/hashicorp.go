@@ -37,8 +37,6 @@ type hashicorpRaft struct {
 	log   *wal.WAL
 	reads chan request
 
-	appliedTerm uint64 // the last term of which this node, as its leader, has applied an entry; for confirmLeader
-
 	ctx    context.Context // ends with the node
 	cancel context.CancelFunc
 }
@@ -190,7 +188,8 @@ func (h *hashicorpRaft) failure(r api.Request, err error) *api.Error {
 	return api.Errorf(api.Timeout, "%v; the write may or may not be applied", err)
 }
 
-// answerReads answers linearizable reads. Those that arrive while the node asks a majority share the next question.
+// answerReads answers linearizable reads. Each batch of them waits for a Barrier, which is an entry in the log.
+// VerifyLeader would be cheaper, but it also counts replies to heartbeats that left before a read arrived.
 func (h *hashicorpRaft) answerReads() {
 	for {
 		var batch []request
@@ -204,7 +203,7 @@ func (h *hashicorpRaft) answerReads() {
 			batch = append(batch, <-h.reads)
 		}
 
-		err := h.confirmLeader()
+		err := h.raft.Barrier(defaultLimit).Error()
 		for _, r := range batch {
 			if err != nil {
 				r.fail(h.failure(r.Request, err))
@@ -213,27 +212,6 @@ func (h *hashicorpRaft) answerReads() {
 			}
 		}
 	}
-}
-
-// confirmLeader returns without an error if the store has every write that was acknowledged before the call. This node
-// has applied the writes that it acknowledged itself, so it's enough that it still leads, and that it has applied an
-// entry of its term.
-func (h *hashicorpRaft) confirmLeader() error {
-	term := h.raft.CurrentTerm()
-	if term != h.appliedTerm {
-		if err := h.raft.Barrier(defaultLimit).Error(); err != nil {
-			return err
-		}
-		h.appliedTerm = term
-	}
-
-	if err := h.raft.VerifyLeader().Error(); err != nil {
-		return err
-	}
-	if h.raft.CurrentTerm() != term {
-		return raft.ErrNotLeader
-	}
-	return nil
 }
 
 func (h *hashicorpRaft) status() *api.NodeStatus {
