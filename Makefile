@@ -38,7 +38,7 @@ conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client p
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@$(workbook) modelcheck $(only) $(bug)
 
-bench: ## [STAGE=n] [BASE=revision] [ROUNDS=10] [SCALE=1] ## measure the stages beside two libraries; SCALE: how costs grow
+bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages beside two libraries; SCALE: how costs grow
 	@go tool bench $(only) $(call flag,base,BASE) $(call flag,rounds,ROUNDS) $(call switch,scale,SCALE)
 
 ### For authors

@@ -17,7 +17,7 @@ import (
 type commandLine struct {
 	Stage  string `placeholder:"N" help:"Measure only this stage."`
 	Base   string `placeholder:"REVISION" help:"Also measure the last stage as it was at this revision."`
-	Rounds int    `default:"10" help:"Measure each server this often."`
+	Rounds int    `default:"15" help:"Measure each server this often."`
 	Scale  bool   `help:"Measure how costs grow with the nodes and the data, in --stage or the last one."`
 	JSON   string `placeholder:"FILE" help:"Also write all figures to this file."`
 }

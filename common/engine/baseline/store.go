@@ -35,7 +35,7 @@ func (s *store) Apply(entry *raft.Log) any {
 	return nil
 }
 
-// By default, the library asks for the first snapshot after two minutes, and no measurement takes as long.
+// The library asks for a snapshot every few minutes. Without one, it saves that work, and its log grows on disk.
 var errNoSnapshots = errors.New("the baseline takes no snapshots")
 
 func (s *store) Snapshot() (raft.FSMSnapshot, error) { return nil, errNoSnapshots }

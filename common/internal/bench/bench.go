@@ -2,7 +2,7 @@
 // the results, and says what the stages are compared with.
 //
 // Each client sends its next request when the response to the last one has arrived (a closed loop). All processes share
-// this machine. The servers take turns in every round, so that other work on the machine affects all of them alike.
+// this machine.
 package bench
 
 import (
@@ -19,6 +19,9 @@ import (
 	"raftworkbook/common/lab/grammar"
 )
 
+// maxGroup is how many servers run at the same time. Those that wait for their turn still need a little CPU time.
+const maxGroup = 4
+
 // Options say what to measure.
 type Options struct {
 	// Stage is a number, as a user has typed it. "" means all stages, or with Scale the last.
@@ -33,7 +36,7 @@ type Options struct {
 	JSON string
 }
 
-// Run measures, and prints tables to out. That takes minutes. It fails if ctx ends or a server has no figures.
+// Run measures, and prints tables to out. That takes minutes. It fails if ctx ends or a server stops working.
 //
 // It starts the running program again with the command "node", which must call [RunLimit].
 func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Writer) (err error) {
@@ -125,10 +128,16 @@ func (r *run) compare(ctx context.Context, selected []stages.Stage) error {
 		return err
 	}
 
+	earlier := ours[:len(ours)-1]
 	last := ours[len(ours)-1]
 	rivals := append(older, baseline)
-	if err := r.measureAll(ctx, slices.Concat(fastest, ours, rivals, []server{etcdRaft})); err != nil {
-		return err
+
+	groups := slices.Collect(slices.Chunk(slices.Concat(fastest, earlier), maxGroup))
+	groups = append(groups, slices.Concat([]server{last}, rivals, []server{etcdRaft}))
+	for _, group := range groups {
+		if err := r.measureGroup(ctx, group); err != nil {
+			return err
+		}
 	}
 	r.printTables(last, rivals)
 

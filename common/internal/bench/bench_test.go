@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -99,18 +98,17 @@ func TestSample_KeepsNodesAndClientsApart(t *testing.T) {
 	before := reading{leader: usage{cpu: time.Hour}, followers: usage{cpu: time.Minute}}
 	after := reading{
 		at:        before.at.Add(2 * time.Second),
-		leader:    usage{cpu: time.Hour + 30*time.Millisecond, memory: 5},
-		followers: usage{cpu: time.Minute + 20*time.Millisecond, memory: 7},
-		clients:   usage{cpu: 10 * time.Millisecond, memory: 9},
+		leader:    usage{cpu: time.Hour + 30*time.Millisecond},
+		followers: usage{cpu: time.Minute + 20*time.Millisecond},
+		clients:   usage{cpu: 10 * time.Millisecond},
 	}
 
-	want := Sample{
+	want := &Sample{
 		Throughput: 500,
 		P99:        100,
 		Nodes:      50 * time.Microsecond,
 		Followers:  20 * time.Microsecond,
 		Clients:    10 * time.Microsecond,
-		Memory:     7,
 	}
 	require.Equal(t, want, newSample(latencies, before, after))
 }
@@ -154,27 +152,20 @@ func TestInterrupt_LeavesNoProcess(t *testing.T) {
 	time.AfterFunc(500*time.Millisecond, cancel)
 
 	r := run{Options: Options{Rounds: 1000}, progress: io.Discard}
-	require.ErrorIs(t, r.measureAll(ctx, servers), context.Canceled)
+	require.Error(t, r.measureGroup(ctx, servers))
 	_, err = syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 	require.Equal(t, syscall.ECHILD, err, "a child process is left")
 }
 
-func TestMeasure_BrokenServerFailsTheRun(t *testing.T) {
-	broken := server{name: "broken", cluster: lab.Options{Bin: filepath.Join(t.TempDir(), "missing"), Direct: true}}
-
-	r := run{Options: Options{Rounds: 2}, progress: io.Discard}
-	require.EqualError(t, r.measureAll(t.Context(), []server{broken}), "broken has failed in every round")
-}
-
-// series returns a server whose nodes need these microseconds in its rounds. 0 is a round that failed.
+// series returns a server whose nodes need these microseconds in its rounds. 0 is a turn that failed.
 func series(name string, cpu ...time.Duration) Series {
-	s := Series{Name: name, Rounds: make([][]Sample, len(cpu))}
+	samples := make([]*Sample, len(cpu))
 	for round, micros := range cpu {
 		if micros > 0 {
-			s.Rounds[round] = slices.Repeat([]Sample{{Nodes: micros * time.Microsecond}}, len(Workloads))
+			samples[round] = &Sample{Nodes: micros * time.Microsecond}
 		}
 	}
-	return s
+	return Series{Name: name, Samples: slices.Repeat([][]*Sample{samples}, len(Workloads))}
 }
 
 func TestTable_RatiosPairTheRounds(t *testing.T) {

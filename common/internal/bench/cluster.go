@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"raftworkbook/common/lab"
@@ -20,41 +21,46 @@ const (
 // A cluster is a server that runs.
 type cluster struct {
 	*lab.Lab
+	dir       string   // with its data; "" if it has none
 	leader    lab.Node // the node that accepts writes
 	followers []lab.Node
+
+	series Series
 }
 
-// start starts a server with nothing but the small dataset, calls use, and stops the server.
-func (s server) start(ctx context.Context, use func(cluster) error) (err error) {
+// start starts a server with nothing but the small dataset. The caller must call stop.
+func (s server) start(ctx context.Context) (_ *cluster, err error) {
 	if s.cluster.Dir != "" {
 		s.cluster.Dir, err = os.MkdirTemp(s.cluster.Dir, "data")
 		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(s.cluster.Dir)
-	}
-
-	var c cluster
-	c.Lab, err = lab.Start(ctx, s.cluster)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.Close()) }()
-
-	c.leader, err = findLeader(ctx, c.Nodes())
-	if err != nil {
-		return err
-	}
-	for _, n := range c.Nodes() {
-		if n != c.leader {
-			c.followers = append(c.followers, n)
+			return nil, err
 		}
 	}
+	l, err := lab.Start(ctx, s.cluster)
+	if err != nil {
+		return nil, err
+	}
 
+	c := &cluster{Lab: l, dir: s.cluster.Dir}
+	c.series = Series{Name: s.name, Samples: make([][]*Sample, len(Workloads))}
+	if err := c.findRoles(ctx); err != nil {
+		return nil, errors.Join(err, c.stop())
+	}
 	if err := small.fill(ctx, c.leader.Client); err != nil {
-		return err
+		return nil, errors.Join(err, c.stop())
 	}
-	return use(c)
+	return c, nil
+}
+
+func (c *cluster) stop() error {
+	return errors.Join(c.Close(), os.RemoveAll(c.dir))
+}
+
+// findRoles sets the leader and the followers.
+func (c *cluster) findRoles(ctx context.Context) (err error) {
+	c.leader, err = findLeader(ctx, c.Nodes())
+	c.followers = slices.DeleteFunc(c.Nodes(), func(n lab.Node) bool { return n == c.leader })
+	return err
 }
 
 // findLeader sends a put to one node after the other, and returns the first that acknowledges it.
@@ -96,7 +102,7 @@ type usage struct {
 }
 
 // usageOf returns what some running nodes have used.
-func (c cluster) usageOf(nodes ...lab.Node) (total usage, err error) {
+func (c *cluster) usageOf(nodes ...lab.Node) (total usage, err error) {
 	for _, n := range nodes {
 		u, err := usageOf(c.PID(n.ID))
 		if err != nil {
@@ -114,7 +120,7 @@ type reading struct {
 	leader, followers, clients usage
 }
 
-func (c cluster) read() (reading, error) {
+func (c *cluster) read() (reading, error) {
 	leader, errLeader := c.usageOf(c.leader)
 	followers, errFollowers := c.usageOf(c.followers...)
 	clients, errClients := usageOf(os.Getpid())

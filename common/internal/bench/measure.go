@@ -4,63 +4,69 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// length is how long one workload is measured.
-const length = 400 * time.Millisecond
+// length is that of one turn.
+const length = 200 * time.Millisecond
 
 // elections are the timeouts with which failovers are measured: our default, and that of hashicorp/raft.
 var elections = []time.Duration{300 * time.Millisecond, time.Second}
 
-// measureAll measures the servers in turn, round by round. A server that fails in one round, perhaps because its leader
-// changed, is measured again in the next. It's an error if one fails in all.
-func (r *run) measureAll(ctx context.Context, servers []server) error {
-	all := make([]Series, len(servers))
+// measureGroup starts some servers, and lets them take turns at each workload. A shared machine changes its speed
+// from second to second, so only turns that follow each other closely can be compared.
+func (r *run) measureGroup(ctx context.Context, servers []server) (err error) {
+	var clusters []*cluster
+	var names []string
+	for _, s := range servers {
+		c, startErr := s.start(ctx)
+		if startErr != nil {
+			return fmt.Errorf("%s: %w", s.name, startErr)
+		}
+		defer func() { err = errors.Join(err, c.stop()) }()
+
+		clusters = append(clusters, c)
+		names = append(names, s.name)
+	}
+
 	for round := range r.Rounds {
-		for i, s := range servers {
-			fmt.Fprintf(r.progress, "round %d of %d: %s\n", round+1, r.Rounds, s.name)
-			samples, err := s.measure(ctx)
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			if err != nil {
-				fmt.Fprintf(r.progress, "%s is left out of this round: %v\n", s.name, err)
-				samples = nil
-			}
-
-			all[i].Name = s.name
-			all[i].Rounds = append(all[i].Rounds, samples)
+		fmt.Fprintf(r.progress, "round %d of %d: %s\n", round+1, r.Rounds, strings.Join(names, ", "))
+		if err := r.measureRound(ctx, clusters); err != nil {
+			return err
 		}
 	}
 
-	var failed error
-	for _, series := range all {
-		succeeded := func(samples []Sample) bool { return samples != nil }
-		if !slices.ContainsFunc(series.Rounds, succeeded) {
-			failed = errors.Join(failed, fmt.Errorf("%s has failed in every round", series.Name))
+	for _, c := range clusters {
+		used, err := c.usageOf(c.Nodes()...)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.series.Name, err)
 		}
+		c.series.PeakMemory = used.memory
+		r.results.Servers = append(r.results.Servers, c.series)
 	}
-	r.results.Servers = all
-	return failed
+	return nil
 }
 
-// measure starts a server, measures all workloads and stops it.
-func (s server) measure(ctx context.Context) (samples []Sample, err error) {
-	err = s.start(ctx, func(c cluster) error {
-		for _, w := range Workloads {
-			sample, err := w.measure(ctx, c, length)
-			if err != nil {
-				return fmt.Errorf("%s with %d clients: %w", w.Op, w.Clients, err)
+// measureRound adds a round to the series of each cluster. A turn may fail, if the cluster has a leader afterwards.
+func (r *run) measureRound(ctx context.Context, clusters []*cluster) error {
+	for w, workload := range Workloads {
+		for _, c := range clusters {
+			sample, err := workload.measure(ctx, c, length)
+			c.series.Samples[w] = append(c.series.Samples[w], sample)
+			if err == nil {
+				continue
 			}
-			samples = append(samples, sample)
+
+			if err := c.findRoles(ctx); err != nil {
+				return fmt.Errorf("%s: %w", c.series.Name, err)
+			}
+			fmt.Fprintf(r.progress, "%s misses a turn: %v\n", c.series.Name, err)
 		}
-		return nil
-	})
-	return samples, err
+	}
+	return nil
 }
 
 // measureFailovers measures each server with each timeout. They all run at once, because they do little but wait.
@@ -75,31 +81,36 @@ func (r *run) measureFailovers(ctx context.Context, servers []server) error {
 		f.Name = s.name
 		f.Election = elections[i%len(elections)]
 
-		s.cluster.Flags = []string{"-election", f.Election.String()}
-		group.Go(func() (err error) {
-			f.Pauses, err = s.failOver(ctx, r.Rounds)
-			return err
-		})
+		group.Go(func() error { return f.measure(ctx, s, r.Rounds) })
 	}
 	return group.Wait()
 }
 
-// failOver kills the leader of a new cluster, in each round. It returns the times until a write is acknowledged again.
-func (s server) failOver(ctx context.Context, rounds int) (pauses []time.Duration, err error) {
+// measure fills in the pauses.
+func (f *Failover) measure(ctx context.Context, s server, rounds int) error {
+	s.cluster.Flags = []string{"-election", f.Election.String()}
 	for range rounds {
-		err := s.start(ctx, func(c cluster) error {
-			killed := time.Now()
-			if _, err := c.Run(ctx, "kill "+c.leader.ID); err != nil {
-				return err
-			}
-
-			_, err := findLeader(ctx, c.followers)
-			pauses = append(pauses, time.Since(killed))
-			return err
-		})
+		pause, err := s.failOver(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("failover of %s: %w", s.name, err)
+			return fmt.Errorf("failover of %s: %w", s.name, err)
 		}
+		f.Pauses = append(f.Pauses, pause)
 	}
-	return pauses, nil
+	return nil
+}
+
+// failOver kills the leader of a new cluster, and returns the time until a write is acknowledged again.
+func (s server) failOver(ctx context.Context) (pause time.Duration, err error) {
+	c, err := s.start(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, c.stop()) }()
+
+	killed := time.Now()
+	if _, err := c.Run(ctx, "kill "+c.leader.ID); err != nil {
+		return 0, err
+	}
+	_, err = findLeader(ctx, c.followers)
+	return time.Since(killed), err
 }

@@ -18,7 +18,7 @@ type Results struct {
 	Restarts []Restart `json:",omitempty"`
 }
 
-// Series returns what has been measured of the server with this name. It has no rounds if there is no such server.
+// Series returns what has been measured of the server with this name. It's empty if there is no such server.
 func (r Results) Series(name string) Series {
 	for _, s := range r.Servers {
 		if s.Name == name {
@@ -31,8 +31,10 @@ func (r Results) Series(name string) Series {
 // A Series is what has been measured of one server.
 type Series struct {
 	Name string
-	// Rounds has a sample for each of Workloads, in each round. A round that failed is nil.
-	Rounds [][]Sample
+	// Samples has a list for each of Workloads, with a sample from each round. That's nil if the turn has failed.
+	Samples [][]*Sample
+	// PeakMemory is the most that one of its nodes has had, in bytes.
+	PeakMemory int64
 }
 
 // A Sample is one measurement of a workload.
@@ -42,9 +44,6 @@ type Sample struct {
 
 	// CPU time per request. Nodes includes Followers.
 	Nodes, Followers, Clients time.Duration
-
-	// Memory is the most that a node has had since its start, in bytes.
-	Memory int64
 }
 
 // A Failover has the pauses after a server's leader was killed, one from each round.
@@ -58,7 +57,7 @@ type Failover struct {
 type Size struct {
 	Nodes int
 	Dataset
-	Sample Sample
+	Sample *Sample
 	Calm
 }
 
@@ -79,24 +78,24 @@ type Calm struct {
 }
 
 // A Metric takes one figure from a sample.
-type Metric func(Sample) float64
+type Metric func(*Sample) float64
 
 // Figures returns a metric of the workload with index w, from each round that succeeded.
 func (s Series) Figures(w int, metric Metric) (figures []float64) {
-	for _, samples := range s.Rounds {
-		if samples != nil {
-			figures = append(figures, metric(samples[w]))
+	for _, sample := range s.Samples[w] {
+		if sample != nil {
+			figures = append(figures, metric(sample))
 		}
 	}
 	return figures
 }
 
-// ratios divides the figures by those of another server, round by round, because the machine's speed drifts.
+// ratios divides the figures by those of another server, round by round.
 func (s Series) ratios(other Series, w int, metric Metric) (ratios []float64) {
-	for round, samples := range s.Rounds {
-		others := other.Rounds[round]
-		if samples != nil && others != nil {
-			ratios = append(ratios, metric(samples[w])/metric(others[w]))
+	for round, ours := range s.Samples[w] {
+		theirs := other.Samples[w][round]
+		if ours != nil && theirs != nil {
+			ratios = append(ratios, metric(ours)/metric(theirs))
 		}
 	}
 	return ratios

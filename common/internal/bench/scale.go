@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -84,7 +85,7 @@ func (size *Size) measure(ctx context.Context, s server) (err error) {
 	s.cluster.Nodes = size.Nodes
 	puts := Workload{Op: "put", Clients: scaleClients, Dataset: size.Dataset}
 
-	size.Calm, err = s.watch(ctx, func(c cluster) (err error) {
+	size.Calm, err = s.watch(ctx, func(c *cluster) (err error) {
 		if err := size.fill(ctx, c.leader.Client); err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func (size *Size) measure(ctx context.Context, s server) (err error) {
 func (r *Restart) measure(ctx context.Context, s server) (err error) {
 	state := Dataset{Keys: r.Megabytes * 1e6 / stateValue, ValueSize: stateValue}
 
-	r.Calm, err = s.watch(ctx, func(c cluster) (err error) {
+	r.Calm, err = s.watch(ctx, func(c *cluster) (err error) {
 		r.CatchUp, err = c.restart(ctx, state)
 		if err != nil {
 			return err
@@ -110,35 +111,37 @@ func (r *Restart) measure(ctx context.Context, s server) (err error) {
 }
 
 // watch starts a cluster, and watches its last follower while use runs.
-func (s server) watch(ctx context.Context, use func(cluster) error) (calm Calm, err error) {
-	err = s.start(ctx, func(c cluster) error {
-		watched := c.leader // there may be no other node
-		if len(c.followers) > 0 {
-			watched = c.followers[len(c.followers)-1]
-		}
-		before, err := statusOf(ctx, watched)
-		if err != nil {
-			return err
-		}
+func (s server) watch(ctx context.Context, use func(*cluster) error) (calm Calm, err error) {
+	c, err := s.start(ctx)
+	if err != nil {
+		return Calm{}, err
+	}
+	defer func() { err = errors.Join(err, c.stop()) }()
 
-		watching, stop := context.WithCancel(ctx)
-		stale := make(chan time.Duration, 1)
-		go func() { stale <- highestStaleness(watching, watched.Client) }()
-		err = use(c)
-		stop()
-		if err != nil {
-			return err
-		}
+	watched := c.leader // there may be no other node
+	if len(c.followers) > 0 {
+		watched = c.followers[len(c.followers)-1]
+	}
+	before, err := statusOf(ctx, watched)
+	if err != nil {
+		return Calm{}, err
+	}
 
-		after, err := statusOf(ctx, watched)
-		calm = Calm{Stale: <-stale, Elections: after.Term - before.Term}
-		return err
-	})
-	return calm, err
+	watching, stop := context.WithCancel(ctx)
+	stale := make(chan time.Duration, 1)
+	go func() { stale <- highestStaleness(watching, watched.Client) }()
+	err = use(c)
+	stop()
+	if err != nil {
+		return Calm{}, err
+	}
+
+	after, err := statusOf(ctx, watched)
+	return Calm{Stale: <-stale, Elections: after.Term - before.Term}, err
 }
 
 // restart kills the first follower, writes what it's to miss, and measures its restart.
-func (c cluster) restart(ctx context.Context, missed Dataset) (Cost, error) {
+func (c *cluster) restart(ctx context.Context, missed Dataset) (Cost, error) {
 	follower := c.followers[0]
 	if _, err := c.Run(ctx, "kill "+follower.ID); err != nil {
 		return Cost{}, err
@@ -163,7 +166,7 @@ func (c cluster) restart(ctx context.Context, missed Dataset) (Cost, error) {
 }
 
 // catchUp starts a dead node, and waits until it has applied what the leader has committed.
-func (c cluster) catchUp(ctx context.Context, n lab.Node) error {
+func (c *cluster) catchUp(ctx context.Context, n lab.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	_, err := c.Run(ctx, "restart "+n.ID)

@@ -11,11 +11,14 @@ import (
 	"raftworkbook/common/lab/grammar"
 )
 
-// The metrics that are plotted, too.
+// The metrics, in the units of the tables.
 var (
-	Throughput Metric = func(s Sample) float64 { return s.Throughput / 1000 }
-	P99        Metric = func(s Sample) float64 { return s.P99.Seconds() * 1000 }
-	NodesCPU   Metric = func(s Sample) float64 { return micros(s.Nodes) }
+	Throughput Metric = func(s *Sample) float64 { return s.Throughput / 1000 }
+	P99        Metric = func(s *Sample) float64 { return s.P99.Seconds() * 1000 }
+	NodesCPU   Metric = func(s *Sample) float64 { return micros(s.Nodes) }
+
+	followersCPU Metric = func(s *Sample) float64 { return micros(s.Followers) }
+	clientsCPU   Metric = func(s *Sample) float64 { return micros(s.Clients) }
 )
 
 func micros(d time.Duration) float64 { return d.Seconds() * 1e6 }
@@ -28,9 +31,8 @@ type table struct {
 }
 
 var tables = []table{
-	{title: "Peak memory of a node so far, in MB", metric: func(s Sample) float64 { return float64(s.Memory) / 1e6 }},
-	{title: "CPU time of the clients per request, in µs", metric: func(s Sample) float64 { return micros(s.Clients) }},
-	{title: "CPU time of the followers per request, in µs", metric: func(s Sample) float64 { return micros(s.Followers) }},
+	{title: "CPU time of the clients per request, in µs", metric: clientsCPU},
+	{title: "CPU time of the followers per request, in µs", metric: followersCPU},
 	{title: "Requests per second, in thousands", metric: Throughput, ratios: true},
 	{title: "99th percentile of the latency, in ms", metric: P99, ratios: true},
 	{title: "CPU time of all nodes per request, in µs", metric: NodesCPU, ratios: true},
@@ -49,6 +51,12 @@ Clusters have %d nodes. From stage %d on, gets are linearizable. Values have %d 
 
 // printTables prints all tables, the most important one last.
 func (r *run) printTables(last server, rivals []server) {
+	fmt.Fprintln(r.out, "Peak memory of the largest node, in MB")
+	for _, s := range r.results.Servers {
+		fmt.Fprintf(r.out, nameColumn+cellColumn+"\n", s.Name, cell([]float64{float64(s.PeakMemory) / 1e6}))
+	}
+	fmt.Fprintln(r.out)
+
 	ours := r.results.Series(last.name)
 	for _, t := range tables {
 		fmt.Fprintln(r.out, t.title)

@@ -19,7 +19,7 @@ const (
 	writers = 256
 
 	// warmUp is how long clients run before they're measured, so that buffers and stacks have grown.
-	warmUp = 50 * time.Millisecond
+	warmUp = 30 * time.Millisecond
 	// responseTimeout is how long after the end of a measurement responses may still arrive.
 	responseTimeout = 5 * time.Second
 )
@@ -85,7 +85,7 @@ func (d Dataset) request(op string, key int) wire.Request {
 }
 
 // measure has all clients send requests to the leader for the given time.
-func (w Workload) measure(ctx context.Context, c cluster, length time.Duration) (Sample, error) {
+func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration) (*Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, warmUp+length+responseTimeout)
 	defer cancel()
 
@@ -93,43 +93,42 @@ func (w Workload) measure(ctx context.Context, c cluster, length time.Duration) 
 	for range w.Clients {
 		conn, err := wire.Dial(ctx, c.leader.Client)
 		if err != nil {
-			return Sample{}, err
+			return nil, err
 		}
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
 	if _, err := w.runClients(ctx, conns, time.Now().Add(warmUp)); err != nil {
-		return Sample{}, err
+		return nil, err
 	}
 
 	before, err := c.read()
 	if err != nil {
-		return Sample{}, err
+		return nil, err
 	}
 	latencies, err := w.runClients(ctx, conns, before.at.Add(length))
 	if err != nil {
-		return Sample{}, err
+		return nil, err
 	}
 	after, err := c.read()
 	if err != nil {
-		return Sample{}, err
+		return nil, err
 	}
 	return newSample(latencies, before, after), nil
 }
 
 // newSample describes the requests between two readings.
-func newSample(latencies *histogram, before, after reading) Sample {
+func newSample(latencies *histogram, before, after reading) *Sample {
 	requests := latencies.TotalCount()
 	perRequest := func(before, after usage) time.Duration { return (after.cpu - before.cpu) / time.Duration(requests) }
 
 	followers := perRequest(before.followers, after.followers)
-	return Sample{
+	return &Sample{
 		Throughput: float64(requests) / after.at.Sub(before.at).Seconds(),
 		P99:        time.Duration(latencies.ValueAtQuantile(99)),
 		Nodes:      perRequest(before.leader, after.leader) + followers,
 		Followers:  followers,
 		Clients:    perRequest(before.clients, after.clients),
-		Memory:     max(after.leader.memory, after.followers.memory),
 	}
 }
 
