@@ -38,7 +38,7 @@ conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client p
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@$(workbook) modelcheck $(only) $(bug)
 
-bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages beside two libraries; SCALE: how costs grow
+bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages and two libraries; SCALE: growth
 	@go tool bench $(only) $(call flag,base,BASE) $(call flag,rounds,ROUNDS) $(call switch,scale,SCALE)
 
 ### For authors
@@ -93,6 +93,13 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two
 engine: ## [TESTS=1] ## build the node that runs on production engines; TESTS: with the race detector
 	@$(build_engine)
 	@$(if $(call on,TESTS),$(clean_up) $(cluster_test) -race .)
+
+plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle machine
+	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
+	go tool bench --rounds=30 --json="$$dir/servers" > "$$dir/tables"; \
+	go tool bench --scale --json="$$dir/scale" >> "$$dir/tables"; \
+	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
+	cp "$$dir/tables" common/internal/bench/results/tables.txt
 
 site: ## ## write a page with a simulated cluster to .site/
 	@go run ./common/cmd/site .site

@@ -33,8 +33,8 @@ type AppendEntriesReply struct {
 	Index Index `json:"index"`
 	// HintIndex and HintTerm tell the leader where to retry after a rejection: the last position where the logs may
 	// match.
-	HintIndex Index `json:"hint_index,omitempty"`
-	HintTerm  Term  `json:"hint_term,omitempty"`
+	HintIndex Index `json:"hint_index,omitzero"`
+	HintTerm  Term  `json:"hint_term,omitzero"`
 }
 
 // validate returns why no correct node sends this message, or "". The network can deliver anything.

@@ -20,9 +20,9 @@ type envelope struct {
 	raft.Message
 	// Stamp is the sender's clock in microseconds. Echo is the receiver's, from its last message to the sender.
 	Stamp uint64 `json:"stamp"`
-	Echo  uint64 `json:"echo,omitempty"`
+	Echo  uint64 `json:"echo,omitzero"`
 	// Age is the sender's staleness in microseconds, at least 1; 0 if it's unknown.
-	Age uint64 `json:"age,omitempty"`
+	Age uint64 `json:"age,omitzero"`
 }
 
 // staleness bounds how stale the store is. Every write that was acknowledged before freshAt is in the store. That stays

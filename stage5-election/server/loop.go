@@ -1,12 +1,12 @@
 package server
 
 import (
-	"encoding/json"
 	"fmt"
 	"runtime"
 	"time"
 
-	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+	"github.com/go-json-experiment/json" // several times as fast as encoding/json with entries
+	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/raft"
@@ -61,7 +61,7 @@ func (n *Node) call(f func()) {
 // deliver passes a message from another node to the event loop.
 func (n *Node) deliver(from string, line []byte) error {
 	var m envelope
-	err := jsonv2.Unmarshal(line, &m)
+	err := json.Unmarshal(line, &m)
 	misdirected := m.From != from || m.To != n.ID
 	if err != nil || misdirected {
 		return fmt.Errorf("not a message from %s to %s: %.100q", from, n.ID, line)
@@ -149,10 +149,13 @@ func (n *Node) persist(rd raft.Ready) error {
 	return n.wal.Save(rd.HardState, rd.Entries)
 }
 
+// sameBytes keeps the escapes in commands, so that all logs are equal byte for byte.
+var sameBytes = jsontext.PreserveRawStrings(true)
+
 // send passes messages to the transport, which never blocks.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		line, err := json.Marshal(n.staleness.wrap(m, time.Now()))
+		line, err := json.Marshal(n.staleness.wrap(m, time.Now()), sameBytes)
 		if err != nil {
 			panic(err) // its commands are JSON already
 		}

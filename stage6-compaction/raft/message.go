@@ -37,7 +37,7 @@ type AppendEntries struct {
 	LeaderCommit Index   `json:"commit"`
 	// Round is the number of the leader's call of Ready that created the message, counted in its term. The reply
 	// repeats it, which shows that the follower hadn't seen a newer term when this round arrived.
-	Round uint64 `json:"round,omitempty"`
+	Round uint64 `json:"round,omitzero"`
 }
 
 // last returns the last index at which the receiver's log is known to match the leader's, if it accepts.
@@ -52,10 +52,10 @@ type AppendEntriesReply struct {
 	Index Index `json:"index"`
 	// HintIndex and HintTerm tell the leader where to retry after a rejection: the last position where the logs may
 	// match.
-	HintIndex Index `json:"hint_index,omitempty"`
-	HintTerm  Term  `json:"hint_term,omitempty"`
+	HintIndex Index `json:"hint_index,omitzero"`
+	HintTerm  Term  `json:"hint_term,omitzero"`
 	// Round is the request's.
-	Round uint64 `json:"round,omitempty"`
+	Round uint64 `json:"round,omitzero"`
 }
 
 // validate returns why no correct node sends this message, or "". The network can deliver anything.

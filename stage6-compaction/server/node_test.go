@@ -289,6 +289,21 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	require.Less(t, len(command)+4*maxBatch, 2<<20)
 }
 
+func TestFollower_GetsCommandsByteForByte(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "<a & b>\u2028") // encodeCommand escapes these
+		c.waitForHeartbeat()
+
+		entries := func(id string) (all []raft.Entry) {
+			n := c.node(id)
+			n.call(func() { all = n.core.Entries(0) })
+			return all
+		}
+		require.Equal(t, entries("n1"), entries("n2"))
+	})
+}
+
 // blockSyncs makes every fsync of a node wait until release is called. It returns how many there were.
 func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
 	synctest.Wait() // until no goroutine uses the disk

@@ -31,9 +31,9 @@ type InstallSnapshot struct {
 	Offset int    `json:"offset"`
 	Data   []byte `json:"data,omitempty"`
 	// Done is set on the last chunk.
-	Done bool `json:"done,omitempty"`
+	Done bool `json:"done,omitzero"`
 	// Round has the same meaning as in AppendEntries.
-	Round uint64 `json:"round,omitempty"`
+	Round uint64 `json:"round,omitzero"`
 }
 
 // InstallSnapshotReply is the reply to InstallSnapshot. The paper's has only a term, which is that of the message. This
@@ -41,11 +41,11 @@ type InstallSnapshot struct {
 type InstallSnapshotReply struct {
 	LastIncludedIndex Index `json:"last_index"`
 	// Offset is how many bytes of the snapshot the follower has. With Done, it doesn't matter.
-	Offset int `json:"offset,omitempty"`
+	Offset int `json:"offset,omitzero"`
 	// Done is set once the follower has everything up to LastIncludedIndex, from the snapshot or in its log.
-	Done bool `json:"done,omitempty"`
+	Done bool `json:"done,omitzero"`
 	// Round is copied from the request.
-	Round uint64 `json:"round,omitempty"`
+	Round uint64 `json:"round,omitzero"`
 }
 
 // snapshotProgress is what a leader knows about a snapshot that it's sending to one follower.

@@ -52,7 +52,7 @@ func (r *run) scale(ctx context.Context, stage stages.Stage) error {
 		return err
 	}
 
-	fmt.Fprintln(r.out, "nodes     keys   value   puts/s     p99     CPU    stale  elections")
+	fmt.Fprintln(r.out, "\nnodes     keys   value   puts/s     p99     CPU    stale  elections")
 	for _, size := range sizes {
 		if err := size.measure(ctx, s); err != nil {
 			return err

@@ -86,7 +86,12 @@ func open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return file{File: f}, nil
+
+	opened, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return file{File: f, opened: opened}, nil
 }
 
 func (OS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -102,21 +107,20 @@ func (OS) SyncDir(dir string) error {
 }
 
 // A file is an *os.File with a cheaper Sync where the system has one.
-type file struct{ *os.File }
+type file struct {
+	*os.File
+	opened fs.FileInfo // identifies it for CheckName
+}
 
 func (f file) Sync() error { return datasync(f.File) }
 
 func (f file) CheckName() error {
-	opened, err := f.Stat()
-	if err != nil {
-		return err
-	}
 	named, err := os.Stat(f.Name())
 	if err != nil {
 		return err
 	}
 
-	if !os.SameFile(opened, named) {
+	if !os.SameFile(f.opened, named) {
 		return &fs.PathError{Op: "stat", Path: f.Name(), Err: ErrReplaced}
 	}
 	return nil
