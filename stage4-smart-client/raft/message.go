@@ -9,8 +9,8 @@ type Message struct {
 	// Term is the sender's currentTerm.
 	Term Term `json:"term"`
 
-	AppendEntries      *AppendEntries      `json:"append,omitempty"`
-	AppendEntriesReply *AppendEntriesReply `json:"appended,omitempty"`
+	AppendEntries      *AppendEntries      `json:"append,omitzero"`
+	AppendEntriesReply *AppendEntriesReply `json:"appended,omitzero"`
 }
 
 // AppendEntries has the RPC's arguments (Figure 2). Without entries it's a heartbeat, which is handled in the same way.

@@ -9,10 +9,10 @@ type Message struct {
 	// Term is the sender's currentTerm.
 	Term Term `json:"term"`
 
-	AppendEntries      *AppendEntries      `json:"append,omitempty"`
-	AppendEntriesReply *AppendEntriesReply `json:"appended,omitempty"`
-	RequestVote        *RequestVote        `json:"request_vote,omitempty"`
-	RequestVoteReply   *RequestVoteReply   `json:"voted,omitempty"`
+	AppendEntries      *AppendEntries      `json:"append,omitzero"`
+	AppendEntriesReply *AppendEntriesReply `json:"appended,omitzero"`
+	RequestVote        *RequestVote        `json:"request_vote,omitzero"`
+	RequestVoteReply   *RequestVoteReply   `json:"voted,omitzero"`
 }
 
 // AppendEntries has the RPC's arguments (Figure 2). Without entries it's a heartbeat, which is handled in the same way.

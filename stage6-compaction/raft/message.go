@@ -9,13 +9,13 @@ type Message struct {
 	// Term is the sender's currentTerm.
 	Term Term `json:"term"`
 
-	AppendEntries      *AppendEntries      `json:"append,omitempty"`
-	AppendEntriesReply *AppendEntriesReply `json:"appended,omitempty"`
-	RequestVote        *RequestVote        `json:"request_vote,omitempty"`
-	RequestVoteReply   *RequestVoteReply   `json:"voted,omitempty"`
+	AppendEntries      *AppendEntries      `json:"append,omitzero"`
+	AppendEntriesReply *AppendEntriesReply `json:"appended,omitzero"`
+	RequestVote        *RequestVote        `json:"request_vote,omitzero"`
+	RequestVoteReply   *RequestVoteReply   `json:"voted,omitzero"`
 
-	InstallSnapshot      *InstallSnapshot      `json:"snapshot,omitempty"`
-	InstallSnapshotReply *InstallSnapshotReply `json:"installed,omitempty"`
+	InstallSnapshot      *InstallSnapshot      `json:"snapshot,omitzero"`
+	InstallSnapshotReply *InstallSnapshotReply `json:"installed,omitzero"`
 }
 
 // Round returns the round of a leader's message, or 0 for other messages.

@@ -17,7 +17,7 @@ type Entry struct {
 	// Command is what Propose was given. It's empty in the first entry of each term, the no-op.
 	Command json.RawMessage `json:"command,omitempty"`
 	// Config is set in entries that change the members (§6). They have no command.
-	Config *Configuration `json:"config,omitempty"`
+	Config *Configuration `json:"config,omitzero"`
 }
 
 // Size returns the size of the entry's content in bytes.
