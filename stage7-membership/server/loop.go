@@ -182,8 +182,12 @@ func (n *Node) persist(rd raft.Ready) error {
 	return n.wal.Save(rd.HardState, rd.Entries)
 }
 
-// sameBytes keeps the escapes in commands, so that all logs are equal byte for byte.
-var sameBytes = jsontext.PreserveRawStrings(true)
+// sameBytes passes commands on as they are, so that all logs are equal byte for byte.
+var sameBytes = json.JoinOptions(
+	jsontext.PreserveRawStrings(true),
+	jsontext.AllowInvalidUTF8(true),
+	jsontext.AllowDuplicateNames(true),
+)
 
 // send passes messages to the transport, which never blocks.
 func (n *Node) send(messages []raft.Message) {

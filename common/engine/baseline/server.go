@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 
+	jsonv2 "github.com/go-json-experiment/json" // the stages decode with it too
 	"github.com/hashicorp/raft"
 )
 
@@ -59,7 +60,7 @@ func (s *server) serve(client net.Conn) {
 
 	for lines.Scan() {
 		var r request
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
+		if err := jsonv2.Unmarshal(lines.Bytes(), &r); err != nil {
 			return
 		}
 

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"io"
 	"sync"
 
+	"github.com/go-json-experiment/json"
 	"github.com/hashicorp/raft"
 )
 

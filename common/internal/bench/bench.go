@@ -105,7 +105,8 @@ type run struct {
 	dir           string // for the programs and their data
 	out, progress io.Writer
 
-	results Results
+	results     Results
+	missedTurns int
 }
 
 // compare measures the stages between the limits and the libraries. The last stage is also compared with the baseline,

@@ -97,7 +97,6 @@ func TestSample_KeepsNodesAndClientsApart(t *testing.T) {
 
 	before := reading{leader: usage{cpu: time.Hour}, followers: usage{cpu: time.Minute}}
 	after := reading{
-		at:        before.at.Add(2 * time.Second),
 		leader:    usage{cpu: time.Hour + 30*time.Millisecond},
 		followers: usage{cpu: time.Minute + 20*time.Millisecond},
 		clients:   usage{cpu: 10 * time.Millisecond},
@@ -110,7 +109,7 @@ func TestSample_KeepsNodesAndClientsApart(t *testing.T) {
 		Followers:  20 * time.Microsecond,
 		Clients:    10 * time.Microsecond,
 	}
-	require.Equal(t, want, newSample(latencies, before, after))
+	require.Equal(t, want, newSample(latencies, 2*time.Second, before, after))
 }
 
 func TestDurable_FsyncsBeforeResponse(t *testing.T) {

@@ -115,16 +115,13 @@ func (c *cluster) usageOf(nodes ...lab.Node) (total usage, err error) {
 }
 
 // A reading is what all processes of a measurement have used until some moment.
-type reading struct {
-	at                         time.Time
-	leader, followers, clients usage
-}
+type reading struct{ leader, followers, clients usage }
 
 func (c *cluster) read() (reading, error) {
 	leader, errLeader := c.usageOf(c.leader)
 	followers, errFollowers := c.usageOf(c.followers...)
 	clients, errClients := usageOf(os.Getpid())
 
-	r := reading{at: time.Now(), leader: leader, followers: followers, clients: clients}
+	r := reading{leader: leader, followers: followers, clients: clients}
 	return r, errors.Join(errLeader, errFollowers, errClients)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,7 +36,10 @@ func (r *run) measureGroup(ctx context.Context, servers []server) (err error) {
 
 	for round := range r.Rounds {
 		fmt.Fprintf(r.progress, "round %d of %d: %s\n", round+1, r.Rounds, strings.Join(names, ", "))
-		if err := r.measureRound(ctx, clusters); err != nil {
+
+		order := slices.Clone(clusters) // so that no server always gets what another has left in the caches
+		rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		if err := r.measureRound(ctx, order); err != nil {
 			return err
 		}
 	}
@@ -60,9 +65,13 @@ func (r *run) measureRound(ctx context.Context, clusters []*cluster) error {
 				continue
 			}
 
+			if errors.Is(err, errLostKey) {
+				return fmt.Errorf("%s: %w", c.series.Name, err)
+			}
 			if err := c.findRoles(ctx); err != nil {
 				return fmt.Errorf("%s: %w", c.series.Name, err)
 			}
+			r.missedTurns++
 			fmt.Fprintf(r.progress, "%s misses a turn: %v\n", c.series.Name, err)
 		}
 	}

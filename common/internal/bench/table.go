@@ -34,7 +34,7 @@ var tables = []table{
 	{title: "CPU time of the clients per request, in µs", metric: clientsCPU},
 	{title: "CPU time of the followers per request, in µs", metric: followersCPU},
 	{title: "Requests per second, in thousands", metric: Throughput, ratios: true},
-	{title: "99th percentile of the latency, in ms", metric: P99, ratios: true},
+	{title: "99th percentile of the latency in a turn, in ms", metric: P99, ratios: true},
 	{title: "CPU time of all nodes per request, in µs", metric: NodesCPU, ratios: true},
 }
 
@@ -43,7 +43,8 @@ const (
 	cellColumn = " %10s"
 )
 
-const footer = `Each figure is the median of %d rounds, with its 95%% confidence interval. "put 64" means 64 clients.
+const footer = `Each figure is the median of %d turns of %v, with its 95%% confidence interval.
+"put 64" means 64 clients. Turns that failed, and are left out: %d.
 A row with ÷ has the ratios of %s to that server, taken round by round.
 Clusters have %d nodes. From stage %d on, gets are linearizable. Values have %d bytes.
 %s.
@@ -74,8 +75,8 @@ func (r *run) printTables(last server, rivals []server) {
 		fmt.Fprintln(r.out)
 	}
 
-	fmt.Fprintf(r.out, footer,
-		r.Rounds, last.name, clusterSize, grammar.FirstElection, small.ValueSize, r.results.Machine)
+	fmt.Fprintf(r.out, footer, r.Rounds, length, r.missedTurns,
+		last.name, clusterSize, grammar.FirstElection, small.ValueSize, r.results.Machine)
 }
 
 func printRow(out io.Writer, name string, cell func(workload int) string) {

@@ -106,7 +106,9 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	latencies, err := w.runClients(ctx, conns, before.at.Add(length))
+	start := time.Now()
+	latencies, err := w.runClients(ctx, conns, start.Add(length))
+	elapsed := time.Since(start)
 	if err != nil {
 		return nil, err
 	}
@@ -114,17 +116,17 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	return newSample(latencies, before, after), nil
+	return newSample(latencies, elapsed, before, after), nil
 }
 
 // newSample describes the requests between two readings.
-func newSample(latencies *histogram, before, after reading) *Sample {
+func newSample(latencies *histogram, elapsed time.Duration, before, after reading) *Sample {
 	requests := latencies.TotalCount()
 	perRequest := func(before, after usage) time.Duration { return (after.cpu - before.cpu) / time.Duration(requests) }
 
 	followers := perRequest(before.followers, after.followers)
 	return &Sample{
-		Throughput: float64(requests) / after.at.Sub(before.at).Seconds(),
+		Throughput: float64(requests) / elapsed.Seconds(),
 		P99:        time.Duration(latencies.ValueAtQuantile(99)),
 		Nodes:      perRequest(before.leader, after.leader) + followers,
 		Followers:  followers,
@@ -156,6 +158,8 @@ func newHistogram() *histogram {
 	return hdrhistogram.New(1, int64(time.Minute), 2)
 }
 
+var errLostKey = errors.New("a key is missing that was written before")
+
 // runClient sends one request after the other until end, at least one.
 func (w Workload) runClient(
 	ctx context.Context, conn *wire.Conn, key int, end time.Time, record func(latency time.Duration),
@@ -167,7 +171,7 @@ func (w Workload) runClient(
 			return err
 		}
 		if resp.Found != nil && !*resp.Found {
-			return errors.New("a key is missing that was written before")
+			return errLostKey
 		}
 
 		now := time.Now()

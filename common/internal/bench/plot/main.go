@@ -54,6 +54,9 @@ func run(dir string, files []string) error {
 		return fmt.Errorf("%v must have a run with --scale, and one without", files)
 	}
 
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
 	for name, panels := range pictures {
 		if err := save(filepath.Join(dir, name), panels(results)); err != nil {
 			return err
