@@ -109,7 +109,7 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 		ctx, cancel := context.WithDeadline(context.Background(), deadline(r))
 		defer cancel()
 
-		resp, err := e.execute(ctx, r)
+		resp, err := e.execute(clientv3.WithRequireLeader(ctx), r) // a member that's cut off then fails at once
 		if err != nil {
 			resp = api.Response{Error: failure(err)}
 		}
@@ -176,7 +176,8 @@ func (e *etcdCluster) get(ctx context.Context, r api.Request) (api.Response, err
 
 // list fetches keys, all at one revision, until a store that has only these can respond.
 func (e *etcdCluster) list(ctx context.Context, r api.Request) (api.Response, error) {
-	batch := min(cmp.Or(r.Limit, api.DefaultLimit), maxFetch) + 2 // r.After, and the key that tells if there's more
+	page := min(cmp.Or(r.Limit, api.DefaultLimit), maxFetch) + 2 // r.After, and the key that tells if there's more
+	batch := page
 	from := max(r.Prefix, r.After)
 	end := clientv3.GetPrefixRangeEnd(keyPrefix + r.Prefix)
 
@@ -190,13 +191,18 @@ func (e *etcdCluster) list(ctx context.Context, r api.Request) (api.Response, er
 		}
 		revision = cmp.Or(revision, found.Header.Revision)
 
+		var names uint64 // all keys of a group count as one
 		for _, k := range found.Kvs {
-			from = after(r, load(store, k))
+			if next := after(r, load(store, k)); next != from {
+				from = next
+				names++
+			}
 		}
 		if resp := store.Do(r); resp.More || !found.More {
 			resp.Index = uint64(revision)
 			return resp, nil
 		}
+		batch = min(4*names, page) // if the groups are large, most keys were fetched in vain
 	}
 }
 

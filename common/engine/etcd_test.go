@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -99,6 +100,10 @@ func TestEtcd_ListFetchesOnlyItsPage(t *testing.T) {
 
 	require.Equal(t, []string{"0/", "1/"}, ask(e, api.Request{Op: api.List, Delimiter: "/", Limit: 2}).Prefixes)
 	require.LessOrEqual(t, counter.fetched, 3+3*4, "it must skip the rest of each group")
+
+	counter.fetched = 0
+	require.Len(t, ask(e, api.Request{Op: api.List, Delimiter: "/", Limit: 50}).Prefixes, 5)
+	require.LessOrEqual(t, counter.fetched, 52+5*4, "it must fetch less once the groups have proved large")
 }
 
 func TestEtcd_SessionForgetsResponsesBelowDone(t *testing.T) {
@@ -153,17 +158,23 @@ func TestEtcd_OvertakenWriteStartsOver(t *testing.T) {
 		op        string
 		seq, done uint64 // of the other write
 		want      string
+		rejected  bool // the slow write
 	}{
 		"the key has changed":      {op: api.Append, seq: 2, done: 1, want: "fastslow"},
 		"a retry was faster":       {op: api.Put, seq: 1, done: 1, want: "fast"},
-		"the client has gone past": {op: api.Put, seq: 2, done: 2, want: "fast"},
+		"the client has gone past": {op: api.Put, seq: 2, done: 2, want: "fast", rejected: true},
 	} {
 		session := ask(fast, api.Request{Op: api.Register}).Session
 		delaying.meanwhile = func() {
 			other := api.Request{Op: api.Put, Key: name, Value: new("fast"), Session: session, Seq: c.seq, Done: c.done}
 			assert.Nil(t, ask(fast, other).Error)
 		}
-		ask(slow, api.Request{Op: c.op, Key: name, Value: new("slow"), Session: session, Seq: 1, Done: 1})
+		resp := ask(slow, api.Request{Op: c.op, Key: name, Value: new("slow"), Session: session, Seq: 1, Done: 1})
+		if c.rejected {
+			require.ErrorContains(t, resp.Error, api.SessionExpired, name)
+		} else {
+			require.Nil(t, resp.Error, name)
+		}
 		require.Equal(t, &c.want, ask(fast, api.Request{Op: api.Get, Key: name}).Value, name)
 	}
 }
@@ -180,6 +191,21 @@ func TestEtcd_DeadClusterIsUnavailable(t *testing.T) {
 		require.False(t, resp.OK, op)
 		require.Equal(t, api.Unavailable, resp.Error.Code, op)
 	}
+}
+
+// A member that's cut off from the others would otherwise hold each request until its time is up.
+func TestEtcd_MemberWithoutLeaderSaysSo(t *testing.T) {
+	t.Parallel()
+	etcd := startMembers(t, 2, nil)
+	e := connect(t, etcd[:1])
+
+	etcd[1].stop()
+	hasNoLeader := func() bool { return etcd[0].Server.Leader() == 0 }
+	require.Eventually(t, hasNoLeader, patience, 10*time.Millisecond)
+
+	resp := ask(e, api.Request{Op: api.Delete, Key: "x"})
+	require.ErrorContains(t, resp.Error, "no leader")
+	require.Equal(t, api.Unavailable, resp.Error.Code)
 }
 
 func TestEtcd_FullQuotaIsExplained(t *testing.T) {

@@ -61,7 +61,7 @@ func Run(t *testing.T, cluster Cluster) {
 		{"SessionLimits", sessionLimits},
 		{"ReadYourWrites", readYourWrites},
 		{"IsolatedFollowerIsStale", isolatedFollowerIsStale},
-		{"DeposedLeaderServesNoOldValue", deposedLeaderServesNoOldValue},
+		{"IsolatedLeaderAnswersNoRead", isolatedLeaderAnswersNoRead},
 		{"Stage7Client", stage7Client},
 		{"OldClusterIDIsRefused", oldClusterIDIsRefused},
 		{"LinearizableDuringFaults", linearizableDuringFaults},

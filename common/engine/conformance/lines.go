@@ -22,10 +22,10 @@ type outcome struct {
 
 const statusLine = `{"id":9,"op":"status","timeout_ms":10000}` + "\n"
 
-// exchange sends text as it is, and then ends its half of the connection. It returns all responses.
+// exchange sends text as it is to the next node, and then ends its half of the connection. It returns all responses.
 func (c *client) exchange(text string) (outcomes []outcome) {
 	c.t.Helper()
-	conn, err := net.DialTimeout("tcp", c.Addrs[0], patience)
+	conn, err := net.DialTimeout("tcp", c.next(""), patience)
 	require.NoError(c.t, err)
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(patience))
@@ -50,16 +50,19 @@ func (c *client) exchange(text string) (outcomes []outcome) {
 // pipelining sends more requests at once than a node takes in. Each must get one response, in any order.
 func pipelining(c *client) {
 	var text string
-	var want, got []uint64
+	var want []uint64
 	for id := uint64(1); id <= 300; id++ {
 		text += fmt.Sprintf(`{"id":%d,"op":"get","key":"x"}`+"\n", id)
 		want = append(want, id)
 	}
 
-	for _, o := range c.exchange(text) {
-		got = append(got, o.ID)
+	for range c.Addrs { // only the leader makes requests wait
+		var got []uint64
+		for _, o := range c.exchange(text) {
+			got = append(got, o.ID)
+		}
+		require.ElementsMatch(c.t, want, got)
 	}
-	require.ElementsMatch(c.t, want, got)
 }
 
 // badRequests get an error, with their ID if it can be read. The connection remains usable.

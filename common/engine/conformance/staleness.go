@@ -61,18 +61,18 @@ func isolatedFollowerIsStale(c *client) {
 	}
 }
 
-func deposedLeaderServesNoOldValue(c *client) {
+// isolatedLeaderAnswersNoRead asks at once, while the node still believes that it's the leader.
+func isolatedLeaderAnswersNoRead(c *client) {
 	if c.links == nil || c.StaleGets {
 		c.t.Skip("this store has no elections, or no links that the lab can cut")
 	}
-	c.do(put("deposed", "old"))
+	c.do(put("leader", "old"))
 	leader := findNode(c.t, c.links, "leader")
 
 	command(c.t, c.links, "isolate "+leader.ID)
 	defer command(c.t, c.links, "heal")
-	c.do(put("deposed", "new"))
 
-	resp := c.send(leader.Client, get("deposed"))
+	resp := c.send(leader.Client, get("leader"))
 	require.NotNil(c.t, resp.Error, "a leader without a majority must not answer a linearizable read")
 	require.Contains(c.t, []string{api.Unavailable, api.NotLeader}, resp.Error.Code)
 }

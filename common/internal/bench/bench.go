@@ -20,7 +20,7 @@ import (
 )
 
 // maxGroup is how many servers run at the same time. Those that wait for their turn still need a little CPU time.
-const maxGroup = 4
+const maxGroup = 3
 
 // Options say what to measure.
 type Options struct {

@@ -123,6 +123,7 @@ func growthPanels(results bench.Results) []*plot.Plot {
 
 	nodes := newPanel("more nodes", "nodes", "CPU time of all nodes per put, in µs")
 	addLine(nodes, 0, "", byNodes)
+	nodes.X.Tick.Marker = ticksAt(byNodes)
 
 	values := newPanel("longer values", "size of a value, in KB", "CPU time of all nodes per put, in ms")
 	addLine(values, 0, "", byValue)
@@ -134,18 +135,27 @@ func growthPanels(results bench.Results) []*plot.Plot {
 	return []*plot.Plot{nodes, values, data}
 }
 
+func ticksAt(points plotter.XYs) (ticks plot.ConstantTicks) {
+	for _, point := range points {
+		ticks = append(ticks, plot.Tick{Value: point.X, Label: fmt.Sprint(point.X)})
+	}
+	return ticks
+}
+
 // newPanel returns a panel whose axes include 0.
 func newPanel(title, x, y string) *plot.Plot {
 	plot.DefaultFont = font.Font{Typeface: "Liberation", Variant: "Sans"}
 
 	p := plot.New()
 	p.Title.Text = title
+	p.Title.Padding = 8
 	p.X.Label.Text = x
 	p.Y.Label.Text = y
 	p.X.Min = 0
 	p.Y.Min = 0
 	p.Legend.Top = true
 	p.Legend.Left = true
+	p.Legend.Padding = 4
 	return p
 }
 
