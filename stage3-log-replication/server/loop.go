@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/go-json-experiment/json" // several times as fast as encoding/json with entries
+	jsonv2 "github.com/go-json-experiment/json" // several times as fast as encoding/json with entries
 	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/stage3-log-replication/raft"
@@ -60,7 +60,7 @@ func (n *Node) call(f func()) {
 // deliver passes a message from another node to the event loop.
 func (n *Node) deliver(from string, line []byte) error {
 	var m raft.Message
-	err := json.Unmarshal(line, &m)
+	err := jsonv2.Unmarshal(line, &m)
 	misdirected := m.From != from || m.To != n.ID
 	if err != nil || misdirected {
 		return fmt.Errorf("not a message from %s to %s: %.100q", from, n.ID, line)
@@ -134,7 +134,7 @@ func (n *Node) persist(rd raft.Ready) error {
 }
 
 // sameBytes passes commands on as they are, so that all logs are equal byte for byte.
-var sameBytes = json.JoinOptions(
+var sameBytes = jsonv2.JoinOptions(
 	jsontext.PreserveRawStrings(true),
 	jsontext.AllowInvalidUTF8(true),
 	jsontext.AllowDuplicateNames(true),
@@ -143,7 +143,7 @@ var sameBytes = json.JoinOptions(
 // send passes messages to the transport, which never blocks.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		line, err := json.Marshal(m, sameBytes)
+		line, err := jsonv2.Marshal(m, sameBytes)
 		if err != nil {
 			panic(err) // its commands are JSON already
 		}
