@@ -456,9 +456,9 @@ func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
 
 	for range 40 {
 		p.click(fmt.Sprintf("[data-node=n%d]", 1+random.IntN(5)))
-		// In one step, because the buttons change with the node's state.
+		// In one step, because the buttons change with the node's state. Wiped disks do break the rules.
 		eval[bool](p, fmt.Sprintf(`{
-			const buttons = document.querySelectorAll('.inspector [data-line]')
+			const buttons = document.querySelectorAll('.inspector [data-line]:not([data-line^=wipe])')
 			buttons[%d %% buttons.length]?.click()
 			true
 		}`, random.IntN(100)))

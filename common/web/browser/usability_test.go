@@ -22,11 +22,13 @@ var (
 	phone  = screen{width: 390, height: 664}
 )
 
-// outOfSight lists what should be on the first screen, but is outside it or covered.
+// outOfSight lists what should be on the first screen, but is outside it or covered. The dot of a message may
+// touch the node that it has reached.
 const outOfSight = `[...document.querySelectorAll('h1, .node, [data-log] .name, .controls > *, [name=line]')]
 	.filter(e => {
 		const box = e.getBoundingClientRect()
-		return !e.contains(document.elementFromPoint(box.x + box.width / 2, box.bottom - 4))
+		const there = document.elementsFromPoint(box.x + box.width / 2, box.bottom - 4)
+		return !e.contains(there.find(other => !other.matches('.message.dot')) ?? null)
 	}).map(e => e.outerHTML)`
 
 // overlappingLabels steps to the end, and lists the labels that cover each other.
