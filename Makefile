@@ -102,13 +102,13 @@ plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle 
 	cp "$$dir/tables" common/internal/bench/results/tables.txt
 
 site: ## ## write a page with a simulated cluster to .site/
-	@go run ./common/cmd/site .site
+	@go run -C common/web/site .
 
 page: ## [UPDATE=1] ## check the page's format and types, and test its model; needs npm; UPDATE: format it
 	@test -x $(npm_bin)/tsc || npm ci --prefix .ci --ignore-scripts --no-audit --no-fund
 	@$(npm_bin)/prettier --config .ci/prettier.json --log-level warn $(if $(call on,UPDATE),--write,--check) \
-		'common/web/player/**/*.{js,css,json}'
-	@$(npm_bin)/tsc --project common/web/player
+		'common/web/{player,site}/**/*.{js,css,json}'
+	@$(npm_bin)/tsc --project common/web
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
 browser: ## ## test the pages in Chromium, which must be installed

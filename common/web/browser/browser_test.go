@@ -6,8 +6,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -414,39 +412,6 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 
 	r.do(chromedp.KeyEvent(kb.End))
 	require.Equal(t, live, eval[string](r, logs))
-}
-
-func TestSite_ChangedPastHasNewFuture(t *testing.T) {
-	dir := t.TempDir()
-	_, err := inRoot.Output(t.Context(), "run", "./common/cmd/site", filepath.Join(dir, "below", "a path"))
-	require.NoError(t, err)
-	files := httptest.NewServer(http.FileServer(http.Dir(dir)))
-	t.Cleanup(files.Close)
-
-	p := open(t, files.URL+"/below/a%20path/")
-	p.wait(`document.querySelectorAll('.node').length === 5`)
-	p.wait(`document.querySelector('.node.leader')`)
-	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
-		.filter(e => e.textContent === 'put x 1').length === 5`)
-	require.False(t, eval[bool](p, `document.querySelector('.answers').innerText
-		.includes(document.querySelector('.caption').innerText)`))
-
-	old := p.leader()
-	term := p.term()
-	p.click("[data-node=" + old + "]")
-	p.click(fmt.Sprintf("[data-line='kill %s']", old))
-	p.waitForLeader(old, term)
-	next := p.leader()
-
-	p.click("[data-do=play]")
-	for !eval[bool](p, fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.leader')`, old)) {
-		p.click("[data-do=back]")
-	}
-	p.run("kill " + next)
-	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead') &&
-		document.querySelector('[data-node=%s]').matches('.leader')`, next, old))
-	require.Equal(t, term, p.term(), "the first leader isn't dead any more")
 }
 
 func TestSafety_HoldsDuringRandomClicks(t *testing.T) {

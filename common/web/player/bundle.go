@@ -1,6 +1,7 @@
 package player
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 	"regexp"
@@ -13,31 +14,40 @@ var (
 	exportSyntax = regexp.MustCompile(`(?m)^export ((?:const|class|function\*?|async function) (\w+))`)
 )
 
-// bundle makes one script of a module and all that it imports, so that a page can be a single file.
-func bundle(name string) string {
-	b := bundler{added: map[string]bool{}}
-	b.add(name)
-	return "const modules = {};\n" + b.script.String()
+// Bundle makes one script of a module and all that it imports, so that a page can be a single file.
+func Bundle(read func(name string) ([]byte, error), name string) ([]byte, error) {
+	b := bundler{read: read, added: map[string]bool{}}
+	b.script.WriteString("const modules = {};\n")
+	err := b.add(name)
+	return b.script.Bytes(), err
 }
 
 type bundler struct {
-	script strings.Builder
+	read   func(name string) ([]byte, error)
+	script bytes.Buffer
 	added  map[string]bool
 }
 
 // add writes a module after those that it imports. Each gets a block of its own, so their names don't collide.
-func (b *bundler) add(name string) {
+func (b *bundler) add(name string) error {
 	if b.added[name] {
-		return
+		return nil
 	}
 	b.added[name] = true
 
-	code := importSyntax.ReplaceAllStringFunc(read(name), func(statement string) string {
-		match := importSyntax.FindStringSubmatch(statement)
+	text, err := b.read(name)
+	if err != nil {
+		return err
+	}
+
+	code := string(text)
+	for _, match := range importSyntax.FindAllStringSubmatch(code, -1) {
 		imported := path.Join(path.Dir(name), match[2])
-		b.add(imported)
-		return fmt.Sprintf("const %s = modules[%q];", match[1], imported)
-	})
+		if err := b.add(imported); err != nil {
+			return err
+		}
+		code = strings.Replace(code, match[0], fmt.Sprintf("const %s = modules[%q];", match[1], imported), 1)
+	}
 
 	var exports []string
 	for _, match := range exportSyntax.FindAllStringSubmatch(code, -1) {
@@ -46,4 +56,5 @@ func (b *bundler) add(name string) {
 
 	code = exportSyntax.ReplaceAllString(code, "$1")
 	fmt.Fprintf(&b.script, "{\n%s\nmodules[%q] = { %s };\n}\n", code, name, strings.Join(exports, ", "))
+	return nil
 }

@@ -1,8 +1,7 @@
 // Package player shows a recording on a web page on which one can go back in time.
 //
-// The page is a single file, which is joined from those in the directory page. It gets its events in one of three
-// ways: they are in the file ([WriteFile]), they come from a live cluster ([Serve]), or from a simulation that runs in
-// the browser ([Site]).
+// The page is a single file, which is joined from those in the directory page. Its events are in the file
+// ([WriteFile]), or they come from a live cluster ([Serve]). The site puts the same modules into its own pages.
 package player
 
 import (
@@ -25,7 +24,7 @@ const noEvents = "null"
 // WriteFile writes the page with all events so far. The file can be opened without a server.
 func WriteFile(name string, r *recording.Recording) error {
 	events, _ := r.JSON(0)
-	return os.WriteFile(name, build(bundle("file.js"), "", string(events)), 0o644)
+	return os.WriteFile(name, build("file.js", string(events)), 0o644)
 }
 
 // Save writes the page to a file in the system's temporary directory, where it stays. It returns a sentence that names
@@ -42,25 +41,25 @@ func Save(r *recording.Recording) string {
 	return "To see what happened, open " + f.Name()
 }
 
-// Site returns the page for a simulated cluster. It loads raft.wasm from the same directory; loader is Go's script for
-// that.
-func Site(loader []byte) []byte {
-	return build(string(loader)+bundle("site.js"), " 'wasm-unsafe-eval'", noEvents)
-}
-
 // labPage returns the page that asks its server for the events.
 func labPage() []byte {
-	return build(bundle("lab.js"), "", noEvents)
+	return build("lab.js", noEvents)
 }
 
-// build fills in index.html. The page's policy lets only this script run, and what policy allows besides.
-func build(script, policy, events string) []byte {
+// build fills in index.html. The page's policy lets only this module run.
+func build(module, events string) []byte {
+	bundled, err := Bundle(files.ReadFile, "page/"+module)
+	if err != nil {
+		panic(err) // impossible: it's embedded
+	}
+
+	script := string(bundled)
 	style := styles()
 	blanks := strings.NewReplacer(
 		"/*STYLE*/", style,
 		"STYLE_HASH", hash(style),
 		"/*SCRIPT*/", script,
-		"SCRIPT_HASH", hash(script)+policy,
+		"SCRIPT_HASH", hash(script),
 		"RECORDING", events,
 	)
 	return []byte(blanks.Replace(read("index.html")))

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"raftworkbook/common/check/sim"
-	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/common/web/site/cores/linked"
 )
 
 // main lets the page control a simulated cluster. Times are in milliseconds, and events are in JSON.
 func main() {
-	cluster := sim.NewCluster(raft.Algorithm)
+	cluster := sim.NewCluster(linked.Cores["stage7"])
 	next := 0 // the first event that the page doesn't have
 
 	js.Global().Set("simulation", map[string]any{

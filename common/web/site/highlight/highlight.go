@@ -1,0 +1,48 @@
+// Package highlight marks the keywords, comments and literals in code. Their style is in layout/frame.css.
+package highlight
+
+import (
+	"html/template"
+	"strings"
+
+	"github.com/alecthomas/chroma/v2"
+	"github.com/alecthomas/chroma/v2/lexers"
+)
+
+// Lines returns each line of the code as HTML, without its line break. The language is a name such as "go", or that
+// of a file. Code in an unknown language is only escaped.
+func Lines(language, code string) []template.HTML {
+	lexer := lexers.Get(language)
+	if lexer == nil {
+		lexer = lexers.Fallback
+	}
+	tokens, err := chroma.Tokenise(chroma.Coalesce(lexer), nil, code)
+	if err != nil {
+		tokens = []chroma.Token{{Type: chroma.Text, Value: code}}
+	}
+
+	var lines []template.HTML
+	for _, line := range chroma.SplitTokensIntoLines(tokens) {
+		var html strings.Builder
+		for _, token := range line {
+			html.WriteString(mark(token))
+		}
+		lines = append(lines, template.HTML(html.String()))
+	}
+	return lines
+}
+
+func mark(token chroma.Token) string {
+	text := template.HTMLEscapeString(strings.TrimSuffix(token.Value, "\n"))
+	class, marked := classes[token.Type.Category()]
+	if !marked || text == "" || token.Type == chroma.KeywordType {
+		return text
+	}
+	return `<span class="` + class + `">` + text + `</span>`
+}
+
+var classes = map[chroma.TokenType]string{
+	chroma.Keyword: "go-keyword",
+	chroma.Comment: "go-comment",
+	chroma.Literal: "go-literal",
+}

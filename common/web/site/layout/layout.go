@@ -1,0 +1,134 @@
+// Package layout collects the files of the site, and puts the same frame around each page.
+package layout
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/player"
+)
+
+// A Site is a tree of files in memory. Paths are from its root, such as "puzzles/index.html".
+type Site struct {
+	Workbook stages.Workbook
+
+	files  map[string][]byte
+	titles map[string]string // of the pages
+}
+
+// New returns an empty site.
+func New(w stages.Workbook) *Site {
+	return &Site{Workbook: w, files: map[string][]byte{}, titles: map[string]string{}}
+}
+
+// A Tab is a part of the site, and has a link at the top of each page.
+type Tab struct{ Name, Path string }
+
+// The tabs, from left to right.
+var (
+	Book       = Tab{Name: "Book", Path: "index.html"}
+	Changes    = Tab{Name: "Changes", Path: "changes/index.html"}
+	Playground = Tab{Name: "Playground", Path: "playground/index.html"}
+	Puzzles    = Tab{Name: "Puzzles", Path: "puzzles/index.html"}
+)
+
+// A Page is what goes into the frame.
+type Page struct {
+	Path  string
+	Title string
+	Tab   Tab
+	// Styles and Scripts are files below common/web, such as "site/book/book.css". A script brings its imports along.
+	Styles, Scripts []string
+	// Body has a <main id="main">. Its links are from the root of the site: href="/puzzles/index.html".
+	Body template.HTML
+}
+
+// Every page has these.
+var (
+	frameStyles  = []string{"player/page/style/tokens.css", "player/page/style/base.css", "site/layout/frame.css"}
+	frameScripts = []string{"site/layout/frame.js"}
+)
+
+//go:embed frame.html
+var frameText string
+
+var frame = template.Must(template.New("frame").Parse(frameText))
+
+// Add adds a file as it is.
+func (s *Site) Add(path string, content []byte) { s.files[path] = content }
+
+// AddPage adds a page, with its styles and scripts.
+func (s *Site) AddPage(p Page) error {
+	p.Styles = slices.Concat(frameStyles, p.Styles)
+	p.Scripts = slices.Concat(frameScripts, p.Scripts)
+	for _, name := range slices.Concat(p.Styles, p.Scripts) {
+		if err := s.addAsset(name); err != nil {
+			return fmt.Errorf("%s: %w", p.Path, err)
+		}
+	}
+
+	page, err := Render(frame, struct {
+		Page
+		Tabs []Tab
+	}{p, []Tab{Book, Changes, Playground, Puzzles}})
+	if err != nil {
+		return err
+	}
+
+	s.Add(p.Path, relativeLinks([]byte(page), p.Path))
+	s.titles[p.Path] = p.Title
+	return nil
+}
+
+// Title returns the title of a page that has been added.
+func (s *Site) Title(path string) (title string, ok bool) {
+	title, ok = s.titles[path]
+	return title, ok
+}
+
+// addAsset adds a style or a script below assets/, unless it's there.
+func (s *Site) addAsset(name string) error {
+	if _, ok := s.files["assets/"+name]; ok {
+		return nil
+	}
+
+	web := filepath.Join(s.Workbook.Root, "common", "web")
+	read := func(name string) ([]byte, error) { return stages.ReadFile(filepath.Join(web, name)) }
+	content, err := read(name)
+	if strings.HasSuffix(name, ".js") {
+		content, err = player.Bundle(read, name)
+	}
+	s.Add("assets/"+name, content)
+	return err
+}
+
+var linkFromRoot = regexp.MustCompile(`( (?:href|src)=")/`)
+
+// relativeLinks lets a page work below any path.
+func relativeLinks(page []byte, path string) []byte {
+	toRoot := strings.Repeat("../", strings.Count(path, "/"))
+	return linkFromRoot.ReplaceAll(page, []byte("${1}"+toRoot))
+}
+
+// Write replaces a directory by the site.
+func (s *Site) Write(dir string) error {
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	return stages.WriteTree(dir, s.files)
+}
+
+// Render executes a template.
+func Render(t *template.Template, data any) (template.HTML, error) {
+	var out bytes.Buffer
+	err := t.Execute(&out, data)
+	return template.HTML(out.String()), err
+}

@@ -1,0 +1,61 @@
+// Command site turns the workbook into static files, for any host and any path. It's behind "make site" and
+// "make read", and a module of its own, so that its libraries don't become the stages'.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/site/layout"
+	"raftworkbook/common/web/site/playground"
+)
+
+// dir is where the site is written, from the root of the workbook.
+const dir = ".site"
+
+// parts are built in this order. The book comes last, because it links to the others.
+var parts = []struct {
+	name  string
+	build func(context.Context, *layout.Site) error
+}{
+	{"the playground", playground.Build},
+}
+
+func main() {
+	var options struct{}
+	command := kong.Parse(&options, kong.Name("site"), kong.UsageOnError())
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+
+	w, err := stages.Open("../../..")
+	command.FatalIfErrorf(err)
+
+	site, err := build(ctx, w)
+	command.FatalIfErrorf(err)
+	command.FatalIfErrorf(site.Write(filepath.Join(w.Root, dir)))
+	fmt.Printf("%s/ is ready for any host of static files.\n", dir)
+}
+
+// build builds all parts, and shows its progress.
+func build(ctx context.Context, w stages.Workbook) (*layout.Site, error) {
+	site := layout.New(w)
+	for i, part := range parts {
+		began := time.Now()
+		fmt.Printf("[%d/%d] %s ... ", i+1, len(parts), part.name)
+		if err := part.build(ctx, site); err != nil {
+			fmt.Println("failed")
+			return nil, err
+		}
+		fmt.Printf("%.0f s\n", time.Since(began).Seconds())
+	}
+	return site, nil
+}
