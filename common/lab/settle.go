@@ -13,7 +13,8 @@ const (
 	// settleTime is how long a cluster gets to settle after a command. A person takes about as long to type the next.
 	settleTime = 2 * time.Second
 
-	// spreadTime is what it gets at least, where the nodes' status can't tell whether more will happen.
+	// spreadTime is what it gets at least, where the nodes' status can't tell whether more will happen. Even a
+	// single server needs it: after a pause, requests wait in its buffers.
 	spreadTime = 2*heartbeat + 20*time.Millisecond
 )
 
@@ -59,7 +60,7 @@ func (l *Lab) settleBefore(ctx context.Context, text string) {
 // settle waits until the cluster has reacted to the last change, but only until settleTime after it.
 func (l *Lab) settle(ctx context.Context) {
 	last := l.lastChange.Load()
-	if last == nil || l.opt.Stage < grammar.FirstCluster {
+	if last == nil {
 		return
 	}
 

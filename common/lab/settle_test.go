@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -48,4 +49,16 @@ func TestSurvey_KnowsWhetherMoreWillHappen(t *testing.T) {
 		s.elects = true
 		require.Equal(t, c.withElections, s.isSettled(), name)
 	}
+}
+
+// A resumed server finds old requests in its buffers. A pasted line mustn't overtake them.
+func TestSettle_SingleServerGetsTimeToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Lab{opt: Options{Stage: 1, Pace: 1}}
+		l.noteChange("resume")
+
+		began := time.Now()
+		l.settleBefore(t.Context(), "get log")
+		require.Equal(t, spreadTime, time.Since(began))
+	})
 }
