@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
@@ -69,7 +67,7 @@ type Result struct {
 	// Violation is "" if every property held. Path leads to it.
 	Violation string
 	Path      []trace.Event
-	// Seconds is the CPU time that it took.
+	// Seconds is the CPU time that it took. Only [Serve] sets it.
 	Seconds float64
 }
 
@@ -113,7 +111,6 @@ func Explore(a core.Algorithm, b Bounds) Result {
 
 	x.result.States = len(x.states)
 	x.result.Complete = expanded == len(x.states)
-	x.result.Seconds = cpuTime().Seconds()
 	return x.result
 }
 
@@ -143,13 +140,6 @@ func newExplorer(a core.Algorithm, b Bounds) *explorer {
 
 // local returns the state of one node.
 func (x *explorer) local(s *state, node int) *local { return x.locals[s.nodes[node]] }
-
-// cpuTime is how long this process has computed.
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for other arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // elect makes n1 the leader in the initial state. Its heartbeat tells the others what is committed.
 func (x *explorer) elect() {

@@ -16,6 +16,7 @@ import (
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/web/site/layout"
 	"raftworkbook/common/web/site/playground"
+	"raftworkbook/common/web/site/puzzles"
 )
 
 // dir is where the site is written, from the root of the workbook.
@@ -27,6 +28,7 @@ var parts = []struct {
 	build func(context.Context, *layout.Site) error
 }{
 	{"the playground", playground.Build},
+	{"the puzzles", puzzles.Build},
 }
 
 func main() {

@@ -1,0 +1,78 @@
+package modelcheck
+
+import (
+	"slices"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// A Board is what the player of a Game sees.
+type Board struct {
+	Nodes     []Node    `json:"nodes"`
+	Messages  []Message `json:"messages,omitempty"` // in flight, oldest first
+	Moves     []Move    `json:"moves,omitempty"`
+	Violation string    `json:"violation,omitempty"`
+}
+
+// A Node is what a node has in its memory, and what it would have after a restart.
+type Node struct {
+	Memory Knowledge `json:"memory"`
+	Disk   Knowledge `json:"disk"`
+}
+
+// Knowledge is the state of a core.
+type Knowledge struct {
+	trace.State
+	VotedFor string          `json:"voted_for,omitempty"`
+	Votes    []string        `json:"votes,omitempty"`
+	Config   trace.Config    `json:"config"`
+	Log      []trace.Content `json:"log,omitempty"`
+}
+
+// A Message is in flight. It keeps its ID, which counts the messages of the game from 1.
+type Message struct {
+	trace.Message
+	ID int `json:"id"`
+}
+
+// Board returns what there is to see.
+func (g Game) Board() Board {
+	b := Board{Moves: g.Moves(), Violation: g.Violation}
+	for node := range g.x.Nodes {
+		r := g.x.rebuild(g.x.local(&g.state, node), false)
+		restarted := g.x.restart(r.options.ID, r.disk, false)
+		b.Nodes = append(b.Nodes, Node{Memory: knowledgeOf(r.core), Disk: knowledgeOf(restarted.core)})
+	}
+
+	for _, f := range g.inFlight {
+		b.Messages = append(b.Messages, Message{Message: g.x.inputs[f.input].message.Traced(""), ID: f.id})
+	}
+	return b
+}
+
+func knowledgeOf(c core.Core) Knowledge {
+	k := Knowledge{State: c.State()}
+	for _, e := range c.Log() {
+		k.Log = append(k.Log, e.Content())
+	}
+
+	if inspector, ok := c.(core.Inspector); ok {
+		var e trace.Event
+		e.Inspect(inspector.Inspect(), nil)
+		k.VotedFor = e.Detail.VotedFor
+		k.Votes = e.Detail.Votes
+		k.Config = e.Detail.Config
+	}
+	return k
+}
+
+// Reasons returns how a node would explain what it does in one of the game's moves.
+func (g Game) Reasons(m Move) []trace.Reason {
+	if m.input == 0 {
+		return nil
+	}
+
+	n := g.x.local(&g.state, slices.Index(g.x.ids, m.Node))
+	return g.x.rebuild(n, true).explain(g.x.inputs[m.input].action).Because
+}

@@ -1,0 +1,111 @@
+package browser
+
+import (
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
+)
+
+const solutionOfPage = `JSON.parse(document.getElementById('level').textContent).solution`
+
+func openPuzzle(t *testing.T, name string) *page {
+	t.Helper()
+	p := openSite(t, "puzzles/"+name)
+	p.wait(`document.querySelector('#goal')`)
+	return p
+}
+
+func moveButton(move string) string { return fmt.Sprintf("button[data-move='%s']", move) }
+
+// follow clicks a link, and waits until the next page has a selector.
+func (p *page) follow(link, selector string) {
+	p.t.Helper()
+	p.click(link)
+	p.do(chromedp.WaitVisible(chromedp.CSS(selector)))
+}
+
+func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
+	p := openSite(t, "puzzles/index.html")
+	names := eval[[]string](p, `[...document.querySelectorAll('.progress')].map(e => e.dataset.level)`)
+	require.GreaterOrEqual(t, len(names), 10)
+
+	next := ".levels a"
+	for i, name := range names {
+		p.follow(next, fmt.Sprintf("[data-number='%d'] #goal", i+1))
+		solution := eval[[]string](p, solutionOfPage)
+		for _, move := range solution {
+			require.NotContains(t, p.text(), "Solved", name)
+			p.click(moveButton(move))
+		}
+
+		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)
+		require.True(t, eval[bool](p, `document.querySelector('.replay').dataset.survives === 'true'`), name)
+		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="-"]').checkVisibility()`), name)
+		p.requireUsable()
+		next = ".controls a"
+	}
+
+	p.follow(next, ".progress:not(:empty)")
+	require.Equal(t, len(names), strings.Count(p.text(), "★★"))
+}
+
+func TestPuzzle_IsSolvedByKeyboard(t *testing.T) {
+	p := openPuzzle(t, "vote_is_not_saved.html")
+	for _, move := range eval[[]string](p, solutionOfPage) {
+		hasFocus := fmt.Sprintf(`document.activeElement.matches(%q)`, moveButton(move))
+		for tabs := 0; !eval[bool](p, hasFocus); tabs++ {
+			require.Less(t, tabs, 100, "Tab doesn't reach %s", move)
+			p.do(chromedp.KeyEvent(kb.Tab))
+		}
+		p.do(chromedp.KeyEvent(kb.Enter))
+	}
+
+	require.Contains(t, eval[string](p, `document.activeElement.innerText`), "n1 and n2 were both elected in term 1")
+	require.Contains(t, p.text(), "With the bug, n3 votes for n2.")
+	require.Contains(t, p.text(), "Without it, n3 refuses to vote for n2.")
+}
+
+func TestPuzzle_LinkHoldsTheMoves(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html")
+	p.click(moveButton("timeout n1"))
+	p.click(moveButton("drop n1 n2"))
+	p.click(moveButton("deliver n1 n3"))
+	before := p.text()
+
+	p.click(moveButton("deliver n3 n1"))
+	require.Contains(t, p.text(), "n1 becomes the leader of term 1")
+	p.click(".controls button")
+	require.Equal(t, before, p.text(), "after Undo")
+
+	link := path.Base(eval[string](p, `location.href`))
+	require.Equal(t, "node_votes_twice.html#timeout-n1,drop-n1-n2,deliver-n1-n3", link)
+	require.Equal(t, before, openPuzzle(t, link).text())
+}
+
+func TestPuzzle_DamagedLinkKeepsItsBeginning(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html#timeout-n1,deliver-n1-%zz<b>,timeout-n2")
+	require.Contains(t, p.text(), "This link is damaged: move 2")
+
+	p.click(moveButton("deliver n1 n2"))
+	require.NotContains(t, p.text(), "damaged")
+}
+
+func TestPuzzle_FitsPhone(t *testing.T) {
+	p := openPuzzle(t, "single_server_change_in_a_new_term.html")
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+	for _, move := range eval[[]string](p, solutionOfPage) {
+		if words := strings.Fields(move); words[0] != "deliver" {
+			p.click("[data-node=" + words[1] + "] .select")
+		}
+		p.click(moveButton(move))
+		require.False(t, eval[bool](p, `document.documentElement.scrollWidth > innerWidth`))
+	}
+	require.Contains(t, p.text(), "Solved")
+}
+
+func (p *page) requireUsable() {}

@@ -1,0 +1,68 @@
+// A game is a level that the reader is playing. It knows nothing of the document.
+/** @import { Level, Outcome } from './outcome.js' */
+import { countMoves } from './outcome.js'
+import { noteSolved } from './progress.js'
+
+export class Game {
+  /** How many hints the reader has asked for. The last one is the solution. */
+  hints = 0
+  /** The step of the correct core that the board shows instead of the reader's. @type {number | undefined} */
+  replayed = undefined
+  /** The node whose details a small screen shows. */
+  selected = 'n1'
+
+  #play
+
+  /**
+   * @param {Level} level
+   * @param {(request: string) => string} program
+   */
+  constructor(level, program) {
+    this.level = level
+    this.#play = (/** @type {string[]} */ moves) =>
+      /** @type {Outcome} */ (JSON.parse(program(JSON.stringify({ setup: level.setup, moves }))))
+
+    this.solution = this.#play(level.solution).steps
+    this.outcome = this.#play([])
+  }
+
+  get moves() {
+    return this.outcome.steps.slice(1).map(step => step.move.text)
+  }
+
+  /** The steps up to the one that the board shows. */
+  get shown() {
+    const { steps, replay } = this.outcome
+    return replay && this.replayed !== undefined ? replay.steps.slice(0, this.replayed + 1) : steps
+  }
+
+  /** The moves as the part of an address after the #: "timeout-n1,deliver-n1-n2". */
+  get link() {
+    return this.moves.join(',').replaceAll(' ', '-')
+  }
+
+  set link(link) {
+    this.#setMoves(link ? link.replaceAll('-', ' ').split(',') : [])
+  }
+
+  /** @param {string} move */
+  make(move) {
+    this.#setMoves([...this.moves, move])
+    if (this.outcome.replay) noteSolved(this.level.name, countMoves(this.outcome.steps))
+  }
+
+  undo() {
+    this.#setMoves(this.moves.slice(0, -1))
+  }
+
+  startOver() {
+    this.#setMoves([])
+  }
+
+  /** @param {string[]} moves */
+  #setMoves(moves) {
+    this.outcome = this.#play(moves)
+    this.replayed = undefined
+    this.selected = this.outcome.steps.at(-1)?.move.node || 'n1'
+  }
+}

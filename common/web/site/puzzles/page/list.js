@@ -1,0 +1,13 @@
+// The list of puzzles shows which ones the reader has solved.
+import { bestOf, rate } from './progress.js'
+
+// Unlike a load, this also happens when the reader comes back with the browser's button.
+addEventListener('pageshow', showProgress)
+showProgress()
+
+function showProgress() {
+  for (const element of document.querySelectorAll('.progress')) {
+    const best = bestOf(element.getAttribute('data-level') ?? '')
+    element.textContent = rate(best, Number(element.getAttribute('data-shortest')))
+  }
+}

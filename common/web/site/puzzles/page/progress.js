@@ -1,0 +1,33 @@
+// The reader's best results. They stay in the browser. One that refuses to store them only loses them.
+
+/** @param {string} level */
+const keyOf = level => `raft-workbook.puzzle.${level}`
+
+/**
+ * bestOf returns the fewest moves in which the reader has solved a level, or Infinity.
+ * @param {string} level
+ */
+export function bestOf(level) {
+  try {
+    return Number(localStorage.getItem(keyOf(level))) || Infinity
+  } catch {
+    return Infinity
+  }
+}
+
+/** @param {string} level @param {number} moves */
+export function noteSolved(level, moves) {
+  try {
+    localStorage.setItem(keyOf(level), String(Math.min(moves, bestOf(level))))
+  } catch {}
+}
+
+/**
+ * rate returns a star for a solution and two for a shortest one, with words. It's empty without a solution.
+ * @param {number} best
+ * @param {number} shortest
+ */
+export function rate(best, shortest) {
+  if (best === Infinity) return ''
+  return `${best <= shortest ? '★★' : '★☆'} solved in ${best}`
+}
