@@ -158,19 +158,24 @@ func (c *checker) checkLink(line int, target, anchor string) {
 		c.report(line, "the link %s leads nowhere", target)
 		return
 	}
-	if anchor != "" && !slices.Contains(anchors(file), anchor) {
+	if anchor != "" && !slices.Contains(Anchors(file), anchor) {
 		c.report(line, "%s has no heading #%s", filepath.Base(file), anchor)
 	}
 }
 
-// anchors returns the anchors of a page's headings, as forges name them.
-func anchors(file string) []string {
+// Anchors returns the anchors of a page's headings, as forges name them.
+func Anchors(file string) []string {
 	text, _ := stages.ReadFile(file) // a directory has none
 
 	var all []string
 	for _, match := range heading.FindAllStringSubmatch(string(text), -1) {
-		words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
-		all = append(all, strings.ReplaceAll(words, " ", "-"))
+		all = append(all, Anchor(match[1]))
 	}
 	return all
+}
+
+// Anchor returns the anchor of a heading, as forges name it.
+func Anchor(heading string) string {
+	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
 }

@@ -83,20 +83,27 @@ func compare(from, to stages.Stage) ([]comparison, error) {
 // of unrelated functions.
 func compareFile(before, after []byte) []Line {
 	name := func(d declaration) string { return d.name }
-	text := func(l Line) string { return l.Text }
 
 	var lines []Line
 	for _, d := range align(split(before), split(after), name) {
-		for _, p := range align(d.before.lines, d.after.lines, text) {
-			line := p.latest()
-			line.Kind = p.kind
-			line.Declaration = d.latest().name
-			lines = append(lines, line)
-		}
+		lines = append(lines, compareDeclaration(d.latest().name, d.before.lines, d.after.lines)...)
 	}
 
 	attachBlankLines(lines)
-	number(lines)
+	number(lines, 0, 0)
+	return lines
+}
+
+func compareDeclaration(name string, before, after []Line) []Line {
+	text := func(l Line) string { return l.Text }
+
+	var lines []Line
+	for _, p := range align(before, after, text) {
+		line := p.latest()
+		line.Kind = p.kind
+		line.Declaration = name
+		lines = append(lines, line)
+	}
 	return lines
 }
 
@@ -110,9 +117,8 @@ func attachBlankLines(lines []Line) {
 	}
 }
 
-// number sets Before and After.
-func number(lines []Line) {
-	var before, after int
+// number sets Before and After, given those of the first line.
+func number(lines []Line, before, after int) {
 	for i, line := range lines {
 		lines[i].Before = before
 		lines[i].After = after

@@ -10,8 +10,9 @@ import (
 
 // A declaration is the lines of a top-level declaration, with the comments and blank lines above it.
 type declaration struct {
-	name  string // such as "New", "Raft" or "Raft.Step"
-	lines []Line
+	name   string // such as "New", "Raft" or "Raft.Step"
+	lines  []Line
+	isFunc bool
 }
 
 // split cuts a file into declarations. If it isn't valid Go, the whole file is one, without a name.
@@ -35,7 +36,8 @@ func split(text []byte) []declaration {
 	for _, decl := range file.Decls {
 		name := nameOf(decl)
 		end := lineOf(decl.End())
-		declarations = append(declarations, declaration{name: name, lines: lines[start:end]})
+		_, isFunc := decl.(*ast.FuncDecl)
+		declarations = append(declarations, declaration{name: name, lines: lines[start:end], isFunc: isFunc})
 
 		if receiver, _, isMethod := strings.Cut(name, "."); isMethod {
 			label(lines[start:end], receiver)

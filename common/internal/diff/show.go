@@ -124,7 +124,12 @@ func (o Options) wantsExtra(file string) bool {
 	if file == o.File {
 		return true
 	}
-	return o.Tests && strings.HasSuffix(file, "_test.go")
+	return o.Tests && IsTestCode(file)
+}
+
+// IsTestCode reports whether TESTS=1 shows a file. It leaves out the tests' data.
+func IsTestCode(path string) bool {
+	return strings.HasSuffix(path, "_test.go")
 }
 
 // keepPart empties all parts but one.

@@ -25,6 +25,7 @@ type File struct {
 	Path  string // inside the stage, such as "raft/log.go"
 	Kind  Kind   // Same if both stages have the file
 	Hunks [][]Line
+	Lines []Line // the whole file, with the changes of all parts
 }
 
 // Read returns the step between two stages. Only neighbors have an outline, so other stages' code comes in one part.
@@ -82,7 +83,7 @@ func (o *outline) part(section int, comparisons []comparison) Part {
 
 func (p *Part) add(c comparison, hunks [][]Line) {
 	if len(hunks) > 0 {
-		p.Files = append(p.Files, File{Path: c.path, Kind: c.kind, Hunks: hunks})
+		p.Files = append(p.Files, File{Path: c.path, Kind: c.kind, Hunks: hunks, Lines: c.lines})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/site/changes"
 	"raftworkbook/common/web/site/layout"
 	"raftworkbook/common/web/site/playground"
 )
@@ -26,6 +27,7 @@ var parts = []struct {
 	name  string
 	build func(context.Context, *layout.Site) error
 }{
+	{"the changes", changes.Build},
 	{"the playground", playground.Build},
 }
 
