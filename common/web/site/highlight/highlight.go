@@ -12,17 +12,8 @@ import (
 // Lines returns each line of the code as HTML, without its line break. The language is a name such as "go", or that
 // of a file. Code in an unknown language is only escaped.
 func Lines(language, code string) []template.HTML {
-	lexer := lexers.Get(language)
-	if lexer == nil {
-		lexer = lexers.Fallback
-	}
-	tokens, err := chroma.Tokenise(chroma.Coalesce(lexer), nil, code)
-	if err != nil {
-		tokens = []chroma.Token{{Type: chroma.Text, Value: code}}
-	}
-
 	var lines []template.HTML
-	for _, line := range chroma.SplitTokensIntoLines(tokens) {
+	for _, line := range chroma.SplitTokensIntoLines(tokenize(language, code)) {
 		var html strings.Builder
 		for _, token := range line {
 			html.WriteString(mark(token))
@@ -30,6 +21,22 @@ func Lines(language, code string) []template.HTML {
 		lines = append(lines, template.HTML(html.String()))
 	}
 	return lines
+}
+
+func tokenize(language, code string) []chroma.Token {
+	lexer := lexers.Get(language)
+	if lexer == nil {
+		lexer = lexers.Fallback
+	}
+	if lexer.Config().Name == "Go" {
+		return goTokens(code)
+	}
+
+	tokens, err := chroma.Tokenise(chroma.Coalesce(lexer), nil, code)
+	if err != nil {
+		return []chroma.Token{{Type: chroma.Text, Value: code}}
+	}
+	return tokens
 }
 
 func mark(token chroma.Token) string {
