@@ -39,14 +39,16 @@ func TestChanges_ContextUnfolds(t *testing.T) {
 	require.Contains(t, p.text(), signature)
 }
 
+const visibleVerdicts = `[...document.querySelectorAll('.verdict')]
+	.filter(e => e.checkVisibility()).map(e => e.textContent)`
+
 func TestChanges_StepsThroughVersions(t *testing.T) {
 	p := openSite(t, "changes/functions/raft/Raft.handleAppendEntries.html#stage4")
 	shows := func(hash, verdict string) {
 		t.Helper()
 		p.wait(`document.querySelector('.stepper [aria-current]').hash === '` + hash + `'`)
 		require.Equal(t, hash, eval[string](p, `location.hash`))
-		require.Equal(t, []string{verdict},
-			eval[[]string](p, `[...document.querySelectorAll('.version:not([hidden]) .verdict')].map(e => e.textContent)`))
+		require.Equal(t, []string{verdict}, eval[[]string](p, visibleVerdicts))
 		require.Zero(t, eval[int](p, `scrollY`))
 	}
 	shows("#stage4", "changed in stage 4.")
@@ -55,8 +57,13 @@ func TestChanges_StepsThroughVersions(t *testing.T) {
 	shows("#stage3", "new in stage 3.")
 
 	p.click("[href='#stage6']")
-	shows("#stage6", "changed in stage 6.")
+	shows("#stage6", "unchanged in stage 6.")
 
 	p.click("[data-by='1']")
-	shows("#stage7", "unchanged in stage 7.")
+	shows("#stage7", "changed in stage 7.")
+
+	const changeIsInSight = `document.querySelector('#stage7 ins').getBoundingClientRect().bottom < innerHeight`
+	require.False(t, eval[bool](p, changeIsInSight))
+	p.click("#stage7 button")
+	p.wait(changeIsInSight)
 }

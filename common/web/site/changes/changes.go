@@ -54,7 +54,7 @@ func addSteps(site *layout.Site, steps []*step) error {
 }
 
 func addHistories(site *layout.Site, histories []*history) error {
-	errs := []error{addPage(site, "changes/functions/index.html", "Versions of functions", "functions", group(histories))}
+	errs := []error{addPage(site, "changes/functions/index.html", "Follow a function", "functions", group(histories))}
 	for _, h := range histories {
 		errs = append(errs, addPage(site, h.Path(), "Versions of "+h.Package+"."+h.Name(), "function", h))
 	}

@@ -72,7 +72,20 @@ class Stepper {
   }
 }
 
+/**
+ * offerJump lets the reader go to the first change of a version, because a function may be longer than the screen.
+ * @param {Element} version
+ */
+function offerJump(version) {
+  const button = version.querySelector('button')
+  if (!button) return
+
+  button.hidden = false
+  button.addEventListener('click', () => version.querySelector('del, ins')?.scrollIntoView({ block: 'center' }))
+}
+
 rememberView()
 
 const controls = document.querySelector('.stepper')
 if (controls) new Stepper(controls)
+document.querySelectorAll('.version').forEach(offerJump)

@@ -159,12 +159,13 @@ func TestVersions_AgreeWithTheParts(t *testing.T) {
 
 func TestHistories_FollowMovesAndRenames(t *testing.T) {
 	const body = "() {\n\tone()\n\ttwo()\n\tthree()\n}\n"
+	const never = "func never() {}\n"
 	w := workbookOf(t,
-		map[string]string{"p/a.go": "func old" + body + "func never() {}\n"},
-		map[string]string{"p/a.go": "func never() {}\n", "p/b.go": "func old" + body},
-		map[string]string{"p/a.go": "func never() {}\n", "p/b.go": "func (t T) renamed" + body},
-		map[string]string{"p/a.go": "func never() {}\n", "p/b.go": "func unrelated() {\n}\n", "q/b.go": "func f" + body},
-		map[string]string{"p/a.go": "func never() {}\n"},
+		map[string]string{"p/a.go": "func old" + body + never},
+		map[string]string{"p/a.go": never, "p/b.go": "func old" + body},
+		map[string]string{"p/a.go": never, "p/b.go": "func (t T) renamed" + body},
+		map[string]string{"p/a.go": never, "p/b.go": "func unrelated() {\n}\n", "q/b.go": "func f" + body},
+		map[string]string{"p/a.go": never},
 	)
 
 	histories, err := readHistories(w)

@@ -37,7 +37,7 @@ func readHistories(w stages.Workbook) ([]*history, error) {
 	}
 
 	return slices.DeleteFunc(histories, func(h *history) bool {
-		return !h.isHandler() && !slices.ContainsFunc(h.Versions, (*version).isEdit)
+		return !h.isHandler() && !slices.ContainsFunc(h.Versions, (*version).IsEdit)
 	}), nil
 }
 
@@ -73,8 +73,8 @@ func hasSameName(before, after diff.Function) bool {
 	return before.Name == after.Name && path.Dir(before.Path) == path.Dir(after.Path)
 }
 
-// isRenamed reports whether a function lives on under another name or type: more than half of its lines are still
-// there, in the same package.
+// isRenamed reports whether a function lives on in its package under another name. That takes more than half of its
+// lines, or just one if only the receiver is new.
 func isRenamed(before, after diff.Function) bool {
 	if path.Dir(before.Path) != path.Dir(after.Path) {
 		return false
@@ -86,8 +86,13 @@ func isRenamed(before, after diff.Function) bool {
 			count[l.Kind]++
 		}
 	}
+	if withoutReceiver(before.Name) == withoutReceiver(after.Name) {
+		return count[diff.Same] > 0
+	}
 	return count[diff.Same] > count[diff.Removed]
 }
+
+func withoutReceiver(name string) string { return name[strings.Index(name, ".")+1:] }
 
 func (h *history) add(s stages.Stage, f diff.Function) {
 	h.Versions = append(h.Versions, &version{Stage: s, Before: h.last().After, After: f})
@@ -98,7 +103,9 @@ func (h *history) last() *version { return h.Versions[len(h.Versions)-1] }
 // Name returns the function's last name.
 func (h *history) Name() string { return h.last().Function().Name }
 
-func (h *history) Path() string { return fmt.Sprintf("changes/functions/%s/%s.html", h.Package, h.Name()) }
+func (h *history) Path() string {
+	return fmt.Sprintf("changes/functions/%s/%s.html", h.Package, h.Name())
+}
 
 // handler matches the functions that receive the paper's three RPCs and their replies.
 var handler = regexp.MustCompile(`^Raft\.handle(AppendEntries|RequestVote|InstallSnapshot)(Reply)?$`)
@@ -109,7 +116,7 @@ func (h *history) isHandler() bool { return handler.MatchString(h.Name()) }
 func (h *history) Summary() string {
 	var edits []string
 	for _, v := range h.Versions {
-		if v.isEdit() {
+		if v.IsEdit() {
 			edits = append(edits, fmt.Sprint(v.Stage.Number))
 		}
 	}
@@ -127,7 +134,7 @@ func (h *history) Summary() string {
 
 func (v *version) IsNew() bool     { return v.Before.Name == "" }
 func (v *version) IsRemoved() bool { return v.After.Name == "" }
-func (v *version) isEdit() bool    { return v.Verdict() == "changed" }
+func (v *version) IsEdit() bool    { return v.Verdict() == "changed" }
 
 // Verdict says in a word what the stage does to the function.
 func (v *version) Verdict() string {

@@ -141,18 +141,13 @@ func (s *step) Ideas() []*part {
 
 func (p *part) Path() string { return fmt.Sprintf("changes/%d/%d.html", p.Step.To.Number, p.Number) }
 
-// FileNames names the first files of the part, for the sidebar.
+// FileNames names the files of the part, for the sidebar.
 func (p *part) FileNames() string {
-	const room = 3
-
 	var names []string
 	for _, f := range p.Files {
 		if name := path.Base(f.Path); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
-	}
-	if len(names) > room {
-		names = append(names[:room], "…")
 	}
 	return strings.Join(names, ", ")
 }
