@@ -46,7 +46,7 @@ function goalView({ level, outcome: { steps } }) {
     h('p.eyebrow', {}, 'Goal', h('span', {}, rate(bestOf(level.name), shortest))),
     h('h2', {}, level.goal),
     h('p.soft', {}, `Leaders so far: ${elected || 'none'}. `, committed > 0 && `Committed: ${entries(1, committed)}.`),
-    h('p.soft', {}, `You’ve made ${count(countMoves(steps), 'move')}. The shortest known solution has ${shortest}.`),
+    h('p.soft', {}, `Your moves: ${countMoves(steps)}. Shortest known solution: ${shortest}.`),
   ]
 }
 
