@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 )
 
@@ -48,39 +46,6 @@ func TestStatus_DoesNotWaitForHungNode(t *testing.T) {
 // hangNode makes a node hang, while the lab believes that it runs.
 func hangNode(t *testing.T, n *node) {
 	require.NoError(t, n.proc.group.pause())
-}
-
-func TestLogTable_ComparesTerms(t *testing.T) {
-	n1 := &node{Node: Node{ID: "n1"}}
-	n2 := &node{Node: Node{ID: "n2"}}
-	commit := func(index string) map[string]any {
-		return map[string]any{"role": "follower", "commit_index": json.Number(index)}
-	}
-	leader := commit("2")
-	leader["role"] = "leader"
-	require.Equal(t, strings.TrimPrefix(`
-index  1  2  3  4
-n1     1  1| 3  3  leader
-n2     1| 1
-n3                 dead
-n4        1  2  2
-| ends the entries that a node knows to be committed`, "\n"), logTable([]row{
-		{n1, running, leader, []string{"1@1 no-op", "2@1 put x 1", "3@3 no-op", "4@3 put x 2"}},
-		{n2, running, commit("1"), []string{"1@1 no-op", "2@1 put x 1"}},
-		{&node{Node: Node{ID: "n3"}}, dead, nil, nil},
-		{&node{Node: Node{ID: "n4"}}, running, commit("0"), []string{"2@1 put x 1", "3@2 no-op", "4@2 put x 3"}},
-	}))
-
-	var long []string
-	for i := 1; i <= 120; i++ {
-		long = append(long, fmt.Sprintf("%d@%d put x y", i, i))
-	}
-	table := logTable([]row{{n1, running, leader, long}, {n2, dead, nil, nil}})
-	for line := range strings.SplitSeq(table, "\n") {
-		require.LessOrEqual(t, len(line), grammar.ScreenWidth)
-	}
-	require.Contains(t, table, " 119  120\n", "the last entries")
-	require.Equal(t, "no node that runs has any entries", logTable([]row{{n1, dead, nil, nil}}))
 }
 
 func TestLog_ShowsLastEntries(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 )
 
@@ -26,7 +27,7 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 	case r.Op == "members":
 		return membersAnswer(resp)
 	case r.Op == "log":
-		return asLines(resp.Log)
+		return wording.Lines(resp.Log)
 	case resp.Length != nil:
 		return strconv.Itoa(*resp.Length)
 	case resp.Swapped != nil && *resp.Swapped:
@@ -59,25 +60,18 @@ func keysAnswer(resp wire.Response) string {
 	if resp.More {
 		lines = append(lines, "... more")
 	}
-	return asLines(lines)
+	return wording.Lines(lines)
 }
 
 func membersAnswer(resp wire.Response) string {
 	var lines []string
 	for _, m := range resp.Members {
-		lines = append(lines, oneLine(trace.Names(m.ID)+" "+m.State))
+		lines = append(lines, wording.OneLine(trace.Names(m.ID)+" "+m.State))
 	}
 	if resp.Stale {
 		lines = append(lines, "(may be stale)")
 	}
-	return asLines(lines)
-}
-
-func asLines(lines []string) string {
-	if len(lines) == 0 {
-		return "nothing"
-	}
-	return printable(strings.Join(lines, "\n"))
+	return wording.Lines(lines)
 }
 
 // explain writes an error as CODE: MESSAGE. The code "timeout" means that the request may have been applied.
@@ -88,7 +82,7 @@ func (l *Lab) explain(err error) string {
 		if leader := l.leaderIn(err); leader != "" {
 			message += " (the leader is " + leader + ")"
 		}
-		return oneLine(message)
+		return wording.OneLine(message)
 	}
 
 	prefix := "timeout: outcome unknown: "
@@ -108,7 +102,7 @@ func (l *Lab) explain(err error) string {
 	case errors.As(err, new(*net.OpError)), errors.Is(err, io.EOF):
 		return prefix + "connection lost"
 	}
-	return oneLine(prefix + strings.TrimPrefix(err.Error(), "not sent: "))
+	return wording.OneLine(prefix + strings.TrimPrefix(err.Error(), "not sent: "))
 }
 
 func isError(answer string) bool { return strings.HasPrefix(answer, "error ") }
@@ -118,13 +112,7 @@ func (l *Lab) display(answer string) string {
 	if !isError(answer) || l.opt.Stage < grammar.FirstCluster {
 		return answer
 	}
-
-	up := len(l.running())
-	all := len(l.members())
-	if quorum := all/2 + 1; up < quorum {
-		return fmt.Sprintf("%s (only %d of %d nodes run, and writes need %d; restart some)", answer, up, all, quorum)
-	}
-	return answer
+	return wording.WithReason(answer, len(l.running()), len(l.members()))
 }
 
 // otherNodeMay reports whether a request wasn't applied and another node may accept it.

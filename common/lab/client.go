@@ -11,6 +11,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -112,7 +113,7 @@ func (c *client) announceLeader() string {
 	if leader == known {
 		return ""
 	}
-	return fmt.Sprintf(" (%s is the leader now)", leader)
+	return wording.NewLeader(leader.(string))
 }
 
 // writeOnce numbers a write, from stage 4 on, and sends it. The caller holds writing.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/wording"
 )
 
 // stageBinary is the command "lab args..." of a stage with fake nodes.
@@ -180,7 +182,7 @@ func startProcessLab(t *testing.T, stderr io.Writer) labProcess {
 func (p labProcess) nodes(t *testing.T) (alive int) {
 	list, _ := os.ReadFile(p.groups) // the first node creates it
 	for id := range strings.FieldsSeq(string(list)) {
-		if isAlive(t, number(id)) {
+		if isAlive(t, wording.Number(id)) {
 			alive++
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/prompt"
+	"raftworkbook/common/lab/wording"
 )
 
 // sceneSuffix ends the name of a scene's file.
@@ -135,7 +136,7 @@ func (c *console) reset(r resetRequest) (answer string, err error) {
 	}
 	c.current = l
 
-	answer = "started " + strings.Join(l.ids(), " ") + " afresh"
+	answer = wording.Afresh(l.ids())
 	if leader := l.leader(c.ctx); leader != nil && opt.Stage >= grammar.FirstDurable {
 		answer += "; " + l.leadership(c.ctx, leader)
 	}
@@ -163,7 +164,7 @@ func (l *Lab) runPlay(_ context.Context, call grammar.Call) (string, error) {
 	case len(scenes) == 0:
 		return "", errors.New("there are no scenes here; start the lab in the workbook's directory")
 	case name == "":
-		return asLines(scenes), nil
+		return wording.Lines(scenes), nil
 	case !slices.Contains(scenes, name):
 		return "", fmt.Errorf("stage %d has no scene %q; play lists them", l.opt.Stage, grammar.Shorten(name))
 	}

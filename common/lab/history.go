@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wording"
 )
 
 // maxHistory is how much of a session "save" can write, in bytes.
@@ -61,5 +62,5 @@ func (l *Lab) runSave(_ context.Context, call grammar.Call) (string, error) {
 
 	title := fmt.Sprintf("# A session with stage %d, nodes: %d.\n\n", l.opt.Stage, len(l.initial))
 	_, err = f.WriteString(title + l.history.text.String())
-	return "saved " + printable(call.Texts[0]), errors.Join(err, f.Close())
+	return "saved " + wording.Printable(call.Texts[0]), errors.Join(err, f.Close())
 }

@@ -4,11 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
-	"raftworkbook/common/node/trace"
+	"raftworkbook/common/lab/wording"
 )
 
 // electionTime bounds the wait for the end of an election. It's longer than the usual election timeouts.
@@ -36,7 +35,8 @@ func (l *Lab) startedAsUsual(ctx context.Context) bool {
 		term++ // the first is that of the founder's configuration
 	}
 	rows := l.rows(ctx, 0)
-	return rows[0].leads() && !slices.ContainsFunc(rows, func(r row) bool { return number(r.status["term"]) > term })
+	isLater := func(r row) bool { return wording.Number(r.status["term"]) > term }
+	return rows[0].leads() && !slices.ContainsFunc(rows, isLater)
 }
 
 // chooseFirstLeader makes n1 the leader of a new cluster, and waits until all nodes know their leader. If there is
@@ -75,7 +75,7 @@ func (l *Lab) awaitLeader(ctx context.Context) {
 // that a leader takes no requests, and a follower may refuse reads.
 func (l *Lab) readyLeader(ctx context.Context, n *node) string {
 	status := l.status(ctx, n)
-	if number(status["commit_index"]) != number(status["last_index"]) {
+	if wording.Number(status["commit_index"]) != wording.Number(status["last_index"]) {
 		return ""
 	}
 	leader, _ := status["leader"].(string)
@@ -86,15 +86,15 @@ func (l *Lab) readyLeader(ctx context.Context, n *node) string {
 func (l *Lab) leader(ctx context.Context) (leader *node) {
 	term := -1
 	for _, r := range l.rows(ctx, 0) {
-		if r.leads() && number(r.status["term"]) > term {
+		if r.leads() && wording.Number(r.status["term"]) > term {
 			leader = r.node
-			term = number(r.status["term"])
+			term = wording.Number(r.status["term"])
 		}
 	}
 	return leader
 }
 
-func (l *Lab) term(ctx context.Context, n *node) int { return number(l.status(ctx, n)["term"]) }
+func (l *Lab) term(ctx context.Context, n *node) int { return wording.Number(l.status(ctx, n)["term"]) }
 
 func (l *Lab) lead(ctx context.Context, n *node) error {
 	_, err := l.admin(ctx, n, wire.Request{Op: "lead"})
@@ -112,40 +112,26 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	}
 
 	term := max(before+1, l.term(ctx, n)) // with a pre-vote, the new term hasn't begun yet
-	l.await(ctx, electionTime, func(other *node) bool { return other != n || electionIsOver(l.status(ctx, n), term) })
+	l.await(ctx, electionTime, func(other *node) bool {
+		return other != n || wording.ElectionIsOver(l.status(ctx, n), term)
+	})
 
 	switch status := l.status(ctx, n); {
 	case status["role"] == "leader":
 		return l.followLeader(ctx, n), nil
-	case electionIsOver(status, term):
-		return fmt.Sprintf("%s lost the election of term %d", n.ID, term), nil
+	case wording.ElectionIsOver(status, term):
+		return wording.Lost(n.ID, term), nil
 	default:
-		return fmt.Sprintf("%s has no majority in term %d", n.ID, term) + l.votesFor(n), nil
+		return wording.NoMajority(n.ID, term, l.votesFor(n)), nil
 	}
 }
 
 // votesFor names the voters of a candidate, if its trace has them.
-func (l *Lab) votesFor(n *node) string {
+func (l *Lab) votesFor(n *node) []string {
 	if l.recorder == nil {
-		return ""
+		return nil
 	}
-
-	detail := l.recorder.decisions.latest(n.ID).Detail
-	if detail == nil || len(detail.Votes) == 0 {
-		return ""
-	}
-	return ": only " + oneLine(trace.Names(strings.Join(detail.Votes, " "))) + " voted for it"
-}
-
-// electionIsOver reports whether the node with this status has won, or is past its candidacy in a term.
-func electionIsOver(status map[string]any, term int) bool {
-	if status["role"] == "leader" {
-		return true
-	}
-	if current := number(status["term"]); current != term {
-		return current > term
-	}
-	return status["role"] != "candidate"
+	return l.recorder.decisions.Votes(n.ID)
 }
 
 func (l *Lab) runTransfer(ctx context.Context, call grammar.Call) (string, error) {
@@ -173,7 +159,7 @@ func (l *Lab) leadership(ctx context.Context, n *node) string {
 	case status == nil:
 		return n.ID + " has accepted, but doesn't respond now"
 	case status["role"] != "leader":
-		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, number(status["term"]))
+		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, wording.Number(status["term"]))
 	}
-	return fmt.Sprintf("%s leads term %d", n.ID, number(status["term"]))
+	return wording.Leads(n.ID, wording.Number(status["term"]))
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 )
 
@@ -169,7 +170,7 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	for _, n := range toRemove {
 		ids := n.idsAmong(current)
 		if ids == nil {
-			return "", fmt.Errorf("%s isn't a member; members lists them", n.ID)
+			return "", wording.NotMember(n.ID)
 		}
 		for _, id := range ids {
 			change = append(change, "-"+id)
@@ -190,7 +191,7 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	switch {
 	case err == nil:
 		l.setMembers(resp.Members)
-		return call.Report() + "; the members are " + strings.Join(ids(l.members()), " "), nil
+		return call.Report() + wording.NewMembers(ids(l.members())), nil
 	case hasCode(err, "timeout"): // it may still succeed, so old and new ones count
 		l.setMembers(current)
 	}
@@ -231,8 +232,7 @@ func (l *Lab) requestChange(ctx context.Context, r wire.Request) (resp wire.Resp
 	}
 
 	if timedOut {
-		const message = "the change isn't complete yet, and may still succeed; members shows it"
-		return resp, &wire.Error{Code: "timeout", Message: message}
+		return resp, &wire.Error{Code: "timeout", Message: wording.ChangeGoesOn}
 	}
 	return resp, err
 }

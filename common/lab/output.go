@@ -3,12 +3,12 @@ package lab
 import (
 	"io"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode"
+
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -70,7 +70,7 @@ func (o *output) print(lines ...string) {
 		return
 	}
 
-	message := printable(strings.Join(lines, "\n"))
+	message := wording.Printable(strings.Join(lines, "\n"))
 	if o.missed {
 		message = "(lines are missing here, because they came faster than they were read)\n" + message
 		o.missed = false
@@ -123,20 +123,3 @@ func (l *Lab) keepsApart(id, other string) bool {
 	}
 	return false
 }
-
-// printable escapes characters that could change the terminal or hide text, but not tabs and newlines.
-func printable(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		isLayout := r == '\n' || r == '\t'
-		if isLayout || unicode.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
-
-// oneLine makes a single line of text that came from outside.
-func oneLine(s string) string { return strings.Join(strings.Fields(printable(s)), " ") }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/wording"
 )
 
 // A haltingWriter blocks until on is closed.
@@ -67,7 +69,7 @@ func TestOutput_HidesComplaintsAboutFaults(t *testing.T) {
 }
 
 func TestPrintable_EscapesControlCharacters(t *testing.T) {
-	require.Equal(t, "a\tb\nc\\x1b[2J\\u202e é", printable("a\tb\nc\x1b[2J\u202e é"))
+	require.Equal(t, "a\tb\nc\\x1b[2J\\u202e é", wording.Printable("a\tb\nc\x1b[2J\u202e é"))
 }
 
 func TestOutput_BoundsItsMemory(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
@@ -145,10 +146,10 @@ func (l *Lab) glance(n *node) (commit int) {
 			return err
 		})
 		n.muted.Store(true)
-		l.recorder.decisions.miss()
+		l.recorder.decisions.Miss()
 		l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
 	}
-	return number(l.status(l.ctx, n)["commit_index"])
+	return wording.Number(l.status(l.ctx, n)["commit_index"])
 }
 
 // resumeTrace turns a node's trace on again, if a glance has turned it off.

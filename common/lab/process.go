@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -132,7 +134,7 @@ func (p *process) exitReason() string {
 	if p.lastLine == "" {
 		return p.cmd.ProcessState.String()
 	}
-	return fmt.Sprintf("%v: %.*s", p.cmd.ProcessState, maxReason, printable(p.lastLine))
+	return fmt.Sprintf("%v: %.*s", p.cmd.ProcessState, maxReason, wording.Printable(p.lastLine))
 }
 
 func isClosed(c chan struct{}) bool {

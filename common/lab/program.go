@@ -8,6 +8,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -60,7 +61,7 @@ func (l *Lab) runProgram(ctx context.Context, call grammar.Call) (string, error)
 		return "error " + cmd.ProcessState.String(), nil
 	default:
 		why, _, _ := strings.Cut(errs.String(), "\n")
-		return "error " + oneLine(why), nil
+		return "error " + wording.OneLine(why), nil
 	}
 }
 
@@ -95,4 +96,6 @@ func (l *limitedBuffer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (l *limitedBuffer) String() string { return printable(strings.TrimSuffix(string(l.kept), "\n")) }
+func (l *limitedBuffer) String() string {
+	return wording.Printable(strings.TrimSuffix(string(l.kept), "\n"))
+}

@@ -12,6 +12,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
@@ -29,7 +30,7 @@ const (
 type recorder struct {
 	*recording.Recording
 	messages  *recording.Sampler
-	decisions decisions
+	decisions *wording.Decisions
 	steps     atomic.Int64 // since followLoad has last looked
 
 	mu      sync.Mutex
@@ -47,7 +48,7 @@ func newRecorder(o Options) *recorder {
 	return &recorder{
 		Recording: r,
 		messages:  &recording.Sampler{Recording: r},
-		decisions: decisions{previous: map[string]trace.Event{}},
+		decisions: wording.NewDecisions(),
 		latest:    map[string]string{},
 	}
 }
@@ -77,7 +78,7 @@ func (r *recorder) addComment(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.caption) < maxCaption {
-		r.caption = oneLine(r.caption + " " + text)
+		r.caption = wording.OneLine(r.caption + " " + text)
 	}
 }
 
@@ -133,7 +134,7 @@ func (r *recorder) addStep(n *node, step trace.Event) {
 
 	at := max(time.Duration(n.lastStep.Load()), r.Time(step.Clock)) // whatever its clock says, steps keep their order
 	r.AddStep(at, step)
-	r.decisions.add(n.ID, step)
+	r.decisions.Add(n.ID, step)
 	n.lastStep.Store(int64(at))
 
 	if isLoad(step) {
@@ -198,7 +199,7 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 		return func(string, error) {}
 	}
 
-	line = printable(line)
+	line = wording.Printable(line)
 	l.recorder.endCaption()
 	l.recorder.Add(recording.Event{Command: &recording.Command{Line: line}})
 	began := time.Now()
@@ -213,7 +214,8 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 		if err != nil && !errors.As(err, new(resetRequest)) {
 			answer = err.Error()
 		}
-		l.recorder.Add(recording.Event{Command: &recording.Command{Line: line, Done: true, Answer: printable(answer)}})
+		done := recording.Command{Line: line, Done: true, Answer: wording.Printable(answer)}
+		l.recorder.Add(recording.Event{Command: &done})
 	}
 }
 

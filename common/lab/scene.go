@@ -11,6 +11,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/prompt"
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -119,7 +120,7 @@ func (line numberedLine) echo(stage int) string {
 	case isComment:
 		return strings.TrimPrefix(comment, " ")
 	case len(line.Words) == 0:
-		return "> " + printable(line.text)
+		return "> " + wording.Printable(line.text)
 	default:
 		return "> " + line.AsTyped(stage)
 	}
@@ -149,7 +150,7 @@ func (c *console) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) e
 		if err := line.failure(answer, err); err != nil {
 			anyFailed = true
 			if !isError(answer) {
-				fmt.Fprintln(errs, oneLine(err.Error()))
+				fmt.Fprintln(errs, wording.OneLine(err.Error()))
 			}
 		}
 		return printAnswer(out, answer)
@@ -200,7 +201,7 @@ func lacks(line grammar.Line, stage, nodes int) string {
 	command := line.WithoutOutcome()
 	if stage < grammar.FirstMembers {
 		for _, m := range nodeName.FindAllStringSubmatch(command, -1) {
-			if number(m[1]) > nodes {
+			if wording.Number(m[1]) > nodes {
 				return "node n" + m[1]
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 )
 
 // runSend sends each word as a line to a node, and returns as many lines as it has sent.
@@ -40,7 +41,7 @@ func (l *Lab) runSend(ctx context.Context, call grammar.Call) (string, error) {
 		conn.Close()
 		lines = append(lines, l.errorAnswer(io.EOF))
 	}
-	return asLines(lines), nil
+	return wording.Lines(lines), nil
 }
 
 // connectForSend takes the connection on which the last send gave up, or else makes a new one.

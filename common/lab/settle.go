@@ -7,6 +7,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -126,12 +127,14 @@ func (s survey) hasReplicated(leader row) bool {
 	reached := s.connected(leader)
 	for _, r := range reached {
 		for _, field := range []string{"term", "last_index", "commit_index", "applied_index"} {
-			if number(r.status[field]) != number(leader.status[field]) {
+			if wording.Number(r.status[field]) != wording.Number(leader.status[field]) {
 				return false
 			}
 		}
 	}
-	return len(reached) < s.quorum || number(leader.status["commit_index"]) == number(leader.status["last_index"])
+
+	committedAll := wording.Number(leader.status["commit_index"]) == wording.Number(leader.status["last_index"])
+	return len(reached) < s.quorum || committedAll
 }
 
 // awaitsTimeout reports whether a node is about to step down, to give up on its leader, or to get one.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftworkbook/common/lab/prompt"
+	"raftworkbook/common/lab/wording"
 )
 
 // shell connects a prompt to the console.
@@ -29,7 +30,7 @@ func (c *console) runTyped(ctx context.Context, line string, out io.Writer) (str
 	case errors.Is(err, errExit):
 		return "", io.EOF
 	case err != nil:
-		return "", errors.New(oneLine(err.Error())) // with the answer, if that was unexpected
+		return "", errors.New(wording.OneLine(err.Error())) // with the answer, if that was unexpected
 	case isError(answer):
 		return "", errors.New(answer)
 	default:

@@ -13,6 +13,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/auth"
 )
 
@@ -76,7 +77,7 @@ func startOnce(ctx context.Context, opt Options) (*Lab, error) {
 	}
 
 	if l.recorder != nil {
-		l.recorder.decisions.begin()
+		l.recorder.decisions.Begin()
 	}
 	if live {
 		l.tasks.Go(l.followLoad)
@@ -242,7 +243,7 @@ func (l *Lab) awaitConnections(ctx context.Context) {
 			return true
 		}
 		peers := l.status(ctx, n)["peers"]
-		return peers == nil || number(peers) >= len(expected)-1
+		return peers == nil || wording.Number(peers) >= len(expected)-1
 	})
 }
 

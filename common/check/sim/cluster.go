@@ -3,208 +3,214 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/recording"
 )
 
 const (
-	// clusterSize is how many nodes a Cluster starts with.
+	// clusterSize is how many nodes a Cluster starts with, unless the user says otherwise.
 	clusterSize = 5
 
-	// maxTime is when a Cluster ends.
-	maxTime = 5 * time.Minute
-
-	// clientTimeout is how long a client waits for a response, and retryPause how long it waits for a leader before it
-	// looks again.
-	clientTimeout = 2 * time.Second
-	retryPause    = 50 * time.Millisecond
+	// maxTime is when a Cluster ends. Like maxLines and maxLine, it bounds the memory.
+	maxTime = 10 * time.Minute
 
 	forever = 1 << 62
 )
 
+// startAgain is the way out of a simulation that has ended.
+const startAgain = "Go back in time and run another command, or start afresh with reset."
+
 // A Cluster is simulated, and controlled by a user. It's recorded. The user's lines, and the times when they ran,
-// decide everything that happens. So one can go back and change the past.
+// decide everything that happens. So one can go back to a [Checkpoint], and change the past.
 type Cluster struct {
-	*recording.Recording
-	algorithm core.Algorithm
 	*simulation
-	lines       []timedLine   // that the user ran
+	recording *recording.Recording
+	stage     int
+	ended     bool // at maxTime, or by a panic
+
 	scene       []scenePart   // that is still to come, unless the user runs something
 	scenePartAt time.Duration // when its last part began
-	pending     []pendingLine
-	states      map[string]string       // of the processes that the user sees, as recorded
-	writes      map[string]grammar.Call // of the user, by their commands in the log
+
+	lines     int // how many the user has run
+	pending   []*pendingLine
+	client    userClient
+	stores    stores
+	decisions *wording.Decisions
+
+	members []string          // their names, as far as the user knows
+	states  map[string]string // of the processes that the user sees, as recorded
 }
 
-type timedLine struct {
-	at   time.Duration
-	line string
-}
-
-// A pendingLine waits for its answer.
-type pendingLine struct {
-	text     string
-	line     grammar.Line
-	deadline time.Duration
-	answer   poll
-}
-
-// NewCluster starts a cluster, and plays the first scene in it.
-func NewCluster(a core.Algorithm) *Cluster {
-	c := &Cluster{algorithm: a}
-	c.Rewind(0)
+// NewCluster starts a cluster with the algorithm of a stage, and plays the first scene in it.
+func NewCluster(a core.Algorithm, stage int) *Cluster {
+	c := &Cluster{}
+	c.found(a, stage, clusterOptions(clusterSize))
+	c.scene = firstScene
+	c.playScene()
 	return c
 }
 
-// Rewind goes back to an earlier time, and forgets what the user did later.
-func (c *Cluster) Rewind(to time.Duration) {
-	past := c.lines
-	c.reset()
-
-	for _, l := range past {
-		if l.at <= to {
-			c.Advance(l.at)
-			c.Run(l.line)
-		}
-	}
-	c.Advance(to)
-}
-
-// reset starts a new simulation and a new recording.
-func (c *Cluster) reset() {
+// found starts a new simulation and a new recording. As in the lab, n1 starts the first election.
+func (c *Cluster) found(a core.Algorithm, stage int, o core.Options) {
 	s := &simulation{
-		algorithm:  c.algorithm,
+		algorithm:  a,
 		rand:       rand.New(rand.NewPCG(2, 0)), // only one node starts an election in the first scene
 		traced:     true,
-		conditions: clusterConditions(),
+		conditions: clusterConditions(o),
 		watch:      c.recordMessage,
 	}
-	s.addNodes(core.Names(maxNodes), false) // no disk gets lost here, so names will do as IDs
+	s.addNodes(core.Names(maxNodes), false) // names will do as IDs, until a disk is wiped
 	for _, n := range s.nodes {
-		n.brief = true
+		c.follow(n)
 	}
 
-	features := append(c.algorithm.Features(), "store")
 	*c = Cluster{
-		Recording:  recording.New(recording.Cluster{Title: "Raft", Features: features, Commands: offered()}),
-		algorithm:  c.algorithm,
 		simulation: s,
-		scene:      firstScene,
-		states:     map[string]string{},
-		writes:     map[string]grammar.Call{},
+		recording: recording.New(recording.Cluster{
+			Title:    fmt.Sprintf("Stage %d", stage),
+			Features: append(a.Features(), "store"),
+			Commands: offered(stage),
+		}),
+		stage:     stage,
+		client:    newUserClient(),
+		stores:    newStores(),
+		decisions: wording.NewDecisions(),
+		members:   o.Nodes,
+		states:    map[string]string{},
 	}
 
-	s.startCluster(s.nodes[:clusterSize])
+	s.startCluster(s.nodes[:len(o.Nodes)])
+	if !a.ChangesMembers() {
+		c.campaign(s.nodes[0])
+	}
 	c.record()
 }
 
-// clusterConditions have no faults, and messages that are slow enough to be seen.
-func clusterConditions() conditions {
-	return conditions{
-		Options: core.Options{
-			Nodes:          core.Names(clusterSize),
-			HeartbeatTicks: 10,
-			ElectionTicks:  40,
-			MaxBatch:       1 << 20,
-			MaxInflight:    64,
-			MaxUncommitted: 1 << 20,
-		},
-		Delay:        span{min: 30 * time.Millisecond, max: 50 * time.Millisecond},
-		Disk:         fast,
-		SnapshotDisk: fast,
-		InOrder:      true,
-		Inbox:        largeInbox,
+// follow prepares a new node for the recording.
+func (c *Cluster) follow(n *node) {
+	n.brief = true
+	n.watchApply = c.noteApplied
+}
+
+func clusterOptions(size int) core.Options {
+	return core.Options{
+		Nodes:          core.Names(size),
+		HeartbeatTicks: 10,
+		ElectionTicks:  40,
+		MaxBatch:       1 << 20,
+		MaxInflight:    64,
+		MaxUncommitted: 1 << 20,
 	}
 }
 
-// Advance lets the time pass until then, or until maxTime.
+// clusterConditions have no faults, and messages that are slow enough to be seen. Disks take no time, so a command
+// never finds a node in the middle of a step.
+func clusterConditions(o core.Options) conditions {
+	return conditions{
+		Options: o,
+		Delay:   span{min: 30 * time.Millisecond, max: 50 * time.Millisecond},
+		InOrder: true,
+		Inbox:   largeInbox,
+	}
+}
+
+// Events returns the events that it hasn't returned yet, as a JSON array. After a reset they begin again at time 0.
+func (c *Cluster) Events() []byte { return c.recording.Take() }
+
+// Advance lets the time pass until then, or until the simulation ends.
 func (c *Cluster) Advance(until time.Duration) {
+	if c.ended {
+		return
+	}
+	defer c.survivePanic()
+
 	until = min(until, maxTime)
-	ends := until == maxTime && c.now < maxTime
-
 	for len(c.queue) > 0 && c.queue[len(c.queue)-1].at <= until {
-		e := c.queue.pop()
-		c.now = e.at
-		e.do()
-
-		c.record()
-		c.answerPending()
-		c.playScene()
+		c.step()
 	}
 
 	c.now = max(c.now, until)
-	c.answerPending() // nothing happens while all nodes are down
-	c.AddAt(c.now, recording.Event{})
-	if ends {
-		c.say("The simulation ends here. Go back in time to change something.")
+	c.add(recording.Event{})
+	if c.now == maxTime {
+		c.end(fmt.Sprintf("The simulation ends here, after %.0f minutes.", maxTime.Minutes()))
 	}
 }
 
-// Run runs a user's line. Its answer is in the recording, maybe later.
-func (c *Cluster) Run(line string) {
-	if len(c.lines) == 0 {
-		c.scene = nil
-		c.say(takeOver)
-	}
+// step runs the next event. There must be one.
+func (c *Cluster) step() {
+	e := c.queue.pop()
+	c.now = e.at
+	e.do()
 
-	c.lines = append(c.lines, timedLine{at: c.now, line: line})
-	c.run(line)
-}
-
-func (c *Cluster) run(text string) {
-	c.AddAt(c.now, recording.Event{Command: &recording.Command{Line: text}})
-
-	line, err := grammar.Parse(text)
-	if err != nil {
-		c.answer(text, err.Error())
-		return
-	}
-	if len(line.Words) == 0 {
-		c.answer(text, "")
-		return
-	}
-
-	answer, err := c.begin(line)
 	c.record()
-	if err != nil {
-		c.answer(text, err.Error())
-		return
-	}
-
-	c.pending = append(c.pending, pendingLine{text: text, line: line, deadline: c.now + clientTimeout, answer: answer})
 	c.answerPending()
+	c.playScene()
 }
 
-// answerPending records the answers that have come, or are overdue.
-func (c *Cluster) answerPending() {
-	var waiting []pendingLine
-	for _, p := range c.pending {
-		answer := p.answer()
-		if answer == "" && c.now < p.deadline {
-			waiting = append(waiting, p)
-			continue
-		}
-
-		if answer == "" {
-			answer = fmt.Sprintf("no response within %v; a write may or may not be applied", clientTimeout)
-		}
-		if err := p.line.Check(userStage, answer); err != nil {
-			answer = err.Error()
-		}
-		c.answer(p.text, answer)
+// survivePanic ends the simulation if the caller panics. The checkpoints before that still work.
+func (c *Cluster) survivePanic() {
+	if p := recover(); p != nil {
+		c.end(fmt.Sprintf("The simulation has failed here, with a panic: %v.", p))
 	}
-	c.pending = waiting
 }
 
-func (c *Cluster) answer(line, answer string) {
-	c.AddAt(c.now, recording.Event{Command: &recording.Command{Line: line, Done: true, Answer: answer}})
+func (c *Cluster) end(why string) {
+	c.ended = true
+	for _, p := range c.pending {
+		c.answer(p.text, why)
+	}
+	c.pending = nil
+	c.say(why + " " + startAgain)
 }
 
-func (c *Cluster) say(caption string) { c.AddAt(c.now, recording.Event{Caption: caption}) }
+// node returns the node that has a name now, or nil.
+func (c *Cluster) node(name string) *node {
+	for _, n := range c.nodes {
+		if n.hasNameOf(name) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (n *node) name() string { return nameOf(n.id) }
+
+// process returns the state of a node's process.
+func (n *node) process() string {
+	switch {
+	case !n.isUp():
+		return wording.Dead
+	case n.paused:
+		return wording.Paused
+	default:
+		return wording.Running
+	}
+}
+
+func (n *node) isRunning() bool { return n.process() == wording.Running }
+
+// shown returns the names of the nodes that the user sees.
+func (c *Cluster) shown() (names []string) {
+	for _, n := range c.nodes {
+		if c.isShown(n) {
+			names = append(names, n.name())
+		}
+	}
+	return names
+}
+
+// isShown is true for the members, dead or alive, and for other nodes until they're killed.
+func (c *Cluster) isShown(n *node) bool { return n.isUp() || slices.Contains(c.members, n.name()) }
+
+func (c *Cluster) add(e recording.Event) { c.recording.AddAt(c.now, e) }
+
+func (c *Cluster) say(caption string) { c.add(recording.Event{Caption: caption}) }
 
 // record records what nodes have done, and which of them are up.
 func (c *Cluster) record() {
@@ -220,36 +226,35 @@ func (c *Cluster) record() {
 }
 
 func (c *Cluster) isSaving(e *trace.Event) bool {
-	n := c.checker.node(e.Node)
+	n := c.node(e.Node)
 	return n != nil && n.event == e && n.saving
 }
 
 func (c *Cluster) recordProcess(n *node) {
-	recorded, shown := c.states[n.id]
-	if !shown && !n.isUp() {
-		return
+	recorded, wasShown := c.states[n.name()]
+	state := n.process()
+	if !c.isShown(n) {
+		state = "gone"
 	}
 
-	state := "dead"
-	switch {
-	case n.paused:
-		state = "paused"
-	case n.isUp():
-		state = "running"
-	}
-
-	if state != recorded {
-		c.states[n.id] = state
-		c.AddAt(c.now, recording.Event{Process: &recording.Process{Node: n.id, State: state}})
+	neverSeen := !wasShown && state == "gone"
+	if state != recorded && !neverSeen {
+		c.states[n.name()] = state
+		c.add(recording.Event{Process: &recording.Process{Node: n.name(), State: state}})
 	}
 }
 
 func (c *Cluster) recordStep(e trace.Event) {
 	started := e.Before.Role == "" && e.After.Role != ""
 	if started || e.After.AppliedIndex != e.Before.AppliedIndex {
-		e.Store = new(trace.NewStore(c.values(e.After.AppliedIndex), false))
+		values := c.stores.at(c.node(e.Node).machine, e.After.AppliedIndex)
+		e.Store = new(trace.NewStore(values, false))
 	}
-	c.AddStep(*e.Uptime, e)
+
+	c.recording.AddStep(*e.Uptime, e)
+	if !started { // or its old entries would count as new
+		c.decisions.Add(nameOf(e.Node), e)
+	}
 }
 
 func (c *Cluster) recordMessage(m *core.Message, sent time.Duration, lost bool) {
@@ -259,8 +264,24 @@ func (c *Cluster) recordMessage(m *core.Message, sent time.Duration, lost bool) 
 // showMessage records a message that arrives, or gets lost after half of its way.
 func (c *Cluster) showMessage(m trace.Message, sent time.Duration, lost bool) {
 	if lost && sent == c.now {
-		c.after(c.Delay.min/2, func() { c.AddMessage(sent, c.now, m, lost) })
+		c.after(c.Delay.min/2, func() { c.recording.AddMessage(sent, c.now, m, lost) })
 		return
 	}
-	c.AddMessage(sent, c.now, m, lost)
+	c.recording.AddMessage(sent, c.now, m, lost)
+}
+
+// references is what the arguments of a command can refer to now.
+func (c *Cluster) references() grammar.Cluster {
+	leader := func() string {
+		if n := c.runningLeader(); n != nil {
+			return n.name()
+		}
+		return ""
+	}
+	return grammar.Cluster{Stage: c.stage, Nodes: c.shown(), Leader: leader}
+}
+
+// runningLeader returns the leader of the latest term among the nodes that aren't paused, or nil.
+func (c *Cluster) runningLeader() *node {
+	return leaderAmong(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.paused }))
 }

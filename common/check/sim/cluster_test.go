@@ -1,97 +1,98 @@
 package sim
 
 import (
-	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/internal/toy"
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/web/recording"
 )
 
-// answers returns what a cluster has recorded as the answer to each line.
-func answers(t *testing.T, c *Cluster) map[string]string {
+// These tests need no elections. Those with the stages' cores are in common/web/site/playground/wasm.
+
+// say runs a line, lets a second pass, and returns the answers and captions.
+func say(t *testing.T, c *Cluster, line string) (said string) {
 	t.Helper()
-	text, _ := c.JSON(0)
+	c.Events()
+	c.Run(line)
+	c.Advance(c.now + time.Second)
+
 	var events []recording.Event
-	require.NoError(t, json.Unmarshal(text, &events))
-	all := map[string]string{}
+	require.NoError(t, json.Unmarshal(c.Events(), &events))
 	for _, e := range events {
+		said += e.Caption
 		if e.Command != nil {
-			all[e.Command.Line] = e.Command.Answer
+			said += e.Command.Answer
 		}
 	}
-	return all
+	return said
 }
 
-func TestCluster_ChangedPastHasNewFuture(t *testing.T) {
-	c := NewCluster(toy.Algorithm(""))
-	run := func(line string) {
-		c.Run(line)
-		c.Advance(c.now + time.Second)
-	}
-	run("lead n1")
-	run("put x 1")
-	before := c.now
-	run("cut n1>n2")
-	run("kill leader")
-	run("put x 2")
-	run("put x 3")
-	all := answers(t, c)
-	require.Equal(t, "ok", all["put x 1"])
-	require.Equal(t, "no response within 2s; a write may or may not be applied", all["put x 2"])
-
-	first, _ := c.JSON(0)
-	c.Rewind(c.now)
-	again, _ := c.JSON(0)
-	require.True(t, bytes.Equal(first, again), "the same past gives the same events")
-
-	run("kill all") // nothing is left that could happen
-	run("put x 4")
-
-	c.Rewind(before)
-	run("put x 4")
-	run("put x 5 @n2")
-	all = answers(t, c)
-	require.Equal(t, "ok", all["put x 4"])
-	require.Equal(t, "not the leader", all["put x 5 @n2"])
-	require.NotContains(t, all, "kill leader")
-}
-
-func TestCluster_HasGrammarOfLab(t *testing.T) {
-	require.Subset(t, grammar.Names(userStage), offered())
-
-	c := NewCluster(toy.Algorithm(""))
+func TestCluster_WrongLineGetsClearError(t *testing.T) {
+	c := NewCluster(toy.Algorithm(""), grammar.FirstElection)
 	for _, test := range []struct{ line, answer string }{
+		{"frob", "unknown command frob; help lists the commands"},
+		{`put "x`, "needs a closing quote"},
+		{"put x " + strings.Repeat("y", maxLine), "too long"},
 		{"kill", "kill: name a node; usage: kill NODE..."},
 		{"kill n9", `there is no node "n9"; the nodes are n1, n2, n3, n4, n5`},
-		{"kill leader", "no running node is the leader now"},
+		{"wipe n1", "nothing to do, because this needs a node that is dead"},
 		{"cut n1>n1", "n1>n1 is not a link"},
-		{"slow n1>n2 x", "x is not a time"},
-		{"transfer n1", "there is no leader; try again later"},
-		{"help", "kill NODE..."},
-		{"help kill", "Kill a node"},
+		{"wait", "usage: wait COMMAND => OUTCOME"},
+		{"kill n5 => absent", "expected absent, got killed n5"},
+		{"reset 9", "9 nodes are too many; the limit is 8"},
+		{"reset -election 1ms", "-election takes a time from 200ms to 1h"},
+		{"after 1ms reset", "reset doesn't work with after"},
+		{"make run STAGE=5 BUG=double_vote", "is for a terminal"},
 
-		{"run get x", "run needs real processes"},
-		{"cut client<n1", "a link of the client needs real processes"},
+		{"reset -trace", "needs real processes"},
 		{"get x within 1s", "within needs real processes"},
-		{"after 1s kill n1", "after needs real processes"},
-
-		{"> lead n1", "ok"},
-		{`put "a b" "c d" @leader`, "ok"},
-		{"partition n1,n2 n3 n4", "ok"},
-		{"kill n4 n5 => absent", "expected absent, got ok"},
+		{"restart n1 among n1,n2", "among needs real processes"},
+		{"trace on", "trace on needs real processes"},
 	} {
-		c.Run(test.line)
-		c.Advance(c.now + time.Second)
-		require.Contains(t, answers(t, c)[test.line], test.answer, test.line)
+		require.Contains(t, say(t, c, test.line), test.answer, test.line)
 	}
+}
 
-	applied := uint64(len(c.checker.applied))
-	require.Equal(t, `"c d"`, c.value("a b", applied))
-	require.Equal(t, "absent", c.value("a", applied))
+func TestCluster_EndsAtItsLimits(t *testing.T) {
+	c := NewCluster(toy.Algorithm(""), grammar.FirstElection)
+	say(t, c, "kill all") // so that time is cheap
+	beginning := c.Checkpoint()
+
+	c.Advance(time.Hour)
+	require.Equal(t, maxTime, c.now)
+	require.Contains(t, string(c.Events()), "The simulation ends here, after 10 minutes.")
+	require.Contains(t, say(t, c, "status"), "the simulation has ended")
+
+	beginning.Restore()
+	for range maxLines - 1 {
+		require.Equal(t, "ok", say(t, c, "timeout 1s"))
+	}
+	require.Contains(t, say(t, c, "status"), "a simulation takes 500 commands")
+	require.Contains(t, say(t, c, "reset"), "afresh")
+}
+
+// A fragileCore panics at a write.
+type fragileCore struct{ core.Core }
+
+func (fragileCore) Propose([]byte) (index, term uint64, err error) { panic("oops") }
+
+func TestCluster_SurvivesPanicOfCore(t *testing.T) {
+	sound := toy.Algorithm("")
+	fragile := sound
+	fragile.Start = func(o core.Options, disk []any) core.Core { return fragileCore{sound.Start(o, disk)} }
+
+	c := NewCluster(fragile, grammar.FirstElection)
+	say(t, c, "status")
+	before := c.Checkpoint()
+	require.Contains(t, say(t, c, "put x 1"), "with a panic: oops. "+startAgain)
+
+	before.Restore()
+	require.Equal(t, "killed n1", say(t, c, "kill leader"))
 }

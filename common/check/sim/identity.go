@@ -49,13 +49,18 @@ func (s *simulation) loseDisk(n *node) {
 		s.lostFounder = true
 	}
 
-	successor := s.newNode(s.newID(nameOf(n.id)), n.number)
+	s.start(s.succeed(n, s.newID(nameOf(n.id))))
+}
+
+// succeed puts a node with an empty disk in the place of one that is down.
+func (s *simulation) succeed(n *node, id string) *node {
+	successor := s.newNode(id, n.number)
 	s.nodes[n.number] = successor
 	s.checker.nodes = append(s.checker.nodes, successor)
 	if s.operator.leader == n {
 		s.operator.leader = nil
 	}
-	s.start(successor)
+	return successor
 }
 
 // progressIsDue reports whether the nodes that still have their disks must be able to commit, even without one of them,

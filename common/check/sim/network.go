@@ -16,6 +16,18 @@ type linkState struct {
 	cutUntil    time.Duration
 	lastArrival time.Duration
 	slow        time.Duration // how much longer than usual it takes
+
+	stalled bool
+	held    []func() // sends the messages that wait for the end of the stall
+}
+
+// maxHeld is how many messages a stalled link holds back. It loses the others, like a connection that is given up.
+const maxHeld = 100
+
+func (l *linkState) hold(send func()) {
+	if len(l.held) < maxHeld {
+		l.held = append(l.held, send)
+	}
 }
 
 // cut loses everything sent from a to b for a while.
@@ -73,6 +85,11 @@ func (s *simulation) receiver(id string) *node {
 // deliver plans the arrival of a message.
 func (s *simulation) deliver(from, to *node, m *core.Message) {
 	link := &s.network[from.number][to.number]
+	if link.stalled {
+		link.hold(func() { s.deliver(from, to, m) })
+		return
+	}
+
 	sent := s.now
 	arrival := sent + s.Delay.draw(s.rand) + link.slow
 	if s.Late.happens(s.rand) {

@@ -18,8 +18,8 @@ type scenePart struct {
 var firstScene = []scenePart{
 	{
 		when: candidate,
-		say: "Five nodes keep copies of the same data. They need a leader. NODE has founded the cluster," +
-			" and asks the others for their votes.",
+		say: "This is the workbook’s own Raft code, on five simulated nodes. They keep copies of the same data, " +
+			"and need a leader. NODE asks for votes.",
 	},
 	{
 		when: (*Cluster).leader,
@@ -50,8 +50,7 @@ var firstScene = []scenePart{
 	},
 	{
 		when: candidate,
-		say: "The others hear no heartbeats any more. NODE asks whether they would vote for it, and then" +
-			" starts an election.",
+		say:  "The others hear no heartbeats any more. NODE’s timer runs out first, so it tries to get elected.",
 	},
 	{
 		when: (*Cluster).leader,
@@ -60,14 +59,18 @@ var firstScene = []scenePart{
 	{
 		after: 200 * time.Millisecond,
 		when:  settled,
-		say: "Your turn! Select a node to kill, pause or isolate it. You can also drag the timeline " +
-			"back, and change the past.",
+		say:   "Your turn! " + whatToTry,
 	},
 }
 
-// takeOver ends the scene.
-const takeOver = "Now you decide what happens. " +
-	"You can also go back in time and change the past: the rest is computed again."
+// The captions for a user who has ended the scene, and for one who has reset the cluster.
+const (
+	takeOver = "Now you decide what happens. " + whatToTry
+	afresh   = "This is a new cluster. " + whatToTry
+
+	whatToTry = "Select a node to kill or isolate it, or type a command, such as help. " +
+		"Go back in time first, and you change the past."
+)
 
 func candidate(c *Cluster) *node {
 	for _, n := range c.nodes {

@@ -382,7 +382,7 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	p.run("put x 1")
 	p.run("kill " + p.leader())
 
-	const picture = `document.querySelector('main').innerText`
+	const picture = `document.querySelector('.panes').innerText`
 	p.click("[data-do=play]")
 	first := eval[string](p, picture)
 	for range 10 {

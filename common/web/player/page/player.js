@@ -15,6 +15,7 @@ import { scrollLogs } from './view/logs.js'
  * @typedef {object} Source what the cluster can do, if there is one
  * @property {(line: string) => Promise<void>} [run]
  * @property {(until: number) => void} [simulate] makes the player receive the events up to a time
+ * @property {() => unknown} [titleView] takes the place of the title
  *
  * @typedef {{node?: string, link?: string, message?: Message}} Selection at most one of these
  */
@@ -25,7 +26,7 @@ const IDLE = 60
 const REFRESH = 200
 
 /** AHEAD is how far a simulation is ahead of the picture. A timeout must be known in time to be stretched. */
-const AHEAD = 1000
+export const AHEAD = 1000
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
@@ -103,10 +104,16 @@ export class Player {
   }
 
   next() {
-    this.source.simulate?.(this.playback.picture().at + AHEAD)
+    const { playback, source } = this
+    if (!source.simulate) {
+      playback.pause(playback.nextStop)
+      return
+    }
 
-    const idle = this.source.simulate ? this.recording.timeline.end : undefined
-    this.playback.pause(this.playback.nextStop ?? idle)
+    // In an idle simulation there's no next step, so some time passes.
+    source.simulate(playback.picture().at + AHEAD)
+    playback.pause(playback.nextStep ?? playback.timeline.shownAt(playback.picture().at + AHEAD))
+    source.simulate(playback.picture().at + AHEAD)
   }
 
   playOrPause() {
@@ -148,13 +155,24 @@ export class Player {
     }
   }
 
+  /**
+   * showAnswers unfolds the answers to all commands, or folds them.
+   * @param {boolean} open
+   */
+  showAnswers(open) {
+    this.root.querySelector('.answers')?.toggleAttribute('open', open)
+  }
+
   /** @type {Record<string, () => void>} */
   #keys = {
     ArrowLeft: () => this.back(),
     ArrowRight: () => this.next(),
     Home: () => this.playback.pause(this.playback.stops()[0]),
     End: () => this.playback.pause(this.playback.stops().at(-1)),
-    Escape: () => this.deselect(),
+    Escape: () => {
+      this.deselect()
+      this.showAnswers(false)
+    },
     ' ': () => this.playOrPause(),
     l: () => this.canGoLive && this.playback.goLive(),
   }
@@ -166,7 +184,7 @@ export class Player {
   press(event) {
     if (event.key === 'Escape' && this.root.querySelector('[type=text]:focus')) this.root.focus({ preventScroll: true })
 
-    const owners = event.key === ' ' ? '[type=text], button, summary' : '[type=text]'
+    const owners = event.key === ' ' ? '[type=text], button, summary, select' : '[type=text]'
     const isTaken = event.target instanceof Element && event.target.matches(owners)
     const isModified = event.ctrlKey || event.metaKey || event.altKey
     const action = this.#keys[event.key]
@@ -178,10 +196,14 @@ export class Player {
   }
 
   /**
-   * #clicked takes the focus from a clicked button, or Space would press it again.
+   * #clicked takes the focus from a clicked button, or Space would press it again. A click elsewhere folds the
+   * answers, because they cover the picture.
    * @param {MouseEvent} event
    */
   #clicked(event) {
+    const isOnCommands = event.target instanceof Element && event.target.closest('.commands, .command')
+    if (!isOnCommands) this.showAnswers(false)
+
     const byPointer = event.detail > 0
     if (byPointer && document.activeElement?.matches('button, summary')) this.root.focus({ preventScroll: true })
     this.draw()

@@ -103,5 +103,6 @@ test('a leader has its votes until its configuration changes', () => {
 
 test('only dead nodes are offered a restart', () => {
   const cluster = { title: '', features: [], commands: ['restart'] }
-  assert.deepEqual(offers(record({ cluster }, step('n1'), { process: { node: 'n2', state: 'dead' } })), ['restart n2'])
+  const { timeline } = record(step('n1'), { process: { node: 'n2', state: 'dead' } })
+  assert.deepEqual(offers(cluster, timeline.last), ['restart n2'])
 })

@@ -3,15 +3,24 @@ package playground
 
 import (
 	"context"
+	_ "embed"
+	"fmt"
+	"html/template"
 
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/web/site/cores"
 	"raftworkbook/common/web/site/layout"
 )
 
+// body is what the page shows until the player takes its place.
+//
+//go:embed playground.html
+var body string
+
 // Build adds the playground to the site.
 func Build(ctx context.Context, site *layout.Site) error {
-	last := cores.Core{Name: "stage7", Stage: site.Workbook.Last()}
-	if err := cores.AddProgram(ctx, site, "playground", []cores.Core{last}); err != nil {
+	if err := cores.AddProgram(ctx, site, "playground", electingCores(site.Workbook)); err != nil {
 		return err
 	}
 
@@ -20,10 +29,21 @@ func Build(ctx context.Context, site *layout.Site) error {
 		Title:   "Playground",
 		Tab:     layout.Playground,
 		Scripts: []string{"site/playground/playground.js"},
-		Body:    `<main id="main"></main>`,
+		Body:    template.HTML(body),
 	}
 	for _, name := range []string{"cluster", "logs", "panels", "footer", "full"} {
 		page.Styles = append(page.Styles, "player/page/style/"+name+".css")
 	}
+	page.Styles = append(page.Styles, "site/playground/playground.css")
 	return site.AddPage(page)
+}
+
+// electingCores are those that need no operator.
+func electingCores(w stages.Workbook) (all []cores.Core) {
+	for _, stage := range w.Stages {
+		if stage.Number >= grammar.FirstElection {
+			all = append(all, cores.Core{Name: fmt.Sprintf("stage%d", stage.Number), Stage: stage})
+		}
+	}
+	return all
 }

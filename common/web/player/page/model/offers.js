@@ -1,18 +1,20 @@
-// The lines that the page offers as buttons. They're about the present, whatever moment is shown.
+// The lines that the page offers as buttons.
+/** @import { Cluster } from './events.js' */
 /** @import { Node } from './node.js' */
-/** @import { Recording } from './recording.js' */
+/** @import { Frame } from './timeline.js' */
 import { leaderOf } from './node.js'
 
 /**
  * offers returns lines for a node, for a link such as n1>n2, or for the cluster.
- * @param {Recording} recording
+ * @param {Cluster} cluster
+ * @param {Frame} frame the moment at which they would run
  */
-export function offers(recording, subject = '') {
-  const { commands = [] } = recording.cluster
-  const { nodes } = recording.timeline.last
+export function offers(cluster, frame, subject = '') {
+  const { commands = [] } = cluster
+  const { nodes } = frame
   const node = nodes.find(node => node.name === subject)
 
-  let lines = clusterLines(recording)
+  let lines = clusterLines(cluster, frame)
   if (node) lines = nodeLines(node, newName(nodes))
   else if (subject) lines = linkLines(subject)
   return lines.filter(line => commands.includes(line.split(' ')[0]))
@@ -21,9 +23,8 @@ export function offers(recording, subject = '') {
 /** @param {Node[]} nodes */
 const newName = nodes => `n${Math.max(0, ...nodes.map(node => Number(node.name.slice(1)) || 0)) + 1}`
 
-/** @param {Recording} recording */
-function clusterLines({ cluster: { features }, timeline }) {
-  const { nodes, faults } = timeline.last
+/** @param {Cluster} cluster @param {Frame} frame */
+function clusterLines({ features }, { nodes, faults }) {
   const lines = ['put x 1', 'get x', features.includes('cluster') ? 'kill leader' : 'kill n1']
 
   const needsOperator = !features.includes('elections') && !leaderOf(nodes)

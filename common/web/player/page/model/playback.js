@@ -70,6 +70,11 @@ export class Playback {
     return this.stops().find(time => time > this.position)
   }
 
+  /** The time of the next thing that is worth a look. */
+  get nextStep() {
+    return this.timeline.frames.find(frame => frame.isStop && frame.shown > this.position)?.shown
+  }
+
   get previousStop() {
     return this.stops().findLast(time => time < this.position)
   }

@@ -55,6 +55,35 @@ export class Recording {
     if (faults) this.timeline.add({ faults })
   }
 
+  /** copy returns a recording that can get other events than this one from now on. */
+  copy() {
+    const copy = new Recording()
+    copy.cluster = this.cluster
+    copy.timeline = this.timeline.copy()
+    copy.flights = this.flights.copy()
+    copy.commands = [...this.commands]
+
+    copy.#timers = this.#timers.copy()
+    copy.#routine = this.#routine.copy()
+    copy.#background = structuredClone(this.#background)
+    for (const [id, checker] of this.#checkers) copy.#checkers.set(id, checker.copy())
+    return copy
+  }
+
+  /**
+   * waiting returns the lines that have no answer yet at a time of the playback.
+   * @param {number} shown
+   */
+  waiting(shown) {
+    /** @type {string[]} */
+    const lines = []
+    for (const { line, done } of this.commands.filter(command => command.shown <= shown)) {
+      if (!done) lines.push(line)
+      else if (lines.includes(line)) lines.splice(lines.indexOf(line), 1)
+    }
+    return lines
+  }
+
   /**
    * picture returns all that is drawn at a time of the playback.
    * @param {number} shown

@@ -50,6 +50,14 @@ export class Timeline {
     return this.last.shown + Math.max(this.last.hold, this.now - this.last.at)
   }
 
+  /** copy shares all frames but the last, which may still get its store. */
+  copy() {
+    const copy = new Timeline()
+    copy.frames = this.frames.with(-1, { ...this.last })
+    copy.now = this.now
+    return copy
+  }
+
   /**
    * add adds a frame that happens now, and isn't shown before earliest.
    * @param {Partial<Frame>} changes

@@ -2,6 +2,7 @@
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { isEventful } from '../model/playback.js'
+import { seconds } from '../model/words.js'
 import { classes, h } from './dom.js'
 import { clockOf } from './lanes.js'
 
@@ -108,7 +109,8 @@ export function sliderView(player, picture) {
  * @param {Player} player
  * @param {Picture} picture
  */
-export function paceView({ playback, recording }, picture) {
+export function paceView({ playback, recording, source }, picture) {
+  if (!playback.playing && source.simulate) return pauseView(recording, picture)
   if (!playback.playing || recording.cluster.figure) return undefined
 
   if (isEventful(picture)) {
@@ -116,4 +118,21 @@ export function paceView({ playback, recording }, picture) {
     return h('p.pace', {}, h('b', {}, 'Slow motion'), playback.live && h('span', {}, lag))
   }
   return playback.live && playback.isBehind && h('p.pace', {}, h('b', {}, 'Catching up »'))
+}
+
+/** A simulation is idle if its last step is this long ago. */
+const IDLE = 500
+
+/**
+ * pauseView says that a simulation stands still, and what it's waiting for.
+ * @param {Player['recording']} recording
+ * @param {Picture} picture
+ */
+function pauseView(recording, { at, shown }) {
+  const [line] = recording.waiting(shown)
+  if (line) return h('p.pace.waits', { role: 'status' }, h('b', {}, `${line} waits.`), ' Press Play or Next.')
+
+  const lastStep = recording.timeline.frames.findLast(frame => frame.isStop && frame.shown <= shown)
+  const idle = at - (lastStep?.at ?? 0)
+  return h('p.pace', {}, h('b', {}, 'Paused'), idle > IDLE && `Nothing new for ${seconds(idle)}`)
 }

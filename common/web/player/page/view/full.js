@@ -24,7 +24,7 @@ export function fullView(player, picture) {
     storyView(player, picture),
     violationsView(picture),
     h(
-      'main',
+      'div.panes',
       { style: `--rows:${picture.nodes.length}` },
       h(
         'section.nodes',
@@ -51,13 +51,7 @@ function headerView(player, picture) {
   return h(
     'header',
     {},
-    h(
-      'b.brand',
-      {},
-      h('svg', { viewBox: '0 0 22 20', 'aria-hidden': true }, h('path', { d: 'M3 3h16M3 10h16M3 17h7' })),
-      'The Raft workbook',
-    ),
-    h('h1', {}, player.recording.cluster.title),
+    player.source.titleView?.() ?? titleView(player),
     h(
       'p.summary',
       { role: 'status' },
@@ -70,6 +64,19 @@ function headerView(player, picture) {
     safetyView(picture),
     helpView(player),
   )
+}
+
+/** @param {Player} player */
+function titleView(player) {
+  return [
+    h(
+      'b.brand',
+      {},
+      h('svg', { viewBox: '0 0 22 20', 'aria-hidden': true }, h('path', { d: 'M3 3h16M3 10h16M3 17h7' })),
+      'The Raft workbook',
+    ),
+    h('h1', {}, player.recording.cluster.title),
+  ]
 }
 
 /** @param {Player} player @param {Picture} picture */
@@ -91,6 +98,9 @@ function helpView({ source, recording, canGoLive }) {
   const tips = [
     '← and → step, Space plays or pauses, Home and End jump. Drag across the lanes to go to any moment.',
     canGoLive && 'L returns to the present.',
+    source.simulate && 'A command runs at the moment that you see, and replaces what came after it.',
+    source.simulate &&
+      'You can paste a chapter’s experiment. Its indexes are one lower here, where no client registers.',
     'Click a node or a message to see its fields. Escape closes them.',
     source.run &&
       features.includes('cluster') &&

@@ -9,7 +9,11 @@ const SHOWN_ANSWERS = 50
 
 /** @param {Player} player @param {string} [subject] */
 export function offersView(player, subject) {
-  return offers(player.recording, subject).map(line =>
+  // A real cluster runs a line in its present, whatever moment is shown.
+  const { cluster, timeline } = player.recording
+  const frame = player.canGoLive ? timeline.last : timeline.around('shown', player.playback.position).frame
+
+  return offers(cluster, frame, subject).map(line =>
     h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
   )
 }
@@ -46,7 +50,7 @@ function lineView(player) {
       type: 'text',
       name: 'line',
       list: 'commands',
-      placeholder: 'command',
+      placeholder: 'command, or help',
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',

@@ -1,10 +1,11 @@
 //go:build js
 
-// Command wasm is the part of the site that runs in the browser. Only package site can build it.
+// Command wasm is the part of the playground that runs in the browser. Only package cores can build it.
 package main
 
 import (
 	"math"
+	"strconv"
 	"syscall/js"
 	"time"
 
@@ -12,28 +13,32 @@ import (
 	"raftworkbook/common/web/site/cores/linked"
 )
 
-// main lets the page control a simulated cluster. Times are in milliseconds, and events are in JSON.
+// main lets the page control a simulated cluster. simulation.js describes the functions, as the type Program.
 func main() {
-	cluster := sim.NewCluster(linked.Cores["stage7"])
-	next := 0 // the first event that the page doesn't have
+	var cluster *sim.Cluster
+	checkpoints := map[int]*sim.Checkpoint{}
 
 	js.Global().Set("simulation", map[string]any{
-		// advance(time) returns the events until then that it hasn't returned yet.
-		"advance": js.FuncOf(func(_ js.Value, args []js.Value) any {
-			var events []byte
-			cluster.Advance(duration(args[0]))
-			events, next = cluster.JSON(next)
-			return string(events)
+		"start": procedure(func(stage js.Value) {
+			cluster = sim.NewCluster(linked.Cores["stage"+strconv.Itoa(stage.Int())], stage.Int())
 		}),
-		// run(line, time) goes back to this time, and runs a line. After that, advance returns all events again.
-		"run": js.FuncOf(func(_ js.Value, args []js.Value) any {
-			cluster.Rewind(duration(args[1]))
-			cluster.Run(args[0].String())
-			next = 0
-			return nil
-		}),
+		"advance": procedure(func(until js.Value) { cluster.Advance(duration(until)) }),
+		"run":     procedure(func(line js.Value) { cluster.Run(line.String()) }),
+		"events":  js.FuncOf(func(js.Value, []js.Value) any { return string(cluster.Events()) }),
+
+		"save":    procedure(func(id js.Value) { checkpoints[id.Int()] = cluster.Checkpoint() }),
+		"restore": procedure(func(id js.Value) { checkpoints[id.Int()].Restore() }),
+		"forget":  procedure(func(id js.Value) { delete(checkpoints, id.Int()) }),
 	})
 	select {}
+}
+
+// procedure is a function for JavaScript with one argument and no result.
+func procedure(do func(js.Value)) js.Func {
+	return js.FuncOf(func(_ js.Value, args []js.Value) any {
+		do(args[0])
+		return nil
+	})
 }
 
 // duration is the end of the microsecond that the page shows: what has happened in it is in the past.

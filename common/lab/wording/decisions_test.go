@@ -1,4 +1,4 @@
-package lab
+package wording
 
 import (
 	"strings"
@@ -11,7 +11,7 @@ import (
 )
 
 func TestDecisions_AreOrderedAndMerged(t *testing.T) {
-	d := &newRecorder(Options{}).decisions
+	d := NewDecisions()
 	follower := trace.State{Role: "follower", Term: 1, LastIndex: 1}
 	vote := trace.Event{
 		Clock:   time.Unix(2, 0),
@@ -24,9 +24,9 @@ func TestDecisions_AreOrderedAndMerged(t *testing.T) {
 		},
 	}
 	for _, node := range []string{"n3", "n2", "n3", "n4"} {
-		d.add(node, vote)
+		d.Add(node, vote)
 	}
-	d.add("n1", trace.Event{
+	d.Add("n1", trace.Event{
 		Clock:   time.Unix(1, 0),
 		Before:  follower,
 		After:   trace.State{Role: "candidate", Term: 2},
@@ -35,21 +35,21 @@ func TestDecisions_AreOrderedAndMerged(t *testing.T) {
 
 	require.Equal(t, `n1: no leader (§5.2)
 n1: became a candidate in term 2
-n2 n3: granted n1's request for a vote in term 2`, d.take([]string{"n1", "n2", "n3"}))
+n2 n3: granted n1's request for a vote in term 2`, d.Take([]string{"n1", "n2", "n3"}))
 
-	d.begin()
-	d.add("n4", vote)
-	require.Equal(t, "no new decisions", d.take([]string{"n4"}))
+	d.Begin()
+	d.Add("n4", vote)
+	require.Equal(t, "no new decisions", d.Take([]string{"n4"}))
 }
 
 func TestDecisions_AreBounded(t *testing.T) {
-	d := &newRecorder(Options{}).decisions
+	d := NewDecisions()
 	for index := range uint64(2 * maxDecisions) {
-		d.add("n1", trace.Event{After: trace.State{Role: "leader", CommitIndex: index}})
+		d.Add("n1", trace.Event{After: trace.State{Role: "leader", CommitIndex: index}})
 	}
 	require.Len(t, d.list, maxDecisions)
 
-	lines := strings.Split(d.take([]string{"n1"}), "\n")
+	lines := strings.Split(d.Take([]string{"n1"}), "\n")
 	require.Equal(t, "(977 more lines)", lines[maxTraceLines/2])
 	require.Equal(t, []string{
 		"n1: committed up to index 1999",

@@ -1,4 +1,4 @@
-package lab
+package wording
 
 import (
 	"fmt"
@@ -11,11 +11,33 @@ import (
 	"raftworkbook/common/lab/grammar"
 )
 
+// A Row of a table is about one node.
+type Row struct {
+	Node   string
+	State  string         // of its process
+	Status map[string]any // nil if it doesn't respond
+	Log    []string       // its last entries, as INDEX@TERM COMMAND
+}
+
+// Status answers the command status.
+func Status(stage int, rows []Row, faults []Fault) string {
+	table := statusTable(stage, rows)
+	if len(faults) == 0 {
+		return table
+	}
+
+	var nodes []string
+	for _, r := range rows {
+		nodes = append(nodes, r.Node)
+	}
+	return table + "\nfaults: " + asCommands(nodes, faults)
+}
+
 // statusTable has a line for each node, and - for what a node doesn't report.
-func statusTable(stage int, rows []row) string {
+func statusTable(stage int, rows []Row) string {
 	var columns []column
 	for _, c := range statusColumns {
-		reports := func(r row) bool { return r.status[c.field] != nil }
+		reports := func(r Row) bool { return r.Status[c.field] != nil }
 		if c.mattersIn(stage) && slices.ContainsFunc(rows, reports) {
 			columns = append(columns, c)
 		}
@@ -47,7 +69,7 @@ var statusColumns = []column{
 	{field: "keys", heading: "keys", until: grammar.FirstDurable},
 }
 
-func tabulate(rows []row, columns []column) string {
+func tabulate(rows []Row, columns []column) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 
@@ -57,9 +79,9 @@ func tabulate(rows []row, columns []column) string {
 	}
 
 	for _, r := range rows {
-		fmt.Fprint(w, "\n", r.node.ID, "\t", r.state)
+		fmt.Fprint(w, "\n", r.Node, "\t", r.State)
 		for _, c := range columns {
-			fmt.Fprint(w, "\t", c.cell(r.status[c.field]))
+			fmt.Fprint(w, "\t", c.cell(r.Status[c.field]))
 		}
 	}
 
@@ -73,9 +95,9 @@ func (c column) cell(v any) string {
 		return "-"
 	}
 	if strings.HasSuffix(c.field, "_bytes") {
-		return fmt.Sprintf("%.1fK", float64(number(v))/1024)
+		return fmt.Sprintf("%.1fK", float64(Number(v))/1024)
 	}
-	return oneLine(fmt.Sprint(v))
+	return OneLine(fmt.Sprint(v))
 }
 
 func fitsScreen(table string) bool {
@@ -87,9 +109,9 @@ func fitsScreen(table string) bool {
 	return true
 }
 
-// logTable shows the terms of the last entries in all logs, with a bar after the last entry that a node knows to be
+// LogTable shows the terms of the last entries in all logs, with a bar after the last entry that a node knows to be
 // committed.
-func logTable(rows []row) string {
+func LogTable(rows []Row) string {
 	g := gridFor(rows)
 	if g.last == 0 {
 		return "no node that runs has any entries"
@@ -110,7 +132,7 @@ type grid struct {
 }
 
 // gridFor returns the grid with as many of the last entries as fit on the screen.
-func gridFor(rows []row) (g grid) {
+func gridFor(rows []Row) (g grid) {
 	for _, r := range rows {
 		for index, term := range r.terms() {
 			g.last = max(g.last, index)
@@ -132,33 +154,33 @@ func (g grid) header() string {
 	return strings.TrimRight(line, " ")
 }
 
-func (g grid) line(r row) string {
+func (g grid) line(r Row) string {
 	terms := r.terms()
-	line := fmt.Sprintf("%-6s", r.node.ID)
+	line := fmt.Sprintf("%-6s", r.Node)
 	for index := g.first; index <= g.last; index++ {
 		end := " "
-		if index == number(r.status["commit_index"]) {
+		if index == Number(r.Status["commit_index"]) {
 			end = "|"
 		}
 		line += fmt.Sprintf(" %*s%s", g.digits, terms[index], end)
 	}
 
-	switch role := r.status["role"]; {
-	case r.state != running:
-		line += " " + r.state
+	switch role := r.Status["role"]; {
+	case r.State != Running:
+		line += " " + r.State
 	case role != nil && role != "follower":
-		line += " " + oneLine(fmt.Sprint(role))
+		line += " " + OneLine(fmt.Sprint(role))
 	}
 	return strings.TrimRight(line, " ")
 }
 
 // terms returns the terms of a node's last entries, by index.
-func (r row) terms() map[int]string {
+func (r Row) terms() map[int]string {
 	terms := map[int]string{}
-	for _, entry := range r.log {
+	for _, entry := range r.Log {
 		position, _, _ := strings.Cut(entry, " ")
 		index, term, _ := strings.Cut(position, "@")
-		terms[number(index)] = oneLine(term)
+		terms[Number(index)] = OneLine(term)
 	}
 	return terms
 }

@@ -1,4 +1,4 @@
-package lab
+package wording
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ type decision struct {
 	at         time.Time
 }
 
-// decisions collects what "trace" shows.
-type decisions struct {
+// Decisions collects what "trace" shows. It's safe for concurrent use.
+type Decisions struct {
 	mu         sync.Mutex
 	since      time.Time
 	list       []decision
@@ -32,8 +32,11 @@ type decisions struct {
 	previous   map[string]trace.Event // the latest step of each node
 }
 
-// begin ignores all steps up to now, also those that a node has yet to write.
-func (d *decisions) begin() {
+// NewDecisions returns an empty collection.
+func NewDecisions() *Decisions { return &Decisions{previous: map[string]trace.Event{}} }
+
+// Begin ignores all steps up to now, also those that a node has yet to write.
+func (d *Decisions) Begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -41,20 +44,26 @@ func (d *decisions) begin() {
 	d.list = nil
 }
 
-// miss notes that nodes take steps without writing them.
-func (d *decisions) miss() {
+// Miss notes that nodes take steps without writing them.
+func (d *Decisions) Miss() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.incomplete = true
 }
 
-func (d *decisions) latest(node string) trace.Event {
+// Votes returns the nodes that have voted for a node, as far as its latest step says.
+func (d *Decisions) Votes(node string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.previous[node]
+
+	if detail := d.previous[node].Detail; detail != nil {
+		return detail.Votes
+	}
+	return nil
 }
 
-func (d *decisions) add(node string, step trace.Event) {
+// Add adds the decisions in a step of a node.
+func (d *Decisions) Add(node string, step trace.Event) {
 	if step.After.Role == "" {
 		return // it has only the timer
 	}
@@ -69,7 +78,7 @@ func (d *decisions) add(node string, step trace.Event) {
 	}
 
 	for _, text := range slices.Concat(lostEntries(previous, step), decisionsIn(step)) {
-		d.list = append(d.list, decision{node: node, text: oneLine(trace.Names(text)), at: step.Clock})
+		d.list = append(d.list, decision{node: node, text: OneLine(trace.Names(text)), at: step.Clock})
 	}
 	if extra := len(d.list) - maxDecisions; extra > 0 {
 		d.list = d.list[extra:]
@@ -77,8 +86,8 @@ func (d *decisions) add(node string, step trace.Event) {
 	}
 }
 
-// take writes the decisions of some nodes, and forgets those of all.
-func (d *decisions) take(nodes []string) string {
+// Take writes the decisions of some nodes, and forgets those of all.
+func (d *Decisions) Take(nodes []string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
