@@ -90,6 +90,10 @@ func (w *walker) walkSlice(v reflect.Value) {
 }
 
 func (w *walker) walkElements(v reflect.Value) {
+	if v.Type().Elem().Kind() == reflect.Uint8 {
+		return // bytes are many, and refer to nothing
+	}
+
 	for i := range v.Len() {
 		w.walk(v.Index(i))
 	}

@@ -53,6 +53,7 @@ func NewCluster(a core.Algorithm, stage int) *Cluster {
 	c.found(a, stage, clusterOptions(clusterSize))
 	c.scene = firstScene
 	c.playScene()
+	c.Advance(0) // until n1 has saved its vote
 	return c
 }
 

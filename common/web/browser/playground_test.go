@@ -62,7 +62,9 @@ func TestPlayground_ChangedPastHasNewFuture(t *testing.T) {
 	require.Equal(t, "n1", p.leader(), "it isn't dead any more")
 	require.Contains(t, p.text(), "5 safety rules hold")
 	require.Contains(t, p.text(), "Nothing new for")
-	require.Contains(t, p.text(), "▶ Play", "a pause stays a pause")
+
+	p.do(chromedp.SendKeys(chromedp.CSS(".site-tabs a"), " "))
+	require.Contains(t, p.text(), "▶ Play", "a pause stays a pause, and keys in the header aren't the player's")
 }
 
 // countEvents makes window.received the size of all events that the page gets from now on.
@@ -109,7 +111,8 @@ func TestPlayground_RunsPastedExperiment(t *testing.T) {
 	for _, s := range []screen{laptop, phone} {
 		p.do(chromedp.EmulateViewport(s.width, s.height))
 		p.click("[data-do=reset]")
-		require.Equal(t, []string{"<h1>Playground</h1>"}, eval[[]string](p, outOfSight), "%v", s)
+		forScreenReaders := []string{"<h1>Playground</h1>"}
+		require.Equal(t, forScreenReaders, eval[[]string](p, outOfSight), "%v", s)
 		require.Equal(t, s.width, eval[int64](p, `document.documentElement.scrollWidth`))
 		require.Equal(t, s.height, eval[int64](p, `document.documentElement.scrollHeight`))
 	}

@@ -57,6 +57,9 @@ class Playground {
     this.#pasted = []
     this.player.selection = {}
     this.#showPresent()
+
+    const { playback } = this.player
+    playback.waitForReader(playback.picture().caption)
   }
 
   /** @param {number} until */

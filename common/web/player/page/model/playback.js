@@ -138,8 +138,16 @@ export class Playback {
 
     const { caption } = this.timeline.around('shown', target).frame
     const isNew = caption && caption !== picture.caption
-    if (isNew && !this.byCaption) this.#reading = READING * caption.text.length
+    if (isNew && !this.byCaption) this.waitForReader(caption)
     return target
+  }
+
+  /**
+   * waitForReader lets the time stand still while a caption is read.
+   * @param {{text: string}} [caption]
+   */
+  waitForReader(caption) {
+    this.#reading = READING * (caption?.text.length ?? 0)
   }
 
   /**

@@ -3,7 +3,7 @@
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { offers } from '../model/offers.js'
-import { h } from './dom.js'
+import { classes, h } from './dom.js'
 
 const SHOWN_ANSWERS = 50
 
@@ -50,7 +50,7 @@ function lineView(player) {
       type: 'text',
       name: 'line',
       list: 'commands',
-      placeholder: 'command, or help',
+      placeholder: 'command',
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',
@@ -89,7 +89,10 @@ function answersView(commands) {
 }
 
 /** @param {Command} command */
-const answerView = ({ line, answer }) => h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', {}, answer))
+function answerView({ line, answer }) {
+  const isTable = answer?.includes('\n')
+  return h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', { class: classes({ table: isTable }) }, answer))
+}
 
 /**
  * transcriptView takes the place of the step panel, if a step is a whole caption with commands.
