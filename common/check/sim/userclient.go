@@ -172,7 +172,8 @@ func (r *userRequest) refuse(n *node) {
 		r.respond(n, fmt.Sprintf(
 			"error unavailable: %s is not the leader and doesn't know who is; retry, or ask another node", n.name()))
 	default:
-		r.respond(n, fmt.Sprintf("error not_leader: %s is not the leader; ask %s (the leader is %[2]s)", n.name(), leader))
+		r.respond(n, fmt.Sprintf(
+			"error not_leader: %s is not the leader; ask %s (the leader is %[2]s)", n.name(), leader))
 	}
 }
 
