@@ -3,13 +3,17 @@
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { offers } from '../model/offers.js'
-import { h } from './dom.js'
+import { classes, h } from './dom.js'
 
 const SHOWN_ANSWERS = 50
 
 /** @param {Player} player @param {string} [subject] */
 export function offersView(player, subject) {
-  return offers(player.recording, subject).map(line =>
+  // A real cluster runs a line in its present, whatever moment is shown.
+  const { cluster, timeline } = player.recording
+  const frame = player.canGoLive ? timeline.last : timeline.around('shown', player.playback.position).frame
+
+  return offers(cluster, frame, subject).map(line =>
     h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
   )
 }
@@ -85,7 +89,10 @@ function answersView(commands) {
 }
 
 /** @param {Command} command */
-const answerView = ({ line, answer }) => h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', {}, answer))
+function answerView({ line, answer }) {
+  const isTable = answer?.includes('\n')
+  return h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', { class: classes({ table: isTable }) }, answer))
+}
 
 /**
  * transcriptView takes the place of the step panel, if a step is a whole caption with commands.
