@@ -11,6 +11,9 @@ run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start
 	@$(if $(call option,ENGINE),$(build_engine))
 	@$(interactive) $(lab) $(call flag,port,PORT) $(nodes)
 
+read: ## [PAGE=path] [PORT=n] ## read the workbook in a browser, with figures, a playground and puzzles
+	@$(own_temp) $(interactive) $(site) read $(call flag,page,PAGE) $(call flag,port,PORT)
+
 diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
 	@$(workbook) diff $(only) $(call flag,part,PART) $(call flag,from,FROM) $(call flag,to,TO) \
 		$(call flag,file,FILE) $(call switch,tests,TESTS)
@@ -55,6 +58,7 @@ lint: ## ## check the format, imports and parts of the diffs; run vet and static
 		(cd "$${module%go.mod}"; go mod tidy -diff; go vet ./...; "$$staticcheck" ./...); \
 	done
 	@GOOS=darwin go vet ./...
+	@cd common/web/site && GOOS=js GOARCH=wasm go vet ./.../wasm
 
 book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice
 	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW)
@@ -101,26 +105,26 @@ plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle 
 	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
 	cp "$$dir/tables" common/internal/bench/results/tables.txt
 
-site: ## ## write a page with a simulated cluster to .site/
-	@go run -C common/web/site .
+site: ## ## write what "make read" shows to .site/, for any host of static files
+	@$(own_temp) trap 'exit 130' INT; $(site) write
 
 page: ## [UPDATE=1] ## check the page's format and types, and test its model; needs npm; UPDATE: format it
-	@test -x $(npm_bin)/tsc || npm ci --prefix .ci --ignore-scripts --no-audit --no-fund
+	@$(npm_install)
 	@$(npm_bin)/prettier --config .ci/prettier.json --log-level warn $(if $(call on,UPDATE),--write,--check) \
 		'common/web/{player,site}/**/*.{js,css,json}'
 	@$(npm_bin)/tsc --project common/web
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
-browser: ## ## test the pages in Chromium, which must be installed
-	@go test -C common/web/browser -count=1 ./...
+browser: ## [UPDATE=1] ## test the site and the pages; needs Chromium and npm; UPDATE: only draw the diagrams
+	@$(npm_install)
+	@$(if $(call on,UPDATE),,go test -C common/web/site ./...)
+	@go test -C common/web/browser -count=1 -timeout=20m . $(if $(call on,UPDATE),-run TestDiagrams -update)
 
 ### Help
 
 help: ## [AUTHORS=1] ## list the commands
 	@$(call explain,$(if $(call on,AUTHORS),authors,readers))
-	@echo
-	@echo "STAGE is one of $(numbers). What's in brackets is optional."
-	@echo "make help AUTHORS=1 lists the commands for the workbook's authors."
+	@echo "STAGE is 0 to $(lastword $(numbers)). Brackets mean optional. For authors: make help AUTHORS=1"
 
 hash   := \#
 section = awk '/^$(hash)$(hash)/ { inside = /For $1/ } inside && /^[a-z]+: /' Makefile
@@ -158,7 +162,12 @@ only     := $(call flag,stage,STAGE)
 bin := $(subst --bin='~/,--bin="$$HOME"'/,$(call flag,bin,BIN))
 
 workbook := go tool workbook
-npm_bin  := .ci/node_modules/.bin
+site     := go run -C common/web/site .
+
+# npm keeps a copy of the lock file from which it has installed.
+npm_bin     := .ci/node_modules/.bin
+npm_install := test .ci/node_modules/.package-lock.json -nt .ci/package-lock.json || \
+	npm ci --prefix .ci --ignore-scripts --no-audit --no-fund
 
 # Fewer garbage collections make the tests faster by a third.
 go_test := GOGC=400 go test
@@ -171,6 +180,9 @@ clean_up     := TMPDIR=$$(mktemp -d) || exit 1; export TMPDIR; \
 
 # Ctrl-C is a normal way to leave.
 interactive := trap 'exit 0' INT;
+
+# Go leaves its files behind if it's interrupted while it compiles.
+own_temp := TMPDIR=$$(mktemp -d) || exit 1; export TMPDIR; trap 'rm -rf "$$TMPDIR"' EXIT;
 
 # The engine is a module of its own, so that its libraries don't become the stages'. It does what stage 5 does.
 engine       := .tools/engine

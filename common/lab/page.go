@@ -30,29 +30,9 @@ const (
 // URL is the address of the page that shows the cluster; empty without one.
 func (l *Lab) URL() string { return l.url }
 
-// listenForPage listens on a port, or with 0 on the first free one from firstPagePort on.
-func listenForPage(port int) (listener net.Listener, err error) {
-	if port != 0 {
-		listener, err = net.Listen("tcp", loopback(port))
-		if err != nil {
-			return nil, fmt.Errorf("the page can't have port %d; choose another port, or none to get a free one: %w",
-				port, err)
-		}
-		return listener, nil
-	}
-
-	for port := firstPagePort; port < firstPort; port++ {
-		listener, err = net.Listen("tcp", loopback(port))
-		if err == nil {
-			return listener, nil
-		}
-	}
-	return nil, fmt.Errorf("the page finds no free port from %d on; choose one with -port: %w", firstPagePort, err)
-}
-
 // servePage shows the cluster on a page of its own, until the lab is closed.
 func (l *Lab) servePage() error {
-	listener, err := listenForPage(l.opt.Port)
+	listener, err := player.Listen(l.opt.Port, firstPagePort)
 	if err != nil {
 		return err
 	}

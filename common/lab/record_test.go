@@ -128,7 +128,7 @@ func TestRecording_WaitsForLastSteps(t *testing.T) {
 func TestPage_HasPredictablePort(t *testing.T) {
 	var port int
 	for range 2 { // the second time, the first port is taken
-		listener, err := listenForPage(0)
+		listener, err := player.Listen(0, firstPagePort)
 		require.NoError(t, err)
 		t.Cleanup(func() { listener.Close() })
 

@@ -15,23 +15,11 @@ type watchCommand struct {
 }
 
 func (c watchCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	selected, err := w.Select(c.Stage)
-	if err != nil {
-		return err
-	}
-	scripts, err := watch.Scripts(w)
-	if err != nil {
-		return err
-	}
 	if c.Name == "" {
-		return watch.List(out, scripts, selected)
+		return c.list(out, w)
 	}
 
-	script, err := watch.Find(scripts, c.Name)
-	if err != nil {
-		return err
-	}
-	stage, err := script.Choose(selected)
+	script, stage, err := watch.Select(w, c.Name, c.Stage)
 	if err != nil {
 		return err
 	}
@@ -43,4 +31,16 @@ func (c watchCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook)
 		watch.Open(page)
 	}
 	return err
+}
+
+func (c watchCommand) list(out io.Writer, w stages.Workbook) error {
+	selected, err := w.Select(c.Stage)
+	if err != nil {
+		return err
+	}
+	scripts, err := watch.Scripts(w)
+	if err != nil {
+		return err
+	}
+	return watch.List(out, scripts, selected)
 }

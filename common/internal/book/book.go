@@ -46,7 +46,7 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) err
 	if err != nil {
 		return err
 	}
-	pages, err := selectPages(w, files, o.Page)
+	pages, err := selectPages(w, o.Page)
 	if err != nil {
 		return err
 	}
@@ -74,8 +74,13 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) err
 	return nil
 }
 
-// selectPages returns the paths of all pages, or only the given one.
-func selectPages(w stages.Workbook, files map[string][]byte, only string) ([]string, error) {
+// Pages returns the paths of all pages, sorted.
+func Pages(w stages.Workbook) ([]string, error) {
+	files, err := stages.ReadTree(w.Root)
+	if err != nil {
+		return nil, err
+	}
+
 	pages, err := fs.Glob(os.DirFS(w.Root), ".github/*.md") // files has no hidden directories
 	if err != nil {
 		return nil, err
@@ -86,9 +91,14 @@ func selectPages(w stages.Workbook, files map[string][]byte, only string) ([]str
 		}
 	}
 	slices.Sort(pages)
+	return pages, nil
+}
 
-	if only == "" {
-		return pages, nil
+// selectPages returns the paths of all pages, or only the given one.
+func selectPages(w stages.Workbook, only string) ([]string, error) {
+	pages, err := Pages(w)
+	if err != nil || only == "" {
+		return pages, err
 	}
 	if !slices.Contains(pages, only) {
 		return nil, fmt.Errorf("there is no page %s; choose one of: %s", only, strings.Join(pages, " "))

@@ -196,6 +196,31 @@ func (p *parser) steps(b block) []step {
 	return steps
 }
 
+// A Command is what the reader types after a prompt, and what the page shows below it.
+type Command struct {
+	Prompt string
+	Typed  string
+	Output []string
+}
+
+// Commands returns the commands in the lines of a block. It has none unless it begins with a prompt.
+func Commands(lines []string) []Command {
+	if len(lines) == 0 || !isTyped(lines[0]) {
+		return nil
+	}
+
+	var commands []Command
+	p := parser{page: page{lines: lines}}
+	for _, s := range p.steps(block{end: len(lines)}) {
+		c := Command{Prompt: shellPrompt, Typed: s.typed, Output: lines[s.output.first:s.output.end]}
+		if s.action == typeInLab {
+			c.Prompt = labPrompt
+		}
+		commands = append(commands, c)
+	}
+	return commands
+}
+
 var opensLab = regexp.MustCompile(`^\$ (make run\b|go run \./stage[\w-]+( lab\b|$))`)
 
 func (b block) actionOf(line string) action {

@@ -163,14 +163,19 @@ func (c *checker) checkLink(line int, target, anchor string) {
 	}
 }
 
-// anchors returns the anchors of a page's headings, as forges name them.
+// anchors returns the anchors of a page's headings.
 func anchors(file string) []string {
 	text, _ := stages.ReadFile(file) // a directory has none
 
 	var all []string
 	for _, match := range heading.FindAllStringSubmatch(string(text), -1) {
-		words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
-		all = append(all, strings.ReplaceAll(words, " ", "-"))
+		all = append(all, Anchor(match[1]))
 	}
 	return all
+}
+
+// Anchor returns the anchor of a heading, as forges name it.
+func Anchor(heading string) string {
+	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
 }

@@ -21,16 +21,9 @@ const pagesDir = ".watch"
 // Record lets a stage play the script, and returns the file of the page. If the script fails midway, there's both an
 // error and a page that shows how.
 func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stage) (page string, err error) {
-	temp, err := stages.TempDir()
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(temp)
-
-	played, failure := s.play(ctx, stage, temp)
-	html, err := os.ReadFile(played)
-	if err != nil {
-		return "", errors.Join(errors.New("nothing was recorded"), failure)
+	html, failure := s.Play(ctx, stage)
+	if html == nil {
+		return "", failure
 	}
 
 	page = filepath.Join(w.Root, pagesDir, fmt.Sprintf("stage%d-%s.html", stage.Number, s.fullName()))
@@ -40,8 +33,24 @@ func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stag
 	return page, failure
 }
 
-// play leaves the page somewhere in dir.
-func (s Script) play(ctx context.Context, stage stages.Stage, dir string) (page string, err error) {
+// Play is Record, but returns the page itself.
+func (s Script) Play(ctx context.Context, stage stages.Stage) (html []byte, err error) {
+	temp, err := stages.TempDir()
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(temp)
+
+	played, failure := s.playInto(ctx, stage, temp)
+	html, err = os.ReadFile(played)
+	if err != nil {
+		return nil, errors.Join(errors.New("nothing was recorded"), failure)
+	}
+	return html, failure
+}
+
+// playInto leaves the page somewhere in dir.
+func (s Script) playInto(ctx context.Context, stage stages.Stage, dir string) (page string, err error) {
 	if s.Kind == Figure {
 		pages, err := PlayFigures(ctx, stage, dir, s.Name)
 		return pages[s.Name], err

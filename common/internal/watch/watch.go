@@ -81,9 +81,28 @@ func Find(scripts []Script, name string) (Script, error) {
 	return Script{}, fmt.Errorf(`there is no figure or scene %q; "make watch" lists all`, name)
 }
 
-// Choose returns the first of the selected stages that has the script. For a figure it prefers those with elections,
+// Select returns the script with a name, and the stage that plays it. The stage's number may be "".
+func Select(w stages.Workbook, name, number string) (Script, stages.Stage, error) {
+	selected, err := w.Select(number)
+	if err != nil {
+		return Script{}, stages.Stage{}, err
+	}
+	scripts, err := Scripts(w)
+	if err != nil {
+		return Script{}, stages.Stage{}, err
+	}
+	script, err := Find(scripts, name)
+	if err != nil {
+		return Script{}, stages.Stage{}, err
+	}
+
+	stage, err := script.choose(selected)
+	return script, stage, err
+}
+
+// choose returns the first of the selected stages that has the script. For a figure it prefers those with elections,
 // because their terms are the paper's.
-func (s Script) Choose(selected []stages.Stage) (stages.Stage, error) {
+func (s Script) choose(selected []stages.Stage) (stages.Stage, error) {
 	having := s.among(selected)
 	if len(having) == 0 {
 		return stages.Stage{}, fmt.Errorf("stage %s doesn't have %s; choose one of: %s",

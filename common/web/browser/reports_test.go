@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
 
@@ -100,9 +100,7 @@ func readEvents(t require.TestingT, file string) (events []recording.Event) {
 	html, err := os.ReadFile(file)
 	require.NoError(t, err)
 
-	start := bytes.Index(html, []byte(`[{"at":0,"cluster":`))
-	require.Positive(t, start)
-	require.NoError(t, json.NewDecoder(bytes.NewReader(html[start:])).Decode(&events))
+	require.NoError(t, json.Unmarshal(player.Events(html), &events))
 	return events
 }
 

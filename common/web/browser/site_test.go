@@ -1,16 +1,29 @@
 package browser
 
 import (
+	"bytes"
+	"compress/gzip"
 	"context"
 	"fmt"
+	"html"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"os"
+	"path"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
 
@@ -39,4 +52,206 @@ func serveSite(t *testing.T) string {
 func openSite(t *testing.T, path string) *page {
 	t.Helper()
 	return open(t, serveSite(t)+path)
+}
+
+// readScript reads a file by its path from the root of the workbook.
+func readScript(t *testing.T, name string) string {
+	t.Helper()
+	script, err := os.ReadFile(filepath.Join(inRoot.Dir, name))
+	require.NoError(t, err, `"make browser" installs what the tests need`)
+	return string(script)
+}
+
+// load runs a script in the page, whatever its policy says.
+func (p *page) load(script string) {
+	p.t.Helper()
+	_, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script+"\n;true"))
+	require.NoError(p.t, err)
+}
+
+// await is eval for a promise.
+func await[T any](p *page, promise string) T {
+	p.t.Helper()
+	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](promise, chromedp.EvalAwaitPromise))
+	require.NoError(p.t, err, promise)
+	return value
+}
+
+// siteFiles are the files of the site, by their paths in it.
+type siteFiles map[string][]byte
+
+func readSite(t *testing.T) siteFiles {
+	t.Helper()
+	require.NoError(t, makeSite())
+
+	files, err := stages.ReadTree(siteDir) // without hidden files, which some hosts don't serve
+	require.NoError(t, err)
+	return files
+}
+
+// ending returns the paths with an extension, sorted.
+func (s siteFiles) ending(extension string) []string {
+	isOther := func(name string) bool { return path.Ext(name) != extension }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s)), isOther)
+}
+
+func (s siteFiles) compressedSize(t *testing.T, name string) int {
+	t.Helper()
+	require.NotEmpty(t, s[name], name)
+
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	w.Write(s[name])
+	require.NoError(t, w.Close())
+	return compressed.Len()
+}
+
+var reference = regexp.MustCompile(` (href|src)="([^"]*)"`)
+
+func TestSite_HasNoDeadLink(t *testing.T) {
+	site := readSite(t)
+	for _, name := range site.ending(".html") {
+		for _, match := range reference.FindAllStringSubmatch(string(site[name]), -1) {
+			link, err := url.Parse(html.UnescapeString(match[2]))
+			require.NoError(t, err, name)
+
+			isExternal := link.IsAbs() && match[1] == "href"
+			assert.True(t, isExternal || site.has(name, link), "%s has the dead link %s", name, link)
+		}
+	}
+}
+
+// has reports whether a link on a page leads to a file of the site, below any path, and to an anchor in it.
+func (s siteFiles) has(from string, link *url.URL) bool {
+	if link.Host != "" || path.IsAbs(link.Path) {
+		return false
+	}
+
+	target := from
+	if link.Path != "" {
+		target = path.Join(path.Dir(from), link.Path)
+	}
+	content, exists := s[target]
+	if link.Fragment == "" || isProgram(target) { // a program has its state in the fragment
+		return exists
+	}
+	return bytes.Contains(content, []byte(` id="`+link.Fragment+`"`))
+}
+
+func isProgram(name string) bool {
+	return strings.HasPrefix(name, "playground/") || strings.HasPrefix(name, "puzzles/")
+}
+
+func TestSite_WebAssemblyIsSmall(t *testing.T) {
+	site := readSite(t)
+	programs := site.ending(".wasm")
+
+	require.NotEmpty(t, programs)
+	for _, name := range programs {
+		assert.LessOrEqual(t, site.compressedSize(t, name), 2_500_000, name)
+	}
+}
+
+// loaded lists what a page has asked for. A request that fails or is forbidden is also an error on the console.
+const loaded = `performance.getEntriesByType('resource').map(entry => entry.name)`
+
+// TestSite_EveryPageWorks visits all pages, in a few tabs, because a new tab takes longer than a page.
+func TestSite_EveryPageWorks(t *testing.T) {
+	const tabs = 4
+	site := readSite(t)
+	host := serveSite(t)
+	axe := readScript(t, ".ci/node_modules/axe-core/axe.min.js")
+	pages := site.ending(".html")
+	audited := site.toAudit()
+	t.Logf("%d pages, and axe-core on %d", len(pages), len(audited))
+
+	for tab := range tabs {
+		t.Run(fmt.Sprint("tab", tab), func(t *testing.T) {
+			t.Parallel()
+			p := open(t, "about:blank")
+			p.do(chromedp.EmulateViewport(phone.width, phone.height))
+
+			for i := tab; i < len(pages); i += tabs {
+				p.visit(host, pages[i])
+				if slices.Contains(audited, pages[i]) {
+					p.audit(axe, pages[i])
+				}
+			}
+		})
+	}
+}
+
+// visit loads a page, and unfolds all of it.
+func (p *page) visit(host, name string) {
+	p.t.Helper()
+	p.do(chromedp.Navigate(host + name))
+	p.wait(`!document.querySelector('[aria-busy=true]')`)
+
+	overflow := eval[int](p, `{
+		const overflow = () => document.documentElement.scrollWidth - document.documentElement.clientWidth
+		const folded = overflow()
+		document.querySelectorAll('details').forEach(details => details.open = true)
+		Math.max(folded, overflow())
+	}`)
+	assert.Zero(p.t, overflow, "%s scrolls sideways", name)
+
+	for _, address := range eval[[]string](p, loaded) {
+		assert.True(p.t, strings.HasPrefix(address, host), "%s loads %s", name, address)
+	}
+}
+
+// toAudit returns the pages for axe-core, which takes too long for all. These are the book's texts, the playground and
+// the puzzles, and of each kind of generated pages the first, the middle and the last one.
+func (s siteFiles) toAudit() []string {
+	var chosen []string
+	generated := map[string][]string{}
+	for _, name := range s.ending(".html") {
+		if isProgram(name) || bytes.Contains(s[name], []byte(`<article class="book-text`)) {
+			chosen = append(chosen, name)
+		} else {
+			generated[kindOf(name)] = append(generated[kindOf(name)], name)
+		}
+	}
+
+	for _, names := range generated {
+		chosen = append(chosen, names[0], names[len(names)/2], names[len(names)-1])
+	}
+	slices.Sort(chosen)
+	return slices.Compact(chosen)
+}
+
+var number = regexp.MustCompile(`\d+`)
+
+// kindOf returns the same text for generated pages that look alike.
+func kindOf(name string) string {
+	switch {
+	case path.Base(name) == "listing.html":
+		return "listing"
+	case !strings.HasPrefix(name, "changes/"):
+		return "source"
+	case path.Base(name) == "index.html":
+		return number.ReplaceAllString(name, "N")
+	default:
+		return number.ReplaceAllString(path.Dir(name), "N")
+	}
+}
+
+// seriousFindings takes the options of axe.run.
+const seriousFindings = `axe.run({ resultTypes: ['violations'], preload: false, ...%s }).then(result => result.violations
+	.filter(rule => ['serious', 'critical'].includes(rule.impact))
+	.map(rule => rule.id + ': ' + rule.nodes[0].html + ' ' + rule.nodes[0].failureSummary))`
+
+// audit checks all rules in light on a phone, and those about colours again in dark on a laptop.
+func (p *page) audit(axe, name string) {
+	p.t.Helper()
+	p.load(axe)
+
+	p.load(`document.documentElement.dataset.theme = 'light'`)
+	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, `{}`)), "%s, light", name)
+
+	p.do(chromedp.EmulateViewport(laptop.width, laptop.height))
+	p.load(`document.documentElement.dataset.theme = 'dark'`)
+	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, `{runOnly: ['cat.color']}`)), "%s, dark", name)
+
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
 }

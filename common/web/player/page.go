@@ -5,6 +5,7 @@
 package player
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/base64"
@@ -25,6 +26,13 @@ const noEvents = "null"
 func WriteFile(name string, r *recording.Recording) error {
 	events, _ := r.JSON(0)
 	return os.WriteFile(name, build("file.js", string(events)), 0o644)
+}
+
+// Events returns the events in a page that WriteFile has written, as a JSON array.
+func Events(page []byte) []byte {
+	_, rest, _ := bytes.Cut(page, []byte(`id="recording">`))
+	events, _, _ := bytes.Cut(rest, []byte("</script>"))
+	return events
 }
 
 // Save writes the page to a file in the system's temporary directory, where it stays. It returns a sentence that names

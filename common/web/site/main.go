@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/site/book"
 	"raftworkbook/common/web/site/layout"
 	"raftworkbook/common/web/site/playground"
 )
@@ -27,11 +29,15 @@ var parts = []struct {
 	build func(context.Context, *layout.Site) error
 }{
 	{"the playground", playground.Build},
+	{"the book and its figures", book.Build},
 }
 
 func main() {
-	var options struct{}
-	command := kong.Parse(&options, kong.Name("site"), kong.UsageOnError())
+	var commands struct {
+		Write writeCommand `cmd:"" help:"Write the site to .site/."`
+		Read  readCommand  `cmd:"" help:"Serve the site on this machine."`
+	}
+	command := kong.Parse(&commands, kong.Name("site"))
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
@@ -39,10 +45,23 @@ func main() {
 	w, err := stages.Open("../../..")
 	command.FatalIfErrorf(err)
 
+	command.BindTo(ctx, (*context.Context)(nil))
+	command.FatalIfErrorf(command.Run(w))
+}
+
+type writeCommand struct{}
+
+func (writeCommand) Run(ctx context.Context, w stages.Workbook) error {
 	site, err := build(ctx, w)
-	command.FatalIfErrorf(err)
-	command.FatalIfErrorf(site.Write(filepath.Join(w.Root, dir)))
+	if err != nil {
+		return err
+	}
+	if err := site.Write(filepath.Join(w.Root, dir)); err != nil {
+		return err
+	}
+
 	fmt.Printf("%s/ is ready for any host of static files.\n", dir)
+	return nil
 }
 
 // build builds all parts, and shows its progress.
@@ -52,8 +71,8 @@ func build(ctx context.Context, w stages.Workbook) (*layout.Site, error) {
 		began := time.Now()
 		fmt.Printf("[%d/%d] %s ... ", i+1, len(parts), part.name)
 		if err := part.build(ctx, site); err != nil {
-			fmt.Println("failed")
-			return nil, err
+			fmt.Println("stopped")
+			return nil, cmp.Or(context.Cause(ctx), err) // after Ctrl-C, a part's error is only a consequence
 		}
 		fmt.Printf("%.0f s\n", time.Since(began).Seconds())
 	}

@@ -6,11 +6,14 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
+	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/web/player"
@@ -53,9 +56,17 @@ type Page struct {
 
 // Every page has these.
 var (
-	frameStyles  = []string{"player/page/style/tokens.css", "player/page/style/base.css", "site/layout/frame.css"}
-	frameScripts = []string{"site/layout/frame.js"}
+	frameStyles = []string{
+		"player/page/style/tokens.css",
+		"player/page/style/base.css",
+		"site/layout/frame.css",
+		"site/layout/search.css",
+	}
+	frameScripts = []string{"site/layout/search.js"}
 )
+
+// themeScript isn't loaded as a module, because it must run before anything is drawn.
+const themeScript = "site/layout/theme.js"
 
 //go:embed frame.html
 var frameText string
@@ -69,7 +80,7 @@ func (s *Site) Add(path string, content []byte) { s.files[path] = content }
 func (s *Site) AddPage(p Page) error {
 	p.Styles = slices.Concat(frameStyles, p.Styles)
 	p.Scripts = slices.Concat(frameScripts, p.Scripts)
-	for _, name := range slices.Concat(p.Styles, p.Scripts) {
+	for _, name := range slices.Concat(p.Styles, p.Scripts, []string{themeScript}) {
 		if err := s.addAsset(name); err != nil {
 			return fmt.Errorf("%s: %w", p.Path, err)
 		}
@@ -77,18 +88,33 @@ func (s *Site) AddPage(p Page) error {
 
 	page, err := Render(frame, struct {
 		Page
-		Tabs []Tab
-	}{p, []Tab{Book, Changes, Playground, Puzzles}})
+		Tabs        []Tab
+		ThemeScript string
+	}{p, []Tab{Book, Changes, Playground, Puzzles}, themeScript})
 	if err != nil {
 		return err
 	}
 
 	s.Add(p.Path, relativeLinks([]byte(page), p.Path))
-	s.titles[p.Path] = p.Title
+	s.Announce(p.Path, p.Title)
 	return nil
 }
 
-// Title returns the title of a page that has been added.
+// Announce lets links lead to a page that will be added later.
+func (s *Site) Announce(path, title string) { s.titles[path] = title }
+
+// Find returns the path of a page, which a reader names by its directory or without ".html".
+func (s *Site) Find(name string) (string, error) {
+	for _, candidate := range []string{name + ".html", path.Join(name, "index.html")} {
+		if _, ok := s.titles[candidate]; ok {
+			return candidate, nil
+		}
+	}
+	return "", fmt.Errorf("there is no page %q; pages have names such as %s, playground and puzzles",
+		name, s.Workbook.Last().Name)
+}
+
+// Title returns the title of a page that has been added or announced.
 func (s *Site) Title(path string) (title string, ok bool) {
 	title, ok = s.titles[path]
 	return title, ok
@@ -124,6 +150,21 @@ func (s *Site) Write(dir string) error {
 		return err
 	}
 	return stages.WriteTree(dir, s.files)
+}
+
+// ServeHTTP serves the site from memory, so that a later build doesn't disturb it.
+func (s *Site) ServeHTTP(w http.ResponseWriter, q *http.Request) {
+	name := strings.TrimPrefix(q.URL.Path, "/")
+	if strings.HasSuffix(q.URL.Path, "/") {
+		name += "index.html"
+	}
+
+	content, ok := s.files[name]
+	if !ok {
+		http.NotFound(w, q)
+		return
+	}
+	http.ServeContent(w, q, name, time.Time{}, bytes.NewReader(content))
 }
 
 // Render executes a template.

@@ -1,0 +1,147 @@
+package browser
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/stages"
+)
+
+const chapter5 = "stage5-election/index.html"
+
+func TestBook_HasEveryPage(t *testing.T) {
+	site := readSite(t)
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	files, err := book.Pages(w)
+	require.NoError(t, err)
+
+	toSite := strings.NewReplacer(".github", "github", "README.md", "index.html", ".md", ".html")
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(w.Root, file))
+		require.NoError(t, err)
+		html := string(site[toSite.Replace(file)])
+
+		require.NotEmpty(t, html, "no page links to %s", file)
+		assert.Equal(t, strings.Count(string(text), "```go\n"), strings.Count(html, ".go.html#L"), "quotes in %s", file)
+	}
+}
+
+func TestBook_ChaptersAreLight(t *testing.T) {
+	site := readSite(t)
+	host := serveSite(t)
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+
+	p := open(t, "about:blank")
+	for _, stage := range w.Stages {
+		chapter := stage.Name + "/index.html"
+		p.do(chromedp.Navigate(host + chapter))
+		p.wait(`document.querySelector('.book-figure .player')`)
+
+		size := site.compressedSize(t, chapter)
+		for _, address := range eval[[]string](p, loaded) {
+			assert.NotRegexp(t, `wasm|search\.json`, address)
+			size += site.compressedSize(t, strings.TrimPrefix(address, host))
+		}
+		t.Logf("%s: %d KB", chapter, size/1000)
+		assert.LessOrEqual(t, size, 300_000, chapter)
+	}
+}
+
+func TestBook_ReadsWithoutJavaScript(t *testing.T) {
+	p := open(t, "about:blank")
+	_, err := chromedp.Call(p.ctx, emulation.SetScriptExecutionDisabled,
+		emulation.SetScriptExecutionDisabledParams{Value: true})
+	require.NoError(t, err)
+	p.do(chromedp.EmulateViewport(phone.width, phone.height), chromedp.Navigate(serveSite(t)+chapter5))
+
+	require.Contains(t, p.text(), "(c) \"a\" is on a majority now", "a figure's caption")
+	require.Zero(t, eval[int](p, `[...document.querySelectorAll('button, input')].filter(e => e.offsetWidth).length`))
+
+	require.NotContains(t, p.text(), "A smart client")
+	p.click(".book-contents summary")
+	require.Contains(t, p.text(), "A smart client")
+}
+
+func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
+	p := openSite(t, chapter5)
+	p.load(`window.copied = []; navigator.clipboard.writeText = async text => copied.push(text)`)
+
+	p.click(".book-run:nth-child(1) button")
+	p.click(".book-run:nth-child(2) button")
+	require.Equal(t, []string{"make run STAGE=4", "put x 1\nkill leader\nput x 2"}, eval[[]string](p, `copied`))
+}
+
+func TestBook_FigureTakesKeysOnlyWithFocus(t *testing.T) {
+	p := openSite(t, chapter5)
+	const step = `parseInt(document.querySelector('.counter').innerText)`
+
+	p.do(chromedp.KeyEvent(kb.ArrowRight))
+	require.Equal(t, 1, eval[int](p, step))
+
+	p.click("[data-do=next]")
+	p.do(chromedp.KeyEvent(kb.ArrowRight))
+	require.Equal(t, 3, eval[int](p, step))
+
+	p.click("figcaption button")
+	p.wait(`document.querySelector('dialog[open] .player.full .node')`)
+	p.do(chromedp.KeyEvent(kb.ArrowLeft), chromedp.KeyEvent(kb.Escape))
+	p.wait(`!document.querySelector('dialog')`)
+	require.Equal(t, 2, eval[int](p, step))
+}
+
+func TestSearch_WorksByKeyboard(t *testing.T) {
+	p := openSite(t, "stage0-kvserver/index.html")
+	p.do(chromedp.KeyEvent("/"), chromedp.KeyEvent("one VOTE per"))
+	p.wait(`document.querySelector('.site-results b')?.innerText === 'One vote per term'`)
+
+	_, err := chromedp.RunResponse(p.ctx, chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.Enter))
+	require.NoError(t, err)
+	p.wait(`document.querySelector(':target')?.innerText === 'One vote per term'`)
+}
+
+func TestSearch_WorksOnPhone(t *testing.T) {
+	p := openSite(t, chapter5)
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+
+	p.click(".site-search input")
+	p.do(chromedp.KeyEvent("linearizable reads"))
+	p.wait(`document.querySelector('.site-results b')?.innerText === 'Linearizable reads'`)
+	require.Equal(t, phone.width, eval[int64](p, `document.documentElement.scrollWidth`))
+
+	p.click(".site-results a")
+	p.wait(`location.hash === '#linearizable-reads' && !document.querySelector('.site-results').offsetWidth`)
+
+	p.click(".site-search input")
+	p.do(chromedp.KeyEvent("<qqq"))
+	p.wait(`document.querySelector('.site-results').innerText.startsWith('No section')`)
+}
+
+func TestTheme_FollowsSystemUntilChosen(t *testing.T) {
+	p := openSite(t, "index.html")
+	const isDark = `getComputedStyle(document.body).backgroundColor === 'rgb(20, 22, 26)'`
+
+	dark := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: dark})
+	require.NoError(t, err)
+	p.wait(isDark)
+
+	p.click(".site-theme")
+	require.False(t, eval[bool](p, isDark))
+	p.do(chromedp.Reload())
+	require.False(t, eval[bool](p, isDark))
+
+	p.click(".site-theme")
+	require.True(t, eval[bool](p, isDark))
+	require.Zero(t, eval[int](p, `localStorage.length`), "it follows the system again")
+}

@@ -1,0 +1,71 @@
+// Draws a diagram as a small SVG file, with text of 16 px and the light colours of tokens.css.
+
+const INK = '#1b1f24'
+const MARK = '#82878f'
+const WELL = '#f1f0eb'
+const CARD = '#ffffff'
+
+// These have the same widths, so the text fits its boxes on any machine.
+const fontFamily = 'Arial, Helvetica, "Liberation Sans", sans-serif'
+
+mermaid.initialize({
+  theme: 'base',
+  fontFamily,
+  htmlLabels: false,
+  handDrawnSeed: 1, // or each run changes the files
+  themeVariables: {
+    fontFamily,
+    primaryColor: WELL,
+    primaryBorderColor: MARK,
+    primaryTextColor: INK,
+    lineColor: INK,
+    edgeLabelBackground: CARD,
+    noteBkgColor: CARD,
+    noteBorderColor: MARK,
+    noteTextColor: INK,
+  },
+  themeCSS: '.edgeLabel rect, .edgeLabel .label rect { opacity: 1 }',
+
+  // As narrow as possible, for phones.
+  sequence: { mirrorActors: false, width: 64, height: 40, actorMargin: 12, diagramMarginX: 4, diagramMarginY: 4 },
+  flowchart: { nodeSpacing: 24, rankSpacing: 28, padding: 8, wrappingWidth: 140 },
+  state: { nodeSpacing: 24, rankSpacing: 32 },
+})
+
+async function draw(source) {
+  document.body.innerHTML = (await mermaid.render('d', source)).svg
+  const svg = document.querySelector('svg')
+
+  dropUnusedRules(svg)
+  dropUnusedDefinitions(svg)
+  dropData(svg)
+  setSize(svg)
+
+  const text = new XMLSerializer().serializeToString(svg)
+  return text.replace(/(\d\.\d\d)\d+/g, '$1')
+}
+
+function dropUnusedRules(svg) {
+  const style = svg.querySelector('style')
+  const used = [...style.sheet.cssRules].filter(rule => rule.selectorText && document.querySelector(rule.selectorText))
+  style.textContent = used.map(rule => rule.cssText).join('')
+}
+
+function dropUnusedDefinitions(svg) {
+  for (const definition of svg.querySelectorAll('marker, symbol, filter, linearGradient')) {
+    if (!svg.outerHTML.includes(`#${definition.id}`)) definition.remove()
+  }
+}
+
+function dropData(svg) {
+  for (const element of svg.querySelectorAll('*')) {
+    for (const name of Object.keys(element.dataset)) delete element.dataset[name]
+  }
+}
+
+/** setSize gives the picture a fixed size, which the site reads. */
+function setSize(svg) {
+  for (const name of ['style', 'width', 'height']) svg.removeAttribute(name)
+  svg.setAttribute('width', Math.ceil(svg.viewBox.baseVal.width))
+  svg.setAttribute('height', Math.ceil(svg.viewBox.baseVal.height))
+}

@@ -1,0 +1,33 @@
+package player
+
+import (
+	"fmt"
+	"net"
+)
+
+// portsToTry is how many ports a page may have, from its usual one on.
+const portsToTry = 100
+
+// Listen listens for a page on loopback: on the chosen port, or if that is 0, on the first free one from usual on.
+func Listen(chosen, usual int) (listener net.Listener, err error) {
+	if chosen != 0 {
+		listener, err = listenOn(chosen)
+		if err != nil {
+			return nil, fmt.Errorf("the page can't have port %d; choose another port, or none to get a free one: %w",
+				chosen, err)
+		}
+		return listener, nil
+	}
+
+	for port := usual; port < usual+portsToTry; port++ {
+		listener, err = listenOn(port)
+		if err == nil {
+			return listener, nil
+		}
+	}
+	return nil, fmt.Errorf("the page finds no free port from %d on; choose another port: %w", usual, err)
+}
+
+func listenOn(port int) (net.Listener, error) {
+	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+}

@@ -1,0 +1,99 @@
+package book
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"html/template"
+	"regexp"
+
+	"github.com/yuin/goldmark/ast"
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/watch"
+	"raftworkbook/common/web/player"
+	"raftworkbook/common/web/recording"
+)
+
+// playersAtOnce doesn't depend on the CPUs, because a scene spends most of its time waiting.
+const playersAtOnce = 4
+
+var watchCommand = regexp.MustCompile(`^make watch NAME=([\w.-]+)(?: STAGE=(\d))?$`)
+
+// A figure is what a command "make watch" shows.
+type figure struct {
+	Command  string
+	Stage    int
+	Title    string
+	Captions []string // are all that a reader without JavaScript gets
+	Events   template.JS
+}
+
+func playerStyles() []string {
+	var styles []string
+	for _, name := range []string{"cluster", "logs", "panels", "footer", "full", "figure"} {
+		styles = append(styles, "player/page/style/"+name+".css")
+	}
+	return styles
+}
+
+func (p *page) figureCommands() []string {
+	var commands []string
+	for n := range nodes[*ast.CodeSpan](p.root) {
+		if command := p.text(n); watchCommand.MatchString(command) {
+			commands = append(commands, command)
+		}
+	}
+	return commands
+}
+
+// recordFigures lets the stages play the figures of all pages. Each lab finds free ports by itself.
+func (b *builder) recordFigures(ctx context.Context) error {
+	b.figures = map[string]*figure{}
+	for _, p := range b.pages {
+		for _, command := range p.figures {
+			b.figures[command] = &figure{Command: command}
+		}
+	}
+
+	players, ctx := errgroup.WithContext(ctx)
+	players.SetLimit(playersAtOnce)
+	for _, f := range b.figures {
+		players.Go(func() error {
+			if err := f.record(ctx, b.site.Workbook); err != nil {
+				return fmt.Errorf("%s: %w", f.Command, err)
+			}
+			return nil
+		})
+	}
+	return players.Wait()
+}
+
+func (f *figure) record(ctx context.Context, w stages.Workbook) error {
+	match := watchCommand.FindStringSubmatch(f.Command)
+	script, stage, err := watch.Select(w, match[1], match[2])
+	if err != nil {
+		return err
+	}
+	page, err := script.Play(ctx, stage)
+	if err != nil {
+		return err
+	}
+
+	array := player.Events(page)
+	var events []recording.Event
+	if err := json.Unmarshal(array, &events); err != nil {
+		return err
+	}
+
+	f.Stage = stage.Number
+	f.Events = template.JS(array)
+	f.Title = events[0].Cluster.Title
+	for _, e := range events {
+		if e.Caption != "" {
+			f.Captions = append(f.Captions, e.Caption)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package book
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/renderer/html"
+	"github.com/yuin/goldmark/text"
+
+	checks "raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/stages"
+)
+
+const frontPage = "README.md"
+
+// markdown is a forge's dialect. It lets HTML through, for <details> and <br>.
+var markdown = goldmark.New(
+	goldmark.WithExtensions(
+		extension.Linkify,
+		extension.Strikethrough,
+		extension.TaskList,
+		// The pages' policy forbids the attribute style, which is the default.
+		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+	),
+	goldmark.WithRendererOptions(html.WithUnsafe()),
+)
+
+// A page is a Markdown file.
+type page struct {
+	Path     string // on the site
+	Title    string
+	Stage    *stages.Stage // nil unless it's a chapter
+	Headings []heading     // the first is the title
+
+	file    string
+	source  []byte
+	root    ast.Node
+	figures []string // their commands
+}
+
+type heading struct {
+	Level        int
+	Anchor, Text string
+}
+
+// Name returns what the list of pages calls it.
+func (p *page) Name() string {
+	if p.file == frontPage {
+		return "Start here"
+	}
+	if p.Stage != nil {
+		return strings.TrimPrefix(p.Title, fmt.Sprintf("Stage %d: ", p.Stage.Number))
+	}
+	return p.Title
+}
+
+// readPages reads the front page, the chapters, and then the other pages in the order in which links name them.
+func (b *builder) readPages() error {
+	files := []string{frontPage}
+	for _, stage := range b.site.Workbook.Stages {
+		files = append(files, stage.Name+"/README.md")
+	}
+
+	for i := 0; i < len(files); i++ {
+		p, err := b.readPage(files[i])
+		if err != nil {
+			return fmt.Errorf("%s: %w", files[i], err)
+		}
+		b.pages = append(b.pages, p)
+		b.site.Announce(p.Path, p.Title)
+
+		for l := range nodes[*ast.Link](p.root) {
+			file, _, _ := b.target(p, string(l.Destination)) // convert reports a dead link
+			if path.Ext(file) == ".md" && !slices.Contains(files, file) {
+				files = append(files, file)
+			}
+		}
+	}
+	return nil
+}
+
+func (b *builder) readPage(file string) (*page, error) {
+	source, err := stages.ReadFile(b.onDisk(file))
+	if err != nil {
+		return nil, err
+	}
+
+	p := &page{Path: pagePath(file), file: file, source: source}
+	p.root = markdown.Parser().Parse(text.NewReader(source))
+	p.nameHeadings()
+	if len(p.Headings) == 0 || p.Headings[0].Level != 1 {
+		return nil, errors.New(`the page needs a title; begin it with "# "`)
+	}
+	p.Title = p.Headings[0].Text
+	p.figures = p.figureCommands()
+
+	for _, stage := range b.site.Workbook.Stages {
+		if file == stage.Name+"/README.md" {
+			p.Stage = &stage
+		}
+	}
+	return p, nil
+}
+
+// nameHeadings gives the headings their anchors. As on a forge, those that repeat get a number.
+func (p *page) nameHeadings() {
+	seen := map[string]int{}
+	for n := range nodes[*ast.Heading](p.root) {
+		h := heading{Level: n.Level, Text: p.text(n)}
+		name := checks.Anchor(h.Text)
+
+		h.Anchor = name
+		if seen[name] > 0 {
+			h.Anchor = fmt.Sprintf("%s-%d", name, seen[name])
+		}
+		seen[name]++
+
+		n.SetAttributeString("id", h.Anchor)
+		p.Headings = append(p.Headings, h)
+	}
+}
+
+// text returns the words in a node, without markup.
+func (p *page) text(root ast.Node) string {
+	var words strings.Builder
+	for n := range nodes[ast.Node](root) {
+		if n.Type() == ast.TypeBlock {
+			words.WriteByte(' ')
+		}
+
+		switch n := n.(type) {
+		case *ast.Text:
+			words.Write(n.Value(p.source))
+			if n.SoftLineBreak() {
+				words.WriteByte(' ')
+			}
+		case *ast.FencedCodeBlock:
+			if p.language(n) != "mermaid" {
+				words.Write(n.Lines().Value(p.source))
+			}
+		}
+	}
+	return strings.Join(strings.Fields(words.String()), " ")
+}
+
+func (p *page) language(block *ast.FencedCodeBlock) string {
+	return cmp.Or(string(block.Language(p.source)), "text")
+}
+
+// nodes returns the nodes of one type in a tree, in the order of the text. The caller may replace them.
+func nodes[T ast.Node](root ast.Node) iter.Seq[T] {
+	var found []T
+	ast.Walk(root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if match, ok := n.(T); ok && entering {
+			found = append(found, match)
+		}
+		return ast.WalkContinue, nil
+	})
+	return slices.Values(found)
+}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/watch"
+	"raftworkbook/common/web/player"
+)
+
+// usualPort is the site's port, unless it's taken. It leaves the lab's page its own.
+const usualPort = 6800
+
+type readCommand struct {
+	Page string `help:"The page to open: its directory, or its path without .html."`
+	Port uint16 `help:"The port. Without it, the first free one from 6800 on."`
+}
+
+func (c readCommand) Run(ctx context.Context, w stages.Workbook) error {
+	err := c.serve(ctx, w)
+	if ctx.Err() != nil {
+		return nil // Ctrl-C is a normal way to leave
+	}
+	return err
+}
+
+func (c readCommand) serve(ctx context.Context, w stages.Workbook) error {
+	listener, err := player.Listen(int(c.Port), usualPort) // first, because the build takes a while
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+
+	site, err := build(ctx, w)
+	if err != nil {
+		return err
+	}
+	page, err := site.Find(c.Page)
+	if err != nil {
+		return err
+	}
+
+	address := fmt.Sprintf("http://%v/%s", listener.Addr(), page)
+	fmt.Printf("Open %s in your browser. Ctrl-C stops the server.\n", address)
+	watch.Open(address)
+
+	server := &http.Server{Handler: site, ReadHeaderTimeout: 10 * time.Second}
+	context.AfterFunc(ctx, func() { server.Close() })
+	return server.Serve(listener)
+}
