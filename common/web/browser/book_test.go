@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
@@ -68,9 +69,9 @@ func TestBook_ReadsWithoutJavaScript(t *testing.T) {
 	require.Contains(t, p.text(), "(c) \"a\" is on a majority now", "a figure's caption")
 	require.Zero(t, eval[int](p, `[...document.querySelectorAll('button, input')].filter(e => e.offsetWidth).length`))
 
-	require.NotContains(t, p.text(), "A smart client")
+	require.NotContains(t, p.text(), "Naive replication")
 	p.click(".book-contents summary")
-	require.Contains(t, p.text(), "A smart client")
+	require.Contains(t, p.text(), "Naive replication")
 }
 
 func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
@@ -102,25 +103,30 @@ func TestBook_FigureTakesKeysOnlyWithFocus(t *testing.T) {
 
 func TestSearch_WorksByKeyboard(t *testing.T) {
 	p := openSite(t, "stage0-kvserver/index.html")
-	p.do(chromedp.KeyEvent("/"), chromedp.KeyEvent("one VOTE per"))
+
+	// KeyEvent would type the slash even if the page prevents that.
+	slash := input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "/", Text: "/"}
+	_, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, slash)
+	require.NoError(t, err)
+	p.do(chromedp.KeyEvent("one VOTE per"))
 	p.wait(`document.querySelector('.site-results b')?.innerText === 'One vote per term'`)
 
-	_, err := chromedp.RunResponse(p.ctx, chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.Enter))
+	_, err = chromedp.RunResponse(p.ctx, chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.Enter))
 	require.NoError(t, err)
 	p.wait(`document.querySelector(':target')?.innerText === 'One vote per term'`)
 }
 
 func TestSearch_WorksOnPhone(t *testing.T) {
-	p := openSite(t, chapter5)
+	p := openSite(t, "common/course/operations.html")
 	p.do(chromedp.EmulateViewport(phone.width, phone.height))
 
 	p.click(".site-search input")
-	p.do(chromedp.KeyEvent("linearizable reads"))
-	p.wait(`document.querySelector('.site-results b')?.innerText === 'Linearizable reads'`)
+	p.do(chromedp.KeyEvent("replace a node"))
+	p.wait(`document.querySelector('.site-results b')?.innerText === 'Replace a node'`)
 	require.Equal(t, phone.width, eval[int64](p, `document.documentElement.scrollWidth`))
 
 	p.click(".site-results a")
-	p.wait(`location.hash === '#linearizable-reads' && !document.querySelector('.site-results').offsetWidth`)
+	p.wait(`location.hash === '#replace-a-node' && !document.querySelector('.site-results').offsetWidth`)
 
 	p.click(".site-search input")
 	p.do(chromedp.KeyEvent("<qqq"))

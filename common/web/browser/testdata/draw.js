@@ -1,7 +1,8 @@
-// Draws a diagram as a small SVG file, with text of 16 px and the light colours of tokens.css.
+// Draws a diagram as a small SVG file, with text of 16 px, in greys for light paper.
 
 const INK = '#1b1f24'
 const MARK = '#82878f'
+const LINE = '#d0cec7'
 const WELL = '#f1f0eb'
 const CARD = '#ffffff'
 
@@ -19,6 +20,7 @@ mermaid.initialize({
     primaryBorderColor: MARK,
     primaryTextColor: INK,
     lineColor: INK,
+    actorLineColor: LINE,
     edgeLabelBackground: CARD,
     noteBkgColor: CARD,
     noteBorderColor: MARK,
@@ -27,7 +29,7 @@ mermaid.initialize({
   themeCSS: '.edgeLabel rect, .edgeLabel .label rect { opacity: 1 }',
 
   // As narrow as possible, for phones.
-  sequence: { mirrorActors: false, width: 64, height: 40, actorMargin: 12, diagramMarginX: 4, diagramMarginY: 4 },
+  sequence: { mirrorActors: false, width: 64, height: 40, actorMargin: 12, diagramMarginX: 4, diagramMarginY: 8 },
   flowchart: { nodeSpacing: 24, rankSpacing: 28, padding: 8, wrappingWidth: 140 },
   state: { nodeSpacing: 24, rankSpacing: 32 },
 })

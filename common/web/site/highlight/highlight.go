@@ -12,7 +12,8 @@ import (
 // Lines returns each line of the code as HTML, without its line break. The language is a name such as "go", or that
 // of a file. Code in an unknown language is only escaped.
 func Lines(language, code string) []template.HTML {
-	lexer := lexers.Get(language)
+	extension := language[strings.LastIndex(language, ".")+1:] // chroma takes 10 ms to look up a file's name
+	lexer := lexers.Get(extension)
 	if lexer == nil {
 		lexer = lexers.Fallback
 	}

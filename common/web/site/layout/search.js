@@ -60,9 +60,9 @@ function rank(sections, query, words) {
     const text = section.text.toLowerCase()
     if (!words.every(word => heading.includes(word) || text.includes(word))) return []
 
-    const inHeading = words.filter(word => heading.includes(word)).length / words.length
+    const inHeading = words.every(word => heading.includes(word))
     const mentions = text.split(query).length - 1
-    return [{ section, score: 10 * inHeading + Math.min(mentions, 9) }]
+    return [{ section, score: inHeading ? 1000 + mentions : mentions }]
   })
   return scored.sort((a, b) => b.score - a.score).map(({ section }) => section)
 }
