@@ -96,6 +96,7 @@ func TestBook_FigureTakesKeysOnlyWithFocus(t *testing.T) {
 
 	p.click("figcaption button")
 	p.wait(`document.querySelector('dialog[open] .player.full .node')`)
+	p.audit("the full view")
 	p.do(chromedp.KeyEvent(kb.ArrowLeft), chromedp.KeyEvent(kb.Escape))
 	p.wait(`!document.querySelector('dialog')`)
 	require.Equal(t, 2, eval[int](p, step))

@@ -43,7 +43,11 @@ func serveSite(t *testing.T) string {
 	t.Helper()
 	require.NoError(t, makeSite())
 
-	host := httptest.NewServer(http.StripPrefix("/below/a path", http.FileServer(http.Dir(siteDir))))
+	files := http.StripPrefix("/below/a path", http.FileServer(http.Dir(siteDir)))
+	host := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		w.Header().Set("Cache-Control", "max-age=600") // as on GitHub Pages
+		files.ServeHTTP(w, q)
+	}))
 	t.Cleanup(host.Close)
 	return host.URL + "/below/a%20path/"
 }
@@ -157,10 +161,9 @@ const loaded = `performance.getEntriesByType('resource').map(entry => entry.name
 
 // TestSite_EveryPageWorks visits all pages, in a few tabs, because a new tab takes longer than a page.
 func TestSite_EveryPageWorks(t *testing.T) {
-	const tabs = 4
+	const tabs = 12 // each has its own timeout
 	site := readSite(t)
 	host := serveSite(t)
-	axe := readScript(t, ".ci/node_modules/axe-core/axe.min.js")
 	pages := site.ending(".html")
 	audited := site.toAudit()
 	t.Logf("%d pages, and axe-core on %d", len(pages), len(audited))
@@ -174,7 +177,7 @@ func TestSite_EveryPageWorks(t *testing.T) {
 			for i := tab; i < len(pages); i += tabs {
 				p.visit(host, pages[i])
 				if slices.Contains(audited, pages[i]) {
-					p.audit(axe, pages[i])
+					p.audit(pages[i])
 				}
 			}
 		})
@@ -241,17 +244,20 @@ const seriousFindings = `axe.run({ resultTypes: ['violations'], preload: false, 
 	.filter(rule => ['serious', 'critical'].includes(rule.impact))
 	.map(rule => rule.id + ': ' + rule.nodes[0].html + ' ' + rule.nodes[0].failureSummary))`
 
+const colourRules = `{ runOnly: ['color-contrast', 'link-in-text-block'] }`
+
 // audit checks all rules in light on a phone, and those about colours again in dark on a laptop.
-func (p *page) audit(axe, name string) {
+func (p *page) audit(name string) {
 	p.t.Helper()
-	p.load(axe)
+	p.load(readScript(p.t, ".ci/node_modules/axe-core/axe.min.js"))
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
 
 	p.load(`document.documentElement.dataset.theme = 'light'`)
 	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, `{}`)), "%s, light", name)
 
 	p.do(chromedp.EmulateViewport(laptop.width, laptop.height))
 	p.load(`document.documentElement.dataset.theme = 'dark'`)
-	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, `{runOnly: ['cat.color']}`)), "%s, dark", name)
+	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, colourRules)), "%s, dark", name)
 
-	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+	p.do(chromedp.EmulateViewport(phone.width, phone.height)) // for the next visit
 }

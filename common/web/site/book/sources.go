@@ -71,7 +71,8 @@ func (b *builder) addSource(file string) error {
 	}
 
 	view := sourceView{Parents: parents(file), Name: path.Base(file)}
-	view.Lines = highlight.Lines(view.Name, string(code))
+	language := strings.TrimPrefix(path.Ext(file), ".") // looking up a file's name takes much longer
+	view.Lines = highlight.Lines(language, string(code))
 	return b.add(layout.Page{Path: sourcePath(file), Title: file}, "source", view)
 }
 

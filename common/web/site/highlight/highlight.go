@@ -12,8 +12,7 @@ import (
 // Lines returns each line of the code as HTML, without its line break. The language is a name such as "go", or that
 // of a file. Code in an unknown language is only escaped.
 func Lines(language, code string) []template.HTML {
-	extension := language[strings.LastIndex(language, ".")+1:] // chroma takes 10 ms to look up a file's name
-	lexer := lexers.Get(extension)
+	lexer := lexers.Get(language)
 	if lexer == nil {
 		lexer = lexers.Fallback
 	}

@@ -25,7 +25,7 @@ export function nodeView({ player, picture, small }, node, place) {
     ...nodeData(node, role),
     class: `${role} ${termClass(node.term)}`,
     style: styleOf(boxOf(place)),
-    'aria-label': hasTerm ? `${node.name}, ${role}, term ${node.term}` : `${node.name}, ${role}`,
+    'aria-description': role, // its name is the text on it, so that one can say it to click it
     'aria-pressed': isSelected,
     onclick: () => player.select(isSelected ? {} : { node: node.name }),
   }
