@@ -71,7 +71,8 @@ function flightView(canvas, flight, line) {
     style: styleOf(place),
     tabindex: quiet ? -1 : undefined,
     'data-kind': message.kind,
-    'aria-label': `${nameOf(message.from)} to ${nameOf(message.to)}: ${text}`,
+    'aria-label': box ? undefined : text, // a dot has no text on it
+    'aria-description': `${nameOf(message.from)} to ${nameOf(message.to)}`,
     onpointerdown: () => player.select({ message }), // it may have moved on before the click ends
     onclick: () => player.select({ message }),
   }
