@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/player"
 )
 
 func TestPage_RunsLines(t *testing.T) {

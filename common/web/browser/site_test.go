@@ -240,9 +240,10 @@ func kindOf(name string) string {
 }
 
 // seriousFindings takes the options of axe.run.
-const seriousFindings = `axe.run({ resultTypes: ['violations'], preload: false, ...%s }).then(result => result.violations
-	.filter(rule => ['serious', 'critical'].includes(rule.impact))
-	.map(rule => rule.id + ': ' + rule.nodes[0].html + ' ' + rule.nodes[0].failureSummary))`
+const seriousFindings = `axe.run({ resultTypes: ['violations'], preload: false, ...%s })
+	.then(result => result.violations
+		.filter(rule => ['serious', 'critical'].includes(rule.impact))
+		.map(rule => rule.id + ': ' + rule.nodes[0].html + ' ' + rule.nodes[0].failureSummary))`
 
 const colourRules = `{ runOnly: ['color-contrast', 'link-in-text-block'] }`
 

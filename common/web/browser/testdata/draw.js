@@ -31,7 +31,7 @@ mermaid.initialize({
   // As narrow as possible, for phones.
   sequence: { mirrorActors: false, width: 64, height: 40, actorMargin: 12, diagramMarginX: 4, diagramMarginY: 8 },
   flowchart: { nodeSpacing: 24, rankSpacing: 28, padding: 8, wrappingWidth: 140 },
-  state: { nodeSpacing: 24, rankSpacing: 32 },
+  state: { nodeSpacing: 50, rankSpacing: 60 },
 })
 
 async function draw(source) {
@@ -53,14 +53,18 @@ function dropUnusedRules(svg) {
   style.textContent = used.map(rule => rule.cssText).join('')
 }
 
+const DEFINITIONS = 'marker, symbol, filter, linearGradient'
+
 function dropUnusedDefinitions(svg) {
-  for (const definition of svg.querySelectorAll('marker, symbol, filter, linearGradient')) {
+  for (const definition of svg.querySelectorAll(DEFINITIONS)) {
     if (!svg.outerHTML.includes(`#${definition.id}`)) definition.remove()
   }
 }
 
+/** dropData drops what only scripts need. Some ids count up from one diagram to the next. */
 function dropData(svg) {
   for (const element of svg.querySelectorAll('*')) {
+    if (!element.matches(DEFINITIONS)) element.removeAttribute('id')
     for (const name of Object.keys(element.dataset)) delete element.dataset[name]
   }
 }

@@ -29,11 +29,24 @@ func (c converter) convertBlock(n *ast.FencedCodeBlock) error {
 	code := struct {
 		Lines  []template.HTML
 		Origin *link
-	}{Lines: highlight.Lines(language, text)}
+	}{Lines: highlight.Lines(language, outdent(text))}
 	if language == "go" {
 		code.Origin = c.origin(lines)
 	}
 	return replace(n, "code", code)
+}
+
+var (
+	firstTab   = regexp.MustCompile(`(?m)^\t`)
+	unindented = regexp.MustCompile(`(?m)^[^\t\n]`)
+)
+
+// outdent removes the tabs with which all lines begin, because a phone has no room for them.
+func outdent(code string) string {
+	for firstTab.MatchString(code) && !unindented.MatchString(code) {
+		code = firstTab.ReplaceAllString(code, "")
+	}
+	return code
 }
 
 // origin returns a link to the code that a block quotes. A reader may have changed that code, and then it's nil.
@@ -53,8 +66,8 @@ func (c converter) origin(quote []string) *link {
 
 // A session is a block of commands.
 type session struct {
-	// Runs are commands at the same prompt. Each is copied by itself, because a shell that gets "make run" and the lines
-	// for the lab in one paste would keep them all.
+	// Runs are commands at the same prompt. Each is copied by itself, because a shell that gets "make run" and the
+	// lines for the lab in one paste would keep them all.
 	Runs  [][]checks.Command
 	Links []link
 }

@@ -78,6 +78,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n&lt;out&gt;\n</pre>"},
 		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\">n1 1 2\n&gt; 3\n</pre>"},
 		{"```go\nfunc last() {}\n```", `<a href="../stage1-a/raft/log.go.html#L3">raft/log.go:3</a>`},
+		{"```\n\ta\n\n\t\tb\n```", ">a\n\n\tb\n</pre>"},
 		{"```mermaid\n" + drawn + "```", `alt="A leads to B." width="30" height="20"`},
 	} {
 		site, err := build(t, c.markdown)

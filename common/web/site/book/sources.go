@@ -56,13 +56,15 @@ func (b *builder) addSources() error {
 
 	for dir, entries := range dirs {
 		view := sourceView{Parents: parents(dir), Name: dirName(dir)}
-		view.Entries = slices.SortedFunc(maps.Keys(entries), func(a, b link) int { return strings.Compare(a.Text, b.Text) })
+		view.Entries = slices.SortedFunc(maps.Keys(entries), byText)
 		if err := b.add(layout.Page{Path: listingPath(dir), Title: view.Name}, "listing", view); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+func byText(a, b link) int { return strings.Compare(a.Text, b.Text) }
 
 func (b *builder) addSource(file string) error {
 	code, err := stages.ReadFile(b.onDisk(file))
