@@ -71,14 +71,13 @@ function flightView(canvas, flight, line) {
     style: styleOf(place),
     tabindex: quiet ? -1 : undefined,
     'data-kind': message.kind,
-    'aria-label': box ? undefined : text, // a dot has no text on it
-    'aria-description': `${nameOf(message.from)} to ${nameOf(message.to)}`,
+    'aria-label': `${nameOf(message.from)} to ${nameOf(message.to)}: ${term} ${text}`,
     onpointerdown: () => player.select({ message }), // it may have moved on before the click ends
     onclick: () => player.select({ message }),
   }
   return {
     arrow: !quiet && arrowView(line, place, classes({ bold, lost, arrived: isOver && !lost })),
-    label: h('button.message', attributes, box && [term && h('span.chip', {}, term), text]),
+    label: h('button.message', attributes, box && [term && h('span.chip', {}, term), ' ', text]),
   }
 }
 

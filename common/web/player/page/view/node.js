@@ -21,22 +21,24 @@ export function nodeView({ player, picture, small }, node, place) {
   const acts = actorOf(picture.act) === node.name
   const isSelected = player.selection.node === node.name
 
+  const name = signedName(node, picture.nodes)
+  const term = small ? `t${node.term}` : `term ${node.term}`
+
   const attributes = {
     ...nodeData(node, role),
     class: `${role} ${termClass(node.term)}`,
     style: styleOf(boxOf(place)),
-    'aria-description': role, // its name is the text on it, so that one can say it to click it
+    'aria-label': hasTerm ? `${name} ${term}, ${role}` : `${name}, ${role}`, // it begins with what one sees
     'aria-pressed': isSelected,
     onclick: () => player.select(isSelected ? {} : { node: node.name }),
   }
-  const term = hasTerm && h('small', {}, small ? `t${node.term}` : `term ${node.term}`)
 
   return [
     h(
       'button.node',
       attributes,
       timerView(picture.timers.get(node.name)),
-      h('span.disc', {}, h('b', {}, signedName(node, picture.nodes)), term),
+      h('span.disc', {}, h('b', {}, name), hasTerm && [' ', h('small', {}, term)]),
     ),
     h(
       'div.words',
