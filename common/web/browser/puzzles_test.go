@@ -46,7 +46,6 @@ func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
 		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)
 		require.True(t, eval[bool](p, `document.querySelector('.replay').dataset.survives === 'true'`), name)
 		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="-"]').checkVisibility()`), name)
-		p.requireUsable()
 		next = ".controls a"
 	}
 
@@ -95,17 +94,31 @@ func TestPuzzle_DamagedLinkKeepsItsBeginning(t *testing.T) {
 	require.NotContains(t, p.text(), "damaged")
 }
 
-func TestPuzzle_FitsPhone(t *testing.T) {
+// TestSite_EveryPageWorks sees only the start of each puzzle.
+func TestPuzzle_IsSolvedOnPhone(t *testing.T) {
 	p := openPuzzle(t, "single_server_change_in_a_new_term.html")
 	p.do(chromedp.EmulateViewport(phone.width, phone.height))
-	for _, move := range eval[[]string](p, solutionOfPage) {
+	p.click(".controls :last-child")
+	require.Contains(t, p.text(), "Each change overlaps")
+
+	for i, move := range eval[[]string](p, solutionOfPage) {
 		if words := strings.Fields(move); words[0] != "deliver" {
-			p.click("[data-node=" + words[1] + "] .select")
+			p.tap("[data-node=" + words[1] + "] .select")
 		}
-		p.click(moveButton(move))
-		require.False(t, eval[bool](p, `document.documentElement.scrollWidth > innerWidth`))
+		p.tap(moveButton(move))
+		require.False(t, eval[bool](p, `document.documentElement.scrollWidth > innerWidth`), move)
+		if i == 1 {
+			p.audit("a puzzle under way")
+		}
 	}
+
 	require.Contains(t, p.text(), "Solved")
+	p.audit("a solved puzzle")
 }
 
-func (p *page) requireUsable() {}
+// tap first scrolls an element away from the controls at the bottom of the screen.
+func (p *page) tap(selector string) {
+	p.t.Helper()
+	p.load(fmt.Sprintf(`document.querySelector(%q).scrollIntoView({block: 'center'})`, selector))
+	p.click(selector)
+}
