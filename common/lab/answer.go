@@ -112,7 +112,9 @@ func (l *Lab) display(answer string) string {
 	if !isError(answer) || l.opt.Stage < grammar.FirstCluster {
 		return answer
 	}
-	return wording.WithReason(answer, len(l.running()), len(l.members()))
+
+	runningMembers := l.pick(func(n *node) bool { return n.member && n.state() == wording.Running })
+	return wording.WithReason(answer, len(runningMembers), len(l.members()))
 }
 
 // otherNodeMay reports whether a request wasn't applied and another node may accept it.

@@ -13,6 +13,10 @@ type Board struct {
 	Messages  []Message `json:"messages,omitempty"` // in flight, oldest first
 	Moves     []Move    `json:"moves,omitempty"`
 	Violation string    `json:"violation,omitempty"`
+
+	// What the nodes may have forgotten: each leader when it was elected, and the last index that any has committed.
+	Elected   []trace.State `json:"elected,omitempty"`
+	Committed uint64        `json:"committed"`
 }
 
 // A Node is what a node has in its memory, and what it would have after a restart.
@@ -47,6 +51,12 @@ func (g Game) Board() Board {
 
 	for _, f := range g.inFlight {
 		b.Messages = append(b.Messages, Message{Message: g.x.inputs[f.input].message.Traced(""), ID: f.id})
+	}
+	for _, leader := range g.leaders {
+		b.Elected = append(b.Elected, leader.state)
+	}
+	for _, c := range g.x.histories.all[g.state.committed] {
+		b.Committed = c.Index
 	}
 	return b
 }

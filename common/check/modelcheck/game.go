@@ -71,6 +71,9 @@ func (g Game) nodeMoves(n *local) []Move {
 	}
 
 	moves := []Move{move("heartbeat", action{kind: heartbeat}), restart, move("write", action{kind: propose})}
+	if n.voters != g.x.Nodes {
+		return moves // its log has a change already
+	}
 	for _, voters := range g.x.Changes {
 		moves = append(moves, move("change", action{kind: change, voters: voters}))
 	}

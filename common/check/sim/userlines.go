@@ -173,8 +173,8 @@ func (c *Cluster) withReason(answer string) string {
 	}
 
 	running := 0
-	for _, n := range c.nodes {
-		if n.isRunning() {
+	for _, name := range c.members {
+		if c.node(name).isRunning() {
 			running++
 		}
 	}

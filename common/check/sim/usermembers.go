@@ -123,9 +123,10 @@ func (c *Cluster) change(leader *node, call grammar.Call) task {
 		return refused(err)
 	}
 
+	term := leader.state.Term
 	deadline := c.alarm(maxChange)
 	return pollFunc(func() string {
-		answer := c.changeOutcome(call, voters)
+		answer := c.changeOutcome(call, voters, term)
 		if answer == "" && c.now >= deadline {
 			return "error timeout: " + wording.ChangeGoesOn
 		}
@@ -165,8 +166,8 @@ func (c *Cluster) votersAfter(config core.Config, call grammar.Call) ([]string, 
 	return voters, nil
 }
 
-// changeOutcome is the answer to a change, once a leader has completed it or given it up.
-func (c *Cluster) changeOutcome(call grammar.Call, wanted []string) string {
+// changeOutcome is the answer to a change, once a leader has completed it or given it up. It began in term.
+func (c *Cluster) changeOutcome(call grammar.Call, wanted []string, term uint64) string {
 	leader := c.runningLeader()
 	if leader == nil {
 		return ""
@@ -179,6 +180,9 @@ func (c *Cluster) changeOutcome(call grammar.Call, wanted []string) string {
 	c.members = namesOf(config.Voters)
 	if slices.Equal(config.Voters, wanted) {
 		return call.Report() + wording.NewMembers(c.members)
+	}
+	if leader.state.Term != term {
+		return "error timeout: " + wording.ChangeGoesOn // it may be in the log of a node that wins later
 	}
 	return "error not_caught_up: a node that the change needs is down, slow or at another address; " +
 		"the members are still " + strings.Join(c.members, " ")

@@ -78,6 +78,17 @@ const countEvents = `{
 	window.received = 0
 }`
 
+func TestPlayground_HelpKeepsTheFuture(t *testing.T) {
+	p := openPlayground(t, 5)
+	p.click("[data-do=next]")
+	p.enter("kill n1")
+	p.stepUntil("back", `document.querySelector('[data-node=n1].leader')`)
+
+	p.enter("help")
+	require.Equal(t, "n1", p.leader(), "the picture stays in the past")
+	p.stepUntil("next", `document.querySelector('[data-node=n1].dead')`)
+}
+
 func TestPlayground_CommandDoesNotReplayTheRun(t *testing.T) {
 	p := openPlayground(t, 7)
 	eval[int](p, countEvents)

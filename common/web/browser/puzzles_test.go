@@ -45,7 +45,7 @@ func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
 
 		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)
 		require.True(t, eval[bool](p, `document.querySelector('.replay').dataset.survives === 'true'`), name)
-		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="-"]').checkVisibility()`), name)
+		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="+"]').checkVisibility()`), name)
 		next = ".controls a"
 	}
 

@@ -96,15 +96,18 @@ func (c converter) convertCommand(n *ast.CodeSpan) error {
 	return replace(n, "command-link", l)
 }
 
+// figureWords take the place of a command that names a figure.
+const figureWords = "The figure below"
+
 func (c converter) placeFigure(n *ast.CodeSpan, f *figure) error {
 	paragraph := n.Parent()
 	before, _, _ := strings.Cut(c.page.text(paragraph), f.Command)
 	if before != "" && !strings.HasSuffix(before, ". ") {
-		return fmt.Errorf(`begin a sentence with %q, because the site says "The figure below" instead`, f.Command)
+		return fmt.Errorf(`begin a sentence with %q, because the site says %q instead`, f.Command, figureWords)
 	}
 
 	html, err := render("figure", f)
-	paragraph.ReplaceChild(paragraph, n, raw("The figure below"))
+	paragraph.ReplaceChild(paragraph, n, raw(figureWords))
 	paragraph.Parent().InsertAfter(paragraph.Parent(), paragraph, raw(html))
 	return err
 }

@@ -19,7 +19,7 @@ type section struct {
 func (b *builder) addIndex() error {
 	var sections []section
 	for _, p := range b.pages {
-		sections = append(sections, p.sections()...)
+		sections = append(sections, b.sections(p)...)
 	}
 
 	index, err := json.Marshal(sections)
@@ -27,12 +27,12 @@ func (b *builder) addIndex() error {
 	return err
 }
 
-func (p *page) sections() []section {
+func (b *builder) sections(p *page) []section {
 	var sections []section
 	for h := range nodes[*ast.Heading](p.root) {
 		var texts []string
 		for n := h.NextSibling(); n != nil && n.Kind() != ast.KindHeading; n = n.NextSibling() {
-			texts = append(texts, p.text(n))
+			texts = append(texts, b.shownText(p, n))
 		}
 
 		heading := p.Headings[len(sections)]
@@ -44,4 +44,20 @@ func (p *page) sections() []section {
 		})
 	}
 	return sections
+}
+
+// shownText returns the words of a block as the site shows them, without the commands that it replaces.
+func (b *builder) shownText(p *page, block ast.Node) string {
+	text := p.text(block)
+	for n := range nodes[*ast.CodeSpan](block) {
+		command := p.text(n)
+		if watchCommand.MatchString(command) {
+			text = strings.Replace(text, command, figureWords, 1)
+		}
+		if readCommand.MatchString(command) {
+			l, _ := b.linkTo(pageOf(command)) // convertCommand reports the error
+			text = strings.Replace(text, command, l.Text, 1)
+		}
+	}
+	return text
 }

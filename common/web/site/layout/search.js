@@ -31,14 +31,24 @@ async function search() {
 /** @param {Section[]} sections */
 function show(sections) {
   const query = field.value.trim().toLowerCase()
-  const words = query.split(/\s+/)
-  const found = query ? rank(sections, query, words) : []
+  const words = wordsOf(query)
+  const found = query ? rank(sections, words) : []
 
   status.textContent = query && summary(found.length)
   render(
     list,
     found.slice(0, MAX_RESULTS).map(section => resultView(section, words)),
   )
+}
+
+/**
+ * wordsOf leaves out the small words of a question, unless it has no others.
+ * @param {string} query
+ */
+function wordsOf(query) {
+  const all = query.replace(/\?$/, '').split(/\s+/)
+  const telling = all.filter(word => !/^(what|why|how|is|are|do|does|a|an|the)$/.test(word))
+  return telling.length > 0 ? telling : all
 }
 
 /** @param {number} count */
@@ -51,17 +61,16 @@ function summary(count) {
 /**
  * rank returns the sections that have all words, the best first.
  * @param {Section[]} sections
- * @param {string} query
  * @param {string[]} words
  */
-function rank(sections, query, words) {
+function rank(sections, words) {
   const scored = sections.flatMap(section => {
     const heading = section.heading.toLowerCase()
     const text = section.text.toLowerCase()
     if (!words.every(word => heading.includes(word) || text.includes(word))) return []
 
     const inHeading = words.every(word => heading.includes(word))
-    const mentions = text.split(query).length - 1
+    const mentions = text.split(words.join(' ')).length - 1
     return [{ section, score: inHeading ? 1000 + mentions : mentions }]
   })
   return scored.sort((a, b) => b.score - a.score).map(({ section }) => section)

@@ -21,6 +21,9 @@ const SETTLE = 2000
 /** An answer of more than this many characters doesn't fit beside the prompt. */
 const SHORT_ANSWER = 30
 
+/** A line that ONLY_LOOKS changes nothing, so the reader's later lines stay. */
+const ONLY_LOOKS = /^(help|status|log|members|trace)\b/
+
 class Playground {
   stage = 0
   /** The pasted lines that have yet to run. @type {string[]} */
@@ -112,6 +115,8 @@ class Playground {
    */
   #run(line) {
     const { player, simulation } = this
+    const moment = player.playback.picture().at
+    const kept = ONLY_LOOKS.test(line) ? simulation.linesAfter(moment) : []
 
     const stage = Number(line.match(/^make run STAGE=(\d)$/)?.[1]) // the first line of an experiment
     if (STAGES.has(stage)) {
@@ -120,7 +125,7 @@ class Playground {
       simulation.start(stage)
       simulation.run('reset', 0)
     } else {
-      simulation.run(line, player.playback.picture().at)
+      simulation.run(line, moment)
     }
 
     if (line.startsWith('make ') && !STAGES.has(stage)) this.#pasted = [] // they're meant for another cluster
@@ -128,6 +133,10 @@ class Playground {
     const answer = simulation.recording.commands.at(-1)?.answer ?? ''
     this.#showPresent()
     if (answer.length > SHORT_ANSWER && line !== 'reset') player.showAnswers(true)
+
+    simulation.repeat(kept)
+    player.playback.recording = simulation.recording
+    player.draw()
   }
 
   /** #showPresent shows the latest event. A pause stays a pause. */

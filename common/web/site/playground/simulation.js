@@ -24,6 +24,8 @@ const RECENT = 10
 const NEAR = 1000
 const FAR = 10_000
 
+const MICROSECOND = 0.001
+
 export class Simulation {
   recording = new Recording()
 
@@ -75,6 +77,22 @@ export class Simulation {
 
     this.#rewind(at)
     this.#runAt({ at, line })
+  }
+
+  /**
+   * linesAfter returns those that a line at this moment would replace.
+   * @param {number} moment
+   */
+  linesAfter(moment) {
+    return this.#lines.filter(({ at }) => at > moment + MICROSECOND / 2)
+  }
+
+  /**
+   * repeat runs lines again at their times, after all others.
+   * @param {{at: number, line: string}[]} lines
+   */
+  repeat(lines) {
+    for (const { at, line } of lines) this.run(line, Math.max(at - MICROSECOND, this.#lines.at(-1)?.at ?? 0))
   }
 
   /** @param {{at: number, line: string}} timed */

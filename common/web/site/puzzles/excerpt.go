@@ -21,13 +21,13 @@ type excerpt struct {
 	Lines []line
 }
 
-// A line's Sign is "-" if the bug removes it, "+" if the bug adds it, and else " ".
+// A line's Sign is "-" if only the bug has it, "+" if only the correct code has it, and else " ".
 type line struct {
 	Sign string
 	Code template.HTML
 }
 
-// excerptsOf returns the hunks of the diff that "make bug" prints.
+// excerptsOf returns the hunks of the diff that repairs a bug.
 func excerptsOf(m mutate.Mutant) ([]excerpt, error) {
 	var all []excerpt
 	for _, path := range slices.Sorted(maps.Keys(m.Files)) {
@@ -35,7 +35,7 @@ func excerptsOf(m mutate.Mutant) ([]excerpt, error) {
 		if err != nil {
 			return nil, err
 		}
-		patch, err := diff.Patch(path, string(original), string(m.Files[path]))
+		patch, err := diff.Patch(path, string(m.Files[path]), string(original))
 		if err != nil {
 			return nil, err
 		}
@@ -55,10 +55,12 @@ func excerptsOf(m mutate.Mutant) ([]excerpt, error) {
 func parseHunk(hunk string) (e excerpt, err error) {
 	header, body, _ := strings.Cut(hunk, "\n")
 	for text := range strings.Lines(body) {
-		code := highlight.Lines("go", strings.TrimSuffix(text[1:], "\n")+"\n")
-		e.Lines = append(e.Lines, line{Sign: text[:1], Code: code[0]})
+		if strings.TrimSpace(text[1:]) != "" {
+			e.Lines = append(e.Lines, line{Sign: text[:1], Code: highlight.Lines("go", text[1:])[0]})
+		}
 	}
 
-	_, err = fmt.Sscanf(header, "-%d", &e.First)
+	_, correct, _ := strings.Cut(header, "+")
+	_, err = fmt.Sscanf(correct, "%d", &e.First)
 	return e, err
 }

@@ -143,7 +143,7 @@ function commitChecks(leader, index) {
   const isKnown = tallies.every(tally => tally.voters.every(id => leader.progress.some(p => p.node === id)))
   if (!entry || !isKnown) return [] // a leader forgets the nodes that it removes
 
-  const checks = tallyChecks(tallies, `have entry ${index}`, leader.joint ? '§6' : '§5.3')
+  const checks = tallyChecks(tallies, `confirm entry ${index}`, leader.joint ? '§6' : '§5.3')
   if (!checks.every(check => check.ok)) return checks
 
   const values = `it’s from term ${entry.term}, I lead term ${leader.term}`

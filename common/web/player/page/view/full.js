@@ -98,9 +98,9 @@ function helpView({ source, recording, canGoLive }) {
   const tips = [
     '← and → step, Space plays or pauses, Home and End jump. Drag across the lanes to go to any moment.',
     canGoLive && 'L returns to the present.',
-    source.simulate && 'A command runs at the moment that you see, and replaces what came after it.',
     source.simulate &&
-      'You can paste a chapter’s experiment. Its indexes are one lower here, where no client registers.',
+      'A command runs at the moment that you see, and replaces what came after it, unless it only looks.',
+    source.simulate && 'You can paste a chapter’s experiment. Log indexes can be one lower than in the book.',
     'Click a node or a message to see its fields. Escape closes them.',
     source.run &&
       features.includes('cluster') &&

@@ -100,7 +100,10 @@ function remarks(node, { features, act }, small) {
     )
   if (node.voted_for)
     return h('span', {}, 'voted for ', h('b', {}, node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)))
-  return h('span', {}, roleOf(node, features) === 'follower' ? 'hasn’t voted' : 'doesn’t count')
+
+  const role = roleOf(node, features)
+  if (role === 'joining') return h('span', {}, 'knows no voters') // a founder may count it all the same
+  return h('span', {}, role === 'follower' ? 'hasn’t voted' : 'doesn’t count')
 }
 
 /** @param {Node} node @param {boolean} small */

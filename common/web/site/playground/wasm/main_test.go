@@ -246,3 +246,17 @@ func TestCheckpoint_DoesNotGrowWithTime(t *testing.T) {
 	early := workAt(5 * time.Second)
 	require.InEpsilon(t, early, workAt(time.Minute), 0.1)
 }
+
+// The old leader has the change in its log, and could still win an election and complete it.
+func TestChange_NewLeaderCannotSayItFailed(t *testing.T) {
+	u := newUser(t, 7)
+	u.Run("isolate n1") // without time to settle
+	require.Contains(t, u.run("remove n5"), "may still succeed")
+}
+
+func TestReason_CountsOnlyMembers(t *testing.T) {
+	u := newUser(t, 7)
+	u.run("remove n4 n5")
+	u.run("kill n1 n2")
+	require.Contains(t, u.run("put x 1"), "1 of 3")
+}

@@ -5,7 +5,6 @@ package game
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"raftworkbook/common/check/core"
@@ -55,7 +54,7 @@ type Replay struct {
 	Violation string `json:"violation,omitempty"`
 }
 
-// Play plays moves until one is impossible, or makes a core panic.
+// Play plays moves until one wins, is impossible, or makes a core panic.
 func (s Setup) Play(moves []string) (o Outcome) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -67,6 +66,9 @@ func (s Setup) Play(moves []string) (o Outcome) {
 	g := s.Begin(linked.Cores[s.Wrong])
 	o.Steps = []Step{{Board: g.Board()}}
 	for i, text := range moves {
+		if g.Violation != "" {
+			break
+		}
 		if i == MaxMoves {
 			o.Problem = fmt.Sprintf("A puzzle ends after %d moves. Undo some, or start over.", MaxMoves)
 			break
@@ -153,10 +155,20 @@ func (s Setup) replay(wrong []Step) *Replay {
 	return r
 }
 
-// ActSame reports whether two boards have the same messages, and their nodes the same roles, terms and indexes. A
-// difference in a vote, on a disk or within an entry becomes an act only later, and that's the moment to show.
+// ActSame reports whether two boards agree in what the page tells of a move. A difference in a vote, on a disk or in a
+// rejection's details becomes an act only later, and that's the moment to show.
 func ActSame(a, b modelcheck.Board) bool {
-	sameState := func(x, y modelcheck.Node) bool { return x.Memory.State == y.Memory.State }
-	sameMessage := func(x, y modelcheck.Message) bool { return reflect.DeepEqual(x.Message, y.Message) }
-	return slices.EqualFunc(a.Nodes, b.Nodes, sameState) && slices.EqualFunc(a.Messages, b.Messages, sameMessage)
+	return slices.Equal(acts(a), acts(b))
+}
+
+func acts(b modelcheck.Board) (all []string) {
+	for _, n := range b.Nodes {
+		m := n.Memory
+		all = append(all, fmt.Sprintln(m.Role, m.Term, m.LastIndex, m.LastTerm, m.CommitIndex))
+	}
+	for _, m := range b.Messages {
+		agrees := m.Fields.Success || m.Fields.VoteGranted
+		all = append(all, fmt.Sprintln(m.From, m.To, m.Kind, m.Fields.Entries, agrees))
+	}
+	return all
 }

@@ -22,12 +22,13 @@ export function boardView(game) {
     !game.outcome.replay && ringView(game),
     h(
       'section.card.nodes',
-      { 'aria-label': 'Nodes' },
+      { 'aria-label': 'Nodes', style: `--length: ${Math.max(length, 1)}` },
       h(
         'div.row.heading',
         {},
         h('b', { class: classes({ good: isReplay }) }, isReplay ? '✓ correct code' : 'node'),
-        h('span.log', { 'aria-hidden': true }, h('span.cells', {}, length > 0 ? [indexes, '← log index'] : 'log')),
+        h('span.index', {}, length > 0 && 'entry'),
+        h('span.log', { 'aria-hidden': true }, h('span.cells', {}, length > 0 ? indexes : 'log')),
       ),
       nodes.map(node => rowView(game, node)),
     ),

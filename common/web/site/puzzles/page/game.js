@@ -42,7 +42,7 @@ export class Game {
   }
 
   set link(link) {
-    this.#setMoves(link ? link.replaceAll('-', ' ').split(',') : [])
+    this.#setMoves(link ? link.replaceAll('-', ' ').split(/,|%2C/i) : [])
   }
 
   /** @param {string} move */
@@ -63,6 +63,5 @@ export class Game {
   #setMoves(moves) {
     this.outcome = this.#play(moves)
     this.replayed = undefined
-    this.selected = this.outcome.steps.at(-1)?.move.node || 'n1'
   }
 }

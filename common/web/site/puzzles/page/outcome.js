@@ -6,7 +6,8 @@
  * @typedef {{steps: Step[], problem?: string, replay?: Replay}} Outcome
  * @typedef {{steps: Step[], violation?: string}} Replay
  * @typedef {{move: Move, because?: Traced['because'], board: Board}} Step
- * @typedef {{nodes: Node[], messages?: Message[], moves?: Move[], violation?: string}} Board
+ * @typedef {{nodes: Node[], messages?: Message[], moves?: Move[], violation?: string} & Past} Board
+ * @typedef {{elected?: {node: string, term: number}[], committed: number}} Past
  * @typedef {{text: string, node: string, message?: number}} Move
  * @typedef {{memory: Knowledge, disk: Knowledge}} Node
  * @typedef {State & {node: string, voted_for?: string, votes?: string[], config: Config, log?: Entry[]}} Knowledge
@@ -41,21 +42,3 @@ export function lettersOf(steps) {
     String.fromCharCode(65 + (i % 26)) + (i < 26 ? '' : Math.ceil((i + 1) / 26))
   return new Map([...ids].map((id, i) => [id, letter(i)]))
 }
-
-/**
- * electedIn returns "n1 in term 1" for each leader that a game has had.
- * @param {Step[]} steps
- */
-export function electedIn(steps) {
-  const leaders = everyMemory(steps).filter(memory => memory.role === 'leader')
-  return [...new Set(leaders.map(memory => `${memory.node} in term ${memory.term}`))]
-}
-
-/**
- * committedIn returns the last index that any node has committed. The node itself forgets that when it restarts.
- * @param {Step[]} steps
- */
-export const committedIn = steps => Math.max(...everyMemory(steps).map(memory => memory.commit_index))
-
-/** @param {Step[]} steps */
-const everyMemory = steps => steps.flatMap(step => step.board.nodes).map(node => node.memory)

@@ -2,13 +2,12 @@
 /** @import { Game } from './game.js' */
 /** @import { Message, Replay, Step } from './outcome.js' */
 import { range } from '../../../player/page/model/lists.js'
-import { labelOf } from '../../../player/page/model/messages.js'
 import { count, entries } from '../../../player/page/model/words.js'
 import { h } from '../../../player/page/view/dom.js'
 import { termClass } from '../../../player/page/view/parts.js'
-import { committedIn, countMoves, electedIn, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
+import { countMoves, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
 import { bestOf, rate } from './progress.js'
-import { coach, detailOf, nameMove, tellEffect } from './words.js'
+import { coach, contentOf, detailOf, nameMove, tellEffect } from './words.js'
 
 /** @param {Game} game @param {{teaches: boolean}} options */
 export function panelView(game, { teaches }) {
@@ -38,14 +37,14 @@ export function panelView(game, { teaches }) {
 
 /** @param {Game} game */
 function goalView({ level, outcome: { steps } }) {
-  const elected = electedIn(steps).join(', ')
-  const committed = committedIn(steps)
+  const { elected = [], committed } = lastBoard(steps)
+  const leaders = elected.map(({ node, term }) => `${node} in term ${term}`).join(', ')
   const shortest = level.solution.length
 
   return [
     h('p.eyebrow', {}, 'Goal', h('span', {}, rate(bestOf(level.name), shortest))),
     h('h2', {}, level.goal),
-    h('p.soft', {}, `Leaders so far: ${elected || 'none'}. `, committed > 0 && `Committed: ${entries(1, committed)}.`),
+    h('p.soft', {}, `Leaders so far: ${leaders || 'none'}. `, committed > 0 && `Committed: ${entries(1, committed)}.`),
     h('p.soft', {}, `Your moves: ${countMoves(steps)}. Shortest known solution: ${shortest}.`),
   ]
 }
@@ -70,7 +69,8 @@ function verdictView({ level, outcome: { steps } }) {
  * @param {number} i
  */
 function effectView(steps, i) {
-  const reasons = (steps[i].because ?? []).map(({ text, section }) => (section ? `${text} (${section})` : text))
+  const explaining = (steps[i].because ?? []).filter(({ text }) => !/^n\d n\d/.test(text)) // not a list of voters
+  const reasons = explaining.map(({ text, section }) => (section ? `${text} (${section})` : text))
   const because = [...new Set(reasons)].join('; ')
   return [tellEffect(steps, i), because && h('small.because', {}, `Its code says: ${because}.`)]
 }
@@ -93,7 +93,7 @@ function messageView(game, message) {
   const moves = (lastBoard(game.shown).moves ?? []).filter(move => move.message === message.id)
   const buttons = moves.map(move => {
     const label = verbOf(move) === 'drop' ? 'Drop' : 'Deliver'
-    const name = `${label} ${letter}, from ${message.from} to ${message.to}: ${labelOf(message)}`
+    const name = `${label} ${letter}, from ${message.from} to ${message.to}: ${contentOf(message)}`
     return h(
       'button.button',
       { 'data-move': move.text, 'aria-label': name, onclick: () => game.make(move.text) },
@@ -109,7 +109,7 @@ function messageView(game, message) {
       'p',
       {},
       h('span', {}, h('b', {}, `${message.from} → ${message.to} `), h('small.soft', {}, detailOf(message))),
-      h('span', {}, h('i.chip', { class: termClass(message.term ?? 0) }, `t${message.term}`), ' ', labelOf(message)),
+      h('span', {}, h('i.chip', { class: termClass(message.term ?? 0) }, `t${message.term}`), ' ', contentOf(message)),
     ),
     buttons,
   )
@@ -151,7 +151,7 @@ function replayView(game, replay) {
     h('p', {}, `The first difference is in step ${differs}: `, h('b', {}, `${nameMove(steps, differs)}.`)),
     h('p', {}, h('b.bad', {}, '✗ With the bug, '), tellEffect(steps, differs)),
     h('p', {}, h('b.good', {}, '✓ Without it, '), effectView(replay.steps, differs)),
-    h('p.soft', {}, replay.violation ?? 'Whichever of your moves are still possible after that, every property holds.'),
+    h('p.soft', {}, replay.violation ?? 'So your moves break nothing there.'),
     h('div.actions', {}, stepping || button('Step through it', show(0))),
     at !== undefined && h('p', { 'aria-live': 'polite' }, caption),
   )

@@ -35,8 +35,11 @@ function draw(game) {
 
 /** @param {Game} game */
 function follow(game) {
+  const saveLink = () => history.replaceState(null, '', game.link ? `#${game.link}` : location.pathname)
   const openLink = () => {
-    if (location.hash !== '#main') game.link = location.hash.slice(1) // that one only skips the header
+    const onlySkipsHeader = location.hash === '#main'
+    if (onlySkipsHeader) saveLink()
+    else game.link = location.hash.slice(1)
     draw(game)
   }
   addEventListener('hashchange', openLink)
@@ -45,8 +48,12 @@ function follow(game) {
   // A button changes the game, and then its click arrives here.
   main.addEventListener('click', ({ target }) => {
     if (!(target instanceof Element) || !target.closest('button, [data-move]')) return
-    history.replaceState(null, '', game.link ? `#${game.link}` : location.pathname)
+    saveLink()
     draw(game)
+
+    // In one column, the story makes room for the messages.
+    const hasBegun = target.closest('[data-move]') && game.moves.length === 1
+    if (hasBegun && matchMedia('(width < 820px)').matches) element('goal').scrollIntoView()
   })
 }
 

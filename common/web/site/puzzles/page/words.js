@@ -1,9 +1,9 @@
 // The sentences of a puzzle. They come from what has changed on the board, so they're true for any bug.
 /** @import { Knowledge, Message, Step } from './outcome.js' */
 import { fieldsOf } from '../../../player/page/model/events.js'
-import { isHeartbeat, isRejection } from '../../../player/page/model/messages.js'
+import { isHeartbeat, isRejection, labelOf } from '../../../player/page/model/messages.js'
 import { entries, names } from '../../../player/page/model/words.js'
-import { electedIn, lastBoard, memoryOf, messagesOf, verbOf } from './outcome.js'
+import { lastBoard, memoryOf, messagesOf, verbOf } from './outcome.js'
 
 /**
  * nameMove returns what the reader did in a step: "Deliver n1’s vote to n2".
@@ -27,6 +27,15 @@ export function nameMove(steps, i) {
     default:
       return `${move.node} is told to make ${names(move.text.split(' ').slice(2))} the voters`
   }
+}
+
+/**
+ * contentOf returns a few words for a message. An entry has its own term, which may be older than the message's.
+ * @param {Message} m
+ */
+export function contentOf(m) {
+  const [entry] = fieldsOf(m).entries
+  return entry ? `entry ${entry.first}@${entry.term}` : labelOf(m)
 }
 
 /** @param {Message} m */
@@ -137,8 +146,8 @@ export function votersOf({ config: { voters = [], next, joint } }) {
  */
 export function coach(steps) {
   const messages = messagesOf(lastBoard(steps))
-  if (electedIn(steps).length > 0) {
-    return 'That’s one leader. Now get a second one for the same term. Undo and Start over take moves back.'
+  if (lastBoard(steps).elected) {
+    return 'That’s one leader. For two, you need two candidates in one term. If it’s too late for that, Start over.'
   }
   if (messages.some(m => m.kind === 'RequestVoteReply')) {
     return 'The vote is a message too. The candidate knows nothing of it until you deliver it.'

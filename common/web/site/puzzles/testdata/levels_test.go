@@ -3,6 +3,8 @@ package main
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,14 +19,17 @@ import (
 // searched is how many states are searched for a shorter solution.
 const searched = 50_000
 
-func forEachLevel(t *testing.T, test func(*testing.T, puzzles.Level)) {
+func loadLevels(t *testing.T) []puzzles.Level {
 	w, err := stages.Open("../../../../..")
 	require.NoError(t, err)
 	levels, err := puzzles.Load(w)
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(levels), 10)
+	return levels
+}
 
-	for _, l := range levels {
+func forEachLevel(t *testing.T, test func(*testing.T, puzzles.Level)) {
+	for _, l := range loadLevels(t) {
 		t.Run(l.Name, func(t *testing.T) { test(t, l) })
 	}
 }
@@ -76,4 +81,23 @@ func playRandomly(g modelcheck.Game, seed uint64) (end modelcheck.Game, played [
 		played = append(played, m.Text)
 	}
 	return g, played
+}
+
+func play(t *testing.T, name, moves string) game.Outcome {
+	levels := loadLevels(t)
+	i := slices.IndexFunc(levels, func(l puzzles.Level) bool { return l.Name == name })
+	return levels[i].Setup.Play(strings.Split(moves, ", "))
+}
+
+// Both cores reject the heartbeat in step 4, though for different reasons.
+func TestReplay_EndsAtVisibleDifference(t *testing.T) {
+	o := play(t, "stale_append_is_accepted", "deliver n2 n3, deliver n3 n2, heartbeat n1, deliver n1 n3 2, "+
+		"deliver n1 n3, timeout n3, deliver n3 n1 3, deliver n1 n3")
+	require.Len(t, o.Replay.Steps, 1+5)
+}
+
+// Two changes in a row would replace one node by another, which is unsafe even with the level's rule.
+func TestLevel_LeaderMakesOnlyOneChange(t *testing.T) {
+	o := play(t, "single_server_change_in_a_new_term", "change n2 n1 n2 n3, change n2 n2 n3 n4")
+	require.Contains(t, o.Problem, "move 2")
 }
