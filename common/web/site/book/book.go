@@ -115,7 +115,7 @@ func (b *builder) addPage(p *page) error {
 	framed := layout.Page{Path: p.Path, Title: p.Title, Scripts: []string{"site/book/book.js"}}
 	if len(p.figures) > 0 {
 		framed.Scripts = append(framed.Scripts, "site/book/figure.js")
-		framed.Styles = playerStyles()
+		framed.Styles = layout.PlayerStyles()
 	}
 	return b.add(framed, "page", view)
 }

@@ -30,14 +30,6 @@ type figure struct {
 	Events   template.JS
 }
 
-func playerStyles() []string {
-	var styles []string
-	for _, name := range []string{"cluster", "logs", "panels", "footer", "full", "figure"} {
-		styles = append(styles, "player/page/style/"+name+".css")
-	}
-	return styles
-}
-
 func (p *page) figureCommands() []string {
 	var commands []string
 	for n := range nodes[*ast.CodeSpan](p.root) {

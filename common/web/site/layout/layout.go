@@ -68,6 +68,15 @@ var (
 // themeScript isn't loaded as a module, because it must run before anything is drawn.
 const themeScript = "site/layout/theme.js"
 
+// PlayerStyles returns the styles that a page with a player needs besides.
+func PlayerStyles() []string {
+	var styles []string
+	for _, name := range []string{"cluster", "logs", "panels", "footer", "full", "figure"} {
+		styles = append(styles, "player/page/style/"+name+".css")
+	}
+	return styles
+}
+
 //go:embed frame.html
 var frameText string
 

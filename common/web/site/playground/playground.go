@@ -24,18 +24,14 @@ func Build(ctx context.Context, site *layout.Site) error {
 		return err
 	}
 
-	page := layout.Page{
+	return site.AddPage(layout.Page{
 		Path:    layout.Playground.Path,
 		Title:   "Playground",
 		Tab:     layout.Playground,
+		Styles:  append(layout.PlayerStyles(), "site/playground/playground.css"),
 		Scripts: []string{"site/playground/playground.js"},
 		Body:    template.HTML(body),
-	}
-	for _, name := range []string{"cluster", "logs", "panels", "footer", "full"} {
-		page.Styles = append(page.Styles, "player/page/style/"+name+".css")
-	}
-	page.Styles = append(page.Styles, "site/playground/playground.css")
-	return site.AddPage(page)
+	})
 }
 
 // electingCores are those that need no operator.
