@@ -231,6 +231,7 @@ func record(t *testing.T, test func(t testing.TB)) string {
 }
 
 func TestRun_ReportsSeeds(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	broken := toy.Algorithm("doesn't persist the term")
 	start := broken.Start
 	broken.Start = func(o core.Options, disk []any) core.Core { return start(o, disk) } // the report names this package
@@ -260,6 +261,7 @@ func TestRun_ReportsSeeds(t *testing.T) {
 }
 
 func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	a := toy.Algorithm("doesn't persist the term")
 	failed := simulate(a, 7, false, false)
 	require.NotContains(t, failed.report(simulate(a, 7, false, true)), "different run")
