@@ -160,9 +160,11 @@ func TestPrompt_EditsAndRunsLines(t *testing.T) {
 	s.types("put crash now\r")
 	s.sees("n1 exited on its own: exit status 2\n")
 	s.editing(true)
+	s.types("frob\r") // the put's answer and its prompt may come before the crash is reported, or after
+	s.sees("help lists the commands\n> ")
 	s.types(ctrlD)
 	s.ends(1) // a node has crashed
-	require.NotContains(t, s.sees("n1 exited"), "\n> ", "the prompt is drawn again after Ctrl-D")
+	require.NotContains(t, s.sees("n1 exited"), "> ", "the prompt is drawn again after Ctrl-D")
 }
 
 func TestPrompt_ShowsOutputAboveTypedLine(t *testing.T) {
