@@ -43,7 +43,8 @@ func (l *Lab) startedAsUsual(ctx context.Context) bool {
 // data, the logs decide: in an election, or when the operator has compared them.
 func (l *Lab) chooseFirstLeader(ctx context.Context) error {
 	n1 := l.nodes()[0]
-	if l.fixesElection() {
+	isFounder := l.opt.Stage >= grammar.FirstMembers // it campaigns already, and "lead" would begin another term
+	if l.fixesElection() && !isFounder {
 		l.lead(ctx, n1) // before any timer runs out; if it fails, startedAsUsual notices
 	}
 	l.awaitConnections(ctx)
