@@ -78,6 +78,11 @@ func (l *Lab) settle(ctx context.Context) {
 	for ctx.Err() == nil && !l.survey(ctx).isSettled() {
 		sleep(ctx, pollPause)
 	}
+
+	// A node that has caught up still needs some heartbeats to learn how stale it is, and its status doesn't show that.
+	if last.command == "restart" {
+		sleep(ctx, 2*spreadTime)
+	}
 }
 
 // A survey is what the running members report at one moment, and what lies between them.
