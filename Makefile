@@ -58,7 +58,7 @@ lint: ## ## check the format, imports and parts of the diffs; run vet and static
 		(cd "$${module%go.mod}"; go mod tidy -diff; go vet ./...; "$$staticcheck" ./...); \
 	done
 	@GOOS=darwin go vet ./...
-	@cd common/web/site && GOOS=js GOARCH=wasm go vet ./.../wasm
+	@cd common/site && GOOS=js GOARCH=wasm go vet ./.../wasm
 
 book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice
 	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW)
@@ -111,14 +111,13 @@ site: ## ## write what "make read" shows to .site/, for any host of static files
 page: ## [UPDATE=1] ## check the page's format and types, and test its model; needs npm; UPDATE: format it
 	@$(npm_install)
 	@$(npm_bin)/prettier --config .ci/prettier.json --log-level warn $(if $(call on,UPDATE),--write,--check) \
-		'common/web/{player,site}/**/*.{js,css,json}'
-	@$(npm_bin)/tsc --project common/web
+		'common/{web,site}/**/*.{js,css,json}'
+	@$(npm_bin)/tsc --project common
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
 browser: ## [UPDATE=1] ## test the site and the pages; needs Chromium and npm; UPDATE: only draw the diagrams
 	@$(npm_install)
-	@$(if $(call on,UPDATE),,go test -C common/web/site ./...)
-	@go test -C common/web/browser -count=1 -timeout=20m . $(if $(call on,UPDATE),-run TestDiagrams -update)
+	@go test -C common/site -count=1 -timeout=20m $(if $(call on,UPDATE),./browser -run TestDiagrams -update,./...)
 
 ### Help
 
@@ -162,7 +161,7 @@ only     := $(call flag,stage,STAGE)
 bin := $(subst --bin='~/,--bin="$$HOME"'/,$(call flag,bin,BIN))
 
 workbook := go tool workbook
-site     := go run -C common/web/site .
+site     := go run -C common/site .
 
 # npm keeps a copy of the lock file from which it has installed.
 npm_bin     := .ci/node_modules/.bin

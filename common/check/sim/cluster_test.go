@@ -14,7 +14,7 @@ import (
 	"raftworkbook/common/web/recording"
 )
 
-// These tests need no elections. Those with the stages' cores are in common/web/site/playground/wasm.
+// These tests need no elections. Those with the stages' cores are in common/site/playground/wasm.
 
 // say runs a line, lets a second pass, and returns the answers and captions.
 func say(t *testing.T, c *Cluster, line string) (said string) {

@@ -11,7 +11,7 @@ import (
 
 // DiagramDir has a picture of each block ```mermaid, for the site. They're committed, because it takes a browser to
 // draw them.
-const DiagramDir = "common/web/site/book/diagrams"
+const DiagramDir = "common/site/book/diagrams"
 
 // DiagramFile returns the path of a diagram's picture. It changes with the source, so an old picture is never shown.
 func DiagramFile(source string) string {

@@ -1,0 +1,114 @@
+package book
+
+import (
+	"errors"
+	"fmt"
+	"html/template"
+	"regexp"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+
+	checks "raftworkbook/common/internal/book"
+	"raftworkbook/common/site/highlight"
+)
+
+// convertBlock converts a fenced block: a diagram, commands, code, or a drawing.
+func (c converter) convertBlock(n *ast.FencedCodeBlock) error {
+	language := c.page.language(n)
+	text := string(n.Lines().Value(c.page.source))
+	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
+
+	if language == "mermaid" {
+		return c.placeDiagram(n, text)
+	}
+	if commands := checks.Commands(lines); commands != nil {
+		return c.placeCommands(n, commands)
+	}
+
+	code := struct {
+		Lines  []template.HTML
+		Origin *link
+	}{Lines: highlight.Lines(language, outdent(text))}
+	if language == "go" {
+		code.Origin = c.origin(lines)
+	}
+	return replace(n, "code", code)
+}
+
+var (
+	firstTab   = regexp.MustCompile(`(?m)^\t`)
+	unindented = regexp.MustCompile(`(?m)^[^\t\n]`)
+)
+
+// outdent removes the tabs with which all lines begin, because a phone has no room for them.
+func outdent(code string) string {
+	for firstTab.MatchString(code) && !unindented.MatchString(code) {
+		code = firstTab.ReplaceAllString(code, "")
+	}
+	return code
+}
+
+// origin returns a link to the code that a block quotes. A reader may have changed that code, and then it's nil.
+func (c converter) origin(quote []string) *link {
+	file, line, found := checks.FindQuote(c.files, c.page.file, quote)
+	if !found {
+		return nil
+	}
+	c.sources[file] = true
+
+	name := file
+	if c.page.Stage != nil {
+		name = strings.TrimPrefix(file, c.page.Stage.Name+"/")
+	}
+	return &link{Path: fmt.Sprintf("%s#L%d", sourcePath(file), line), Text: fmt.Sprintf("%s:%d", name, line)}
+}
+
+// A session is a block of commands.
+type session struct {
+	// Runs are commands at the same prompt. Each is copied by itself, because a shell that gets "make run" and the
+	// lines for the lab in one paste would keep them all.
+	Runs  [][]checks.Command
+	Links []link
+}
+
+func (c converter) placeCommands(n ast.Node, commands []checks.Command) error {
+	var s session
+	for i, command := range commands {
+		if i == 0 || command.Prompt != commands[i-1].Prompt {
+			s.Runs = append(s.Runs, nil)
+		}
+		run := &s.Runs[len(s.Runs)-1]
+		*run = append(*run, command)
+
+		if name := pageOf(command.Typed); name != "" {
+			l, err := c.linkTo(name)
+			if err != nil {
+				return fmt.Errorf("%s: %w", command.Typed, err)
+			}
+			s.Links = append(s.Links, l)
+		}
+	}
+	return replace(n, "session", s)
+}
+
+var (
+	description = regexp.MustCompile(`(?m)^\s*accDescr: (.+)$`)
+	pictureSize = regexp.MustCompile(`^<svg[^>]* width="(\d+)" height="(\d+)"`)
+)
+
+func (c converter) placeDiagram(n ast.Node, source string) error {
+	alt := description.FindStringSubmatch(source)
+	if alt == nil {
+		return errors.New(`a diagram needs a line "accDescr: …", which says what it shows`)
+	}
+
+	file := checks.DiagramFile(source)
+	size := pictureSize.FindStringSubmatch(string(c.files[file]))
+	if size == nil {
+		return errors.New(`a diagram is new or has changed; draw it with "make browser UPDATE=1"`)
+	}
+
+	c.site.Add(file, c.files[file])
+	return replace(n, "diagram", struct{ Path, Alt, Width, Height string }{file, alt[1], size[1], size[2]})
+}

@@ -1,0 +1,162 @@
+// Package book adds the Markdown pages to the site, with the figures, pictures and source files that they name.
+//
+// The pages are those to which links lead from the front page, so a reader's own notes stay out. They're written for a
+// forge. On the site, three commands in `backticks` become what they would show:
+//
+//	make watch NAME=x STAGE=n     "The figure below", so it must begin a sentence; the figure follows the paragraph
+//	make read PAGE=path           a link with the title of that page
+//	make diff STAGE=n [PART=m]    a link to these changes
+package book
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"path/filepath"
+	"slices"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/site/layout"
+)
+
+//go:embed book.html
+var templateText string
+
+var templates = template.Must(template.New("").Parse(templateText))
+
+// A builder has what the pages share. Its paths are from the root of the workbook.
+type builder struct {
+	site    *layout.Site
+	files   map[string][]byte // of the stages and common
+	pages   []*page           // in the order of reading
+	figures map[string]*figure
+	sources map[string]bool // the files that get a page
+}
+
+// Build adds the book to the site. It comes last, because it checks its links to the other parts.
+func Build(ctx context.Context, site *layout.Site) error {
+	b := &builder{site: site, sources: map[string]bool{}}
+	if err := b.readFiles(); err != nil {
+		return err
+	}
+	if err := b.readPages(); err != nil {
+		return err
+	}
+	if err := b.recordFigures(ctx); err != nil {
+		return err
+	}
+
+	if err := b.addIndex(); err != nil { // before the pages' nodes turn into HTML
+		return err
+	}
+	for _, p := range b.pages {
+		if err := b.addPage(p); err != nil {
+			return fmt.Errorf("%s: %w", p.file, err)
+		}
+	}
+	return b.addSources()
+}
+
+// readFiles reads the stages and common. Other directories may be the reader's.
+func (b *builder) readFiles() error {
+	dirs := []string{"common"}
+	for _, stage := range b.site.Workbook.Stages {
+		dirs = append(dirs, stage.Name)
+	}
+
+	b.files = map[string][]byte{}
+	for _, dir := range dirs {
+		tree, err := stages.ReadTree(b.onDisk(dir))
+		if err != nil {
+			return err
+		}
+		for name, content := range tree {
+			b.files[dir+"/"+name] = content
+			if dir != "common" && stages.IsCode(name) {
+				b.sources[dir+"/"+name] = true
+			}
+		}
+	}
+	return nil
+}
+
+func (b *builder) onDisk(file string) string {
+	return filepath.Join(b.site.Workbook.Root, file)
+}
+
+// A pageView is a page with what surrounds it.
+type pageView struct {
+	Page, Previous, Next *page
+	All                  []*page
+	Text                 template.HTML
+	Margin               []link
+}
+
+// A link leads to a path from the root of the site.
+type link struct{ Path, Text, Note string }
+
+func (b *builder) addPage(p *page) error {
+	text, err := b.convert(p)
+	if err != nil {
+		return err
+	}
+
+	view := pageView{Page: p, All: b.pages, Text: text, Margin: margin(p.Stage)}
+	i := slices.Index(b.pages, p)
+	if i > 0 {
+		view.Previous = b.pages[i-1]
+	}
+	if i+1 < len(b.pages) {
+		view.Next = b.pages[i+1]
+	}
+
+	framed := layout.Page{Path: p.Path, Title: p.Title, Scripts: []string{"site/book/book.js"}}
+	if len(p.figures) > 0 {
+		framed.Scripts = append(framed.Scripts, "site/book/figure.js")
+		framed.Styles = layout.PlayerStyles()
+	}
+	return b.add(framed, "page", view)
+}
+
+// add adds a page whose body comes from a template.
+func (b *builder) add(p layout.Page, name string, data any) error {
+	body, err := render(name, data)
+	if err != nil {
+		return err
+	}
+
+	p.Body = body
+	p.Tab = layout.Book
+	p.Styles = append(p.Styles, "site/book/book.css")
+	return b.site.AddPage(p)
+}
+
+func render(name string, data any) (template.HTML, error) {
+	return layout.Render(templates.Lookup(name), data)
+}
+
+// margin returns the links from a stage's chapter to the rest of the site. Other pages have no stage, and no links.
+func margin(stage *stages.Stage) []link {
+	if stage == nil {
+		return nil
+	}
+
+	links := []link{{Path: listingPath(stage.Name), Text: "The code", Note: stage.Name}}
+	if stage.Number > 0 {
+		links = append(links, link{
+			Path: fmt.Sprintf("changes/%d/index.html", stage.Number),
+			Text: fmt.Sprintf("What changed since stage %d", stage.Number-1),
+			Note: "One idea at a time.",
+		})
+	}
+	if stage.Number >= grammar.FirstElection {
+		links = append(links, link{
+			Path: fmt.Sprintf("%s#%d", layout.Playground.Path, stage.Number),
+			Text: "The playground",
+			Note: "This stage's core runs in your browser.",
+		})
+	}
+	return links
+}

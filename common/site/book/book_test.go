@@ -1,0 +1,114 @@
+package book
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	checks "raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/site/layout"
+)
+
+const drawn = "flowchart TD\naccDescr: A leads to B.\nA --> B\n"
+
+// build builds a small workbook, whose only chapter has this text below its title.
+func build(t *testing.T, chapter string) (*layout.Site, error) {
+	t.Helper()
+	files := map[string]string{
+		"go.mod":                    "module raftworkbook\n",
+		"README.md":                 "# Front\n",
+		"notes.md":                  "# Mine\n[dead](nowhere)\n",
+		".github/HELP.md":           "# Help\n## Why?\n## Why?\n",
+		"stage1-a/README.md":        "# Stage 1: A\n\n" + chapter + "\n",
+		"stage1-a/raft/log.go":      "package raft\n\nfunc last() {}\n",
+		"stage1-a/raft/log_test.go": "package raft\n",
+		"common/tool/tool.go":       "package tool\n",
+		"common/tool/a.png":         "picture",
+		checks.DiagramFile(drawn):   `<svg id="d" width="30" height="20"/>`,
+	}
+
+	// The frame's scripts and styles are the real ones.
+	tree := map[string][]byte{}
+	for _, dir := range []string{"site/book", "site/layout", "web/player/page"} {
+		assets, err := stages.ReadTree("../../" + dir)
+		require.NoError(t, err)
+		for name, content := range assets {
+			tree["common/"+dir+"/"+name] = content
+		}
+	}
+	for name, text := range files {
+		tree[name] = []byte(text)
+	}
+
+	root := t.TempDir()
+	require.NoError(t, stages.WriteTree(root, tree))
+	w, err := stages.Open(root)
+	require.NoError(t, err)
+
+	site := layout.New(w)
+	site.Announce("puzzles/vote.html", "One vote")
+	site.Announce("changes/1/index.html", "All changes")
+	site.Announce("changes/1/2.html", "The second part")
+	return site, Build(t.Context(), site)
+}
+
+func get(site *layout.Site, path string) *httptest.ResponseRecorder {
+	response := httptest.NewRecorder()
+	site.ServeHTTP(response, httptest.NewRequest("GET", path, nil))
+	return response
+}
+
+func TestBuild_ConvertsMarkdown(t *testing.T) {
+	for _, c := range []struct{ markdown, html string }{
+		{"[x](../README.md)", `<a href="../index.html">x</a>`},
+		{"[x](..)", `<a href="../index.html">x</a>`},
+		{"[x](../.github/HELP.md#why-1)", `<a href="../github/HELP.html#why-1">x</a>`},
+		{"[x](../common/tool)", `<a href="../common/tool/listing.html">x</a>`},
+		{"[x](raft/log.go#L3)", `<a href="../stage1-a/raft/log.go.html#L3">x</a>`},
+		{"[x](https://raft.github.io)", `<a href="https://raft.github.io">x</a>`},
+		{"![x](../common/tool/a.png)", `<img src="../common/tool/a.png" alt="x">`},
+		{"## What's `new`?", `<h2 id="whats-new">`},
+		{"`make read PAGE=puzzles/vote`", `<a href="../puzzles/vote.html">One vote</a>`},
+		{"`make read PAGE=stage1-a`", `<a href="../stage1-a/index.html">Stage 1: A</a>`},
+		{"`make diff STAGE=1`", `<a href="../changes/1/index.html"><code>make diff STAGE=1</code></a>`},
+		{"```\n$ make diff STAGE=1 PART=2\n```", `<a href="../changes/1/2.html">The second part</a>`},
+		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n&lt;out&gt;\n</pre>"},
+		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\">n1 1 2\n&gt; 3\n</pre>"},
+		{"```go\nfunc last() {}\n```", `<a href="../stage1-a/raft/log.go.html#L3">raft/log.go:3</a>`},
+		{"```\n\ta\n\n\t\tb\n```", ">a\n\n\tb\n</pre>"},
+		{"```mermaid\n" + drawn + "```", `alt="A leads to B." width="30" height="20"`},
+	} {
+		site, err := build(t, c.markdown)
+		require.NoError(t, err, c.markdown)
+		assert.Contains(t, get(site, "/stage1-a/").Body.String(), c.html)
+	}
+}
+
+func TestBuild_SaysWhatIsWrong(t *testing.T) {
+	for markdown, want := range map[string]string{
+		"[x](gone.go)":                      "stage1-a/README.md: the link gone.go leads nowhere",
+		"[x](../..)":                        "leads nowhere",
+		"[x](../README.md#gone)":            "README.md has no heading #gone",
+		"`make read PAGE=puzzles/gone`":     `there is no page "puzzles/gone"`,
+		"`make diff STAGE=1 PART=9`":        `there is no page "changes/1/9"`,
+		"`make watch NAME=gone`":            `there is no figure or scene "gone"`,
+		"```mermaid\nflowchart TD\n```":     "accDescr",
+		"```mermaid\n" + drawn + "B\n```\n": "make browser UPDATE=1",
+	} {
+		_, err := build(t, markdown)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestBuild_LeavesOutNotesAndTests(t *testing.T) {
+	site, err := build(t, "[x](raft)")
+	require.NoError(t, err)
+
+	assert.Contains(t, get(site, "/stage1-a/raft/log.go.html").Body.String(), `id="L3"`)
+	for _, path := range []string{"/notes.html", "/stage1-a/raft/log_test.go.html", "/common/tool/tool.go.html"} {
+		assert.Equal(t, 404, get(site, path).Code, path)
+	}
+}

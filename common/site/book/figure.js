@@ -1,0 +1,61 @@
+// Puts a player in the place of each figure's captions.
+import { Player } from '../../web/player/page/player.js'
+
+/** @param {Element} figure */
+function showFigure(figure) {
+  const place = /** @type {HTMLElement} */ (figure.querySelector('.book-player'))
+  const root = document.createElement('div')
+  place.replaceChildren(root)
+
+  const player = new Player(root, {})
+  player.receive(JSON.parse(figure.querySelector('script')?.textContent ?? ''))
+  player.open({ compact: true })
+
+  // Keys are the page's, unless the focus is in the figure. Escape must still close the full view.
+  root.addEventListener('keydown', event => {
+    const hasSelection = Object.keys(player.selection).length > 0
+    if (event.key !== 'Escape' || hasSelection) player.press(event)
+  })
+
+  figure.closest('details')?.addEventListener('toggle', () => player.draw()) // while folded, it has no size
+  figure.querySelector('figcaption')?.append(button('Full view', 'plain', () => showFull(player, place)))
+}
+
+/**
+ * showFull moves a player into a dialog as large as the window, and back when that is closed.
+ * @param {Player} player
+ * @param {HTMLElement} place
+ */
+function showFull(player, place) {
+  const dialog = document.body.appendChild(document.createElement('dialog'))
+  dialog.className = 'book-full'
+  dialog.ariaLabel = player.recording.cluster.title
+
+  place.style.height = `${place.offsetHeight}px` // so that the text doesn't move
+  dialog.append(
+    button('‹ Back to the text', 'button', () => dialog.close()),
+    player.root,
+  )
+  dialog.showModal()
+
+  player.compact = false
+  player.draw()
+  player.root.focus()
+
+  dialog.onclose = () => {
+    place.append(player.root)
+    dialog.remove()
+
+    player.compact = true
+    player.playback.pause()
+    player.draw()
+    place.style.height = ''
+  }
+}
+
+/** @param {string} textContent @param {string} className @param {() => void} onclick */
+function button(textContent, className, onclick) {
+  return Object.assign(document.createElement('button'), { textContent, className, onclick })
+}
+
+document.querySelectorAll('.book-figure').forEach(showFigure)

@@ -1,0 +1,115 @@
+package book
+
+import (
+	"fmt"
+	"html/template"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/site/highlight"
+	"raftworkbook/common/site/layout"
+)
+
+// sourceKinds are the files that a directory's listing has. Others get a page only if a link names them.
+var sourceKinds = []string{".go", ".js", ".css", ".html", ".py", ".txt", ".scene"}
+
+// includeDir gives a page to the source files below a directory. Tests would double the site, so they're left out.
+func (b *builder) includeDir(dir string) error {
+	found := false
+	for file := range b.files {
+		isSource := slices.Contains(sourceKinds, path.Ext(file)) && !stages.IsTest(file)
+		if isSource && strings.HasPrefix(file, dir+"/") {
+			b.sources[file] = true
+			found = true
+		}
+	}
+
+	if !found {
+		return fmt.Errorf("the site has no file of %s; link to a file in it", dir)
+	}
+	return nil
+}
+
+// A sourceView shows the lines of a file, or the entries of a directory.
+type sourceView struct {
+	Parents []link
+	Name    string
+	Lines   []template.HTML
+	Entries []link
+}
+
+// addSources adds the pages of the source files, and listings that lead to them and to the Markdown pages.
+func (b *builder) addSources() error {
+	dirs := tree{}
+	for _, p := range b.pages {
+		dirs.add(p.file, link{Path: p.Path, Text: path.Base(p.file), Note: p.Title})
+	}
+	for file := range b.sources {
+		dirs.add(file, link{Path: sourcePath(file), Text: path.Base(file)})
+		if err := b.addSource(file); err != nil {
+			return err
+		}
+	}
+
+	for dir, entries := range dirs {
+		view := sourceView{Parents: parents(dir), Name: dirName(dir)}
+		view.Entries = slices.SortedFunc(maps.Keys(entries), byText)
+		if err := b.add(layout.Page{Path: listingPath(dir), Title: view.Name}, "listing", view); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func byText(a, b link) int { return strings.Compare(a.Text, b.Text) }
+
+func (b *builder) addSource(file string) error {
+	code, err := stages.ReadFile(b.onDisk(file))
+	if err != nil {
+		return err
+	}
+
+	view := sourceView{Parents: parents(file), Name: path.Base(file)}
+	language := strings.TrimPrefix(path.Ext(file), ".") // looking up a file's name takes much longer
+	view.Lines = highlight.Lines(language, string(code))
+	return b.add(layout.Page{Path: sourcePath(file), Title: file}, "source", view)
+}
+
+// LineNumber returns the number of Lines[i].
+func (sourceView) LineNumber(i int) int { return i + 1 }
+
+// A tree has the entries of each directory.
+type tree map[string]map[link]bool
+
+// add adds a file, and the directories above it.
+func (t tree) add(file string, entry link) {
+	dir := path.Dir(file)
+	if t[dir] == nil {
+		t[dir] = map[link]bool{}
+	}
+	t[dir][entry] = true
+
+	if dir != "." {
+		t.add(dir, link{Path: listingPath(dir), Text: dirName(dir) + "/"})
+	}
+}
+
+// parents returns links to the directories above a file, from the top down.
+func parents(file string) []link {
+	if file == "." {
+		return nil
+	}
+
+	dir := path.Dir(file)
+	return append(parents(dir), link{Path: listingPath(dir), Text: dirName(dir)})
+}
+
+func dirName(dir string) string {
+	if dir == "." {
+		return "All files"
+	}
+	return path.Base(dir)
+}

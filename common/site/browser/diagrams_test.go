@@ -1,0 +1,53 @@
+package browser
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/stages"
+)
+
+var update = flag.Bool("update", false, "draw the diagrams again")
+
+func TestDiagrams_AreCurrent(t *testing.T) {
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	sources, err := book.Diagrams(w)
+	require.NoError(t, err)
+
+	if *update {
+		drawDiagrams(t, w, sources)
+	}
+
+	files, err := stages.List(filepath.Join(w.Root, book.DiagramDir), ".svg")
+	require.NoError(t, err)
+	var drawn []string
+	for _, file := range files {
+		drawn = append(drawn, path.Join(book.DiagramDir, filepath.Base(file)))
+	}
+	require.ElementsMatch(t, slices.Collect(maps.Keys(sources)), drawn, `run "make browser UPDATE=1"`)
+}
+
+// drawDiagrams replaces all pictures, but only if each diagram can be drawn.
+func drawDiagrams(t *testing.T, w stages.Workbook, sources map[string]string) {
+	p := open(t, "about:blank")
+	p.load(readScript(t, ".ci/node_modules/mermaid/dist/mermaid.min.js"))
+	p.load(readScript(t, "common/site/browser/testdata/draw.js"))
+
+	pictures := map[string][]byte{}
+	for file, source := range sources {
+		pictures[file] = []byte(await[string](p, fmt.Sprintf("draw(%q)", source)) + "\n")
+	}
+
+	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, book.DiagramDir)))
+	require.NoError(t, stages.WriteTree(w.Root, pictures))
+}

@@ -1,0 +1,2 @@
+// Package browser tests the site and the player in a real browser.
+package browser

@@ -1,0 +1,121 @@
+// Package cores builds programs that contain several copies of package raft: of different stages, and with bugs.
+//
+// The copies exist only in an overlay. Each includes its stage's adapter to the checkers, which is otherwise a part of
+// the tests. So the stages need no line for the site.
+package cores
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/site/layout"
+)
+
+// module is the site's directory, from the root of the workbook.
+const module = "common/site"
+
+// A Core is package raft of a stage.
+type Core struct {
+	// Name is its key in [raftworkbook/common/site/cores/linked.Cores].
+	Name  string
+	Stage stages.Stage
+	// Changed has the files that a bug changes, by their paths in the stage. It may be nil.
+	Changed toolchain.Overlay
+}
+
+// Link returns a go command for the site's module, with which the package in dir has these cores.
+func Link(w stages.Workbook, dir string, cores []Core) (toolchain.Go, error) {
+	overlay := toolchain.Overlay{}
+	imports := "package main\n"
+	for _, c := range cores {
+		copyDir := "cores/" + c.Name
+		if err := c.copyTo(overlay, copyDir); err != nil {
+			return toolchain.Go{}, err
+		}
+		imports += fmt.Sprintf("import _ %q\n", path.Join("raftworkbook", module, copyDir))
+	}
+
+	overlay[dir+"/cores.go"] = []byte(imports)
+	return toolchain.Go{Dir: filepath.Join(w.Root, module), Overlay: overlay}, nil
+}
+
+// register is the file that a copy gets in addition.
+const register = `package raft
+
+import "raftworkbook/common/site/cores/linked"
+
+func init() { linked.Cores[%q] = algorithm }
+`
+
+func (c Core) copyTo(overlay toolchain.Overlay, dir string) error {
+	files, err := stages.ReadTree(filepath.Join(c.Stage.Dir, "raft"))
+	if err != nil {
+		return err
+	}
+
+	for name, code := range files {
+		if changed, ok := c.Changed["raft/"+name]; ok {
+			code = changed
+		}
+		if path.Ext(name) == ".go" && !stages.IsTest(name) {
+			overlay[dir+"/"+name] = code
+		}
+	}
+	overlay[dir+"/adapter.go"] = files["adapter_test.go"]
+	overlay[dir+"/register.go"] = fmt.Appendf(nil, register, c.Name)
+	return nil
+}
+
+// AddProgram compiles the package in part/wasm with these cores, and adds it to the site as part/raft.wasm. A page of
+// that part starts it with cores/start.js.
+func AddProgram(ctx context.Context, site *layout.Site, part string, cores []Core) error {
+	build, err := Link(site.Workbook, part+"/wasm", cores)
+	if err != nil {
+		return err
+	}
+	build.Env = []string{"GOOS=js", "GOARCH=wasm"}
+
+	program, err := compile(ctx, build, "./"+part+"/wasm")
+	if err != nil {
+		return err
+	}
+	site.Add(part+"/raft.wasm", program)
+
+	loader, err := readLoader(ctx, build)
+	site.Add(part+"/wasm_exec.js", loader)
+	return err
+}
+
+func compile(ctx context.Context, build toolchain.Go, pkg string) ([]byte, error) {
+	temp, err := stages.TempDir()
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(temp)
+
+	file := filepath.Join(temp, "raft.wasm")
+	if _, err := build.Output(ctx, "build", "-trimpath", "-ldflags=-s -w", "-o", file, pkg); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(file)
+}
+
+// readLoader returns the JavaScript that starts a Go program. It must come from the same Go as the program.
+func readLoader(ctx context.Context, build toolchain.Go) ([]byte, error) {
+	goroot, err := toolchain.Go{Dir: build.Dir}.Output(ctx, "env", "GOROOT")
+	if err != nil {
+		return nil, err
+	}
+
+	loader, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(goroot)), "lib", "wasm", "wasm_exec.js"))
+	if err != nil {
+		return nil, fmt.Errorf("no loader for WebAssembly in the directory of Go: %w", err)
+	}
+	return loader, nil
+}

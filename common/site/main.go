@@ -1,0 +1,84 @@
+// Command site turns the workbook into static files, for any host and any path. It's behind "make site" and
+// "make read", and a module of its own, so that its libraries don't become the stages'.
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/site/book"
+	"raftworkbook/common/site/changes"
+	"raftworkbook/common/site/layout"
+	"raftworkbook/common/site/playground"
+	"raftworkbook/common/site/puzzles"
+)
+
+// dir is where the site is written, from the root of the workbook.
+const dir = ".site"
+
+// parts are built in this order. The book comes last, because it links to the others.
+var parts = []struct {
+	name  string
+	build func(context.Context, *layout.Site) error
+}{
+	{"the changes", changes.Build},
+	{"the playground", playground.Build},
+	{"the puzzles", puzzles.Build},
+	{"the book and its figures", book.Build},
+}
+
+func main() {
+	var commands struct {
+		Write writeCommand `cmd:"" help:"Write the site to .site/."`
+		Read  readCommand  `cmd:"" help:"Serve the site on this machine."`
+	}
+	command := kong.Parse(&commands, kong.Name("site"))
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+
+	w, err := stages.Open("../..")
+	command.FatalIfErrorf(err)
+
+	command.BindTo(ctx, (*context.Context)(nil))
+	command.FatalIfErrorf(command.Run(w))
+}
+
+type writeCommand struct{}
+
+func (writeCommand) Run(ctx context.Context, w stages.Workbook) error {
+	site, err := build(ctx, w)
+	if err != nil {
+		return err
+	}
+	if err := site.Write(filepath.Join(w.Root, dir)); err != nil {
+		return err
+	}
+
+	fmt.Printf("%s/ is ready for any host of static files.\n", dir)
+	return nil
+}
+
+// build builds all parts, and shows its progress.
+func build(ctx context.Context, w stages.Workbook) (*layout.Site, error) {
+	site := layout.New(w)
+	for i, part := range parts {
+		began := time.Now()
+		fmt.Printf("[%d/%d] %s ... ", i+1, len(parts), part.name)
+		if err := part.build(ctx, site); err != nil {
+			fmt.Println("stopped")
+			return nil, cmp.Or(context.Cause(ctx), err) // after Ctrl-C, a part's error is only a consequence
+		}
+		fmt.Printf("%.0f s\n", time.Since(began).Seconds())
+	}
+	return site, nil
+}

@@ -1,0 +1,29 @@
+package puzzles
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/site/cores"
+)
+
+// The tests in testdata need the levels' cores, so they're built as the program for the browser is.
+func TestLevels_PassTheirTests(t *testing.T) {
+	w, err := stages.Open("../../..")
+	require.NoError(t, err)
+	levels, err := Load(w)
+	require.NoError(t, err)
+	build, err := cores.Link(w, "puzzles/testdata", coresOf(levels))
+	require.NoError(t, err)
+
+	out, err := build.Output(t.Context(), "test", "-vet=off", "-count=1", "-v", "./puzzles/testdata")
+	require.NoError(t, err, "%s", out)
+	t.Logf("%s", out)
+}
+
+func TestParse_NamesTheWrongLine(t *testing.T) {
+	_, err := parse("== a\ntitle A\nhnit Try it.\n")
+	require.ErrorContains(t, err, `line 3: "hnit Try it."`)
+}

@@ -1,0 +1,186 @@
+// What's beside the nodes: the goal, the last move, the messages, the hints, and in the end the correct core's answer.
+/** @import { Game } from './game.js' */
+/** @import { Message, Replay, Step } from './outcome.js' */
+import { range } from '../../../web/player/page/model/lists.js'
+import { count, entries } from '../../../web/player/page/model/words.js'
+import { h } from '../../../web/player/page/view/dom.js'
+import { termClass } from '../../../web/player/page/view/parts.js'
+import { countMoves, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
+import { bestOf, rate } from './progress.js'
+import { coach, contentOf, detailOf, nameMove, tellEffect } from './words.js'
+
+/** @param {Game} game @param {{teaches: boolean}} options */
+export function panelView(game, { teaches }) {
+  const { steps, problem, replay } = game.outcome
+  const last = steps.length - 1
+  const caption = last > 0 && [h('b', {}, `${nameMove(steps, last)}. `), effectView(steps, last)]
+
+  return [
+    h('section.card.goal', { id: 'goal', tabindex: -1 }, replay ? verdictView(game) : goalView(game)),
+    h(
+      'div.told',
+      { 'aria-live': 'polite' },
+      problem && h('p.card.notice', { role: 'alert' }, problem),
+      !replay && h('p', {}, caption || 'Your move.'),
+      !replay && teaches && h('p.coach', {}, coach(steps)),
+    ),
+    h(
+      'div.lists',
+      { tabindex: 0, role: 'group', 'aria-label': 'Messages and moves' },
+      replay ? replayView(game, replay) : messagesView(game),
+      last > 0 && h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps)),
+    ),
+    h('div.hints', { 'aria-live': 'polite' }, !replay && game.hints > 0 && hintView(game)),
+    controlsView(game),
+  ]
+}
+
+/** @param {Game} game */
+function goalView({ level, outcome: { steps } }) {
+  const { elected = [], committed } = lastBoard(steps)
+  const leaders = elected.map(({ node, term }) => `${node} in term ${term}`).join(', ')
+  const shortest = level.solution.length
+
+  return [
+    h('p.eyebrow', {}, 'Goal', h('span', {}, rate(bestOf(level.name), shortest))),
+    h('h2', {}, level.goal),
+    h('p.soft', {}, `Leaders so far: ${leaders || 'none'}. `, committed > 0 && `Committed: ${entries(1, committed)}.`),
+    h('p.soft', {}, `Your moves: ${countMoves(steps)}. Shortest known solution: ${shortest}.`),
+  ]
+}
+
+/** @param {Game} game */
+function verdictView({ level, outcome: { steps } }) {
+  const moves = countMoves(steps)
+  const shortest = level.solution.length
+  const comparison = moves > shortest ? `It can be done in ${shortest}.` : 'We know no shorter way.'
+
+  return [
+    h('p.eyebrow', {}, 'Goal'),
+    h('h2.good', {}, `✓ Solved in ${moves} moves`),
+    h('p.violation', {}, 'You broke ', lastBoard(steps).violation),
+    h('p.soft', {}, comparison),
+  ]
+}
+
+/**
+ * effectView has what a node did, and the reasons that its code gives.
+ * @param {Step[]} steps
+ * @param {number} i
+ */
+function effectView(steps, i) {
+  const explaining = (steps[i].because ?? []).filter(({ text }) => !/^n\d n\d/.test(text)) // not a list of voters
+  const reasons = explaining.map(({ text, section }) => (section ? `${text} (${section})` : text))
+  const because = [...new Set(reasons)].join('; ')
+  return [tellEffect(steps, i), because && h('small.because', {}, `Its code says: ${because}.`)]
+}
+
+/** @param {Game} game */
+function messagesView(game) {
+  const messages = messagesOf(lastBoard(game.shown))
+  const waiting = `${count(messages.length, 'message')} ${messages.length === 1 ? 'waits' : 'wait'} for you`
+  return h(
+    'section.card.messages',
+    {},
+    h('h2.eyebrow', {}, messages.length > 0 ? waiting : 'No messages'),
+    messages.map(message => messageView(game, message)),
+  )
+}
+
+/** @param {Game} game @param {Message} message */
+function messageView(game, message) {
+  const letter = lettersOf(game.shown).get(message.id)
+  const moves = (lastBoard(game.shown).moves ?? []).filter(move => move.message === message.id)
+  const buttons = moves.map(move => {
+    const label = verbOf(move) === 'drop' ? 'Drop' : 'Deliver'
+    const name = `${label} ${letter}, from ${message.from} to ${message.to}: ${contentOf(message)}`
+    return h(
+      'button.button',
+      { 'data-move': move.text, 'aria-label': name, onclick: () => game.make(move.text) },
+      label,
+    )
+  })
+
+  return h(
+    'div.envelope',
+    {},
+    h('b.letter', {}, letter),
+    h(
+      'p',
+      {},
+      h('span', {}, h('b', {}, `${message.from} → ${message.to} `), h('small.soft', {}, detailOf(message))),
+      h('span', {}, h('i.chip', { class: termClass(message.term ?? 0) }, `t${message.term}`), ' ', contentOf(message)),
+    ),
+    buttons,
+  )
+}
+
+/** @param {Step[]} steps */
+function movesView(steps) {
+  const items = range(1, steps.length - 1).map(i => h('li', {}, nameMove(steps, i)))
+  return h('ol', {}, items)
+}
+
+/** @param {Game} game */
+function hintView({ level, hints, solution }) {
+  const text = level.hints[hints - 1]
+  return [
+    h('h2.eyebrow', {}, `Hint ${hints} of ${level.hints.length + 1}`, !text && ': a solution, from the start'),
+    text ? h('p', {}, text) : movesView(solution),
+  ]
+}
+
+/** @param {Game} game @param {Replay} replay */
+function replayView(game, replay) {
+  const { steps } = game.outcome
+  const differs = replay.steps.length - 1
+  const at = game.replayed
+  const show = (/** @type {number | undefined} */ step) => () => (game.replayed = step)
+
+  const stepping = at !== undefined && [
+    button('‹ Back', at > 0 && show(at - 1)),
+    button('Next ›', at < differs && show(at + 1)),
+    button('Close', show(undefined)),
+  ]
+  const caption = at ? [`${at}. ${nameMove(replay.steps, at)}. `, tellEffect(replay.steps, at)] : 'The start.'
+
+  return h(
+    'section.card.replay',
+    { 'data-survives': !replay.violation },
+    h('h2.eyebrow', {}, 'Your moves on the correct code'),
+    h('p', {}, `The first difference is in step ${differs}: `, h('b', {}, `${nameMove(steps, differs)}.`)),
+    h('p', {}, h('b.bad', {}, '✗ With the bug, '), tellEffect(steps, differs)),
+    h('p', {}, h('b.good', {}, '✓ Without it, '), effectView(replay.steps, differs)),
+    h('p.soft', {}, replay.violation ?? 'So your moves break nothing there.'),
+    h('div.actions', {}, stepping || button('Step through it', show(0))),
+    at !== undefined && h('p', { 'aria-live': 'polite' }, caption),
+  )
+}
+
+/** @param {Game} game */
+function controlsView(game) {
+  const hasMoves = game.moves.length > 0
+  const hasHints = game.hints <= game.level.hints.length
+  const next = document.querySelector('[aria-label="Next puzzle"]')?.getAttribute('href')
+
+  const hintLabel = game.hints === 0 ? 'Hint' : hasHints ? 'Next hint' : 'Hide hint'
+  const forward = game.outcome.replay
+    ? h('a.button.filled', { href: next ?? 'index.html' }, next ? 'Next puzzle ›' : 'All puzzles ›')
+    : button(hintLabel, () => (game.hints = hasHints ? game.hints + 1 : 0))
+
+  return h(
+    'div.actions.controls',
+    {},
+    button('↶ Undo', hasMoves && (() => game.undo())),
+    button('Start over', hasMoves && (() => game.startOver())),
+    forward,
+  )
+}
+
+/**
+ * button keeps the focus while it's disabled.
+ * @param {string} label
+ * @param {false | (() => unknown)} action
+ */
+const button = (label, action) =>
+  h('button.button', { 'aria-disabled': !action, onclick: () => void (action && action()) }, label)
