@@ -46,19 +46,22 @@ bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages 
 
 ### For authors
 
-carry: ## FILE=path FROM=n [BASE=revision] ## merge a change to one stage's file into all later stages
+carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's files into all later stages
 	@$(workbook) carry $(call flag,file,FILE) $(call flag,from,FROM) $(call flag,base,BASE)
 
-lint: ## ## check the format, imports and parts of the diffs; run vet and staticcheck
-	@files=$$("$$(go env GOROOT)/bin/gofmt" -l common $(stages)) || exit 1; \
-	test -z "$$files" || { echo "not formatted (gofmt -w):"; echo "$$files"; exit 1; }
-	@$(workbook) check
-	@set -e; staticcheck=$$(go tool -modfile=.tools/go.mod -n staticcheck); \
+lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, imports, format; run vet and staticcheck
+	@status=0; \
+	$(workbook) check || status=1; \
+	"$$(go env GOROOT)/bin/gofmt" -l common $(stages) | sed 's/$$/ needs gofmt -w/' | grep . && status=1; \
+	staticcheck=$$(go tool -modfile=.tools/go.mod -n staticcheck) || exit 1; \
 	for module in ./go.mod $$(find ./common -name go.mod); do \
-		(cd "$${module%go.mod}"; go mod tidy -diff; go vet ./...; "$$staticcheck" ./...); \
-	done
-	@GOOS=darwin go vet ./...
-	@cd common/site && GOOS=js GOARCH=wasm go vet ./.../wasm
+		for check in 'go mod tidy -diff' 'go vet ./...' '"$$staticcheck" ./...'; do \
+			(cd "$${module%go.mod}" && eval "$$check") || status=1; \
+		done; \
+	done; \
+	GOOS=darwin go vet ./... || status=1; \
+	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
+	exit $$status
 
 book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice
 	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW)

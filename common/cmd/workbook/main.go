@@ -21,8 +21,8 @@ import (
 type commandLine struct {
 	Diff  diffCommand  `cmd:"" help:"Show the step between two stages."`
 	Watch watchCommand `cmd:"" help:"Open a figure or the recording of a scene, or list them."`
-	Carry carryCommand `cmd:"" help:"Merge a change to one stage into the later ones."`
-	Check checkCommand `cmd:"" help:"Check the steps, and who imports whom."`
+	Carry carryCommand `cmd:"" help:"Merge the changes to a stage into the later ones."`
+	Check checkCommand `cmd:"" help:"Check the imports, and all that quotes or names the code."`
 
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
 	Run        runCommand        `cmd:"" help:"Start a stage's lab with a bug."`

@@ -24,8 +24,8 @@ func (c diffCommand) Run(w stages.Workbook, out io.Writer) error {
 }
 
 type carryCommand struct {
-	From string `required:"" help:"The stage with the change."`
-	File string `required:"" help:"The changed file, such as server/conn.go."`
+	From string `default:"0" help:"Ignore changes to earlier stages."`
+	File string `help:"Only this file, such as server/conn.go."`
 	Base string `default:"HEAD" help:"The Git revision before the change."`
 }
 
@@ -34,7 +34,7 @@ func (c carryCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer)
 	if err != nil {
 		return err
 	}
-	return carry.Run(ctx, w, out, from, c.File, c.Base)
+	return carry.Run(ctx, w, out, carry.Options{From: from, File: c.File, Base: c.Base})
 }
 
 type checkCommand struct{}

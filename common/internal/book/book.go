@@ -126,6 +126,14 @@ type replacement struct {
 }
 
 func (c *checker) check(ctx context.Context) error {
+	if err := c.read(); err != nil {
+		return err
+	}
+	return c.play(ctx)
+}
+
+// read parses the page, and checks all that needs no command to run.
+func (c *checker) read() error {
 	text, err := stages.ReadFile(filepath.Join(c.root, c.path))
 	if err != nil {
 		return err
@@ -141,7 +149,7 @@ func (c *checker) check(ctx context.Context) error {
 	for _, s := range c.sections {
 		c.checkSection(s)
 	}
-	return c.play(ctx)
+	return nil
 }
 
 var (

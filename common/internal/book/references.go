@@ -1,6 +1,7 @@
 package book
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,6 +11,27 @@ import (
 
 	"raftworkbook/common/internal/stages"
 )
+
+// Problems returns what is wrong with the quotes, links and names on all pages. It runs no commands.
+func Problems(w stages.Workbook) ([]string, error) {
+	files, err := stages.ReadTree(w.Root)
+	if err != nil {
+		return nil, err
+	}
+	pages, err := Pages(w)
+	if err != nil {
+		return nil, err
+	}
+
+	var reports strings.Builder
+	for _, path := range pages {
+		c := checker{out: &reports, root: w.Root, files: files, path: path}
+		if err := c.read(); err != nil {
+			fmt.Fprintf(&reports, "%s: %v\n", path, err)
+		}
+	}
+	return strings.FieldsFunc(reports.String(), func(r rune) bool { return r == '\n' }), nil
+}
 
 // FindQuote returns where the lines of a block ```go begin: the file's path and the line, counted from 1. files are
 // the workbook's, and page is the path of the page that has the block. A chapter quotes only its own stage.

@@ -1,4 +1,4 @@
-// Package carry merges a change to one stage's file into the same file of all later stages.
+// Package carry merges the changes to a stage's files into the same files of all later stages.
 package carry
 
 import (
@@ -8,86 +8,176 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
 
-// Run carries what has changed in file, a path inside the stage, since the Git revision base. It stops at the first
-// conflict, and its error says how to go on from there.
-func Run(ctx context.Context, w stages.Workbook, out io.Writer, from stages.Stage, file, base string) error {
-	if from == w.Last() {
-		return fmt.Errorf("no stage follows stage %d; FROM is the first stage that has the change", from.Number)
+// Options say what to carry.
+type Options struct {
+	From stages.Stage // changes to earlier stages don't count
+	File string       // a path inside a stage; "" for all but the chapter
+	Base string       // the Git revision before the changes
+}
+
+// Run carries each changed file, from the first stage in which it has changed. A conflict stops only its own file, and
+// the error says how to go on from there.
+func Run(ctx context.Context, w stages.Workbook, out io.Writer, o Options) error {
+	if o.From == w.Last() {
+		return fmt.Errorf("no stage follows stage %d; FROM is the first stage that has the change", o.From.Number)
 	}
 
-	after, err := stages.ReadFile(filepath.Join(from.Dir, file))
-	if err != nil {
-		return fmt.Errorf("%w; FILE is a path inside the stage, such as server/conn.go", err)
-	}
-	before, err := committed(ctx, from.Dir, base, file)
+	routes, err := o.routes(ctx, w.Stages[slices.Index(w.Stages, o.From):])
 	if err != nil {
 		return err
 	}
-	if bytes.Equal(before, after) {
-		return fmt.Errorf("%s hasn't changed since %s; BASE=HEAD~1 carries the change of the last commit", file, base)
+	if len(routes) == 0 {
+		return fmt.Errorf("found no change since %s; BASE=HEAD~1 carries the last commit, "+
+			"and FILE is a path inside the stage, such as server/conn.go", o.Base)
 	}
 
-	for _, to := range w.Stages {
-		if to.Number <= from.Number {
-			continue
+	var problems []error
+	for _, file := range slices.Sorted(maps.Keys(routes)) {
+		problems = append(problems, carry(ctx, out, o.Base, file, routes[file]))
+	}
+	return errors.Join(problems...)
+}
+
+// routes returns the files to carry, each with the stages from its first change on.
+func (o Options) routes(ctx context.Context, all []stages.Stage) (map[string][]stages.Stage, error) {
+	routes := map[string][]stages.Stage{}
+	for i, s := range all {
+		files, err := changedFiles(ctx, s, o.Base)
+		if err != nil {
+			return nil, fmt.Errorf("can't read revision %s (%w); carry needs a Git clone, and a BASE in it", o.Base, err)
 		}
 
-		name := path.Join(to.Name, file)
-		c := change{before: stages.Respell(before, from, to), after: stages.Respell(after, from, to)}
-		outcome, err := c.apply(ctx, filepath.Join(w.Root, name))
-		if errors.Is(err, errConflict) && to != w.Last() {
-			err = fmt.Errorf("%w; then run: make carry FILE=%s FROM=%d", err, file, to.Number)
+		for _, file := range files {
+			if o.selects(file) && routes[file] == nil {
+				routes[file] = all[i:]
+			}
+		}
+	}
+	return routes, nil
+}
+
+func (o Options) selects(file string) bool {
+	if o.File != "" {
+		return file == path.Clean(o.File)
+	}
+
+	isLeftover := slices.ContainsFunc(strings.Split(file, "/"), stages.IsLeftover)
+	return file != "README.md" && !isLeftover
+}
+
+// changedFiles returns the files of a stage that have been edited, added or removed since a revision.
+func changedFiles(ctx context.Context, s stages.Stage, revision string) ([]string, error) {
+	tracked, err := git(ctx, s.Dir, "diff", "-z", "--name-only", "--no-renames", "--relative", revision, "--")
+	if err != nil {
+		return nil, err
+	}
+	untracked, err := git(ctx, s.Dir, "ls-files", "-z", "--others", "--exclude-standard")
+
+	isSeparator := func(r rune) bool { return r == 0 }
+	return strings.FieldsFunc(string(tracked)+string(untracked), isSeparator), err
+}
+
+// carry hands a file's change from each stage of the route to the next. So it takes along what has changed on the way.
+func carry(ctx context.Context, out io.Writer, base, file string, route []stages.Stage) error {
+	from := route[0]
+	for _, to := range route[1:] {
+		c, err := readChange(ctx, from, base, file)
+		if err != nil {
+			return err
+		}
+		c = change{before: stages.Respell(c.before, from, to), after: stages.Respell(c.after, from, to)}
+
+		outcome, err := c.apply(ctx, filepath.Join(to.Dir, file))
+		if err != nil && to != route[len(route)-1] {
+			err = fmt.Errorf("%w; then run: %s", err, command(to, base, file))
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s/%s: %w", to.Name, file, err)
 		}
-		fmt.Fprintf(out, "%s: %s\n", name, outcome)
+
+		fmt.Fprintf(out, "%s/%s: %s\n", to.Name, file, outcome)
+		if outcome != skipped {
+			from = to
+		}
 	}
 	return nil
 }
 
-// committed returns a file as of a revision. It's empty if the file wasn't there.
-func committed(ctx context.Context, dir, revision, file string) ([]byte, error) {
-	names, err := toolchain.Command(ctx, dir, "git", "ls-tree", "--name-only", revision, "--", file).Output()
+// command returns the command that carries one file on from a stage.
+func command(from stages.Stage, base, file string) string {
+	text := fmt.Sprintf("make carry FILE=%s FROM=%d BASE=%s", file, from.Number, base)
+	return strings.TrimSuffix(text, " BASE=HEAD")
+}
+
+// A change is two versions of a file. A version is empty if the file doesn't exist.
+type change struct{ before, after []byte }
+
+func readChange(ctx context.Context, s stages.Stage, base, file string) (change, error) {
+	after, err := readIfExists(filepath.Join(s.Dir, file))
 	if err != nil {
-		return nil, fmt.Errorf("can't read revision %s (%w); carry needs a Git clone, and a BASE in it", revision, err)
+		return change{}, err
 	}
-	if len(names) == 0 {
+
+	listed, err := git(ctx, s.Dir, "ls-tree", "--name-only", base, "--", file)
+	if err != nil || len(listed) == 0 {
+		return change{after: after}, err
+	}
+	before, err := git(ctx, s.Dir, "cat-file", "blob", base+":./"+file)
+	return change{before: before, after: after}, err
+}
+
+func readIfExists(name string) ([]byte, error) {
+	content, err := stages.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	return toolchain.Command(ctx, dir, "git", "cat-file", "blob", revision+":./"+file).Output()
+	return content, err
 }
+
+func git(ctx context.Context, dir string, args ...string) ([]byte, error) {
+	return toolchain.Command(ctx, dir, "git", args...).Output()
+}
+
+const skipped = "not in this stage, skipped"
 
 var errConflict = errors.New("resolve the conflict that is marked in the file")
 
-// A change is two versions of a file. A new file was empty before.
-type change struct{ before, after []byte }
-
 // apply makes the change in the named file, and says how.
 func (c change) apply(ctx context.Context, name string) (outcome string, err error) {
-	current, err := stages.ReadFile(name)
-	missing := errors.Is(err, fs.ErrNotExist)
+	current, err := readIfExists(name)
+	if err != nil {
+		return "", err
+	}
+	removes := len(c.after) == 0
+	isAsBefore := bytes.Equal(current, c.before)
 
 	switch {
-	case missing && len(c.before) > 0:
-		return "not in this stage, skipped", nil
-	case missing:
-		return "new, copied", stages.WriteFile(name, c.after)
-	case err != nil:
-		return "", err
 	case bytes.Equal(current, c.after):
 		return "has the change already", nil
-	case bytes.Equal(current, c.before):
+	case len(current) == 0 && isAsBefore:
+		return "new, copied", stages.WriteFile(name, c.after)
+	case len(current) == 0:
+		return skipped, nil
+	case removes && isAsBefore:
+		return "removed", os.Remove(name)
+	case removes:
+		return "", errors.New("it has more than the file that was removed; move what you need, and remove it")
+	case isAsBefore:
 		return "updated", stages.WriteFile(name, c.after)
+	case bytes.Contains(current, []byte("<<<<<<< this stage")):
+		return "", errConflict
 	}
 	return "merged", c.merge(ctx, name, current)
 }
@@ -104,7 +194,7 @@ func (c change) merge(ctx context.Context, name string, current []byte) error {
 		return err
 	}
 
-	merged, err := toolchain.Command(ctx, dir, "git", "merge-file", "-p", "this stage", "before", "carried").Output()
+	merged, err := git(ctx, dir, "merge-file", "-p", "this stage", "before", "carried")
 	if hasConflicts(err) {
 		return errors.Join(errConflict, stages.WriteFile(name, merged))
 	}

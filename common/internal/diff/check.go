@@ -11,28 +11,35 @@ import (
 )
 
 // Problems checks that every changed line of code is in exactly one part, that the outlines name nothing else, and
-// that each chapter lists its parts. Two claims on the same lines are an error, because such an outline can't be read.
+// that each chapter lists its parts.
 func Problems(w stages.Workbook) ([]string, error) {
 	var problems []string
 	for i, to := range w.Stages[1:] {
-		comparisons, err := compare(w.Stages[i], to)
+		found, err := stepProblems(w, w.Stages[i], to)
 		if err != nil {
-			return nil, err
+			problems = append(problems, err.Error())
 		}
-		o, err := readOutline(w, to)
-		if err != nil {
-			return nil, err
-		}
-		chapter, err := stages.ReadFile(filepath.Join(to.Dir, "README.md"))
-		if err != nil {
-			return nil, err
-		}
-
-		for _, problem := range slices.Concat(o.claimProblems(comparisons), o.sectionProblems(string(chapter))) {
+		for _, problem := range found {
 			problems = append(problems, outlinePath(to)+": "+problem)
 		}
 	}
 	return problems, nil
+}
+
+func stepProblems(w stages.Workbook, from, to stages.Stage) ([]string, error) {
+	comparisons, err := compare(from, to)
+	if err != nil {
+		return nil, err
+	}
+	o, err := readOutline(w, to)
+	if err != nil {
+		return nil, err
+	}
+	chapter, err := stages.ReadFile(filepath.Join(to.Dir, "README.md"))
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(o.claimProblems(comparisons), o.sectionProblems(string(chapter))), nil
 }
 
 func (o *outline) claimProblems(comparisons []comparison) []string {

@@ -7,12 +7,49 @@ import (
 	"io"
 	"path"
 	"runtime"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
+	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
+
+// Problems returns the exercises that no longer fit their stage's code, tests or chapter. It compiles nothing.
+func Problems(w stages.Workbook) ([]string, error) {
+	var problems []string
+	for _, s := range w.Stages {
+		all, err := Load(s)
+		if err != nil {
+			problems = append(problems, err.Error())
+			continue
+		}
+
+		if err := checkChapter(s, all); err != nil {
+			problems = append(problems, err.Error())
+		}
+		for _, e := range all {
+			if err := e.checkNames(); err != nil {
+				problems = append(problems, fmt.Sprintf("stage %d: exercise %s: %v", s.Number, e.Name, err))
+			}
+		}
+	}
+	return problems, nil
+}
+
+// checkNames fails unless the stage has the exercise's function and tests, and the other solution has its signature.
+func (e Exercise) checkNames() error {
+	solution, err := e.Solution()
+	if err == nil && !strings.Contains(e.another, signature(solution)) {
+		err = fmt.Errorf("its other solution lacks %q", signature(solution))
+	}
+
+	for _, name := range e.Tests {
+		err = errors.Join(err, source.FindTest(e.Stage, e.Pkg, name))
+	}
+	return err
+}
 
 // Check proves that the stages' exercises can be done. For each, the files that the reader gets compile, the empty
 // function fails, and both solutions pass. It's behind "make exercises".
@@ -37,10 +74,6 @@ func Check(ctx context.Context, out io.Writer, selected []stages.Stage) error {
 }
 
 func checkStage(ctx context.Context, s stages.Stage, all []Exercise) error {
-	if err := checkChapter(s, all); err != nil {
-		return err
-	}
-
 	var own, others []Attempt
 	for _, e := range all {
 		solution, err := e.Solution()

@@ -1,4 +1,5 @@
-// Package lint checks the workbook's shape: what's at the top level, who imports whom, and the parts of the diffs.
+// Package lint finds what an edit has broken, without running anything. It checks what's at the top level, who imports
+// whom, and all that quotes or names the code: the parts of the diffs, the bugs, the exercises and the pages.
 package lint
 
 import (
@@ -7,20 +8,28 @@ import (
 	"os"
 	"regexp"
 
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/diff"
+	"raftworkbook/common/internal/exercise"
+	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
 
-// Run prints one line for each problem, and fails if there is any.
-func Run(w stages.Workbook, out io.Writer) error {
-	checks := []func(stages.Workbook) ([]string, error){topLevelProblems, importProblems, diff.Problems}
+// A check returns the problems that it has found. Its error is a problem after which it couldn't go on.
+type check func(stages.Workbook) ([]string, error)
 
+var checks = []check{topLevelProblems, importProblems, diff.Problems, bugProblems, exercise.Problems, book.Problems}
+
+// Run prints all problems, and fails if there is any.
+func Run(w stages.Workbook, out io.Writer) error {
 	found := 0
 	for _, check := range checks {
 		problems, err := check(w)
 		if err != nil {
-			return err
+			problems = append(problems, err.Error())
 		}
+
 		for _, problem := range problems {
 			fmt.Fprintln(out, problem)
 		}
@@ -31,6 +40,15 @@ func Run(w stages.Workbook, out io.Writer) error {
 		return fmt.Errorf("problems found: %d", found)
 	}
 	return nil
+}
+
+func bugProblems(w stages.Workbook) ([]string, error) {
+	bugs, err := catalogue.Load(w)
+	if err != nil {
+		return nil, err
+	}
+	trials, err := mutate.Trials(bugs, mutate.Selection{Stages: w.Stages})
+	return mutate.Problems(trials), err
 }
 
 var topLevel = regexp.MustCompile(`^(README\.md|LICENSE(\.md|\.txt)?|Makefile|go\.(mod|sum)|common|stage\d-[a-z-]+)$`)

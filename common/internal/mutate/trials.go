@@ -1,13 +1,11 @@
 package mutate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 )
 
@@ -80,47 +79,35 @@ func testedIn(trials []Trial, pkg string) ([]Trial, error) {
 	return selected, nil
 }
 
-// CheckAll sees, without running tests, that each bug applies and that its tests exist.
+// CheckAll fails if there are [Problems].
 func CheckAll(out io.Writer, trials []Trial) error {
-	var problems []error
+	problems := Problems(trials)
+	fmt.Fprintf(out, "%d of %d bugs apply, and their tests exist\n", len(trials)-len(problems), len(trials))
+	if len(problems) > 0 {
+		return errors.New(strings.Join(problems, "\n"))
+	}
+	return nil
+}
+
+// Problems returns one text for each bug that doesn't apply, or that names a test that doesn't exist. It runs no tests.
+func Problems(trials []Trial) []string {
+	var problems []string
 	for _, t := range trials {
 		if err := t.check(); err != nil {
-			problems = append(problems, fmt.Errorf("stage %d: %s: %w", t.stage.Number, t.name, err))
+			problems = append(problems, fmt.Sprintf("stage %d: %s: %v", t.stage.Number, t.name, err))
 		}
 	}
-
-	fmt.Fprintf(out, "%d of %d bugs apply, and their tests exist\n", len(trials)-len(problems), len(trials))
-	return errors.Join(problems...)
+	return problems
 }
 
 func (t Trial) check() error {
 	_, err := New(t.stage, t.variant)
 	for _, tests := range t.variant.Tests {
 		for _, name := range tests.Names {
-			err = errors.Join(err, findTest(t.stage, tests.Pkg, name))
+			err = errors.Join(err, source.FindTest(t.stage, tests.Pkg, name))
 		}
 	}
 	return err
-}
-
-// findTest fails unless the package has the test. It doesn't look for subtests.
-func findTest(s stages.Stage, pkg, name string) error {
-	name, _, _ = strings.Cut(name, "/")
-	files, err := stages.List(filepath.Join(s.Dir, pkg), "_test.go")
-	if err != nil {
-		return err
-	}
-
-	for _, file := range files {
-		src, err := stages.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		if bytes.Contains(src, []byte("\nfunc "+name+"(")) {
-			return nil
-		}
-	}
-	return fmt.Errorf("package %s has no %s", pkg, name)
 }
 
 // TryAll runs the tests of each trial, as many trials at once as there are CPUs. It fails unless all bugs are caught.

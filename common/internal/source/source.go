@@ -113,3 +113,23 @@ func FindFunc(s stages.Stage, pkg, name string) (Place, error) {
 	p.End = p.Start + len(strings.TrimSpace(text[:end[1]]))
 	return p, nil
 }
+
+// FindTest fails unless the package has the test. It doesn't look for subtests.
+func FindTest(s stages.Stage, pkg, name string) error {
+	name, _, _ = strings.Cut(name, "/")
+	files, err := stages.List(filepath.Join(s.Dir, pkg), "_test.go")
+	if err != nil {
+		return err
+	}
+
+	for _, file := range files {
+		src, err := stages.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(src, []byte("\nfunc "+name+"(")) {
+			return nil
+		}
+	}
+	return fmt.Errorf("package %s has no %s", pkg, name)
+}
