@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -31,6 +32,8 @@ func startStage7(t *testing.T, node, app *auth.Credentials) string {
 		ClientAddr:    member.Client,
 		Data:          t.TempDir(),
 		Files:         files.OS{},
+		Random:        rand.IntN,
+		Tick:          time.Tick,
 		Heartbeat:     10 * time.Millisecond,
 		Election:      100 * time.Millisecond,
 		SnapshotBytes: 4 << 20,

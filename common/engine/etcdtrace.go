@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"raftworkbook/common/node/host"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 )
@@ -282,9 +283,9 @@ func (n *etcdRaft) inspect() any {
 
 func (n *etcdRaft) printEvent(e trace.Event) {
 	if n.json {
-		trace.Stderr().Write(e.Line())
+		host.OS().Log().Write(e.Line())
 	} else {
-		io.WriteString(trace.Stderr(), e.String())
+		io.WriteString(host.OS().Log(), e.String())
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 
-	"raftworkbook/common/node/trace"
+	"raftworkbook/common/node/host"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
 )
@@ -90,7 +90,7 @@ func hashicorpOptions(c config) *raft.Config {
 
 	options.LogOutput = io.Discard
 	if c.trace {
-		options.LogOutput = trace.Stderr()
+		options.LogOutput = host.OS().Log()
 	}
 	return options
 }

@@ -25,9 +25,9 @@ import (
 
 	etcdtls "go.etcd.io/etcd/client/pkg/v3/transport"
 
-	"raftworkbook/common/lab/netfault"
 	"raftworkbook/common/node/auth"
-	"raftworkbook/common/node/trace"
+	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/proxy"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/server"
 )
@@ -114,7 +114,7 @@ func checkAddresses(flag, list string) error {
 // dial connects to another node, through the proxy if there's one.
 func (c config) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if c.proxy != "" {
-		return netfault.Dial(ctx, c.proxy, c.id, addr)
+		return proxy.Dial(ctx, new(net.Dialer).DialContext, c.proxy, c.id, addr)
 	}
 	var dialer net.Dialer
 	return dialer.DialContext(ctx, "tcp", addr)
@@ -141,7 +141,7 @@ func main() {
 	}
 
 	if err != nil {
-		trace.Stderr().Flush()
+		host.OS().Log().Flush()
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -185,7 +185,7 @@ func parseFlags(args []string) (c config, err error) {
 	}
 
 	slices.SortFunc(c.members, func(a, b server.Member) int { return strings.Compare(a.ID, b.ID) })
-	c.logf = log.New(trace.Stderr(), c.id+": ", 0).Printf
+	c.logf = log.New(host.OS().Log(), c.id+": ", 0).Printf
 	return c, c.check()
 }
 

@@ -23,9 +23,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"raftworkbook/common/lab/netfault"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/proxy"
 )
 
 // TestMain makes the test binary also the program that a lab starts: a node, a stage's client, or the lab command of
@@ -300,7 +300,7 @@ func (f *fake) tell(r wire.Request) {
 			var conn net.Conn
 			var err error
 			if f.via != "" {
-				conn, err = netfault.Dial(ctx, f.via, f.id, addr)
+				conn, err = proxy.Dial(ctx, new(net.Dialer).DialContext, f.via, f.id, addr)
 			} else {
 				conn, err = net.Dial("tcp", addr)
 			}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -736,6 +737,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 func startServer(t *testing.T, l net.Listener) (stop func()) {
 	n, err := server.NewNode(server.Config{
 		ID: "n1", Members: []server.Member{{ID: "n1"}}, Data: "data", Files: memdisk.New(1), Logf: t.Logf,
+		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour})
 	require.NoError(t, err)
 	n.Lead()

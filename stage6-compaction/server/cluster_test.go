@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -90,6 +91,7 @@ func (c *cluster) start(id string) *Node {
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
 	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
 	config.PeerAddr = id + ":7100"
 	config.ClientAddr = id + ":7000"

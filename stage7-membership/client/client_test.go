@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -738,6 +739,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 func startServer(t *testing.T, l net.Listener, disk *memdisk.Disk) (stop func()) {
 	n, err := server.NewNode(server.Config{
 		ID: "n1", PeerAddr: "n1:1", ClientAddr: "n1:2", Data: "data", Files: disk, Logf: t.Logf,
+		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
 	require.Nil(t, n.Init(n.Status().ID+"=n1:1/n1:2"))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -141,6 +142,7 @@ func (c *cluster) start(id string) *Node {
 	require.NoError(c.t, err)
 
 	config := Config{ID: id, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
 	config.PeerAddr = m.Peer
 	config.ClientAddr = m.Client

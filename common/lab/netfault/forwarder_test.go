@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/proxy"
 )
 
 // A testNetwork is a forwarder on a network in memory, in a bubble of virtual time.
@@ -51,13 +52,7 @@ func withForwarder(t *testing.T, o Options, test func(*testing.T, *testNetwork))
 
 // request dials the forwarder and asks for a target.
 func (l *testNetwork) request(ctx context.Context, self, target string) (net.Conn, error) {
-	conn, err := l.network.DialContext(ctx, "mem", "forwarder")
-	require.NoError(l.t, err)
-	if err := connect(ctx, conn, self, target); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
+	return proxy.Dial(ctx, l.network.DialContext, "forwarder", self, target)
 }
 
 // connect returns both ends of a connection through the forwarder.
@@ -568,7 +563,7 @@ func TestForwarder_RejectsInvalidRequest(t *testing.T) {
 			{"CONNECT n2:1 HTTP/1.1\r\nHost: n2:1\r\n\r\n", 0},
 			{"CONNECT\r\n\r\n", 0},
 			{"CONNECT n2:1 HTTP/1.1\r\nFrom\r\n\r\n", 0},
-			{strings.Repeat("x", maxHead+1), 0},
+			{strings.Repeat("x", 4<<10+1), 0},
 			{"CONNECT n2:1 HTTP/1.1\r\nFrom: n1\r\n", headTimeout}, // and no more
 		} {
 			begin := time.Now()

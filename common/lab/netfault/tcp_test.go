@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"raftworkbook/common/node/proxy"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -23,6 +25,8 @@ import (
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
+
+var tcp = new(net.Dialer).DialContext
 
 func listen(t testing.TB) net.Listener {
 	t.Helper()
@@ -47,7 +51,7 @@ func dial(t testing.TB, f *Forwarder, target net.Listener) (caller, accepted net
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	caller, err := Dial(ctx, f.Addr().String(), "n1", target.Addr().String())
+	caller, err := proxy.Dial(ctx, tcp, f.Addr().String(), "n1", target.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { caller.Close() })
 	accepted, err = target.Accept()
@@ -63,11 +67,11 @@ func TestDial_ReportsRefusedConnection(t *testing.T) {
 	f, target := overTCP(t, Options{})
 	unused := target.Addr().String()
 	require.NoError(t, target.Close())
-	_, err := Dial(t.Context(), f.Addr().String(), "n1", unused)
+	_, err := proxy.Dial(t.Context(), tcp, f.Addr().String(), "n1", unused)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 	require.ErrorContains(t, err, unused)
 
-	_, err = Dial(t.Context(), unused, "n1", unused)
+	_, err = proxy.Dial(t.Context(), tcp, unused, "n1", unused)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "no forwarder")
 }
 
@@ -77,7 +81,7 @@ func TestDial_EndsWithContextOnCutLink(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	failed := make(chan error, 1)
 	go func() {
-		_, err := Dial(ctx, f.Addr().String(), "n1", target.Addr().String())
+		_, err := proxy.Dial(ctx, tcp, f.Addr().String(), "n1", target.Addr().String())
 		failed <- err
 	}()
 	require.Eventually(t, func() bool { return len(f.slots) == 1 }, 5*time.Second, time.Millisecond)
@@ -94,11 +98,11 @@ func TestDial_KeepsFirstBytesOfTarget(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		if _, _, err := readRequest(conn); err == nil {
+		if _, _, err := proxy.ReadRequest(conn); err == nil {
 			io.WriteString(conn, "HTTP/1.1 200 OK\r\nVia: x\r\n\r\nfirst\nsecond\n")
 		}
 	}()
-	conn, err := Dial(t.Context(), target.Addr().String(), "n1", "n2:1")
+	conn, err := proxy.Dial(t.Context(), tcp, target.Addr().String(), "n1", "n2:1")
 	require.NoError(t, err)
 	defer conn.Close()
 	got, err := io.ReadAll(conn)
@@ -116,7 +120,7 @@ func TestDial_RejectsOtherServers(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	_, err := Dial(t.Context(), target.Addr().String(), "n1", "n2:1")
+	_, err := proxy.Dial(t.Context(), tcp, target.Addr().String(), "n1", "n2:1")
 	require.ErrorContains(t, err, "no valid response from the forwarder")
 }
 

@@ -1,27 +1,22 @@
-//go:build !js
-
-package trace
+package host
 
 import (
 	"bytes"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
-// Stderr returns a writer to standard error for a program that must go on when the reader hangs or exits.
-var Stderr = sync.OnceValue(func() *Writer {
-	signal.Ignore(syscall.SIGPIPE)
-	return NewWriter(os.Stderr)
+var stderr = sync.OnceValue(func() Log {
+	surviveBrokenPipe()
+	return newQueuedLog(os.Stderr)
 })
 
-// A Writer never blocks: while the reader hangs, it drops texts and counts them.
-type Writer struct {
+// A queuedLog never blocks: while the reader hangs, it drops texts and counts them.
+type queuedLog struct {
 	pending chan job
 	dropped atomic.Int64
 }
@@ -32,14 +27,14 @@ type job struct {
 	flushed chan struct{} // of a Flush; closed when it's the job's turn
 }
 
-// NewWriter returns a writer that passes up to 1024 pending texts on to out.
-func NewWriter(out io.Writer) *Writer {
-	w := &Writer{pending: make(chan job, 1024)}
+// newQueuedLog returns a log that passes up to 1024 pending texts on to out.
+func newQueuedLog(out io.Writer) *queuedLog {
+	w := &queuedLog{pending: make(chan job, 1024)}
 	go w.run(out)
 	return w
 }
 
-func (w *Writer) run(out io.Writer) {
+func (w *queuedLog) run(out io.Writer) {
 	for j := range w.pending {
 		dropped := w.dropped.Swap(0)
 		if dropped > 0 {
@@ -55,7 +50,7 @@ func (w *Writer) run(out io.Writer) {
 }
 
 // Write queues a copy of text, or drops it. It never fails.
-func (w *Writer) Write(text []byte) (int, error) {
+func (w *queuedLog) Write(text []byte) (int, error) {
 	select {
 	case w.pending <- job{text: bytes.Clone(text)}:
 	default:
@@ -65,7 +60,7 @@ func (w *Writer) Write(text []byte) (int, error) {
 }
 
 // Flush waits until everything so far is written, for a second at most.
-func (w *Writer) Flush() {
+func (w *queuedLog) Flush() {
 	timeout := time.After(time.Second)
 	flushed := make(chan struct{})
 

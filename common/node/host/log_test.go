@@ -1,4 +1,4 @@
-package trace
+package host
 
 import (
 	"fmt"
@@ -20,10 +20,10 @@ func (r *stuckReader) Write(b []byte) (int, error) {
 	return r.text.Write(b)
 }
 
-func TestWriter_NeverBlocks(t *testing.T) {
+func TestLog_NeverBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &stuckReader{released: make(chan struct{})}
-		w := NewWriter(out)
+		w := newQueuedLog(out)
 		defer close(w.pending)
 		for i := range 2000 {
 			fmt.Fprintln(w, i)

@@ -1,4 +1,6 @@
-package netfault
+// Package proxy connects through an HTTP proxy, with a CONNECT request whose From header names the caller. That's how
+// the lab knows which link a connection belongs to.
+package proxy
 
 import (
 	"bufio"
@@ -20,11 +22,14 @@ const maxHead = 4 << 10
 // longAgo is a deadline that interrupts reads and writes at once.
 var longAgo = time.Unix(1, 0)
 
+// A DialFunc works like net.Dialer's DialContext.
+type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
 // Dial connects to target through the forwarder at proxy. Node self is the caller. The error wraps
 // syscall.ECONNREFUSED if nothing listens at target or proxy, and ctx's error if ctx ends first, which happens when the
-// link is cut. The connection is a *net.TCPConn.
-func Dial(ctx context.Context, proxy, self, target string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", proxy)
+// link is cut. The connection is the one that dial returned.
+func Dial(ctx context.Context, dial DialFunc, proxy, self, target string) (net.Conn, error) {
+	conn, err := dial(ctx, "tcp", proxy)
 	if err != nil {
 		return nil, fmt.Errorf("forwarder: %w", err)
 	}
@@ -66,8 +71,8 @@ func request(conn net.Conn, self, target string) error {
 	return fmt.Errorf("forwarder: %s", response.Status)
 }
 
-// readRequest returns the name of the node that wants a connection, and the address it wants.
-func readRequest(conn net.Conn) (self, target string, err error) {
+// ReadRequest returns the name of the node that wants a connection, and the address it wants.
+func ReadRequest(conn net.Conn) (self, target string, err error) {
 	r, err := http.ReadRequest(headReader(conn))
 	if err != nil {
 		return "", "", err
@@ -80,8 +85,8 @@ func readRequest(conn net.Conn) (self, target string, err error) {
 	return self, r.Host, nil
 }
 
-// respond reports the outcome of a request. The status line holds the error.
-func respond(conn net.Conn, err error) error {
+// Respond reports the outcome of a request. The status line holds the error.
+func Respond(conn net.Conn, err error) error {
 	status := "200 OK"
 	if err != nil {
 		status = "502 " + strings.ReplaceAll(err.Error(), "\n", " ")

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package host
+
+func surviveBrokenPipe() {} // only Unix has SIGPIPE
