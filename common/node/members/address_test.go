@@ -1,0 +1,41 @@
+package members
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestParseAddresses_UsesListAsGiven(t *testing.T) {
+	addrs, err := ParseAddresses("db1:7001,[::1]:7002,:7003")
+	require.NoError(t, err)
+	require.Equal(t, []string{"db1:7001", "[::1]:7002", ":7003"}, addrs)
+}
+
+func TestParseAddresses_ExplainsMistakes(t *testing.T) {
+	for _, test := range []struct{ text, message string }{
+		{"", `"" isn't an address`},
+		{"a:1,", `"" isn't an address`},
+		{"a:1, b:1", "without spaces"},
+		{"a:1 b:1", "with commas"},
+		{"a:1;b:1", "isn't an address"},
+		{"a:1,n2", `"n2" isn't an address`},
+		{"http://a:1", "write HOST:PORT"},
+		{"a:-1", "invalid port"},
+		{"n1=a:1", `"n1=a:1"`},
+	} {
+		_, err := ParseAddresses(test.text)
+		require.ErrorContains(t, err, test.message)
+	}
+}
+
+func TestCheckListeners_AllowsWildcardsAndHostNames(t *testing.T) {
+	m := Member{Peer: "10.0.0.1:1", Client: "10.0.0.1:1"}
+	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {
+		require.NoError(t, m.CheckListeners(listener, listener))
+	}
+	for _, listener := range []string{"10.0.0.1:2", ":2", "127.0.0.1:1"} {
+		require.ErrorContains(t, m.CheckListeners(listener, m.Client), "-peer "+listener)
+		require.ErrorContains(t, m.CheckListeners(m.Peer, listener), "-listen "+listener)
+	}
+}
