@@ -252,7 +252,7 @@ func (t *tracer) emit(n *etcdRaft) {
 		Log:     positions(entries),
 		Entry:   func(i int) trace.Entry { return traceEntry(entries[i]) },
 		Store:   n.traceStore,
-		Inspect: n.inspect,
+		Detail:  n.traceDetail,
 	}
 	t.before = after
 	t.turn.End(report, n.printEvent)
@@ -268,8 +268,8 @@ func (n *etcdRaft) traceStore() trace.Store {
 	return trace.NewStore(values, list.More)
 }
 
-// inspect returns what etcd's raft tells about its inner state. The timer and the votes aren't among that.
-func (n *etcdRaft) inspect() any {
+// traceDetail returns what etcd's raft tells about its inner state. The timer and the votes aren't among that.
+func (n *etcdRaft) traceDetail() trace.Detail {
 	s := n.core.Status()
 	d := trace.Detail{VotedFor: n.name(s.GetVote())}
 	for _, m := range n.members {

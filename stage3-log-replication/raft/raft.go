@@ -97,6 +97,8 @@ func (o *Options) setDefaults() {
 }
 
 // A Raft is the consensus state of one node.
+//
+// A field with the tag `modelcheck:"-"` makes no difference to the states that "make modelcheck" explores.
 type Raft struct {
 	options Options
 	config  config
@@ -113,7 +115,7 @@ type Raft struct {
 
 	// Volatile state on leaders, reinitialized by becomeLeader.
 	progress         map[string]*progress // nextIndex and matchIndex of each node
-	heartbeatElapsed int                  // ticks
+	heartbeatElapsed int                  `modelcheck:"-"` // ticks
 	heartbeatDue     bool
 	uncommitted      int // bytes
 

@@ -66,9 +66,22 @@ func (n *Node) traceTurn(before, after raft.Status) {
 		Log:     tracePositions(log),
 		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
 		Store:   n.traceStore,
-		Inspect: n.core.Inspect,
+		Detail:  n.traceDetail,
 	}
 	n.tracer.turn.End(report, n.tracer.explain)
+}
+
+func (n *Node) traceDetail() trace.Detail {
+	i := n.core.Inspect()
+	d := trace.Detail{Config: trace.Config{Voters: i.Voters}}
+	for _, p := range i.Progress {
+		d.Progress = append(d.Progress, trace.Progress{
+			Node:       p.Node,
+			NextIndex:  uint64(p.NextIndex),
+			MatchIndex: uint64(p.MatchIndex),
+		})
+	}
+	return d
 }
 
 func (n *Node) traceStore() trace.Store {

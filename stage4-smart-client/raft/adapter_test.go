@@ -115,7 +115,19 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	return s, ok
 }
 
-func (a *adapter) Inspect() any { return a.raft.Inspect() }
+func (a *adapter) Detail() trace.Detail {
+	i := a.raft.Inspect()
+	d := trace.Detail{Config: trace.Config{Voters: i.Voters}}
+	for _, p := range i.Progress {
+		d.Progress = append(d.Progress, trace.Progress{
+			Node:       p.Node,
+			NextIndex:  uint64(p.NextIndex),
+			MatchIndex: uint64(p.MatchIndex),
+			AckedRound: p.AckedRound,
+		})
+	}
+	return d
+}
 
 func (a *adapter) State() trace.State {
 	s := a.raft.Status()

@@ -99,6 +99,8 @@ func (o *Options) setDefaults() {
 }
 
 // A Raft is the consensus state of one node.
+//
+// A field with the tag `modelcheck:"-"` makes no difference to the states that "make modelcheck" explores.
 type Raft struct {
 	options Options
 	config  config
@@ -115,11 +117,11 @@ type Raft struct {
 
 	// Volatile state on leaders, reinitialized by becomeLeader.
 	progress         map[string]*progress // nextIndex and matchIndex of each node
-	heartbeatElapsed int                  // ticks
+	heartbeatElapsed int                  `modelcheck:"-"` // ticks
 	heartbeatDue     bool
 	uncommitted      int // bytes
 
-	round uint64 // counts the leader's calls of Ready, even if one sends nothing
+	round uint64 `modelcheck:"-"` // counts the leader's calls of Ready, even if one sends nothing
 
 	// For the next Ready.
 	saved    HardState // as of the last Ready

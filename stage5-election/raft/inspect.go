@@ -1,29 +1,23 @@
 package raft
 
-// An inspection is what the lab's page shows of a node, besides its status and its log.
-type inspection struct {
-	Voters   []string            `json:"voters"`
-	Progress []inspectedProgress `json:"progress"`
-
-	VotedFor string   `json:"voted_for"`
-	Votes    []string `json:"votes"`
+// An Inspection is what the lab's page shows of a node, besides its status and its log.
+type Inspection struct {
+	Voters   []string
+	Progress []Progress
+	VotedFor string
+	Votes    []string
 }
 
-type inspectedProgress struct {
-	Node       string `json:"node"`
-	NextIndex  Index  `json:"next_index"`
-	MatchIndex Index  `json:"match_index"`
-	AckedRound uint64 `json:"acked_round"`
+// Progress is what the leader knows about one node.
+type Progress struct {
+	Node                  string
+	NextIndex, MatchIndex Index
+	AckedRound            uint64
 }
 
-// Inspect returns the node's inner state for traces, which encode it as JSON. Nothing else should depend on it.
-func (r *Raft) Inspect() any {
-	i := inspection{
-		Voters: r.config.nodes,
-
-		VotedFor: r.votedFor,
-	}
-
+// Inspect returns the node's inner state, for traces.
+func (r *Raft) Inspect() Inspection {
+	i := Inspection{Voters: r.config.nodes, VotedFor: r.votedFor}
 	for _, id := range r.config.nodes {
 		if p := r.progress[id]; p != nil {
 			i.Progress = append(i.Progress, p.inspect(id))
@@ -35,10 +29,8 @@ func (r *Raft) Inspect() any {
 	return i
 }
 
-func (p *progress) inspect(id string) inspectedProgress {
-	i := inspectedProgress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex}
-	i.AckedRound = p.ackedRound
-	return i
+func (p *progress) inspect(id string) Progress {
+	return Progress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex, AckedRound: p.ackedRound}
 }
 
 // ElectionTimer returns the election timer in milliseconds, for traces. The leader has none.

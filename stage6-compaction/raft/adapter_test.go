@@ -172,7 +172,31 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	return s, ok
 }
 
-func (a *adapter) Inspect() any { return a.raft.Inspect() }
+func (a *adapter) Detail() trace.Detail {
+	i := a.raft.Inspect()
+	d := trace.Detail{
+		Config:   trace.Config{Voters: i.Voters},
+		VotedFor: i.VotedFor,
+		Votes:    i.Votes,
+
+		Compacted:        uint64(i.Compacted),
+		SnapshotIndex:    uint64(i.SnapshotIndex),
+		SnapshotReceived: i.SnapshotReceived,
+	}
+
+	for _, p := range i.Progress {
+		d.Progress = append(d.Progress, trace.Progress{
+			Node:       p.Node,
+			NextIndex:  uint64(p.NextIndex),
+			MatchIndex: uint64(p.MatchIndex),
+			AckedRound: p.AckedRound,
+
+			SnapshotOffset: p.SnapshotOffset,
+			SnapshotSize:   p.SnapshotSize,
+		})
+	}
+	return d
+}
 
 func (a *adapter) ElectionTimer() (elapsed, timeout int) { return a.raft.ElectionTimer() }
 

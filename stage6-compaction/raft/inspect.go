@@ -1,33 +1,29 @@
 package raft
 
-// An inspection is what the lab's page shows of a node, besides its status and its log.
-type inspection struct {
-	Voters   []string            `json:"voters"`
-	Progress []inspectedProgress `json:"progress"`
+// An Inspection is what the lab's page shows of a node, besides its status and its log.
+type Inspection struct {
+	Voters   []string
+	Progress []Progress
+	VotedFor string
+	Votes    []string
 
-	VotedFor string   `json:"voted_for"`
-	Votes    []string `json:"votes"`
-
-	Compacted        Index `json:"compacted"`
-	SnapshotIndex    Index `json:"snapshot_index"`
-	SnapshotReceived int   `json:"snapshot_received"`
+	Compacted, SnapshotIndex Index
+	SnapshotReceived         int // bytes
 }
 
-type inspectedProgress struct {
-	Node       string `json:"node"`
-	NextIndex  Index  `json:"next_index"`
-	MatchIndex Index  `json:"match_index"`
-	AckedRound uint64 `json:"acked_round"`
+// Progress is what the leader knows about one node.
+type Progress struct {
+	Node                  string
+	NextIndex, MatchIndex Index
+	AckedRound            uint64
 
-	SnapshotOffset int `json:"snapshot_offset"`
-	SnapshotSize   int `json:"snapshot_size"`
+	SnapshotOffset, SnapshotSize int // bytes
 }
 
-// Inspect returns the node's inner state for traces, which encode it as JSON. Nothing else should depend on it.
-func (r *Raft) Inspect() any {
-	i := inspection{
-		Voters: r.config.nodes,
-
+// Inspect returns the node's inner state, for traces.
+func (r *Raft) Inspect() Inspection {
+	i := Inspection{
+		Voters:   r.config.nodes,
 		VotedFor: r.votedFor,
 
 		Compacted:        r.log.base(),
@@ -46,9 +42,8 @@ func (r *Raft) Inspect() any {
 	return i
 }
 
-func (p *progress) inspect(id string) inspectedProgress {
-	i := inspectedProgress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex}
-	i.AckedRound = p.ackedRound
+func (p *progress) inspect(id string) Progress {
+	i := Progress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex, AckedRound: p.ackedRound}
 	if p.snapshot != nil {
 		i.SnapshotOffset = p.snapshot.offset
 		i.SnapshotSize = len(p.snapshot.snapshot.Data)

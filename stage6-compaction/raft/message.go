@@ -5,7 +5,7 @@ import "fmt"
 // A Message is a request or reply between two nodes. Exactly one of the pointers is set.
 type Message struct {
 	From string `json:"from"`
-	To   string `json:"to"`
+	To   string `json:"to" modelcheck:"-"`
 	// Term is the sender's currentTerm.
 	Term Term `json:"term"`
 
@@ -37,7 +37,7 @@ type AppendEntries struct {
 	LeaderCommit Index   `json:"commit"`
 	// Round is the number of the leader's call of Ready that created the message, counted in its term. The reply
 	// repeats it, which shows that the follower hadn't seen a newer term when this round arrived.
-	Round uint64 `json:"round,omitzero"`
+	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 
 // last returns the last index at which the receiver's log is known to match the leader's, if it accepts.
@@ -55,7 +55,7 @@ type AppendEntriesReply struct {
 	HintIndex Index `json:"hint_index,omitzero"`
 	HintTerm  Term  `json:"hint_term,omitzero"`
 	// Round is the request's.
-	Round uint64 `json:"round,omitzero"`
+	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 
 // validate returns why no correct node sends this message, or "". The network can deliver anything.

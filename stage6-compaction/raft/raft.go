@@ -114,6 +114,8 @@ func (o *Options) setDefaults() {
 }
 
 // A Raft is the consensus state of one node.
+//
+// A field with the tag `modelcheck:"-"` makes no difference to the states that "make modelcheck" explores.
 type Raft struct {
 	options Options
 	config  config
@@ -130,18 +132,19 @@ type Raft struct {
 	role        Role
 	leader      string // of the current term, or None if unknown
 
-	electionElapsed int // ticks since the timer was reset; on the leader, since the last quorum check
+	// electionElapsed counts the ticks since the timer was reset; on the leader, since the last quorum check.
+	electionElapsed int `modelcheck:"-"`
 	electionTimeout int
 	votes           map[string]bool // on candidates: the nodes that granted their vote
 
 	// Volatile state on leaders, reinitialized by becomeLeader.
 	progress         map[string]*progress // nextIndex and matchIndex of each node
-	heartbeatElapsed int                  // ticks
+	heartbeatElapsed int                  `modelcheck:"-"` // ticks
 	heartbeatDue     bool
 	uncommitted      int // bytes
 
-	round        uint64 // counts the leader's calls of Ready, even if one sends nothing
-	checkedRound uint64 // AckedRound at the last quorum check
+	round        uint64 `modelcheck:"-"` // counts the leader's calls of Ready, even if one sends nothing
+	checkedRound uint64 `modelcheck:"-"` // AckedRound at the last quorum check
 
 	pendingSnapshot Snapshot // the chunks received so far
 

@@ -29,7 +29,7 @@ type InstallSnapshot struct {
 	// Done is set on the last chunk.
 	Done bool `json:"done,omitzero"`
 	// Round has the same meaning as in AppendEntries.
-	Round uint64 `json:"round,omitzero"`
+	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 
 // InstallSnapshotReply is the reply to InstallSnapshot. The paper's has only a term, which is that of the message. This
@@ -41,7 +41,7 @@ type InstallSnapshotReply struct {
 	// Done is set once the follower has everything up to LastIncludedIndex, from the snapshot or in its log.
 	Done bool `json:"done,omitzero"`
 	// Round is copied from the request.
-	Round uint64 `json:"round,omitzero"`
+	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 
 // snapshotProgress is what a leader knows about a snapshot that it's sending to one follower.
@@ -49,7 +49,7 @@ type snapshotProgress struct {
 	snapshot    Snapshot
 	offset      int    // how many bytes the follower has
 	inflight    bool   // the chunk at offset has been sent
-	sentRound   uint64 // the round in which it was sent
+	sentRound   uint64 `modelcheck:"-"` // the round in which it was sent
 	advanced    bool   // the follower has received something since the last Compact
 	compactions int    // how often Compact has run meanwhile
 }

@@ -82,11 +82,37 @@ func (n *Node) traceTurn(before, after raft.Status) {
 		Log:     tracePositions(log),
 		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
 		Store:   n.traceStore,
-		Inspect: n.core.Inspect,
+		Detail:  n.traceDetail,
 		Reads:   traceReads(n.readIndex),
 	}
 	report.Timer.Elapsed, report.Timer.Timeout = n.core.ElectionTimer()
 	n.tracer.turn.End(report, n.tracer.explain)
+}
+
+func (n *Node) traceDetail() trace.Detail {
+	i := n.core.Inspect()
+	d := trace.Detail{
+		Config:   trace.Config{Voters: i.Voters},
+		VotedFor: i.VotedFor,
+		Votes:    i.Votes,
+
+		Compacted:        uint64(i.Compacted),
+		SnapshotIndex:    uint64(i.SnapshotIndex),
+		SnapshotReceived: i.SnapshotReceived,
+	}
+
+	for _, p := range i.Progress {
+		d.Progress = append(d.Progress, trace.Progress{
+			Node:       p.Node,
+			NextIndex:  uint64(p.NextIndex),
+			MatchIndex: uint64(p.MatchIndex),
+			AckedRound: p.AckedRound,
+
+			SnapshotOffset: p.SnapshotOffset,
+			SnapshotSize:   p.SnapshotSize,
+		})
+	}
+	return d
 }
 
 func (n *Node) traceStore() trace.Store {

@@ -12,7 +12,7 @@ const maxStalledTimeouts = 10
 type catchUp struct {
 	passes   int
 	target   Index // the current pass ends here
-	elapsed  int   // ticks since the pass started
+	elapsed  int   `modelcheck:"-"` // ticks since the pass started
 	caughtUp bool
 
 	match   Index // matchIndex at the last progress

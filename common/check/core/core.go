@@ -104,9 +104,9 @@ type Changer interface {
 	Configs() (latest, applied Config)
 }
 
-// An Inspector is a Core that tells the page more than its State. See [trace.Event.Inspect].
+// An Inspector is a Core that tells the page more than its State.
 type Inspector interface {
-	Inspect() any
+	Detail() trace.Detail
 }
 
 // A Timed Core has an election timer.
@@ -177,7 +177,8 @@ func (e Entry) Content() trace.Content {
 
 // A Message goes from one node to another.
 type Message struct {
-	From, To string
+	From string
+	To   string `modelcheck:"-"`
 	// Body is passed to Step. It prints as a trace shows it.
 	Body any
 	// Term is the sender's current term.

@@ -68,11 +68,10 @@ func knowledgeOf(c core.Core) Knowledge {
 	}
 
 	if inspector, ok := c.(core.Inspector); ok {
-		var e trace.Event
-		e.Inspect(inspector.Inspect(), nil)
-		k.VotedFor = e.Detail.VotedFor
-		k.Votes = e.Detail.Votes
-		k.Config = e.Detail.Config
+		detail := inspector.Detail()
+		k.VotedFor = detail.VotedFor
+		k.Votes = detail.Votes
+		k.Config = detail.Config
 	}
 	return k
 }

@@ -4,6 +4,10 @@
 //
 // It runs the real algorithm, through the interface in core. The algorithm is pure: what a node does depends only on
 // its state and its input. So each pair of them runs once, no matter in how many states of the cluster it occurs.
+//
+// States and messages count as the same if they differ only in fields with the tag `modelcheck:"-"`. Counters of ticks
+// and rounds have it, because they make no difference to elections and logs. So has the receiver of a message, which
+// the search keeps track of by itself.
 package modelcheck
 
 import (

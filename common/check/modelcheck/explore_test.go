@@ -98,11 +98,11 @@ func TestExplore_RemembersCommitsOfFirstLeader(t *testing.T) {
 	require.Contains(t, r.Violation, "but 1@1 was committed")
 }
 
-func TestFingerprint_SeesUnexportedFieldsButNoRounds(t *testing.T) {
+func TestFingerprint_SeesAllButTaggedFields(t *testing.T) {
 	type node struct {
 		votes map[string]bool
-		round int
-		log   *[]int
+		ticks int `modelcheck:"-"`
+		round *[]int
 	}
 	hash := func(n node) uint64 { return fingerprint(reflect.ValueOf(n)) }
 	first := node{map[string]bool{"n1": true, "n2": true}, 1, &[]int{1, 2}}

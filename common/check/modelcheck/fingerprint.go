@@ -3,10 +3,9 @@ package modelcheck
 import (
 	"math/bits"
 	"reflect"
-	"strings"
 )
 
-// fingerprint is a hash of everything in a value that matters, also in unexported fields.
+// fingerprint is a hash of everything in a value, also in unexported fields, except in those tagged `modelcheck:"-"`.
 func fingerprint(v reflect.Value) uint64 {
 	h := uint64(v.Kind())
 	switch v.Kind() {
@@ -39,20 +38,12 @@ func fingerprint(v reflect.Value) uint64 {
 		h = mix(h, sum)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if matters(v.Type().Field(i).Name) {
+			if v.Type().Field(i).Tag.Get("modelcheck") != "-" {
 				h = mix(h, fingerprint(v.Field(i)))
 			}
 		}
 	}
 	return h
-}
-
-// matters reports whether a field with this name is part of a fingerprint. The receiver of a message isn't, and neither
-// are counters of time and of rounds: they make no difference to elections and logs.
-func matters(field string) bool {
-	field = strings.ToLower(field)
-	isCounter := strings.HasSuffix(field, "round") || strings.HasSuffix(field, "elapsed")
-	return field != "to" && !isCounter
 }
 
 // mix adds a number to a hash.

@@ -259,11 +259,11 @@ func (r *replica) inspect(e *trace.Event, entries []core.Entry) {
 		e.Entries = append(e.Entries, entry.Content())
 	}
 
-	var inspection any
+	var detail trace.Detail
 	if c, ok := r.core.(core.Inspector); ok {
-		inspection = c.Inspect()
+		detail = c.Detail()
 	}
-	e.Inspect(inspection, log)
+	e.SetDetail(detail, log)
 	e.Detail.Reads = r.waitingReads()
 	e.Timer = r.timerEvent().Timer
 }

@@ -1,7 +1,6 @@
 package trace
 
 import (
-	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -44,22 +43,13 @@ type Detail struct {
 	SnapshotReceived int    `json:"snapshot_received,omitempty"`
 }
 
-// Inspect sets the event's Detail. inspection is what a stage's core reports: anything with the JSON of a Detail, or of
-// a part of it. log is the end of the node's log.
-func (e *Event) Inspect(inspection any, log []Position) {
-	e.Detail = &Detail{Log: Runs(last(log, MaxLog))}
-
-	text, err := json.Marshal(inspection)
-	if err == nil {
-		err = json.Unmarshal(text, e.Detail)
+// SetDetail gives the event what a core has told about itself, and adds to that. log is the end of the node's log.
+func (e *Event) SetDetail(d Detail, log []Position) {
+	d.Log = Runs(last(log, MaxLog))
+	for i, p := range d.Progress {
+		d.Progress[i].SentFrom = e.sentFrom(p.Node)
 	}
-	if err != nil {
-		panic(err) // a mistake in the stage's type
-	}
-
-	for i, p := range e.Detail.Progress {
-		e.Detail.Progress[i].SentFrom = e.sentFrom(p.Node)
-	}
+	e.Detail = &d
 }
 
 // sentFrom returns the index of the first entry that's sent to a node, or 0.

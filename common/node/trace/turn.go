@@ -89,11 +89,10 @@ type Report struct {
 	Changed bool
 
 	// Log has the last MaxLog positions of the log, and Entry returns the entry at Log[i].
-	Log   []Position
-	Entry func(i int) Entry
-	Store func() Store
-	// Inspect returns what [Event.Inspect] takes.
-	Inspect func() any
+	Log    []Position
+	Entry  func(i int) Entry
+	Store  func() Store
+	Detail func() Detail
 
 	Timer   Timer
 	Reads   Reads
@@ -153,7 +152,7 @@ func (t *Turn) complete(e Event, r Report) Event {
 	e.After = r.After
 
 	e.Log = Positions(last(r.Log, MaxEntries))
-	e.Inspect(r.Inspect(), r.Log)
+	e.SetDetail(r.Detail(), r.Log)
 	e.Detail.Reads = r.Reads
 	e.Detail.Cluster = r.Cluster
 

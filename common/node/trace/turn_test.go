@@ -11,13 +11,13 @@ func report() Report {
 	state := State{Node: "n1", Role: "follower", LastIndex: 2}
 	log := []Position{{1, 1}, {2, 1}}
 	return Report{
-		Before:  state,
-		After:   state,
-		Log:     log,
-		Entry:   func(i int) Entry { return Entry{Position: log[i]} },
-		Store:   func() Store { return Store{} },
-		Inspect: func() any { return Detail{Progress: []Progress{{Node: "n2", NextIndex: 3}}} },
-		Timer:   Timer{Timeout: 300},
+		Before: state,
+		After:  state,
+		Log:    log,
+		Entry:  func(i int) Entry { return Entry{Position: log[i]} },
+		Store:  func() Store { return Store{} },
+		Detail: func() Detail { return Detail{Progress: []Progress{{Node: "n2", NextIndex: 3}}} },
+		Timer:  Timer{Timeout: 300},
 	}
 }
 
