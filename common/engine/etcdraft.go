@@ -21,9 +21,9 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
-	"raftworkbook/stage5-election/transport"
 )
 
 const (
@@ -104,12 +104,8 @@ func startEtcdRaft(c config) (engine, error) {
 	}
 
 	cluster := fmt.Sprint(c.members)
-	others := map[string]string{}
 	for _, m := range c.members {
 		n.log.members = append(n.log.members, n.number(m.ID))
-		if m.ID != c.id {
-			others[m.ID] = m.Peer
-		}
 	}
 	if err := n.openLog(c.id + " of " + cluster); err != nil {
 		return nil, err
@@ -138,7 +134,10 @@ func startEtcdRaft(c config) (engine, error) {
 		return nil, fmt.Errorf("cannot listen for other nodes; choose another address with -peer: %w", err)
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.transport = transport.New(cluster, c.id, others, c.dial, n.deliver, c.logf)
+	n.transport = transport.New(transport.Config{
+		ID: c.id, Protocol: 1, Dial: c.dial, Random: rand.IntN, Deliver: n.deliver, Logf: c.logf,
+	})
+	n.transport.SetPeers(cluster, c.members)
 	go n.transport.Serve(peers)
 	n.running.Go(n.run)
 	return n, nil

@@ -27,9 +27,10 @@ import (
 
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/proxy"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage5-election/api"
-	"raftworkbook/stage5-election/server"
 )
 
 // An engine keeps the store.
@@ -50,8 +51,8 @@ var engines = map[string]func(config) (engine, error){
 // A config holds the flags of a node.
 type config struct {
 	id, listen, peer string
-	members          []server.Member // sorted by name
-	data             string          // directory
+	members          []members.Member // sorted by name
+	data             string           // directory
 	heartbeat        time.Duration
 	election         time.Duration // minimum timeout
 	trace, json      bool
@@ -67,13 +68,13 @@ type config struct {
 }
 
 // member returns the member with this name; empty if there's none.
-func (c config) member(id string) server.Member {
+func (c config) member(id string) members.Member {
 	for _, m := range c.members {
 		if m.ID == id {
 			return m
 		}
 	}
-	return server.Member{}
+	return members.Member{}
 }
 
 // check returns an error if the engine lacks a flag that it needs.
@@ -179,17 +180,15 @@ func parseFlags(args []string) (c config, err error) {
 	if engines[c.engine] == nil {
 		return c, fmt.Errorf("-engine %s doesn't exist; use one of %s", c.engine, names)
 	}
-	c.members, err = server.ParseCluster(*cluster)
+	c.members, err = members.Parse(*cluster)
 	if err != nil {
 		return c, fmt.Errorf("-cluster: %w", err)
 	}
 
-	slices.SortFunc(c.members, func(a, b server.Member) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(c.members, func(a, b members.Member) int { return strings.Compare(a.ID, b.ID) })
 	c.logf = log.New(host.OS().Log(), c.id+": ", 0).Printf
 	return c, c.check()
 }
-
-var errOnlyTLS = api.Errorf(api.BadRequest, "this node accepts only TLS; set -tls-cert, -tls-key and -tls-ca")
 
 // run starts a node and serves it until a signal arrives or standard input is closed.
 func run(args []string) error {
@@ -212,7 +211,7 @@ func run(args []string) error {
 		return fmt.Errorf("cannot listen for clients; choose another address with -listen: %w", err)
 	}
 	if c.engine == "etcd" {
-		clients = c.credentials.Listen(clients, auth.Options{Log: c.logf, Refusal: api.ErrorResponse(0, errOnlyTLS)})
+		clients = c.credentials.Listen(clients, auth.Options{Log: c.logf, Refusal: transport.TLSOnly})
 	}
 	start := engines[c.engine]
 	e, err := start(c)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage0-kvserver/api"
 )
 
@@ -37,7 +38,7 @@ type conn struct {
 }
 
 func newConn(node handler, client net.Conn) *conn {
-	out := bufio.NewWriter(api.DeadlineWriter{Conn: client})
+	out := bufio.NewWriter(limits.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false) // so that people can read the responses
 
@@ -157,7 +158,7 @@ func (c *conn) idle() (since time.Time, ok bool) {
 func (c *conn) stop(reason *api.Error) {
 	c.stopped.Store(reason)
 	c.client.SetReadDeadline(time.Unix(1, 0)) // long ago
-	time.AfterFunc(api.WriteTimeout+lingerTimeout, c.close)
+	time.AfterFunc(limits.WriteTimeout+lingerTimeout, c.close)
 }
 
 // close ends the connection at once. It no longer counts as idle, so it makes room for only one other.

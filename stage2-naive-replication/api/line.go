@@ -15,15 +15,12 @@ var ErrLineTooLong = errors.New("line too long")
 // piece can hold many lines. The reader needs 4 KiB per connection, and more only while a longer line arrives.
 type LineReader struct {
 	r *bufio.Reader
-	// Limit is how many bytes a line can have, including its newline. NewLineReader sets it to MaxLine.
-	Limit int
 }
 
 // NewLineReader returns a reader of the lines in r.
 func NewLineReader(r io.Reader) *LineReader {
 	return &LineReader{
-		r:     bufio.NewReader(r),
-		Limit: MaxLine,
+		r: bufio.NewReader(r),
 	}
 }
 
@@ -67,7 +64,7 @@ func (l *LineReader) long(head []byte) ([]byte, error) {
 	line := bytes.Clone(head)
 	for {
 		piece, err := l.r.ReadSlice('\n')
-		if len(line)+len(piece) > l.Limit {
+		if len(line)+len(piece) > MaxLine {
 			return nil, ErrLineTooLong
 		}
 		line = append(line, piece...)

@@ -21,6 +21,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 	"raftworkbook/stage2-naive-replication/server"
 )
@@ -729,7 +730,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n := server.NewNode(server.Config{ID: "n1", Leader: "n1", Members: []server.Member{{ID: "n1"}}, Logf: t.Logf})
+	n := server.NewNode(server.Config{ID: "n1", Leader: "n1", Members: []members.Member{{ID: "n1"}}, Logf: t.Logf})
 	s := server.New(n)
 	served := make(chan error)
 	go func() { served <- s.Serve(l) }()

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 )
 
@@ -23,7 +25,7 @@ const reconnectTime = 2 * time.Second
 type cluster struct {
 	t       *testing.T
 	network memnet.Network
-	members []Member
+	members []members.Member
 
 	mu    sync.Mutex
 	nodes map[string]*Node // those that run
@@ -34,7 +36,7 @@ func newCluster(t *testing.T, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -49,6 +51,7 @@ func (c *cluster) start(id string) *Node {
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
 	n := NewNode(Config{ID: id, Members: c.members, Leader: "n1", Logf: c.t.Logf, Dial: c.dialer(id),
+		Random:   rand.IntN,
 		PeerAddr: id + ":7100", ClientAddr: id + ":7000"})
 
 	c.mu.Lock()
@@ -173,43 +176,4 @@ func (c *cluster) connect(id string) *testClient {
 	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
-}
-
-func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
-	require.NoError(t, err)
-	require.Equal(t, []Member{
-		{"n1", "127.0.0.1:7101", "127.0.0.1:7001"},
-		{"n2", "[::1]:7102", "localhost:7002"},
-	}, members)
-	for _, test := range []struct{ text, message string }{
-		{"", `"" isn't a member`},
-		{"n0", `"n0" isn't a member`},
-		{"alice", `"alice" isn't a member`},
-		{"n1=a/a:2", `"a" isn't an address`},
-		{"n1=:1/a:2", "wildcard"},
-		{"n1=a:1/0.0.0.0:2", "wildcard"},
-		{"n1=[::]:1/a:2", "wildcard"},
-		{"n1=a:0/a:2", "invalid port"},
-		{"n1=a:1/a:65536", "invalid port"},
-		{"n1=a:http/a:2", "invalid port"},
-		{"n1=a:1", `"n1=a:1" isn't a member`},
-		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
-		{"n1=a:1/a:2,", `"" isn't a member`},
-		{"n1=a:1/a:2,n1=a:3/a:4", "n1"},
-		{"n1=a:1/a:2,n2=a:3/a:2", "a:2"},
-		{"n1=a:1/a:1", "a:1"},
-	} {
-		_, err := ParseCluster(test.text)
-		require.ErrorContains(t, err, test.message)
-	}
-}
-
-func TestReaches_AllowsWildcardsAndHostNames(t *testing.T) {
-	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {
-		require.True(t, reaches("10.0.0.1:1", listener), listener)
-	}
-	for _, listener := range []string{"10.0.0.1:2", ":2", "127.0.0.1:1"} {
-		require.False(t, reaches("10.0.0.1:1", listener), listener)
-	}
 }

@@ -8,6 +8,9 @@ import (
 	"raftworkbook/stage2-naive-replication/naive"
 )
 
+// protocol is the version of the messages between nodes.
+const protocol = 1
+
 // tick is how often the event loop looks at the time.
 const tick = 10 * time.Millisecond
 

@@ -6,10 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage2-naive-replication/api"
 	"raftworkbook/stage2-naive-replication/kv"
 	"raftworkbook/stage2-naive-replication/naive"
-	"raftworkbook/stage2-naive-replication/transport"
 )
 
 // A Config says what a node needs to run.
@@ -17,13 +18,15 @@ type Config struct {
 	// ID is the node's name.
 	ID string
 	// Members are all nodes of the cluster, including this one.
-	Members []Member
+	Members []members.Member
 	// Leader is the ID of the only node that takes writes.
 	Leader string
 	// PeerAddr and ClientAddr are where the node listens.
 	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Random works like rand.IntN. A test or a lab can bring its own.
+	Random func(n int) int
 	// Logf takes a line for the operator.
 	Logf func(format string, args ...any)
 }
@@ -45,7 +48,7 @@ type Node struct {
 	requests chan *pendingRequest
 	inbox    chan naive.Message
 
-	members *members
+	members *membership
 	writes  *writes
 
 	ctx     context.Context // ends with the node
@@ -59,13 +62,22 @@ func NewNode(c Config) *Node {
 	n.requests = make(chan *pendingRequest)
 	n.inbox = make(chan naive.Message)
 
-	n.members = newMembers(c)
+	n.members = newMembership(c)
 	n.core = naive.New(c.ID, c.Leader, n.members.ids())
 
 	n.writes = newWrites(c, n.store, n.members)
 
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.transport = transport.New(clusterID(c.Members), c.ID, n.members.peers(), c.Dial, n.deliver, c.Logf)
+	n.transport = transport.New(transport.Config{
+		ID:       c.ID,
+		Protocol: protocol,
+		Dial:     c.Dial,
+		Random:   c.Random,
+		Deliver:  n.deliver,
+		Logf:     c.Logf,
+	})
+	n.transport.SetPeers(members.Fingerprint(c.Members), c.Members)
+
 	n.running.Go(func() {
 		n.run()
 		n.cleanUp()

@@ -17,6 +17,8 @@ import (
 	"go.uber.org/goleak"
 
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 )
 
@@ -24,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // newServer returns a server whose node is the only one of its cluster.
 func newServer(t *testing.T) *Server {
-	n := NewNode(Config{ID: "n1", Members: []Member{{ID: "n1"}}, Leader: "n1", Logf: t.Logf})
+	n := NewNode(Config{ID: "n1", Members: []members.Member{{ID: "n1"}}, Leader: "n1", Logf: t.Logf})
 	t.Cleanup(n.Close)
 	return New(n)
 }
@@ -283,7 +285,7 @@ func TestShutdown_DoesNotWaitForClients(t *testing.T) {
 
 		begin := time.Now()
 		s.Shutdown()
-		require.Equal(t, api.WriteTimeout+lingerTimeout, time.Since(begin))
+		require.Equal(t, limits.WriteTimeout+lingerTimeout, time.Since(begin))
 		require.Zero(t, s.connections())
 		<-left
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/raft"
 )
@@ -28,7 +30,7 @@ const reconnectTime = 2 * time.Second
 type cluster struct {
 	t       *testing.T
 	network memnet.Network
-	members []Member
+	members []members.Member
 	disks   map[string]*memdisk.Disk
 
 	mu    sync.Mutex
@@ -47,7 +49,7 @@ func newFollowers(t *testing.T, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 		c.disks[id] = memdisk.New(1)
 	}
 	for _, m := range c.members {
@@ -68,6 +70,7 @@ func (c *cluster) start(id string) *Node {
 		Files:      c.disks[id],
 		Logf:       c.t.Logf,
 		Dial:       c.dialer(id),
+		Random:     rand.IntN,
 		PeerAddr:   id + ":7100",
 		ClientAddr: id + ":7000",
 	})
@@ -225,43 +228,4 @@ func (c *cluster) connect(id string) *testClient {
 	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
-}
-
-func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
-	require.NoError(t, err)
-	require.Equal(t, []Member{
-		{"n1", "127.0.0.1:7101", "127.0.0.1:7001"},
-		{"n2", "[::1]:7102", "localhost:7002"},
-	}, members)
-	for _, test := range []struct{ text, message string }{
-		{"", `"" isn't a member`},
-		{"n0", `"n0" isn't a member`},
-		{"alice", `"alice" isn't a member`},
-		{"n1=a/a:2", `"a" isn't an address`},
-		{"n1=:1/a:2", "wildcard"},
-		{"n1=a:1/0.0.0.0:2", "wildcard"},
-		{"n1=[::]:1/a:2", "wildcard"},
-		{"n1=a:0/a:2", "invalid port"},
-		{"n1=a:1/a:65536", "invalid port"},
-		{"n1=a:http/a:2", "invalid port"},
-		{"n1=a:1", `"n1=a:1" isn't a member`},
-		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
-		{"n1=a:1/a:2,", `"" isn't a member`},
-		{"n1=a:1/a:2,n1=a:3/a:4", "n1"},
-		{"n1=a:1/a:2,n2=a:3/a:2", "a:2"},
-		{"n1=a:1/a:1", "a:1"},
-	} {
-		_, err := ParseCluster(test.text)
-		require.ErrorContains(t, err, test.message)
-	}
-}
-
-func TestReaches_AllowsWildcardsAndHostNames(t *testing.T) {
-	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {
-		require.True(t, reaches("10.0.0.1:1", listener), listener)
-	}
-	for _, listener := range []string{"10.0.0.1:2", ":2", "127.0.0.1:1"} {
-		require.False(t, reaches("10.0.0.1:1", listener), listener)
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage3-log-replication/api"
 )
 
@@ -50,7 +51,7 @@ type conn struct {
 }
 
 func newConn(node handler, client net.Conn) *conn {
-	out := bufio.NewWriter(api.DeadlineWriter{Conn: client})
+	out := bufio.NewWriter(limits.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false) // so that people can read the responses
 
@@ -241,7 +242,7 @@ func (c *conn) resetIdleTime() {
 func (c *conn) stop(reason *api.Error) {
 	c.stopped.Store(reason)
 	c.client.SetReadDeadline(time.Unix(1, 0)) // long ago
-	time.AfterFunc(api.WriteTimeout+lingerTimeout, c.close)
+	time.AfterFunc(limits.WriteTimeout+lingerTimeout, c.close)
 }
 
 // close ends the connection at once. It no longer counts as idle, so it makes room for only one other.

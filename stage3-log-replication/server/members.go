@@ -1,26 +1,26 @@
 package server
 
 import (
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
 )
 
-// members are the nodes of the cluster.
-type members struct {
+// membership has the nodes of the cluster.
+type membership struct {
 	name string // of this node
-	all  []Member
+	all  []members.Member
 }
 
-func newMembers(c Config) *members {
-	for _, member := range c.Members {
-		if member.ID == c.ID {
-			c.warnIfElsewhere(member)
-		}
+func newMembership(c Config) *membership {
+	own, _ := members.Find(c.Members, c.ID)
+	if err := own.CheckListeners(c.PeerAddr, c.ClientAddr); err != nil {
+		c.Logf("warning: %v", err)
 	}
-	return &members{name: c.ID, all: c.Members}
+	return &membership{name: c.ID, all: c.Members}
 }
 
 // notLeader is the error that sends a client to the leader.
-func (m *members) notLeader(leader string) *api.Error {
+func (m *membership) notLeader(leader string) *api.Error {
 	for _, member := range m.all {
 		if member.ID == leader {
 			err := api.Errorf(api.NotLeader, "%s is not the leader; ask %s", m.name, leader)
@@ -33,21 +33,10 @@ func (m *members) notLeader(leader string) *api.Error {
 		"%s is not the leader and doesn't know who is; retry, or ask another node", m.name)
 }
 
-func (m *members) ids() []string {
+func (m *membership) ids() []string {
 	var ids []string
 	for _, member := range m.all {
 		ids = append(ids, member.ID)
 	}
 	return ids
-}
-
-// peers returns the addresses of the other nodes by their IDs.
-func (m *members) peers() map[string]string {
-	addrs := map[string]string{}
-	for _, member := range m.all {
-		if member.ID != m.name {
-			addrs[member.ID] = member.Peer
-		}
-	}
-	return addrs
 }

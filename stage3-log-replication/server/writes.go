@@ -12,7 +12,7 @@ import (
 // writes are the requests that change the store. Each waits here until a majority has it.
 type writes struct {
 	store   *kv.Store
-	members *members
+	members *membership
 	logf    func(format string, args ...any)
 
 	pending map[writeID]*pendingRequest
@@ -21,7 +21,7 @@ type writes struct {
 // A writeID is the index of a write's entry.
 type writeID = raft.Index
 
-func newWrites(c Config, store *kv.Store, members *members) *writes {
+func newWrites(c Config, store *kv.Store, members *membership) *writes {
 	return &writes{
 		store:   store,
 		members: members,

@@ -22,6 +22,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/server"
 )
@@ -736,7 +737,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 func startServer(t *testing.T, l net.Listener) (stop func()) {
 	n, err := server.NewNode(server.Config{
 		ID:      "n1",
-		Members: []server.Member{{ID: "n1"}},
+		Members: []members.Member{{ID: "n1"}},
 		Data:    "data",
 		Files:   memdisk.New(1),
 		Logf:    t.Logf,

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/kv"
 	"raftworkbook/stage4-smart-client/raft"
 	"raftworkbook/stage4-smart-client/storage"
-	"raftworkbook/stage4-smart-client/transport"
 )
 
 // heartbeatTicks is the number of ticks between heartbeats.
@@ -36,7 +37,7 @@ type Config struct {
 	// ID is the node's name.
 	ID string
 	// Members are all nodes of the cluster, including this one.
-	Members []Member
+	Members []members.Member
 	// Data is the directory for the node's persistent state, in the file system Files.
 	Data  string
 	Files files.System
@@ -44,6 +45,8 @@ type Config struct {
 	PeerAddr, ClientAddr string
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Random works like rand.IntN. A test or a lab can bring its own.
+	Random func(n int) int
 	// Logf takes a line for the operator.
 	Logf func(format string, args ...any)
 	// Explain takes the node's explanations while tracing is on.
@@ -69,7 +72,7 @@ type Node struct {
 	inbox    chan envelope
 	calls    chan func() // see call
 
-	members *members
+	members *membership
 	writes  *writes
 
 	lastStatus raft.Status // after the previous turn of the event loop
@@ -90,7 +93,7 @@ func NewNode(c Config) (*Node, error) {
 	n.inbox = make(chan envelope, maxInbox)
 	n.calls = make(chan func())
 
-	n.members = newMembers(c)
+	n.members = newMembership(c)
 	if err := n.load(); err != nil {
 		return nil, err
 	}
@@ -101,7 +104,16 @@ func NewNode(c Config) (*Node, error) {
 	n.staleness = newStaleness()
 
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.transport = transport.New(clusterID(c.Members), c.ID, n.members.peers(), c.Dial, n.deliver, c.Logf)
+	n.transport = transport.New(transport.Config{
+		ID:       c.ID,
+		Protocol: protocol,
+		Dial:     c.Dial,
+		Random:   c.Random,
+		Deliver:  n.deliver,
+		Logf:     c.Logf,
+	})
+	n.transport.SetPeers(members.Fingerprint(c.Members), c.Members)
+
 	n.running.Go(func() {
 		n.run()
 		n.cleanUp()
@@ -111,7 +123,7 @@ func NewNode(c Config) (*Node, error) {
 
 // load opens the data directory, and continues from what's in it.
 func (n *Node) load() error {
-	wal, hard, entries, err := storage.Open(n.Files, n.Data, clusterID(n.Members), n.ID)
+	wal, hard, entries, err := storage.Open(n.Files, n.Data, members.Fingerprint(n.Members), n.ID)
 	if err != nil {
 		return err
 	}

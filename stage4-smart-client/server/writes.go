@@ -13,7 +13,7 @@ import (
 // writes are the requests that change the store. Each waits here until a majority has it.
 type writes struct {
 	store   *kv.Store
-	members *members
+	members *membership
 	logf    func(format string, args ...any)
 
 	pending map[writeID]*pendingRequest
@@ -22,7 +22,7 @@ type writes struct {
 // A writeID is the index of a write's entry.
 type writeID = raft.Index
 
-func newWrites(c Config, store *kv.Store, members *members) *writes {
+func newWrites(c Config, store *kv.Store, members *membership) *writes {
 	return &writes{
 		store:   store,
 		members: members,

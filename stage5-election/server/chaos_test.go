@@ -17,6 +17,7 @@ import (
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/members"
 )
 
 // A chaos is a cluster with random faults, and clients that record what they see.
@@ -55,7 +56,7 @@ func newChaos(t *testing.T, seed uint64) *chaos {
 }
 
 // serveClients runs a server for as long as its node runs.
-func (c *chaos) serveClients(m Member) {
+func (c *chaos) serveClients(m members.Member) {
 	l, err := c.network.Listen(m.Client)
 	require.NoError(c.t, err)
 	s := New(c.node(m.ID))

@@ -17,7 +17,7 @@ func isLinearizable(r api.Request) bool {
 // arrived. Those that arrive during one round share the next.
 type readIndex struct {
 	name    string // of this node
-	members *members
+	members *membership
 
 	waiting waitList   // for the next round
 	started waitList   // with the current round

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage5-election/api"
 )
 
@@ -41,7 +42,7 @@ func (s *Server) Serve(l net.Listener) error {
 	if closed {
 		return l.Close()
 	}
-	api.Accept(l, s.start)
+	limits.Accept(l, s.start)
 	return nil
 }
 
@@ -121,7 +122,7 @@ func (s *Server) makeRoom() bool {
 }
 
 // Shutdown stops accepting connections, answers every request that has been read, and returns when all connections are
-// closed. A client can delay that by at most api.WriteTimeout and lingerTimeout together.
+// closed. A client can delay that by at most limits.WriteTimeout and lingerTimeout together.
 //
 // Close the node first, or Shutdown also waits for its pending requests.
 func (s *Server) Shutdown() {

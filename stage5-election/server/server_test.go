@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage5-election/api"
 )
 
@@ -286,7 +287,7 @@ func TestShutdown_DoesNotWaitForClients(t *testing.T) {
 
 		begin := time.Now()
 		s.Shutdown()
-		require.Equal(t, api.WriteTimeout+lingerTimeout, time.Since(begin))
+		require.Equal(t, limits.WriteTimeout+lingerTimeout, time.Since(begin))
 		require.Zero(t, s.connections())
 		<-left
 	})

@@ -23,6 +23,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/server"
 )
@@ -736,7 +737,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
 	n, err := server.NewNode(server.Config{
-		ID: "n1", Members: []server.Member{{ID: "n1"}}, Data: "data", Files: memdisk.New(1), Logf: t.Logf,
+		ID: "n1", Members: []members.Member{{ID: "n1"}}, Data: "data", Files: memdisk.New(1), Logf: t.Logf,
 		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)

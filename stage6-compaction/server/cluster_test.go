@@ -19,6 +19,7 @@ import (
 
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
 )
@@ -36,7 +37,7 @@ const reconnectTime = 2 * time.Second
 type cluster struct {
 	t       *testing.T
 	network memnet.Network
-	members []Member
+	members []members.Member
 	disks   map[string]*memdisk.Disk
 	options []func(*Config)
 
@@ -76,7 +77,7 @@ func newFollowers(t *testing.T, size int, options ...func(*Config)) *cluster {
 	}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.members = append(c.members, Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
 		c.disks[id] = memdisk.New(1)
 	}
 	for _, m := range c.members {
@@ -389,43 +390,4 @@ func (c *cluster) connect(id string) *testClient {
 	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)
-}
-
-func TestParseCluster_ExplainsMistakes(t *testing.T) {
-	members, err := ParseCluster("n1,n2=[::1]:7102/localhost:7002")
-	require.NoError(t, err)
-	require.Equal(t, []Member{
-		{"n1", "127.0.0.1:7101", "127.0.0.1:7001"},
-		{"n2", "[::1]:7102", "localhost:7002"},
-	}, members)
-	for _, test := range []struct{ text, message string }{
-		{"", `"" isn't a member`},
-		{"n0", `"n0" isn't a member`},
-		{"alice", `"alice" isn't a member`},
-		{"n1=a/a:2", `"a" isn't an address`},
-		{"n1=:1/a:2", "wildcard"},
-		{"n1=a:1/0.0.0.0:2", "wildcard"},
-		{"n1=[::]:1/a:2", "wildcard"},
-		{"n1=a:0/a:2", "invalid port"},
-		{"n1=a:1/a:65536", "invalid port"},
-		{"n1=a:http/a:2", "invalid port"},
-		{"n1=a:1", `"n1=a:1" isn't a member`},
-		{"=a:1/a:2", `"=a:1/a:2" isn't a member`},
-		{"n1=a:1/a:2,", `"" isn't a member`},
-		{"n1=a:1/a:2,n1=a:3/a:4", "n1"},
-		{"n1=a:1/a:2,n2=a:3/a:2", "a:2"},
-		{"n1=a:1/a:1", "a:1"},
-	} {
-		_, err := ParseCluster(test.text)
-		require.ErrorContains(t, err, test.message)
-	}
-}
-
-func TestReaches_AllowsWildcardsAndHostNames(t *testing.T) {
-	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {
-		require.True(t, reaches("10.0.0.1:1", listener), listener)
-	}
-	for _, listener := range []string{"10.0.0.1:2", ":2", "127.0.0.1:1"} {
-		require.False(t, reaches("10.0.0.1:1", listener), listener)
-	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage6-compaction/api"
 )
 
@@ -195,7 +196,7 @@ func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
 		require.Zero(t, time.Since(begin))
 		require.Less(t, int(sent.Load()), 8<<10/len(request), "the server must stop reading when its buffers are full")
 
-		time.Sleep(api.WriteTimeout)
+		time.Sleep(limits.WriteTimeout)
 		require.Equal(t, 1, s.connections())
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -27,7 +28,7 @@ func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string
 	nodes, err := c.identify(ctx, members)
 	if err == nil && c.clusterOf(nodes) == "" {
 		// The nodes may have lost their disks, while other members still have the data. Those will dial soon.
-		sleep(ctx, api.RedialTime)
+		sleep(ctx, transport.RedialTime)
 		nodes, err = c.identify(ctx, members)
 	}
 	if err != nil {

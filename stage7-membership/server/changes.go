@@ -89,7 +89,7 @@ func (c *changes) finish(core *raft.Raft) {
 
 // votersAfter returns the voters after a change such as "-ID +ID=PEER/CLIENT". It applies the change to the one in
 // progress, if any, so that a client can send it again.
-func votersAfter(c raft.Configuration, change string) ([]Member, *api.Error) {
+func votersAfter(c raft.Configuration, change string) ([]raft.Member, *api.Error) {
 	voters := slices.Clone(c.Voters)
 	if c.Next != nil {
 		voters = slices.Clone(c.Next)
@@ -113,21 +113,21 @@ func votersAfter(c raft.Configuration, change string) ([]Member, *api.Error) {
 			"the cluster would have %d members; at most %d are allowed", len(voters), maxMembers)
 	}
 
-	slices.SortFunc(voters, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(voters, func(a, b raft.Member) int { return strings.Compare(a.ID, b.ID) })
 	return voters, nil
 }
 
 // removeMember removes a member, unless it's gone already. A name instead of an ID is an error, because by now the
 // name may belong to a successor.
-func removeMember(members []Member, id string) ([]Member, error) {
+func removeMember(members []raft.Member, id string) ([]raft.Member, error) {
 	if err := checkNodeID(id); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(members, func(m Member) bool { return m.ID == id }), nil
+	return slices.DeleteFunc(members, func(m raft.Member) bool { return m.ID == id }), nil
 }
 
 // addMembers adds those of a list, ID=PEER/CLIENT,..., that aren't members already.
-func addMembers(members []Member, list string) ([]Member, error) {
+func addMembers(members []raft.Member, list string) ([]raft.Member, error) {
 	added, err := parseIdentified(list)
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func addMembers(members []Member, list string) ([]Member, error) {
 }
 
 // checkUnused returns an error if one of the members has the name or an address of m.
-func checkUnused(members []Member, m Member) error {
+func checkUnused(members []raft.Member, m raft.Member) error {
 	for _, other := range members {
 		if api.Name(other.ID) == api.Name(m.ID) {
 			return fmt.Errorf("%s is already a member, with another data directory or address; "+

@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/storage"
-	"raftworkbook/stage7-membership/transport"
 )
 
 // command runs f like a command line: with a new client of all nodes, and a deadline.
@@ -96,7 +96,7 @@ func TestInit_SeveralAtOnceFoundOneCluster(t *testing.T) {
 				assert.Equal(t, c.node("n1").Cluster(), cluster)
 			})
 		}
-		time.Sleep(2 * api.RedialTime)
+		time.Sleep(2 * transport.RedialTime)
 		c.heal()
 		commands.Wait()
 	})

@@ -1,10 +1,10 @@
 package server
 
 import (
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/storage"
-	"raftworkbook/stage7-membership/transport"
 )
 
 // Cluster returns the ID of the node's cluster, or "" while it's in none.
@@ -25,6 +25,14 @@ func (n *Node) Init(list string) *api.Error {
 
 	hard, entries := raft.Bootstrap(members)
 	return n.enter(randomID(), storage.State{HardState: hard, Entries: entries})
+}
+
+// answerHandshake gives the transport the verdict of admitPeer.
+func (n *Node) answerHandshake(h transport.Handshake) *transport.Rejection {
+	if err := n.admitPeer(h); err != nil {
+		return &transport.Rejection{Reason: err.Message, Temporary: err.Code == api.Unavailable}
+	}
+	return nil
 }
 
 // admitPeer returns why a node that has dialed is rejected, or nil. An empty node enters the sender's cluster here.

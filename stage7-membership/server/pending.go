@@ -33,7 +33,7 @@ type pendingRequest struct {
 	deadline time.Time
 	command  json.RawMessage // of a write: what the nodes replicate
 	term     raft.Term       // in which the leader started it
-	voters   []Member        // of a membership change: the voters after it
+	voters   []raft.Member   // of a membership change: the voters after it
 
 	// The outcome.
 	response api.Response

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/storage"
@@ -14,7 +15,7 @@ import (
 //
 // This is outside of Raft: writes that the log lacks are lost, and all that it has will be committed. So node and
 // cluster get new IDs, which keep the old nodes and clients out. It's one record, so a crash leaves all or nothing.
-func Recover(wal *storage.WAL, saved storage.State, moved *Member) (last raft.Entry, err error) {
+func Recover(wal *storage.WAL, saved storage.State, moved *members.Member) (last raft.Entry, err error) {
 	options := raft.Options{ID: wal.Identity().ID, Random: rand.IntN}
 	core := raft.New(options, saved.HardState, saved.Snapshot, saved.Entries)
 	status := core.Status()
@@ -23,7 +24,7 @@ func Recover(wal *storage.WAL, saved storage.State, moved *Member) (last raft.En
 	name := api.Name(status.ID)
 	self, found := findMember(&config, status.ID)
 	if moved != nil {
-		self = *moved
+		self = raft.Member(*moved)
 		found = true
 	}
 	switch {
@@ -39,7 +40,7 @@ func Recover(wal *storage.WAL, saved storage.State, moved *Member) (last raft.En
 	alone := raft.Entry{
 		Index:  status.LastIndex + 1,
 		Term:   status.Term + 1,
-		Config: &raft.Configuration{Voters: []Member{self}},
+		Config: &raft.Configuration{Voters: []raft.Member{self}},
 	}
 	identity := storage.Identity{ID: self.ID, Cluster: randomID()}
 	err = wal.SaveIdentity(identity, raft.HardState{Term: alone.Term}, []raft.Entry{alone})

@@ -20,9 +20,10 @@ import (
 
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/transport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -307,7 +308,7 @@ func TestShutdown_DoesNotWaitForClients(t *testing.T) {
 
 		begin := time.Now()
 		s.Shutdown()
-		require.Equal(t, api.WriteTimeout+lingerTimeout, time.Since(begin))
+		require.Equal(t, limits.WriteTimeout+lingerTimeout, time.Since(begin))
 		require.Zero(t, s.connections())
 		<-left
 	})
@@ -412,6 +413,6 @@ func TestTLS_ServesClientsWithCertificate(t *testing.T) {
 		synctest.Wait()
 		begin := time.Now()
 		s.Shutdown()
-		require.LessOrEqual(t, time.Since(begin), api.WriteTimeout+lingerTimeout)
+		require.LessOrEqual(t, time.Since(begin), limits.WriteTimeout+lingerTimeout)
 	})
 }

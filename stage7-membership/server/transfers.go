@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"raftworkbook/common/node/trace"
+	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/raft"
-	"raftworkbook/stage7-membership/transport"
 )
 
 // transfers are the requests to make another node the leader (D§3.10). A request's key is the name of that node. It

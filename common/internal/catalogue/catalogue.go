@@ -17,6 +17,14 @@
 //	from stage 6:                                 what differs from here on: test, flags or edits
 //	in raft Raft.tally
 //	…
+//
+// A package is a directory of the stage, such as raft or ".", or one of common/node, such as node/transport:
+//
+//	test    node/transport TestSend_QueueIsBoundedAndNeverBlocks
+//	in node/transport Transport.Send
+//
+// If all code and tests of a bug are in common/node, "make bugs" tries it once, in the first of the selected stages.
+// BUG= still puts it into each stage that has it.
 package catalogue
 
 import (
@@ -71,9 +79,26 @@ type Variant struct {
 	from int // the stage
 }
 
+// Shared reports whether all its edits and tests are in common/node, so that it's the same in every stage.
+func (v Variant) Shared() bool {
+	editsStage := slices.ContainsFunc(v.Edits, func(e Edit) bool { return !isShared(e.Pkg) })
+	testsStage := slices.ContainsFunc(v.Tests, func(t Tests) bool { return !isShared(t.Pkg) })
+	return !editsStage && !testsStage
+}
+
+func isShared(pkg string) bool { return strings.HasPrefix(pkg, "node/") }
+
+// Dir returns the directory of a package that the catalogue names, as a path from a stage's directory.
+func Dir(pkg string) string {
+	if isShared(pkg) {
+		return "../common/" + pkg
+	}
+	return pkg
+}
+
 // Tests are tests or subtests of one package.
 type Tests struct {
-	Pkg   string // the directory in the stage
+	Pkg   string // see [Dir]
 	Names []string
 }
 
@@ -90,7 +115,7 @@ type Tests struct {
 // comments and line numbers don't matter, and a "-" line may be a part of a line. The first match counts.
 // Imports are added and removed as needed.
 type Edit struct {
-	Pkg  string // the directory in the stage
+	Pkg  string // see [Dir]
 	Decl string // "Func", "Type" or "Type.Method"
 
 	Context string // the code before Old

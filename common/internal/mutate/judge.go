@@ -87,7 +87,7 @@ func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ..
 	defer os.RemoveAll(temp)
 
 	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp}}
-	return build.Test(ctx, pkg, names, flags...)
+	return build.Test(ctx, catalogue.Dir(pkg), names, flags...)
 }
 
 // judge says what became of a test. If it ran alone, the package's failure is its own: it may have left goroutines

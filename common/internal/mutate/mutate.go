@@ -72,7 +72,7 @@ func locate(s stages.Stage, edits []catalogue.Edit) ([]change, error) {
 	var changes []change
 	var previous catalogue.Edit
 	for _, e := range edits {
-		within, err := source.FindDecl(s, e.Pkg, e.Decl)
+		within, err := source.FindDecl(s, catalogue.Dir(e.Pkg), e.Decl)
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package mutate
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -90,4 +91,39 @@ TestVote: caught
 func TestJudge_CutsLongSituation(t *testing.T) {
 	f := failedWith("  ✗ a rule\n" + strings.Repeat("    a row\n", 1000))
 	require.Len(t, f.situation, maxSituation+1)
+}
+
+func TestNew_ChangesSharedCode(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, stages.WriteFile(root+"/common/node/counter/counter.go", []byte(counter)))
+
+	edit := catalogue.Edit{Pkg: "node/counter", Decl: "Counter.Add", Old: "more > 0", New: "true"}
+	m, err := New(stages.Stage{Dir: root + "/stage0"}, catalogue.Variant{Edits: []catalogue.Edit{edit}})
+	require.NoError(t, err)
+	require.Contains(t, string(m.Files["../common/node/counter/counter.go"]), "if true {")
+}
+
+func TestTrials_SharedBugIsTriedOnce(t *testing.T) {
+	w := stages.Workbook{Root: t.TempDir(), Stages: []stages.Stage{{Number: 0}, {Number: 1}, {Number: 2}}}
+	const text = `
+== shared
+Text.
+test node/counter TestAdd
+in node/counter Counter.Add
+== tested_in_stage
+Text.
+test server TestAdd
+in node/counter Counter.Add
+`
+	require.NoError(t, stages.WriteFile(w.Root+"/common/course/bugs/0-first.txt", []byte(text)))
+	bugs, err := catalogue.Load(w)
+	require.NoError(t, err)
+
+	trials, err := Trials(bugs, Selection{Stages: w.Stages[1:]})
+	require.NoError(t, err)
+	var got []string
+	for _, trial := range trials {
+		got = append(got, fmt.Sprint(trial.stage.Number, " ", trial.name))
+	}
+	require.Equal(t, []string{"1 shared", "1 tested_in_stage", "2 tested_in_stage"}, got)
 }

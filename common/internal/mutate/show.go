@@ -88,7 +88,7 @@ func (e Experiment) printChange(out io.Writer) error {
 			return err
 		}
 
-		patch, err := diff.Patch(e.Stage.Name+"/"+path, string(original), string(e.Files[path]))
+		patch, err := diff.Patch(filepath.ToSlash(filepath.Join(e.Stage.Name, path)), string(original), string(e.Files[path]))
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
@@ -22,7 +23,7 @@ const maxFailures = 5
 // Test runs all tests of the stage with the bug, and prints the result of each package. Like any run of tests, it
 // fails if one of them does.
 func (e Experiment) Test(ctx context.Context, out io.Writer) error {
-	packages, err := testedPackages(e.Stage)
+	packages, err := e.testedPackages()
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ func (e Experiment) Test(ctx context.Context, out io.Writer) error {
 
 			mu.Lock()
 			defer mu.Unlock()
-			printPackage(out, path.Join(e.Stage.Name, pkg), findings)
+			printPackage(out, path.Join(e.Stage.Name, catalogue.Dir(pkg)), findings)
 			failed = failed || len(findings) > 0
 			return nil
 		})
@@ -58,14 +59,17 @@ func (e Experiment) Test(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// testedPackages returns the directories of a stage that have tests.
-func testedPackages(s stages.Stage) ([]string, error) {
-	files, err := stages.ReadTree(s.Dir)
+// testedPackages returns the packages of the stage that have tests, and those whose tests the bug names.
+func (m Mutant) testedPackages() ([]string, error) {
+	files, err := stages.ReadTree(m.Stage.Dir)
 	if err != nil {
 		return nil, err
 	}
 
 	var dirs []string
+	for _, tests := range m.Tests {
+		dirs = append(dirs, tests.Pkg)
+	}
 	for file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			dirs = append(dirs, path.Dir(file))
@@ -102,7 +106,7 @@ func (m Mutant) testWholePackage(ctx context.Context, pkg string) ([]finding, er
 
 	for _, f := range findings {
 		if f.verdict != caught {
-			return nil, fmt.Errorf("%s: %s: %s", path.Join(m.Stage.Name, pkg), f.verdict, f.detail)
+			return nil, fmt.Errorf("%s: %s: %s", path.Join(m.Stage.Name, catalogue.Dir(pkg)), f.verdict, f.detail)
 		}
 	}
 	return findings, nil

@@ -33,18 +33,24 @@ type Selection struct {
 	Sample bool   // only the rules of the paper, each in the first stage that has it
 }
 
-// Trials returns a trial for each selected bug in each stage that can have it. It fails if there is none.
+// Trials returns a trial for each selected bug in each stage that can have it, but only one for a bug that is the
+// same in all. It fails if there is none.
 func Trials(bugs catalogue.Catalogue, selection Selection) ([]Trial, error) {
 	var trials []Trial
+	shared := map[string]bool{} // the names of such bugs that have their trial
 	for _, s := range selection.Stages {
 		for _, b := range bugs {
 			inSample := b.FromPaper() && b.Stages.First == s.Number
 			if selection.Sample && !inSample {
 				continue
 			}
-			if b.Stages.Has(s) {
-				trials = append(trials, Trial{name: b.Name, stage: s, variant: b.In(s)})
+			v := b.In(s)
+			if !b.Stages.Has(s) || v.Shared() && shared[b.Name] {
+				continue
 			}
+
+			trials = append(trials, Trial{name: b.Name, stage: s, variant: v})
+			shared[b.Name] = v.Shared()
 		}
 	}
 
@@ -106,7 +112,7 @@ func (t Trial) check() error {
 // findTest fails unless the package has the test. It doesn't look for subtests.
 func findTest(s stages.Stage, pkg, name string) error {
 	name, _, _ = strings.Cut(name, "/")
-	files, err := stages.List(filepath.Join(s.Dir, pkg), "_test.go")
+	files, err := stages.List(filepath.Join(s.Dir, catalogue.Dir(pkg)), "_test.go")
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"raftworkbook/common/internal/stages"
 )
@@ -74,11 +75,12 @@ const copiesDir = "workbook-overlay"
 func (o Overlay) write(dir string) (index string, err error) {
 	copies := map[string]string{}
 	for path, content := range o {
-		if !filepath.IsLocal(path) {
+		name := strings.TrimPrefix(path, "../") // a stage's build may replace a file of common
+		if !filepath.IsLocal(name) {
 			return "", fmt.Errorf("the overlay's file %s isn't a path from the directory of the build", path)
 		}
 
-		copies[path] = filepath.Join(dir, copiesDir, path)
+		copies[path] = filepath.Join(dir, copiesDir, name)
 		if err := stages.WriteFile(copies[path], content); err != nil {
 			return "", err
 		}

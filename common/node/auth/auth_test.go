@@ -42,7 +42,7 @@ func inBubble(t *testing.T, nodesOnly bool, test func(t *testing.T, s *testServe
 		require.NoError(t, err)
 		l := s.issue("n1", nodeUnit, time.Hour).Listen(inner, Options{
 			NodesOnly: nodesOnly,
-			Refusal:   map[string]string{"refused": "use TLS"},
+			Refusal:   `{"refused":"use TLS"}`,
 			Log: func(format string, args ...any) {
 				s.mu.Lock()
 				defer s.mu.Unlock()

@@ -3,7 +3,6 @@ package auth
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +31,8 @@ const (
 type Options struct {
 	// NodesOnly rejects clients.
 	NodesOnly bool
-	// Refusal is sent, as JSON, on connections that don't use TLS.
-	Refusal any
+	// Refusal is the line, without its newline, that is sent on connections that don't use TLS.
+	Refusal string
 	// Log takes a line for each reason why a host is rejected.
 	Log func(format string, args ...any)
 }
@@ -183,7 +182,7 @@ func (l *listener) reject(conn net.Conn, err error) {
 
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 		conn.SetWriteDeadline(time.Now().Add(handshakeTime))
-		json.NewEncoder(conn).Encode(l.Refusal)
+		io.WriteString(conn, l.Refusal+"\n")
 	}
 
 	hungUp := err == io.EOF

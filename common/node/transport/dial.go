@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"syscall"
 	"time"
+
+	"raftworkbook/common/node/members"
 )
 
 // The pause before the next attempt to dial a peer doubles from minPause to maxPause. Up to half of it is subtracted at
@@ -16,6 +17,9 @@ const (
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
 )
+
+// RedialTime is long enough for a running cluster to dial a member that it misses.
+const RedialTime = maxPause + 200*time.Millisecond
 
 // An outage is a time without a lasting connection to a peer.
 type outage struct {
@@ -36,22 +40,28 @@ func (t *Transport) dialLoop(ctx context.Context, id, addr string) {
 			t.logOutage(o, id, addr, err)
 		} else if time.Since(dialed) > maxPause { // a shorter connection may have ended for a reason that stays
 			o = newOutage()
-			t.lastRejection.Store(rejection(""))
+			t.lastRejection.Store("")
 		}
 
 		select {
-		case <-time.After(o.pause/2 + rand.N(o.pause/2)):
+		case <-time.After(t.jitter(o.pause)):
 		case <-ctx.Done():
 		}
 		o.pause = min(2*o.pause, maxPause)
 	}
 }
 
-// logOutage logs one error of each outage: a rejection at once, and any other error after a while.
+// jitter returns a random time from half a pause up to the whole.
+func (t *Transport) jitter(pause time.Duration) time.Duration {
+	half := pause / 2
+	return half + time.Duration(t.config.Random(int(half)))
+}
+
+// logOutage logs one error of each outage: at once if it needs an operator, and otherwise after a while.
 func (t *Transport) logOutage(o *outage, id, addr string, err error) {
-	if why, rejected := errors.AsType[rejection](err); rejected {
-		previous := t.lastRejection.Swap(why)
-		if why == previous {
+	if r, rejected := errors.AsType[*Rejection](err); rejected && !r.Temporary {
+		previous := t.lastRejection.Swap(r.Reason)
+		if r.Reason == previous {
 			return // one line is enough for a mistake that affects several peers
 		}
 	} else if time.Since(o.began) <= silenceTimeout {
@@ -59,7 +69,7 @@ func (t *Transport) logOutage(o *outage, id, addr string, err error) {
 	}
 
 	if !o.logged {
-		t.log("can't connect to %s at %s: %v", id, addr, err)
+		t.config.Logf("can't connect to %s at %s: %v", members.Name(id), addr, err)
 		o.logged = true
 	}
 }
@@ -69,7 +79,7 @@ func (t *Transport) logOutage(o *outage, id, addr string, err error) {
 func (t *Transport) connect(ctx context.Context, id, addr string) error {
 	dialing, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn, err := t.dial(dialing, addr)
+	conn, err := t.config.Dial(dialing, addr)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w; check that it runs and has this address for nodes", err)
 	}

@@ -2,11 +2,14 @@ package transport
 
 import (
 	"bufio"
+	"bytes"
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
 
-	"raftworkbook/stage3-log-replication/api"
+	"raftworkbook/common/node/limits"
+	"raftworkbook/common/node/members"
 )
 
 const (
@@ -20,7 +23,7 @@ const (
 // A link is a connection to another node, whichever of the two dialed.
 type link struct {
 	net.Conn
-	lines  *api.LineReader
+	in     *bufio.Reader
 	id     string // empty until the handshake is complete; guarded by Transport.mu
 	queue  chan []byte
 	queued atomic.Int64 // bytes in queue
@@ -28,14 +31,36 @@ type link struct {
 }
 
 func newLink(conn net.Conn) *link {
-	lines := api.NewLineReader(conn)
-	lines.Limit = maxLine
 	return &link{
 		Conn:  conn,
-		lines: lines,
+		in:    bufio.NewReader(conn),
 		queue: make(chan []byte, maxQueuedLines),
 		ended: make(chan struct{}),
 	}
+}
+
+var errLineTooLong = errors.New("line too long")
+
+// readLine returns the next line without its newline. It's valid until the next call.
+func (l *link) readLine() ([]byte, error) {
+	line, err := l.in.ReadSlice('\n')
+	if err == bufio.ErrBufferFull {
+		line = bytes.Clone(line) // the next read overwrites the buffer
+	}
+
+	for err == bufio.ErrBufferFull {
+		var piece []byte
+		piece, err = l.in.ReadSlice('\n')
+		if len(line)+len(piece) > maxLine {
+			return nil, errLineTooLong
+		}
+		line = append(line, piece...)
+	}
+
+	if err != nil {
+		return nil, err
+	}
+	return line[:len(line)-1], nil
 }
 
 // readLoop delivers what arrives until the connection ends. Meanwhile, writeLoop sends.
@@ -45,10 +70,8 @@ func (t *Transport) readLoop(l *link) {
 
 	logged := false
 	for {
-		if !l.lines.Ready() {
-			l.SetReadDeadline(time.Now().Add(silenceTimeout))
-		}
-		line, err := l.lines.Next()
+		l.SetReadDeadline(time.Now().Add(silenceTimeout))
+		line, err := l.readLine()
 		if err != nil {
 			return
 		}
@@ -56,9 +79,9 @@ func (t *Transport) readLoop(l *link) {
 			continue
 		}
 
-		err = t.deliver(l.id, line)
+		err = t.config.Deliver(l.id, line)
 		if err != nil && !logged {
-			t.log("dropped a message from %s: %v", l.id, err)
+			t.config.Logf("dropped a message from %s: %v", members.Name(l.id), err)
 			logged = true
 		}
 	}
@@ -70,7 +93,7 @@ func (l *link) writeLoop() {
 	ping := time.NewTicker(pingInterval)
 	defer ping.Stop()
 
-	out := bufio.NewWriterSize(api.DeadlineWriter{Conn: l}, 64<<10)
+	out := bufio.NewWriterSize(limits.DeadlineWriter{Conn: l}, 64<<10)
 	for {
 		var line []byte
 		select {

@@ -15,7 +15,7 @@ func (n *testNetwork) startTLS(a *auth.Authority, id, name string, peers ...stri
 	credentials, err := a.Issue(name, true)
 	require.NoError(n.t, err)
 	node := n.newNodeWith(credentials.Dialer(n.dial), id)
-	node.SetPeers(n.cluster, members(peers...))
+	node.SetPeers(n.cluster, named(peers...))
 	go node.Serve(credentials.Listen(n.listen(id), auth.Options{NodesOnly: true, Refusal: TLSOnly, Log: node.logLine}))
 	return node
 }

@@ -4,8 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/common/node/members"
 )
 
 // A peer is a member of the cluster that this node dials.
@@ -16,7 +15,7 @@ type peer struct {
 
 // SetPeers makes this node dial the given members of a cluster, and no others. It may be in the list. Connections from
 // other nodes stay open: one of the two may not have the latest configuration yet.
-func (t *Transport) SetPeers(cluster string, members []raft.Member) {
+func (t *Transport) SetPeers(cluster string, all []members.Member) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
@@ -25,22 +24,22 @@ func (t *Transport) SetPeers(cluster string, members []raft.Member) {
 	t.cluster = cluster
 
 	for id, p := range t.peers {
-		stays := slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID == id && m.Peer == p.addr })
+		stays := slices.ContainsFunc(all, func(m members.Member) bool { return m.ID == id && m.Peer == p.addr })
 		if !stays {
 			p.cancel()
 			delete(t.peers, id)
 		}
 	}
 
-	for _, m := range members {
-		if m.ID != t.self && !t.isPeer(m.ID) {
+	for _, m := range all {
+		if m.ID != t.config.ID && !t.isPeer(m.ID) {
 			t.addPeer(m)
 		}
 	}
 }
 
 // addPeer starts to dial a member. The caller holds mu.
-func (t *Transport) addPeer(m raft.Member) {
+func (t *Transport) addPeer(m members.Member) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	t.peers[m.ID] = peer{addr: m.Peer, cancel: cancel}
 	for _, addr := range t.addresses(m) {
@@ -49,9 +48,9 @@ func (t *Transport) addPeer(m raft.Member) {
 }
 
 // addresses returns where to look for a member.
-func (t *Transport) addresses(m raft.Member) []string {
-	for _, moved := range t.moved {
-		if moved.ID == api.Name(m.ID) && moved.Peer != m.Peer {
+func (t *Transport) addresses(m members.Member) []string {
+	for _, moved := range t.config.Moved {
+		if moved.ID == members.Name(m.ID) && moved.Peer != m.Peer {
 			return []string{m.Peer, moved.Peer}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -18,21 +19,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
-	"raftworkbook/stage2-naive-replication/api"
+	"raftworkbook/common/node/members"
 )
 
 // A testNetwork connects nodes in memory and in virtual time. The address of a node is its id.
 type testNetwork struct {
 	memnet.Network
-	t       *testing.T
-	cluster string // of the nodes that start from now on
+	t *testing.T
+
+	// These are for the nodes that start from now on.
+	cluster string
+	random  func(n int) int
+	admit   func(Handshake) *Rejection
 
 	mu    sync.Mutex
 	dials []time.Time
 }
 
 func inNetwork(t *testing.T, test func(t *testing.T, n *testNetwork)) {
-	synctest.Test(t, func(t *testing.T) { test(t, &testNetwork{t: t, cluster: "c"}) })
+	synctest.Test(t, func(t *testing.T) { test(t, &testNetwork{t: t, cluster: "c", random: rand.IntN}) })
 }
 
 func (n *testNetwork) dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -58,14 +63,29 @@ type testNode struct {
 
 // newNode returns a node that dials its peers, but can't be dialed.
 func (n *testNetwork) newNode(id string, peers ...string) *testNode {
+	node := n.newNodeWith(n.dial, id)
+	node.SetPeers(n.cluster, named(peers...))
+	return node
+}
+
+// newNodeWith returns a node without peers.
+func (n *testNetwork) newNodeWith(dial func(ctx context.Context, addr string) (net.Conn, error), id string) *testNode {
 	node := &testNode{}
-	addrs := map[string]string{}
-	for _, p := range peers {
-		addrs[p] = p
-	}
-	node.Transport = New(n.cluster, id, addrs, n.dial, node.deliverLine, node.logLine)
+	node.Transport = New(Config{
+		ID: id, Protocol: 2, Dial: dial, Random: n.random, Deliver: node.deliverLine, Logf: node.logLine, Admit: n.admit,
+	})
 	n.t.Cleanup(node.Close)
 	return node
+}
+
+func admitAll(Handshake) *Rejection { return nil }
+
+// named returns members whose addresses are their IDs.
+func named(ids ...string) (all []members.Member) {
+	for _, id := range ids {
+		all = append(all, members.Member{ID: id, Peer: id})
+	}
+	return all
 }
 
 // start returns a node that dials its peers, and can be dialed.
@@ -139,7 +159,7 @@ func (n *testNetwork) connect(to, text string) *testConn {
 // join dials n1 and introduces itself as id.
 func (n *testNetwork) join(id string) *testConn {
 	n.t.Helper()
-	c := n.connect("n1", fmt.Sprintf(`{"protocol":1,"cluster":"c","from":%q,"to":"n1"}`+"\n", id))
+	c := n.connect("n1", fmt.Sprintf(`{"protocol":2,"cluster":"c","from":%q,"to":"n1"}`+"\n", id))
 	require.Nil(n.t, c.reply().Error)
 	return c
 }
@@ -316,6 +336,32 @@ func TestDial_BacksOffWithJitter(t *testing.T) {
 	})
 }
 
+func TestDial_RepeatsWithSameRandomness(t *testing.T) {
+	dials := func() (times []time.Time) {
+		inNetwork(t, func(t *testing.T, n *testNetwork) {
+			n.random = rand.New(rand.NewPCG(1, 2)).IntN
+			n1 := n.newNode("n1", "n2")
+			time.Sleep(time.Minute)
+			n1.Close()
+			times = n.dials
+		})
+		return times
+	}
+	require.Equal(t, dials(), dials())
+}
+
+func TestDial_LogsTemporaryRejectionOnlyIfItLasts(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n.admit = func(Handshake) *Rejection { return &Rejection{Reason: "not yet", Temporary: true} }
+		n.start("n2")
+		n1 := n.newNode("n1", "n2")
+		time.Sleep(silenceTimeout)
+		require.Empty(t, n1.log())
+		time.Sleep(maxPause)
+		require.Equal(t, []string{"can't connect to n2 at n2: not yet"}, n1.log())
+	})
+}
+
 func TestDial_ReconnectsAtOnce(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n.newNode("n1", "n2")
@@ -345,7 +391,7 @@ func TestDial_BacksOffIfPeerHangsUp(t *testing.T) {
 func TestDial_LogsRejectionOnce(t *testing.T) {
 	const notNode = "it isn't a node, or this is the address of n2 for clients; correct the address"
 	for reply, reason := range map[string]string{
-		`{"protocol":1,"error":{"code":"bad_request","message":"try another"}}`:   "try another",
+		`{"protocol":2,"error":{"code":"bad_request","message":"try another"}}`:   "try another",
 		`{"id":0,"ok":false,"error":{"code":"bad_request","message":"no field"}}`: notNode,
 		"HTTP/1.1 400 Bad Request": notNode,
 	} {
@@ -371,7 +417,7 @@ func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 		n3 := n.listen("n3")
 		reject := func(l net.Listener) {
 			c := n.newConn(l.Accept())
-			c.send(`{"protocol":1,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")
+			c.send(`{"protocol":2,"error":{"code":"bad_request","message":"a flag is wrong"}}` + "\n")
 			synctest.Wait()
 		}
 		for range 5 {
@@ -383,7 +429,7 @@ func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 		require.Contains(t, log[0], "a flag is wrong")
 
 		c := n.newConn(n2.Accept())
-		c.send(`{"protocol":1}` + "\n")
+		c.send(`{"protocol":2}` + "\n")
 		time.Sleep(2 * maxPause)
 		c.Close()
 		reject(n2)
@@ -419,22 +465,23 @@ func TestConnection_PingsKeepItOpen(t *testing.T) {
 }
 
 func TestHandshake_RejectsWithReason(t *testing.T) {
-	for name, handshake := range map[string]string{
-		"other version": `{"protocol":2,"cluster":"c","from":"n2","to":"n1"}`,
-		"other cluster": `{"protocol":1,"cluster":"d","from":"n2","to":"n1"}`,
-		"other node":    `{"protocol":1,"cluster":"c","from":"n2","to":"n3"}`,
-		"not a member":  `{"protocol":1,"cluster":"c","from":"n4","to":"n1"}`,
-		"itself":        `{"protocol":1,"cluster":"c","from":"n1","to":"n1"}`,
-		"client":        `{"id":1,"op":"get","key":"x"}`,
-		"browser":       "GET / HTTP/1.1\r\n\r",
+	for name, test := range map[string]struct{ handshake, reason string }{
+		"other version": {`{"protocol":1,"cluster":"c","from":"n2","to":"n1"}`, "version 1"},
+		"other cluster": {`{"protocol":2,"cluster":"d","from":"n2","to":"n1"}`, "different clusters"},
+		"other node":    {`{"protocol":2,"cluster":"c","from":"n2","to":"n3"}`, "address of n1"},
+		"not a member":  {`{"protocol":2,"cluster":"c","from":"n4","to":"n1"}`, "isn't among the members"},
+		"itself":        {`{"protocol":2,"cluster":"c","from":"n1","to":"n1"}`, "isn't among the members"},
+		"client":        {`{"id":1,"op":"get","key":"x"}`, "clients must use the other"},
+		"browser":       {"GET / HTTP/1.1\r\n\r", "clients must use the other"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *testNetwork) {
 				n1 := n.start("n1", "n2", "n3")
-				conn := n.connect("n1", handshake+"\na line\n")
+				conn := n.connect("n1", test.handshake+"\na line\n")
 				rejected := conn.reply().Error
 				require.NotNil(t, rejected)
-				require.Equal(t, api.BadRequest, rejected.Code)
+				require.Equal(t, "bad_request", rejected.Code)
+				require.Contains(t, rejected.Message, test.reason)
 				text, _ := conn.readAll()
 				require.Empty(t, text)
 				require.Empty(t, n1.take())
@@ -512,5 +559,84 @@ func TestClose_EndsHandshakesAndListener(t *testing.T) {
 		n1.Serve(n.listen("n1")) // the address is free, but a closed transport doesn't serve
 		_, err := n.Listen("n1")
 		require.NoError(t, err)
+	})
+}
+
+func TestSetPeers_AlsoTriesGivenAddress(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n.admit = admitAll
+		moved := n.newNode("n2")
+		go moved.Serve(n.listen("elsewhere"))
+		n1 := n.newNodeWith(n.dial, "n1")
+		n1.config.Moved = []members.Member{{ID: "n2", Peer: "elsewhere"}}
+		n1.SetPeers(n.cluster, named("n2"))
+		time.Sleep(2 * maxPause)
+		require.Equal(t, 1, n1.Connected())
+	})
+}
+
+func TestSetPeers_ChangesConnections(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n.admit = admitAll
+		n1 := n.newNode("n1", "n2", "n3")
+		old := n.start("n2")
+		time.Sleep(2 * maxPause)
+		link := n1.connections()[0]
+		n1.SetPeers(n.cluster, named("n1", "n2"))
+		synctest.Wait()
+		require.Same(t, link, n1.connections()[0], "n2 stays connected")
+
+		moved := n.newNode("n2")
+		go moved.Serve(n.listen("elsewhere"))
+		n1.SetPeers(n.cluster, []members.Member{{ID: "n2", Peer: "elsewhere"}})
+		time.Sleep(2 * maxPause)
+		n1.Send("n2", []byte("hello\n"))
+		require.Equal(t, []string{"n1: hello"}, moved.take())
+		require.Empty(t, old.connections())
+
+		n1.SetPeers(n.cluster, nil)
+		synctest.Wait()
+		require.Empty(t, n1.connections())
+		n.dials = nil
+		time.Sleep(time.Minute)
+		require.Empty(t, n.dials)
+	})
+}
+
+// This node may not have heard yet that the other one is a member.
+func TestSend_RepliesToNonMember(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n.admit = admitAll
+		n1 := n.start("n1")
+		n4 := n.newNode("n4", "n1")
+		synctest.Wait()
+		n4.Send("n1", []byte("am I a member?\n"))
+		require.Equal(t, []string{"n4: am I a member?"}, n1.take())
+		n1.Send("n4", []byte("not yet\n"))
+		require.Equal(t, []string{"n1: not yet"}, n4.take())
+		n4.Close()
+		synctest.Wait()
+		require.Empty(t, n1.connections())
+	})
+}
+
+// The command init waits that long for a cluster that misses a member.
+func TestDial_IsRepeatedWithinRedialTime(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.newNodeWith(func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == "n2" { // the old address is silent
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return n.dial(ctx, addr)
+		}, "n1")
+		n1.config.Moved = []members.Member{{ID: "n2", Peer: "elsewhere"}}
+		n1.SetPeers(n.cluster, named("n2"))
+		time.Sleep(time.Minute)
+		n1.Close()
+		require.Greater(t, len(n.dials), 50)
+		for i, at := range n.dials[1:] {
+			require.Less(t, at.Sub(n.dials[i]), RedialTime)
+		}
 	})
 }

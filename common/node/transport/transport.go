@@ -12,24 +12,42 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/common/node/members"
 )
+
+// A Config says who a node is, and how its transport reaches the rest of it and the world.
+type Config struct {
+	// ID is the node's own.
+	ID string
+	// Protocol is the version of the lines, from 1 up. Nodes with different versions reject each other.
+	Protocol int
+	// Dial connects to another node.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Random works like rand.IntN.
+	Random func(n int) int
+	// Deliver receives the lines from peers, without their newlines and valid until it returns. Each connection calls
+	// it from a goroutine of its own. Its errors are logged, once for each connection.
+	Deliver func(from string, line []byte) error
+	// Logf takes a line for the operator.
+	Logf func(format string, args ...any)
+
+	// Admit returns why a node that has dialed is rejected, or nil. Its certificate has been checked by then.
+	// Without Admit, only the peers of the same cluster get in.
+	Admit func(Handshake) *Rejection
+	// Moved has further addresses for peers, by their names. Otherwise a cluster that moved to other addresses at once
+	// couldn't meet to record them.
+	Moved []members.Member
+}
 
 // A Transport holds a node's connections to its peers. It's safe for concurrent use.
 type Transport struct {
-	self    string // this node's ID
-	admit   func(Handshake) *api.Error
-	moved   []raft.Member
-	dial    func(ctx context.Context, addr string) (net.Conn, error)
-	deliver func(from string, line []byte) error
-	log     func(format string, args ...any)
+	config Config
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	lastRejection atomic.Value // why a peer rejected this node
+	lastRejection atomic.Value // a string: why a peer rejected this node
 
 	mu      sync.Mutex
 	cluster string
@@ -38,31 +56,11 @@ type Transport struct {
 	links []*link
 }
 
-// New returns the transport of the node with the ID self. It has no peers yet.
-//
-// admit returns why a node that dialed is rejected, or nil. Its certificate has been checked by then.
-//
-// deliver receives the lines from peers, without their newlines and valid until it returns. Each connection calls it
-// from a goroutine of its own. Its errors are logged, once for each connection.
-//
-// moved has further addresses for peers, by their names. Otherwise a cluster that moved to other addresses at once
-// couldn't meet to record them.
-func New(
-	self string,
-	admit func(Handshake) *api.Error,
-	moved []raft.Member,
-	dial func(ctx context.Context, addr string) (net.Conn, error),
-	deliver func(from string, line []byte) error,
-	log func(format string, args ...any),
-) *Transport {
-	t := &Transport{
-		self:    self,
-		peers:   map[string]peer{},
-		admit:   admit,
-		moved:   moved,
-		dial:    dial,
-		deliver: deliver,
-		log:     log,
+// New returns a transport that has no peers until SetPeers.
+func New(c Config) *Transport {
+	t := &Transport{config: c, peers: map[string]peer{}}
+	if c.Admit == nil {
+		t.config.Admit = t.admitPeer
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t

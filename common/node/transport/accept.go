@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"raftworkbook/stage4-smart-client/api"
+	"raftworkbook/common/node/limits"
 )
 
 // maxLinks is the number of connections from which on a node closes one for each that it accepts.
@@ -25,7 +25,7 @@ func (t *Transport) Serve(l net.Listener) {
 
 	stop := context.AfterFunc(t.ctx, func() { l.Close() })
 	defer stop()
-	api.Accept(l, t.startLink)
+	limits.Accept(l, t.startLink)
 }
 
 // startLink starts to serve a connection from another node.

@@ -1,4 +1,5 @@
-package api
+// Package limits keeps one bad connection, or a passing lack of resources, from stopping a node.
+package limits
 
 import (
 	"errors"
