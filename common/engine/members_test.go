@@ -26,10 +26,10 @@ type member struct {
 	stop func() // like a crash: it doesn't transfer its leadership
 }
 
-type members []member
+type etcdMembers []member
 
 // startMembers starts a cluster of etcd, until the test ends. change may be nil.
-func startMembers(t *testing.T, size int, change func(*embed.Config)) (all members) {
+func startMembers(t *testing.T, size int, change func(*embed.Config)) (all etcdMembers) {
 	peers := freeURLs(t, size)
 	var cluster []string
 	for i, peer := range peers {
@@ -86,7 +86,7 @@ func freeURLs(t *testing.T, n int) (urls []url.URL) {
 }
 
 // addrs returns the value for -etcd.
-func (all members) addrs() string {
+func (all etcdMembers) addrs() string {
 	var addrs []string
 	for _, m := range all {
 		addrs = append(addrs, m.Clients[0].Addr().String())
@@ -95,7 +95,7 @@ func (all members) addrs() string {
 }
 
 // stopLeader is a fault that is never repaired.
-func (all members) stopLeader(t *testing.T) (repair func()) {
+func (all etcdMembers) stopLeader(t *testing.T) (repair func()) {
 	leads := func(m member) bool { return m.Server.Leader() == m.Server.MemberID() }
 	leader := -1
 	require.Eventually(t, func() bool {
@@ -113,7 +113,7 @@ type front struct {
 	addr string
 }
 
-func startFront(t *testing.T, etcd members, flags ...string) front {
+func startFront(t *testing.T, etcd etcdMembers, flags ...string) front {
 	flags = append(flags, "-engine", "etcd", "-etcd", etcd.addrs())
 	l, err := lab.Start(t.Context(), labOptions(t, 0, flags...))
 	require.NoError(t, err)

@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/transport"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
-	"raftworkbook/stage7-membership/raft"
 	"raftworkbook/stage7-membership/storage"
 )
 
@@ -319,7 +319,7 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 		c.crash("n3")
 		wal, saved, err := storage.OpenExisting(c.disks["n3"], "data")
 		require.NoError(t, err)
-		_, err = Recover(wal, saved, &raft.Member{ID: "n2"})
+		_, err = Recover(wal, saved, &members.Member{ID: "n2"})
 		require.ErrorContains(t, err, "belongs to n3")
 		_, err = Recover(wal, saved, nil)
 		require.NoError(t, err)
