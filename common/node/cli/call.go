@@ -1,0 +1,181 @@
+package cli
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"raftworkbook/common/node/host"
+)
+
+// A Call is one run of a command.
+type Call struct {
+	*host.Host
+	Command    Command
+	Operations map[string]string // the program's
+	Flags      *flag.FlagSet
+	Args       []string // the words that aren't flags; set by Parse
+
+	words []string
+	log   host.Log // nil unless it's a node
+}
+
+// Parse sets the flags and Args. Flags may come before, between and after the arguments, and everything after "--" is
+// an argument. For -h, it prints the help and returns [Done].
+func (c *Call) Parse() error {
+	wantsHelp := false
+	for len(c.words) > 0 {
+		word := c.take()
+		switch {
+		case word == "--":
+			c.Args = append(c.Args, c.words...)
+			c.words = nil
+		case word == "-" || !strings.HasPrefix(word, "-"):
+			c.Args = append(c.Args, word)
+		case isHelp(word):
+			wantsHelp = true
+		default:
+			if err := c.setFlag(word); err != nil {
+				return err
+			}
+		}
+	}
+
+	switch {
+	case len(c.Args) > 0 && c.Command.Arguments == "":
+		return Usagef("unexpected argument %q: %s takes only flags", c.Args[0], c.Command.Name)
+	case len(c.Args) > 0 && wantsHelp: // "put x -h" must not look like a success
+		return Usagef("-h takes no arguments; %s", dashHint)
+	case wantsHelp:
+		c.printHelp()
+		return Done
+	}
+	return nil
+}
+
+const dashHint = "if an argument begins with -, write -- before the arguments"
+
+func isHelp(word string) bool {
+	return word == "-h" || word == "--h" || word == "-help" || word == "--help"
+}
+
+func (c *Call) take() string {
+	word := c.words[0]
+	c.words = c.words[1:]
+	return word
+}
+
+// setFlag sets the flag that a word names. It takes the next word if it needs a value.
+func (c *Call) setFlag(word string) error {
+	name, value, hasValue := strings.Cut(strings.TrimPrefix(word[1:], "-"), "=")
+	f := c.Flags.Lookup(name)
+	switch {
+	case f == nil && c.Command.Arguments != "":
+		return Usagef("%s has no flag %q; -h lists its flags; %s", c.Command.Name, word, dashHint)
+	case f == nil:
+		return Usagef("%s has no flag %q; -h lists its flags", c.Command.Name, word)
+	case hasValue:
+	case isSwitch(f):
+		value = "true"
+	case len(c.words) > 0:
+		value = c.take()
+	default:
+		return needsValue(f)
+	}
+
+	// An empty value is most often a shell's variable that isn't set. The default would be a guess.
+	if value == "" && kind(f) != "text" {
+		return needsValue(f)
+	}
+	if err := c.Flags.Set(name, value); err != nil {
+		return Usagef("-%s %q: %s", name, value, howToWrite(f, err))
+	}
+	if isNegative(f) {
+		return Usagef("-%s must not be negative", name)
+	}
+	return nil
+}
+
+// kind is the word that stands for a flag's value in the help.
+func kind(f *flag.Flag) string {
+	name, _ := flag.UnquoteUsage(f)
+	return name
+}
+
+func needsValue(f *flag.Flag) error {
+	return Usagef("-%s needs a value; write -%[1]s %s, or leave the flag out", f.Name, strings.ToUpper(kind(f)))
+}
+
+func isSwitch(f *flag.Flag) bool {
+	s, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && s.IsBoolFlag()
+}
+
+// isNegative reports whether a flag is a number or a duration below zero.
+func isNegative(f *flag.Flag) bool {
+	if getter, ok := f.Value.(flag.Getter); ok {
+		_, isText := getter.Get().(string)
+		return !isText && strings.HasPrefix(f.Value.String(), "-")
+	}
+	return false
+}
+
+// howToWrite explains the error of a flag, because package flag says only "parse error".
+func howToWrite(f *flag.Flag, err error) string {
+	if getter, ok := f.Value.(flag.Getter); ok {
+		switch getter.Get().(type) {
+		case time.Duration:
+			return "write a number and a unit, such as 500ms or 2s"
+		case bool:
+			return "write the flag alone, or with =true or =false"
+		case int, int64, uint, uint64:
+			return "write a whole number from 0 on, such as 100"
+		}
+	}
+	return err.Error()
+}
+
+func (c *Call) usage() string {
+	return strings.TrimSpace("usage: " + c.Command.Name + " " + c.Command.Arguments)
+}
+
+// Misused returns the error for too few or too many arguments.
+func (c *Call) Misused() error { return Usagef("%s", c.usage()) }
+
+func (c *Call) printHelp() {
+	fmt.Fprintln(c.Stdout, c.usage(), "[flags]")
+	c.Flags.SetOutput(c.Stdout)
+	c.Flags.PrintDefaults()
+	fmt.Fprint(c.Stdout, exitHelp)
+}
+
+// Notef writes a line for people to standard error.
+func (c *Call) Notef(format string, args ...any) { fmt.Fprintf(c.Stderr, format+"\n", args...) }
+
+// Print writes data to standard output, each text on a line. On a terminal, it quotes those with control characters,
+// which could do anything there.
+func (c *Call) Print(texts ...string) error {
+	onTerminal := c.onTerminal()
+	for _, text := range texts {
+		if onTerminal && strings.ContainsFunc(text, unicode.IsControl) {
+			text = strconv.Quote(text)
+		}
+		if _, err := fmt.Fprintln(c.Stdout, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Call) onTerminal() bool {
+	file, ok := c.Stdout.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}

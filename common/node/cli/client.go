@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json"
+
+	"raftworkbook/common/node/members"
+)
+
+// operationHelp describes the operations that the workbook has.
+var operationHelp = map[string]string{
+	"get":      "print the value of a key",
+	"put":      "set a key",
+	"cas":      "set a key if it has the expected value",
+	"append":   "append to a value, and print its length",
+	"delete":   "remove a key",
+	"list":     "list keys by their prefix",
+	"status":   "show what servers say about themselves",
+	"lead":     "tell a node to become the leader",
+	"log":      "show the last entries of a node's log",
+	"trace":    "make a node explain what it does: on or off",
+	"register": "open a session, and print its number",
+	"snapshot": "make a node take a snapshot and compact its log",
+	"members":  "list the members",
+	"change":   "change the members by their IDs; add, remove and replace take names",
+}
+
+// A Client is a call of a command that talks to servers.
+type Client struct {
+	*Call
+	Servers []string // at least one; set by Parse
+	JSON    bool     // whether to print responses as they are
+
+	servers string
+	timeout time.Duration
+}
+
+// NewClient declares the flags -servers and -timeout with these defaults, and -json.
+func NewClient(call *Call, servers string, timeout time.Duration) *Client {
+	c := &Client{Call: call}
+	call.Flags.StringVar(&c.servers, "servers", servers,
+		"`addresses` of the servers: A,B,C; status asks all, and a request for one server goes to the first")
+	call.Flags.DurationVar(&c.timeout, "timeout", timeout, "maximum `duration` of the command")
+	call.Flags.BoolVar(&c.JSON, "json", false, "print the response as JSON")
+	return c
+}
+
+// ServersFrom lets a variable of the environment replace the default of -servers.
+func (c *Client) ServersFrom(variable string) {
+	c.Flags.Lookup("servers").Usage += "; " + variable + " sets the default"
+	if servers := c.Getenv(variable); servers != "" {
+		c.servers = servers
+	}
+}
+
+// Parse is [Call.Parse], and sets Servers.
+func (c *Client) Parse() (err error) {
+	if err := c.Call.Parse(); err != nil {
+		return err
+	}
+
+	c.Servers, err = members.ParseAddresses(c.servers)
+	if err != nil {
+		return Usagef("the list of servers: %v", err)
+	}
+	return nil
+}
+
+// Context returns a context that ends with the timeout, or with a signal.
+func (c *Client) Context() (context.Context, context.CancelFunc) {
+	untilSignal, stop := c.UntilSignal()
+	ctx, cancel := context.WithTimeout(untilSignal, c.timeout)
+	return ctx, func() {
+		cancel()
+		stop()
+	}
+}
+
+// A Send function sends a request to servers, and returns the response if that's ok. Both are lines of the protocol,
+// without the newline. It may be called from several goroutines at once.
+type Send func(ctx context.Context, servers []string, request []byte) (response []byte, err error)
+
+// Request runs the command of an operation: it parses the command line, sends the request, and prints the response.
+func (c *Client) Request(send Send) error {
+	line, err := c.parseRequest()
+	if err != nil {
+		return err
+	}
+
+	ctx, cancel := c.Context()
+	defer cancel()
+	if c.Command.Name == "status" && len(c.Servers) > 1 {
+		return c.statusOfAll(ctx, send, line)
+	}
+
+	response, err := send(ctx, c.Servers, line)
+	if err != nil {
+		return err
+	}
+	return c.PrintResponse(response)
+}
+
+// A request is a line of the protocol, as far as a command line can say it.
+type request struct {
+	ID        int               `json:"id"`
+	Op        string            `json:"op"`
+	Arguments map[string]string `json:",embed"` // by the names of their fields
+	Delimiter string            `json:"delimiter,omitzero"`
+	After     string            `json:"after,omitzero"`
+	Limit     uint64            `json:"limit,omitzero"`
+}
+
+// parseRequest returns the line that the command line describes.
+func (c *Client) parseRequest() ([]byte, error) {
+	r := request{ID: 1, Op: c.Command.Name, Arguments: map[string]string{}}
+	absent := false
+	switch r.Op {
+	case "cas":
+		c.Flags.BoolVar(&absent, "absent", false, "swap only if the key doesn't exist; omit EXPECT")
+	case "list":
+		c.Flags.StringVar(&r.Delimiter, "delimiter", "", "list one level: group keys by what comes before this `text`")
+		c.Flags.StringVar(&r.After, "after", "", "list only keys that come after this `text`")
+		c.Flags.Uint64Var(&r.Limit, "limit", 0, "maximum `number` of keys; 0 means 1000")
+	case "log":
+		c.Flags.Uint64Var(&r.Limit, "limit", 0, "`number` of entries, counted from the end; 0 means 20")
+	}
+	if err := c.Parse(); err != nil {
+		return nil, err
+	}
+
+	for _, text := range append([]string{r.Delimiter, r.After}, c.Args...) {
+		if !utf8.ValidString(text) {
+			return nil, Usagef("%.40q is not valid UTF-8; encode other bytes first, such as with base64", text)
+		}
+	}
+
+	args := c.Args
+	for field := range strings.FieldsSeq(c.Operations[r.Op]) {
+		name, optional := strings.CutSuffix(field, "?")
+		switch {
+		case name == "expect" && absent:
+		case len(args) > 0:
+			r.Arguments[name] = args[0]
+			args = args[1:]
+		case !optional:
+			return nil, c.Misused()
+		}
+	}
+	if len(args) > 0 {
+		return nil, c.Misused()
+	}
+	return json.Marshal(r)
+}

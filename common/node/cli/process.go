@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+
+	"raftworkbook/common/node/proxy"
+	"raftworkbook/common/node/trace"
+)
+
+// A Process is a call of the command that runs a node. The stage sets its fields by flags.
+type Process struct {
+	*Call
+	Name             string // of the node
+	Proxy            string // the address through which Connect goes; empty for none
+	JSON             bool   // whether Explain writes JSON
+	ExitOnStdinClose bool
+}
+
+// NewProcess returns the process around a node. From now on, the program outlives the reader of its output.
+func NewProcess(call *Call) *Process {
+	call.log = call.Log()
+	return &Process{Call: call}
+}
+
+// Logf writes a line for the operator, and never blocks.
+func (p *Process) Logf(format string, args ...any) {
+	fmt.Fprintf(p.log, "%s: %s\n", p.Name, fmt.Sprintf(format, args...))
+}
+
+// Explain writes an event of the trace, and never blocks.
+func (p *Process) Explain(e trace.Event) {
+	if p.JSON {
+		p.log.Write(e.Line())
+		return
+	}
+	io.WriteString(p.log, e.String())
+}
+
+// Connect connects to another node, through the proxy if there's one.
+func (p *Process) Connect(ctx context.Context, addr string) (net.Conn, error) {
+	if p.Proxy != "" {
+		return proxy.Dial(ctx, p.Dial, p.Proxy, p.Name, addr)
+	}
+	return p.Dial(ctx, "tcp", addr)
+}
+
+// ListenForClients listens at the address of the flag -listen.
+func (p *Process) ListenForClients(addr string) (net.Listener, error) {
+	return p.listen(addr, "clients", "-listen")
+}
+
+// ListenForPeers listens at the address of the flag -peer.
+func (p *Process) ListenForPeers(addr string) (net.Listener, error) {
+	return p.listen(addr, "other nodes", "-peer")
+}
+
+func (p *Process) listen(addr, callers, flag string) (net.Listener, error) {
+	l, err := p.Listen("tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot listen for %s; check -id, or choose another address with %s: %w",
+			p.Name, callers, flag, err)
+	}
+	return l, nil
+}
+
+// Wait announces where the node listens for clients. It returns when the node is told to stop, or when ctx ends. After
+// that, another signal ends the process at once.
+func (p *Process) Wait(ctx context.Context, clients net.Listener) {
+	untilSignal, stop := p.UntilSignal()
+	defer stop()
+	if p.ExitOnStdinClose {
+		go func() {
+			io.Copy(io.Discard, p.Stdin)
+			stop()
+		}()
+	}
+
+	fmt.Fprintf(p.Stdout, "%s listening on %s\n", p.Name, clients.Addr())
+	select {
+	case <-untilSignal.Done():
+	case <-ctx.Done():
+	}
+}
+
+// DataDir returns the directory for the node's data, and notes where that is. If the flag -data has given none, it's
+// .data/stageN/NAME, but only for a node whose addresses are on loopback. That's an experiment on one machine, where
+// a real node that starts in another working directory would have forgotten its log.
+func (p *Process) DataDir(given, parent string, addrs ...string) (string, error) {
+	dir := given
+	if dir == "" {
+		if err := p.prepareDefault(parent, addrs); err != nil {
+			return "", err
+		}
+		dir = filepath.Join(parent, p.Name)
+	}
+
+	age := "new"
+	if log, err := p.Files.Open(filepath.Join(dir, "raft.log")); err == nil {
+		age = "from an earlier run"
+		log.Close()
+	}
+	full, err := filepath.Abs(dir)
+	p.Notef("%s keeps its data in %s (%s)", p.Name, full, age)
+	return dir, err
+}
+
+// prepareDefault creates parent and the directory above it. A power failure must not take their names.
+func (p *Process) prepareDefault(parent string, addrs []string) error {
+	for _, addr := range addrs {
+		host, _, _ := net.SplitHostPort(addr)
+		if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			return Usagef("-data is missing: %s needs a directory for its log, because %s isn't a loopback address",
+				p.Name, addr)
+		}
+	}
+
+	for _, dir := range []string{filepath.Dir(parent), parent} {
+		if err := errors.Join(p.Files.Mkdir(dir), p.Files.SyncDir(filepath.Dir(dir))); err != nil {
+			return fmt.Errorf("%s: cannot create its directory; choose another with -data: %w", p.Name, err)
+		}
+	}
+	return nil
+}

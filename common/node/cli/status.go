@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"text/tabwriter"
+
+	"github.com/go-json-experiment/json"
+)
+
+// statusOfAll prints a line for each server that responds, and a note for each other one. It fails only if none responds.
+func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) error {
+	responses := make([][]byte, len(c.Servers))
+	errs := make([]error, len(c.Servers))
+	var asking sync.WaitGroup
+	for i, addr := range c.Servers {
+		asking.Go(func() { responses[i], errs[i] = send(ctx, []string{addr}, request) })
+	}
+	asking.Wait()
+
+	var addrs, lines []string
+	for i, addr := range c.Servers {
+		if _, ok := errs[i].(usageError); ok {
+			return errs[i]
+		}
+		if errs[i] == nil {
+			addrs = append(addrs, addr)
+			lines = append(lines, string(responses[i]))
+		}
+	}
+	if !c.JSON && len(lines) > 0 {
+		lines = statusTable(addrs, lines)
+	}
+	if err := c.Print(lines...); err != nil {
+		return err
+	}
+
+	for i, err := range errs {
+		if err != nil {
+			c.Notef("%s has no status: %v", c.Servers[i], err)
+		}
+	}
+	if len(addrs) == 0 {
+		return Failed
+	}
+	return nil
+}
+
+// statusColumns are the fields of a status that the table shows, if the servers report them.
+var statusColumns = []string{"node", "role", "leader", "keys", "term", "last_index", "commit_index", "cluster"}
+
+// statusTable returns a heading, and a row for each server's response.
+func statusTable(addrs, responses []string) []string {
+	statuses := make([]struct {
+		Status Fields `json:"status"`
+	}, len(responses))
+	for i, line := range responses {
+		json.Unmarshal([]byte(line), &statuses[i]) // without a status, the row has dashes
+	}
+
+	heading := "server"
+	rows := slices.Clone(addrs)
+	for _, column := range statusColumns {
+		if statuses[0].Status[column] == nil {
+			continue
+		}
+		heading += "\t" + strings.TrimSuffix(column, "_index")
+		for i, s := range statuses {
+			rows[i] += "\t" + cmp.Or(s.Status.text(column), "-")
+		}
+	}
+
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprint(table, heading+"\n"+strings.Join(rows, "\n"))
+	table.Flush()
+	return strings.Split(b.String(), "\n")
+}
