@@ -24,7 +24,7 @@ import (
 )
 
 // connect returns an engine in front of etcd, in this process.
-func connect(t *testing.T, etcd members) *etcdCluster {
+func connect(t *testing.T, etcd etcdMembers) *etcdCluster {
 	e, err := startEtcd(config{etcd: etcd.addrs(), logf: t.Logf})
 	require.NoError(t, err)
 	t.Cleanup(e.close)
