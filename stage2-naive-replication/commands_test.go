@@ -8,59 +8,58 @@ import (
 	"strings"
 	"testing"
 
+	"raftworkbook/common/node/cli"
+	"raftworkbook/stage2-naive-replication/api"
+
 	"github.com/stretchr/testify/require"
 )
 
 func TestCommands_PrintResponses(t *testing.T) {
 	_, addr := startLab(t)
-	for _, tc := range []struct{ command, stdout string }{
-		{"put /app/color red", "ok"},
-		{"get /app/color", "red"},
-		{"get /app/size", "absent"},
-		{"cas /app/color blue green", "not swapped: red"},
-		{"cas /app/color red green", "swapped"},
-		{"cas /app/size red -absent", "swapped"},
-		{"append /app/color ish", "8"},
-		{"put -- -k -v", "ok"},
-		{"get -- -k", "-v"},
-		{"put /app/db/host h", "ok"},
-		{"list /app/ -delimiter /", "/app/color\n/app/size\n/app/db/"},
-		{"list -limit 1", "-k\n... more keys: continue with -after -k"},
-		{"delete /app/color", "ok"},
-		{"delete /app/color", "absent"},
+	for _, tc := range []struct {
+		command, stdout, stderr string
+		code                    cli.Exit
+	}{
+		{"put /app/color red", "ok\n", "", cli.Done},
+		{"get /app/color", "red\n", "", cli.Done},
+		{"get /app/size", "", "absent\n", cli.No},
+		{"cas /app/color blue green", "red\n", "not swapped\n", cli.No},
+		{"cas /app/color red green", "swapped\n", "", cli.Done},
+		{"cas /app/size red -absent", "swapped\n", "", cli.Done},
+		{"append /app/color ish", "8\n", "", cli.Done},
+		{"put /app/db/host h", "ok\n", "", cli.Done},
+		{"list /app/ -delimiter /", "/app/color\n/app/size\n/app/db/\n", "", cli.Done},
+		{"list -limit 1", "/app/color\n", "there are more keys; continue with -after /app/color\n", cli.Done},
+		{"list /none", "", "", cli.Done},
+		{"delete /app/color", "ok\n", "", cli.Done},
+		{"delete /app/color", "", "absent\n", cli.Done},
 	} {
-		stdout, stderr, code := output(t, slices.Insert(strings.Fields(tc.command), 1, "-servers="+addr)...)
-		require.Empty(t, stderr, tc.command)
-		require.Equal(t, tc.stdout+"\n", stdout, tc.command)
-		require.Equal(t, exitOK, code, tc.command)
+		stdout, stderr, code := output(append(strings.Fields(tc.command), "-servers="+addr)...)
+		require.Equal(t, tc.stdout, stdout, tc.command)
+		require.Equal(t, tc.stderr, stderr, tc.command)
+		require.Equal(t, tc.code, code, tc.command)
 	}
 
-	stdout, _, _ := output(t, "status", "-servers="+addr)
+	stdout, _, _ := output("status", "-servers="+addr)
 	require.Contains(t, stdout, `"node": "n1"`)
-	stdout, _, _ = output(t, "get", "-json", "/app/size", "-servers="+addr)
+	stdout, _, _ = output("get", "-json", "/app/size", "-servers="+addr)
 	require.Contains(t, stdout, `"ok":true,"found":true,"value":"red"`)
 }
 
-func TestCommands_ExplainMistakes(t *testing.T) {
+func TestCommands_TellFailedFromUnknown(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
 	require.NoError(t, err)
 	defer silent.Close()
 	for _, tc := range []struct {
 		command, stderr string
-		code            int
+		code            cli.Exit
 	}{
-		{"get", "usage: get KEY\n", exitUsage},
-		{"get -h", "usage: get KEY [flags]\n", exitOK},
-		{"get a b", "usage: get KEY\n", exitUsage},
-		{"cas a", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
-		{"cas a b c -absent", "usage: cas KEY EXPECT? VALUE\n", exitUsage},
-		{"get a -frob", "flag provided but not defined: -frob", exitUsage},
-		{"get \xff", `"\xff" is not valid UTF-8`, exitFailed},
-		{"put a b -timeout 100ms", "timed out", exitFailed},
-		{"put a b -timeout 100ms -servers 127.0.0.1:1", "connection refused", exitFailed},
+		{"get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
+		{"put a b -timeout 100ms", "timed out", cli.Unknown},
+		{"put a b -timeout 100ms -servers 127.0.0.1:1", "connection refused", cli.Failed},
 	} {
 		args := slices.Insert(strings.Fields(tc.command), 1, "-servers="+silent.Addr().String())
-		stdout, stderr, code := output(t, args...)
+		stdout, stderr, code := output(args...)
 		require.Empty(t, stdout, tc.command)
 		require.Contains(t, stderr, tc.stderr, tc.command)
 		require.Equal(t, tc.code, code, tc.command)
@@ -85,6 +84,6 @@ func TestCommands_StopOnInterrupt(t *testing.T) {
 
 	require.NoError(t, cmd.Process.Signal(os.Interrupt))
 	require.Error(t, cmd.Wait())
-	require.Equal(t, exitFailed, cmd.ProcessState.ExitCode())
+	require.EqualValues(t, cli.Unknown, cmd.ProcessState.ExitCode())
 	require.Contains(t, stderr.String(), "interrupted")
 }

@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if stage := os.Getenv("FAKE_STAGE"); stage != "" {
-		os.Exit(Command(int(stage[0]-'0'), 1, os.Args[2:]))
+		os.Exit(command(int(stage[0]-'0'), 1, os.Args[2:]))
 	}
 	flag.Parse()
 	flag.Set("test.parallel", "4") // most of them wait for a lab

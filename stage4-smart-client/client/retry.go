@@ -100,7 +100,7 @@ func (c *call) needsLeader() bool {
 
 // nextNode picks one of c.client.nodes that wasn't asked in this pass; nil if there's none. It locks client.mu.
 //
-// A request that needsLeader goes to client.leader, if that's known. Otherwise it picks at random: client.intN gives an
+// A request that needsLeader goes to client.leader, if that's known. Otherwise it picks at random: client.Random gives an
 // index into the possible servers, in the order of client.nodes. At first that may be the leader too. But once a server
 // has been asked, the leader is the last resort for a stale read, because it has the most to do.
 func (c *call) nextNode(asked []*node) *node {
@@ -123,7 +123,7 @@ func (c *call) nextNode(asked []*node) *node {
 			left = followers
 		}
 	}
-	return left[client.intN(len(left))]
+	return left[client.Random(len(left))]
 }
 
 // without returns a copy of nodes that lacks the excluded ones.
@@ -205,7 +205,7 @@ func (c *call) outcome(err *api.Error) *api.Error {
 func (c *Client) backOff(ctx context.Context, pass int) {
 	doublings := min(pass, 10) // enough to reach maxBackoff, and too few to overflow
 	limit := min(firstBackoff<<doublings, maxBackoff)
-	sleep(ctx, time.Duration(c.intN(int(limit))))
+	sleep(ctx, time.Duration(c.Random(int(limit))))
 }
 
 // sleep waits for a while, or until ctx ends.

@@ -36,6 +36,8 @@ const maxNodes = 64
 type Client struct {
 	// Dial connects to a server, by default over TCP. Set it before the first call.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Random chooses servers and pauses, by default with rand.IntN. Set it before the first call.
+	Random func(n int) int
 	// MaxStaleness is how stale the response to a read may be, in whole milliseconds. 0 asks for linearizable reads,
 	// which only the leader can answer. Set it before the first call.
 	MaxStaleness time.Duration
@@ -45,8 +47,6 @@ type Client struct {
 	session chan *session
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
-	// intN can be replaced in tests.
-	intN func(n int) int
 
 	mu     sync.Mutex
 	nodes  []*node
@@ -66,8 +66,8 @@ type node struct {
 func New(servers ...string) *Client {
 	c := &Client{
 		Dial:    new(net.Dialer).DialContext,
+		Random:  rand.IntN,
 		session: make(chan *session, 1),
-		intN:    rand.IntN,
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.session <- nil
@@ -166,7 +166,7 @@ func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.E
 	switch {
 	case r.Kind() == api.Write:
 		return c.write(ctx, r)
-	case r.Op == api.Get || r.Op == api.List:
+	case r.Kind() == api.Read:
 		return c.read(ctx, r)
 	default:
 		return c.allNodes()[0].sendOnce(ctx, r)

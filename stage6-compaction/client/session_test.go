@@ -154,7 +154,7 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 		handlers = append(handlers, drawn(name))
 	}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.intN = seeded(1)
+		c.Random = seeded(1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		var all sync.WaitGroup

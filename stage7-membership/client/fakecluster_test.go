@@ -49,7 +49,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 		c := &fakeCluster{Client: New(names...), t: t, started: time.Now(), handlers: map[string]handler{},
 			closers: map[string][]func() error{}}
 		c.Dial = c.network.DialContext
-		c.intN = pickFirst
+		c.Random = pickFirst
 		c.onConnect = func(*node) {}
 		t.Cleanup(func() {
 			c.Close()

@@ -20,7 +20,7 @@ import (
 func TestRetry_SpreadsReadsOverServers(t *testing.T) {
 	handlers := []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.intN = seeded(1)
+		c.Random = seeded(1)
 		require.NoError(t, c.Put(t.Context(), "k", "v")) // finds the leader
 		for range 100 {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
@@ -51,7 +51,7 @@ func TestRetry_FirstServerIsRandom(t *testing.T) {
 	first := map[string]bool{}
 	for range 100 { // with real random numbers: one server is never first with a chance of 1 in 10^9
 		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-			c.intN = New("n1").intN
+			c.Random = New("n1").Random
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			first[c.asked("")[0]] = true
 		})
@@ -301,7 +301,7 @@ func TestWrite_RetriesUntilLeaderElected(t *testing.T) {
 	for seed := range uint64(20) {
 		handlers := []handler{delayed(time.Millisecond, failWith(api.Unavailable))}
 		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			c.intN = seeded(seed)
+			c.Random = seeded(seed)
 			time.AfterFunc(2*time.Second, func() { c.set("n3", delayed(time.Millisecond, acceptAll)) })
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Greater(t, time.Since(c.started), 2*time.Second)
@@ -356,7 +356,7 @@ func TestRetry_ForgetsFailedLeader(t *testing.T) {
 		withCluster(t, []handler{acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			c.set("n1", p)
-			c.intN = func(n int) int { return n - 1 }
+			c.Random = func(n int) int { return n - 1 }
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			require.Error(t, c.Put(ctx, "k", "v"))
@@ -437,7 +437,7 @@ func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
 
 func TestRetry_OneConnectionPerServer(t *testing.T) {
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		c.intN = seeded(1)
+		c.Random = seeded(1)
 		c.MaxStaleness = time.Second // so that any server may respond
 		var mu sync.Mutex
 		dialed := map[string]int{}
@@ -466,7 +466,7 @@ func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
 	orders := []api.Request{{Op: api.Status}, {Op: api.Lead}, {Op: api.Log}, {Op: api.Trace, Value: new("on")}}
 	for _, r := range orders {
 		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-			c.intN = func(n int) int { return n - 1 }
+			c.Random = func(n int) int { return n - 1 }
 			_, err := c.Do(t.Context(), r)
 			require.NoError(t, err)
 			require.Equal(t, []string{"n1"}, c.asked(""))
@@ -546,7 +546,7 @@ func TestRetry_ReadsItsOwnWrites(t *testing.T) {
 		return leader.leader(r)
 	}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.intN = seeded(1)
+		c.Random = seeded(1)
 		c.MaxStaleness = time.Hour
 		for i := range 50 {
 			want := fmt.Sprint(i)
@@ -585,7 +585,7 @@ func TestRead_SkipsStaleServers(t *testing.T) {
 			failWith(api.Stale),
 		}
 		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			c.intN = seeded(seed)
+			c.Random = seeded(seed)
 			c.MaxStaleness = 1500 * time.Millisecond
 			_, _, err := c.Get(t.Context(), "k")
 			require.NoError(t, err)
@@ -628,7 +628,7 @@ func possibleNodes(t testing.TB, c *call, asked []*node) string {
 	nodes := c.client.allNodes()
 	var picked []string
 	for random := range names {
-		c.client.intN = func(n int) int { return random % n }
+		c.client.Random = func(n int) int { return random % n }
 		addr := "nil"
 		if n := c.nextNode(asked); n != nil {
 			addr = n.addr
@@ -681,14 +681,14 @@ func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
 		}
 
 		got := possibleNodes(must, &call{client: c, request: tc.request}, asked)
-		rule.Equal(must, "as client.intN returns 0, 1, 2 and so on, nextNode's choice", tc.want, got)
+		rule.Equal(must, "as client.Random returns 0, 1, 2 and so on, nextNode's choice", tc.want, got)
 	}
 }
 
 func TestRetry_BackoffIsRandomAndDoubles(t *testing.T) {
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		var limits []time.Duration
-		c.intN = func(n int) int { limits = append(limits, time.Duration(n)); return n / 2 }
+		c.Random = func(n int) int { limits = append(limits, time.Duration(n)); return n / 2 }
 		for round := range 100 {
 			began := time.Now()
 			c.backOff(t.Context(), round)
@@ -708,7 +708,7 @@ func TestRetry_BackoffSpreadsClients(t *testing.T) {
 		for i := range clients {
 			other := New("n1")
 			other.Dial = c.network.DialContext
-			other.intN = seeded(uint64(i))
+			other.Random = seeded(uint64(i))
 			other.onConnect = c.onConnect
 			t.Cleanup(other.Close)
 			all.Go(func() { other.Get(t.Context(), "k") })

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -20,7 +21,7 @@ type Call struct {
 	Flags      *flag.FlagSet
 	Args       []string // the words that aren't flags; set by Parse
 
-	words []string
+	Words []string
 	log   host.Log // nil unless it's a node
 }
 
@@ -28,12 +29,12 @@ type Call struct {
 // an argument. For -h, it prints the help and returns [Done].
 func (c *Call) Parse() error {
 	wantsHelp := false
-	for len(c.words) > 0 {
+	for len(c.Words) > 0 {
 		word := c.take()
 		switch {
 		case word == "--":
-			c.Args = append(c.Args, c.words...)
-			c.words = nil
+			c.Args = append(c.Args, c.Words...)
+			c.Words = nil
 		case word == "-" || !strings.HasPrefix(word, "-"):
 			c.Args = append(c.Args, word)
 		case isHelp(word):
@@ -64,8 +65,8 @@ func isHelp(word string) bool {
 }
 
 func (c *Call) take() string {
-	word := c.words[0]
-	c.words = c.words[1:]
+	word := c.Words[0]
+	c.Words = c.Words[1:]
 	return word
 }
 
@@ -81,7 +82,7 @@ func (c *Call) setFlag(word string) error {
 	case hasValue:
 	case isSwitch(f):
 		value = "true"
-	case len(c.words) > 0:
+	case len(c.Words) > 0:
 		value = c.take()
 	default:
 		return needsValue(f)
@@ -91,11 +92,11 @@ func (c *Call) setFlag(word string) error {
 	if value == "" && kind(f) != "text" {
 		return needsValue(f)
 	}
-	if err := c.Flags.Set(name, value); err != nil {
-		return Usagef("-%s %q: %s", name, value, howToWrite(f, err))
+	if err := checkValue(f, value); err != nil {
+		return Usagef("-%s %q: %v", name, value, err)
 	}
-	if isNegative(f) {
-		return Usagef("-%s must not be negative", name)
+	if err := c.Flags.Set(name, value); err != nil {
+		return Usagef("-%s %q: %v", name, value, err)
 	}
 	return nil
 }
@@ -115,28 +116,31 @@ func isSwitch(f *flag.Flag) bool {
 	return ok && s.IsBoolFlag()
 }
 
-// isNegative reports whether a flag is a number or a duration below zero.
-func isNegative(f *flag.Flag) bool {
-	if getter, ok := f.Value.(flag.Getter); ok {
-		_, isText := getter.Get().(string)
-		return !isText && strings.HasPrefix(f.Value.String(), "-")
+// checkValue returns how to write the value of a flag, unless it's right. Package flag would say only "parse error",
+// read 010 as eight, and accept a time that the protocol's whole milliseconds can't carry.
+func checkValue(f *flag.Flag, value string) error {
+	getter, ok := f.Value.(flag.Getter)
+	if !ok {
+		return nil
 	}
-	return false
-}
 
-// howToWrite explains the error of a flag, because package flag says only "parse error".
-func howToWrite(f *flag.Flag, err error) string {
-	if getter, ok := f.Value.(flag.Getter); ok {
-		switch getter.Get().(type) {
-		case time.Duration:
-			return "write a number and a unit, such as 500ms or 2s"
-		case bool:
-			return "write the flag alone, or with =true or =false"
-		case int, int64, uint, uint64:
-			return "write a whole number from 0 on, such as 100"
+	switch getter.Get().(type) {
+	case time.Duration:
+		d, err := time.ParseDuration(value)
+		if err != nil || d < 0 || d%time.Millisecond != 0 {
+			return errors.New("write whole milliseconds from 0 on, with a unit, such as 500ms or 2s")
+		}
+	case int, int64, uint64:
+		n, err := strconv.ParseUint(value, 10, 63)
+		if err != nil || strconv.FormatUint(n, 10) != value {
+			return errors.New("write a whole number from 0 on, such as 100")
+		}
+	case bool:
+		if _, err := strconv.ParseBool(value); err != nil {
+			return errors.New("write the flag alone, or with =true or =false")
 		}
 	}
-	return err.Error()
+	return nil
 }
 
 func (c *Call) usage() string {

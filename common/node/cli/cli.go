@@ -62,7 +62,7 @@ func (p Program) Run(h *host.Host, args []string) int {
 		Command:    commands[i],
 		Operations: p.Operations,
 		Flags:      flag.NewFlagSet(args[0], flag.ContinueOnError),
-		words:      args[1:],
+		Words:      args[1:],
 	}
 	return int(call.finish(commands[i].Run(call)))
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 
+	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/proxy"
 	"raftworkbook/common/node/trace"
 )
@@ -17,14 +18,30 @@ type Process struct {
 	*Call
 	Name             string // of the node
 	Proxy            string // the address through which Connect goes; empty for none
+	Trace            bool   // whether the node explains what it does from the start
 	JSON             bool   // whether Explain writes JSON
 	ExitOnStdinClose bool
+
+	data        string // a note about the data directory; empty without one
+	untilSignal context.Context
+	stop        context.CancelFunc
 }
 
 // NewProcess returns the process around a node. From now on, the program outlives the reader of its output.
 func NewProcess(call *Call) *Process {
 	call.log = call.Log()
 	return &Process{Call: call}
+}
+
+// Parse is [Call.Parse], and checks Proxy.
+func (p *Process) Parse() error {
+	if err := p.Call.Parse(); err != nil || p.Proxy == "" {
+		return err
+	}
+	if addrs, _ := members.ParseAddresses(p.Proxy); len(addrs) != 1 {
+		return Usagef("-proxy %q: write HOST:PORT", p.Proxy)
+	}
+	return nil
 }
 
 // Logf writes a line for the operator, and never blocks.
@@ -68,28 +85,35 @@ func (p *Process) listen(addr, callers, flag string) (net.Listener, error) {
 	return l, nil
 }
 
-// Wait announces where the node listens for clients. It returns when the node is told to stop, or when ctx ends. After
-// that, another signal ends the process at once.
-func (p *Process) Wait(ctx context.Context, clients net.Listener) {
-	untilSignal, stop := p.UntilSignal()
-	defer stop()
+// Announce says that the node is ready. From now on, a signal doesn't end the process, but Wait.
+func (p *Process) Announce(clients net.Listener) {
+	p.untilSignal, p.stop = p.UntilSignal()
+	fmt.Fprintf(p.Stdout, "%s listening on %s\n", p.Name, clients.Addr())
+	if p.data != "" {
+		p.Notef("%s", p.data)
+	}
+}
+
+// Wait follows Announce. It returns when the node is told to stop, or when ctx ends. After that, another signal ends
+// the process at once.
+func (p *Process) Wait(ctx context.Context) {
+	defer p.stop()
 	if p.ExitOnStdinClose {
 		go func() {
 			io.Copy(io.Discard, p.Stdin)
-			stop()
+			p.stop()
 		}()
 	}
 
-	fmt.Fprintf(p.Stdout, "%s listening on %s\n", p.Name, clients.Addr())
 	select {
-	case <-untilSignal.Done():
+	case <-p.untilSignal.Done():
 	case <-ctx.Done():
 	}
 }
 
-// DataDir returns the directory for the node's data, and notes where that is. If the flag -data has given none, it's
-// .data/stageN/NAME, but only for a node whose addresses are on loopback. That's an experiment on one machine, where
-// a real node that starts in another working directory would have forgotten its log.
+// DataDir returns the directory for the node's data, which Announce names. If the flag -data has given none, it's the
+// node's name in parent. Only an experiment on loopback gets that default, because a node that starts in another working
+// directory would have forgotten its log.
 func (p *Process) DataDir(given, parent string, addrs ...string) (string, error) {
 	dir := given
 	if dir == "" {
@@ -105,7 +129,7 @@ func (p *Process) DataDir(given, parent string, addrs ...string) (string, error)
 		log.Close()
 	}
 	full, err := filepath.Abs(dir)
-	p.Notef("%s keeps its data in %s (%s)", p.Name, full, age)
+	p.data = fmt.Sprintf("%s keeps its data in %s (%s)", p.Name, full, age)
 	return dir, err
 }
 

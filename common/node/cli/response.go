@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -62,67 +63,75 @@ func (c *Client) PrintResponse(line []byte) error {
 		return err
 	}
 
-	lines := []string{string(line)}
+	data, notes := []string{plainJSON(line)}, []string(nil)
 	if !c.JSON {
-		lines = c.describe(r)
-	}
-	if err := c.Print(lines...); err != nil {
-		return err
+		data, notes = r.describe(c.Command.Name)
 	}
 
 	if isFalse(r.Swapped) || isFalse(r.Found) && c.Command.Name != "delete" {
-		return No
+		c.note(notes)
+		return cmp.Or(c.Print(data...), error(No))
 	}
-	return nil
+	defer c.note(notes) // last, or a long list would hide them
+	return c.Print(data...)
+}
+
+func (c *Client) note(notes []string) {
+	for _, note := range notes {
+		c.Notef("%s", note)
+	}
+}
+
+// plainJSON returns a line without the escapes that only HTML needs.
+func plainJSON(line jsontext.Value) string {
+	line.Format()
+	return string(line)
 }
 
 func isFalse(b *bool) bool { return b != nil && !*b }
 
-// describe writes the notes about a response, and returns its data for people.
-func (c *Client) describe(r response) []string {
+// aboutMembers has the commands whose result is the list of members. Any other response may bring it along.
+var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
+
+// describe returns the response to a command as lines for people.
+func (r response) describe(command string) (data, notes []string) {
 	results := r.Rest.Results()
 	switch {
 	case isFalse(r.Swapped) && isFalse(r.Found):
-		c.Notef("not swapped: absent")
+		return nil, []string{"not swapped: absent"}
 	case isFalse(r.Swapped):
-		c.Notef("not swapped")
+		return results, []string{"not swapped"}
 	case isFalse(r.Found):
-		c.Notef("absent")
+		return nil, []string{"absent"}
 	case len(results) > 0:
+		return results, nil
 	case r.Swapped != nil:
-		return []string{"swapped"}
+		return []string{"swapped"}, nil
 	case r.Status != nil:
-		r.Status.Indent(jsontext.WithIndent("  "))
-		return strings.Split(string(r.Status), "\n")
+		r.Status.Format(jsontext.WithIndent("  "))
+		return strings.Split(string(r.Status), "\n"), nil
 	case r.Keys != nil || r.Prefixes != nil:
-		return c.describeKeys(slices.Concat(r.Keys, r.Prefixes), r.More)
+		return r.describeKeys()
+	case r.Log != nil && r.More:
+		return r.Log, []string{"there are older entries; -limit shows up to 1000"}
 	case r.Log != nil:
-		if r.More {
-			c.Notef("there are older entries; -limit shows up to 1000")
-		}
-		return r.Log
-	case r.Members != nil && c.aboutMembers():
-		return c.describeMembers(r)
+		return r.Log, nil
+	case slices.Contains(aboutMembers, command):
+		return r.describeMembers()
 	default:
-		return []string{"ok"}
+		return []string{"ok"}, nil
 	}
-	return results
 }
 
-// aboutMembers reports whether the members are the command's result. Any response may bring them along.
-func (c *Client) aboutMembers() bool {
-	_, isOperation := c.Operations[c.Command.Name]
-	return !isOperation || c.Command.Name == "members" || c.Command.Name == "change"
-}
-
-func (c *Client) describeKeys(names []string, more bool) []string {
-	if more {
-		c.Notef("there are more keys; continue with -after %s", forShell(slices.Max(names)))
+func (r response) describeKeys() (names, notes []string) {
+	names = slices.Concat(r.Keys, r.Prefixes)
+	if r.More {
+		notes = append(notes, "there are more keys; continue with -after "+forShell(slices.Max(names)))
 	}
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") }) {
-		c.Notef("a key contains a newline, so a script must use -json to tell the keys apart")
+		notes = append(notes, "a key contains a newline, so a script must use -json to tell the keys apart")
 	}
-	return names
+	return names, notes
 }
 
 var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
@@ -140,13 +149,13 @@ func forShell(s string) string {
 	}
 }
 
-func (c *Client) describeMembers(r response) (rows []string) {
+func (r response) describeMembers() (rows, notes []string) {
 	if r.Stale {
-		c.Notef("This list may be stale, because no leader has confirmed it.")
+		notes = append(notes, "This list may be stale, because no leader has confirmed it.")
 	}
 	for _, m := range r.Members {
 		name := members.Name(m.text("id"))
 		rows = append(rows, fmt.Sprintf("%-3s  %-7s  %s  %s", name, m.text("state"), m.text("peer"), m.text("client")))
 	}
-	return rows
+	return rows, notes
 }

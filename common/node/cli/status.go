@@ -29,7 +29,7 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		}
 		if errs[i] == nil {
 			addrs = append(addrs, addr)
-			lines = append(lines, string(responses[i]))
+			lines = append(lines, plainJSON(responses[i]))
 		}
 	}
 	if !c.JSON && len(lines) > 0 {

@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// words splits a command line at single spaces, so two spaces or one at the end stand for an empty word.
+func words(line string) []string { return strings.Split(line, " ") }
+
+func TestParse_UsesInputAsGiven(t *testing.T) {
+	for line, want := range map[string]string{
+		"put k v":                       `"op":"put","key":"k","value":"v"`,
+		"put k ":                        `"op":"put","key":"k","value":""`,
+		"put -json k --timeout=1s -":    `"op":"put","key":"k","value":"-"`,
+		"put -- -k -h":                  `"op":"put","key":"-k","value":"-h"`,
+		"cas k absent v":                `"op":"cas","key":"k","expect":"absent","value":"v"`,
+		"cas k v -absent":               `"op":"cas","key":"k","value":"v"`,
+		"list -delimiter -- a -limit 2": `"op":"list","prefix":"a","delimiter":"--","limit":2`,
+		"list -after ":                  `"op":"list"`,
+		"rename a b":                    `"op":"rename","key":"a","to":"b"`,
+	} {
+		var sent string
+		got := runWith(func(_ context.Context, _ []string, request []byte) ([]byte, error) {
+			sent = string(request)
+			return []byte(`{"ok":true}`), nil
+		}, words(line)...)
+
+		assert.Equal(t, Done, got.code, line)
+		assert.JSONEq(t, `{"id":1,`+want+`}`, sent, line)
+	}
+}
+
+func TestParse_RejectsWithAdvice(t *testing.T) {
+	for line, want := range map[string]string{
+		"frob":                 `unknown command "frob"`,
+		"-json get k":          "the command comes first",
+		"first x":              `unexpected argument "x": first takes only flags`,
+		"first -frob":          `first has no flag "-frob"; -h lists its flags` + "\n",
+		"first -data":          "-data needs a value; write -data DIRECTORY",
+		"first -data ":         "-data needs a value",
+		"get":                  "usage: get KEY\n",
+		"get a b":              "usage: get KEY\n",
+		"cas a b":              "usage: cas KEY EXPECT? VALUE\n",
+		"cas a b c -absent":    "usage: cas KEY EXPECT? VALUE\n",
+		"put k -5":             "write -- before the arguments",
+		"put k -h":             "write -- before the arguments",
+		"get \xff":             `"\xff" is not valid UTF-8`,
+		"list -after \xff":     "not valid UTF-8",
+		"list -limit -1":       "write a whole number",
+		"list -limit 0x10":     "write a whole number",
+		"list -limit 010":      "write a whole number",
+		"get k -json=maybe":    "write the flag alone",
+		"get k -timeout 5":     "such as 500ms",
+		"get k -timeout -1s":   "from 0 on",
+		"get k -timeout 500us": "write whole milliseconds",
+		"get k -servers a:1,":  "the list of servers: ",
+		"get k -servers 7001":  "HOST:PORT",
+		"members":              "the list of servers: ",
+	} {
+		got := runWith(nil, words(line)...)
+		assert.Contains(t, got.stderr, want, line)
+		assert.Equal(t, result{stderr: got.stderr, code: Usage}, got, line)
+	}
+}

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftworkbook/common/node/host"
+)
+
+// A result is what a script sees of a command.
+type result struct {
+	stdout, stderr string
+	code           Exit
+}
+
+var operations = map[string]string{
+	"get": "key", "put": "key value", "cas": "key expect? value", "delete": "key", "list": "prefix?",
+	"status": "", "log": "", "members": "", "rename": "key to",
+}
+
+// runWith runs a program whose requests go to send. SERVERS in its environment is "e:1, e:2".
+func runWith(send Send, args ...string) result {
+	request := func(call *Call) error {
+		c := NewClient(call, "a:1", 0)
+		if call.Command.Name == "members" {
+			c.ServersFrom("SERVERS")
+		}
+		return c.Request(send)
+	}
+	first := Command{Name: "first", Help: "comes first", Run: func(call *Call) error {
+		call.Flags.String("data", "default", "a `directory`")
+		if err := call.Parse(); err != nil {
+			return err
+		}
+		return call.Print("ran first")
+	}}
+
+	var stdout, stderr strings.Builder
+	h := host.OS()
+	h.Stdout = &stdout
+	h.Stderr = &stderr
+	h.Getenv = func(string) string { return "e:1, e:2" }
+
+	program := Program{Name: "kv", Commands: []Command{first}, Operations: operations, Request: request}
+	code := program.Run(h, args)
+	return result{stdout.String(), stderr.String(), Exit(code)}
+}
+
+func responds(line string) Send {
+	return func(context.Context, []string, []byte) ([]byte, error) { return []byte(line), nil }
+}
+
+func TestRun_FirstCommandIsDefault(t *testing.T) {
+	assert.Equal(t, result{stdout: "ran first\n"}, runWith(nil))
+}
+
+func TestHelp_StatesExitCodes(t *testing.T) {
+	for line, want := range map[string]string{
+		"help":     "  first    comes first\n  cas      set a key if",
+		"--help":   "usage: kv [COMMAND]",
+		"get -h":   "usage: get KEY [flags]\n",
+		"help cas": "-absent",
+	} {
+		got := runWith(nil, strings.Fields(line)...)
+		assert.Contains(t, got.stdout, want)
+		assert.Contains(t, got.stdout, "4  outcome unknown")
+		assert.Equal(t, result{stdout: got.stdout}, got)
+	}
+}
+
+type requestError struct{ definite bool }
+
+func (requestError) Error() string    { return "why" }
+func (e requestError) Definite() bool { return e.definite }
+
+func TestExit_TellsFailedFromUnknown(t *testing.T) {
+	for err, code := range map[error]Exit{
+		errors.New("why"):                Failed,
+		requestError{definite: true}:     Failed,
+		requestError{}:                   Unknown,
+		fmt.Errorf("%w", requestError{}): Unknown,
+		Usagef("why"):                    Usage,
+	} {
+		fails := func(context.Context, []string, []byte) ([]byte, error) { return nil, err }
+		assert.Equal(t, result{stderr: "why\n", code: code}, runWith(fails, "put", "k", "v", "-json"))
+	}
+}

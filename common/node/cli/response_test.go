@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
+	const member = `"members":[{"id":"n1#5f","peer":"p:1","client":"c:1","state":"voter"}]`
+	for _, tc := range []struct {
+		line, fields string
+		want         result
+	}{
+		{"put k v", `"index":7,"cluster":"c",` + member, result{stdout: "ok\n"}},
+		{"get k", `"found":true,"value":"absent"`, result{stdout: "absent\n"}},
+		{"get k", `"found":true,"value":""`, result{stdout: "\n"}},
+		{"get k", `"found":false,"staleness_ms":3`, result{stderr: "absent\n", code: No}},
+		{"get k -json", `"found":false`, result{stdout: `{"id":1,"ok":true,"found":false}` + "\n", code: No}},
+		{"get k -json", `"value":"\u003c"`, result{stdout: `{"id":1,"ok":true,"value":"<"}` + "\n"}},
+		{"delete k", `"found":true`, result{stdout: "ok\n"}},
+		{"delete k", `"found":false`, result{stderr: "absent\n"}},
+		{"cas k a b", `"swapped":true`, result{stdout: "swapped\n"}},
+		{"cas k a b", `"swapped":false,"found":true,"value":"c"`, result{"c\n", "not swapped\n", No}},
+		{"cas k a b", `"swapped":false,"found":false`, result{"", "not swapped: absent\n", No}},
+		{"list", `"keys":[],"prefixes":[]`, result{}},
+		{
+			"list", `"keys":["it's"],"prefixes":["a/"],"more":true`,
+			result{"it's\na/\n", `there are more keys; continue with -after 'it'\''s'` + "\n", Done},
+		},
+		{
+			"list", `"keys":["a\nb"]`,
+			result{"a\nb\n", "a key contains a newline, so a script must use -json to tell the keys apart\n", Done},
+		},
+		{"log", `"log":["e"],"more":true`, result{"e\n", "there are older entries; -limit shows up to 1000\n", Done}},
+		{"status", `"status":{"node":"n1"}`, result{stdout: "{\n  \"node\": \"n1\"\n}\n"}},
+		{
+			"members -servers a:1", `"stale":true,` + member,
+			result{"n1   voter    p:1  c:1\n", "This list may be stale, because no leader has confirmed it.\n", Done},
+		},
+		{"rename a b", `"value":"v"`, result{stdout: "v\n"}},
+		{"rename a b", `"moved":2`, result{stdout: "2\n"}},
+	} {
+		got := runWith(responds(`{"id":1,"ok":true,`+tc.fields+`}`), words(tc.line)...)
+		assert.Equal(t, tc.want, got, "%s: %s", tc.line, tc.fields)
+	}
+}
+
+func TestResponse_NoteHasNoControlCharacters(t *testing.T) {
+	got := runWith(responds(`{"keys":["\u001b[2J"],"more":true}`), "list")
+	assert.Equal(t, `there are more keys; continue with -after $'\x1b[2J'`+"\n", got.stderr)
+}
+
+func TestStatus_AsksAllServers(t *testing.T) {
+	send := func(_ context.Context, servers []string, _ []byte) ([]byte, error) {
+		if servers[0] == "dead:1" {
+			return nil, errors.New("connection refused")
+		}
+		return []byte(`{"status":{"node":"n1","leader":"","last_index":3}}`), nil
+	}
+	const note = "dead:1 has no status: connection refused\n"
+
+	table := "server  node  leader  last\nb:1     n1    -       3\n"
+	assert.Equal(t, result{table, note, Done}, runWith(send, "status", "-servers=dead:1,b:1"))
+	assert.Equal(t, result{"", note + note, Failed}, runWith(send, "status", "-servers=dead:1,dead:1"))
+}
