@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"raftworkbook/common/node/members"
+)
+
+// A response has those fields of a line that need more than printing.
+type response struct {
+	Found    *bool          `json:"found"`
+	Swapped  *bool          `json:"swapped"`
+	Keys     []string       `json:"keys"`
+	Prefixes []string       `json:"prefixes"`
+	Log      []string       `json:"log"`
+	More     bool           `json:"more"`
+	Status   jsontext.Value `json:"status"`
+	Members  []Fields       `json:"members"`
+	Stale    bool           `json:"stale"`
+	Rest     Fields         `json:",embed"`
+}
+
+// Fields are members of a JSON object, by their names.
+type Fields map[string]jsontext.Value
+
+// envelope has the fields of a response that say nothing about its result.
+var envelope = []string{"id", "ok", "index", "staleness_ms", "cluster"}
+
+// Results returns the text of each field that's a result, in the order of their names. So the result of an operation
+// shows even if this package has never heard of it.
+func (f Fields) Results() (texts []string) {
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		if !slices.Contains(envelope, name) {
+			texts = append(texts, f.text(name))
+		}
+	}
+	return texts
+}
+
+// text returns a string without its quotes, and any other value as JSON.
+func (f Fields) text(name string) string {
+	var s string
+	if json.Unmarshal(f[name], &s) != nil {
+		return string(f[name])
+	}
+	return s
+}
+
+// PrintResponse prints a response. It returns [No] if a get has found nothing, or a cas hasn't swapped.
+func (c *Client) PrintResponse(line []byte) error {
+	var r response
+	if err := json.Unmarshal(line, &r); err != nil {
+		return err
+	}
+
+	data, notes := []string{plainJSON(line)}, []string(nil)
+	if !c.JSON {
+		data, notes = r.describe(c.Command.Name)
+	}
+
+	if isFalse(r.Swapped) || isFalse(r.Found) && c.Command.Name != "delete" {
+		c.note(notes)
+		return cmp.Or(c.Print(data...), error(No))
+	}
+	defer c.note(notes) // last, or a long list would hide them
+	return c.Print(data...)
+}
+
+func (c *Client) note(notes []string) {
+	for _, note := range notes {
+		c.Notef("%s", note)
+	}
+}
+
+// plainJSON returns a line without the escapes that only HTML needs.
+func plainJSON(line jsontext.Value) string {
+	line.Format()
+	return string(line)
+}
+
+func isFalse(b *bool) bool { return b != nil && !*b }
+
+// aboutMembers has the commands whose result is the list of members. Any other response may bring it along.
+var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
+
+// describe returns the response to a command as lines for people.
+func (r response) describe(command string) (data, notes []string) {
+	results := r.Rest.Results()
+	switch {
+	case isFalse(r.Swapped) && isFalse(r.Found):
+		return nil, []string{"not swapped: absent"}
+	case isFalse(r.Swapped):
+		return results, []string{"not swapped"}
+	case isFalse(r.Found):
+		return nil, []string{"absent"}
+	case len(results) > 0:
+		return results, nil
+	case r.Swapped != nil:
+		return []string{"swapped"}, nil
+	case r.Status != nil:
+		r.Status.Format(jsontext.WithIndent("  "))
+		return strings.Split(string(r.Status), "\n"), nil
+	case r.Keys != nil || r.Prefixes != nil:
+		return r.describeKeys()
+	case r.Log != nil && r.More:
+		return r.Log, []string{"there are older entries; -limit shows up to 1000"}
+	case r.Log != nil:
+		return r.Log, nil
+	case slices.Contains(aboutMembers, command):
+		return r.describeMembers()
+	default:
+		return []string{"ok"}, nil
+	}
+}
+
+func (r response) describeKeys() (names, notes []string) {
+	names = slices.Concat(r.Keys, r.Prefixes)
+	if r.More {
+		notes = append(notes, "there are more keys; continue with -after "+forShell(slices.Max(names)))
+	}
+	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") }) {
+		notes = append(notes, "a key contains a newline, so a script must use -json to tell the keys apart")
+	}
+	return names, notes
+}
+
+var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
+
+// forShell writes a text as one word for a shell.
+func forShell(s string) string {
+	switch {
+	case plainWord.MatchString(s):
+		return s
+	case strings.ContainsFunc(s, unicode.IsControl):
+		quoted := strconv.Quote(s)
+		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
+	default:
+		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	}
+}
+
+func (r response) describeMembers() (rows, notes []string) {
+	if r.Stale {
+		notes = append(notes, "This list may be stale, because no leader has confirmed it.")
+	}
+	for _, m := range r.Members {
+		name := members.Name(m.text("id"))
+		rows = append(rows, fmt.Sprintf("%-3s  %-7s  %s  %s", name, m.text("state"), m.text("peer"), m.text("client")))
+	}
+	return rows, notes
+}
