@@ -133,10 +133,15 @@ type page struct {
 	lab *lab.Lab // nil for a recording
 }
 
-// show starts a cluster of five nodes, this many times slower than usual, and opens its page.
-func show(t *testing.T, bin string, pace int) *page {
+// show starts a cluster of n1 and its followers, and opens its page. No election timer runs out, so the test decides
+// who leads, however busy the machine is.
+func show(t *testing.T, program string, nodes int) *page {
 	t.Helper()
-	return showLab(t, lab.Options{Stage: 5, Bin: bin, Nodes: 5, Pace: pace, Page: true})
+	flags := []string{"-election", "1h"}
+	p := showLab(t, lab.Options{Stage: 5, Program: program, Nodes: nodes, Flags: flags, Page: true})
+
+	p.waitForCommitted(nodes * 2) // now any node can win an election
+	return p
 }
 
 func showLab(t *testing.T, options lab.Options) *page {
@@ -233,20 +238,17 @@ func (p *page) run(line string) {
 	p.wait(fmt.Sprintf(`document.querySelectorAll('.answers .answer').length > %d`, answers))
 }
 
-// waitForPresent waits until the playback has caught up with a cluster that has nothing left to do.
-func (p *page) waitForPresent() {
+// elect starts an election that a node wins, and waits until the page shows that.
+func (p *page) elect(node string) {
 	p.t.Helper()
-	p.wait(`document.querySelector('.node.leader') &&
-		!document.querySelector('.pace, .row:not(.dead) .entry:not(.committed)')`)
+	p.run("lead " + node)
+	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s].leader')`, node))
 }
 
-// killLeader kills the leader, and waits until the page shows the next one.
-func (p *page) killLeader() {
+// waitForCommitted waits until all logs together show this many committed entries.
+func (p *page) waitForCommitted(entries int) {
 	p.t.Helper()
-	old := p.leader()
-	term := p.term()
-	p.run("kill " + old)
-	p.waitForLeader(old, term)
+	p.wait(fmt.Sprintf(`document.querySelectorAll('.row .entry.committed').length === %d`, entries))
 }
 
 // replay opens the recording of the page's cluster.
@@ -261,19 +263,8 @@ func (p *page) leader() string {
 	return eval[string](p, `document.querySelector('.node.leader').dataset.node`)
 }
 
-func (p *page) term() int {
-	return eval[int](p, `Math.max(...[...document.querySelectorAll('.node')].map(e => +e.dataset.term))`)
-}
-
-// waitForLeader waits for a leader other than the old one, in a later term.
-func (p *page) waitForLeader(old string, term int) {
-	p.t.Helper()
-	p.wait(fmt.Sprintf(`[...document.querySelectorAll('.node.leader:not([data-node=%s])')]
-		.some(e => +e.dataset.term > %d)`, old, term))
-}
-
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := show(t, stage5, 5)
 	p.run("put x 1")
 	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
 		.filter(e => e.textContent === 'put x 1').length === 5`)
@@ -324,33 +315,28 @@ func TestPage_FollowsNextLab(t *testing.T) {
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {
-	p := show(t, stage5, 1)
-	old := p.leader()
-	term := p.term()
-	p.click("[data-node=" + old + "]")
-	p.click(fmt.Sprintf("[data-line='kill %s']", old))
-	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s]').matches('.dead')`, old))
-	p.waitForLeader(old, term)
+	p := show(t, stage5, 5)
+	p.click("[data-node=n1]")
+	p.click("[data-line='kill n1']")
+	p.wait(`document.querySelector('[data-node=n1].dead')`)
+	p.elect("n2")
 }
 
 func TestPage_KillsLeaderByKeyboard(t *testing.T) {
-	p := show(t, stage5, 1)
-	old := p.leader()
-	term := p.term()
-	for range 50 {
-		if eval[bool](p, fmt.Sprintf(`document.activeElement.dataset.node === '%s'`, old)) {
-			break
-		}
-		p.do(chromedp.KeyEvent("\t"))
+	p := show(t, stage5, 5)
+	for tabs := 0; !eval[bool](p, `document.activeElement.dataset.node === 'n1'`); tabs++ {
+		require.Less(t, tabs, 50, "Tab doesn't reach n1")
+		p.do(chromedp.KeyEvent(kb.Tab))
 	}
-	p.do(chromedp.KeyEvent("\r"))
-	p.wait(fmt.Sprintf(`document.activeElement.dataset.line === 'kill %s'`, old))
-	p.do(chromedp.KeyEvent("\r"))
-	p.waitForLeader(old, term)
+
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.wait(`document.activeElement.dataset.line === 'kill n1'`)
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.wait(`document.querySelector('[data-node=n1].dead')`)
 }
 
 func TestPage_MarksCutDirection(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := show(t, stage5, 5)
 	p.run("cut n1>n2")
 	p.wait(`document.querySelectorAll('.link.faulty').length === 1`)
 	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link.faulty').dataset.link`))
@@ -360,27 +346,26 @@ func TestPage_MarksCutDirection(t *testing.T) {
 }
 
 func TestPage_UncommittedEntryDisappears(t *testing.T) {
-	p := show(t, stage5, 10) // the leader must not step down before it has the write
-	p.run("put x 1")
-	old := p.leader()
-	term := p.term()
-	p.run("timeout 100ms")
-	p.run("isolate " + old)
-	p.run("put lost 1 @" + old)
+	p := show(t, stage5, 5)
+	p.run("isolate n1")
+	p.run("put lost 1 @n1")
 
 	const lost = `[...document.querySelectorAll('.entry .text')].filter(e => e.textContent === 'put lost 1')`
 	p.wait(lost + `.length === 1`)
 	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches(':not(.committed)')`))
-	require.Equal(t, old, eval[string](p, lost+`[0].closest('.row').dataset.log`))
-	p.waitForLeader(old, term)
+	require.Equal(t, "n1", eval[string](p, lost+`[0].closest('.row').dataset.log`))
+
+	p.elect("n2")
 	p.run("heal")
 	p.wait(lost + `.length === 0`)
 }
 
 func TestPage_SameTimeIsSamePicture(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := show(t, stage5, 5)
 	p.run("put x 1")
-	p.run("kill " + p.leader())
+	p.waitForCommitted(5 * 3)
+	p.run("kill n1")
+	p.wait(`document.querySelector('[data-node=n1].dead')`)
 
 	const picture = `document.querySelector('.panes').innerText`
 	p.click("[data-do=play]")
@@ -400,12 +385,14 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 }
 
 func TestPage_RecordingEndsInSamePicture(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := show(t, stage5, 5)
 	p.run("put x 1")
-	p.killLeader()
-	const logs = `[...document.querySelectorAll('.entry')].map(e => e.title).join()`
-	p.waitForPresent()
+	p.waitForCommitted(5 * 3)
+	p.run("kill n1")
+	p.elect("n2")
+	p.waitForCommitted(3 + 4*4)
 
+	const logs = `[...document.querySelectorAll('.entry')].map(e => e.title).join()`
 	live := eval[string](p, logs)
 	r := p.replay()
 	require.NotContains(t, eval[string](r, logs), "put x 1", "it opens at its start")
@@ -415,7 +402,7 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 }
 
 func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := showLab(t, lab.Options{Stage: 5, Program: stage5, Nodes: 5, Page: true})
 	random := rand.New(rand.NewPCG(1, 0))
 	p.run("timeout 100ms")
 
@@ -432,16 +419,10 @@ func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
 }
 
 func TestSafety_NamesViolatedProperty(t *testing.T) {
-	p := show(t, buildWithBug(t, "one_vote_is_enough"), 1)
-	leader := p.leader()
-	follower := "n1"
-	if leader == "n1" {
-		follower = "n2"
-	}
-
-	p.run(fmt.Sprintf("partition %s,%s", leader, follower))
+	p := show(t, buildWithBug(t, "one_vote_is_enough"), 5)
+	p.run("partition n1,n2")
+	p.elect("n2")
+	p.elect("n3")
 	p.wait(`document.querySelector('[data-violated]')`)
-
-	// Both sides elect a leader. If these have different terms, the later one lacks an entry.
-	require.Regexp(t, "(Election Safety|Leader Completeness): n", p.text())
+	require.Contains(t, p.text(), "Election Safety: n")
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/lab"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
@@ -54,9 +53,10 @@ const overlappingLabels = `{
 }`
 
 func TestPage_SevenNodesFitBothScreens(t *testing.T) {
-	p := showLab(t, lab.Options{Stage: 5, Bin: stage5, Nodes: 7, Page: true})
+	p := show(t, stage5, 7)
 	p.run("cut n1>n2")
 	p.run("kill leader")
+	p.elect("n3")
 	p.run("put x 1")
 	p.click("[data-do=play]")
 
@@ -74,7 +74,7 @@ func TestPage_SevenNodesFitBothScreens(t *testing.T) {
 }
 
 func TestPage_KeysWorkAfterClick(t *testing.T) {
-	p := show(t, stage5, 1)
+	p := show(t, stage5, 5)
 	p.click("[data-node=n2]")
 	require.Contains(t, p.text(), "votedFor")
 	p.click("[data-line='kill n2']")
@@ -91,9 +91,20 @@ func TestPage_KeysWorkAfterClick(t *testing.T) {
 	require.Contains(t, p.text(), "▶ Play")
 }
 
+// virtualClock lets exactly the time pass that the player waits for, so it draws the same pictures on any machine.
+const virtualClock = `{
+	const realTimeout = setTimeout
+	let now = performance.now()
+	performance.now = () => now
+	window.setTimeout = (callback, delay, ...args) => {
+		now += delay
+		return realTimeout(callback, 0, ...args)
+	}
+}`
+
 func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
-	p := show(t, stage5, 1)
-	p.waitForPresent()
+	p := openPlayground(t, 5)
+	p.load(virtualClock)
 	eval[bool](p, `{
 		const sights = ['.node.dead', '.timer:is([data-left^="1"]:not([data-left="100"]), [data-left="0"])',
 			'[data-kind=RequestVote]', '[data-kind=RequestVoteReply]', '.node.leader']
@@ -107,8 +118,9 @@ func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 		true
 	}`)
 
-	p.killLeader()
-	p.waitForPresent()
+	p.click("[data-line='kill leader']")
+	p.click("[data-do=play]")
+	p.wait(`document.querySelector('.node.leader:not([data-node=n1])')`)
 	require.Empty(t, eval[[]string](p, `missed`))
 }
 
