@@ -57,6 +57,8 @@ type Client struct {
 type node struct {
 	client *Client
 	addr   string
+	// problem holds a string: what went wrong with the latest request or dial.
+	problem atomic.Value
 	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
 	current chan *conn
 }
@@ -155,6 +157,9 @@ func (c *Client) Do(ctx context.Context, r api.Request) (api.Response, error) {
 
 	resp, err := c.route(ctx, r)
 	if err != nil {
+		if ctx.Err() != nil {
+			c.addProblems(err)
+		}
 		return api.Response{}, err
 	}
 	return resp, nil
@@ -214,6 +219,9 @@ func (n *node) connect(ctx context.Context) (*conn, *api.Error) {
 	dialed := make(chan struct{})
 	go func() {
 		current, err = n.dial()
+		if err != nil && n.client.ctx.Err() == nil {
+			n.noteProblem(err) // the caller may have left
+		}
 		close(dialed)
 		n.current <- current
 	}()

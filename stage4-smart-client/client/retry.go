@@ -134,11 +134,11 @@ func without(nodes []*node, excluded ...*node) []*node {
 
 // attempt asks one server.
 func (c *call) attempt(ctx context.Context, n *node) (api.Response, *api.Error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 
 	// The server gets a little less time, so that its error arrives before the attempt ends.
-	deadline, _ := ctx.Deadline()
+	deadline, _ := limited.Deadline()
 	left := max(time.Until(deadline), 0)
 	c.request.TimeoutMS = uint64(left.Milliseconds()) * 9 / 10
 
@@ -146,7 +146,10 @@ func (c *call) attempt(ctx context.Context, n *node) (api.Response, *api.Error) 
 		c.addrs = append(c.addrs, n.addr)
 	}
 
-	resp, err := n.sendOnce(ctx, c.request)
+	resp, err := n.sendOnce(limited, c.request)
+	if ctx.Err() == nil { // an attempt that was cut short says nothing about the server
+		n.noteProblem(err)
+	}
 	c.observe(n, resp, err)
 	return resp, err
 }
@@ -185,9 +188,9 @@ func (c *call) recordError(err *api.Error) {
 	}
 }
 
-// hasEffect reports whether the request changes something when it's executed.
+// hasEffect reports whether the request changes something when it's executed. An unused session doesn't count.
 func (c *call) hasEffect() bool {
-	return c.request.Kind() == api.Write
+	return c.request.Kind() == api.Write && c.request.Op != api.Register
 }
 
 // outcome turns the error of one attempt, which isn't nil, into that of the call. If the outcome of an earlier attempt
@@ -223,6 +226,9 @@ func (c *call) timeoutError(ctx context.Context) *api.Error {
 	}
 
 	e := c.outcome(c.err)
+	if !c.hasEffect() && !e.Definite() {
+		e = api.Errorf(api.Unavailable, "%s", reason(e))
+	}
 	e.Message += c.summary(ctx)
 	e.Cause = context.Cause(ctx)
 	return e

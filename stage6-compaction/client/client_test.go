@@ -269,7 +269,7 @@ func (c *testClient) fillQueue() {
 func TestClient_DefaultTimeoutEndsCall(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		got := <-asyncGet(t.Context(), c.Client, "k")
-		requireError(t, api.Timeout, got.err)
+		requireError(t, api.Unavailable, got.err)
 		require.Equal(t, callTimeout, got.after)
 	})
 }

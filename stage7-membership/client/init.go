@@ -20,6 +20,8 @@ const pollPause = 50 * time.Millisecond
 //
 // It founds nothing if a member is in a cluster, or if c.Cluster is set. Either way, it succeeds once all of them know
 // a leader of one cluster. So after an error, it's safe to call it again. It waits for as long as ctx allows.
+//
+// After an [*api.Error] that isn't Definite, it may have founded the cluster. Any other error means that it hasn't.
 func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string, err error) {
 	if len(members) == 0 {
 		return "", errors.New("a cluster needs at least one member")
@@ -36,13 +38,18 @@ func (c *Client) Init(ctx context.Context, members []api.Member) (cluster string
 	}
 
 	cluster = c.clusterOf(nodes)
-	if cluster == "" {
-		cluster, err = c.foundCluster(ctx, nodes)
-		if err != nil {
-			return "", err
-		}
+	if cluster != "" {
+		return cluster, c.waitForLeader(ctx, members, cluster)
 	}
-	return cluster, c.waitForLeader(ctx, members, cluster)
+
+	cluster, err = c.foundCluster(ctx, nodes)
+	if err != nil {
+		return "", err
+	}
+	if err := c.waitForLeader(ctx, members, cluster); err != nil {
+		return cluster, api.Errorf(api.Timeout, "%v; the cluster is founded, and it's safe to run init again", err)
+	}
+	return cluster, nil
 }
 
 // clusterOf returns the cluster that the nodes should all be in, or "" if there's none yet.
@@ -79,14 +86,11 @@ func (c *Client) foundCluster(ctx context.Context, nodes []memberStatus) (cluste
 
 // waitForLeader returns once all members know a leader of the cluster, and a committed entry.
 func (c *Client) waitForLeader(ctx context.Context, members []api.Member, cluster string) error {
-	var waiting error // what the last round was waiting for
-	for {
+	waiting := "cluster " + cluster + " isn't ready"
+	for ctx.Err() == nil {
 		nodes, err := c.identify(ctx, members)
 		if err != nil {
-			if waiting != nil {
-				err = waiting // it says more than that the time is over
-			}
-			return fmt.Errorf("cluster %s isn't ready: %w", cluster, err)
+			return fmt.Errorf("%s; %w", waiting, err)
 		}
 
 		if err := checkMissed(nodes, cluster); err != nil {
@@ -100,10 +104,11 @@ func (c *Client) waitForLeader(ctx context.Context, members []api.Member, cluste
 		if i < 0 {
 			return nil
 		}
-		waiting = fmt.Errorf("no leader has reached %s; check that all nodes run, that the addresses for nodes "+
-			"are right, and that it's a member (if not, use add)", nodes[i].ID)
+		waiting = fmt.Sprintf("cluster %s isn't ready: no leader has reached %s; check that all nodes run, that the "+
+			"addresses for nodes are right, and that it's a member (if not, use add)", cluster, nodes[i].ID)
 		sleep(ctx, pollPause)
 	}
+	return errors.New(waiting)
 }
 
 // checkMissed returns an error if one of the nodes has lost its data, and this cluster misses it. "" means any cluster.
@@ -158,7 +163,7 @@ func (c *Client) identify(ctx context.Context, members []api.Member) (nodes []me
 
 // status returns the status of a member. It tries until ctx ends, because the node may still be starting.
 func (c *Client) status(ctx context.Context, m api.Member) (*api.NodeStatus, error) {
-	var first error
+	var last error
 	for ctx.Err() == nil {
 		resp, err := c.Ask(ctx, m.Client, api.Request{Op: api.Status})
 		connectionErr := errors.Unwrap(err)
@@ -172,16 +177,16 @@ func (c *Client) status(ctx context.Context, m api.Member) (*api.NodeStatus, err
 			return nil, err
 		}
 
-		if first == nil {
-			first = connectionErr
+		if last == nil || ctx.Err() == nil { // an attempt that was cut short says less than the one before
+			last = connectionErr
 		}
 		sleep(ctx, pollPause)
 	}
 
-	if first == nil {
+	if last == nil {
 		return nil, fmt.Errorf("%s before %s could be asked; try again with more time",
 			describe(context.Cause(ctx)), m.ID)
 	}
 	return nil, fmt.Errorf("%s isn't at %s (%s); start it, or correct CLIENT in %[1]s=PEER/CLIENT",
-		m.ID, m.Client, describe(first))
+		m.ID, m.Client, describe(last))
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"slices"
 	"testing"
@@ -286,4 +287,27 @@ func TestMembers_EmptyListIsEncoded(t *testing.T) {
 	line, err := json.Marshal(api.Response{ID: 1, OK: true, Members: []api.Member{}})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"id":1,"ok":true,"members":[]}`, string(line))
+}
+
+func TestMembers_FallbackSaysWhy(t *testing.T) {
+	follower := func(r api.Request) *api.Response {
+		if r.Linearizable {
+			return redirectTo("n2")(r)
+		}
+		return listMembers("n1", "n2")(r)
+	}
+	withCluster(t, []handler{follower, nil}, func(t *testing.T, c *fakeCluster) {
+		var logged string
+		c.Logf = func(format string, args ...any) { logged = fmt.Sprintf(format, args...) }
+		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
+		require.NoError(t, err)
+		require.Contains(t, logged, "n2: connection refused")
+	})
+}
+
+func TestChange_WithoutListOfMembersIsDefinite(t *testing.T) {
+	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.ChangeMembers(t.Context(), []string{"n2"}, nil)
+		requireError(t, api.Unavailable, err)
+	})
 }

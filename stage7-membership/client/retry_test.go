@@ -764,7 +764,7 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 	}{
 		{[]handler{nil}, "unavailable: not sent, because no session could be opened: no connection to n1: dial mem n1: connection refused" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
-		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: no response" +
+		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
 		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},

@@ -75,12 +75,8 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 		return s, nil
 	}
 
-	call := c.newCall(ctx, api.Request{Op: api.Register})
-	resp, err := call.do(ctx)
+	resp, err := c.newCall(ctx, api.Request{Op: api.Register}).do(ctx)
 	if err != nil {
-		if !err.Definite() {
-			err.Message = "no response" + call.summary(ctx)
-		}
 		return nil, &api.Error{
 			Code:    api.Unavailable,
 			Message: "not sent, because no session could be opened: " + err.Message,

@@ -28,12 +28,14 @@ type Credentials struct {
 
 	mu   sync.Mutex
 	last *identity
+	logf func(format string, args ...any) // nil until Listen
 }
 
 // An identity is what the files held when they were last read without an error.
 type identity struct {
 	certificate tls.Certificate
 	authority   *x509.CertPool
+	outdated    string // why the files couldn't be read since, or ""
 }
 
 // Flags defines the flags that name the files. Call Load after they are parsed.
@@ -59,19 +61,24 @@ func (c *Credentials) Load() (*Credentials, error) {
 }
 
 // read returns what the files hold now, so that a renewed certificate counts from the next connection on. If they can't
-// be read, perhaps because they're being replaced, it returns what they held before.
-func (c *Credentials) read() (*identity, error) {
+// be read, perhaps because they're being replaced, it returns what they held before, and logs why.
+func (c *Credentials) read() (identity, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	now, err := c.readFiles()
-	if err == nil {
+	switch {
+	case err == nil:
 		c.last = now
+	case c.last == nil:
+		return identity{}, err
+	case c.last.outdated != err.Error():
+		c.last.outdated = err.Error()
+		if c.logf != nil {
+			c.logf("still uses its old certificate and authority; check -tls-cert, -tls-key and -tls-ca: %v", err)
+		}
 	}
-	if c.last == nil {
-		return nil, err
-	}
-	return c.last, nil
+	return *c.last, nil
 }
 
 func (c *Credentials) readFiles() (*identity, error) {
@@ -98,8 +105,11 @@ func (c *Credentials) config(nodesOnly bool) (*tls.Config, error) {
 		return nil, err
 	}
 	if expiry := id.certificate.Leaf.NotAfter; time.Now().After(expiry) {
-		return nil, fmt.Errorf("this program's own certificate expired on %s; replace %s, no restart needed",
-			expiry.Format(time.DateOnly), c.cert)
+		advice := "replace " + c.cert + ", no restart needed"
+		if id.outdated != "" {
+			advice = "the files that should replace it can't be used: " + id.outdated
+		}
+		return nil, fmt.Errorf("this program's own certificate expired on %s; %s", expiry.Format(time.DateOnly), advice)
 	}
 
 	return &tls.Config{

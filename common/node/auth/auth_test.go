@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -276,6 +277,27 @@ func TestCredentials_RenewedCertificateCountsAtOnce(t *testing.T) {
 		s.issue("n2", nodeUnit, time.Hour)
 		_, err = s.greeting(c)
 		require.NoError(t, err)
+	})
+}
+
+func TestCredentials_FallbackToOldFilesSaysWhy(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		c := s.issue("n2", nodeUnit, time.Minute)
+		_, err := s.greeting(c)
+		require.NoError(t, err)
+
+		for _, name := range []string{"n1", "n2"} {
+			require.NoError(t, os.WriteFile(s.authority.file(name), []byte("half a renewal"), 0o600))
+		}
+		for range 3 {
+			_, err = s.greeting(c)
+			require.NoError(t, err)
+		}
+		require.Regexp(t, `^still uses its old certificate.* failed to find any PEM data.*$`, s.log())
+
+		time.Sleep(2 * time.Minute)
+		_, err = s.greeting(c)
+		require.Regexp(t, `expired.* failed to find any PEM data`, err.Error())
 	})
 }
 

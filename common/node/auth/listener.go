@@ -33,7 +33,7 @@ type Options struct {
 	NodesOnly bool
 	// Refusal is the line, without its newline, that is sent on connections that don't use TLS.
 	Refusal string
-	// Log takes a line for each reason why a host is rejected.
+	// Log takes a line for each reason why a host is rejected, or why renewed files can't be used.
 	Log func(format string, args ...any)
 }
 
@@ -47,6 +47,10 @@ func (c *Credentials) Listen(l net.Listener, o Options) net.Listener {
 		}
 		return l
 	}
+
+	c.mu.Lock()
+	c.logf = o.Log
+	c.mu.Unlock()
 
 	s := &listener{Listener: l, Options: o, credentials: c, accepted: make(chan accepted)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

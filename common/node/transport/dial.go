@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"syscall"
 	"time"
@@ -21,11 +22,14 @@ const (
 // RedialTime is long enough for a running cluster to dial a member that it misses.
 const RedialTime = maxPause + 200*time.Millisecond
 
+// maxReasons is how many lines one outage may add to the log.
+const maxReasons = 4
+
 // An outage is a time without a lasting connection to a peer.
 type outage struct {
 	began  time.Time
 	pause  time.Duration // before the next attempt
-	logged bool
+	logged []string      // the reasons
 }
 
 func newOutage() *outage { return &outage{began: time.Now(), pause: minPause} }
@@ -57,7 +61,7 @@ func (t *Transport) jitter(pause time.Duration) time.Duration {
 	return half + time.Duration(t.config.Random(int(half)))
 }
 
-// logOutage logs one error of each outage: at once if it needs an operator, and otherwise after a while.
+// logOutage logs each reason for an outage once: at once if it needs an operator, and otherwise after a while.
 func (t *Transport) logOutage(o *outage, id, addr string, err error) {
 	if r, rejected := errors.AsType[*Rejection](err); rejected && !r.Temporary {
 		previous := t.lastRejection.Swap(r.Reason)
@@ -68,9 +72,13 @@ func (t *Transport) logOutage(o *outage, id, addr string, err error) {
 		return // the peer may just be restarting
 	}
 
-	if !o.logged {
+	reason := err.Error()
+	if netErr, ok := errors.AsType[*net.OpError](err); ok {
+		reason = netErr.Err.Error() // without this end's port, which changes
+	}
+	if len(o.logged) < maxReasons && !slices.Contains(o.logged, reason) {
 		t.config.Logf("can't connect to %s at %s: %v", members.Name(id), addr, err)
-		o.logged = true
+		o.logged = append(o.logged, reason)
 	}
 }
 

@@ -362,6 +362,28 @@ func TestDial_LogsTemporaryRejectionOnlyIfItLasts(t *testing.T) {
 	})
 }
 
+func TestDial_LogsNewReasonOfOneOutage(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.newNode("n1", "n2")
+		time.Sleep(time.Minute)
+		n.cluster = "other"
+		n.start("n2", "n1")
+		time.Sleep(time.Minute)
+		require.Len(t, n1.log(), 2)
+		require.Contains(t, n1.log()[1], "different clusters")
+	})
+}
+
+func TestDial_BoundsLinesOfOneOutage(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n.admit = func(Handshake) *Rejection { return rejectf("it's %v", time.Now()) }
+		n.start("n2")
+		n1 := n.newNode("n1", "n2")
+		time.Sleep(time.Minute)
+		require.Len(t, n1.log(), maxReasons)
+	})
+}
+
 func TestDial_ReconnectsAtOnce(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n.newNode("n1", "n2")

@@ -1,0 +1,45 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/stage7-membership/api"
+)
+
+// neverLed responds like n1 in a cluster, or in none, that never gets a leader.
+func neverLed(cluster string) handler {
+	return func(api.Request) *api.Response {
+		return &api.Response{Cluster: "c", Status: &api.NodeStatus{Node: "n1", Cluster: cluster}}
+	}
+}
+
+func (c *fakeCluster) initN1() error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), callTimeout)
+	defer cancel()
+	_, err := c.Init(ctx, []api.Member{{ID: "n1", Client: "n1"}})
+	return err
+}
+
+func TestInit_ErrorAfterFoundingIsNotDefinite(t *testing.T) {
+	withCluster(t, []handler{neverLed("")}, func(t *testing.T, c *fakeCluster) {
+		requireError(t, api.Timeout, c.initN1())
+	})
+	withCluster(t, []handler{neverLed("c")}, func(t *testing.T, c *fakeCluster) {
+		err := c.initN1()
+		require.ErrorContains(t, err, "no leader has reached n1")
+		require.NotErrorAs(t, err, new(*api.Error), "it has founded nothing")
+	})
+}
+
+func TestInit_ReportsLatestProblem(t *testing.T) {
+	for _, first := range []handler{nil, neverLed("c")} {
+		withCluster(t, []handler{first}, func(t *testing.T, c *fakeCluster) {
+			time.AfterFunc(time.Second, func() { c.set("n1", disconnect) })
+			require.ErrorContains(t, c.initN1(), "the server closed the connection")
+		})
+	}
+}
