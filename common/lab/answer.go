@@ -22,13 +22,13 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 	switch {
 	case err != nil:
 		return l.errorAnswer(err)
-	case r.Op == "list":
+	case r.Op == "list", resp.Keys != nil:
 		return keysAnswer(resp)
 	case r.Op == "members":
 		return membersAnswer(resp)
 	case r.Op == "log":
 		return wording.Lines(resp.Log)
-	case resp.Length != nil:
+	case resp.Length != nil && resp.Value == nil:
 		return strconv.Itoa(*resp.Length)
 	case resp.Swapped != nil && *resp.Swapped:
 		return "swapped"
@@ -47,6 +47,8 @@ func valueAnswer(resp wire.Response) string {
 		return "absent"
 	case resp.Value != nil:
 		return grammar.Quote(*resp.Value)
+	case len(resp.Other) > 0:
+		return wording.Lines(resp.Other.Results())
 	default:
 		return "ok"
 	}

@@ -87,6 +87,11 @@ func (l *Lab) runWrite(ctx context.Context, call grammar.Call) (string, error) {
 	return l.write(ctx, write{at: l.node(call.Node), request: r}), nil
 }
 
+// runOperation runs an operation that a reader has added. It may be a write, so it's sent like one.
+func (l *Lab) runOperation(ctx context.Context, call grammar.Call) (string, error) {
+	return l.write(ctx, write{at: l.node(call.Node), request: wire.Request{Op: call.Name, Other: call.Fields}}), nil
+}
+
 // write sends a write and returns the answer for the user. If its session has expired, it hasn't been applied and is
 // sent again in a new one.
 func (l *Lab) write(ctx context.Context, w write) string {

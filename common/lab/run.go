@@ -33,7 +33,7 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 
 	var command grammar.Command
 	if err == nil {
-		command, err = grammar.Find(line.Words[0].Text, l.opt.Stage)
+		command, err = l.find(line.Words[0].Text)
 	}
 	if err != nil {
 		done := l.recordCommand(strings.TrimSpace(text))

@@ -46,7 +46,7 @@ func (l *Lab) settleBefore(ctx context.Context, text string) {
 	if err != nil || len(line.Words) == 0 {
 		return
 	}
-	command, err := grammar.Find(line.Words[0].Text, l.opt.Stage)
+	command, err := l.find(line.Words[0].Text)
 	if err != nil || slices.Contains(asides, command.Name) {
 		return
 	}

@@ -1,6 +1,7 @@
 package grammar
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -43,6 +44,7 @@ var (
 	onOrOff  = argument{usage: "[on|off]", read: (*reader).readOnOrOff}
 	size     = argument{usage: "[COUNT]", read: (*reader).readSize}
 	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
+	lines    = argument{usage: "LINE...", read: (*reader).readLines}
 	texts    = argument{read: func(r *reader) { r.call.Texts = Texts(r.takeRest()) }}
 
 	// otherCommand follows "wait" and "after". Parse has removed these words from every line that uses them correctly.
@@ -56,10 +58,27 @@ func (r *reader) readOldValue() {
 	}
 }
 
+func (r *reader) setField(name, text string) {
+	if r.call.Fields == nil {
+		r.call.Fields = map[string]string{}
+	}
+	r.call.Fields[name] = text
+}
+
 func (r *reader) readPrefix() {
 	r.call.Prefix = r.take().Text
 	if len(r.words) > 0 {
 		r.call.Delimiter = r.take().Text
+	}
+}
+
+// readLines rejects a line that spaces have split, because its parts would go out as lines of their own.
+func (r *reader) readLines() {
+	words := r.takeRest()
+	r.call.Texts = Texts(words)
+
+	if whole := Join(words); len(words) > 1 && json.Valid([]byte(whole)) {
+		r.fail(fmt.Errorf("a space ends a line, so put this one in quotes: send %s", Shorten(strconv.Quote(whole))))
 	}
 }
 
@@ -77,7 +96,7 @@ func (r *reader) readWithin() {
 
 	staleness, err := parseTime(r.take())
 	if err != nil {
-		r.fail(errWithin)
+		r.fail(fmt.Errorf("%w; %w", errWithin, err))
 	}
 	r.call.Time = staleness
 }
@@ -89,11 +108,21 @@ func (r *reader) readAtNode() {
 		return
 	}
 
-	if name, found := strings.CutPrefix(r.words[last].Text, "@"); found {
-		r.call.Node = r.node(name)
-		r.words = r.words[:last]
+	name, found := strings.CutPrefix(r.words[last].Text, "@")
+	if !found {
+		return
 	}
+
+	node, err := r.cluster.node(name)
+	if err != nil {
+		r.fail(fmt.Errorf("%w; a key or a value that begins with @ needs quotes", err))
+	}
+	r.call.Node = node
+	r.words = r.words[:last]
 }
+
+// maxEntries is how many entries a node shows at most.
+const maxEntries = 1000
 
 func (r *reader) readNodeAndCount() {
 	r.call.Node = r.takeNode()
@@ -103,8 +132,8 @@ func (r *reader) readNodeAndCount() {
 
 	w := r.take()
 	count, err := strconv.Atoi(w.Text)
-	if err != nil {
-		r.fail(fmt.Errorf("%s is not a number of entries, such as: log n1 5", Shorten(w.Text)))
+	if err != nil || count < 1 || count > maxEntries {
+		r.fail(fmt.Errorf("%s is not a number of entries from 1 to %d, such as: log n1 5", Shorten(w.Text), maxEntries))
 	}
 	r.call.Count = count
 }
@@ -117,6 +146,9 @@ func (r *reader) readNodes() {
 }
 
 func (r *reader) readAmong() {
+	if r.cluster.Stage < FirstCluster {
+		r.fail(NotYet("among", FirstCluster, r.cluster.Stage))
+	}
 	if r.cluster.Stage >= FirstMembers {
 		r.fail(errors.New("this stage has its members in the log, and not in a flag; use init, add or remove"))
 	}
@@ -204,6 +236,9 @@ func (r *reader) partition(groups ...[]string) {
 	groupOf := map[string]int{} // 0 for the other nodes
 	for i, members := range groups {
 		for _, n := range members {
+			if groupOf[n] != 0 {
+				r.fail(fmt.Errorf("%s is in two groups; name each node once, such as: partition n1,n2 n3,n4,n5", n))
+			}
 			groupOf[n] = i + 1
 		}
 	}

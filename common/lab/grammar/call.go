@@ -29,6 +29,7 @@ type Call struct {
 	Key, Value        string  // the value may also be that of a switch: on or off
 	Expect            *string // the old value of cas; nil for absent
 	Prefix, Delimiter string
+	Fields            map[string]string // of an [Operation], by their names
 
 	Node   string   // NODE or @NODE
 	Nodes  []string // NODE..., or those to replace

@@ -76,9 +76,24 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"partition all", "a partition needs two groups, such as: partition n1,n2 n3,n4,n5"},
 		{"reset please", "please is not a number of nodes"},
 		{"restart n1 among", "restart: name a node"},
+		{`put x "\xe9"`, "is not valid UTF-8"},
+		{`put x "C:\dir"`, `write \" for " and \\ for \`},
+		{"put x @home", "a key or a value that begins with @ needs quotes"},
+		{"timeout 500us", "in whole milliseconds"},
+		{"partition n1,n2 n2,n3", "n2 is in two groups"},
+		{`send {"value":"a b"}`, `put this one in quotes: send "{\"value\":\"a b\"}"`},
 	} {
 		_, err := read(c.text, threeNodes(2))
 		require.ErrorContains(t, err, c.message, c.text)
+	}
+}
+
+func TestRead_RejectsWhatItWouldChange(t *testing.T) {
+	for text, stage := range map[string]int{
+		"log n1 0": 3, "log n1 -5": 3, "log n1 1001": 3, "get x within 500us": 4, "restart n1 among n1": 1,
+	} {
+		_, err := read(text, threeNodes(stage))
+		require.Error(t, err, text)
 	}
 }
 

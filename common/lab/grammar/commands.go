@@ -1,6 +1,9 @@
 package grammar
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // A Command is one that can be typed at a prompt, piped in, or stand in a scene.
 type Command struct {
@@ -50,6 +53,25 @@ func Find(name string, stage int) (Command, error) {
 		return c, nil
 	}
 	return Command{}, fmt.Errorf("unknown command %s; help lists the commands", Quote(Shorten(name)))
+}
+
+// Operation returns a command for an operation that a reader has added to the protocol. It takes these fields, such as
+// "key value". One that ends in ? may be missing.
+func Operation(name, takes string) Command {
+	c := Command{Name: name, example: name}
+	for field := range strings.FieldsSeq(takes) {
+		field, optional := strings.CutSuffix(field, "?")
+		usage := strings.ToUpper(field)
+		if optional {
+			usage = "[" + usage + "]"
+		}
+
+		read := func(r *reader) { r.setField(field, r.take().Text) }
+		c.arguments = append(c.arguments, argument{usage: usage, read: read})
+		c.example += " x"
+	}
+	c.arguments = append(c.arguments, atNode)
+	return c
 }
 
 // commands are in the order in which help lists them.
@@ -106,7 +128,7 @@ var commands = []Command{
 	},
 	{
 		Name:      "send",
-		arguments: []argument{texts.as("LINE..."), atNode},
+		arguments: []argument{lines, atNode},
 		group:     "data",
 		help:      "Send lines to a node as they are, and print its response. Faults on links don't affect it.",
 		example:   `send {"id":1,"op":"get","key":"x"}`,

@@ -128,9 +128,9 @@ func parseOutcomes(text string) (usual string, others []alternative, err error) 
 
 func parseTime(w Word) (time.Duration, error) {
 	d, err := time.ParseDuration(w.Text)
-	inRange := 0 < d && d <= time.Hour
+	inRange := 0 < d && d <= time.Hour && d%time.Millisecond == 0
 	if err != nil || !inRange {
-		return 0, fmt.Errorf("%s is not a time; write 200ms or 1.5s, up to 1h", Shorten(w.Text))
+		return 0, fmt.Errorf("%s is not a time; write 200ms or 1.5s, up to 1h, in whole milliseconds", Shorten(w.Text))
 	}
 	return d, nil
 }

@@ -56,11 +56,16 @@ func cutWord(text string) (w Word, rest string, err error) {
 	next, _ := utf8.DecodeRuneInString(rest)
 	wordEnds := rest == "" || unicode.IsSpace(next)
 	if err != nil || !wordEnds {
-		return Word{}, "", fmt.Errorf("this text needs a closing quote, and a space after it: %s", Shorten(text))
+		return Word{}, "", fmt.Errorf(`this text needs a closing quote, and a space after it: %s; `+
+			`between quotes, write \" for " and \\ for \`, Shorten(text))
 	}
 
 	value, _ := strconv.Unquote(literal)
-	return Word{Text: strings.ToValidUTF8(value, "\ufffd"), quoted: true}, rest, nil
+	if !utf8.ValidString(value) {
+		return Word{}, "", fmt.Errorf(`%s is not valid UTF-8, which keys and values must be; write é or \u00e9, not \xe9`,
+			Shorten(literal))
+	}
+	return Word{Text: value, quoted: true}, rest, nil
 }
 
 // Join writes words so that Split can read them back.

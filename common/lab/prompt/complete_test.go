@@ -36,3 +36,10 @@ func TestComplete_FinishesWordOrListsChoices(t *testing.T) {
 	require.Equal(t, "kill  1", got)
 	require.Equal(t, 5, pos)
 }
+
+func TestTab_StaysInQuotedValue(t *testing.T) {
+	line, pos, _ := new(Prompt).handleKey(Shell{}, `put "a b" "c"`, len(`put "a b" "c`), '\t')
+	require.Equal(t, `put "a b" "c\t"`, line)
+	require.Equal(t, len(line)-1, pos)
+	require.NotRegexp(t, insideQuotes, `put "a b" c`)
+}

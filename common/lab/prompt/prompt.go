@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -108,10 +109,16 @@ func (p *Prompt) Run(ctx context.Context, shell Shell) error {
 	return err
 }
 
+// insideQuotes matches a line that ends in a word whose quote is still open.
+var insideQuotes = regexp.MustCompile(`^(?:(?:"(?:\\.|[^"\\])*"|[^"\s]\S*)?\s)*"(?:\\.|[^"\\])*$`)
+
 // handleKey returns the line and the cursor's position after Tab or Ctrl-C. It leaves other keys to the editor.
 func (p *Prompt) handleKey(shell Shell, typed string, pos int, key rune) (line string, newPos int, handled bool) {
 	switch key {
 	case '\t':
+		if insideQuotes.MatchString(typed[:pos]) { // it's part of a value, perhaps a pasted one
+			return typed[:pos] + `\t` + typed[pos:], pos + len(`\t`), true
+		}
 		completed, choices := complete(typed[:pos], shell.Candidates)
 		if len(choices) > 0 {
 			p.print(strings.Join(choices, "  "))

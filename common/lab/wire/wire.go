@@ -8,12 +8,16 @@ package wire
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"sync"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"raftworkbook/common/node/cli"
 )
 
 // MaxLine is the length of the longest line in bytes, with its newline.
@@ -32,44 +36,49 @@ var ErrNotSent = errors.New("not sent")
 type Request struct {
 	ID        uint64  `json:"id"`
 	Op        string  `json:"op"`
-	Key       string  `json:"key,omitempty"`
-	Value     *string `json:"value,omitempty"`
-	Expect    *string `json:"expect,omitempty"`
-	Prefix    string  `json:"prefix,omitempty"`
-	Delimiter string  `json:"delimiter,omitempty"`
-	After     string  `json:"after,omitempty"`
-	Limit     int     `json:"limit,omitempty"`
-	TimeoutMS int64   `json:"timeout_ms,omitempty"`
+	Key       string  `json:"key,omitzero"`
+	Value     *string `json:"value,omitzero"`
+	Expect    *string `json:"expect,omitzero"`
+	Prefix    string  `json:"prefix,omitzero"`
+	Delimiter string  `json:"delimiter,omitzero"`
+	After     string  `json:"after,omitzero"`
+	Limit     int     `json:"limit,omitzero"`
+	TimeoutMS int64   `json:"timeout_ms,omitzero"`
 
-	Session        uint64  `json:"session,omitempty"`
-	Seq            uint64  `json:"seq,omitempty"`
-	Done           uint64  `json:"done,omitempty"`
-	MinIndex       uint64  `json:"min_index,omitempty"`
-	MaxStalenessMS *uint64 `json:"max_staleness_ms,omitempty"`
-	Linearizable   bool    `json:"linearizable,omitempty"`
+	Session        uint64  `json:"session,omitzero"`
+	Seq            uint64  `json:"seq,omitzero"`
+	Done           uint64  `json:"done,omitzero"`
+	MinIndex       uint64  `json:"min_index,omitzero"`
+	MaxStalenessMS *uint64 `json:"max_staleness_ms,omitzero"`
+	Linearizable   bool    `json:"linearizable,omitzero"`
+
+	Other map[string]string `json:",embed"` // any fields, for an operation that a reader has added
 }
 
 // A Response is one line from a server.
 type Response struct {
-	ID       uint64          `json:"id"`
-	OK       bool            `json:"ok"`
-	Error    *Error          `json:"error,omitempty"`
-	Found    *bool           `json:"found,omitempty"`
-	Value    *string         `json:"value,omitempty"`
-	Swapped  *bool           `json:"swapped,omitempty"`
-	Length   *int            `json:"length,omitempty"`
-	Keys     []string        `json:"keys,omitempty"`
-	Prefixes []string        `json:"prefixes,omitempty"`
-	More     bool            `json:"more,omitempty"`
-	Status   json.RawMessage `json:"status,omitempty"`
-	Log      []string        `json:"log,omitempty"`
+	ID       uint64         `json:"id"`
+	OK       bool           `json:"ok"`
+	Error    *Error         `json:"error,omitzero"`
+	Found    *bool          `json:"found,omitzero"`
+	Value    *string        `json:"value,omitzero"`
+	Swapped  *bool          `json:"swapped,omitzero"`
+	Length   *int           `json:"length,omitzero"`
+	Keys     []string       `json:"keys,omitzero"`
+	Prefixes []string       `json:"prefixes,omitzero"`
+	More     bool           `json:"more,omitzero"`
+	Status   jsontext.Value `json:"status,omitzero"`
+	Log      []string       `json:"log,omitzero"`
 
-	Session     uint64  `json:"session,omitempty"`
-	Index       uint64  `json:"index,omitempty"`
-	StalenessMS *uint64 `json:"staleness_ms,omitempty"`
+	Session     uint64  `json:"session,omitzero"`
+	Index       uint64  `json:"index,omitzero"`
+	StalenessMS *uint64 `json:"staleness_ms,omitzero"`
 
-	Members []Member `json:"members,omitempty"`
-	Stale   bool     `json:"stale,omitempty"`
+	Members []Member `json:"members,omitzero"`
+	Stale   bool     `json:"stale,omitzero"`
+	Cluster string   `json:"cluster,omitzero"`
+
+	Other cli.Fields `json:",embed"` // what else the response has
 }
 
 // A Member is a node of the cluster. State is "voter", "joining" or "leaving".
@@ -85,7 +94,7 @@ type Member struct {
 type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
-	Leader  string `json:"leader,omitempty"`
+	Leader  string `json:"leader,omitzero"`
 }
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
