@@ -1,8 +1,9 @@
 package conformance
 
 import (
-	"encoding/json"
 	"fmt"
+
+	"github.com/go-json-experiment/json"
 
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage7-membership/api"
