@@ -36,9 +36,9 @@ type client struct {
 	mu   sync.Mutex
 	seen uint64 // the highest index of any response
 
-	writing sync.Mutex // held during a write; guards the fields that follow
-	session uint64     // 0 if there is none
-	seq     uint64     // of the last write in the session
+	writing longLock // held during a write; guards the fields that follow
+	session uint64   // 0 if there is none
+	seq     uint64   // of the last write in the session
 	last    write
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,204 +18,226 @@ import (
 )
 
 func TestAnswers_CanBeReadBack(t *testing.T) {
-	l := startLab(t, Options{})
-	for _, c := range []struct{ line, want string }{
-		{"get x", "absent"},
-		{"put x 1", "ok"},
-		{"get x", "1"},
-		{`put x ""`, "ok"},
-		{"get x", `""`},
-		{`put "a key" "a\tvalue"`, "ok"},
-		{`get "a key"`, `"a\tvalue"`},
-		{`put x "\x1b[2J"`, "ok"},
-		{"get x", `"\x1b[2J"`},
-		{"put x absent", "ok"},
-		{"get x", `"absent"`},
-		{`cas x "absent" 2`, "swapped"},
-		{"cas x 1 3", "not swapped: 2"},
-		{"cas y absent 1", "swapped"},
-		{"cas y absent 2", "not swapped: 1"},
-		{"cas z 1 2", "not swapped: absent"},
-		{"append y 234", "4"},
-		{"delete y", "ok"},
-		{"delete y", "absent"},
-		{"put big x", `error too_large: more than "enough"`},
-		{"list none", "nothing"},
-		{"put /a/b 1", "ok"},
-		{"put /a/c/d 1", "ok"},
-		{"put /a/c/e 1", "ok"},
-		{"list /a/ /", "/a/b\n/a/c/"},
-		{"list", "/a/b\n/a/c/d\n/a/c/e\n... more"},
-		{`put "@n1" x @n1`, "ok"},
-		{`get "@n1"`, "x"},
-	} {
-		require.Equal(t, c.want, answer(t, l, c.line), c.line)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		for _, c := range []struct{ line, want string }{
+			{"get x", "absent"},
+			{"put x 1", "ok"},
+			{"get x", "1"},
+			{`put x ""`, "ok"},
+			{"get x", `""`},
+			{`put "a key" "a\tvalue"`, "ok"},
+			{`get "a key"`, `"a\tvalue"`},
+			{`put x "\x1b[2J"`, "ok"},
+			{"get x", `"\x1b[2J"`},
+			{"put x absent", "ok"},
+			{"get x", `"absent"`},
+			{`cas x "absent" 2`, "swapped"},
+			{"cas x 1 3", "not swapped: 2"},
+			{"cas y absent 1", "swapped"},
+			{"cas y absent 2", "not swapped: 1"},
+			{"cas z 1 2", "not swapped: absent"},
+			{"append y 234", "4"},
+			{"delete y", "ok"},
+			{"delete y", "absent"},
+			{"put big x", `error too_large: more than "enough"`},
+			{"list none", "nothing"},
+			{"put /a/b 1", "ok"},
+			{"put /a/c/d 1", "ok"},
+			{"put /a/c/e 1", "ok"},
+			{"list /a/ /", "/a/b\n/a/c/"},
+			{"list", "/a/b\n/a/c/d\n/a/c/e\n... more"},
+			{`put "@n1" x @n1`, "ok"},
+			{`get "@n1"`, "x"},
+		} {
+			require.Equal(t, c.want, answer(t, l, c.line), c.line)
+		}
+	})
 }
 
 func TestClient_FollowsRedirects(t *testing.T) {
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	l.client.leader.Store("n3") // wrong
-	run(t, l, "put x 1 => ok")
-	require.Equal(t, "n1", l.client.leader.Load())
-	run(t, l, "put x 2 @n2 => error not_leader: n2 only follows (the leader is n1)", "wait get x @n3 => 1",
-		"wait get x @n2 => 1", "kill n1 => ok", "get x => 1",
-		"put x 3 => error unavailable: no node accepts the request; n1 says: unavailable: not sent: connection refused")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 3})
+		l.client.leader.Store("n3") // wrong
+		run(t, l, "put x 1 => ok")
+		require.Equal(t, "n1", l.client.leader.Load())
+		run(t, l, "put x 2 @n2 => error not_leader: n2 only follows (the leader is n1)", "wait get x @n3 => 1",
+			"wait get x @n2 => 1", "kill n1 => ok", "get x => 1",
+			"put x 3 => error unavailable: no node accepts the request; n1 says: unavailable: not sent: connection refused")
+	})
 }
 
 func TestClient_RetriesUntilThereIsLeader(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 3, Nodes: 3})
-	run(t, l, "put x 1", "kill n1", "timeout 10s", "after 500ms lead n2", "put x 2 => ok")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 3})
+		run(t, l, "put x 1", "kill n1", "timeout 10s", "after 500ms lead n2", "put x 2 => ok")
+	})
 }
 
 func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 3, Nodes: 5})
-	run(t, l, "kill n1 n2 n3", "timeout 100ms",
-		"put x 1 => error unavailable: there is no leader")
-	require.Contains(t, l.display(answer(t, l, "put x 1")), " (only 2 of 5 nodes run, and writes need 3; restart some)")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 5})
+		run(t, l, "kill n1 n2 n3", "timeout 100ms",
+			"put x 1 => error unavailable: there is no leader")
+		require.Contains(t, l.display(answer(t, l, "put x 1")), " (only 2 of 5 nodes run, and writes need 3; restart some)")
+	})
 }
 
 func TestClient_NeverRepeatsRequestWithUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 3, Nodes: 3})
-	run(t, l, "append x a => 1", "timeout 100ms",
-		"cut client<n1", "append x b => error timeout: outcome unknown: no response within 100ms", // applied
-		"heal", "timeout 2s", "append x c => 3", "get x @n1 => abc",
-		"timeout 100ms", "cut client>n1", "append x d => error timeout: outcome unknown", // not applied
-		"heal", "timeout 2s", "append x e => 4", "get x @n1 => abce",
-		"put goodbye 1 => error timeout: outcome unknown")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 3})
+		run(t, l, "append x a => 1", "timeout 100ms",
+			"cut client<n1", "append x b => error timeout: outcome unknown: no response within 100ms", // applied
+			"heal", "timeout 2s", "append x c => 3", "get x @n1 => abc",
+			"timeout 100ms", "cut client>n1", "append x d => error timeout: outcome unknown", // not applied
+			"heal", "timeout 2s", "append x e => 4", "get x @n1 => abce",
+			"put goodbye 1 => error timeout: outcome unknown")
+	})
 }
 
 func TestClient_SaysWhenNothingWasSent(t *testing.T) {
-	l := startLab(t, Options{})
-	run(t, l, "put x 1 => ok")
-	interrupted, interrupt := context.WithCancel(t.Context())
-	interrupt()
-	answer, err := l.Run(interrupted, "append x 2")
-	require.NoError(t, err)
-	require.Equal(t, "error unavailable: not sent: interrupted", answer)
-	run(t, l, "timeout 1ns", "append x 3 => error unavailable: not sent: no connection in time", "timeout 2s",
-		"get x => 1")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		run(t, l, "put x 1 => ok")
+		interrupted, interrupt := context.WithCancel(t.Context())
+		interrupt()
+		answer, err := l.Run(interrupted, "append x 2")
+		require.NoError(t, err)
+		require.Equal(t, "error unavailable: not sent: interrupted", answer)
+
+		l.client.timeout.Store(0)
+		run(t, l, "append x 3 => error unavailable: not sent: no connection in time", "timeout 2s",
+			"get x => 1")
+	})
 }
 
 func TestRetry_IsAppliedOnceFromStage4On(t *testing.T) {
-	t.Parallel()
-	for _, opt := range []Options{{Stage: 0}, {Stage: 3, Nodes: 3}, {Stage: 4, Nodes: 3}} {
-		l := startLab(t, opt)
-		run(t, l, "append x a => 1", "retry => 1 | stage0-3: 2", "retry => 1 | stage0-3: 3",
-			"get x => a | stage0-3: aaa",
-			"delete x => ok", "timeout 200ms", "cut client<n1", "append x b => error timeout", "heal", "timeout 5s",
-			"retry => 1 | stage0-3: 2", "get x => b | stage0-3: bb",
-			"cas lock absent me => swapped", "retry => swapped | stage0-3: not swapped: me")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, opt := range []Options{{Stage: 0}, {Stage: 3, Nodes: 3}, {Stage: 4, Nodes: 3}} {
+			l := startLab(t, opt)
+			run(t, l, "append x a => 1", "retry => 1 | stage0-3: 2", "retry => 1 | stage0-3: 3",
+				"get x => a | stage0-3: aaa",
+				"delete x => ok", "timeout 200ms", "cut client<n1", "append x b => error timeout", "heal", "timeout 5s",
+				"retry => 1 | stage0-3: 2", "get x => b | stage0-3: bb",
+				"cas lock absent me => swapped", "retry => swapped | stage0-3: not swapped: me")
+		}
+	})
 }
 
 func TestRetry_GoesToSameNode(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4, Nodes: 3})
-	run(t, l, "put x 1 @n2 => error not_leader", "retry => error not_leader", "put x 1 @n1 => ok")
-	requireErrors(t, startLab(t, Options{}),
-		[]wrongLine{{"retry", "there's no write to send again yet; start with put x 1"}})
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 3})
+		run(t, l, "put x 1 @n2 => error not_leader", "retry => error not_leader", "put x 1 @n1 => ok")
+		requireErrors(t, startLab(t, Options{}),
+			[]wrongLine{{"retry", "there's no write to send again yet; start with put x 1"}})
+	})
 }
 
 func TestSession_IsReplacedWhenExpired(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4})
-	run(t, l, "append x a => 1", "kill n1", "restart n1", "lead n1", "append x b => 2", "retry => 2",
-		"kill n1", "restart n1", "lead n1", "retry => error session_expired", "retry => error session_expired",
-		"append x c => 3", "retry => 3")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4})
+		run(t, l, "append x a => 1", "kill n1", "restart n1", "lead n1", "append x b => 2", "retry => 2",
+			"kill n1", "restart n1", "lead n1", "retry => error session_expired", "retry => error session_expired",
+			"append x c => 3", "retry => 3")
+	})
 }
 
 func TestSession_MustBeOpenBeforeWrite(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4, Nodes: 3})
-	run(t, l, "timeout 500ms", "cut client<n1", "put x 1 => error unavailable: not sent: no session could be opened",
-		"heal", "get x => absent", "timeout 5s", "retry => ok", "get x => 1")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 3})
+		run(t, l, "timeout 500ms", "cut client<n1", "put x 1 => error unavailable: not sent: no session could be opened",
+			"heal", "get x => absent", "timeout 5s", "retry => ok", "get x => 1")
+	})
 }
 
 func TestSession_NumbersConcurrentWrites(t *testing.T) {
-	l := startLab(t, Options{Stage: 4})
-	var wg sync.WaitGroup
-	for range 100 {
-		wg.Go(func() { l.Run(t.Context(), "append x a") })
-	}
-	wg.Wait()
-	run(t, l, "append x b => 101", "log n1 => 1@1235 no-op 2@1235 register")
-	require.EqualValues(t, 101, l.client.seq)
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4})
+		var wg sync.WaitGroup
+		for range 100 {
+			wg.Go(func() { l.Run(t.Context(), "append x a") })
+		}
+		wg.Wait()
+		run(t, l, "append x b => 101", "log n1 => 1@1235 no-op 2@1235 register")
+		require.EqualValues(t, 101, l.client.seq)
+	})
 }
 
 func TestRead_SeesOwnWritesFromStage4On(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4, Nodes: 3})
-	run(t, l, "put x 1", "wait get x @n2 => 1", "slow n1>n2 300ms", "put x 2 => ok", "get x @n2 => 2", "heal")
-	run(t, l, "isolate n2", "put x 3", "wait get x @n3 => 3", "timeout 1s", "get x @n2 => error stale: n2 is behind")
-	l.client.leader.Store("n2")
-	run(t, l, "timeout 2s", "get x => 3") // from another node, in time
-	resp, err := l.admin(t.Context(), l.nodes()[1], wire.Request{Op: "get", Key: "x"})
-	require.NoError(t, err)
-	require.Equal(t, "2", *resp.Value, "for another client")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 3})
+		run(t, l, "put x 1", "wait get x @n2 => 1", "slow n1>n2 300ms", "put x 2 => ok", "get x @n2 => 2", "heal")
+		run(t, l, "isolate n2", "put x 3", "wait get x @n3 => 3", "timeout 1s", "get x @n2 => error stale: n2 is behind")
+		l.client.leader.Store("n2")
+		run(t, l, "timeout 2s", "get x => 3") // from another node, in time
+		resp, err := l.admin(t.Context(), l.nodes()[1], wire.Request{Op: "get", Key: "x"})
+		require.NoError(t, err)
+		require.Equal(t, "2", *resp.Value, "for another client")
 
-	l = startLab(t, Options{Stage: 3, Nodes: 2})
-	run(t, l, "put x 1", "wait get x @n2 => 1", "isolate n2", "put x 2", "get x => 2", "get x @n2 => 1")
+		l = startLab(t, Options{Stage: 3, Nodes: 2})
+		run(t, l, "put x 1", "wait get x @n2 => 1", "isolate n2", "put x 2", "get x => 2", "get x @n2 => 1")
+	})
 }
 
 func TestRead_KeepsStalenessBound(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4, Nodes: 2})
-	run(t, l, "put x 1", "wait get x @n2 => 1", "get x within 1h @n2 => 1", "wait get x within 10ms @n2 => error stale",
-		"get x within 10ms => 1")
-	for _, line := range []string{"get x within", "get x within soon", "get x 1s @n1", "get x since 1s"} {
-		requireErrors(t, l, []wrongLine{{line, "such as: get x within 1s"}})
-	}
-	requireErrors(t, startLab(t, Options{Stage: 2}),
-		[]wrongLine{{"get x within 1s", "within needs stage 4 or later; this is stage 2"}})
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 2})
+		run(t, l, "put x 1", "wait get x @n2 => 1", "get x within 1h @n2 => 1", "wait get x within 10ms @n2 => error stale",
+			"get x within 10ms => 1")
+		for _, line := range []string{"get x within", "get x within soon", "get x 1s @n1", "get x since 1s"} {
+			requireErrors(t, l, []wrongLine{{line, "such as: get x within 1s"}})
+		}
+		requireErrors(t, startLab(t, Options{Stage: 2}),
+			[]wrongLine{{"get x within 1s", "within needs stage 4 or later; this is stage 2"}})
+	})
 }
 
 func TestSend_PassesLinesAsTheyAre(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 2, Nodes: 2})
-	run(t, l, `send {"id":7,"op":"put","key":"x","value":"1"} {"id":8,"op":"get","key":"x"} => `+
-		`{"id":7,"index":1,"ok":true} {"found":true,"id":8,"index":1,"ok":true,"value":"1"}`,
-		"timeout 300ms", "pause n2", `send {"id":1,"op":"get","key":"x"} @n2 => error timeout`,
-		"kill n2", "send x @n2 => error unavailable",
-		"send nonsense => error timeout: outcome unknown: connection lost")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 2})
+		run(t, l, `send {"id":7,"op":"put","key":"x","value":"1"} {"id":8,"op":"get","key":"x"} => `+
+			`{"id":7,"index":1,"ok":true} {"found":true,"id":8,"index":1,"ok":true,"value":"1"}`,
+			"timeout 300ms", "pause n2", `send {"id":1,"op":"get","key":"x"} @n2 => error timeout`,
+			"kill n2", "send x @n2 => error unavailable",
+			"send nonsense => error timeout: outcome unknown: connection lost")
+	})
 }
 
 func TestSend_GetsLateResponseOfPreviousSend(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 0, Nodes: 1})
-	run(t, l, "timeout 300ms", "pause n1", `send {"id":1,"op":"get","key":"x"} => error timeout`)
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 0, Nodes: 1})
+		run(t, l, "timeout 300ms", "pause n1", `send {"id":1,"op":"get","key":"x"} => error timeout`)
 
-	run(t, l, "timeout 10s", "resume n1")
-	require.Contains(t, answer(t, l, `send {"id":2,"op":"get","key":"x"}`), `"id":1`)
+		run(t, l, "timeout 10s", "resume n1")
+		require.Contains(t, answer(t, l, `send {"id":2,"op":"get","key":"x"}`), `"id":1`)
+	})
 }
 
 func TestProgram_GetsServersAndFlags(t *testing.T) {
-	t.Parallel()
-	for stage, want := range map[int]string{1: "-servers\nN1\na\nb c", 3: "-servers\nN1\na\nb c", 4: "a\nb c"} {
-		l := startLab(t, Options{Stage: stage, Nodes: min(stage, 3)})
-		var clients []string
-		for _, n := range l.Nodes() {
-			clients = append(clients, n.Client)
+	synctest.Test(t, func(t *testing.T) {
+		for stage, want := range map[int]string{1: "-servers\nN1\na\nb c", 3: "-servers\nN1\na\nb c", 4: "a\nb c"} {
+			l := startLab(t, Options{Stage: stage, Nodes: min(stage, 3)})
+			var clients []string
+			for _, n := range l.Nodes() {
+				clients = append(clients, n.Client)
+			}
+			require.Equal(t, strings.ReplaceAll(want, "N1", clients[0]), answer(t, l, `run say a "b c"`))
+			require.Equal(t, strings.Join(clients, ","), answer(t, l, "run servers"))
 		}
-		require.Equal(t, strings.ReplaceAll(want, "N1", clients[0]), answer(t, l, `run say a "b c"`))
-		require.Equal(t, strings.Join(clients, ","), answer(t, l, "run servers"))
-	}
+	})
 }
 
 func TestProgram_IgnoresOtherClusterInEnvironment(t *testing.T) {
 	t.Setenv(serversEnv, "example.com:7001")
 	t.Setenv(clusterEnv, "other")
 
-	l := startLab(t, Options{Stage: 4})
+	l := startProcesses(t, Options{Stage: 4})
 	run(t, l, "run servers => "+l.ports.addr(1), `run cluster => ""`)
 }
 
 func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 	t.Parallel()
-	l := startLab(t, Options{Stage: 4})
+	l := startProcesses(t, Options{Stage: 4})
 	run(t, l, "run say absent => absent", `run say "a b" => a b`, `run nothing => ""`,
 		"run fail timeout: too late => error timeout: too late", "run fall => error exit status 3",
 		`run fail "\x1b[2J" => error \x1b[2J`, `run say "\x1b[2J" => \x1b[2J`)

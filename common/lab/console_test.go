@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,61 +43,65 @@ func TestReset_ForgetsClusterButKeepsDirectory(t *testing.T) {
 }
 
 func TestReset_SurvivesMistakes(t *testing.T) {
-	t.Parallel()
-	c := openConsole(t, Options{})
+	synctest.Test(t, func(t *testing.T) {
+		c := openConsole(t, inMemory(t, Options{}))
 
-	for _, step := range []struct{ line, shown string }{
-		{"put x kept", "ok"},
-		{"reset 0", "0 is not a number of nodes"},
-		{"reset 2", "needs stage 2"},
-		{"play missing.scene", "no such file"},
-		{"get x", "kept"},
-		{"reset -frob", "flag provided but not defined: -frob"},
-		{"get x", "no cluster runs; reset starts one"},
-		{"reset", "started n1 afresh"},
-		{"get x", "absent"},
-	} {
-		require.Contains(t, typed(c, step.line), step.shown, step.line)
-	}
+		for _, step := range []struct{ line, shown string }{
+			{"put x kept", "ok"},
+			{"reset 0", "0 is not a number of nodes"},
+			{"reset 2", "needs stage 2"},
+			{"play missing.scene", "no such file"},
+			{"get x", "kept"},
+			{"reset -frob", "flag provided but not defined: -frob"},
+			{"get x", "no cluster runs; reset starts one"},
+			{"reset", "started n1 afresh"},
+			{"get x", "absent"},
+		} {
+			require.Contains(t, typed(c, step.line), step.shown, step.line)
+		}
+	})
 }
 
 func TestReset_WorksFromPage(t *testing.T) {
-	t.Parallel()
-	c := openConsole(t, Options{})
-	old := c.lab()
+	synctest.Test(t, func(t *testing.T) {
+		c := openConsole(t, inMemory(t, Options{}))
+		old := c.lab()
 
-	require.Equal(t, "started n1 afresh", old.runFromPage(old.ctx, "reset"))
-	require.NotSame(t, old, c.lab())
+		require.Equal(t, "started n1 afresh", old.runFromPage(old.ctx, "reset"))
+		require.NotSame(t, old, c.lab())
+	})
 }
 
 func TestPlay_FindsScenesOfStage(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "my [raft]", "stage0-first", "scenes")
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	t.Chdir(dir)
-	for name, text := range map[string]string{
-		"fresh":   "wait get x => 1 | stage0: absent",
-		"nested":  "play nested",
-		"._fresh": "",
-	} {
-		require.NoError(t, os.WriteFile(name+sceneSuffix, []byte(text), 0o644))
-	}
-	t.Setenv("NO_COLOR", "1")
-	c := openConsole(t, Options{})
+	synctest.Test(t, func(t *testing.T) {
+		dir := filepath.Join(t.TempDir(), "my [raft]", "stage0-first", "scenes")
+		require.NoError(t, os.MkdirAll(dir, 0o755))
+		t.Chdir(dir)
+		for name, text := range map[string]string{
+			"fresh":   "wait get x => 1 | stage0: absent",
+			"nested":  "play nested",
+			"._fresh": "",
+		} {
+			require.NoError(t, os.WriteFile(name+sceneSuffix, []byte(text), 0o644))
+		}
+		t.Setenv("NO_COLOR", "1")
+		c := openConsole(t, inMemory(t, Options{}))
 
-	require.Equal(t, "fresh\nnested", typed(c, "play"))
-	require.Equal(t, []string{"fresh", "nested"}, c.candidates([]string{"play"}))
-	require.Equal(t, `stage 0 has no scene "frob"; play lists them`, typed(c, "play frob"))
-	require.Contains(t, typed(c, "play nested"), "don't work in a scene")
+		require.Equal(t, "fresh\nnested", typed(c, "play"))
+		require.Equal(t, []string{"fresh", "nested"}, c.candidates([]string{"play"}))
+		require.Equal(t, `stage 0 has no scene "frob"; play lists them`, typed(c, "play frob"))
+		require.Contains(t, typed(c, "play nested"), "don't work in a scene")
 
-	const played = "> wait get x => absent\nabsent ✓\n"
-	typed(c, "put x 1")
-	require.Equal(t, played, typed(c, "play fresh"))
-	require.Equal(t, "saved my.scene", typed(c, "save my.scene"))
-	require.Contains(t, typed(c, "play my.scene"), played)
+		const played = "> wait get x => absent\nabsent ✓\n"
+		typed(c, "put x 1")
+		require.Equal(t, played, typed(c, "play fresh"))
+		require.Equal(t, "saved my.scene", typed(c, "save my.scene"))
+		require.Contains(t, typed(c, "play my.scene"), played)
 
-	interrupted, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err := c.run(interrupted, "play fresh", io.Discard)
-	require.ErrorContains(t, err, "interrupted")
-	require.Equal(t, "ok", typed(c, "put x 1"))
+		interrupted, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err := c.run(interrupted, "play fresh", io.Discard)
+		require.ErrorContains(t, err, "interrupted")
+		require.Equal(t, "ok", typed(c, "put x 1"))
+	})
 }

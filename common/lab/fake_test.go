@@ -5,12 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"log"
 	"maps"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -25,6 +25,7 @@ import (
 
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/host"
 	"raftworkbook/common/node/proxy"
 )
 
@@ -32,12 +33,7 @@ import (
 // the stage in FAKE_STAGE.
 func TestMain(m *testing.M) {
 	if Child() {
-		if os.Args[1] == "node" {
-			fakeNode()
-		} else {
-			os.Exit(fakeCommand(os.Args[1], os.Args[2:]))
-		}
-		return
+		os.Exit(fakeProgram(host.OS(), os.Args[1:]))
 	}
 	if stage := os.Getenv("FAKE_STAGE"); stage != "" {
 		os.Exit(Command(int(stage[0]-'0'), 1, os.Args[2:]))
@@ -45,6 +41,14 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	flag.Set("test.parallel", "4") // most of them wait for a lab
 	goleak.VerifyTestMain(m)
+}
+
+// fakeProgram stands in for a stage's program.
+func fakeProgram(h *host.Host, args []string) int {
+	if args[0] == "node" {
+		return fakeNode(h, args[1:])
+	}
+	return fakeCommand(h, args[0], args[1:])
 }
 
 // A fake is a node that does just enough. It has a map, and a leader that sends each write to all others without
@@ -57,6 +61,9 @@ func TestMain(m *testing.M) {
 //
 // It remembers sessions only in memory and only where they were opened. Its staleness is the time since the last write.
 type fake struct {
+	host *host.Host
+	exit chan int // takes the exit code
+
 	id, via        string
 	clients, peers map[string]string // addresses by node
 	file           string
@@ -79,9 +86,12 @@ type fake struct {
 // commitTime is how long a new leader takes until it accepts requests.
 const commitTime = 50 * time.Millisecond
 
-func fakeNode() {
-	flags := flag.NewFlagSet("node", flag.ExitOnError)
+func fakeNode(h *host.Host, args []string) int {
+	flags := flag.NewFlagSet("node", flag.ContinueOnError)
+	flags.SetOutput(h.Stderr)
 	f := &fake{
+		host:      h,
+		exit:      make(chan int, 1),
 		clients:   map[string]string{},
 		peers:     map[string]string{},
 		data:      map[string]string{},
@@ -98,17 +108,18 @@ func fakeNode() {
 	peer := flags.String("peer", "", "")
 	cluster := flags.String("cluster", "", "")
 	dir := flags.String("data", "", "")
-	exitWithStdin := flags.Bool("exit-on-stdin-close", false, "")
-	for _, ignored := range []string{"trace", "json"} {
+	for _, ignored := range []string{"trace", "json", "exit-on-stdin-close"} {
 		flags.Bool(ignored, false, "")
 	}
 	identity := auth.Flags(flags)
-	flags.Parse(os.Args[2:])
+	if err := flags.Parse(args); err != nil {
+		return 2
+	}
 
 	var err error
 	f.identity, err = identity.Load()
 	if err != nil {
-		f.die(err)
+		return f.fail(err)
 	}
 
 	if *cluster == "" {
@@ -124,7 +135,9 @@ func fakeNode() {
 	}
 
 	if *dir != "" {
-		f.load(*dir)
+		if err := f.load(*dir); err != nil {
+			return f.fail(err)
+		}
 		f.leader = os.Getenv("FAKE_ELECTED")
 		if f.leader != "" {
 			f.term = 0
@@ -145,49 +158,56 @@ func fakeNode() {
 
 	for _, addr := range []string{*listen, *peer} {
 		if addr != "" {
-			l, err := net.Listen("tcp", addr)
+			l, err := h.Listen("tcp", addr)
 			if err != nil {
-				f.die(err)
+				return f.fail(err)
 			}
 			go f.accept(f.identity.Listen(l, auth.Options{Log: log.Printf}))
 		}
 	}
 
-	fmt.Printf("%s listening on %s\n", f.id, *listen)
-	if *exitWithStdin {
-		io.Copy(io.Discard, os.Stdin)
-		os.Exit(0)
+	fmt.Fprintf(h.Stdout, "%s listening on %s\n", f.id, *listen)
+	closed := make(chan struct{})
+	go func() {
+		io.Copy(io.Discard, h.Stdin)
+		close(closed)
+	}()
+
+	select {
+	case code := <-f.exit:
+		return code
+	case <-closed:
+		return 0
 	}
-	select {}
 }
 
-func (f *fake) die(err error) {
-	fmt.Fprintln(os.Stderr, err)
-	os.Exit(1)
+func (f *fake) fail(err error) (exitCode int) {
+	fmt.Fprintln(f.host.Stderr, err)
+	return 1
 }
 
-func (f *fake) load(dir string) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		f.die(err)
+func (f *fake) load(dir string) error {
+	if err := f.host.Files.Mkdir(dir); err != nil {
+		return err
 	}
 	f.file = filepath.Join(dir, "data")
-	b, err := os.ReadFile(f.file)
-	if errors.Is(err, os.ErrNotExist) {
-		return
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &f.data)
-	}
+	file, err := f.host.Files.Open(f.file)
 	if err != nil {
-		f.die(fmt.Errorf("the data is damaged: %w", err))
+		return nil // it's new
 	}
+	defer file.Close()
+
+	if err := json.NewDecoder(io.NewSectionReader(file, 0, math.MaxInt64)).Decode(&f.data); err != nil {
+		return fmt.Errorf("the data is damaged: %w", err)
+	}
+	return nil
 }
 
 func (f *fake) accept(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
-			f.die(err)
+			return
 		}
 		go f.serve(conn)
 	}
@@ -300,9 +320,9 @@ func (f *fake) tell(r wire.Request) {
 			var conn net.Conn
 			var err error
 			if f.via != "" {
-				conn, err = proxy.Dial(ctx, new(net.Dialer).DialContext, f.via, f.id, addr)
+				conn, err = proxy.Dial(ctx, f.host.Dial, f.via, f.id, addr)
 			} else {
-				conn, err = net.Dial("tcp", addr)
+				conn, err = f.host.Dial(ctx, "tcp", addr)
 			}
 			if err != nil {
 				return
@@ -360,7 +380,7 @@ func (f *fake) once(r wire.Request, told bool) (answer map[string]any) {
 // apply executes a request. The caller holds the lock.
 func (f *fake) apply(r wire.Request, told bool) map[string]any {
 	if f.traced {
-		fmt.Fprintf(os.Stderr, "%s arrives\n  a detail of %s\n  another\n", r.Op, f.id)
+		fmt.Fprintf(f.host.Stderr, "%s arrives\n  a detail of %s\n  another\n", r.Op, f.id)
 	}
 
 	old, found := f.data[r.Key]
@@ -423,10 +443,11 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 	case "put":
 		switch r.Key {
 		case "crash":
-			fmt.Fprintln(os.Stderr, "panic: "+*r.Value+"\n\ngoroutine 1 [running]:")
-			os.Exit(2)
+			fmt.Fprintln(f.host.Stderr, "panic: "+*r.Value+"\n\ngoroutine 1 [running]:")
+			f.exit <- 2
+			time.Sleep(time.Second) // the process ends before it responds
 		case "say":
-			fmt.Println(*r.Value)
+			fmt.Fprintln(f.host.Stdout, *r.Value)
 		case "big":
 			return map[string]any{"error": wire.Error{Code: "too_large", Message: "more\nthan \"enough\""}}
 		}
@@ -526,14 +547,17 @@ func (f *fake) status() map[string]any {
 
 func (f *fake) set(key, value string) {
 	f.data[key] = value
-	if f.file != "" {
-		b, _ := json.Marshal(f.data)
-		err := os.WriteFile(f.file+".new", b, 0o644) // a kill at any moment leaves the old one or the new one
-		err = errors.Join(err, os.Rename(f.file+".new", f.file))
-		if err != nil {
-			f.die(err)
-		}
+	if f.file == "" {
+		return
 	}
+
+	file, err := f.host.Files.Create(f.file + ".new") // a kill at any moment leaves the old one or the new one
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	json.NewEncoder(io.NewOffsetWriter(file, 0)).Encode(f.data)
+	f.host.Files.Rename(f.file+".new", f.file)
 }
 
 func (f *fake) list(r wire.Request) map[string]any {
@@ -560,21 +584,21 @@ func (f *fake) list(r wire.Request) map[string]any {
 }
 
 // fakeCommand stands in for a stage's client.
-func fakeCommand(name string, args []string) int {
+func fakeCommand(h *host.Host, name string, args []string) int {
 	switch name {
 	case "say":
-		fmt.Println(strings.Join(args, "\n"))
+		fmt.Fprintln(h.Stdout, strings.Join(args, "\n"))
 	case "servers":
-		fmt.Println(os.Getenv(serversEnv))
+		fmt.Fprintln(h.Stdout, h.Getenv(serversEnv))
 	case "cluster":
-		fmt.Println(os.Getenv(clusterEnv))
+		fmt.Fprintln(h.Stdout, h.Getenv(clusterEnv))
 	case "nothing":
-		fmt.Println()
+		fmt.Fprintln(h.Stdout)
 	case "flood":
-		fmt.Print(strings.Repeat("x", maxOutput), "y")
+		fmt.Fprint(h.Stdout, strings.Repeat("x", maxOutput), "y")
 	case "fail":
-		fmt.Println("half an answer")
-		fmt.Fprintf(os.Stderr, "%s\nmore\n", strings.Join(args, " "))
+		fmt.Fprintln(h.Stdout, "half an answer")
+		fmt.Fprintf(h.Stderr, "%s\nmore\n", strings.Join(args, " "))
 		return 2
 	case "fall":
 		return 3

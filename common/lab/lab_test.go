@@ -15,16 +15,41 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/inmem"
+	"raftworkbook/common/lab/machine"
 )
 
-// startLab starts a lab of fake nodes that is closed after the test. The test fails if a node crashed.
+// inMemory returns the options for a lab of fake nodes in memory. The test must run in virtual time.
+func inMemory(t *testing.T, opt Options) Options {
+	m := inmem.New(fakeProgram, inmem.Seed())
+	t.Cleanup(func() {
+		m.Wait()
+		time.Sleep(time.Minute) // a fake leaves goroutines behind
+	})
+	opt.Machine = m
+	return opt
+}
+
+// startLab starts a lab in memory that is closed after the test. The test fails if a node crashed.
 func startLab(t *testing.T, opt Options) *Lab {
 	t.Helper()
+	l, err := Start(t.Context(), inMemory(t, opt))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	return l
+}
+
+// startProcesses is startLab on the operating system. The test must not depend on how long anything takes.
+func startProcesses(t *testing.T, opt Options) *Lab {
+	t.Helper()
+
+	opt.Patience = 10
 
 	// Old data needs its old ports, which another test's lab or its starting children may hold for a while.
 	var l *Lab
@@ -93,13 +118,11 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 	require.DirExists(t, l.Nodes()[0].Dir)
 	nodes := l.nodes()
 
-	began := time.Now()
 	require.NoError(t, l.Close())
-	require.Less(t, time.Since(began), 3*time.Second)
 	require.NoError(t, l.Close(), "a second time")
 
 	for _, n := range nodes {
-		require.ErrorIs(t, syscall.Kill(n.proc.cmd.Process.Pid, 0), syscall.ESRCH)
+		require.ErrorIs(t, syscall.Kill(n.proc.PID(), 0), syscall.ESRCH)
 	}
 	_, err = l.ports.Accept()
 	require.ErrorIs(t, err, net.ErrClosed)
@@ -129,7 +152,7 @@ func TestPorts_DifferBetweenLabs(t *testing.T) {
 }
 
 func TestPorts_MustBeFreeForEachNode(t *testing.T) {
-	p, err := claimPorts("", 0, 3)
+	p, err := claimPorts(machine.OS{}, "", 0, 3)
 	require.NoError(t, err)
 	defer p.Close()
 	for _, addr := range []string{p.addr(3), p.addr(103)} {
@@ -140,13 +163,13 @@ func TestPorts_MustBeFreeForEachNode(t *testing.T) {
 		require.NoError(t, used.Close())
 	}
 	require.NoError(t, p.checkFree(3))
-	_, err = claimBlock(p.block, 1)
+	_, err = claimBlock(machine.OS{}, p.block, 1)
 	require.ErrorIs(t, err, syscall.EADDRINUSE)
 }
 
 // A child process inherits open sockets until it executes its own program.
 func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
-	p, err := claimPorts("", 0, maxNodes)
+	p, err := claimPorts(machine.OS{}, "", 0, maxNodes)
 	require.NoError(t, err)
 	defer p.Close()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -161,7 +184,7 @@ func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
 		})
 	}
 	for i := range 4000 {
-		if n := 1 + i%maxNodes; bindable(p.port(n)) == nil {
+		if n := 1 + i%maxNodes; p.machine.CheckPort(p.port(n)) == nil {
 			l, err := net.Listen("tcp", p.addr(n))
 			require.NoError(t, err)
 			l.Close()
@@ -176,7 +199,7 @@ var nextBlock atomic.Int64
 func reservePorts(t *testing.T, dir string) int {
 	nextBlock.CompareAndSwap(0, int64(blocks/2+rand.IntN(blocks/4))) // other tests may run at the same time
 	for block := int(nextBlock.Add(1)); block < blocks; block = int(nextBlock.Add(1)) {
-		if p, err := claimBlock(block, maxNodes); err == nil {
+		if p, err := claimBlock(machine.OS{}, block, maxNodes); err == nil {
 			require.NoError(t, p.Close())
 			require.NoError(t, os.WriteFile(filepath.Join(dir, portsFile), fmt.Appendf(nil, "%d\n", p.block), 0o644))
 			return p.block
@@ -190,7 +213,7 @@ func TestPorts_BelongToData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	block := reservePorts(t, dir)
-	l := startLab(t, Options{Stage: 3, Dir: dir})
+	l := startProcesses(t, Options{Stage: 3, Dir: dir})
 	require.Equal(t, block, l.ports.block)
 
 	_, err := Start(t.Context(), Options{Stage: 3, Dir: dir})
@@ -206,31 +229,33 @@ func TestPorts_BelongToData(t *testing.T) {
 	}
 
 	empty := filepath.Join(t.TempDir(), "new")
-	l = startLab(t, Options{Stage: 3, Dir: empty})
+	l = startProcesses(t, Options{Stage: 3, Dir: empty})
 	text, err := os.ReadFile(filepath.Join(empty, portsFile))
 	require.NoError(t, err)
 	require.Equal(t, fmt.Sprintf("%d\n", l.ports.block), string(text))
 }
 
 func TestFlags_FitEachStage(t *testing.T) {
-	t.Setenv("FAKE_ELECTED", "n1")
-	const always = "-listen 127.0.0.1:7001 -exit-on-stdin-close"
-	const cluster = "n1=127.0.0.1:7101/127.0.0.1:7001,n2=127.0.0.1:7102/127.0.0.1:7002"
-	for stage, want := range map[int]string{
-		0: always,
-		2: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -leader n1",
-		3: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -data /d/n1",
-		7: always + " -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
-	} {
-		l := startLab(t, Options{Stage: stage})
-		n1 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}
-		n2 := Node{ID: "n2", Client: ports{}.addr(2), Peer: ports{}.addr(102)}
-		if stage >= grammar.FirstDurable {
-			n1.Dir = "/d/n1"
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		const always = "-listen 127.0.0.1:7001 -exit-on-stdin-close"
+		const cluster = "n1=127.0.0.1:7101/127.0.0.1:7001,n2=127.0.0.1:7102/127.0.0.1:7002"
+		for stage, want := range map[int]string{
+			0: always,
+			2: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -leader n1",
+			3: always + " -peer 127.0.0.1:7101 -cluster " + cluster + " -proxy VIA -data /d/n1",
+			7: always + " -peer 127.0.0.1:7101 -proxy VIA -data /d/n1",
+		} {
+			l := startLab(t, Options{Stage: stage})
+			n1 := Node{ID: "n1", Client: ports{}.addr(1), Peer: ports{}.addr(101)}
+			n2 := Node{ID: "n2", Client: ports{}.addr(2), Peer: ports{}.addr(102)}
+			if stage >= grammar.FirstDurable {
+				n1.Dir = "/d/n1"
+			}
+			flags := strings.Join(l.flags(&node{Node: n1}, []Node{n1, n2}), " ")
+			require.Equal(t, want, strings.ReplaceAll(flags, l.ports.Addr().String(), "VIA"))
 		}
-		flags := strings.Join(l.flags(&node{Node: n1}, []Node{n1, n2}), " ")
-		require.Equal(t, want, strings.ReplaceAll(flags, l.ports.Addr().String(), "VIA"))
-	}
+	})
 }
 
 func TestStart_ExplainsWhatIsWrong(t *testing.T) {
@@ -248,7 +273,7 @@ func TestStart_ExplainsWhatIsWrong(t *testing.T) {
 		{Options{Stage: 6, TLS: true}, "TLS needs stage 7"},
 		{Options{Bin: "/nonexistent/node"}, "n1 can't start: fork/exec"},
 		{Options{Stage: 3, Nodes: 3, Dir: broken},
-			"n2 can't start: exit status 1: the data is damaged: unexpected end of JSON input"},
+			"n2 can't start: exit status 1: the data is damaged: unexpected EOF"},
 		{Options{Stage: 3, Nodes: 3}, "n1 can't become the leader: unknown_op: lead"},
 	} {
 		l, err := Start(t.Context(), c.opt)
@@ -265,23 +290,24 @@ func TestStart_EndsWithItsContext(t *testing.T) {
 }
 
 func TestStart_MakesFirstNodeLeaderOfNewCluster(t *testing.T) {
-	t.Parallel()
-	for _, opt := range []Options{{Stage: 3, Nodes: 3}, {Stage: 4, Nodes: 1}, {Stage: 3, Nodes: 3, Direct: true}} {
-		l := startLab(t, opt)
-		require.NotContains(t, l.banner(), "there is no leader")
-		run(t, l, "log n1 => 1@1235 no-op", "put x 1 @n1 => ok")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for _, opt := range []Options{{Stage: 3, Nodes: 3}, {Stage: 4, Nodes: 1}, {Stage: 3, Nodes: 3, Direct: true}} {
+			l := startLab(t, opt)
+			require.NotContains(t, l.banner(), "there is no leader")
+			run(t, l, "log n1 => 1@1235 no-op", "put x 1 @n1 => ok")
+		}
+	})
 }
 
 func TestStart_LeavesExistingDataToOperator(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	reservePorts(t, dir)
-	l := startLab(t, Options{Stage: 3, Nodes: 3, Dir: dir})
+	l := startProcesses(t, Options{Stage: 3, Nodes: 3, Dir: dir})
 	run(t, l, "put x 1 => ok", "wait get x @n3 => 1")
 	require.NoError(t, l.Close())
 
-	l = startLab(t, Options{Stage: 3, Nodes: 4, Dir: dir})
+	l = startProcesses(t, Options{Stage: 3, Nodes: 4, Dir: dir})
 	const advice = `there is no leader; choose one with lead NODE (first read "Manual failover" in chapter 3)`
 	require.Contains(t, l.banner(), "The data is from an earlier run, so "+advice)
 	run(t, l, "timeout 1s", "put x 2 => error unavailable: "+advice, "log n1 => nothing", "lead n3 => ok",
@@ -294,7 +320,7 @@ func TestStart_AcceptsLeaderOfOtherProgram(t *testing.T) {
 	bin, err := os.Executable()
 	require.NoError(t, err)
 
-	l := startLab(t, Options{Stage: 5, Nodes: 3, Bin: bin, Program: "the stage"})
+	l := startProcesses(t, Options{Stage: 5, Nodes: 3, Bin: bin, Program: "the stage"})
 	run(t, l, "log n1 => nothing", "put x 1 @n2 => ok", "log n2 => 1@0 register 2@0 put x=1",
 		"kill leader", "timeout 1s", "put x 2 => error unavailable: there is no leader")
 }
@@ -303,98 +329,105 @@ func TestNodes_KeepDataAcrossCrashes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	reservePorts(t, dir)
-	l := startLab(t, Options{Stage: 3, Dir: dir})
-	run(t, l, "put x 1 => ok", "kill n1 => ok", "timeout 100ms", "get x => error unavailable", "timeout 2s",
+	l := startProcesses(t, Options{Stage: 3, Dir: dir})
+	run(t, l, "put x 1 => ok", "kill n1 => ok", "get x @n1 => error unavailable",
 		"restart n1 => ok", "get x => 1", "restart n1 => ok", "get x => 1")
 	require.NoError(t, l.Close())
-	run(t, startLab(t, Options{Stage: 3, Dir: dir}), "get x => 1")
+	run(t, startProcesses(t, Options{Stage: 3, Dir: dir}), "get x => 1")
 }
 
 func TestPause_DelaysResponses(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{})
-	run(t, l, "put x 1 => ok", "timeout 50ms", "pause n1 => ok", "append x 2 => error timeout",
-		"get x => error timeout",
-		"resume n1 => ok", "timeout 2s", "get x => 12", "pause n1", "kill n1 => ok", "restart n1 => ok",
-		"get x => absent")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		run(t, l, "put x 1 => ok", "timeout 50ms", "pause n1 => ok", "append x 2 => error timeout",
+			"get x => error timeout",
+			"resume n1 => ok", "timeout 2s", "get x => 12", "pause n1", "kill n1 => ok", "restart n1 => ok",
+			"get x => absent")
+	})
 }
 
 func TestNodes_AreNamedInSeveralWays(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 2, Nodes: 4})
-	states := func(want string) {
-		t.Helper()
-		var got []string
-		for _, n := range l.nodes() {
-			got = append(got, n.state())
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 4})
+		states := func(want string) {
+			t.Helper()
+			var got []string
+			for _, n := range l.nodes() {
+				got = append(got, n.state())
+			}
+			require.Equal(t, want, strings.Join(got, " "))
 		}
-		require.Equal(t, want, strings.Join(got, " "))
-	}
 
-	run(t, l, "kill leader n3")
-	states("dead running dead running")
-	run(t, l, "pause all", "kill n1,n2")
-	states("dead dead dead paused")
-	requireErrors(t, l, []wrongLine{
-		{"kill n1 n2", "nothing to do, because this needs a node that is running or paused; status shows all nodes"},
-		{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
-		{"kill leader", "no running node is the leader now; status shows all nodes"},
+		run(t, l, "kill leader n3")
+		states("dead running dead running")
+		run(t, l, "pause all", "kill n1,n2")
+		states("dead dead dead paused")
+		requireErrors(t, l, []wrongLine{
+			{"kill n1 n2", "nothing to do, because this needs a node that is running or paused; status shows all nodes"},
+			{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
+			{"kill leader", "no running node is the leader now; status shows all nodes"},
+		})
+
+		run(t, l, "restart all")
+		states("running running running running")
+		run(t, l, "put x 1 @leader => ok", "isolate leader", "heal", "cut leader n2", "heal leader n2")
+		require.NotContains(t, answer(t, l, "status"), "faults")
 	})
-
-	run(t, l, "restart all")
-	states("running running running running")
-	run(t, l, "put x 1 @leader => ok", "isolate leader", "heal", "cut leader n2", "heal leader n2")
-	require.NotContains(t, answer(t, l, "status"), "faults")
 }
 
 func TestWipe_DeletesDataOfDeadNode(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 3, Nodes: 2})
-	run(t, l, "put x 1 => ok", "wait get x @n2 => 1")
-	requireErrors(t, l, []wrongLine{{"wipe n2", "this needs a node that is dead"}})
-	run(t, l, "kill n2 => ok", "wipe n2 => ok")
-	require.True(t, isEmpty(l.Nodes()[1].Dir))
-	run(t, l, "restart n2 => ok", "get x @n2 => absent", "get x @n1 => 1")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 2})
+		run(t, l, "put x 1 => ok", "wait get x @n2 => 1")
+		requireErrors(t, l, []wrongLine{{"wipe n2", "this needs a node that is dead"}})
+		run(t, l, "kill n2 => ok", "wipe n2 => ok")
+		require.False(t, l.opt.Machine.HasData(l.Nodes()[1].Dir))
+		run(t, l, "restart n2 => ok", "get x @n2 => absent", "get x @n1 => 1")
+	})
 }
 
 func TestRestart_ChangesClusterFlag(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	run(t, l, "restart n1 among n1,n2 => ok", "put x 1 => ok", "wait get x @n2 => 1", "get x @n3 => absent",
-		"restart n1 => ok", "put y 2 => ok", "wait get y @n3 => 2")
-	requireErrors(t, l, []wrongLine{{"restart n1 among n1,n4", `there is no node "n4"`}})
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 3})
+		run(t, l, "restart n1 among n1,n2 => ok", "put x 1 => ok", "wait get x @n2 => 1", "get x @n3 => absent",
+			"restart n1 => ok", "put y 2 => ok", "wait get y @n3 => 2")
+		requireErrors(t, l, []wrongLine{{"restart n1 among n1,n4", `there is no node "n4"`}})
+	})
 }
 
 func TestCrash_IsReported(t *testing.T) {
-	var out lockedBuffer
-	l, err := Start(t.Context(), Options{Out: &out})
-	require.NoError(t, err)
-	run(t, l, "put say hello\x1b[2J => ok", "put crash badly => error timeout")
-	<-l.nodes()[0].proc.exited
-	run(t, l, "get x => error unavailable", "restart n1 => ok", "put say again => ok")
-	require.EqualError(t, l.Close(), "n1 exited on its own: exit status 2: panic: badly")
-	require.Equal(t, "n1 | hello\\x1b[2J\n"+
-		"n1 | panic: badly\nn1 | \nn1 | goroutine 1 [running]:\n"+
-		"n1 exited on its own: exit status 2\n"+
-		"n1 | again\n", out.String())
+	synctest.Test(t, func(t *testing.T) {
+		var out lockedBuffer
+		l, err := Start(t.Context(), inMemory(t, Options{Out: &out}))
+		require.NoError(t, err)
+		run(t, l, "put say hello\x1b[2J => ok", "put crash badly => error timeout")
+		<-l.nodes()[0].proc.exited
+		run(t, l, "get x => error unavailable", "restart n1 => ok", "put say again => ok")
+		require.EqualError(t, l.Close(), "n1 exited on its own: exit status 2: panic: badly")
+		require.Equal(t, "n1 | hello\\x1b[2J\n"+
+			"n1 | panic: badly\nn1 | \nn1 | goroutine 1 [running]:\n"+
+			"n1 exited on its own: exit status 2\n"+
+			"n1 | again\n", out.String())
+	})
 }
 
 func TestRun_IsSafeForConcurrentUse(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	var wg sync.WaitGroup
-	for _, line := range []string{"put x 1", "get x", "status", "restart n3", "restart n3", "cut n1 n2", "heal",
-		"list"} {
-		for range 3 {
-			wg.Go(func() { l.Run(t.Context(), line) })
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 3})
+		var wg sync.WaitGroup
+		for _, line := range []string{"put x 1", "get x", "status", "restart n3", "restart n3", "cut n1 n2", "heal",
+			"list"} {
+			for range 3 {
+				wg.Go(func() { l.Run(t.Context(), line) })
+			}
 		}
-	}
-	wg.Wait()
-	run(t, l, "heal", "put y 2 => ok", "wait get y @n3 => 2")
+		wg.Wait()
+		run(t, l, "heal", "put y 2 => ok", "wait get y @n3 => 2")
+	})
 }
 
-func TestIsEmpty_IgnoresHiddenFiles(t *testing.T) {
+func TestHasData_IgnoresHiddenFiles(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o644))
-	require.True(t, isEmpty(dir))
+	require.False(t, machine.OS{}.HasData(dir))
 }

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,7 +36,7 @@ func (l *Lab) startedAsUsual(ctx context.Context) bool {
 		term++ // the first is that of the founder's configuration
 	}
 	rows := l.rows(ctx, 0)
-	isLater := func(r row) bool { return wording.Number(r.status["term"]) > term }
+	isLater := func(r row) bool { return r.number("term") > term }
 	return rows[0].leads() && !slices.ContainsFunc(rows, isLater)
 }
 
@@ -69,27 +70,36 @@ func (l *Lab) chooseFirstLeader(ctx context.Context) error {
 }
 
 func (l *Lab) awaitLeader(ctx context.Context) {
-	l.await(ctx, leaderTime, func(n *node) bool { return l.readyLeader(ctx, n) != "" })
+	l.await(ctx, l.opt.patient(leaderTime), "a leader", l.allRunning(func(n *node) error {
+		_, err := l.readyLeader(ctx, n)
+		return err
+	}))
 }
 
-// readyLeader is the leader that a node knows. It's empty until the node knows that its whole log is committed: before
+// readyLeader is the leader that a node knows. It fails until the node knows that its whole log is committed: before
 // that a leader takes no requests, and a follower may refuse reads.
-func (l *Lab) readyLeader(ctx context.Context, n *node) string {
-	status := l.status(ctx, n)
-	if wording.Number(status["commit_index"]) != wording.Number(status["last_index"]) {
-		return ""
+func (l *Lab) readyLeader(ctx context.Context, n *node) (string, error) {
+	r := row{status: l.status(ctx, n)}
+	leader, _ := r.status["leader"].(string)
+
+	switch {
+	case r.status == nil:
+		return "", fmt.Errorf("%s doesn't respond to status", n.ID)
+	case leader == "":
+		return "", fmt.Errorf("%s knows none in term %d", n.ID, r.number("term"))
+	case r.number("commit_index") != r.number("last_index"):
+		return "", fmt.Errorf("%s has committed %d of %d entries", n.ID, r.number("commit_index"), r.number("last_index"))
 	}
-	leader, _ := status["leader"].(string)
-	return leader
+	return leader, nil
 }
 
 // leader is the running node that says it's the leader, in the latest term if there are several; nil if there is none.
 func (l *Lab) leader(ctx context.Context) (leader *node) {
 	term := -1
 	for _, r := range l.rows(ctx, 0) {
-		if r.leads() && wording.Number(r.status["term"]) > term {
+		if r.leads() && r.number("term") > term {
 			leader = r.node
-			term = wording.Number(r.status["term"])
+			term = r.number("term")
 		}
 	}
 	return leader
@@ -113,17 +123,22 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	}
 
 	term := max(before+1, l.term(ctx, n)) // with a pre-vote, the new term hasn't begun yet
-	l.await(ctx, electionTime, func(other *node) bool {
-		return other != n || wording.ElectionIsOver(l.status(ctx, n), term)
+	var status map[string]any
+	err := l.poll(ctx, electionTime, func() error {
+		status = l.status(ctx, n)
+		if !wording.ElectionIsOver(status, term) {
+			return errors.New(wording.NoMajority(n.ID, term, l.votesFor(n)))
+		}
+		return nil
 	})
 
-	switch status := l.status(ctx, n); {
+	switch {
+	case err != nil:
+		return err.Error(), nil
 	case status["role"] == "leader":
 		return l.followLeader(ctx, n), nil
-	case wording.ElectionIsOver(status, term):
-		return wording.Lost(n.ID, term), nil
 	default:
-		return wording.NoMajority(n.ID, term, l.votesFor(n)), nil
+		return wording.Lost(n.ID, term), nil
 	}
 }
 
@@ -149,7 +164,14 @@ func (l *Lab) followLeader(ctx context.Context, leader *node) string {
 	l.client.leader.Store(leader.ID)
 	l.client.announced.Store(leader.ID)
 
-	l.await(ctx, statusTimeout, func(n *node) bool { return n != leader || l.readyLeader(ctx, n) == n.ID })
+	// A leader without a majority commits nothing, but it leads. The answer says what has become of it.
+	l.poll(ctx, l.opt.patient(statusTimeout), func() error {
+		known, err := l.readyLeader(ctx, leader)
+		if err == nil && known != leader.ID {
+			return fmt.Errorf("%s follows %s", leader.ID, known)
+		}
+		return err
+	})
 	return l.leadership(ctx, leader)
 }
 

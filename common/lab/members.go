@@ -28,7 +28,7 @@ func (l *Lab) firstNames() []string {
 	for i := 1; i <= maxNodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		all = append(all, name)
-		if l.opt.Stage >= grammar.FirstMembers && !isEmpty(filepath.Join(l.dataDir, name)) {
+		if l.opt.Stage >= grammar.FirstMembers && l.opt.Machine.HasData(filepath.Join(l.dataDir, name)) {
 			withData = append(withData, name)
 		}
 	}
@@ -55,16 +55,24 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 	}
 
 	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Value: new(strings.Join(members, ","))})
-	if err == nil {
-		l.await(ctx, connectTime, func(n *node) bool { return l.status(ctx, n)["cluster"] != "" })
+	if err != nil {
+		return err
 	}
-	return err
+
+	l.await(ctx, l.opt.patient(connectTime), "the nodes to join", l.allRunning(func(n *node) error {
+		if l.status(ctx, n)["cluster"] == "" {
+			return fmt.Errorf("%s is in no cluster", n.ID)
+		}
+		return nil
+	}))
+	return nil
 }
 
 // stopRemoved stops the nodes that have data, but aren't members any more. Without a leader, all keep running.
 func (l *Lab) stopRemoved(ctx context.Context) error {
-	members, err := l.leadersMembers(ctx, l.opt.paced(leaderTime))
+	members, err := l.leadersMembers(ctx, l.opt.paced(l.opt.patient(leaderTime)))
 	if err != nil {
+		l.output.print("gave up waiting for the list of members: " + l.explain(err))
 		return nil
 	}
 

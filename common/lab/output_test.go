@@ -53,19 +53,21 @@ func TestOutput_CloseDoesNotWaitForever(t *testing.T) {
 }
 
 func TestOutput_HidesComplaintsAboutFaults(t *testing.T) {
-	var out lockedBuffer
-	l, err := Start(t.Context(), Options{Stage: 2, Nodes: 4, Out: &out})
-	require.NoError(t, err)
-	run(t, l, "kill n3")
-	run(t, l, "cut n4>n1")
+	synctest.Test(t, func(t *testing.T) {
+		var out lockedBuffer
+		l, err := Start(t.Context(), inMemory(t, Options{Stage: 2, Nodes: 4, Out: &out}))
+		require.NoError(t, err)
+		run(t, l, "kill n3")
+		run(t, l, "cut n4>n1")
 
-	l.printNode("n1", []string{
-		"n1: can't connect to n2 at 127.0.0.1:7102: another cluster",
-		"n1: can't connect to n3 at 127.0.0.1:7103: connection refused",
-		"n1: can't connect to n4 at 127.0.0.1:7104: context deadline exceeded",
+		l.printNode("n1", []string{
+			"n1: can't connect to n2 at 127.0.0.1:7102: another cluster",
+			"n1: can't connect to n3 at 127.0.0.1:7103: connection refused",
+			"n1: can't connect to n4 at 127.0.0.1:7104: context deadline exceeded",
+		})
+		require.NoError(t, l.Close())
+		require.Equal(t, "n1 | can't connect to n2 at 127.0.0.1:7102: another cluster\n", out.String())
 	})
-	require.NoError(t, l.Close())
-	require.Equal(t, "n1 | can't connect to n2 at 127.0.0.1:7102: another cluster\n", out.String())
 }
 
 func TestPrintable_EscapesControlCharacters(t *testing.T) {

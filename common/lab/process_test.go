@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"raftworkbook/common/lab/machine"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -37,18 +39,17 @@ exit $?`
 
 // isAlive reports whether anything is left of a process group.
 func isAlive(t *testing.T, id int) bool {
-	g := group{id: id}
-	states, err := g.states()
+	gone, err := machine.IsGone(id)
 	require.NoError(t, err)
-	return strings.Trim(states, exitedStates) != ""
+	return !gone
 }
 
 func TestWrapper_SignalsReachAllProcesses(t *testing.T) {
 	t.Parallel()
-	l := startLab(t, Options{Bin: writeScript(t, wrapper)})
-	id := l.node("n1").proc.group.id
+	l := startProcesses(t, Options{Bin: writeScript(t, wrapper)})
+	id := l.node("n1").proc.PID()
 
-	run(t, l, "put x 1", "pause n1", "timeout 50ms", "get x => error timeout")
+	run(t, l, "put x 1", "pause n1", "timeout 50ms", "get x => error")
 	run(t, l, "resume n1", "timeout 10s", "get x => 1")
 	require.True(t, isAlive(t, id))
 
@@ -65,7 +66,7 @@ func TestWrapper_CrashLeavesNothing(t *testing.T) {
 
 	run(t, l, "put crash now")
 	<-p.exited
-	require.False(t, isAlive(t, p.group.id))
+	require.False(t, isAlive(t, p.PID()))
 	require.EqualError(t, l.Close(), "n1 exited on its own: exit status 2: panic: now")
 }
 
@@ -79,7 +80,7 @@ func TestNode_MayPrintAnything(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			run(t, startLab(t, Options{Bin: writeScript(t, script), Record: true}), "put x 1 => ok")
+			run(t, startProcesses(t, Options{Bin: writeScript(t, script), Record: true}), "put x 1 => ok")
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -164,9 +165,12 @@ func (l *Lab) awaitSteps() {
 	now := l.recorder.Time(time.Now())
 	tracing := slices.DeleteFunc(l.running(), func(n *node) bool { return !n.explains.Load() })
 	each(tracing, l.beginTrace)
-	l.await(l.ctx, statusTimeout, func(n *node) bool {
-		return !slices.Contains(tracing, n) || time.Duration(n.lastStep.Load()) >= now
-	})
+	l.await(l.ctx, l.opt.patient(statusTimeout), "the traces", l.allRunning(func(n *node) error {
+		if slices.Contains(tracing, n) && time.Duration(n.lastStep.Load()) < now {
+			return fmt.Errorf("%s hasn't written its last steps", n.ID)
+		}
+		return nil
+	}))
 }
 
 func (l *Lab) beginTrace(n *node) error {

@@ -15,12 +15,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab/inmem"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/player"
 )
 
 func TestPage_RunsLines(t *testing.T) {
-	l := startLab(t, Options{Stage: 2, Nodes: 3, Page: true})
+	l := startProcesses(t, Options{Stage: 2, Nodes: 3, Page: true})
 	for line, want := range map[string]string{
 		"put x 1":    "ok",
 		"cut n1>n2":  "dropping messages from n1 to n2",
@@ -39,32 +40,36 @@ func TestPage_RunsLines(t *testing.T) {
 }
 
 func TestRecording_HasWhatHappened(t *testing.T) {
-	l := startLab(t, Options{Stage: 2, Nodes: 3, Record: true})
-	run(t, l, "put x 1", "# The link", "# is cut.", "cut n1>n2", "kill n3")
-	file := filepath.Join(t.TempDir(), "page.html")
-	require.NoError(t, l.WriteRecording(file))
-	page, err := os.ReadFile(file)
-	require.NoError(t, err)
-	for _, event := range []string{
-		`"command":{"line":"put x 1","done":true,"answer":"ok"}`,
-		`"caption":"The link is cut."`,
-		`"store":{"node":"n1","pairs":[{"key":"x","value":"1"}]}`,
-		`"faults":[{"from":"n1","to":"n2","kind":"cut"}]`,
-		`"process":{"node":"n3","state":"dead"}`,
-		`"message":{"from":"client","to":"n1"`,
-	} {
-		require.Contains(t, string(page), event)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 2, Nodes: 3, Record: true})
+		run(t, l, "put x 1", "# The link", "# is cut.", "cut n1>n2", "kill n3")
+		file := filepath.Join(t.TempDir(), "page.html")
+		require.NoError(t, l.WriteRecording(file))
+		page, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, event := range []string{
+			`"command":{"line":"put x 1","done":true,"answer":"ok"}`,
+			`"caption":"The link is cut."`,
+			`"store":{"node":"n1","pairs":[{"key":"x","value":"1"}]}`,
+			`"faults":[{"from":"n1","to":"n2","kind":"cut"}]`,
+			`"process":{"node":"n3","state":"dead"}`,
+			`"message":{"from":"client","to":"n1"`,
+		} {
+			require.Contains(t, string(page), event)
+		}
+	})
 }
 
 func TestRecording_HasNodesWithoutTrace(t *testing.T) {
-	l := startLab(t, Options{Stage: 3, Nodes: 3, Record: true}) // fake nodes write no traces
-	run(t, l, "kill n3", "wipe n3", "restart n2")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 3, Record: true}) // fake nodes write no traces
+		run(t, l, "kill n3", "wipe n3", "restart n2")
 
-	events, _ := l.recorder.JSON(0)
-	require.Contains(t, string(events), `"role":"leader"`)
-	require.Contains(t, string(events), `{"node":"n3","state":"dead","wiped":true}`)
-	require.Regexp(t, `"n2","state":"dead".*"n2","state":"running"`, string(events))
+		events, _ := l.recorder.JSON(0)
+		require.Contains(t, string(events), `"role":"leader"`)
+		require.Contains(t, string(events), `{"node":"n3","state":"dead","wiped":true}`)
+		require.Regexp(t, `"n2","state":"dead".*"n2","state":"running"`, string(events))
+	})
 }
 
 func TestRecording_TakesOnlyStepsOfTheNode(t *testing.T) {
@@ -114,7 +119,7 @@ func TestRecording_WaitsForLastSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n1 := &node{proc: &process{}}
 		n1.explains.Store(true)
-		l := &Lab{opt: Options{Pace: 1}, ctx: t.Context(), client: newClient(), known: []*node{n1}}
+		l := &Lab{opt: Options{Machine: inmem.New(nil, 0)}, ctx: t.Context(), client: newClient(), known: []*node{n1}}
 		l.recorder = newRecorder(l.opt)
 		time.Sleep(time.Second) // in virtual time
 

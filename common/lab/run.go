@@ -75,7 +75,7 @@ func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (strin
 // repeat runs a command until its answer is the expected one, for up to waitTimeout.
 func (l *Lab) repeat(ctx context.Context, line grammar.Line, try attempt) (string, error) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.opt.patient(waitTimeout))
 	defer cancel()
 
 	previous := ""

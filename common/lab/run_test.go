@@ -37,8 +37,10 @@ func TestScene_MayComeFromWindows(t *testing.T) {
 }
 
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
-	l := startLab(t, Options{})
-	run(t, l, "wait append x a => 3", "get x => aaa")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		run(t, l, "wait append x a => 3", "get x => aaa")
+	})
 }
 
 func TestWait_IgnoresInterruptedAnswer(t *testing.T) {
@@ -76,43 +78,46 @@ func TestSleep_WaitsAndCanBeInterrupted(t *testing.T) {
 }
 
 func TestAfter_RunsLater(t *testing.T) {
-	t.Parallel()
-	var out lockedBuffer
-	l, err := Start(t.Context(), Options{Out: &out})
-	require.NoError(t, err)
-	run(t, l, "after 1s put x 1 => ok", "get x => absent", "wait get x => 1")
-	for _, c := range []wrongLine{
-		{"after 1ms get x => 2", "after 1ms get x: expected 2, got 1"},
-		{"after 1ms put big 1", `after 1ms put big 1: error too_large: more than "enough"`},
-		{"after 1ms put x", "after 1ms put x: put: missing argument"},
-	} {
-		run(t, l, c.line)
-		require.ErrorContains(t, l.deferred.await(t.Context()), c.message)
-	}
-	require.NoError(t, l.Close())
-	require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n"+
-		"> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
+	synctest.Test(t, func(t *testing.T) {
+		var out lockedBuffer
+		l, err := Start(t.Context(), inMemory(t, Options{Out: &out}))
+		require.NoError(t, err)
+		run(t, l, "after 1s put x 1 => ok", "get x => absent", "wait get x => 1")
+		for _, c := range []wrongLine{
+			{"after 1ms get x => 2", "after 1ms get x: expected 2, got 1"},
+			{"after 1ms put big 1", `after 1ms put big 1: error too_large: more than "enough"`},
+			{"after 1ms put x", "after 1ms put x: put: missing argument"},
+		} {
+			run(t, l, c.line)
+			require.ErrorContains(t, l.deferred.await(t.Context()), c.message)
+		}
+		require.NoError(t, l.Close())
+		require.Contains(t, out.String(), "> put x 1\nok\n> get x\nexpected 2, got 1\n"+
+			"> put big 1\nerror too_large: more than \"enough\"\n> put x\nput: missing argument")
+	})
 }
 
 func TestAfter_IsBounded(t *testing.T) {
-	l, err := Start(t.Context(), Options{})
-	require.NoError(t, err)
-	run(t, l, "pause n1", "timeout 1h", "after 1ms get x")
-	for range maxDeferred - 1 {
-		run(t, l, "after 1h kill n1")
-	}
-	requireErrors(t, l, []wrongLine{{"after 1h kill n1", "16 commands wait already"}})
-	began := time.Now()
-	require.NoError(t, l.Close())
-	require.Less(t, time.Since(began), signalTimeout)
-	_, err = l.Run(t.Context(), "after 1h kill n1")
-	require.ErrorIs(t, err, errClosed)
+	synctest.Test(t, func(t *testing.T) {
+		l, err := Start(t.Context(), inMemory(t, Options{}))
+		require.NoError(t, err)
+		run(t, l, "pause n1", "timeout 1h", "after 1ms get x")
+		for range maxDeferred - 1 {
+			run(t, l, "after 1h kill n1")
+		}
+		requireErrors(t, l, []wrongLine{{"after 1h kill n1", "16 commands wait already"}})
+		began := time.Now()
+		require.NoError(t, l.Close())
+		require.Less(t, time.Since(began), time.Second)
+		_, err = l.Run(t.Context(), "after 1h kill n1")
+		require.ErrorIs(t, err, errClosed)
+	})
 }
 
 func TestScene_ShowsCommandsAndOutcomes(t *testing.T) {
-	t.Parallel()
-	var out strings.Builder
-	err := startLab(t, Options{}).Scene(t.Context(), strings.NewReader(`# The server dies.
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		err := startLab(t, Options{}).Scene(t.Context(), strings.NewReader(`# The server dies.
 put x 1 => ok
 
 > get x => 1 | stage2: 2
@@ -128,8 +133,8 @@ put x 4 => ok
 get x => 5
 get x
 `), &out)
-	require.EqualError(t, err, "line 14: get x => 5: expected 5, got 4")
-	require.Equal(t, `The server dies.
+		require.EqualError(t, err, "line 14: get x => 5: expected 5, got 4")
+		require.Equal(t, `The server dies.
 > put x 1
 ok ✓
 
@@ -155,21 +160,24 @@ ok ✓
 > get x
 4 ✗
 `, out.String())
+	})
 }
 
 func TestScene_FailsAtUnexpectedError(t *testing.T) {
-	l := startLab(t, Options{})
-	for _, c := range []struct{ scene, message string }{
-		{"put big 1\nget x", "line 1: put big 1: error too_large"},
-		{"put big 1 => error timeout",
-			"line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
-		{"frob\n", "line 1: frob: unknown command frob"},
-		{"after 1ms get x => 1\nget x => absent\n", "after 1ms get x: expected 1, got absent"},
-		{"put x " + strings.Repeat("v", maxLine), "line 1 is longer than 1048576 bytes"},
-	} {
-		require.ErrorContains(t, l.Scene(t.Context(), strings.NewReader(c.scene), io.Discard), c.message)
-	}
-	require.NoError(t, l.Scene(t.Context(), strings.NewReader("get x\nexit\nfrob"), io.Discard))
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		for _, c := range []struct{ scene, message string }{
+			{"put big 1\nget x", "line 1: put big 1: error too_large"},
+			{"put big 1 => error timeout",
+				"line 1: put big 1 => error timeout: expected error timeout, got error too_large"},
+			{"frob\n", "line 1: frob: unknown command frob"},
+			{"after 1ms get x => 1\nget x => absent\n", "after 1ms get x: expected 1, got absent"},
+			{"put x " + strings.Repeat("v", maxLine), "line 1 is longer than 1048576 bytes"},
+		} {
+			require.ErrorContains(t, l.Scene(t.Context(), strings.NewReader(c.scene), io.Discard), c.message)
+		}
+		require.NoError(t, l.Scene(t.Context(), strings.NewReader("get x\nexit\nfrob"), io.Discard))
+	})
 }
 
 func TestLook_FindsWhatStageLacks(t *testing.T) {
@@ -194,21 +202,21 @@ func TestLook_FindsWhatStageLacks(t *testing.T) {
 }
 
 func TestSave_WritesSceneThatPasses(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "my scene")
-	l := startLab(t, Options{Stage: 2, Nodes: 3})
-	for _, line := range []string{
-		"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1", "list", "status", "help",
-		`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
-		"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
-		"put x 2 @n2", "restart n3", "get x @n3",
-	} {
-		l.Run(t.Context(), line) // some fail
-	}
-	run(t, l, "save "+grammar.Quote(file)+" => ok")
-	saved, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, `# A session with stage 2, nodes: 3.
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "my scene")
+		l := startLab(t, Options{Stage: 2, Nodes: 3})
+		for _, line := range []string{
+			"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1", "list", "status", "help",
+			`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
+			"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
+			"put x 2 @n2", "restart n3", "get x @n3",
+		} {
+			l.Run(t.Context(), line) // some fail
+		}
+		run(t, l, "save "+grammar.Quote(file)+" => ok")
+		saved, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Equal(t, `# A session with stage 2, nodes: 3.
 
 put x 1 => ok
 wait get x => 1
@@ -234,9 +242,10 @@ put x 2 @n2 => error not_leader
 restart n3 => ok
 wait get x @n3 => absent
 `, string(saved))
-	_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
-	require.ErrorIs(t, err, os.ErrExist)
-	require.NoError(t, startLab(t, Options{Stage: 2, Nodes: 3}).Scene(t.Context(), bytes.NewReader(saved), io.Discard))
+		_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
+		require.ErrorIs(t, err, os.ErrExist)
+		require.NoError(t, startLab(t, Options{Stage: 2, Nodes: 3}).Scene(t.Context(), bytes.NewReader(saved), io.Discard))
+	})
 }
 
 func TestSave_RefusesLongSession(t *testing.T) {

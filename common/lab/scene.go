@@ -90,6 +90,7 @@ func (l *Lab) playLine(ctx context.Context, line numberedLine, out io.Writer, st
 		return err
 	}
 
+	l.settleBefore(ctx, line.text)
 	answer, err := l.Run(ctx, line.text)
 	if errors.Is(err, errExit) {
 		return err

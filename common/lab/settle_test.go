@@ -40,14 +40,14 @@ func TestSurvey_KnowsWhetherMoreWillHappen(t *testing.T) {
 		"open election":        {[]status{candidate, restarted}, nil, true, false},
 		"hopeless election":    {[]status{candidate}, nil, true, true},
 	} {
-		s := survey{faults: c.faults, quorum: 2}
+		s := survey{faults: c.faults, members: 3}
 		for i, reported := range c.running {
 			s.rows = append(s.rows, row{node: &node{Node: Node{ID: fmt.Sprint("n", i+1)}}, status: reported})
 		}
-		require.Equal(t, c.byHand, s.isSettled(), name)
+		require.Equal(t, c.byHand, s.unrest() == nil, name)
 
 		s.elects = true
-		require.Equal(t, c.withElections, s.isSettled(), name)
+		require.Equal(t, c.withElections, s.unrest() == nil, name)
 	}
 }
 

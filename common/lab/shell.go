@@ -1,10 +1,12 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strings"
 
@@ -79,7 +81,8 @@ func (l *Lab) exampleRequest() string {
 		return `printf '{"id":1,"op":"put","key":"x","value":"1"}\n' | nc -w 1 ` + strings.Replace(addr, ":", " ", 1)
 	}
 
-	command := shellQuote(l.opt.Program) + " get"
+	self, _ := os.Executable() // the nodes have started with it
+	command := shellQuote(cmp.Or(l.opt.Program, self)) + " get"
 	for _, arg := range l.identity.Args() {
 		command += " " + shellQuote(arg)
 	}

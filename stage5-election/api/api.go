@@ -191,6 +191,9 @@ type NodeStatus struct {
 	Peers        int    `json:"peers"` // nodes that this one is connected to
 	Keys         int    `json:"keys"`
 	Clients      int    `json:"clients"` // connections, including this one
+
+	// StalenessMS is how stale the store can be, in milliseconds; nil if the node doesn't know.
+	StalenessMS *uint64 `json:"staleness_ms,omitempty"`
 }
 
 // ErrorResponse is the response to request id when err is why nothing was done.

@@ -44,6 +44,8 @@ func (n *Node) Status() *api.NodeStatus {
 		LastIndex:    uint64(s.LastIndex),
 		CommitIndex:  uint64(s.CommitIndex),
 		AppliedIndex: uint64(s.AppliedIndex),
+
+		StalenessMS: n.staleReads.state.Load().stalenessMS(),
 	}
 }
 

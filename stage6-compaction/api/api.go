@@ -198,6 +198,9 @@ type NodeStatus struct {
 	Keys         int    `json:"keys"`
 	Clients      int    `json:"clients"` // connections, including this one
 
+	// StalenessMS is how stale the store can be, in milliseconds; nil if the node doesn't know.
+	StalenessMS *uint64 `json:"staleness_ms,omitempty"`
+
 	// SnapshotIndex is the last entry that the snapshot replaces; 0 without a snapshot.
 	SnapshotIndex uint64 `json:"snapshot_index"`
 	// LogBytes is how much of the current log file is in use.

@@ -51,6 +51,8 @@ func (n *Node) Status() *api.NodeStatus {
 		CommitIndex:  uint64(s.CommitIndex),
 		AppliedIndex: uint64(s.AppliedIndex),
 
+		StalenessMS: n.staleReads.state.Load().stalenessMS(),
+
 		SnapshotIndex: uint64(s.SnapshotIndex),
 		LogBytes:      logBytes,
 	}

@@ -57,6 +57,8 @@ func (n *Node) Status() *api.NodeStatus {
 		CommitIndex:  uint64(s.CommitIndex),
 		AppliedIndex: uint64(s.AppliedIndex),
 
+		StalenessMS: n.staleReads.state.Load().stalenessMS(),
+
 		SnapshotIndex: uint64(s.SnapshotIndex),
 		LogBytes:      logBytes,
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,8 @@ type Workload struct {
 	Seed uint64
 	// Until makes the clients go on after their Ops, until it's closed. It may be nil.
 	Until <-chan struct{}
+	// Dial connects to a server. Nil means over TCP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Drive runs the workload against the servers at addrs, and records it in h. A client begins with the first server.
@@ -184,16 +187,23 @@ func (c *client) attempt(ctx context.Context, op Op) (failed bool) {
 	return true
 }
 
+func (w Workload) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if w.Dial == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	}
+	return w.Dial(ctx, "tcp", addr)
+}
+
 func (c *client) send(ctx context.Context, op Op) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 
 	if c.conn == nil {
-		conn, err := wire.Dial(ctx, c.addrs[c.server])
+		conn, err := c.dial(ctx, c.addrs[c.server])
 		if err != nil {
-			return wire.Response{}, err
+			return wire.Response{}, fmt.Errorf("%w: %w", wire.ErrNotSent, err)
 		}
-		c.conn = conn
+		c.conn = wire.New(conn)
 	}
 
 	request := wire.Request{Op: string(op.Kind), Key: op.Key, Expect: op.Expect}

@@ -205,6 +205,14 @@ func (d *Disk) findDir(name string) (*dir, error) {
 	return at, nil
 }
 
+// IsDir reports whether a directory exists.
+func (d *Disk) IsDir(name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, err := d.findDir(name)
+	return err == nil
+}
+
 // Mkdir implements files.System, like the methods below.
 func (d *Disk) Mkdir(name string) error {
 	return d.do(Mkdir, name, nil, func() error {
@@ -239,14 +247,16 @@ type lock struct {
 	disk     *Disk
 	name     string
 	restarts int // when it was taken
+	closed   bool
 }
 
 func (l *lock) Close() error {
 	l.disk.mu.Lock()
 	defer l.disk.mu.Unlock()
-	if l.restarts == l.disk.restarts {
+	if !l.closed && l.restarts == l.disk.restarts {
 		delete(l.disk.locked, l.name)
 	}
+	l.closed = true
 	return nil
 }
 

@@ -36,8 +36,8 @@ func withForwarder(t *testing.T, o Options, test func(*testing.T, *testNetwork))
 		network := &memnet.Network{}
 		listener, err := network.Listen("forwarder")
 		require.NoError(t, err)
-		if o.dial == nil {
-			o.dial = network.DialContext
+		if o.Dial == nil {
+			o.Dial = network.DialContext
 		}
 		l := &testNetwork{New(listener, o), t, network, listener, map[string]*memnet.Listener{}}
 		defer l.Close()
@@ -420,7 +420,7 @@ func TestForwarder_ClosesTargetReachedTooLate(t *testing.T) {
 		time.Sleep(time.Minute)
 		return network.DialContext(context.Background(), "mem", address)
 	}
-	withForwarder(t, Options{dial: slow}, func(t *testing.T, l *testNetwork) {
+	withForwarder(t, Options{Dial: slow}, func(t *testing.T, l *testNetwork) {
 		target, err := network.Listen("n2:1")
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -444,7 +444,7 @@ func TestForwarder_DeadTargetRefusesConnection(t *testing.T) {
 
 func TestForwarder_ReportsWhyTargetIsUnreachable(t *testing.T) {
 	dial := func(context.Context, string, string) (net.Conn, error) { return nil, syscall.EHOSTUNREACH }
-	withForwarder(t, Options{dial: dial}, func(t *testing.T, l *testNetwork) {
+	withForwarder(t, Options{Dial: dial}, func(t *testing.T, l *testNetwork) {
 		_, err := l.request(t.Context(), "n1", "n2:1")
 		require.ErrorContains(t, err, syscall.EHOSTUNREACH.Error())
 		require.NotErrorIs(t, err, syscall.ECONNREFUSED)

@@ -1,4 +1,6 @@
-package lab
+//go:build unix
+
+package machine
 
 import (
 	"fmt"
@@ -14,7 +16,8 @@ const signalTimeout = 5 * time.Second
 // A group is a process with all that it starts, such as a script and the node that it wraps. Signals go to all of
 // them. It's apart from the lab's own group, so that Ctrl-C at the terminal reaches only the lab.
 type group struct {
-	id int
+	id  int
+	cmd *exec.Cmd
 
 	// guard kills the group if the lab dies. It has a group of its own, so it's never paused.
 	guard *exec.Cmd
@@ -23,16 +26,16 @@ type group struct {
 // guardScript waits for the end of its input, which only the lab holds open.
 const guardScript = `read line; kill -s KILL -- -%d`
 
-// startGroup starts cmd in a new group. The caller must call cmd.Wait, and then close.
-func startGroup(cmd *exec.Cmd) (*group, error) {
+// startGroup starts cmd in a new group.
+func startGroup(cmd *exec.Cmd) (Process, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
 
-	g := &group{id: cmd.Process.Pid}
+	g := &group{id: cmd.Process.Pid, cmd: cmd}
 	if err := g.startGuard(); err != nil {
-		g.signal(syscall.SIGKILL)
+		g.Kill()
 		cmd.Wait()
 		return nil, err
 	}
@@ -60,25 +63,37 @@ const (
 	blockedStates = "DU" // in a system call, after which it sees its signals
 )
 
-// pause stops the group and returns once it stands still. The signal alone isn't enough: threads may handle another
+// Pause stops the group and returns once it stands still. The signal alone isn't enough: threads may handle another
 // request or two before they see it.
-func (g *group) pause() error {
+func (g *group) Pause() error {
 	if err := g.signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
 	return g.await(stoppedStates + blockedStates + exitedStates)
 }
 
-func (g *group) resume() error { return g.signal(syscall.SIGCONT) }
+func (g *group) Resume() error { return g.signal(syscall.SIGCONT) }
 
-// close kills what is left of the group, and waits until its ports and files are free.
-func (g *group) close() {
+func (g *group) Kill() { g.signal(syscall.SIGKILL) } // it may be gone already
+
+func (g *group) PID() int { return g.id }
+
+// Wait waits for the first process, and kills what is left of the group.
+func (g *group) Wait() Exit {
+	g.cmd.Wait() // ProcessState has the result
 	if err := g.signal(syscall.SIGKILL); err == nil {
 		g.await(exitedStates) // if that fails, there is nothing more to try
 	}
 
 	g.guard.Process.Kill()
 	g.guard.Wait()
+	return Exit{Code: g.cmd.ProcessState.ExitCode(), Text: g.cmd.ProcessState.String()}
+}
+
+// IsGone reports whether a process of [OS] has exited, with all that it has started.
+func IsGone(pid int) (bool, error) {
+	states, err := (&group{id: pid}).states()
+	return strings.Trim(states, exitedStates) == "", err
 }
 
 // await waits until each thread of the group is in one of these states.

@@ -1,0 +1,150 @@
+package lab
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/netfault"
+)
+
+// A survey is what the running members report at one moment, and what lies between them.
+type survey struct {
+	rows    []row
+	faults  []netfault.Fault
+	members int
+	alive   int  // processes that run or are paused, also of other nodes than members
+	elects  bool // election timers run out within settleTime
+}
+
+func (l *Lab) survey(ctx context.Context) survey {
+	members := l.members()
+	usualTimers := l.opt.Pace == 1 && !slices.Contains(l.opt.Flags, "-election")
+	s := survey{
+		faults:  l.faults(),
+		members: len(members),
+		elects:  l.opt.Stage >= grammar.FirstElection && usualTimers,
+	}
+
+	for _, r := range l.rows(ctx, 0) {
+		if r.state != dead {
+			s.alive++
+		}
+		outside := r.status["cluster"] == "" || !slices.Contains(members, r.node)
+		if r.state == running && !outside {
+			s.rows = append(s.rows, r)
+		}
+	}
+	return s
+}
+
+// unrest says what is still to happen, apart from elections that no node can win. It's nil if the cluster has settled.
+func (s survey) unrest() error {
+	if slices.ContainsFunc(s.faults, func(f netfault.Fault) bool { return f.Delay > 0 }) {
+		return nil // the user wants to see a node lag behind
+	}
+
+	err := s.connecting()
+	for _, r := range s.rows {
+		if r.leads() {
+			err = cmp.Or(err, s.replicating(r))
+		}
+		if s.elects {
+			err = cmp.Or(err, s.timingOut(r))
+		}
+	}
+	return err
+}
+
+// connecting names a node that lacks a connection, or hasn't noticed that another node has died. It would lose what it
+// sends there. With faults on links, that may never change.
+func (s survey) connecting() error {
+	if len(s.faults) > 0 {
+		return nil
+	}
+
+	for _, r := range s.rows {
+		if r.status["peers"] == nil {
+			continue
+		}
+		peers := r.number("peers")
+		expected := len(s.connected(r)) - 1
+		if peers < expected || peers >= s.alive {
+			return fmt.Errorf("%s is connected to %d other nodes, not to %d", r.node.ID, peers, expected)
+		}
+	}
+	return nil
+}
+
+// replicating says what a leader can still commit, or what a node that it reaches has still to learn.
+func (s survey) replicating(leader row) error {
+	reached := s.connected(leader)
+	for _, r := range reached {
+		if r.status == nil {
+			return fmt.Errorf("%s doesn't respond", r.node.ID)
+		}
+		for _, field := range []string{"term", "last_index", "commit_index", "applied_index"} {
+			if r.number(field) != leader.number(field) {
+				return fmt.Errorf("%s has %s %d, but the leader %s has %d",
+					r.node.ID, field, r.number(field), leader.node.ID, leader.number(field))
+			}
+		}
+	}
+	if len(reached) < s.quorum(leader) {
+		return nil
+	}
+
+	if leader.number("commit_index") != leader.number("last_index") {
+		return fmt.Errorf("the leader %s hasn't committed entry %d", leader.node.ID, leader.number("last_index"))
+	}
+	for _, r := range reached {
+		if r.status["staleness_ms"] == nil && leader.status["staleness_ms"] != nil {
+			return fmt.Errorf("%s doesn't know how stale it is", r.node.ID)
+		}
+	}
+	return nil
+}
+
+// timingOut says why a node is about to step down, to give up on its leader, or to get one.
+func (s survey) timingOut(r row) error {
+	reached := s.connected(r)
+	hasQuorum := len(reached) >= s.quorum(r)
+	hears := func(other row) bool { return other.leads() && s.isOpen(other, r) }
+	campaigns := func(other row) bool { return other.status["role"] != "follower" }
+	leader, _ := r.status["leader"].(string)
+
+	switch {
+	case r.leads() && !hasQuorum:
+		return fmt.Errorf("%s still leads, without a majority", r.node.ID)
+	case slices.ContainsFunc(s.rows, hears):
+		return nil
+	case leader != "":
+		return fmt.Errorf("%s still follows %s", r.node.ID, leader)
+	case hasQuorum:
+		return fmt.Errorf("%s reaches a majority, but has no leader", r.node.ID)
+	case !slices.ContainsFunc(reached, campaigns):
+		return fmt.Errorf("%s has no leader, and no election has begun", r.node.ID)
+	}
+	return nil
+}
+
+// quorum is the size of a majority, as a node sees it.
+func (s survey) quorum(r row) int { return cmp.Or(len(r.among), s.members)/2 + 1 }
+
+// connected returns a node and those that it can exchange messages with.
+func (s survey) connected(r row) (reached []row) {
+	for _, other := range s.rows {
+		if s.isOpen(r, other) && s.isOpen(other, r) {
+			reached = append(reached, other)
+		}
+	}
+	return reached
+}
+
+// isOpen reports whether messages get from one node to another. Nodes of different clusters reject each other.
+func (s survey) isOpen(from, to row) bool {
+	blocks := func(f netfault.Fault) bool { return f.From == from.node.ID && f.To == to.node.ID }
+	return slices.Equal(from.among, to.among) && !slices.ContainsFunc(s.faults, blocks)
+}
