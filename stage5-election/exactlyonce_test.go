@@ -8,21 +8,30 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/client"
 )
 
+// newClient returns a client of a lab in memory.
+func newClient(l *lab.Lab) *client.Client {
+	c := client.New(l.Servers()...)
+	c.Dial = l.Dial
+	return c
+}
+
 // requireExactlyOnce has clients append unique marks to a key each, and counts the marks afterwards.
 func requireExactlyOnce(t *testing.T, seed uint64, appends int) {
-	duringFaults(t, seed, func(addrs []string) {
+	duringFaults(t, seed, func(l *lab.Lab) {
 		var clients sync.WaitGroup
 		for n := range 8 {
 			clients.Go(func() {
-				c := client.New(addrs...)
+				c := newClient(l)
 				defer c.Close()
 				key := fmt.Sprint("marks", n)
 				errs := make([]error, appends)
@@ -61,13 +70,12 @@ func requireExactlyOnce(t *testing.T, seed uint64, appends int) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	t.Parallel()
-	requireExactlyOnce(t, 2, 15)
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 2, 15) })
 }
 
 func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
-	requireExactlyOnce(t, 3, 5_000)
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 3, 5_000) })
 }

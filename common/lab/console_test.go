@@ -14,7 +14,7 @@ import (
 
 func openConsole(t *testing.T, opt Options) *console {
 	t.Helper()
-	c, err := startConsole(t.Context(), opt, 1)
+	c, err := startConsole(t.Context(), opt)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.close()) })
 	return c

@@ -23,6 +23,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"raftworkbook/common/lab/machine"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/host"
@@ -36,11 +37,19 @@ func TestMain(m *testing.M) {
 		os.Exit(fakeProgram(host.OS(), os.Args[1:]))
 	}
 	if stage := os.Getenv("FAKE_STAGE"); stage != "" {
-		os.Exit(Command(int(stage[0]-'0'), 1, os.Args[2:]))
+		os.Exit(fakeLab(int(stage[0]-'0'), os.Args[2:]))
 	}
 	flag.Parse()
 	flag.Set("test.parallel", "4") // most of them wait for a lab
 	goleak.VerifyTestMain(m)
+}
+
+// fakeLab is the lab command with one node.
+func fakeLab(stage int, args []string) int {
+	s := newSession(machine.OS{}, stage)
+	s.attended = true
+	s.opt.Nodes = 1
+	return s.command(args)
 }
 
 // fakeProgram stands in for a stage's program.

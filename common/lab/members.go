@@ -72,7 +72,7 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 func (l *Lab) stopRemoved(ctx context.Context) error {
 	members, err := l.leadersMembers(ctx, l.opt.paced(l.opt.patient(leaderTime)))
 	if err != nil {
-		l.output.print("gave up waiting for the list of members: " + l.explain(err))
+		l.output.print(GaveUp + " the list of members: " + l.explain(err))
 		return nil
 	}
 

@@ -22,6 +22,9 @@ const (
 	pollPause = 40 * time.Millisecond
 )
 
+// GaveUp begins the note with which a lab goes on, although what it has waited for hasn't happened.
+const GaveUp = "gave up waiting for"
+
 var (
 	// writes may follow each other at once, or else a pipe full of them would be slow.
 	writes = []string{"put", "cas", "append", "delete"}
@@ -85,7 +88,7 @@ func (o Options) patient(limit time.Duration) time.Duration {
 // await is poll for a wait that must end well. If it doesn't, await says what it has waited for, and what it saw last.
 func (l *Lab) await(ctx context.Context, limit time.Duration, what string, look func() error) {
 	if err := l.poll(ctx, limit, look); err != nil && ctx.Err() == nil {
-		l.output.print(fmt.Sprintf("gave up waiting for %s: %v", what, err))
+		l.output.print(fmt.Sprintf("%s %s: %v", GaveUp, what, err))
 	}
 }
 

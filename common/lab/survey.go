@@ -110,24 +110,29 @@ func (s survey) replicating(leader row) error {
 // timingOut says why a node is about to step down, to give up on its leader, or to get one.
 func (s survey) timingOut(r row) error {
 	reached := s.connected(r)
-	hasQuorum := len(reached) >= s.quorum(r)
 	hears := func(other row) bool { return other.leads() && s.isOpen(other, r) }
 	campaigns := func(other row) bool { return other.status["role"] != "follower" }
 	leader, _ := r.status["leader"].(string)
 
 	switch {
-	case r.leads() && !hasQuorum:
+	case r.leads() && len(reached) < s.quorum(r):
 		return fmt.Errorf("%s still leads, without a majority", r.node.ID)
 	case slices.ContainsFunc(s.rows, hears):
 		return nil
 	case leader != "":
 		return fmt.Errorf("%s still follows %s", r.node.ID, leader)
-	case hasQuorum:
-		return fmt.Errorf("%s reaches a majority, but has no leader", r.node.ID)
+	case slices.ContainsFunc(reached, s.mayWin):
+		return fmt.Errorf("%s has no leader, though one could be elected", r.node.ID)
 	case !slices.ContainsFunc(reached, campaigns):
 		return fmt.Errorf("%s has no leader, and no election has begun", r.node.ID)
 	}
 	return nil
+}
+
+// mayWin reports whether a node reaches a majority whose logs are no longer than its own.
+func (s survey) mayWin(r row) bool {
+	rejects := func(voter row) bool { return voter.number("last_index") > r.number("last_index") }
+	return len(slices.DeleteFunc(s.connected(r), rejects)) >= s.quorum(r)
 }
 
 // quorum is the size of a majority, as a node sees it.

@@ -3,7 +3,10 @@ package labtest
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,6 +16,7 @@ import (
 
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/inmem"
+	"raftworkbook/common/node/host"
 )
 
 // Machine returns a machine in memory, for a test in virtual time. The test ends after the machine's programs.
@@ -39,12 +43,12 @@ func Start(t *testing.T, opt lab.Options) *lab.Lab {
 	return l
 }
 
-// Play runs lines as a scene.
-func Play(t *testing.T, l *lab.Lab, lines ...string) {
-	t.Helper()
-	var screen bytes.Buffer
-	err := l.Scene(t.Context(), strings.NewReader(strings.Join(lines, "\n")), &screen)
-	require.NoError(t, err, "%s", &screen)
+// Host returns a host for a command of the stage's client, which talks to a lab in memory.
+func Host(l *lab.Lab) *host.Host {
+	h := host.OS()
+	h.Dial = l.Dial
+	h.UntilSignal = func() (context.Context, context.CancelFunc) { return context.WithCancel(context.Background()) }
+	return h
 }
 
 // PlayScenes plays each file in the directory scenes on a new cluster in memory, as a subtest.
@@ -58,10 +62,19 @@ func PlayScenes(t *testing.T, stage int, program inmem.Program) {
 		require.NoError(t, err)
 
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".scene"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				l := Start(t, lab.Options{Stage: stage, Nodes: lab.UsualNodes(stage), Machine: Machine(t, program)})
-				Play(t, l, string(scene))
-			})
+			synctest.Test(t, func(t *testing.T) { play(t, stage, program, scene) })
 		})
 	}
+}
+
+func play(t *testing.T, stage int, program inmem.Program, scene []byte) {
+	var screen, notes strings.Builder
+	opt := lab.Options{Stage: stage, Machine: Machine(t, program), Nodes: lab.UsualNodes(stage), Out: &notes}
+	l, err := lab.Start(t.Context(), opt)
+	require.NoError(t, err)
+
+	err = errors.Join(l.Scene(t.Context(), bytes.NewReader(scene), &screen), l.Close())
+	require.NoError(t, err, "%s\n%s\nTo see it: make watch STAGE=%d NAME=%s.scene",
+		&screen, &notes, stage, path.Base(t.Name()))
+	require.NotContains(t, notes.String(), lab.GaveUp, "%s", &screen)
 }
