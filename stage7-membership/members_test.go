@@ -74,7 +74,9 @@ func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
 	dir := t.TempDir()
 	block := []byte("100\n") // of ports; another lab could take a low one between the two runs
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ports"), block, 0o644))
-	for _, lines := range [][]string{{"timeout 1m", "put x kept => ok", "replace n1 n2 => ok"}, {"wait get x => kept"}} {
+	first := []string{"timeout 1m", "put x kept => ok", "replace n1 n2 => ok"}
+	second := []string{"wait get x => kept"}
+	for _, lines := range [][]string{first, second} {
 		l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Dir: dir, Patience: 10, Out: t.Output()})
 		require.NoError(t, err)
 		defer l.Close()

@@ -73,7 +73,8 @@ func TestLead_BypassesFaults(t *testing.T) {
 		run(t, l, "cut client n2", "isolate n2", "lead n2 => ok", "heal")
 		require.Equal(t, "n2", l.client.leader.Load())
 		run(t, l, "put x 1 => ok", "get x @n2 => 1", "kill n2", "pause n3", "timeout 1h",
-			"lead n2 => error unavailable: not sent: n2 is dead", "lead n3 => error unavailable: not sent: n3 is paused",
+			"lead n2 => error unavailable: not sent: n2 is dead",
+			"lead n3 => error unavailable: not sent: n3 is paused",
 			"trace on => ok")
 	})
 }
@@ -171,7 +172,8 @@ func TestChange_TimedOutMayStillSucceed(t *testing.T) {
 		defer cancel()
 		answer, err := l.Run(ctx, "add n3")
 		require.NoError(t, err)
-		require.Equal(t, "error timeout: the change isn't complete yet, and may still succeed; members shows it", answer)
+		require.Equal(t,
+			"error timeout: the change isn't complete yet, and may still succeed; members shows it", answer)
 		run(t, l, "kill n3 => ok")
 		require.Equal(t, []string{"n1", "n3"}, l.ids())
 	})
@@ -198,7 +200,8 @@ func TestTransfer_RedirectsClient(t *testing.T) {
 		l := startLab(t, Options{Stage: 7, Nodes: 3})
 		run(t, l, "cut client n1", "transfer n3 => ok")
 		require.Equal(t, "n3", l.client.leader.Load())
-		run(t, l, "put x 1 @n3 => ok", "kill n3", "timeout 100ms", "transfer n2 => error unavailable: there is no leader",
+		run(t, l, "put x 1 @n3 => ok", "kill n3", "timeout 100ms",
+			"transfer n2 => error unavailable: there is no leader",
 			"remove n2 => error unavailable: there is no leader")
 	})
 }
@@ -207,7 +210,8 @@ func TestTLS_AuthenticatesNodesAndClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Setenv("FAKE_ELECTED", "n1")
 		l := startLab(t, Options{Stage: 7, Nodes: 2, TLS: true})
-		run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "add n6 => ok", "wait members @n6 => n1 voter n2 voter n6 voter",
+		run(t, l, "put x 1 => ok", "wait get x @n2 => 1", "add n6 => ok",
+			"wait members @n6 => n1 voter n2 voter n6 voter",
 			"put y 2 => ok", "wait get y @n6 => 2",
 			"run say a => "+strings.Join(l.identity.Args(), " ")+" a", "cut n1 n2", "heal")
 		require.Contains(t, l.banner(), " get -tls-cert ")

@@ -63,7 +63,8 @@ func TestClient_FollowsRedirects(t *testing.T) {
 		require.Equal(t, "n1", l.client.leader.Load())
 		run(t, l, "put x 2 @n2 => error not_leader: n2 only follows (the leader is n1)", "wait get x @n3 => 1",
 			"wait get x @n2 => 1", "kill n1 => ok", "get x => 1",
-			"put x 3 => error unavailable: no node accepts the request; n1 says: unavailable: not sent: connection refused")
+			"put x 3 => error unavailable: no node accepts the request; n1 says: "+
+				"unavailable: not sent: connection refused")
 	})
 }
 
@@ -79,7 +80,8 @@ func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 5})
 		run(t, l, "kill n1 n2 n3", "timeout 100ms",
 			"put x 1 => error unavailable: there is no leader")
-		require.Contains(t, l.display(answer(t, l, "put x 1")), " (only 2 of 5 nodes run, and writes need 3; restart some)")
+		require.Contains(t, l.display(answer(t, l, "put x 1")),
+			" (only 2 of 5 nodes run, and writes need 3; restart some)")
 	})
 }
 
@@ -145,7 +147,8 @@ func TestSession_IsReplacedWhenExpired(t *testing.T) {
 func TestSession_MustBeOpenBeforeWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 3})
-		run(t, l, "timeout 500ms", "cut client<n1", "put x 1 => error unavailable: not sent: no session could be opened",
+		run(t, l, "timeout 500ms", "cut client<n1",
+			"put x 1 => error unavailable: not sent: no session could be opened",
 			"heal", "get x => absent", "timeout 5s", "retry => ok", "get x => 1")
 	})
 }
@@ -167,7 +170,8 @@ func TestRead_SeesOwnWritesFromStage4On(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 3})
 		run(t, l, "put x 1", "wait get x @n2 => 1", "slow n1>n2 300ms", "put x 2 => ok", "get x @n2 => 2", "heal")
-		run(t, l, "isolate n2", "put x 3", "wait get x @n3 => 3", "timeout 1s", "get x @n2 => error stale: n2 is behind")
+		run(t, l, "isolate n2", "put x 3", "wait get x @n3 => 3", "timeout 1s",
+			"get x @n2 => error stale: n2 is behind")
 		l.client.leader.Store("n2")
 		run(t, l, "timeout 2s", "get x => 3") // from another node, in time
 		resp, err := l.admin(t.Context(), l.nodes()[1], wire.Request{Op: "get", Key: "x"})
@@ -182,8 +186,8 @@ func TestRead_SeesOwnWritesFromStage4On(t *testing.T) {
 func TestRead_KeepsStalenessBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 2})
-		run(t, l, "put x 1", "wait get x @n2 => 1", "get x within 1h @n2 => 1", "wait get x within 10ms @n2 => error stale",
-			"get x within 10ms => 1")
+		run(t, l, "put x 1", "wait get x @n2 => 1", "get x within 1h @n2 => 1",
+			"wait get x within 10ms @n2 => error stale", "get x within 10ms => 1")
 		for _, line := range []string{"get x within", "get x within soon", "get x 1s @n1", "get x since 1s"} {
 			requireErrors(t, l, []wrongLine{{line, "such as: get x within 1s"}})
 		}
@@ -239,7 +243,7 @@ func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 	t.Parallel()
 	l := startProcesses(t, Options{Stage: 4})
 	run(t, l, "run say absent => absent", `run say "a b" => a b`, `run nothing => ""`,
-		"run fail timeout: too late => error timeout: too late", "run fall => error exit status 3",
+		"run fail timeout: too late => error timeout: too late", "run fall => error exit status 5",
 		`run fail "\x1b[2J" => error \x1b[2J`, `run say "\x1b[2J" => \x1b[2J`)
 	require.Equal(t, strings.Repeat("x", maxOutput), answer(t, l, "run flood"))
 	l.opt.Program = "/nonexistent"

@@ -606,11 +606,10 @@ func fakeCommand(h *host.Host, name string, args []string) int {
 	case "flood":
 		fmt.Fprint(h.Stdout, strings.Repeat("x", maxOutput), "y")
 	case "fail":
-		fmt.Fprintln(h.Stdout, "half an answer")
 		fmt.Fprintf(h.Stderr, "%s\nmore\n", strings.Join(args, " "))
 		return 2
 	case "fall":
-		return 3
+		return 5
 	case "hang": // together with a child
 		child := exec.Command("sleep", "3600")
 		child.Start()

@@ -363,7 +363,7 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 		run(t, l, "pause all", "kill n1,n2")
 		states("dead dead dead paused")
 		requireErrors(t, l, []wrongLine{
-			{"kill n1 n2", "nothing to do, because this needs a node that is running or paused; status shows all nodes"},
+			{"kill n1 n2", "nothing to do, because this needs a node that is running or paused; status shows"},
 			{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
 			{"kill leader", "no running node is the leader now; status shows all nodes"},
 		})

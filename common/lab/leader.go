@@ -88,7 +88,8 @@ func (l *Lab) readyLeader(ctx context.Context, n *node) (string, error) {
 	case leader == "":
 		return "", fmt.Errorf("%s knows none in term %d", n.ID, r.number("term"))
 	case r.number("commit_index") != r.number("last_index"):
-		return "", fmt.Errorf("%s has committed %d of %d entries", n.ID, r.number("commit_index"), r.number("last_index"))
+		return "", fmt.Errorf("%s has committed %d of %d entries", n.ID,
+			r.number("commit_index"), r.number("last_index"))
 	}
 	return leader, nil
 }

@@ -206,7 +206,8 @@ func TestSave_WritesSceneThatPasses(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "my scene")
 		l := startLab(t, Options{Stage: 2, Nodes: 3})
 		for _, line := range []string{
-			"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1", "list", "status", "help",
+			"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1",
+			"list", "status", "help",
 			`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
 			"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
 			"put x 2 @n2", "restart n3", "get x @n3",
@@ -244,7 +245,8 @@ wait get x @n3 => absent
 `, string(saved))
 		_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
 		require.ErrorIs(t, err, os.ErrExist)
-		require.NoError(t, startLab(t, Options{Stage: 2, Nodes: 3}).Scene(t.Context(), bytes.NewReader(saved), io.Discard))
+		another := startLab(t, Options{Stage: 2, Nodes: 3})
+		require.NoError(t, another.Scene(t.Context(), bytes.NewReader(saved), io.Discard))
 	})
 }
 

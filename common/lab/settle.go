@@ -15,7 +15,8 @@ const (
 	settleTime = 2 * time.Second
 
 	// spreadTime is what it gets at least, where the nodes' status can't tell whether more will happen: before they
-	// have logs, and while links have faults. Even a single server needs it: after a pause, requests wait in its buffers.
+	// have logs, and while links have faults. Even a single server needs it, because requests wait in its buffers
+	// after a pause.
 	spreadTime = 2*heartbeat + 20*time.Millisecond
 
 	// pollPause lies between two requests for the status of all nodes. Each one costs them more than a heartbeat.
