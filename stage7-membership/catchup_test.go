@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 )
 
@@ -21,9 +22,7 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
-	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 3, Direct: true})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
 	run := func(command string) string {
 		answer, err := l.Run(t.Context(), command)
 		require.NoError(t, err)

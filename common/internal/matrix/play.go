@@ -49,7 +49,10 @@ func (c *cell) play(ctx context.Context, dir string) error {
 	}
 
 	var stderr bytes.Buffer
-	cmd := toolchain.Command(ctx, "", filepath.Join(dir, c.stage.Name), "lab", "-scene", file, "-bin", c.bin)
+	cmd := toolchain.Command(ctx, "", filepath.Join(dir, c.stage.Name), "lab", "-scene", file)
+	if c.bin != "" {
+		cmd.Args = append(cmd.Args, "-bin", c.bin)
+	}
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil {
 		c.err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))
