@@ -296,3 +296,14 @@ func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
 	require.Equal(t, roundTime, l.readTime(nil, 0))
 	require.Equal(t, 30*time.Millisecond, l.readTime(nil, time.Second), "each node may wait for a stale read")
 }
+
+func TestOperation_OfReaderIsCommand(t *testing.T) {
+	t.Parallel()
+	l := startLab(t, Options{Stage: 4, Operations: map[string]string{"measure": "key unit?", "register": ""}})
+	run(t, l, "measure abc => 3", "measure abcd bytes @n1 => 4")
+
+	for line, want := range map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"} {
+		_, err := l.Run(t.Context(), line)
+		require.ErrorContains(t, err, want)
+	}
+}

@@ -82,9 +82,9 @@ func TestCommand_ExplainsWrongUse(t *testing.T) {
 	}{
 		{"-frob", `lab has no flag "-frob"; -h lists its flags`, 2},
 		{"put x 1", `unexpected argument "put": lab takes only flags`, 2},
-		{"-pace 0", "at least 1", 2},
-		{"-port 70000", `invalid value "70000" for flag -port: a port is a number from 1 to 65535`, 2},
-		{"-nodes 0", "-nodes is at least 1, not 0", 2},
+		{"-pace 0", "-nodes and -pace are at least 1", 2},
+		{"-port 70000", `-port "70000": a port is a number from 1 to 65535`, 2},
+		{"-nodes 0", "-nodes and -pace are at least 1", 2},
 		{"-nodes 3", "a cluster of several nodes needs stage 2 or later; this is stage 0", 2},
 		{"-scene /nonexistent", "open /nonexistent: no such file or directory", 1},
 	} {

@@ -396,6 +396,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 
 	old, found := f.data[r.Key]
 	switch r.Op {
+	case "measure": // an operation that a reader has added
+		return map[string]any{"size": len(r.Key)}
 	case "register":
 		f.add("register")
 		if !told {
