@@ -298,12 +298,13 @@ func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
 }
 
 func TestOperation_OfReaderIsCommand(t *testing.T) {
-	t.Parallel()
-	l := startLab(t, Options{Stage: 4, Operations: map[string]string{"measure": "key unit?", "register": ""}})
-	run(t, l, "measure abc => 3", "measure abcd bytes @n1 => 4")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Operations: map[string]string{"measure": "key unit?", "register": ""}})
+		run(t, l, "measure abc => 3", "measure abcd bytes @n1 => 4")
 
-	for line, want := range map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"} {
-		_, err := l.Run(t.Context(), line)
-		require.ErrorContains(t, err, want)
-	}
+		for line, want := range map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"} {
+			_, err := l.Run(t.Context(), line)
+			require.ErrorContains(t, err, want)
+		}
+	})
 }
