@@ -60,6 +60,8 @@ lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, import
 		done; \
 	done; \
 	GOOS=darwin go vet ./... || status=1; \
+	go list -deps $(stages:%=./%) | grep -E '^testing$$|/common/fake/' | sed 's/^/no stage may link /' | grep . && status=1; \
+	GOOS=js GOARCH=wasm go build $(stages:%=./%) ./common/lab/inmem || status=1; \
 	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
 	exit $$status
 

@@ -4,65 +4,71 @@ import (
 	"bufio"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
-
-	"raftworkbook/common/node/cli"
-	"raftworkbook/stage1-client/api"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/node/cli"
+	"raftworkbook/stage1-client/api"
 )
 
 func TestCommands_PrintResponses(t *testing.T) {
-	_, addr := startLab(t)
-	for _, tc := range []struct {
-		command, stdout, stderr string
-		code                    cli.Exit
-	}{
-		{"put /app/color red", "ok\n", "", cli.Done},
-		{"get /app/color", "red\n", "", cli.Done},
-		{"get /app/size", "", "absent\n", cli.No},
-		{"cas /app/color blue green", "red\n", "not swapped\n", cli.No},
-		{"cas /app/color red green", "swapped\n", "", cli.Done},
-		{"cas /app/size red -absent", "swapped\n", "", cli.Done},
-		{"append /app/color ish", "8\n", "", cli.Done},
-		{"put /app/db/host h", "ok\n", "", cli.Done},
-		{"list /app/ -delimiter /", "/app/color\n/app/size\n/app/db/\n", "", cli.Done},
-		{"list -limit 1", "/app/color\n", "there are more keys; continue with -after /app/color\n", cli.Done},
-		{"list /none", "", "", cli.Done},
-		{"delete /app/color", "ok\n", "", cli.Done},
-		{"delete /app/color", "", "absent\n", cli.Done},
-	} {
-		stdout, stderr, code := output(append(strings.Fields(tc.command), "-servers="+addr)...)
-		require.Equal(t, tc.stdout, stdout, tc.command)
-		require.Equal(t, tc.stderr, stderr, tc.command)
-		require.Equal(t, tc.code, code, tc.command)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		h := labtest.Host(l)
+		for _, tc := range []struct {
+			command, stdout, stderr string
+			code                    cli.Exit
+		}{
+			{"put /app/color red", "ok\n", "", cli.Done},
+			{"get /app/color", "red\n", "", cli.Done},
+			{"get /app/size", "", "absent\n", cli.No},
+			{"cas /app/color blue green", "red\n", "not swapped\n", cli.No},
+			{"cas /app/color red green", "swapped\n", "", cli.Done},
+			{"cas /app/size red -absent", "swapped\n", "", cli.Done},
+			{"append /app/color ish", "8\n", "", cli.Done},
+			{"put /app/db/host h", "ok\n", "", cli.Done},
+			{"list /app/ -delimiter /", "/app/color\n/app/size\n/app/db/\n", "", cli.Done},
+			{"list -limit 1", "/app/color\n", "there are more keys; continue with -after /app/color\n", cli.Done},
+			{"list /none", "", "", cli.Done},
+			{"delete /app/color", "ok\n", "", cli.Done},
+			{"delete /app/color", "", "absent\n", cli.Done},
+		} {
+			stdout, stderr, code := output(h, append(strings.Fields(tc.command), "-servers="+addr)...)
+			require.Equal(t, tc.stdout, stdout, tc.command)
+			require.Equal(t, tc.stderr, stderr, tc.command)
+			require.Equal(t, tc.code, code, tc.command)
+		}
 
-	stdout, _, _ := output("status", "-servers="+addr)
-	require.Contains(t, stdout, `"node": "n1"`)
-	stdout, _, _ = output("get", "-json", "/app/size", "-servers="+addr)
-	require.Contains(t, stdout, `"ok":true,"found":true,"value":"red"`)
+		stdout, _, _ := output(h, "status", "-servers="+addr)
+		require.Contains(t, stdout, `"node": "n1"`)
+		stdout, _, _ = output(h, "get", "-json", "/app/size", "-servers="+addr)
+		require.Contains(t, stdout, `"ok":true,"found":true,"value":"red"`)
+	})
 }
 
 func TestCommands_TellFailedFromUnknown(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
-	require.NoError(t, err)
-	defer silent.Close()
 	for _, tc := range []struct {
-		command, stderr string
-		code            cli.Exit
+		fault, command, stderr string
+		code                   cli.Exit
 	}{
-		{"get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
-		{"put a b -timeout 100ms", "timed out", cli.Unknown},
-		{"put a b -timeout 100ms -servers 127.0.0.1:1", "connection refused", cli.Failed},
+		{"status", "get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
+		{"kill all", "put a b", "connection refused", cli.Failed},
+		{"pause all", "put a b", "timed out", cli.Unknown},
 	} {
-		args := slices.Insert(strings.Fields(tc.command), 1, "-servers="+silent.Addr().String())
-		stdout, stderr, code := output(args...)
-		require.Empty(t, stdout, tc.command)
-		require.Contains(t, stderr, tc.stderr, tc.command)
-		require.Equal(t, tc.code, code, tc.command)
+		synctest.Test(t, func(t *testing.T) {
+			l, addr := startLab(t)
+			_, err := l.Run(t.Context(), tc.fault)
+			require.NoError(t, err)
+
+			stdout, stderr, code := output(labtest.Host(l), append(strings.Fields(tc.command), "-servers="+addr)...)
+			require.Empty(t, stdout, tc.fault)
+			require.Contains(t, stderr, tc.stderr, tc.fault)
+			require.Equal(t, tc.code, code, "%s: %s", tc.fault, stderr)
+		})
 	}
 }
 

@@ -8,30 +8,26 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/grammar"
-	"raftworkbook/stage7-membership/client"
 )
 
 // requireMembershipChanges changes the members while clients write and read. After each change, the removed nodes are
 // killed. The clients know only the first members.
 func requireMembershipChanges(t *testing.T, changes ...string) {
 	l, _ := startLab(t, compacting...)
-	var addrs []string
-	for _, n := range l.Nodes() {
-		addrs = append(addrs, n.Client)
-	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	h := linear.NewHistory()
 	var clients sync.WaitGroup
 	for n := range 4 {
+		c := newClient(l)
 		clients.Go(func() {
-			c := client.New(addrs...)
 			defer c.Close()
 			for i := 0; i == 0 || ctx.Err() == nil; i++ {
 				text := fmt.Sprintf("%d.%d,", n, i)
@@ -68,8 +64,9 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 }
 
 func TestCluster_ReplacesEveryNode(t *testing.T) {
-	t.Parallel()
-	requireMembershipChanges(t, "add n4 n5", "remove n1 n2", "replace n3 n6")
+	synctest.Test(t, func(t *testing.T) {
+		requireMembershipChanges(t, "add n4 n5", "remove n1 n2", "replace n3 n6")
+	})
 }
 
 func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
@@ -77,8 +74,10 @@ func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
 	dir := t.TempDir()
 	block := []byte("100\n") // of ports; another lab could take a low one between the two runs
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ports"), block, 0o644))
-	for _, lines := range [][]string{{"run put x kept => ok", "replace n1 n2 => ok"}, {"run get x => kept"}} {
-		l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Dir: dir, Out: t.Output()})
+	first := []string{"timeout 1m", "put x kept => ok", "replace n1 n2 => ok"}
+	second := []string{"wait get x => kept"}
+	for _, lines := range [][]string{first, second} {
+		l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Dir: dir, Patience: 10, Out: t.Output()})
 		require.NoError(t, err)
 		defer l.Close()
 		require.Len(t, l.Nodes(), 1)
@@ -91,34 +90,35 @@ func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
 }
 
 func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
-	t.Parallel()
-	l, addr := startLab(t)
-	n1 := l.Nodes()[0]
-	n3 := l.Nodes()[2]
-	member := "n3=" + n3.Peer + "/" + n3.Client
-	for _, step := range []struct{ line, answer string }{
-		{"run remove N3", `^error .*"N3" isn't a member; the members are n1 n2 n3$`},
-		{"run remove n3", `^removed n3\nn1 +voter .*\nn2 +voter .*$`},
-		{"run add " + member, `^added n3\n`},
-		{"run add " + member, `^nothing changed`},
-		{"kill n3", "killed n3"},
-		{"wipe n3", "wiped n3"},
-		{"restart n3", "restarted n3"},
-		{"run add " + member, `^error .*run: replace n3 n3=`},
-		{"run replace n3 " + member, `^removed n3, added n3\n`},
-		{"run replace n3 " + strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`},
-		{"kill n2 n3", "killed n2 n3"},
-		{"run members -timeout 2s -servers " + addr, `\nThis list may be stale`},
-		{"run recover -data " + grammar.Quote(n1.Dir), `^error .*another process`},
-		{"kill n1", "killed n1"},
-		{"run recover -data " + grammar.Quote(n1.Dir), `^n1 is the only member of the new cluster`},
-		{"restart n1", "restarted n1"},
-		{"run members", `^n1 +voter .*$`},
-	} {
-		answer, err := l.Run(t.Context(), step.line)
-		require.NoError(t, err, step.line)
-		require.Regexp(t, step.answer, answer, step.line)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		n1 := l.Nodes()[0]
+		n3 := l.Nodes()[2]
+		member := "n3=" + n3.Peer + "/" + n3.Client
+		for _, step := range []struct{ line, answer string }{
+			{"run remove N3", `^error .*"N3" isn't a member; the members are n1 n2 n3$`},
+			{"run remove n3", `^removed n3\nn1 +voter .*\nn2 +voter .*$`},
+			{"run add " + member, `^added n3\n`},
+			{"run add " + member, `^nothing changed`},
+			{"kill n3", "killed n3"},
+			{"wipe n3", "wiped n3"},
+			{"restart n3", "restarted n3"},
+			{"run add " + member, `^error .*run: replace n3 n3=`},
+			{"run replace n3 " + member, `^removed n3, added n3\n`},
+			{"run replace n3 " + strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`},
+			{"kill n2 n3", "killed n2 n3"},
+			{"run members -timeout 2s -servers " + addr, `\nThis list may be stale`},
+			{"run recover -data " + grammar.Quote(n1.Dir), `^error .*another process`},
+			{"kill n1", "killed n1"},
+			{"run recover -data " + grammar.Quote(n1.Dir), `^n1 is the only member of the new cluster`},
+			{"restart n1", "restarted n1"},
+			{"run members", `^n1 +voter .*$`},
+		} {
+			answer, err := l.Run(t.Context(), step.line)
+			require.NoError(t, err, step.line)
+			require.Regexp(t, step.answer, answer, step.line)
+		}
+	})
 }
 
 func TestSoak_ClusterReplacesEveryNodeRepeatedly(t *testing.T) {
@@ -129,5 +129,5 @@ func TestSoak_ClusterReplacesEveryNodeRepeatedly(t *testing.T) {
 	for n := 1; n < 50; n++ {
 		changes = append(changes, fmt.Sprintf("replace n%d n%d", n, n+3))
 	}
-	requireMembershipChanges(t, changes...)
+	synctest.Test(t, func(t *testing.T) { requireMembershipChanges(t, changes...) })
 }

@@ -36,9 +36,9 @@ type client struct {
 	mu   sync.Mutex
 	seen uint64 // the highest index of any response
 
-	writing sync.Mutex // held during a write; guards the fields that follow
-	session uint64     // 0 if there is none
-	seq     uint64     // of the last write in the session
+	writing longLock // held during a write; guards the fields that follow
+	session uint64   // 0 if there is none
+	seq     uint64   // of the last write in the session
 	last    write
 }
 
@@ -85,6 +85,11 @@ func (l *Lab) runWrite(ctx context.Context, call grammar.Call) (string, error) {
 		r.Value = &call.Value
 	}
 	return l.write(ctx, write{at: l.node(call.Node), request: r}), nil
+}
+
+// runOperation runs an operation that a reader has added. It may be a write, so it's sent like one.
+func (l *Lab) runOperation(ctx context.Context, call grammar.Call) (string, error) {
+	return l.write(ctx, write{at: l.node(call.Node), request: wire.Request{Op: call.Name, Other: call.Fields}}), nil
 }
 
 // write sends a write and returns the answer for the user. If its session has expired, it hasn't been applied and is

@@ -33,7 +33,7 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 
 	var command grammar.Command
 	if err == nil {
-		command, err = grammar.Find(line.Words[0].Text, l.opt.Stage)
+		command, err = l.find(line.Words[0].Text)
 	}
 	if err != nil {
 		done := l.recordCommand(strings.TrimSpace(text))
@@ -75,7 +75,7 @@ func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (strin
 // repeat runs a command until its answer is the expected one, for up to waitTimeout.
 func (l *Lab) repeat(ctx context.Context, line grammar.Line, try attempt) (string, error) {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.opt.patient(waitTimeout))
 	defer cancel()
 
 	previous := ""

@@ -21,7 +21,7 @@ type Call struct {
 	Flags      *flag.FlagSet
 	Args       []string // the words that aren't flags; set by Parse
 
-	Words []string
+	words []string
 	log   host.Log // nil unless it's a node
 }
 
@@ -29,12 +29,12 @@ type Call struct {
 // an argument. For -h, it prints the help and returns [Done].
 func (c *Call) Parse() error {
 	wantsHelp := false
-	for len(c.Words) > 0 {
+	for len(c.words) > 0 {
 		word := c.take()
 		switch {
 		case word == "--":
-			c.Args = append(c.Args, c.Words...)
-			c.Words = nil
+			c.Args = append(c.Args, c.words...)
+			c.words = nil
 		case word == "-" || !strings.HasPrefix(word, "-"):
 			c.Args = append(c.Args, word)
 		case isHelp(word):
@@ -65,8 +65,8 @@ func isHelp(word string) bool {
 }
 
 func (c *Call) take() string {
-	word := c.Words[0]
-	c.Words = c.Words[1:]
+	word := c.words[0]
+	c.words = c.words[1:]
 	return word
 }
 
@@ -82,7 +82,7 @@ func (c *Call) setFlag(word string) error {
 	case hasValue:
 	case isSwitch(f):
 		value = "true"
-	case len(c.Words) > 0:
+	case len(c.words) > 0:
 		value = c.take()
 	default:
 		return needsValue(f)
