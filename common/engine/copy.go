@@ -3,23 +3,20 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 )
@@ -33,14 +30,12 @@ const (
 	maxNamed = 10
 )
 
-// runCopy is the copy command.
-func runCopy(args []string, out io.Writer) error {
-	flags := flag.NewFlagSet("copy", flag.ExitOnError)
-	openSource := clusterFlags(flags, "from", "`addresses` of the servers to read: HOST:PORT,HOST:PORT,...")
-	openTarget := clusterFlags(flags, "to", "`addresses` of the servers to write to")
-	flags.Parse(args)
-	if flags.NArg() > 0 {
-		return fmt.Errorf("unexpected argument %q: copy takes only flags", flags.Arg(0))
+// copyKeys is the command copy.
+func copyKeys(call *cli.Call) error {
+	openSource := clusterFlags(call.Flags, "from", "`addresses` of the servers to read: HOST:PORT,HOST:PORT,...")
+	openTarget := clusterFlags(call.Flags, "to", "`addresses` of the servers to write to")
+	if err := call.Parse(); err != nil {
+		return err
 	}
 
 	from, err := openSource()
@@ -54,11 +49,17 @@ func runCopy(args []string, out io.Writer) error {
 	}
 	defer to.Close()
 
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	for _, addr := range from.addrs {
+		if slices.Contains(to.addrs, addr) {
+			return cli.Usagef("%s is in -from and in -to; name two different clusters", addr)
+		}
+	}
+
+	ctx, stop := call.UntilSignal()
 	defer stop()
-	err = copier{from: from, to: to, out: out, interval: time.Second}.run(ctx)
+	err = copier{from: from, to: to, notef: call.Notef, interval: time.Second}.run(ctx)
 	if err != nil && ctx.Err() != nil {
-		return errors.New("interrupted; run the same command again to finish")
+		return fmt.Errorf("interrupted; run the same command again to finish; the last error: %w", err)
 	}
 	return err
 }
@@ -66,7 +67,8 @@ func runCopy(args []string, out io.Writer) error {
 // A cluster is one side of a copy.
 type cluster struct {
 	*client.Client
-	flag string // that names it, such as -from
+	flag  string // that names it, such as -from
+	addrs []string
 }
 
 // clusterFlags defines -NAME for a cluster's addresses, and -NAME-tls-cert and so on. Call open after they're parsed.
@@ -78,15 +80,16 @@ func clusterFlags(flags *flag.FlagSet, name, usage string) (open func() (cluster
 
 	return func() (c cluster, err error) {
 		c.flag = "-" + name
-		if err := checkAddresses(c.flag, *addrs); err != nil {
-			return c, err
+		c.addrs, err = members.ParseAddresses(*addrs)
+		if err != nil {
+			return c, cli.Usagef("%s needs addresses: %v", c.flag, err)
 		}
 		credentials, err := files.Load()
 		if err != nil {
-			return c, fmt.Errorf("the TLS flags for %s: %w", c.flag, err)
+			return c, cli.Usagef("the TLS flags for %s: %v", c.flag, err)
 		}
 
-		c.Client = client.New(strings.Split(*addrs, ",")...)
+		c.Client = client.New(c.addrs...)
 		c.Credentials = credentials
 		return c, nil
 	}
@@ -125,15 +128,53 @@ func (c cluster) eachKey(ctx context.Context, visit func(ctx context.Context, ke
 // A copier copies all keys. It remembers nothing: a second run finds out what's missing, and writes only that.
 type copier struct {
 	from, to cluster
-	out      io.Writer
+	notef    func(format string, args ...any)
 	interval time.Duration // between two lines of progress
 }
 
 func (c copier) run(ctx context.Context) error {
+	if err := c.checkDifferentClusters(ctx); err != nil {
+		return err
+	}
+	if err := c.checkTarget(ctx); err != nil {
+		return err
+	}
 	if err := c.copy(ctx); err != nil {
 		return err
 	}
 	return c.compare(ctx)
+}
+
+// checkDifferentClusters fails if both sides say that they are one cluster, which would always equal itself.
+func (c copier) checkDifferentClusters(ctx context.Context) error {
+	list := api.Request{Op: api.List, Limit: 1}
+	source, err := c.from.do(ctx, list)
+	if err != nil {
+		return err
+	}
+	target, err := c.to.do(ctx, list)
+	if err != nil {
+		return err
+	}
+
+	if source.Cluster != "" && source.Cluster == target.Cluster {
+		return fmt.Errorf("-from and -to are both cluster %s; name two different clusters", source.Cluster)
+	}
+	return nil
+}
+
+// checkTarget fails if the target has a key that the source lacks. No earlier copy explains that, so its data is
+// another's, and must not be overwritten.
+func (c copier) checkTarget(ctx context.Context) error {
+	_, err := c.pass(ctx, "checking -to", c.to, func(ctx context.Context, key string) error {
+		source, err := c.from.do(ctx, api.Request{Op: api.Get, Key: key})
+		if err == nil && !*source.Found {
+			return fmt.Errorf("nothing was copied, because -to has the key %.80q, which -from lacks; "+
+				"check that the two aren't swapped, and use an empty cluster as -to", key)
+		}
+		return err
+	})
+	return err
 }
 
 func (c copier) copy(ctx context.Context) error {
@@ -152,7 +193,7 @@ func (c copier) copy(ctx context.Context) error {
 		return err
 	}
 
-	fmt.Fprintf(c.out, "copied %d keys; %d were there already\n", written.Load(), int64(seen)-written.Load())
+	c.notef("copied %d keys; %d were there already", written.Load(), int64(seen)-written.Load())
 	return nil
 }
 
@@ -182,7 +223,7 @@ func (c copier) compare(ctx context.Context) error {
 		return fmt.Errorf("the two sides differ in %d keys, such as %q; stop all writers, "+
 			"delete the keys that only -to has, and copy again", len(keys), keys[:min(len(keys), maxNamed)])
 	}
-	fmt.Fprintf(c.out, "both sides have the same %d keys and values\n", seen)
+	c.notef("both sides have the same %d keys and values", seen)
 	return nil
 }
 
@@ -220,7 +261,7 @@ func (c copier) pass(
 		seen++
 		if time.Since(printed) >= c.interval {
 			printed = time.Now()
-			fmt.Fprintf(c.out, "%s: %d keys so far\n", doing, seen)
+			c.notef("%s: %d keys so far", doing, seen)
 		}
 		return nil
 	})

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
@@ -84,10 +87,10 @@ func TestCopy_FromStage7ToEtcdWithTLS(t *testing.T) {
 	newNode, newApp := newCredentials(t)
 	to := startFront(t, startMembers(t, 1, nil), newNode.Args()...).addr
 
-	var out strings.Builder
-	require.NoError(t, runCopy(append(sideFlags("-from", from, oldApp), sideFlags("-to", to, newApp)...), &out))
-	require.Contains(t, out.String(), "copied 101 keys; 0 were there already\n")
-	require.Contains(t, out.String(), "both sides have the same 101 keys and values\n")
+	code, notes := run(t, slices.Concat([]string{"copy"}, sideFlags("-from", from, oldApp), sideFlags("-to", to, newApp))...)
+	require.Equal(t, cli.Done, code, notes)
+	require.Contains(t, notes, "copied 101 keys; 0 were there already\n")
+	require.Contains(t, notes, "both sides have the same 101 keys and values\n")
 
 	value, _, err := newClient(t, to, newApp).Get(t.Context(), "key99")
 	require.NoError(t, err)
@@ -97,9 +100,9 @@ func TestCopy_FromStage7ToEtcdWithTLS(t *testing.T) {
 // newCopier returns a copier between two new clusters. It prints its progress after each key.
 func newCopier(t *testing.T, out io.Writer) copier {
 	return copier{
-		from: cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
-		to:   cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
-		out:  out,
+		from:  cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
+		to:    cluster{Client: newClient(t, startStage7(t, nil, nil), nil)},
+		notef: log.New(out, "", 0).Printf,
 	}
 }
 
@@ -124,7 +127,7 @@ func TestCopy_FinishesAfterInterruption(t *testing.T) {
 	require.Error(t, c.run(ctx))
 
 	var out strings.Builder
-	c.out = &out
+	c.notef = log.New(&out, "", 0).Printf
 	require.NoError(t, c.run(t.Context()))
 	require.Regexp(t, `copied \d\d keys; \d\d were there already\n`, out.String())
 	require.Contains(t, out.String(), "both sides have the same 100 keys and values\n")
@@ -137,21 +140,43 @@ func TestCopy_ComparesBothSides(t *testing.T) {
 		if strings.HasPrefix(line, "copied ") { // a writer that wasn't stopped
 			require.NoError(t, c.from.Put(t.Context(), "key1", "changed"))
 			require.NoError(t, c.from.Put(t.Context(), "new", ""))
+			require.NoError(t, c.to.Put(t.Context(), "extra", ""))
 		}
 	}))
 	fill(t, c.from.Client, 3)
-	require.NoError(t, c.to.Put(t.Context(), "extra", ""))
 
 	require.ErrorContains(t, c.run(t.Context()), `differ in 3 keys, such as ["extra" "key1" "new"]`)
 }
 
+func TestCopy_LeavesOtherDataAlone(t *testing.T) {
+	t.Parallel()
+	c := newCopier(t, io.Discard)
+	require.NoError(t, c.from.Put(t.Context(), "key1", "changed"))
+	fill(t, c.to.Client, 2)
+
+	require.ErrorContains(t, c.run(t.Context()), `-to has the key "key0"`)
+	value, _, err := c.to.Get(t.Context(), "key1")
+	require.NoError(t, err)
+	require.Equal(t, "v", value)
+}
+
+func TestCopy_NeedsTwoClusters(t *testing.T) {
+	t.Parallel()
+	c := newCopier(t, io.Discard)
+	c.to = c.from
+	require.ErrorContains(t, c.run(t.Context()), "name two different clusters")
+}
+
 func TestCopy_MistakesAreNamed(t *testing.T) {
 	for want, args := range map[string]string{
-		`-from needs addresses`:   "",
-		`-to needs addresses`:     "-from a:1 -to b",
-		`the TLS flags for -to`:   "-from a:1 -to b:1 -to-tls-ca x",
-		`unexpected argument "a"`: "a b",
+		`-from needs addresses`:      "",
+		`-to needs addresses`:        "-from a:1 -to b",
+		`the TLS flags for -to`:      "-from a:1 -to b:1 -to-tls-ca x",
+		`unexpected argument "a"`:    "a b",
+		`a:1 is in -from and in -to`: "-from a:1 -to b:1,a:1",
 	} {
-		require.ErrorContains(t, runCopy(strings.Fields(args), io.Discard), want)
+		code, notes := run(t, strings.Fields("copy "+args)...)
+		require.Equal(t, cli.Usage, code, args)
+		require.Contains(t, notes, want)
 	}
 }

@@ -101,16 +101,3 @@ func TestEtcdRaft_LongestWriteFitsAMessage(t *testing.T) {
 	command := encodeCommand(1, api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: &value, Value: &value})
 	require.Less(t, base64.StdEncoding.EncodedLen(len(command)+maxBatch), maxMessage)
 }
-
-func TestFlags_MistakesAreNamed(t *testing.T) {
-	node, _ := newCredentials(t)
-	for want, args := range map[string][]string{
-		`-etcd needs addresses`:     {"-engine", "etcd"},
-		`not "http://localhost:1"`:  {"-engine", "etcd", "-etcd", "http://localhost:1"},
-		`need -etcd-ca`:             {"-engine", "etcd", "-etcd", "localhost:1", "-etcd-cert", "c", "-etcd-key", "k"},
-		`only -engine etcd has TLS`: append(node.Args(), "-data", "d"),
-	} {
-		_, err := parseFlags(args)
-		require.ErrorContains(t, err, want)
-	}
-}

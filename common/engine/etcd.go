@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/status"
 
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
@@ -45,6 +47,8 @@ type etcdCluster struct {
 
 	turns [256]chan struct{} // locks, which the keys share by their hash; see takeTurn
 	seed  maphash.Seed
+
+	lastResult atomic.Pointer[error] // of a request to etcd; nil before the first
 }
 
 func startEtcd(c config) (engine, error) {
@@ -57,36 +61,39 @@ func startEtcd(c config) (engine, error) {
 		}
 	}
 
+	e := &etcdCluster{id: c.id, slots: make(chan struct{}, maxRequests), seed: maphash.MakeSeed()}
+	for i := range e.turns {
+		e.turns[i] = make(chan struct{}, 1)
+	}
+
 	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: maxLimit}
 	redial.Backoff.MaxDelay = time.Second // by default, it may take two minutes to notice that etcd is back
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints:            strings.Split(c.etcd, ","),
+		Endpoints:            c.etcd,
 		TLS:                  secure,
 		DialKeepAliveTime:    pingTime,
 		DialKeepAliveTimeout: pingTime,
-		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(redial), logFailures(c.logf)},
+		DialOptions:          []grpc.DialOption{grpc.WithConnectParams(redial), e.noteFailures(c.logf)},
 		Logger:               zap.NewNop(), // it would write a line for each request that fails
 	})
 	if err != nil {
 		return nil, err
 	}
 
-	e := &etcdCluster{id: c.id, client: client, slots: make(chan struct{}, maxRequests), seed: maphash.MakeSeed()}
-	for i := range e.turns {
-		e.turns[i] = make(chan struct{}, 1)
-	}
+	e.client = client
 	return e, nil
 }
 
-// logFailures logs why a request to etcd has failed, now and then. A client only learns that it timed out, even if the
-// reason is a wrong certificate.
-func logFailures(logf func(format string, args ...any)) grpc.DialOption {
+// noteFailures keeps why a request to etcd has failed, and logs it now and then. etcd's library only says that it timed
+// out, even if the reason is a wrong certificate.
+func (e *etcdCluster) noteFailures(logf func(format string, args ...any)) grpc.DialOption {
 	sometimes := rate.Sometimes{Interval: logInterval}
 	return grpc.WithChainUnaryInterceptor(func(
 		ctx context.Context, method string, request, reply any,
 		conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 	) error {
 		err := invoke(ctx, method, request, reply, conn, options...)
+		e.lastResult.Store(&err)
 		if err != nil {
 			sometimes.Do(func() { logf("a request to etcd has failed: %v", err) })
 		}
@@ -111,12 +118,21 @@ func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
 
 		resp, err := e.execute(clientv3.WithRequireLeader(ctx), r) // a member that's cut off then fails at once
 		if err != nil {
-			resp = api.Response{Error: failure(err)}
+			resp = api.Response{Error: failure(e.withLastFailure(err))}
 		}
 		resp.ID = r.ID
 		resp.OK = resp.Error == nil
 		reply(withStaleness(r, resp))
 	}()
+}
+
+// withLastFailure adds to a timeout what etcd's library saw last.
+func (e *etcdCluster) withLastFailure(err error) error {
+	last := e.lastResult.Load()
+	if !errors.Is(err, context.DeadlineExceeded) || last == nil || *last == nil {
+		return err
+	}
+	return fmt.Errorf("%w (last seen: %s)", err, status.Convert(*last).Message())
 }
 
 // errUnknown marks the error of a write that etcd may have applied.

@@ -25,7 +25,7 @@ import (
 
 // connect returns an engine in front of etcd, in this process.
 func connect(t *testing.T, etcd etcdMembers) *etcdCluster {
-	e, err := startEtcd(config{etcd: etcd.addrs(), logf: t.Logf})
+	e, err := startEtcd(config{etcd: strings.Split(etcd.addrs(), ","), logf: t.Logf})
 	require.NoError(t, err)
 	t.Cleanup(e.close)
 	return e.(*etcdCluster)
@@ -191,6 +191,15 @@ func TestEtcd_DeadClusterIsUnavailable(t *testing.T) {
 		require.False(t, resp.OK, op)
 		require.Equal(t, api.Unavailable, resp.Error.Code, op)
 	}
+}
+
+func TestEtcd_TimeoutSaysWhy(t *testing.T) {
+	t.Parallel()
+	e, err := startEtcd(config{etcd: []string{"127.0.0.1:1"}, logf: t.Logf})
+	require.NoError(t, err)
+	defer e.close()
+
+	require.ErrorContains(t, ask(e, api.Request{Op: api.Get, Key: "x", TimeoutMS: 2000}).Error, "connection refused")
 }
 
 // A member that's cut off from the others would otherwise hold each request until its time is up.

@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/transport"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
@@ -103,11 +104,11 @@ func startEtcdRaft(c config) (engine, error) {
 		tracer:   tracer{on: c.trace, started: time.Now()},
 	}
 
-	cluster := fmt.Sprint(c.members)
 	for _, m := range c.members {
 		n.log.members = append(n.log.members, n.number(m.ID))
 	}
-	if err := n.openLog(c.id + " of " + cluster); err != nil {
+
+	if err := n.openLog(); err != nil {
 		return nil, err
 	}
 
@@ -137,7 +138,7 @@ func startEtcdRaft(c config) (engine, error) {
 	n.transport = transport.New(transport.Config{
 		ID: c.id, Protocol: 1, Dial: c.dial, Random: rand.IntN, Deliver: n.deliver, Logf: c.logf,
 	})
-	n.transport.SetPeers(cluster, c.members)
+	n.transport.SetPeers(fmt.Sprint(c.members), c.members)
 	go n.transport.Serve(peers)
 	n.running.Go(n.run)
 	return n, nil
@@ -161,12 +162,12 @@ func (n *etcdRaft) name(number uint64) string {
 	return n.members[number-1].ID
 }
 
-// openLog reads the log from disk, or creates it. owner says which node it belongs to.
-func (n *etcdRaft) openLog(owner string) error {
+// openLog reads the log from disk, or creates it.
+func (n *etcdRaft) openLog() error {
 	wal.SegmentSizeBytes = segmentSize
-	dir := filepath.Join(n.data, "wal")
+	dir := filepath.Join(n.data, string(files.EtcdRaftLog))
 	if !wal.Exist(dir) {
-		disk, err := wal.Create(nil, dir, []byte(owner))
+		disk, err := wal.Create(nil, dir, []byte(n.owner()))
 		n.disk = disk
 		return err
 	}
@@ -179,11 +180,11 @@ func (n *etcdRaft) openLog(owner string) error {
 		}
 	}
 
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
-	case string(found) != owner:
-		return fmt.Errorf("%s belongs to %s, not to %s; use another -data directory", dir, found, owner)
+	}
+	if err := n.checkOwner(string(found)); err != nil {
+		return errors.Join(err, n.disk.Close())
 	}
 	return errors.Join(n.log.SetHardState(hard), n.log.Append(entries))
 }

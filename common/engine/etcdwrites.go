@@ -84,7 +84,7 @@ func (e *etcdCluster) takeTurn(ctx context.Context, key string) (end func(), err
 	case turn <- struct{}{}:
 		return func() { <-turn }, nil
 	case <-ctx.Done():
-		return nil, errors.New("timed out behind other writes")
+		return nil, fmt.Errorf("behind other writes: %w", ctx.Err())
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
-	"os"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,10 +42,7 @@ type hashicorpRaft struct {
 
 // startHashicorpRaft starts a node with what's in its data directory.
 func startHashicorpRaft(c config) (engine, error) {
-	if err := os.MkdirAll(c.data, 0o755); err != nil {
-		return nil, err
-	}
-	log, err := wal.Open(c.data)
+	log, err := openHashicorpLog(c)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +74,28 @@ func startHashicorpRaft(c config) (engine, error) {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	go h.answerReads()
 	return h, nil
+}
+
+// openHashicorpLog opens the log, or creates it. The library itself would take any node's.
+func openHashicorpLog(c config) (*wal.WAL, error) {
+	log, err := wal.Open(c.data)
+	if err != nil {
+		return nil, err
+	}
+
+	key := []byte("owner")
+	owner, err := log.Get(key)
+	switch {
+	case err != nil:
+	case len(owner) == 0:
+		err = log.Set(key, []byte(c.owner()))
+	default:
+		err = c.checkOwner(string(owner))
+	}
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	return log, nil
 }
 
 func hashicorpOptions(c config) *raft.Config {

@@ -71,6 +71,10 @@ func (w *WAL) prepareDirectory() (err error) {
 	if used {
 		return nil
 	}
+
+	if err := files.CheckNoOtherLog(w.sys, w.dir, files.StageLog); err != nil {
+		return err
+	}
 	return w.create()
 }
 

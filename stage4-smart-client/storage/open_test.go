@@ -210,3 +210,8 @@ func TestOpen_IgnoresStrayFiles(t *testing.T) {
 		require.Equal(t, "stray", string(readFile(t, disk, name)))
 	}
 }
+
+func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
+	_, _, err := directory{}.with("data/wal-meta.db", "").open(t)
+	require.ErrorContains(t, err, "has the log of the engine hashicorp-raft")
+}

@@ -12,6 +12,9 @@ import (
 	"log"
 	"net"
 	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,18 +39,43 @@ const (
 	rpcTimeout       = 10 * time.Second
 )
 
+const usage = `usage: baseline node -id NAME -listen ADDRESS -peer ADDRESS -cluster MEMBERS -data DIRECTORY
+"make bench" starts it. Write -cluster without spaces, and with this node in it.
+Exit codes: 0 done, 1 failed, 2 usage.`
+
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) < 2 || os.Args[1] != "node" {
-		log.Fatal(`usage: baseline node [flags]; "make bench" starts it`)
+	flag.Usage = func() {
+		log.Print(usage)
+		flag.PrintDefaults()
 	}
-	flag.CommandLine.Parse(os.Args[2:])
+	args, isNode := cutCommand(os.Args[1:])
+	flag.CommandLine.Parse(args)
+	if !isNode || flag.NArg() > 0 || !flagsAreValid() {
+		flag.Usage()
+		os.Exit(2)
+	}
 
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
 	log.Fatal(run())
+}
+
+func cutCommand(args []string) (flags []string, isNode bool) {
+	if len(args) > 0 && args[0] == "node" {
+		return args[1:], true
+	}
+	return args, false
+}
+
+var isMemberList = regexp.MustCompile(`^(,[^\s,=/]+=[^\s,=/]+/[^\s,=/]+)+$`).MatchString
+
+func flagsAreValid() bool {
+	complete := !slices.Contains([]string{*id, *listen, *peer, *data}, "")
+	isMember := strings.Contains(","+*cluster, ","+*id+"=")
+	return complete && isMember && isMemberList(","+*cluster) && *election > 0
 }
 
 // run serves clients until it fails.
@@ -75,7 +103,7 @@ func run() error {
 
 // startRaft starts the library with what's in the data directory. Like our log, raft-wal has one fsync for each batch.
 func (s *server) startRaft() error {
-	if err := os.MkdirAll(*data, 0o755); err != nil {
+	if err := claimData(); err != nil {
 		return err
 	}
 	disk, err := wal.Open(*data)
@@ -101,6 +129,27 @@ func (s *server) startRaft() error {
 		return nil // it has a log already
 	}
 	return err
+}
+
+// claimData makes an empty data directory this node's. It fails if the directory has the data of any other.
+func claimData() error {
+	if err := os.MkdirAll(*data, 0o755); err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(*data)
+	if err != nil {
+		return err
+	}
+
+	name := filepath.Join(*data, "baseline")
+	owner := *id + " of " + *cluster
+	if len(entries) == 0 {
+		return os.WriteFile(name, []byte(owner), 0o644)
+	}
+	if found, _ := os.ReadFile(name); string(found) != owner {
+		return fmt.Errorf("%s has the data of another program or node; use an empty -data directory", *data)
+	}
+	return nil
 }
 
 func options() *raft.Config {

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	etcdtls "go.etcd.io/etcd/client/pkg/v3/transport"
+
+	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/members"
+)
+
+// A config holds the flags of a node.
+type config struct {
+	id, listen, peer string
+	members          []members.Member // sorted by name
+	data             string           // directory
+	heartbeat        time.Duration
+	election         time.Duration // minimum timeout
+	trace, json      bool
+	etcd             []string // addresses of a cluster
+	engine           string   // a key of engines
+
+	credentials *auth.Credentials // for clients; nil without TLS
+	etcdTLS     etcdtls.TLSInfo
+
+	dial auth.DialFunc // connects to another node
+	logf func(format string, args ...any)
+}
+
+// member returns the member with this name; empty if there's none.
+func (c config) member(id string) members.Member {
+	m, _ := members.Find(c.members, id)
+	return m
+}
+
+// owner says which node of which cluster this is. Its log keeps that, so that no other node uses it.
+func (c config) owner() string { return fmt.Sprint(c.id, " of ", c.members) }
+
+// checkOwner returns an error unless found, which is from the log in the data directory, is this node.
+func (c config) checkOwner(found string) error {
+	if found != c.owner() {
+		return fmt.Errorf("%s belongs to %s, not to %s; use the -id and -cluster that it was made with, "+
+			"or another -data directory", c.data, found, c.owner())
+	}
+	return nil
+}
+
+var (
+	// etcdFlags are only for the engine etcd. The other engines' nodes talk to each other without TLS.
+	etcdFlags = []string{"etcd", "etcd-ca", "etcd-cert", "etcd-key", "tls-ca", "tls-cert", "tls-key"}
+	// raftFlags are only for the other engines.
+	raftFlags = []string{"cluster", "data", "election", "heartbeat", "json", "peer", "proxy", "trace"}
+	// labFlags do nothing with hashicorp-raft, which can't reject them: the lab gives them to every node.
+	labFlags = []string{"heartbeat", "json", "proxy"}
+)
+
+// parseFlags reads and checks the flags of a node.
+func parseFlags(p *cli.Process) (config, error) {
+	c := config{dial: p.Connect, logf: p.Logf}
+	names := strings.Join(slices.Sorted(maps.Keys(engines)), ", ")
+
+	flags := p.Flags
+	flags.StringVar(&p.Name, "id", "n1", "`name` of this node")
+	flags.StringVar(&c.listen, "listen", "", "`address` for clients (default: as in -cluster; with etcd, 127.0.0.1:7001)")
+	flags.StringVar(&c.peer, "peer", "", "`address` for other nodes (default: as in -cluster)")
+	cluster := flags.String("cluster", "n1",
+		"all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	flags.StringVar(&c.data, "data", "", "`directory` for the term, vote and log")
+	flags.StringVar(&p.Proxy, "proxy", "", "connect to other nodes through the proxy at this `address`")
+	flags.DurationVar(&c.heartbeat, "heartbeat", 50*time.Millisecond, "`interval` between heartbeats")
+	flags.DurationVar(&c.election, "election", 300*time.Millisecond,
+		"minimum election `timeout`; each timeout is random, up to twice this")
+	flags.BoolVar(&c.trace, "trace", false, "explain on standard error what the node does")
+	flags.BoolVar(&c.json, "json", false, "write the trace as JSON, one event per line")
+	flags.BoolVar(&p.ExitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
+	flags.StringVar(&c.engine, "engine", "etcd-raft", "`name` of the engine: "+names)
+	etcd := flags.String("etcd", "", "`addresses` of an etcd cluster, for -engine etcd: HOST:PORT,HOST:PORT,...")
+	flags.StringVar(&c.etcdTLS.TrustedCAFile, "etcd-ca", "", "`file` with etcd's authority; turns on TLS to etcd")
+	flags.StringVar(&c.etcdTLS.CertFile, "etcd-cert", "", "`file` with the certificate that this node shows to etcd")
+	flags.StringVar(&c.etcdTLS.KeyFile, "etcd-key", "", "`file` with that certificate's key")
+	c.credentials = auth.Flags(flags)
+	if err := p.Parse(); err != nil {
+		return c, err
+	}
+	c.id = p.Name
+
+	var err error
+	switch {
+	case engines[c.engine] == nil:
+		err = fmt.Errorf("-engine %s doesn't exist; use one of %s", c.engine, names)
+	case c.engine == "etcd":
+		err = c.completeEtcd(flags, *etcd)
+	default:
+		err = c.completeRaft(flags, *cluster)
+	}
+	if err != nil {
+		return c, cli.Usagef("%v", err)
+	}
+	return c, nil
+}
+
+// completeEtcd checks the flags of a node in front of etcd, and fills in the rest of c.
+func (c *config) completeEtcd(flags *flag.FlagSet, addrs string) (err error) {
+	if unused := given(flags, raftFlags); unused != "" {
+		return fmt.Errorf("-engine etcd keeps no data and has no peers; leave out %s", unused)
+	}
+	hasCertificate := c.etcdTLS.CertFile != "" || c.etcdTLS.KeyFile != ""
+	if hasCertificate && c.etcdTLS.TrustedCAFile == "" {
+		return errors.New("-etcd-cert and -etcd-key need -etcd-ca, which turns on TLS")
+	}
+
+	c.listen = cmp.Or(c.listen, "127.0.0.1:7001")
+	c.etcd, err = members.ParseAddresses(addrs)
+	if err != nil {
+		return fmt.Errorf("-etcd needs addresses: %w", err)
+	}
+	c.credentials, err = c.credentials.Load()
+	return err
+}
+
+// completeRaft checks the flags of a node that has a log, and fills in the rest of c.
+func (c *config) completeRaft(flags *flag.FlagSet, cluster string) (err error) {
+	if unused := given(flags, etcdFlags); unused != "" {
+		return fmt.Errorf("only -engine etcd has TLS and talks to etcd; choose it, or leave out %s", unused)
+	}
+	if c.data == "" {
+		return errors.New("-data is missing: the node needs a directory for its log")
+	}
+	if c.engine == "etcd-raft" && (c.heartbeat < tick || c.election < 2*c.heartbeat) {
+		return fmt.Errorf("-heartbeat must be at least %v, and -election at least twice as long", tick)
+	}
+
+	c.members, err = members.Parse(cluster)
+	if err != nil {
+		return fmt.Errorf("-cluster: %w", err)
+	}
+	slices.SortFunc(c.members, func(a, b members.Member) int { return strings.Compare(a.ID, b.ID) })
+	own, ok := members.Find(c.members, c.id)
+	if !ok {
+		return fmt.Errorf("-id %s is not in -cluster %s", c.id, cluster)
+	}
+
+	c.listen = cmp.Or(c.listen, own.Client)
+	c.peer = cmp.Or(c.peer, own.Peer)
+	if err := own.CheckListeners(c.peer, c.listen); err != nil {
+		c.logf("warning: %v", err)
+	}
+	if unused := given(flags, labFlags); unused != "" && c.engine == "hashicorp-raft" {
+		c.logf("warning: hashicorp-raft ignores %s", unused)
+	}
+	return nil
+}
+
+// given returns those of the named flags that the command line has, such as "-data -peer".
+func given(flags *flag.FlagSet, names []string) string {
+	var found []string
+	flags.Visit(func(f *flag.Flag) {
+		if slices.Contains(names, f.Name) {
+			found = append(found, "-"+f.Name)
+		}
+	})
+	return strings.Join(found, " ")
+}

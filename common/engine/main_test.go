@@ -1,0 +1,78 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/host"
+)
+
+// run runs a command in this process, and returns its standard error. Its standard input is closed, and its standard
+// output must have nothing but a node's first line.
+func run(t *testing.T, args ...string) (code cli.Exit, notes string) {
+	var stdout, stderr strings.Builder
+	h := host.OS()
+	h.Stdin = strings.NewReader("")
+	h.Stdout = &stdout
+	h.Stderr = &stderr
+
+	code = cli.Exit(program.Run(h, args))
+	require.Regexp(t, `^(n\d listening on \S+\n)?$`, stdout.String())
+	return code, stderr.String()
+}
+
+func TestNode_MistakesAreNamed(t *testing.T) {
+	for args, want := range map[string]string{
+		"-engine raft":                             "use one of etcd, etcd-raft, hashicorp-raft",
+		"-engine etcd":                             "-etcd needs addresses",
+		"-engine etcd -etcd http://localhost:1":    "write HOST:PORT",
+		"-engine etcd -etcd a:1 -etcd-cert c":      "need -etcd-ca",
+		"-engine etcd -etcd a:1 -data d -peer a:2": "leave out -data -peer",
+		"-data d -tls-cert c":                      "only -engine etcd has TLS",
+		"-data d -etcd a:1":                        "leave out -etcd",
+		"-data d -heartbeat 1ms":                   "-heartbeat must be at least 10ms",
+		"-data d -election -1s":                    "from 0 on",
+		"-data d -id n2":                           "-id n2 is not in -cluster n1",
+		"-data d hashicorp-raft":                   "unexpected argument",
+		"-engine hashicorp-raft":                   "-data is missing",
+	} {
+		code, notes := run(t, strings.Fields("node "+args)...)
+		require.Equal(t, cli.Usage, code, args)
+		require.Contains(t, notes, want)
+	}
+}
+
+func TestNode_UsesOnlyItsOwnData(t *testing.T) {
+	start := func(dir, engine string, flags ...string) (cli.Exit, string) {
+		args := []string{"node", "-engine", engine, "-data", dir, "-cluster", "n1,n2",
+			"-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0", "-exit-on-stdin-close"}
+		return run(t, append(args, flags...)...)
+	}
+	requireRefusal := func(why, dir, engine string, flags ...string) {
+		t.Helper()
+		code, notes := start(dir, engine, flags...)
+		require.Equal(t, cli.Failed, code)
+		require.Contains(t, notes, why)
+	}
+
+	for engine, other := range map[string]string{"etcd-raft": "hashicorp-raft", "hashicorp-raft": "etcd-raft"} {
+		dir := t.TempDir()
+		code, notes := start(dir, engine)
+		require.Equal(t, cli.Done, code, notes)
+
+		requireRefusal("has the log of the engine "+engine, dir, other)
+		requireRefusal("belongs to n1", dir, engine, "-id", "n2")
+		requireRefusal("belongs to n1", dir, engine, "-cluster", "n1")
+		code, notes = start(dir, engine)
+		require.Equal(t, cli.Done, code, notes)
+
+		ofStage := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(ofStage, "raft.log"), nil, 0o600))
+		requireRefusal("has the log of a stage", ofStage, engine)
+	}
+}

@@ -1,0 +1,24 @@
+package files_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/files"
+)
+
+func TestCheckNoOtherLog_NamesTheWriter(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "member"), nil, 0o600))
+	require.NoError(t, files.CheckNoOtherLog(files.OS{}, dir, files.StageLog), "other files don't matter")
+
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
+	require.NoError(t, files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog))
+	require.ErrorContains(t, files.CheckNoOtherLog(files.OS{}, dir, files.StageLog), "log of the engine etcd-raft")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "raft.log"), nil, 0o600))
+	require.ErrorContains(t, files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog), "log of a stage")
+}
