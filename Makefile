@@ -31,9 +31,9 @@ learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in m
 bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
 	@$(workbook) bug $(only) -- $(call quoted,NAME)
 
-matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## show which failures each stage survives
+matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] [REAL=1] ## show which failures each stage survives
 	@$(if $(call option,ENGINE),$(build_engine))
-	@$(workbook) matrix $(only) $(bin) $(if $(call option,ENGINE),--engine=$(engine))
+	@$(workbook) matrix $(only) $(call switch,real,REAL) $(bin) $(if $(call option,ENGINE),--engine=$(engine))
 
 conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on
 	@$(clean_up) $(cluster_test) -v $(suite)
@@ -61,12 +61,18 @@ lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, import
 	done; \
 	GOOS=darwin go vet ./... || status=1; \
 	go list -deps $(stages:%=./%) | grep -E '^testing$$|/common/fake/' | sed 's/^/no stage may link /' | grep . && status=1; \
-	GOOS=js GOARCH=wasm go build $(stages:%=./%) ./common/lab/inmem || status=1; \
+	GOOS=js GOARCH=wasm go build $(stages:%=./%) ./common/cmd/memlab || status=1; \
 	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
 	exit $$status
 
-book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice
-	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW)
+book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] [REAL=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice; REAL: on processes
+	@$(workbook) book $(only) $(call flag,page,PAGE) $(call switch,update,UPDATE) $(call switch,slow,SLOW) \
+		$(call switch,real,REAL)
+
+repeat: ## TIMES=n ## run the labs' checks in virtual time again and again: tests, scenes, matrix and pages
+	@$(go_test) -short -timeout=0 $(call flag,count,TIMES) ./common/lab ./common/lab/inmem $(stages:%=./%)
+	@$(workbook) matrix $(call flag,times,TIMES)
+	@$(workbook) book $(call flag,times,TIMES)
 
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
 	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)

@@ -70,6 +70,7 @@ func TestCluster_ReplacesEveryNode(t *testing.T) {
 }
 
 func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
+	labtest.NeedsProcesses(t)
 	t.Parallel()
 	dir := t.TempDir()
 	block := []byte("100\n") // of ports; another lab could take a low one between the two runs

@@ -193,11 +193,11 @@ func TestLook_FindsWhatStageLacks(t *testing.T) {
 		{"cut n1>n6\n", 3, Preview{Lacks: "node n6"}},
 		{"add n6\n", 7, Preview{}},
 	} {
-		got, err := Look(strings.NewReader(c.scene), c.stage, 5)
+		got, err := Look(strings.NewReader(c.scene), c.stage)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got, c.scene)
 	}
-	_, err := Look(strings.NewReader(`put "x`), 0, 1)
+	_, err := Look(strings.NewReader(`put "x`), 0)
 	require.ErrorContains(t, err, "closing quote")
 }
 

@@ -178,9 +178,8 @@ type Preview struct {
 // nodeName matches the names of nodes in a command: kill n6, get x @n6, cut n1>n6.
 var nodeName = regexp.MustCompile(`[ @,<>]n(\d+)\b`)
 
-// Look reads a scene without running it, as a stage with this many nodes would play it. It fails if a line is wrong in
-// every stage.
-func Look(scene io.Reader, stage, nodes int) (p Preview, err error) {
+// Look reads a scene without running it, as a stage would play it. It fails if a line is wrong in every stage.
+func Look(scene io.Reader, stage int) (p Preview, err error) {
 	err = eachLine(scene, func(line numberedLine) error {
 		if line.err != nil || len(line.Words) == 0 {
 			return line.err
@@ -189,7 +188,7 @@ func Look(scene io.Reader, stage, nodes int) (p Preview, err error) {
 		if line.OutcomeIn(stage) != line.Outcome {
 			p.Wrong = true
 		}
-		if missing := lacks(line.Line, stage, nodes); missing != "" {
+		if missing := lacks(line.Line, stage); missing != "" {
 			p.Lacks = missing
 		}
 		return nil
@@ -198,11 +197,11 @@ func Look(scene io.Reader, stage, nodes int) (p Preview, err error) {
 }
 
 // lacks returns what a line needs and a stage doesn't have, or "".
-func lacks(line grammar.Line, stage, nodes int) string {
+func lacks(line grammar.Line, stage int) string {
 	command := line.WithoutOutcome()
 	if stage < grammar.FirstMembers {
 		for _, m := range nodeName.FindAllStringSubmatch(command, -1) {
-			if wording.Number(m[1]) > nodes {
+			if wording.Number(m[1]) > UsualNodes(stage) {
 				return "node n" + m[1]
 			}
 		}

@@ -71,6 +71,8 @@ type matrixCommand struct {
 	Stage  string `xor:"stage" placeholder:"N" help:"Only this stage."`
 	Bin    string `xor:"bin" placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`
 	Engine string `xor:"stage,bin" placeholder:"PROGRAM" help:"Run this build of common/engine as stage 5's nodes."`
+	Real   bool   `help:"Play on processes, and not in memory."`
+	Times  int    `placeholder:"N" help:"Play each scene this often."`
 }
 
 func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -81,7 +83,8 @@ func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook
 	if err != nil {
 		return err
 	}
-	return matrix.Run(ctx, out, w, matrix.Options{Stages: selected, Bin: c.Bin, Engine: c.Engine})
+	o := matrix.Options{Stages: selected, Bin: c.Bin, Engine: c.Engine, Real: c.Real, Times: c.Times}
+	return matrix.Run(ctx, out, w, o)
 }
 
 type modelcheckCommand struct {
@@ -102,6 +105,8 @@ type bookCommand struct {
 	Page   string `xor:"pages" placeholder:"PATH" help:"Only this page."`
 	Update bool   `xor:"how" help:"Replace output on the pages that has changed."`
 	Slow   bool   `xor:"how" help:"Take two seconds for each line, and play each section twice."`
+	Real   bool   `xor:"where" help:"Play all experiments on processes."`
+	Times  int    `xor:"where,how" placeholder:"N" help:"Play only the experiments in memory, this often."`
 }
 
 func (c bookCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -112,5 +117,6 @@ func (c bookCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 		}
 		c.Page = s.Name + "/README.md"
 	}
-	return book.Check(ctx, out, w, book.Options{Page: c.Page, Update: c.Update, Slow: c.Slow})
+	o := book.Options{Page: c.Page, Update: c.Update, Slow: c.Slow, Real: c.Real, Times: c.Times}
+	return book.Check(ctx, out, w, o)
 }

@@ -6,6 +6,7 @@
 //   - "$ make run" and "$ go run ./stage… lab" leave the lab's prompt, and open a new one.
 //   - Lines after "> " are typed at that prompt, with the answer below. In each section ("## "), the first one follows
 //     the start of a lab, or is "reset" or "play".
+//   - "$ make run STAGE=n", with BUG or without, runs in memory and in virtual time, except on the front page.
 //   - Other lines after "$ " go to bash in a second terminal. If no output is shown, the command must succeed.
 //   - A block ```go quotes the chapter's stage, or any code if the page isn't a chapter.
 //   - A line "..." stands for any lines of output or code.
@@ -38,26 +39,40 @@ type Options struct {
 	Page   string // only this one, by its path from the root; "" for all
 	Update bool   // replace output that has changed
 	Slow   bool   // take two seconds for each line, and play each section twice
+	Real   bool   // play all labs on processes
+	Times  int    // unless it's 0, play only the labs in memory, this often
 }
 
 // Check prints each page's path and what is wrong on it, and fails if anything is.
 func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error {
-	files, err := stages.ReadTree(w.Root)
+	checkers, err := readPages(out, w, o)
 	if err != nil {
 		return err
 	}
-	pages, err := selectPages(w, o.Page)
+
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+
+	var commands []string
+	for _, c := range checkers {
+		if !o.Real && c.path != frontPage {
+			commands = append(commands, c.moveIntoMemory()...)
+		}
+	}
+	labs, err := buildLabs(ctx, w, temp, commands)
 	if err != nil {
 		return err
 	}
 
 	problems := 0
-	for _, path := range pages {
-		fmt.Fprintln(out, path)
+	for _, c := range checkers {
+		fmt.Fprintln(out, c.path)
 
-		c := checker{out: out, options: o, root: w.Root, files: files, path: path}
-		if err := c.check(ctx); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
+		if err := c.play(ctx, labs); err != nil {
+			return fmt.Errorf("%s: %w", c.path, err)
 		}
 		problems += c.problems
 
@@ -72,6 +87,28 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) err
 		return fmt.Errorf(`found %d problems; "make book UPDATE=1" replaces output that has changed`, problems)
 	}
 	return nil
+}
+
+// readPages returns a checker for each page that the options select.
+func readPages(out io.Writer, w stages.Workbook, o Options) ([]*checker, error) {
+	files, err := stages.ReadTree(w.Root)
+	if err != nil {
+		return nil, err
+	}
+	pages, err := selectPages(w, o.Page)
+	if err != nil {
+		return nil, err
+	}
+
+	var checkers []*checker
+	for _, path := range pages {
+		c := &checker{out: out, options: o, root: w.Root, files: files, path: path}
+		if err := c.read(); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		checkers = append(checkers, c)
+	}
+	return checkers, nil
 }
 
 // Pages returns the paths of all pages, sorted.
@@ -123,13 +160,6 @@ type checker struct {
 type replacement struct {
 	first, end int
 	lines      []string
-}
-
-func (c *checker) check(ctx context.Context) error {
-	if err := c.read(); err != nil {
-		return err
-	}
-	return c.play(ctx)
 }
 
 // read parses the page, and checks all that needs no command to run.

@@ -22,10 +22,11 @@ type section []step
 
 // A step is what the reader types, and what the page shows below it.
 type step struct {
-	action  action
-	typed   string
-	output  block
-	servers *regexp.Regexp // for stopServers: matches their commands
+	action   action
+	typed    string
+	output   block
+	inMemory bool           // its lab is
+	servers  *regexp.Regexp // for stopServers: matches their commands
 }
 
 // line returns the index of the last line that's typed.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab"
 )
 
 // typingTime is how long a slow reader takes for a line. That's longer than any timeout of a node.
@@ -24,15 +25,17 @@ var errGaveUp = errors.New("gave up")
 // A reader types the commands of one page.
 type reader struct {
 	*checker
-	workbook string // a copy
+	workbook string              // a copy
+	labs     map[string][]string // what runs in memory, in place of a command that opens a lab
 
 	shell   *terminal
 	lab     *terminal   // nil if no prompt is open
+	opened  step        // the one that has opened it
 	servers []*terminal // the commands that keep running
 }
 
 // play runs the page's commands, and compares their output with the page.
-func (c *checker) play(ctx context.Context) error {
+func (c *checker) play(ctx context.Context, labs map[string][]string) error {
 	if len(c.sections) == 0 {
 		return nil
 	}
@@ -43,12 +46,16 @@ func (c *checker) play(ctx context.Context) error {
 	}
 	defer os.RemoveAll(temp)
 
-	r := reader{checker: c, workbook: filepath.Join(temp, "workbook")}
+	r := reader{checker: c, labs: labs, workbook: filepath.Join(temp, "workbook")}
 	if err := r.copyWorkbook(); err != nil {
 		return fmt.Errorf("copying the workbook: %w", err)
 	}
 
-	err = r.playPage(ctx)
+	for range max(c.options.Times, 1) {
+		if err = r.playPage(ctx); err != nil {
+			break
+		}
+	}
 	if errors.Is(err, errGaveUp) {
 		return nil
 	}
@@ -80,7 +87,7 @@ func (r *reader) playPage(ctx context.Context) (err error) {
 	defer r.leaveLab()
 
 	for _, s := range r.sections {
-		lab := r.lab
+		open, opened := r.lab, r.opened
 		if err := r.playSection(ctx, s); err != nil {
 			return err
 		}
@@ -88,7 +95,7 @@ func (r *reader) playPage(ctx context.Context) (err error) {
 			continue
 		}
 
-		if err := r.returnTo(ctx, lab); err != nil {
+		if err := r.returnTo(ctx, open, opened); err != nil {
 			return err
 		}
 		if err := r.playSection(ctx, s); err != nil {
@@ -98,16 +105,16 @@ func (r *reader) playPage(ctx context.Context) (err error) {
 	return nil
 }
 
-// returnTo opens a lab again if the reader has left it. lab may be nil.
-func (r *reader) returnTo(ctx context.Context, lab *terminal) error {
-	if lab == r.lab {
+// returnTo opens a lab again if the reader has left it. open may be nil.
+func (r *reader) returnTo(ctx context.Context, open *terminal, opened step) error {
+	if open == r.lab {
 		return nil
 	}
-	if lab == nil {
+	if open == nil {
 		r.leaveLab()
 		return nil
 	}
-	_, err := r.openLab(ctx, lab.command)
+	_, err := r.openLab(ctx, opened)
 	return err
 }
 
@@ -134,13 +141,16 @@ func (r *reader) playSection(ctx context.Context, s section) error {
 
 // take takes one step, and reports wrong output. An error means that the step is impossible, and output may say why.
 func (r *reader) take(ctx context.Context, s step) (output []string, err error) {
+	if r.options.Times > 0 && !s.inMemory {
+		return nil, nil
+	}
 	if r.options.Slow {
-		time.Sleep(typingTime)
+		r.hesitate(ctx)
 	}
 
 	switch s.action {
 	case openLab:
-		return r.openLab(ctx, s.typed)
+		return r.openLab(ctx, s)
 	case typeInLab:
 		return r.typeInLab(ctx, s)
 	case typeInShell:
@@ -155,10 +165,24 @@ func (r *reader) take(ctx context.Context, s step) (output []string, err error) 
 	return nil, nil
 }
 
-func (r *reader) openLab(ctx context.Context, command string) (output []string, err error) {
+// hesitate lets time pass. In memory it does so only on request. What the lab prints meanwhile belongs to no answer.
+func (r *reader) hesitate(ctx context.Context) {
+	if r.lab != nil && r.opened.inMemory {
+		r.lab.askLab(ctx, fmt.Sprint("sleep ", typingTime))
+	} else {
+		time.Sleep(typingTime)
+	}
+}
+
+func (r *reader) openLab(ctx context.Context, s step) (output []string, err error) {
 	r.leaveLab()
 
-	r.lab, err = openTerminal(r.workbook, command)
+	r.opened = s
+	if s.inMemory {
+		r.lab, err = openProgram(r.workbook, r.labs[s.typed])
+	} else {
+		r.lab, err = openTerminal(r.workbook, "export "+lab.Patiently+"; "+s.typed)
+	}
 	if err != nil {
 		return nil, err
 	}

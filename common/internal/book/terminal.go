@@ -47,7 +47,12 @@ type terminal struct {
 
 // openTerminal starts a command for bash in dir. The caller must call close.
 func openTerminal(dir, command string) (*terminal, error) {
-	process := toolchain.Command(context.Background(), dir, "bash", "-c", command)
+	return openProgram(dir, []string{"bash", "-c", command})
+}
+
+// openProgram is openTerminal for a program with its arguments.
+func openProgram(dir string, words []string) (*terminal, error) {
+	process := toolchain.Command(context.Background(), dir, words[0], words[1:]...)
 	process.Env = append(process.Env, "GOFLAGS=-trimpath") // so that all copies of the workbook share one build cache
 	process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 
@@ -64,7 +69,7 @@ func openTerminal(dir, command string) (*terminal, error) {
 		return nil, err
 	}
 
-	t := &terminal{command: command, process: process, keyboard: keyboard, screen: make(chan string, maxLines)}
+	t := &terminal{command: words[len(words)-1], process: process, keyboard: keyboard, screen: make(chan string, maxLines)}
 	go t.show(output)
 	return t, nil
 }

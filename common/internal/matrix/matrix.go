@@ -21,15 +21,16 @@ import (
 	"raftworkbook/common/lab/grammar"
 )
 
-// clusterSize is how many nodes the lab starts, in the stages that have several.
-const clusterSize = 5
-
 // Options say what to play. Programs are found as a shell would find them.
 type Options struct {
 	Stages []stages.Stage
 	Bin    string // a program to run as the nodes, instead of each stage's own
 	Engine string // the program of common/engine, instead of Bin
+	Real   bool   // play on processes, as Bin and Engine need; otherwise in memory
+	Times  int    // how often each scene is played; 0 means once
 }
+
+func (o Options) needsProcesses() bool { return o.Real || o.Bin != "" || o.Engine != "" }
 
 // Run plays the scenes and prints the table, in Markdown. It fails if a scene doesn't end as it says.
 func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error {
@@ -50,7 +51,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 	}
 
 	cells := slices.Concat(rows...)
-	if err := playAll(ctx, o.Stages, cells); err != nil {
+	if err := playAll(ctx, w, o, cells); err != nil {
 		return err
 	}
 	printTable(out, columns, rows)
@@ -195,11 +196,7 @@ func newCell(sc scene, col column) (*cell, error) {
 	v := sc.versionFor(col.stage)
 	file := v.owner.Name + "/scenes/" + sc.name + ".scene"
 
-	nodes := clusterSize
-	if col.stage.Number < grammar.FirstCluster {
-		nodes = 1
-	}
-	preview, err := lab.Look(bytes.NewReader(v.text), col.stage.Number, nodes)
+	preview, err := lab.Look(bytes.NewReader(v.text), col.stage.Number)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}

@@ -9,48 +9,99 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"raftworkbook/common/internal/linker"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/lab"
 )
 
-// scenesAtOnce doesn't depend on the CPUs, because a scene spends most of its time waiting.
+// scenesAtOnce doesn't depend on the CPUs, because a scene on processes spends most of its time waiting.
 const scenesAtOnce = 4
 
 // playAll builds the stages, plays the cells that are playable, and leaves the outcomes in them.
-func playAll(ctx context.Context, selected []stages.Stage, cells []*cell) error {
+func playAll(ctx context.Context, w stages.Workbook, o Options, cells []*cell) error {
 	temp, err := stages.TempDir()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temp)
 
-	for _, s := range selected {
-		build := toolchain.Go{Dir: s.Dir}
-		if _, err := build.Output(ctx, "build", "-o", filepath.Join(temp, s.Name), "."); err != nil {
-			return err
-		}
+	build := buildInMemory
+	if o.needsProcesses() {
+		build = buildProcesses
+	}
+	labs, err := build(ctx, w, o.Stages, temp)
+	if err != nil {
+		return err
 	}
 
 	players, ctx := errgroup.WithContext(ctx)
 	players.SetLimit(scenesAtOnce)
 	for _, c := range cells {
-		if c.playable {
-			players.Go(func() error { return c.play(ctx, temp) })
+		if !c.playable {
+			continue
 		}
+		players.Go(func() error {
+			for range max(o.Times, 1) {
+				if err := c.play(ctx, labs[c.stage], temp); err != nil || c.unexpected() {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	return players.Wait()
 }
 
-// play runs the scene in the lab of the stage's program, which is in dir. A scene that fails sets c.err.
-func (c *cell) play(ctx context.Context, dir string) error {
+// A command starts a stage's lab.
+type command struct {
+	program, name string
+	env           []string
+}
+
+func buildInMemory(ctx context.Context, w stages.Workbook, all []stages.Stage, dir string) (labs, error) {
+	var programs []linker.Program
+	for _, s := range all {
+		programs = append(programs, linker.Program{Stage: s})
+	}
+	memlab, err := linker.Memlab(ctx, w, dir, programs...)
+
+	built := labs{}
+	for _, p := range programs {
+		built[p.Stage] = command{program: memlab, name: p.Name()}
+	}
+	return built, err
+}
+
+func buildProcesses(ctx context.Context, _ stages.Workbook, all []stages.Stage, dir string) (labs, error) {
+	built := labs{}
+	for _, s := range all {
+		built[s] = command{program: filepath.Join(dir, s.Name), name: "lab", env: []string{lab.Patiently}}
+		if _, err := (toolchain.Go{Dir: s.Dir}).Output(ctx, "build", "-o", built[s].program, "."); err != nil {
+			return nil, err
+		}
+	}
+	return built, nil
+}
+
+// labs have a command for each stage.
+type labs map[stages.Stage]command
+
+// play runs the scene in a lab, with dir for its files. A scene that fails sets c.err.
+func (c *cell) play(ctx context.Context, lab command, dir string) error {
 	file := filepath.Join(dir, c.title(), c.scene+".scene")
 	if err := stages.WriteFile(file, c.text); err != nil {
 		return err
 	}
 
 	var stderr bytes.Buffer
-	cmd := toolchain.Command(ctx, "", filepath.Join(dir, c.stage.Name), "lab", "-scene", file, "-bin", c.bin)
+	cmd := toolchain.Command(ctx, "", lab.program, lab.name, "-scene", file, "-bin", c.bin)
+	cmd.Env = append(cmd.Env, lab.env...)
 	cmd.Stderr = &stderr
+	if c.mayFail {
+		cmd.Env = append(cmd.Env, "TMPDIR="+dir) // the recording of its failure needn't stay
+	}
+
 	if err := cmd.Run(); err != nil {
 		c.err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))
 	}

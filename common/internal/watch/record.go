@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"raftworkbook/common/internal/linker"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab/prompt"
@@ -21,7 +22,7 @@ const pagesDir = ".watch"
 // Record lets a stage play the script, and returns the file of the page. If the script fails midway, there's both an
 // error and a page that shows how.
 func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stage) (page string, err error) {
-	html, failure := s.Play(ctx, stage)
+	html, failure := s.Play(ctx, w, stage)
 	if html == nil {
 		return "", failure
 	}
@@ -34,14 +35,14 @@ func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stag
 }
 
 // Play is Record, but returns the page itself.
-func (s Script) Play(ctx context.Context, stage stages.Stage) (html []byte, err error) {
+func (s Script) Play(ctx context.Context, w stages.Workbook, stage stages.Stage) (html []byte, err error) {
 	temp, err := stages.TempDir()
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(temp)
 
-	played, failure := s.playInto(ctx, stage, temp)
+	played, failure := s.playInto(ctx, w, stage, temp)
 	html, err = os.ReadFile(played)
 	if err != nil {
 		return nil, errors.Join(errors.New("nothing was recorded"), failure)
@@ -50,19 +51,21 @@ func (s Script) Play(ctx context.Context, stage stages.Stage) (html []byte, err 
 }
 
 // playInto leaves the page somewhere in dir.
-func (s Script) playInto(ctx context.Context, stage stages.Stage, dir string) (page string, err error) {
+func (s Script) playInto(ctx context.Context, w stages.Workbook, stage stages.Stage, dir string) (string, error) {
 	if s.Kind == Figure {
 		pages, err := PlayFigures(ctx, stage, dir, s.Name)
 		return pages[s.Name], err
 	}
 
-	program := filepath.Join(dir, stage.Name)
-	if _, err := (toolchain.Go{Dir: stage.Dir}).Output(ctx, "build", "-o", program, "."); err != nil {
+	program := linker.Program{Stage: stage}
+	memlab, err := linker.Memlab(ctx, w, dir, program)
+	if err != nil {
 		return "", err
 	}
 
-	page = filepath.Join(dir, "recording.html")
-	lab := toolchain.Command(ctx, "", program, "lab", "-scene", s.File(stage), "-record", page, "-label", s.Name)
+	page := filepath.Join(dir, "recording.html")
+	args := []string{program.Name(), "-scene", s.File(stage), "-record", page, "-label", s.Name}
+	lab := toolchain.Command(ctx, "", memlab, args...)
 	if output, err := lab.CombinedOutput(); err != nil {
 		return page, fmt.Errorf("the scene has failed: %w\n%s", err, output)
 	}

@@ -19,7 +19,7 @@ import (
 // A Kind of script has its own place in a stage.
 type Kind struct{ heading, dir, extension string }
 
-// A Figure is a golden trace, which the stage's core plays. A Scene is played by real processes.
+// A Figure is a golden trace, which the stage's core plays. A Scene is played by its program, in memory.
 var (
 	Figure = Kind{heading: "Figures", dir: "raft/testdata", extension: ".trace"}
 	Scene  = Kind{heading: "Scenes", dir: "scenes", extension: ".scene"}

@@ -19,6 +19,13 @@ import (
 	"raftworkbook/common/node/host"
 )
 
+// NeedsProcesses skips a test under the flag -short, with which "make repeat" runs those in virtual time.
+func NeedsProcesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs on processes")
+	}
+}
+
 // Machine returns a machine in memory, for a test in virtual time. The test ends after the machine's programs.
 func Machine(t *testing.T, program inmem.Program) *inmem.Machine {
 	m := inmem.New(program, inmem.Seed())

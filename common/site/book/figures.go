@@ -40,7 +40,7 @@ func (p *page) figureCommands() []string {
 	return commands
 }
 
-// recordFigures lets the stages play the figures of all pages. Each lab finds free ports by itself.
+// recordFigures lets the stages play the figures of all pages.
 func (b *builder) recordFigures(ctx context.Context) error {
 	b.figures = map[string]*figure{}
 	for _, p := range b.pages {
@@ -68,7 +68,7 @@ func (f *figure) record(ctx context.Context, w stages.Workbook) error {
 	if err != nil {
 		return err
 	}
-	page, err := script.Play(ctx, stage)
+	page, err := script.Play(ctx, w, stage)
 	if err != nil {
 		return err
 	}

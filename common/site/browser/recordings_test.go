@@ -3,28 +3,20 @@ package browser
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/internal/linker"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/internal/watch"
-	"raftworkbook/common/lab"
-	"raftworkbook/common/lab/grammar"
 )
-
-// scenesAtOnce doesn't depend on the CPUs, because a scene spends most of its time waiting.
-const scenesAtOnce = 4
 
 // sceneViolations are the properties that scenes violate on purpose. Figures declare theirs.
 var sceneViolations = map[string][]core.Property{
@@ -38,13 +30,6 @@ var chanceViolations = map[string][]core.Property{
 	"stage6/changed-flags-split-cluster": {core.ElectionSafety, core.LogMatching, core.LeaderCompleteness},
 }
 
-// epilogue follows each scene. Its keys and values look like traces and markup.
-var epilogue = []string{
-	`timeout 300ms`,
-	`put order "3@5 each, 1..9@7 no-op"`,
-	`append "</script><img src=x>" "<b>n1#5f0c9a17e2b4d638 members n9</b>"`,
-}
-
 // A sample is a recording, and how it must end.
 type sample struct {
 	name, file string
@@ -54,7 +39,7 @@ type sample struct {
 }
 
 func TestRecordings_OfFigures(t *testing.T) {
-	for stage, figures := range firstAndLast(t, watch.Figure) {
+	for stage, figures := range firstAndLast(t, workbook(t), watch.Figure) {
 		var names []string
 		for _, figure := range figures {
 			names = append(names, figure.Name)
@@ -75,38 +60,48 @@ func TestRecordings_OfFigures(t *testing.T) {
 	}
 }
 
-// Building, playing and looking come one after the other, because scenes have timeouts and need the CPUs.
 func TestRecordings_OfScenes(t *testing.T) {
+	w := workbook(t)
 	dir := t.TempDir()
-	scenes := firstAndLast(t, watch.Scene)
-	for stage := range scenes {
-		_, err := toolchain.Go{Dir: stage.Dir}.Output(t.Context(), "build", "-o", filepath.Join(dir, stage.Name), ".")
-		require.NoError(t, err)
-	}
+	recordScenes(t, w, dir)
 
-	var samples []*sample
-	var players errgroup.Group
-	players.SetLimit(scenesAtOnce)
-	for stage, scripts := range scenes {
-		for _, scene := range scripts {
-			s := &sample{name: sampleName(stage, scene.Name), everyStep: isInChapter(t, stage, scene)}
-			s.file = filepath.Join(dir, stage.Name+scene.Name+".html")
+	for stage, scenes := range firstAndLast(t, w, watch.Scene) {
+		for _, scene := range scenes {
+			s := sample{name: sampleName(stage, scene.Name), file: scenePage(dir, stage, scene)}
+			s.nodes = lastReports(readEvents(t, s.file))
 			s.violations = sceneViolations[s.name]
-			samples = append(samples, s)
-
-			players.Go(func() error {
-				t.Run(s.name+"/play", func(t *testing.T) { s.play(t, filepath.Join(dir, stage.Name), stage, scene) })
-				return nil
-			})
-		}
-	}
-	players.Wait()
-
-	for _, s := range samples {
-		if s.nodes != nil {
+			s.everyStep = isInChapter(t, stage, scene)
 			t.Run(s.name, s.check)
 		}
 	}
+}
+
+func workbook(t *testing.T) stages.Workbook {
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	return w
+}
+
+// recordScenes plays the scenes in memory, and leaves their pages in dir. That takes a program with the stages in it.
+func recordScenes(t *testing.T, w stages.Workbook, dir string) {
+	var programs []linker.Program
+	for _, s := range w.Stages {
+		programs = append(programs, linker.Program{Stage: s})
+	}
+	const pkg = "common/linked/browser"
+	build, err := linker.Link(w, pkg+"/linked_test.go", "browser", programs...)
+	require.NoError(t, err)
+
+	for _, file := range []string{"reports_test.go", "testdata/record_test.go"} {
+		build.Overlay[pkg+"/"+filepath.Base(file)], err = os.ReadFile(file)
+		require.NoError(t, err)
+	}
+	recorder := filepath.Join(dir, "record")
+	_, err = build.Output(t.Context(), "test", "-c", "-vet=off", "-o", recorder, "./"+pkg)
+	require.NoError(t, err)
+
+	out, err := toolchain.Command(t.Context(), w.Root, recorder, "-pages", dir).CombinedOutput()
+	require.NoError(t, err, "%s", out)
 }
 
 // isInChapter reports whether a stage's chapter tells the reader to watch a scene.
@@ -114,65 +109,6 @@ func isInChapter(t *testing.T, stage stages.Stage, scene watch.Script) bool {
 	chapter, err := os.ReadFile(filepath.Join(stage.Dir, "README.md"))
 	require.NoError(t, err)
 	return bytes.Contains(chapter, []byte("make watch NAME="+scene.Name))
-}
-
-func sampleName(stage stages.Stage, name string) string {
-	return fmt.Sprintf("stage%d/%s", stage.Number, name)
-}
-
-// firstAndLast returns for each stage the scripts that it's the first or the last to have.
-func firstAndLast(t *testing.T, kind watch.Kind) map[stages.Stage][]watch.Script {
-	w, err := stages.Open(inRoot.Dir)
-	require.NoError(t, err)
-	scripts, err := watch.Scripts(w)
-	require.NoError(t, err)
-
-	byStage := map[stages.Stage][]watch.Script{}
-	for _, s := range scripts {
-		if s.Kind != kind {
-			continue
-		}
-		ends := []stages.Stage{s.Stages[0], s.Stages[len(s.Stages)-1]}
-		for _, stage := range slices.Compact(ends) {
-			byStage[stage] = append(byStage[stage], s)
-		}
-	}
-	require.NotEmpty(t, byStage)
-	return byStage
-}
-
-// play records a scene, and asks the nodes how it has ended.
-func (s *sample) play(t *testing.T, program string, stage stages.Stage, scene watch.Script) {
-	options := lab.Options{Stage: stage.Number, Program: program, Record: true}
-	if stage.Number >= grammar.FirstCluster {
-		options.Nodes = 5
-	}
-	l, err := lab.Start(t.Context(), options)
-	require.NoError(t, err)
-	defer l.Close()
-
-	text, err := os.ReadFile(scene.File(stage))
-	require.NoError(t, err)
-	require.NoError(t, l.Scene(t.Context(), bytes.NewReader(text), io.Discard))
-	for _, line := range epilogue {
-		_, err := l.Run(t.Context(), line)
-		require.NoError(t, err)
-	}
-
-	// The cluster goes on, so wait for a moment in which nothing is on its way to the recording.
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		require.NoError(c, l.WriteRecording(s.file))
-		recorded := lastReports(readEvents(c, s.file))
-
-		asked := map[string]nodeView{}
-		for _, n := range l.Nodes() {
-			if report, runs := recorded[n.ID]; runs {
-				asked[n.ID] = ask(c, n, stage)
-				asked[n.ID].requireIn(c, report, n.ID)
-			}
-		}
-		s.nodes = asked
-	}, waitTimeout, 50*time.Millisecond)
 }
 
 // check steps through the recording, and compares the last picture.

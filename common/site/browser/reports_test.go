@@ -1,20 +1,18 @@
 package browser
 
 import (
-	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
-	"net"
 	"os"
-	"strings"
-	"time"
+	"path/filepath"
+	"slices"
+	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/internal/stages"
-	"raftworkbook/common/lab"
-	"raftworkbook/common/lab/grammar"
-	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/internal/watch"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
@@ -39,52 +37,6 @@ func (v nodeView) requireIn(t require.TestingT, other nodeView, name string) {
 	if v.Store != nil {
 		require.Equal(t, v.Store, other.Store, "the store of %s", name)
 	}
-}
-
-// ask asks a node as a client does, so the answer doesn't depend on its trace.
-func ask(t require.TestingT, n lab.Node, stage stages.Stage) (v nodeView) {
-	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
-	defer cancel()
-	conn, err := net.Dial("tcp", n.Client)
-	require.NoError(t, err)
-	c := wire.New(conn)
-	defer c.Close()
-
-	resp, err := c.Do(ctx, wire.Request{Op: "status"})
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(resp.Status, &v.State))
-
-	resp, _ = c.Do(ctx, wire.Request{Op: "log", Limit: trace.MaxLog}) // the first stages have none
-	for _, entry := range resp.Log {
-		v.Log = append(v.Log, strings.Fields(entry)[0])
-	}
-
-	v.Store = askForStore(ctx, c, stage)
-	return v
-}
-
-// askForStore returns nil if the node serves no reads, as before it has heard from a leader.
-func askForStore(ctx context.Context, c *wire.Conn, stage stages.Stage) map[string]string {
-	read := func(r wire.Request) (wire.Response, error) {
-		if stage.Number >= grammar.FirstSession {
-			r.MaxStalenessMS = new(uint64(time.Hour.Milliseconds()))
-			r.TimeoutMS = 50
-		}
-		return c.Do(ctx, r)
-	}
-
-	list, err := read(wire.Request{Op: "list"})
-	if err != nil {
-		return nil
-	}
-
-	values := map[string]string{}
-	for _, key := range list.Keys {
-		if resp, _ := read(wire.Request{Op: "get", Key: key}); resp.Value != nil {
-			values[key] = *resp.Value
-		}
-	}
-	return asMap(trace.NewStore(values, false))
 }
 
 func asMap(s trace.Store) map[string]string {
@@ -137,4 +89,32 @@ func positions(d *trace.Detail) (all []string) {
 		}
 	}
 	return all
+}
+
+func sampleName(stage stages.Stage, name string) string {
+	return fmt.Sprintf("stage%d/%s", stage.Number, name)
+}
+
+// firstAndLast returns for each stage the scripts that it's the first or the last to have.
+func firstAndLast(t *testing.T, w stages.Workbook, kind watch.Kind) map[stages.Stage][]watch.Script {
+	scripts, err := watch.Scripts(w)
+	require.NoError(t, err)
+
+	byStage := map[stages.Stage][]watch.Script{}
+	for _, s := range scripts {
+		if s.Kind != kind {
+			continue
+		}
+		ends := []stages.Stage{s.Stages[0], s.Stages[len(s.Stages)-1]}
+		for _, stage := range slices.Compact(ends) {
+			byStage[stage] = append(byStage[stage], s)
+		}
+	}
+	require.NotEmpty(t, byStage)
+	return byStage
+}
+
+// scenePage is the file in dir that has the recording of a scene.
+func scenePage(dir string, stage stages.Stage, scene watch.Script) string {
+	return filepath.Join(dir, stage.Name+"-"+scene.Name+".html")
 }

@@ -1,0 +1,41 @@
+// Memlab is a stage's command "lab" in memory and in virtual time. Time stands still while it waits for a line.
+//
+//	memlab 5 -scene stage5-election/scenes/leader-killed.scene
+//	memlab 5-vote_is_not_saved < lines
+//
+// Package linker builds it, with the stages that a tool needs.
+package main
+
+import (
+	"log"
+	"os"
+	"testing"
+	"testing/synctest"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/inmem"
+)
+
+// programs are the linked stages, by names that begin with their number.
+var programs = map[string]inmem.Program{}
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
+		log.Fatal("usage: memlab STAGE[-BUG] [flags], for a stage that package linker has built in")
+	}
+	name, args := os.Args[1], os.Args[2:]
+
+	inVirtualTime(func() {
+		machine := inmem.New(programs[name], inmem.Seed())
+		os.Exit(lab.CommandOn(machine, int(name[0]-'0'), args))
+	})
+}
+
+// inVirtualTime runs f as a test, because only a test can have virtual time.
+func inVirtualTime(f func()) {
+	os.Args = os.Args[:1] // they aren't flags for tests
+	test := func(t *testing.T) { synctest.Test(t, func(*testing.T) { f() }) }
+	all := func(_, _ string) (bool, error) { return true, nil }
+	testing.Main(all, []testing.InternalTest{{Name: "lab", F: test}}, nil, nil)
+}

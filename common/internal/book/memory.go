@@ -1,0 +1,83 @@
+package book
+
+import (
+	"context"
+	"regexp"
+	"slices"
+
+	"raftworkbook/common/internal/linker"
+	"raftworkbook/common/internal/mutate"
+	"raftworkbook/common/internal/stages"
+)
+
+// frontPage is played on processes, so that one page shows that "make run" works.
+const frontPage = "README.md"
+
+var (
+	// plainLab matches a lab that needs nothing of the operating system.
+	plainLab = regexp.MustCompile(`^make run STAGE=(\d)(?: BUG=(\w+))?$`)
+
+	// labWithData matches a lab that keeps its data for the shell. A later section that resets it leaves that data.
+	labWithData = regexp.MustCompile(`^go run \./stage(\d)\S* lab -dir \S+$`)
+)
+
+// moveIntoMemory marks the steps that don't need processes, and returns the commands that open their labs.
+func (p *page) moveIntoMemory() (labs []string) {
+	open := "" // the command of the open lab
+	for i, steps := range p.sections {
+		first := steps[0]
+		if labWithData.MatchString(open) && first.action == typeInLab && startsAfresh.MatchString(first.typed) {
+			first.action = openLab
+			first.typed = labWithData.ReplaceAllString(open, "make run STAGE=$1")
+			steps = slices.Insert(steps, 0, first)
+		}
+
+		for j, s := range steps {
+			if s.action == openLab {
+				open = s.typed
+			}
+			usesLab := s.action == openLab || s.action == typeInLab
+			if usesLab && plainLab.MatchString(open) {
+				steps[j].inMemory = true
+				labs = append(labs, open)
+			}
+		}
+		p.sections[i] = steps
+	}
+	return labs
+}
+
+// buildLabs builds one program in dir for commands that open plain labs. It returns what to run in place of each.
+func buildLabs(ctx context.Context, w stages.Workbook, dir string, commands []string) (map[string][]string, error) {
+	slices.Sort(commands)
+	commands = slices.Compact(commands)
+	if len(commands) == 0 {
+		return nil, nil
+	}
+
+	var programs []linker.Program
+	for _, command := range commands {
+		match := plainLab.FindStringSubmatch(command)
+		p, err := findProgram(w, match[1], match[2])
+		if err != nil {
+			return nil, err
+		}
+		programs = append(programs, p)
+	}
+
+	memlab, err := linker.Memlab(ctx, w, dir, programs...)
+	labs := map[string][]string{}
+	for i, command := range commands {
+		labs[command] = []string{memlab, programs[i].Name()}
+	}
+	return labs, err
+}
+
+func findProgram(w stages.Workbook, stage, bug string) (linker.Program, error) {
+	if bug == "" {
+		s, err := w.Stage(stage)
+		return linker.Program{Stage: s}, err
+	}
+	e, err := mutate.Choose(w, bug, stage)
+	return linker.Program{Stage: e.Stage, Bug: bug, Changed: e.Files}, err
+}
