@@ -4,17 +4,15 @@ import (
 	"bufio"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/require"
+
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/node/cli"
-	"raftworkbook/common/node/host"
 	"raftworkbook/stage2-naive-replication/api"
-
-	"github.com/stretchr/testify/require"
 )
 
 func TestCommands_PrintResponses(t *testing.T) {
@@ -53,22 +51,24 @@ func TestCommands_PrintResponses(t *testing.T) {
 }
 
 func TestCommands_TellFailedFromUnknown(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
-	require.NoError(t, err)
-	defer silent.Close()
 	for _, tc := range []struct {
-		command, stderr string
-		code            cli.Exit
+		fault, command, stderr string
+		code                   cli.Exit
 	}{
-		{"get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
-		{"put a b -timeout 100ms", "timed out", cli.Unknown},
-		{"put a b -timeout 100ms -servers 127.0.0.1:1", "connection refused", cli.Failed},
+		{"status", "get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
+		{"kill all", "put a b", "connection refused", cli.Failed},
+		{"pause all", "put a b", "timed out", cli.Unknown},
 	} {
-		args := slices.Insert(strings.Fields(tc.command), 1, "-servers="+silent.Addr().String())
-		stdout, stderr, code := output(host.OS(), args...)
-		require.Empty(t, stdout, tc.command)
-		require.Contains(t, stderr, tc.stderr, tc.command)
-		require.Equal(t, tc.code, code, tc.command)
+		synctest.Test(t, func(t *testing.T) {
+			l, addr := startLab(t)
+			_, err := l.Run(t.Context(), tc.fault)
+			require.NoError(t, err)
+
+			stdout, stderr, code := output(labtest.Host(l), append(strings.Fields(tc.command), "-servers="+addr)...)
+			require.Empty(t, stdout, tc.fault)
+			require.Contains(t, stderr, tc.stderr, tc.fault)
+			require.Equal(t, tc.code, code, "%s: %s", tc.fault, stderr)
+		})
 	}
 }
 

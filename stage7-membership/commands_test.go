@@ -4,17 +4,15 @@ import (
 	"bufio"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/stretchr/testify/require"
+
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/node/cli"
-	"raftworkbook/common/node/host"
 	"raftworkbook/stage7-membership/api"
-
-	"github.com/stretchr/testify/require"
 )
 
 func TestCommands_PrintResponses(t *testing.T) {
@@ -47,6 +45,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 
 		stdout, _, _ := output(h, "status", "-servers="+addr)
 		require.Contains(t, stdout, `"node": "n1"`)
+		require.Contains(t, stdout, `"staleness_ms"`)
 		stdout, _, _ = output(h, "get", "-json", "/app/size", "-servers="+addr)
 		require.Contains(t, stdout, `"ok":true,"found":true,"value":"red"`)
 
@@ -85,22 +84,27 @@ func TestAdd_ChecksAddressForClients(t *testing.T) {
 }
 
 func TestCommands_TellFailedFromUnknown(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections, but never responds
-	require.NoError(t, err)
-	defer silent.Close()
 	for _, tc := range []struct {
-		command, stderr string
-		code            cli.Exit
+		fault, command, stderr string
+		code                   cli.Exit
 	}{
-		{"get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
-		{"put a b -timeout 100ms", "timed out", cli.Failed},
-		{"put a b -timeout 100ms -servers 127.0.0.1:1", "connection refused", cli.Failed},
+		{"status", "get " + strings.Repeat("k", api.MaxKey+1), "at most 1024", cli.Usage},
+		{"kill all", "put a b", "connection refused", cli.Failed},
+		{"pause all", "put a b", "timed out", cli.Failed},                        // without a session, the write isn't sent
+		{"slow n1>n2 150ms", "put a b -timeout 400ms", "timed out", cli.Unknown}, // time only for a session
 	} {
-		args := slices.Insert(strings.Fields(tc.command), 1, "-servers="+silent.Addr().String())
-		stdout, stderr, code := output(host.OS(), args...)
-		require.Empty(t, stdout, tc.command)
-		require.Contains(t, stderr, tc.stderr, tc.command)
-		require.Equal(t, tc.code, code, tc.command)
+		synctest.Test(t, func(t *testing.T) {
+			l, addr := startLab(t)
+			for _, line := range []string{"kill n3", tc.fault} {
+				_, err := l.Run(t.Context(), line)
+				require.NoError(t, err)
+			}
+
+			stdout, stderr, code := output(labtest.Host(l), append(strings.Fields(tc.command), "-servers="+addr)...)
+			require.Empty(t, stdout, tc.fault)
+			require.Contains(t, stderr, tc.stderr, tc.fault)
+			require.Equal(t, tc.code, code, "%s: %s", tc.fault, stderr)
+		})
 	}
 }
 

@@ -34,7 +34,7 @@ func TestReset_ForgetsClusterButKeepsDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c := openConsole(t, Options{Stage: 3, Nodes: 2, Dir: dir})
-	run(t, c.lab(), "put x 1", "cut client n1", "after 1h kill n1", "timeout 1ns")
+	run(t, c.lab(), "put x 1", "cut client n1", "after 1h kill n1", "timeout 1ms")
 
 	require.Equal(t, "started n1 afresh; n1 leads term 1235", typed(c, "reset 1"))
 	require.Equal(t, "absent", typed(c, "get x"))

@@ -21,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	"raftworkbook/common/node/cli"
+
 	"go.uber.org/goleak"
 
 	"raftworkbook/common/lab/machine"
@@ -49,7 +51,7 @@ func fakeLab(stage int, args []string) int {
 	s := newSession(machine.OS{}, stage)
 	s.attended = true
 	s.opt.Nodes = 1
-	return s.command(args)
+	return cli.Program{Commands: []cli.Command{s.command()}}.Run(host.OS(), append([]string{"lab"}, args...))
 }
 
 // fakeProgram stands in for a stage's program.
@@ -394,6 +396,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 
 	old, found := f.data[r.Key]
 	switch r.Op {
+	case "measure": // an operation that a reader has added
+		return map[string]any{"size": len(r.Key)}
 	case "register":
 		f.add("register")
 		if !told {

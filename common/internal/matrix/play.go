@@ -95,7 +95,10 @@ func (c *cell) play(ctx context.Context, lab command, dir string) error {
 	}
 
 	var stderr bytes.Buffer
-	cmd := toolchain.Command(ctx, "", lab.program, lab.name, "-scene", file, "-bin", c.bin)
+	cmd := toolchain.Command(ctx, "", lab.program, lab.name, "-scene", file)
+	if c.bin != "" {
+		cmd.Args = append(cmd.Args, "-bin", c.bin)
+	}
 	cmd.Env = append(cmd.Env, lab.env...)
 	cmd.Stderr = &stderr
 	if c.mayFail {
