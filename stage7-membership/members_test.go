@@ -15,6 +15,7 @@ import (
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/labtest"
 )
 
 // requireMembershipChanges changes the members while clients write and read. After each change, the removed nodes are
