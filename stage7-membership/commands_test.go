@@ -45,6 +45,7 @@ func TestCommands_PrintResponses(t *testing.T) {
 
 		stdout, _, _ := output(h, "status", "-servers="+addr)
 		require.Contains(t, stdout, `"node": "n1"`)
+		require.Contains(t, stdout, `"staleness_ms"`)
 		stdout, _, _ = output(h, "get", "-json", "/app/size", "-servers="+addr)
 		require.Contains(t, stdout, `"ok":true,"found":true,"value":"red"`)
 

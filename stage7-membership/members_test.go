@@ -15,6 +15,7 @@ import (
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/labtest"
 )
 
 // requireMembershipChanges changes the members while clients write and read. After each change, the removed nodes are
@@ -70,6 +71,7 @@ func TestCluster_ReplacesEveryNode(t *testing.T) {
 }
 
 func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
+	labtest.NeedsProcesses(t)
 	t.Parallel()
 	dir := t.TempDir()
 	block := []byte("100\n") // of ports; another lab could take a low one between the two runs

@@ -18,6 +18,7 @@ import (
 
 // stageBinary is the command "lab args..." of a stage with fake nodes.
 func stageBinary(t *testing.T, stage string, args ...string) *exec.Cmd {
+	skipIfShort(t)
 	bin, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), bin, append([]string{"lab"}, args...)...)

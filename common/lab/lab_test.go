@@ -45,11 +45,19 @@ func startLab(t *testing.T, opt Options) *Lab {
 	return l
 }
 
+// skipIfShort skips a test on processes under the flag -short, with which "make repeat" runs those in virtual time.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs on processes")
+	}
+}
+
 // startProcesses is startLab on the operating system. The test must not depend on how long anything takes.
 func startProcesses(t *testing.T, opt Options) *Lab {
 	t.Helper()
 
-	opt.Patience = 10
+	skipIfShort(t)
+	opt.Patience = 4
 
 	// Old data needs its old ports, which another test's lab or its starting children may hold for a while.
 	var l *Lab
@@ -133,6 +141,7 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 }
 
 func TestPorts_DifferBetweenLabs(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	const labs = 20
 	all := make([]*Lab, labs)
@@ -169,6 +178,7 @@ func TestPorts_MustBeFreeForEachNode(t *testing.T) {
 
 // A child process inherits open sockets until it executes its own program.
 func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
+	skipIfShort(t)
 	p, err := claimPorts(machine.OS{}, "", 0, maxNodes)
 	require.NoError(t, err)
 	defer p.Close()
