@@ -212,6 +212,10 @@ func TestOpen_IgnoresStrayFiles(t *testing.T) {
 }
 
 func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
-	_, _, err := directory{}.with("data/wal-meta.db", "").open(t)
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
+
+	_, _, err := open(disk)
 	require.ErrorContains(t, err, "has the log of the engine hashicorp-raft")
 }

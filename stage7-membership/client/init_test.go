@@ -13,7 +13,8 @@ import (
 // neverLed responds like n1 in a cluster, or in none, that never gets a leader.
 func neverLed(cluster string) handler {
 	return func(api.Request) *api.Response {
-		return &api.Response{Cluster: "c", Status: &api.NodeStatus{Node: "n1", Cluster: cluster}}
+		status := &api.NodeStatus{Node: "n1", Cluster: cluster}
+		return &api.Response{Cluster: "c", Status: status, Members: []api.Member{}}
 	}
 }
 
