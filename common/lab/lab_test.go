@@ -273,6 +273,9 @@ func TestStart_ExplainsWhatIsWrong(t *testing.T) {
 	broken := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(broken, "n2"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(broken, "n2", "data"), []byte("{"), 0o644))
+	reservePorts(t, broken)
+	foreign := t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(foreign, "n6", "notes"), 0o755))
 	for _, c := range []struct {
 		opt     Options
 		message string
@@ -280,6 +283,7 @@ func TestStart_ExplainsWhatIsWrong(t *testing.T) {
 		{Options{Stage: 0, Nodes: 3}, "a cluster of several nodes needs stage 2 or later; this is stage 0"},
 		{Options{Stage: 2, Nodes: 99}, "99 nodes are too many; the limit is 98"},
 		{Options{Stage: 2, Dir: "/tmp"}, "a data directory needs stage 3"},
+		{Options{Stage: 3, Dir: foreign}, "n6 has files that are neither a lab's nor a stage's"},
 		{Options{Stage: 6, TLS: true}, "TLS needs stage 7"},
 		{Options{Bin: "/nonexistent/node"}, "n1 can't start: fork/exec"},
 		{Options{Stage: 3, Nodes: 3, Dir: broken},

@@ -46,7 +46,7 @@ Exit codes: 0 done, 1 failed, 2 usage.`
 func main() {
 	log.SetFlags(0)
 	flag.Usage = func() {
-		log.Print(usage)
+		fmt.Fprintln(os.Stderr, usage)
 		flag.PrintDefaults()
 	}
 	args, isNode := cutCommand(os.Args[1:])

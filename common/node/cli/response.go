@@ -65,7 +65,7 @@ func (c *Client) PrintResponse(line []byte) error {
 
 	data, notes := []string{plainJSON(line)}, []string(nil)
 	if !c.JSON {
-		data, notes = r.describe(c.Command.Name)
+		data, notes = r.describe(c.Command.Name, c.onTerminal())
 	}
 
 	if isFalse(r.Swapped) || isFalse(r.Found) && c.Command.Name != "delete" {
@@ -94,7 +94,7 @@ func isFalse(b *bool) bool { return b != nil && !*b }
 var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
 
 // describe returns the response to a command as lines for people.
-func (r response) describe(command string) (data, notes []string) {
+func (r response) describe(command string, onTerminal bool) (data, notes []string) {
 	results := r.Rest.Results()
 	switch {
 	case isFalse(r.Swapped) && isFalse(r.Found):
@@ -111,7 +111,7 @@ func (r response) describe(command string) (data, notes []string) {
 		r.Status.Format(jsontext.WithIndent("  "))
 		return strings.Split(string(r.Status), "\n"), nil
 	case r.Keys != nil || r.Prefixes != nil:
-		return r.describeKeys()
+		return r.describeKeys(onTerminal)
 	case r.Log != nil && r.More:
 		return r.Log, []string{"there are older entries; -limit shows up to 1000"}
 	case r.Log != nil:
@@ -123,12 +123,13 @@ func (r response) describe(command string) (data, notes []string) {
 	}
 }
 
-func (r response) describeKeys() (names, notes []string) {
+func (r response) describeKeys(onTerminal bool) (names, notes []string) {
 	names = slices.Concat(r.Keys, r.Prefixes)
 	if r.More {
 		notes = append(notes, "there are more keys; continue with -after "+forShell(slices.Max(names)))
 	}
-	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") }) {
+	hasNewline := slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") })
+	if hasNewline && !onTerminal { // there, Print quotes the key
 		notes = append(notes, "a key contains a newline, so a script must use -json to tell the keys apart")
 	}
 	return names, notes

@@ -3,9 +3,14 @@ package cli
 import (
 	"context"
 	"errors"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/host"
 )
 
 func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
@@ -51,6 +56,17 @@ func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
 func TestResponse_NoteHasNoControlCharacters(t *testing.T) {
 	got := runWith(responds(`{"keys":["\u001b[2J"],"more":true}`), "list")
 	assert.Equal(t, `there are more keys; continue with -after $'\x1b[2J'`+"\n", got.stderr)
+}
+
+func TestResponse_TerminalNeedsNoNoteOnNewlines(t *testing.T) {
+	device, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0) // a character device, like a terminal
+	require.NoError(t, err)
+	defer device.Close()
+
+	var stderr strings.Builder
+	c := Client{Call: &Call{Host: &host.Host{Stdout: device, Stderr: &stderr}}}
+	require.NoError(t, c.PrintResponse([]byte(`{"keys":["a\nb"]}`)))
+	assert.Empty(t, stderr.String())
 }
 
 func TestStatus_AsksAllServers(t *testing.T) {
