@@ -4,9 +4,9 @@ import (
 	"context"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -62,12 +62,8 @@ func (f *faultInjector) heal() {
 var compacting = []string{"-snapshot-bytes", "2000"}
 
 // duringFaults runs work on a cluster while faults are injected.
-func duringFaults(t *testing.T, seed uint64, work func(addrs []string)) {
+func duringFaults(t *testing.T, seed uint64, work func(l *lab.Lab)) {
 	l, _ := startLab(t, compacting...)
-	var addrs []string
-	for _, n := range l.Nodes() {
-		addrs = append(addrs, n.Client)
-	}
 	f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
 	f.inject() // first, or the work may be over before anything fails
 
@@ -76,7 +72,7 @@ func duringFaults(t *testing.T, seed uint64, work func(addrs []string)) {
 	ctx, done := context.WithCancel(t.Context())
 	working.Go(func() {
 		defer done()
-		work(addrs)
+		work(l)
 	})
 	for {
 		time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes longer than the nodes' timeouts
@@ -87,30 +83,29 @@ func duringFaults(t *testing.T, seed uint64, work func(addrs []string)) {
 		f.inject()
 	}
 	for _, n := range l.Nodes() {
-		require.FileExists(t, filepath.Join(n.Dir, "snapshot"))
+		require.Regexp(t, `"snapshot_index":[1-9]`, f.run(`send {"id":1,"op":"status"} @`+n.ID))
 	}
 }
 
 func requireLinearizableDuringFaults(t *testing.T, seed uint64, ops int) {
 	h := linear.NewHistory()
-	duringFaults(t, seed, func(addrs []string) {
+	duringFaults(t, seed, func(l *lab.Lab) {
 		w := linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, Timeout: 10 * time.Second}
-		require.NoError(t, w.Drive(t.Context(), h, addrs...))
+		w.Dial = l.Dial
+		require.NoError(t, w.Drive(t.Context(), h, l.Servers()...))
 	})
 	linear.Require(t, h)
 }
 
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
-	t.Parallel()
-	requireLinearizableDuringFaults(t, 1, 30)
+	synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, 1, 30) })
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes minutes; make soak sets RAFT_SOAK=1")
+		t.Skip("takes a minute; make soak sets RAFT_SOAK=1")
 	}
-	started := time.Now()
-	for seed := uint64(2); time.Since(started) < 3*time.Minute; seed++ {
-		requireLinearizableDuringFaults(t, seed, 200)
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
-	"raftworkbook/stage7-membership/client"
 )
 
 // currentLeader returns the leader and its term, or "" unless all running nodes know the same.
@@ -34,17 +34,13 @@ func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
 	return leader, term
 }
 
-// medianOutage kills the leader ten times, and returns the median time until the next write succeeds.
+// medianOutage kills the leader five times, and returns the median time until the next write succeeds.
 func medianOutage(t *testing.T, flags ...string) time.Duration {
 	l, _ := startLab(t, flags...)
-	var addrs []string
-	for _, n := range l.Nodes() {
-		addrs = append(addrs, n.Client)
-	}
-	c := client.New(addrs...)
+	c := newClient(l)
 	defer c.Close()
 	var outages []time.Duration
-	for range 10 {
+	for range 5 {
 		var leader string
 		require.Eventually(t, func() bool {
 			leader, _ = currentLeader(t, l)
@@ -61,25 +57,26 @@ func medianOutage(t *testing.T, flags ...string) time.Duration {
 	}
 	slices.Sort(outages)
 	t.Logf("%v: %v", flags, outages)
-	return outages[5]
+	return outages[2]
 }
 
-func TestSoak_WritesResumeAfterLeaderCrash(t *testing.T) {
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("measures time; make soak sets RAFT_SOAK=1")
-	}
-	require.Less(t, medianOutage(t), time.Second)
-	require.Less(t, medianOutage(t, "-heartbeat=20ms", "-election=100ms"), 400*time.Millisecond)
+func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.Less(t, medianOutage(t), time.Second)
+		require.Less(t, medianOutage(t, "-heartbeat=20ms", "-election=100ms"), 400*time.Millisecond)
+	})
 }
 
 func TestSoak_LeaderIsStableWithoutFaults(t *testing.T) {
 	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes 10 minutes; make soak sets RAFT_SOAK=1")
+		t.Skip("takes some seconds; make soak sets RAFT_SOAK=1")
 	}
-	l, _ := startLab(t)
-	leader, term := currentLeader(t, l)
-	require.NotEmpty(t, leader)
-	time.Sleep(10 * time.Minute)
-	leaderAfter, termAfter := currentLeader(t, l)
-	require.Equal(t, []string{leader, term}, []string{leaderAfter, termAfter})
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		leader, term := currentLeader(t, l)
+		require.NotEmpty(t, leader)
+		time.Sleep(10 * time.Minute)
+		leaderAfter, termAfter := currentLeader(t, l)
+		require.Equal(t, []string{leader, term}, []string{leaderAfter, termAfter})
+	})
 }

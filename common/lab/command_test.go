@@ -18,6 +18,7 @@ import (
 
 // stageBinary is the command "lab args..." of a stage with fake nodes.
 func stageBinary(t *testing.T, stage string, args ...string) *exec.Cmd {
+	skipIfShort(t)
 	bin, err := os.Executable()
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), bin, append([]string{"lab"}, args...)...)
@@ -80,10 +81,11 @@ func TestCommand_ExplainsWrongUse(t *testing.T) {
 		message string
 		status  int
 	}{
-		{"-frob", "flag provided but not defined: -frob", 2},
-		{"put x 1", `unexpected argument "put"; type commands at the prompt, or pipe them in`, 2},
-		{"-port 70000", `invalid value "70000" for flag -port: a port is a number from 1 to 65535`, 2},
-		{"-nodes 0", "-nodes is at least 1, not 0", 2},
+		{"-frob", `lab has no flag "-frob"; -h lists its flags`, 2},
+		{"put x 1", `unexpected argument "put": lab takes only flags`, 2},
+		{"-pace 0", "-nodes and -pace are at least 1", 2},
+		{"-port 70000", `-port "70000": a port is a number from 1 to 65535`, 2},
+		{"-nodes 0", "-nodes and -pace are at least 1", 2},
 		{"-nodes 3", "a cluster of several nodes needs stage 2 or later; this is stage 0", 2},
 		{"-scene /nonexistent", "open /nonexistent: no such file or directory", 1},
 	} {

@@ -256,3 +256,12 @@ func TestOpen_IgnoresStrayFiles(t *testing.T) {
 		require.Equal(t, "stray", string(readFile(t, disk, name)))
 	}
 }
+
+func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
+
+	_, _, err := open(disk)
+	require.ErrorContains(t, err, "has the log of the engine hashicorp-raft")
+}

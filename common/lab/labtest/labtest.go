@@ -1,0 +1,87 @@
+// Package labtest runs labs for the stages' tests.
+package labtest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/inmem"
+	"raftworkbook/common/node/host"
+)
+
+// NeedsProcesses skips a test under the flag -short, with which "make repeat" runs those in virtual time.
+func NeedsProcesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs on processes")
+	}
+}
+
+// Machine returns a machine in memory, for a test in virtual time. The test ends after the machine's programs.
+func Machine(t *testing.T, program inmem.Program) *inmem.Machine {
+	m := inmem.New(program, inmem.Seed())
+	t.Cleanup(m.Wait)
+	return m
+}
+
+// Start starts a lab that ends with the test. The test fails if a node crashes.
+// With Options.Record, a failure names the recording.
+func Start(t *testing.T, opt lab.Options) *lab.Lab {
+	t.Helper()
+	opt.Out = t.Output()
+	l, err := lab.Start(t.Context(), opt)
+	require.NoError(t, err)
+
+	t.Cleanup(func() {
+		if t.Failed() && opt.Record {
+			t.Log(l.SaveRecording())
+		}
+		require.NoError(t, l.Close())
+	})
+	return l
+}
+
+// Host returns a host for a command of the stage's client, which talks to a lab in memory.
+func Host(l *lab.Lab) *host.Host {
+	h := host.OS()
+	h.Dial = l.Dial
+	h.UntilSignal = func() (context.Context, context.CancelFunc) { return context.WithCancel(context.Background()) }
+	return h
+}
+
+// PlayScenes plays each file in the directory scenes on a new cluster in memory, as a subtest.
+func PlayScenes(t *testing.T, stage int, program inmem.Program) {
+	files, err := filepath.Glob("scenes/[^.]*.scene")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+
+	for _, file := range files {
+		scene, err := os.ReadFile(file)
+		require.NoError(t, err)
+
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".scene"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { play(t, stage, program, scene) })
+		})
+	}
+}
+
+func play(t *testing.T, stage int, program inmem.Program, scene []byte) {
+	var screen, notes strings.Builder
+	opt := lab.Options{Stage: stage, Machine: Machine(t, program), Nodes: lab.UsualNodes(stage), Out: &notes}
+	l, err := lab.Start(t.Context(), opt)
+	require.NoError(t, err)
+
+	err = errors.Join(l.Scene(t.Context(), bytes.NewReader(scene), &screen), l.Close())
+	require.NoError(t, err, "%s\n%s\nTo see it: make watch STAGE=%d NAME=%s.scene",
+		&screen, &notes, stage, path.Base(t.Name()))
+	require.NotContains(t, notes.String(), lab.GaveUp, "%s", &screen)
+}
