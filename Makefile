@@ -59,7 +59,6 @@ lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, import
 			(cd "$${module%go.mod}" && eval "$$check") || status=1; \
 		done; \
 	done; \
-	GOOS=darwin go vet ./... || status=1; \
 	go list -deps $(stages:%=./%) | grep -E '^testing$$|/common/fake/' | sed 's/^/no stage may link /' | grep . && status=1; \
 	GOOS=js GOARCH=wasm go build $(stages:%=./%) ./common/cmd/memlab || status=1; \
 	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
@@ -105,9 +104,9 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two
 	RAFT_SOAK=1 $(go_test) -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
 	$(workbook) book --slow
 
-engine: ## [TESTS=1] ## build the node that runs on production engines; TESTS: with the race detector
+engine: ## [TESTS=1] [RACE=1] ## build the node that runs on production engines; RACE: test with the race detector
 	@$(build_engine)
-	@$(if $(call on,TESTS),$(clean_up) $(cluster_test) -race .)
+	@$(if $(call on,TESTS)$(call on,RACE),$(clean_up) $(cluster_test) $(call switch,race,RACE) .)
 
 plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle machine
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
@@ -126,9 +125,10 @@ page: ## [UPDATE=1] ## check the page's format and types, and test its model; ne
 	@$(npm_bin)/tsc --project common
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
-browser: ## [UPDATE=1] ## test the site and the pages; needs Chromium and npm; UPDATE: only draw the diagrams
+browser: ## [SAMPLE=1] [UPDATE=1] ## test the site in Chromium; needs npm; SAMPLE: some pages; UPDATE: draw the diagrams
 	@$(npm_install)
-	@go test -C common/site -count=1 -timeout=20m $(if $(call on,UPDATE),./browser -run TestDiagrams -update,./...)
+	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(call switch,short,SAMPLE) \
+		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,./...)
 
 ### Help
 

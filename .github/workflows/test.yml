@@ -12,12 +12,21 @@ env:
   GOTOOLCHAIN: local
 
 jobs:
-  test:
-    strategy:
-      fail-fast: false
-      matrix:
-        os: [ubuntu-latest, macos-latest]
-    runs-on: ${{ matrix.os }}
+  linux:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+          cache-dependency-path: "**/go.sum"
+      - run: .ci/run
+
+  macos:
+    runs-on: macos-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
@@ -29,3 +38,4 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: make test
       - run: make lint
+        if: ${{ !cancelled() }}

@@ -264,6 +264,7 @@ func (p *page) leader() string {
 }
 
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("put x 1")
 	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
@@ -315,6 +316,7 @@ func TestPage_FollowsNextLab(t *testing.T) {
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.click("[data-node=n1]")
 	p.click("[data-line='kill n1']")
@@ -323,6 +325,7 @@ func TestPage_KillsLeaderByMouse(t *testing.T) {
 }
 
 func TestPage_KillsLeaderByKeyboard(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	for tabs := 0; !eval[bool](p, `document.activeElement.dataset.node === 'n1'`); tabs++ {
 		require.Less(t, tabs, 50, "Tab doesn't reach n1")
@@ -336,6 +339,7 @@ func TestPage_KillsLeaderByKeyboard(t *testing.T) {
 }
 
 func TestPage_MarksCutDirection(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("cut n1>n2")
 	p.wait(`document.querySelectorAll('.link.faulty').length === 1`)
@@ -346,6 +350,7 @@ func TestPage_MarksCutDirection(t *testing.T) {
 }
 
 func TestPage_UncommittedEntryDisappears(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("isolate n1")
 	p.run("put lost 1 @n1")
@@ -361,6 +366,7 @@ func TestPage_UncommittedEntryDisappears(t *testing.T) {
 }
 
 func TestPage_SameTimeIsSamePicture(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("put x 1")
 	p.waitForCommitted(5 * 3)
@@ -385,6 +391,7 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 }
 
 func TestPage_RecordingEndsInSamePicture(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("put x 1")
 	p.waitForCommitted(5 * 3)
@@ -402,6 +409,7 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 }
 
 func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
+	t.Parallel()
 	p := showLab(t, lab.Options{Stage: 5, Program: stage5, Nodes: 5, Page: true})
 	random := rand.New(rand.NewPCG(1, 0))
 	p.run("timeout 100ms")
@@ -419,6 +427,7 @@ func TestSafety_HoldsDuringRandomClicks(t *testing.T) {
 }
 
 func TestSafety_NamesViolatedProperty(t *testing.T) {
+	t.Parallel()
 	p := show(t, buildWithBug(t, "one_vote_is_enough"), 5)
 	p.run("partition n1,n2")
 	p.elect("n2")

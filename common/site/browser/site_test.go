@@ -159,13 +159,18 @@ func TestSite_WebAssemblyIsSmall(t *testing.T) {
 // loaded lists what a page has asked for. A request that fails or is forbidden is also an error on the console.
 const loaded = `performance.getEntriesByType('resource').map(entry => entry.name)`
 
-// TestSite_EveryPageWorks visits all pages, in a few tabs, because a new tab takes longer than a page.
+// TestSite_EveryPageWorks visits all pages, in a few tabs, because a new tab takes longer than a page. With -short,
+// it visits only those that it would audit, and audits one of each tab of the site.
 func TestSite_EveryPageWorks(t *testing.T) {
 	const tabs = 12 // each has its own timeout
 	site := readSite(t)
 	host := serveSite(t)
 	pages := site.ending(".html")
 	audited := site.toAudit()
+	if testing.Short() {
+		pages = audited
+		audited = []string{"index.html", chapter5, "changes/5/1.html", "playground/index.html", "puzzles/index.html"}
+	}
 	t.Logf("%d pages, and axe-core on %d", len(pages), len(audited))
 
 	for tab := range tabs {

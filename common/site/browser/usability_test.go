@@ -53,6 +53,7 @@ const overlappingLabels = `{
 }`
 
 func TestPage_SevenNodesFitBothScreens(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 7)
 	p.run("cut n1>n2")
 	p.run("kill leader")
@@ -74,6 +75,7 @@ func TestPage_SevenNodesFitBothScreens(t *testing.T) {
 }
 
 func TestPage_KeysWorkAfterClick(t *testing.T) {
+	t.Parallel()
 	p := show(t, stage5, 5)
 	p.click("[data-node=n2]")
 	require.Contains(t, p.text(), "votedFor")
