@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/base64"
+	"net"
 	"os"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"raftworkbook/common/engine/conformance"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
 )
@@ -100,4 +102,21 @@ func TestEtcdRaft_LongestWriteFitsAMessage(t *testing.T) {
 	value := strings.Repeat("<", api.MaxValue)
 	command := encodeCommand(1, api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: &value, Value: &value})
 	require.Less(t, base64.StdEncoding.EncodedLen(len(command)+maxBatch), maxMessage)
+}
+
+// The lab waits for this number before each line.
+func TestHashicorpRaft_StatusCountsPeers(t *testing.T) {
+	peer, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer peer.Close()
+
+	all := []members.Member{
+		{ID: "n1", Peer: "127.0.0.1:0"},
+		{ID: "n2", Peer: peer.Addr().String()},
+		{ID: "n3", Peer: "127.0.0.1:1"},
+	}
+	e, err := startHashicorpRaft(config{id: "n1", peer: all[0].Peer, members: all, data: t.TempDir(), election: time.Hour})
+	require.NoError(t, err)
+	defer e.close()
+	require.Equal(t, 1, ask(e, api.Request{Op: api.Status}).Status.Peers)
 }

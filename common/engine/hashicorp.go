@@ -23,6 +23,8 @@ const (
 	logCache = 512
 	// rpcTimeout bounds a request from one node to another.
 	rpcTimeout = 10 * time.Second
+	// probeTimeout bounds how long status waits for each other node.
+	probeTimeout = 100 * time.Millisecond
 	// peerConns is how many idle connections a node keeps to each other node.
 	peerConns = 3
 )
@@ -243,7 +245,23 @@ func (h *hashicorpRaft) status() *api.NodeStatus {
 		CommitIndex:  h.raft.CommitIndex(),
 		AppliedIndex: h.raft.AppliedIndex(),
 		Keys:         h.store.Len(),
+		Peers:        h.reachablePeers(),
 	}
+}
+
+// reachablePeers returns how many other nodes accept a connection. The library doesn't tell which ones it has.
+func (h *hashicorpRaft) reachablePeers() int {
+	n := 0
+	for _, m := range h.members {
+		if m.ID == h.id {
+			continue
+		}
+		if conn, err := net.DialTimeout("tcp", m.Peer, probeTimeout); err == nil {
+			conn.Close()
+			n++
+		}
+	}
+	return n
 }
 
 var roleNames = map[raft.RaftState]string{
