@@ -140,7 +140,7 @@ func show(t *testing.T, program string, nodes int) *page {
 	flags := []string{"-election", "1h"}
 	p := showLab(t, lab.Options{Stage: 5, Program: program, Nodes: nodes, Flags: flags, Page: true})
 
-	p.waitForCommitted(nodes * 2) // now any node can win an election
+	p.waitForLogs(nodes, "[data-key=ready]") // now any node can win an election
 	return p
 }
 
@@ -245,10 +245,11 @@ func (p *page) elect(node string) {
 	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s].leader')`, node))
 }
 
-// waitForCommitted waits until all logs together show this many committed entries.
-func (p *page) waitForCommitted(entries int) {
+// waitForLogs waits until this many rows of the logs have an element, and running nodes have committed all.
+func (p *page) waitForLogs(rows int, selector string) {
 	p.t.Helper()
-	p.wait(fmt.Sprintf(`document.querySelectorAll('.row .entry.committed').length === %d`, entries))
+	p.wait(fmt.Sprintf(`document.querySelectorAll('.row:has(%s)').length === %d &&
+		!document.querySelector('.row:not(.dead) .entry:not(.committed)')`, selector, rows))
 }
 
 // replay opens the recording of the page's cluster.
@@ -369,7 +370,7 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("put x 1")
-	p.waitForCommitted(5 * 3)
+	p.waitForLogs(5, "[data-key=x]")
 	p.run("kill n1")
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
 
@@ -394,10 +395,10 @@ func TestPage_RecordingEndsInSamePicture(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("put x 1")
-	p.waitForCommitted(5 * 3)
+	p.waitForLogs(5, "[data-key=x]")
 	p.run("kill n1")
 	p.elect("n2")
-	p.waitForCommitted(3 + 4*4)
+	p.waitForLogs(4, `.entry[data-term="2"]`)
 
 	const logs = `[...document.querySelectorAll('.entry')].map(e => e.title).join()`
 	live := eval[string](p, logs)

@@ -95,7 +95,7 @@ func sampleName(stage stages.Stage, name string) string {
 	return fmt.Sprintf("stage%d/%s", stage.Number, name)
 }
 
-// firstAndLast returns for each stage the scripts that it's the first or the last to have.
+// firstAndLast returns for each stage the scripts that it's the first or, without -short, the last to have.
 func firstAndLast(t *testing.T, w stages.Workbook, kind watch.Kind) map[stages.Stage][]watch.Script {
 	scripts, err := watch.Scripts(w)
 	require.NoError(t, err)
@@ -106,6 +106,9 @@ func firstAndLast(t *testing.T, w stages.Workbook, kind watch.Kind) map[stages.S
 			continue
 		}
 		ends := []stages.Stage{s.Stages[0], s.Stages[len(s.Stages)-1]}
+		if testing.Short() {
+			ends = ends[:1]
+		}
 		for _, stage := range slices.Compact(ends) {
 			byStage[stage] = append(byStage[stage], s)
 		}
