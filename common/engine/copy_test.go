@@ -87,7 +87,8 @@ func TestCopy_FromStage7ToEtcdWithTLS(t *testing.T) {
 	newNode, newApp := newCredentials(t)
 	to := startFront(t, startMembers(t, 1, nil), newNode.Args()...).addr
 
-	code, notes := run(t, slices.Concat([]string{"copy"}, sideFlags("-from", from, oldApp), sideFlags("-to", to, newApp))...)
+	args := slices.Concat([]string{"copy"}, sideFlags("-from", from, oldApp), sideFlags("-to", to, newApp))
+	code, notes := run(t, args...)
 	require.Equal(t, cli.Done, code, notes)
 	require.Contains(t, notes, "copied 101 keys; 0 were there already\n")
 	require.Contains(t, notes, "both sides have the same 101 keys and values\n")

@@ -115,7 +115,8 @@ func TestHashicorpRaft_StatusCountsPeers(t *testing.T) {
 		{ID: "n2", Peer: peer.Addr().String()},
 		{ID: "n3", Peer: "127.0.0.1:1"},
 	}
-	e, err := startHashicorpRaft(config{id: "n1", peer: all[0].Peer, members: all, data: t.TempDir(), election: time.Hour})
+	c := config{id: "n1", peer: all[0].Peer, members: all, data: t.TempDir(), election: time.Hour}
+	e, err := startHashicorpRaft(c)
 	require.NoError(t, err)
 	defer e.close()
 	require.Equal(t, 1, ask(e, api.Request{Op: api.Status}).Status.Peers)

@@ -69,7 +69,8 @@ func parseFlags(p *cli.Process) (config, error) {
 
 	flags := p.Flags
 	flags.StringVar(&p.Name, "id", "n1", "`name` of this node")
-	flags.StringVar(&c.listen, "listen", "", "`address` for clients (default: as in -cluster; with etcd, 127.0.0.1:7001)")
+	flags.StringVar(&c.listen, "listen", "",
+		"`address` for clients (default: as in -cluster; with etcd, 127.0.0.1:7001)")
 	flags.StringVar(&c.peer, "peer", "", "`address` for other nodes (default: as in -cluster)")
 	cluster := flags.String("cluster", "n1",
 		"all `members`: n1,n2,n3 on this machine, or n1=PEER/CLIENT,n2=PEER/CLIENT,...")

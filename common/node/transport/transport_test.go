@@ -72,7 +72,8 @@ func (n *testNetwork) newNode(id string, peers ...string) *testNode {
 func (n *testNetwork) newNodeWith(dial func(ctx context.Context, addr string) (net.Conn, error), id string) *testNode {
 	node := &testNode{}
 	node.Transport = New(Config{
-		ID: id, Protocol: 2, Dial: dial, Random: n.random, Deliver: node.deliverLine, Logf: node.logLine, Admit: n.admit,
+		ID: id, Protocol: 2, Dial: dial, Random: n.random,
+		Deliver: node.deliverLine, Logf: node.logLine, Admit: n.admit,
 	})
 	n.t.Cleanup(node.Close)
 	return node
