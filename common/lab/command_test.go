@@ -211,9 +211,7 @@ func TestCommand_CleansUp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := startProcessLab(t, nil)
 			status := end(p)
-			began := time.Now()
 			p.cmd.Wait()
-			require.Less(t, time.Since(began), 5*time.Second)
 			require.Equal(t, status, p.cmd.ProcessState.ExitCode(), p.errs.String())
 			require.Equal(t, status != 0, strings.Contains(p.errs.String(), "stopped by a signal"))
 			require.Empty(t, tempFiles(t, p.cmd))

@@ -25,7 +25,8 @@ func TestSettle_SingleServerGetsTimeToo(t *testing.T) {
 func TestScene_SettlesBeforeEachLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 2, Nodes: 2})
-		require.NoError(t, l.Scene(t.Context(), strings.NewReader("put x 1\nget x @n2 => 1"), io.Discard))
+		const scene = "slow n1>n2 50ms\nput x 1\nget x @n2 => 1"
+		require.NoError(t, l.Scene(t.Context(), strings.NewReader(scene), io.Discard))
 	})
 }
 

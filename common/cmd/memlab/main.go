@@ -9,6 +9,7 @@ package main
 import (
 	"log"
 	"os"
+	"runtime/debug"
 	"testing"
 	"testing/synctest"
 
@@ -25,6 +26,7 @@ func main() {
 		log.Fatal("usage: memlab STAGE[-BUG] [flags], for a stage that package linker has built in")
 	}
 	name, args := os.Args[1], os.Args[2:]
+	debug.SetGCPercent(400) // a lab has a small heap and much garbage
 
 	inVirtualTime(func() {
 		machine := inmem.New(programs[name], inmem.Seed())

@@ -77,6 +77,7 @@ func PlayScenes(t *testing.T, stage int, program inmem.Program) {
 func play(t *testing.T, stage int, program inmem.Program, scene []byte) {
 	var screen, notes strings.Builder
 	opt := lab.Options{Stage: stage, Machine: Machine(t, program), Nodes: lab.UsualNodes(stage), Out: &notes}
+	opt.Record = bytes.Contains(scene, []byte("trace")) // only that command needs it, and it doubles the time
 	l, err := lab.Start(t.Context(), opt)
 	require.NoError(t, err)
 
