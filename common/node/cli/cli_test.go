@@ -78,11 +78,6 @@ type requestError struct{ definite bool }
 func (requestError) Error() string    { return "why" }
 func (e requestError) Definite() bool { return e.definite }
 
-func TestExit_ReadIsNeverUnknown(t *testing.T) {
-	fails := func(context.Context, []string, []byte) ([]byte, error) { return nil, requestError{} }
-	assert.Equal(t, result{stderr: "why\n", code: Failed}, runWith(fails, "get", "k"))
-}
-
 func TestExit_TellsFailedFromUnknown(t *testing.T) {
 	for err, code := range map[error]Exit{
 		errors.New("why"):                Failed,

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -30,9 +28,6 @@ var operationHelp = map[string]string{
 	"members":  "list the members",
 	"change":   "change the members by their IDs; add, remove and replace take names",
 }
-
-// questions are the operations that have no effect.
-var questions = []string{"get", "list", "status", "log", "members"}
 
 // A Client is a call of a command that talks to servers.
 type Client struct {
@@ -103,9 +98,6 @@ func (c *Client) Request(send Send) error {
 	}
 
 	response, err := send(ctx, c.Servers, line)
-	if o, ok := errors.AsType[outcome](err); ok && slices.Contains(questions, c.Command.Name) {
-		return errors.New(o.Error()) // it has failed for certain, even if a server has executed it
-	}
 	if err != nil {
 		return err
 	}
