@@ -83,6 +83,19 @@ func TestAdd_ChecksAddressForClients(t *testing.T) {
 	})
 }
 
+func TestRemove_InOtherClusterGetsNoAdviceToRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		_, stderr, code := output(labtest.Host(l), "remove", "n2", "-servers", addr, "-cluster-id=other", "-timeout=1s")
+		require.Contains(t, stderr, "wrong_cluster")
+		require.NotContains(t, stderr, "use recover")
+		require.Equal(t, cli.Failed, code)
+
+		_, _, code = output(labtest.Host(l), "members", "-servers", addr, "-cluster-id=")
+		require.Equal(t, cli.Done, code, "an empty ID means any cluster")
+	})
+}
+
 func TestCommands_TellFailedFromUnknown(t *testing.T) {
 	for _, tc := range []struct {
 		fault, command, stderr string

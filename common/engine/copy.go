@@ -139,10 +139,15 @@ func (c copier) run(ctx context.Context) error {
 	if err := c.checkTarget(ctx); err != nil {
 		return err
 	}
-	if err := c.copy(ctx); err != nil {
-		return err
+
+	wrote, err := c.copy(ctx)
+	if err == nil {
+		err = c.compare(ctx)
 	}
-	return c.compare(ctx)
+	if err != nil && wrote {
+		return api.Errorf(api.Timeout, "-to has changed, but may be incomplete: %v", err) // it's no certain failure
+	}
+	return err
 }
 
 // checkDifferentClusters fails if both sides say that they are one cluster, which would always equal itself.
@@ -159,6 +164,9 @@ func (c copier) checkDifferentClusters(ctx context.Context) error {
 
 	if source.Cluster != "" && source.Cluster == target.Cluster {
 		return fmt.Errorf("-from and -to are both cluster %s; name two different clusters", source.Cluster)
+	}
+	if source.Cluster == target.Cluster && len(target.Keys) > 0 {
+		c.notef("warning: -to has keys already, and neither side names its cluster; make sure that they are two")
 	}
 	return nil
 }
@@ -177,7 +185,8 @@ func (c copier) checkTarget(ctx context.Context) error {
 	return err
 }
 
-func (c copier) copy(ctx context.Context) error {
+// copy writes what the target lacks, and reports whether it has sent any write.
+func (c copier) copy(ctx context.Context) (wrote bool, err error) {
 	var written atomic.Int64
 	seen, err := c.pass(ctx, "copying", c.from, func(ctx context.Context, key string) error {
 		value, same, err := c.read(ctx, key)
@@ -189,12 +198,10 @@ func (c copier) copy(ctx context.Context) error {
 		_, err = c.to.do(ctx, api.Request{Op: api.Put, Key: key, Value: value})
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		c.notef("copied %d keys; %d were there already", written.Load(), int64(seen)-written.Load())
 	}
-
-	c.notef("copied %d keys; %d were there already", written.Load(), int64(seen)-written.Load())
-	return nil
+	return written.Load() > 0, err
 }
 
 // compare fails unless both sides have the same keys and values.

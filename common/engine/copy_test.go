@@ -125,7 +125,9 @@ func TestCopy_FinishesAfterInterruption(t *testing.T) {
 		}
 	}))
 	fill(t, c.from.Client, 100)
-	require.Error(t, c.run(ctx))
+	var interrupted *api.Error
+	require.ErrorAs(t, c.run(ctx), &interrupted)
+	require.False(t, interrupted.Definite(), "the target has changed")
 
 	var out strings.Builder
 	c.notef = log.New(&out, "", 0).Printf

@@ -135,6 +135,9 @@ func (c *config) completeRaft(flags *flag.FlagSet, cluster string) (err error) {
 	if c.data == "" {
 		return errors.New("-data is missing: the node needs a directory for its log")
 	}
+	if c.election < tick || c.election%tick != 0 || c.heartbeat%tick != 0 {
+		return fmt.Errorf("-heartbeat and -election must be multiples of %v, such as 50ms and 300ms", tick)
+	}
 	if c.engine == "etcd-raft" && (c.heartbeat < tick || c.election < 2*c.heartbeat) {
 		return fmt.Errorf("-heartbeat must be at least %v, and -election at least twice as long", tick)
 	}

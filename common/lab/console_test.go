@@ -105,3 +105,11 @@ func TestPlay_FindsScenesOfStage(t *testing.T) {
 		require.Equal(t, "ok", typed(c, "put x 1"))
 	})
 }
+
+func TestReset_KeepsFailureOfEarlierLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := openConsole(t, inMemory(t, Options{}))
+		lines := strings.NewReader("after 1s get x => wrong\nsleep 2s\nreset\n")
+		require.ErrorContains(t, c.pipe(t.Context(), lines, io.Discard, io.Discard), "expected wrong, got absent")
+	})
+}

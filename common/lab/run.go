@@ -133,7 +133,8 @@ func (l *Lab) runLater(line grammar.Line, try attempt) (string, error) {
 // runDeferred waits, runs a command, and prints its answer to the lab's output. It returns the line's failure.
 func (l *Lab) runDeferred(line grammar.Line, try attempt) error {
 	if err := sleep(l.ctx, line.After); err != nil {
-		return nil // the lab is closed
+		l.output.print("the cluster has ended before: " + line.WithoutOutcome())
+		return nil
 	}
 
 	command := grammar.Join(line.Words)
@@ -188,14 +189,13 @@ func (d *deferred) await(ctx context.Context) error {
 	d.mu.Lock()
 	finished := d.finished
 	d.mu.Unlock()
-	if finished == nil {
-		return nil
-	}
 
-	select {
-	case <-finished:
-	case <-ctx.Done():
-		return ctx.Err()
+	if finished != nil {
+		select {
+		case <-finished:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 
 	d.mu.Lock()

@@ -79,6 +79,8 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{`put x "\xe9"`, "is not valid UTF-8"},
 		{`put x "C:\dir"`, `write \" for " and \\ for \`},
 		{"put x @home", "a key or a value that begins with @ needs quotes"},
+		{"cas x 'a b'", `write "a b"`},
+		{"get x => 1 | stage7-1: 2", "wrong outcome after =>"},
 		{"timeout 500us", "in whole milliseconds"},
 		{"partition n1,n2 n2,n3", "n2 is in two groups"},
 		{`send {"value":"a b"}`, `put this one in quotes: send "{\"value\":\"a b\"}"`},

@@ -121,6 +121,9 @@ func parseOutcomes(text string) (usual string, others []alternative, err error) 
 		if m[2] != "" {
 			last, _ = strconv.Atoi(m[2])
 		}
+		if last < first {
+			return "", nil, errOutcome
+		}
 		others = append(others, alternative{first: first, last: last, outcome: m[3]})
 	}
 	return usual, others, nil

@@ -43,6 +43,10 @@ func Split(text string) ([]Word, error) {
 
 // cutWord reads the word with which a text begins.
 func cutWord(text string) (w Word, rest string, err error) {
+	if strings.HasPrefix(text, "'") {
+		return Word{}, "", fmt.Errorf(`single quotes mean nothing here; write "a b", or "'a'" to keep them: %s`,
+			Shorten(text))
+	}
 	if !strings.HasPrefix(text, `"`) {
 		end := strings.IndexFunc(text, unicode.IsSpace)
 		if end < 0 {
@@ -98,7 +102,7 @@ func Quote(s string) string {
 		return strconv.Quote(s)
 	}
 
-	beginsWithMark := strings.ContainsAny(s[:1], "#@>")
+	beginsWithMark := strings.ContainsAny(s[:1], "#@>'")
 	if beginsWithMark || strings.ContainsFunc(s, needsQuotes) {
 		return strconv.Quote(s)
 	}

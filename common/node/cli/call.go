@@ -89,7 +89,8 @@ func (c *Call) setFlag(word string) error {
 	}
 
 	// An empty value is most often a shell's variable that isn't set. The default would be a guess.
-	if value == "" && kind(f) != "text" {
+	// But a text may be empty, and so may an ID, to mean none.
+	if value == "" && kind(f) != "text" && kind(f) != "ID" {
 		return needsValue(f)
 	}
 	if err := checkValue(f, value); err != nil {
@@ -169,11 +170,17 @@ func (c *Call) Print(texts ...string) error {
 			text = strconv.Quote(text)
 		}
 		if _, err := fmt.Fprintln(c.Stdout, text); err != nil {
-			return err
+			return unprinted{err}
 		}
 	}
 	return nil
 }
+
+// unprinted is the error of Print. The command may have had its effect, so it hasn't failed for certain.
+type unprinted struct{ err error }
+
+func (u unprinted) Error() string { return "done, but the result can't be printed: " + u.err.Error() }
+func (unprinted) Definite() bool  { return false }
 
 func (c *Call) onTerminal() bool {
 	file, ok := c.Stdout.(*os.File)

@@ -2,10 +2,13 @@ package cli
 
 import (
 	"context"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"raftworkbook/common/node/host"
 )
 
 // words splits a command line at single spaces, so two spaces or one at the end stand for an empty word.
@@ -65,4 +68,12 @@ func TestParse_RejectsWithAdvice(t *testing.T) {
 		assert.Contains(t, got.stderr, want, line)
 		assert.Equal(t, result{stderr: got.stderr, code: Usage}, got, line)
 	}
+}
+
+func TestPrint_ErrorIsNoCertainFailure(t *testing.T) {
+	_, closed := io.Pipe()
+	closed.Close()
+
+	call := &Call{Host: &host.Host{Stdout: closed, Stderr: io.Discard}}
+	assert.Equal(t, Unknown, call.finish(call.Print("swapped")))
 }
