@@ -22,6 +22,7 @@ import (
 func newClient(l *lab.Lab) *client.Client {
 	c := client.New(l.Servers()...)
 	c.Dial = l.Dial
+	c.Random = func(n int) int { return n / 2 } // so that its pauses are the same in each run
 	return c
 }
 

@@ -207,6 +207,7 @@ var nextBlock atomic.Int64
 
 // reservePorts makes the data in dir belong to a block of ports that no other lab takes, and returns its number.
 func reservePorts(t *testing.T, dir string) int {
+	skipIfShort(t)
 	nextBlock.CompareAndSwap(0, int64(blocks/2+rand.IntN(blocks/4))) // other tests may run at the same time
 	for block := int(nextBlock.Add(1)); block < blocks; block = int(nextBlock.Add(1)) {
 		if p, err := claimBlock(machine.OS{}, block, maxNodes); err == nil {
