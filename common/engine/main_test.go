@@ -36,6 +36,7 @@ func TestNode_MistakesAreNamed(t *testing.T) {
 		"-data d -tls-cert c":                      "only -engine etcd has TLS",
 		"-data d -etcd a:1":                        "leave out -etcd",
 		"-data d -heartbeat 1ms":                   "must be multiples of 10ms",
+		"-data d -heartbeat 0s":                    "-heartbeat must be at least 10ms",
 		"-data d -election -1s":                    "from 0 on",
 		"-data d -id n2":                           "-id n2 is not in -cluster n1",
 		"-data d hashicorp-raft":                   "unexpected argument",
