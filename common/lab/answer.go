@@ -28,6 +28,8 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 		return membersAnswer(resp)
 	case r.Op == "log":
 		return wording.Lines(resp.Log)
+	case isReaders(r.Op) && len(resp.Other) > 0 && resp.Value == nil:
+		return wording.Lines(resp.Other.Results())
 	case resp.Length != nil && resp.Value == nil:
 		return strconv.Itoa(*resp.Length)
 	case resp.Swapped != nil && *resp.Swapped:
@@ -39,6 +41,12 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 	}
 }
 
+// isReaders reports whether an operation is one that a reader has added. Others may have fields that mean nothing here.
+func isReaders(op string) bool {
+	_, err := grammar.Find(op, grammar.FirstMembers)
+	return err != nil && op != "register" && op != "change" // the lab sends these for sessions, add and remove
+}
+
 func (l *Lab) errorAnswer(err error) string { return "error " + l.explain(err) }
 
 func valueAnswer(resp wire.Response) string {
@@ -47,8 +55,6 @@ func valueAnswer(resp wire.Response) string {
 		return "absent"
 	case resp.Value != nil:
 		return grammar.Quote(*resp.Value)
-	case len(resp.Other) > 0:
-		return wording.Lines(resp.Other.Results())
 	default:
 		return "ok"
 	}

@@ -302,7 +302,8 @@ func TestOperation_OfReaderIsCommand(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Operations: map[string]string{"measure": "key unit?", "register": ""}})
 		run(t, l, "measure abc => 3", "measure abcd bytes @n1 => 4")
 
-		for line, want := range map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"} {
+		mistakes := map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"}
+		for line, want := range mistakes {
 			_, err := l.Run(t.Context(), line)
 			require.ErrorContains(t, err, want)
 		}

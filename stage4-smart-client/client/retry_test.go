@@ -712,7 +712,8 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 		handlers []handler
 		says     string
 	}{
-		{[]handler{nil}, "unavailable: not sent, because no session could be opened: no connection to n1: dial mem n1: connection refused" +
+		{[]handler{nil}, "unavailable: not sent, because no session could be opened: " +
+			"no connection to n1: dial mem n1: connection refused" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
 		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
 			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},

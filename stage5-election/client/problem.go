@@ -15,18 +15,18 @@ func (n *node) noteProblem(err *api.Error) {
 	case err == nil, err.Code == api.NotLeader:
 		n.problem.Store("")
 	case err.Definite() && errors.Is(err, context.DeadlineExceeded):
-		// There's no connection yet, which says less than why the last one failed.
+		// The dial is still running. Keep the reason why the last one failed.
 	default:
 		n.problem.Store(reason(err))
 	}
 }
 
-// addProblems adds to the error of a call that has given up what's wrong with each server, unless it says so already.
+// addProblems appends each server's last problem to the error of a call that has given up, unless that mentions it.
 // One error can't stand for all: a server may be down, while the others reject this client.
 func (c *Client) addProblems(err *api.Error) {
 	for _, n := range c.allNodes() {
 		problem, _ := n.problem.Load().(string)
-		if !strings.Contains(err.Message, problem) {
+		if problem != "" && !strings.Contains(err.Message, problem) {
 			err.Message += "; " + n.addr + ": " + problem
 		}
 	}

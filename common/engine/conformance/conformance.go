@@ -91,7 +91,7 @@ func (c *client) expect(r wire.Request, want wire.Response) {
 	}
 
 	got := c.retry(r, passing...)
-	varies := cmpopts.IgnoreFields(wire.Response{}, "ID", "Index", "StalenessMS", "Error.Message")
+	varies := cmpopts.IgnoreFields(wire.Response{}, "ID", "Index", "StalenessMS", "Cluster", "Other", "Error.Message")
 	if diff := cmp.Diff(want, got, varies, cmpopts.EquateEmpty()); diff != "" {
 		c.t.Fatalf("%s got the wrong response (-want +got):\n%.2000s", describe(r), diff)
 	}

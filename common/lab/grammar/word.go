@@ -66,8 +66,7 @@ func cutWord(text string) (w Word, rest string, err error) {
 
 	value, _ := strconv.Unquote(literal)
 	if !utf8.ValidString(value) {
-		return Word{}, "", fmt.Errorf(`%s is not valid UTF-8, which keys and values must be; write é or \u00e9, not \xe9`,
-			Shorten(literal))
+		return Word{}, "", fmt.Errorf(`%s is not valid UTF-8; write é or \u00e9, not \xe9`, Shorten(literal))
 	}
 	return Word{Text: value, quoted: true}, rest, nil
 }

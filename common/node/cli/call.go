@@ -89,7 +89,7 @@ func (c *Call) setFlag(word string) error {
 	}
 
 	// An empty value is most often a shell's variable that isn't set. The default would be a guess.
-	// But a text may be empty, and so may an ID, to mean none.
+	// A flag allows it by calling its value a `text` or an `ID` in its help.
 	if value == "" && kind(f) != "text" && kind(f) != "ID" {
 		return needsValue(f)
 	}

@@ -1,7 +1,8 @@
 // Package cli has the mechanics of a stage's command line: it finds the command, reads flags and arguments, prints, and
 // chooses the exit code. Standard output has only data. Notes and errors go to standard error.
 //
-// A stage describes itself in a [Program]. Its command "node" uses a [Process], and those that send requests a [Client].
+// A stage describes itself in a [Program]. Its command "node" uses a [Process], and those that send requests a
+// [Client].
 package cli
 
 import (
@@ -92,7 +93,7 @@ func (p Program) help() string {
 	}
 	table.Flush()
 
-	fmt.Fprintf(&b, "\nThe default is %s. \"COMMAND -h\" lists the arguments and flags of a command.\n", p.Commands[0].Name)
+	fmt.Fprintf(&b, "\nThe default is %s. \"COMMAND -h\" lists a command's arguments and flags.\n", p.Commands[0].Name)
 	return b.String() + exitHelp
 }
 

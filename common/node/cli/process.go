@@ -27,7 +27,7 @@ type Process struct {
 	stop        context.CancelFunc
 }
 
-// NewProcess returns the process around a node. From now on, the program outlives the reader of its output.
+// NewProcess returns the process around a node. From now on, a closed output pipe doesn't end the program.
 func NewProcess(call *Call) *Process {
 	call.log = call.Log()
 	return &Process{Call: call}
@@ -85,7 +85,7 @@ func (p *Process) listen(addr, callers, flag string) (net.Listener, error) {
 	return l, nil
 }
 
-// Announce says that the node is ready. From now on, a signal doesn't end the process, but Wait.
+// Announce says that the node is ready. From now on, a signal makes Wait return instead of ending the process.
 func (p *Process) Announce(clients net.Listener) {
 	p.untilSignal, p.stop = p.UntilSignal()
 	fmt.Fprintf(p.Stdout, "%s listening on %s\n", p.Name, clients.Addr())
@@ -112,8 +112,8 @@ func (p *Process) Wait(ctx context.Context) {
 }
 
 // DataDir returns the directory for the node's data, which Announce names. If the flag -data has given none, it's the
-// node's name in parent. Only an experiment on loopback gets that default, because a node that starts in another working
-// directory would have forgotten its log.
+// node's name in parent. Only an experiment on loopback gets that default, because a node that starts in another
+// working directory would have forgotten its log.
 func (p *Process) DataDir(given, parent string, addrs ...string) (string, error) {
 	dir := given
 	if dir == "" {

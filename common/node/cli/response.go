@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -68,9 +67,13 @@ func (c *Client) PrintResponse(line []byte) error {
 		data, notes = r.describe(c.Command.Name, c.onTerminal())
 	}
 
-	if isFalse(r.Swapped) || isFalse(r.Found) && c.Command.Name != "delete" {
+	notFound := isFalse(r.Found) && c.Command.Name != "delete"
+	if notFound || isFalse(r.Swapped) {
 		c.note(notes)
-		return cmp.Or(c.Print(data...), error(No))
+		if err := c.Print(data...); err != nil {
+			return err
+		}
+		return No
 	}
 	defer c.note(notes) // last, or a long list would hide them
 	return c.Print(data...)
@@ -93,8 +96,16 @@ func isFalse(b *bool) bool { return b != nil && !*b }
 // aboutMembers has the commands whose result is the list of members. Any other response may bring it along.
 var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
 
+// usualResults has the fields with the results of the operations that the workbook has.
+var usualResults = []string{"value", "length", "session"}
+
 // describe returns the response to a command as lines for people.
 func (r response) describe(command string, onTerminal bool) (data, notes []string) {
+	if _, known := operationHelp[command]; known { // a later server may send more, which a script doesn't expect
+		isUnusual := func(name string, _ jsontext.Value) bool { return !slices.Contains(usualResults, name) }
+		maps.DeleteFunc(r.Rest, isUnusual)
+	}
+
 	results := r.Rest.Results()
 	switch {
 	case isFalse(r.Swapped) && isFalse(r.Found):

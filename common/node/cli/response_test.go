@@ -21,6 +21,7 @@ func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
 	}{
 		{"put k v", `"index":7,"cluster":"c",` + member, result{stdout: "ok\n"}},
 		{"get k", `"found":true,"value":"absent"`, result{stdout: "absent\n"}},
+		{"get k", `"found":true,"value":"v","version":2`, result{stdout: "v\n"}},
 		{"get k", `"found":true,"value":""`, result{stdout: "\n"}},
 		{"get k", `"found":false,"staleness_ms":3`, result{stderr: "absent\n", code: No}},
 		{"get k -json", `"found":false`, result{stdout: `{"id":1,"ok":true,"found":false}` + "\n", code: No}},

@@ -12,7 +12,8 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// statusOfAll prints a line for each server that responds, and a note for each other one. It fails only if none responds.
+// statusOfAll prints a line for each server that responds, and a note for each other one. It fails only if none
+// responds.
 func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) error {
 	responses := make([][]byte, len(c.Servers))
 	errs := make([]error, len(c.Servers))
