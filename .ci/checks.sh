@@ -6,9 +6,10 @@ CDPATH='' cd "$(dirname "$0")/.." || exit
 # With -trimpath, copies of the workbook share its build cache. Fewer garbage collections make the compiler faster.
 export GOTOOLCHAIN=local GOWORK=off GOFLAGS=-trimpath GOGC=400 MAKEFLAGS=--no-print-directory
 
-names=$(awk '$1 == "check" { print $2 }' "$script" | xargs)
+names=$(awk '$1 == "check" || $1 == "check_aside" { print $2 }' "$script" | xargs)
 chosen=${*:-$names}
 failed=
+aside=
 
 for name in $chosen; do
 	if [[ " $names " != *" $name "* ]]; then
@@ -31,8 +32,27 @@ check() {
 	echo "== $name: $result, $((SECONDS - began)) s"
 }
 
+# check_aside is check for one that only computes. It takes the CPU time that the checks after it leave, as they wait
+# for clusters. A script can have one.
+check_aside() {
+	set -m # a process group, so that the trap can end all of it
+	(
+		failed=
+		check "$1" nice -n 19 "${@:2}"
+		[ -z "$failed" ]
+	) > "$logs/aside" 2>&1 &
+	aside=$! aside_name=$1
+	set +m
+}
+
 # report fails if a check has.
 report() {
+	if [ -n "$aside" ]; then
+		wait "$aside" || failed="$failed $aside_name"
+		aside=
+		cat "$logs/aside"
+	fi
+
 	if [ -n "$failed" ]; then
 		echo "== FAILED after $SECONDS s. To repeat the checks that failed: $script$failed"
 		return 1
@@ -40,13 +60,18 @@ report() {
 	echo "== passed in $SECONDS s"
 }
 
-# with_browser COMMAND... first installs a browser, unless there is one.
+# with_browser COMMAND... waits until a browser is installed.
 with_browser() {
-	if ! has_browser && ! { as_root apt-get update -qq && as_root apt-get install -qq chromium > /dev/null; }; then
+	if ! wait "$installer"; then
+		cat "$logs/installer"
 		echo "These tests need a browser. Install Chromium or Chrome, and run them again."
 		return 1
 	fi
 	"$@"
+}
+
+install_browser() {
+	has_browser || { as_root apt-get update -qq && as_root apt-get install -qq chromium; }
 }
 
 has_browser() {
@@ -61,4 +86,11 @@ as_root() {
 	fi
 }
 
+logs=$(mktemp -d)
 trap 'exit 130' INT # or Ctrl-C would end only one check
+trap '[ -z "$aside" ] || kill -- "-$aside"; rm -rf "$logs"' EXIT
+
+if [[ " $chosen " == *" browser "* ]]; then
+	install_browser < /dev/null > "$logs/installer" 2>&1 & # takes a while, and needs little CPU time
+	installer=$!
+fi
