@@ -82,6 +82,8 @@ type Request struct {
 	Limit uint64 `json:"limit,omitempty"`
 	// TimeoutMS is how long the server may take, in milliseconds; 0 lets the server choose.
 	TimeoutMS uint64 `json:"timeout_ms,omitempty"`
+	// Concurrent lets the next request on the connection begin before this one has its response.
+	Concurrent bool `json:"concurrent,omitempty"`
 }
 
 // DefaultLimit is how many keys and prefixes a list returns unless Request.Limit says otherwise.

@@ -94,6 +94,8 @@ type Request struct {
 	Limit uint64 `json:"limit,omitempty"`
 	// TimeoutMS is how long the server may take, in milliseconds; 0 lets the server choose.
 	TimeoutMS uint64 `json:"timeout_ms,omitempty"`
+	// Concurrent lets the next request on the connection begin before this one has its response.
+	Concurrent bool `json:"concurrent,omitempty"`
 
 	// Session makes a write happen once, however often it's sent; 0 means no session.
 	Session uint64 `json:"session,omitempty"`
