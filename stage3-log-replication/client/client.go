@@ -60,6 +60,7 @@ func (c *Client) Close() {
 // Any error is an [*api.Error]. If ctx ended the call, the error wraps context.Cause(ctx).
 func (c *Client) Do(ctx context.Context, r api.Request) (api.Response, error) {
 	r.ID = c.lastID.Add(1) // never reused, so a late response can't reach another call
+	r.Concurrent = true    // calls share the connection, and one that waits must not hold up the others
 	if err := validate(r); err != nil {
 		return api.Response{}, err
 	}

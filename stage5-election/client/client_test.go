@@ -177,6 +177,19 @@ func TestClient_MatchesResponsesByID(t *testing.T) {
 	})
 }
 
+// Otherwise the server would begin a call only after it has answered the one before, which may wait for a majority.
+func TestClient_SendsConcurrentRequests(t *testing.T) {
+	withServer(t, func(t *testing.T, c *testClient) {
+		call := c.get(t.Context(), "k")
+		s := c.accept()
+		r := s.receive()
+		s.replyValue(r.ID, "v")
+
+		require.NoError(t, (<-call).err)
+		require.True(t, r.Concurrent, `the request must have "concurrent": true`)
+	})
+}
+
 func TestClient_DropsLateResponse(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

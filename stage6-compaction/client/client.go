@@ -181,6 +181,7 @@ func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.E
 // sendOnce sends a request to this server and never repeats it.
 func (n *node) sendOnce(ctx context.Context, r api.Request) (api.Response, *api.Error) {
 	r.ID = n.client.lastID.Add(1) // never reused, so a late response can't reach another call
+	r.Concurrent = true           // calls share the connection, and one that waits must not hold up the others
 	conn, err := n.connect(ctx)
 	if err != nil {
 		return api.Response{}, err
