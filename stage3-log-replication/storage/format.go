@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"strconv"
 
+	"raftworkbook/common/node/files"
 	"raftworkbook/stage3-log-replication/raft"
 )
 
-// logVersion is the version of the file format. It changes whenever the files get a new kind of content.
-const logVersion = 1
+// logVersion is the version of the file format. It changes whenever the file gets a new kind of content.
+const logVersion = 13
 
 // A header says which node a file belongs to.
 type header struct {
@@ -20,23 +20,22 @@ type header struct {
 	Node    string `json:"node"`
 }
 
-// A record is what one Save writes. Merged, all records are the saved state.
+// A record is what one Save writes.
 type record struct {
 	*raft.HardState
 	Entries []raft.Entry `json:"entries,omitempty"`
 }
 
-// appendRecord appends a record to line, as JSON and with a newline. It leaves the entries to appendEntry, because
-// json.Marshal would change the spaces and escapes in their commands, and take more than ten times as long.
+// appendRecord appends a record's line to an empty buffer. It leaves the entries to appendEntry, because json.Marshal
+// would change the spaces and escapes in their commands, and take more than ten times as long.
 func appendRecord(line []byte, r record) []byte {
 	entries := r.Entries
 	r.Entries = nil
-	others := marshal(r)
-	others = others[1 : len(others)-1] // without the braces
+	others := bytes.TrimSuffix(marshal(r), []byte("}"))
 
-	line = append(line, '{')
-	if len(others) > 0 {
-		line = append(line, others...)
+	line = append(line, files.NoChecksum...)
+	line = append(line, others...)
+	if string(others) != "{" {
 		line = append(line, ',')
 	}
 
@@ -47,10 +46,9 @@ func appendRecord(line []byte, r record) []byte {
 		}
 		line = appendEntry(line, e)
 	}
-	return append(line, "]}\n"...)
+	return files.AddChecksum(append(line, "]}\n"...))
 }
 
-// appendEntry appends an entry as JSON, with its command as it is.
 func appendEntry(line []byte, e raft.Entry) []byte {
 	line = append(line, `{"index":`...)
 	line = strconv.AppendUint(line, uint64(e.Index), 10)
@@ -71,40 +69,21 @@ func marshal(v any) []byte {
 	return text
 }
 
-// noChecksum reserves the space for a line's checksum.
-const noChecksum = "00000000 "
+// syncedSize is the length of the first line. It's always the same, so that the line can be overwritten.
+const syncedSize = 32
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// encodeSynced returns a first line which says that n bytes of the file are synced.
+func encodeSynced(n int64) []byte { return files.EncodeLine(fmt.Appendf(nil, "%15d synced", n)) }
 
-// checksum returns the CRC-32C of text in hexadecimal.
-func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
-
-// addChecksum fills in the checksum of a line that starts with noChecksum.
-func addChecksum(line []byte) []byte {
-	copy(line, checksum(line[len(noChecksum):]))
-	return line
+// decodeSynced returns the number in a first line, and whether that line is intact.
+func decodeSynced(line []byte) (n int64, intact bool) {
+	text, intact := files.DecodeLine(line)
+	_, err := fmt.Sscanf(string(text), "%d synced", &n)
+	return n, intact && err == nil
 }
 
-// encodeLine returns v as a line with a checksum.
-func encodeLine(v any) []byte {
-	return addChecksum(fmt.Appendf(nil, "%s%s\n", noChecksum, marshal(v)))
+// encodeTop returns the first two lines of a file that has no more.
+func encodeTop(h header) []byte {
+	line := files.EncodeLine(marshal(h))
+	return append(encodeSynced(syncedSize+int64(len(line))), line...)
 }
-
-// decodeLine returns the text after the checksum, and whether the checksum is right.
-func decodeLine(line []byte) (text []byte, ok bool) {
-	sum, text, ok := bytes.Cut(line, []byte(" "))
-	return text, ok && string(sum) == checksum(text)
-}
-
-// decodeHeader decodes the first line of the file at path into h.
-func decodeHeader(path string, file []byte, h any) error {
-	text, ok := decodeLine(firstLine(file))
-	err := json.Unmarshal(text, h)
-	if !ok || err != nil {
-		return damaged(path, "its header is damaged")
-	}
-	return nil
-}
-
-// firstLine returns the first line of text with its newline, or nothing if there's no newline.
-func firstLine(text []byte) []byte { return text[:bytes.IndexByte(text, '\n')+1] }

@@ -2,124 +2,166 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"fmt"
-	"path/filepath"
+
+	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
+// advice says what to do with a node that has lost data. It must not come back without what it has acknowledged.
+const advice = "run the cluster without this node, because an empty directory or an old copy isn't safe either"
+
+// A State is what a node finds on disk when it starts.
+type State struct {
+	HardState raft.HardState
+	Entries   []raft.Entry
+}
+
 // Open locks a node's directory and returns what was saved there. It creates the directory if its parent exists.
 //
-// Open repairs only what a crash can explain. Other damage is an error, and the files stay as they are. It can't notice
-// a loss that looks like a crash or a first start: damage to the last record or the newline before it, a log that was
-// cut short, or an empty directory.
-func Open(sys files.System, dir, cluster, node string) (*WAL, raft.HardState, []raft.Entry, error) {
+// Open repairs only what a crash can explain. Other damage is an error, and the file stays as it is. It can't notice an
+// old copy, an empty directory, or damage to the last record that comes together with a power failure.
+func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
 	owner := header{Version: logVersion, Cluster: cluster, Node: node}
-	w := &WAL{sys: sys, dir: dir, header: owner}
-	saved, err := w.open()
+	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
 	if err != nil {
-		w.Close()
-		return nil, raft.HardState{}, nil, err
-	}
-	return w, *saved.HardState, saved.Entries, nil
-}
-
-// Repairs describes what Open has repaired, with one line for each repair.
-func (w *WAL) Repairs() []string { return w.repairs }
-
-func (w *WAL) noteRepair(path, format string, args ...any) {
-	w.repairs = append(w.repairs, path+": "+fmt.Sprintf(format, args...))
-}
-
-// open checks everything before it repairs anything.
-func (w *WAL) open() (record, error) {
-	if err := w.prepareDirectory(); err != nil {
-		return record{}, err
+		return nil, State{}, err
 	}
 
-	log, err := readLog(w.sys, filepath.Join(w.dir, logName))
+	w := &WAL{file: file}
+	saved, err := w.read(owner)
+	if err == nil {
+		err = w.resume()
+	}
 	if err != nil {
-		return record{}, err
+		file.Close()
+		return nil, State{}, err
 	}
-	if err := w.checkOwner(log); err != nil {
-		return record{}, err
-	}
-
-	saved := record{HardState: new(raft.HardState)}
-	if err := saved.addAll(log); err != nil {
-		return record{}, err
-	}
-
-	return saved, w.resume(log)
+	return w, saved, nil
 }
 
-// prepareDirectory locks the directory. On a node's first start, it creates the directory and the log.
-func (w *WAL) prepareDirectory() (err error) {
-	if err := w.sys.Mkdir(w.dir); err != nil {
-		return err
-	}
-	w.lock, err = w.sys.Lock(w.dir)
-	if err != nil {
-		return err
+// anyCommand makes the decoder accept every command that json.Valid accepts.
+var anyCommand = jsonv2.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+
+// read merges the file's records, up to the first line that isn't intact. It changes nothing on disk.
+func (w *WAL) read(owner header) (saved State, err error) {
+	r := w.file.NewReader()
+	firstLine := r.Bytes(syncedSize)
+	if err := w.readHeader(r, owner); err != nil {
+		return saved, err
 	}
 
-	used, err := exists(w.sys, filepath.Join(w.dir, logName))
-	if err != nil {
-		return err
-	}
-	if used {
-		return nil
-	}
+	for {
+		w.end = r.Offset()
+		line := r.Line()
+		text, intact := files.DecodeLine(line)
+		if !intact {
+			return saved, w.checkEnd(r, firstLine, line)
+		}
 
-	if err := files.CheckNoOtherLog(w.sys, w.dir, files.StageLog); err != nil {
-		return err
+		var next record
+		err := jsonv2.Unmarshal(text, &next, anyCommand)
+		if err := cmp.Or(err, saved.add(next)); err != nil {
+			return saved, r.Damaged("record at byte %d: %v", w.end, err)
+		}
+		w.line = line
 	}
-	return w.create()
 }
 
-// create creates a log with only a header.
-func (w *WAL) create() error {
-	// The directory may be new too, and a power failure could take its name.
-	if err := w.sys.SyncDir(filepath.Dir(w.dir)); err != nil {
-		return err
-	}
-	return w.createFile(filepath.Join(w.dir, logName), encodeLine(w.header))
-}
+// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced.
+func (w *WAL) readHeader(r *files.Reader, owner header) error {
+	var h header
+	text, intact := files.DecodeLine(r.Line())
+	err := json.Unmarshal(text, &h)
 
-// checkOwner returns an error if the log is another node's.
-func (w *WAL) checkOwner(log parsedLog) error {
-	if log.header != w.header {
+	switch {
+	case !intact || err != nil:
+		return r.Damaged("its header is damaged")
+	case h.Version != logVersion:
+		return files.FormatError(w.file.Path(), h.Version, logVersion)
+	case h.Node != owner.Node || h.Cluster != owner.Cluster:
 		return fmt.Errorf("%s: it belongs to node %s of cluster %s, not to %s of %s; "+
 			"use the -id and -cluster that it was made with, or another -data directory",
-			log.path, log.Node, log.Cluster, w.header.Node, w.header.Cluster)
+			w.file.Path(), h.Node, h.Cluster, owner.Node, owner.Cluster)
 	}
 	return nil
 }
 
-// resume opens a log file for Save. It drops a torn record, and makes sure that all others are durable.
-func (w *WAL) resume(log parsedLog) (err error) {
-	// Without this fsync of the directory, a power failure could lose the file's name. Do it even if the file existed:
-	// the process that created it may have been killed before it got here.
-	if err := w.sys.SyncDir(w.dir); err != nil {
-		return err
-	}
-	w.file, err = w.sys.Open(log.path)
+// checkEnd tells a crash from damage, once r has read a line that isn't intact.
+func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
+	rest, err := r.Rest()
 	if err != nil {
 		return err
 	}
+	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // the unused part
+	synced, known := decodeSynced(firstLine)
 
-	if err := w.file.Truncate(log.end); err != nil {
+	switch {
+	case known && w.end < synced:
+		return r.Damaged("damaged at byte %d, which was synced", w.end)
+	case !known && files.HasIntactLine(rest):
+		// A crash can tear the first line too. But each record was synced before the next was written.
+		return r.Damaged("damaged at byte %d, before the last record", w.end)
+	case !known:
+		w.file.NoteRepair("rewrote its torn first line")
+	}
+
+	if len(rest) > 0 {
+		w.file.NoteRepair("dropped an incomplete last record at byte %d", w.end)
+	}
+	return nil
+}
+
+// resume prepares the file for Save. The node will act on all that was read, so that must be durable first.
+func (w *WAL) resume() error {
+	if err := w.file.Truncate(w.end); err != nil {
 		return err
 	}
-	if log.torn {
-		w.noteRepair(log.path, "dropped an incomplete last record at byte %d; "+
-			"if the node didn't crash, check its disk", log.end)
+
+	// The process that gave the file its name may have been killed before that name was durable.
+	if err := w.file.SyncDir(); err != nil {
+		return err
 	}
 
 	// The last record may only be in the system's cache, because its fsync failed or never happened. Another fsync
 	// doesn't help after a failed one, so write the record again. Earlier records were synced before it was written.
-	w.line = bytes.Clone(log.lines[len(log.lines)-1])
-	w.end = log.end - int64(len(w.line))
-	return w.write()
+	return w.write(w.line, w.end-int64(len(w.line)))
+}
+
+// add merges the next record into the ones before. It returns an error if no node could have saved it.
+func (s *State) add(r record) error {
+	if r.HardState != nil {
+		if r.Term < s.HardState.Term {
+			return fmt.Errorf("term %d after term %d", r.Term, s.HardState.Term)
+		}
+		s.HardState = *r.HardState
+	}
+
+	for _, e := range r.Entries {
+		// The entry replaces the one with its index, and all that follow that one.
+		for len(s.Entries) > 0 && s.last().Index >= e.Index {
+			s.Entries = s.Entries[:len(s.Entries)-1]
+		}
+
+		follows := e.Index == s.last().Index+1
+		termFits := max(s.last().Term, 1) <= e.Term && e.Term <= s.HardState.Term
+		if !follows || !termFits {
+			return fmt.Errorf("entry %v after %v in term %d", e, s.last(), s.HardState.Term)
+		}
+		s.Entries = append(s.Entries, e)
+	}
+	return nil
+}
+
+// last returns the entry that the next one must follow.
+func (s *State) last() raft.Entry {
+	if len(s.Entries) == 0 {
+		return raft.Entry{}
+	}
+	return s.Entries[len(s.Entries)-1]
 }

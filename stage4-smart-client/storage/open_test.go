@@ -4,74 +4,51 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage4-smart-client/raft"
 )
 
-// A directory is the text of each of n1's files, by path.
-type directory map[string]string
+const (
+	lost      = ", so acknowledged data may be lost; " + advice
+	badHeader = "n1/raft.log: its header is damaged" + lost
+)
 
-func readDirectory(disk *memdisk.Disk) directory {
-	d := directory{}
-	for _, path := range []string{logPath, "n1/" + newLogName} {
-		if text, err := readAll(disk, path); err == nil {
-			d[path] = string(text)
-		}
-	}
-	return d
-}
-
-// with returns a copy in which one file has another text.
-func (d directory) with(path, text string) directory {
-	d = maps.Clone(d)
-	d[path] = text
-	return d
-}
-
-// without returns a copy that lacks some files.
-func (d directory) without(paths ...string) directory {
-	d = maps.Clone(d)
-	for _, path := range paths {
-		delete(d, path)
-	}
-	return d
-}
-
-// open starts a node with these files. If that fails, the error must have the advice, and no file may have changed.
-func (d directory) open(t *testing.T) (*WAL, contents, error) {
+// openText starts a node with this log. If that fails, the error must have the advice, and nothing may have changed.
+func openText(t *testing.T, text string) (contents, error) {
 	t.Helper()
-	disk := memdisk.New(1)
-	require.NoError(t, disk.Mkdir("n1"))
-	d = d.with("n1/"+newLogName, "left by a crash")
-	for path, text := range d {
-		putFile(t, disk, path, []byte(text))
+	disk := diskWithLog(t, []byte(text))
+	var changes []memdisk.Op
+	disk.Fault = func(op memdisk.Op, _ string) error {
+		if slices.Contains([]memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Truncate, memdisk.Remove}, op) {
+			changes = append(changes, op)
+		}
+		return nil
 	}
 
-	w, c, err := open(disk)
+	_, c, err := open(disk)
 	if err != nil {
 		require.ErrorContains(t, err, advice)
-		require.Equal(t, d, readDirectory(disk))
+		require.Empty(t, changes)
 	}
-	return w, c, err
+	return c, err
 }
 
-// smallDirectory returns the files after some steps, with only a few bytes of the log's unused part.
-func smallDirectory(t *testing.T, steps ...step) (directory, contents) {
+// smallLog returns the log after some steps, with only a few bytes of its unused part.
+func smallLog(t *testing.T, steps ...step) (string, contents) {
 	disk := memdisk.New(1)
 	saved := runSteps(t, disk, steps...)
-	d := readDirectory(disk)
-	for path, text := range d {
-		if strings.HasSuffix(text, "\n\n") {
-			d[path] = strings.TrimRight(text, "\n") + "\n\n\n\n"
-		}
-	}
-	return d, saved
+	return readLines(t, disk, logPath) + "\n\n\n", saved
 }
 
 // flip returns text with some bits of one byte inverted.
@@ -81,68 +58,143 @@ func flip(text string, at int, bits byte) string {
 	return string(flipped)
 }
 
-// histories lead to the directories that the tests damage.
+// histories lead to the logs that the tests damage.
 var histories = map[string][]step{
+	"new":     nil,
 	"entries": {saveTerm(1, 1, 0, 3), saveTerm(2, 2, 1), saveEntries(2, 3, 1)},
 }
 
 func TestDamage_EachByteFlipped(t *testing.T) {
 	for name, steps := range histories {
-		t.Run(name, func(t *testing.T) {
-			d, all := smallDirectory(t, steps...)
-			before, withoutLast := smallDirectory(t, steps[:len(steps)-1]...)
-			_, withoutLastTwo := smallDirectory(t, steps[:len(steps)-2]...)
-			for path, text := range d {
-				start, end := appended(before[path], text)
-				for at := range len(text) {
-					want := all
-					switch { // the exceptions, which look like a crash
-					case at == start-1: // without this newline, the last two records look like one
-						want = withoutLastTwo
-					case start <= at && at < end:
-						want = withoutLast
-					}
-					for _, bits := range []byte{1, text[at], cmp.Or(text[at]^'\n', 128)} { // also to zero and newline
-						if _, got, err := d.with(path, flip(text, at, bits)).open(t); err == nil {
-							require.True(t, want.equal(got), "%s, byte %d: want %+v, got %+v", path, at, want, got)
-						}
+		text, all := smallLog(t, steps...)
+		for at := range len(text) {
+			for _, bits := range []byte{1, text[at], cmp.Or(text[at]^'\n', 128)} { // also to zero and newline
+				if got, err := openText(t, flip(text, at, bits)); err == nil {
+					require.True(t, all.equal(got), "%s, byte %d: want %+v, got %+v", name, at, all, got)
+				}
+			}
+		}
+	}
+}
+
+func TestDamage_CutAtEachByte(t *testing.T) {
+	for name, steps := range histories {
+		text, _ := smallLog(t, steps...)
+		for size := range len(strings.TrimRight(text, "\n")) {
+			_, err := openText(t, text[:size])
+			require.Error(t, err, "%s, cut at byte %d", name, size)
+		}
+	}
+}
+
+// blockFaults are what a disk can do to the block from start to end.
+var blockFaults = map[string]func(text string, start, end int) string{
+	"zeros": func(text string, start, end int) string {
+		return text[:start] + strings.Repeat("\x00", end-start) + text[end:]
+	},
+	"lost write": func(text string, start, end int) string {
+		return text[:start] + strings.Repeat("\n", end-start) + text[end:]
+	},
+	"noise": func(text string, start, end int) string {
+		noise := make([]byte, end-start)
+		rand.NewChaCha8([32]byte{byte(start >> 9)}).Read(noise)
+		return text[:start] + string(noise) + text[end:]
+	},
+	"cut": func(text string, start, _ int) string { return text[:start] },
+}
+
+// Only if the power has failed too may the last record be missing, because then the first line doesn't cover it.
+func TestDamage_EachBlock(t *testing.T) {
+	steps := []step{saveTerm(1, 0)}
+	for i := range raft.Index(40) {
+		steps = append(steps, saveEntries(1, i+1, 70))
+	}
+	testBlocks(t, steps)
+}
+
+func testBlocks(t *testing.T, steps []step) {
+	for keep, mayLose := range map[memdisk.Keep]int{memdisk.Memory: 0, memdisk.Nothing: 1} {
+		disk := memdisk.New(1)
+		all := runSteps(t, disk, steps...)
+		disk.Restart(keep)
+		text := readLines(t, disk, logPath)
+		used := len(text)
+		text += strings.Repeat("\n", 4096)
+
+		for name, fault := range blockFaults {
+			for _, size := range []int{512, 4096} {
+				for at := 0; at < used; at += size {
+					if got, err := openText(t, fault(text, at, at+size)); err == nil {
+						require.LessOrEqual(t, len(all.entries)-len(got.entries), mayLose, "%s at byte %d", name, at)
 					}
 				}
 			}
-		})
-	}
-}
-
-// appended returns where the record is that a step has added to a file, or zeros if there is none.
-func appended(before, after string) (start, end int) {
-	before = strings.TrimRight(before, "\n") + "\n"
-	after = strings.TrimRight(after, "\n") + "\n"
-	if after == before || !strings.HasPrefix(after, before) {
-		return 0, 0
-	}
-	return len(before), len(after)
-}
-
-func TestDamage_EachFileEmptiedOrRemoved(t *testing.T) {
-	for name, steps := range histories {
-		d, _ := smallDirectory(t, steps...)
-		for path := range d {
-			_, _, err := d.with(path, "").open(t)
-			require.ErrorContains(t, err, path+": its header is damaged", name)
 		}
+	}
+}
 
-		// The exception: without any file, it looks like a first start.
-		_, got, err := d.without(slices.Collect(maps.Keys(d))...).open(t)
-		require.NoError(t, err)
-		requireContents(t, contents{}, got)
+// threeRecords returns a log, the offsets at which the header and the records end, and the contents up to there.
+func threeRecords(t *testing.T) (text string, ends []int, want []contents) {
+	disk := memdisk.New(1)
+	for _, s := range []step{save(nil), saveTerm(1, 1, 0, 40), saveTerm(2, 2, 90), saveEntries(2, 3, 1, 2)} {
+		want = append(want, runSteps(t, disk, s))
+		text = readLines(t, disk, logPath)
+		ends = append(ends, len(text))
+	}
+	return text, ends, want
+}
+
+// withSynced returns a log with another number in its first line.
+func withSynced(text string, n int) string { return string(encodeSynced(int64(n))) + text[syncedSize:] }
+
+func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
+	text, ends, _ := threeRecords(t)
+	for i, start := range ends[:3] {
+		_, err := openText(t, flip(text, ends[i+1]-6, 1)) // in a command, so only the checksum shows it
+		require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", start)+lost)
 	}
 }
 
 func TestDamage_SeveralLastRecords(t *testing.T) {
-	file, ends, _ := threeRecords(t)
-	twice := flip(flip(string(file), ends[1]+12, 1), ends[2]+12, 1)
-	_, _, err := open(diskWithLog(t, []byte(twice)))
+	text, ends, _ := threeRecords(t)
+	text = withSynced(text, ends[2]) // as after a power failure
+	_, err := openText(t, flip(flip(text, ends[1]+12, 1), ends[2]+12, 1))
+	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", ends[1])+lost)
+}
+
+func TestOpen_TornFirstLineExcusesOnlyLastRecord(t *testing.T) {
+	text, ends, want := threeRecords(t)
+	text = flip(text, 20, 1)
+
+	got, err := openText(t, flip(text, ends[3]-6, 1))
+	require.NoError(t, err)
+	requireContents(t, want[2], got)
+
+	_, err = openText(t, flip(text, ends[2]-6, 1))
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, before the last record", ends[1])+lost)
+
+	_, err = openText(t, flip(text, ends[0]-6, 1)[:ends[0]])
+	require.EqualError(t, err, badHeader)
+}
+
+func TestOpen_TruncatesTornRecord(t *testing.T) {
+	text, ends, want := threeRecords(t)
+	for size := ends[0]; size <= len(text); size++ {
+		lines, _ := slices.BinarySearch(ends, size+1)
+		end := ends[lines-1]
+		disk := diskWithLog(t, []byte(withSynced(text[:size], end)))
+		_, got := mustOpen(t, disk)
+		requireContents(t, want[lines-1], got)
+		require.Equal(t, withSynced(text[:end], end), string(readFile(t, disk, logPath)))
+	}
+}
+
+func TestOpen_TruncatesRecordOfZeros(t *testing.T) {
+	file := logFile(`{"term":1,"entries":[]}`)
+	disk := diskWithLog(t, append(bytes.Clone(file), make([]byte, 3*files.GrowBy)...)) // only its size was synced
+	_, c := mustOpen(t, disk)
+	require.Equal(t, raft.Term(1), c.hard.Term)
+	require.Equal(t, withSynced(string(file), len(file)), string(readFile(t, disk, logPath)))
 }
 
 // Each of a record's three sectors is written or not. The record begins and ends close to a sector's border, where an
@@ -150,11 +202,11 @@ func TestDamage_SeveralLastRecords(t *testing.T) {
 func TestOpen_TornRecordIsNoDamage(t *testing.T) {
 	const sector = 512
 	sized := func(term, size int) string { // with its checksum and newline
-		return fmt.Sprintf(`{"term":%*d}`, size-len(noChecksum+`{"term":}`+"\n"), term)
+		return fmt.Sprintf(`{"term":%*d}`, size-len(files.NoChecksum+`{"term":}`+"\n"), term)
 	}
 	for _, overhang := range []int{1, 2} {
 		start := sector - overhang
-		whole := logFile(sized(1, start-len(headerLine)), sized(2, sector+2*overhang))
+		whole := logFile(sized(1, start-len(logFile())), sized(2, sector+2*overhang))
 		borders := []int{start, sector, 2 * sector, len(whole)}
 		for _, unwritten := range []string{"\n", "\x00"} {
 			for missing := range 1 << 3 { // a bit for each sector
@@ -164,21 +216,68 @@ func TestOpen_TornRecordIsNoDamage(t *testing.T) {
 						copy(file[borders[i]:borders[i+1]], strings.Repeat(unwritten, sector))
 					}
 				}
-				_, got := mustOpen(t, diskWithLog(t, file))
-				require.NotZero(t, got.hard.Term)
+
+				text := withSynced(string(file), start)
+				for _, text := range []string{text, flip(text, 20, 1)} { // the first line may be torn too
+					got, err := openText(t, text)
+					require.NoError(t, err)
+					require.NotZero(t, got.hard.Term)
+				}
 			}
 		}
 	}
 }
 
-func TestOpen_ReportsTornRecordOnce(t *testing.T) {
-	file, ends, _ := threeRecords(t)
-	disk := diskWithLog(t, file[:len(file)-5])
-	w, _ := mustOpen(t, disk)
-	require.Equal(t, []string{fmt.Sprintf("n1/raft.log: dropped an incomplete last record at byte %d; "+
-		"if the node didn't crash, check its disk", ends[2])}, w.Repairs())
+// The process ends during its fsync, so the record is only in the system's cache. The next start finds it there. The
+// power fails at each step of that start, and after it.
+func TestOpen_MakesLastRecordDurable(t *testing.T) {
+	for _, end := range []error{memdisk.ErrPowerFailure, syscall.EIO} { // with Restart(Memory), the first is a kill
+		for nth := 1; nth <= 10; nth++ {
+			for seed := range uint64(8) {
+				c := newCrashTest(t, []step{saveTerm(1, 1, 10), saveEntries(1, 2, 1500)}, seed)
+				require.ErrorIs(t, c.run(memdisk.Nth(4, end, memdisk.Sync)), end)
+				require.Equal(t, 1, c.done)
+				c.disk.Restart(memdisk.Memory)
 
-	disk.Restart(memdisk.Nothing)
+				if err := c.run(memdisk.Nth(nth, memdisk.ErrPowerFailure)); err != nil {
+					require.ErrorIs(t, err, memdisk.ErrPowerFailure)
+				}
+				c.disk.Restart(memdisk.Some)
+				require.NoError(t, c.run(nil))
+			}
+		}
+	}
+}
+
+// The node may acknowledge that record now, so from now on it must notice if the record is damaged.
+func TestOpen_RaisesFirstLine(t *testing.T) {
+	text, ends, _ := threeRecords(t)
+	for _, before := range []string{withSynced(text, ends[2]), flip(text, 20, 1)} {
+		disk := diskWithLog(t, []byte(before))
+		mustOpen(t, disk)
+		require.Equal(t, text, readLines(t, disk, logPath))
+	}
+}
+
+func TestOpen_NeedsNoRoom(t *testing.T) {
+	text, _, _ := threeRecords(t)
+	disk := diskWithLog(t, []byte(text))
+	disk.Fault = memdisk.Nth(1, syscall.ENOSPC, memdisk.Create)
+	mustOpen(t, disk)
+	require.Len(t, readFile(t, disk, logPath), len(text))
+}
+
+func TestOpen_ReportsEachRepairOnce(t *testing.T) {
+	text, ends, _ := threeRecords(t)
+	disk := diskWithLog(t, []byte(flip(text[:len(text)-5], 20, 1)))
+	w, _ := mustOpen(t, disk)
+	const check = "; if the node didn't crash, check its disk"
+	require.Equal(t, []string{
+		"n1/raft.log: rewrote its torn first line" + check,
+		fmt.Sprintf("n1/raft.log: dropped an incomplete last record at byte %d", ends[2]) + check,
+	}, w.Repairs())
+
+	disk.Restart(memdisk.Memory)
 	w, _ = mustOpen(t, disk)
 	require.Empty(t, w.Repairs())
 }
@@ -193,6 +292,77 @@ func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
 			require.NoError(t, w.Close())
 		}
 	}
+}
+
+func TestOpen_RejectsInvalidLog(t *testing.T) {
+	const first = `{"term":2,"entries":[{"index":1,"term":1},{"index":2,"term":2}]}`
+	for _, c := range []struct {
+		name    string
+		records []string
+	}{
+		{"gap between entries", []string{first, `{"entries":[{"index":4,"term":2}]}`}},
+		{"gap within record", []string{first, `{"entries":[{"index":3,"term":2},{"index":5,"term":2}]}`}},
+		{"index 0", []string{first, `{"entries":[{"index":0,"term":2}]}`}},
+		{"term 0", []string{"{}", `{"term":1,"entries":[{"index":1,"term":0}]}`}},
+		{"entry of lower term", []string{first, `{"entries":[{"index":3,"term":1}]}`}},
+		{"entry of future term", []string{first, `{"entries":[{"index":3,"term":3}]}`}},
+		{"lower term", []string{first, `{"term":1,"entries":[]}`}},
+		{"invalid JSON", []string{first, `{"term":`}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			disk := diskWithLog(t, logFile(c.records...))
+			for range 2 { // the first attempt must unlock the directory
+				_, _, err := open(disk)
+				offset := len(logFile(c.records[0]))
+				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", offset))
+			}
+		})
+	}
+}
+
+func TestOpen_RejectsBadHeader(t *testing.T) {
+	noNewline := files.AddChecksum([]byte(strings.TrimSuffix(headerLine, "\n")))
+	noHeader := files.EncodeLine([]byte("1"))
+	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader)} {
+		for _, firstLine := range []string{string(encodeSynced(0)), strings.Repeat("x", syncedSize)} {
+			_, err := openText(t, firstLine+text)
+			require.EqualError(t, err, badHeader, "%q", firstLine+text)
+		}
+	}
+
+	_, err := openText(t, "")
+	require.EqualError(t, err, badHeader)
+}
+
+func TestOpen_RejectsOtherFormat(t *testing.T) {
+	const what = "; use the program that wrote it, or another -data directory"
+	other := files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))
+	_, _, err := open(diskWithLog(t, append(encodeSynced(0), other...)))
+	require.EqualError(t, err,
+		fmt.Sprintf("n1/raft.log: it has format 99, and this program reads format %d", logVersion)+what)
+
+	_, _, err = open(diskWithLog(t, []byte(`3b9ff56f {"version":1,"cluster":"c1","node":"n1"}`+"\n")))
+	require.EqualError(t, err, "n1/raft.log: it has an older format, which this program can't read"+what)
+}
+
+func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
+	disk := diskWithLog(t, logFile())
+	_, _, err := Open(disk, "n1", "c1", "n2")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n2 of c1; "+
+		"use the -id and -cluster that it was made with, or another -data directory")
+	_, _, err = Open(disk, "n1", "c2", "n1")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1 of cluster c1, not to n1 of c2; "+
+		"use the -id and -cluster that it was made with, or another -data directory")
+	mustOpen(t, disk)
+}
+
+func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
+
+	_, _, err := open(disk)
+	require.ErrorContains(t, err, "has the log of the engine hashicorp-raft")
 }
 
 func TestOpen_IgnoresStrayFiles(t *testing.T) {
@@ -211,11 +381,121 @@ func TestOpen_IgnoresStrayFiles(t *testing.T) {
 	}
 }
 
-func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
-	disk := memdisk.New(1)
-	require.NoError(t, disk.Mkdir("n1"))
-	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
+func TestOpen_OneProcessAtATime(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, sys := range []files.System{files.OS{}, memdisk.New(1)} {
+		w, _ := mustOpen(t, sys)
+		_, _, err := open(sys)
+		require.EqualError(t, err, "lock n1: another process uses this directory; stop that process first")
+		require.NoError(t, w.Save(&raft.HardState{Term: 1}, nil))
+		require.NoError(t, w.Close())
+		w, c := mustOpen(t, sys)
+		require.Equal(t, raft.Term(1), c.hard.Term)
+		require.NoError(t, w.Close())
+	}
+}
 
-	_, _, err := open(disk)
-	require.ErrorContains(t, err, "has the log of the engine hashicorp-raft")
+func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
+	for _, c := range []struct {
+		op   memdisk.Op
+		err  error
+		want string
+	}{
+		{memdisk.Open, syscall.EACCES, "open n1: permission denied"},
+		{memdisk.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
+		{memdisk.SyncDir, syscall.EIO, "syncdir n1/..: input/output error"},
+		{memdisk.Lock, syscall.ENOLCK, "lock n1: no locks available"},
+		{memdisk.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
+		{memdisk.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
+		{memdisk.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
+		{memdisk.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
+		{memdisk.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
+	} {
+		disk := memdisk.New(1)
+		disk.Fault = memdisk.Nth(1, c.err, c.op)
+		_, _, err := open(disk)
+		require.EqualError(t, err, c.want)
+		_, got := mustOpen(t, disk)
+		requireContents(t, contents{}, got)
+	}
+}
+
+func TestOpen_ReadErrorTruncatesNothing(t *testing.T) {
+	disk := memdisk.New(1)
+	long := saveTerm(1, 1, slices.Repeat([]int{3000}, 50)...)
+	want := runSteps(t, disk, long, saveEntries(1, 51, 10))
+	tearFirstLine(t, disk) // so that it doesn't protect the records
+	for n := 1; ; n++ {
+		disk.Fault = memdisk.Nth(n, syscall.EIO, memdisk.Read)
+		w, _, err := open(disk)
+		if err == nil {
+			require.Greater(t, n, 3)
+			require.NoError(t, w.Close())
+			break
+		}
+		require.EqualError(t, err, "read n1/raft.log: input/output error")
+	}
+	disk.Fault = nil
+	_, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+}
+
+func FuzzOpen(f *testing.F) {
+	f.Add([]byte(nil))
+	f.Add(logFile())
+	f.Add(logFile(`{"term":1,"entries":[{"index":1,"term":1},{"index":2,"term":1,"command":{"a":[]}}]}`,
+		`{"term":2,"entries":[]}`, `{"entries":[{"index":2,"term":2}]}`))
+	f.Add(append(logFile(`{"entries":null}`), "\n\n\x00\x00\n00000000 {}"...))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		for _, text := range [][]byte{file, fixChecksums(file)} {
+			disk := diskWithLog(t, text)
+			w, want, err := openState(disk)
+			if err != nil {
+				require.NotContains(t, err.Error(), "\n")
+				continue
+			}
+			if want.HardState.Term == math.MaxUint64 || want.last().Index == math.MaxUint64 {
+				continue // there's no next one
+			}
+
+			want.HardState.Term++
+			next := entries(want.HardState.Term, want.last().Index+1, 5)
+			want.Entries = append(want.Entries, next...)
+			require.NoError(t, w.Save(&want.HardState, next))
+			disk.Restart(memdisk.Nothing)
+			_, got, err := openState(disk)
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	})
+}
+
+// fixChecksums gives each line its right checksum, so that the fuzzer gets further.
+func fixChecksums(file []byte) (fixed []byte) {
+	for line := range bytes.Lines(file) {
+		_, text, _ := bytes.Cut(line, []byte(" "))
+		fixed = append(fixed, files.AddChecksum(append([]byte(files.NoChecksum), text...))...)
+	}
+	return fixed
+}
+
+// BenchmarkOpen reads a million entries.
+func BenchmarkOpen(b *testing.B) {
+	for _, n := range []int{1, 64} {
+		b.Run(fmt.Sprintf("entries_per_record=%d", n), func(b *testing.B) {
+			file := logFile(`{"term":1,"entries":[]}`)
+			for i := 0; i < 1_000_000; i += n {
+				batch := entries(1, raft.Index(i+1), slices.Repeat([]int{100}, n)...)
+				file = append(file, appendRecord(nil, record{Entries: batch})...)
+			}
+			b.Chdir(b.TempDir())
+			require.NoError(b, os.Mkdir("n1", 0o700))
+			require.NoError(b, os.WriteFile(logPath, file, 0o600))
+			for b.Loop() {
+				w, c := mustOpen(b, files.OS{})
+				require.Len(b, c.entries, 1_000_000)
+				require.NoError(b, w.Close())
+			}
+		})
+	}
 }

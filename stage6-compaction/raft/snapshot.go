@@ -7,10 +7,10 @@ import "slices"
 type Snapshot struct {
 	// LastIncludedIndex and LastIncludedTerm are the position of that entry. The consistency check of AppendEntries
 	// needs them for the entry that follows.
-	LastIncludedIndex Index
-	LastIncludedTerm  Term
+	LastIncludedIndex Index `json:"last_index"`
+	LastIncludedTerm  Term  `json:"last_term"`
 	// Data is the encoded state machine. It must not be changed.
-	Data []byte
+	Data []byte `json:"-"`
 }
 
 // position returns the index and term of the last entry that the snapshot covers.

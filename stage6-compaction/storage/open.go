@@ -2,147 +2,192 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
 	"fmt"
-	"path/filepath"
+
+	jsonv2 "github.com/go-json-experiment/json" // decodes entries several times as fast as encoding/json
+	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/common/node/files"
+	"raftworkbook/stage6-compaction/raft"
 )
+
+// advice says what to do with a node that has lost data. It must not come back without what it has acknowledged.
+const advice = "run the cluster without this node, because an empty directory or an old copy isn't safe either"
+
+// A State is what a node finds on disk when it starts.
+type State struct {
+	HardState raft.HardState
+	Snapshot  raft.Snapshot
+	Entries   []raft.Entry // that follow the snapshot
+}
 
 // Open locks a node's directory and returns what was saved there. It creates the directory if its parent exists.
 //
-// Open repairs only what a crash can explain. Other damage is an error, and the files stay as they are. It can't notice
-// a loss that looks like a crash or a first start: damage to the last record or the newline before it, a log that was
-// cut short, or an empty directory.
+// Open repairs only what a crash can explain. Other damage is an error, and the file stays as it is. It can't notice an
+// old copy, an empty directory, or damage to the last record that comes together with a power failure.
 func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
 	owner := header{Version: logVersion, Cluster: cluster, Node: node}
-	w := &WAL{sys: sys, dir: dir, header: owner}
-	state, err := w.open()
+	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
 	if err != nil {
-		w.Close()
 		return nil, State{}, err
 	}
-	return w, state, nil
+
+	w := &WAL{file: file}
+	saved, err := w.read(owner)
+	if err == nil {
+		err = w.resume()
+	}
+	if err != nil {
+		file.Close()
+		return nil, State{}, err
+	}
+	return w, saved, nil
 }
 
-// Repairs describes what Open has repaired, with one line for each repair.
-func (w *WAL) Repairs() []string { return w.repairs }
+// anyCommand makes the decoder accept every command that json.Valid accepts.
+var anyCommand = jsonv2.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 
-func (w *WAL) noteRepair(path, format string, args ...any) {
-	w.repairs = append(w.repairs, path+": "+fmt.Sprintf(format, args...))
+// read merges the file's records, up to the first line that isn't intact. It changes nothing on disk.
+func (w *WAL) read(owner header) (saved State, err error) {
+	r := w.file.NewReader()
+	firstLine := r.Bytes(syncedSize)
+	if err := w.readHeader(r, owner); err != nil {
+		return saved, err
+	}
+	saved.Snapshot, err = w.readSnapshot(r)
+	if err != nil {
+		return saved, err
+	}
+
+	for {
+		w.end.Store(r.Offset())
+		line := r.Line()
+		text, intact := files.DecodeLine(line)
+		if !intact {
+			return saved, w.checkEnd(r, firstLine, line)
+		}
+
+		var next record
+		err := jsonv2.Unmarshal(text, &next, anyCommand)
+		if err := cmp.Or(err, saved.add(next)); err != nil {
+			return saved, r.Damaged("record at byte %d: %v", w.end.Load(), err)
+		}
+		w.remember(next)
+		w.line = line
+	}
 }
 
-// open checks everything before it repairs anything.
-func (w *WAL) open() (State, error) {
-	if err := w.prepareDirectory(); err != nil {
-		return State{}, err
-	}
+// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced.
+func (w *WAL) readHeader(r *files.Reader, owner header) error {
+	var h header
+	text, intact := files.DecodeLine(r.Line())
+	err := json.Unmarshal(text, &h)
 
-	older, newer, err := w.readLogs()
-	if err != nil {
-		return State{}, err
-	}
-	if err := w.checkOwner(newer); err != nil {
-		return State{}, err
-	}
-
-	saved, err := w.replay(older, newer)
-	if err != nil {
-		return State{}, err
-	}
-	state, err := w.loadSnapshot(saved)
-	if err != nil {
-		return State{}, err
-	}
-
-	if err := w.removeTemporary(); err != nil {
-		return State{}, err
-	}
-	if err := w.resume(newer); err != nil {
-		return State{}, err
-	}
-	return state, w.finishInstall(saved, state)
-}
-
-// prepareDirectory locks the directory. On a node's first start, it creates the directory and the log.
-func (w *WAL) prepareDirectory() (err error) {
-	if err := w.sys.Mkdir(w.dir); err != nil {
-		return err
-	}
-	w.lock, err = w.sys.Lock(w.dir)
-	if err != nil {
-		return err
-	}
-
-	used, err := isUsed(w.sys, w.dir)
-	if err != nil {
-		return err
-	}
-	if used {
-		return nil
-	}
-
-	if err := files.CheckNoOtherLog(w.sys, w.dir, files.StageLog); err != nil {
-		return err
-	}
-	return w.create()
-}
-
-// create creates both files of the log, with only their headers. From then on, a missing file is always a loss.
-func (w *WAL) create() error {
-	// The directory may be new too, and a power failure could take its name.
-	if err := w.sys.SyncDir(filepath.Dir(w.dir)); err != nil {
-		return err
-	}
-
-	h := logHeader{header: w.header}
-	older := encodeLine(h)
-	h.Number = 1
-	h.PreviousSize = int64(len(older))
-	newer := encodeLine(h)
-
-	// The newer file comes first. If a crash could leave only the older one, that would look like the loss of the log.
-	if err := w.createFile(w.path(1), newer); err != nil {
-		return err
-	}
-	if err := w.sys.SyncDir(w.dir); err != nil {
-		return err
-	}
-	return w.createFile(w.path(0), older)
-}
-
-// checkOwner returns an error if the log is another node's.
-func (w *WAL) checkOwner(log parsedLog) error {
-	if log.header != w.header {
+	switch {
+	case !intact || err != nil:
+		return r.Damaged("its header is damaged")
+	case h.Version != logVersion:
+		return files.FormatError(w.file.Path(), h.Version, logVersion)
+	case h.Node != owner.Node || h.Cluster != owner.Cluster:
 		return fmt.Errorf("%s: it belongs to node %s of cluster %s, not to %s of %s; "+
 			"use the -id and -cluster that it was made with, or another -data directory",
-			log.path, log.Node, log.Cluster, w.header.Node, w.header.Cluster)
+			w.file.Path(), h.Node, h.Cluster, owner.Node, owner.Cluster)
+	}
+
+	w.header = h
+	return nil
+}
+
+// readSnapshot reads the snapshot that the header describes, if any. No crash can tear that either.
+func (w *WAL) readSnapshot(r *files.Reader) (raft.Snapshot, error) {
+	s := w.header.Snapshot
+	s.Data = r.Bytes(w.header.Size)
+	if w.header.Size > 0 && files.Checksum(s.Data) != w.header.Checksum {
+		return s, r.Damaged("its snapshot is damaged")
+	}
+
+	w.snapshotSize = w.header.Size
+	w.start = r.Offset()
+	return s, nil
+}
+
+// checkEnd tells a crash from damage, once r has read a line that isn't intact.
+func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
+	rest, err := r.Rest()
+	if err != nil {
+		return err
+	}
+	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // the unused part
+	synced, known := decodeSynced(firstLine)
+
+	switch {
+	case known && w.end.Load() < synced:
+		return r.Damaged("damaged at byte %d, which was synced", w.end.Load())
+	case !known && files.HasIntactLine(rest):
+		// A crash can tear the first line too. But each record was synced before the next was written.
+		return r.Damaged("damaged at byte %d, before the last record", w.end.Load())
+	case w.hard.Term < w.header.Snapshot.LastIncludedTerm:
+		return r.Damaged("the term that was saved with its snapshot is missing")
+	case !known:
+		w.file.NoteRepair("rewrote its torn first line")
+	}
+
+	if len(rest) > 0 {
+		w.file.NoteRepair("dropped an incomplete last record at byte %d", w.end.Load())
 	}
 	return nil
 }
 
-// resume opens a log file for Save. It drops a torn record, and makes sure that all others are durable.
-func (w *WAL) resume(log parsedLog) (err error) {
-	// Without this fsync of the directory, a power failure could lose the file's name. Do it even if the file existed:
-	// the process that created it may have been killed before it got here.
-	if err := w.sys.SyncDir(w.dir); err != nil {
+// resume prepares the file for Save. The node will act on all that was read, so that must be durable first.
+func (w *WAL) resume() error {
+	if err := w.file.RemoveDrafts(); err != nil {
 		return err
 	}
-	w.file, err = w.sys.Open(log.path)
-	if err != nil {
+	if err := w.file.Truncate(w.end.Load()); err != nil {
 		return err
 	}
 
-	if err := w.file.Truncate(log.end); err != nil {
+	// The process that gave the file its name may have been killed before that name was durable.
+	if err := w.file.SyncDir(); err != nil {
 		return err
-	}
-	if log.torn {
-		w.noteRepair(log.path, "dropped an incomplete last record at byte %d; "+
-			"if the node didn't crash, check its disk", log.end)
 	}
 
 	// The last record may only be in the system's cache, because its fsync failed or never happened. Another fsync
 	// doesn't help after a failed one, so write the record again. Earlier records were synced before it was written.
-	w.line = bytes.Clone(log.lines[len(log.lines)-1])
-	w.end = log.end - int64(len(w.line))
-	return w.write()
+	return w.write(w.line, w.end.Load()-int64(len(w.line)))
+}
+
+// add merges the next record into the ones before. It returns an error if no node could have saved it.
+func (s *State) add(r record) error {
+	if r.HardState != nil {
+		if r.Term < s.HardState.Term {
+			return fmt.Errorf("term %d after term %d", r.Term, s.HardState.Term)
+		}
+		s.HardState = *r.HardState
+	}
+
+	for _, e := range r.Entries {
+		// The entry replaces the one with its index, and all that follow that one.
+		for len(s.Entries) > 0 && s.last().Index >= e.Index {
+			s.Entries = s.Entries[:len(s.Entries)-1]
+		}
+
+		follows := e.Index == s.last().Index+1
+		termFits := max(s.last().Term, 1) <= e.Term && e.Term <= s.HardState.Term
+		if !follows || !termFits {
+			return fmt.Errorf("entry %v after %v in term %d", e, s.last(), s.HardState.Term)
+		}
+		s.Entries = append(s.Entries, e)
+	}
+	return nil
+}
+
+// last returns the entry that the next one must follow.
+func (s *State) last() raft.Entry {
+	if len(s.Entries) == 0 {
+		return raft.Entry{Index: s.Snapshot.LastIncludedIndex, Term: s.Snapshot.LastIncludedTerm}
+	}
+	return s.Entries[len(s.Entries)-1]
 }

@@ -7,12 +7,12 @@ import "slices"
 type Snapshot struct {
 	// LastIncludedIndex and LastIncludedTerm are the position of that entry. The consistency check of AppendEntries
 	// needs them for the entry that follows.
-	LastIncludedIndex Index
-	LastIncludedTerm  Term
+	LastIncludedIndex Index `json:"last_index"`
+	LastIncludedTerm  Term  `json:"last_term"`
 	// Config is the configuration at that position, because the log may no longer have its entry.
-	Config Configuration
+	Config Configuration `json:"config"`
 	// Data is the encoded state machine. It must not be changed.
-	Data []byte
+	Data []byte `json:"-"`
 }
 
 // position returns the index and term of the last entry that the snapshot covers.

@@ -45,3 +45,24 @@ func TestSaveIdentity_KeepsBytesOfCommands(t *testing.T) {
 	_, got := mustOpen(t, disk)
 	require.Equal(t, oddEntries(), got.entries)
 }
+
+func TestSave_KeepsConfiguration(t *testing.T) {
+	disk := diskWithLog(t, logFile())
+	config := &raft.Configuration{
+		Voters: []raft.Member{{ID: "n1"}},
+		Next:   []raft.Member{{ID: "n2", Peer: "p", Client: "c"}},
+		Joint:  true,
+	}
+	runSteps(t, disk, save(&raft.HardState{Term: 2}, raft.Entry{Index: 1, Term: 2, Config: config}))
+	require.Contains(t, readLines(t, disk, logPath), `"config":{"voters":[{"id":"n1"}],`+
+		`"next":[{"id":"n2","peer":"p","client":"c"}],"joint":true}`)
+	w, c := mustOpen(t, disk)
+	require.Equal(t, config, c.entries[0].Config)
+
+	snapshot := raft.Snapshot{LastIncludedIndex: 1, LastIncludedTerm: 2, Config: *config}
+	require.NoError(t, w.Install(snapshot, nil, nil))
+	require.NoError(t, w.Close())
+	_, state, err := openState(disk)
+	require.NoError(t, err)
+	require.Equal(t, *config, state.Snapshot.Config)
+}

@@ -78,14 +78,16 @@ func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
 	}
 }
 
-func TestIdentity_FilesOfNamesakesDontMix(t *testing.T) {
-	namesake := memdisk.New(1)
-	_, _, err := Open(namesake, "n1", "n1", "n1#2")
-	require.NoError(t, err)
-
-	d, _ := smallDirectory(t, saveIdentity(founder, 1, firstEntry))
-	_, _, err = d.with(logPath, readLines(t, namesake, logPath)).open(t)
-	require.ErrorContains(t, err, "doesn't belong to the log file beside it")
+func TestIdentity_MayChangeDuringCompaction(t *testing.T) {
+	disk := memdisk.New(1)
+	recovered := Identity{ID: "n1#2", Cluster: "c2"}
+	runSteps(t, disk,
+		saveIdentity(founder, 1, firstEntry),
+		takeSnapshot(1, saveIdentity(recovered, 2, entries(2, 2, 0))),
+		takeSnapshot(2),
+	)
+	w, _ := mustOpen(t, disk)
+	require.Equal(t, recovered, w.Identity())
 }
 
 func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"raftworkbook/common/node/files"
 )
@@ -186,6 +187,7 @@ func (d *Disk) SetFault(f func(op Op, name string) error) {
 
 // find returns the directory of name, and the last element of name.
 func (d *Disk) find(name string) (in *dir, base string, err error) {
+	name = filepath.Clean(name)
 	in, err = d.findDir(filepath.Dir(name))
 	return in, filepath.Base(name), err
 }
@@ -193,7 +195,7 @@ func (d *Disk) find(name string) (in *dir, base string, err error) {
 func (d *Disk) findDir(name string) (*dir, error) {
 	at := d.root
 	for part := range strings.SplitSeq(filepath.Clean(name), string(filepath.Separator)) {
-		if part == "" || part == "." {
+		if part == "" || part == "." || part == ".." { // after Clean, only the root can come before ".."
 			continue
 		}
 		next, ok := at.now[part].(*dir)
@@ -209,6 +211,10 @@ func (d *Disk) findDir(name string) (*dir, error) {
 func (d *Disk) IsDir(name string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	return d.isDir(name)
+}
+
+func (d *Disk) isDir(name string) bool {
 	_, err := d.findDir(name)
 	return err == nil
 }
@@ -220,7 +226,7 @@ func (d *Disk) Mkdir(name string) error {
 		if err != nil {
 			return err
 		}
-		if in.now[base] == nil {
+		if in.now[base] == nil && !d.isDir(name) {
 			in.change(map[string]entry{base: newDir()})
 		}
 		return nil
@@ -274,6 +280,8 @@ func (d *Disk) open(op Op, name string) (files.File, error) {
 
 		f, exists := in.now[base].(*file)
 		switch {
+		case d.isDir(name):
+			return syscall.EISDIR
 		case op == Create && exists:
 			f.truncate(0)
 		case op == Create:

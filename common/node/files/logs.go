@@ -3,8 +3,9 @@ package files
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
-	"path/filepath"
+	"regexp"
 	"syscall"
 )
 
@@ -23,6 +24,8 @@ var writers = []struct {
 	name string
 }{
 	{log: StageLog, name: "a stage"},
+	{log: "raft2.log", name: "an older version of a stage"},
+	{log: "snapshot", name: "an older version of a stage"},
 	{log: "baseline", name: "the benchmarks' baseline"}, // it marks a log like hashicorp-raft's
 	{log: EtcdRaftLog, name: "the engine etcd-raft"},
 	{log: HashicorpLog, name: "the engine hashicorp-raft"},
@@ -37,14 +40,35 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 			continue
 		}
 
-		found, err := has(sys, filepath.Join(dir, string(writer.log)))
+		found, err := has(sys, join(dir, string(writer.log)))
 		if err != nil {
 			return err
 		}
 		if found {
-			return fmt.Errorf("%s has the log of %s; use the program that wrote it, or another -data directory",
-				dir, writer.name)
+			return fmt.Errorf("%s has the log of %s; %s", dir, writer.name, otherProgram)
 		}
+	}
+	return nil
+}
+
+const otherProgram = "use the program that wrote it, or another -data directory"
+
+// FormatError returns the error for a stage's log that has another version of the format.
+func FormatError(path string, found, wanted int) error {
+	return fmt.Errorf("%s: it has format %d, and this program reads format %d; %s", path, found, wanted, otherProgram)
+}
+
+// olderFormat matches the logs of older versions of the stages, in which the header was the first line.
+var olderFormat = regexp.MustCompile(`^[0-9a-f]{8} \{"version":\d`)
+
+func checkNoOlderFormat(log File, path string) error {
+	beginning := make([]byte, 32)
+	if _, err := log.ReadAt(beginning, 0); err != nil && err != io.EOF {
+		return err
+	}
+
+	if olderFormat.Match(beginning) {
+		return fmt.Errorf("%s: it has an older format, which this program can't read; %s", path, otherProgram)
 	}
 	return nil
 }

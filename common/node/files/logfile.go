@@ -1,0 +1,194 @@
+package files
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+)
+
+// GrowBy is how many bytes a log file grows at a time. The unused part is newlines. Most writes don't change the file's
+// size then, which makes their fsync cheaper.
+const GrowBy = 64 << 10
+
+var newlines = bytes.Repeat([]byte("\n"), GrowBy)
+
+// A LogFile is the file StageLog in a data directory, which is locked as long as the LogFile is open. The file only
+// ever gets that name by a rename, when it's complete and synced. What's in it is up to a stage's package storage.
+type LogFile struct {
+	File // Replace changes it
+
+	sys    System
+	dir    string
+	lock   io.Closer
+	size   int64  // with the unused part; known after Truncate
+	advice string // what to do with a node that has lost data
+
+	repairs []string
+}
+
+// OpenLog locks a data directory and opens its log. On a node's first start it creates the directory, if its parent
+// exists, and a log with the text first. advice ends the errors of a log that is damaged or gets lost.
+//
+// The directory's name is durable then. The log's is only after SyncDir.
+func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, error) {
+	if err := makeDir(sys, dir); err != nil {
+		return nil, err
+	}
+	lock, err := sys.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	l := &LogFile{sys: sys, dir: dir, lock: lock, advice: advice}
+	if err := l.open(first); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// OpenExistingLog is like OpenLog, but creates nothing.
+func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
+	found, err := hasLog(sys, dir)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("%s has no log; use the -data directory of a node", dir)
+	}
+	return OpenLog(sys, dir, nil, advice)
+}
+
+// makeDir creates a directory unless it exists, and makes its name durable.
+func makeDir(sys System, dir string) error {
+	existed, err := has(sys, dir)
+	if err != nil {
+		return err
+	}
+	if err := sys.Mkdir(dir); err != nil {
+		return err
+	}
+
+	// Only the system knows the parent of a path such as "data/", "." or a symbolic link. Sync it even if the directory
+	// existed, because the process that made it may not have.
+	err = sys.SyncDir(join(dir, ".."))
+	notOurs := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EINVAL)
+	if !notOurs {
+		return err
+	}
+	if existed {
+		return nil
+	}
+
+	sys.Remove(dir) // or the next start would trust its name
+	return fmt.Errorf("cannot make the name of %s durable (%w); create that directory yourself, and run sync", dir, err)
+}
+
+// join is like filepath.Join, but leaves ".." to the system, because a symbolic link may come before it.
+func join(dir, name string) string {
+	const separator = string(os.PathSeparator)
+	return strings.TrimRight(dir, "/"+separator) + separator + name
+}
+
+// hasLog reports whether a directory has a stage's log. It's an error if it has another one instead.
+func hasLog(sys System, dir string) (bool, error) {
+	found, err := has(sys, join(dir, string(StageLog)))
+	if err != nil || found {
+		return found, err
+	}
+	return false, CheckNoOtherLog(sys, dir, StageLog)
+}
+
+func (l *LogFile) open(first []byte) error {
+	found, err := hasLog(l.sys, l.dir)
+	if err != nil {
+		return err
+	}
+	if !found {
+		if err := l.create(first); err != nil {
+			return err
+		}
+	}
+
+	l.File, err = l.sys.Open(l.Path())
+	if err != nil {
+		return err
+	}
+	return checkNoOlderFormat(l.File, l.Path())
+}
+
+// create creates a log of which a crash leaves all or nothing.
+func (l *LogFile) create(text []byte) error {
+	d, err := l.NewDraft(firstLog, text)
+	if err != nil {
+		return err
+	}
+	if err := d.Sync(); err != nil {
+		return err
+	}
+	return d.rename(l.Path())
+}
+
+// Path returns the log's name, with its directory.
+func (l *LogFile) Path() string { return join(l.dir, string(StageLog)) }
+
+// WritePadded is like WriteAt, but makes the file grow by GrowBy. It may use the capacity of text for that.
+func (l *LogFile) WritePadded(text []byte, offset int64) error {
+	if end := offset + int64(len(text)); end > l.size {
+		l.size = (end + GrowBy - 1) / GrowBy * GrowBy // rounds up
+		text = append(text, newlines[:l.size-end]...)
+	}
+
+	_, err := l.WriteAt(text, offset)
+	return err
+}
+
+// Truncate cuts the file. Call it before the first WritePadded.
+func (l *LogFile) Truncate(size int64) error {
+	l.size = size
+	return l.File.Truncate(size)
+}
+
+// Sync makes everything written so far durable. It fails if the log has lost its name, because a deleted file still
+// takes writes, but they're gone once the node stops.
+func (l *LogFile) Sync() error {
+	if err := l.File.Sync(); err != nil {
+		return err
+	}
+	return l.CheckName()
+}
+
+// CheckName is that of the File, with an error for the operator.
+func (l *LogFile) CheckName() error {
+	if err := l.File.CheckName(); err != nil {
+		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
+			"move it back, or %s", err, l.advice)
+	}
+	return nil
+}
+
+// SyncDir makes the log's name durable.
+func (l *LogFile) SyncDir() error { return l.sys.SyncDir(l.dir) }
+
+// NoteRepair notes what a start repairs in the log, because a crash can explain it.
+func (l *LogFile) NoteRepair(format string, args ...any) {
+	repair := fmt.Sprintf(format, args...)
+	l.repairs = append(l.repairs, l.Path()+": "+repair+"; if the node didn't crash, check its disk")
+}
+
+// Repairs describes what the start has repaired, with one line for each repair.
+func (l *LogFile) Repairs() []string { return l.repairs }
+
+// Close closes the log and unlocks the directory.
+func (l *LogFile) Close() error {
+	var err error
+	if l.File != nil {
+		err = l.File.Close()
+	}
+	return errors.Join(err, l.lock.Close())
+}

@@ -1,0 +1,115 @@
+package files_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
+)
+
+// openLog opens the log in a directory, which has the text "old" at first.
+func openLog(t *testing.T, sys files.System, dir string) *files.LogFile {
+	t.Helper()
+	l, err := files.OpenLog(sys, dir, []byte("old"), "give up")
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+func readLog(t *testing.T, l *files.LogFile) string {
+	t.Helper()
+	text, err := l.NewReader().Rest()
+	require.NoError(t, err)
+	return string(text)
+}
+
+// A syncRecorder is this machine's file system, and notes which directories are synced.
+type syncRecorder struct {
+	files.OS
+	synced []fs.FileInfo
+}
+
+func (r *syncRecorder) SyncDir(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	r.synced = append(r.synced, info)
+	return r.OS.SyncDir(dir)
+}
+
+func TestOpenLog_SyncsParentOfAnyPath(t *testing.T) {
+	for _, c := range []struct{ from, path, want string }{
+		{".", "a/new", "a/new"},
+		{".", "a/new/", "a/new"},
+		{".", "a/new//", "a/new"},
+		{".", "a/b/.", "a/b"},
+		{"a/b", ".", "a/b"},
+		{"a/b/c", "..", "a/b"},
+		{".", "link", "a/b"},
+		{".", "link/../new", "a/new"},
+	} {
+		t.Run(c.path, func(t *testing.T) {
+			root := t.TempDir()
+			require.NoError(t, os.MkdirAll(filepath.Join(root, "a/b/c"), 0o700))
+			require.NoError(t, os.Symlink("a/b", filepath.Join(root, "link")))
+			parent, err := os.Stat(filepath.Join(root, "a"))
+			require.NoError(t, err)
+			t.Chdir(filepath.Join(root, c.from))
+
+			sys := &syncRecorder{}
+			openLog(t, sys, c.path)
+			require.FileExists(t, filepath.Join(root, c.want, "raft.log"))
+			isParent := func(dir fs.FileInfo) bool { return os.SameFile(dir, parent) }
+			require.True(t, slices.ContainsFunc(sys.synced, isParent))
+		})
+	}
+}
+
+func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
+	disk := memdisk.New(1)
+	disk.Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.SyncDir && filepath.Clean(name) == "." {
+			return syscall.EACCES
+		}
+		return nil
+	}
+
+	for range 2 { // the first attempt must leave no directory
+		_, err := files.OpenLog(disk, "d", nil, "")
+		require.ErrorContains(t, err, "create that directory yourself")
+	}
+	require.NoError(t, disk.Mkdir("d"))
+	openLog(t, disk, "d")
+}
+
+func TestOpenLog_RejectsOlderDirectory(t *testing.T) {
+	for _, name := range []string{"raft2.log", "snapshot"} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		want := dir + " has the log of an older version of a stage; " +
+			"use the program that wrote it, or another -data directory"
+
+		_, err := files.OpenLog(files.OS{}, dir, nil, "")
+		require.EqualError(t, err, want)
+		_, err = files.OpenExistingLog(files.OS{}, dir, "")
+		require.EqualError(t, err, want)
+		require.NoFileExists(t, filepath.Join(dir, "raft.log"))
+	}
+}
+
+func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
+	dir := t.TempDir()
+	l := openLog(t, files.OS{}, dir)
+	require.NoError(t, l.Sync())
+	require.NoError(t, os.RemoveAll(dir))
+	require.EqualError(t, l.Sync(), "the log was deleted, moved or replaced while the node was running "+
+		"(stat "+l.Path()+": no such file or directory); move it back, or give up")
+}

@@ -1,0 +1,406 @@
+package storage
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.txt")
+
+const (
+	takenPath    = "n1/snapshot.taken"
+	receivedPath = "n1/snapshot.received"
+)
+
+// snapshotOf returns a snapshot with a list of entries as its data, so that flatten can restore them.
+func snapshotOf(entries []raft.Entry) raft.Snapshot {
+	data, err := json.Marshal(entries)
+	if err != nil {
+		panic(err)
+	}
+	last := entries[len(entries)-1]
+	return raft.Snapshot{LastIncludedIndex: last.Index, LastIncludedTerm: last.Term, Data: append(data, '\n')}
+}
+
+// flatten returns what the state would be without compaction. The snapshot must come from snapshotOf.
+func flatten(s State) contents {
+	c := contents{hard: s.HardState}
+	if len(s.Snapshot.Data) > 0 {
+		if err := json.Unmarshal(s.Snapshot.Data, &c.entries); err != nil {
+			panic(err)
+		}
+	}
+	c.entries = append(c.entries, s.Entries...)
+	return c
+}
+
+// takeSnapshot replaces the entries up to last by a snapshot. The node may save once while the file is being written.
+func takeSnapshot(last raft.Index, meanwhile ...step) step {
+	return step{
+		run: func(w *WAL, c contents) error {
+			compaction := w.BeginCompaction(c.entries[last:])
+			if err := compaction.Write(snapshotOf(c.entries[:last])); err != nil {
+				return err
+			}
+			for _, s := range meanwhile {
+				if err := s.run(w, c); err != nil {
+					return err
+				}
+			}
+			return w.Switch(compaction)
+		},
+		expect: func(c contents) contents {
+			for _, s := range meanwhile {
+				c = s.expect(c)
+			}
+			return c
+		},
+	}
+}
+
+// installSnapshot saves a leader's term, and entries of these sizes: the last one as it is, the others as a snapshot.
+func installSnapshot(term raft.Term, sizes ...int) step {
+	hard := raft.HardState{Term: term}
+	entries := entries(term, 1, sizes...)
+	last := len(entries) - 1
+	return step{
+		run:    func(w *WAL, _ contents) error { return w.Install(snapshotOf(entries[:last]), &hard, entries[last:]) },
+		expect: func(contents) contents { return contents{hard, entries} },
+	}
+}
+
+// snapshots replace all of the log or a part, and a log that is too short or conflicts.
+var snapshots = []step{
+	saveTerm(1, 1, 0, 30, 1100),
+	takeSnapshot(2),
+	saveEntries(1, 4, 20, 600),
+	takeSnapshot(5, saveEntries(1, 6, 10)),
+	installSnapshot(1, 0, 30, 1100, 20, 600, 10, 10, 10),
+	saveEntries(1, 9, 300, 10),
+	saveTerm(2, 10, 40, 50, 60),                                     // replaces 10@1
+	installSnapshot(3, 0, 30, 1100, 20, 600, 10, 10, 10, 300, 0, 5), // conflicts with 10@2
+	saveVote(4, "n2"),
+	saveEntries(4, 12, 700),
+	takeSnapshot(12),
+	saveEntries(4, 13, 5, 5, 5),
+	takeSnapshot(13, saveTerm(5, 14, 600)), // replaces entries that are in the new file already
+	takeSnapshot(14),
+	saveEntries(5, 15, 7),
+}
+
+func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) { testFailures(t, snapshots, 10, 1) }
+
+func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; run it with make soak")
+	}
+	testFailures(t, snapshots, 60, 10)
+}
+
+func TestSnapshot_LogCanBeCopiedMeanwhile(t *testing.T) { testCopies(t, snapshots) }
+
+// A compactionTest is a node that's about to take a snapshot. It has one up to entry 2, and the entries 3 to 6.
+type compactionTest struct {
+	must  rule.T // gets a row for each operation on the disk
+	disk  *memdisk.Disk
+	w     *WAL
+	saved contents
+	step  string // the operation that has failed, if any
+}
+
+func newCompactionTest(t *testing.T, text string) *compactionTest {
+	all := entries(1, 1, 0, 3, 3, 3, 3, 3)
+	first := marshal(record{HardState: &raft.HardState{Term: 1}, Entries: all[2:]})
+
+	s := &compactionTest{disk: diskWithLog(t, fileWithSnapshot(snapshotOf(all[:2]), string(first)))}
+	s.must = rule.New(t, text).Given("before", "snapshot up to entry 2, log from 3 to 6")
+	s.w, s.saved = mustOpen(t, s.disk)
+	return s
+}
+
+// takeWithFault takes a snapshot up to entry 5 with a fault on the disk. It reports whether an operation has failed.
+func (s *compactionTest) takeWithFault(fault func(memdisk.Op, string) error, cause error) bool {
+	s.must = s.must.Given("takes", "a snapshot up to entry 5")
+	s.disk.Fault = func(op memdisk.Op, name string) error {
+		step := fmt.Sprintf("%-7s %s", op, name)
+		err := fault(op, name)
+		if err != nil {
+			s.step = step
+			step += " fails: " + err.Error()
+		}
+		s.must = s.must.Given("", "%s", step)
+		return err
+	}
+
+	err := takeSnapshot(5).run(s.w, s.saved)
+	s.disk.Fault = nil
+	if s.step == "" {
+		require.NoError(s.must, err, "the disk works, so the snapshot must succeed")
+		return false
+	}
+	require.True(s.must, errors.Is(err, cause), "the result is %v; it must be the disk's error", err)
+	return true
+}
+
+// save saves the next entry.
+func (s *compactionTest) save() {
+	next := saveEntries(1, raft.Index(len(s.saved.entries)+1), 3)
+	s.must = s.must.Given("saves", "entry %d", len(s.saved.entries)+1)
+	require.NoError(s.must, next.run(s.w, s.saved), "the node must be able to go on")
+	s.saved = next.expect(s.saved)
+}
+
+// restart lets the power fail, and describes what the node finds afterwards.
+func (s *compactionTest) restart(keep memdisk.Keep) string {
+	s.disk.Restart(keep)
+	w, state, err := openState(s.disk)
+	require.True(s.must, err == nil, "the node must be able to start again, but says:\n%v", err)
+	require.NoError(s.must, w.Close())
+
+	last := state.Snapshot.LastIncludedIndex
+	found := fmt.Sprintf("snapshot up to entry %d, log from %d to %d", last, last+1, state.last().Index)
+	require.True(s.must, s.saved.equal(flatten(state)), "the node finds %s; it must have all entries", found)
+	return found
+}
+
+// The file shows what a crash leaves at each change that a snapshot makes on disk, and what the next start finds.
+func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
+	var rows []string
+	crashed := true
+	for n := 1; crashed; n++ {
+		s := newCompactionTest(t, "a crash leaves the old file or the new one, and each has every entry (§7)")
+		crashed = s.takeWithFault(memdisk.Nth(n, memdisk.ErrPowerFailure), memdisk.ErrPowerFailure)
+		rows = append(rows, fmt.Sprintf("%-26s  %s\n", cmp.Or(s.step, "no crash"), s.restart(memdisk.Nothing)))
+	}
+	table := strings.Join(slices.Compact(rows), "") // one row for several writes
+
+	const file = "testdata/crash-during-snapshot.txt"
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(table), 0o644))
+	}
+	want, err := os.ReadFile(file)
+	require.NoError(t, err)
+	must := rule.New(t, "the next file is written and synced twice, in Write and in Switch, and then renamed")
+	rule.Equal(must, "the list of steps", string(want), table)
+}
+
+// Unlike a power failure, an error leaves the changes before it on the disk, and lets the node make more.
+func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
+	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
+	failed := true
+	for n := 1; failed; n++ {
+		s := newCompactionTest(t, "after an error the node goes on with its old log, unless that has been replaced")
+		failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
+		_, err := s.disk.Open(takenPath)
+		require.ErrorIs(s.must, err, fs.ErrNotExist, "%s must be gone, because the disk may be full", takenPath)
+
+		renamed := failed && !strings.HasSuffix(s.step, takenPath)
+		rule.Equal(s.must, "whether w.err is set", renamed, s.w.Err() != nil)
+		if !renamed {
+			s.save()
+			require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
+			s.save()
+		}
+		s.restart(memdisk.Nothing)
+	}
+}
+
+func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
+	s := newCompactionTest(t, "the next file gets each record that the old one got meanwhile, exactly once")
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+	snapshot := snapshotOf(s.saved.entries[:5])
+	s.save()
+	s.must = s.must.Given("writes", "a snapshot up to entry 5")
+	require.NoError(s.must, c.Write(snapshot), "the disk works, so Write must succeed")
+	s.save()
+	require.NoError(s.must, s.w.Switch(c), "the disk works, so Switch must succeed")
+
+	text := readLines(t, s.disk, logPath)
+	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
+	synced, _ := decodeSynced([]byte(text[:syncedSize]))
+	rule.Equal(s.must, "the number in the new file's first line", int64(len(text)), synced)
+	rule.Equal(s.must, "w.end", int64(len(text)), s.w.end.Load())
+	rule.Equal(s.must, "w.start", int64(len(text)), s.w.start)
+	rule.Equal(s.must, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
+}
+
+func TestSwitch_FailsAfterFailedSave(t *testing.T) {
+	s := newCompactionTest(t, "after a failed write to the log, no snapshot replaces anything")
+	s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
+	err := s.w.Save(nil, entries(1, 7, 3))
+	require.ErrorIs(t, err, syscall.EIO)
+
+	s.must = s.must.Given("w.err", "%v", err)
+	for _, step := range []step{takeSnapshot(5), installSnapshot(1, 10, 20, 30)} {
+		got := step.run(s.w, s.saved)
+		require.True(s.must, errors.Is(got, err), "the result is %v; it must be w.err", got)
+	}
+	_, err = s.disk.Open(takenPath)
+	require.ErrorIs(s.must, err, fs.ErrNotExist, "%s must be discarded", takenPath)
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 2, log from 3 to 6", s.restart(memdisk.Nothing))
+}
+
+// Other messages wait during Switch, so its work must not grow with what was saved while the snapshot was written.
+func TestCompaction_LeavesSwitchShortTail(t *testing.T) {
+	s := newCompactionTest(t, "Write copies the records until few are left")
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+
+	sizes := []int{2 * shortTail, 100} // of the entries that the node saves during each fsync of the next file
+	s.disk.Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.Sync && name == takenPath && len(sizes) > 0 {
+			next := saveEntries(1, raft.Index(len(s.saved.entries)+1), sizes[0])
+			sizes = sizes[1:]
+			require.NoError(t, next.run(s.w, s.saved))
+			s.saved = next.expect(s.saved)
+		}
+		return nil
+	}
+	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+
+	written := len(readFile(t, s.disk, takenPath))
+	require.NoError(t, s.w.Switch(c))
+	require.Less(t, len(readLines(t, s.disk, logPath))-written, 1000)
+	s.restart(memdisk.Nothing)
+}
+
+func TestInstall_EachErrorIsPermanent(t *testing.T) {
+	install := installSnapshot(1, 10, 20, 30, 40)
+	for n := 1; ; n++ {
+		disk := memdisk.New(1)
+		before := runSteps(t, disk, saveTerm(1, 1, 10, 20))
+		w, _ := mustOpen(t, disk)
+		disk.Fault = memdisk.Nth(n, syscall.ENOSPC)
+		err := install.run(w, before)
+		if err == nil {
+			require.Greater(t, n, 5)
+			break
+		}
+
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		require.Equal(t, err, w.Save(nil, entries(1, 5, 50)), "the entry doesn't fit the old log")
+		_, err = disk.Open(receivedPath)
+		require.ErrorIs(t, err, fs.ErrNotExist, "it would take up space")
+	}
+}
+
+// fileWithSnapshot returns a log with a snapshot and these records, of which none is known to be synced.
+func fileWithSnapshot(s raft.Snapshot, records ...string) []byte {
+	var h header
+	if err := json.Unmarshal([]byte(headerLine[len(files.NoChecksum):]), &h); err != nil {
+		panic(err)
+	}
+	h.Snapshot = s
+	h.Size = int64(len(s.Data))
+	h.Checksum = files.Checksum(s.Data)
+	return slices.Concat(encodeTop(h), s.Data, logFile(records...)[len(logFile()):])
+}
+
+// compactedFile is fileWithSnapshot for a snapshot without data.
+func compactedFile(index raft.Index, term raft.Term, records ...string) []byte {
+	return fileWithSnapshot(raft.Snapshot{LastIncludedIndex: index, LastIncludedTerm: term}, records...)
+}
+
+func TestSnapshot_WritesReadableText(t *testing.T) {
+	disk := memdisk.New(1)
+	runSteps(t, disk, saveTerm(2, 1, 0, 3, 1), takeSnapshot(2), saveEntries(2, 4, 2))
+	lines := strings.Split(readLines(t, disk, logPath), "\n")
+	require.Contains(t, lines[1], `"snapshot":{"last_index":2,"last_term":2`)
+	require.Equal(t, []string{
+		`[{"index":1,"term":2},{"index":2,"term":2,"command":"bbb"}]`,
+		`cc7a42df {"term":2,"entries":[{"index":3,"term":2,"command":"c"}]}`,
+		`c1909352 {"entries":[{"index":4,"term":2,"command":"aa"}]}`,
+		``,
+	}, lines[2:])
+}
+
+// Not even a torn first line excuses that, because the file got its name when all of it was synced.
+func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
+	text, _ := smallLog(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
+	for _, text := range []string{text, flip(text, 20, 1)} {
+		at := strings.Index(text, "bbb")
+		for _, damaged := range []string{flip(text, at, 1), text[:at], text[:at] + "b" + text[at:]} {
+			_, err := openText(t, damaged)
+			require.EqualError(t, err, "n1/raft.log: its snapshot is damaged"+lost)
+		}
+
+		_, err := openText(t, flip(text, strings.Index(text, `"entries"`), 1))
+		require.Error(t, err, "the record with the term")
+	}
+}
+
+func TestOpen_LogMustContinueSnapshot(t *testing.T) {
+	for entry, fits := range map[string]bool{
+		`{"index":6,"term":2}`: true,
+		`{"index":6,"term":3}`: true,
+		`{"index":6,"term":1}`: false,
+		`{"index":7,"term":2}`: false,
+		`{"index":5,"term":2}`: false,
+		`{"index":1,"term":2}`: false,
+	} {
+		_, err := openText(t, string(compactedFile(5, 2, `{"term":3,"entries":[`+entry+`]}`)))
+		require.Equal(t, fits, err == nil, "%s: %v", entry, err)
+	}
+}
+
+func TestOpen_RemovesTemporaryFiles(t *testing.T) {
+	disk := memdisk.New(1)
+	want := runSteps(t, disk, saveTerm(2, 1, 0, 3), takeSnapshot(1))
+	temporary := []string{takenPath, receivedPath}
+	for _, name := range temporary {
+		putFile(t, disk, name, compactedFile(5, 2, `{"term":2}`))
+	}
+
+	w, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+	for _, name := range temporary {
+		require.Contains(t, w.Repairs(), name+": removed this leftover temporary file")
+		_, err := disk.Open(name)
+		require.ErrorIs(t, err, fs.ErrNotExist, name)
+	}
+}
+
+func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
+	disk := memdisk.New(1)
+	w, c := mustOpen(t, disk)
+	run := func(s step) {
+		t.Helper()
+		require.NoError(t, s.run(w, c))
+		c = s.expect(c)
+	}
+	run(saveTerm(1, 1, 1000))
+	require.True(t, w.NeedsSnapshot(1000))
+	require.False(t, w.NeedsSnapshot(2000))
+	run(saveTerm(1, 2, 3000))
+	run(takeSnapshot(2))
+	require.False(t, w.NeedsSnapshot(1000), "the 3000 bytes that are left don't count")
+	run(saveTerm(1, 3, 2000))
+	require.False(t, w.NeedsSnapshot(1000), "the snapshot has 4000 bytes")
+	run(saveTerm(1, 4, 2500))
+	require.True(t, w.NeedsSnapshot(1000))
+	require.NoError(t, w.Close())
+
+	w, c = mustOpen(t, disk)
+	require.True(t, w.NeedsSnapshot(1000))
+	run(takeSnapshot(4))
+	require.NoError(t, w.Close())
+	w, c = mustOpen(t, disk)
+	run(saveTerm(1, 5, 2000))
+	require.False(t, w.NeedsSnapshot(1000), "a restarted node knows the size of its snapshot")
+}

@@ -1,0 +1,134 @@
+package storage
+
+import (
+	"errors"
+	"io"
+
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage7-membership/raft"
+)
+
+const (
+	// shortTail is how many bytes of records Write may leave to Switch, during which the node does nothing else.
+	shortTail = 1 << 20
+	// maxRounds is how often Write tries to get there. It can't if the log grows as fast as the disk writes.
+	maxRounds = 8
+)
+
+// A Compaction writes the next log file, which has a snapshot in the place of the entries that it covers (§7). The node
+// goes on saving to the old file until Switch renames the new one. So a crash leaves the old state or the new.
+type Compaction struct {
+	wal    *WAL
+	name   files.DraftName
+	header header
+	first  record // what was saved at the beginning, and isn't in the snapshot
+
+	old    io.ReaderAt
+	copied int64 // the old file's records up to here are in first, or have been copied
+	next   *files.Draft
+}
+
+// BeginCompaction notes what's saved now. entries must be all saved entries that the snapshot won't cover.
+func (w *WAL) BeginCompaction(entries []raft.Entry) *Compaction {
+	return &Compaction{
+		wal:    w,
+		name:   files.TakenSnapshot,
+		header: w.header,
+		first:  record{HardState: new(w.hard), Entries: entries},
+		old:    w.file.File,
+		copied: w.end.Load(),
+	}
+}
+
+// Write writes the next file. That takes long, so call it from a goroutine of its own, while the node goes on. After an
+// error (a full disk, for example) the new file is gone, and the log is as it was.
+func (c *Compaction) Write(s raft.Snapshot) (err error) {
+	c.header.Snapshot = s
+	c.header.Size = int64(len(s.Data))
+	c.header.Checksum = files.Checksum(s.Data)
+	c.next, err = c.wal.file.NewDraft(c.name, encodeTop(c.header), s.Data, appendRecord(nil, c.first))
+	if err != nil {
+		return err
+	}
+
+	for range maxRounds {
+		if err := c.catchUp(); err != nil {
+			return err
+		}
+		if c.wal.end.Load()-c.copied <= shortTail {
+			break
+		}
+	}
+	return nil
+}
+
+// catchUp copies the records that the old file has got meanwhile, and moves c.copied. Then the next file is fit to be
+// renamed: all of it is durable, and its first line says so. catchUp returns the first error.
+func (c *Compaction) catchUp() error {
+	end := c.wal.end.Load()
+	if err := c.next.Copy(c.old, c.copied, end); err != nil {
+		return err
+	}
+	c.copied = end
+
+	// Unlike in the log, this line may come before the fsync, because no start reads a file with this name.
+	if err := c.next.Overwrite(encodeSynced(c.next.Size()), 0); err != nil {
+		return err
+	}
+	return c.next.Sync()
+}
+
+// Discard removes the next file, if there is one.
+func (c *Compaction) Discard() { c.next.Discard() }
+
+// Switch makes the file that c has written the log, with all that was saved since. w.end, w.start and w.snapshotSize
+// describe that file then. After an earlier failure of the log, Switch discards c and returns w.err.
+//
+// The node can go on with the old log after an error of catchUp, or after files.ErrLogKept. Any other is permanent.
+func (w *WAL) Switch(c *Compaction) error {
+	if w.err != nil {
+		c.Discard()
+		return w.err
+	}
+	if err := c.catchUp(); err != nil {
+		return err
+	}
+
+	err := w.file.Replace(c.next) // renames it, and syncs the directory
+	if errors.Is(err, files.ErrLogKept) {
+		return err
+	}
+
+	w.err = err
+	w.end.Store(c.next.Size())
+	w.start = c.next.Size()
+	w.snapshotSize = c.header.Size
+	return w.err
+}
+
+// Err returns the log's permanent error. Once there is one, the node must stop.
+func (w *WAL) Err() error { return w.err }
+
+// Install is like Save, but a snapshot from the leader replaces all earlier entries (Figure 13, steps 5 and 7). A crash
+// leaves all of that or nothing. A Compaction that began before can only be discarded.
+func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entry) error {
+	if w.err != nil {
+		return w.err
+	}
+
+	w.remember(record{HardState: hard})
+	c := w.BeginCompaction(entries)
+	c.name = files.ReceivedSnapshot
+	w.err = c.Write(s)
+	w.err = w.Switch(c) // even if the old log is kept, because the core has dropped it
+	return w.err
+}
+
+// NeedsSnapshot reports whether the log has grown by more than limit bytes since the last snapshot, and by more than
+// the size of that snapshot. So snapshots at most double the number of bytes written (D§5.1.2).
+func (w *WAL) NeedsSnapshot(limit int64) bool {
+	return w.end.Load()-w.start > max(limit, w.snapshotSize)
+}
+
+// Size returns how many bytes of the file are in use, without the snapshot.
+func (w *WAL) Size() int64 { return w.end.Load() - w.snapshotSize }
