@@ -25,10 +25,10 @@ func EncodeLine(text []byte) []byte {
 	return AddChecksum(fmt.Appendf(nil, "%s%s\n", NoChecksum, text))
 }
 
-// DecodeLine returns the text after the checksum, and whether the checksum is right.
+// DecodeLine returns the text after the checksum, and whether the line is complete and its checksum right.
 func DecodeLine(line []byte) (text []byte, intact bool) {
 	sum, text, found := bytes.Cut(line, []byte(" "))
-	return text, found && string(sum) == Checksum(text)
+	return text, found && bytes.HasSuffix(text, []byte("\n")) && string(sum) == Checksum(text)
 }
 
 // HasIntactLine reports whether any line of text has the right checksum.
