@@ -19,7 +19,7 @@ const (
 	// lingerTimeout is how long a node waits for a client to close a connection that the node ends.
 	lingerTimeout = 500 * time.Millisecond
 
-	// maxReserved is how many requests of one client may wait.
+	// maxReserved is how many concurrent requests of one client may wait.
 	maxReserved = 128
 	// A request may take defaultLimit unless it says otherwise, and at most maxLimit.
 	defaultLimit = time.Second
@@ -42,7 +42,7 @@ func serve(l net.Listener, e engine) {
 	})
 }
 
-// serveClient reads a client's requests. Responses leave in any order, through a goroutine of their own.
+// serveClient reads a client's requests. Responses leave through a goroutine of their own.
 func serveClient(client net.Conn, e engine) {
 	defer client.Close()
 
@@ -86,9 +86,25 @@ func readRequests(client net.Conn, e engine, replies chan<- api.Response, reserv
 		if r, err := api.DecodeRequest(line); err != nil {
 			replies <- api.ErrorResponse(r.ID, err)
 		} else {
-			e.do(r, func(resp api.Response) { replies <- resp })
+			execute(e, r, replies)
 		}
 	}
+}
+
+// execute passes a request to the engine. Unless the request is concurrent, it returns when the response is in replies.
+func execute(e engine, r api.Request, replies chan<- api.Response) {
+	if r.Concurrent {
+		r.Concurrent = false // it's about the connection, so it doesn't belong in the log
+		e.do(r, func(resp api.Response) { replies <- resp })
+		return
+	}
+
+	answered := make(chan struct{})
+	e.do(r, func(resp api.Response) {
+		replies <- resp
+		close(answered)
+	})
+	<-answered
 }
 
 func isHTTP(line []byte) bool {

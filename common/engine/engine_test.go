@@ -2,12 +2,14 @@ package main
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	hashicorp "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 
@@ -102,6 +104,18 @@ func TestEtcdRaft_LongestWriteFitsAMessage(t *testing.T) {
 	value := strings.Repeat("<", api.MaxValue)
 	command := encodeCommand(1, api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: &value, Value: &value})
 	require.Less(t, base64.StdEncoding.EncodedLen(len(command)+maxBatch), maxMessage)
+}
+
+// A log may have a write with a field that clients may no longer send. That write was acknowledged, so it must count.
+func TestLibraries_ReplayWriteWithUnusedField(t *testing.T) {
+	write := api.Request{ID: 1, Op: api.Put, Key: "x", Value: new("new"), Expect: new("old")}
+	_, _, isWrite := decodeCommand(encodeCommand(1, write))
+	require.True(t, isWrite, "etcd-raft")
+
+	command, err := json.Marshal(write)
+	require.NoError(t, err)
+	resp := applier{kv.New()}.Apply(&hashicorp.Log{Index: 1, Data: command})
+	require.Equal(t, api.Response{ID: 1, OK: true, Index: 1}, resp, "hashicorp-raft")
 }
 
 // The lab waits for this number before each line.

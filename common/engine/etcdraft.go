@@ -386,8 +386,7 @@ func decodeCommand(data []byte) (number uint64, r api.Request, ok bool) {
 	}
 
 	number = binary.LittleEndian.Uint64(data)
-	r, err := api.DecodeRequest(data[8:])
-	isWrite := err == nil && r.Kind() == api.Write
+	r, isWrite := api.DecodeCommand(data[8:])
 	return number, r, isWrite
 }
 

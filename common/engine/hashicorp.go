@@ -140,9 +140,9 @@ func (h *hashicorpRaft) close() {
 type applier struct{ store *kv.Store }
 
 func (a applier) Apply(l *raft.Log) any {
-	r, err := api.DecodeRequest(l.Data)
-	if err != nil {
-		return api.ErrorResponse(r.ID, err)
+	r, isWrite := api.DecodeCommand(l.Data)
+	if !isWrite {
+		return api.ErrorResponse(r.ID, api.Errorf(api.BadRequest, "the entry isn't a write"))
 	}
 	return a.store.Apply(l.Index, r)
 }

@@ -44,8 +44,9 @@ type client struct {
 
 // A write is a request that changes the store.
 type write struct {
-	at      *node // nil for the cluster
-	request wire.Request
+	at        *node // nil for the cluster
+	request   wire.Request
+	inSession bool
 }
 
 func newClient() *client {
@@ -84,12 +85,15 @@ func (l *Lab) runWrite(ctx context.Context, call grammar.Call) (string, error) {
 	if r.Op != "delete" {
 		r.Value = &call.Value
 	}
-	return l.write(ctx, write{at: l.node(call.Node), request: r}), nil
+	inSession := l.opt.Stage >= grammar.FirstSession
+	return l.write(ctx, write{at: l.node(call.Node), request: r, inSession: inSession}), nil
 }
 
 // runOperation runs an operation that a reader has added. It may be a write, so it's sent like one.
 func (l *Lab) runOperation(ctx context.Context, call grammar.Call) (string, error) {
-	return l.write(ctx, write{at: l.node(call.Node), request: wire.Request{Op: call.Name, Other: call.Fields}}), nil
+	r := wire.Request{Op: call.Name, Other: call.Fields}
+	inSession := l.opt.Operations[call.Name].InSession
+	return l.write(ctx, write{at: l.node(call.Node), request: r, inSession: inSession}), nil
 }
 
 // write sends a write and returns the answer for the user. If its session has expired, it hasn't been applied and is
@@ -121,12 +125,12 @@ func (c *client) announceLeader() string {
 	return wording.NewLeader(leader.(string))
 }
 
-// writeOnce numbers a write, from stage 4 on, and sends it. The caller holds writing.
+// writeOnce numbers a write, if it's in a session, and sends it. The caller holds writing.
 func (l *Lab) writeOnce(ctx context.Context, w write) (wire.Response, error) {
 	c := l.client
 	c.last = w
 
-	if l.opt.Stage >= grammar.FirstSession {
+	if w.inSession {
 		if err := l.openSession(ctx, w.at); err != nil {
 			return wire.Response{}, err
 		}
@@ -312,6 +316,9 @@ func (l *Lab) finalError(ctx context.Context, refusal error) error {
 func (l *Lab) request(ctx context.Context, n *node, r wire.Request, limit time.Duration) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
+	// A request that the prompt has given up on may still wait in the node, and must not hold up the next command.
+	r.Concurrent = l.opt.Stage >= grammar.FirstCluster
 
 	var lost *wire.Conn
 	for {

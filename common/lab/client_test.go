@@ -15,6 +15,7 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/cli"
 )
 
 func TestAnswers_CanBeReadBack(t *testing.T) {
@@ -297,9 +298,29 @@ func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
 	require.Equal(t, 30*time.Millisecond, l.readTime(nil, time.Second), "each node may wait for a stale read")
 }
 
+// A node rejects a field that its stage doesn't have, or that the operation doesn't use.
+func TestRequest_HasOnlyFieldsThatTheNodeTakes(t *testing.T) {
+	for _, c := range []struct {
+		stage int
+		op    cli.Operation
+		want  string
+	}{
+		{1, cli.Operation{}, "session=false,concurrent=false"},
+		{2, cli.Operation{}, "session=false,concurrent=true"},
+		{4, cli.Operation{}, "session=false,concurrent=true"},
+		{4, cli.Operation{InSession: true}, "session=true,concurrent=true"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLab(t, Options{Stage: c.stage, Operations: map[string]cli.Operation{"describe": c.op}})
+			require.Equal(t, c.want, answer(t, l, "describe"), "stage %d", c.stage)
+		})
+	}
+}
+
 func TestOperation_OfReaderIsCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLab(t, Options{Stage: 4, Operations: map[string]string{"measure": "key unit?", "register": ""}})
+		operations := map[string]cli.Operation{"measure": {Takes: "key unit?"}, "register": {}}
+		l := startLab(t, Options{Stage: 4, Operations: operations})
 		run(t, l, "measure abc => 3", "measure abcd bytes @n1 => 4")
 
 		mistakes := map[string]string{"measure": "usage: measure KEY [UNIT]", "register": "unknown command"}

@@ -398,6 +398,8 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 	switch r.Op {
 	case "measure": // an operation that a reader has added
 		return map[string]any{"size": len(r.Key)}
+	case "describe": // another, which tells how it was sent
+		return map[string]any{"value": fmt.Sprintf("session=%t,concurrent=%t", r.Session != 0, r.Concurrent)}
 	case "register":
 		f.add("register")
 		if !told {

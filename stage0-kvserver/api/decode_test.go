@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -12,15 +13,29 @@ import (
 )
 
 func TestDecode_ReadsEveryField(t *testing.T) {
-	line := `{"id":18446744073709551615,"op":"cas","key":"k","value":"","expect":"old",` +
-		`"prefix":"p","delimiter":"/","after":"a","limit":7,"timeout_ms":8}`
-	must := rule.New(t, "a valid line becomes a request with all its fields").Given("line", "%s", line)
+	for _, c := range []struct {
+		line string
+		want Request
+	}{
+		{
+			`{"id":18446744073709551615,"op":"cas","key":"k","value":"","expect":"old"}`,
+			Request{ID: 1<<64 - 1, Op: CAS, Key: "k", Value: new(""), Expect: new("old")},
+		},
+		{
+			`{"id":1,"op":"cas","key":"k","value":"v","expect":null}`,
+			Request{ID: 1, Op: CAS, Key: "k", Value: new("v")},
+		},
+		{
+			`{"id":1,"op":"list","prefix":"p","delimiter":"/","after":"a","limit":7}`,
+			Request{ID: 1, Op: List, Prefix: "p", Delimiter: "/", After: "a", Limit: 7},
+		},
+	} {
+		must := rule.New(t, "a valid line becomes a request with all its fields").Given("line", "%s", c.line)
 
-	got, err := DecodeRequest([]byte(line))
-	require.True(must, err == nil, "DecodeRequest returned the error %q; it must accept this line", err)
-	want := Request{ID: 1<<64 - 1, Op: CAS, Key: "k", Value: new(""), Expect: new("old"),
-		Prefix: "p", Delimiter: "/", After: "a", Limit: 7, TimeoutMS: 8}
-	rule.Equal(must, "the request", want, got)
+		got, err := DecodeRequest([]byte(c.line))
+		require.True(must, err == nil, "DecodeRequest returned the error %q; it must accept this line", err)
+		rule.Equal(must, "the request", c.want, got)
+	}
 }
 
 func TestDecode_KeepsEveryCharacter(t *testing.T) {
@@ -99,13 +114,6 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 			TooLarge,
 			"the expected value has 131073 bytes",
 		},
-		{
-			"long value that isn't used",
-			`{"id":3,"op":"delete","key":"k","value":"` + strings.Repeat("v", MaxValue+1) + `"}`,
-			3,
-			TooLarge,
-			"the value has 131073 bytes",
-		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			must := rule.New(t, "the server rejects what it doesn't understand, and says why").
@@ -125,11 +133,37 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 	}
 }
 
+func TestDecode_RejectsUnusedFields(t *testing.T) {
+	for _, c := range []struct{ op, fields, unused string }{
+		{Delete, `"key":"k","expect":"old"`, "expect"},
+		{Put, `"key":"k","value":"v","expect":""`, "expect"},
+		{Put, `"key":"k","value":"v","expect":null`, "expect"},
+		{Append, `"key":"k","value":"v","expect":"old"`, "expect"},
+		{Delete, `"key":"k","value":"old"`, "value"},
+		{Delete, `"key":"k","prefix":"p"`, "prefix"},
+		{Get, `"key":"k","limit":0`, "limit"},
+		{Get, `"key":"k","after":"a"`, "after"},
+		{Get, `"key":"k","delimiter":"/"`, "delimiter"},
+		{List, `"key":"k"`, "key"},
+		{Status, `"key":"k"`, "key"},
+	} {
+		line := fmt.Sprintf(`{"id":3,"op":%q,%s}`, c.op, c.fields)
+		must := rule.New(t, "a field that the operation doesn't use is an error, because the client relies on it").
+			Given("line", "%s", line)
+
+		r, err := DecodeRequest([]byte(line))
+		require.NotNil(must, err, "DecodeRequest accepted the line; it must return the error of checkFields")
+		rule.Equal(must, "the error's code", BadRequest, err.Code)
+		require.Contains(must, err.Message, fmt.Sprintf("%s doesn't use %q", c.op, c.unused))
+		rule.Equal(must, "the request", Request{ID: 3}, r)
+	}
+}
+
 // The longest key with the longest value fits a line, even if every character is escaped.
 func TestLimits_LeaveRoomForEscapes(t *testing.T) {
 	key := strings.Repeat(`\u0001`, MaxKey)
 	value := strings.Repeat(`\u0001`, MaxValue)
-	line := `{"id":18446744073709551615,"op":"put","timeout_ms":9223372036854775807,"key":"` + key + `","value":"` + value + `"}`
+	line := `{"id":18446744073709551615,"op":"put","key":"` + key + `","value":"` + value + `"}`
 	require.Less(t, len(line), MaxLine)
 	r, err := DecodeRequest([]byte(line))
 	require.Nil(t, err)

@@ -4,14 +4,14 @@ import "fmt"
 
 // Error codes. All are definite: the request had no effect and never will.
 const (
-	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated or of the
-	// wrong type.
+	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated, of the
+	// wrong type or not for this operation.
 	BadRequest = "bad_request"
 	// UnknownOp means that this stage has no such operation.
 	UnknownOp = "unknown_op"
 	// TooLarge means that a key, value or line is beyond its limit. After such a line the server closes the connection.
 	TooLarge = "too_large"
-	// Unavailable means that the server can't take the request now: it has too many clients, or shuts down.
+	// Unavailable means that the server can't take the request now, because it has too many clients.
 	Unavailable = "unavailable"
 )
 

@@ -4,8 +4,8 @@ import "fmt"
 
 // Error codes. [Error.Definite] says which of them mean that the request had no effect and never will.
 const (
-	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated or of the
-	// wrong type.
+	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated, of the
+	// wrong type or not for this operation.
 	BadRequest = "bad_request"
 	// UnknownOp means that this stage has no such operation.
 	UnknownOp = "unknown_op"

@@ -1,5 +1,5 @@
 // Package client connects a program to one server. Many goroutines can share a Client: their requests share one
-// connection and don't wait for each other.
+// connection, and are sent without waiting for earlier responses.
 //
 // A call returns a response or an [*api.Error]. If the error is Definite, the request had no effect and never will.
 // Otherwise the outcome is unknown: a write may or may not be applied. The client never sends a request twice, because

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -12,8 +13,8 @@ import (
 // DecodeRequest reads one line. Unlike encoding/json it rejects unknown and repeated fields,
 // names in the wrong case and invalid UTF-8, so that a client's typo can't pass unnoticed.
 //
-// A line that can't be decoded is a BadRequest, in the words of explain. Any other must pass [Request.Check].
-// With an error, the request has nothing but its ID, as readID finds it.
+// A line that can't be decoded is a BadRequest, in the words of explain. Any other must pass [Request.Check],
+// and then checkFields. With an error, the request has nothing but its ID, as readID finds it.
 func DecodeRequest(line []byte) (Request, *Error) {
 	var r Request
 	err := json.Unmarshal(line, &r, json.RejectUnknownMembers(true))
@@ -24,7 +25,32 @@ func DecodeRequest(line []byte) (Request, *Error) {
 	if err := r.Check(); err != nil {
 		return Request{ID: r.ID}, err
 	}
+	if err := r.checkFields(line); err != nil {
+		return Request{ID: r.ID}, err
+	}
 	return r, nil
+}
+
+// checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. It needs the line
+// that r was decoded from, because r doesn't show a field that's null or 0.
+func (r *Request) checkFields(line []byte) *Error {
+	object := jsontext.NewDecoder(bytes.NewBuffer(line))
+	object.ReadToken() // the {
+	for object.PeekKind() == '"' {
+		name, _ := object.ReadToken()
+		if field := name.String(); !r.uses(field) {
+			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, field)
+		}
+		object.SkipValue()
+	}
+	return nil
+}
+
+// DecodeCommand reads a write that a leader has replicated, and reports whether it is one. The leader has accepted its
+// fields, so no node may reject them now.
+func DecodeCommand(command []byte) (r Request, isWrite bool) {
+	err := json.Unmarshal(command, &r, json.RejectUnknownMembers(true))
+	return r, err == nil && r.Check() == nil && r.Kind() == Write
 }
 
 // readID returns the ID in a line that isn't a valid request, or 0 if it can't be read.
@@ -45,6 +71,8 @@ func explain(err error) string {
 			return fmt.Sprintf("unknown field %.40q", field)
 		case e.GoType.Kind() == reflect.Uint64:
 			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", field)
+		case e.GoType.Kind() == reflect.Bool:
+			return fmt.Sprintf("%q must be true or false", field)
 		default:
 			return fmt.Sprintf("%q must be a string", field)
 		}

@@ -438,8 +438,8 @@ func TestClient_ReportsWhyServerClosed(t *testing.T) {
 		call := c.get(t.Context(), "k")
 		s := c.accept()
 		s.receive()
-		s.reply(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 is shutting down"}}`)
-		require.ErrorContains(t, (<-call).err, ": unavailable: n1 is shutting down")
+		s.reply(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 has too many clients"}}`)
+		require.ErrorContains(t, (<-call).err, ": unavailable: n1 has too many clients")
 	})
 }
 

@@ -4,8 +4,10 @@
 //	{"id":2,"op":"get","key":"/app/color"}                  {"id":2,"ok":true,"found":true,"value":"red"}
 //	{"id":3,"op":"get","key":"/app/size"}                   {"id":3,"ok":true,"found":false}
 //
-// A client can send many requests before the first response arrives. Responses carry the id of their request,
-// and may come in any order.
+// A client can send many requests before the first response arrives, and each response has the id of its request.
+// The server answers a connection's request before it begins the next, so the requests take effect in their order.
+// There are two exceptions. A write whose outcome is unknown may still take effect later. And a request with
+// "concurrent": true doesn't hold up the next, which may overtake it.
 package api
 
 import (
@@ -52,8 +54,10 @@ const (
 // An Operation is something that a client can ask for.
 type Operation struct {
 	Kind Kind
-	// Takes are the fields of the request that the operation uses; those with a ? may be missing.
+	// Takes are the fields that are its arguments; those with a ? may be missing.
 	Takes string
+	// Options are the other fields that it uses.
+	Options string
 }
 
 // Operations has every operation by its name.
@@ -63,10 +67,10 @@ var Operations = map[string]Operation{
 	CAS:    {Kind: Write, Takes: "key expect? value"},
 	Delete: {Kind: Write, Takes: "key"},
 	Append: {Kind: Write, Takes: "key value"},
-	List:   {Kind: Read, Takes: "prefix?"},
+	List:   {Kind: Read, Takes: "prefix?", Options: "delimiter after limit"},
 	Status: {Kind: Local},
 	Lead:   {Kind: Local},
-	Log:    {Kind: Local},
+	Log:    {Kind: Local, Options: "limit"},
 	Trace:  {Kind: Local, Takes: "value"},
 
 	Register: {Kind: Write},
@@ -171,16 +175,12 @@ func (r *Response) Answers(op string) bool {
 		return r.Found != nil
 	case Append:
 		return r.Length != nil
-	case Status:
-		return r.Status != nil
-	case Lead:
+	case Status, Lead, Snapshot:
 		return r.Status != nil
 	case Log:
 		return r.Log != nil
 	case Register:
 		return r.Session != 0
-	case Snapshot:
-		return r.Status != nil
 	}
 	return true // the others promise nothing
 }
@@ -217,40 +217,30 @@ func (r *Request) Kind() Kind {
 	return Operations[r.Op].Kind
 }
 
-// Check returns what's wrong with the request by itself, or nil.
+// Check returns what's wrong with the values of the request, or nil.
 func (r *Request) Check() *Error {
-	if r.ID == 0 {
+	op, known := Operations[r.Op]
+	switch {
+	case r.ID == 0:
 		return Errorf(BadRequest, `"id" is missing; send a whole number from 1 on`)
-	}
-	if err := r.checkSizes(); err != nil {
-		return err
-	}
-	if err := r.checkSession(); err != nil {
-		return err
-	}
-
-	op, ok := Operations[r.Op]
-	if !ok {
+	case !known:
 		names := slices.Sorted(maps.Keys(Operations))
 		return Errorf(UnknownOp, "unknown op %.40q; use one of %s", r.Op, strings.Join(names, " "))
-	}
-	for field := range strings.FieldsSeq(op.Takes) {
-		if r.lacks(field) {
-			return Errorf(BadRequest, "%s needs a %q", r.Op, field)
-		}
-	}
-	return nil
-}
+	case r.Key == "" && inList(op.Takes, "key"):
+		return Errorf(BadRequest, `%s needs a "key"`, r.Op)
+	case r.Value == nil && inList(op.Takes, "value"):
+		return Errorf(BadRequest, `%s needs a "value"`, r.Op)
 
-// lacks reports whether a field of Operation.Takes is required and missing.
-func (r *Request) lacks(field string) bool {
-	switch field {
-	case "key":
-		return r.Key == ""
-	case "value":
-		return r.Value == nil
+	case len(r.Key) > MaxKey:
+		return Errorf(TooLarge, "the key has %d bytes; at most %d are allowed", len(r.Key), MaxKey)
+	case r.Value != nil && len(*r.Value) > MaxValue:
+		return Errorf(TooLarge, "the value has %d bytes; at most %d are allowed", len(*r.Value), MaxValue)
+	case r.Expect != nil && len(*r.Expect) > MaxValue:
+		return Errorf(TooLarge, "the expected value has %d bytes; at most %d are allowed", len(*r.Expect), MaxValue)
+	case max(len(r.Prefix), len(r.Delimiter), len(r.After)) > MaxKey:
+		return Errorf(TooLarge, "prefix, delimiter and after can have at most %d bytes", MaxKey)
 	}
-	return false
+	return r.checkSession()
 }
 
 // checkSession checks that Session, Seq and Done fit together.
@@ -264,17 +254,19 @@ func (r *Request) checkSession() *Error {
 	return nil
 }
 
-// checkSizes bounds every text, even where the operation doesn't use it.
-func (r *Request) checkSizes() *Error {
-	switch {
-	case len(r.Key) > MaxKey:
-		return Errorf(TooLarge, "the key has %d bytes; at most %d are allowed", len(r.Key), MaxKey)
-	case r.Value != nil && len(*r.Value) > MaxValue:
-		return Errorf(TooLarge, "the value has %d bytes; at most %d are allowed", len(*r.Value), MaxValue)
-	case r.Expect != nil && len(*r.Expect) > MaxValue:
-		return Errorf(TooLarge, "the expected value has %d bytes; at most %d are allowed", len(*r.Expect), MaxValue)
-	case max(len(r.Prefix), len(r.Delimiter), len(r.After)) > MaxKey:
-		return Errorf(TooLarge, "prefix, delimiter and after can have at most %d bytes", MaxKey)
+// uses reports whether the request's operation uses a field.
+func (r *Request) uses(field string) bool {
+	op := Operations[r.Op]
+	switch field {
+	case "id", "op", "timeout_ms", "concurrent":
+		return true
+	case "session", "seq", "done":
+		return op.Kind == Write
+	case "min_index", "max_staleness_ms":
+		return op.Kind == Read
+	default:
+		return inList(op.Takes, field) || inList(op.Takes, field+"?") || inList(op.Options, field)
 	}
-	return nil
 }
+
+func inList(words, word string) bool { return slices.Contains(strings.Fields(words), word) }

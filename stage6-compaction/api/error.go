@@ -4,8 +4,8 @@ import "fmt"
 
 // Error codes. [Error.Definite] says which of them mean that the request had no effect and never will.
 const (
-	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated or of the
-	// wrong type.
+	// BadRequest means that the line isn't a request: it's not JSON, or a field is unknown, missing, repeated, of the
+	// wrong type or not for this operation.
 	BadRequest = "bad_request"
 	// UnknownOp means that this stage has no such operation.
 	UnknownOp = "unknown_op"
@@ -41,11 +41,7 @@ func (e *Error) Unwrap() error { return e.Cause }
 // Definite reports whether the request had no effect and never will. Unknown codes aren't definite.
 func (e *Error) Definite() bool {
 	switch e.Code {
-	case BadRequest, UnknownOp, TooLarge, Unavailable:
-		return true
-	case NotLeader:
-		return true
-	case Stale:
+	case BadRequest, UnknownOp, TooLarge, Unavailable, NotLeader, Stale:
 		return true
 	}
 	return false

@@ -48,9 +48,12 @@ func Run(t *testing.T, cluster Cluster) {
 		run  func(*client)
 	}{
 		{"Operations", operations},
-		{"Pipelining", pipelining},
+		{"RequestsKeepTheirOrder", requestsKeepTheirOrder},
+		{"ManyConcurrentRequests", manyConcurrentRequests},
+		{"ConcurrentRequestHoldsUpNoOther", concurrentRequestHoldsUpNoOther},
 		{"Limits", limits},
 		{"BadRequests", badRequests},
+		{"UnusedFields", unusedFields},
 		{"BadStreams", badStreams},
 		{"Paging", paging},
 		{"PagingOfLongKeys", pagingOfLongKeys},

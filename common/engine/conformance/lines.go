@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -22,22 +21,10 @@ type outcome struct {
 
 const statusLine = `{"id":9,"op":"status","timeout_ms":10000}` + "\n"
 
-// exchange sends text as it is to the next node, and then ends its half of the connection. It returns all responses.
+// exchange sends text as it is to the next node, and returns the outcomes of all responses.
 func (c *client) exchange(text string) (outcomes []outcome) {
 	c.t.Helper()
-	conn, err := net.DialTimeout("tcp", c.next(""), patience)
-	require.NoError(c.t, err)
-	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
-
-	io.WriteString(conn, text) // the node needn't read all of it
-	conn.(*net.TCPConn).CloseWrite()
-
-	for responses := json.NewDecoder(conn); responses.More(); {
-		var resp wire.Response
-		require.NoError(c.t, responses.Decode(&resp))
-		require.Equal(c.t, resp.Error == nil, resp.OK, `"ok" must be false exactly if there's an "error"`)
-
+	for _, resp := range c.exchangeWith(c.next(""), text) {
 		o := outcome{ID: resp.ID}
 		if resp.Error != nil {
 			o.Code = resp.Error.Code
@@ -47,22 +34,24 @@ func (c *client) exchange(text string) (outcomes []outcome) {
 	return outcomes
 }
 
-// pipelining sends more requests at once than a node takes in. Each must get one response, in any order.
-func pipelining(c *client) {
-	var text string
-	var want []uint64
-	for id := uint64(1); id <= 300; id++ {
-		text += fmt.Sprintf(`{"id":%d,"op":"get","key":"x"}`+"\n", id)
-		want = append(want, id)
-	}
+// exchangeWith sends text as it is to a node, and then ends its half of the connection. It returns all responses.
+func (c *client) exchangeWith(addr, text string) (responses []wire.Response) {
+	c.t.Helper()
+	conn, err := net.DialTimeout("tcp", addr, patience)
+	require.NoError(c.t, err)
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(patience))
 
-	for range c.Addrs { // only the leader makes requests wait
-		var got []uint64
-		for _, o := range c.exchange(text) {
-			got = append(got, o.ID)
-		}
-		require.ElementsMatch(c.t, want, got)
+	io.WriteString(conn, text) // the node needn't read all of it
+	conn.(*net.TCPConn).CloseWrite()
+
+	for decoder := json.NewDecoder(conn); decoder.More(); {
+		var resp wire.Response
+		require.NoError(c.t, decoder.Decode(&resp))
+		require.Equal(c.t, resp.Error == nil, resp.OK, `"ok" must be false exactly if there's an "error"`)
+		responses = append(responses, resp)
 	}
+	return responses
 }
 
 // badRequests get an error, with their ID if it can be read. The connection remains usable.
@@ -80,8 +69,31 @@ func badRequests(c *client) {
 		`{"id":1,"op":"delete","key":"x","seq":1}`:                      {1, api.BadRequest},
 		`{"id":1,"op":"delete","key":"x","session":1,"seq":1,"done":2}`: {1, api.BadRequest},
 	} {
-		require.ElementsMatch(c.t, []outcome{want, {ID: 9}}, c.exchange(line+"\n"+statusLine), line)
+		require.Equal(c.t, []outcome{want, {ID: 9}}, c.exchange(line+"\n"+statusLine), line)
 	}
+}
+
+// unusedFields are rejected, because the client relies on what they mean.
+func unusedFields(c *client) {
+	c.do(put("lock", "mine"))
+	for _, fields := range []string{
+		`"op":"delete","key":"lock","expect":"yours"`,
+		`"op":"put","key":"lock","value":"yours","expect":null`,
+		`"op":"delete","key":"lock","value":"yours"`,
+		`"op":"delete","key":"lock","prefix":"l"`,
+		`"op":"delete","key":"lock","min_index":1`,
+		`"op":"delete","key":"lock","max_staleness_ms":0`,
+		`"op":"get","key":"lock","limit":1`,
+		`"op":"get","key":"lock","session":1,"seq":1`,
+		`"op":"list","key":"lock"`,
+		`"op":"status","key":"lock"`,
+	} {
+		line := `{"id":1,` + fields + `}`
+		for range c.Addrs {
+			require.Equal(c.t, []outcome{{1, api.BadRequest}}, c.exchange(line+"\n"), line)
+		}
+	}
+	c.expect(get("lock"), found("mine"))
 }
 
 // badStreams get one error, and then the node closes the connection.

@@ -38,6 +38,12 @@ func within(millis uint64, r wire.Request) wire.Request {
 	return r
 }
 
+// concurrent lets the next request on the connection begin before this one has its response.
+func concurrent(r wire.Request) wire.Request {
+	r.Concurrent = true
+	return r
+}
+
 var (
 	ok      = wire.Response{}
 	absent  = wire.Response{Found: new(false)}

@@ -63,7 +63,9 @@ func (d Dataset) fill(ctx context.Context, addr string) error {
 	for first := range writers {
 		group.Go(func() error {
 			for key := first; key < d.Keys; key += writers {
-				if _, err := conn.Do(ctx, d.request("put", key)); err != nil {
+				r := d.request("put", key)
+				r.Concurrent = d != small // not every server has this field, and all get the small dataset
+				if _, err := conn.Do(ctx, r); err != nil {
 					return err
 				}
 			}

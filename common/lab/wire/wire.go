@@ -45,6 +45,8 @@ type Request struct {
 	Limit     int     `json:"limit,omitzero"`
 	TimeoutMS int64   `json:"timeout_ms,omitzero"`
 
+	Concurrent bool `json:"concurrent,omitzero"` // stages 0 and 1 reject it
+
 	Session        uint64  `json:"session,omitzero"`
 	Seq            uint64  `json:"seq,omitzero"`
 	Done           uint64  `json:"done,omitzero"`
@@ -99,7 +101,8 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
-// A Conn is a connection to one server. Many goroutines can use it at once.
+// A Conn is a connection to one server. Many goroutines can use it at once, but the server takes their requests one
+// after the other, unless they are Concurrent.
 type Conn struct {
 	conn    net.Conn
 	writing sync.Mutex // held while a line is written

@@ -17,7 +17,7 @@ import (
 type Call struct {
 	*host.Host
 	Command    Command
-	Operations map[string]string // the program's
+	Operations map[string]Operation // the program's
 	Flags      *flag.FlagSet
 	Args       []string // the words that aren't flags; set by Parse
 

@@ -23,10 +23,16 @@ type Program struct {
 	// Commands are in the order in which the help lists them. The first one runs if the command line is empty.
 	Commands []Command
 
-	// Operations has the names of the protocol's operations, and the fields that each takes: "key expect? value".
-	Operations map[string]string
+	// Operations has the protocol's operations by their names.
+	Operations map[string]Operation
 	// Request, unless it's nil, makes each operation a command, if Commands has none of that name.
 	Request func(*Call) error
+}
+
+// An Operation is what the command line and the lab's prompt must know to send a request.
+type Operation struct {
+	Takes     string // the fields that are its arguments: "key expect? value"
+	InSession bool   // whether it takes the fields of a session
 }
 
 // A Command is what the first word of a command line stands for.
@@ -76,7 +82,7 @@ func (p Program) allCommands() []Command {
 
 	for _, name := range slices.Sorted(maps.Keys(p.Operations)) {
 		if !slices.ContainsFunc(all, func(c Command) bool { return c.Name == name }) {
-			arguments := strings.ToUpper(p.Operations[name])
+			arguments := strings.ToUpper(p.Operations[name].Takes)
 			all = append(all, Command{Name: name, Arguments: arguments, Help: operationHelp[name], Run: p.Request})
 		}
 	}

@@ -18,9 +18,16 @@ type result struct {
 	code           Exit
 }
 
-var operations = map[string]string{
-	"get": "key", "put": "key value", "cas": "key expect? value", "delete": "key", "list": "prefix?",
-	"status": "", "log": "", "members": "", "rename": "key to",
+var operations = map[string]Operation{
+	"get":     {Takes: "key"},
+	"put":     {Takes: "key value"},
+	"cas":     {Takes: "key expect? value"},
+	"delete":  {Takes: "key"},
+	"list":    {Takes: "prefix?"},
+	"status":  {},
+	"log":     {},
+	"members": {},
+	"rename":  {Takes: "key to"},
 }
 
 // runWith runs a program whose requests go to send. SERVERS in its environment is "e:1, e:2".

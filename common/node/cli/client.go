@@ -139,7 +139,7 @@ func (c *Client) parseRequest() ([]byte, error) {
 	}
 
 	args := c.Args
-	for field := range strings.FieldsSeq(c.Operations[r.Op]) {
+	for field := range strings.FieldsSeq(c.Operations[r.Op].Takes) {
 		name, optional := strings.CutSuffix(field, "?")
 		switch {
 		case name == "expect" && absent:

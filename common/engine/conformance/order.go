@@ -1,0 +1,87 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/wire"
+)
+
+// pipeline sends requests to a node in one write, with IDs from 1 on. It returns the responses as they arrive.
+func (c *client) pipeline(addr string, requests ...wire.Request) []wire.Response {
+	c.t.Helper()
+	var text []byte
+	for i, r := range requests {
+		r.ID = uint64(i + 1)
+		line, err := json.Marshal(r)
+		require.NoError(c.t, err)
+		text = fmt.Appendf(text, "%s\n", line)
+	}
+	return c.exchangeWith(addr, string(text))
+}
+
+func ids(responses []wire.Response) (all []uint64) {
+	for _, resp := range responses {
+		all = append(all, resp.ID)
+	}
+	return all
+}
+
+func allOK(responses []wire.Response) bool {
+	return !slices.ContainsFunc(responses, func(resp wire.Response) bool { return !resp.OK })
+}
+
+// requestsKeepTheirOrder has reads that could miss the write before them, or see the one after them.
+func requestsKeepTheirOrder(c *client) {
+	attempt := 0
+	await(c.t, "a node executes five requests in a row", func() bool {
+		attempt++
+		key := fmt.Sprint("order/", attempt) // a write of an earlier attempt may still take effect
+		responses := c.pipeline(c.next(""),
+			put(key, "first"), within(anHour, get(key)), get(key), put(key, "second"), within(anHour, get(key)))
+
+		require.Equal(c.t, []uint64{1, 2, 3, 4, 5}, ids(responses), "responses must have the order of the requests")
+		if !allOK(responses) {
+			return false // only the leader takes writes
+		}
+		require.Equal(c.t, new("first"), responses[1].Value, "a get must see the put before it")
+		require.Equal(c.t, new("first"), responses[2].Value, "a get must not see the put after it")
+		require.Equal(c.t, new("second"), responses[4].Value, "a get must see the put before it")
+		return true
+	})
+}
+
+// manyConcurrentRequests are more than a node takes in at once. Each must get one response, in any order.
+func manyConcurrentRequests(c *client) {
+	var requests []wire.Request
+	var want []uint64
+	for id := uint64(1); id <= 300; id++ {
+		requests = append(requests, concurrent(get("x")))
+		want = append(want, id)
+	}
+
+	for _, addr := range c.Addrs { // only the leader makes requests wait
+		require.ElementsMatch(c.t, want, ids(c.pipeline(addr, requests...)))
+	}
+}
+
+// concurrentRequestHoldsUpNoOther sends a read that waits for the write behind it.
+func concurrentRequestHoldsUpNoOther(c *client) {
+	if c.links == nil {
+		c.t.Skip(`this store's reads don't wait for their "min_index"`)
+	}
+
+	await(c.t, "a write begins while the concurrent read before it waits", func() bool {
+		read := concurrent(within(anHour, get("overtaken")))
+		read.MinIndex = c.do(put("overtaken", "old")).Index + 1
+		read.TimeoutMS = attemptTime.Milliseconds()
+
+		leader := findNode(c.t, c.links, "leader")
+		responses := c.pipeline(leader.Client, read, put("overtaken", "new"))
+		require.Len(c.t, responses, 2)
+		return allOK(responses)
+	})
+}
