@@ -254,7 +254,7 @@ func TestSession_WaitForSessionIsBounded(t *testing.T) {
 		defer cancel()
 		err := c.Put(ctx, "k", "v")
 		requireError(t, api.Unavailable, err)
-		require.EqualError(t, err, "unavailable: not sent, because there is no session yet: timed out")
+		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet: timed out; n1")
 		require.Equal(t, 2*time.Second, time.Since(c.started))
 	})
 }

@@ -58,8 +58,8 @@ type Client struct {
 type node struct {
 	client *Client
 	addr   string
-	// problem holds a string: what went wrong with the latest request or dial.
-	problem atomic.Value
+	// problem is what went wrong with the latest request or dial, or nil.
+	problem atomic.Pointer[string]
 	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
 	current chan *conn
 }
@@ -173,9 +173,14 @@ func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.E
 		return c.write(ctx, r)
 	case r.Kind() == api.Read:
 		return c.read(ctx, r)
-	default:
-		return c.allNodes()[0].sendOnce(ctx, r)
 	}
+
+	resp, err := c.allNodes()[0].sendOnce(ctx, r)
+	changesNothing := r.Op == api.Status || r.Op == api.Log
+	if changesNothing && err != nil && !err.Definite() {
+		err = &api.Error{Code: api.Unavailable, Message: reason(err), Cause: err.Cause}
+	}
+	return resp, err
 }
 
 // sendOnce sends a request to this server and never repeats it.
@@ -187,6 +192,10 @@ func (n *node) sendOnce(ctx context.Context, r api.Request) (api.Response, *api.
 		return api.Response{}, err
 	}
 
+	// The server gets a little less time, so that its error arrives before ctx ends.
+	deadline, _ := ctx.Deadline()
+	left := max(time.Until(deadline), 0)
+	r.TimeoutMS = uint64(left.Milliseconds()) * 9 / 10
 	return conn.roundTrip(ctx, r)
 }
 

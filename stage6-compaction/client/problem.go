@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 
 	"raftworkbook/stage6-compaction/api"
@@ -12,23 +14,29 @@ import (
 // noteProblem remembers what's wrong with this server, or that nothing is if err is nil.
 func (n *node) noteProblem(err *api.Error) {
 	switch {
-	case err == nil, err.Code == api.NotLeader:
-		n.problem.Store("")
+	case err == nil:
+		n.problem.Store(nil)
+	case err.Leader != "":
+		n.problem.Store(new("redirects to " + err.Leader))
 	case err.Definite() && errors.Is(err, context.DeadlineExceeded):
-		// The dial is still running. Keep the reason why the last one failed.
+		n.problem.CompareAndSwap(nil, new("no connection in time")) // why an earlier dial failed says more
 	default:
-		n.problem.Store(reason(err))
+		n.problem.Store(new(reason(err)))
 	}
 }
 
-// addProblems appends each server's last problem to the error of a call that has given up, unless that mentions it.
-// One error can't stand for all: a server may be down, while the others reject this client.
+// addProblems appends each server's last problem to the error of a call that has given up. One error can't stand for
+// all: a server may be down, while the others reject this client.
 func (c *Client) addProblems(err *api.Error) {
+	addrs := map[string][]string{} // by their problem
 	for _, n := range c.allNodes() {
-		problem, _ := n.problem.Load().(string)
-		if problem != "" && !strings.Contains(err.Message, problem) {
-			err.Message += "; " + n.addr + ": " + problem
+		if problem := n.problem.Load(); problem != nil {
+			addrs[*problem] = append(addrs[*problem], n.addr)
 		}
+	}
+
+	for _, problem := range slices.Sorted(maps.Keys(addrs)) {
+		err.Message += "; " + strings.Join(addrs[problem], ", ") + ": " + problem
 	}
 }
 

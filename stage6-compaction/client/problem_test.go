@@ -70,3 +70,30 @@ func TestProblems_ReadWithoutResponseIsDefinite(t *testing.T) {
 		requireError(t, api.Unavailable, err)
 	})
 }
+
+func TestProblems_EveryServerIsNamed(t *testing.T) {
+	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == "n5" {
+				return hangingDial(ctx, network, addr)
+			}
+			return c.network.DialContext(ctx, network, addr)
+		}
+		require.ErrorContains(t, c.Put(t.Context(), "k", "v"),
+			"; n2, n3, n4: connection refused; n5: no connection in time; n1: redirects to n2")
+	})
+}
+
+// A server may need another service for its status, and only the server knows why that doesn't respond.
+func TestProblems_StatusLeavesTimeForReason(t *testing.T) {
+	givesUp := func(r api.Request) *api.Response {
+		if r.TimeoutMS == 0 {
+			return nil
+		}
+		return delayed(time.Duration(r.TimeoutMS)*time.Millisecond, failWith(api.Unavailable))(r)
+	}
+	withCluster(t, []handler{givesUp}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Status})
+		require.EqualError(t, err, "unavailable: injected error")
+	})
+}

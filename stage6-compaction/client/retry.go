@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"raftworkbook/stage6-compaction/api"
@@ -35,7 +34,6 @@ type call struct {
 	started time.Time
 	timeout time.Duration // of an attempt
 
-	addrs   []string   // of the servers asked, in any pass
 	err     *api.Error // of an attempt; see recordError
 	unknown bool       // whether the outcome of an attempt is unknown
 }
@@ -96,10 +94,8 @@ func (c *call) do(ctx context.Context) (api.Response, *api.Error) {
 
 // needsLeader reports whether only the leader can respond.
 func (c *call) needsLeader() bool {
-	if c.request.MaxStalenessMS == nil {
-		return true // without a bound, a read is linearizable
-	}
-	return c.request.Kind() == api.Write
+	linearizable := c.request.MaxStalenessMS == nil
+	return c.request.Kind() == api.Write || linearizable
 }
 
 // nextNode picks one of c.client.nodes that wasn't asked in this pass; nil if there's none. It locks client.mu.
@@ -140,15 +136,6 @@ func without(nodes []*node, excluded ...*node) []*node {
 func (c *call) attempt(ctx context.Context, n *node) (api.Response, *api.Error) {
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-
-	// The server gets a little less time, so that its error arrives before the attempt ends.
-	deadline, _ := limited.Deadline()
-	left := max(time.Until(deadline), 0)
-	c.request.TimeoutMS = uint64(left.Milliseconds()) * 9 / 10
-
-	if !slices.Contains(c.addrs, n.addr) {
-		c.addrs = append(c.addrs, n.addr)
-	}
 
 	resp, err := n.sendOnce(limited, c.request)
 	if ctx.Err() == nil { // an attempt that was cut short says nothing about the server
@@ -233,14 +220,9 @@ func (c *call) timeoutError(ctx context.Context) *api.Error {
 	if !c.hasEffect() && !e.Definite() {
 		e = api.Errorf(api.Unavailable, "%s", reason(e))
 	}
-	e.Message += c.summary(ctx)
-	e.Cause = context.Cause(ctx)
-	return e
-}
 
-// summary says which servers were asked, for how long, and why the call ended.
-func (c *call) summary(ctx context.Context) string {
-	asked := strings.Join(c.addrs, ", ")
 	elapsed := time.Since(c.started).Round(time.Millisecond)
-	return fmt.Sprintf(" (asked %s; gave up after %s: %s)", asked, elapsed, describe(context.Cause(ctx)))
+	e.Cause = context.Cause(ctx)
+	e.Message += fmt.Sprintf(" (gave up after %s: %s)", elapsed, describe(e.Cause))
+	return e
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -21,7 +22,7 @@ func neverLed(cluster string) handler {
 func (c *fakeCluster) initN1() error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), callTimeout)
 	defer cancel()
-	_, err := c.Init(ctx, []api.Member{{ID: "n1", Client: "n1"}})
+	_, err := c.Init(ctx, []members.Member{{ID: "n1", Client: "n1"}})
 	return err
 }
 
@@ -43,4 +44,20 @@ func TestInit_ReportsLatestProblem(t *testing.T) {
 			require.ErrorContains(t, c.initN1(), "the server closed the connection")
 		})
 	}
+}
+
+// The shell may still have the RAFT_CLUSTER_ID of an earlier cluster.
+func TestInit_SaysThatClusterIDForbidsIt(t *testing.T) {
+	withCluster(t, []handler{neverLed("")}, func(t *testing.T, c *fakeCluster) {
+		c.Cluster = "earlier"
+		require.ErrorContains(t, c.initN1(), "RAFT_CLUSTER_ID allows only cluster earlier")
+		require.Empty(t, c.asked(api.Init))
+	})
+}
+
+func TestInit_RejectedClientIsNoMissingNode(t *testing.T) {
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.refuseConnection("n1", 0, "wrong certificate")
+		require.EqualError(t, c.initN1(), "cannot ask n1 at its address for clients, n1: wrong certificate")
+	})
 }

@@ -43,7 +43,9 @@ func withMembers(p handler, members ...string) handler {
 // servers returns the sorted addresses of the members that the client knows.
 func (c *fakeCluster) servers() (addrs []string) {
 	synctest.Wait()
-	for _, n := range c.allNodes() {
+	c.Client.mu.Lock()
+	defer c.Client.mu.Unlock()
+	for _, n := range c.nodes {
 		addrs = append(addrs, n.addr)
 	}
 	slices.Sort(addrs)
@@ -301,7 +303,7 @@ func TestMembers_FallbackSaysWhy(t *testing.T) {
 		c.Logf = func(format string, args ...any) { logged = fmt.Sprintf(format, args...) }
 		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
 		require.NoError(t, err)
-		require.Contains(t, logged, "n2: connection refused")
+		require.Contains(t, logged, "n2, n3, n4, n5: connection refused; n1: redirects to n2")
 	})
 }
 
@@ -309,5 +311,31 @@ func TestChange_WithoutListOfMembersIsDefinite(t *testing.T) {
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.ChangeMembers(t.Context(), []string{"n2"}, nil)
 		requireError(t, api.Unavailable, err)
+	})
+}
+
+func TestChange_ErrorHasReasonAndNoGuess(t *testing.T) {
+	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
+		c.refuseConnection("n2", 0, "wrong certificate")
+		_, _, err := c.ChangeMembers(t.Context(), []string{"n3"}, nil)
+		require.ErrorContains(t, err, "n2: wrong certificate")
+		require.NotRegexp(t, "recover|init", err.Error())
+	})
+}
+
+func TestProblems_GivenServerIsNamedToo(t *testing.T) {
+	withCluster(t, []handler{failWith(api.Unavailable), nil}, func(t *testing.T, c *fakeCluster) {
+		c.updateMembers(*withMembers(acceptAll, "n1")(api.Request{}))
+		require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "n2, n3, n4, n5: connection refused")
+	})
+}
+
+// Each attempt stops the leader's writes again. It must last until the leader gives up, and be the only one.
+func TestTransfer_AbandonedIsNotRepeated(t *testing.T) {
+	handlers := []handler{delayed(2*time.Second, failWith(api.Canceled)), redirectTo("n1")}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, Key: "n2"})
+		require.EqualError(t, err, "canceled: injected error")
+		require.Equal(t, []string{"n1"}, c.asked(api.Transfer))
 	})
 }

@@ -464,6 +464,12 @@ func TestRetry_OneConnectionPerServer(t *testing.T) {
 
 func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
 	orders := []api.Request{{Op: api.Status}, {Op: api.Lead}, {Op: api.Log}, {Op: api.Trace, Value: new("on")}}
+	withoutResponse := map[string]string{
+		api.Status: api.Unavailable, // it changes nothing, so it has no outcome that could be unknown
+		api.Log:    api.Unavailable,
+		api.Lead:   api.Timeout,
+		api.Trace:  api.Timeout,
+	}
 	for _, r := range orders {
 		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 			c.Random = func(n int) int { return n - 1 }
@@ -473,7 +479,7 @@ func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
 		})
 		withCluster(t, []handler{disconnect, acceptAll}, func(t *testing.T, c *fakeCluster) {
 			_, err := c.Do(t.Context(), r)
-			requireError(t, api.Timeout, err)
+			requireError(t, withoutResponse[r.Op], err)
 			require.Equal(t, []string{"n1"}, c.asked(""))
 		})
 		withCluster(t, []handler{nil, acceptAll}, func(t *testing.T, c *fakeCluster) {
@@ -764,18 +770,18 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 	}{
 		{[]handler{nil}, "unavailable: not sent, because no session could be opened: " +
 			"no connection to n1: dial mem n1: connection refused" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: connection refused"},
 		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
 		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
 		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")},
 			"timeout: injected error" +
-				" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+				" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
 		{[]handler{inSequence(failWith(api.Unavailable))}, "unavailable: injected error" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: injected error"},
 		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")}, "unavailable: injected error" +
-			" (asked n1, n2, n3, n4, n5; gave up after 5s: timed out)"},
+			" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
 	} {
 		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

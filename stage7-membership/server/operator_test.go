@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 )
 
@@ -60,11 +59,11 @@ func (o *operator) work() error {
 		return err
 	}
 
-	var members []api.Member
+	var names []string
 	for _, m := range o.c.members {
-		members = append(members, o.member(m.ID))
+		names = append(names, m.ID)
 	}
-	_, err := o.client.Init(ctx, members)
+	_, err := o.client.Init(ctx, o.c.listed(names...))
 	o.founded = err == nil
 	return err
 }
@@ -75,11 +74,7 @@ func (o *operator) replace(ctx context.Context) error {
 		return nil
 	}
 	names := slices.Sorted(maps.Keys(successors))
-	var added []api.Member
-	for _, name := range names {
-		added = append(added, o.member(name))
-	}
-	if _, _, err := o.client.ChangeMembers(ctx, names, added); err != nil {
+	if _, _, err := o.client.ChangeMembers(ctx, names, o.c.listed(names...)); err != nil {
 		return err
 	}
 
@@ -87,11 +82,6 @@ func (o *operator) replace(ctx context.Context) error {
 	defer o.mu.Unlock()
 	maps.Copy(o.voters, successors)
 	return nil
-}
-
-func (o *operator) member(name string) api.Member {
-	m := o.c.member(name)
-	return api.Member{ID: name, Peer: m.Peer, Client: m.Client}
 }
 
 // successors returns the IDs of the nodes whose predecessors may still be voters, by name.

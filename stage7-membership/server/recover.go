@@ -11,11 +11,11 @@ import (
 )
 
 // Recover makes a stopped node the only member of a new cluster, and returns the position of the last entry that it
-// had. moved has its name and new addresses, or is nil.
+// had. moved has its name and new addresses, or is empty.
 //
 // This is outside of Raft: writes that the log lacks are lost, and all that it has will be committed. So node and
 // cluster get new IDs, which keep the old nodes and clients out. It's one record, so a crash leaves all or nothing.
-func Recover(wal *storage.WAL, saved storage.State, moved *members.Member) (last raft.Entry, err error) {
+func Recover(wal *storage.WAL, saved storage.State, moved []members.Member) (last raft.Entry, err error) {
 	options := raft.Options{ID: wal.Identity().ID, Random: rand.IntN}
 	core := raft.New(options, saved.HardState, saved.Snapshot, saved.Entries)
 	status := core.Status()
@@ -23,8 +23,8 @@ func Recover(wal *storage.WAL, saved storage.State, moved *members.Member) (last
 
 	name := api.Name(status.ID)
 	self, found := findMember(&config, status.ID)
-	if moved != nil {
-		self = raft.Member(*moved)
+	if len(moved) > 0 {
+		self = raft.Member(moved[0])
 		found = true
 	}
 	switch {

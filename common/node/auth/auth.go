@@ -164,6 +164,9 @@ func (c *Credentials) Connect(ctx context.Context, conn net.Conn) (net.Conn, err
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
+		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+			return nil, errors.New("it responds without TLS; give -tls-cert, -tls-key and -tls-ca to both ends")
+		}
 		return nil, err
 	}
 	return secureConn{Conn: secure}, nil

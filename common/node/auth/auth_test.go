@@ -267,6 +267,17 @@ func TestConnect_AcceptsOnlyNodes(t *testing.T) {
 	})
 }
 
+func TestConnect_SaysThatNodeHasNoTLS(t *testing.T) {
+	own, err := newAuthority(t).Issue("alice", false)
+	require.NoError(t, err)
+	client, node := net.Pipe()
+	go io.Copy(io.Discard, node)
+	go io.WriteString(node, `{"ok":false}`+"\n")
+
+	_, err = own.Connect(t.Context(), client)
+	require.ErrorContains(t, err, "responds without TLS")
+}
+
 func TestCredentials_RenewedCertificateCountsAtOnce(t *testing.T) {
 	inBubble(t, false, func(t *testing.T, s *testServer) {
 		c := s.issue("n2", nodeUnit, time.Hour)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/members"
 )
 
@@ -35,8 +36,13 @@ type Client struct {
 	Servers []string // at least one; set by Parse
 	JSON    bool     // whether to print responses as they are
 
-	servers string
-	timeout time.Duration
+	// Parse sets these if there are IdentityFlags.
+	Cluster     string            // the ID of the only cluster to use; empty for any
+	Credentials *auth.Credentials // nil without TLS
+
+	servers  string
+	timeout  time.Duration
+	tlsFlags *auth.Credentials // not loaded yet; nil without IdentityFlags
 }
 
 // NewClient declares the flags -servers and -timeout with these defaults, and -json.
@@ -57,7 +63,14 @@ func (c *Client) ServersFrom(variable string) {
 	}
 }
 
-// Parse is [Call.Parse], and sets Servers.
+// IdentityFlags declares -cluster-id and the flags for TLS.
+func (c *Client) IdentityFlags() {
+	c.Flags.StringVar(&c.Cluster, "cluster-id", c.Getenv("RAFT_CLUSTER_ID"),
+		"use only the cluster with this `ID`; RAFT_CLUSTER_ID sets the default")
+	c.tlsFlags = auth.Flags(c.Flags)
+}
+
+// Parse is [Call.Parse], sets Servers, and loads the Credentials.
 func (c *Client) Parse() (err error) {
 	if err := c.Call.Parse(); err != nil {
 		return err
@@ -66,6 +79,13 @@ func (c *Client) Parse() (err error) {
 	c.Servers, err = members.ParseAddresses(c.servers)
 	if err != nil {
 		return Usagef("the list of servers: %v", err)
+	}
+
+	if c.tlsFlags != nil {
+		c.Credentials, err = c.tlsFlags.Load()
+		if err != nil {
+			return Usagef("%v", err)
+		}
 	}
 	return nil
 }

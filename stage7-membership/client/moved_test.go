@@ -1,0 +1,45 @@
+package client
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage7-membership/api"
+)
+
+// leadsAsN3 responds like the node n3, which leads a cluster that has it at the address n3.
+func leadsAsN3(cluster string) handler {
+	return inCluster(cluster, func(r api.Request) *api.Response {
+		if r.Op == api.Status {
+			return &api.Response{Status: &api.NodeStatus{Node: "n3", ID: "n3", Cluster: cluster}}
+		}
+		return withMembers(acceptAll, "n1", "n2", "n3")(r)
+	})
+}
+
+// moveN3 records that n3 is at the address n5, which the client wasn't given.
+func (c *fakeCluster) moveN3() error {
+	c.nodes = c.nodes[:3]
+	c.given = c.given[:3]
+	_, _, err := c.ChangeMembers(c.t.Context(), []string{"n3"}, []members.Member{{ID: "n3", Client: "n5"}})
+	return err
+}
+
+func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
+	follower := inCluster("ours", redirectTo("n3"))
+	withCluster(t, []handler{follower, follower, nil, nil, leadsAsN3("ours")}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.moveN3())
+		require.Equal(t, []string{"n5"}, c.asked(api.Change))
+	})
+}
+
+func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
+	for _, ours := range []handler{inCluster("ours", redirectTo("n3")), nil} {
+		withCluster(t, []handler{ours, ours, nil, nil, leadsAsN3("other")}, func(t *testing.T, c *fakeCluster) {
+			require.Error(t, c.moveN3())
+			require.Empty(t, c.asked(api.Change))
+		})
+	}
+}
