@@ -18,6 +18,7 @@ import (
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/server"
@@ -27,7 +28,7 @@ import (
 func startStage7(t *testing.T, node, app *auth.Credentials) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	member := api.Member{ID: "n1", Peer: "127.0.0.1:1", Client: l.Addr().String()}
+	member := members.Member{ID: "n1", Peer: "127.0.0.1:1", Client: l.Addr().String()}
 
 	n, err := server.NewNode(server.Config{
 		ID:            member.ID,
@@ -52,7 +53,7 @@ func startStage7(t *testing.T, node, app *auth.Credentials) string {
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	_, err = newClient(t, member.Client, app).Init(ctx, []api.Member{member})
+	_, err = newClient(t, member.Client, app).Init(ctx, []members.Member{member})
 	require.NoError(t, err)
 	return member.Client
 }
