@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -31,19 +32,33 @@ func DecodeRequest(line []byte) (Request, *Error) {
 	return r, nil
 }
 
-// checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. It needs the line
-// that r was decoded from, because r doesn't show a field that's null or 0.
+// checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. r is from line.
 func (r *Request) checkFields(line []byte) *Error {
-	object := jsontext.NewDecoder(bytes.NewBuffer(line))
-	object.ReadToken() // the {
-	for object.PeekKind() == '"' {
-		name, _ := object.ReadToken()
-		if field := name.String(); !r.uses(field) {
-			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, field)
+	fields := reflect.ValueOf(r).Elem()
+	for i := range fields.NumField() {
+		if fields.Field(i).IsZero() {
+			continue // like a missing field, it asks for nothing
 		}
-		object.SkipValue()
+		name, _, _ := strings.Cut(fields.Type().Field(i).Tag.Get("json"), ",")
+		if !r.uses(name) {
+			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, name)
+		}
+	}
+
+	if expectsNull(line) && !r.uses("expect") {
+		return Errorf(BadRequest, `%s doesn't use "expect"; leave it out`, r.Op)
 	}
 	return nil
+}
+
+// expectsNull reports whether a line has "expect":null. That's a condition too, but a Request doesn't show it.
+func expectsNull(line []byte) bool {
+	if !bytes.Contains(line, []byte("null")) {
+		return false // so that few lines are decoded twice
+	}
+	r := Request{Expect: new("not null")}
+	json.Unmarshal(line, &r)
+	return r.Expect == nil
 }
 
 // DecodeCommand reads a write that a leader has replicated, and reports whether it is one. The leader has accepted its

@@ -26,6 +26,10 @@ func TestDecode_ReadsEveryField(t *testing.T) {
 			Request{ID: 1, Op: CAS, Key: "k", Value: new("v")},
 		},
 		{
+			`{"id":1,"op":"put","key":"null","value":"","prefix":"","after":null,"limit":0}`,
+			Request{ID: 1, Op: Put, Key: "null", Value: new("")},
+		},
+		{
 			`{"id":1,"op":"list","prefix":"p","delimiter":"/","after":"a","limit":7}`,
 			Request{ID: 1, Op: List, Prefix: "p", Delimiter: "/", After: "a", Limit: 7},
 		},
@@ -155,7 +159,7 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Append, `"key":"k","value":"v","expect":"old"`, "expect"},
 		{Delete, `"key":"k","value":"old"`, "value"},
 		{Delete, `"key":"k","prefix":"p"`, "prefix"},
-		{Get, `"key":"k","limit":0`, "limit"},
+		{Get, `"key":"k","limit":1`, "limit"},
 		{Get, `"key":"k","after":"a"`, "after"},
 		{Get, `"key":"k","delimiter":"/"`, "delimiter"},
 		{List, `"key":"k"`, "key"},
@@ -163,7 +167,7 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Log, `"limit":1,"after":"a"`, "after"},
 		{Lead, `"key":"n2"`, "key"},
 		{Get, `"key":"k","session":1,"seq":1`, "session"},
-		{Status, `"done":0`, "done"},
+		{Status, `"session":1,"seq":1,"done":1`, "session"},
 		{Delete, `"key":"k","min_index":1`, "min_index"},
 		{Delete, `"key":"k","max_staleness_ms":0`, "max_staleness_ms"},
 		{Status, `"min_index":1`, "min_index"},
