@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -66,7 +65,10 @@ func (w *WAL) read(owner header) (saved State, err error) {
 
 		var next record
 		err := jsonv2.Unmarshal(text, &next, anyCommand)
-		if err := cmp.Or(err, saved.add(next)); err != nil {
+		if err == nil {
+			err = saved.add(next)
+		}
+		if err != nil {
 			return saved, r.Damaged("record at byte %d: %v", w.end, err)
 		}
 		w.line = line

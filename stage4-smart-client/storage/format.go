@@ -11,7 +11,7 @@ import (
 )
 
 // logVersion is the version of the file format. It changes whenever the file gets a new kind of content.
-const logVersion = 13
+const logVersion = 14
 
 // A header says which node a file belongs to.
 type header struct {

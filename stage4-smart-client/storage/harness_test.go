@@ -23,7 +23,7 @@ import (
 const logPath = "n1/raft.log"
 
 // headerLine is the second line of n1's log. Its text is part of the file format.
-const headerLine = `d09ea1fc {"version":13,"cluster":"c1","node":"n1"}` + "\n"
+const headerLine = `b8be66c3 {"version":14,"cluster":"c1","node":"n1"}` + "\n"
 
 func openState(sys files.System) (*WAL, State, error) {
 	return Open(sys, "n1", "c1", "n1")

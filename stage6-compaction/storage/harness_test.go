@@ -23,7 +23,7 @@ import (
 const logPath = "n1/raft.log"
 
 // headerLine is the second line of n1's log. Its text is part of the file format.
-const headerLine = `ad0527ca {"version":15,"cluster":"c1","node":"n1"}` + "\n"
+const headerLine = `93c8e4d1 {"version":16,"cluster":"c1","node":"n1"}` + "\n"
 
 func openState(sys files.System) (*WAL, State, error) {
 	return Open(sys, "n1", "c1", "n1")

@@ -34,22 +34,19 @@ type WAL struct {
 	start        int64 // from where the log's growth counts
 }
 
-// Save makes entries, and hard unless it's nil, durable with one fsync.
+// Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync,
+// it's unknown which part of the file is on disk.
 //
 // A command must be JSON without newlines, which isn't checked. Open returns that JSON value byte for byte.
 func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
 	if hard == nil && len(entries) == 0 {
 		return w.err
 	}
-	return w.save(record{HardState: hard, Entries: entries})
-}
-
-// save appends a record. An error is permanent: after a failed fsync, it's unknown which part of the file is on disk.
-func (w *WAL) save(r record) error {
 	if w.err != nil {
 		return w.err
 	}
 
+	r := record{HardState: hard, Entries: entries}
 	w.remember(r)
 	w.line = appendRecord(w.line[:0], r)
 	w.err = w.write(w.line, w.end.Load())

@@ -119,9 +119,13 @@ func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entr
 	w.remember(record{HardState: hard})
 	c := w.BeginCompaction(entries)
 	c.name = files.ReceivedSnapshot
-	w.err = c.Write(s)
-	w.err = w.Switch(c) // even if the old log is kept, because the core has dropped it
-	return w.err
+	err := c.Write(s)
+	if err == nil {
+		err = w.Switch(c)
+	}
+
+	w.err = err // even if the old log is kept, because the core has dropped it
+	return err
 }
 
 // NeedsSnapshot reports whether the log has grown by more than limit bytes since the last snapshot, and by more than

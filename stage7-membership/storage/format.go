@@ -11,7 +11,7 @@ import (
 )
 
 // logVersion is the version of the file format. It changes whenever the file gets a new kind of content.
-const logVersion = 16
+const logVersion = 17
 
 // A header says which node a file belongs to, and with which snapshot it begins.
 type header struct {

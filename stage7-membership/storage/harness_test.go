@@ -23,7 +23,7 @@ import (
 const logPath = "n1/raft.log"
 
 // headerLine is the second line of n1's log. Its text is part of the file format.
-const headerLine = `cecd09da {"version":16,"node":"n1","identity":{"id":"n1#1","cluster":""}}` + "\n"
+const headerLine = `07c0fab0 {"version":17,"node":"n1","identity":{"id":"n1#1","cluster":""}}` + "\n"
 
 func openState(sys files.System) (*WAL, State, error) {
 	return Open(sys, "n1", "n1", "n1#1")
