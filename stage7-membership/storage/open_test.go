@@ -66,6 +66,7 @@ var histories = map[string][]step{
 	"one snapshot":      {saveTerm(1, 1, 0, 1), saveTerm(2, 2, 2), takeSnapshot(1), saveTerm(3, 0), saveTerm(4, 0)},
 	"two snapshots":     {saveTerm(1, 1, 0), takeSnapshot(1), saveTerm(2, 2, 0, 1), takeSnapshot(2)},
 	"leader's snapshot": {saveTerm(1, 1, 0), installSnapshot(2, 0, 1)},
+	"copied record":     {saveTerm(1, 1, 0), takeSnapshot(1, saveEntries(1, 2, 1))},
 }
 
 func TestDamage_EachByteFlipped(t *testing.T) {
