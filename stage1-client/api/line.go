@@ -19,21 +19,7 @@ type LineReader struct {
 
 // NewLineReader returns a reader of the lines in r.
 func NewLineReader(r io.Reader) *LineReader {
-	return &LineReader{
-		r: bufio.NewReader(r),
-	}
-}
-
-// Wait blocks until the first byte of the next line has arrived.
-func (l *LineReader) Wait() error {
-	_, err := l.r.Peek(1)
-	return err
-}
-
-// Ready reports whether Next can return a line without waiting.
-func (l *LineReader) Ready() bool {
-	buffered, _ := l.r.Peek(l.r.Buffered())
-	return bytes.IndexByte(buffered, '\n') >= 0
+	return &LineReader{r: bufio.NewReader(r)}
 }
 
 // Next returns the next line without its newline. The line is valid until the next call, because ReadSlice returns a

@@ -7,27 +7,31 @@ import (
 	"raftworkbook/stage1-client/kv"
 )
 
-// A Config says what a node needs to run.
-type Config struct {
-	// ID is the node's name.
-	ID string
-}
-
 // A Node has the store, and executes the requests of all clients.
 type Node struct {
-	// Config is embedded, so n.ID is short for n.Config.ID.
-	Config
+	name    string
 	store   *kv.Store
 	clients atomic.Int64 // how many are connected
 }
 
-// NewNode starts a node with an empty store.
-func NewNode(c Config) *Node {
-	n := &Node{Config: c, store: kv.New()}
-	return n
+// NewNode returns a node with an empty store.
+func NewNode(name string) *Node {
+	return &Node{name: name, store: kv.New()}
 }
 
-// shuttingDown is the error for requests that have no effect, because the node with this name stops.
-func shuttingDown(name string) *api.Error {
-	return api.Errorf(api.Unavailable, "%s is shutting down", name)
+// Do executes a request, and returns the response. Many goroutines call it at once.
+func (n *Node) Do(r api.Request) api.Response {
+	if r.Op == api.Status {
+		return api.Response{ID: r.ID, OK: true, Status: n.Status()}
+	}
+	return n.store.Do(r)
+}
+
+// Status is what the node reports about itself.
+func (n *Node) Status() *api.NodeStatus {
+	return &api.NodeStatus{
+		Node:    n.name,
+		Keys:    n.store.Len(),
+		Clients: int(n.clients.Load()),
+	}
 }

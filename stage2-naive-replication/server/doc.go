@@ -1,22 +1,10 @@
-// Package server runs a node, and serves its clients over TCP. A request goes one way through it:
+// Package server runs a node, and serves its clients over TCP.
 //
-//	server.go    the Server accepts a client, and starts a conn for it
-//	conn.go      the conn reads a line, decodes it, and passes the request to the node
-//	handler.go   the Node executes it, and returns the response for the conn to send
+// Each request has a goroutine, and each kind of request is one function that you can read from top to bottom. It
+// locks the node, tells the core what it wants, and waits. Meanwhile the event loop does what the core decides.
 //
-// A conn doesn't know the Server, and the Node knows neither of them.
-//
-// A request that needs other nodes can't be executed at once. The conn submits it and reads the next line, while the
-// request goes on:
-//
-//	loop.go      the node's event loop starts it
-//	pending.go   it waits, until the event loop puts it on the conn's channel of finished requests
-//
-// A second goroutine of the conn takes it from there, and sends the response.
-//
-// The event loop leaves each subject to a type. None of them knows the Node. A method that needs the core gets it as
-// an argument, so only the event loop can call it.
-//
-//	members.go     the nodes of the cluster
-//	writes.go      writes, which wait for a majority
+//	server.go      reads requests, and passes each to its function
+//	writes.go      a write, from the proposal to the response
+//	await.go       how a request waits
+//	loop.go        the event loop
 package server

@@ -14,28 +14,33 @@ const protocol = 1
 // tick is how often the event loop looks at the time.
 const tick = 10 * time.Millisecond
 
-// run is the event loop. Each turn takes in what has arrived, does what the core then wants, and answers clients.
+// run is the event loop. It takes a turn whenever the core has new input, and with each tick.
 func (n *Node) run() {
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
-
-	for {
+	ticks := time.Tick(tick)
+	for !n.stopped() {
 		select {
-		case p := <-n.requests:
-			n.startRequest(p)
-		case m := <-n.inbox:
-			n.core.Step(m)
-		case now := <-ticker.C:
-			n.expireRequests(now)
+		case <-n.turnWanted:
+		case <-ticks:
 		case <-n.ctx.Done():
 			return
 		}
 
+		n.mu.Lock()
 		n.handleReady()
+		n.wake()
+		n.mu.Unlock()
 	}
 }
 
-// deliver passes a message from another node to the event loop.
+// askForTurn makes the event loop take a turn soon.
+func (n *Node) askForTurn() {
+	select {
+	case n.turnWanted <- struct{}{}:
+	default: // it will anyway
+	}
+}
+
+// deliver passes a message from another node to the core.
 func (n *Node) deliver(from string, line []byte) error {
 	var m naive.Message
 	err := json.Unmarshal(line, &m)
@@ -44,23 +49,11 @@ func (n *Node) deliver(from string, line []byte) error {
 		return fmt.Errorf("not a message from %s to %s: %.100q", from, n.ID, line)
 	}
 
-	select {
-	case n.inbox <- m:
-	case <-n.ctx.Done():
-	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.core.Step(m)
+	n.askForTurn()
 	return nil
-}
-
-// startRequest passes a request to the place where it waits.
-func (n *Node) startRequest(p *pendingRequest) {
-	waiting := n.writes.count()
-
-	switch {
-	case waiting >= maxWaiting:
-		p.fail(errBusy)
-	default:
-		n.writes.start(n.core, p)
-	}
 }
 
 // handleReady does what the core wants.
@@ -71,7 +64,7 @@ func (n *Node) handleReady() {
 	}
 
 	for _, e := range rd.Committed {
-		n.writes.apply(e)
+		n.apply(e)
 	}
 	n.send(rd.Messages)
 }
@@ -85,15 +78,4 @@ func (n *Node) send(messages []naive.Message) {
 		}
 		n.transport.Send(m.To, append(line, '\n'))
 	}
-}
-
-// expireRequests answers the requests whose deadline has passed.
-func (n *Node) expireRequests(now time.Time) {
-	n.writes.expire(n.core, now)
-}
-
-// cleanUp runs when the event loop has ended. It answers every request that still waits.
-func (n *Node) cleanUp() {
-	reason := shuttingDown(n.ID)
-	n.writes.abandonAll(reason.Message)
 }

@@ -32,24 +32,19 @@ type Config struct {
 }
 
 // A Node has the store, and executes the requests of all clients.
-//
-// Its event loop, the goroutine in run, owns the core, and is the only one that changes the store. Other goroutines
-// talk to it through channels.
 type Node struct {
 	// Config is embedded, so n.ID is short for n.Config.ID.
 	Config
-	store   *kv.Store
-	clients atomic.Int64 // how many are connected
-
-	core      *naive.Naive
+	store     *kv.Store // has a lock of its own, and only the event loop changes it
 	transport *transport.Transport
+	clients   atomic.Int64 // how many are connected
 
-	// What the event loop waits for: requests from clients, and messages from other nodes.
-	requests chan *pendingRequest
-	inbox    chan naive.Message
+	turnWanted chan struct{} // see askForTurn
 
-	members *membership
-	writes  *writes
+	mu      sync.Mutex // guards this group of fields
+	core    *naive.Naive
+	writes  map[uint64]*pendingWrite // by the numbers of their entries
+	waiters []waiter
 
 	ctx     context.Context // ends with the node
 	cancel  context.CancelFunc
@@ -58,14 +53,15 @@ type Node struct {
 
 // NewNode starts a node with an empty store.
 func NewNode(c Config) *Node {
-	n := &Node{Config: c, store: kv.New()}
-	n.requests = make(chan *pendingRequest)
-	n.inbox = make(chan naive.Message)
-
-	n.members = newMembership(c)
-	n.core = naive.New(c.ID, c.Leader, n.members.ids())
-
-	n.writes = newWrites(c, n.store, n.members)
+	n := &Node{
+		Config:     c,
+		store:      kv.New(),
+		turnWanted: make(chan struct{}, 1),
+		core:       naive.New(c.ID, c.Leader, members.IDs(c.Members)),
+		writes:     map[uint64]*pendingWrite{},
+	}
+	own, _ := members.Find(c.Members, c.ID)
+	n.checkAddresses(own)
 
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.transport = transport.New(transport.Config{
@@ -85,17 +81,39 @@ func NewNode(c Config) *Node {
 	return n
 }
 
+// Status is what the node reports about itself.
+func (n *Node) Status() *api.NodeStatus {
+	role := "follower"
+	if n.ID == n.Leader {
+		role = "leader"
+	}
+
+	return &api.NodeStatus{
+		Node:    n.ID,
+		Keys:    n.store.Len(),
+		Clients: int(n.clients.Load()),
+		Peers:   n.transport.Connected(),
+		Role:    role,
+		Leader:  n.Leader,
+	}
+}
+
 // ServePeers accepts connections from other nodes until Close. It closes l.
 func (n *Node) ServePeers(l net.Listener) { n.transport.Serve(l) }
 
-// Close stops the node. The outcome of waiting writes is unknown, and their clients are told so.
+func (n *Node) stopped() bool { return n.ctx.Err() != nil }
+
+// Close stops the node.
 func (n *Node) Close() {
 	n.cancel()
 	n.transport.Close()
 	n.running.Wait()
 }
 
-// shuttingDown is the error for requests that have no effect, because the node with this name stops.
-func shuttingDown(name string) *api.Error {
-	return api.Errorf(api.Unavailable, "%s is shutting down", name)
+// cleanUp runs when the event loop has ended.
+func (n *Node) cleanUp() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.wake()
 }

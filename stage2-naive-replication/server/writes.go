@@ -4,36 +4,49 @@ import (
 	"encoding/json"
 	"time"
 
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
-	"raftworkbook/stage2-naive-replication/kv"
 	"raftworkbook/stage2-naive-replication/naive"
 )
 
-// writes are the requests that change the store. Each waits here until a majority has it.
-type writes struct {
-	store   *kv.Store
-	members *membership
-	logf    func(format string, args ...any)
-
-	pending map[writeID]*pendingRequest
+// A pendingWrite waits until its entry is applied.
+type pendingWrite struct {
+	applied  bool
+	response api.Response
 }
 
-// A writeID is the number that the core gave a write.
-type writeID = uint64
+// write replicates a request, and returns the store's response once a majority has it. If none has by the deadline, the
+// outcome is unknown, because some followers may have applied it. Afterwards, the node and its core have forgotten it.
+func (n *Node) write(r api.Request, deadline time.Time) api.Response {
+	command := encodeCommand(r)
 
-func newWrites(c Config, store *kv.Store, members *membership) *writes {
-	return &writes{
-		store:   store,
-		members: members,
-		logf:    c.Logf,
-		pending: map[writeID]*pendingRequest{},
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	// 1. Propose it. The event loop sends it to the followers.
+	number, err := n.core.Propose(command)
+	if err != nil {
+		return n.notLeader()
 	}
-}
 
-func (w *writes) count() int { return len(w.pending) }
+	// 2. Wait until the event loop has applied it.
+	w := &pendingWrite{}
+	n.writes[number] = w
+	n.await(deadline, func() bool { return w.applied })
+	delete(n.writes, number)
+
+	// 3. Respond.
+	if !w.applied {
+		n.core.Abandon(number)
+		return fail(api.Timeout, "no majority of the cluster replied in time; the write may or may not be applied")
+	}
+	return w.response
+}
 
 // encodeCommand returns a write as the nodes replicate it.
 func encodeCommand(r api.Request) json.RawMessage {
+	r.Concurrent = false // it's about the connection, not about the store
+
 	command, err := json.Marshal(r)
 	if err != nil {
 		panic(err) // it was decoded from JSON
@@ -41,54 +54,27 @@ func encodeCommand(r api.Request) json.RawMessage {
 	return command
 }
 
-// start begins to replicate a write, if this node is the leader.
-func (w *writes) start(core *naive.Naive, p *pendingRequest) {
-	number, err := core.Propose(p.command)
-	if err != nil {
-		p.fail(w.members.notLeader(w.members.leader))
-		return
-	}
-	w.pending[number] = p
-}
-
-// apply executes a replicated write, and answers the client if it waits at this node: the request leaves w.pending,
-// and gets the store's response (respond).
-//
-// The command is a line for api.DecodeRequest. If it's invalid, or its Kind isn't api.Write, it's logged and ignored.
-func (w *writes) apply(e naive.Entry) {
+// apply executes a replicated write on the store, and passes the response to its client if that waits at this node.
+// Any other command is logged and ignored.
+func (n *Node) apply(e naive.Entry) {
 	r, err := api.DecodeRequest(e.Command)
 	if err != nil || r.Kind() != api.Write {
-		w.logf("ignored a command that isn't a write: %.100q", e.Command)
+		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
 		return
 	}
-	resp := w.store.Do(r)
+	resp := n.store.Do(r)
 
-	if p, ok := w.pending[e.Number]; ok {
-		delete(w.pending, e.Number)
-		p.respond(resp)
+	if w, ok := n.writes[e.Number]; ok {
+		w.applied = true
+		w.response = resp
 	}
 }
 
-// expire abandons the writes whose deadline has passed.
-// The core must Abandon them too, or it would wait for their majority forever.
-func (w *writes) expire(core *naive.Naive, now time.Time) {
-	for id, p := range w.pending {
-		if now.After(p.deadline) {
-			core.Abandon(id)
-			w.abandon(id, "no majority of the cluster replied in time")
-		}
-	}
-}
+// notLeader sends a client to the leader.
+func (n *Node) notLeader() api.Response {
+	leader, _ := members.Find(n.Members, n.Leader)
 
-func (w *writes) abandonAll(why string) {
-	for id := range w.pending {
-		w.abandon(id, why)
-	}
-}
-
-// abandon stops waiting for a write. Its outcome is unknown, because some nodes may have executed it.
-func (w *writes) abandon(id writeID, why string) {
-	p := w.pending[id]
-	delete(w.pending, id)
-	p.fail(api.Errorf(api.Timeout, "%s; the write may or may not be applied", why))
+	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
+	resp.Error.Leader = leader.Client
+	return resp
 }

@@ -4,36 +4,58 @@ import (
 	"encoding/json"
 	"time"
 
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
-	"raftworkbook/stage3-log-replication/kv"
 	"raftworkbook/stage3-log-replication/raft"
 )
 
-// writes are the requests that change the store. Each waits here until a majority has it.
-type writes struct {
-	store   *kv.Store
-	members *membership
-	logf    func(format string, args ...any)
-
-	pending map[writeID]*pendingRequest
+// A position names an entry. The term counts too, because another leader may put its own entry at the same index.
+type position struct {
+	index raft.Index
+	term  raft.Term
 }
 
-// A writeID is the index of a write's entry.
-type writeID = raft.Index
+// A pendingWrite waits until its entry is applied.
+type pendingWrite struct {
+	applied  bool
+	response api.Response
+}
 
-func newWrites(c Config, store *kv.Store, members *membership) *writes {
-	return &writes{
-		store:   store,
-		members: members,
-		logf:    c.Logf,
-		pending: map[writeID]*pendingRequest{},
+// write replicates a request, and returns the store's response once its entry is committed and applied.
+func (n *Node) write(r api.Request, deadline time.Time) api.Response {
+	command := encodeCommand(r)
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.tracer.request(r)
+
+	// 1. Propose it. The event loop saves it, and sends it to the followers.
+	index, term, err := n.core.Propose(command)
+	if err != nil {
+		return n.reject(err)
+	}
+
+	// 2. Wait until the event loop has applied it.
+	w := &pendingWrite{}
+	n.writes[position{index, term}] = w
+	s := n.await(deadline, func(s *state) bool { return w.applied || !s.leads(term) })
+	delete(n.writes, position{index, term})
+
+	// 3. Respond. If it isn't applied, its outcome is unknown, because a leader may still commit it.
+	switch {
+	case w.applied:
+		return w.response
+	case !s.leads(term):
+		return fail(api.Timeout, "leadership was lost; the write may or may not be applied")
+	default:
+		return fail(api.Timeout, "no majority of the cluster replied in time; the write may or may not be applied")
 	}
 }
 
-func (w *writes) count() int { return len(w.pending) }
-
 // encodeCommand returns a write as the nodes replicate it.
 func encodeCommand(r api.Request) json.RawMessage {
+	r.Concurrent = false // it's about the connection, not about the store
+
 	command, err := json.Marshal(r)
 	if err != nil {
 		panic(err) // it was decoded from JSON
@@ -41,58 +63,42 @@ func encodeCommand(r api.Request) json.RawMessage {
 	return command
 }
 
-// start begins to replicate a write, if this node is the leader.
-func (w *writes) start(core *raft.Raft, p *pendingRequest) {
-	index, term, err := core.Propose(p.command)
-	switch err {
-	case nil:
-		p.term = term
-		w.pending[index] = p
-	case raft.ErrNotLeader:
-		p.fail(w.members.notLeader(core.Status().Leader))
-	default:
-		p.fail(errBusy)
-	}
-}
-
-// apply executes a replicated write, and answers the client if it waits at this node.
-func (w *writes) apply(e raft.Entry) {
+// apply executes a replicated write on the store, and passes the response to its client if that waits at this node.
+// Any other command is logged and ignored.
+func (n *Node) apply(e raft.Entry) {
 	if len(e.Command) == 0 {
 		return // not a write, such as the empty entry that starts a term
 	}
 
 	r, err := api.DecodeRequest(e.Command)
 	if err != nil || r.Kind() != api.Write {
-		w.logf("ignored a command that isn't a write: %.100q", e.Command)
+		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
 		return
 	}
-	resp := w.store.Do(r)
+	resp := n.store.Do(r)
 
-	// The term counts too, because another leader may have put a different entry at the same index.
-	if p, ok := w.pending[e.Index]; ok && p.term == e.Term {
-		delete(w.pending, e.Index)
-		p.respond(resp)
+	if w, ok := n.writes[position{e.Index, e.Term}]; ok {
+		w.applied = true
+		w.response = resp
 	}
 }
 
-// expire abandons the writes whose deadline has passed.
-func (w *writes) expire(now time.Time) {
-	for id, p := range w.pending {
-		if now.After(p.deadline) {
-			w.abandon(id, "no majority of the cluster replied in time")
-		}
+// reject responds to a request that the core has rejected with err, and that therefore had no effect.
+func (n *Node) reject(err error) api.Response {
+	if err == raft.ErrNotLeader {
+		return n.notLeader(n.core.Status().Leader)
 	}
+	return fail(api.Unavailable, "%v; retry", err)
 }
 
-func (w *writes) abandonAll(why string) {
-	for id := range w.pending {
-		w.abandon(id, why)
+// notLeader sends a client to the leader.
+func (n *Node) notLeader(leaderID string) api.Response {
+	leader, ok := members.Find(n.Members, leaderID)
+	if !ok {
+		return fail(api.Unavailable, "%s is not the leader and doesn't know who is; retry, or ask another node", n.ID)
 	}
-}
 
-// abandon stops waiting for a write. Its outcome is unknown, because a leader may still commit it.
-func (w *writes) abandon(id writeID, why string) {
-	p := w.pending[id]
-	delete(w.pending, id)
-	p.fail(api.Errorf(api.Timeout, "%s; the write may or may not be applied", why))
+	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
+	resp.Error.Leader = leader.Client
+	return resp
 }

@@ -133,9 +133,9 @@ func (s *staleness) echoTime(e envelope, now time.Time) (at time.Time, valid boo
 	return s.started.Add(time.Duration(echo) * time.Microsecond), true
 }
 
-// update advances freshAt: on the leader to the time of the last acknowledged round, on a follower to the pending bound
-// once that's applied. acked is the leader's last round that a majority acknowledged.
-func (s *staleness) update(status raft.Status, acked uint64, now time.Time) {
+// update advances freshAt and returns it: on the leader to the time of the last acknowledged round, on a follower to the
+// pending bound once that's applied. acked is the leader's last round that a majority acknowledged.
+func (s *staleness) update(status raft.Status, acked uint64, now time.Time) (freshAt time.Time) {
 	if status.Role == raft.Leader {
 		s.updateLeader(status, acked, now)
 	} else {
@@ -146,6 +146,7 @@ func (s *staleness) update(status raft.Status, acked uint64, now time.Time) {
 		s.advance(s.next.freshAt)
 		s.next = nil
 	}
+	return s.freshAt
 }
 
 // updateLeader advances freshAt to when the round acked was sent. No newer leader had committed anything by then, so

@@ -64,7 +64,7 @@ func (n *Node) traceRetry(e raft.Entry) {
 }
 
 // traceTurn ends the trace of a turn with the node's state.
-func (n *Node) traceTurn(before, after raft.Status) {
+func (n *Node) traceTurn(before, after *state) {
 	if !n.tracer.on {
 		return
 	}
@@ -72,9 +72,9 @@ func (n *Node) traceTurn(before, after raft.Status) {
 	log, _ := lastEntries(n.core, trace.MaxLog)
 	report := trace.Report{
 		Uptime:  time.Since(n.tracer.started),
-		Before:  traceState(before),
-		After:   traceState(after),
-		Changed: after != before,
+		Before:  traceState(before.Status),
+		After:   traceState(after.Status),
+		Changed: after.Status != before.Status,
 		Log:     tracePositions(log),
 		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
 		Store:   n.traceStore,

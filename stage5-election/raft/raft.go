@@ -58,7 +58,7 @@ const None = ""
 var ErrNotLeader = errors.New("not the leader")
 
 // ErrProposalDropped is returned by Propose when Options.MaxUncommitted is reached.
-var ErrProposalDropped = errors.New("too many uncommitted bytes; retry when a majority has caught up")
+var ErrProposalDropped = errors.New("too many writes wait for a majority")
 
 // A Role is a node's role in its current term.
 type Role int

@@ -8,7 +8,6 @@ import (
 	jsonv2 "github.com/go-json-experiment/json" // several times as fast as encoding/json with entries
 	"github.com/go-json-experiment/json/jsontext"
 
-	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
 )
 
@@ -18,50 +17,58 @@ const protocol = 1
 // tick is how often the event loop looks at the time.
 const tick = 10 * time.Millisecond
 
-// run is the event loop. Each turn takes in what has arrived, does what the core then wants, and answers clients.
+// run is the event loop. It takes a turn whenever the core has new input, and with each tick.
 func (n *Node) run() {
 	ticks := n.Tick(tick)
-	for {
+	for !n.stopped() {
 		select {
-		case <-n.requests.ready: // drain takes them
-		case m := <-n.inbox:
-			n.step(m)
-		case f := <-n.calls:
-			f()
-		case written := <-n.snapshots.done:
-			n.err = n.snapshots.compact(n.core, written)
-		case now := <-ticks:
+		case <-n.turnWanted:
+			runtime.Gosched() // lets more requests in, so that they share one fsync
+		case <-ticks:
+			n.mu.Lock()
 			n.core.Tick()
-			n.expireRequests(now)
+			n.mu.Unlock()
 		case <-n.ctx.Done():
 			return
 		}
-		if n.err != nil {
-			return
-		}
-		n.drain()
 
-		n.err = n.handleReady()
-		if n.err != nil {
-			return
+		n.mu.Lock()
+		if err := n.turn(); err != nil {
+			n.stop(err)
 		}
-		n.afterReady()
+		n.mu.Unlock()
 	}
 }
 
-// call makes the event loop run f. It returns when f has returned or the node has stopped.
-func (n *Node) call(f func()) {
-	done := make(chan struct{})
-	run := func() {
-		f()
-		close(done)
+// askForTurn makes the event loop take a turn soon.
+func (n *Node) askForTurn() {
+	select {
+	case n.turnWanted <- struct{}{}:
+	default: // it will anyway
+	}
+}
+
+// turn passes the messages that have arrived to the core, does what the core then wants, and wakes the requests that
+// were waiting for that. It has n.mu throughout. So all that arrives during one fsync waits, and shares the next.
+func (n *Node) turn() error {
+	if len(n.turnWanted) > 0 {
+		<-n.turnWanted // it's this turn
+	}
+	for range len(n.inbox) {
+		n.step(<-n.inbox)
 	}
 
-	select {
-	case n.calls <- run:
-		<-done
-	case <-n.ctx.Done():
+	if err := n.handleReady(); err != nil {
+		return err
 	}
+	if err := n.compactIfWritten(); err != nil {
+		return err
+	}
+	n.startSnapshotIfDue()
+
+	n.updateState()
+	n.wake()
+	return nil
 }
 
 // deliver passes a message from another node to the event loop.
@@ -75,22 +82,10 @@ func (n *Node) deliver(from string, line []byte) error {
 
 	select {
 	case n.inbox <- m:
+		n.askForTurn()
 	case <-n.ctx.Done():
 	}
 	return nil
-}
-
-// drain takes in everything that has arrived before the core is asked what to do, so that many clients share one fsync.
-func (n *Node) drain() {
-	runtime.Gosched() // lets connections queue more requests
-
-	for range len(n.inbox) {
-		n.step(<-n.inbox)
-	}
-	for _, p := range n.requests.take() {
-		n.tracer.request(p.request)
-		n.startRequest(p)
-	}
 }
 
 // step passes a message to the core.
@@ -101,38 +96,16 @@ func (n *Node) step(m envelope) {
 	n.staleness.unwrap(m, time.Now())
 }
 
-// startRequest passes a request to the place where it waits.
-func (n *Node) startRequest(p *pendingRequest) {
-	waiting := n.writes.count()
-	waiting += n.readIndex.count()
-
-	switch {
-	case waiting >= maxWaiting:
-		p.fail(errBusy)
-	case isLinearizable(p.request):
-		n.readIndex.add(p)
-	case p.request.Kind() == api.Read:
-		n.staleReads.add(p)
-	default:
-		n.writes.start(n.core, p)
-	}
-}
-
 // handleReady saves, sends and applies each Ready, until ok is false. After an error, which is the disk's,
 // nothing that depends on the write has been sent or applied.
 //
-// Each [raft.Ready] comes from n.core.Ready, and its fields go to n.send, n.persist and n.writes.apply.
+// Each [raft.Ready] comes from n.core.Ready, and its fields go to n.send, n.persist and n.apply.
 // n.tracer.ready gets each one first, even if it's empty, so that traces and the page can show it.
 func (n *Node) handleReady() error {
 	for {
 		rd, ok := n.core.Ready()
 		n.tracer.ready(rd)
 		if !ok {
-			n.readIndex.finishRound(n.core)
-			started := n.readIndex.startRound(n.core)
-			if started {
-				continue // the core has messages to send again
-			}
 			return nil
 		}
 
@@ -145,7 +118,7 @@ func (n *Node) handleReady() error {
 		n.send(rd.Messages)
 		for _, e := range rd.Committed {
 			n.traceRetry(e)
-			n.writes.apply(e)
+			n.apply(e)
 		}
 	}
 }
@@ -153,7 +126,7 @@ func (n *Node) handleReady() error {
 // persist makes durable what the core wants.
 func (n *Node) persist(rd raft.Ready) error {
 	if rd.Snapshot != nil {
-		return n.snapshots.install(rd)
+		return n.installSnapshot(rd)
 	}
 	return n.wal.Save(rd.HardState, rd.Entries)
 }
@@ -184,48 +157,16 @@ func (n *Node) logDamaged(followers []string) {
 	}
 }
 
-// afterReady ends a turn: it acts on how the core's status has changed.
-func (n *Node) afterReady() {
-	before := n.lastStatus
-	after := n.core.Status()
-	n.lastStatus = after
-
-	stillLeader := after.Role == raft.Leader && after.Term == before.Term
-	if before.Role == raft.Leader && !stillLeader {
-		n.writes.abandonAll("leadership was lost")
-		n.readIndex.failAll(n.members.notLeader(after.Leader))
-	}
+// updateState notes the state at the end of a turn, and reports what has changed.
+func (n *Node) updateState() {
+	before := n.state()
+	after := &state{Status: n.core.Status()}
+	after.ackedRound = n.core.AckedRound()
+	after.freshAt = n.staleness.update(after.Status, after.ackedRound, time.Now())
+	n.lastState.Store(after)
 
 	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {
-		n.Logf("now %s", traceState(after).Summary())
+		n.Logf("now %s", traceState(after.Status).Summary())
 	}
-
-	n.staleness.update(after, n.core.AckedRound(), time.Now())
-	n.staleReads.publish(after, n.staleness.freshAt)
-	n.staleReads.finish()
-
-	n.snapshots.answerWaiters(after.SnapshotIndex)
-	n.snapshots.startIfDue(n.core)
-}
-
-// expireRequests answers the requests whose deadline has passed.
-func (n *Node) expireRequests(now time.Time) {
-	n.writes.expire(now)
-	n.staleReads.expire(now)
-	n.readIndex.expire(now)
-}
-
-// cleanUp runs when the event loop has ended. It answers every request that still waits.
-func (n *Node) cleanUp() {
-	n.cancel() // in case the event loop has ended by itself
-
-	reason := shuttingDown(n.ID)
-	n.requests.close(reason)
-	n.writes.abandonAll(reason.Message)
-	n.staleReads.failAll(reason)
-	n.readIndex.failAll(reason)
-
-	n.snapshots.wait()
-	n.wal.Close()
 }

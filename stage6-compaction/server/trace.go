@@ -15,6 +15,14 @@ type tracer struct {
 	started time.Time
 	explain func(trace.Event)
 	turn    trace.Turn
+	reads   []tracedRead // oldest first
+}
+
+// A tracedRead is a linearizable read that waits for a round of heartbeats.
+type tracedRead struct {
+	round    uint64
+	index    raft.Index
+	deadline time.Time
 }
 
 func (t *tracer) lead() {
@@ -26,6 +34,12 @@ func (t *tracer) lead() {
 func (t *tracer) request(r api.Request) {
 	if t.on {
 		t.turn.Input(trace.Input{Kind: "request", Text: traceRequest(r).String()})
+	}
+}
+
+func (t *tracer) read(round uint64, index raft.Index, deadline time.Time) {
+	if t.on {
+		t.reads = append(t.reads, tracedRead{round, index, deadline})
 	}
 }
 
@@ -68,7 +82,7 @@ func (n *Node) traceRetry(e raft.Entry) {
 }
 
 // traceTurn ends the trace of a turn with the node's state.
-func (n *Node) traceTurn(before, after raft.Status) {
+func (n *Node) traceTurn(before, after *state) {
 	if !n.tracer.on {
 		return
 	}
@@ -76,14 +90,14 @@ func (n *Node) traceTurn(before, after raft.Status) {
 	log, _ := lastEntries(n.core, trace.MaxLog)
 	report := trace.Report{
 		Uptime:  time.Since(n.tracer.started),
-		Before:  traceState(before),
-		After:   traceState(after),
-		Changed: after != before,
+		Before:  traceState(before.Status),
+		After:   traceState(after.Status),
+		Changed: after.Status != before.Status,
 		Log:     tracePositions(log),
 		Entry:   func(i int) trace.Entry { return traceEntry(log[i]) },
 		Store:   n.traceStore,
 		Detail:  n.traceDetail,
-		Reads:   traceReads(n.readIndex),
+		Reads:   n.tracer.waitingReads(after),
 	}
 	report.Timer.Elapsed, report.Timer.Timeout = n.core.ElectionTimer()
 	n.tracer.turn.End(report, n.tracer.explain)
@@ -127,11 +141,15 @@ func (n *Node) traceStore() trace.Store {
 	return trace.NewStore(values, list.More)
 }
 
-func traceReads(r *readIndex) trace.Reads {
-	if len(r.started) == 0 {
-		return trace.Reads{Count: r.count()}
+// waitingReads describes the reads that still wait at the end of a turn.
+func (t *tracer) waitingReads(s *state) trace.Reads {
+	t.reads = slices.DeleteFunc(t.reads, func(r tracedRead) bool {
+		return s.Role != raft.Leader || s.ackedRound >= r.round || time.Now().After(r.deadline)
+	})
+	if len(t.reads) == 0 {
+		return trace.Reads{}
 	}
-	return trace.Reads{Count: r.count(), Round: r.round, Index: uint64(r.index)}
+	return trace.Reads{Count: len(t.reads), Round: t.reads[0].round, Index: uint64(t.reads[0].index)}
 }
 
 // lastEntries returns up to count entries from the end of the log. more tells that there are older ones.

@@ -1,4 +1,5 @@
-// Package limits keeps one bad connection, or a passing lack of resources, from stopping a node.
+// Package limits keeps one bad connection, or a passing lack of resources, from stopping a node. A [Listener] bounds the
+// number of clients, a [Conn] the time that each may take, and a [Pipeline] the requests that wait.
 package limits
 
 import (
@@ -13,22 +14,26 @@ const (
 	maxAcceptPause = time.Second
 )
 
-// Accept passes connections to serve until the listener is closed. After any other error, such as a lack of file
-// descriptors, it waits a little and goes on. serve must not block.
+// Accept passes connections to serve until the listener is closed. serve must not block.
 func Accept(l net.Listener, serve func(net.Conn)) {
-	pause := minAcceptPause
 	for {
-		conn, err := l.Accept()
-		switch {
-		case err == nil:
-			pause = minAcceptPause
-			serve(conn)
-		case errors.Is(err, net.ErrClosed):
+		conn, err := acceptNext(l)
+		if err != nil {
 			return
-		default:
-			time.Sleep(pause)
-			pause = min(2*pause, maxAcceptPause)
 		}
+		serve(conn)
+	}
+}
+
+// acceptNext waits for a connection. It fails only if the listener is closed. After any other error, such as a lack of
+// file descriptors, it waits a little and goes on.
+func acceptNext(l net.Listener) (net.Conn, error) {
+	for pause := minAcceptPause; ; pause = min(2*pause, maxAcceptPause) {
+		conn, err := l.Accept()
+		if err == nil || errors.Is(err, net.ErrClosed) {
+			return conn, err
+		}
+		time.Sleep(pause)
 	}
 }
 

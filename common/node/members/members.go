@@ -104,6 +104,15 @@ func Find(all []Member, id string) (m Member, ok bool) {
 	return all[i], true
 }
 
+// IDs returns the IDs of members, in their order.
+func IDs(all []Member) []string {
+	var ids []string
+	for _, m := range all {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
+
 // Fingerprint identifies a cluster whose members never change. Their order doesn't matter.
 func Fingerprint(all []Member) string {
 	sorted := slices.Clone(all)

@@ -1,0 +1,146 @@
+package limits
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+)
+
+const (
+	// MaxClients is how many clients a node serves at once.
+	MaxClients = 1024
+	// maxRejected is how many more can be connected at once to learn that there are too many.
+	maxRejected = 64
+)
+
+// tooMany is the line for a client that finds no room.
+const tooMany = `{"id":0,"ok":false,"error":{"code":"unavailable",` +
+	`"message":"the server has %d clients already; retry later"}}` + "\n"
+
+// A Listener accepts the clients of a node, at most MaxClients at once. A further one replaces the client that has
+// been idle longest, so a program that leaks connections can't lock the others out. If none is idle, it's rejected.
+type Listener struct {
+	listener net.Listener
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	rejected *semaphore.Weighted
+
+	// What the pipelines of all clients share.
+	slots *semaphore.Weighted
+	work  chan func() // for goroutines that have nothing to do
+
+	mu    sync.Mutex
+	conns map[*Conn]struct{}
+}
+
+// Listen returns a Listener for the clients that connect to l.
+func Listen(l net.Listener) *Listener {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Listener{
+		listener: l,
+		ctx:      ctx,
+		cancel:   cancel,
+		rejected: semaphore.NewWeighted(maxRejected),
+		slots:    semaphore.NewWeighted(NodeSlots),
+		work:     make(chan func()),
+		conns:    map[*Conn]struct{}{},
+	}
+}
+
+// Accept waits for the next client. It fails only when l is closed.
+func (l *Listener) Accept() (*Conn, error) {
+	for {
+		conn, err := acceptNext(l.listener)
+		if err != nil {
+			return nil, err
+		}
+
+		c := newConn(l, conn)
+		if l.admit(c) {
+			return c, nil
+		}
+		l.reject(c)
+	}
+}
+
+// admit gives a client a place, and reports whether there was one.
+func (l *Listener) admit(c *Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	if len(l.conns) == MaxClients {
+		idlest := l.idlest()
+		if idlest == nil {
+			return false
+		}
+		delete(l.conns, idlest)
+		idlest.abort()
+	}
+
+	l.conns[c] = struct{}{}
+	return true
+}
+
+// idlest returns the client that has been idle longest, or nil if none is idle. The caller holds l.mu.
+func (l *Listener) idlest() *Conn {
+	var idlest *Conn
+	var earliest time.Time
+	for c := range l.conns {
+		since, ok := c.idle()
+		if ok && (idlest == nil || since.Before(earliest)) {
+			idlest = c
+			earliest = since
+		}
+	}
+	return idlest
+}
+
+// reject closes the connection of a client that has no place. It says why, unless too many are waiting to be told.
+func (l *Listener) reject(c *Conn) {
+	if !l.rejected.TryAcquire(1) {
+		c.abort()
+		return
+	}
+
+	go func() {
+		defer l.rejected.Release(1)
+		fmt.Fprintf(c, tooMany, MaxClients)
+		c.Close()
+	}()
+}
+
+func (l *Listener) remove(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.conns, c)
+}
+
+// run runs f in another goroutine. It uses goroutines again, because it takes time to grow the stack of a new one.
+func (l *Listener) run(f func()) {
+	select {
+	case l.work <- f:
+	default:
+		go l.runUntilClosed(f)
+	}
+}
+
+func (l *Listener) runUntilClosed(f func()) {
+	for {
+		f()
+		select {
+		case f = <-l.work:
+		case <-l.ctx.Done():
+			return
+		}
+	}
+}
+
+// Close closes the listener and all connections. It waits for no client, so to them it looks like a crash.
+func (l *Listener) Close() error {
+	l.cancel()
+	return l.listener.Close()
+}

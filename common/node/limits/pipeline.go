@@ -1,0 +1,118 @@
+package limits
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"runtime"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"raftworkbook/common/node/host"
+)
+
+// A concurrent request takes a slot until its response is sent, and one more for each SlotBytes of its size.
+const (
+	SlotBytes = 4 << 10
+	// ClientSlots is how many slots one client has.
+	ClientSlots = 128
+	// NodeSlots is how many all clients have together. The first request of each doesn't count, so no client can lock
+	// the others out. That makes at most NodeSlots + 2*MaxClients requests, with those that aren't concurrent.
+	NodeSlots = 2048
+)
+
+// A Pipeline runs the concurrent requests of one client, and sends responses of type R as lines of JSON, one at a time.
+// Its methods are for the goroutine that reads the requests.
+type Pipeline[R any] struct {
+	// BeforeSend may change each response. If it isn't nil, it's called in the order in which they're sent.
+	BeforeSend func(*R)
+
+	listener *Listener
+	slots    *semaphore.Weighted
+	running  atomic.Int32 // requests of Go whose responses haven't begun to be sent
+
+	mu      host.Mutex // its holder may have to wait for the client
+	buffer  *bufio.Writer
+	encoder *json.Encoder // writes to buffer
+}
+
+// NewPipeline returns a pipeline for the client of c.
+func NewPipeline[R any](c *Conn) *Pipeline[R] {
+	buffer := bufio.NewWriter(c)
+	encoder := json.NewEncoder(buffer)
+	encoder.SetEscapeHTML(false) // so that people can read the responses
+
+	return &Pipeline[R]{
+		listener: c.listener,
+		slots:    semaphore.NewWeighted(ClientSlots),
+		mu:       host.NewMutex(),
+		buffer:   buffer,
+		encoder:  encoder,
+	}
+}
+
+// Send sends a response. It fails if the client doesn't read its responses, or is gone.
+func (p *Pipeline[R]) Send(resp R) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.encode(resp)
+	return p.buffer.Flush()
+}
+
+// Go calls do in another goroutine, and sends its result. size is how many bytes the request and its response hold.
+//
+// If the client has too few free slots, Go waits, so the node reads no more from that client. If the node has too few,
+// Go does nothing and returns false.
+func (p *Pipeline[R]) Go(size int, do func() R) bool {
+	slots := int64(min(1+size/SlotBytes, ClientSlots))
+	p.slots.Acquire(context.Background(), slots)
+
+	shared := slots
+	if p.running.Load() == 0 {
+		shared = 0
+	}
+	if shared > 0 && !p.listener.slots.TryAcquire(shared) {
+		p.slots.Release(slots)
+		return false
+	}
+
+	p.running.Add(1)
+	p.listener.run(func() {
+		p.finish(do())
+		p.listener.slots.Release(shared)
+		p.slots.Release(slots)
+	})
+	return true
+}
+
+// finish sends the response to a request of Go. An error closes the connection, so the next read fails.
+func (p *Pipeline[R]) finish(resp R) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	others := p.running.Add(-1)
+	p.encode(resp)
+
+	if others > 0 { // those that have finished too can share the write
+		p.mu.Unlock()
+		runtime.Gosched()
+		p.mu.Lock()
+	}
+	p.buffer.Flush()
+}
+
+// encode writes a response to the buffer, which keeps any error for Flush. The caller holds p.mu.
+func (p *Pipeline[R]) encode(resp R) {
+	if p.BeforeSend != nil {
+		p.BeforeSend(&resp)
+	}
+	p.encoder.Encode(&resp)
+}
+
+// Wait returns when every request of Go has its response.
+func (p *Pipeline[R]) Wait() {
+	p.slots.Acquire(context.Background(), ClientSlots)
+	p.slots.Release(ClientSlots)
+}
