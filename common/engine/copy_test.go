@@ -18,6 +18,7 @@ import (
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/server"
@@ -43,11 +44,11 @@ func startStage7(t *testing.T, node, app *auth.Credentials) string {
 		Logf:          t.Logf,
 	})
 	require.NoError(t, err)
-	s := server.New(n)
-	go s.Serve(node.Listen(l, auth.Options{Log: t.Logf}))
+	clients := limits.Listen(node.Listen(l, auth.Options{Log: t.Logf}))
+	go n.Serve(clients)
 	t.Cleanup(func() {
+		clients.Close()
 		require.NoError(t, n.Close())
-		s.Shutdown()
 	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

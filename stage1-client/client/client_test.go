@@ -21,6 +21,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage1-client/api"
 	"raftworkbook/stage1-client/server"
 )
@@ -430,6 +431,7 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 			err := c.Put(t.Context(), "k", "v")
 			stop()
 			require.NoError(t, err)
+			synctest.Wait() // until the client has noticed the end of the connection
 			c.listen()
 		}
 	})
@@ -729,12 +731,10 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n := server.NewNode(server.Config{ID: "n1"})
-	s := server.New(n)
-	served := make(chan error)
-	go func() { served <- s.Serve(l) }()
+	n := server.NewNode("n1")
+	clients := limits.Listen(l)
+	go n.Serve(clients)
 	return func() {
-		s.Shutdown()
-		require.NoError(t, <-served)
+		require.NoError(t, clients.Close())
 	}
 }

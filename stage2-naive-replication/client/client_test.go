@@ -21,6 +21,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 	"raftworkbook/stage2-naive-replication/server"
@@ -444,6 +445,7 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 			err := c.Put(t.Context(), "k", "v")
 			stop()
 			require.NoError(t, err)
+			synctest.Wait() // until the client has noticed the end of the connection
 			c.listen()
 		}
 	})
@@ -744,12 +746,10 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 // startServer serves l until the returned function is called.
 func startServer(t *testing.T, l net.Listener) (stop func()) {
 	n := server.NewNode(server.Config{ID: "n1", Leader: "n1", Members: []members.Member{{ID: "n1"}}, Logf: t.Logf})
-	s := server.New(n)
-	served := make(chan error)
-	go func() { served <- s.Serve(l) }()
+	clients := limits.Listen(l)
+	go n.Serve(clients)
 	return func() {
-		s.Shutdown()
+		require.NoError(t, clients.Close())
 		n.Close()
-		require.NoError(t, <-served)
 	}
 }

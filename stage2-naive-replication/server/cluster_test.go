@@ -98,29 +98,32 @@ func (c *cluster) dialer(id string) func(ctx context.Context, addr string) (net.
 	}
 }
 
-// send sends a request to a node, as a connection does. The response comes later.
+// send passes a request to a node, and returns when it has its response or waits for that.
 func (c *cluster) send(id string, r api.Request) chan api.Response {
+	responses := c.begin(id, r)
+	synctest.Wait()
+	return responses
+}
+
+// begin passes a request to a node, as a connection does. The response comes later.
+func (c *cluster) begin(id string, r api.Request) chan api.Response {
 	n := c.node(id)
 	responses := make(chan api.Response, 1)
-	if !n.mustWait(r) {
-		responses <- n.execute(r)
-		return responses
-	}
-
-	finished := make(chan *pendingRequest, 1)
-	n.submit(&pendingRequest{request: r, finished: finished})
-	go func() {
-		p := <-finished
-		close(finished) // so that a second response panics
-		responses <- p.response
-	}()
+	go func() { responses <- n.Do(r) }()
 	return responses
+}
+
+// locked runs f between two turns of the event loop.
+func (n *Node) locked(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
 }
 
 // do sends a request to a node and returns the response.
 func (c *cluster) do(id string, r api.Request) api.Response {
 	c.t.Helper()
-	return c.receive(c.send(id, r))
+	return c.receive(c.begin(id, r))
 }
 
 // receive returns a response to send. It fails if there's none in the longest time that a request may take.
@@ -172,7 +175,7 @@ func (c *cluster) connect(id string) *testClient {
 	c.t.Helper()
 	l, err := c.network.Listen(id + ":7000")
 	require.NoError(c.t, err)
-	serve(c.t, New(c.node(id)), l)
+	serve(c.t, c.node(id), l)
 	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
 	require.NoError(c.t, err)
 	return newClient(c.t, conn)

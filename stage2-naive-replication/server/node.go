@@ -113,7 +113,6 @@ func (n *Node) Close() {
 // cleanUp runs when the event loop has ended.
 func (n *Node) cleanUp() {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-
 	n.wake()
+	n.mu.Unlock()
 }

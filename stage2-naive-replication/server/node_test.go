@@ -64,7 +64,8 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			require.GreaterOrEqual(t, time.Since(begin), want)
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
-		require.Empty(t, c.node("n1").writes.pending)
+		n := c.node("n1")
+		n.locked(func() { require.Empty(t, n.writes) })
 		require.Equal(t, "absent", c.value("n1", "x"))
 	})
 }
@@ -100,18 +101,18 @@ func TestWrite_RejectedWhenTooManyWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		var waiting []chan api.Response
-		for range maxWaiting {
-			waiting = append(waiting, c.send("n1", put("x", "1")))
-		}
-		synctest.Wait()
-		begin := time.Now()
-		require.Equal(t, api.Unavailable, c.do("n1", put("x", "1")).Error.Code)
-		require.Zero(t, time.Since(begin))
-		for _, responses := range waiting {
-			require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
-		}
+		c.flood("n1", put("x", "1"))
+
+		n := c.node("n1")
+		time.Sleep(defaultTimeout + 2*tick)
+		n.locked(func() { require.Empty(t, n.waiters) })
 	})
+}
+
+func TestWrite_CommandIsNotConcurrent(t *testing.T) {
+	r := put("x", "1")
+	r.Concurrent = true
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
 }
 
 func TestFollower_RedirectsToLeader(t *testing.T) {
@@ -181,7 +182,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		synctest.Wait()
 		require.Len(t, waiting, 1)
 		require.Equal(t, api.Timeout, (<-waiting).Error.Code)
-		require.Equal(t, api.Unavailable, c.do("n1", put("x", "1")).Error.Code)
+		require.Contains(t, c.do("n1", put("x", "1")).Error.Message, "n1 has stopped")
 	})
 }
 

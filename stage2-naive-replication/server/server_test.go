@@ -1,144 +1,31 @@
 package server
 
 import (
-	"bufio"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
-	"slices"
+	"os"
+	"strconv"
 	"strings"
 	"sync"
-	"syscall"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/limits"
-	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// newServer returns a server whose node is the only one of its cluster.
-func newServer(t *testing.T) *Server {
-	n := NewNode(Config{ID: "n1", Members: []members.Member{{ID: "n1"}}, Leader: "n1", Logf: t.Logf})
-	t.Cleanup(n.Close)
-	return New(n)
-}
-
-// A testServer serves clients over a network in memory, for tests in virtual time (testing/synctest).
-type testServer struct {
-	*Server
-	t        *testing.T
-	network  memnet.Network
-	listener *memnet.Listener
-}
-
-// startServer serves clients until the end of the test.
-func startServer(t *testing.T, s *Server) *testServer {
-	ts := &testServer{Server: s, t: t, network: memnet.Network{Buffer: 1 << 10}}
-	var err error
-	ts.listener, err = ts.network.Listen("n1")
-	require.NoError(t, err)
-	serve(t, s, ts.listener)
-	return ts
-}
-
-// serve serves the clients that connect to l until the end of the test.
-func serve(t *testing.T, s *Server, l net.Listener) {
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
-	t.Cleanup(func() {
-		s.Shutdown()
-		require.NoError(t, <-served)
-	})
-}
-
-func (s *testServer) connections() int {
-	synctest.Wait()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns)
-}
-
-// A testClient sends lines and checks the responses.
-type testClient struct {
-	net.Conn
-	t  *testing.T
-	in *bufio.Reader
-}
-
-func newClient(t *testing.T, conn net.Conn) *testClient {
-	t.Cleanup(func() { conn.Close() })
-	return &testClient{conn, t, bufio.NewReader(conn)}
-}
-
-func (s *testServer) connect() *testClient {
-	s.t.Helper()
-	conn, err := s.network.DialContext(s.t.Context(), "mem", "n1")
-	require.NoError(s.t, err)
-	synctest.Wait() // until it's accepted
-	return newClient(s.t, conn)
-}
-
-// send sends a line. write sends text that may be a part of a line or several.
-func (c *testClient) send(line string) { c.t.Helper(); c.write(line + "\n") }
-
-func (c *testClient) write(text string) {
-	c.t.Helper()
-	_, err := io.WriteString(c, text)
-	require.NoError(c.t, err)
-}
-
-// line returns the next response.
-func (c *testClient) line() string {
-	c.t.Helper()
-	line, err := c.in.ReadString('\n')
-	require.NoError(c.t, err)
-	return strings.TrimSuffix(line, "\n")
-}
-
-// expect checks the next responses, which may come in any order.
-func (c *testClient) expect(want ...string) {
-	c.t.Helper()
-	var got []string
-	for range want {
-		got = append(got, c.line())
-	}
-	slices.Sort(got)
-	slices.Sort(want)
-	require.Equal(c.t, want, got)
-}
-
-// expectError checks that the next response to request id has an error with this code.
-func (c *testClient) expectError(id int, code string) {
-	c.t.Helper()
-	require.Contains(c.t, c.line(), fmt.Sprintf(`{"id":%d,"ok":false,"error":{"code":%q,`, id, code))
-}
-
-// expectWorks checks that the server executes requests of this client.
-func (c *testClient) expectWorks() {
-	c.t.Helper()
-	c.send(`{"id":9,"op":"get","key":"absent"}`)
-	c.expect(`{"id":9,"ok":true,"found":false}`)
-}
-
-// expectClosed checks that the server has closed the connection and sent nothing more.
-func (c *testClient) expectClosed() {
-	c.t.Helper()
-	rest, err := io.ReadAll(c.in)
-	require.NoError(c.t, err)
-	require.Empty(c.t, string(rest))
-}
-
 func TestServer_ExecutesEveryOperation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startServer(t, newServer(t)).connect()
+		c := startServer(t, newNode(t)).connect()
 		for _, test := range []struct{ request, response string }{
 			{`{"id":1,"op":"put","key":"/app/color","value":"red"}`, `{"id":1,"ok":true}`},
 			{`{"id":2,"op":"get","key":"/app/color"}`, `{"id":2,"ok":true,"found":true,"value":"red"}`},
@@ -166,144 +53,290 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 	})
 }
 
-// A program that leaks connections must not lock the others out.
-func TestServer_IdleClientsMakeRoom(t *testing.T) {
+func TestConn_SplitsStreamIntoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
-		idlest := s.connect()
-		for range maxClients - 1 {
-			time.Sleep(time.Millisecond)
-			s.connect()
+		c := startServer(t, newNode(t)).connect()
+		for _, b := range []byte(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n") {
+			c.write(string(b))
+			synctest.Wait()
 		}
-		s.connect().expectWorks()
-		idlest.expectClosed()
-		require.Equal(t, maxClients, s.connections())
+		c.expect(`{"id":1,"ok":true}`)
+		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
+			`{"id":5,"op":"get","key":"other"}` + "\n" +
+			`{"id":6,"op":`)
+		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
+		c.write(`"delete","key":"k"}` + "\n")
+		c.expect(`{"id":6,"ok":true,"found":true}`)
 	})
 }
 
-func TestServer_WaitingClientIsNotIdle(t *testing.T) {
+func TestConn_AnswersRequestsInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node answers a connection's request before it begins the next").
+			Given("client", "sends put k 1, get k, put k 2, get k and so on, all at once")
+		c := startServer(t, newNode(t)).connect()
+
+		var requests strings.Builder
+		for i := 1; i <= 50; i++ {
+			fmt.Fprintf(&requests, `{"id":1,"op":"put","key":"k","value":"%d"}`+"\n", i)
+			requests.WriteString(`{"id":2,"op":"get","key":"k"}` + "\n")
+		}
+		go io.WriteString(c, requests.String())
+
+		for i := 1; i <= 50; i++ {
+			rule.Equal(must, "the response to the put", `{"id":1,"ok":true}`, c.line())
+			rule.Equal(must, "the next one", fmt.Sprintf(`{"id":2,"ok":true,"found":true,"value":"%d"}`, i), c.line())
+		}
+	})
+}
+
+func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, newNode(t)).connect()
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			"{}",
+			`"`,
+			`{"id":2,"op":"put","key":[],"value":5}`,
+			`{"id":2,"op":"put","key":"k"}`,
+			"\xff\x00",
+			"get x",
+		} {
+			must := rule.New(t, "a bad request gets an error, and the connection stays open").Given("line", "%q", line)
+			c.send(line)
+			require.Contains(must, c.line(), `"code":"bad_request"`, "the response must have the error of DecodeRequest")
+		}
+
+		c.send(`{"id":3,"op":"put","key":"k"}`)
+		c.expectError(3, api.BadRequest)
+		c.expectWorks()
+	})
+}
+
+func TestConn_AcceptsLargestValueAndLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, newNode(t)).connect()
+		value := strings.Repeat("x", api.MaxValue)
+		c.send(`{"id":1,"op":"put","key":"k","value":"` + value + `"}`)
+		c.expect(`{"id":1,"ok":true}`)
+		c.send(`{"id":2,"op":"get","key":"k"}`)
+		c.expect(`{"id":2,"ok":true,"found":true,"value":"` + value + `"}`)
+		c.send(`{"id":3,"op":"put","key":"k","value":"x` + value + `"}`)
+		c.expectError(3, api.TooLarge)
+
+		line := `{"id":4,"op":"get","key":"k2"}`
+		c.send(line + strings.Repeat(" ", api.MaxLine-len(line)-1))
+		c.expect(`{"id":4,"ok":true,"found":false}`)
+	})
+}
+
+// If the server closed the connection while it has unread bytes, TCP would reset it, and the reset could overtake the
+// error.
+func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, newNode(t)).connect()
+		c.write(strings.Repeat("x", 2*api.MaxLine))
+		c.expectError(0, api.TooLarge)
+		c.expectClosed()
+
+		begin := time.Now()
+		var err error
+		for err == nil {
+			require.LessOrEqual(t, time.Since(begin), limits.LingerTimeout)
+			time.Sleep(limits.LingerTimeout / 10)
+			_, err = c.Write([]byte("x"))
+		}
+	})
+}
+
+func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
+		c.Conn.(*memnet.Conn).CloseWrite()
+		c.expectError(0, api.BadRequest)
+		c.expectClosed()
+		s.connect().expectWorks()
+	})
+}
+
+// expectTimeout checks that the server ends the connection after exactly this time, and says why.
+func (c *testClient) expectTimeout(t testing.TB, want time.Duration) {
+	t.Helper()
+	begin := time.Now()
+	c.SetReadDeadline(begin.Add(time.Hour))
+	_, err := c.in.Peek(1)
+	require.False(t, errors.Is(err, os.ErrDeadlineExceeded),
+		"the server still waits after an hour; it must give up after %s", want)
+
+	c.expectError(0, api.Unavailable)
+	c.expectClosed()
+	rule.Equal(t, "the time until the server gives up", want, time.Since(begin))
+}
+
+func TestConn_ClosesIdleConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a client may be silent for limits.IdleTimeout before each line").
+			Given("client", "connects, and is silent for almost %s", limits.IdleTimeout)
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		time.Sleep(limits.IdleTimeout - time.Nanosecond)
+		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
+
+		must = must.Given("then", "sends one request, and nothing more")
+		c.expectWorks()
+		c.expectTimeout(must, limits.IdleTimeout)
+
+		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
+		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
+	})
+}
+
+func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a line must end within limits.LineTimeout of its first byte").
+			Given("client", "begins a line, adds a byte each second for 9s, and never ends it")
+		c := startServer(t, newNode(t)).connect()
+		time.Sleep(time.Minute)
+
+		for i := range 10 {
+			time.AfterFunc(time.Duration(i)*time.Second, func() { io.WriteString(c, " ") })
+		}
+		c.expectTimeout(must, limits.LineTimeout)
+	})
+}
+
+func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		c.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
+		c.expect(`{"id":1,"ok":true}`)
+		begin := time.Now()
+		const request = `{"id":1,"op":"get","key":"k"}` + "\n"
+		var sent atomic.Int64
+		go func() {
+			for err := error(nil); err == nil; sent.Add(1) {
+				_, err = io.WriteString(c, request)
+			}
+		}()
+		s.connect().expectWorks()
+		require.Zero(t, time.Since(begin))
+		require.Less(t, int(sent.Load()), 8<<10/len(request), "the server must stop reading when its buffers are full")
+
+		time.Sleep(limits.WriteTimeout)
+		require.Equal(t, 1, s.connections())
+	})
+}
+
+func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
+	for name, request := range map[string]string{
+		"write": `{"id":1,"op":"cas","key":"large","value":"","concurrent":true}`, // each returns the large value
+		"list":  `{"id":1,"op":"list","concurrent":true}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				c.put("n1", "large", strings.Repeat("x", api.MaxValue))
+				for i := range 1000 {
+					c.put("n1", strings.Repeat("k", 100)+strconv.Itoa(i), "")
+				}
+				client := c.connect("n1")
+				go io.WriteString(client, strings.Repeat(request+"\n", 10*limits.ClientSlots))
+				synctest.Wait()
+				begin := time.Now()
+				for range 10 { // the stale reads wait for one of these
+					c.put("n1", "x", "1")
+				}
+				require.Zero(t, time.Since(begin))
+				client.Close()
+			})
+		})
+	}
+}
+
+func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		s := startServer(t, New(c.node("n1")))
-		writer := s.connect()
-		writer.send(`{"id":1,"op":"put","key":"k","value":"v","timeout_ms":100}`)
-		time.Sleep(time.Millisecond)
-		first := s.connect()
-		time.Sleep(time.Millisecond)
-		second := s.connect()
-		for range maxClients - 3 {
-			s.connect().write("{") // it's busy until the line ends
-		}
-
-		s.connect().write("{")
-		writer.expectError(1, api.Timeout)
-		first.expectClosed()
-
-		// The writer is idle now, but only since its response.
-		for _, idlest := range []*testClient{second, writer} {
-			synctest.Wait()
-			s.connect().write("{")
-			idlest.expectClosed()
-		}
-	})
-}
-
-func TestServer_RejectsTooManyClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
-		for range maxClients {
-			s.connect().write("{") // it's busy until the line ends
-		}
-		synctest.Wait()
-		rejected := s.connect()
-		rejected.expectError(0, api.Unavailable)
-		rejected.expectClosed()
-		rejected.Close()
-		for range maxRejected {
-			s.connect()
-		}
-		s.connect().expectClosed() // without an error
-	})
-}
-
-func TestServer_AcceptsAgainAfterError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
+		client := c.connect("n1")
 		begin := time.Now()
-		const failures = 20
-		for range failures {
-			s.listener.FailAccept(syscall.EMFILE)
-		}
-		s.connect().expectWorks()
-		require.Greater(t, time.Since(begin), time.Second, "it must not use up a CPU")
-		require.Less(t, time.Since(begin), failures*time.Second)
+		client.send(`{"id":1,"op":"put","key":"x","value":"1","timeout_ms":5000,"concurrent":true}`)
+		client.send(`{"id":2,"op":"get"}`)
+		client.send(`{"id":3,"op":"put","key":"x","value":"2"}`)
+		client.send(`{"id":4,"op":"get"}`)
+
+		client.expectError(2, api.BadRequest)
+		require.Zero(t, time.Since(begin))
+		client.expectError(3, api.Timeout)
+		client.expectError(4, api.BadRequest)
+		client.expectError(1, api.Timeout)
 	})
 }
 
-func TestShutdown_AnswersRequestsThatHaveArrived(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
-		idle := s.connect()
-		busy := s.connect()
-		halfLine := s.connect()
-		busy.write(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n" + `{"id":2,"op":"get","key":"other"}` + "\n")
-		halfLine.write(`{"id":3,"op":"put",`)
-		synctest.Wait()
-		done := make(chan struct{})
-		go func() { s.Shutdown(); close(done) }()
+// flood sends a concurrent request from so many clients that the node has to reject some. It checks that, and returns
+// the server.
+func (c *cluster) flood(id string, r api.Request) *testServer {
+	c.t.Helper()
+	r.Concurrent = true
+	line, err := json.Marshal(r)
+	require.NoError(c.t, err)
 
-		busy.expect(`{"id":1,"ok":true}`, `{"id":2,"ok":true,"found":false}`)
-		for _, c := range []*testClient{idle, busy, halfLine} {
-			c.expect(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 is shutting down"}}`)
-			c.expectClosed()
-			c.Close()
-		}
-		<-done
-		_, err := s.network.DialContext(t.Context(), "mem", "n1")
-		require.ErrorIs(t, err, syscall.ECONNREFUSED)
-	})
+	s := startServer(c.t, c.node(id))
+	begin := time.Now()
+	var last *testClient
+	for range limits.NodeSlots/limits.ClientSlots + 1 {
+		last = s.connect()
+		go io.WriteString(last, strings.Repeat(string(line)+"\n", limits.ClientSlots))
+		synctest.Wait()
+	}
+
+	require.Contains(c.t, last.line(), errBusy.Message)
+	require.Zero(c.t, time.Since(begin))
+	return s
 }
 
-func TestShutdown_DoesNotWaitForClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
-		s.connect() // sends nothing, and never closes
-		slow := s.connect()
-		slow.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
-		slow.expect(`{"id":1,"ok":true}`)
-		slow.write(strings.Repeat(`{"id":1,"op":"get","key":"k"}`+"\n", 20))
-		synctest.Wait()
-
-		left := make(chan struct{})
-		go func() { // it reads a little at a time, so no single write to it is late
-			defer close(left)
-			for err := error(nil); err == nil; time.Sleep(time.Second) {
-				_, err = io.CopyN(io.Discard, slow, 20<<10)
+func TestConn_BoundsWaitingWrites(t *testing.T) {
+	for length, batch := range map[int]int{
+		1:                     limits.ClientSlots,
+		15 * limits.SlotBytes: limits.ClientSlots / 16,
+		api.MaxValue:          limits.ClientSlots / 33,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.crash("n2", "n3")
+			client := c.connect("n1")
+			begin := time.Now()
+			go func() {
+				value := strings.Repeat("v", length)
+				line := `{"id":1,"op":"put","key":"x","value":"` + value + `","concurrent":true}` + "\n"
+				io.WriteString(client, strings.Repeat(line, 2*batch))
+				client.Conn.(*memnet.Conn).CloseWrite() // it still gets every response
+			}()
+			for i := range 2 * batch {
+				client.expectError(1, api.Timeout)
+				// the second half must wait for responses to the first
+				require.Equal(t, time.Duration(1+i/batch)*defaultTimeout, time.Since(begin).Truncate(defaultTimeout))
 			}
-		}()
-
-		begin := time.Now()
-		s.Shutdown()
-		require.Equal(t, limits.WriteTimeout+lingerTimeout, time.Since(begin))
-		require.Zero(t, s.connections())
-		<-left
-	})
+			client.expectClosed()
+		})
+	}
 }
 
-func TestShutdown_ClosesConnectionAcceptedLate(t *testing.T) {
+// A web page can make a browser send this, without its user's knowledge.
+func TestConn_EndsAfterHTTPRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newServer(t))
-		synctest.Wait()
-		s.Shutdown()
-		s.Shutdown() // a second one does no harm
-		client, conn := memnet.Pipe(0)
-		s.start(conn)
-		newClient(t, client).expectClosed()
-		l, err := s.network.Listen("n1")
-		require.NoError(t, err)
-		require.NoError(t, s.Serve(l))
-		require.ErrorIs(t, l.Close(), net.ErrClosed)
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		c.write("POST / HTTP/1.1\r\nHost: 127.0.0.1:7001\r\n\r\n" + `{"id":1,"op":"put","key":"k","value":"v"}` + "\n")
+		c.expectError(0, api.BadRequest)
+		c.expectClosed()
+		other := s.connect()
+		other.send(`{"id":1,"op":"get","key":"k"}`)
+		other.expect(`{"id":1,"ok":true,"found":false}`)
 	})
 }
 
@@ -311,7 +344,7 @@ func TestShutdown_ClosesConnectionAcceptedLate(t *testing.T) {
 func startTCP(t *testing.T) (connect func() *testClient) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	serve(t, newServer(t), l)
+	serve(t, newNode(t), l)
 	return func() *testClient {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		require.NoError(t, err)

@@ -165,8 +165,8 @@ func (n *Node) Close() error {
 // cleanUp runs when the event loop has ended.
 func (n *Node) cleanUp() {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-
 	n.wake()
+	n.mu.Unlock()
+
 	n.wal.Close()
 }

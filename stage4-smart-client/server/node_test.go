@@ -99,7 +99,7 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 		}
 
 		n := c.node("n1")
-		n.call(func() { require.Empty(t, n.writes.pending) })
+		n.locked(func() { require.Empty(t, n.writes) })
 		require.Equal(t, "absent", c.value("n1", "x"))
 	})
 }
@@ -136,18 +136,18 @@ func TestWrite_RejectedWhenTooManyWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
-		var waiting []chan api.Response
-		for range maxWaiting {
-			waiting = append(waiting, c.send("n1", put("x", "1")))
-		}
-		synctest.Wait()
-		begin := time.Now()
-		require.Equal(t, api.Unavailable, c.do("n1", put("x", "1")).Error.Code)
-		require.Zero(t, time.Since(begin))
-		for _, responses := range waiting {
-			require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
-		}
+		c.flood("n1", put("x", "1"))
+
+		n := c.node("n1")
+		time.Sleep(defaultTimeout + 2*tick)
+		n.locked(func() { require.Empty(t, n.waiters) })
 	})
+}
+
+func TestWrite_CommandIsNotConcurrent(t *testing.T) {
+	r := put("x", "1")
+	r.Concurrent = true
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
 }
 
 func TestFollower_RedirectsToLeader(t *testing.T) {
@@ -217,7 +217,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		synctest.Wait()
 		require.Len(t, waiting, 1)
 		require.Equal(t, api.Timeout, (<-waiting).Error.Code)
-		require.Equal(t, api.Unavailable, c.do("n1", put("x", "1")).Error.Code)
+		require.Contains(t, c.do("n1", put("x", "1")).Error.Message, "n1 has stopped")
 	})
 }
 
@@ -296,7 +296,7 @@ func TestFollower_GetsCommandsByteForByte(t *testing.T) {
 
 		entries := func(id string) (all []raft.Entry) {
 			n := c.node(id)
-			n.call(func() { all = n.core.Entries(0) })
+			n.locked(func() { all = n.core.Entries(0) })
 			return all
 		}
 		require.Equal(t, entries("n1"), entries("n2"))
@@ -327,13 +327,28 @@ func TestNode_WritesShareOneSync(t *testing.T) {
 		var waiting []chan api.Response
 		for range 100 {
 			waiting = append(waiting, c.send("n1", put("x", "1")))
-			synctest.Wait()
 		}
 		release()
 		for _, responses := range waiting {
 			require.True(t, c.receive(responses).OK)
 		}
 		require.EqualValues(t, 2, syncs.Load(), "one for the first write, and one for those that came meanwhile")
+	})
+}
+
+func TestFollower_MessagesShareOneSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		syncs, release := c.blockSyncs("n2")
+		for range maxInflight {
+			c.put("n1", "x", "1")
+			synctest.Wait()
+		}
+
+		release()
+		synctest.Wait()
+		require.Equal(t, c.status("n1").LastIndex, c.status("n2").LastIndex)
+		require.EqualValues(t, 2, syncs.Load(), "one for the first message, and one for those that came meanwhile")
 	})
 }
 
@@ -480,7 +495,7 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				require.Error(must, n.Context().Err(), "%s still runs; handleReady must return the disk's error", id)
 				require.ErrorIs(must, n.Close(), broken, "handleReady must return the disk's error, or wrap it")
 				rule.Equal(must, "the client's error", api.Timeout, resp.Error.Code) // the outcome is unknown
-				require.Equal(t, api.Unavailable, c.do(id, put("x", "2")).Error.Code)
+				require.False(t, c.do(id, put("x", "2")).OK)
 
 				c.restart(id)
 				c.lead(other) // its log may be longer

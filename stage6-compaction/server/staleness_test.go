@@ -122,7 +122,7 @@ func TestStaleness_CountsPause(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
 			begin := time.Now()
-			go c.node(id).call(func() { time.Sleep(time.Minute) })
+			go c.node(id).locked(func() { time.Sleep(time.Minute) })
 			time.Sleep(time.Minute - time.Millisecond)
 			require.GreaterOrEqual(t, c.staleness(id), time.Since(begin))
 			time.Sleep(4 * heartbeat)

@@ -2,7 +2,6 @@ package limits
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +30,6 @@ var newline = []byte("\n")
 type Conn struct {
 	conn     net.Conn
 	listener *Listener
-	unwatch  func() bool // after it, closing the listener doesn't close conn
 
 	lineDeadline time.Time // for the line that has begun; zero until Read waits for its rest
 
@@ -42,12 +40,7 @@ type Conn struct {
 }
 
 func newConn(l *Listener, conn net.Conn) *Conn {
-	return &Conn{
-		conn:       conn,
-		listener:   l,
-		unwatch:    context.AfterFunc(l.ctx, func() { conn.Close() }),
-		answeredAt: time.Now(),
-	}
+	return &Conn{conn: conn, listener: l, answeredAt: time.Now()}
 }
 
 // Read waits at most IdleTimeout for a line to begin. All of its rest must arrive within LineTimeout, or a client could
@@ -124,6 +117,8 @@ func (c *Conn) Close() error {
 
 // abort ends the connection at once.
 func (c *Conn) abort() error {
-	c.unwatch()
+	if tls, ok := c.conn.(interface{ NetConn() net.Conn }); ok {
+		return tls.NetConn().Close() // TLS would wait until the client has room for its goodbye
+	}
 	return c.conn.Close()
 }

@@ -1,7 +1,6 @@
 package limits
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"sync"
@@ -25,29 +24,26 @@ const tooMany = `{"id":0,"ok":false,"error":{"code":"unavailable",` +
 // been idle longest, so a program that leaks connections can't lock the others out. If none is idle, it's rejected.
 type Listener struct {
 	listener net.Listener
-	ctx      context.Context // ends with Close
-	cancel   context.CancelFunc
 	rejected *semaphore.Weighted
 
 	// What the pipelines of all clients share.
 	slots *semaphore.Weighted
 	work  chan func() // for goroutines that have nothing to do
 
-	mu    sync.Mutex
-	conns map[*Conn]struct{}
+	mu     sync.Mutex
+	conns  map[*Conn]struct{} // nil after Close
+	closed chan struct{}
 }
 
 // Listen returns a Listener for the clients that connect to l.
 func Listen(l net.Listener) *Listener {
-	ctx, cancel := context.WithCancel(context.Background())
 	return &Listener{
 		listener: l,
-		ctx:      ctx,
-		cancel:   cancel,
 		rejected: semaphore.NewWeighted(maxRejected),
 		slots:    semaphore.NewWeighted(NodeSlots),
 		work:     make(chan func()),
 		conns:    map[*Conn]struct{}{},
+		closed:   make(chan struct{}),
 	}
 }
 
@@ -72,6 +68,10 @@ func (l *Listener) admit(c *Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	if l.conns == nil {
+		c.abort()
+		return false
+	}
 	if len(l.conns) == MaxClients {
 		idlest := l.idlest()
 		if idlest == nil {
@@ -133,7 +133,7 @@ func (l *Listener) runUntilClosed(f func()) {
 		f()
 		select {
 		case f = <-l.work:
-		case <-l.ctx.Done():
+		case <-l.closed:
 			return
 		}
 	}
@@ -141,6 +141,16 @@ func (l *Listener) runUntilClosed(f func()) {
 
 // Close closes the listener and all connections. It waits for no client, so to them it looks like a crash.
 func (l *Listener) Close() error {
-	l.cancel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conns == nil {
+		return net.ErrClosed
+	}
+
+	for c := range l.conns {
+		c.abort()
+	}
+	l.conns = nil
+	close(l.closed)
 	return l.listener.Close()
 }

@@ -1,0 +1,51 @@
+package limits
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// expectTooSlow checks that the server gives up reading after exactly this time.
+func (c *testClient) expectTooSlow(want time.Duration) {
+	c.t.Helper()
+	begin := time.Now()
+	_, err := io.Copy(io.Discard, c.server)
+	require.ErrorIs(c.t, err, ErrTooSlow)
+	require.Equal(c.t, want, time.Since(begin))
+}
+
+// The start of a line may have arrived with an earlier request, which took long.
+func TestConn_TimesLineOnlyWhileItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNode(t).connect()
+		c.send("request\nhalf a")
+		time.Sleep(2 * LineTimeout)
+		c.expectTooSlow(LineTimeout)
+	})
+}
+
+func TestConn_GivesEachLineItsOwnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNode(t).connect()
+		for i := range 5 { // no piece ends with a line
+			time.AfterFunc(time.Duration(i)*LineTimeout/2, func() { io.WriteString(c, "end\nstart") })
+		}
+		c.expectTooSlow(3 * LineTimeout)
+	})
+}
+
+func TestConn_FailedWriteEndsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNode(t).connect()
+		begin := time.Now()
+		go c.server.Write(make([]byte, 1<<20))
+
+		_, err := c.server.Read(make([]byte, 1))
+		require.Error(t, err)
+		require.Equal(t, WriteTimeout, time.Since(begin))
+	})
+}

@@ -1,0 +1,124 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// newNode returns a node that's the only one of its cluster.
+func newNode(t *testing.T) *Node {
+	n := newFollowers(t, 1).node("n1")
+	n.Lead()
+	return n
+}
+
+// A testServer serves clients over a network in memory, for tests in virtual time (testing/synctest).
+type testServer struct {
+	t       *testing.T
+	node    *Node
+	network memnet.Network
+}
+
+// startServer serves clients until the end of the test.
+func startServer(t *testing.T, n *Node) *testServer {
+	s := &testServer{t: t, node: n, network: memnet.Network{Buffer: 1 << 10}}
+	l, err := s.network.Listen("n1")
+	require.NoError(t, err)
+	serve(t, n, l)
+	return s
+}
+
+// serve serves the clients that connect to l until the result is closed, or the test ends.
+func serve(t *testing.T, n *Node, l net.Listener) io.Closer {
+	clients := limits.Listen(l)
+	go n.Serve(clients)
+	t.Cleanup(func() { clients.Close() })
+	return clients
+}
+
+func (s *testServer) connections() int {
+	synctest.Wait()
+	return int(s.node.clients.Load())
+}
+
+// A testClient sends lines and checks the responses.
+type testClient struct {
+	net.Conn
+	t  *testing.T
+	in *bufio.Reader
+}
+
+func newClient(t *testing.T, conn net.Conn) *testClient {
+	t.Cleanup(func() { conn.Close() })
+	return &testClient{conn, t, bufio.NewReader(conn)}
+}
+
+func (s *testServer) connect() *testClient {
+	s.t.Helper()
+	conn, err := s.network.DialContext(s.t.Context(), "mem", "n1")
+	require.NoError(s.t, err)
+	synctest.Wait() // until it's accepted
+	return newClient(s.t, conn)
+}
+
+// send sends a line. write sends text that may be a part of a line or several.
+func (c *testClient) send(line string) { c.t.Helper(); c.write(line + "\n") }
+
+func (c *testClient) write(text string) {
+	c.t.Helper()
+	_, err := io.WriteString(c, text)
+	require.NoError(c.t, err)
+}
+
+// line returns the next response. It leaves out the index and the staleness, which have tests of their own.
+func (c *testClient) line() string {
+	c.t.Helper()
+	line, err := c.in.ReadString('\n')
+	require.NoError(c.t, err)
+	return indexOrStaleness.ReplaceAllString(strings.TrimSuffix(line, "\n"), "")
+}
+
+var indexOrStaleness = regexp.MustCompile(`,"(index|staleness_ms)":\d+`)
+
+// expect checks the next responses.
+func (c *testClient) expect(want ...string) {
+	c.t.Helper()
+	for _, line := range want {
+		require.Equal(c.t, line, c.line())
+	}
+}
+
+// expectError checks that the next response to request id has an error with this code.
+func (c *testClient) expectError(id int, code string) {
+	c.t.Helper()
+	require.Contains(c.t, c.line(), fmt.Sprintf(`{"id":%d,"ok":false,"error":{"code":%q,`, id, code))
+}
+
+// expectWorks checks that the server executes requests of this client.
+func (c *testClient) expectWorks() {
+	c.t.Helper()
+	c.send(`{"id":9,"op":"get","key":"absent"}`)
+	c.expect(`{"id":9,"ok":true,"found":false}`)
+}
+
+// expectClosed checks that the server has closed the connection and sent nothing more.
+func (c *testClient) expectClosed() {
+	c.t.Helper()
+	rest, err := io.ReadAll(c.in)
+	require.NoError(c.t, err)
+	require.Empty(c.t, string(rest))
+}
