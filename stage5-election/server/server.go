@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	"raftworkbook/common/node/limits"
@@ -17,14 +18,17 @@ const (
 	maxTimeout = 10 * time.Second
 )
 
-// Serve gives each client a goroutine of its own, until l is closed.
+// Serve gives each client a goroutine of its own. It returns when l is closed, and those goroutines have ended.
 func (n *Node) Serve(l *limits.Listener) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+
 	for {
 		conn, err := l.Accept()
 		if err != nil {
 			return
 		}
-		go n.serveClient(conn)
+		clients.Go(func() { n.serveClient(conn) })
 	}
 }
 
