@@ -139,9 +139,7 @@ func (c *testClient) put(ctx context.Context, key, value string) error {
 }
 
 func (c *testClient) conn() *conn {
-	slot := c.nodes[0].current
-	conn := <-slot
-	slot <- conn
+	conn, _ := c.nodes[0].slot.Get(context.Background())
 	return conn
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/redial"
 	"raftworkbook/stage5-election/api"
 )
 
@@ -265,7 +266,7 @@ func TestRetry_DialOutlivesAttempt(t *testing.T) {
 func TestRetry_ReplacesDialThatHangs(t *testing.T) {
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if time.Since(c.started) < dialTimeout {
+			if time.Since(c.started) < redial.Timeout {
 				return hangingDial(ctx, network, addr)
 			}
 			return c.network.DialContext(ctx, network, addr)

@@ -17,14 +17,12 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"raftworkbook/common/node/redial"
 	"raftworkbook/stage6-compaction/api"
 )
 
 // callTimeout bounds a call whose context has no deadline.
 const callTimeout = 10 * time.Second
-
-// dialTimeout bounds how long it may take to make a connection.
-const dialTimeout = 5 * time.Second
 
 // maxNodes bounds how many servers a client remembers, because redirects can name any number.
 const maxNodes = 64
@@ -46,7 +44,7 @@ type Client struct {
 	// session holds the session, or nil. It's also a lock: take the value out, and put one back.
 	session chan *session
 	ctx     context.Context // canceled by Close
-	cancel  context.CancelFunc
+	cancel  context.CancelCauseFunc
 
 	mu     sync.Mutex
 	nodes  []*node
@@ -58,10 +56,9 @@ type Client struct {
 type node struct {
 	client *Client
 	addr   string
+	slot   *redial.Slot[conn]
 	// problem is what went wrong with the latest request or dial, or nil.
 	problem atomic.Pointer[string]
-	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
-	current chan *conn
 }
 
 // New returns a client of the cluster with these servers, at least one. It doesn't connect yet.
@@ -71,7 +68,7 @@ func New(servers ...string) *Client {
 		Random:  rand.IntN,
 		session: make(chan *session, 1),
 	}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.session <- nil
 
 	for _, addr := range servers {
@@ -90,8 +87,8 @@ func (c *Client) nodeAt(addr string) *node {
 		return nil
 	}
 
-	n := &node{client: c, addr: addr, current: make(chan *conn, 1)}
-	n.current <- nil
+	n := &node{client: c, addr: addr}
+	n.slot = redial.New(c.ctx, n.dial, (*conn).alive)
 	c.nodes = append(c.nodes, n)
 	return n
 }
@@ -114,20 +111,18 @@ func (c *Client) allNodes() []*node {
 
 // Close closes all connections and fails all pending calls. It returns when all goroutines of the client have ended.
 func (c *Client) Close() {
-	c.cancel()
+	c.cancel(errClosed)
 	for _, n := range c.allNodes() {
-		n.close()
+		n.close(errClosed)
 	}
 }
 
-// close closes the connection.
-func (n *node) close() {
-	conn := <-n.current
-	if conn != nil {
-		conn.close(errClosed)
+// close closes the connection and prevents new ones.
+func (n *node) close(why error) {
+	if conn := n.slot.Close(why); conn != nil {
+		conn.close(why)
 		conn.running.Wait()
 	}
-	n.current <- conn
 }
 
 // Do sends a request and returns the response. It chooses the request's ID, timeout, session and sequence number.
@@ -187,9 +182,9 @@ func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.E
 func (n *node) sendOnce(ctx context.Context, r api.Request) (api.Response, *api.Error) {
 	r.ID = n.client.lastID.Add(1) // never reused, so a late response can't reach another call
 	r.Concurrent = true           // calls share the connection, and one that waits must not hold up the others
-	conn, err := n.connect(ctx)
-	if err != nil {
-		return api.Response{}, err
+	conn, dialErr := n.slot.Get(ctx)
+	if dialErr != nil {
+		return api.Response{}, n.unreachable(dialErr)
 	}
 
 	// The server gets a little less time, so that its error arrives before ctx ends.
@@ -212,52 +207,13 @@ func validate(r api.Request) *api.Error {
 	return r.Check()
 }
 
-// connect returns the open connection, or makes one. Concurrent callers wait for the one that dials.
-func (n *node) connect(ctx context.Context) (*conn, *api.Error) {
-	var current *conn
-	select {
-	case current = <-n.current:
-	case <-ctx.Done():
-		return nil, n.unreachable(context.Cause(ctx))
-	}
-	if current != nil && current.alive() {
-		n.current <- current
-		return current, nil
-	}
-
-	// The dial goes on when ctx ends. A distant server may take longer than one attempt, and the next one needs it too.
-	var err *api.Error
-	dialed := make(chan struct{})
-	go func() {
-		current, err = n.dial()
-		if err != nil && n.client.ctx.Err() == nil {
-			n.noteProblem(err) // the caller may have left
-		}
-		close(dialed)
-		n.current <- current
-	}()
-
-	select {
-	case <-dialed:
-		return current, err
-	case <-ctx.Done():
-		return nil, n.unreachable(context.Cause(ctx))
-	}
-}
-
-// dial makes a connection. The caller holds n.current.
-func (n *node) dial() (*conn, *api.Error) {
-	if n.client.ctx.Err() != nil {
-		return nil, n.unreachable(errClosed)
-	}
-
-	ctx, cancel := context.WithTimeout(n.client.ctx, dialTimeout)
-	defer cancel()
+// dial makes a connection for n.slot.
+func (n *node) dial(ctx context.Context) (*conn, error) {
 	fresh, err := n.client.Dial(ctx, "tcp", n.addr)
 	if err != nil {
-		return nil, n.unreachable(err)
+		n.noteProblem(n.unreachable(err)) // the call that needed it may have gone on to another server
+		return nil, err
 	}
-
 	return newConn(fresh), nil
 }
 

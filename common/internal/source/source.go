@@ -79,7 +79,7 @@ func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 func declPattern(name string) *regexp.Regexp {
 	receiver, method, isMethod := strings.Cut(regexp.QuoteMeta(name), `\.`)
 	if isMethod {
-		return regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?` + receiver + `\) ` + method + `\b`)
+		return regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?` + receiver + `(?:\[.*?\])?\) ` + method + `\b`)
 	}
 	return regexp.MustCompile(`(?m)^(?:func|type|var|const) ` + regexp.QuoteMeta(name) + `\b`)
 }
