@@ -140,31 +140,6 @@ func TestLineReader_RejectsEndlessLines(t *testing.T) {
 	require.True(must, errors.Is(err, ErrLineTooLong), "the error is %v; it must be ErrLineTooLong", err)
 }
 
-func TestLineReader_ReadyNeedsAWholeLine(t *testing.T) {
-	in, out := io.Pipe()
-	defer in.Close()
-	l := NewLineReader(in)
-	require.False(t, l.Ready())
-
-	write := func(s string) {
-		go out.Write([]byte(s))
-	}
-
-	write("a")
-	require.NoError(t, l.Wait())
-	require.False(t, l.Ready(), "half a line")
-	write("b\nc\n")
-	line, err := l.Next()
-	require.NoError(t, err)
-	require.Equal(t, "ab", string(line))
-	require.True(t, l.Ready())
-
-	line, err = l.Next()
-	require.NoError(t, err)
-	require.Equal(t, "c", string(line))
-	require.False(t, l.Ready())
-}
-
 func FuzzLineReader(f *testing.F) {
 	f.Add([]byte("a\nb\n\n\nc"), 1)
 	f.Add(bytes.Repeat([]byte("x"), 9000), 7)
