@@ -22,6 +22,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/server"
@@ -139,9 +140,7 @@ func (c *testClient) put(ctx context.Context, key, value string) error {
 }
 
 func (c *testClient) conn() *conn {
-	slot := c.nodes[0].current
-	conn := <-slot
-	slot <- conn
+	conn, _ := c.nodes[0].slot.Get(context.Background())
 	return conn
 }
 
@@ -449,6 +448,7 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 			err := c.Put(t.Context(), "k", "v")
 			stop()
 			require.NoError(t, err)
+			synctest.Wait() // until the client has noticed the end of the connection
 			c.listen()
 		}
 	})
@@ -757,12 +757,10 @@ func startServer(t *testing.T, l net.Listener) (stop func()) {
 	})
 	require.NoError(t, err)
 	n.Lead()
-	s := server.New(n)
-	served := make(chan error)
-	go func() { served <- s.Serve(l) }()
+	clients := limits.Listen(l)
+	go n.Serve(clients)
 	return func() {
-		s.Shutdown()
+		require.NoError(t, clients.Close())
 		n.Close()
-		require.NoError(t, <-served)
 	}
 }
