@@ -57,8 +57,8 @@ func encodeCommand(r api.Request) json.RawMessage {
 // apply executes a replicated write on the store, and passes the response to its client if that waits at this node.
 // Any other command is logged and ignored.
 func (n *Node) apply(e naive.Entry) {
-	r, err := api.DecodeRequest(e.Command)
-	if err != nil || r.Kind() != api.Write {
+	r, isWrite := api.DecodeCommand(e.Command)
+	if !isWrite {
 		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
 		return
 	}

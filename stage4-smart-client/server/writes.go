@@ -74,8 +74,8 @@ func (n *Node) apply(e raft.Entry) {
 		return // not a write, such as the empty entry that starts a term
 	}
 
-	r, err := api.DecodeRequest(e.Command)
-	if err != nil || r.Kind() != api.Write {
+	r, isWrite := api.DecodeCommand(e.Command)
+	if !isWrite {
 		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
 		return
 	}

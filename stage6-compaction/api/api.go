@@ -269,4 +269,11 @@ func (r *Request) uses(field string) bool {
 	}
 }
 
-func inList(words, word string) bool { return slices.Contains(strings.Fields(words), word) }
+func inList(words, word string) bool {
+	for w := range strings.SplitSeq(words, " ") {
+		if w == word {
+			return true
+		}
+	}
+	return false
+}

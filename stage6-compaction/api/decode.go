@@ -35,12 +35,9 @@ func DecodeRequest(line []byte) (Request, *Error) {
 // checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. r is from line.
 func (r *Request) checkFields(line []byte) *Error {
 	fields := reflect.ValueOf(r).Elem()
-	for i := range fields.NumField() {
-		if fields.Field(i).IsZero() {
-			continue // like a missing field, it asks for nothing
-		}
-		name, _, _ := strings.Cut(fields.Type().Field(i).Tag.Get("json"), ",")
-		if !r.uses(name) {
+	for i, name := range fieldNames {
+		isSet := !fields.Field(i).IsZero() // like a missing field, a zero asks for nothing
+		if isSet && !r.uses(name) {
 			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, name)
 		}
 	}
@@ -50,6 +47,15 @@ func (r *Request) checkFields(line []byte) *Error {
 	}
 	return nil
 }
+
+// fieldNames are the names that the fields of a Request have in JSON, in their order.
+var fieldNames = func() (names []string) {
+	for field := range reflect.TypeFor[Request]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		names = append(names, name)
+	}
+	return names
+}()
 
 // expectsNull reports whether a line has "expect":null. That's a condition too, but a Request doesn't show it.
 func expectsNull(line []byte) bool {
