@@ -182,7 +182,7 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withSnapshots(2000))
-		c.appendTimes("n1", "a", 3)
+		c.appendTimes("n1", "a", 10) // makes the old log longer than the leader's snapshot
 		c.waitForHeartbeat()
 
 		_, release := c.blockSnapshot("n3")
@@ -191,6 +191,7 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 
 		c.isolate("n3")
 		c.appendTimes("n1", "a", 100)
+		require.Nil(t, <-c.snapshot("n1"))
 		c.heal()
 		time.Sleep(reconnectTime)
 		installed := c.status("n3").SnapshotIndex
@@ -205,7 +206,7 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 
 		c.restart("n3")
 		require.GreaterOrEqual(t, c.status("n3").SnapshotIndex, installed)
-		c.requireValue("x", strings.Repeat("a", 103), "n3")
+		c.requireValue("x", strings.Repeat("a", 110), "n3")
 	})
 }
 
