@@ -11,6 +11,8 @@ type Status struct {
 	Role   Role
 	Term   Term
 	Leader string // None if unknown
+	// Transferee is the node to which this leader is transferring its leadership, or None.
+	Transferee string
 
 	LastIndex   Index
 	LastTerm    Term
@@ -31,6 +33,8 @@ func (r *Raft) Status() Status {
 		Role:   r.role,
 		Term:   r.currentTerm,
 		Leader: r.leader,
+
+		Transferee: r.transferee,
 
 		LastIndex:    r.log.lastIndex(),
 		LastTerm:     r.log.lastTerm(),
