@@ -26,7 +26,7 @@ const anyNode = ""
 
 // OpenExisting is like Open, but accepts the directory of any node, and creates nothing.
 func OpenExisting(sys files.System, dir string) (*WAL, State, error) {
-	file, err := files.OpenExistingLog(sys, dir, advice)
+	file, err := files.OpenExistingLog(sys, dir, "use another backup, or the log of another node")
 	if err != nil {
 		return nil, State{}, err
 	}

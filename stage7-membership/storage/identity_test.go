@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -111,4 +112,16 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 	created, err := os.ReadDir(empty)
 	require.NoError(t, err)
 	require.Empty(t, created)
+}
+
+// One damaged log says nothing about the other members. And a backup has no node that could be replaced.
+func TestDamage_AdviceIsNoGuess(t *testing.T) {
+	damaged := bytes.Replace(logFile(), []byte("node"), []byte("nose"), 1)
+
+	_, _, err := openState(diskWithLog(t, damaged))
+	require.ErrorContains(t, err, "replace it")
+	require.NotContains(t, err.Error(), "recover")
+
+	_, _, err = OpenExisting(diskWithLog(t, damaged), "n1")
+	require.ErrorContains(t, err, "use another backup")
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // advice says what to do with a node that has lost data. An empty directory is safe, because it gets a new ID.
-const advice = "keep these files; if the other members are a majority, start this node with an empty directory " +
-	"and replace it; otherwise use recover on another node's directory, or on a backup"
+const advice = "keep this file, start the node with an empty directory, and replace it; " +
+	"that needs a running majority of the members"
 
 // A State is what a node finds on disk when it starts.
 type State struct {

@@ -1,0 +1,118 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage7-membership/storage"
+)
+
+const backedUp = "data/raft.log"
+
+// A backup copies a log from its beginning to its end, piece by piece, like cp.
+type backup struct {
+	from         files.File // nil once it's complete
+	text         []byte
+	acknowledged int // writes, when it began
+}
+
+// copyPiece copies up to size bytes more.
+func (b *backup) copyPiece(t *testing.T, size int) {
+	if b.from == nil {
+		return
+	}
+
+	piece := make([]byte, size)
+	n, err := b.from.ReadAt(piece, int64(len(b.text)))
+	b.text = append(b.text, piece[:n]...)
+	if err != nil {
+		assert.Equal(t, io.EOF, err)
+		b.from.Close()
+		b.from = nil
+	}
+}
+
+// recoverFrom replaces the disk of a stopped node by one that has only the backup, and recovers that.
+func (c *cluster) recoverFrom(id string, b *backup) {
+	c.t.Helper()
+	disk := memdisk.New(1)
+	require.NoError(c.t, disk.Mkdir("data"))
+	f, err := disk.Create(backedUp)
+	require.NoError(c.t, err)
+	_, err = f.WriteAt(b.text, 0)
+	require.NoError(c.t, err)
+	disk.Restart(memdisk.All)
+
+	wal, saved, err := storage.OpenExisting(disk, "data")
+	require.NoError(c.t, err)
+	_, err = Recover(wal, saved, nil)
+	require.NoError(c.t, err)
+	require.NoError(c.t, wal.Close())
+	c.disks[id] = disk
+}
+
+// Before each change of the leader's disk, a backup begins, and all earlier ones copy another piece.
+func TestBackup_OfRunningLeaderHasAcknowledgedWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withSnapshots(1<<10))
+		disk := c.disks["n1"]
+		value := strings.Repeat("v", 200)
+
+		var mu sync.Mutex
+		var backups []*backup
+		acknowledged, compactions := 0, 0
+		disk.SetFault(func(op memdisk.Op, _ string) error {
+			if op != memdisk.Write && op != memdisk.Sync && op != memdisk.Rename {
+				return nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+
+			if op == memdisk.Rename {
+				compactions++
+			}
+			from, err := disk.Open(backedUp)
+			assert.NoError(t, err)
+			backups = append(backups, &backup{from: from, acknowledged: acknowledged})
+			for i, b := range backups {
+				b.copyPiece(t, 64<<(i%5))
+			}
+			return nil
+		})
+
+		for i := range 30 {
+			c.put("n1", fmt.Sprint(i), value)
+			mu.Lock()
+			acknowledged++
+			mu.Unlock()
+			synctest.Wait() // for a compaction, so that each run is the same
+		}
+		disk.SetFault(nil)
+		require.GreaterOrEqual(t, compactions, 3)
+		for _, b := range backups {
+			for b.from != nil {
+				b.copyPiece(t, 1<<20)
+			}
+		}
+
+		c.crash("n1", "n2", "n3")
+		for _, b := range backups {
+			c.recoverFrom("n1", b)
+			c.start("n1")
+			c.lead("n1")
+			for i := range b.acknowledged {
+				require.Equal(t, value, c.value("n1", fmt.Sprint(i)), "write %d of %d", i, b.acknowledged)
+			}
+			c.crash("n1")
+		}
+	})
+}
