@@ -33,18 +33,8 @@ const (
 	Status = "status"
 )
 
-// A Kind says who answers an operation.
-type Kind int
-
-const (
-	Read  Kind = iota // the store, which doesn't change
-	Write             // the store, which may change
-	Local             // the node, about itself
-)
-
 // An Operation is something that a client can ask for.
 type Operation struct {
-	Kind Kind
 	// Takes are the fields that are its arguments; those with a ? may be missing.
 	Takes string
 	// Options are the other fields that it uses.
@@ -53,13 +43,13 @@ type Operation struct {
 
 // Operations has every operation by its name.
 var Operations = map[string]Operation{
-	Get:    {Kind: Read, Takes: "key"},
-	Put:    {Kind: Write, Takes: "key value"},
-	CAS:    {Kind: Write, Takes: "key expect? value"},
-	Delete: {Kind: Write, Takes: "key"},
-	Append: {Kind: Write, Takes: "key value"},
-	List:   {Kind: Read, Takes: "prefix?", Options: "delimiter after limit"},
-	Status: {Kind: Local},
+	Get:    {Takes: "key"},
+	Put:    {Takes: "key value"},
+	CAS:    {Takes: "key expect? value"},
+	Delete: {Takes: "key"},
+	Append: {Takes: "key value"},
+	List:   {Takes: "prefix?", Options: "delimiter after limit"},
+	Status: {},
 }
 
 // A Request is one line from a client. Pointers are nil where the field is missing, so that an empty value
@@ -118,11 +108,6 @@ type NodeStatus struct {
 
 // ErrorResponse is the response to request id when err is why nothing was done.
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
-
-// Kind says who answers the request.
-func (r *Request) Kind() Kind {
-	return Operations[r.Op].Kind
-}
 
 // Check returns what's wrong with the values of the request, or nil.
 func (r *Request) Check() *Error {

@@ -124,7 +124,7 @@ func traceRequest(r api.Request) *trace.Request {
 
 func traceEntry(e raft.Entry) trace.Entry {
 	entry := trace.Entry{Position: tracePosition(e.Index, e.Term), Command: e.Command}
-	if r, err := api.DecodeRequest(e.Command); err == nil {
+	if r, isWrite := api.DecodeCommand(e.Command); isWrite {
 		entry.Request = traceRequest(r)
 	}
 	return entry

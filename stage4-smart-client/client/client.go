@@ -163,6 +163,8 @@ func (c *Client) Do(ctx context.Context, r api.Request) (api.Response, error) {
 // route sends a request to the servers that can execute it.
 func (c *Client) route(ctx context.Context, r api.Request) (api.Response, *api.Error) {
 	switch {
+	case r.Op == api.Register: // the one write without a session
+		return c.newCall(ctx, r).do(ctx)
 	case r.Kind() == api.Write:
 		return c.write(ctx, r)
 	case r.Kind() == api.Read:

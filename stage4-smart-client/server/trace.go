@@ -57,8 +57,8 @@ func (n *Node) traceRetry(e raft.Entry) {
 		return
 	}
 
-	r, err := api.DecodeRequest(e.Command)
-	if err == nil && n.store.HasResponse(r.Session, r.Seq) {
+	r, isWrite := api.DecodeCommand(e.Command)
+	if isWrite && n.store.HasResponse(r.Session, r.Seq) {
 		n.tracer.turn.Retry(uint64(e.Index))
 	}
 }
@@ -137,7 +137,7 @@ func traceRequest(r api.Request) *trace.Request {
 
 func traceEntry(e raft.Entry) trace.Entry {
 	entry := trace.Entry{Position: tracePosition(e.Index, e.Term), Command: e.Command}
-	if r, err := api.DecodeRequest(e.Command); err == nil {
+	if r, isWrite := api.DecodeCommand(e.Command); isWrite {
 		entry.Request = traceRequest(r)
 	}
 	return entry

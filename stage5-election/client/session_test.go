@@ -37,6 +37,15 @@ func TestSession_NumbersWritesFromOne(t *testing.T) {
 	})
 }
 
+// Servers reject a register that has the fields of a session.
+func TestSession_RegisterIsInNone(t *testing.T) {
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Register})
+		require.NoError(t, err)
+		require.Equal(t, []tag{{}}, tags(c.requests(api.Register)))
+	})
+}
+
 func TestSession_ReadsOpenNone(t *testing.T) {
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")

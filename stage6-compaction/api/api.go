@@ -247,7 +247,7 @@ func (r *Request) Check() *Error {
 func (r *Request) checkSession() *Error {
 	both := r.Session != 0 && r.Seq != 0
 	neither := r.Session == 0 && r.Seq == 0
-	paired := both || neither || r.Op == Register
+	paired := both || neither || r.Op == Register // in the log, it has the session that the leader chose
 	if !paired || r.Done > r.Seq {
 		return Errorf(BadRequest, `"session" and "seq" need each other, and "done" can't be above "seq"`)
 	}
@@ -261,7 +261,7 @@ func (r *Request) uses(field string) bool {
 	case "id", "op", "timeout_ms", "concurrent":
 		return true
 	case "session", "seq", "done":
-		return op.Kind == Write
+		return op.Kind == Write && r.Op != Register
 	case "min_index", "max_staleness_ms":
 		return op.Kind == Read
 	default:

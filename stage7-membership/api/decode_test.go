@@ -174,6 +174,7 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Status, `"session":1,"seq":1,"done":1`, "session"},
 		{Delete, `"key":"k","min_index":1`, "min_index"},
 		{Delete, `"key":"k","max_staleness_ms":0`, "max_staleness_ms"},
+		{Register, `"session":1`, "session"},
 		{Status, `"min_index":1`, "min_index"},
 		{Get, `"key":"k","linearizable":true`, "linearizable"},
 		{Delete, `"key":"k","linearizable":true`, "linearizable"},
@@ -196,6 +197,7 @@ func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:    true,
 		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // with a field that DecodeRequest rejects
+		`{"id":1,"op":"register","session":7}`:         true,
 		`{"id":1,"op":"put","key":"k"}`:                false,
 		`{"id":1,"op":"get","key":"k"}`:                false,
 		`"put"`:                                        false,

@@ -86,6 +86,7 @@ func unusedFields(c *client) {
 		`"op":"get","key":"lock","limit":1`,
 		`"op":"get","key":"lock","session":1,"seq":1`,
 		`"op":"list","key":"lock"`,
+		`"op":"register","session":1`,
 		`"op":"status","key":"lock"`,
 	} {
 		line := `{"id":1,` + fields + `}`
