@@ -205,7 +205,7 @@ type NodeStatus struct {
 
 	// SnapshotIndex is the last entry that the snapshot replaces; 0 without a snapshot.
 	SnapshotIndex uint64 `json:"snapshot_index"`
-	// LogBytes is how much of the current log file is in use.
+	// LogBytes is how much of the log file is in use, without the snapshot.
 	LogBytes int64 `json:"log_bytes"`
 }
 

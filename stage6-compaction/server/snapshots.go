@@ -5,10 +5,11 @@ import (
 
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
+	"raftworkbook/stage6-compaction/storage"
 )
 
 const (
-	// keepDivisor is the part of SnapshotBytes that stays in the log, a quarter, for followers that are merely slow.
+	// keepDivisor is the part of SnapshotBytes that stays in memory, a quarter, for followers that are merely slow.
 	keepDivisor = 4
 	// snapshotRetry is the pause after a snapshot that couldn't be written.
 	snapshotRetry = 10 * time.Second
@@ -27,11 +28,12 @@ type snapshots struct {
 	retryAt time.Time
 }
 
-// A writtenSnapshot is on disk, unless it has an error.
+// A writtenSnapshot is on disk, at the start of the next log file, unless it has an error.
 type writtenSnapshot struct {
-	snapshot raft.Snapshot
-	keep     int // how many bytes of the log before the snapshot's end stay
-	err      error
+	snapshot   raft.Snapshot
+	keep       int // how many bytes of the log before the snapshot's end stay in memory
+	compaction *storage.Compaction
+	err        error
 }
 
 // Snapshot takes a snapshot of everything applied so far, and returns when it's on disk.
@@ -48,13 +50,19 @@ func (n *Node) Snapshot() *api.Error {
 		failure = n.snapshots.failure
 		return s.SnapshotIndex >= index || failure != nil
 	})
-	if s.SnapshotIndex < index {
+
+	switch {
+	case s.SnapshotIndex >= index:
+		return nil
+	case failure != nil:
 		return api.Errorf(api.Unavailable, "%s can't write a snapshot: %v", n.ID, failure)
+	default:
+		return api.Errorf(api.Unavailable, "%s has stopped", n.ID)
 	}
-	return nil
 }
 
-// startSnapshotIfDue starts to write a snapshot if a client waits for one, or the log has grown enough.
+// startSnapshotIfDue starts to write a snapshot if a client waits for one, or the log has grown enough. The core's log
+// must be saved, because the next file gets a copy of its end.
 func (n *Node) startSnapshotIfDue() {
 	status := n.core.Status()
 	if n.snapshots.writing || status.AppliedIndex == status.SnapshotIndex {
@@ -68,6 +76,7 @@ func (n *Node) startSnapshotIfDue() {
 	}
 
 	next := writtenSnapshot{snapshot: n.core.SnapshotMetadata()}
+	next.compaction = n.wal.BeginCompaction(n.core.Entries(next.snapshot.LastIncludedIndex))
 	if !wanted {
 		next.keep = int(n.SnapshotBytes / keepDivisor)
 	}
@@ -76,7 +85,7 @@ func (n *Node) startSnapshotIfDue() {
 	frozen := n.store.Freeze()
 	go func() {
 		next.snapshot.Data = frozen.Encode()
-		next.err = n.wal.WriteSnapshot(next.snapshot)
+		next.err = next.compaction.Write(next.snapshot)
 		n.snapshots.written <- next
 		n.askForTurn()
 	}()
@@ -91,20 +100,21 @@ func (n *Node) compactIfWritten() error {
 	n.snapshots.writing = false
 
 	if written.snapshot.LastIncludedIndex <= n.core.Status().SnapshotIndex {
-		return nil // the leader has sent a newer one meanwhile
+		written.compaction.Discard() // the leader has sent a newer one meanwhile
+		return nil
 	}
 	if written.err != nil {
 		return n.retrySnapshotLater(written.err)
 	}
 
-	if err := n.wal.UseSnapshot(written.snapshot); err != nil {
+	if err := n.wal.Switch(written.compaction); err != nil {
 		return n.retrySnapshotLater(err)
 	}
 	n.core.Compact(written.snapshot, written.keep)
 	return nil
 }
 
-// retrySnapshotLater lets the node go on with its long log after a snapshot has failed. It fails if the log is broken too.
+// retrySnapshotLater lets the node go on with its long log after a snapshot has failed, unless the log is broken too.
 func (n *Node) retrySnapshotLater(cause error) error {
 	if err := n.wal.Err(); err != nil {
 		return err
@@ -119,17 +129,9 @@ func (n *Node) retrySnapshotLater(cause error) error {
 
 // installSnapshot persists a Ready that has a snapshot from the leader, and replaces the store by that.
 func (n *Node) installSnapshot(rd raft.Ready) error {
-	if err := n.wal.Save(rd.HardState, nil); err != nil {
-		return err
-	}
-
 	// The store comes first, so that a snapshot which can't be decoded never reaches the disk.
 	if err := n.store.Restore(uint64(rd.Snapshot.LastIncludedIndex), rd.Snapshot.Data); err != nil {
 		return err
 	}
-	if err := n.wal.InstallSnapshot(*rd.Snapshot); err != nil {
-		return err
-	}
-
-	return n.wal.Save(nil, rd.Entries)
+	return n.wal.Install(*rd.Snapshot, rd.HardState, rd.Entries)
 }
