@@ -188,16 +188,18 @@ func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
 func TestGet_ManyShareOneRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3")
-		begin := time.Now()
+		before := c.lastRound("n1")
 		var waiting []chan api.Response
-		for range 100 {
-			waiting = append(waiting, c.send("n1", get("x")))
-		}
+		c.node("n1").locked(func() { // so that they arrive during one turn
+			for range 100 {
+				waiting = append(waiting, c.send("n1", get("x")))
+			}
+		})
+
 		for _, responses := range waiting {
 			require.True(t, c.receive(responses).OK)
 		}
-		require.LessOrEqual(t, time.Since(begin), 5*tick)
+		require.Less(t, c.lastRound("n1"), before+10, "rounds without messages count too")
 	})
 }
 

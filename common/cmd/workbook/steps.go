@@ -25,7 +25,7 @@ func (c diffCommand) Run(w stages.Workbook, out io.Writer) error {
 
 type carryCommand struct {
 	From string `default:"0" help:"Ignore changes to earlier stages."`
-	File string `help:"Only this file, such as server/conn.go."`
+	File string `help:"Only this file, such as server/loop.go."`
 	Base string `default:"HEAD" help:"The Git revision before the change."`
 }
 

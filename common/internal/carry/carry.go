@@ -40,7 +40,7 @@ func Run(ctx context.Context, w stages.Workbook, out io.Writer, o Options) error
 	}
 	if len(routes) == 0 {
 		return fmt.Errorf("found no change since %s; BASE=HEAD~1 carries the last commit, "+
-			"and FILE is a path inside the stage, such as server/conn.go", o.Base)
+			"and FILE is a path inside the stage, such as server/loop.go", o.Base)
 	}
 
 	var problems []error
