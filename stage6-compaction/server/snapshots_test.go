@@ -204,9 +204,10 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 		_, err := c.disks["n3"].Open(takenPath)
 		require.ErrorIs(t, err, fs.ErrNotExist, "it would take up space")
 
+		c.isolate("n3") // or the leader would send its snapshot again
 		c.restart("n3")
 		require.GreaterOrEqual(t, c.status("n3").SnapshotIndex, installed)
-		c.requireValue("x", strings.Repeat("a", 110), "n3")
+		require.Equal(t, strings.Repeat("a", 110), c.value("n3", "x"))
 	})
 }
 
