@@ -66,10 +66,7 @@ func serveClient(client net.Conn, e engine) {
 func readRequests(client net.Conn, e engine, replies chan<- api.Response, reserved chan<- struct{}) *api.Error {
 	lines := api.NewLineReader(client)
 	for {
-		if !lines.Ready() {
-			client.SetReadDeadline(time.Now().Add(idleTimeout))
-		}
-
+		client.SetReadDeadline(time.Now().Add(idleTimeout))
 		line, err := lines.Next()
 		switch {
 		case errors.Is(err, api.ErrLineTooLong):
