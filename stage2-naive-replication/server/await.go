@@ -11,8 +11,8 @@ type waiter struct {
 	woken    chan struct{}
 }
 
-// await waits for the end of a turn of the event loop at which done is true, the deadline has passed, or the node has
-// stopped.
+// await asks the event loop for a turn. It waits for the end of the first turn at which done is true, the deadline has
+// passed, or the node has stopped.
 //
 // The caller holds n.mu. Like sync.Cond.Wait, await releases it while it waits. The event loop calls done, with n.mu.
 func (n *Node) await(deadline time.Time, done func() bool) {
@@ -25,8 +25,8 @@ func (n *Node) await(deadline time.Time, done func() bool) {
 	n.askForTurn()
 
 	n.mu.Unlock()
-	defer n.mu.Lock()
 	<-w.woken
+	n.mu.Lock()
 }
 
 // wake ends the waits that are over.

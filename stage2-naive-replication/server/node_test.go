@@ -60,7 +60,7 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			r := put("x", "1")
 			r.TimeoutMS = ms
 			begin := time.Now()
-			require.Equal(t, api.Timeout, c.do("n1", r).Error.Code)
+			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
 			require.GreaterOrEqual(t, time.Since(begin), want)
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
@@ -74,7 +74,7 @@ func TestWrite_StaysOnSomeNodesAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		c.crash("n3", "n4", "n5")
-		require.Equal(t, api.Timeout, c.do("n1", put("x", "1")).Error.Code)
+		require.Equal(t, api.Timeout, errorOf(c.do("n1", put("x", "1"))).Code)
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "1", "n2")
 		c.node("n1").deliver("n3", []byte(`{"from":"n3","to":"n1","done":1}`)) // too late
@@ -118,7 +118,7 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		err := c.do("n2", put("x", "1")).Error
+		err := errorOf(c.do("n2", put("x", "1")))
 		require.Equal(t, api.NotLeader, err.Code)
 		require.Equal(t, "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
@@ -181,8 +181,8 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 		require.Len(t, waiting, 1)
-		require.Equal(t, api.Timeout, (<-waiting).Error.Code)
-		require.Contains(t, c.do("n1", put("x", "1")).Error.Message, "n1 has stopped")
+		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
 	})
 }
 

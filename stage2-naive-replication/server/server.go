@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftworkbook/common/node/limits"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 )
 
@@ -47,8 +48,8 @@ func (n *Node) serveClient(conn *limits.Conn) {
 	}
 }
 
-// serveRequests answers one request after the other, and returns the first error of lines or out. A write may wait long
-// for other nodes, so a client can mark a request as concurrent. That one gets a goroutine, and its response comes later.
+// serveRequests answers one request after the other, and returns the first error of lines or out. A write may wait
+// long for other nodes, so a client can mark a request as concurrent. That one gets a goroutine of its own.
 func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Response]) error {
 	for {
 		line, err := lines.Next()
@@ -66,7 +67,8 @@ func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Res
 		case !r.Concurrent:
 			err = out.Send(n.Do(r))
 		default:
-			started := out.Go(len(line)+responseSize(r), func() api.Response { return n.Do(r) })
+			memory := len(line) + responseSize(r) // out bounds that
+			started := out.Go(memory, func() api.Response { return n.Do(r) })
 			if !started {
 				err = out.Send(api.ErrorResponse(r.ID, errBusy))
 			}
@@ -117,6 +119,15 @@ func responseSize(r api.Request) int {
 		return 64 << 10
 	}
 	return 0
+}
+
+// notLeader sends a client to the leader.
+func (n *Node) notLeader() api.Response {
+	leader, _ := members.Find(n.Members, n.Leader)
+
+	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
+	resp.Error.Leader = leader.Client
+	return resp
 }
 
 // fail returns a response with an error.

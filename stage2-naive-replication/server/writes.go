@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
 	"raftworkbook/stage2-naive-replication/naive"
 )
@@ -23,13 +22,13 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
-	// 1. Propose it. The event loop sends it to the followers.
+	// 1. Propose it.
 	number, err := n.core.Propose(command)
 	if err != nil {
 		return n.notLeader()
 	}
 
-	// 2. Wait until the event loop has applied it.
+	// 2. Let the event loop send it to the followers, and wait until it's applied.
 	w := &pendingWrite{}
 	n.writes[number] = w
 	n.await(deadline, func() bool { return w.applied })
@@ -68,13 +67,4 @@ func (n *Node) apply(e naive.Entry) {
 		w.applied = true
 		w.response = resp
 	}
-}
-
-// notLeader sends a client to the leader.
-func (n *Node) notLeader() api.Response {
-	leader, _ := members.Find(n.Members, n.Leader)
-
-	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
-	resp.Error.Leader = leader.Client
-	return resp
 }

@@ -1,7 +1,7 @@
 // Package raft is the Raft consensus algorithm without any I/O: no clock, network, disk, goroutine or lock. That makes
 // it easy to test and to simulate.
 //
-// Each node has one [Raft]. Its event loop calls these methods, from one goroutine:
+// Each node has one [Raft]. It calls these methods, one at a time:
 //
 //	Tick()                  at a fixed interval
 //	Step(message)           when a message arrives from another node

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -189,6 +190,9 @@ func (c *cluster) receive(responses chan api.Response) api.Response {
 		return api.Response{}
 	}
 }
+
+// errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.
+func errorOf(resp api.Response) api.Error { return *cmp.Or(resp.Error, &api.Error{}) }
 
 func put(key, value string) api.Request {
 	return api.Request{ID: 7, Op: api.Put, Key: key, Value: &value}

@@ -52,7 +52,7 @@ func (n *Node) askForTurn() {
 // were waiting for that. It has n.mu throughout. So all that arrives during one fsync waits, and shares the next.
 func (n *Node) turn() error {
 	if len(n.turnWanted) > 0 {
-		<-n.turnWanted // it's this turn
+		<-n.turnWanted // this turn also serves those that asked while it waited for the lock
 	}
 	for range len(n.inbox) {
 		n.step(<-n.inbox)
@@ -67,7 +67,8 @@ func (n *Node) turn() error {
 	return nil
 }
 
-// deliver passes a message from another node to the event loop.
+// deliver puts a message from another node into the inbox. If it waited for the lock instead, a link could bring only
+// one message during each fsync.
 func (n *Node) deliver(from string, line []byte) error {
 	var m raft.Message
 	err := jsonv2.Unmarshal(line, &m)
@@ -92,9 +93,6 @@ func (n *Node) step(m raft.Message) {
 
 // handleReady saves, sends and applies each Ready, until ok is false. After an error, which is the disk's,
 // nothing that depends on the write has been sent or applied.
-//
-// Each [raft.Ready] comes from n.core.Ready, and its fields go to n.send, n.persist and n.apply.
-// n.tracer.ready gets each one first, even if it's empty, so that traces and the page can show it.
 func (n *Node) handleReady() error {
 	for {
 		rd, ok := n.core.Ready()
@@ -104,7 +102,7 @@ func (n *Node) handleReady() error {
 		}
 
 		n.send(rd.Appends) // they promise nothing, so they needn't wait for the disk
-		if err := n.persist(rd); err != nil {
+		if err := n.wal.Save(rd.HardState, rd.Entries); err != nil {
 			return err
 		}
 		n.send(rd.Messages)
@@ -112,11 +110,6 @@ func (n *Node) handleReady() error {
 			n.apply(e)
 		}
 	}
-}
-
-// persist makes durable what the core wants.
-func (n *Node) persist(rd raft.Ready) error {
-	return n.wal.Save(rd.HardState, rd.Entries)
 }
 
 // sameBytes passes commands on as they are, so that all logs are equal byte for byte.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"raftworkbook/common/node/limits"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
+	"raftworkbook/stage3-log-replication/raft"
 )
 
 const (
@@ -47,8 +49,8 @@ func (n *Node) serveClient(conn *limits.Conn) {
 	}
 }
 
-// serveRequests answers one request after the other, and returns the first error of lines or out. A write may wait long
-// for other nodes, so a client can mark a request as concurrent. That one gets a goroutine, and its response comes later.
+// serveRequests answers one request after the other, and returns the first error of lines or out. A write may wait
+// long for other nodes, so a client can mark a request as concurrent. That one gets a goroutine of its own.
 func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Response]) error {
 	for {
 		line, err := lines.Next()
@@ -66,7 +68,8 @@ func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Res
 		case !r.Concurrent:
 			err = out.Send(n.Do(r))
 		default:
-			started := out.Go(len(line)+responseSize(r), func() api.Response { return n.Do(r) })
+			memory := len(line) + responseSize(r) // out bounds that
+			started := out.Go(memory, func() api.Response { return n.Do(r) })
 			if !started {
 				err = out.Send(api.ErrorResponse(r.ID, errBusy))
 			}
@@ -117,6 +120,26 @@ func responseSize(r api.Request) int {
 		return 64 << 10
 	}
 	return 0
+}
+
+// reject responds to a request that the core has rejected with err, and that therefore had no effect.
+func (n *Node) reject(err error) api.Response {
+	if err == raft.ErrNotLeader {
+		return n.notLeader(n.core.Status().Leader)
+	}
+	return fail(api.Unavailable, "%v; retry", err)
+}
+
+// notLeader sends a client to the leader.
+func (n *Node) notLeader(leaderID string) api.Response {
+	leader, ok := members.Find(n.Members, leaderID)
+	if !ok {
+		return fail(api.Unavailable, "%s is not the leader and doesn't know who is; retry, or ask another node", n.ID)
+	}
+
+	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
+	resp.Error.Leader = leader.Client
+	return resp
 }
 
 // fail returns a response with an error.

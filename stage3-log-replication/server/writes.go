@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"time"
 
-	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
 	"raftworkbook/stage3-log-replication/raft"
 )
@@ -29,13 +28,13 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	defer n.mu.Unlock()
 	n.tracer.request(r)
 
-	// 1. Propose it. The event loop saves it, and sends it to the followers.
+	// 1. Propose it.
 	index, term, err := n.core.Propose(command)
 	if err != nil {
 		return n.reject(err)
 	}
 
-	// 2. Wait until the event loop has applied it.
+	// 2. Let the event loop save it and send it to the followers, and wait until it's applied.
 	w := &pendingWrite{}
 	n.writes[position{index, term}] = w
 	s := n.await(deadline, func(s *state) bool { return w.applied || !s.leads(term) })
@@ -81,24 +80,4 @@ func (n *Node) apply(e raft.Entry) {
 		w.applied = true
 		w.response = resp
 	}
-}
-
-// reject responds to a request that the core has rejected with err, and that therefore had no effect.
-func (n *Node) reject(err error) api.Response {
-	if err == raft.ErrNotLeader {
-		return n.notLeader(n.core.Status().Leader)
-	}
-	return fail(api.Unavailable, "%v; retry", err)
-}
-
-// notLeader sends a client to the leader.
-func (n *Node) notLeader(leaderID string) api.Response {
-	leader, ok := members.Find(n.Members, leaderID)
-	if !ok {
-		return fail(api.Unavailable, "%s is not the leader and doesn't know who is; retry, or ask another node", n.ID)
-	}
-
-	resp := fail(api.NotLeader, "%s is not the leader; ask %s", n.ID, leader.ID)
-	resp.Error.Leader = leader.Client
-	return resp
 }

@@ -32,10 +32,8 @@ type WAL struct {
 //
 // A command must be JSON without newlines, which isn't checked. Open returns that JSON value byte for byte.
 func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
-	if hard == nil && len(entries) == 0 {
-		return w.err
-	}
-	if w.err != nil {
+	isEmpty := hard == nil && len(entries) == 0
+	if isEmpty || w.err != nil {
 		return w.err
 	}
 

@@ -26,8 +26,8 @@ type waiter struct {
 	woken    chan *state // has room for one
 }
 
-// await waits for the end of a turn of the event loop at which done is true, the deadline has passed, or the node has
-// stopped. It returns the state at that moment.
+// await asks the event loop for a turn. It waits for the end of the first turn at which done is true, the deadline has
+// passed, or the node has stopped. It returns the state at that moment.
 //
 // The caller holds n.mu. Like sync.Cond.Wait, await releases it while it waits. The event loop calls done, with n.mu.
 func (n *Node) await(deadline time.Time, done func(*state) bool) *state {
@@ -40,8 +40,9 @@ func (n *Node) await(deadline time.Time, done func(*state) bool) *state {
 	n.askForTurn()
 
 	n.mu.Unlock()
-	defer n.mu.Lock()
-	return <-w.woken
+	s := <-w.woken
+	n.mu.Lock()
+	return s
 }
 
 // awaitTurn waits until the event loop has done what the core wants now. The caller holds n.mu.

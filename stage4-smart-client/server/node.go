@@ -26,7 +26,8 @@ const (
 	maxBatch = 64 << 10
 	// maxInflight is how many messages with entries may be on their way to one follower.
 	maxInflight = 4
-	// maxInbox is how many messages from other nodes may wait. All of them share one fsync.
+	// maxInbox is how many messages from other nodes may wait: all that are in flight, and heartbeats. They share one
+	// fsync.
 	maxInbox = 6
 	// maxUncommitted is how many bytes of commands may wait for a majority, even after their clients have given up.
 	maxUncommitted = 8 << 20

@@ -55,7 +55,7 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 				time.Hour:             maxTimeout,
 			} {
 				begin := time.Now()
-				require.Equal(t, api.Stale, c.do(id, getAfter(math.MaxUint64, timeout)).Error.Code)
+				require.Equal(t, api.Stale, errorOf(c.do(id, getAfter(math.MaxUint64, timeout))).Code)
 				require.GreaterOrEqual(t, time.Since(begin), want)
 				require.Less(t, time.Since(begin), want+2*tick)
 			}
@@ -114,7 +114,7 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		}, c.do("n3", r))
 
 		r.MaxStalenessMS = new(age - 1)
-		require.Equal(t, api.Stale, c.do("n3", r).Error.Code)
+		require.Equal(t, api.Stale, errorOf(c.do("n3", r)).Code)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		c := newFollowers(t, 3)
 		requireUnavailable := func(id string) {
 			t.Helper()
-			require.Equal(t, api.Unavailable, c.do(id, staleGet("x")).Error.Code)
+			require.Equal(t, api.Unavailable, errorOf(c.do(id, staleGet("x"))).Code)
 		}
 		requireUnavailable("n2")
 		c.isolate("n1")
@@ -158,8 +158,8 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		synctest.Wait()
 		for _, responses := range waiting {
 			require.Len(t, responses, 1)
-			require.Contains(t, (<-responses).Error.Message, "n1 has stopped")
+			require.Contains(t, errorOf(<-responses).Message, "n1 has stopped")
 		}
-		require.Contains(t, c.do("n1", getAfter(99, 0)).Error.Message, "n1 has stopped")
+		require.Contains(t, errorOf(c.do("n1", getAfter(99, 0))).Message, "n1 has stopped")
 	})
 }

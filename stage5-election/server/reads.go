@@ -12,26 +12,28 @@ func (n *Node) linearizableRead(r api.Request, deadline time.Time) api.Response 
 	n.mu.Lock()
 	n.tracer.request(r)
 
-	// 1. Note the commit index, and ask for a round of heartbeats. A new leader must first commit an entry of its term.
+	// 1. A new leader knows the commit index only once it has committed an entry of its term. Wait for that.
+	status := n.core.Status()
+	if status.Role == raft.Leader && status.CommitTerm != status.Term {
+		n.await(deadline, func(s *state) bool { return s.CommitTerm == status.Term || !s.leads(status.Term) })
+	}
+
+	// 2. Note the commit index, and ask for a round: a heartbeat to each follower.
 	term := n.core.Status().Term
 	round, index, err := n.core.ReadIndex()
-	if err == raft.ErrNotReady {
-		n.await(deadline, func(s *state) bool { return isReadable(s.Status) || !s.leads(term) })
-		term = n.core.Status().Term
-		round, index, err = n.core.ReadIndex()
-	}
 	if err != nil {
-		defer n.mu.Unlock()
-		return n.reject(err)
+		resp := n.reject(err)
+		n.mu.Unlock()
+		return resp
 	}
 	n.tracer.read(round, index, deadline)
 
-	// 2. Wait until a majority has acknowledged that round, and the store has applied that index.
+	// 3. Wait until a majority has acknowledged that round, and the store has applied that index.
 	confirmed := func(s *state) bool { return s.ackedRound >= round && s.AppliedIndex >= index }
 	s := n.await(deadline, func(s *state) bool { return confirmed(s) || !s.leads(term) })
 	n.mu.Unlock()
 
-	// 3. Read, without the lock, so that a long list doesn't hold up the node.
+	// 4. Read, without the lock, so that a long list doesn't hold up the node.
 	switch {
 	case !s.leads(term):
 		return n.notLeader(s.Leader)

@@ -145,7 +145,7 @@ func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 			require.False(t, c.do("n3", staleGet("x")).OK)
 		}
 		require.EqualValues(t, index, c.status("n3").AppliedIndex)
-		require.Equal(t, api.Stale, c.do("n3", staleGet("x")).Error.Code)
+		require.Equal(t, api.Stale, errorOf(c.do("n3", staleGet("x"))).Code)
 		c.heal()
 		time.Sleep(reconnectTime)
 		c.requireFresh("n3")

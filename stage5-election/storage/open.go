@@ -75,7 +75,8 @@ func (w *WAL) read(owner header) (saved State, err error) {
 	}
 }
 
-// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced.
+// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced, and a torn
+// write harms only the bytes that it was changing.
 func (w *WAL) readHeader(r *files.Reader, owner header) error {
 	var h header
 	text, intact := files.DecodeLine(r.Line())

@@ -101,6 +101,7 @@ type Request struct {
 	// For log, 0 means DefaultLog.
 	Limit uint64 `json:"limit,omitempty"`
 	// TimeoutMS is how long the server may take, in milliseconds; 0 lets the server choose.
+	// A snapshot takes as long as the disk needs.
 	TimeoutMS uint64 `json:"timeout_ms,omitempty"`
 	// Concurrent lets the next request on the connection begin before this one has its response.
 	Concurrent bool `json:"concurrent,omitempty"`

@@ -94,7 +94,7 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			r := put("x", "1")
 			r.TimeoutMS = ms
 			begin := time.Now()
-			require.Equal(t, api.Timeout, c.do("n1", r).Error.Code)
+			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
 			require.GreaterOrEqual(t, time.Since(begin), want)
 			require.Less(t, time.Since(begin), want+2*tick)
 		}
@@ -109,7 +109,7 @@ func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		c.crash("n3", "n4", "n5")
-		require.Equal(t, api.Timeout, c.do("n1", put("x", "1")).Error.Code)
+		require.Equal(t, api.Timeout, errorOf(c.do("n1", put("x", "1"))).Code)
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "absent", "n2")
 		c.start("n3")
@@ -154,7 +154,7 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		err := c.do("n2", put("x", "1")).Error
+		err := errorOf(c.do("n2", put("x", "1")))
 		require.Equal(t, api.NotLeader, err.Code)
 		require.Equal(t, "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
@@ -217,8 +217,8 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 		require.Len(t, waiting, 1)
-		require.Equal(t, api.Timeout, (<-waiting).Error.Code)
-		require.Contains(t, c.do("n1", put("x", "1")).Error.Message, "n1 has stopped")
+		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
 	})
 }
 
@@ -495,7 +495,7 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				require.False(must, resp.OK, "the client got ok; handleReady must return the disk's error at once")
 				require.Error(must, n.Context().Err(), "%s still runs; handleReady must return the disk's error", id)
 				require.ErrorIs(must, n.Close(), broken, "handleReady must return the disk's error, or wrap it")
-				rule.Equal(must, "the client's error", api.Timeout, resp.Error.Code) // the outcome is unknown
+				rule.Equal(must, "the client's error", api.Timeout, errorOf(resp).Code) // the outcome is unknown
 				require.False(t, c.do(id, put("x", "2")).OK)
 
 				c.restart(id)
@@ -517,8 +517,8 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 		require.Len(t, responses, 1)
-		require.Equal(t, api.Timeout, (<-responses).Error.Code)
-		require.Equal(t, "n2:7000", c.do("n1", put("x", "2")).Error.Leader)
+		require.Equal(t, api.Timeout, errorOf(<-responses).Code)
+		require.Equal(t, "n2:7000", errorOf(c.do("n1", put("x", "2"))).Leader)
 	})
 }
 
@@ -537,7 +537,7 @@ func TestLeader_MatchesResponsesByTermToo(t *testing.T) {
 				Term:    s.Term + 1,
 				Command: json.RawMessage(`{"id":1,"op":"put","key":"x","value":"other"}`),
 			}}}})
-		require.Equal(t, api.Timeout, c.receive(responses).Error.Code)
+		require.Equal(t, api.Timeout, errorOf(c.receive(responses)).Code)
 		c.requireValue("x", "other", "n1")
 	})
 }
@@ -551,7 +551,7 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 		s := c.status("n1")
 		require.Equal(t, raft.Follower, s.Role)
 		require.Equal(t, before.Term, s.Term)
-		require.Equal(t, api.Unavailable, c.do("n1", put("x", "2")).Error.Code)
+		require.Equal(t, api.Unavailable, errorOf(c.do("n1", put("x", "2"))).Code)
 		c.lead("n1")
 		require.Greater(t, c.status("n1").Term, before.Term)
 		c.requireValue("x", "1", "n1", "n2", "n3")
@@ -675,9 +675,9 @@ func TestLeader_StepsDownWithoutMajority(t *testing.T) {
 		started := c.send("n1", read)
 		queued := c.send("n1", read)
 
-		require.Equal(t, api.Timeout, c.receive(written).Error.Code)
+		require.Equal(t, api.Timeout, errorOf(c.receive(written)).Code)
 		for _, responses := range []chan api.Response{started, queued} {
-			err := c.receive(responses).Error
+			err := errorOf(c.receive(responses))
 			require.Equal(t, api.Unavailable, err.Code)
 			require.Empty(t, err.Leader)
 		}

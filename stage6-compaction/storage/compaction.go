@@ -62,8 +62,8 @@ func (c *Compaction) Write(s raft.Snapshot) (err error) {
 	return nil
 }
 
-// catchUp copies the records that the old file has got meanwhile, and moves c.copied. Then the next file is fit to be
-// renamed: all of it is durable, and its first line says so. catchUp returns the first error.
+// catchUp copies the records that the old file has got meanwhile. Then the next file is fit to be renamed: all of it is
+// durable, and its first line says so.
 func (c *Compaction) catchUp() error {
 	end := c.wal.end.Load()
 	if err := c.next.Copy(c.old, c.copied, end); err != nil {
@@ -72,7 +72,7 @@ func (c *Compaction) catchUp() error {
 	c.copied = end
 
 	// Unlike in the log, this line may come before the fsync, because no start reads a file with this name.
-	if err := c.next.Overwrite(encodeSynced(c.next.Size()), 0); err != nil {
+	if err := c.next.WriteAt(encodeSynced(c.next.Size()), 0); err != nil {
 		return err
 	}
 	return c.next.Sync()
@@ -81,8 +81,8 @@ func (c *Compaction) catchUp() error {
 // Discard removes the next file, if there is one.
 func (c *Compaction) Discard() { c.next.Discard() }
 
-// Switch makes the file that c has written the log, with all that was saved since. w.end, w.start and w.snapshotSize
-// describe that file then. After an earlier failure of the log, Switch discards c and returns w.err.
+// Switch makes the file that c has written the log, with all that was saved since. After an earlier failure of the log,
+// it discards c and returns that error.
 //
 // The node can go on with the old log after an error of catchUp, or after files.ErrLogKept. Any other is permanent.
 func (w *WAL) Switch(c *Compaction) error {

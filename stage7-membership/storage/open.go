@@ -87,7 +87,8 @@ func (w *WAL) read(node string) (saved State, err error) {
 	}
 }
 
-// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced.
+// readHeader checks the header. No crash can tear it, because a file gets its name only when it's synced, and a torn
+// write harms only the bytes that it was changing.
 func (w *WAL) readHeader(r *files.Reader, node string) error {
 	var h header
 	text, intact := files.DecodeLine(r.Line())

@@ -54,7 +54,7 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 
 func (d *Draft) append(text []byte) error {
 	for piece := range slices.Chunk(text, maxUnsynced) {
-		if err := d.Overwrite(piece, d.size); err != nil {
+		if err := d.WriteAt(piece, d.size); err != nil {
 			return err
 		}
 		d.size += int64(len(piece))
@@ -84,8 +84,8 @@ func (d *Draft) Copy(from io.ReaderAt, start, end int64) error {
 	return nil
 }
 
-// Overwrite changes bytes that the draft has already.
-func (d *Draft) Overwrite(text []byte, offset int64) error {
+// WriteAt writes at an offset, and leaves Size as it is.
+func (d *Draft) WriteAt(text []byte, offset int64) error {
 	_, err := d.file.WriteAt(text, offset)
 	return d.discardAfter(err)
 }

@@ -1,8 +1,8 @@
 package host
 
-// A Mutex is like a sync.Mutex, for a lock that's held while a disk or a network is busy. Virtual time goes on while
-// goroutines wait for a channel, but not while they wait for a sync.Mutex. They get the lock in the order in which they
-// asked for it.
+// A Mutex is like a sync.Mutex, for a lock that's held while a disk or a network is busy. The virtual time of tests and
+// labs (testing/synctest) goes on while goroutines wait for a channel, but not while they wait for a sync.Mutex.
+// Goroutines get the lock in the order in which they asked for it.
 type Mutex chan struct{}
 
 // NewMutex returns a Mutex that isn't locked.

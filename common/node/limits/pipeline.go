@@ -18,7 +18,7 @@ const (
 	// ClientSlots is how many slots one client has.
 	ClientSlots = 128
 	// NodeSlots is how many all clients have together. The first request of each doesn't count, so no client can lock
-	// the others out. That makes at most NodeSlots + 2*MaxClients requests, with those that aren't concurrent.
+	// the others out. Nor do the one that's being sent, and one that isn't concurrent.
 	NodeSlots = 2048
 )
 
