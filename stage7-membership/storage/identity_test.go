@@ -107,7 +107,7 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 	empty := t.TempDir()
 	for _, dir := range []string{empty, filepath.Join(empty, "missing")} {
 		_, _, err := OpenExisting(files.OS{}, dir)
-		require.EqualError(t, err, dir+" has no log; use the -data directory of a node")
+		require.EqualError(t, err, dir+" has no log; name a directory with a raft.log, from a node or a backup")
 	}
 	created, err := os.ReadDir(empty)
 	require.NoError(t, err)

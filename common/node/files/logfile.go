@@ -59,7 +59,7 @@ func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, fmt.Errorf("%s has no log; use the -data directory of a node", dir)
+		return nil, fmt.Errorf("%s has no log; name a directory with a raft.log, from a node or a backup", dir)
 	}
 	return OpenLog(sys, dir, nil, advice)
 }
