@@ -145,6 +145,8 @@ type Raft struct {
 
 	round        uint64 `modelcheck:"-"` // counts the leader's calls of Ready, even if one sends nothing
 	checkedRound uint64 `modelcheck:"-"` // AckedRound at the last quorum check
+	readRound    uint64 // the last round that was sent for reads
+	readWaits    bool   // for a later one
 
 	pendingSnapshot Snapshot // the chunks received so far
 
@@ -322,6 +324,7 @@ func (r *Raft) becomeLeader() {
 	r.heartbeatDue = true
 	r.round = 0
 	r.checkedRound = 0
+	r.readRound = 0
 	r.electionElapsed = 0
 
 	r.uncommitted = r.log.size(r.commitIndex)

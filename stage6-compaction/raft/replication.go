@@ -35,6 +35,7 @@ func (r *Raft) tickHeartbeat() {
 // If r.heartbeatDue is set, replicate clears it, and followers that get no entries get an empty AppendEntries.
 func (r *Raft) replicate() (appends []Message) {
 	r.beginRound() // even if nothing is sent
+	r.heartbeatForReads()
 
 	for _, id := range r.config.nodes {
 		if id == r.options.ID {

@@ -27,12 +27,11 @@ type Listener struct {
 	rejected *semaphore.Weighted
 
 	// What the pipelines of all clients share.
-	slots *semaphore.Weighted
-	work  chan func() // for goroutines that have nothing to do
+	slots   *semaphore.Weighted
+	workers *semaphore.Weighted // goroutines that stay for further requests
 
-	mu     sync.Mutex
-	conns  map[*Conn]struct{} // nil after Close
-	closed chan struct{}
+	mu    sync.Mutex
+	conns map[*Conn]struct{} // nil after Close
 }
 
 // Listen returns a Listener for the clients that connect to l.
@@ -41,9 +40,8 @@ func Listen(l net.Listener) *Listener {
 		listener: l,
 		rejected: semaphore.NewWeighted(maxRejected),
 		slots:    semaphore.NewWeighted(NodeSlots),
-		work:     make(chan func()),
+		workers:  semaphore.NewWeighted(NodeSlots),
 		conns:    map[*Conn]struct{}{},
-		closed:   make(chan struct{}),
 	}
 }
 
@@ -119,26 +117,6 @@ func (l *Listener) remove(c *Conn) {
 	delete(l.conns, c)
 }
 
-// run runs f in another goroutine. It uses goroutines again, because it takes time to grow the stack of a new one.
-func (l *Listener) run(f func()) {
-	select {
-	case l.work <- f:
-	default:
-		go l.runUntilClosed(f)
-	}
-}
-
-func (l *Listener) runUntilClosed(f func()) {
-	for {
-		f()
-		select {
-		case f = <-l.work:
-		case <-l.closed:
-			return
-		}
-	}
-}
-
 // Close closes the listener and all connections. It waits for no client, so to them it looks like a crash.
 func (l *Listener) Close() error {
 	l.mu.Lock()
@@ -151,6 +129,5 @@ func (l *Listener) Close() error {
 		c.abort()
 	}
 	l.conns = nil
-	close(l.closed)
 	return l.listener.Close()
 }

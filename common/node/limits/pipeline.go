@@ -30,11 +30,13 @@ type Pipeline[R any] struct {
 
 	listener *Listener
 	slots    *semaphore.Weighted
+	jobs     chan job[R]  // for goroutines that have nothing to do
 	running  atomic.Int32 // requests of Go whose responses haven't begun to be sent
 
-	mu      host.Mutex // its holder may have to wait for the client
-	buffer  *bufio.Writer
-	encoder *json.Encoder // writes to buffer
+	mu       host.Mutex // its holder may have to wait for the client
+	buffer   *bufio.Writer
+	encoder  *json.Encoder // writes to buffer
+	response R             // the one that's being encoded, which needs no memory of its own here
 }
 
 // NewPipeline returns a pipeline for the client of c.
@@ -46,6 +48,7 @@ func NewPipeline[R any](c *Conn) *Pipeline[R] {
 	return &Pipeline[R]{
 		listener: c.listener,
 		slots:    semaphore.NewWeighted(ClientSlots),
+		jobs:     make(chan job[R]),
 		mu:       host.NewMutex(),
 		buffer:   buffer,
 		encoder:  encoder,
@@ -79,12 +82,44 @@ func (p *Pipeline[R]) Go(size int, do func() R) bool {
 	}
 
 	p.running.Add(1)
-	p.listener.run(func() {
-		p.finish(do())
-		p.listener.slots.Release(shared)
-		p.slots.Release(slots)
-	})
+	p.start(job[R]{do: do, slots: slots, shared: shared})
 	return true
+}
+
+// A job is a request of Go, with the slots that it has of its client and of the node.
+type job[R any] struct {
+	do            func() R
+	slots, shared int64
+}
+
+// start passes a job to another goroutine. It uses goroutines again, because it takes time to grow a new one's stack.
+func (p *Pipeline[R]) start(j job[R]) {
+	select {
+	case p.jobs <- j:
+	default:
+		go p.work(j)
+	}
+}
+
+// work runs a job, and further ones until Wait, unless the node has enough such goroutines.
+func (p *Pipeline[R]) work(first job[R]) {
+	p.run(first)
+	if !p.listener.workers.TryAcquire(1) {
+		return
+	}
+
+	defer p.listener.workers.Release(1)
+	for j := range p.jobs {
+		p.run(j)
+	}
+}
+
+func (p *Pipeline[R]) run(j job[R]) {
+	p.finish(j.do())
+	if j.shared > 0 {
+		p.listener.slots.Release(j.shared)
+	}
+	p.slots.Release(j.slots)
 }
 
 // finish sends the response to a request of Go. An error closes the connection, so the next read fails.
@@ -105,14 +140,16 @@ func (p *Pipeline[R]) finish(resp R) {
 
 // encode writes a response to the buffer, which keeps any error for Flush. The caller holds p.mu.
 func (p *Pipeline[R]) encode(resp R) {
+	p.response = resp
 	if p.BeforeSend != nil {
-		p.BeforeSend(&resp)
+		p.BeforeSend(&p.response)
 	}
-	p.encoder.Encode(&resp)
+	p.encoder.Encode(&p.response)
+	p.response = *new(R) // it may be long
 }
 
-// Wait returns when every request of Go has its response.
+// Wait returns when every request of Go has its response. It must be called, once, after the last Go.
 func (p *Pipeline[R]) Wait() {
+	close(p.jobs)
 	p.slots.Acquire(context.Background(), ClientSlots)
-	p.slots.Release(ClientSlots)
 }

@@ -19,10 +19,17 @@ func after(d time.Duration, response int) func() int {
 	}
 }
 
+// newPipeline returns a pipeline that ends with the test.
+func newPipeline(c *testClient) *Pipeline[int] {
+	p := NewPipeline[int](c.server)
+	c.t.Cleanup(p.Wait)
+	return p
+}
+
 func TestPipeline_SendsResponsesWhenTheyAreReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newNode(t).connect()
-		p := NewPipeline[int](c.server)
+		p := newPipeline(c)
 		begin := time.Now()
 		p.Go(0, after(2*time.Second, 2))
 		p.Go(0, after(time.Second, 1))
@@ -58,7 +65,7 @@ func TestPipeline_FullNodeTakesOneRequestOfEachClient(t *testing.T) {
 		for range 2 { // the second time shows that all slots are free again
 			started := 0
 			for range clients {
-				p := NewPipeline[int](n.connect().server)
+				p := newPipeline(n.connect())
 				for range ClientSlots {
 					if p.Go(0, after(time.Second, 0)) {
 						started++
@@ -68,7 +75,7 @@ func TestPipeline_FullNodeTakesOneRequestOfEachClient(t *testing.T) {
 			require.Equal(t, NodeSlots+clients, started)
 
 			c := n.connect()
-			p := NewPipeline[int](c.server)
+			p := newPipeline(c)
 			for range 100 {
 				require.True(t, p.Go(1<<10, after(0, 7)))
 				c.expect("7")
