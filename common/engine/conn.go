@@ -111,14 +111,14 @@ func isHTTP(line []byte) bool {
 // sendLastError tells the client why the connection ends, and waits a little for the client to close it. If the node
 // closed it while it has unread bytes, TCP would send a reset, which can overtake the responses.
 func sendLastError(client net.Conn, reason *api.Error) {
-	json.NewEncoder(limits.DeadlineWriter{Conn: client}).Encode(api.ErrorResponse(0, reason))
+	json.NewEncoder(&limits.DeadlineWriter{Conn: client}).Encode(api.ErrorResponse(0, reason))
 	client.SetReadDeadline(time.Now().Add(lingerTimeout))
 	io.Copy(io.Discard, client)
 }
 
 // sendReplies sends responses. Those that come together leave together.
 func sendReplies(client net.Conn, replies <-chan api.Response, reserved <-chan struct{}) {
-	out := bufio.NewWriter(limits.DeadlineWriter{Conn: client})
+	out := bufio.NewWriter(&limits.DeadlineWriter{Conn: client})
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
 

@@ -206,15 +206,10 @@ func (r *Request) Check() *Error {
 	return nil
 }
 
-// uses reports whether the request's operation uses a field.
+// uses reports whether the request's operation uses a field that not all operations have.
 func (r *Request) uses(field string) bool {
 	op := Operations[r.Op]
-	switch field {
-	case "id", "op", "timeout_ms", "concurrent":
-		return true
-	default:
-		return inList(op.Takes, field) || inList(op.Takes, field+"?") || inList(op.Options, field)
-	}
+	return inList(op.Takes, field) || inList(op.Takes, field+"?") || inList(op.Options, field)
 }
 
 func inList(words, word string) bool {

@@ -83,15 +83,16 @@ func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Res
 // Do executes a request, and returns when it has the response. Many goroutines call it at once.
 func (n *Node) Do(r api.Request) api.Response {
 	deadline := time.Now().Add(timeLimit(r))
+	kind := r.Kind()
 	allowsStale := r.MaxStalenessMS != nil
 
 	var resp api.Response
 	switch {
-	case r.Kind() == api.Write:
+	case kind == api.Write:
 		resp = n.write(r, deadline)
-	case r.Kind() == api.Read && !allowsStale:
+	case kind == api.Read && !allowsStale:
 		resp = n.linearizableRead(r, deadline)
-	case r.Kind() == api.Read:
+	case kind == api.Read:
 		resp = n.staleRead(r, deadline)
 	default:
 		resp = n.local(r)

@@ -255,12 +255,10 @@ func (r *Request) checkSession() *Error {
 	return nil
 }
 
-// uses reports whether the request's operation uses a field.
+// uses reports whether the request's operation uses a field that not all operations have.
 func (r *Request) uses(field string) bool {
 	op := Operations[r.Op]
 	switch field {
-	case "id", "op", "timeout_ms", "concurrent":
-		return true
 	case "session", "seq", "done":
 		return op.Kind == Write && r.Op != Register
 	case "min_index", "max_staleness_ms":

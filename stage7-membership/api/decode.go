@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -34,28 +33,32 @@ func DecodeRequest(line []byte) (Request, *Error) {
 
 // checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. r is from line.
 func (r *Request) checkFields(line []byte) *Error {
-	fields := reflect.ValueOf(r).Elem()
-	for i, name := range fieldNames {
-		isSet := !fields.Field(i).IsZero() // like a missing field, a zero asks for nothing
-		if isSet && !r.uses(name) {
-			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, name)
-		}
+	fields := []struct {
+		name  string
+		isSet bool // like a missing field, a zero asks for nothing
+	}{
+		{"key", r.Key != ""},
+		{"value", r.Value != nil},
+		{"expect", r.Expect != nil || expectsNull(line)},
+		{"prefix", r.Prefix != ""},
+		{"delimiter", r.Delimiter != ""},
+		{"after", r.After != ""},
+		{"limit", r.Limit != 0},
+		{"session", r.Session != 0},
+		{"seq", r.Seq != 0},
+		{"done", r.Done != 0},
+		{"min_index", r.MinIndex != 0},
+		{"max_staleness_ms", r.MaxStalenessMS != nil},
+		{"linearizable", r.Linearizable},
 	}
 
-	if expectsNull(line) && !r.uses("expect") {
-		return Errorf(BadRequest, `%s doesn't use "expect"; leave it out`, r.Op)
+	for _, field := range fields {
+		if field.isSet && !r.uses(field.name) {
+			return Errorf(BadRequest, "%s doesn't use %q; leave it out", r.Op, field.name)
+		}
 	}
 	return nil
 }
-
-// fieldNames are the names that the fields of a Request have in JSON, in their order.
-var fieldNames = func() (names []string) {
-	for field := range reflect.TypeFor[Request]().Fields() {
-		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		names = append(names, name)
-	}
-	return names
-}()
 
 // expectsNull reports whether a line has "expect":null. That's a condition too, but a Request doesn't show it.
 func expectsNull(line []byte) bool {

@@ -29,8 +29,10 @@ var newline = []byte("\n")
 // One goroutine at a time may read, and one may write.
 type Conn struct {
 	conn     net.Conn
+	writer   DeadlineWriter
 	listener *Listener
 
+	deadline     Deadline  // of Read
 	lineDeadline time.Time // for the line that has begun; zero until Read waits for its rest
 
 	mu         sync.Mutex
@@ -40,13 +42,13 @@ type Conn struct {
 }
 
 func newConn(l *Listener, conn net.Conn) *Conn {
-	return &Conn{conn: conn, listener: l, answeredAt: time.Now()}
+	return &Conn{conn: conn, writer: DeadlineWriter{Conn: conn}, listener: l, answeredAt: time.Now()}
 }
 
 // Read waits at most IdleTimeout for a line to begin. All of its rest must arrive within LineTimeout, or a client could
 // keep its place by sending a byte now and then.
 func (c *Conn) Read(b []byte) (int, error) {
-	c.conn.SetReadDeadline(c.readDeadline())
+	c.deadline.Move(c.conn.SetReadDeadline, c.readDeadline())
 	n, err := c.conn.Read(b)
 	if n > 0 {
 		c.noteRead(b[:n])
@@ -82,7 +84,7 @@ func (c *Conn) noteRead(text []byte) {
 
 // Write waits at most WriteTimeout for the client to read. An error closes the connection, so that Read fails too.
 func (c *Conn) Write(b []byte) (int, error) {
-	n, err := DeadlineWriter{c.conn}.Write(b)
+	n, err := c.writer.Write(b)
 	if err != nil {
 		c.abort()
 		return n, err

@@ -41,9 +41,26 @@ func acceptNext(l net.Listener) (net.Conn, error) {
 const WriteTimeout = 10 * time.Second
 
 // A DeadlineWriter writes to a connection, each time for at most WriteTimeout.
-type DeadlineWriter struct{ net.Conn }
+type DeadlineWriter struct {
+	Conn     net.Conn
+	deadline Deadline
+}
 
-func (w DeadlineWriter) Write(b []byte) (int, error) {
-	w.SetWriteDeadline(time.Now().Add(WriteTimeout))
+func (w *DeadlineWriter) Write(b []byte) (int, error) {
+	w.deadline.Move(w.Conn.SetWriteDeadline, time.Now().Add(WriteTimeout))
 	return w.Conn.Write(b)
+}
+
+// deadlinePrecision is by how much a Deadline may be off.
+const deadlinePrecision = 10 * time.Millisecond
+
+// A Deadline remembers a connection's deadline. Setting that for each short line would take 3% of a node's CPU time.
+type Deadline struct{ at time.Time }
+
+// Move calls set with the new deadline, unless that's almost the same as the last one.
+func (d *Deadline) Move(set func(time.Time) error, to time.Time) {
+	if d.at.IsZero() || to.Sub(d.at).Abs() >= deadlinePrecision {
+		d.at = to
+		set(to)
+	}
 }
