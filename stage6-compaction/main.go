@@ -34,8 +34,8 @@ func run(h *host.Host, args []string) int {
 		Operations: map[string]cli.Operation{},
 		Request:    request,
 	}
-	for name, op := range api.Operations {
-		program.Operations[name] = cli.Operation{Takes: op.Takes, InSession: op.Kind == api.Write} // each becomes a command
+	for name, op := range api.Operations { // each becomes a command
+		program.Operations[name] = cli.Operation{Takes: op.Takes, InSession: op.Kind == api.Write}
 	}
 	return program.Run(h, args)
 }

@@ -387,6 +387,18 @@ func TestLeader_SendsEntriesBeforeItsOwnSync(t *testing.T) {
 	})
 }
 
+func TestWrite_SurvivesSlowDiskOfLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		_, release := c.blockSyncs("n1")
+		responses := c.send("n1", put("x", "1"))
+		time.Sleep(2 * defaultTimeout)
+
+		release()
+		require.Nil(t, c.receive(responses).Error, "both followers have replied in time")
+	})
+}
+
 func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

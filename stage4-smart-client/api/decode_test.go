@@ -204,7 +204,8 @@ func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
 func TestLimits_LeaveRoomForEscapes(t *testing.T) {
 	key := strings.Repeat(`\u0001`, MaxKey)
 	value := strings.Repeat(`\u0001`, MaxValue)
-	line := `{"id":18446744073709551615,"op":"put","timeout_ms":9223372036854775807,"key":"` + key + `","value":"` + value + `"}`
+	line := `{"id":18446744073709551615,"op":"put","timeout_ms":9223372036854775807,` +
+		`"key":"` + key + `","value":"` + value + `"}`
 	require.Less(t, len(line), MaxLine)
 	r, err := DecodeRequest([]byte(line))
 	require.Nil(t, err)

@@ -54,7 +54,8 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 
 // encodeCommand returns a write as the nodes replicate it.
 func encodeCommand(r api.Request) json.RawMessage {
-	r.Concurrent = false      // it's about the connection, not about the store
+	r.Concurrent = false // it's about the connection, not about the store
+
 	if r.Op == api.Register { // random, so that a client of another cluster doesn't have the same
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}

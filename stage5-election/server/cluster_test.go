@@ -225,10 +225,14 @@ func (c *cluster) heal() {
 	clear(c.links)
 }
 
-// status returns the state of a node's core.
+// status returns that of a node's core between two turns. It's empty if the node has stopped.
 func (c *cluster) status(id string) (s raft.Status) {
 	n := c.node(id)
-	n.locked(func() { s = n.core.Status() })
+	n.locked(func() {
+		if !n.stopped() {
+			s = n.state().Status
+		}
+	})
 	return s
 }
 

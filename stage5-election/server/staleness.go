@@ -133,8 +133,8 @@ func (s *staleness) echoTime(e envelope, now time.Time) (at time.Time, valid boo
 	return s.started.Add(time.Duration(echo) * time.Microsecond), true
 }
 
-// update advances freshAt and returns it: on the leader to the time of the last acknowledged round, on a follower to the
-// pending bound once that's applied. acked is the leader's last round that a majority acknowledged.
+// update advances freshAt and returns it: on the leader to the time of the last acknowledged round, on a follower to
+// the pending bound once that's applied. acked is the leader's last round that a majority acknowledged.
 func (s *staleness) update(status raft.Status, acked uint64, now time.Time) (freshAt time.Time) {
 	if status.Role == raft.Leader {
 		s.updateLeader(status, acked, now)

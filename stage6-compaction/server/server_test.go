@@ -113,7 +113,7 @@ func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 		} {
 			must := rule.New(t, "a bad request gets an error, and the connection stays open").Given("line", "%q", line)
 			c.send(line)
-			require.Contains(must, c.line(), `"code":"bad_request"`, "the response must have the error of DecodeRequest")
+			require.Contains(must, c.line(), `"code":"bad_request"`, "it must be the error of DecodeRequest")
 		}
 
 		c.send(`{"id":3,"op":"put","key":"k"}`)
@@ -297,7 +297,7 @@ func (c *cluster) flood(id string, r api.Request) *testServer {
 	s := startServer(c.t, c.node(id))
 	begin := time.Now()
 	var last *testClient
-	for range limits.NodeSlots/limits.ClientSlots + 1 {
+	for range limits.NodeSlots/limits.ClientSlots + 2 {
 		last = s.connect()
 		go io.WriteString(last, strings.Repeat(string(line)+"\n", limits.ClientSlots))
 		synctest.Wait()

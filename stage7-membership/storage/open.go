@@ -13,7 +13,7 @@ import (
 )
 
 // advice says what to do with a node that has lost data. An empty directory is safe, because it gets a new ID.
-const advice = "keep this file, start the node with an empty directory, and replace it; " +
+const advice = "keep what's left, start the node with an empty directory, and replace it; " +
 	"that needs a running majority of the members"
 
 // A State is what a node finds on disk when it starts.

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"path/filepath"
+	"strings"
 
+	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/proxy"
 	"raftworkbook/common/node/trace"
@@ -124,11 +125,14 @@ func (p *Process) DataDir(given, parent string, addrs ...string) (string, error)
 	}
 
 	age := "new"
-	if log, err := p.Files.Open(filepath.Join(dir, "raft.log")); err == nil {
+	if log, err := p.Files.Open(files.LogPath(dir)); err == nil {
 		age = "from an earlier run"
 		log.Close()
 	}
 	full, err := filepath.Abs(dir)
+	if strings.Contains(dir, "..") {
+		full = dir // Abs would be wrong if a symbolic link comes before the dots
+	}
 	p.data = fmt.Sprintf("%s keeps its data in %s (%s)", p.Name, full, age)
 	return dir, err
 }
@@ -144,7 +148,7 @@ func (p *Process) prepareDefault(parent string, addrs []string) error {
 	}
 
 	for _, dir := range []string{filepath.Dir(parent), parent} {
-		if err := errors.Join(p.Files.Mkdir(dir), p.Files.SyncDir(filepath.Dir(dir))); err != nil {
+		if err := files.MakeDir(p.Files, dir); err != nil {
 			return fmt.Errorf("%s: cannot create its directory; choose another with -data: %w", p.Name, err)
 		}
 	}

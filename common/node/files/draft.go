@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"syscall"
 )
 
 // A DraftName says where a draft comes from. Drafts with different names can be written at the same time.
@@ -44,12 +45,35 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 	}
 
 	d := &Draft{sys: l.sys, path: path, file: file}
+	if name == TakenSnapshot { // the node can do without it
+		if err := d.discardAfter(d.checkRoom(parts)); err != nil {
+			return nil, err
+		}
+	}
+
 	for _, part := range parts {
 		if err := d.append(part); err != nil {
 			return nil, err
 		}
 	}
 	return d, nil
+}
+
+// checkRoom fails if the disk is known to be too full for parts. An attempt would take the room that the log needs.
+func (d *Draft) checkRoom(parts [][]byte) error {
+	file, ok := d.file.(interface{ Room() (int64, bool) })
+	if !ok {
+		return nil
+	}
+
+	needed := int64(GrowBy)
+	for _, part := range parts {
+		needed += int64(len(part))
+	}
+	if room, known := file.Room(); known && room < needed {
+		return fmt.Errorf("%s needs %d bytes, and the disk has %d: %w", d.path, needed, room, syscall.ENOSPC)
+	}
+	return nil
 }
 
 func (d *Draft) append(text []byte) error {
@@ -141,7 +165,7 @@ func (l *LogFile) Replace(d *Draft) error {
 		return d.discardAfter(err)
 	}
 
-	// Windows can't rename or replace an open file. This also frees the descriptors that the steps below need.
+	// Windows can't rename or replace an open file.
 	l.File.Close()
 	if err := d.rename(l.Path()); err != nil {
 		return l.keepOld(err)

@@ -139,6 +139,29 @@ func TestReplace_SaysWhetherLogIsKept(t *testing.T) {
 	}
 }
 
+// A smallDisk has room for 1 MB.
+type smallDisk struct{ *memdisk.Disk }
+
+type smallFile struct{ files.File }
+
+func (smallFile) Room() (int64, bool) { return 1 << 20, true }
+
+func (d smallDisk) Create(name string) (files.File, error) {
+	f, err := d.Disk.Create(name)
+	return smallFile{f}, err
+}
+
+func TestDraft_IsNotTriedWithoutRoom(t *testing.T) {
+	disk := smallDisk{memdisk.New(1)}
+	l := openLog(t, disk, "d")
+	newDraft(t, l).Discard()
+
+	_, err := l.NewDraft(files.TakenSnapshot, make([]byte, 1<<20))
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	_, err = disk.Open(draftPath)
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
+
 func TestDraft_SyncsLongFileInPieces(t *testing.T) {
 	disk := memdisk.New(1)
 	l := openLog(t, disk, "d")

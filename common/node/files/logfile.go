@@ -36,7 +36,7 @@ type LogFile struct {
 //
 // The directory's name is durable then. The log's is only after SyncDir.
 func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, error) {
-	if err := makeDir(sys, dir); err != nil {
+	if err := MakeDir(sys, dir); err != nil {
 		return nil, err
 	}
 	lock, err := sys.Lock(dir)
@@ -64,8 +64,8 @@ func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
 	return OpenLog(sys, dir, nil, advice)
 }
 
-// makeDir creates a directory unless it exists, and makes its name durable.
-func makeDir(sys System, dir string) error {
+// MakeDir creates a directory unless it exists, and makes its name durable.
+func MakeDir(sys System, dir string) error {
 	existed, err := has(sys, dir)
 	if err != nil {
 		return err
@@ -77,6 +77,9 @@ func makeDir(sys System, dir string) error {
 	// Only the system knows the parent of a path such as "data/", "." or a symbolic link. Sync it even if the directory
 	// existed, because the process that made it may not have.
 	err = sys.SyncDir(join(dir, ".."))
+	if errors.Is(err, syscall.ENOTDIR) {
+		return fmt.Errorf("%s isn't a directory", dir)
+	}
 	notOurs := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EINVAL)
 	if !notOurs {
 		return err
@@ -92,12 +95,15 @@ func makeDir(sys System, dir string) error {
 // join is like filepath.Join, but leaves ".." to the system, because a symbolic link may come before it.
 func join(dir, name string) string {
 	const separator = string(os.PathSeparator)
-	return strings.TrimRight(dir, "/"+separator) + separator + name
+	return strings.TrimRight(strings.TrimRight(dir, "/"), separator) + separator + name
 }
+
+// LogPath returns the name of a stage's log in a directory.
+func LogPath(dir string) string { return join(dir, string(StageLog)) }
 
 // hasLog reports whether a directory has a stage's log. It's an error if it has another one instead.
 func hasLog(sys System, dir string) (bool, error) {
-	found, err := has(sys, join(dir, string(StageLog)))
+	found, err := has(sys, LogPath(dir))
 	if err != nil || found {
 		return found, err
 	}
@@ -135,7 +141,7 @@ func (l *LogFile) create(text []byte) error {
 }
 
 // Path returns the log's name, with its directory.
-func (l *LogFile) Path() string { return join(l.dir, string(StageLog)) }
+func (l *LogFile) Path() string { return LogPath(l.dir) }
 
 // WritePadded is like WriteAt, but makes the file grow by GrowBy. It may use the capacity of text for that.
 func (l *LogFile) WritePadded(text []byte, offset int64) error {
@@ -165,11 +171,12 @@ func (l *LogFile) Sync() error {
 
 // CheckName is that of the File, with an error for the operator.
 func (l *LogFile) CheckName() error {
-	if err := l.File.CheckName(); err != nil {
+	err := l.File.CheckName()
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrReplaced) {
 		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
 			"move it back, or %s", err, l.advice)
 	}
-	return nil
+	return err
 }
 
 // SyncDir makes the log's name durable.

@@ -3,6 +3,7 @@ package limits
 import (
 	"bufio"
 	"io"
+	"math"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -24,12 +25,14 @@ type testNode struct {
 	accepted chan *Conn
 }
 
-func newNode(t *testing.T) *testNode {
+func newNode(t *testing.T) *testNode { return newNodeWith(t, math.MaxInt32) }
+
+func newNodeWith(t *testing.T, descriptors int) *testNode {
 	n := &testNode{t: t, network: memnet.Network{Buffer: 1 << 10}, accepted: make(chan *Conn, 1)}
 	var err error
 	n.socket, err = n.network.Listen("n1")
 	require.NoError(t, err)
-	n.Listener = Listen(n.socket)
+	n.Listener = listen(n.socket, descriptors)
 	t.Cleanup(func() { n.Close() })
 
 	go func() {

@@ -10,21 +10,22 @@ import (
 )
 
 const (
-	// MaxClients is how many clients a node serves at once.
+	// MaxClients is how many clients a node serves at once, if it has enough file descriptors.
 	MaxClients = 1024
-	// maxRejected is how many more can be connected at once to learn that there are too many.
-	maxRejected = 64
+	// ownDescriptors is how many descriptors a node keeps for its files, the other nodes and rejected clients.
+	ownDescriptors = 128
 )
 
 // tooMany is the line for a client that finds no room.
 const tooMany = `{"id":0,"ok":false,"error":{"code":"unavailable",` +
 	`"message":"the server has %d clients already; retry later"}}` + "\n"
 
-// A Listener accepts the clients of a node, at most MaxClients at once. A further one replaces the client that has
-// been idle longest, so a program that leaks connections can't lock the others out. If none is idle, it's rejected.
+// A Listener accepts the clients of a node, up to a limit. A further one replaces the client that has been idle
+// longest, so a program that leaks connections can't lock the others out. If none is idle, it's rejected.
 type Listener struct {
 	listener net.Listener
-	rejected *semaphore.Weighted
+	places   int                 // for clients
+	rejected *semaphore.Weighted // for further ones, while they learn that there are too many
 
 	// What the pipelines of all clients share.
 	slots   *semaphore.Weighted
@@ -35,10 +36,15 @@ type Listener struct {
 }
 
 // Listen returns a Listener for the clients that connect to l.
-func Listen(l net.Listener) *Listener {
+func Listen(l net.Listener) *Listener { return listen(l, descriptors()) }
+
+// listen leaves the node some of its descriptors, because it has to stop if it can't open its log after a compaction.
+func listen(l net.Listener, descriptors int) *Listener {
+	places := min(MaxClients, max(descriptors-ownDescriptors, descriptors/3))
 	return &Listener{
 		listener: l,
-		rejected: semaphore.NewWeighted(maxRejected),
+		places:   places,
+		rejected: semaphore.NewWeighted(int64(places / 16)),
 		slots:    semaphore.NewWeighted(NodeSlots),
 		workers:  semaphore.NewWeighted(NodeSlots),
 		conns:    map[*Conn]struct{}{},
@@ -70,7 +76,7 @@ func (l *Listener) admit(c *Conn) bool {
 		c.abort()
 		return false
 	}
-	if len(l.conns) == MaxClients {
+	if len(l.conns) == l.places {
 		idlest := l.idlest()
 		if idlest == nil {
 			return false
@@ -106,7 +112,7 @@ func (l *Listener) reject(c *Conn) {
 
 	go func() {
 		defer l.rejected.Release(1)
-		fmt.Fprintf(c, tooMany, MaxClients)
+		fmt.Fprintf(c, tooMany, l.places)
 		c.Close()
 	}()
 }

@@ -29,6 +29,18 @@ func TestListener_IdleClientsMakeRoom(t *testing.T) {
 	})
 }
 
+func TestListener_LeavesDescriptorsToNode(t *testing.T) {
+	for descriptors, want := range map[int]int{60: 20, 256: 128} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNodeWith(t, descriptors)
+			for range descriptors {
+				require.NotNil(t, n.connect().server)
+			}
+			require.Len(t, n.conns, want)
+		})
+	}
+}
+
 func TestListener_WaitingClientIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
@@ -67,7 +79,7 @@ func TestListener_RejectsTooManyClients(t *testing.T) {
 			last.send("{") // it's busy until the line ends
 		}
 
-		for range maxRejected {
+		for range MaxClients / 16 {
 			rejected := n.connect()
 			rejected.expect(`{"id":0,"ok":false,"error":{"code":"unavailable",` +
 				`"message":"the server has 1024 clients already; retry later"}}`)

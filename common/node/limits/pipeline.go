@@ -17,9 +17,10 @@ const (
 	SlotBytes = 4 << 10
 	// ClientSlots is how many slots one client has.
 	ClientSlots = 128
-	// NodeSlots is how many all clients have together. The first request of each doesn't count, so no client can lock
-	// the others out. Nor do the one that's being sent, and one that isn't concurrent.
-	NodeSlots = 2048
+	// NodeSlots is how many all clients have together. Some requests of each don't count, so that no client can lock
+	// the others out: its first, and short ones up to ownRequests.
+	NodeSlots   = 2048
+	ownRequests = 4
 )
 
 // A Pipeline runs the concurrent requests of one client, and sends responses of type R as lines of JSON, one at a time.
@@ -72,8 +73,10 @@ func (p *Pipeline[R]) Go(size int, do func() R) bool {
 	slots := int64(min(1+size/SlotBytes, ClientSlots))
 	p.slots.Acquire(context.Background(), slots)
 
+	running := p.running.Load()
+	isOwn := running == 0 || (slots == 1 && running < ownRequests)
 	shared := slots
-	if p.running.Load() == 0 {
+	if isOwn {
 		shared = 0
 	}
 	if shared > 0 && !p.listener.slots.TryAcquire(shared) {

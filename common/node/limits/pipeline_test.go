@@ -58,7 +58,7 @@ func TestPipeline_WaitsForSlotsOfClient(t *testing.T) {
 	}
 }
 
-func TestPipeline_FullNodeTakesOneRequestOfEachClient(t *testing.T) {
+func TestPipeline_FullNodeTakesSomeRequestsOfEachClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t)
 		const clients = 2 * NodeSlots / ClientSlots
@@ -72,12 +72,12 @@ func TestPipeline_FullNodeTakesOneRequestOfEachClient(t *testing.T) {
 					}
 				}
 			}
-			require.Equal(t, NodeSlots+clients, started)
+			require.Equal(t, NodeSlots+clients*ownRequests, started)
 
 			c := n.connect()
 			p := newPipeline(c)
 			for range 100 {
-				require.True(t, p.Go(1<<10, after(0, 7)))
+				require.True(t, p.Go(1<<20, after(0, 7)))
 				c.expect("7")
 			}
 			time.Sleep(2 * time.Second)

@@ -102,8 +102,8 @@ type Progress struct {
 	SnapshotSize   int `json:"snapshot_size,omitempty"`
 }
 
-// Reads wait until a majority has acknowledged Round, and the entry at Index is applied. Round is 0 while a new leader
-// can't start one.
+// Reads counts the reads that wait. The oldest waits until a majority has acknowledged Round, and the entry at Index is
+// applied.
 type Reads struct {
 	Count int    `json:"count"`
 	Round uint64 `json:"round"`

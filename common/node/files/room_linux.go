@@ -1,0 +1,20 @@
+package files
+
+import (
+	"os"
+	"syscall"
+)
+
+// Room returns how many more bytes fit on the file's disk, if the system tells.
+func (f file) Room() (bytes int64, known bool) {
+	var disk syscall.Statfs_t
+	if err := syscall.Fstatfs(int(f.Fd()), &disk); err != nil || disk.Blocks == 0 {
+		return 0, false
+	}
+
+	blocks := disk.Bavail
+	if os.Geteuid() == 0 {
+		blocks = disk.Bfree // with those that are reserved for root
+	}
+	return int64(blocks) * int64(disk.Bsize), true
+}
