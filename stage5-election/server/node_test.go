@@ -414,15 +414,20 @@ func TestLeader_SendsEntriesBeforeItsOwnSync(t *testing.T) {
 	})
 }
 
-func TestWrite_SurvivesSlowDiskOfLeader(t *testing.T) {
+// The deadline passes during the leader's fsync, but both followers have replied long before.
+func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		_, release := c.blockSyncs("n1")
-		responses := c.send("n1", put("x", "1"))
-		time.Sleep(2 * defaultTimeout)
+		time.AfterFunc(2*time.Second, release)
 
-		release()
-		require.Nil(t, c.receive(responses).Error, "both followers have replied in time")
+		n := c.node("n1")
+		n.locked(func() {
+			index, _, err := n.core.Propose(encodeCommand(put("x", "1")))
+			require.NoError(t, err)
+			s := n.await(time.Now().Add(time.Second), func(s *state) bool { return s.AppliedIndex >= index })
+			require.Equal(t, index, s.AppliedIndex)
+		})
 	})
 }
 
