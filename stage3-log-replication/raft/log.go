@@ -93,15 +93,6 @@ func (l *log) slice(first, last Index, limit int) []Entry {
 	return entries
 }
 
-// size returns the bytes of all commands after index.
-func (l *log) size(index Index) int {
-	size := 0
-	for _, e := range l.after(index, l.lastIndex()) {
-		size += len(e.Command)
-	}
-	return size
-}
-
 // after returns the entries from index+1 to last. Appending to the result doesn't change the log.
 func (l *log) after(index, last Index) []Entry {
 	start := l.offset(index + 1)

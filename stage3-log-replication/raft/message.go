@@ -25,7 +25,7 @@ type AppendEntries struct {
 func (a *AppendEntries) last() Index { return a.PrevLogIndex + Index(len(a.Entries)) }
 
 // AppendEntriesReply is the RPC's result. In the paper it's only the term and success. This one also says which
-// request it replies to, because many can be in flight, and replies may be lost, duplicated or reordered.
+// request it replies to, because replies may be lost, duplicated or reordered.
 type AppendEntriesReply struct {
 	Success bool `json:"success"`
 	// Index is the last index that matches the leader's log. If the request was rejected, it's the request's
@@ -37,31 +37,12 @@ type AppendEntriesReply struct {
 	HintTerm  Term  `json:"hint_term,omitzero"`
 }
 
-// validate returns why no correct node sends this message, or "". The network can deliver anything.
+// validate returns why this message would damage the receiver's log, or "". No correct node sends such a message.
 func (m *Message) validate() string {
-	if n := m.countBodies(); n != 1 {
-		return fmt.Sprintf("(%d bodies)", n)
-	}
 	if m.AppendEntries != nil {
 		return m.AppendEntries.validate(m.Term)
 	}
 	return ""
-}
-
-// countBodies returns how many of the message's pointers are set.
-func (m *Message) countBodies() int {
-	bodies := []bool{
-		m.AppendEntries != nil,
-		m.AppendEntriesReply != nil,
-	}
-
-	n := 0
-	for _, isSet := range bodies {
-		if isSet {
-			n++
-		}
-	}
-	return n
 }
 
 // validate returns why the entries can't come from the log of the leader of term, or "".

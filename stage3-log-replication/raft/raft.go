@@ -40,20 +40,11 @@ import (
 // A Term has at most one leader (§5.1). The first is 1, and 0 means "before the first term".
 type Term uint64
 
-// maxTermStep is how far one message can raise a node's term. A cluster needs years for that many terms. Without the
-// limit, one corrupt or forged message could use up all terms, and no leader could follow.
-// It's no defense against many forged messages. They put one node far ahead, the others follow it step by step, and
-// each step deposes their leader.
-const maxTermStep = 1 << 32
-
 // None is the ID of no node.
 const None = ""
 
 // ErrNotLeader is returned by calls that only the leader can serve.
 var ErrNotLeader = errors.New("not the leader")
-
-// ErrProposalDropped is returned by Propose when Options.MaxUncommitted is reached.
-var ErrProposalDropped = errors.New("too many writes wait for a majority")
 
 // A Role is a node's role in its current term.
 type Role int
@@ -78,22 +69,15 @@ type Options struct {
 	// HeartbeatTicks is the number of ticks between heartbeats. Default: 5.
 	HeartbeatTicks int
 	// MaxBatch limits the commands in one message, and in Ready.Committed, in bytes. A longer command goes alone.
-	// Default: 64 KiB.
+	// Default: 256 KiB.
 	MaxBatch int
-	// MaxInflight limits the unacknowledged messages with entries to each follower. Default: 16.
-	MaxInflight int
-	// MaxUncommitted limits the commands in the leader's log that aren't committed, in bytes. A longer command
-	// must be the only one. Default: 1 MiB.
-	MaxUncommitted int
 	// Explain fills in Ready.Because.
 	Explain bool
 }
 
 func (o *Options) setDefaults() {
 	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 5)
-	o.MaxBatch = cmp.Or(o.MaxBatch, 64<<10)
-	o.MaxInflight = cmp.Or(o.MaxInflight, 16)
-	o.MaxUncommitted = cmp.Or(o.MaxUncommitted, 1<<20)
+	o.MaxBatch = cmp.Or(o.MaxBatch, 256<<10)
 }
 
 // A Raft is the consensus state of one node.
@@ -117,7 +101,6 @@ type Raft struct {
 	progress         map[string]*progress // nextIndex and matchIndex of each node
 	heartbeatElapsed int                  `modelcheck:"-"` // ticks
 	heartbeatDue     bool
-	uncommitted      int // bytes
 
 	// For the next Ready.
 	saved    HardState // as of the last Ready
@@ -167,11 +150,6 @@ func (r *Raft) Step(m Message) {
 	// A newer term makes any node a follower (Figure 2, all servers, rule 2).
 	if m.Term > r.currentTerm {
 		r.because("§5.1: term %d is newer than %d", m.Term, r.currentTerm)
-		if m.Term-r.currentTerm > maxTermStep {
-			r.because("ignored: one message raises the term by at most %d", maxTermStep)
-			r.becomeFollower(r.currentTerm+maxTermStep, None)
-			return
-		}
 		r.becomeFollower(m.Term, None)
 	}
 
@@ -194,13 +172,10 @@ func (r *Raft) isFromPeer(m Message) bool {
 // Propose appends a command to the leader's log and returns its position. The command is committed once
 // Ready.Committed has an entry with that index and term. If the entry there has another term, the command was lost.
 // It must be valid JSON, which isn't checked, and mustn't be modified afterwards.
-// Errors: ErrNotLeader, ErrProposalDropped.
+// The only error is ErrNotLeader, so the caller must limit how much waits for a majority.
 func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 	if r.role != Leader {
 		return 0, 0, ErrNotLeader
-	}
-	if r.uncommitted > 0 && r.uncommitted+len(command) > r.options.MaxUncommitted {
-		return 0, 0, ErrProposalDropped
 	}
 
 	e := r.appendCommand(command)
@@ -208,12 +183,10 @@ func (r *Raft) Propose(command json.RawMessage) (Index, Term, error) {
 }
 
 // appendCommand appends an entry of the current term to the leader's log, and returns it (Figure 2, leaders, rule 2).
-// A leader never changes the entries it has (§5.3). The command's length is added to r.uncommitted, by which Propose
-// limits the bytes that wait for a majority.
+// A leader never changes the entries it has (§5.3).
 func (r *Raft) appendCommand(command json.RawMessage) Entry {
 	e := Entry{Index: r.log.lastIndex() + 1, Term: r.currentTerm, Command: command}
 	r.log.append(e)
-	r.uncommitted += len(command)
 	return e
 }
 
@@ -225,25 +198,23 @@ func (r *Raft) becomeFollower(term Term, leader string) {
 	r.progress = nil
 }
 
-// becomeLeader makes this node the leader of currentTerm and appends an empty entry, the no-op. Entries of earlier
-// terms can only be committed together with one of the current term (§5.4.2), and the next write may be far off (§8).
+// becomeLeader makes this node the leader of currentTerm. It knows nothing about the other logs yet, and guesses that
+// they're equal to its own (Figure 2, state on leaders).
 //
-// r.progress starts afresh, for all of r.config.nodes: nothing is known to match, so the leader is probing, and the
-// no-op is the next entry to send (Figure 2, state on leaders). r.heartbeatElapsed starts again too, and r.uncommitted
-// is the r.log.size of what follows commitIndex.
+// It appends an empty entry, the no-op. Entries of earlier terms can only be committed together with one of the current
+// term (§5.4.2), and the next write may be far off (§8).
 func (r *Raft) becomeLeader() {
 	r.role = Leader
 	r.leader = r.options.ID
 
 	r.progress = map[string]*progress{}
 	for _, id := range r.config.nodes {
-		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, probing: true}
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, sentIndex: r.log.lastIndex()}
 	}
 
 	r.heartbeatElapsed = 0
 	r.heartbeatDue = true
 
-	r.uncommitted = r.log.size(r.commitIndex)
 	r.appendCommand(nil)
 }
 

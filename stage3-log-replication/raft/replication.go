@@ -4,15 +4,10 @@ package raft
 type progress struct {
 	nextIndex  Index // the next entry to send
 	matchIndex Index // the follower's log matches the leader's up to here
-	// probing is set until the leader knows where the logs match. It then sends one message at a time, because
-	// if the follower rejects one, it rejects all that come after it too.
-	probing bool
-	// inflight has the last index of each unacknowledged message with entries, oldest first.
-	inflight []Index
+	sentIndex  Index // the entries from nextIndex to here are in flight; nextIndex-1 if none are
 }
 
-// tickHeartbeat counts one tick of the leader in heartbeatElapsed, and sets heartbeatDue every options.HeartbeatTicks
-// (Figure 2, leaders, rule 1). The next Ready sends the heartbeats and clears heartbeatDue.
+// tickHeartbeat asks the next Ready for heartbeats, once per interval (Figure 2, leaders, rule 1).
 func (r *Raft) tickHeartbeat() {
 	r.heartbeatElapsed++
 	if r.heartbeatElapsed >= r.options.HeartbeatTicks {
@@ -21,47 +16,35 @@ func (r *Raft) tickHeartbeat() {
 	}
 }
 
-// replicate returns messages with the entries that followers lack, in the order of r.config.nodes (Figure 2, leaders,
-// rule 3). Entries don't wait for a heartbeat. Each message is made by newAppend, from one r.log.slice of up to
-// Options.MaxBatch bytes, and window(p) of them may be in flight to a follower.
+// replicate sends each follower the entries that it lacks (Figure 2, leaders, rule 3). They don't wait for a heartbeat.
+// But only one batch is in flight at a time, so entries that arrive meanwhile share the next.
 //
-// If r.heartbeatDue is set, replicate clears it, and followers that get no entries get an empty AppendEntries.
-func (r *Raft) replicate() (appends []Message) {
+// A heartbeat is empty, and its previous entry is the last one sent. If that got lost, the follower rejects the
+// heartbeat, and the leader tries again. Repeating the batch in each heartbeat would flood a slow link.
+func (r *Raft) replicate() {
 	for _, id := range r.config.nodes {
 		if id == r.options.ID {
 			continue
 		}
 
 		p := r.progress[id]
-
-		needsHeartbeat := r.heartbeatDue
-		for p.nextIndex <= r.log.lastIndex() && len(p.inflight) < r.window(p) {
+		lacksEntries := r.log.lastIndex() >= p.nextIndex
+		batchInFlight := p.sentIndex >= p.nextIndex
+		switch {
+		case lacksEntries && !batchInFlight:
 			entries := r.log.slice(p.nextIndex, r.log.lastIndex(), r.options.MaxBatch)
-			appends = append(appends, r.newAppend(id, p, entries))
-			needsHeartbeat = false
-		}
-		if needsHeartbeat {
-			appends = append(appends, r.newAppend(id, p, nil))
+			r.sendAppend(id, p.nextIndex-1, entries)
+			p.sentIndex = entries[len(entries)-1].Index
+		case r.heartbeatDue:
+			r.sendAppend(id, p.sentIndex, nil)
 		}
 	}
 
 	r.heartbeatDue = false
-	return appends
 }
 
-// window returns how many messages with entries may be in flight to a follower. If one gets lost, the follower rejects
-// the next heartbeat, and the leader sends the entries again.
-func (r *Raft) window(p *progress) int {
-	if p.probing {
-		return 1
-	}
-	return r.options.MaxInflight
-}
-
-// newAppend returns a message with entries, which start at nextIndex, and advances nextIndex past them.
-// If there are any, it adds the message to p.inflight.
-func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
-	prev := p.nextIndex - 1
+// sendAppend sends entries that follow the one at prev.
+func (r *Raft) sendAppend(to string, prev Index, entries []Entry) {
 	prevTerm, _ := r.log.term(prev)
 	a := AppendEntries{
 		PrevLogIndex: prev,
@@ -69,24 +52,11 @@ func (r *Raft) newAppend(to string, p *progress, entries []Entry) Message {
 		Entries:      entries,
 		LeaderCommit: r.commitIndex,
 	}
-
-	if len(entries) > 0 {
-		p.nextIndex = a.last() + 1
-		p.inflight = append(p.inflight, a.last())
-	}
-	return Message{From: r.options.ID, To: to, Term: r.currentTerm, AppendEntries: &a}
+	r.send(to, Message{AppendEntries: &a})
 }
 
-// handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2, and replies with r.send.
-// Step has already adopted a newer term. What no correct leader sends is ignored, and gets no reply.
-//
-//  1. A message of an older term gets a zero AppendEntriesReply. A leader ignores a message of its own term. Any other
-//     node follows the sender, by becomeFollower.
-//  2. If the consistency check fails, the reply's Index is PrevLogIndex. Its hint, which tells the leader where to
-//     retry, is what r.log.findConflictByTerm returns for the message's previous entry.
-//  3. A conflicting entry is deleted, with all that follow it. But if it's committed, the message is ignored.
-//  4. The entries that the log lacks are appended.
-//  5. commitTo raises commitIndex to LeaderCommit, but not past a.last(). The reply is a success with Index a.last().
+// handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2.
+// What no correct leader sends gets no reply.
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply has
 	// no index, because by now the sender may lead the newer term, and mustn't take it for a reply to a new message.
@@ -119,7 +89,7 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 			continue
 		}
 		if e.Index <= r.commitIndex {
-			r.because("ignored: %v conflicts with a committed entry", e)
+			r.because("refused %v: it would replace a committed entry, which the leader lacks", e)
 			return
 		}
 		if e.Index <= r.log.lastIndex() {
@@ -151,11 +121,11 @@ func (r *Raft) handleAppendEntriesReply(m Message, reply AppendEntriesReply) {
 	}
 
 	p := r.progress[m.From]
-	if !reply.Success {
+	if reply.Success {
+		r.updateMatch(m.From, p, reply.Index)
+	} else {
 		r.handleRejection(m.From, p, reply)
-		return
 	}
-	r.updateMatch(m.From, p, reply.Index)
 }
 
 // expectsReply reports whether this node leads the reply's term. Replies from other terms are about another leader's
@@ -164,40 +134,33 @@ func (r *Raft) expectsReply(m Message) bool {
 	return r.role == Leader && m.Term == r.currentTerm
 }
 
-// updateMatch records that a follower's log matches up to index (Figure 2, leaders, rule 3). Replies may arrive out of
-// order, so matchIndex never decreases. It raises nextIndex to at least matchIndex+1, and never lowers it, because
-// later entries may be on their way. Any success ends p.probing, and the messages up to matchIndex leave p.inflight.
+// updateMatch records that a follower's log matches up to index (Figure 2, leaders, rule 3). Replies may arrive late or
+// twice, so it lowers nothing.
 func (r *Raft) updateMatch(from string, p *progress, index Index) {
 	if index > p.matchIndex {
 		r.because("%s's log matches up to %d", from, index)
 		p.matchIndex = index
 	}
-	p.nextIndex = max(p.nextIndex, p.matchIndex+1)
-	p.probing = false
-
-	// The messages up to there are no longer in flight.
-	for len(p.inflight) > 0 && p.inflight[0] <= p.matchIndex {
-		p.inflight = p.inflight[1:]
-	}
+	p.nextIndex = max(p.nextIndex, index+1)
+	p.sentIndex = max(p.sentIndex, index)
 }
 
-// handleRejection moves nextIndex back to where the logs can match. Plain Raft moves it by one entry for each
-// rejection, the optimization at the end of §5.3 by one term. Here both sides skip every entry that can't match.
+// handleRejection moves nextIndex back to where the logs can match, and gives up on what's in flight. Figure 2 moves it
+// by one entry. Here both sides skip every entry that can't match (§5.3).
 //
-// The leader skips with r.log.findConflictByTerm, but never goes back to an entry that is known to match. It gives up
-// on the messages in flight, and probes. A late rejection changes nothing: by now, the follower has acknowledged the
-// entry at reply.Index, or the leader has already gone back to send that entry again.
+// The leader believes a rejection even of an entry that was acknowledged. If the follower's disk has lost entries, it
+// gets them back. If the rejection is just late, they're sent twice.
 func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesReply) {
-	alreadyMatched := reply.Index <= p.matchIndex // also if the request was from an older term
-	alreadyMovedBack := reply.Index >= p.nextIndex
-	if alreadyMatched || alreadyMovedBack {
+	rejectsBatch := reply.Index == p.nextIndex-1
+	rejectsHeartbeat := reply.Index == p.sentIndex
+	if !rejectsBatch && !rejectsHeartbeat {
 		r.because("ignored: a later reply has arrived already")
 		return
 	}
 
 	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
-	p.nextIndex = max(index, p.matchIndex) + 1
-	p.probing = true
-	p.inflight = nil
+	p.nextIndex = index + 1
+	p.sentIndex = index
+	p.matchIndex = min(p.matchIndex, index)
 	r.because("§5.3: nextIndex of %s is now %d", from, p.nextIndex)
 }

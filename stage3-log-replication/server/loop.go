@@ -102,7 +102,6 @@ func (n *Node) handleReady() error {
 			return nil
 		}
 
-		n.send(rd.Appends) // they promise nothing, so they needn't wait for the disk
 		if err := n.wal.Save(rd.HardState, rd.Entries); err != nil {
 			return err
 		}
@@ -136,6 +135,10 @@ func (n *Node) updateState() {
 	before := n.state()
 	after := &state{Status: n.core.Status()}
 	n.lastState.Store(after)
+
+	if !after.leads(before.Term) {
+		n.uncommitted = 0
+	}
 
 	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {

@@ -22,8 +22,6 @@ var algorithm = core.Algorithm{
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
-			MaxInflight:    o.MaxInflight,
-			MaxUncommitted: o.MaxUncommitted,
 			Explain:        o.Explain,
 		}
 		return &adapter{raft: New(options, all.HardState, all.Entries)}
@@ -99,7 +97,6 @@ func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
 func (a *adapter) Ready() (core.Ready, bool) {
 	rd, ok := a.raft.Ready()
 	s := core.Ready{
-		Appends:   simMessages(rd.Appends),
 		Messages:  simMessages(rd.Messages),
 		Committed: simEntries(rd.Committed),
 		Because:   rd.Because,

@@ -23,11 +23,8 @@ const heartbeatTicks = 5
 const (
 	// maxBatch is how many bytes of commands go into one message. It leaves room for JSON and one long command in a
 	// line.
-	maxBatch = 64 << 10
-	// maxInflight is how many messages with entries may be on their way to one follower.
-	maxInflight = 4
-	// maxInbox is how many messages from other nodes may wait: all that are in flight, and heartbeats. They share one
-	// fsync.
+	maxBatch = 256 << 10
+	// maxInbox is how many messages from other nodes may wait. They share one fsync.
 	maxInbox = 6
 	// maxUncommitted is how many bytes of commands may wait for a majority, even after their clients have given up.
 	maxUncommitted = 8 << 20
@@ -66,14 +63,15 @@ type Node struct {
 	inbox      chan envelope // from other nodes, for the next turn
 	lastState  atomic.Pointer[state]
 
-	mu        host.Mutex // guards this group of fields
-	core      *raft.Raft
-	wal       *storage.WAL
-	writes    map[position]*pendingWrite
-	waiters   []waiter
-	tracer    tracer
-	staleness staleness
-	err       error // why the node has stopped by itself
+	mu          host.Mutex // guards this group of fields
+	core        *raft.Raft
+	wal         *storage.WAL
+	writes      map[position]*pendingWrite
+	uncommitted int // bytes of commands that this leader has proposed, and not yet applied
+	waiters     []waiter
+	tracer      tracer
+	staleness   staleness
+	err         error // why the node has stopped by itself
 
 	ctx     context.Context // ends with the node
 	cancel  context.CancelFunc
@@ -138,8 +136,6 @@ func (n *Node) coreOptions() raft.Options {
 		Nodes:          members.IDs(n.Members),
 		HeartbeatTicks: heartbeatTicks,
 		MaxBatch:       maxBatch,
-		MaxInflight:    maxInflight,
-		MaxUncommitted: maxUncommitted,
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"raftworkbook/common/node/limits"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage4-smart-client/api"
-	"raftworkbook/stage4-smart-client/raft"
 )
 
 const (
@@ -121,14 +120,6 @@ func responseSize(r api.Request) int {
 		return 64 << 10
 	}
 	return 0
-}
-
-// reject responds to a request that the core has rejected with err, and that therefore had no effect.
-func (n *Node) reject(err error) api.Response {
-	if err == raft.ErrNotLeader {
-		return n.notLeader(n.core.Status().Leader)
-	}
-	return fail(api.Unavailable, "%v; retry", err)
 }
 
 // notLeader sends a client to the leader.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"slices"
 	"time"
 
 	"raftworkbook/common/node/trace"
@@ -45,7 +44,7 @@ func (t *tracer) ready(rd raft.Ready) {
 		t.turn.PersistTerm(uint64(rd.HardState.Term))
 	}
 	t.turn.PersistEntries(len(rd.Entries), func(i int) trace.Entry { return traceEntry(rd.Entries[i]) })
-	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+	for _, m := range rd.Messages {
 		t.turn.Send(trace.Describe(m.From, m.To, m))
 	}
 	t.turn.Commit(tracePositions(rd.Committed))

@@ -29,11 +29,15 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	defer n.mu.Unlock()
 	n.tracer.request(r)
 
-	// 1. Propose it.
+	// 1. Propose it, unless the log is already far ahead of the majority.
+	if n.uncommitted+len(command) > maxUncommitted {
+		return fail(api.Unavailable, "too many writes wait for a majority; retry")
+	}
 	index, term, err := n.core.Propose(command)
 	if err != nil {
-		return n.reject(err)
+		return n.notLeader(n.core.Status().Leader)
 	}
+	n.uncommitted += len(command)
 
 	// 2. Let the event loop save it and send it to the followers, and wait until it's applied.
 	w := &pendingWrite{}
@@ -70,6 +74,7 @@ func encodeCommand(r api.Request) json.RawMessage {
 // apply executes a replicated write on the store, and passes the response to its client if that waits at this node.
 // Any other command is logged and ignored.
 func (n *Node) apply(e raft.Entry) {
+	n.uncommitted = max(0, n.uncommitted-len(e.Command)) // those of earlier terms weren't counted
 	if len(e.Command) == 0 {
 		return // not a write, such as the empty entry that starts a term
 	}

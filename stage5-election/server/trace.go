@@ -60,7 +60,7 @@ func (t *tracer) ready(rd raft.Ready) {
 		t.turn.PersistVote(rd.HardState.VotedFor)
 	}
 	t.turn.PersistEntries(len(rd.Entries), func(i int) trace.Entry { return traceEntry(rd.Entries[i]) })
-	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+	for _, m := range rd.Messages {
 		t.turn.Send(trace.Describe(m.From, m.To, m))
 	}
 	t.turn.Commit(tracePositions(rd.Committed))

@@ -23,7 +23,6 @@ var algorithm = core.Algorithm{
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
 			MaxInflight:    o.MaxInflight,
-			MaxUncommitted: o.MaxUncommitted,
 			ElectionTicks:  o.ElectionTicks,
 			Random:         o.Random,
 			Explain:        o.Explain,

@@ -115,15 +115,6 @@ func (l *log) slice(first, last Index, limit int) []Entry {
 	return entries
 }
 
-// size returns the bytes of all commands after index.
-func (l *log) size(index Index) int {
-	size := 0
-	for _, e := range l.after(index, l.lastIndex()) {
-		size += len(e.Command)
-	}
-	return size
-}
-
 // after returns the entries from index+1 to last. Appending to the result doesn't change the log.
 func (l *log) after(index, last Index) []Entry {
 	start := l.offset(index + 1)
@@ -163,8 +154,8 @@ func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	}
 }
 
-// upToDate reports whether a log that ends at index and term is at least as up-to-date as this one, which ends at
-// lastIndex and lastTerm. The later last term wins, then the longer log (§5.4.1). An empty log ends at 0 and 0.
+// upToDate reports whether a log that ends at index and term is at least as up-to-date as this one. The later last term
+// wins, then the longer log (§5.4.1).
 func (l *log) upToDate(index Index, term Term) bool {
 	if term != l.lastTerm() {
 		return term > l.lastTerm()

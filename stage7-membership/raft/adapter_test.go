@@ -25,7 +25,6 @@ var algorithm = core.Algorithm{
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
 			MaxInflight:    o.MaxInflight,
-			MaxUncommitted: o.MaxUncommitted,
 			ElectionTicks:  o.ElectionTicks,
 			Random:         o.Random,
 			Explain:        o.Explain,

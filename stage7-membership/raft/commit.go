@@ -3,9 +3,6 @@ package raft
 // advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
 // An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
 // of the current term that follows it (§5.4.2).
-//
-// A follower has the entries up to its matchIndex in r.progress. The leader has those that it has saved, up to
-// r.log.stable. commitIndex never decreases. When it rises, r.uncommitted is set to the r.log.size of what follows it.
 func (r *Raft) advanceCommit() {
 	r.progress[r.options.ID].matchIndex = r.log.stable // the leader's own copy counts once it's saved
 
@@ -19,7 +16,6 @@ func (r *Raft) advanceCommit() {
 	}
 
 	r.commitTo(index)
-	r.uncommitted = r.log.size(index)
 }
 
 // commitTo raises commitIndex. It never lowers it, because messages may arrive late.

@@ -15,14 +15,11 @@ type Ready struct {
 	Snapshot *Snapshot
 	// Entries must be saved, with fsync. They replace all saved entries from the first one's index on.
 	Entries []Entry
-	// Messages must be sent, but only now: they acknowledge what has been saved.
+	// Messages must be sent, but only now: other nodes rely on what has been saved.
 	Messages []Message
 	// Committed must be applied to the state machine. Each entry comes once, and again after a restart.
 	// Entries that the snapshot covers don't come again.
 	Committed []Entry
-	// DamagedFollowers lists followers that have lost entries which they had acknowledged. The leader sends these
-	// again, but the operator should know.
-	DamagedFollowers []string
 	// Because explains the decisions since the last Ready, for traces (Options.Explain).
 	Because []string
 }
@@ -35,7 +32,6 @@ func (rd *Ready) empty() bool {
 		rd.Snapshot == nil &&
 		len(rd.Entries) == 0 &&
 		len(rd.Messages) == 0 &&
-		len(rd.DamagedFollowers) == 0 &&
 		len(rd.Committed) == 0
 }
 
@@ -59,24 +55,17 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 	// What to send.
 	if r.role == Leader {
 		r.sendTimeoutNow()
-		appends := r.replicate()
-		if rd.HardState == nil {
-			rd.Appends = appends
-		} else {
-			// The term must be saved first. A leader that forgot it could lead it again, and send other entries.
-			r.messages = append(r.messages, appends...)
-		}
+		r.replicate()
 	}
 	rd.Messages = r.messages
 	r.messages = nil
+	rd.separateAppends()
 
 	// What to apply.
 	rd.Committed = r.takeCommitted()
 
 	// What to report.
 	rd.Config = r.takeConfig()
-	rd.DamagedFollowers = r.damagedFollowers
-	r.damagedFollowers = nil
 	rd.Because = r.reasons
 	r.reasons = nil
 

@@ -118,7 +118,7 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 // snapshotFor returns how far a follower has got with its snapshot. If it has none yet, it starts with the latest.
 func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
-		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.nextIndex, r.log.base())
+		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.sentIndex+1, r.log.base())
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot, advanced: true}
 	}
 	return p.snapshot
@@ -152,7 +152,7 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 		sp.inflight = true
 		sp.sentRound = r.round
 	}
-	return Message{From: r.options.ID, To: to, Term: r.currentTerm, InstallSnapshot: &s}, true
+	return Message{InstallSnapshot: &s}, true
 }
 
 // handleInstallSnapshot implements the receiver's steps in Figure 13. A message from an older term gets an empty reply,

@@ -1,0 +1,65 @@
+package raft
+
+import "slices"
+
+// separateAppends moves a leader's entries, chunks and heartbeats from Messages to Appends. They promise nothing about
+// its own disk, so the leader can save while its followers do (D§10.2.1).
+func (rd *Ready) separateAppends() {
+	if rd.HardState != nil {
+		return // a leader that forgot its term could lead it again, and send other entries
+	}
+
+	isAppend := func(m Message) bool { return m.AppendEntries != nil || m.InstallSnapshot != nil }
+	for _, m := range rd.Messages {
+		if isAppend(m) {
+			rd.Appends = append(rd.Appends, m)
+		}
+	}
+	rd.Messages = slices.DeleteFunc(rd.Messages, isAppend)
+}
+
+// window returns how many batches may be in flight to a follower (D§10.2.2). While probing it's one, because a follower
+// that rejects a batch rejects all that come after it too.
+func (r *Raft) window(p *progress) int {
+	if p.probing {
+		return 1
+	}
+	return r.options.MaxInflight
+}
+
+// canSendBatch reports whether there are entries to send to a follower, and room for them in its window.
+func (r *Raft) canSendBatch(p *progress) bool {
+	return r.log.lastIndex() > p.sentIndex && len(p.inflight) < r.window(p)
+}
+
+// sendBatches sends one batch after the other, without waiting for replies.
+func (r *Raft) sendBatches(to string, p *progress) {
+	for r.canSendBatch(p) {
+		entries := r.log.slice(p.sentIndex+1, r.log.lastIndex(), r.options.MaxBatch)
+		r.sendAppend(to, p.sentIndex, entries)
+		p.sentIndex = entries[len(entries)-1].Index
+		p.inflight = append(p.inflight, p.sentIndex)
+	}
+}
+
+// freeWindow follows a success. The logs match, and the batches up to matchIndex are no longer in flight.
+func (p *progress) freeWindow() {
+	p.probing = false
+	for len(p.inflight) > 0 && p.inflight[0] <= p.matchIndex {
+		p.inflight = p.inflight[1:]
+	}
+}
+
+// startProbing follows a rejection, which the leader got in this round.
+func (p *progress) startProbing(round uint64) {
+	p.probing = true
+	p.inflight = nil
+	p.movedRound = round
+}
+
+// isOutdated reports whether the leader has learned more about the follower since it sent the rejected message. After a
+// lost batch, all that were behind it are rejected, and only the first rejection may start a retry. And a late one
+// mustn't move nextIndex back into what's compacted, which would cost a snapshot.
+func (p *progress) isOutdated(rejection AppendEntriesReply) bool {
+	return rejection.Round <= p.movedRound
+}
