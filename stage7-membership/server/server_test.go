@@ -360,7 +360,7 @@ func TestConn_TellsClientAboutNewMembers(t *testing.T) {
 		asked.send(`{"id":4,"op":"list"}`) // a list and a log may fill the line
 		asked.expect(`{"id":4,"ok":true,"keys":[]}`)
 		asked.send(`{"id":5,"op":"log","limit":1}`)
-		asked.expect(`{"id":5,"ok":true,"more":true,"log":["3@2 members n1, and then n1 n2"]}`)
+		asked.expect(`{"id":5,"ok":true,"more":true,"log":["3@2 members n1, learners n2"]}`)
 		asked.send(`{"id":6,"op":"get","key":"x"}`)
 		asked.expect(`{"id":6,"ok":true,"found":false,"members":[` + n1 + `,` +
 			`{"id":"n2","peer":"n2:7100","client":"n2:7000","state":"joining"}]}`)
