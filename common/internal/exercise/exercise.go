@@ -3,7 +3,7 @@
 // An exercise is one function of a stage. Each stage has a file, with entries in the order of its chapter:
 //
 //	== advanceCommit
-//	The task, in two sentences.
+//	The task, in a few sentences. An empty line begins a new paragraph.
 //	write   raft Raft.advanceCommit      the package and the function
 //	minutes 15
 //	test    TestA, TestB                 of that package, the simplest first; may repeat
@@ -98,7 +98,7 @@ func parse(s stages.Stage, entry string) (Exercise, error) {
 	if parts == nil {
 		return e, errors.New(`expected the task, the fields from "write" on, and "another solution:"`)
 	}
-	e.Task = strings.ReplaceAll(parts[1], "\n", " ")
+	e.Task = strings.TrimSpace(parts[1])
 	e.another = parts[3]
 
 	for line := range strings.Lines(continuation.ReplaceAllString(parts[2], " ")) {

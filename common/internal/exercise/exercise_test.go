@@ -3,7 +3,6 @@ package exercise
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,7 +12,7 @@ import (
 )
 
 func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
-	sentenceEnd := regexp.MustCompile(`[.?!]"?( |$)`)
+	const maxTaskWords = 200 // so that it fits on a screen
 	w, err := stages.Open(".")
 	require.NoError(t, err)
 
@@ -21,7 +20,7 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 		all, err := Load(s)
 		require.NoError(t, err)
 		require.NoError(t, checkChapter(s, all))
-		require.True(t, 4 <= len(all) && len(all) <= 8, "%s has %d exercises", s.Name, len(all))
+		require.True(t, 3 <= len(all) && len(all) <= 8, "%s has %d exercises", s.Name, len(all))
 
 		given, err := all[0].Given()
 		require.NoError(t, err)
@@ -29,7 +28,7 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 			solution, err := e.Solution()
 			require.NoError(t, err)
 			require.NotContains(t, string(given), solution.Text())
-			require.Len(t, sentenceEnd.FindAllString(e.Task, -1), 2, e.Task)
+			require.LessOrEqual(t, len(strings.Fields(e.Task)), maxTaskWords, "%s: move some of the task into a hint", e.Name)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package learn
 import (
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -32,18 +33,19 @@ func loadCourse(w stages.Workbook, s stages.Stage) (course, error) {
 	return c, err
 }
 
-// strays returns the reader's directories that belong to no exercise, as after an update of the workbook.
+// strays returns the reader's directories that belong to no exercise, as after an update of the workbook. The paths
+// start at the workbook's root.
 func (c course) strays(w stages.Workbook) []string {
 	entries, _ := os.ReadDir(filepath.Join(w.Root, mine, c.stage.Name)) // it needn't exist
 
-	var names []string
+	var dirs []string
 	for _, entry := range entries {
 		isKnown := slices.Contains(c.names(), entry.Name()) || stages.IsLeftover(entry.Name())
 		if entry.IsDir() && !isKnown {
-			names = append(names, entry.Name())
+			dirs = append(dirs, path.Join(mine, c.stage.Name, entry.Name()))
 		}
 	}
-	return names
+	return dirs
 }
 
 // A step is a place in a course: one of its exercises, or together, which comes after the last.

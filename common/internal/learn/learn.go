@@ -97,17 +97,18 @@ func (l *lesson) converse(ctx context.Context, first func(context.Context) error
 // start shows the reader's progress, and opens the first step.
 func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string) error {
 	var courses []course
+	var strays []string
 	for _, s := range selected {
 		c, err := loadCourse(l.workbook, s)
 		if err != nil {
 			return err
 		}
 		courses = append(courses, c)
-
-		if strays := c.strays(l.workbook); len(strays) > 0 {
-			l.say("%s/%s also has %s.", mine, s.Name, strings.Join(strays, ", "))
-			l.say("No exercise uses that now, but any code that you wrote is still there.")
-		}
+		strays = append(strays, c.strays(l.workbook)...)
+	}
+	if len(strays) > 0 {
+		l.say("These exercises were renamed or removed. Your files stay where they are, but\naren't tested or run:")
+		l.say("  %s\n", strings.Join(strays, "\n  "))
 	}
 
 	if name != "" {

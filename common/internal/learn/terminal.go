@@ -79,8 +79,16 @@ func (s *screen) dot() {
 	}
 }
 
-// wrap breaks a paragraph into lines that fit a terminal.
-func wrap(paragraph string) string {
+// wrap breaks a text into lines that fit a terminal. It keeps the empty lines between paragraphs.
+func wrap(text string) string {
+	paragraphs := strings.Split(text, "\n\n")
+	for i, paragraph := range paragraphs {
+		paragraphs[i] = wrapParagraph(paragraph)
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
+
+func wrapParagraph(paragraph string) string {
 	const width = 80
 
 	var lines []string
