@@ -30,9 +30,7 @@ type row struct {
 }
 
 // Freeze takes a snapshot, which later writes don't change. Don't call it concurrently with Apply.
-//
-// It copies each session into a row, the least recently used first. It doesn't copy the keys, so many keys don't delay
-// the next write: the tree's Clone is copy-on-write (D§5.1.1). Clone changes the tree, so it needs the write lock.
+// It doesn't copy the keys, so many keys don't delay the next write (D§5.1.1).
 func (s *Store) Freeze() *Snapshot {
 	snapshot := &Snapshot{}
 	for e := s.sessions.byUse.Back(); e != nil; e = e.Prev() { // Restore registers them in this order
@@ -46,7 +44,7 @@ func (s *Store) Freeze() *Snapshot {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	snapshot.values = s.values.Clone() // copy-on-write
+	snapshot.values = s.values.Clone() // copy-on-write, which changes the tree, hence the write lock
 	return snapshot
 }
 

@@ -15,10 +15,8 @@ func (r *Raft) preCampaign() {
 	r.requestVotes()
 }
 
-// handlePreVote replies whether this node would vote for the sender in the next term (D§9.6). It would, unless the
-// request is from an older term or the sender's log isn't upToDate. It hasn't voted in the next term, so votedFor
-// doesn't matter. Unlike handleRequestVote, it records nothing, leaves the election timer alone, and sets PreVote in
-// the reply. Step has already adopted a newer term.
+// handlePreVote replies whether this node would vote for the sender in the next term (D§9.6). It hasn't voted in that
+// term, so votedFor doesn't matter. The question changes neither the vote nor the election timer.
 func (r *Raft) handlePreVote(m Message, v RequestVote) {
 	granted := false
 	switch {
@@ -48,9 +46,7 @@ func (r *Raft) handlePreVoteReply(m Message, reply RequestVoteReply) {
 
 // isDisruptive reports whether a message asks for a vote or a pre-vote, without Force, although there's a live leader.
 // Such a candidate was partitioned, or removed from the cluster, and its term mustn't depose the leader (§6, D§4.2.3).
-//
-// A leader is live if it's this node, or if this node knows it and has heard from it less than ElectionTicks ago.
-// electionElapsed counts those ticks.
+// A leader is live if it's this node, or if this node has heard from it less than ElectionTicks ago.
 func (r *Raft) isDisruptive(m Message) bool {
 	if m.RequestVote == nil || m.RequestVote.Force {
 		return false

@@ -155,16 +155,9 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 	return Message{From: r.options.ID, To: to, Term: r.currentTerm, InstallSnapshot: &s}, true
 }
 
-// handleInstallSnapshot implements the receiver's steps in Figure 13. A message from an older term gets an empty reply,
-// and the leader ignores one of its own term. Any other counts as a heartbeat (becomeFollower), and its reply repeats
-// LastIncludedIndex and Round.
-//
-// Step 6 comes early here. If the log has the snapshot's last entry, that entry is committed, and the reply is Done
-// without any data. Otherwise a snapshot that ends at or before commitIndex, or before r.pendingSnapshot, is ignored.
-//
-// The chunks are collected in r.pendingSnapshot, which starts empty for a newer snapshot. A chunk counts only if it
-// begins where the data ends, and the reply says how much there is. With the last one, r.install gets the snapshot, and
-// the reply is Done.
+// handleInstallSnapshot implements the receiver's steps in Figure 13. Chunks may get lost, come late or arrive twice,
+// but the node never goes back to an older state, and never drops entries that follow the snapshot's last one.
+// Step 6 comes early here, so that a follower doesn't collect a snapshot that it doesn't need.
 func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	// 1. Reply immediately to a message from an older term.
 	if m.Term < r.currentTerm {
@@ -218,10 +211,7 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 }
 
 // install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
-// and 8). The log continues after the snapshot (log.restore), and all that it covers counts as committed and applied.
-//
-// It becomes r.snapshot, and r.pendingSnapshot is empty again. It's also put into r.installedSnapshot for the next
-// Ready, so that the event loop saves it and loads it into the state machine.
+// and 8). All that it covers counts as committed and applied. The next Ready has the event loop save it and load it.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())
 	r.log.restore(s.position())

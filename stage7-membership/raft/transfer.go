@@ -36,9 +36,8 @@ func (r *Raft) TransferLeadership(to string) error {
 	return nil
 }
 
-// sendTimeoutNow sends TimeoutNow to the transferee, if there is one and it has acknowledged all entries (D§3.10).
-// The leader calls it in each Ready, so it notes in timeoutNowSent that this transfer has had its message. The
-// transferee stays set, because the leader mustn't accept writes during the election.
+// sendTimeoutNow tells the transferee to start its election, once, when it has acknowledged all entries (D§3.10).
+// The transferee stays set, because the leader mustn't accept writes during the election.
 func (r *Raft) sendTimeoutNow() {
 	if r.transferee == None || r.timeoutNowSent {
 		return

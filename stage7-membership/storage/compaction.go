@@ -81,10 +81,8 @@ func (c *Compaction) catchUp() error {
 // Discard removes the next file, if there is one.
 func (c *Compaction) Discard() { c.next.Discard() }
 
-// Switch makes the file that c has written the log, with all that was saved since. After an earlier failure of the log,
-// it discards c and returns that error.
-//
-// The node can go on with the old log after an error of catchUp, or after files.ErrLogKept. Any other is permanent.
+// Switch makes the file that c has written the log, with all that was saved since. After an error, the node can go on
+// with the old log only if no start can find the new one. Otherwise the error is permanent, and Err returns it.
 func (w *WAL) Switch(c *Compaction) error {
 	if w.err != nil {
 		c.Discard()

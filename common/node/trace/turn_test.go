@@ -67,6 +67,19 @@ func TestTurn_ShowsOnlyFirstEntries(t *testing.T) {
 	require.Regexp(t, `^1@2 no-op .* 8@2 no-op and 3 more$`, end(&turn, report()).Persist)
 }
 
+func TestEntry_NamesTheStepOfAChange(t *testing.T) {
+	old := []string{"n1", "n2"}
+	for want, c := range map[string]Config{
+		"members n1 n2":                               {Voters: old},
+		"members n1 n2, learners n3":                  {Voters: old, Next: []string{"n1", "n2", "n3"}},
+		"members n1 n2, leaving n1":                   {Voters: old, Next: []string{"n2"}},
+		"members n1 n2, learners n2, leaving n2":      {Voters: old, Next: []string{"n1", "n2#5f0c9a17e2b4d638"}},
+		"joint: old members n1 n2, new members n2 n3": {Voters: old, Next: []string{"n2", "n3"}, Joint: true},
+	} {
+		require.Equal(t, "7@2 "+want, Entry{Position: Position{Index: 7, Term: 2}, Config: &c}.String())
+	}
+}
+
 func TestEntry_DescribesItsCommand(t *testing.T) {
 	for want, e := range map[string]Entry{
 		`7@2 no-op`:          {},
