@@ -70,7 +70,7 @@ func (c *cluster) handleReady(id string) {
 			require.EqualValues(c.t, len(c.applied[id])+1, e.Index, "%s must apply each entry once, in order", id)
 			c.applied[id] = append(c.applied[id], e)
 		}
-		messages := slices.Concat(rd.Appends, rd.Messages)
+		messages := rd.Messages
 		c.inFlight = append(c.inFlight, messages...)
 		c.sent = append(c.sent, messages...)
 	}
@@ -222,7 +222,7 @@ func TestCluster_Figure7(t *testing.T) {
 
 func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	o := options("", 0)
-	o.MaxBatch = 64 << 10
+	o.MaxBatch = 256 << 10
 	var log []Entry
 	for i := range 10_000 {
 		log = append(log, entry(Index(i)+1, 1, fmt.Sprintf("%098d", i))) // of 100 bytes
@@ -241,8 +241,8 @@ func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 			require.LessOrEqual(t, size, o.MaxBatch)
 		}
 	}
-	// Round trips: the rejection, the first batch, the other 15 batches, and a heartbeat with the commit index.
-	require.Equal(t, 2*4, c.hops)
+	// Round trips: the rejection, four batches, and a heartbeat with the commit index.
+	require.Equal(t, 2*6, c.hops)
 }
 
 func TestCluster_SendsEachCommandOnce(t *testing.T) {
@@ -342,9 +342,7 @@ func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
 
 func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
 	for after := range 12 {
-		o := options("", 0)
-		o.MaxInflight = 3
-		c := newCluster(t, o, nil, nil, nil)
+		c := newCluster(t, options("", 0), nil, nil, nil)
 		c.drop = func(Message) bool { after--; return after < 0 }
 		c.forceLeader("n1")
 		for i := range 6 {
@@ -359,21 +357,34 @@ func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
 	}
 }
 
+// A follower starts again with an older copy of its data, while its leader stays.
+func TestCluster_RepairsFollowerThatLostEntries(t *testing.T) {
+	c := newCluster(t, options("", 0), nil, nil, nil)
+	c.forceLeader("n1")
+	old := c.disks["n2"]
+	c.propose("n1", "a")
+	c.propose("n1", "b")
+
+	c.disks["n2"] = old
+	c.start("n2")
+	c.heartbeat()
+	c.requireSameLogs("n1")
+	require.Len(t, c.applied["n2"], 3)
+}
+
 // A wrong nextIndex costs messages, but never correctness.
 func TestCluster_RecoversFromWrongNextIndex(t *testing.T) {
 	log := entries(1, 1, 1, 1, 1, 1)
 	for next := Index(1); next <= 7; next++ {
-		for _, probing := range []bool{true, false} {
-			c := newCluster(t, options("", 0), log, log[:3], log)
-			c.forceLeader("n1")
-			p := c.nodes["n1"].progress["n2"]
-			*p = progress{nextIndex: next, probing: probing}
-			c.propose("n1", "a")
-			c.heartbeat()
-			c.heartbeat()
-			c.requireSameLogs("n1")
-			require.EqualValues(t, 7, p.matchIndex)
-		}
+		c := newCluster(t, options("", 0), log, log[:3], log)
+		c.forceLeader("n1")
+		p := c.nodes["n1"].progress["n2"]
+		*p = progress{nextIndex: next, sentIndex: next - 1}
+		c.propose("n1", "a")
+		c.heartbeat()
+		c.heartbeat()
+		c.requireSameLogs("n1")
+		require.EqualValues(t, 7, p.matchIndex)
 	}
 }
 

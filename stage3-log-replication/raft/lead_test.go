@@ -17,9 +17,9 @@ func TestLead_StartsTermWithNoop(t *testing.T) {
 	r.Lead()
 	requireSame(must, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
 
-	must = rule.New(must, "a new leader knows of no match, and probes each follower with the no-op (Figure 2, state)")
-	requireProgress(must, r, "n2", progress{nextIndex: 3, probing: true})
-	requireProgress(must, r, "n3", progress{nextIndex: 3, probing: true})
+	must = rule.New(must, "a new leader knows of no match, and the no-op is the next entry for each follower (Figure 2, state)")
+	requireProgress(must, r, "n2", progress{nextIndex: 3, sentIndex: 2})
+	requireProgress(must, r, "n3", progress{nextIndex: 3, sentIndex: 2})
 	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")
 
 	first := AppendEntries{PrevLogIndex: 2, PrevLogTerm: 2, Entries: []Entry{noop(3, 4)}}
@@ -36,13 +36,11 @@ func TestLead_ReinitializesLeaderState(t *testing.T) {
 	r.commitTo(1)
 	r.Tick()
 	must := givenProgress(rule.New(t, "a leader's state starts afresh in each term (Figure 2, state)"), r, "n2").
-		Given("commands", "5 bytes each").
 		Given("then", "it becomes the leader of term 4")
 
 	r.Lead()
-	requireProgress(must, r, "n2", progress{nextIndex: 4, probing: true})
+	requireProgress(must, r, "n2", progress{nextIndex: 4, sentIndex: 3})
 	rule.Equal(must, "r.heartbeatElapsed", 0, r.heartbeatElapsed)
-	rule.Equal(must, "r.uncommitted", 2*5, r.uncommitted)
 }
 
 func TestLead_EachTermHasOneOwner(t *testing.T) {
@@ -91,7 +89,7 @@ func TestLead_ResetsMatchIndex(t *testing.T) {
 	requireSame(t, []Message{appendTo("n2", 7, first), appendTo("n3", 7, first)}, appends)
 	for range 2 {
 		propose(t, r, "a")
-		requireSame(t, []Message(nil), ready(r).Appends, "no follower has replied yet")
+		requireSame(t, []Message(nil), ready(r).Messages, "no follower has replied yet")
 	}
 	r.Step(appendSuccess("n2", 7, 4))
 	require.EqualValues(t, 4, statusAfterReady(r).CommitIndex)

@@ -103,9 +103,6 @@ func TestStep_IgnoresInvalidMessages(t *testing.T) {
 		{"from itself", Message{From: "n2", To: "n2", Term: 9, AppendEntries: &good}},
 		{"to another node", Message{From: "n1", To: "n3", Term: 9, AppendEntries: &good}},
 		{"without receiver", Message{From: "n1", Term: 9, AppendEntries: &good}},
-		{"empty", Message{From: "n1", To: "n2", Term: 9}},
-		{"request and reply",
-			Message{From: "n1", To: "n2", Term: 9, AppendEntries: &good, AppendEntriesReply: &AppendEntriesReply{}}},
 		{"gap before the entries", appendTo("n2", 9, appendEntries(1, 1, entries(3, 4), 0))},
 		{"gap between entries", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(5, 4)...), 0))},
 		{"duplicate entry", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(3, 4)...), 0))},
@@ -127,26 +124,12 @@ func TestStep_IgnoresInvalidMessages(t *testing.T) {
 	requireSame(t, Status{ID: "n2", Term: 9, Leader: "n1", LastIndex: 4, LastTerm: 6}, r.Status())
 }
 
-// A node moves towards a huge term in steps, and ignores the message until it gets there.
-func TestStep_HugeTermLeavesRoomForElections(t *testing.T) {
-	r := newFollower(1, entries(1, 1, 1)...)
-	m := appendTo("n2", math.MaxUint64, appendEntries(2, 1, nil, 2))
-	r.Step(m)
-	requireReady(t, r, Ready{HardState: &HardState{Term: 1 + maxTermStep}})
-	r.Step(m)
-	requireReady(t, r, Ready{HardState: &HardState{Term: 1 + 2*maxTermStep}})
-
-	m.Term = 1 + 3*maxTermStep // a leader's term after such an attack
-	r.Step(m)
-	requireSame(t, Status{
-		ID:          "n2",
-		Term:        m.Term,
-		Leader:      "n1",
-		LastIndex:   2,
-		LastTerm:    1,
-		CommitIndex: 2,
-		CommitTerm:  1,
-	}, r.Status())
+// A reply has no progress to update if its sender isn't a member.
+func TestStep_LeaderIgnoresRepliesOfNonMember(t *testing.T) {
+	r := newLeader(options("n1", 3))
+	r.Step(appendSuccess("n4", 1, 1))
+	r.Step(appendRejection("n4", 1, 0, 0, 0))
+	requireReady(t, r)
 }
 
 func TestStep_LargestIndicesDoNotOverflow(t *testing.T) {
@@ -200,7 +183,7 @@ func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
 	r := newBareLeader(3, 4, log...)
 	for i := range 3 {
 		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)")
-		must = givenProgress(must, r).Given("uncommitted", "%d bytes", r.uncommitted).Given("command", `"a", 3 bytes`)
+		must = givenProgress(must, r).Given("command", `"a"`)
 		want := entry(Index(3+i), 4, "a")
 		log = append(log, want)
 
@@ -212,56 +195,7 @@ func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
 
 		must = rule.New(must, "a new command is uncommitted until a majority has it (§5.3)")
 		rule.Equal(must, "commitIndex", 0, r.commitIndex)
-		rule.Equal(must, "r.uncommitted", 3*(i+1), r.uncommitted)
 	}
-}
-
-func TestPropose_AcceptsLongCommandAlone(t *testing.T) {
-	o := options("n1", 3)
-	o.MaxUncommitted = 2
-	r := newSyncedLeader(o)
-	_, _, err := r.Propose(command("long"))
-	require.NoError(t, err)
-	_, _, err = r.Propose(command(""))
-	require.ErrorIs(t, err, ErrProposalDropped)
-}
-
-func TestPropose_LimitsUncommittedBytes(t *testing.T) {
-	o := options("n1", 3)
-	o.MaxUncommitted = 8
-	r := newSyncedLeader(o)
-	try := func(text string) error { _, _, err := r.Propose(command(text)); return err }
-
-	require.NoError(t, try("12"))
-	require.ErrorIs(t, try("123"), ErrProposalDropped, "4 and 5 bytes")
-	require.NoError(t, try("ab"), "4 and 4 bytes")
-	require.ErrorIs(t, try(""), ErrProposalDropped)
-	require.EqualValues(t, 3, r.Status().LastIndex, "a dropped proposal must have no effect")
-
-	r.Ready()
-	r.Step(appendSuccess("n2", 1, 2))
-	requireReady(t, r, Ready{Committed: []Entry{entry(2, 1, "12")}})
-	require.ErrorIs(t, try("123"), ErrProposalDropped, "half is committed")
-	require.NoError(t, try("cd"))
-
-	// A new leader counts all uncommitted entries, also those of other leaders. They may exceed the limit.
-	r.Lead()
-	require.ErrorIs(t, try(""), ErrProposalDropped)
-	r.Step(Message{
-		From:          "n2",
-		To:            "n1",
-		Term:          5,
-		AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries(3, 5, 5)},
-	})
-	r.Lead()
-	require.Equal(t, len(`"3@5""4@5"`), r.uncommitted)
-	require.ErrorIs(t, try(""), ErrProposalDropped)
-
-	r.Ready()
-	r.Step(appendSuccess("n2", 7, 5))
-	r.Ready()
-	require.Zero(t, r.uncommitted)
-	require.NoError(t, try("123456"))
 }
 
 func TestTick_FollowerDoesNothing(t *testing.T) {

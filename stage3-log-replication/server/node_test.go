@@ -243,7 +243,8 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 	})
 }
 
-// Six bytes of JSON stand for each < in a command, and a message can have maxBatch bytes of other commands before it.
+// Six bytes of JSON stand for each < in a command, and such a command goes alone. In a batch of short commands, the JSON
+// around each is at most three times as long as the command.
 func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	text := func(n int) string { return strings.Repeat("<", n) }
 	r := api.Request{
@@ -259,7 +260,10 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	require.Nil(t, r.Check())
 	command, err := json.Marshal(r)
 	require.NoError(t, err)
-	require.Less(t, len(command)+4*maxBatch, 2<<20)
+
+	const maxLine, envelope = 2 << 20, 1 << 10
+	require.Less(t, len(command)+envelope, maxLine)
+	require.Less(t, 4*maxBatch+envelope, maxLine)
 }
 
 func TestFollower_GetsCommandsByteForByte(t *testing.T) {
@@ -310,18 +314,50 @@ func TestNode_WritesShareOneSync(t *testing.T) {
 	})
 }
 
+// The entries stay in the log after their clients have given up.
+func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		long := put("x", strings.Repeat("a", api.MaxValue))
+		fill := func() {
+			c.crash("n2", "n3")
+			for range maxUncommitted / len(encodeCommand(long)) {
+				require.Equal(t, api.Timeout, errorOf(c.do("n1", long)).Code)
+			}
+
+			last := c.status("n1").LastIndex
+			require.Equal(t, api.Unavailable, errorOf(c.do("n1", long)).Code)
+			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
+		}
+
+		fill()
+		c.start("n2")
+		c.start("n3")
+		time.Sleep(time.Minute)
+
+		fill() // has all the room again
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: 5, AppendEntries: &raft.AppendEntries{}})
+		require.Equal(t, api.NotLeader, errorOf(c.do("n1", long)).Code)
+	})
+}
+
 func TestFollower_MessagesShareOneSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
+		s := c.status("n2")
+		c.crash("n1")
 		syncs, release := c.blockSyncs("n2")
-		for range maxInflight {
-			c.put("n1", "x", "1")
-			synctest.Wait()
+		for i := range raft.Index(4) {
+			c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
+				PrevLogIndex: s.LastIndex + i,
+				PrevLogTerm:  s.LastTerm,
+				Entries:      []raft.Entry{{Index: s.LastIndex + i + 1, Term: s.Term}},
+			}})
 		}
 
 		release()
 		synctest.Wait()
-		require.Equal(t, c.status("n1").LastIndex, c.status("n2").LastIndex)
+		require.Equal(t, s.LastIndex+4, c.status("n2").LastIndex)
 		require.EqualValues(t, 2, syncs.Load(), "one for the first message, and one for those that came meanwhile")
 	})
 }
@@ -369,38 +405,40 @@ func TestFollower_AppliesAfterSync(t *testing.T) {
 	})
 }
 
-func TestLeader_SendsEntriesBeforeItsOwnSync(t *testing.T) {
+func TestLeader_SendsEntriesAfterItsOwnSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		before := c.status("n2").LastIndex
 		_, release := c.blockSyncs("n1")
-		must := rule.New(t, "the leader sends entries while it saves them itself (D§10.2.1)").
+		must := rule.New(t, "a node saves a Ready before it sends any of its messages (Figure 2, persistent state)").
 			Given("n1", "the leader, waits for the fsync of put x 1")
 
 		responses := c.send("n1", put("x", "1"))
 		synctest.Wait()
-		arrived := c.status("n2").LastIndex == before+1
-		require.True(must, arrived, "n2 lacks the entry; Ready.Appends must be sent before the fsync")
+		arrived := c.status("n2").LastIndex > before
+		require.False(must, arrived, "n2 has the entry already; Ready.Messages must wait for the fsync")
 
 		release()
 		require.True(must, c.receive(responses).OK, "the write failed; it must succeed after the fsync")
 	})
 }
 
-// The deadline passes during the leader's fsync, but both followers have replied long before.
+// The deadline of a write passes during the leader's fsync of the next one. But a follower has replied long before.
 func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		_, release := c.blockSyncs("n1")
-		time.AfterFunc(2*time.Second, release)
+		c := newCluster(t, 2)
+		_, releaseFollower := c.blockSyncs("n2")
+		first := c.send("n1", put("x", "1"))
+		synctest.Wait()
 
-		n := c.node("n1")
-		n.locked(func() {
-			index, _, err := n.core.Propose(encodeCommand(put("x", "1")))
-			require.NoError(t, err)
-			s := n.await(time.Now().Add(time.Second), func(s *state) bool { return s.AppliedIndex >= index })
-			require.Equal(t, index, s.AppliedIndex)
-		})
+		_, releaseLeader := c.blockSyncs("n1")
+		c.send("n1", put("y", "2"))
+		synctest.Wait()
+		releaseFollower()
+		time.Sleep(defaultTimeout + time.Millisecond)
+
+		releaseLeader()
+		require.True(t, c.receive(first).OK)
 	})
 }
 
@@ -440,7 +478,7 @@ func TestFollower_AcknowledgesAfterSync(t *testing.T) {
 		require.True(must, len(responses) == 0, "the client was answered during n2's fsync; Ready.Messages must wait")
 
 		release()
-		require.True(must, c.receive(responses).OK, "the write failed; Ready.Appends and Ready.Messages must be sent")
+		require.True(must, c.receive(responses).OK, "the write failed; Ready.Messages must be sent")
 	})
 }
 

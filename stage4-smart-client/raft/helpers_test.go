@@ -29,8 +29,6 @@ func options(id string, n int) Options {
 		Nodes:          nodeIDs(n),
 		HeartbeatTicks: 5,
 		MaxBatch:       1 << 20,
-		MaxInflight:    16,
-		MaxUncommitted: 1 << 20,
 	}
 }
 
@@ -71,11 +69,10 @@ func newBareLeader(size int, term Term, log ...Entry) *Raft {
 	r := newNode(options("n1", size), HardState{Term: term}, log)
 	r.role = Leader
 	r.leader = "n1"
-	r.uncommitted = r.log.size(0)
 
 	r.progress = map[string]*progress{}
 	for _, id := range nodeIDs(size) {
-		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1}
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, sentIndex: r.log.lastIndex()}
 	}
 	return r
 }
@@ -85,8 +82,7 @@ func givenProgress(must rule.T, r *Raft, followers ...string) rule.T {
 	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex)
 	for _, id := range followers {
 		p := r.progress[id]
-		must = must.Given(id, "matchIndex %d, nextIndex %d, probing %t, inflight %v",
-			p.matchIndex, p.nextIndex, p.probing, p.inflight)
+		must = must.Given(id, "matchIndex %d, nextIndex %d, sentIndex %d", p.matchIndex, p.nextIndex, p.sentIndex)
 	}
 	return must
 }
@@ -98,8 +94,7 @@ func requireProgress(t testing.TB, r *Raft, id string, want progress) {
 	require.NotNil(t, p, "the leader has no progress for %s; it needs one for each node", id)
 	rule.Equal(t, id+"'s matchIndex", want.matchIndex, p.matchIndex)
 	rule.Equal(t, id+"'s nextIndex", want.nextIndex, p.nextIndex)
-	rule.Equal(t, id+"'s probing", want.probing, p.probing)
-	rule.Equal(t, id+"'s inflight", want.inflight, p.inflight)
+	rule.Equal(t, id+"'s sentIndex", want.sentIndex, p.sentIndex)
 }
 
 // requireKnownLeader requires which leader a node knows of.
@@ -126,6 +121,14 @@ func ready(r *Raft) Ready {
 func drain(r *Raft) {
 	for ok := true; ok; _, ok = r.Ready() {
 	}
+}
+
+// sendHeartbeat lets a heartbeat interval pass, and returns what the leader sends.
+func sendHeartbeat(r *Raft) []Message {
+	for range r.options.HeartbeatTicks {
+		r.Tick()
+	}
+	return ready(r).Messages
 }
 
 func statusAfterReady(r *Raft) Status {
@@ -180,6 +183,11 @@ func appendReply(by string, term Term, reply AppendEntriesReply) Message {
 
 func appendSuccess(by string, term Term, index Index) Message {
 	return appendReply(by, term, AppendEntriesReply{Success: true, Index: index})
+}
+
+// appendRejection returns the rejection of a message whose previous entry was at index.
+func appendRejection(by string, term Term, index, hintIndex Index, hintTerm Term) Message {
+	return appendReply(by, term, AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm})
 }
 
 // terms formats a log as the row of its terms: "1 1 2".

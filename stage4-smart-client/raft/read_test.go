@@ -37,14 +37,6 @@ func newLeaderInRound6(t *testing.T, size int) (*Raft, uint64) {
 	return r, r.round
 }
 
-// sendHeartbeat lets a heartbeat interval pass, and returns what the leader sends.
-func sendHeartbeat(r *Raft) []Message {
-	for range r.options.HeartbeatTicks {
-		r.Tick()
-	}
-	return ready(r).Appends
-}
-
 func TestRound_SameForAllFollowers(t *testing.T) {
 	r := newLeader(options("n1", 3))
 	last := r.round
@@ -88,47 +80,6 @@ func TestAppendReply_RepeatsRound(t *testing.T) {
 			r.Step(appendTo("n2", tt.term, tt.a))
 			require.Equal(t, tt.want, ready(r).Messages[0].AppendEntriesReply.Round)
 		})
-	}
-}
-
-// A follower starts again with an older copy of its data.
-func TestRejection_FollowerHasLostEntries(t *testing.T) {
-	const (
-		lost = "a follower that rejects an entry after it has acknowledged it has lost entries"
-		late = "a rejection may be older than the acknowledgment, unless its round began after that arrived"
-	)
-	for _, tt := range []struct {
-		rule    string
-		index   Index  // that n2 rejects
-		round   uint64 // of the rejection
-		match   Index
-		damaged []string
-	}{
-		{lost, 4, 6, 0, []string{"n2"}},
-		{lost, 3, 6, 0, []string{"n2"}},
-		{late, 4, 4, 4, nil},
-		{late, 4, 5, 4, nil},
-		{"a follower may lack an entry that it has never acknowledged (§5.3)", 5, 6, 4, nil},
-	} {
-		must := rule.New(t, tt.rule).
-			Given("leader", "learned in round 5 that n2 has the entries up to 4").
-			Given("n2", "replies to round %d that it lacks entry %d", tt.round, tt.index)
-		r := newLeader(options("n1", 3), entries(1, 1, 1, 1, 1)...)
-		r.round = 5
-		r.Step(appendSuccess("n2", 4, 4))
-		drain(r)
-
-		r.Step(appendReply("n2", 4, AppendEntriesReply{Index: tt.index, HintIndex: 1, HintTerm: 1, Round: tt.round}))
-		rule.Equal(must, "matchIndex of n2", tt.match, r.progress["n2"].matchIndex)
-		rd := ready(r)
-		rule.Equal(must, "Ready.DamagedFollowers", tt.damaged, rd.DamagedFollowers)
-		if tt.damaged != nil {
-			require.NotEmpty(must, rd.Appends, "the leader must send the lost entries again")
-			rule.Equal(must, "PrevLogIndex of the next message", 1, rd.Appends[0].AppendEntries.PrevLogIndex)
-		}
-
-		r.Step(appendSuccess("n2", 4, 5))
-		rule.Equal(must.Given("then", "n2 acknowledges entry 5"), "matchIndex of n2", 5, r.progress["n2"].matchIndex)
 	}
 }
 
@@ -264,7 +215,7 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 				}
 			}
 			for rd, ok := node.Ready(); ok; rd, ok = node.Ready() {
-				for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+				for _, m := range rd.Messages {
 					inFlight = append(inFlight, m)
 					if a := m.AppendEntries; a != nil {
 						sentAt[[2]uint64{uint64(m.Term), a.Round}] = now

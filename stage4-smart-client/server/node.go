@@ -21,8 +21,7 @@ import (
 const heartbeatTicks = 5
 
 const (
-	// maxBatch is how many bytes of commands go into one message. It leaves room for JSON and one long command in a
-	// line.
+	// maxBatch is how many bytes of commands go into one message. It leaves room for their JSON in a line.
 	maxBatch = 256 << 10
 	// maxInbox is how many messages from other nodes may wait. They share one fsync.
 	maxInbox = 6

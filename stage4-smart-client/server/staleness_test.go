@@ -2,7 +2,6 @@ package server
 
 import (
 	"encoding/json"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -102,16 +101,16 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 	})
 }
 
-// Such a follower has every write, but can't know that: the leader never returns a recent clock of it.
+// Such a follower has the write, but can't know that it has all: the leader never returns a recent clock of it.
 func TestStaleness_GrowsWhileRepliesAreLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.setFault(fault{cut: true}, "n3>n1")
 		cut := time.Now()
-		for i := range maxInflight {
-			c.put("n1", "x", fmt.Sprint(i))
+		c.put("n1", "x", "1")
+		for range 4 {
 			time.Sleep(time.Second)
-			require.Equal(t, fmt.Sprint(i), *c.do("n3", staleGet("x")).Value)
+			require.Equal(t, "1", *c.do("n3", staleGet("x")).Value)
 			c.requireStale(cut, "n3")
 		}
 	})

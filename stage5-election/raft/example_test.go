@@ -39,9 +39,6 @@ func (c *counter) handleReady(send func(raft.Message)) {
 			return
 		}
 
-		for _, m := range rd.Appends {
-			send(m)
-		}
 		c.save(rd)
 		for _, m := range rd.Messages {
 			send(m)

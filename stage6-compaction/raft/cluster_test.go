@@ -372,6 +372,21 @@ func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
 	}
 }
 
+// A follower starts again with an older copy of its data, while its leader stays.
+func TestCluster_RepairsFollowerThatLostEntries(t *testing.T) {
+	c := newCluster(t, options("", 0), nil, nil, nil)
+	c.forceLeader("n1")
+	old := c.disks["n2"]
+	c.propose("n1", "a")
+	c.propose("n1", "b")
+
+	c.disks["n2"] = old
+	c.start("n2")
+	c.heartbeat()
+	c.requireSameLogs("n1")
+	require.Len(t, c.applied["n2"], 3)
+}
+
 // A wrong nextIndex costs messages, but never correctness.
 func TestCluster_RecoversFromWrongNextIndex(t *testing.T) {
 	log := entries(1, 1, 1, 1, 1, 1)
@@ -380,7 +395,7 @@ func TestCluster_RecoversFromWrongNextIndex(t *testing.T) {
 			c := newCluster(t, options("", 0), log, log[:3], log)
 			c.forceLeader("n1")
 			p := c.nodes["n1"].progress["n2"]
-			*p = progress{nextIndex: next, probing: probing}
+			*p = progress{nextIndex: next, sentIndex: next - 1, probing: probing}
 			c.propose("n1", "a")
 			c.heartbeat()
 			c.heartbeat()

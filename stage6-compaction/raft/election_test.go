@@ -558,7 +558,7 @@ func TestLeader_StartsTermWithEmptyEntry(t *testing.T) {
 	requireSame(must, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
 
 	a := appendEntries(2, 2, []Entry{noop(3, 4)}, 0)
-	requireReady(must, r, Ready{Entries: a.Entries, Appends: []Message{appendTo("n2", 4, a), appendTo("n3", 4, a)}})
+	requireReady(must, r, Ready{Entries: a.Entries, Messages: []Message{appendTo("n2", 4, a), appendTo("n3", 4, a)}})
 }
 
 // A follower's log may have changed since this node last led.
@@ -568,10 +568,10 @@ func TestLeader_ReinitializesProgress(t *testing.T) {
 	r.Ready()
 	winElection(r)
 	a := appendEntries(3, 4, []Entry{noop(4, 6)}, 3)
-	requireSame(t, []Message{appendTo("n2", 6, a), appendTo("n3", 6, a)}, ready(r).Appends)
+	requireSame(t, []Message{appendTo("n2", 6, a), appendTo("n3", 6, a)}, ready(r).Messages)
 	for range 2 {
 		propose(t, r, "a")
-		require.Empty(t, ready(r).Appends)
+		require.Empty(t, ready(r).Messages)
 	}
 	require.EqualValues(t, 3, r.Status().CommitIndex)
 	r.Step(appendSuccess("n2", 6, 4))
@@ -593,7 +593,7 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 				if now > last {
 					followers = followers[1:]
 				}
-				for _, m := range ready(r).Appends {
+				for _, m := range ready(r).Messages {
 					if slices.Contains(followers, m.To) {
 						r.Step(roundReply(m.To, 1, m.AppendEntries.Round))
 					}

@@ -262,7 +262,6 @@ func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
 	}
 	r.Step(Message{From: "n2", To: "n1", Term: 5, AppendEntries: &AppendEntries{}})
 	rd := ready(r)
-	require.Empty(t, rd.Appends)
 	require.Len(t, rd.Messages, 1)
 	require.NotNil(t, rd.Messages[0].AppendEntriesReply)
 }
@@ -279,7 +278,7 @@ func TestHeartbeat_SentWhenIdle(t *testing.T) {
 		r.Tick()
 		must := must.Given("now", "tick %d", now)
 		if now%5 == 0 {
-			requireReady(must, r, Ready{Appends: toBoth(appendEntries(1, 1, nil, 1))})
+			requireReady(must, r, Ready{Messages: toBoth(appendEntries(1, 1, nil, 1))})
 		} else {
 			requireReady(must, r)
 		}
@@ -291,7 +290,7 @@ func TestHeartbeat_SentWhenIdle(t *testing.T) {
 	}
 	propose(must, r, "a")
 	a := appendEntries(1, 1, []Entry{entry(2, 1, "a")}, 1)
-	requireReady(must, r, Ready{Appends: toBoth(a), Entries: a.Entries})
+	requireReady(must, r, Ready{Messages: toBoth(a), Entries: a.Entries})
 	r.Step(appendSuccess("n2", 1, 2))
 	requireReady(must, r, Ready{Committed: a.Entries})
 
@@ -302,132 +301,115 @@ func TestHeartbeat_SentWhenIdle(t *testing.T) {
 	for range 6 {
 		r.Tick()
 	}
-	requireReady(must, r, Ready{Appends: toBoth(appendEntries(2, 1, nil, 2))})
+	requireReady(must, r, Ready{Messages: toBoth(appendEntries(2, 1, nil, 2))})
 }
 
-func TestPipeline_StopsAtMaxInflight(t *testing.T) {
-	o := options("n1", 2)
-	o.MaxInflight = 3
-	r := newSyncedLeader(o)
-	next := func() []Message {
-		propose(t, r, "a")
-		return ready(r).Appends
+func TestReplicate_OneBatchAtATime(t *testing.T) {
+	r := newSyncedLeader(options("n1", 2))
+	r.options.MaxInflight = 1
+	must := rule.New(t, "entries wait for the reply to the batch before them, and then go together (§5.3)")
+	a, b, c := entry(2, 1, "a"), entry(3, 1, "b"), entry(4, 1, "c")
+	toN2 := func(prev, commit Index, entries ...Entry) []Message {
+		return []Message{appendTo("n2", 1, appendEntries(prev, 1, entries, commit))}
 	}
-	sent := func(prev Index, n int, commit Index) []Message {
-		var all []Entry
-		for i := range Index(n) {
-			all = append(all, entry(prev+1+i, 1, "a"))
-		}
-		return []Message{appendTo("n2", 1, appendEntries(prev, 1, all, commit))}
-	}
-	for i := range Index(3) {
-		requireSame(t, sent(1+i, 1, 1), next())
-	}
-	for range 3 { // entries 5 to 7
-		require.Empty(t, next())
-	}
-	for range 5 {
-		r.Tick()
-	}
-	requireSame(t, sent(4, 0, 1), ready(r).Appends, "heartbeats are always sent")
 
-	r.Step(appendSuccess("n2", 1, 3)) // acknowledges two messages; the entries that waited go together
-	requireSame(t, sent(4, 3, 3), ready(r).Appends)
-	requireSame(t, sent(7, 1, 3), next())
-	require.Empty(t, next())
+	propose(must, r, "a")
+	requireSame(must, toN2(1, 1, a), ready(r).Messages)
+	requireProgress(must, r, "n2", progress{matchIndex: 1, nextIndex: 2, sentIndex: 2})
 
-	r.Step(appendSuccess("n2", 1, 3))
-	require.Empty(t, ready(r).Appends, "a duplicate acknowledges nothing more")
+	propose(must, r, "b")
+	propose(must, r, "c")
+	requireSame(must, []Message{}, ready(r).Messages, "before the reply:")
+	requireSame(must, toN2(2, 1), sendHeartbeat(r), "at the next heartbeat:")
 
-	r.Step(appendSuccess("n2", 1, 8)) // the reply to a heartbeat acknowledges everything before it
-	requireSame(t, sent(8, 1, 8), ready(r).Appends)
+	r.Step(appendSuccess("n2", 1, 2))
+	requireSame(must, toN2(2, 2, b, c), ready(r).Messages, "after the reply:")
+
+	r.Step(appendSuccess("n2", 1, 2))
+	requireSame(must, []Message{}, ready(r).Messages, "after the reply to the heartbeat:")
 }
 
-func TestProbe_OneMessageAtATime(t *testing.T) {
-	r := newLeader(options("n1", 2), entries(1, 1)...) // has sent 2@3
-	for i := range 3 {
-		propose(t, r, fmt.Sprint(i))
-		require.Empty(t, ready(r).Appends)
-	}
-	r.Step(appendReply("n2", 3, AppendEntriesReply{Index: 1}))
-	log := []Entry{entry(1, 1, "1@1"), noop(2, 3), entry(3, 3, "0"), entry(4, 3, "1"), entry(5, 3, "2")}
-	requireSame(t, []Message{appendTo("n2", 3, appendEntries(0, 0, log, 0))}, ready(r).Appends)
+func TestReplicate_HeartbeatFindsLostBatch(t *testing.T) {
+	r := newSyncedLeader(options("n1", 2))
+	follower := newFollower(1, noop(1, 1))
+	must := rule.New(t, "a follower rejects the heartbeat after a lost batch, and gets that batch again (§5.3)")
 
-	propose(t, r, "3")
-	require.Empty(t, ready(r).Appends)
-	r.Step(appendSuccess("n2", 3, 5)) // the logs match
-	requireSame(t, []Message{appendTo("n2", 3, appendEntries(5, 3, []Entry{entry(6, 3, "3")}, 5))}, ready(r).Appends)
+	propose(must, r, "a")
+	lost := ready(r).Messages
 
-	propose(t, r, "4")
-	requireSame(t, []Message{appendTo("n2", 3, appendEntries(6, 3, []Entry{entry(7, 3, "4")}, 5))}, ready(r).Appends)
-
-	// the first of the two got lost
-	r.Step(appendReply("n2", 3, AppendEntriesReply{Index: 6, HintIndex: 5, HintTerm: 3}))
-	lost := []Entry{entry(6, 3, "3"), entry(7, 3, "4")}
-	requireSame(t, []Message{appendTo("n2", 3, appendEntries(5, 3, lost, 5))}, ready(r).Appends)
-	propose(t, r, "5")
-	require.Empty(t, ready(r).Appends)
+	follower.Step(sendHeartbeat(r)[0])
+	r.Step(ready(follower).Messages[0])
+	requireSame(must, lost, ready(r).Messages)
 }
 
 func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 	const (
 		lacks     = "a follower gets the entries from its nextIndex on, at once (§5.3)"
 		idle      = "an empty message goes out only if a heartbeat is due and there's nothing else to send (§5.2)"
-		batches   = "the leader sends one batch after the other, without waiting for replies (D§10.2.2)"
-		window    = "at most MaxInflight messages with entries are in flight, and one while probing (D§10.2.2)"
-		heartbeat = "each follower gets a message when a heartbeat is due, even if its window is full (§5.2)"
+		batch     = "only one batch, of at most MaxBatch bytes, is in flight to a follower"
+		heartbeat = "a heartbeat is empty, and its previous entry is the last one sent (§5.2)"
 	)
 	log := entries(1, 1, 1, 2, 4, 4)
-	after := func(prev, last Index) Message {
-		return appendTo("n2", 4, appendEntries(prev, lastEntry(log[:prev]).Term, log[prev:last], 0))
+	after := func(prev, last Index) []Message {
+		return []Message{appendTo("n2", 4, appendEntries(prev, lastEntry(log[:prev]).Term, log[prev:last], 0))}
 	}
 	for _, tt := range []struct {
-		name string
-		rule string
-		p    progress
-		due  bool
-		want []Message
+		name       string
+		rule       string
+		next, sent Index
+		due        bool
+		want       []Message
+		wantSent   Index
 	}{
-		{"one entry", lacks, progress{nextIndex: 5}, false, []Message{after(4, 5)}},
-		{"two entries", lacks, progress{nextIndex: 4}, false, []Message{after(3, 5)}},
-		{"nothing", idle, progress{nextIndex: 6}, false, nil},
-		{"heartbeat", heartbeat, progress{nextIndex: 6}, true, []Message{after(5, 5)}},
-		{"entries replace heartbeat", idle, progress{nextIndex: 5}, true, []Message{after(4, 5)}},
-		{"two batches", batches, progress{nextIndex: 3}, false, []Message{after(2, 4), after(4, 5)}},
-		{"window", window, progress{nextIndex: 1}, false, []Message{after(0, 2), after(2, 4)}},
-		{"half window", window, progress{nextIndex: 2, inflight: []Index{1}}, false, []Message{after(1, 3)}},
-		{"probing", window, progress{nextIndex: 1, probing: true}, false, []Message{after(0, 2)}},
-		{"full window", heartbeat, progress{nextIndex: 3, inflight: []Index{1, 2}}, true, []Message{after(2, 2)}},
+		{"one entry", lacks, 5, 4, false, after(4, 5), 5},
+		{"two entries", lacks, 4, 3, false, after(3, 5), 5},
+		{"nothing", idle, 6, 5, false, nil, 5},
+		{"heartbeat", heartbeat, 6, 5, true, after(5, 5), 5},
+		{"entries replace heartbeat", idle, 5, 4, true, after(4, 5), 5},
+		{"more than a batch", batch, 1, 0, false, after(0, 2), 2},
+		{"batch in flight", batch, 1, 2, false, nil, 2},
+		{"one entry in flight", batch, 3, 3, false, nil, 3},
+		{"heartbeat behind a batch", heartbeat, 2, 3, true, after(3, 3), 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newBareLeader(2, 4, log...)
 			r.options.MaxBatch = 2 * len(log[0].Command)
-			r.options.MaxInflight = 2
-			r.progress["n2"] = &tt.p
+			r.progress["n2"] = &progress{nextIndex: tt.next, sentIndex: tt.sent}
+			r.options.MaxInflight = 1
+			if tt.sent >= tt.next {
+				r.progress["n2"].inflight = []Index{tt.sent}
+			}
 			r.heartbeatDue = tt.due
 			must := givenProgress(rule.New(t, tt.rule), r, "n2").
-				Given("limits", "MaxBatch holds two entries, MaxInflight is 2").
+				Given("MaxBatch", "holds two entries").
 				Given("heartbeatDue", "%t", tt.due)
 
-			requireSame(must, tt.want, r.replicate())
+			r.replicate()
+			requireSame(must, tt.want, r.messages)
+
+			must = rule.New(must, "sentIndex moves when entries are sent, and nextIndex only with the reply (Figure 2)")
+			requireProgress(must, r, "n2", progress{nextIndex: tt.next, sentIndex: tt.wantSent})
 
 			must = rule.New(must, "what has been sent isn't sent again by the next call")
 			rule.Equal(must, "r.heartbeatDue", false, r.heartbeatDue)
-			requireSame(must, []Message{}, r.replicate(), "in a second call of replicate:")
+			r.messages = nil
+			r.replicate()
+			requireSame(must, []Message{}, r.messages, "in a second call of replicate:")
 		})
 	}
 }
 
 func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 	r := newBareLeader(9, 1, entries(1, 1)...)
-	r.progress["n2"].nextIndex = 1
+	r.progress["n2"] = &progress{nextIndex: 1}
 	r.heartbeatDue = true
 	must := rule.New(t, "a heartbeat reaches all other nodes (§5.2), in the order of r.config.nodes").
 		Given("nodes", "n1 to n9; n1 is the leader, and only n2 lacks an entry").
 		Given("heartbeatDue", "true")
 
+	r.replicate()
 	var receivers []string
-	for _, m := range r.replicate() {
+	for _, m := range r.messages {
 		receivers = append(receivers, m.To)
 	}
 	rule.Equal(must, "the list of receivers", nodeIDs(9)[1:], receivers)
@@ -441,38 +423,38 @@ func TestBacklog_SplitByMaxBatch(t *testing.T) {
 		propose(t, r, text)
 	}
 	var got []string
-	for _, m := range ready(r).Appends {
-		got = append(got, m.String())
+	for range 4 {
+		for _, m := range ready(r).Messages {
+			a := m.AppendEntries
+			got = append(got, positions(a.Entries))
+			r.Step(appendSuccess("n2", 1, a.last()))
+		}
 	}
 	require.Equal(t, []string{
-		"t1 append prev=1@1 [2@1 3@1] commit=1", // 6 and 4 bytes
-		"t1 append prev=3@1 [4@1] commit=1",
-		"t1 append prev=4@1 [5@1] commit=1", // a longer command goes alone
-		"t1 append prev=5@1 [6@1 7@1] commit=1",
+		"2@1 3@1", // 6 and 4 bytes
+		"4@1",
+		"5@1", // a longer command goes alone
+		"6@1 7@1",
 	}, got)
 }
 
-// What a leader learns from replies (Figure 2, leaders, rule 3). It has sent 2@1 and 3@1, one after the other, but not
-// 4@1.
+// What a leader learns from replies (Figure 2, leaders, rule 3). n2 has acknowledged 2@1. The leader has sent it 3@1 and
+// 4@1, but not 5@1.
 func TestAppendReply_UpdatesProgress(t *testing.T) {
 	const (
-		success   = "a success acknowledges up to its index; later entries stay in flight, and aren't resent (§5.3)"
+		success   = "a success acknowledges up to its index, and nextIndex is the entry after that (§5.3)"
 		monotonic = "a late or repeated success takes nothing back (Figure 2, state on leaders)"
 		foreign   = "a reply counts only if it's to a message of this leader and term (§5.1)"
-		rejection = "after a rejection, the leader goes back and probes (§5.3)"
-		matched   = "entries that are known to match aren't sent again (§5.3)"
-		late      = "a rejection is late, and ignored, if its index is known to match, or isn't before nextIndex (§5.3)"
-		found     = "any success ends probing, and leaves nextIndex beyond matchIndex (§5.3)"
+		rejection = "after a rejection, the leader goes back by the hint, and nothing is in flight (§5.3)"
+		lost      = "the leader believes a rejection even below matchIndex, because a disk can lose entries"
+		found     = "a success counts even if the leader has given up on its batch (§5.3)"
 	)
 	ack := func(index Index) Message { return appendSuccess("n2", 1, index) }
-	reject := func(index, hint Index) Message {
-		return appendReply("n2", 1, AppendEntriesReply{Index: index, HintIndex: hint, HintTerm: 1})
+	reject := func(index, hint Index) Message { return appendRejection("n2", 1, index, hint, 1) }
+	state := func(match, next, sent Index) progress {
+		return progress{matchIndex: match, nextIndex: next, sentIndex: sent}
 	}
-	sending := func(match, next Index, inflight ...Index) progress {
-		return progress{matchIndex: match, nextIndex: next, inflight: inflight}
-	}
-	unchanged := sending(1, 4, 2, 3)
-	probing := progress{matchIndex: 1, nextIndex: 2, probing: true}
+	unchanged := state(2, 3, 4)
 
 	for _, tt := range []struct {
 		name    string
@@ -480,28 +462,24 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		replies []Message
 		want    progress
 	}{
-		{"first", success, []Message{ack(2)}, sending(2, 4, 3)},
-		{"both", success, []Message{ack(2), ack(3)}, sending(3, 4)},
-		{"second only", success, []Message{ack(3)}, sending(3, 4)},
-		{"out of order", monotonic, []Message{ack(3), ack(2)}, sending(3, 4)},
-		{"duplicate", monotonic, []Message{ack(2), ack(2)}, sending(2, 4, 3)},
-		{"older term", foreign, []Message{appendSuccess("n2", 0, 3)}, unchanged},
-		{"beyond log", foreign, []Message{ack(5)}, unchanged},
+		{"success", success, []Message{ack(4)}, state(4, 5, 4)},
+		{"success of a part", success, []Message{ack(3)}, state(3, 4, 4)},
+		{"out of order", monotonic, []Message{ack(4), ack(3)}, state(4, 5, 4)},
+		{"duplicate", monotonic, []Message{ack(2)}, unchanged},
+		{"older term", foreign, []Message{appendSuccess("n2", 0, 4)}, unchanged},
+		{"beyond log", foreign, []Message{ack(6)}, unchanged},
 
-		{"rejection", rejection, []Message{reject(2, 1)}, probing},
-		{"rejection with hint before match", matched, []Message{reject(2, 0)}, probing},
-		{"rejection before match", late, []Message{reject(1, 0)}, unchanged},
-		{"rejection after newer success", late, []Message{ack(2), reject(2, 1)}, sending(2, 4, 3)},
-		{"rejection of unsent entry", late, []Message{reject(4, 1)}, unchanged},
-		{"rejection of older term", foreign,
-			[]Message{appendReply("n2", 0, AppendEntriesReply{Index: 2, HintIndex: 1, HintTerm: 1})}, unchanged},
-		{"duplicate rejection", late, []Message{reject(3, 1), reject(3, 1)}, probing},
-		{"rejection before older success", found, []Message{reject(3, 1), ack(2)}, sending(2, 3)},
-		{"rejection before known success", found, []Message{reject(3, 1), ack(1)}, sending(1, 2)},
+		{"rejection of heartbeat", rejection, []Message{reject(4, 2)}, state(2, 3, 2)},
+		{"rejection of batch", lost, []Message{reject(2, 1)}, state(1, 2, 1)},
+		{"rejection with hint before match", lost, []Message{reject(4, 0)}, state(0, 1, 0)},
+		{"rejection with hint after match", rejection, []Message{reject(4, 3)}, state(2, 4, 3)},
+		{"rejection of older term", foreign, []Message{appendRejection("n2", 0, 4, 2, 1)}, unchanged},
+		{"duplicate rejection", rejection, []Message{reject(4, 2), reject(4, 2)}, state(2, 3, 2)},
+		{"rejection before older success", found, []Message{reject(4, 2), ack(4)}, state(4, 5, 4)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newBareLeader(3, 1, entries(1, 1, 1, 1, 1)...)
-			r.progress["n2"] = new(sending(1, 4, 2, 3))
+			r := newBareLeader(3, 1, entries(1, 1, 1, 1, 1, 1)...)
+			r.progress["n2"] = new(unchanged)
 
 			var must rule.T // has the situation before the last reply
 			for _, m := range tt.replies {
@@ -543,17 +521,16 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 		log := entries(1, tt.log...)
 		r := newLeader(options("n1", 3), log...)
 		last := lastEntry(log)
-		reply := AppendEntriesReply{Index: last.Index, HintIndex: tt.hint, HintTerm: tt.term}
-		m := appendReply("n2", r.currentTerm, reply)
+		m := appendRejection("n2", r.currentTerm, last.Index, tt.hint, tt.term)
 		must := rule.New(t, "the leader starts again after the last of its own entries that can match the hint (§5.3)")
 		must = givenReply(must, r, m)
 
 		r.Step(m)
-		requireProgress(must, r, "n2", progress{nextIndex: tt.next, probing: true})
+		requireProgress(must, r, "n2", progress{nextIndex: tt.next, sentIndex: tt.next - 1})
 
 		log = append(log, noop(last.Index+1, r.currentTerm))
 		want := appendEntries(tt.next-1, lastEntry(log[:tt.next-1]).Term, log[tt.next-1:], 0)
-		requireReady(must, r, Ready{Appends: []Message{appendTo("n2", r.currentTerm, want)}})
+		requireReady(must, r, Ready{Messages: []Message{appendTo("n2", r.currentTerm, want)}})
 	}
 }
 
@@ -583,9 +560,6 @@ func requireCommit(must rule.T, r *Raft, want Index) {
 	rd := ready(r)
 	rule.Equal(must, "commitIndex", want, r.commitIndex)
 	rule.Equal(must, "Ready.Committed", log[applied:want], rd.Committed)
-
-	must = rule.New(must, "r.uncommitted is the size of the commands after commitIndex")
-	rule.Equal(must, fmt.Sprintf("with commitIndex %d, r.uncommitted", want), r.log.size(want), r.uncommitted)
 }
 
 func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
@@ -605,7 +579,7 @@ func TestCommit_NeedsMajority(t *testing.T) {
 		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
 			r := newBareLeader(tt.size, 1)
 			propose(t, r, "a")
-			requireCommit(rule.New(t, "the leader's own copy counts only once it's saved (D§10.2.1)"), r, 0)
+			requireCommit(rule.New(t, "the leader's own copy counts only once it's saved (Figure 2, state)"), r, 0)
 
 			must := rule.New(t, "an entry is committed once more than half of all nodes have it (§5.3)")
 			followers := nodeIDs(tt.size)[1:]

@@ -270,7 +270,8 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 	})
 }
 
-// Six bytes of JSON stand for each < in a command, and a message can have maxBatch bytes of other commands before it.
+// Six bytes of JSON stand for each < in a command, and such a command goes alone. In a batch of short commands, the JSON
+// around each is at most three times as long as the command.
 func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	text := func(n int) string { return strings.Repeat("<", n) }
 	r := api.Request{
@@ -286,7 +287,10 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	require.Nil(t, r.Check())
 	command, err := json.Marshal(r)
 	require.NoError(t, err)
-	require.Less(t, len(command)+4*maxBatch, 2<<20)
+
+	const maxLine, envelope = 2 << 20, 1 << 10
+	require.Less(t, len(command)+envelope, maxLine)
+	require.Less(t, 4*maxBatch+envelope, maxLine)
 }
 
 func TestFollower_GetsCommandsByteForByte(t *testing.T) {
@@ -334,6 +338,33 @@ func TestNode_WritesShareOneSync(t *testing.T) {
 			require.True(t, c.receive(responses).OK)
 		}
 		require.EqualValues(t, 2, syncs.Load(), "one for the first write, and one for those that came meanwhile")
+	})
+}
+
+// The entries stay in the log after their clients have given up.
+func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		long := put("x", strings.Repeat("a", api.MaxValue))
+		fill := func() {
+			c.crash("n2", "n3")
+			for range maxUncommitted / len(encodeCommand(long)) {
+				require.Equal(t, api.Timeout, errorOf(c.do("n1", long)).Code)
+			}
+
+			last := c.status("n1").LastIndex
+			require.Equal(t, api.Unavailable, errorOf(c.do("n1", long)).Code)
+			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
+		}
+
+		fill()
+		c.start("n2")
+		c.start("n3")
+		time.Sleep(time.Minute)
+
+		fill() // has all the room again
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: 5, AppendEntries: &raft.AppendEntries{}})
+		require.Equal(t, api.NotLeader, errorOf(c.do("n1", long)).Code)
 	})
 }
 

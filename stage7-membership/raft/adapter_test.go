@@ -29,7 +29,8 @@ var algorithm = core.Algorithm{
 			Random:         o.Random,
 			Explain:        o.Explain,
 		}
-		return &adapter{raft: New(options, all.HardState, all.snapshot(), all.Entries), keep: o.KeepBytes}
+		r := New(options, all.HardState, all.snapshot(), all.Entries)
+		return &adapter{raft: r, keep: o.KeepBytes, noRounds: o.NoRounds}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
 		record := saved{HardState: HardState{Term: Term(term)}}
@@ -124,14 +125,23 @@ func (s saved) String() string {
 }
 
 type adapter struct {
-	raft *Raft
-	keep int // bytes of the log to keep before a snapshot
+	raft     *Raft
+	keep     int // bytes of the log to keep before a snapshot
+	noRounds bool
 }
 
-func (a *adapter) Tick()               { a.raft.Tick() }
-func (a *adapter) Step(m core.Message) { a.raft.Step(m.Body.(Message)) }
-func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.log.entries[1:]) }
-func (a *adapter) Lead(uint64)         { a.raft.Campaign() }
+func (a *adapter) Tick()             { a.raft.Tick() }
+func (a *adapter) Log() []core.Entry { return simEntries(a.raft.log.entries[1:]) }
+func (a *adapter) Lead(uint64)       { a.raft.Campaign() }
+
+func (a *adapter) Step(message core.Message) {
+	m := message.Body.(Message)
+	if a.noRounds && m.AppendEntriesReply != nil {
+		m.AppendEntriesReply = new(*m.AppendEntriesReply)
+		m.AppendEntriesReply.Round = a.raft.round
+	}
+	a.raft.Step(m)
+}
 
 func (a *adapter) ReadIndex() (round, index uint64, err error) {
 	round, i, err := a.raft.ReadIndex()

@@ -3,7 +3,9 @@ package raft
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,7 +39,6 @@ func options(id string, n int) testOptions {
 			HeartbeatTicks: 5,
 			MaxBatch:       1 << 20,
 			MaxInflight:    16,
-			MaxUncommitted: 1 << 20,
 			ElectionTicks:  30,
 			Random:         func(int) int { return 0 },
 		},
@@ -111,11 +112,10 @@ func newBareLeader(size int, term Term, log ...Entry) *Raft {
 	r := newNode(options("n1", size), HardState{Term: term}, log)
 	r.role = Leader
 	r.leader = "n1"
-	r.uncommitted = r.log.size(0)
 
 	r.progress = map[string]*progress{}
 	for _, id := range nodeIDs(size) {
-		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1}
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, sentIndex: r.log.lastIndex()}
 	}
 	return r
 }
@@ -125,8 +125,7 @@ func givenProgress(must rule.T, r *Raft, followers ...string) rule.T {
 	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex)
 	for _, id := range followers {
 		p := r.progress[id]
-		must = must.Given(id, "matchIndex %d, nextIndex %d, probing %t, inflight %v",
-			p.matchIndex, p.nextIndex, p.probing, p.inflight)
+		must = must.Given(id, "matchIndex %d, nextIndex %d, sentIndex %d", p.matchIndex, p.nextIndex, p.sentIndex)
 	}
 	return must
 }
@@ -138,8 +137,7 @@ func requireProgress(t testing.TB, r *Raft, id string, want progress) {
 	require.NotNil(t, p, "the leader has no progress for %s; it needs one for each node", id)
 	rule.Equal(t, id+"'s matchIndex", want.matchIndex, p.matchIndex)
 	rule.Equal(t, id+"'s nextIndex", want.nextIndex, p.nextIndex)
-	rule.Equal(t, id+"'s probing", want.probing, p.probing)
-	rule.Equal(t, id+"'s inflight", want.inflight, p.inflight)
+	rule.Equal(t, id+"'s sentIndex", want.sentIndex, p.sentIndex)
 }
 
 // requireKnownLeader requires which leader a node knows of.
@@ -159,6 +157,13 @@ func nameOrNone(id string) string {
 // ready returns the next Ready, which may be empty.
 func ready(r *Raft) Ready {
 	rd, _ := r.Ready()
+	return joinMessages(rd)
+}
+
+// joinMessages moves Appends to Messages. When they leave has its own tests.
+func joinMessages(rd Ready) Ready {
+	rd.Messages = slices.Concat(rd.Messages, rd.Appends)
+	rd.Appends = nil
 	return rd
 }
 
@@ -166,6 +171,14 @@ func ready(r *Raft) Ready {
 func drain(r *Raft) {
 	for ok := true; ok; _, ok = r.Ready() {
 	}
+}
+
+// sendHeartbeat lets a heartbeat interval pass, and returns what the leader sends.
+func sendHeartbeat(r *Raft) []Message {
+	for range r.options.HeartbeatTicks {
+		r.Tick()
+	}
+	return ready(r).Messages
 }
 
 func statusAfterReady(r *Raft) Status {
@@ -222,6 +235,14 @@ func appendSuccess(by string, term Term, index Index) Message {
 	return appendReply(by, term, AppendEntriesReply{Success: true, Index: index})
 }
 
+// appendRejection returns the rejection of a message whose previous entry was at index.
+// It's never outdated, because its round is after all others.
+func appendRejection(by string, term Term, index, hintIndex Index, hintTerm Term) Message {
+	m := appendReply(by, term, AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm})
+	m.AppendEntriesReply.Round = math.MaxUint64
+	return m
+}
+
 // terms formats a log as the row of its terms: "1 1 2".
 func terms(log []Entry) string {
 	if len(log) == 0 {
@@ -245,7 +266,7 @@ func requireReady(t testing.TB, r *Raft, wants ...Ready) {
 		}
 
 		rd, ok := r.Ready()
-		requireSame(t, want, rd, when)
+		requireSame(t, want, joinMessages(rd), when)
 		rule.Equal(t, "Ready's result ok", i < len(wants), ok)
 	}
 }

@@ -66,9 +66,6 @@ func TestLog_SliceIsLimitedInBytes(t *testing.T) {
 		}
 		require.Equal(t, tt.want, got, "%d to %d, %d bytes", tt.first, tt.last, tt.limit)
 	}
-	require.Equal(t, 3+3+0+3+10, l.size(0))
-	require.Equal(t, 3+10, l.size(3))
-	require.Zero(t, l.size(5))
 }
 
 func TestLog_ConfigurationsCountTowardsLimit(t *testing.T) {
@@ -192,7 +189,6 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 				if index > 6 {
 					continue
 				}
-				require.Equal(t, whole.size(index), l.size(index), at)
 				for last := index; last <= 7; last++ {
 					for _, limit := range []int{0, 5, 12, 100} {
 						requireSame(t, whole.slice(index+1, last, limit), l.slice(index+1, last, limit),

@@ -640,10 +640,10 @@ func TestInstallSnapshot_BringsConfiguration(t *testing.T) {
 	leader.Compact(s, 0)
 	require.NoError(t, leader.ChangeMembers(members("n1", "n2", "n4")))
 	drain(leader)
-	leader.Step(appendReply("n4", 1, AppendEntriesReply{Index: 2}))
+	leader.Step(appendRejection("n4", 1, 2, 0, 0))
 	r := New(options("n4", 0).Options, HardState{}, Snapshot{}, nil)
 	r.Ready()
-	for _, m := range messagesTo("n4", ready(leader).Appends) {
+	for _, m := range messagesTo("n4", ready(leader).Messages) {
 		r.Step(m)
 	}
 	rd := ready(r)
@@ -1131,7 +1131,7 @@ func TestLeader_IgnoresNonMembers(t *testing.T) {
 	before := r.Status()
 	for _, m := range []Message{
 		appendSuccess("n3", 1, 2),
-		appendReply("n3", 1, AppendEntriesReply{Index: 1}),
+		appendRejection("n3", 1, 1, 0, 0),
 		installReply("n3", 1, InstallSnapshotReply{Done: true}),
 		installReply("n3", 1, InstallSnapshotReply{}),
 		voteReply("n3", "n1", 1, true),

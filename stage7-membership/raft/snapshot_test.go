@@ -51,7 +51,7 @@ func newLeaderWithSnapshot(o testOptions) *Raft {
 	r.Step(appendSuccess("n2", 4, 6))
 	drain(r)
 	r.Compact(snapshotAt(4, 1), 0)
-	r.Step(appendReply("n3", 4, AppendEntriesReply{Index: 5}))
+	r.Step(appendRejection("n3", 4, 5, 0, 0))
 	return r
 }
 
@@ -435,14 +435,6 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 	for name, m := range map[string]Message{
 		"snapshot of newer term": installTo("n2", 4, chunk(snapshotAt(5, 5), 0, 10)),
 		"from itself":            {From: "n2", To: "n2", Term: 4, InstallSnapshot: &s},
-		"two requests":           {From: "n1", To: "n2", Term: 4, AppendEntries: &AppendEntries{}, InstallSnapshot: &s},
-		"request and reply": {
-			From:                 "n1",
-			To:                   "n2",
-			Term:                 4,
-			InstallSnapshotReply: &InstallSnapshotReply{},
-			InstallSnapshot:      &s,
-		},
 	} {
 		r := newFollower(4)
 		r.Step(m)
@@ -592,13 +584,13 @@ func TestSnapshot_SentOnlyIfEntriesAreGone(t *testing.T) {
 			r.Step(appendSuccess("n2", 4, 6))
 			drain(r)
 			r.Compact(snapshotAt(4, 1), keep)
-			r.Step(appendReply("n3", 4, AppendEntriesReply{Index: 5, HintIndex: hint, HintTerm: 1}))
+			r.Step(appendRejection("n3", 4, 5, hint, 1))
 			want := installTo("n3", 4, chunk(snapshotAt(4, 1), 0, 10))
 			if hint >= r.log.base() {
 				log := append(entries(1, 1, 1, 1, 1, 1), noop(6, 4))
 				want = appendTo("n3", 4, appendEntries(hint, lastEntry(log[:hint]).Term, log[hint:], 6))
 			}
-			requireSame(t, []Message{want}, messagesTo("n3", ready(r).Appends), "hint %d, keep %d", hint, keep)
+			requireSame(t, []Message{want}, messagesTo("n3", ready(r).Messages), "hint %d, keep %d", hint, keep)
 		}
 	}
 }
@@ -612,7 +604,7 @@ func TestSnapshot_SentByNewLeader(t *testing.T) {
 	for _, r := range []*Raft{restarted, received} {
 		winElection(r)
 		r.Ready()
-		r.Step(appendReply("n3", 4, AppendEntriesReply{Index: 5}))
+		r.Step(appendRejection("n3", 4, 5, 0, 0))
 		requireChunksSent(t, r, chunk(s, 0, 10))
 	}
 }
@@ -639,7 +631,7 @@ func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
 	require.Nil(t, r.progress["n3"].snapshot)
 
 	var sent []Entry
-	for _, m := range messagesTo("n3", ready(r).Appends) {
+	for _, m := range messagesTo("n3", ready(r).Messages) {
 		require.Equal(t, 4+Index(len(sent)), m.AppendEntries.PrevLogIndex)
 		sent = append(sent, m.AppendEntries.Entries...)
 	}
@@ -715,7 +707,7 @@ func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
 		"non-member":         installReply("n4", 4, InstallSnapshotReply{LastIncludedIndex: 4, Done: true}),
 		"duplicate":          installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 4}),
 		"late":               installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Offset: 0}),
-		"rejection of entry": appendReply("n3", 4, AppendEntriesReply{Index: 5}),
+		"rejection of entry": appendRejection("n3", 4, 5, 0, 0),
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newLeaderWithSnapshot(smallBatches())
@@ -781,7 +773,7 @@ func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 
 	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Done: true}))
 	require.EqualValues(t, 4, r.progress["n3"].matchIndex)
-	requireSame(t, appendTo("n3", 4, appendEntries(4, 1, entries(5, 1), 6)), messagesTo("n3", ready(r).Appends)[0])
+	requireSame(t, appendTo("n3", 4, appendEntries(4, 1, entries(5, 1), 6)), messagesTo("n3", ready(r).Messages)[0])
 }
 
 func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
@@ -809,7 +801,7 @@ func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 	require.False(t, r.progress["n3"].probing)
 	propose(t, r, "a")
 	requireSame(t, []Message{appendTo("n3", 4, appendEntries(6, 4, []Entry{entry(7, 4, "a")}, 6))},
-		messagesTo("n3", ready(r).Appends))
+		messagesTo("n3", ready(r).Messages))
 }
 
 func TestCompact_RestartsSlowSnapshot(t *testing.T) {
@@ -847,7 +839,7 @@ func TestSnapshot_WithoutData(t *testing.T) {
 	r.Step(appendSuccess("n2", 4, 3))
 	drain(r)
 	r.Compact(Snapshot{LastIncludedIndex: 2, LastIncludedTerm: 1}, 0)
-	r.Step(appendReply("n3", 4, AppendEntriesReply{Index: 2}))
+	r.Step(appendRejection("n3", 4, 2, 0, 0))
 	s := InstallSnapshot{LastIncludedIndex: 2, LastIncludedTerm: 1, Done: true}
 	must := rule.New(t, "the chunk that reaches the snapshot's end is the last (Figure 13, arguments)")
 	requireChunksSent(must.Given("leader", "snapshot 2@1 of 0 bytes"), r, s)

@@ -50,8 +50,11 @@ func (a Algorithm) Features() []string {
 type Options struct {
 	ID    string
 	Nodes []string
-	// These mean the same as in the core.
-	HeartbeatTicks, MaxBatch, MaxInflight, MaxUncommitted int
+	// These mean the same as in the core. One that doesn't pipeline ignores MaxInflight.
+	HeartbeatTicks, MaxBatch, MaxInflight int
+	// NoRounds makes each rejection count as one of the latest round. The model checker doesn't tell messages apart by
+	// their rounds, so it would miss the runs in which the leader believes one.
+	NoRounds bool
 	// Explain asks the core for reasons.
 	Explain bool
 	// ElectionTicks and Random are for algorithms that elect.

@@ -47,7 +47,6 @@ func newScript(t testing.TB, a core.Algorithm) *script {
 			HeartbeatTicks: 1,
 			MaxBatch:       1 << 20,
 			MaxInflight:    8,
-			MaxUncommitted: 1 << 20,
 			ElectionTicks:  10,
 			Random:         func(int) int { return 0 },
 		},

@@ -205,7 +205,6 @@ func TestScript_SetsOptions(t *testing.T) {
 		HeartbeatTicks: 1,
 		MaxBatch:       7,
 		MaxInflight:    3,
-		MaxUncommitted: 1 << 20,
 		Explain:        true,
 	}
 	require.Equal(t, want, o)

@@ -32,7 +32,7 @@ func (c *cluster) restart(id string, disk []any, explain bool) *replica {
 		HeartbeatTicks: 1,
 		MaxBatch:       1,
 		MaxInflight:    1,
-		MaxUncommitted: 1 << 20,
+		NoRounds:       true,
 		ElectionTicks:  1 << 20, // never: the search starts the elections
 		Random:         func(int) int { return 0 },
 		Explain:        explain,

@@ -106,7 +106,6 @@ func clusterOptions(size int) core.Options {
 		ElectionTicks:  40,
 		MaxBatch:       1 << 20,
 		MaxInflight:    64,
-		MaxUncommitted: 1 << 20,
 	}
 }
 

@@ -85,7 +85,6 @@ func drawConditions(r *rand.Rand) conditions {
 			ElectionTicks:  5*heartbeat + 5 + r.IntN(25), // longer than a heartbeat by the slowest clock
 			MaxBatch:       oneOf(r, 1<<20, 1+r.IntN(20)),
 			MaxInflight:    oneOf(r, 64, 1+r.IntN(4)),
-			MaxUncommitted: oneOf(r, 1<<20, 1<<20, 1<<20, 10+r.IntN(200)),
 			KeepBytes:      oneOf(r, 0, r.IntN(20), 1<<20),
 		},
 		FaultsEnd: span{time.Second, 4 * time.Second}.draw(r),
