@@ -119,12 +119,9 @@ func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	return p.snapshot
 }
 
-// nextChunk returns a Message, with From, To and Term, for a follower that needs entries which the log no longer has.
-// Its InstallSnapshot (Figure 13, arguments) has the current round, and the snapshot and offset from r.snapshotFor.
-//
-// A chunk has Options.MaxBatch bytes, or the rest. Only one is in flight at a time: nextChunk sets inflight and
-// sentRound, and only a reply moves the offset. Until then ok is false, unless r.heartbeatDue is set. That heartbeat
-// has no Data and isn't Done, and its reply shows whether the chunk got lost.
+// nextChunk returns what to send to a follower that needs entries which the log no longer has (Figure 13), if anything.
+// Only one chunk is in flight at a time, and only a reply moves the offset. Meanwhile the follower gets heartbeats
+// without data, whose replies show whether the chunk got lost.
 func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 	sp := r.snapshotFor(to, p)
 	if sp.inflight && !r.heartbeatDue {
