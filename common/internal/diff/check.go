@@ -27,7 +27,7 @@ func Problems(w stages.Workbook) ([]string, error) {
 }
 
 func stepProblems(w stages.Workbook, from, to stages.Stage) ([]string, error) {
-	comparisons, err := compare(from, to)
+	earlier, later, err := readFiles(from, to)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func stepProblems(w stages.Workbook, from, to stages.Stage) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(o.claimProblems(comparisons), o.sectionProblems(string(chapter))), nil
+	return slices.Concat(o.claimProblems(compare(earlier, later)), o.sectionProblems(string(chapter))), nil
 }
 
 func (o *outline) claimProblems(comparisons []comparison) []string {

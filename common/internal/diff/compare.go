@@ -45,16 +45,22 @@ type comparison struct {
 	lines []Line
 }
 
-// compare returns the files that differ in more than their import paths, sorted by path.
-func compare(from, to stages.Stage) ([]comparison, error) {
-	earlier, err := stages.ReadTree(from.Dir)
+// readFiles returns the files of two stages, all with the import paths of the later one.
+func readFiles(from, to stages.Stage) (earlier, later map[string][]byte, err error) {
+	earlier, err = stages.ReadTree(from.Dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	later, err := stages.ReadTree(to.Dir)
-	if err != nil {
-		return nil, err
+	for path, text := range earlier {
+		earlier[path] = stages.Respell(text, from, to)
 	}
+
+	later, err = stages.ReadTree(to.Dir)
+	return earlier, later, err
+}
+
+// compare returns the files that differ, sorted by path.
+func compare(earlier, later map[string][]byte) []comparison {
 	both := maps.Clone(earlier)
 	maps.Copy(both, later)
 
@@ -62,7 +68,6 @@ func compare(from, to stages.Stage) ([]comparison, error) {
 	for _, path := range slices.Sorted(maps.Keys(both)) {
 		before, existed := earlier[path]
 		after, exists := later[path]
-		before = stages.Respell(before, from, to)
 		if bytes.Equal(before, after) {
 			continue
 		}
@@ -76,7 +81,17 @@ func compare(from, to stages.Stage) ([]comparison, error) {
 		}
 		comparisons = append(comparisons, c)
 	}
-	return comparisons, nil
+	return comparisons
+}
+
+// linesOf returns the lines of a file, or nil if it doesn't change.
+func linesOf(comparisons []comparison, path string) []Line {
+	for _, c := range comparisons {
+		if c.path == path {
+			return c.lines
+		}
+	}
+	return nil
 }
 
 // compareFile first pairs the declarations by name, and then their lines. A plain diff would pair the closing braces

@@ -17,6 +17,7 @@ import (
 //	in raft/raft.go Raft.votedFor Raft.Tick
 //
 // The most specific claim gets a line: that of a field or method, then that of its type, then that of the file.
+// But a field comes in an earlier part if that part uses it.
 type outline struct {
 	sections []section
 	owner    map[claim]int // an index into sections

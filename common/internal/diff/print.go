@@ -84,6 +84,44 @@ func (p *printer) parts(step Step) {
 	}
 }
 
+// tests prints the commands that run the new tests, part by part.
+func (p *printer) tests(step Step, withNames bool) {
+	list := &printer{color: p.color}
+	for i, part := range step.Parts {
+		list.testsOf(fmt.Sprintf("Part %d: %s", i+1, part.Title), part.Tests, withNames)
+	}
+	list.testsOf("Several parts together", step.Tests, withNames)
+	if list.Len() == 0 {
+		return
+	}
+
+	p.line(inverse, "== New tests ==")
+	p.line(plain, "A command selects tests by the first word of their names, so it may run others too.")
+	if !withNames {
+		p.line(plain, "With PART, you see each test's name.")
+	}
+	p.WriteString(list.String())
+}
+
+func (p *printer) testsOf(title string, packages []Tests, withNames bool) {
+	count := 0
+	for _, tests := range packages {
+		count += len(tests.Names)
+	}
+	if count == 0 {
+		return
+	}
+
+	p.line(plain, "")
+	p.line(bold, "%s (%d)", title, count)
+	for _, tests := range packages {
+		p.line(cyan, "  %s", tests.Command())
+		if withNames {
+			p.line(plain, "    %s", strings.Join(tests.Names, "\n    "))
+		}
+	}
+}
+
 func (p *printer) file(step Step, file File) {
 	before := step.From.Name + "/" + file.Path
 	after := step.To.Name + "/" + file.Path

@@ -80,6 +80,9 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 		p.contents(step)
 	}
 	p.parts(step)
+	if o.File == "" {
+		p.tests(step, o.Part != "")
+	}
 	return nil
 }
 
@@ -143,8 +146,10 @@ func (s *Step) keepPart(number string) error {
 	for i := range s.Parts {
 		if i+1 != n {
 			s.Parts[i].Files = nil
+			s.Parts[i].Tests = nil
 		}
 	}
+	s.Tests = nil
 	return nil
 }
 

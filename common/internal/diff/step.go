@@ -11,13 +11,15 @@ import (
 type Step struct {
 	From, To stages.Stage
 	Parts    []Part
+	Tests    []Tests // the new ones that belong to no single part
 }
 
 // A Part is the changes that serve one idea.
 type Part struct {
 	Title string
-	Note  string // what to look for; may have several lines, or none
-	Files []File // in reading order
+	Note  string  // what to look for; may have several lines, or none
+	Files []File  // in reading order
+	Tests []Tests // the new ones
 }
 
 // A File is the changes that one part makes to one file.
@@ -31,10 +33,11 @@ type File struct {
 // Read returns the step between two stages. Only neighbors have an outline, so other stages' code comes in one part.
 // Files that aren't code follow in a last part, if extra accepts their paths.
 func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool) (Step, error) {
-	comparisons, err := compare(from, to)
+	earlier, later, err := readFiles(from, to)
 	if err != nil {
 		return Step{}, err
 	}
+	comparisons := compare(earlier, later)
 
 	o := &outline{}
 	code := Part{Title: "All changes to the code"}
@@ -43,6 +46,7 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 		if err != nil {
 			return Step{}, err
 		}
+		o.advanceFields(comparisons, fieldUses(to, later))
 		code = Part{Title: "Other changes", Note: "No part expects these changes. Perhaps they're your own."}
 	}
 
@@ -50,6 +54,7 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 	for i := range o.sections {
 		step.Parts = append(step.Parts, o.part(i, comparisons))
 	}
+	step.addTests(earlier, later)
 
 	others := Part{Title: "Tests and other files"}
 	for _, c := range comparisons {

@@ -43,6 +43,7 @@ func TestBuild(t *testing.T) {
 	t.Run("PartLinksToChapterAndSource", func(t *testing.T) {
 		page := string(files["changes/5/2.html"])
 		require.Contains(t, page, `stage5-election/index.html#a-leader-that-lost-its-majority">Read why`)
+		require.Contains(t, page, "<li>TestCheckQuorum_LateRepliesCount</li>")
 		require.Contains(t, string(files["changes/5/4.html"]), `stage5-election/index.html">Read the chapter`)
 
 		match := regexp.MustCompile(`(stage5-election/raft/raft.go).html#L(\d+)`).FindStringSubmatch(page)

@@ -30,6 +30,7 @@ type part struct {
 	Section string // the anchor of the chapter's section with the same title, if there is one
 	Size    size
 	Files   []file
+	Tests   []diff.Tests // the new ones
 
 	Previous, Next *part // also across steps; nil at the ends
 }
@@ -94,6 +95,7 @@ func (s *step) addPart(changes diff.Part, sections []string) {
 		Number:  len(s.Parts) + 1,
 		Title:   changes.Title,
 		Note:    changes.Note,
+		Tests:   changes.Tests,
 		IsTests: isTests(changes),
 		Size:    sizeOf(changes),
 	}
