@@ -59,10 +59,8 @@ func New(id, leader string, cluster []string) *Naive {
 	return &Naive{id: id, leader: leader, cluster: cluster, pending: map[uint64]*pendingEntry{}}
 }
 
-// Propose makes a command the entry with the next n.number, sends it to all followers, and returns the number.
-// The entry waits in n.pending until ack has counted a majority. The leader has it at once.
-//
-// On a follower, Propose does nothing and returns ErrNotLeader.
+// Propose numbers a command, sends it to all followers, and returns the number. The entry is committed once a majority
+// has it. On a follower, Propose does nothing and returns ErrNotLeader.
 func (n *Naive) Propose(command json.RawMessage) (number uint64, err error) {
 	if n.id != n.leader {
 		return 0, ErrNotLeader
@@ -84,10 +82,7 @@ func (n *Naive) Propose(command json.RawMessage) (number uint64, err error) {
 // Abandon stops waiting for a majority. Followers that have applied the entry keep it.
 func (n *Naive) Abandon(number uint64) { delete(n.pending, number) }
 
-// Step handles a message from another node.
-//
-// A Write from n.leader goes to n.ready.Committed at once, whatever its number, and the node sends a Done back.
-// A Done from a node of n.cluster goes to ack. Any other message is ignored.
+// Step handles a message from another node. A follower applies the leader's write at once, whatever its number.
 func (n *Naive) Step(m Message) {
 	switch {
 	case m.Write != nil && m.From == n.leader:
@@ -98,8 +93,7 @@ func (n *Naive) Step(m Message) {
 	}
 }
 
-// ack records that a node has an entry. When a majority of n.cluster has it, the entry moves from n.pending to
-// n.ready.Committed. Each node counts once, and an entry that isn't pending is ignored.
+// ack records that a node has an entry, and commits the entry once a majority has it. Each node counts once.
 func (n *Naive) ack(number uint64, by string) {
 	p := n.pending[number]
 	if p == nil || slices.Contains(p.acks, by) {

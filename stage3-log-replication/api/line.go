@@ -22,8 +22,7 @@ func NewLineReader(r io.Reader) *LineReader {
 	return &LineReader{r: bufio.NewReader(r)}
 }
 
-// Next returns the next line without its newline. The line is valid until the next call, because ReadSlice returns a
-// part of the buffer of l.r. If that's full before the line ends (bufio.ErrBufferFull), long reads the rest.
+// Next returns the next line without its newline. The line is valid until the next call.
 //
 // The error is io.EOF at the end of the stream, and io.ErrUnexpectedEOF if the last line has no newline. Other errors
 // are returned as they are.
@@ -42,12 +41,10 @@ func (l *LineReader) Next() ([]byte, error) {
 	return line[:len(line)-1], nil
 }
 
-// long reads the rest of a line that is longer than the buffer. head is its start, as l.r.ReadSlice returned it.
-// The result is the whole line with its newline or, if the stream ends or fails first, the line so far and that error.
-//
-// It gives up with ErrLineTooLong as soon as the line, counting its newline, has more bytes than the limit.
+// long completes a line that is longer than the buffer, and begins with head. Its results are like those of ReadSlice,
+// but it gives up with ErrLineTooLong as soon as the line, counting its newline, has more than MaxLine bytes.
 func (l *LineReader) long(head []byte) ([]byte, error) {
-	line := bytes.Clone(head)
+	line := bytes.Clone(head) // the next read overwrites the buffer
 	for {
 		piece, err := l.r.ReadSlice('\n')
 		if len(line)+len(piece) > MaxLine {

@@ -13,8 +13,7 @@ import (
 // DecodeRequest reads one line. Unlike encoding/json it rejects unknown and repeated fields,
 // names in the wrong case and invalid UTF-8, so that a client's typo can't pass unnoticed.
 //
-// A line that can't be decoded is a BadRequest, in the words of explain. Any other must pass [Request.Check],
-// and then checkFields. With an error, the request has nothing but its ID, as readID finds it.
+// With an error, the request has nothing but its ID, so that the client learns which request was rejected.
 func DecodeRequest(line []byte) (Request, *Error) {
 	var r Request
 	err := json.Unmarshal(line, &r, json.RejectUnknownMembers(true))

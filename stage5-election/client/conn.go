@@ -118,10 +118,8 @@ func encode(r api.Request) ([]byte, *api.Error) {
 	return line.Bytes(), nil
 }
 
-// wait returns the response to a queued request, which arrives on p.response, and that response's Error.
-//
-// If ctx ends first, it abandons the request because of context.Cause(ctx). If the connection does (c.done), it
-// abandons it because of c.err. A response that has arrived counts, even if they have ended too.
+// wait returns the response to a queued request, and that response's Error. It abandons the request if ctx or the
+// connection ends first. A response that has arrived always counts, because it's better than an unknown outcome.
 func (c *conn) wait(ctx context.Context, p *pendingRequest) (api.Response, *api.Error) {
 	var why error
 	select {
@@ -147,8 +145,8 @@ func (c *conn) add(p *pendingRequest) {
 	c.pending[p.id] = p
 }
 
-// abandon removes a request from c.pending, and returns the error for its call, a newError with the cause why.
-// The error is definite (api.Unavailable) if the request was never sent, and api.Timeout otherwise.
+// abandon gives up a request, and returns the error for its call. That is definite only if the request wasn't sent,
+// and then it never will be.
 func (c *conn) abandon(p *pendingRequest, why error) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -192,10 +190,8 @@ func (c *conn) send(out *bufio.Writer, p *pendingRequest) error {
 	return out.Flush()
 }
 
-// markSent records that a request is about to be written, in p.sent and with markUnanswered, and returns true.
-//
-// If the request was abandoned (it has left c.pending) or the connection is closed (c.err), it changes nothing and
-// returns false. The request must not be sent then.
+// markSent reports whether a request may be written, which it may not after it was abandoned or the connection has
+// closed. If it may, its outcome is unknown from now on, until the response arrives.
 func (c *conn) markSent(p *pendingRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -232,11 +228,8 @@ func (c *conn) readLoop() {
 	}
 }
 
-// dispatch decodes a line, and hands the response to the request with its ID, which leaves c.pending. It drops the
-// response if that request was abandoned or isn't sent yet. Either way it calls markAnswered.
-//
-// It returns an error if the connection must close: that of decode, the Error of a response with ID 0, or
-// errInvalidResponse if a response is OK but lacks what the request's op promises ([api.Response.Answers]).
+// dispatch hands the response in a line to the request with its ID. It drops the response if that request was
+// abandoned or isn't sent yet. An error means that the connection must close.
 func (c *conn) dispatch(line []byte) error {
 	resp, err := decode(line)
 	if err != nil {

@@ -1,4 +1,6 @@
 // Package kv is the state machine: a map from keys to values, in byte order.
+//
+// It's deterministic: the same requests in the same order always give the same responses, and the same content.
 package kv
 
 import (
@@ -93,8 +95,7 @@ func (s *Store) put(key, value string) api.Response {
 	return api.Response{}
 }
 
-// cas writes value if matches finds the key as expected, in one atomic step. Otherwise it changes nothing, and returns
-// what lookup finds. Either way, the response has Swapped.
+// cas writes value if the key is as expected, in one atomic step. Otherwise it returns what the key has instead.
 func (s *Store) cas(key string, expect *string, value string) api.Response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
