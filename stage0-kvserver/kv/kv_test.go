@@ -56,6 +56,7 @@ func TestPut_ReplacesValue(t *testing.T) {
 }
 
 func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
+	story := rule.Tell(t, "a cas writes only if the key is as it expects, and a missing key isn't an empty value")
 	for _, c := range []struct {
 		rule                  string
 		before, expect, after *string
@@ -72,7 +73,7 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 		{"a missing key isn't an empty value", nil, new(""), nil,
 			`{"id":1,"ok":true,"found":false,"swapped":false}`},
 	} {
-		must := rule.New(t, c.rule).
+		must := rule.New(story, c.rule).
 			Given("key", "%s", quote(c.before)).
 			Given("cas", `expects %s, writes "z"`, quote(c.expect))
 		s := New()
@@ -89,6 +90,7 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 
 		after := quote(s.lookup("k").Value)
 		require.True(must, after == quote(c.after), "the key is now %s; it must be %s", after, quote(c.after))
+		rule.Say(must, "response\t%s, and the key is %s\n", response, after)
 	}
 }
 

@@ -35,6 +35,7 @@ func requireReady(t testing.TB, want Ready, n *Naive) {
 	rd, ok := n.Ready()
 	slices.SortStableFunc(rd.Messages, func(a, b Message) int { return strings.Compare(a.To, b.To) })
 	require.True(t, actions(rd) == actions(want), "%s wants to\n%sbut it must\n%s", n.id, actions(rd), actions(want))
+	rule.Say(t, "%s wants to\t%s", n.id, strings.ReplaceAll(strings.TrimSpace(actions(rd)), "\n  ", ", "))
 	rule.Equal(t, "Ready's ok", len(want.Committed)+len(want.Messages) > 0, ok)
 
 	rd, _ = n.Ready()
@@ -67,7 +68,7 @@ func describe(m Message) string {
 // step delivers a message, and adds it to the situation.
 func step(must rule.T, n *Naive, m Message) rule.T {
 	must.Helper()
-	must = must.Given("receives", "%s", describe(m))
+	must = must.Given(n.id+" receives", "%s", describe(m))
 	require.NotPanics(must, func() { n.Step(m) }, "%s must survive this message", n.id)
 	return must
 }
@@ -156,7 +157,7 @@ func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
 
 func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
 	n := newLeader(5)
-	must := propose(rule.New(t, "each node counts once, however often it replies"), n, "a")
+	must := propose(rule.Tell(t, "each node counts once, however often it replies"), n, "a")
 	for _, id := range []string{"n2", "n2", "n1", "n2"} {
 		must = step(must, n, done(id, 1))
 		requireReady(must, Ready{}, n)
@@ -196,16 +197,21 @@ func TestAbandon_IgnoresLateReplies(t *testing.T) {
 
 // This is the stage's main bug: two followers that get the same writes in a different order never agree again.
 func TestFollowers_DivergeWhenWritesAreReordered(t *testing.T) {
+	must := rule.Tell(t, "a naive follower applies writes in the order in which they arrive, so the copies can differ")
 	first := Entry{1, command("x=1")}
 	second := Entry{2, command("x=2")}
-	last := func(order ...Entry) string {
-		n := newFollower()
+	last := func(id string, order ...Entry) string {
+		n := New(id, "n1", nodeIDs(3))
 		for _, e := range order {
-			n.Step(Message{From: "n1", To: "n2", Write: &e})
+			step(must, n, Message{From: "n1", To: id, Write: &e})
 		}
+
 		rd, _ := n.Ready()
+		for _, e := range rd.Committed {
+			rule.Say(must, "%s applies\t%s", id, e.Command)
+		}
 		return string(rd.Committed[len(rd.Committed)-1].Command)
 	}
-	require.Equal(t, `"x=2"`, last(first, second))
-	require.Equal(t, `"x=1"`, last(second, first))
+	require.Equal(t, `"x=2"`, last("n2", first, second))
+	require.Equal(t, `"x=1"`, last("n3", second, first))
 }

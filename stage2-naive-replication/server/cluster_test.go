@@ -3,9 +3,11 @@ package server
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage2-naive-replication/api"
@@ -24,7 +27,7 @@ const reconnectTime = 2 * time.Second
 // A cluster has its disks and its network in memory, for tests in virtual time (testing/synctest). Nothing fails unless
 // the test makes it fail.
 type cluster struct {
-	t       *testing.T
+	t       testing.TB
 	network memnet.Network
 	members []members.Member
 
@@ -33,7 +36,7 @@ type cluster struct {
 }
 
 // newCluster starts nodes n1, n2 and so on. n1 is the leader.
-func newCluster(t *testing.T, size int) *cluster {
+func newCluster(t testing.TB, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
@@ -67,6 +70,7 @@ func (c *cluster) start(id string) *Node {
 
 // crash ends nodes.
 func (c *cluster) crash(ids ...string) {
+	rule.Say(c.t, "crash %s", strings.Join(ids, " "))
 	for _, id := range ids {
 		n := c.node(id)
 		c.mu.Lock()
@@ -127,6 +131,16 @@ func (c *cluster) do(id string, r api.Request) api.Response {
 	return c.receive(c.begin(id, r))
 }
 
+// doAloud is do for a test that tells its story.
+func (c *cluster) doAloud(id string, r api.Request) api.Response {
+	c.t.Helper()
+	resp := c.do(id, r)
+	request, _ := json.Marshal(r)
+	response, _ := json.Marshal(resp)
+	rule.Say(c.t, "client → %s: %s\n%[1]s → client: %[3]s", id, request, response)
+	return resp
+}
+
 // receive returns a response to send. It fails if there's none in the longest time that a request may take.
 func (c *cluster) receive(responses chan api.Response) api.Response {
 	c.t.Helper()
@@ -171,6 +185,17 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 	synctest.Wait()
 	for _, id := range ids {
 		require.Equal(c.t, want, c.value(id, key), id)
+	}
+}
+
+// sayNodes adds the value of a key on each node to the test's story.
+func (c *cluster) sayNodes(key string) {
+	for _, m := range c.members {
+		if c.node(m.ID) == nil {
+			rule.Say(c.t, "    %s\tdown", m.ID)
+			continue
+		}
+		rule.Say(c.t, "    %s\t%s is %s", m.ID, key, c.value(m.ID, key))
 	}
 }
 

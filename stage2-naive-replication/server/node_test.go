@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/linear"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage2-naive-replication/api"
 )
 
@@ -72,13 +73,19 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 
 func TestWrite_StaysOnSomeNodesAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
+		must := rule.Tell(t, "a write without a majority stays on the followers that got it, and the leader lacks it")
+		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
-		require.Equal(t, api.Timeout, errorOf(c.do("n1", put("x", "1"))).Code)
+		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "1", "n2")
-		c.node("n1").deliver("n3", []byte(`{"from":"n3","to":"n1","done":1}`)) // too late
+		c.sayNodes("x")
+
+		const reply = `{"from":"n3","to":"n1","done":1}`
+		rule.Say(must, "a third node's reply comes too late: %s", reply)
+		c.node("n1").deliver("n3", []byte(reply))
 		c.requireValue("x", "absent", "n1")
+		c.sayNodes("x")
 	})
 }
 

@@ -80,14 +80,19 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 
 func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
+		must := rule.Tell(t, "a write that has timed out stays in the log, and is committed once a majority has it")
+		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
-		require.Equal(t, api.Timeout, errorOf(c.do("n1", put("x", "1"))).Code)
+		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "absent", "n2")
+		c.sayNodes("x")
+
+		rule.Say(must, "restart n3")
 		c.start("n3")
 		time.Sleep(reconnectTime)
 		c.requireValue("x", "1", "n1", "n2", "n3")
+		c.sayNodes("x")
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/members"
@@ -33,7 +34,7 @@ const reconnectTime = 2 * time.Second
 // A cluster has its disks and its network in memory, for tests in virtual time (testing/synctest). Nothing fails unless
 // the test makes it fail.
 type cluster struct {
-	t       *testing.T
+	t       testing.TB
 	network memnet.Network
 	members []members.Member
 	disks   map[string]*memdisk.Disk
@@ -51,14 +52,14 @@ type fault struct {
 }
 
 // newCluster starts nodes n1, n2 and so on, and makes n1 the leader.
-func newCluster(t *testing.T, size int) *cluster {
+func newCluster(t testing.TB, size int) *cluster {
 	c := newFollowers(t, size)
 	c.lead("n1")
 	return c
 }
 
 // newFollowers starts nodes without a leader.
-func newFollowers(t *testing.T, size int) *cluster {
+func newFollowers(t testing.TB, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
@@ -101,6 +102,7 @@ func (c *cluster) start(id string) *Node {
 
 // crash ends nodes by a power failure: their disks lose what wasn't synced.
 func (c *cluster) crash(ids ...string) {
+	rule.Say(c.t, "crash %s", strings.Join(ids, " "))
 	for _, id := range ids {
 		n := c.node(id)
 		c.mu.Lock()
@@ -275,6 +277,16 @@ func (c *cluster) do(id string, r api.Request) api.Response {
 	return c.receive(c.begin(id, r))
 }
 
+// doAloud is do for a test that tells its story.
+func (c *cluster) doAloud(id string, r api.Request) api.Response {
+	c.t.Helper()
+	resp := c.do(id, r)
+	request, _ := json.Marshal(r)
+	response, _ := json.Marshal(resp)
+	rule.Say(c.t, "client → %s: %s\n%[1]s → client: %[3]s", id, request, response)
+	return resp
+}
+
 // receive returns a response to send. It fails if there's none in the longest time that a request may take.
 func (c *cluster) receive(responses chan api.Response) api.Response {
 	c.t.Helper()
@@ -324,6 +336,27 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 	c.waitForHeartbeat()
 	for _, id := range ids {
 		require.Equal(c.t, want, c.value(id, key), id)
+	}
+}
+
+// sayNodes adds each node's log to the test's story, and its value of a key.
+func (c *cluster) sayNodes(key string) {
+	for _, m := range c.members {
+		n := c.node(m.ID)
+		if n == nil {
+			rule.Say(c.t, "    %s\tdown", m.ID)
+			continue
+		}
+
+		var terms []string
+		n.locked(func() {
+			for _, e := range n.core.Entries(0) {
+				terms = append(terms, fmt.Sprint(e.Term))
+			}
+		})
+		s := c.status(m.ID)
+		rule.Say(c.t, "    %s\tlog %s\t%v, commit index %d, %s is %s",
+			m.ID, strings.Join(terms, " "), s.Role, s.CommitIndex, key, c.value(m.ID, key))
 	}
 }
 

@@ -36,7 +36,7 @@ type testClient struct {
 	*Client
 	network  memnet.Network
 	listener *memnet.Listener
-	t        *testing.T
+	t        testing.TB
 }
 
 func withServer(t *testing.T, test func(t *testing.T, c *testClient)) {
@@ -51,6 +51,13 @@ func withServer(t *testing.T, test func(t *testing.T, c *testClient)) {
 	})
 }
 
+// tell makes the test tell its story: the calls, what the server reads and writes, and the errors.
+func (c *testClient) tell(text string) rule.T {
+	must := rule.Tell(c.t, text)
+	c.t = must
+	return must
+}
+
 func (c *testClient) listen() {
 	c.t.Helper()
 	var err error
@@ -62,7 +69,7 @@ func (c *testClient) listen() {
 type serverConn struct {
 	net.Conn
 	in *bufio.Reader
-	t  *testing.T
+	t  testing.TB
 }
 
 func (c *testClient) accept() *serverConn {
@@ -78,11 +85,20 @@ func (s *serverConn) receive() (r api.Request) {
 	line, err := s.in.ReadString('\n')
 	require.NoError(s.t, err)
 	require.NoError(s.t, json.Unmarshal([]byte(line), &r))
+	rule.Say(s.t, "server reads\t%s", shorten(strings.TrimSpace(line)))
 	return r
+}
+
+func shorten(line string) string {
+	if len(line) > 100 {
+		return fmt.Sprintf("%s… (%d bytes)", line[:50], len(line))
+	}
+	return line
 }
 
 func (s *serverConn) reply(format string, args ...any) {
 	s.t.Helper()
+	rule.Say(s.t, "server writes\t"+format, args...)
 	_, err := fmt.Fprintf(s, format+"\n", args...)
 	require.NoError(s.t, err)
 }
@@ -126,6 +142,7 @@ func (c *testClient) send(ctx context.Context, r api.Request) (api.Response, err
 }
 
 func (c *testClient) get(ctx context.Context, key string) <-chan result {
+	rule.Say(c.t, "client calls\tget %s", key)
 	return async(func() (string, error) {
 		resp, err := c.send(ctx, api.Request{Op: api.Get, Key: key})
 		if resp.Value == nil {
@@ -152,6 +169,7 @@ func requireError(t testing.TB, code string, err error) {
 	require.NotNil(t, e, "the error is %v; it must be an *api.Error with the code %s", err, code)
 	require.True(t, e.Code == code, "the error is %q; its code must be %s", e, code)
 	rule.Equal(t, "Definite for "+code, code != api.Timeout, e.Definite())
+	rule.Say(t, "call fails\t%v\n\tDefinite() is %t", e, e.Definite())
 }
 
 func TestClient_MatchesResponsesByID(t *testing.T) {
@@ -191,12 +209,13 @@ func TestClient_SendsConcurrentRequests(t *testing.T) {
 
 func TestClient_DropsLateResponse(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
+		must := c.tell("a response belongs to the call with its ID")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		first := c.get(ctx, "a")
 		s := c.accept()
 		slow := s.receive()
-		requireError(t, api.Timeout, (<-first).err)
+		requireError(must, api.Timeout, (<-first).err)
 
 		second := c.get(t.Context(), "b")
 		next := s.receive()
@@ -205,9 +224,9 @@ func TestClient_DropsLateResponse(t *testing.T) {
 		s.replyValue(next.ID, "value of b")
 		s.replyValue(next.ID, "duplicate")
 
-		must := rule.New(t, "a response belongs to the call with its ID").
-			Given("get a", "gives up, and its response arrives during get b")
-		rule.Equal(must, "the result of get b", "value of b", (<-second).value)
+		got := (<-second).value
+		rule.Say(must, "call returns\t%q", got)
+		rule.Equal(must, "after the late response to get a, the result of get b", "value of b", got)
 	})
 }
 
@@ -306,11 +325,13 @@ func TestClient_CanceledContextSendsNothing(t *testing.T) {
 
 func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue)) // blocks the writer
+		must := c.tell("a call that has definitely failed is never sent, not even later")
+		rule.Say(must, "client calls\tput large, which fills the connection because the server doesn't read yet")
+		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue))
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		requireError(t, api.Unavailable, (<-c.get(ctx, "abandoned")).err)
+		requireError(must, api.Unavailable, (<-c.get(ctx, "abandoned")).err)
 
 		c.get(t.Context(), "next")
 		s := c.accept()
@@ -323,7 +344,8 @@ func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		must := rule.New(t, "a request that's partly written may still be executed")
+		must := c.tell("a request that's partly written may still be executed, so its outcome is unknown")
+		rule.Say(must, "client calls\tput large, of which only the start fits into the connection")
 		requireError(must, api.Timeout, c.put(ctx, "large", strings.Repeat("x", api.MaxValue)))
 		require.Equal(t, "large", c.accept().receive().Key, "the rest is still sent")
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/limits"
 )
@@ -28,13 +29,13 @@ func newNode(t *testing.T) *Node {
 
 // A testServer serves clients over a network in memory, for tests in virtual time (testing/synctest).
 type testServer struct {
-	t       *testing.T
+	t       testing.TB
 	node    *Node
 	network memnet.Network
 }
 
 // startServer serves clients until the end of the test.
-func startServer(t *testing.T, n *Node) *testServer {
+func startServer(t testing.TB, n *Node) *testServer {
 	s := &testServer{t: t, node: n, network: memnet.Network{Buffer: 1 << 10}}
 	l, err := s.network.Listen("n1")
 	require.NoError(t, err)
@@ -43,7 +44,7 @@ func startServer(t *testing.T, n *Node) *testServer {
 }
 
 // serve serves the clients that connect to l until the result is closed, or the test ends.
-func serve(t *testing.T, n *Node, l net.Listener) io.Closer {
+func serve(t testing.TB, n *Node, l net.Listener) io.Closer {
 	clients := limits.Listen(l)
 	go n.Serve(clients)
 	t.Cleanup(func() { clients.Close() })
@@ -58,11 +59,11 @@ func (s *testServer) connections() int {
 // A testClient sends lines and checks the responses.
 type testClient struct {
 	net.Conn
-	t  *testing.T
+	t  testing.TB
 	in *bufio.Reader
 }
 
-func newClient(t *testing.T, conn net.Conn) *testClient {
+func newClient(t testing.TB, conn net.Conn) *testClient {
 	t.Cleanup(func() { conn.Close() })
 	return &testClient{conn, t, bufio.NewReader(conn)}
 }
@@ -80,6 +81,7 @@ func (c *testClient) send(line string) { c.t.Helper(); c.write(line + "\n") }
 
 func (c *testClient) write(text string) {
 	c.t.Helper()
+	rule.Say(c.t, "client writes\t%s", strings.ReplaceAll(text, "\n", `\n`))
 	_, err := io.WriteString(c, text)
 	require.NoError(c.t, err)
 }
@@ -89,6 +91,7 @@ func (c *testClient) line() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
 	require.NoError(c.t, err)
+	rule.Say(c.t, "server responds\t%s", strings.TrimSpace(line))
 	return indexOrStaleness.ReplaceAllString(strings.TrimSuffix(line, "\n"), "")
 }
 
@@ -121,4 +124,5 @@ func (c *testClient) expectClosed() {
 	rest, err := io.ReadAll(c.in)
 	require.NoError(c.t, err)
 	require.Empty(c.t, string(rest))
+	rule.Say(c.t, "server closes\tthe connection")
 }

@@ -103,6 +103,13 @@ func requireResponse(t testing.TB, want, got api.Response) {
 	wantLine, _ := json.Marshal(want)
 	gotLine, _ := json.Marshal(got)
 	require.True(t, cmp.Equal(want, got), "the response is  %.200s\nit must be       %.200s", gotLine, wantLine)
+	rule.Say(t, "  response\t%.200s", gotLine)
+}
+
+// sayValue adds the value of x to the test's story.
+func (p *replica) sayValue(t testing.TB) {
+	x, _ := p.values.Get(entry{key: "x"})
+	rule.Say(t, "  store\tx is %q", x.value)
 }
 
 func TestApply_WithoutSessionRepeatsWrite(t *testing.T) {
@@ -145,7 +152,8 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			must := rule.New(t, "a write is executed once, and each retry gets the first response (§8)").
+			must := rule.Tell(t, "a write is executed once, and each retry gets the first response (§8)").
+				Given("entry 1", "register").
 				Given("entry 2", "put x old").
 				Given("entry 3", "%s, seq 1", c.name)
 			p := newReplica()
@@ -160,15 +168,19 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			c.want.OK = c.want.Error == nil
 			c.want.Index = 3
 			requireResponse(must, c.want, first)
+			p.sayValue(must)
 
-			must = must.Given("entry 4", "put x, from another client").Given("entry 5", "a retry of entry 3")
+			must = must.Given("entry 4", "put x, from another client")
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("from another client")})
+			p.sayValue(must)
 			for retry := range uint64(3) {
 				c.write.ID = 9 + retry // each attempt has its own id and index
 				c.want.ID = c.write.ID
 				c.want.Index = 5 + retry
+				must = must.Given(fmt.Sprint("entry ", c.want.Index), "a retry of entry 3")
 				requireResponse(must, c.want, p.apply(c.write))
 			}
+			p.sayValue(must)
 			x, _ := p.values.Get(entry{key: "x"})
 			rule.Equal(must, "x after the retry", "from another client", x.value)
 		})

@@ -33,16 +33,20 @@ func TestRegister_IDsDifferBetweenClusters(t *testing.T) {
 
 func TestWrite_NextLeaderRecognizesRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		session := c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		must := rule.Tell(t, "a retry gets a second entry, but every node knows the session and applies it once (§8)")
+		c := newCluster(must, 3)
+		session := c.doAloud("n1", api.Request{ID: 1, Op: api.Register}).Session
 		r := api.Request{ID: 2, Op: api.Append, Key: "x", Value: new("1"), Session: session, Seq: 1, Done: 1}
-		require.True(t, c.do("n1", r).OK)
+		require.True(t, c.doAloud("n1", r).OK)
 		c.requireValue("x", "1", "n2", "n3")
+		c.sayNodes("x")
 
 		c.crash("n1")
+		rule.Say(must, "lead n2")
 		c.lead("n2")
-		require.Equal(t, new(1), c.do("n2", r).Length)
+		require.Equal(t, new(1), c.doAloud("n2", r).Length)
 		c.requireValue("x", "1", "n2", "n3")
+		c.sayNodes("x")
 	})
 }
 
@@ -107,14 +111,19 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 
 func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
+		must := rule.Tell(t, "a write that has timed out stays in the log, and is committed once a majority has it")
+		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
-		require.Equal(t, api.Timeout, errorOf(c.do("n1", put("x", "1"))).Code)
+		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "absent", "n2")
+		c.sayNodes("x")
+
+		rule.Say(must, "restart n3")
 		c.start("n3")
 		time.Sleep(reconnectTime)
 		c.requireValue("x", "1", "n1", "n2", "n3")
+		c.sayNodes("x")
 	})
 }
 

@@ -76,15 +76,19 @@ func TestStaleness_GrowsWhileNodeIsIsolated(t *testing.T) {
 // A deposed leader and the followers that still hear from it must not seem fresh, nor make others seem so.
 func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
+		must := rule.Tell(t, "a follower that hears only from a deposed leader knows that its value grows stale")
+		c := newCluster(must, 5)
 		c.put("n1", "x", "old")
 		c.waitForHeartbeat()
+		c.sayNodes("x")
 
+		rule.Say(must, "cut n1 and n2 off from the others")
 		c.isolate("n1", "n2")
 		cut := time.Now()
 		time.Sleep(time.Second)
 		c.requireStale(cut, "n1", "n2", "n3", "n4", "n5")
 
+		rule.Say(must, "lead n3, and put x new")
 		c.lead("n3")
 		c.put("n3", "x", "new")
 		for range 5 {
@@ -93,8 +97,11 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 			c.requireFresh("n3", "n4", "n5")
 			require.Equal(t, "old", *c.do("n2", staleGet("x")).Value)
 			require.Equal(t, "new", *c.do("n4", staleGet("x")).Value)
+			rule.Say(must, "    after %v\tn2 reports a staleness of %v,\tand n4 of %v",
+				time.Since(cut).Truncate(time.Second), c.staleness("n2"), c.staleness("n4"))
 			c.setFault(fault{}, "n1>n4")
 		}
+		c.sayNodes("x")
 
 		c.heal()
 		time.Sleep(reconnectTime)

@@ -68,7 +68,7 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 	})
 }
 
-func TestConn_SplitsStreamIntoLines(t *testing.T) {
+func TestConn_JoinsBytesIntoLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
 		for _, b := range []byte(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n") {
@@ -76,6 +76,14 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 			synctest.Wait()
 		}
 		c.expect(`{"id":1,"ok":true}`)
+		c.expectWorks()
+	})
+}
+
+func TestConn_SplitsStreamIntoLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "TCP delivers bytes, so a request ends at its newline, and not where a write ends")
+		c := startServer(must, newNode(t)).connect()
 		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
 			`{"id":5,"op":"get","key":"other"}` + "\n" +
 			`{"id":6,"op":`)
@@ -168,12 +176,16 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 
 func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newNode(t))
+		must := rule.Tell(t, "a request without its newline may be incomplete, so it isn't executed")
+		s := startServer(must, newNode(t))
 		c := s.connect()
 		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
 		c.Conn.(*memnet.Conn).CloseWrite()
+		rule.Say(must, "client closes\tits direction of the connection")
 		c.expectError(0, api.BadRequest)
 		c.expectClosed()
+
+		rule.Say(must, "client opens\tanother connection")
 		s.connect().expectWorks()
 	})
 }

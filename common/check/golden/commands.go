@@ -23,6 +23,10 @@ var commands = map[string]command{
 		usage: "PROPERTY: the rest of the script must violate it",
 		min:   1, max: many, run: (*script).declare,
 	},
+	"rule": {
+		usage: "TEXT: what the script shows; with go test -v, it then tells its story",
+		min:   1, max: many, run: (*script).setRule,
+	},
 	"batch": {
 		usage: "BYTES: the most in a message",
 		min:   1, max: 1, run: (*script).setBatch,

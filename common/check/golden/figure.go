@@ -13,10 +13,13 @@ import (
 	"raftworkbook/common/web/recording"
 )
 
-// comment adds a line to the next caption.
+// comment adds a line to the next caption, and to the story.
 func (s *script) comment(line string) {
 	text := strings.TrimPrefix(strings.TrimSpace(line), "#")
 	s.caption = append(s.caption, strings.Fields(text)...)
+
+	s.endSteps()
+	s.story.rows = append(s.story.rows, strings.TrimSpace(text))
 }
 
 // endCaption adds the comments since the last command to the figure, if there are any.

@@ -9,6 +9,8 @@
 //
 // Each script is also a figure, which "make watch" shows. A comment is the caption of the picture that the commands
 // after it lead to.
+//
+// A script with the command "rule" tells its story with "go test -v": its comments, and the logs after each.
 package golden
 
 import (
@@ -36,7 +38,8 @@ const (
 func Run(t *testing.T, a core.Algorithm, dir string, update bool) {
 	t.Helper()
 	forEachFile(t, dir, func(t *testing.T, file, want string) {
-		got := replay(t, a, want)
+		got, story := replay(t, a, want)
+		story.tell(t)
 		if update {
 			require.NoError(t, os.WriteFile(file, []byte(got), 0o644))
 			return
@@ -49,7 +52,8 @@ func Run(t *testing.T, a core.Algorithm, dir string, update bool) {
 func RunReasons(t *testing.T, a core.Algorithm, dir string) {
 	t.Helper()
 	forEachFile(t, dir, func(t *testing.T, file, want string) {
-		compare(t, file, want, replay(t, a, want))
+		got, _ := replay(t, a, want)
+		compare(t, file, want, got)
 	})
 }
 
@@ -163,8 +167,8 @@ func normalize(text string) string {
 	return strings.TrimRight(text, "\n") + "\n"
 }
 
-// replay runs the script in the text of a file, and returns that text with the new traces.
-func replay(t testing.TB, a core.Algorithm, text string) string {
+// replay runs the script in the text of a file, and returns that text with the new traces, and its story.
+func replay(t testing.TB, a core.Algorithm, text string) (string, story) {
 	s := newScript(t, a)
 	defer s.writePage() // after a failure or a panic, it shows what led to that
 
@@ -179,5 +183,5 @@ func replay(t testing.TB, a core.Algorithm, text string) string {
 	}
 
 	s.end()
-	return strings.Join(sections, "\n")
+	return strings.Join(sections, "\n"), s.story
 }

@@ -37,6 +37,7 @@ type script struct {
 
 	figure  []recording.Event // has the events of all nodes
 	caption []string          // the words of the comments since the last command
+	story   story
 }
 
 func newScript(t testing.TB, a core.Algorithm) *script {
@@ -68,6 +69,7 @@ func (s *script) run(line string) {
 		return
 	}
 	s.endCaption()
+	s.story.hasSteps = true
 	s.line = strings.Join(words, " ")
 
 	c, ok := commands[words[0]]
@@ -93,6 +95,7 @@ func (s *script) declare(words []string) {
 
 // end requires the violations that the script has declared.
 func (s *script) end() {
+	s.endSteps()
 	for _, p := range s.declared {
 		violated := slices.ContainsFunc(s.cluster.Violations(), func(v sim.Violation) bool { return v.Property == p })
 		if !violated {
@@ -131,5 +134,6 @@ func (s *script) Record(e trace.Event) {
 	s.draw(e)
 	if s.shown[0] == "all" || slices.Contains(s.shown, e.Node) {
 		s.out.WriteString(e.String())
+		s.story.note(e)
 	}
 }

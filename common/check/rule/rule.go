@@ -13,6 +13,8 @@
 //	    voter      1 2
 //	    candidate  1 1 1 1
 //	  the voter granted its vote; it must reject this candidate
+//
+// A test that begins with [Tell] also says what it did when it passes.
 package rule
 
 import (
@@ -22,7 +24,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"text/tabwriter"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -33,6 +34,7 @@ type T struct {
 	testing.TB
 	rule  string
 	given []string // rows of a table, with a tab after the label
+	story *story   // nil unless it tells one
 }
 
 // New returns t with a rule. The rule is a statement in lower case, followed by its section if it has one.
@@ -50,6 +52,7 @@ func New(t testing.TB, rule string) T {
 func (t T) Given(label, format string, args ...any) T {
 	row := label + "\t" + fmt.Sprintf(format, args...)
 	t.given = append(slices.Clone(t.given), row)
+	Say(t, "%s", row)
 	return t
 }
 
@@ -59,11 +62,9 @@ func (t T) Errorf(format string, args ...any) {
 
 	var text strings.Builder
 	fmt.Fprintf(&text, "\n✗ %s\n", t.rule)
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, row := range t.given {
-		fmt.Fprintf(table, "    %s\n", row)
+	for line := range strings.Lines(table(t.given)) {
+		text.WriteString("    " + line)
 	}
-	table.Flush()
 
 	for line := range strings.Lines(Plain(fmt.Sprintf(format, args...))) {
 		text.WriteString("  " + line)

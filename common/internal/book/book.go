@@ -8,6 +8,7 @@
 //     the start of a lab, or is "reset" or "play".
 //   - "$ make run STAGE=n", with BUG or without, runs in memory and in virtual time, except on the front page.
 //   - Other lines after "$ " go to bash in a second terminal. If no output is shown, the command must succeed.
+//   - "$ go test -v" must run a test that tells its story.
 //   - A block ```go quotes the chapter's stage, or any code if the page isn't a chapter.
 //   - A line "..." stands for any lines of output or code.
 //

@@ -221,9 +221,13 @@ func (r *reader) typeInShell(ctx context.Context, s step) ([]string, error) {
 		r.compare(s, output)
 	} else if !succeeded || testedNothing {
 		r.report(s.line(), "%s\nfails%s", s.typed, indented(output))
+	} else if promisesStory.MatchString(s.typed) && !strings.Contains(indented(output), "✓ ") {
+		r.report(s.line(), "%s\ntells no story; begin the test with rule.Tell, or give its script a rule", s.typed)
 	}
 	return output, nil
 }
+
+var promisesStory = regexp.MustCompile(`^go test .*-v\b`)
 
 func (r *reader) startServer(command string) error {
 	r.leaveLab() // it has the same ports
