@@ -237,6 +237,7 @@ func (l *Lab) send(ctx context.Context, at *node, r wire.Request) (resp wire.Res
 
 	if at != nil {
 		resp, err = l.request(ctx, at, r, l.client.limit())
+		err = l.explainTimeout(ctx, at, r, err)
 	} else {
 		resp, err = l.requestAny(ctx, r)
 	}
@@ -259,7 +260,7 @@ func (l *Lab) requestAny(ctx context.Context, r wire.Request) (wire.Response, er
 			resp, err := l.request(ctx, n, r, limit)
 			if !otherNodeMay(err) {
 				l.client.served.Store(n.ID)
-				return resp, err
+				return resp, l.explainTimeout(ctx, n, r, err)
 			}
 			if first == nil {
 				first = l.refusedBy(n, err)

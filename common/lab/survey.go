@@ -17,6 +17,8 @@ type survey struct {
 	members int
 	alive   int  // processes that run or are paused, also of other nodes than members
 	elects  bool // election timers run out within settleTime
+
+	refusers map[*node][]row // by the leader that they refuse to follow
 }
 
 func (l *Lab) survey(ctx context.Context) survey {
@@ -36,6 +38,11 @@ func (l *Lab) survey(ctx context.Context) survey {
 		if r.state == running && !outside {
 			s.rows = append(s.rows, r)
 		}
+	}
+
+	s.refusers = map[*node][]row{}
+	for _, r := range s.rows {
+		s.refusers[r.node] = l.refusers(ctx, r, s.rows)
 	}
 	return s
 }
@@ -80,7 +87,10 @@ func (s survey) connecting() error {
 
 // replicating says what a leader can still commit, or what a node that it reaches has still to learn.
 func (s survey) replicating(leader row) error {
-	reached := s.connected(leader)
+	refuses := func(r row) bool {
+		return slices.ContainsFunc(s.refusers[leader.node], func(other row) bool { return other.node == r.node })
+	}
+	reached := slices.DeleteFunc(s.connected(leader), refuses)
 	for _, r := range reached {
 		if r.status == nil {
 			return fmt.Errorf("%s doesn't respond", r.node.ID)

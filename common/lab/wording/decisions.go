@@ -78,7 +78,12 @@ func (d *Decisions) Add(node string, step trace.Event) {
 	}
 
 	for _, text := range slices.Concat(lostEntries(previous, step), decisionsIn(step)) {
-		d.list = append(d.list, decision{node: node, text: OneLine(trace.Names(text)), at: step.Clock})
+		text = OneLine(trace.Names(text))
+
+		// A stalled cluster repeats itself with each heartbeat. That mustn't push out how it began.
+		if !slices.ContainsFunc(d.list, func(old decision) bool { return old.node == node && old.text == text }) {
+			d.list = append(d.list, decision{node: node, text: text, at: step.Clock})
+		}
 	}
 	if extra := len(d.list) - maxDecisions; extra > 0 {
 		d.list = d.list[extra:]
@@ -128,13 +133,16 @@ func decisionLines(list []decision, nodes []string) (lines []string) {
 	return lines
 }
 
-// decisionsIn returns the reasons of a step that cite the paper, and then what the node did.
+// decisionsIn returns the reasons of a step that cite the paper or refuse a message, and then what the node did.
 func decisionsIn(step trace.Event) (texts []string) {
 	for _, reason := range step.Because {
 		repeats := func(e trace.Content) bool {
 			return e.Config != nil && trace.Names(e.Config.String()) == reason.Text
 		}
-		if reason.Section != "" && !slices.ContainsFunc(step.Entries, repeats) {
+		switch {
+		case reason.Rule == "refused":
+			texts = append(texts, reason.String())
+		case reason.Section != "" && !slices.ContainsFunc(step.Entries, repeats):
 			texts = append(texts, fmt.Sprintf("%s (%s)", reason.Text, reason.Section))
 		}
 	}

@@ -57,6 +57,17 @@ func TestDecisions_AreBounded(t *testing.T) {
 	}, lines[maxTraceLines-1:])
 }
 
+func TestDecisions_ShowRepeatedRefusalOnce(t *testing.T) {
+	d := NewDecisions()
+	d.Add("n1", trace.Event{After: trace.State{Role: "leader", CommitIndex: 2}})
+	for range 2 * maxDecisions {
+		because := trace.Reasons([]string{"refused: entry 2 is committed"})
+		d.Add("n2", trace.Event{After: trace.State{Role: "follower"}, Because: because})
+	}
+
+	require.Equal(t, "n1: committed up to index 2\nn2: refused: entry 2 is committed", d.Take([]string{"n1", "n2"}))
+}
+
 func TestDecisions_NameLostEntries(t *testing.T) {
 	step := func(term, match uint64) trace.Event {
 		progress := []trace.Progress{{Node: "n2", MatchIndex: match}}

@@ -134,7 +134,7 @@ type grid struct {
 // gridFor returns the grid with as many of the last entries as fit on the screen.
 func gridFor(rows []Row) (g grid) {
 	for _, r := range rows {
-		for index, term := range r.terms() {
+		for index, term := range r.Terms() {
 			g.last = max(g.last, index)
 			g.digits = max(g.digits, len(strconv.Itoa(index)), len(term))
 		}
@@ -155,7 +155,7 @@ func (g grid) header() string {
 }
 
 func (g grid) line(r Row) string {
-	terms := r.terms()
+	terms := r.Terms()
 	line := fmt.Sprintf("%-6s", r.Node)
 	for index := g.first; index <= g.last; index++ {
 		end := " "
@@ -174,8 +174,8 @@ func (g grid) line(r Row) string {
 	return strings.TrimRight(line, " ")
 }
 
-// terms returns the terms of a node's last entries, by index.
-func (r Row) terms() map[int]string {
+// Terms returns the terms of a node's last entries, by index.
+func (r Row) Terms() map[int]string {
 	terms := map[int]string{}
 	for _, entry := range r.Log {
 		position, _, _ := strings.Cut(entry, " ")

@@ -203,6 +203,7 @@ func TestReasons_HaveRuleAndSection(t *testing.T) {
 		"7. 8. (§7) replaced":      {Rule: "7. 8.", Section: "§7", Text: "replaced"},
 		"ignored: late":            {Rule: "ignored", Text: "late"},
 		"ignored (D§4.2.3): alive": {Rule: "ignored", Section: "D§4.2.3", Text: "alive"},
+		"refused: committed":       {Rule: "refused", Text: "committed"},
 		"§5 says so":               {Text: "§5 says so"},
 	} {
 		require.Equal(t, []Reason{want}, Reasons([]string{text}))

@@ -20,7 +20,9 @@ import (
 
 // sceneViolations are the properties that scenes violate on purpose. Figures declare theirs.
 var sceneViolations = map[string][]core.Property{
+	"stage3/followers-refuse-leader":     {core.LeaderCompleteness},
 	"stage3/unsafe-manual-failover":      {core.LeaderCompleteness, core.StateMachineSafety},
+	"stage4/followers-refuse-leader":     {core.LeaderCompleteness},
 	"stage4/unsafe-manual-failover":      {core.LeaderCompleteness, core.StateMachineSafety},
 	"stage6/changed-flags-split-cluster": {core.StateMachineSafety},
 }

@@ -37,6 +37,18 @@ test('nextIndex moves back, although sending has advanced it again', () => {
   assert.equal(headline, 'n1 moves n2’s nextIndex back from 7 to 4.')
 })
 
+test('a follower that refuses says so, with its reason', () => {
+  const recv = message('n3>n2', 'AppendEntries', 3, { prevLogIndex: 1, prevLogTerm: 1 })
+  const because = [{ rule: 'refused', text: '2@3 would replace a committed entry' }]
+  const { headline, reasons } = explainLast(
+    step('n2', { log: [1, 1] }),
+    step('n2', { term: 3, log: [1, 1] }, { recv, because }),
+  )
+
+  assert.equal(headline, 'n2 refuses to replace a committed entry.')
+  assert.deepEqual(reasons, because)
+})
+
 test('a majority is not enough for an entry of an earlier term', () => {
   const leader = { role: 'leader', term: 4, log: [2, 4] }
   const progress = [2, 1, 0].map((match, i) => ({ node: `n${i + 1}`, match_index: match, next_index: 3 }))

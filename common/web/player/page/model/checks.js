@@ -23,7 +23,7 @@ import { names } from './words.js'
  * @param {Turn} turn
  */
 export function checksOf(turn) {
-  const ignored = turn.step.because?.some(reason => reason.rule === 'ignored')
+  const ignored = turn.step.because?.some(reason => reason.rule === 'ignored' || reason.rule === 'refused')
   if (ignored || !turn.before.traced) return []
 
   const messages = receivedIn(turn.step)

@@ -19,6 +19,8 @@ export function deedsOf(turn) {
 
 /** @param {Turn} turn */
 function* verdicts(turn) {
+  if (turn.step.because?.some(reason => reason.rule === 'refused')) yield 'refuses to replace a committed entry'
+
   const objection = checksOf(turn).find(check => !check.ok)?.objection
 
   for (const reply of turn.step.send ?? []) {

@@ -1,0 +1,116 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
+)
+
+// maxLog is the most entries that a node lists in one response.
+const maxLog = 1000
+
+// refusers returns the followers that know of a committed entry which their leader lacks. That takes an operator who
+// has chosen the wrong leader. They don't let it replace the entry, and don't tell it so: only the lab sees both logs.
+func (l *Lab) refusers(ctx context.Context, leader row, rows []row) (refusers []row) {
+	if !l.byHand() || !leader.leads() {
+		return nil
+	}
+
+	for _, r := range rows {
+		index := r.number("commit_index")
+		if r.number("term") != leader.number("term") || index <= leader.number("commit_index") {
+			continue
+		}
+
+		term, known := l.termAt(ctx, r, index)
+		fromLeader := term == leader.number("term") // it has committed the entry since it reported its status
+		if !known || fromLeader {
+			continue
+		}
+		if other, known := l.termAt(ctx, leader, index); known && other != term {
+			refusers = append(refusers, r)
+		}
+	}
+	return refusers
+}
+
+// termAt returns the term of a node's entry, or 0 if its log ends before index.
+func (l *Lab) termAt(ctx context.Context, r row, index int) (term int, known bool) {
+	count := r.number("last_index") - index + 1
+	if count <= 0 {
+		return 0, true
+	}
+
+	resp, _ := l.admin(ctx, r.node, wire.Request{Op: "log", Limit: min(count, maxLog)})
+	text, known := wording.Row{Log: resp.Log}.Terms()[index]
+	return wording.Number(text), known
+}
+
+// explainTimeout replaces a leader's timeout with its real cause, if that's a stall. Otherwise it returns err.
+func (l *Lab) explainTimeout(ctx context.Context, leader *node, r wire.Request, err error) error {
+	if !hasCode(err, "timeout") {
+		return err
+	}
+	cause, advice := l.stall(ctx, leader)
+	if cause == "" {
+		return err
+	}
+
+	if r.Op != "register" { // it's the write after it that matters, and that isn't sent
+		cause += "; the write may or may not be applied"
+	}
+	return &wire.Error{Code: "timeout", Message: cause + "; " + advice}
+}
+
+// stallNote is what the lab adds to an error of the stage's own client, which can't know of a stall.
+func (l *Lab) stallNote(ctx context.Context) string {
+	if !l.byHand() {
+		return ""
+	}
+	cause, advice := l.stall(ctx, l.leader(ctx))
+	if cause == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (%s; %s)", cause, advice)
+}
+
+// stall says that so many followers refuse that a leader can't commit, and how to get out. Both are empty otherwise.
+func (l *Lab) stall(ctx context.Context, leader *node) (cause, advice string) {
+	if !l.byHand() {
+		return "", ""
+	}
+
+	s := l.survey(ctx)
+	refusers := s.refusers[leader]
+	if len(refusers) == 0 || len(s.rows)-len(refusers) >= s.quorum(refusers[0]) {
+		return "", ""
+	}
+
+	var names []string
+	for _, r := range refusers {
+		names = append(names, r.node.ID)
+	}
+	verb := "refuse"
+	if len(names) == 1 {
+		verb = "refuses"
+	}
+
+	cause = fmt.Sprintf("%s %s to follow %s, because it lacks a committed entry",
+		strings.Join(names, " "), verb, leader.ID)
+	return cause, "choose a leader that has the entry: lead " + l.mostUpToDate(ctx, refusers).node.ID
+}
+
+// mostUpToDate returns the node whose log ends in the highest term, and of those the first with the longest (§5.4.1).
+func (l *Lab) mostUpToDate(ctx context.Context, rows []row) row {
+	ends := map[*node][]int{}
+	for _, r := range rows {
+		index := r.number("last_index")
+		term, _ := l.termAt(ctx, r, index)
+		ends[r.node] = []int{term, index}
+	}
+	return slices.MaxFunc(rows, func(a, b row) int { return slices.Compare(ends[a.node], ends[b.node]) })
+}
