@@ -74,8 +74,7 @@ func (s *sessions) record(of *session, seq uint64, resp api.Response) {
 	s.expire()
 }
 
-// expire removes the least recently used sessions, from s.byUse and s.byID, until there are at most maxSessions, and
-// s.bytes is at most maxBytes (D§6.3). s.bytes remains the sum of size(response) over all sessions.
+// expire removes the least recently used sessions until both maxSessions and maxBytes hold (D§6.3).
 func (s *sessions) expire() {
 	for s.byUse.Len() > maxSessions || s.bytes > maxBytes {
 		oldest := s.byUse.Remove(s.byUse.Back()).(*session)
@@ -119,13 +118,8 @@ func (s *Store) Apply(index uint64, r api.Request) api.Response {
 	return resp
 }
 
-// apply executes a write with s.do, unless it's a retry (§8). An api.Register opens the session r.Session instead, and
-// returns that ID in Response.Session. A write with session 0 has none, and is always executed.
-//
-// Any other write is a use of its session (s.sessions.use). Its response is kept (s.sessions.record), even if it's an
-// error, and a retry with the same r.Seq gets it again. These writes are neither executed nor recorded (see reject):
-//   - api.SessionExpired: the session is unknown, or r.Seq is below the session's done. It may have been applied.
-//   - api.Unavailable: r.Seq, which can be any uint64, is maxResponses or more above the session's done.
+// apply executes a write, unless it's a retry (§8). A retry gets the first response, even if that was an error. A write
+// is rejected if the store can't tell whether it's a retry, or has no room for its response.
 func (s *Store) apply(r api.Request) api.Response {
 	if r.Op == api.Register {
 		s.sessions.register(r.Session)

@@ -98,11 +98,8 @@ func (c *call) needsLeader() bool {
 	return c.request.Kind() == api.Write || linearizable
 }
 
-// nextNode picks one of c.client.nodes that wasn't asked in this pass; nil if there's none. It locks client.mu.
-//
-// A request that needsLeader goes to client.leader, if that's known. Otherwise it picks at random: client.Random gives
-// an index into the possible servers, in the order of client.nodes. At first that may be the leader too. But once a
-// server has been asked, the leader is the last resort for a stale read, because it has the most to do.
+// nextNode picks a server that wasn't asked in this pass; nil if there's none. A request that needs the leader goes
+// there first. Others spread over all servers, but their retries spare the leader, because it has the most to do.
 func (c *call) nextNode(asked []*node) *node {
 	client := c.client
 	client.mu.Lock()
@@ -184,9 +181,8 @@ func (c *call) hasEffect() bool {
 	return c.request.Kind() == api.Write && c.request.Op != api.Register
 }
 
-// outcome turns the error of one attempt, which isn't nil, into that of the call. If the outcome of an earlier attempt
-// is unknown (c.unknown), so is the call's: an error that's Definite becomes an api.Timeout that includes its message.
-// Every other error stays as it is.
+// outcome turns the error of one attempt into that of the call. Once the outcome of any attempt is unknown, so is the
+// call's.
 func (c *call) outcome(err *api.Error) *api.Error {
 	if err.Definite() && c.unknown {
 		return api.Errorf(api.Timeout, "%s; the outcome of an earlier attempt is unknown", err.Message)

@@ -95,13 +95,13 @@ func (s *staleness) rememberRound(number uint64, now time.Time) {
 
 func micros(d time.Duration) uint64 { return uint64(d.Microseconds()) }
 
-// unwrap learns from an envelope. It notes every Stamp in s.heard, and sets s.next if an AppendEntries has a bound.
+// unwrap learns from an envelope how fresh the store will be.
 //
-// The sender had our Echo when it sent this message, so it was sent after that moment of our clock (s.echoTime). What
-// was committed Age microseconds before then is in the sender's store, and in ours once we've applied LeaderCommit.
+// The sender had our Echo when it sent this message, so it was sent after that moment of our clock. What was committed
+// Age before then is in the sender's store, and in ours once we've applied LeaderCommit. A slow message makes the store
+// look staler than it is, never fresher.
 //
-// There's no bound if the Echo is invalid, or Age is 0 or above micros(maxAge). A bound is dropped if it's no better
-// than s.freshAt, or if s.next still has one: otherwise a follower that's always behind would never reach any.
+// A pending bound isn't replaced, or a follower that's always behind would never reach any.
 func (s *staleness) unwrap(e envelope, now time.Time) {
 	s.heard[e.From] = e.Stamp
 
