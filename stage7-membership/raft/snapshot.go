@@ -118,18 +118,15 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 // snapshotFor returns how far a follower has got with its snapshot. If it has none yet, it starts with the latest.
 func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
-		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.nextIndex, r.log.base())
+		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.sentIndex+1, r.log.base())
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot, advanced: true}
 	}
 	return p.snapshot
 }
 
-// nextChunk returns a Message, with From, To and Term, for a follower that needs entries which the log no longer has.
-// Its InstallSnapshot (Figure 13, arguments) has the current round, and the snapshot and offset from r.snapshotFor.
-//
-// A chunk has Options.MaxBatch bytes, or the rest. Only one is in flight at a time: nextChunk sets inflight and
-// sentRound, and only a reply moves the offset. Until then ok is false, unless r.heartbeatDue is set. That heartbeat
-// has no Data and isn't Done, and its reply shows whether the chunk got lost.
+// nextChunk returns what to send to a follower that needs entries which the log no longer has (Figure 13), if anything.
+// Only one chunk is in flight at a time, and only a reply moves the offset. Meanwhile the follower gets heartbeats
+// without data, whose replies show whether the chunk got lost.
 func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 	sp := r.snapshotFor(to, p)
 	if sp.inflight && !r.heartbeatDue {
@@ -152,19 +149,12 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 		sp.inflight = true
 		sp.sentRound = r.round
 	}
-	return Message{From: r.options.ID, To: to, Term: r.currentTerm, InstallSnapshot: &s}, true
+	return Message{InstallSnapshot: &s}, true
 }
 
-// handleInstallSnapshot implements the receiver's steps in Figure 13. A message from an older term gets an empty reply,
-// and the leader ignores one of its own term. Any other counts as a heartbeat (becomeFollower), and its reply repeats
-// LastIncludedIndex and Round.
-//
-// Step 6 comes early here. If the log has the snapshot's last entry, that entry is committed, and the reply is Done
-// without any data. Otherwise a snapshot that ends at or before commitIndex, or before r.pendingSnapshot, is ignored.
-//
-// The chunks are collected in r.pendingSnapshot, which starts empty for a newer snapshot. A chunk counts only if it
-// begins where the data ends, and the reply says how much there is. With the last one, r.install gets the snapshot, and
-// the reply is Done.
+// handleInstallSnapshot implements the receiver's steps in Figure 13. Chunks may get lost, come late or arrive twice,
+// but the node never goes back to an older state, and never drops entries that follow the snapshot's last one.
+// Step 6 comes early here, so that a follower doesn't collect a snapshot that it doesn't need.
 func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	// 1. Reply immediately to a message from an older term.
 	if m.Term < r.currentTerm {
@@ -218,10 +208,7 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 }
 
 // install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
-// and 8). The log continues after the snapshot (log.restore), and all that it covers counts as committed and applied.
-//
-// It becomes r.snapshot, and r.pendingSnapshot is empty again. It's also put into r.installedSnapshot for the next
-// Ready, so that the event loop saves it and loads it into the state machine.
+// and 8). All that it covers counts as committed and applied. The next Ready has the event loop save it and load it.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())
 	r.log.restore(s.position())
