@@ -39,7 +39,8 @@ func TestGolden_ReplaysFile(t *testing.T) {
 		"old trace":      strings.ReplaceAll(goldenFile, "t1", "t7"),
 		"without traces": "# n1 leads.\nnodes 1\nlead n1\n\n# Then it crashes.\ncrash n1",
 	} {
-		require.Equal(t, goldenFile, replay(t, toy.Algorithm(""), file), name)
+		got, _ := replay(t, toy.Algorithm(""), file)
+		require.Equal(t, goldenFile, got, name)
 	}
 }
 
@@ -51,6 +52,23 @@ func TestGolden_CommentsBecomeCaptions(t *testing.T) {
 
 	events, _ := s.recording().JSON(0)
 	require.Regexp(t, `"caption":"n1 leads, alone.".*"kind":"cut".*"leader".*"caption":"The end."`, string(events))
+}
+
+func TestGolden_StoryHasCommentsDecisionsAndLogs(t *testing.T) {
+	_, story := replay(t, toy.Algorithm(""), goldenFile+"\nrule a leader has an entry\n")
+	require.Equal(t, "a leader has an entry", story.rule)
+	require.Equal(t, []string{
+		"n1 leads.",
+		"    n1 lead",
+		"       told to lead",
+		"    index\t1\t",
+		"    n1\t1\t leader in term 1, commit index 1",
+		"",
+		"Then it crashes.",
+		"    index\t",
+		"    n1\t down",
+		"",
+	}, story.rows)
 }
 
 // A trace is written only after its replay, so this holds with -update too.
@@ -75,7 +93,7 @@ func TestGolden_IgnoresReasons(t *testing.T) {
 		{"commit=1", "commit=2", false, false},
 	} {
 		file := strings.Replace(goldenFile, c.old, c.changed, 1)
-		got := replay(t, toy.Algorithm(""), file)
+		got, _ := replay(t, toy.Algorithm(""), file)
 		require.Equal(t, c.events, withoutReasons(file) == withoutReasons(got), c.old)
 		require.Equal(t, c.reason, file == got, c.old)
 	}
