@@ -94,7 +94,7 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 			continue
 		}
 		if e.Index <= r.commitIndex {
-			r.because("refused %v: it would replace a committed entry, which the leader lacks", e)
+			r.because("refused: %v would replace a committed entry, which the leader lacks", e)
 			return
 		}
 		if e.Index <= r.log.lastIndex() {
