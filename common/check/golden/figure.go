@@ -18,7 +18,7 @@ func (s *script) comment(line string) {
 	text := strings.TrimPrefix(strings.TrimSpace(line), "#")
 	s.caption = append(s.caption, strings.Fields(text)...)
 
-	s.endSteps()
+	s.story.endSteps(s.grid())
 	s.story.rows = append(s.story.rows, strings.TrimSpace(text))
 }
 

@@ -54,7 +54,7 @@ func TestGolden_CommentsBecomeCaptions(t *testing.T) {
 	require.Regexp(t, `"caption":"n1 leads, alone.".*"kind":"cut".*"leader".*"caption":"The end."`, string(events))
 }
 
-func TestGolden_StoryHasCommentsDecisionsAndLogs(t *testing.T) {
+func TestGolden_StoryHasCommentsEventsAndLogs(t *testing.T) {
 	_, story := replay(t, toy.Algorithm(""), goldenFile+"\nrule a leader has an entry\n")
 	require.Equal(t, "a leader has an entry", story.rule)
 	require.Equal(t, []string{
@@ -65,7 +65,7 @@ func TestGolden_StoryHasCommentsDecisionsAndLogs(t *testing.T) {
 		"    n1\t1\t leader in term 1, commit index 1",
 		"",
 		"Then it crashes.",
-		"    index\t",
+		"    n1 crash",
 		"    n1\t down",
 		"",
 	}, story.rows)

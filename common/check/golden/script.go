@@ -95,7 +95,7 @@ func (s *script) declare(words []string) {
 
 // end requires the violations that the script has declared.
 func (s *script) end() {
-	s.endSteps()
+	s.story.endSteps(s.grid())
 	for _, p := range s.declared {
 		violated := slices.ContainsFunc(s.cluster.Violations(), func(v sim.Violation) bool { return v.Property == p })
 		if !violated {

@@ -12,13 +12,14 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// A story is a script in short. Each comment is followed by the last decision of a shown node, and by all logs after
-// the comment's commands.
+// A story is a script in short. Each comment is followed by one event, and by all logs after the comment's commands.
 type story struct {
-	rule     string   // empty unless the script tells its story
-	rows     []string // for [rule.Say]
-	decision []string // since the last comment
-	hasSteps bool     // whether a command has run since the last comment
+	rule string   // empty unless the script tells its story
+	rows []string // for [rule.Say]
+	grid []string // the last one in rows
+
+	hasSteps bool         // whether a command has run since the last comment
+	event    *trace.Event // since the last comment; nil if there was none
 }
 
 func (s *script) setRule(words []string) { s.story.rule = strings.Join(words, " ") }
@@ -35,28 +36,43 @@ func (s *story) tell(t testing.TB) {
 	}
 }
 
-// note keeps what a node was given and why it acted as it did, if it has said why.
+// note picks the event for the last comment: the first that cites one of a receiver's rules, or else the first.
 func (s *story) note(e trace.Event) {
-	if len(e.Because) == 0 || e.Minor {
+	if e.Minor {
 		return
 	}
-
-	input, _, _ := strings.Cut(e.String(), "\n")
-	s.decision = []string{"    " + strings.Join(strings.Fields(input), " ")}
-	for _, reason := range e.Because {
-		s.decision = append(s.decision, "       "+reason.String())
+	if s.event == nil || citesRule(e) && !citesRule(*s.event) {
+		s.event = &e
 	}
 }
 
+func citesRule(e trace.Event) bool {
+	return slices.ContainsFunc(e.Because, func(r trace.Reason) bool { return r.Rule != "" })
+}
+
 // endSteps adds what the commands since the last comment have led to.
-func (s *script) endSteps() {
-	if !s.story.hasSteps {
+func (s *story) endSteps(grid []string) {
+	if !s.hasSteps {
 		return
 	}
 
-	s.story.rows = slices.Concat(s.story.rows, s.story.decision, s.grid(), []string{""})
-	s.story.decision = nil
-	s.story.hasSteps = false
+	if s.event != nil {
+		input, _, _ := strings.Cut(s.event.String(), "\n")
+		s.rows = append(s.rows, "    "+strings.Join(strings.Fields(input), " "))
+		for _, reason := range s.event.Because {
+			s.rows = append(s.rows, "       "+reason.String())
+		}
+	}
+	if slices.Equal(grid, s.grid) {
+		s.rows = append(s.rows, "    (all logs and roles stay as they are)")
+	} else {
+		s.rows = append(s.rows, grid...)
+	}
+	s.rows = append(s.rows, "")
+
+	s.grid = grid
+	s.hasSteps = false
+	s.event = nil
 }
 
 // grid returns a row for each node, with a column for each index. A cell has the entry's term, or S if the entry is in
@@ -73,7 +89,11 @@ func (s *script) grid() []string {
 	for index := range last {
 		header += fmt.Sprint("\t", index+1)
 	}
-	rows := []string{header + "\t"}
+
+	var rows []string
+	if last > 0 {
+		rows = append(rows, header+"\t")
+	}
 	for _, n := range s.nodes {
 		cells := make([]string, last)
 		remark := n.fill(cells)
@@ -100,7 +120,7 @@ func (n *node) fill(cells []string) (remark string) {
 	if slices.Contains(cells, "S") {
 		remark += ", S is in its snapshot"
 	}
-	if changer, ok := n.Core().(core.Changer); ok {
+	if changer, ok := n.Core().(core.Changer); ok && len(n.peers) == 0 { // its members are in its log
 		if config, _ := changer.Configs(); config.String() != "" {
 			remark += ", voters " + config.String()
 		}
