@@ -3,7 +3,6 @@ package golden
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -75,52 +74,61 @@ func (s *story) endSteps(grid []string) {
 	s.event = nil
 }
 
-// grid returns a row for each node, with a column for each index. A cell has the entry's term, or S if the entry is in
-// the node's snapshot.
+// grid returns a row for each node, with a column for each index, and a remark at the end.
 func (s *script) grid() []string {
-	var last uint64
+	width := 0
 	for _, n := range s.nodes {
-		if n.isUp() {
-			last = max(last, n.Core().State().LastIndex)
-		}
-	}
-
-	header := "    index"
-	for index := range last {
-		header += fmt.Sprint("\t", index+1)
+		width = max(width, len(n.cells()))
 	}
 
 	var rows []string
-	if last > 0 {
-		rows = append(rows, header+"\t")
+	if width > 0 {
+		header := "    index\t"
+		for i := range width {
+			header += fmt.Sprint(i+1, "\t")
+		}
+		rows = append(rows, header)
 	}
 	for _, n := range s.nodes {
-		cells := make([]string, last)
-		remark := n.fill(cells)
-		rows = append(rows, strings.Join(slices.Concat([]string{"    " + n.ID()}, cells, []string{remark}), "\t"))
+		cells := make([]string, width)
+		copy(cells, n.cells())
+		row := slices.Concat([]string{"    " + n.ID()}, cells, []string{" " + n.remark()})
+		rows = append(rows, strings.Join(row, "\t"))
 	}
 	return rows
 }
 
-// fill writes the node's log into the cells of its row, and returns the remark for the row's end.
-func (n *node) fill(cells []string) (remark string) {
+// inSnapshot is the cell of an entry that a snapshot has replaced.
+const inSnapshot = "S"
+
+// cells returns the term of each entry.
+func (n *node) cells() []string {
 	if !n.isUp() {
-		return " down"
+		return nil
+	}
+
+	log := n.Core().Log()
+	compacted := int(n.Core().State().LastIndex) - len(log)
+	cells := slices.Repeat([]string{inSnapshot}, max(compacted, 0))
+	for _, e := range log {
+		cells = append(cells, fmt.Sprint(e.Term))
+	}
+	return cells
+}
+
+func (n *node) remark() string {
+	if !n.isUp() {
+		return "down"
 	}
 
 	state := n.Core().State()
-	for i := range state.LastIndex {
-		cells[i] = "S"
-	}
-	for _, e := range n.Core().Log() {
-		cells[e.Index-1] = strconv.FormatUint(e.Term, 10)
+	remark := fmt.Sprintf("%s in term %d, commit index %d", state.Role, state.Term, state.CommitIndex)
+	if slices.Contains(n.cells(), inSnapshot) {
+		remark += ", " + inSnapshot + " is in its snapshot"
 	}
 
-	remark = fmt.Sprintf(" %s in term %d, commit index %d", state.Role, state.Term, state.CommitIndex)
-	if slices.Contains(cells, "S") {
-		remark += ", S is in its snapshot"
-	}
-	if changer, ok := n.Core().(core.Changer); ok && len(n.peers) == 0 { // its members are in its log
+	changer, canChange := n.Core().(core.Changer)
+	if canChange && len(n.peers) == 0 { // the script hasn't fixed its members
 		if config, _ := changer.Configs(); config.String() != "" {
 			remark += ", voters " + config.String()
 		}
