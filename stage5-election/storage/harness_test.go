@@ -134,7 +134,7 @@ func logFile(records ...string) []byte {
 }
 
 // diskWithLog returns a disk on which n1's log has this text.
-func diskWithLog(t *testing.T, text []byte) *memdisk.Disk {
+func diskWithLog(t testing.TB, text []byte) *memdisk.Disk {
 	t.Helper()
 	disk := memdisk.New(1)
 	require.NoError(t, disk.Mkdir("n1"))
@@ -142,7 +142,7 @@ func diskWithLog(t *testing.T, text []byte) *memdisk.Disk {
 	return disk
 }
 
-func putFile(t *testing.T, disk *memdisk.Disk, name string, text []byte) {
+func putFile(t testing.TB, disk *memdisk.Disk, name string, text []byte) {
 	t.Helper()
 	f, err := disk.Create(name)
 	require.NoError(t, err)

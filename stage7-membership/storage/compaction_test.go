@@ -124,7 +124,7 @@ type compactionTest struct {
 	step  string // the operation that has failed, if any
 }
 
-func newCompactionTest(t *testing.T, text string) *compactionTest {
+func newCompactionTest(t testing.TB, text string) *compactionTest {
 	all := entries(1, 1, 0, 3, 3, 3, 3, 3)
 	first := marshal(record{HardState: &raft.HardState{Term: 1}, Entries: all[2:]})
 
@@ -176,6 +176,7 @@ func (s *compactionTest) restart(keep memdisk.Keep) string {
 	last := state.Snapshot.LastIncludedIndex
 	found := fmt.Sprintf("snapshot up to entry %d, log from %d to %d", last, last+1, state.last().Index)
 	require.True(s.must, s.saved.equal(flatten(state)), "the node finds %s; it must have all entries", found)
+	rule.Say(s.must, "restarts\tand finds %s", found)
 	return found
 }
 
@@ -222,14 +223,25 @@ func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
 }
 
 func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
-	s := newCompactionTest(t, "the next file gets each record that the old one got meanwhile, exactly once")
+	const once = "the next file gets each record that the old one got meanwhile, exactly once"
+	story := rule.Tell(t, once)
+	s := newCompactionTest(story, once)
+	s.disk.Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.Sync || op == memdisk.Rename || op == memdisk.SyncDir {
+			rule.Say(story, "\t  %-7s %s", op, name)
+		}
+		return nil
+	}
+
 	c := s.w.BeginCompaction(s.saved.entries[5:])
 	snapshot := snapshotOf(s.saved.entries[:5])
 	s.save()
 	s.must = s.must.Given("writes", "a snapshot up to entry 5")
 	require.NoError(s.must, c.Write(snapshot), "the disk works, so Write must succeed")
 	s.save()
+	s.must = s.must.Given("switches", "to the next file")
 	require.NoError(s.must, s.w.Switch(c), "the disk works, so Switch must succeed")
+	s.disk.Fault = nil
 
 	text := readLines(t, s.disk, logPath)
 	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
