@@ -48,7 +48,6 @@ func newScript(t testing.TB, a core.Algorithm) *script {
 			HeartbeatTicks: 1,
 			MaxBatch:       1 << 20,
 			MaxInflight:    8,
-			MaxUncommitted: 1 << 20,
 			ElectionTicks:  10,
 			Random:         func(int) int { return 0 },
 		},
@@ -95,7 +94,7 @@ func (s *script) declare(words []string) {
 
 // end requires the violations that the script has declared.
 func (s *script) end() {
-	s.endSteps()
+	s.story.endSteps(s.grid())
 	for _, p := range s.declared {
 		violated := slices.ContainsFunc(s.cluster.Violations(), func(v sim.Violation) bool { return v.Property == p })
 		if !violated {
