@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
@@ -144,16 +145,25 @@ func (c *cluster) firstWrite() raft.Index { return 2 }
 
 func TestSnapshot_RemembersResponsesToRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		session := c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		must := rule.Tell(t, "a snapshot has the sessions, so it recognizes the retry of a compacted write (§8)")
+		c := newCluster(must, 1)
+		session := c.doAloud("n1", api.Request{ID: 1, Op: api.Register}).Session
 		r := api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a"), Session: session, Seq: 1, Done: 1}
-		require.Equal(t, 1, *c.do("n1", r).Length)
+		require.Equal(t, 1, *c.doAloud("n1", r).Length)
+		rule.Say(must, "another client appends b")
 		c.appendTimes("n1", "b", 1)
+		c.sayNodes("x")
+
+		rule.Say(must, "snapshot n1")
 		require.Nil(t, <-c.snapshot("n1"))
 		c.restart("n1")
+		rule.Say(must, "restart n1, and lead n1")
 		c.lead("n1")
-		require.Equal(t, 1, *c.do("n1", r).Length)
+		c.sayNodes("x")
+
+		require.Equal(t, 1, *c.doAloud("n1", r).Length)
 		c.requireValue("x", "ab", "n1")
+		c.sayNodes("x")
 	})
 }
 

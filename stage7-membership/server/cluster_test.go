@@ -474,6 +474,9 @@ func (c *cluster) sayNodes(key string) {
 			}
 		})
 		s := c.status(m.ID)
+		if compacted := int(s.LastIndex) - len(terms); compacted > 0 {
+			terms = slices.Insert(terms, 0, fmt.Sprintf("(snapshot up to %d)", compacted))
+		}
 		rule.Say(c.t, "    %s\tlog %s\t%v, commit index %d, %s is %s",
 			m.ID, strings.Join(terms, " "), s.Role, s.CommitIndex, key, c.value(m.ID, key))
 	}

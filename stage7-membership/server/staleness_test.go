@@ -80,6 +80,7 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 		c := newCluster(must, 5)
 		c.put("n1", "x", "old")
 		c.waitForHeartbeat()
+		rule.Say(must, "put x old")
 		c.sayNodes("x")
 
 		rule.Say(must, "cut n1 and n2 off from the others")
@@ -97,7 +98,7 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 			c.requireFresh("n3", "n4", "n5")
 			require.Equal(t, "old", *c.do("n2", staleGet("x")).Value)
 			require.Equal(t, "new", *c.do("n4", staleGet("x")).Value)
-			rule.Say(must, "    after %v\tn2 reports a staleness of %v,\tand n4 of %v",
+			rule.Say(must, "after %v, the staleness of n2 is %v, and that of n4 is %v",
 				time.Since(cut).Truncate(time.Second), c.staleness("n2"), c.staleness("n4"))
 			c.setFault(fault{}, "n1>n4")
 		}

@@ -59,13 +59,13 @@ func TestGolden_StoryHasCommentsEventsAndLogs(t *testing.T) {
 	require.Equal(t, "a leader has an entry", story.rule)
 	require.Equal(t, []string{
 		"n1 leads.",
-		"    n1 lead",
-		"       told to lead",
+		"    n1   lead",
+		"         because   told to lead",
 		"    index\t1\t",
 		"    n1\t1\t leader in term 1, commit index 1",
 		"",
 		"Then it crashes.",
-		"    n1 crash",
+		"    n1   crash",
 		"    n1\t down",
 		"",
 	}, story.rows)

@@ -56,10 +56,10 @@ func (s *story) endSteps(grid []string) {
 	}
 
 	if s.event != nil {
-		input, _, _ := strings.Cut(s.event.String(), "\n")
-		s.rows = append(s.rows, "    "+strings.Join(strings.Fields(input), " "))
-		for _, reason := range s.event.Because {
-			s.rows = append(s.rows, "       "+reason.String())
+		for i, line := range strings.Split(s.event.String(), "\n") {
+			if i == 0 || reasons.MatchString(line+"\n") {
+				s.rows = append(s.rows, "    "+line)
+			}
 		}
 	}
 	if slices.Equal(grid, s.grid) {
