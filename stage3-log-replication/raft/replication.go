@@ -159,8 +159,8 @@ func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesRepl
 	}
 
 	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
-	p.nextIndex = index + 1
-	p.sentIndex = index
+	p.nextIndex = min(p.nextIndex, index+1) // never forward, or a heartbeat's hint could undo the search forever
+	p.sentIndex = p.nextIndex - 1
 	p.matchIndex = min(p.matchIndex, index)
 	r.because("§5.3: nextIndex of %s is now %d", from, p.nextIndex)
 }

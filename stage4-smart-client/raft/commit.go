@@ -4,7 +4,7 @@ package raft
 // An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
 // of the current term that follows it (§5.4.2).
 func (r *Raft) advanceCommit() {
-	r.progress[r.options.ID].matchIndex = r.log.lastIndex() // Ready has them saved before it sends or applies
+	r.progress[r.options.ID].matchIndex = r.log.lastIndex() // Ready has it saved before anything is applied
 
 	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
 	if index <= r.commitIndex {

@@ -28,7 +28,7 @@ func (e *Entry) follows(prev Entry) bool {
 // Messages share its array, so entries are never overwritten: after truncate, the next append copies the log.
 type log struct {
 	entries []Entry // entries[0] has index 1
-	stable  Index   // the last index that Ready has returned; its next call confirms that it's on disk
+	stable  Index   // the last index that Ready has returned to be saved
 }
 
 // newLog returns a log with the entries from disk.

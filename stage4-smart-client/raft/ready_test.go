@@ -52,27 +52,6 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 	})
 }
 
-func TestReady_LeaderCountsOwnCopyOnceSaved(t *testing.T) {
-	r := newNode(options("n1", 1), HardState{}, nil)
-	r.Lead()
-	requireReady(t, r,
-		Ready{HardState: &HardState{Term: 1}, Entries: []Entry{noop(1, 1)}},
-		Ready{Committed: []Entry{noop(1, 1)}}) // the first Ready has been handled
-
-	r = newSyncedLeader(options("n1", 4)) // a majority is 3
-	propose(t, r, "a")
-	r.Step(appendSuccess("n2", 1, 2)) // early, but with n1's own copy it would be a majority
-	r.Step(appendSuccess("n3", 1, 2))
-	rd := ready(r)
-	require.Empty(t, rd.Committed)
-	require.NotEmpty(t, rd.Messages)
-
-	for _, m := range rd.Messages {
-		require.EqualValues(t, 1, m.AppendEntries.LeaderCommit)
-	}
-	requireReady(t, r, Ready{Committed: []Entry{entry(2, 1, "a")}})
-}
-
 func TestReady_BatchesAllCallsBeforeIt(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	for _, text := range []string{"a", "b", "c"} {

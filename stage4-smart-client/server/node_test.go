@@ -403,7 +403,7 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 		syncs, release := c.blockSyncs("n1")
 		release()
 		must := rule.New(t, "a node saves an entry, and applies it once it's committed (§5.3)").
-			Given("cluster", "only n1, so the next Ready commits what it has saved").
+			Given("cluster", "only n1, so an entry is committed at once").
 			Given("client", "put x 1")
 
 		c.send("n1", put("x", "1"))
@@ -412,7 +412,25 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 		c.waitForHeartbeat()
 		rule.Equal(must, "the number of fsyncs", 1, syncs.Load())
 		rule.Equal(must, "x in the store", "1", c.value("n1", "x"))
-		require.True(must, atOnce == "1", "the write waited for a tick; handleReady must call Ready until ok is false")
+		require.True(must, atOnce == "1", "the write waited for a tick; it must be applied in the same turn")
+	})
+}
+
+func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		s := c.status("n2")
+		c.crash("n1")
+		must := rule.New(t, "handleReady calls Ready until ok is false").
+			Given("n2", "gets more committed entries than fit into one Ready")
+
+		a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: s.LastIndex + 3}
+		command := encodeCommand(put("x", strings.Repeat("a", api.MaxValue)))
+		for i := range raft.Index(3) {
+			a.Entries = append(a.Entries, raft.Entry{Index: s.LastIndex + i + 1, Term: s.Term, Command: command})
+		}
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &a})
+		rule.Equal(must, "the last applied index", a.LeaderCommit, c.status("n2").AppliedIndex)
 	})
 }
 

@@ -412,6 +412,24 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 	})
 }
 
+func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		s := c.status("n2")
+		c.crash("n1")
+		must := rule.New(t, "handleReady calls Ready until ok is false").
+			Given("n2", "gets more committed entries than fit into one Ready")
+
+		a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: s.LastIndex + 3}
+		command := encodeCommand(put("x", strings.Repeat("a", api.MaxValue)))
+		for i := range raft.Index(3) {
+			a.Entries = append(a.Entries, raft.Entry{Index: s.LastIndex + i + 1, Term: s.Term, Command: command})
+		}
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &a})
+		rule.Equal(must, "the last applied index", a.LeaderCommit, c.status("n2").AppliedIndex)
+	})
+}
+
 func TestFollower_AppliesAfterSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

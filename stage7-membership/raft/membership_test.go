@@ -1322,7 +1322,8 @@ func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
 		if p := r.progress[transferee]; p != nil {
 			must = must.Given("its progress", "matchIndex %d, nextIndex %d", p.matchIndex, p.nextIndex)
 		}
-		requireSame(must, Ready{Messages: want}, Ready{Messages: ready(r).Messages})
+		rd, _ := r.Ready() // the entries are in Appends
+		requireSame(must, Ready{Messages: want}, Ready{Messages: rd.Messages})
 
 		must = rule.New(must, "the transfer goes on after TimeoutNow, so that the leader accepts no writes (D§3.10)")
 		rule.Equal(must, "the transferee", transferee, r.transferee)
