@@ -90,18 +90,20 @@ func (s *Step) addTests(earlier, later map[string][]byte) {
 
 // partOf returns the part that adds the most lines to what a test is named after, or nil if no part adds any. For
 // TestCommit_NeedsMajority in raft/log_test.go, that's the first of these that changes: the file raft/commit.go, a
-// function or type commit in raft/log.go, all of raft/log.go.
+// function or type commit or handleCommit in raft/log.go, all of raft/log.go.
 func (s *Step) partOf(t test) *Part {
 	dir, topic := path.Dir(t.file), topicOf(t.name)
 	tested := strings.TrimSuffix(t.file, "_test.go") + ".go"
-	testsEverything := path.Base(tested) == "main.go" || path.Base(tested) == "node.go" // they put the parts together
+	if name := path.Base(tested); name == "main.go" || name == "node.go" {
+		return nil // these files put the parts together
+	}
 
 	inTopicFile := func(file string, _ Line) bool { return strings.EqualFold(file, path.Join(dir, topic+".go")) }
 	inTopicDeclaration := func(file string, line Line) bool {
 		name := line.Declaration[strings.Index(line.Declaration, ".")+1:]
-		return file == tested && strings.EqualFold(name, topic)
+		return file == tested && strings.EqualFold(strings.TrimPrefix(name, "handle"), topic)
 	}
-	inTestedFile := func(file string, _ Line) bool { return file == tested && !testsEverything }
+	inTestedFile := func(file string, _ Line) bool { return file == tested }
 
 	for _, isTested := range []func(string, Line) bool{inTopicFile, inTopicDeclaration, inTestedFile} {
 		var best *Part
