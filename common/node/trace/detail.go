@@ -46,20 +46,7 @@ type Detail struct {
 // SetDetail gives the event what a core has told about itself, and adds to that. log is the end of the node's log.
 func (e *Event) SetDetail(d Detail, log []Position) {
 	d.Log = Runs(last(log, MaxLog))
-	for i, p := range d.Progress {
-		d.Progress[i].SentFrom = e.sentFrom(p.Node)
-	}
 	e.Detail = &d
-}
-
-// sentFrom returns the index of the first entry that's sent to a node, or 0.
-func (e *Event) sentFrom(node string) uint64 {
-	for _, m := range e.Send {
-		if m.To == node && len(m.Fields.Entries) > 0 {
-			return m.Fields.PrevLogIndex + 1
-		}
-	}
-	return 0
 }
 
 // A Config says whose majority decides: that of Voters, and if it's joint that of Next too. Next are the future voters,
@@ -92,9 +79,6 @@ type Progress struct {
 	Node       string `json:"node"`
 	MatchIndex uint64 `json:"match_index"`
 	NextIndex  uint64 `json:"next_index"`
-	// SentFrom is where nextIndex was when the leader sent entries in this step, or 0. Sending advances nextIndex at
-	// once, so only this shows that a rejection has moved it back.
-	SentFrom uint64 `json:"sent_from,omitempty"`
 	// AckedRound is the latest round that the node has acknowledged.
 	AckedRound uint64 `json:"acked_round,omitempty"`
 	// The node has SnapshotOffset of the SnapshotSize bytes that the leader is sending.

@@ -52,12 +52,6 @@ func TestTurn_ReportsOnlyWhatIsNew(t *testing.T) {
 	require.Equal(t, []Content{{Index: 2, Term: 1, Text: "no-op"}}, end(&turn, report()).Entries, "a replaced entry")
 }
 
-func TestTurn_ShowsWhereNextIndexWas(t *testing.T) {
-	var turn Turn
-	turn.Send(Message{To: "n2", Kind: AppendEntries, Fields: Fields{Entries: []Run{{1, 2, 1}}}})
-	require.Equal(t, []Progress{{Node: "n2", NextIndex: 3, SentFrom: 1}}, end(&turn, report()).Detail.Progress)
-}
-
 func TestTurn_ShowsOnlyFirstEntries(t *testing.T) {
 	var turn Turn
 	turn.PersistEntries(MaxEntries+3, func(i int) Entry {

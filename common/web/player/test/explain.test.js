@@ -26,15 +26,26 @@ test('the verdict is what the node did, also with a bug', () => {
   assert.equal(askWithStaleLog(true).headline, 'n3 votes for n1, although n1’s log is behind its own.')
 })
 
-test('nextIndex moves back, although sending has advanced it again', () => {
+test('nextIndex moves back with a rejection', () => {
   const progress = { node: 'n2', match_index: 0, next_index: 7 }
   const recv = message('n2>n1', 'AppendEntriesReply', 1, { index: 5 })
   const { headline } = explainLast(
     step('n1', { role: 'leader' }, { detail: { progress: [progress] } }),
-    step('n1', { role: 'leader' }, { recv, detail: { progress: [{ ...progress, sent_from: 4 }] } }),
+    step('n1', { role: 'leader' }, { recv, detail: { progress: [{ ...progress, next_index: 4 }] } }),
   )
 
   assert.equal(headline, 'n1 moves n2’s nextIndex back from 7 to 4.')
+})
+
+test('a rejected heartbeat shows that a batch is lost, although nextIndex stays', () => {
+  const detail = { progress: [{ node: 'n2', match_index: 1, next_index: 2 }] }
+  const recv = message('n2>n1', 'AppendEntriesReply', 1, { index: 3 })
+  const { headline } = explainLast(
+    step('n1', { role: 'leader' }, { detail }),
+    step('n1', { role: 'leader' }, { recv, detail }),
+  )
+
+  assert.equal(headline, 'n1 hears that n2 lacks entry 3.')
 })
 
 test('a follower that refuses says so, with its reason', () => {

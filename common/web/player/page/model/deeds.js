@@ -119,9 +119,17 @@ function* reads({ before, after }) {
 }
 
 /** @param {Turn} turn */
-function* progress({ before, after }) {
-  for (const repair of after.repairs.filter(repair => !before.repairs.includes(repair))) {
+function* progress({ step, before, after }) {
+  const repairs = after.repairs.filter(repair => !before.repairs.includes(repair))
+  for (const repair of repairs) {
     yield `moves ${nameOf(repair.node)}’s nextIndex back from ${repair.was} to ${repair.next}`
+  }
+
+  for (const reply of receivedIn(step).filter(m => m.kind === 'AppendEntriesReply' && isRejection(m))) {
+    const { index } = fieldsOf(reply)
+    const isNews = index > (progressOf(after, reply.from)?.match_index ?? Infinity)
+    const isRepair = repairs.some(repair => repair.node === reply.from)
+    if (isNews && !isRepair) yield `hears that ${nameOf(reply.from)} lacks entry ${index}`
   }
 
   for (const { node, match_index: match } of after.progress) {

@@ -68,7 +68,6 @@
  * @property {string} node
  * @property {number} match_index
  * @property {number} next_index
- * @property {number} [sent_from]
  * @property {number} [acked_round]
  * @property {number} [snapshot_offset]
  * @property {number} [snapshot_size]

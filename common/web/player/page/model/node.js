@@ -143,8 +143,7 @@ function logAfter(node, { detail, entries = [] }) {
 }
 
 /**
- * repairsAfter keeps each repair until the follower's next reply. nextIndex alone wouldn't show it, because the leader
- * sends the entries in the same step, and that advances nextIndex again.
+ * repairsAfter keeps each repair until the follower's next reply.
  * @param {Node} node
  * @param {Step} step
  * @returns {Repair[]}
@@ -155,7 +154,7 @@ function repairsAfter(node, step) {
     if (!reply) return node.repairs.filter(repair => repair.node === p.node && p.match_index < repair.next)
 
     const was = progressOf(node, p.node)?.next_index ?? 0
-    const next = p.sent_from || p.next_index
+    const next = p.next_index
     return next < was ? [{ node: p.node, rejected: fieldsOf(reply).index, was, next }] : []
   })
 }

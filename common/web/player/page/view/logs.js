@@ -181,7 +181,7 @@ function legendView({ picture: { nodes }, leader }) {
     leader &&
       leader.progress.length > 1 && [
         h('span', {}, h('b', {}, '● matchIndex'), `: ${leader.name} knows it’s equal up to here`),
-        h('span', {}, h('b', {}, '▲ nextIndex'), ': advances on sending'),
+        h('span', {}, h('b', {}, '▲ nextIndex'), ': its guess at the first missing entry'),
       ],
     nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'),
   )
