@@ -20,7 +20,8 @@ func TestFailover_StallIsExplained(t *testing.T) {
 			require.NoError(t, err, line)
 			return text
 		}
-		for _, line := range []string{"cut n1>n2", "cut n1>n5", "run put x 1", "sleep 1s", "kill n1", "heal", "lead n5"} {
+		lines := []string{"cut n1>n2", "cut n1>n5", "run put x 1", "sleep 1s", "kill n1", "heal", "lead n5"}
+		for _, line := range lines {
 			answer(line)
 		}
 
