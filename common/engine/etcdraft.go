@@ -396,7 +396,7 @@ func (n *etcdRaft) expire(now time.Time) {
 		if now.After(r.deadline) {
 			delete(n.pending, number)
 			r.fail(api.Errorf(api.Timeout,
-				"no majority of the cluster replied in time; the write may or may not be applied"))
+				"no majority acknowledged it in time; the write may or may not be applied"))
 		}
 	}
 
