@@ -157,7 +157,7 @@ func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
 
 func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
 	n := newLeader(5)
-	must := propose(rule.Tell(t, "each node counts once, however often it replies"), n, "a")
+	must := propose(rule.Tell(t, "each node counts once, however often it says Done, even the leader"), n, "a")
 	for _, id := range []string{"n2", "n2", "n1", "n2"} {
 		must = step(must, n, done(id, 1))
 		requireReady(must, Ready{}, n)

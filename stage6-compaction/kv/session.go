@@ -6,6 +6,52 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
+// Apply applies the write in the log entry at index. A write of a session is applied once, even if it's in several
+// entries: the later ones get the first response.
+func (s *Store) Apply(index uint64, r api.Request) api.Response {
+	s.index.Store(index)
+
+	resp := s.apply(r)
+	resp.ID = r.ID
+	resp.OK = resp.Error == nil
+	resp.Index = index
+	return resp
+}
+
+// apply executes a write, unless it's a retry (§8). A retry gets the first response, even if that was an error. A write
+// is rejected if the store can't tell whether it's a retry, or has no room for its response.
+func (s *Store) apply(r api.Request) api.Response {
+	if r.Op == api.Register {
+		s.sessions.register(r.Session)
+		return api.Response{Session: r.Session}
+	}
+	if r.Session == 0 {
+		return s.do(r)
+	}
+
+	used := s.sessions.use(r.Session, r.Done)
+	if used == nil {
+		return reject(api.SessionExpired,
+			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
+	}
+	if resp, ok := used.responses[r.Seq]; ok {
+		return resp
+	}
+
+	if r.Seq < used.done {
+		return reject(api.SessionExpired,
+			"the client no longer waits for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)
+	}
+	if r.Seq-used.done >= maxResponses {
+		return reject(api.Unavailable,
+			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, used.done)
+	}
+
+	resp := s.do(r)
+	s.sessions.record(used, r.Seq, resp)
+	return resp
+}
+
 // Limits of what sessions keep. They're part of the state machine: all nodes must forget the same at the same log
 // index, or a retry would be applied on one and rejected on another.
 const (
@@ -104,50 +150,4 @@ func size(r api.Response) int {
 		n += len(*r.Value)
 	}
 	return n
-}
-
-// Apply applies the write in the log entry at index. A write of a session is applied once, even if it's in several
-// entries: the later ones get the first response.
-func (s *Store) Apply(index uint64, r api.Request) api.Response {
-	s.index.Store(index)
-
-	resp := s.apply(r)
-	resp.ID = r.ID
-	resp.OK = resp.Error == nil
-	resp.Index = index
-	return resp
-}
-
-// apply executes a write, unless it's a retry (§8). A retry gets the first response, even if that was an error. A write
-// is rejected if the store can't tell whether it's a retry, or has no room for its response.
-func (s *Store) apply(r api.Request) api.Response {
-	if r.Op == api.Register {
-		s.sessions.register(r.Session)
-		return api.Response{Session: r.Session}
-	}
-	if r.Session == 0 {
-		return s.do(r)
-	}
-
-	used := s.sessions.use(r.Session, r.Done)
-	if used == nil {
-		return reject(api.SessionExpired,
-			"session %d has expired; this attempt wasn't applied, but an earlier one may have been", r.Session)
-	}
-	if resp, ok := used.responses[r.Seq]; ok {
-		return resp
-	}
-
-	if r.Seq < used.done {
-		return reject(api.SessionExpired,
-			"the client no longer waits for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)
-	}
-	if r.Seq-used.done >= maxResponses {
-		return reject(api.Unavailable,
-			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, used.done)
-	}
-
-	resp := s.do(r)
-	s.sessions.record(used, r.Seq, resp)
-	return resp
 }
