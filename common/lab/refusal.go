@@ -101,7 +101,28 @@ func (l *Lab) stall(ctx context.Context, leader *node) (cause, advice string) {
 
 	cause = fmt.Sprintf("%s %s to follow %s, because it lacks a committed entry",
 		strings.Join(names, " "), verb, leader.ID)
-	return cause, "choose a leader that has the entry: lead " + l.mostUpToDate(ctx, refusers).node.ID
+	return cause, l.wayOut(ctx, leader, s.rows, s.quorum(refusers[0]))
+}
+
+// wayOut says how to replace a leader that lacks a committed entry. Only logs without that leader's entries tell what
+// may be committed, and together with the leader they must be a majority. A node that restarts doesn't know what's
+// committed and would obey, so the leader has to go first.
+func (l *Lab) wayOut(ctx context.Context, leader *node, rows []row, quorum int) string {
+	term := 0
+	for _, r := range rows {
+		if r.node == leader {
+			term = r.number("term")
+		}
+	}
+
+	untouched := slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
+		last, _ := l.termAt(ctx, r, r.number("last_index"))
+		return last >= term
+	})
+	if len(untouched) == 0 || len(untouched)+1 < quorum {
+		return fmt.Sprintf("kill %s, restart the dead nodes, and compare the logs", leader.ID)
+	}
+	return "choose a leader that has the entry: lead " + l.mostUpToDate(ctx, untouched).node.ID
 }
 
 // mostUpToDate returns the node whose log ends in the highest term, and of those the first with the longest (§5.4.1).

@@ -4,7 +4,7 @@ import "slices"
 
 // A config holds the cluster's members and counts majorities.
 type config struct {
-	nodes []string // sorted
+	nodes []string // sorted, so the order in Options doesn't matter
 }
 
 func newConfig(nodes []string) config {

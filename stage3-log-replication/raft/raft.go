@@ -21,7 +21,7 @@
 //	State                   raft.go: HardState, Raft
 //	AppendEntries RPC       replication.go: handleAppendEntries
 //	Rules for all servers   raft.go: Step; ready.go: Ready
-//	Rules for leaders       replication.go: replicate, handleAppendEntriesReply; commit.go: advanceCommit
+//	Rules for leaders       raft.go: Propose; replication.go: replicate, handleAppendEntriesReply; commit.go: advanceCommit
 //
 // The rest has files of its own:
 //
@@ -110,7 +110,7 @@ type Raft struct {
 
 // New starts a node as a follower.
 // It continues with the state and log from its disk, which are empty for a new node.
-// It panics if a required option is missing, or if the log has gaps.
+// It panics if a required option is missing, or if the entries are out of order.
 func New(o Options, hard HardState, entries []Entry) *Raft {
 	o.setDefaults()
 	r := &Raft{
@@ -136,7 +136,7 @@ func (r *Raft) Tick() {
 	r.tickHeartbeat()
 }
 
-// Step handles a message from another node. Messages may be lost, duplicated or reordered. Invalid ones are ignored.
+// Step handles a message from another node. Messages may be lost, duplicated or reordered.
 func (r *Raft) Step(m Message) {
 	if why := m.validate(); why != "" {
 		r.because("ignored: invalid %s", why)
@@ -213,7 +213,6 @@ func (r *Raft) becomeLeader() {
 	}
 
 	r.heartbeatElapsed = 0
-	r.heartbeatDue = true
 
 	r.appendCommand(nil)
 }

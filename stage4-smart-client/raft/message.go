@@ -31,14 +31,14 @@ func (a *AppendEntries) last() Index { return a.PrevLogIndex + Index(len(a.Entri
 // request it replies to, because replies may be lost, duplicated or reordered.
 type AppendEntriesReply struct {
 	Success bool `json:"success"`
-	// Index is the last index that matches the leader's log. If the request was rejected, it's the request's
-	// PrevLogIndex, or 0 if its term was old.
+	// Index is the last index that the request covered. If the request was rejected, it's the request's PrevLogIndex,
+	// or 0 if its term was old.
 	Index Index `json:"index"`
 	// HintIndex and HintTerm tell the leader where to retry after a rejection: the last position where the logs may
 	// match.
 	HintIndex Index `json:"hint_index,omitzero"`
 	HintTerm  Term  `json:"hint_term,omitzero"`
-	// Round is the request's.
+	// Round is the request's, or 0 if its term was old: each term counts its own rounds.
 	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 

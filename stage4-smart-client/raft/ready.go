@@ -13,7 +13,7 @@ type Ready struct {
 	Messages []Message
 	// Committed must be applied to the state machine. Each entry comes once, and again after a restart.
 	Committed []Entry
-	// Because explains the decisions since the last Ready, for traces (Options.Explain).
+	// Because explains the decisions since the last Ready, for traces (Options.Explain). It doesn't count for ok.
 	Because []string
 }
 

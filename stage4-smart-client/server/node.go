@@ -25,7 +25,8 @@ const (
 	maxBatch = 256 << 10
 	// maxInbox is how many messages from other nodes may wait. They share one fsync.
 	maxInbox = 6
-	// maxUncommitted is how many bytes of commands may wait for a majority, even after their clients have given up.
+	// maxUncommitted is how many bytes of one term's commands may wait for a majority, even after their clients have
+	// given up.
 	maxUncommitted = 8 << 20
 )
 

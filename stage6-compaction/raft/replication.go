@@ -70,10 +70,9 @@ func (r *Raft) sendAppend(to string, prev Index, entries []Entry) {
 }
 
 // handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2.
-// What no correct leader sends gets no reply.
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
-	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply has
-	// no index, because by now the sender may lead the newer term, and mustn't take it for a reply to a new message.
+	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply is
+	// otherwise empty, because by now the sender may lead the newer term, and mustn't learn anything from it.
 	if m.Term < r.currentTerm {
 		r.because("1. (§5.1) term %d is older than %d", m.Term, r.currentTerm)
 		r.send(m.From, Message{AppendEntriesReply: &AppendEntriesReply{}})
@@ -172,15 +171,15 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 // The leader believes a rejection even of an entry that was acknowledged. If the follower's disk has lost entries, it
 // gets them back.
 func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesReply) {
-	if p.isOutdated(reply) {
+	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
+	if p.isOutdated(reply.Round, index) {
 		r.because("ignored: a later reply has arrived already")
 		return
 	}
 
-	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
-	p.nextIndex = min(p.nextIndex, index+1) // never forward, or a heartbeat's hint could undo the search forever
+	p.nextIndex = index + 1 // may skip batches that have arrived, although their replies got lost
 	p.sentIndex = p.nextIndex - 1
-	p.matchIndex = min(p.matchIndex, index)
+	p.matchIndex = min(p.matchIndex, index) // a lost copy mustn't count
 	p.startProbing(r.round)
 	r.because("§5.3: nextIndex of %s is now %d", from, p.nextIndex)
 }

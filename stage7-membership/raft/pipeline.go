@@ -57,9 +57,16 @@ func (p *progress) startProbing(round uint64) {
 	p.movedRound = round
 }
 
-// isOutdated reports whether the leader has learned more about the follower since it sent the rejected message. After a
-// lost batch, all that were behind it are rejected, and only the first rejection may start a retry. And a late one
-// mustn't move nextIndex back into what's compacted, which would cost a snapshot.
-func (p *progress) isOutdated(rejection AppendEntriesReply) bool {
-	return rejection.Round <= p.movedRound
+// isOutdated reports whether the leader has learned more since it sent the message of a round, whose rejection would
+// make it go back to index.
+func (p *progress) isOutdated(round uint64, index Index) bool {
+	if round > p.movedRound {
+		return false
+	}
+
+	// All messages behind a lost batch are rejected, and only the first rejection may start a retry.
+	alreadyWentBack := p.probing
+	// Going back into what's compacted would cost a snapshot.
+	alreadyMatched := index < p.matchIndex
+	return alreadyWentBack || alreadyMatched
 }

@@ -167,6 +167,31 @@ func TestPipeline_OutdatedRejectionStartsNoSnapshot(t *testing.T) {
 	}
 }
 
+func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
+	leader, follower, batches := newPipeline(t)
+	leader.Step(replyTo(follower, batches[0]))
+	drain(leader)
+
+	leader.Step(replyTo(follower, batches[2]))
+	retry := ready(leader).Messages
+	require.Len(t, retry, 1, "the retry must not wait for a heartbeat")
+	requireSame(t, batches[1].AppendEntries.Entries, retry[0].AppendEntries.Entries)
+}
+
+func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
+	leader, follower, batches := newPipeline(t)
+	for _, m := range batches[:3] {
+		replyTo(follower, m) // gets lost, and so does the last batch
+	}
+	leader.commitTo(4) // as if other followers had it
+	drain(leader)
+	require.True(t, leader.Compact(snapshotAt(4, 1), 0))
+
+	leader.Step(replyTo(follower, sendHeartbeat(leader)[0]))
+	want := appendTo("n2", 1, appendEntries(4, 1, []Entry{entry(5, 1, "d")}, 4))
+	requireSame(t, []Message{want}, ready(leader).Messages)
+}
+
 // Its batch is still on the way, and the log no longer has the entries in it.
 func TestPipeline_HeartbeatFollowsCompactedBatch(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))

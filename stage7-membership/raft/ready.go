@@ -20,7 +20,7 @@ type Ready struct {
 	// Committed must be applied to the state machine. Each entry comes once, and again after a restart.
 	// Entries that the snapshot covers don't come again.
 	Committed []Entry
-	// Because explains the decisions since the last Ready, for traces (Options.Explain).
+	// Because explains the decisions since the last Ready, for traces (Options.Explain). It doesn't count for ok.
 	Because []string
 }
 

@@ -446,7 +446,7 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		monotonic = "a late or repeated success takes nothing back (Figure 2, state on leaders)"
 		foreign   = "a reply counts only if it's to a message of this leader and term (§5.1)"
 		rejection = "after a rejection, the leader goes back by the hint, and nothing is in flight (§5.3)"
-		forward   = "a rejection never moves nextIndex forward (Figure 2, leaders, rule 3)"
+		forward   = "a hint may show that more has arrived than was acknowledged"
 		lost      = "the leader believes a rejection even below matchIndex, because a disk can lose entries"
 		found     = "a success counts even if the leader has given up on its batch (§5.3)"
 	)
@@ -473,7 +473,7 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		{"rejection of heartbeat", rejection, []Message{reject(4, 2)}, state(2, 3, 2)},
 		{"rejection of batch", lost, []Message{reject(2, 1)}, state(1, 2, 1)},
 		{"rejection with hint before match", lost, []Message{reject(4, 0)}, state(0, 1, 0)},
-		{"rejection with hint after nextIndex", forward, []Message{reject(4, 3)}, state(2, 3, 2)},
+		{"rejection with hint after nextIndex", forward, []Message{reject(4, 3)}, state(2, 4, 3)},
 		{"rejection of older term", foreign, []Message{appendRejection("n2", 0, 4, 2, 1)}, unchanged},
 		{"duplicate rejection", rejection, []Message{reject(4, 2), reject(4, 2)}, state(2, 3, 2)},
 		{"rejection before older success", found, []Message{reject(4, 2), ack(4)}, state(4, 5, 4)},

@@ -19,7 +19,7 @@ func (v Violation) String() string { return string(v.Property) + ": " + v.Text }
 
 // violations runs seeds until a violation contains want, and returns all violations so far.
 func violations(a core.Algorithm, unsafe bool, want string) (all string) {
-	for seed := range uint64(60) {
+	for seed := range uint64(200) {
 		for _, v := range simulate(a, seed, unsafe, false).checker.violations {
 			all += v.String() + "\n"
 			if strings.Contains(v.String(), want) {
@@ -360,7 +360,7 @@ func TestConditions_CoverAllCombinations(t *testing.T) {
 		}
 		seen[fmt.Sprint(len(c.Options.Nodes), " nodes")] = true
 	}
-	require.Len(t, seen, 2*(18+len(faultKinds))+7)
+	require.Len(t, seen, 2*(17+len(faultKinds))+7)
 }
 
 func TestQueue_KeepsOrderAtTheSameTime(t *testing.T) {
