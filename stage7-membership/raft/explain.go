@@ -1,7 +1,9 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -114,16 +116,32 @@ func (reply *InstallSnapshotReply) describe() string {
 	return fmt.Sprintf("has %d bytes of snapshot %d", reply.Offset, reply.LastIncludedIndex)
 }
 
-// String lists the voters, and during a change also the next ones: n1 n2, and then n1 n2 n3.
+// String names the step of a change that the configuration stands for. Replacing n3 by n4 goes through these:
+//
+//	members n1 n2 n3, learners n4, leaving n3
+//	joint: old members n1 n2 n3, new members n1 n2 n4
+//	members n1 n2 n4
 func (c *Configuration) String() string {
-	text := ids(c.Voters)
-	switch {
-	case c.Joint:
-		text += ", and " + ids(c.Next)
-	case c.Next != nil:
-		text += ", and then " + ids(c.Next)
+	text := "members " + cmp.Or(ids(c.Voters), "none")
+	if c.Joint {
+		return "joint: old " + text + ", new members " + ids(c.Next)
+	}
+	if !c.changing() {
+		return text
+	}
+
+	if learners := without(c.Next, c.Voters); len(learners) > 0 {
+		text += ", learners " + ids(learners)
+	}
+	if leaving := without(c.Voters, c.Next); len(leaving) > 0 {
+		text += ", leaving " + ids(leaving)
 	}
 	return text
+}
+
+// without returns the members that aren't among the others.
+func without(members, others []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return has(others, m.ID) })
 }
 
 func ids(members []Member) string { return strings.Join(IDs(members), " ") }

@@ -147,7 +147,7 @@ func TestNameReuse_RemovedNodeIsNotPromoted(t *testing.T) {
 	leader := c.nodes["n1"]
 	leader.Step(appendSuccess("n3", 2, leader.log.lastIndex()))
 	c.heartbeat()
-	require.Equal(t, "n1 n2, and then n1 n2 n3#new", leader.config.String())
+	require.Equal(t, "members n1 n2, learners n3#new", leader.config.String())
 
 	c.startEmpty("n3#new")
 	c.heartbeats(6)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/trace"
 )
 
 // In these tests, configurations and groups of nodes are strings such as "n1 n2 n3".
@@ -187,7 +188,7 @@ func (c *cluster) requireVoters(want string) {
 			continue
 		}
 		config, committed := c.nodes[id].Configuration()
-		require.Equal(c.t, want, config.String(), id)
+		require.Equal(c.t, "members "+want, config.String(), id)
 		require.True(c.t, committed, id)
 		if applied == nil {
 			applied = c.applied[id]
@@ -202,12 +203,14 @@ func TestConfiguration_Members(t *testing.T) {
 		text string
 		ids  []string
 	}{
-		{Configuration{}, "", nil},
-		{votersOnly("n1 n2"), "n1 n2", []string{"n1", "n2"}},
-		{learners("n2", "n3 n1"), "n2, and then n3 n1", []string{"n1", "n2", "n3"}},
-		{joint("n1 n2", "n2 n3"), "n1 n2, and n2 n3", []string{"n1", "n2", "n3"}},
+		{Configuration{}, "members none", nil},
+		{votersOnly("n1 n2"), "members n1 n2", []string{"n1", "n2"}},
+		{learners("n2", "n3 n1"), "members n2, learners n3 n1, leaving n2", []string{"n1", "n2", "n3"}},
+		{joint("n1 n2", "n2 n3"), "joint: old members n1 n2, new members n2 n3", []string{"n1", "n2", "n3"}},
 	} {
 		require.Equal(t, tt.text, tt.c.String())
+		traced := trace.Config{Voters: IDs(tt.c.Voters), Next: IDs(tt.c.Next), Joint: tt.c.Joint}
+		require.Equal(t, tt.text, traced.String(), "log and trace use the same words")
 		require.Equal(t, tt.ids, IDs(tt.c.Members()))
 	}
 	c := Configuration{Voters: []Member{{ID: "n1", Peer: "old"}}, Next: []Member{{ID: "n1", Peer: "new"}}}
@@ -256,7 +259,7 @@ func TestBootstrap_LogHasSortedVoters(t *testing.T) {
 	_, one := Bootstrap(members("n1", "n2", "n10"))
 	_, other := Bootstrap(members("n2", "n10", "n1"))
 	require.Equal(t, one, other)
-	require.Equal(t, "n1 n10 n2", one[0].Config.String())
+	require.Equal(t, "members n1 n10 n2", one[0].Config.String())
 
 	r := New(options("n1", 0).Options, hard, Snapshot{}, log)
 	require.Equal(t, &Configuration{Voters: members("n1")}, ready(r).Config)
@@ -294,7 +297,12 @@ func TestChange_ReplacesVoters(t *testing.T) {
 			c.requireVoters(tt.next)
 
 			last := strings.Fields(tt.next)[len(strings.Fields(tt.next))-1]
-			want := []string{tt.now, tt.now + ", and then " + tt.next, tt.now + ", and " + tt.next, tt.next}
+			var want []string
+			for _, step := range []Configuration{
+				votersOnly(tt.now), learners(tt.now, tt.next), joint(tt.now, tt.next), votersOnly(tt.next),
+			} {
+				want = append(want, step.String())
+			}
 			require.Equal(t, want, configsIn(c.applied[last]))
 		})
 	}
@@ -450,10 +458,10 @@ func TestChange_StepsWaitForCommit(t *testing.T) {
 		want  string
 		last  Index
 	}{
-		{2, "n4", "n1 n2 n3, and then n1 n2 n4", 2}, // a learner doesn't count
-		{2, "n3", "n1 n2 n3, and n1 n2 n4", 3},
-		{3, "n3", "n1 n2 n3, and n1 n2 n4", 3}, // no majority of the new voters
-		{3, "n4", "n1 n2 n4", 4},
+		{2, "n4", "members n1 n2 n3, learners n4, leaving n3", 2}, // a learner doesn't count
+		{2, "n3", "joint: old members n1 n2 n3, new members n1 n2 n4", 3},
+		{3, "n3", "joint: old members n1 n2 n3, new members n1 n2 n4", 3}, // no majority of the new voters
+		{3, "n4", "members n1 n2 n4", 4},
 	} {
 		ackFrom(r, step.index, step.ack)
 		require.Equal(t, step.want, r.config.String())
@@ -473,9 +481,11 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 		begun Configuration
 		want  []string
 	}{
-		{learners("n1 n2 n3", "n1 n2"), []string{"n1 n2 n3, and then n1 n2", "n1 n2 n3, and n1 n2", "n1 n2"}},
-		{joint("n1 n2 n3", "n1 n2"), []string{"n1 n2 n3, and n1 n2", "n1 n2"}},
-		{votersOnly("n1 n2"), []string{"n1 n2"}},
+		{learners("n1 n2 n3", "n1 n2"), []string{
+			"members n1 n2 n3, leaving n3", "joint: old members n1 n2 n3, new members n1 n2", "members n1 n2",
+		}},
+		{joint("n1 n2 n3", "n1 n2"), []string{"joint: old members n1 n2 n3, new members n1 n2", "members n1 n2"}},
+		{votersOnly("n1 n2"), []string{"members n1 n2"}},
 	} {
 		r := newLeader(options("n1", 3), append(entries(1, 1), configEntry(2, 1, tt.begun))...)
 		ackFrom(r, 2, "n2")
@@ -570,12 +580,12 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 				noop(5, 4),
 				configEntry(6, 4, joint("n1 n2", "n2 n9")),
 			}, 0),
-			"n1 n2, and n2 n9",
+			"joint: old members n1 n2, new members n2 n9",
 		},
-		{5, appendEntries(5, 4, entries(6, 5), 0), "n1 n2"},
-		{6, appendEntries(3, 1, entries(4, 6, 6, 6), 0), "n1 n2 n3"}, // from the snapshot
-		{7, appendEntries(5, 6, []Entry{noop(6, 7), configEntry(7, 7, votersOnly("n2"))}, 0), "n2"},
-		{8, appendEntries(6, 7, entries(7, 8), 0), "n1 n2 n3"},
+		{5, appendEntries(5, 4, entries(6, 5), 0), "members n1 n2"},
+		{6, appendEntries(3, 1, entries(4, 6, 6, 6), 0), "members n1 n2 n3"}, // from the snapshot
+		{7, appendEntries(5, 6, []Entry{noop(6, 7), configEntry(7, 7, votersOnly("n2"))}, 0), "members n2"},
+		{8, appendEntries(6, 7, entries(7, 8), 0), "members n1 n2 n3"},
 	} {
 		r.Step(appendTo("n2", tt.term, tt.a))
 		require.Equal(t, tt.want, r.config.String())
@@ -594,14 +604,15 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 		log  []Entry
 		want string
 	}{
-		{"in first entry", Snapshot{}, []Entry{configEntry(1, 1, votersOnly("n2"))}, "n2"},
-		{"in log", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
+		{"in first entry", Snapshot{}, []Entry{configEntry(1, 1, votersOnly("n2"))}, "members n2"},
+		{"in log", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1)}, "members n1 n2"},
 		{"uncommitted", Snapshot{}, []Entry{noop(1, 1), old, noop(3, 1), noop(4, 1), uncommitted, noop(6, 1)},
-			"n1 n2, and n2 n3"},
-		{"in snapshot", s, []Entry{noop(3, 1), noop(4, 1)}, "n1 n2"},
-		{"after snapshot", s, []Entry{noop(3, 1), noop(4, 1), uncommitted}, "n1 n2, and n2 n3"},
-		{"before snapshot", s, []Entry{noop(1, 1), old, noop(3, 1)}, "n1 n2"},
-		{"none", Snapshot{}, nil, ""},
+			"joint: old members n1 n2, new members n2 n3"},
+		{"in snapshot", s, []Entry{noop(3, 1), noop(4, 1)}, "members n1 n2"},
+		{"after snapshot", s, []Entry{noop(3, 1), noop(4, 1), uncommitted},
+			"joint: old members n1 n2, new members n2 n3"},
+		{"before snapshot", s, []Entry{noop(1, 1), old, noop(3, 1)}, "members n1 n2"},
+		{"none", Snapshot{}, nil, "members none"},
 	} {
 		must := rule.New(t, "a node starts with the latest configuration on its disk (§6)").
 			Given("snapshot", "up to index %d", tt.s.LastIncludedIndex).
@@ -621,10 +632,10 @@ func TestSnapshotMetadata_HasConfigurationOfItsIndex(t *testing.T) {
 		ready(r)
 		s := r.SnapshotMetadata()
 		require.EqualValues(t, index, s.LastIncludedIndex)
-		require.Equal(t, want, s.Config.String())
+		require.Equal(t, "members "+want, s.Config.String())
 		if index == 3 {
 			r.Compact(s, 0)
-			require.Equal(t, "n2", r.config.String())
+			require.Equal(t, "members n2", r.config.String())
 			require.Equal(t, s.Config, r.SnapshotMetadata().Config, "its entry is gone")
 		}
 	}
@@ -649,7 +660,7 @@ func TestInstallSnapshot_BringsConfiguration(t *testing.T) {
 	rd := ready(r)
 	requireSame(t, &s, rd.Snapshot)
 	requireSame(t, &s.Config, rd.Config)
-	require.Equal(t, "n1 n2", r.config.String())
+	require.Equal(t, "members n1 n2", r.config.String())
 }
 
 // Learners.
@@ -718,15 +729,16 @@ func TestLearner_PromotedAfterFastPass(t *testing.T) {
 		r := newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n3 n4"))
 		ackFrom(r, 2, "n2")
 		for range slow {
-			require.Equal(t, "n1 n2 n3, and then n1 n2 n3 n4", r.config.String())
+			require.Equal(t, "members n1 n2 n3, learners n4", r.config.String())
 			catchUpPass(t, r, "n4", 30) // an election timeout
 		}
 		if slow == maxCatchUpPasses {
-			require.Equal(t, "n1 n2 n3", r.config.String(), "it can't keep up")
+			require.Equal(t, "members n1 n2 n3", r.config.String(), "it can't keep up")
 			return
 		}
 		catchUpPass(t, r, "n4", 29)
-		require.Equal(t, "n1 n2 n3, and n1 n2 n3 n4", r.config.String(), "after %d slow passes", slow)
+		require.Equal(t, "joint: old members n1 n2 n3, new members n1 n2 n3 n4", r.config.String(),
+			"after %d slow passes", slow)
 	}
 }
 
@@ -735,9 +747,9 @@ func TestLearner_StaysCaughtUpWhileOthersLearn(t *testing.T) {
 	ackFrom(r, 2, "n2")
 	catchUpPass(t, r, "n4", 5)
 	catchUpPass(t, r, "n4 n5", 40)
-	require.Equal(t, "n1 n2 n3, and then n1 n2 n3 n4 n5", r.config.String())
+	require.Equal(t, "members n1 n2 n3, learners n4 n5", r.config.String())
 	catchUpPass(t, r, "n5", 5)
-	require.Equal(t, "n1 n2 n3, and n1 n2 n3 n4 n5", r.config.String())
+	require.Equal(t, "joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", r.config.String())
 }
 
 func TestLearner_AbandonedWhenSilent(t *testing.T) {
@@ -745,14 +757,14 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 		r := newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n3 n4 n5"))
 		ackFrom(r, 2, "n2")
 		for range maxCatchUpPasses * 30 {
-			require.Equal(t, "n1 n2 n3, and then n1 n2 n3 n4 n5", r.config.String())
+			require.Equal(t, "members n1 n2 n3, learners n4 n5", r.config.String())
 			r.Tick()
 			drain(r)
 			ackFrom(r, 2, "n2 n3 "+other)
 		}
 		r.Tick()
 		drain(r)
-		require.Equal(t, "n1 n2 n3", r.config.String())
+		require.Equal(t, "members n1 n2 n3", r.config.String())
 		require.Nil(t, r.progress["n4"])
 
 		ackFrom(r, 3, "n2")
@@ -767,14 +779,14 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 		ack  func(r *Raft, tick int)
 		want string
 	}{
-		{"stuck in log", func(r *Raft, _ int) { ackFrom(r, 1, "n4") }, "n1 n2 n3"},
+		{"stuck in log", func(r *Raft, _ int) { ackFrom(r, 1, "n4") }, "members n1 n2 n3"},
 		{"slow in log", func(r *Raft, tick int) { ackFrom(r, Index(1+tick/long), "n4") },
-			"n1 n2 n3, and then n1 n2 n3 n4"},
+			"members n1 n2 n3, learners n4"},
 		{"stuck in snapshot", func(r *Raft, _ int) { r.progress["n4"].snapshot = &snapshotProgress{offset: 1} },
-			"n1 n2 n3"},
+			"members n1 n2 n3"},
 		{"slow in snapshot", func(r *Raft, tick int) {
 			r.progress["n4"].snapshot = &snapshotProgress{offset: 1 + tick/long}
-		}, "n1 n2 n3, and then n1 n2 n3 n4"},
+		}, "members n1 n2 n3, learners n4"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newLeaderWithConfig(t, learners("n1 n2 n3", "n1 n2 n3 n4"))
@@ -805,7 +817,7 @@ func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
 			c.changeMembers("n1", "n1 n3")
 			c.heartbeats(50)
 			require.Equal(t, Leader, c.nodes["n1"].role)
-			require.Equal(t, "n1 n2 n3, and then n1 n3", c.nodes["n1"].config.String())
+			require.Equal(t, "members n1 n2 n3, leaving n2", c.nodes["n1"].config.String())
 			if cancel {
 				c.changeMembers("n1", "n1 n2 n3")
 				c.requireVoters("n1 n2 n3")
@@ -970,7 +982,7 @@ func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
 	c.drop = func(m Message) bool { return side[m.To] != side[m.From] }
 	c.changeMembers("n1", "n1 n2")
 	c.heartbeats(20)
-	require.Equal(t, "n1 n2 n3 n4, and then n1 n2", c.nodes["n1"].config.String())
+	require.Equal(t, "members n1 n2 n3 n4, leaving n3 n4", c.nodes["n1"].config.String())
 	require.EqualValues(t, 2, c.nodes["n1"].Status().CommitIndex)
 }
 
@@ -981,7 +993,7 @@ func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
 	ackFrom(r, 3, "n2")
 	require.EqualValues(t, 1, r.Status().CommitIndex)
 	ackFrom(r, 2, "n3") // commits the joint configuration, so n1 and n2 decide alone from now on
-	require.Equal(t, "n1 n2", r.config.String())
+	require.Equal(t, "members n1 n2", r.config.String())
 	require.EqualValues(t, 3, r.Status().CommitIndex)
 }
 
@@ -1003,7 +1015,7 @@ func TestJoint_AnyVoterMayLead(t *testing.T) {
 func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	r := newLeaderWithConfig(t, joint("n1 n2 n3", "n2 n3"))
 	ackFrom(r, 2, "n2 n3")
-	require.Equal(t, "n2 n3", r.config.String())
+	require.Equal(t, "members n2 n3", r.config.String())
 	propose(t, r, "a")
 	drain(r)
 	r.Step(appendSuccess("n3", 1, 4))
@@ -1118,7 +1130,7 @@ func TestChange_NewMemberWithHighTerm(t *testing.T) {
 	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(4)...)))
 	c.heartbeats(40)
 	for id, r := range c.nodes {
-		if r.role == Leader && r.config.String() == "n1 n2 n3" {
+		if r.role == Leader && r.config.String() == "members n1 n2 n3" {
 			c.changeMembers(id, "n1 n2 n3 n4")
 		}
 	}
@@ -1411,9 +1423,9 @@ func TestTransfer_PausesChange(t *testing.T) {
 	r := newLeaderWithConfig(t, joint("n1 n2 n3", "n1 n2 n4"))
 	require.NoError(t, r.TransferLeadership("n2"))
 	ackFrom(r, 2, "n2 n3 n4")
-	require.Equal(t, "n1 n2 n3, and n1 n2 n4", r.config.String())
+	require.Equal(t, "joint: old members n1 n2 n3, new members n1 n2 n4", r.config.String())
 	tick(r, 30)
-	require.Equal(t, "n1 n2 n4", r.config.String())
+	require.Equal(t, "members n1 n2 n4", r.config.String())
 }
 
 func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {

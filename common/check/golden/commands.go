@@ -133,7 +133,7 @@ var commands = map[string]command{
 	},
 
 	"expect": {
-		usage: "NODE leader t2 last=3@2...; or NODE log [after INDEX] TERM...; or NODE voters NODE...; " +
+		usage: "NODE leader t2 last=3@2...; or NODE log [after INDEX] TERM...; or NODE members NODE...; " +
 			"or same, for all logs",
 		min: 1, max: many, run: (*script).expect,
 	},

@@ -13,7 +13,7 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// expect compares the state, the log or the voters of a node, or the logs of all nodes.
+// expect compares the state, the log or the configuration of a node, or the logs of all nodes.
 func (s *script) expect(args []string) {
 	if args[0] == "same" {
 		s.expectSameLogs()
@@ -23,15 +23,15 @@ func (s *script) expect(args []string) {
 	n := s.running(args[0])
 	want := args[1:]
 	if len(want) == 0 {
-		s.fail("say what to expect: words of its state, or log, or voters")
+		s.fail("say what to expect: words of its state, or log, or members")
 	}
 
 	switch want[0] {
 	case "log":
 		s.expectWords(n.ID()+"'s log", want[1:], n.terms())
-	case "voters":
+	case "members", "joint:":
 		config, _ := n.Core().(core.Changer).Configs()
-		s.expectWords(n.ID()+"'s configuration", want[1:], strings.Fields(config.String()))
+		s.expectWords(n.ID()+"'s configuration", want, strings.Fields(config.String()))
 	default:
 		s.expectState(n, want)
 	}

@@ -175,7 +175,7 @@ func TestScript_ChangesMembers(t *testing.T) {
 		{"lead n1\nchange n1 n1 n4", "n1   change    n1 n4: ok\n"},
 		{"change n1 n1 n4", "n1   change    n1 n4: not the leader\n"},
 		{"transfer n1 n2", "n1   transfer  n2: not supported\n"},
-		{"expect n1 voters n1", "n1's configuration is n1 n2; it must be n1"},
+		{"expect n1 members n1", "n1's configuration is members n1 n2; it must be members n1"},
 		{"start n3", "n3   start\n     after     follower t0 last=0@0 commit=0 applied=0\n"},
 		{"start n1", "start n1: n1 is up"},
 	} {

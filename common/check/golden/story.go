@@ -129,8 +129,8 @@ func (n *node) remark() string {
 
 	changer, canChange := n.Core().(core.Changer)
 	if canChange && len(n.peers) == 0 { // the script hasn't fixed its members
-		if config, _ := changer.Configs(); config.String() != "" {
-			remark += ", voters " + config.String()
+		if config, _ := changer.Configs(); len(config.Voters) > 0 {
+			remark += ", " + config.String()
 		}
 	}
 	return remark

@@ -37,14 +37,20 @@ func checkerOf(logs ...string) *checker {
 	return &c
 }
 
-// parseConfig is the inverse of Config.String.
-func parseConfig(text string) (c core.Config) {
-	voters, next, changes := strings.Cut(text, ", and ")
-	c.Voters = strings.Fields(voters)
-	if changes {
-		next, learners := strings.CutPrefix(next, "then ")
-		c.Next = strings.Fields(next)
-		c.Joint = !learners
+// parseConfig is the inverse of Config.String. The first "members" may be left out.
+func parseConfig(text string) core.Config {
+	if old, next, joint := strings.Cut(text, ", new members "); joint {
+		old = strings.TrimPrefix(old, "joint: old members ")
+		return core.Config{Voters: strings.Fields(old), Next: strings.Fields(next), Joint: true}
+	}
+
+	text, leaving, _ := strings.Cut(text, ", leaving ")
+	text, learners, _ := strings.Cut(text, ", learners ")
+	voters := strings.TrimPrefix(text, "members ")
+	c := core.Config{Voters: strings.Fields(voters)}
+	if learners != "" || leaving != "" {
+		leaves := func(id string) bool { return slices.Contains(strings.Fields(leaving), id) }
+		c.Next = slices.DeleteFunc(strings.Fields(voters+" "+learners), leaves)
 	}
 	return c
 }
@@ -82,7 +88,7 @@ func TestLostDisk_StaysLost(t *testing.T) {
 }
 
 func TestProgress_DueWhileMajoritiesHaveDisks(t *testing.T) {
-	const three, joint = "n1 n2 n3", "n1 n2 n3; n1 n2 n3, and n1 n3"
+	const three, joint = "n1 n2 n3", "n1 n2 n3; joint: old members n1 n2 n3, new members n1 n3"
 	for _, c := range []struct {
 		name      string
 		logs      []string // n1 loses its disk
@@ -92,7 +98,7 @@ func TestProgress_DueWhileMajoritiesHaveDisks(t *testing.T) {
 		{"only the founder had entry 1", []string{three, "", ""}, 0, false},
 		{"a second node has entry 1", []string{three, three, ""}, 0, true},
 		{"half of the voters", []string{"n1 n2", "n1 n2"}, 1, false},
-		{"learners don't count", []string{"", "n2, and then n1"}, 1, true},
+		{"learners don't count", []string{"", "members n2, learners n1, leaving n2"}, 1, true},
 		{"uncommitted configuration", []string{joint, three, joint}, 1, false},
 		{"uncommitted, and lost with the disk", []string{joint, three, three}, 1, true},
 		{"configuration that may come back", []string{"n1 n2", "n1 n2; n2"}, 1, false},
@@ -116,10 +122,10 @@ func TestProgress_IncludesRead(t *testing.T) {
 
 func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
 	for text, want := range map[string][][]string{
-		"-":                     {{"n1"}},
-		"n1 n2":                 {{"n1", "n2"}},
-		"n1 n2, and then n2 n3": {{"n1", "n2"}},
-		"n1 n2, and n2 n3":      {{"n1", "n2"}, {"n2", "n3"}},
+		"-":                                      {{"n1"}},
+		"members n1 n2":                          {{"n1", "n2"}},
+		"members n1 n2, learners n3, leaving n1": {{"n1", "n2"}},
+		"joint: old members n1 n2, new members n2 n3": {{"n1", "n2"}, {"n2", "n3"}},
 	} {
 		c := checkerOf(text)
 		require.Equal(t, want, c.quorums(c.nodes[0]))
@@ -127,7 +133,9 @@ func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
 			require.Equal(t, text, c.latestConfig(c.nodes[0]).String())
 		}
 	}
-	require.False(t, parseConfig("n1, and n2").Equal(parseConfig("n1, and then n2")))
+
+	joint := parseConfig("joint: old members n1, new members n2")
+	require.False(t, joint.Equal(parseConfig("members n1, learners n2, leaving n1")))
 }
 
 func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
@@ -140,10 +148,10 @@ func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 		{"n1 n2 n3", "y--yy", "n1 commits index 2 in term 1, but only 1 of 3 nodes have persisted it"},
 		{"n2 n3", "yy---", "only 1 of 2 nodes"},
 		{"n2 n3", "yyy--", ""},
-		{"n1 n2 n3, and then n1 n2 n3 n4 n5", "yy---", ""},
-		{"n1 n2 n3, and n1 n2 n3 n4 n5", "yy---", "only 2 of 5 nodes"},
-		{"n1 n2 n3, and n1 n2 n3 n4 n5", "y--yy", "only 1 of 3 nodes"},
-		{"n1 n2 n3, and n1 n2 n3 n4 n5", "yy-y-", ""},
+		{"members n1 n2 n3, learners n4 n5", "yy---", ""},
+		{"joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", "yy---", "only 2 of 5 nodes"},
+		{"joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", "y--yy", "only 1 of 3 nodes"},
+		{"joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", "yy-y-", ""},
 		{"n0 n1", "yyyyy", "only 1 of 2 nodes"},
 	} {
 		var logs []string
@@ -190,14 +198,15 @@ func TestCommit_FollowerNeedsLeader(t *testing.T) {
 }
 
 func TestConfiguration_NodeUsesLatestInItsLog(t *testing.T) {
-	for _, config := range []string{"n1 n2", "n1", "n1 n2, and n1"} {
-		c := checkerOf("n1 n2, and then n1; n1 n2, and n1; -")
+	const joint = "joint: old members n1 n2, new members n1"
+	for _, config := range []string{"members n1 n2", "members n1", joint} {
+		c := checkerOf("members n1 n2, leaving n2; " + joint + "; -")
 		c.nodes[0].core.(*toy.Member).Latest = parseConfig(config)
 		c.usesLatestConfig(c.nodes[0])
-		if config == "n1 n2, and n1" {
+		if config == joint {
 			require.Empty(t, c.violations)
 		} else {
-			want := `n1 uses configuration "` + config + `", but the latest in its log is "n1 n2, and n1"`
+			want := `n1 uses configuration "` + config + `", but the latest in its log is "` + joint + `"`
 			require.Equal(t, []Violation{{Property: core.LatestConfiguration, Text: want}}, c.violations)
 		}
 	}
@@ -213,7 +222,7 @@ func TestSnapshot_HasConfigurationOfItsIndex(t *testing.T) {
 		if config == "n1 n2" {
 			require.Empty(t, c.violations)
 		} else {
-			want := `n1 takes snapshot 2@1 with configuration "n1", but there it was "n1 n2"`
+			want := `n1 takes snapshot 2@1 with configuration "members n1", but there it was "members n1 n2"`
 			require.Equal(t, []Violation{{Property: core.LatestConfiguration, Text: want}}, c.violations)
 		}
 	}
@@ -271,7 +280,9 @@ func TestRecovered_LeaderMustStay(t *testing.T) {
 }
 
 func TestRecovered_NotDuringMembershipChange(t *testing.T) {
-	for _, log := range []string{"n1 n2, and then n1", "n1 n2, and n1", "n2 n3"} {
+	for _, log := range []string{
+		"members n1 n2, leaving n2", "joint: old members n1 n2, new members n1", "members n2 n3",
+	} {
 		s := healthy(log)
 		require.Equal(t, "n1", s.laggard(), log)
 		for _, n := range s.nodes {

@@ -194,8 +194,8 @@ func (c *Cluster) runTransfer(call grammar.Call) (task, error) {
 
 func (c *Cluster) transfer(leader, to *node) task {
 	if config, _ := leader.config(); !slices.Contains(config.Voters, to.id) {
-		voters := trace.Names(strings.Join(config.Voters, " "))
-		return answered(fmt.Sprintf("error bad_request: %q can't lead; the voters are %s", to.name(), voters))
+		return answered(fmt.Sprintf("error bad_request: %q can't lead, because it isn't a voter (%s)",
+			to.name(), trace.Names(config.String())))
 	}
 	if err := c.ask(leader, func(l core.Changer) error { return l.TransferLeadership(to.id) }); err != nil {
 		return refused(err)

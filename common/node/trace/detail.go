@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -57,16 +58,32 @@ type Config struct {
 	Joint  bool     `json:"joint,omitempty"`
 }
 
-// String returns "n1 n2", or during a change "n1 n2, and then n2 n3", or if it's joint "n1 n2, and n2 n3".
+// String names the step of a change that a configuration stands for. "replace n3 n4" goes through these:
+//
+//	members n1 n2 n3, learners n4, leaving n3
+//	joint: old members n1 n2 n3, new members n1 n2 n4
+//	members n1 n2 n4
 func (c Config) String() string {
-	text := strings.Join(c.Voters, " ")
-	switch {
-	case c.Joint:
-		text += ", and " + strings.Join(c.Next, " ")
-	case c.Next != nil:
-		text += ", and then " + strings.Join(c.Next, " ")
+	text := "members " + cmp.Or(strings.Join(c.Voters, " "), "none")
+	if c.Joint {
+		return "joint: old " + text + ", new members " + strings.Join(c.Next, " ")
+	}
+	if c.Next == nil {
+		return text
+	}
+
+	if learners := without(c.Next, c.Voters); len(learners) > 0 {
+		text += ", learners " + strings.Join(learners, " ")
+	}
+	if leaving := without(c.Voters, c.Next); len(leaving) > 0 {
+		text += ", leaving " + strings.Join(leaving, " ")
 	}
 	return text
+}
+
+// without returns the IDs that aren't among the others.
+func without(ids, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(others, id) })
 }
 
 // Equal reports whether two configurations are the same. The order of the voters matters.

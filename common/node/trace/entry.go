@@ -57,7 +57,7 @@ func (e Entry) String() string { return fmt.Sprintf("%v %s", e.Position, e.text(
 func (e Entry) text() string {
 	switch {
 	case e.Config != nil:
-		return Names(e.Config.describe())
+		return Names(e.Config.String())
 	case e.Request != nil:
 		return e.Request.String()
 	case len(e.Command) == 0:
@@ -65,34 +65,6 @@ func (e Entry) text() string {
 	default:
 		return fmt.Sprintf("%.*q", MaxShown, e.Command)
 	}
-}
-
-// describe names the step of a change that a configuration stands for. "replace n3 n4" goes through these:
-//
-//	members n1 n2 n3, learners n4, leaving n3
-//	joint: old members n1 n2 n3, new members n1 n2 n4
-//	members n1 n2 n4
-func (c Config) describe() string {
-	text := "members " + strings.Join(c.Voters, " ")
-	if c.Joint {
-		return "joint: old " + text + ", new members " + strings.Join(c.Next, " ")
-	}
-	if c.Next == nil {
-		return text
-	}
-
-	if learners := without(c.Next, c.Voters); len(learners) > 0 {
-		text += ", learners " + strings.Join(learners, " ")
-	}
-	if leaving := without(c.Voters, c.Next); len(leaving) > 0 {
-		text += ", leaving " + strings.Join(leaving, " ")
-	}
-	return text
-}
-
-// without returns the IDs that aren't among the others.
-func without(ids, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(others, id) })
 }
 
 // Content returns the entry as an event has it.
