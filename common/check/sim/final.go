@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -117,8 +118,12 @@ func (s *simulation) checkProgress() {
 	case s.owesRead():
 		c.violated(core.Liveness, "no read is served %v after the last fault", s.recoveryTime())
 	case s.laggard() != "":
-		c.violated(core.Convergence, "%s isn't up to date %v after the last fault; %s leads configuration %q",
-			s.laggard(), s.recoveryTime(), leader.id, c.latestConfig(leader))
+		leads := leader.id + " leads"
+		if config := c.latestConfig(leader); config.Voters != nil {
+			leads += fmt.Sprintf(" configuration %q", config)
+		}
+		c.violated(core.Convergence, "%s isn't up to date %v after the last fault; %s",
+			s.laggard(), s.recoveryTime(), leads)
 	}
 }
 
