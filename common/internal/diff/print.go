@@ -96,9 +96,8 @@ func (p *printer) tests(step Step, withNames bool) {
 	}
 
 	p.line(inverse, "== New tests ==")
-	p.line(plain, "A command selects tests by the first word of their names, so it may run others too.")
 	if !withNames {
-		p.line(plain, "With PART, you see each test's name.")
+		p.line(plain, "A command may run some older ones too. TESTS=1 shows their names and code.")
 	}
 	p.WriteString(list.String())
 }

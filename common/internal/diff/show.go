@@ -81,7 +81,7 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 	}
 	p.parts(step)
 	if o.File == "" {
-		p.tests(step, o.Part != "")
+		p.tests(step, o.Tests)
 	}
 	return nil
 }
