@@ -87,6 +87,7 @@ func TestLead_ResetsMatchIndex(t *testing.T) {
 	first := AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4, Entries: []Entry{noop(4, 7)}, LeaderCommit: 3}
 	appends := slices.DeleteFunc(rd.Messages, func(m Message) bool { return m.AppendEntries == nil }) // the reply to n2
 	requireSame(t, []Message{appendTo("n2", 7, first), appendTo("n3", 7, first)}, appends)
+	requireProgress(t, r, "n2", progress{matchIndex: 0, nextIndex: 4, sentIndex: 4})
 	for range 2 {
 		propose(t, r, "a")
 		requireSame(t, []Message(nil), ready(r).Messages, "no follower has replied yet")
