@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -290,5 +292,11 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 		_, err := c.wait(ctx, p)
 		require.True(must, err == nil,
 			"wait gave up; it must return the response every time, although select picks a ready case at random")
+	}
+}
+
+func TestDescribe_ClosedConnectionHasOneText(t *testing.T) {
+	for _, err := range []error{io.EOF, syscall.EPIPE, syscall.ECONNRESET} {
+		require.Equal(t, "the server closed the connection", describe(&net.OpError{Err: err}))
 	}
 }
