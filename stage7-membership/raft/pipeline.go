@@ -65,7 +65,7 @@ func (p *progress) isOutdated(round uint64, index Index) bool {
 	}
 
 	// All messages behind a lost batch are rejected, and only the first rejection may start a retry.
-	alreadyWentBack := p.probing
+	alreadyWentBack := p.probing && p.nextIndex <= index+1
 	// Going back into what's compacted would cost a snapshot.
 	alreadyMatched := index < p.matchIndex
 	return alreadyWentBack || alreadyMatched

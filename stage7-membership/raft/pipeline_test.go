@@ -178,6 +178,23 @@ func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
 	requireSame(t, batches[1].AppendEntries.Entries, retry[0].AppendEntries.Entries)
 }
 
+// The rejection of a heartbeat overtakes that of the batch, whose hint is the better one.
+func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
+	r := newLeader(options("n1", 3), entries(1, 1, 2, 2, 2)...)
+	rejection := func(index, hint Index, hintTerm Term) Message {
+		m := appendRejection("n2", r.currentTerm, index, hint, hintTerm)
+		m.AppendEntriesReply.Round = r.round
+		return m
+	}
+	ofBatch := rejection(4, 1, 1)
+	sendHeartbeat(r)
+	r.Step(rejection(5, 5, 3))
+	drain(r)
+
+	r.Step(ofBatch)
+	requireProgress(t, r, "n2", progress{nextIndex: 2, sentIndex: 1})
+}
+
 func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
 	leader, follower, batches := newPipeline(t)
 	for _, m := range batches[:3] {
