@@ -60,6 +60,9 @@ func (p *progress) startProbing(round uint64) {
 // isOutdated reports whether the leader has learned more since it sent the message of a round, whose rejection would
 // make it go back to index.
 func (p *progress) isOutdated(round uint64, index Index) bool {
+	if round == 0 {
+		return true // the message was from an earlier term
+	}
 	if round > p.movedRound {
 		return false
 	}
