@@ -1,12 +1,14 @@
-package raft
+package raft_test
 
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/stage4-smart-client/raft"
 )
 
 // algorithm connects this stage's core to the simulator.
@@ -17,25 +19,25 @@ var algorithm = core.Algorithm{
 			all.add(record.(saved))
 		}
 
-		options := Options{
+		options := raft.Options{
 			ID:             o.ID,
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
 			MaxBatch:       o.MaxBatch,
 			Explain:        o.Explain,
 		}
-		return &adapter{raft: New(options, all.HardState, all.Entries)}
+		return &adapter{raft: raft.New(options, all.HardState, all.Entries)}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
-		record := saved{HardState: HardState{Term: Term(term)}}
+		record := saved{HardState: raft.HardState{Term: raft.Term(term)}}
 		for _, e := range entries {
-			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			entry := raft.Entry{Index: raft.Index(e.Index), Term: raft.Term(e.Term), Command: e.Command}
 			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
 	Message: func(text string) (core.Message, error) {
-		var m Message
+		var m raft.Message
 		err := json.Unmarshal([]byte(text), &m)
 		return simMessage(m), err
 	},
@@ -43,13 +45,13 @@ var algorithm = core.Algorithm{
 
 // saved is the content of a disk, or one record. A zero HardState means "unchanged".
 type saved struct {
-	HardState HardState
-	Entries   []Entry
+	HardState raft.HardState
+	Entries   []raft.Entry
 }
 
 // add applies a record, as a restart does.
 func (s *saved) add(record saved) {
-	if record.HardState != (HardState{}) {
+	if record.HardState != (raft.HardState{}) {
 		s.HardState = record.HardState
 	}
 	if len(record.Entries) > 0 {
@@ -59,7 +61,7 @@ func (s *saved) add(record saved) {
 
 func (s saved) String() string {
 	var parts []string
-	if s.HardState != (HardState{}) {
+	if s.HardState != (raft.HardState{}) {
 		parts = append(parts, fmt.Sprintf("term %d", s.HardState.Term))
 	}
 
@@ -73,17 +75,17 @@ func (s saved) String() string {
 	return strings.Join(parts, ", ")
 }
 
-type adapter struct{ raft *Raft }
+type adapter struct{ raft *raft.Raft }
 
 func (a *adapter) Tick()               { a.raft.Tick() }
-func (a *adapter) Step(m core.Message) { a.raft.Step(m.Body.(Message)) }
-func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.log.entries) }
+func (a *adapter) Step(m core.Message) { a.raft.Step(clone(m.Body.(raft.Message))) }
+func (a *adapter) Log() []core.Entry   { return simEntries(a.raft.Entries(0)) }
 
 // Lead repeats the command until the new term is higher than after.
 func (a *adapter) Lead(after uint64) {
 	for range after + 1 {
 		a.raft.Lead()
-		if uint64(a.raft.currentTerm) > after {
+		if uint64(a.raft.Status().Term) > after {
 			return
 		}
 	}
@@ -103,7 +105,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	}
 
 	if rd.HardState != nil || len(rd.Entries) > 0 {
-		record := saved{Entries: rd.Entries}
+		record := saved{Entries: slices.Clone(rd.Entries)}
 		if rd.HardState != nil {
 			record.HardState = *rd.HardState
 		}
@@ -140,7 +142,7 @@ func (a *adapter) State() trace.State {
 	}
 }
 
-func simEntries(entries []Entry) []core.Entry {
+func simEntries(entries []raft.Entry) []core.Entry {
 	all := make([]core.Entry, len(entries))
 	for i, e := range entries {
 		all[i] = core.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
@@ -148,15 +150,24 @@ func simEntries(entries []Entry) []core.Entry {
 	return all
 }
 
-func simMessages(messages []Message) []core.Message {
+// clone copies a message's entries, as the network would. So no node shares an array with a message in flight.
+func clone(m raft.Message) raft.Message {
+	if m.AppendEntries != nil {
+		m.AppendEntries = new(*m.AppendEntries)
+		m.AppendEntries.Entries = slices.Clone(m.AppendEntries.Entries)
+	}
+	return m
+}
+
+func simMessages(messages []raft.Message) []core.Message {
 	all := make([]core.Message, len(messages))
 	for i, m := range messages {
-		all[i] = simMessage(m)
+		all[i] = simMessage(clone(m))
 	}
 	return all
 }
 
-func simMessage(m Message) core.Message {
+func simMessage(m raft.Message) core.Message {
 	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)

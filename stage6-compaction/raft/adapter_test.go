@@ -1,12 +1,14 @@
-package raft
+package raft_test
 
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/node/trace"
+	"raftworkbook/stage6-compaction/raft"
 )
 
 // algorithm connects this stage's core to the simulator.
@@ -17,7 +19,7 @@ var algorithm = core.Algorithm{
 			all.add(record.(saved))
 		}
 
-		options := Options{
+		options := raft.Options{
 			ID:             o.ID,
 			Nodes:          o.Nodes,
 			HeartbeatTicks: o.HeartbeatTicks,
@@ -27,19 +29,19 @@ var algorithm = core.Algorithm{
 			Random:         o.Random,
 			Explain:        o.Explain,
 		}
-		r := New(options, all.HardState, all.snapshot(), all.Entries)
+		r := raft.New(options, all.HardState, all.snapshot(), all.Entries)
 		return &adapter{raft: r, keep: o.KeepBytes, noRounds: o.NoRounds}
 	},
 	Record: func(term uint64, entries []core.Entry) any {
-		record := saved{HardState: HardState{Term: Term(term)}}
+		record := saved{HardState: raft.HardState{Term: raft.Term(term)}}
 		for _, e := range entries {
-			entry := Entry{Index: Index(e.Index), Term: Term(e.Term), Command: e.Command}
+			entry := raft.Entry{Index: raft.Index(e.Index), Term: raft.Term(e.Term), Command: e.Command}
 			record.Entries = append(record.Entries, entry)
 		}
 		return record
 	},
 	Message: func(text string) (core.Message, error) {
-		var m Message
+		var m raft.Message
 		err := json.Unmarshal([]byte(text), &m)
 		return simMessage(m), err
 	},
@@ -51,16 +53,16 @@ var algorithm = core.Algorithm{
 
 // saved is the content of a disk, or one record. A zero HardState or nil Snapshot means "unchanged".
 type saved struct {
-	HardState HardState
-	Snapshot  *Snapshot
-	Entries   []Entry
+	HardState raft.HardState
+	Snapshot  *raft.Snapshot
+	Entries   []raft.Entry
 	// Whole means that Entries replace the log. The first is only the position that the others follow.
 	Whole bool
 }
 
 // add applies a record, as a restart does.
 func (s *saved) add(record saved) {
-	if record.HardState != (HardState{}) {
+	if record.HardState != (raft.HardState{}) {
 		s.HardState = record.HardState
 	}
 	if record.Snapshot != nil {
@@ -78,23 +80,24 @@ func (s *saved) add(record saved) {
 	}
 }
 
-func (s saved) snapshot() Snapshot {
+func (s saved) snapshot() raft.Snapshot {
 	if s.Snapshot == nil {
-		return Snapshot{}
+		return raft.Snapshot{}
 	}
 	return *s.Snapshot
 }
 
 func (s saved) String() string {
 	var parts []string
-	if s.HardState != (HardState{}) {
+	if s.HardState != (raft.HardState{}) {
 		parts = append(parts, fmt.Sprintf("term %d", s.HardState.Term))
 	}
-	if s.HardState.VotedFor != None {
+	if s.HardState.VotedFor != raft.None {
 		parts = append(parts, "vote for "+s.HardState.VotedFor)
 	}
 	if s.Snapshot != nil {
-		parts = append(parts, fmt.Sprintf("a snapshot up to %v", s.Snapshot.position()))
+		last := raft.Entry{Index: s.Snapshot.LastIncludedIndex, Term: s.Snapshot.LastIncludedTerm}
+		parts = append(parts, fmt.Sprintf("a snapshot up to %v", last))
 	}
 	if s.Whole && len(s.Entries) > 0 {
 		parts = append(parts, fmt.Sprintf("the log after %v", s.Entries[0]))
@@ -112,20 +115,21 @@ func (s saved) String() string {
 }
 
 type adapter struct {
-	raft     *Raft
+	raft     *raft.Raft
 	keep     int // bytes of the log to keep before a snapshot
 	noRounds bool
+	round    uint64 `modelcheck:"-"` // of the latest request that the node has sent as the leader
 }
 
 func (a *adapter) Tick()             { a.raft.Tick() }
-func (a *adapter) Log() []core.Entry { return simEntries(a.raft.log.entries[1:]) }
+func (a *adapter) Log() []core.Entry { return simEntries(a.raft.Entries(0)) }
 func (a *adapter) Lead(uint64)       { a.raft.Campaign() }
 
 func (a *adapter) Step(message core.Message) {
-	m := message.Body.(Message)
+	m := clone(message.Body.(raft.Message))
 	if a.noRounds && m.AppendEntriesReply != nil {
 		m.AppendEntriesReply = new(*m.AppendEntriesReply)
-		m.AppendEntriesReply.Round = a.raft.round
+		m.AppendEntriesReply.Round = a.round
 	}
 	a.raft.Step(m)
 }
@@ -157,6 +161,9 @@ func (a *adapter) Propose(command []byte) (index, term uint64, err error) {
 
 func (a *adapter) Ready() (core.Ready, bool) {
 	rd, ok := a.raft.Ready()
+	a.noteRound(rd.Appends)
+	a.noteRound(rd.Messages)
+
 	s := core.Ready{
 		Appends:   simMessages(rd.Appends),
 		Messages:  simMessages(rd.Messages),
@@ -165,7 +172,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 	}
 
 	if rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries) > 0 {
-		record := saved{Snapshot: rd.Snapshot, Entries: rd.Entries, Whole: rd.Snapshot != nil}
+		record := saved{Snapshot: rd.Snapshot, Entries: slices.Clone(rd.Entries), Whole: rd.Snapshot != nil}
 		if rd.HardState != nil {
 			record.HardState = *rd.HardState
 		}
@@ -179,6 +186,17 @@ func (a *adapter) Ready() (core.Ready, bool) {
 		}
 	}
 	return s, ok
+}
+
+func (a *adapter) noteRound(sent []raft.Message) {
+	for _, m := range sent {
+		if m.AppendEntries != nil {
+			a.round = m.AppendEntries.Round
+		}
+		if m.InstallSnapshot != nil {
+			a.round = m.InstallSnapshot.Round
+		}
+	}
 }
 
 func (a *adapter) Detail() trace.Detail {
@@ -223,7 +241,7 @@ func (a *adapter) State() trace.State {
 	}
 }
 
-func simEntries(entries []Entry) []core.Entry {
+func simEntries(entries []raft.Entry) []core.Entry {
 	all := make([]core.Entry, len(entries))
 	for i, e := range entries {
 		all[i] = core.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: e.Command}
@@ -231,23 +249,32 @@ func simEntries(entries []Entry) []core.Entry {
 	return all
 }
 
-func raftSnapshot(s core.Snapshot) Snapshot {
-	return Snapshot{
-		LastIncludedIndex: Index(s.Index),
-		LastIncludedTerm:  Term(s.Term),
+func raftSnapshot(s core.Snapshot) raft.Snapshot {
+	return raft.Snapshot{
+		LastIncludedIndex: raft.Index(s.Index),
+		LastIncludedTerm:  raft.Term(s.Term),
 		Data:              s.Data,
 	}
 }
 
-func simMessages(messages []Message) []core.Message {
+// clone copies a message's entries, as the network would. So no node shares an array with a message in flight.
+func clone(m raft.Message) raft.Message {
+	if m.AppendEntries != nil {
+		m.AppendEntries = new(*m.AppendEntries)
+		m.AppendEntries.Entries = slices.Clone(m.AppendEntries.Entries)
+	}
+	return m
+}
+
+func simMessages(messages []raft.Message) []core.Message {
 	all := make([]core.Message, len(messages))
 	for i, m := range messages {
-		all[i] = simMessage(m)
+		all[i] = simMessage(clone(m))
 	}
 	return all
 }
 
-func simMessage(m Message) core.Message {
+func simMessage(m raft.Message) core.Message {
 	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)

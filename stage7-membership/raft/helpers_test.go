@@ -24,6 +24,15 @@ func nodeIDs(n int) (ids []string) {
 	return ids
 }
 
+func members(ids ...string) (all []Member) {
+	for _, id := range ids {
+		all = append(all, Member{ID: id})
+	}
+	return all
+}
+
+func voters(ids ...string) Configuration { return Configuration{Voters: members(ids...)} }
+
 // testOptions are Options with the voters of the initial configuration.
 type testOptions struct {
 	Options

@@ -119,5 +119,5 @@ func (s *simulation) text(events int) string {
 func packagePath(a core.Algorithm) string {
 	dir, function := path.Split(runtime.FuncForPC(reflect.ValueOf(a.Start).Pointer()).Name())
 	name, _, _ := strings.Cut(function, ".")
-	return dir + name
+	return dir + strings.TrimSuffix(name, "_test")
 }

@@ -16,7 +16,7 @@ import (
 // It's a test binary, because a stage's adapter to the checkers is part of its tests.
 type explorer struct{ program string }
 
-const explorerTest = `package raft
+const explorerTest = `package raft_test
 
 import (
 	"testing"

@@ -1,10 +1,11 @@
 // Package cores builds programs that contain several copies of package raft: of different stages, and with bugs.
 //
-// The copies exist only in an overlay. Each includes its stage's adapter to the checkers, which is otherwise a part of
-// the tests. So the stages need no line for the site.
+// The copies exist only in an overlay. Each comes with its stage's adapter to the checkers, which is otherwise a part
+// of the tests. So the stages need no line for the site.
 package cores
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -38,15 +39,15 @@ func Link(w stages.Workbook, dir string, cores []Core) (toolchain.Go, error) {
 		if err := c.copyTo(overlay, copyDir); err != nil {
 			return toolchain.Go{}, err
 		}
-		imports += fmt.Sprintf("import _ %q\n", path.Join("raftworkbook", module, copyDir))
+		imports += fmt.Sprintf("import _ %q\n", path.Join("raftworkbook", module, copyDir, "adapter"))
 	}
 
 	overlay[dir+"/cores.go"] = []byte(imports)
 	return toolchain.Go{Dir: filepath.Join(w.Root, module), Overlay: overlay}, nil
 }
 
-// register is the file that a copy gets in addition.
-const register = `package raft
+// register is the file that a copy's adapter gets in addition.
+const register = `package raft_test
 
 import "raftworkbook/common/site/cores/linked"
 
@@ -67,8 +68,11 @@ func (c Core) copyTo(overlay toolchain.Overlay, dir string) error {
 			overlay[dir+"/"+name] = code
 		}
 	}
-	overlay[dir+"/adapter.go"] = files["adapter_test.go"]
-	overlay[dir+"/register.go"] = fmt.Appendf(nil, register, c.Name)
+
+	original := path.Join("raftworkbook", filepath.Base(c.Stage.Dir), "raft")
+	copied := path.Join("raftworkbook", module, dir)
+	overlay[dir+"/adapter/adapter.go"] = bytes.Replace(files["adapter_test.go"], []byte(original), []byte(copied), 1)
+	overlay[dir+"/adapter/register.go"] = fmt.Appendf(nil, register, c.Name)
 	return nil
 }
 
