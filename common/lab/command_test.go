@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/web/player"
 )
 
 // stageBinary is the command "lab args..." of a stage with fake nodes.
@@ -111,7 +112,7 @@ func TestCommand_PlaysScene(t *testing.T) {
 	cmd.Stderr = &errs
 	require.EqualError(t, cmd.Run(), "exit status 1")
 	require.Equal(t, "> put x 1\nok ✓\n> get x\n1 ✗\n", out.String())
-	failure, page, _ := strings.Cut(errs.String(), "\nTo see what happened, open ")
+	failure, page, _ := strings.Cut(errs.String(), "\nTo watch it: "+player.Opener()+" ")
 	require.Equal(t, file+": line 2: get x => 2: expected 2, got 1", failure)
 	require.FileExists(t, strings.TrimSpace(page))
 }

@@ -13,6 +13,7 @@ import (
 
 // algorithm connects this stage's core to the simulator.
 var algorithm = core.Algorithm{
+	Refereed: true,
 	Start: func(o core.Options, disk []any) core.Core {
 		var all saved
 		for _, record := range disk {
@@ -167,9 +168,26 @@ func simMessages(messages []raft.Message) []core.Message {
 }
 
 func simMessage(m raft.Message) core.Message {
-	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
+	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term), RPC: simRPC(m)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)
 	}
 	return s
+}
+
+// simRPC returns what the referee needs to know of a message.
+func simRPC(m raft.Message) core.RPC {
+	if a := m.AppendEntries; a != nil {
+		return core.RPC{
+			Kind:         core.AppendEntries,
+			Index:        uint64(a.PrevLogIndex),
+			Term:         uint64(a.PrevLogTerm),
+			Entries:      simEntries(a.Entries),
+			LeaderCommit: uint64(a.LeaderCommit),
+		}
+	}
+	if reply := m.AppendEntriesReply; reply != nil {
+		return core.RPC{Kind: core.AppendEntriesReply, Success: reply.Success}
+	}
+	return core.RPC{}
 }

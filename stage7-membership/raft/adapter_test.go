@@ -13,6 +13,7 @@ import (
 
 // algorithm connects this stage's core to the simulator.
 var algorithm = core.Algorithm{
+	Refereed: true,
 	Start: func(o core.Options, disk []any) core.Core {
 		var all saved
 		for _, record := range disk {
@@ -201,6 +202,7 @@ func (a *adapter) Ready() (core.Ready, bool) {
 			record.HardState = *rd.HardState
 		}
 		s.Save = &core.Save{Record: record, Term: uint64(record.HardState.Term), Entries: simEntries(rd.Entries)}
+		s.Save.VotedFor = record.HardState.VotedFor
 		if rd.Snapshot != nil {
 			s.Save.Snapshot = &core.Snapshot{
 				Index:  uint64(rd.Snapshot.LastIncludedIndex),
@@ -324,7 +326,7 @@ func simMessages(messages []raft.Message) []core.Message {
 }
 
 func simMessage(m raft.Message) core.Message {
-	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term)}
+	s := core.Message{From: m.From, To: m.To, Body: m, Term: uint64(m.Term), RPC: simRPC(m)}
 	if reply := m.AppendEntriesReply; reply != nil && reply.Success {
 		s.Appended = uint64(reply.Index)
 	}
@@ -338,4 +340,34 @@ func simMessage(m raft.Message) core.Message {
 		s.Vote = m.To
 	}
 	return s
+}
+
+// simRPC returns what the referee needs to know of a message.
+func simRPC(m raft.Message) core.RPC {
+	if a := m.AppendEntries; a != nil {
+		return core.RPC{
+			Kind:         core.AppendEntries,
+			Index:        uint64(a.PrevLogIndex),
+			Term:         uint64(a.PrevLogTerm),
+			Entries:      simEntries(a.Entries),
+			LeaderCommit: uint64(a.LeaderCommit),
+			Round:        a.Round,
+		}
+	}
+	if reply := m.AppendEntriesReply; reply != nil {
+		return core.RPC{Kind: core.AppendEntriesReply, Success: reply.Success, Round: reply.Round}
+	}
+	if v := m.RequestVote; v != nil && !v.PreVote {
+		return core.RPC{Kind: core.RequestVote, Index: uint64(v.LastLogIndex), Term: uint64(v.LastLogTerm)}
+	}
+	if reply := m.RequestVoteReply; reply != nil && !reply.PreVote {
+		return core.RPC{Kind: core.RequestVoteReply, Success: reply.Granted}
+	}
+	if s := m.InstallSnapshot; s != nil {
+		return core.RPC{Kind: core.InstallSnapshot, Index: uint64(s.LastIncludedIndex), Round: s.Round}
+	}
+	if reply := m.InstallSnapshotReply; reply != nil {
+		return core.RPC{Kind: core.InstallSnapshotReply, Round: reply.Round}
+	}
+	return core.RPC{Kind: core.Other}
 }

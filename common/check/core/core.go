@@ -10,7 +10,7 @@ import (
 )
 
 // An Algorithm adapts a consensus algorithm to the checkers, which know terms, logs, leaders and messages, but not
-// what's in a message or on a disk.
+// how a message or a disk is encoded.
 type Algorithm struct {
 	// Start returns the core of a node that restarts with these records on its disk, oldest first.
 	Start func(o Options, disk []any) Core
@@ -18,6 +18,8 @@ type Algorithm struct {
 	Record func(term uint64, entries []Entry) any
 	// Message parses a message as nodes write it on the wire.
 	Message func(text string) (Message, error)
+	// Refereed says that it's Raft: messages have their RPC, and the simulator's referee judges each call.
+	Refereed bool
 	// Elects says that nodes elect their leader. An operator can start an election on any node at any time, and every
 	// property must hold. The cores are Readers.
 	Elects bool
@@ -78,8 +80,12 @@ type Core interface {
 	Log() []Entry
 }
 
-// Leader is the role of a leader in its State.
-const Leader = "leader"
+// The roles in a State.
+const (
+	Follower  = "follower"
+	Candidate = "candidate"
+	Leader    = "leader"
+)
 
 // A Reader is a Core with linearizable reads. A read may be served once the entry at index is applied and AckedRound
 // has reached round in the same term.
@@ -148,6 +154,8 @@ type Save struct {
 	// Term is the new current term, 0 if unchanged. Entries replace the log from their first index on.
 	Term    uint64
 	Entries []Entry
+	// VotedFor is the vote in Term, unless that's 0.
+	VotedFor string
 	// Snapshot replaces the state machine, and everything in the log before Entries.
 	Snapshot *Snapshot
 	// Compacted says that Entries are all that remains of the log.
@@ -190,7 +198,34 @@ type Message struct {
 	Appended uint64
 	// Vote, if not empty, is the node that gets the sender's vote in Term.
 	Vote string
+	RPC  RPC `modelcheck:"-"`
 }
+
+// An RPC is what's in a message, in the terms of Figure 2.
+type RPC struct {
+	Kind Kind
+	// Index and Term are the position of a candidate's last entry, of a snapshot's, or of the one before Entries.
+	Index, Term  uint64
+	Entries      []Entry
+	LeaderCommit uint64
+	// Success says that a vote is granted, or that entries are accepted.
+	Success bool
+	Round   uint64
+}
+
+// A Kind of message is the name of its body, or "" if it has none.
+type Kind string
+
+// The kinds of messages. Other is one that isn't in the paper, such as a pre-vote.
+const (
+	RequestVote          Kind = "RequestVote"
+	RequestVoteReply     Kind = "RequestVoteReply"
+	AppendEntries        Kind = "AppendEntries"
+	AppendEntriesReply   Kind = "AppendEntriesReply"
+	InstallSnapshot      Kind = "InstallSnapshot"
+	InstallSnapshotReply Kind = "InstallSnapshotReply"
+	Other                Kind = "other"
+)
 
 // Traced returns the message as a trace has it. Its fate is "" unless it's an unusual one, such as "LOST".
 func (m Message) Traced(fate string) trace.Message {

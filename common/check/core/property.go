@@ -19,6 +19,8 @@ const (
 
 // What they depend on, and what clients rely on.
 const (
+	// Rules: each call of a core does what Figure 2 says. Package referee checks that.
+	Rules Property = "Rules"
 	// Durability: a committed entry is on the disks of a majority. Nodes that know the term in which it was committed
 	// keep it.
 	Durability Property = "Durability"

@@ -26,18 +26,33 @@ func (c *checker) persisted(n *node, s *core.Save) {
 		c.installed(n, *s.Snapshot)
 	}
 
-	if len(s.Entries) > 0 {
-		first := s.Entries[0].Position()
+	if entries := n.changes(s.Entries); len(entries) > 0 {
+		first := entries[0].Position()
 		if int(first.Index) <= n.base || int(first.Index) > len(n.chain)+1 {
 			c.violated(core.Persistence, "%s persists %v, but not the entry before it", n.id, first)
 			return
 		}
 		c.truncated(n, first)
-		for _, e := range s.Entries {
+		for _, e := range entries {
 			c.appended(n, e)
 		}
 	}
 	c.keepsCommitted(n, knownTerm)
+}
+
+// changes returns the entries of a Save without those at its start that are on the disk already. A core may save those
+// again. If the last one is, and replaces more, it's a change.
+func (n *node) changes(entries []core.Entry) []core.Entry {
+	for len(entries) > 0 && n.has(entries[0]) {
+		e := entries[0]
+		continues := len(entries) > 1 && entries[1].Index == e.Index+1
+		endsLog := len(entries) == 1 && int(e.Index) == len(n.chain)
+		if !continues && !endsLog || int(e.Index) <= n.base {
+			break
+		}
+		entries = entries[1:]
+	}
+	return entries
 }
 
 // truncated notes that a node's log ends before the first of its new entries.

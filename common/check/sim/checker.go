@@ -2,9 +2,13 @@ package sim
 
 import (
 	"fmt"
+	"regexp"
+	"runtime/debug"
 	"slices"
+	"strings"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/referee"
 	"raftworkbook/common/node/trace"
 )
 
@@ -32,7 +36,10 @@ type checker struct {
 	unsafe     bool    // failover is unsafe, at least until the faults end
 	event      int     // the number of the current one
 	violations []Violation
-	failed     bool // a property is violated that must hold
+	failed     bool      // a property is violated that must hold
+	failure    Violation // the first such violation
+
+	referee *referee.Referee // nil if there's none
 
 	seen      map[trace.Position]prefix // the log up to each position of any log
 	committed []commit                  // by index
@@ -68,13 +75,55 @@ func newChecker(nodes []*node, unsafe bool) checker {
 
 // violated notes the first violation of each property. The run goes on if no algorithm could have kept it.
 func (c *checker) violated(p core.Property, format string, args ...any) {
+	if c.hasViolated(p) {
+		return
+	}
+	v := Violation{Property: p, Event: c.event, Text: fmt.Sprintf(format, args...)}
+	c.violations = append(c.violations, v)
+
 	excused := c.unsafe && slices.Contains(needSafeFailover, p)
-	if !excused {
+	if !excused && !c.failed {
 		c.failed = true
+		c.failure = v
 	}
-	if !c.hasViolated(p) {
-		c.violations = append(c.violations, Violation{Property: p, Event: c.event, Text: fmt.Sprintf(format, args...)})
+}
+
+// callReferee lets a referee judge the cores that start from now on, if the algorithm is Raft.
+func (c *checker) callReferee(a core.Algorithm, l Level) {
+	if !a.Refereed {
+		return
 	}
+
+	demands := referee.Demands{Saves: l.has(Restarts), Quorum: l.has(Quorum), Rounds: a.Elects && l.has(Reads)}
+	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
+}
+
+// isFouled reports whether the referee has seen a wrong step. What follows from that isn't worth watching.
+func (c *checker) isFouled() bool { return c.failed && c.failure.Property == core.Rules }
+
+// frame matches a call in a stack: its function without the package, and its place.
+var frame = regexp.MustCompile(`(?m)^\S*?\.(\S+)\(.*\)\n\t(\S+:\d+)`)
+
+// catchPanic is deferred. It turns a panic into a violation, with the calls that led to it inside the core. A text that
+// begins with ✗ explains itself.
+func (c *checker) catchPanic() {
+	p := recover()
+	if p == nil {
+		return
+	}
+	text, explained := strings.CutPrefix(fmt.Sprint(p), "✗ ")
+
+	_, stack, _ := strings.Cut(string(debug.Stack()), "\npanic(")
+	for _, call := range frame.FindAllStringSubmatch(stack, 8) {
+		function, place := call[1], call[2]
+		if explained || strings.Contains(place, "adapter_test.go") || strings.Contains(place, "/check/sim/") {
+			break
+		}
+		if !strings.Contains(place, "runtime/") {
+			text += fmt.Sprintf("\n    %s, in %s", place, function)
+		}
+	}
+	c.violated(core.NoPanic, "%s", text)
 }
 
 func (c *checker) hasViolated(p core.Property) bool {

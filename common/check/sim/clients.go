@@ -12,6 +12,7 @@ type clients struct {
 	// lastFaulty is how many requests there were when the faults ended. done says that a later one was acknowledged.
 	lastFaulty int
 	done       bool
+	extra      int // commands since done
 	// served says that a read was served after that.
 	served bool
 	// seen is the highest commit index that any client knows.
@@ -42,12 +43,12 @@ type waiter struct {
 
 // sendRequest sends a read or some commands, usually to the leader.
 func (s *simulation) sendRequest() {
-	if s.healed {
+	if s.healed || !s.level.has(OneLeader) {
 		return
 	}
 
 	n := s.pickNode(6)
-	if s.algorithm.Elects && s.rand.IntN(2) == 0 {
+	if s.hasReads() && s.rand.IntN(2) == 0 {
 		s.sendRead(n)
 		return
 	}
@@ -57,19 +58,30 @@ func (s *simulation) sendRequest() {
 // sendLastRequest sends what a cluster must serve once the faults have ended: a command, and then a read.
 func (s *simulation) sendLastRequest() {
 	leader := s.operator.leader
-	if leader == nil {
+	if leader == nil || !s.level.has(OneLeader) {
 		return
 	}
 
-	if !s.clients.done {
+	// Without a no-op, a leader needs a command of its own term to commit the rest of its log (§5.4.2).
+	needsCommand := !s.level.has(Quorum) && leader.state.LastTerm != leader.state.Term
+	switch {
+	case !s.clients.done:
 		s.sendCommands(leader, 1)
-	} else if s.owesRead() {
+	case needsCommand && s.clients.extra < maxExtra:
+		s.clients.extra++
+		s.sendCommands(leader, 1)
+	case s.owesRead():
 		s.sendRead(leader)
 	}
 }
 
+// maxExtra bounds the commands that stand in for no-ops. Each is progress, so a run with endless elections wouldn't end.
+const maxExtra = 20
+
+func (s *simulation) hasReads() bool { return s.algorithm.Elects && s.level.has(Reads) }
+
 // owesRead reports whether the last read is still to be served. A core that serves none would pass all checks of reads.
-func (s *simulation) owesRead() bool { return s.algorithm.Elects && !s.clients.served }
+func (s *simulation) owesRead() bool { return s.hasReads() && !s.clients.served }
 
 func (s *simulation) sendRead(n *node) {
 	atLeast := s.clients.seen

@@ -18,6 +18,8 @@ type conditions struct {
 	Options core.Options
 	// FaultsEnd is when all faults end.
 	FaultsEnd time.Duration
+	// FaultyEvents ends the faults of a busy run early, because another seed shows more than a longer run.
+	FaultyEvents int
 
 	// The network: the chance that a message is lost, duplicated or late, the usual delay, and the extra delay of late
 	// messages. InOrder links don't reorder messages.
@@ -87,7 +89,8 @@ func drawConditions(r *rand.Rand) conditions {
 			MaxInflight:    oneOf(r, 64, 1+r.IntN(4)),
 			KeepBytes:      oneOf(r, 0, r.IntN(20), 1<<20),
 		},
-		FaultsEnd: span{time.Second, 4 * time.Second}.draw(r),
+		FaultsEnd:    span{time.Second, 4 * time.Second}.draw(r),
+		FaultyEvents: 10_000,
 
 		Loss:      oneOf(r, 0, chance(r.IntN(300))),
 		Duplicate: oneOf(r, 0, chance(r.IntN(300))),

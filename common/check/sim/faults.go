@@ -112,6 +112,8 @@ func (s *simulation) kill(n *node) {
 		s.checker.compareWithDisk(n)
 	} else if s.rand.IntN(2) == 0 {
 		n.save(&s.checker, n.current.Save)
+	} else {
+		n.diary.losesSave()
 	}
 
 	s.note(n.id, "crash", "")
@@ -143,7 +145,11 @@ func (s *simulation) heal() {
 	s.healedAt = s.now
 	s.progressAt = s.now
 	s.clients.lastFaulty = len(s.clients.requests)
+	s.repair = newRepair(s.nodes)
 	s.note("all", "heal", "")
+	if s.story != nil {
+		s.story.faulty = len(s.story.steps)
+	}
 
 	s.endFaults()
 	s.network = network{}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,6 +20,10 @@ func (s *simulation) watchRecovery() {
 		s.watchStableLeader()
 		return
 	}
+	if s.level == Elections {
+		s.recovered = s.healed && s.agreeOnLeader()
+		return
+	}
 	if !s.clients.done || s.owesRead() {
 		return
 	}
@@ -34,6 +39,66 @@ func (s *simulation) watchRecovery() {
 	if s.now > lastLateMessage+stablePeriod {
 		s.stableSince = s.now
 		s.stableTerm = s.operator.leader.state.Term
+	}
+}
+
+// agreeOnLeader reports whether there's a leader, and all nodes know it.
+func (s *simulation) agreeOnLeader() bool {
+	leader := s.leader()
+	return leader != nil && !slices.ContainsFunc(s.nodes, func(n *node) bool {
+		return n.state.Leader != leader.id || n.state.Term != leader.state.Term
+	})
+}
+
+// A repair is what the nodes have sent since the faults ended.
+type repair struct {
+	backlog uint64           // the length of the longest log at that moment
+	tried   map[attempt]bool // up to backlog
+	terms   map[*node]uint64 // at that moment
+	sent    map[channel]*traffic
+}
+
+// An attempt is a follower, and the index after which a leader has sent it entries.
+type attempt struct {
+	to   string
+	prev uint64
+}
+
+// A channel carries one kind of message from one node to another.
+type channel struct {
+	from, to string
+	kind     core.Kind
+}
+
+// A traffic is what has gone through a channel.
+type traffic struct {
+	count int
+	last  *core.Message
+	at    time.Duration
+}
+
+func newRepair(nodes []*node) repair {
+	r := repair{tried: map[attempt]bool{}, terms: map[*node]uint64{}, sent: map[channel]*traffic{}}
+	for _, n := range nodes {
+		r.backlog = max(r.backlog, uint64(len(n.chain)))
+		r.terms[n] = n.term
+	}
+	return r
+}
+
+// noteRepair notes a message in a healthy cluster. A leader may move nextIndex by as little as one entry for each
+// heartbeat, so each new place that it tries is progress.
+func (s *simulation) noteRepair(m *core.Message) {
+	try := attempt{to: m.To, prev: m.RPC.Index}
+	if m.RPC.Kind == core.AppendEntries && try.prev <= s.repair.backlog && !s.repair.tried[try] {
+		s.repair.tried[try] = true
+		s.progressAt = s.now
+	}
+
+	if s.traced {
+		c := channel{from: m.From, to: m.To, kind: m.RPC.Kind}
+		before := cmp.Or(s.repair.sent[c], &traffic{})
+		s.repair.sent[c] = &traffic{count: before.count + 1, last: m, at: s.now}
 	}
 }
 
@@ -110,6 +175,9 @@ func (s *simulation) checkProgress() {
 	c := &s.checker
 	leader := s.operator.leader
 	switch {
+	case s.recovered:
+	case s.level == Elections:
+		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", s.recoveryTime())
 	case !s.clients.done && s.deaf != nil:
 		c.violated(core.Liveness, "nothing new is committed for %v while %s can send but not receive",
 			s.recoveryTime(), s.deaf.id)

@@ -42,6 +42,7 @@ func (s *simulation) found(founder *node) {
 // loseDisk stops a node for good. A successor starts with its name and address, an empty disk and a new ID.
 func (s *simulation) loseDisk(n *node) {
 	s.kill(n)
+	n.diary.add(step{action: loseDisk})
 	n.lost = true
 	n.incarnation++ // if it was down already, it mustn't restart
 	s.note(n.id, "lose", "its disk")

@@ -13,7 +13,7 @@ import (
 type Manual struct {
 	algorithm core.Algorithm
 	driver    Driver
-	checker   checker
+	checker   *checker
 }
 
 // A Driver gets the output of a Manual cluster.
@@ -27,7 +27,7 @@ type Driver interface {
 // NewManual returns a cluster without nodes. If members can change, voters are the configuration of a log that has
 // none. They may be nil.
 func NewManual(a core.Algorithm, voters []string, d Driver) *Manual {
-	c := &Manual{algorithm: a, driver: d, checker: newChecker(nil, false)}
+	c := &Manual{algorithm: a, driver: d, checker: new(newChecker(nil, false))}
 	if a.ChangesMembers() {
 		c.checker.configs[prefix{}] = core.Config{Voters: voters}
 	}
@@ -48,6 +48,8 @@ func (c *Manual) Add(id string) *ManualNode {
 type ManualNode struct {
 	cluster *Manual
 	node    *node
+
+	losesSave bool // it crashes when it next saves something
 }
 
 // ID returns the ID that the node was added with.
@@ -62,12 +64,12 @@ func (m *ManualNode) Applied() (index, hash uint64) { return m.node.machine.Inde
 // SetDisk stops the node, and replaces all that's on its disk.
 func (m *ManualNode) SetDisk(s core.Save) {
 	*m.node = node{replica: replica{id: m.node.id, traced: true}}
-	m.node.save(&m.cluster.checker, &s)
+	m.node.save(m.cluster.checker, &s)
 }
 
 // Start starts the node from its disk. It returns the event for that, and doesn't record it.
 func (m *ManualNode) Start(o core.Options) trace.Event {
-	e := m.node.start(m.cluster.algorithm, o)
+	e := m.node.start(m.cluster.algorithm, o, m.cluster.checker.referee)
 	m.cluster.checker.started(m.node)
 	return e
 }
@@ -99,7 +101,14 @@ func (m *ManualNode) Snapshot() {
 	m.node.persistSnapshot(m.cluster.algorithm, snapshot)
 	m.note("persist", snapshot.String())
 
-	rd, _, e := m.node.compact(snapshot)
+	m.node.snapshotted = &snapshot
+	m.compact()
+}
+
+// compact tells the core of the snapshot that has been saved.
+func (m *ManualNode) compact() {
+	rd, _, e := m.node.compact(*m.node.snapshotted)
+	m.node.snapshotted = nil
 	m.complete(rd, e)
 	m.work()
 }
@@ -147,11 +156,17 @@ func (m *ManualNode) input(call func()) {
 
 // work lets the node take its inputs and do what its core wants, until there's nothing left.
 func (m *ManualNode) work() {
-	m.node.takeInputs(&m.cluster.checker)
-	for {
+	m.node.takeInputs(m.cluster.checker)
+	for readies := 0; ; readies++ {
+		m.node.checkReadies(readies)
 		rd, more, e := m.node.ready()
+		if m.losesSave && rd.Save != nil {
+			m.crashWhileSaving(rd, e)
+			return
+		}
+
 		m.complete(rd, e)
-		if !more {
+		if !more || m.cluster.checker.isFouled() {
 			break
 		}
 	}
@@ -168,7 +183,7 @@ func (m *ManualNode) work() {
 
 // complete does what a Ready says, and records its event if there is one.
 func (m *ManualNode) complete(rd core.Ready, e *trace.Event) {
-	c := &m.cluster.checker
+	c := m.cluster.checker
 	c.stepped(m.node)
 	c.sending(m.node, rd.Appends)
 	if rd.Save != nil {
@@ -177,15 +192,30 @@ func (m *ManualNode) complete(rd core.Ready, e *trace.Event) {
 	c.upToDate(m.node)
 	c.sending(m.node, rd.Messages)
 	m.node.apply(c, rd)
+	m.send(slices.Concat(rd.Appends, rd.Messages), e)
+}
 
-	if e == nil {
-		return
-	}
-	for _, message := range slices.Concat(rd.Appends, rd.Messages) {
+// crashWhileSaving does only what a Ready wants done before it's saved.
+func (m *ManualNode) crashWhileSaving(rd core.Ready, e *trace.Event) {
+	m.cluster.checker.stepped(m.node)
+	m.cluster.checker.sending(m.node, rd.Appends)
+	m.send(rd.Appends, e)
+
+	m.node.crash()
+	m.note("crash", "")
+}
+
+// send sends the messages of a step, and records its event if there is one.
+func (m *ManualNode) send(messages []core.Message, e *trace.Event) {
+	for _, message := range messages {
 		fate := m.cluster.driver.Send(message)
-		e.Send = append(e.Send, message.Traced(fate))
+		if e != nil {
+			e.Send = append(e.Send, message.Traced(fate))
+		}
 	}
-	m.cluster.driver.Record(*e)
+	if e != nil {
+		m.cluster.driver.Record(*e)
+	}
 }
 
 // note records something that isn't a step of the core.

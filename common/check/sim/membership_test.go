@@ -67,7 +67,7 @@ func TestFounding_OnlyFirstNodeHasEntry(t *testing.T) {
 
 // founded returns a simulation whose nodes have started, but haven't taken any input.
 func founded(seed uint64) *simulation {
-	s := newSimulation(toy.WithMembers(), seed, false, false)
+	s := safe(toy.WithMembers()).newSimulation(seed, false)
 	s.Batching = 1000
 	s.startCluster(s.nodes)
 	return s

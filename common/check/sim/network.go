@@ -41,6 +41,9 @@ func (s *simulation) send(n *node, messages []core.Message) {
 	s.checker.sending(n, messages)
 	for i := range messages {
 		m := &messages[i]
+		if s.healed {
+			s.noteRepair(m)
+		}
 		fate := s.transmit(n, m)
 		if n.event != nil && !n.event.Minor {
 			n.event.Send = append(n.event.Send, m.Traced(fate))

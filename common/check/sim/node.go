@@ -45,16 +45,22 @@ type volatile struct {
 func (s *simulation) start(n *node) {
 	n.incarnation++
 	o := s.Options
-	o.Random = s.rand.IntN
+	o.Random = func(limit int) int { return n.diary.drawn(s.rand.IntN(limit)) }
+	if s.story != nil && n.diary == nil {
+		n.diary = s.story.add(n)
+	}
 	if s.algorithm.ChangesMembers() {
 		o.Nodes = nil // they're on disk
 	}
 
-	e := n.replica.start(s.algorithm, o)
+	e := n.replica.start(s.algorithm, o, s.checker.referee)
 	n.waiting = map[uint64]waiter{}
 	s.checker.started(n)
 	s.record(&e)
+	s.startClock(n)
+}
 
+func (s *simulation) startClock(n *node) {
 	s.afterOn(n, around(s.rand, tick), func() { s.tick(n) })
 }
 
@@ -83,12 +89,16 @@ func (s *simulation) input(n *node, call func()) {
 // maxReadies is how many Readies in a row a correct core never has at one moment.
 const maxReadies = 100_000
 
+func (n *node) checkReadies(inARow int) {
+	if inARow == maxReadies {
+		panic(n.id + " has a Ready without end")
+	}
+}
+
 // work runs a node's event loop until it has nothing to do or has to wait.
 func (s *simulation) work(n *node) {
-	for readies := 0; n.isUp() && !n.isWaiting(); readies++ {
-		if readies == maxReadies {
-			panic(n.id + " has a Ready without end")
-		}
+	for readies := 0; n.isUp() && !n.isWaiting() && !s.checker.isFouled(); readies++ {
+		n.checkReadies(readies)
 
 		switch {
 		case n.saved:

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"raftworkbook/common/check/core"
 )
@@ -18,6 +19,8 @@ type operator struct {
 	leader *node
 	// term is higher than that of any node.
 	term uint64
+	// nextElection is the earliest time for another election, at the level OneLeader.
+	nextElection time.Duration
 }
 
 // checkCluster lets the operator look at the cluster, and act.
@@ -28,6 +31,9 @@ func (s *simulation) checkCluster() {
 	}
 
 	switch {
+	case s.level == OneLeader:
+		s.findLeader()
+		s.electFirstNode()
 	case s.algorithm.Elects:
 		s.findLeader()
 		s.disturb()

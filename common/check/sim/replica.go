@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/referee"
 	"raftworkbook/common/node/trace"
 )
 
@@ -13,16 +14,20 @@ import (
 type replica struct {
 	id      string
 	core    core.Core // nil while the node is down
+	calls   core.Core // the same, behind the referee if there is one
 	machine machine
 	reads   []pendingRead
 
 	disk     []any
+	votedFor string        // on disk
 	snapshot core.Snapshot // the latest on disk
 
 	traced bool
 	brief  bool          // of heartbeats that change nothing, the event has only the timer
 	inputs []trace.Input // since the last event
 	before trace.State   // at the last event
+
+	diary *diary // nil unless the run is written down
 }
 
 // A pendingRead waits until the node may serve it: see Reader.
@@ -39,11 +44,16 @@ func (r pendingRead) String() string {
 }
 
 // start starts or restarts the node and returns the event for it.
-func (r *replica) start(a core.Algorithm, o core.Options) trace.Event {
+func (r *replica) start(a core.Algorithm, o core.Options, judge *referee.Referee) trace.Event {
+	r.diary.add(step{action: restart})
 	o.ID = r.id
 	o.Explain = r.traced
 	r.machine, _ = restore(r.snapshot)
 	r.core = a.Start(o, r.disk)
+	r.calls = r.core
+	if judge != nil {
+		r.calls = judge.Watch(r.core, o, r.votedFor)
+	}
 	r.before = r.core.State()
 
 	e := trace.Event{Node: r.id, Inputs: []trace.Input{{Kind: "start"}}, After: r.before}
@@ -54,7 +64,9 @@ func (r *replica) start(a core.Algorithm, o core.Options) trace.Event {
 }
 
 func (r *replica) crash() {
+	r.diary.add(step{action: crash})
 	r.core = nil
+	r.calls = nil
 	r.inputs = nil
 	r.reads = nil
 }
@@ -73,40 +85,48 @@ func (r *replica) recv(m *core.Message) {
 	if r.traced {
 		r.inputs = append(r.inputs, trace.Received(m.Traced("")))
 	}
-	r.core.Step(*m)
+	r.diary.receive(m)
+	r.calls.Step(*m)
 }
 
 func (r *replica) tick() {
 	r.note("tick", "")
-	r.core.Tick()
+	r.diary.tick(r.core)
+	r.calls.Tick()
+	r.diary.ticked(r.core)
 }
 
 func (r *replica) lead(after uint64) {
 	r.note("lead", "")
-	r.core.Lead(after)
+	r.diary.input(step{action: lead, after: after})
+	r.calls.Lead(after)
 }
 
 func (r *replica) propose(command []byte) (index, term uint64, err error) {
-	index, term, err = r.core.Propose(command)
+	r.diary.input(step{action: propose, command: command})
+	index, term, err = r.calls.Propose(command)
 	r.note("propose", "%s: %v", command, result(trace.Position{Index: index, Term: term}, err))
 	return index, term, err
 }
 
 func (r *replica) read(atLeast uint64) {
-	round, index, err := r.core.(core.Reader).ReadIndex()
-	read := pendingRead{term: r.core.State().Term, round: round, index: index, atLeast: atLeast}
-	r.note("read", "%v", result(read, err))
+	r.diary.input(step{action: read})
+	round, index, err := r.calls.(core.Reader).ReadIndex()
+	pending := pendingRead{term: r.core.State().Term, round: round, index: index, atLeast: atLeast}
+	r.note("read", "%v", result(pending, err))
 	if err == nil {
-		r.reads = append(r.reads, read)
+		r.reads = append(r.reads, pending)
 	}
 }
 
 func (r *replica) change(voters []string) {
+	r.diary.input(step{action: change, nodes: voters})
 	err := r.core.(core.Changer).ChangeMembers(voters)
 	r.note("change", "%s: %v", strings.Join(voters, " "), result("ok", err))
 }
 
 func (r *replica) transfer(to string) {
+	r.diary.input(step{action: transfer, nodes: []string{to}})
 	err := r.core.(core.Changer).TransferLeadership(to)
 	r.note("transfer", "%s: %v", to, result("ok", err))
 }
@@ -144,6 +164,7 @@ func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost b
 
 // takeSnapshot returns a snapshot of the state machine, at the position that the core reports.
 func (r *replica) takeSnapshot(padding int) core.Snapshot {
+	r.diary.add(step{action: takeSnapshot, count: padding})
 	s := r.machine.snapshot(padding)
 	s.Index, s.Term = r.core.(core.Snapshotter).Applied()
 	if c, ok := r.core.(core.Changer); ok {
@@ -155,6 +176,9 @@ func (r *replica) takeSnapshot(padding int) core.Snapshot {
 // persist writes what the core wants on disk.
 func (r *replica) persist(s *core.Save) {
 	r.disk = append(r.disk, s.Record)
+	if s.Term != 0 {
+		r.votedFor = s.VotedFor
+	}
 	if s.Snapshot != nil {
 		r.snapshot = *s.Snapshot
 	}
@@ -162,6 +186,7 @@ func (r *replica) persist(s *core.Save) {
 
 // persistSnapshot writes a snapshot that this node took, unless a newer one is on disk.
 func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
+	r.diary.add(step{action: saveSnapshot})
 	if s.Index > r.snapshot.Index {
 		r.disk = append(r.disk, a.Snapshot(s))
 		r.snapshot = s
@@ -171,6 +196,7 @@ func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 // compact tells the core that a snapshot is on disk, and returns what to do then.
 func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Event) {
 	r.note("compact", "%v", s)
+	r.diary.add(step{action: compact})
 	rd.Save = r.core.(core.Snapshotter).Compact(s)
 	ok = rd.Save != nil
 	return rd, ok, r.describe(rd, ok)
@@ -178,10 +204,11 @@ func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Eve
 
 // ready asks the core what to do. The event doesn't list the messages yet, because their fate isn't known.
 func (r *replica) ready() (rd core.Ready, ok bool, e *trace.Event) {
-	rd, ok = r.core.Ready()
+	rd, ok = r.calls.Ready()
 	// A core may range over a map. With a fixed order of receivers, the same seed still gives the same run.
 	slices.SortStableFunc(rd.Appends, byReceiver)
 	slices.SortStableFunc(rd.Messages, byReceiver)
+	r.diary.ready(rd)
 	return rd, ok, r.describe(rd, ok)
 }
 

@@ -7,25 +7,19 @@ import (
 	"path"
 	"reflect"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"raftworkbook/common/check/core"
-	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/player"
-	"raftworkbook/common/web/recording"
 )
-
-// lastEvents is how many events a report shows. Its page has all of them.
-const lastEvents = 3
 
 // Run runs the seeds from 1 to count, or a single one unless that's 0, and requires that every property holds.
 // Failovers by the operator are safe.
 func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
-	covered, _ := runSeeds(t, a, count, single, false)
+	covered, _ := setup{algorithm: a}.runSeeds(t, packagePath(a), count, single)
 	return covered
 }
 
@@ -33,7 +27,7 @@ func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 // properties that don't depend on the operator must hold.
 func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 	t.Helper()
-	_, lost := runSeeds(t, a, count, single, true)
+	_, lost := setup{algorithm: a, unsafe: true}.runSeeds(t, packagePath(a), count, single)
 	if lost != "" {
 		t.Log(lost)
 	} else if single == 0 {
@@ -41,8 +35,19 @@ func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 	}
 }
 
+// RunLevel is Run for a core that's being written. The algorithm elects, and has neither snapshots nor membership
+// changes.
+func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64) {
+	t.Helper()
+	u := setup{algorithm: a, level: l}
+	if !l.has(Restarts) {
+		u.algorithm = withoutSaves(a)
+	}
+	u.runSeeds(t, packagePath(a), count, single)
+}
+
 // runSeeds ends the test at the first failure. It returns the first write that was lost for lack of safe failover.
-func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe bool) (covered Coverage, lost string) {
+func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
 	first := uint64(1)
 	last := uint64(count)
@@ -54,13 +59,15 @@ func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe b
 	start := time.Now()
 	events := 0
 	for seed := first; seed <= last; seed++ {
-		s := simulate(a, seed, unsafe, false)
-		again := simulate(a, seed, unsafe, false)
-		if again.checksum != s.checksum {
-			s.checker.violated(core.Determinism, "a second run of the seed differs")
+		s := u.simulate(seed, false)
+		if seed%4 == first%4 && u.simulate(seed, false).checksum != s.checksum {
+			s.checker.violated(core.Determinism, "a second run of the seed differs; a core may use no clock, no global "+
+				"variable, no random numbers but those of Options.Random, and mustn't depend on the order of a map")
 		}
 		if s.checker.failed {
-			t.Fatal(s.report(simulate(a, seed, unsafe, true)))
+			r := u.shortestReport(s, last)
+			t.Fatalf("\n%s\n  To replay it: go test %s -run %s -seed=%d\n  %s", r.text, pkg, t.Name(), r.seed,
+				player.Save(r.recording))
 		}
 
 		for _, v := range s.checker.violations {
@@ -77,42 +84,6 @@ func runSeeds(t testing.TB, a core.Algorithm, count int, single uint64, unsafe b
 
 	t.Logf("%d seeds, %d events in %v", last-first+1, events, time.Since(start).Round(time.Millisecond))
 	return covered, lost
-}
-
-// report describes the failure of a seed, with the trace of another run.
-func (s *simulation) report(traced *simulation) string {
-	v := s.checker.violations[len(s.checker.violations)-1]
-	replay := fmt.Sprintf("go test %s -run Sim -seed=%d", packagePath(s.algorithm), s.seed)
-	text := fmt.Sprintf("\n✗ %s is violated: %s\n", v.Property, trace.Names(v.Text))
-	text += fmt.Sprintf("  To replay it: %s\n", replay)
-	text += fmt.Sprintf("  The simulator found that at event %d of seed %d. The last events:\n", v.Event, s.seed)
-
-	text += traced.text(lastEvents)
-	if !slices.Contains(traced.checker.violations, v) {
-		text += "The trace is of a different run: the algorithm isn't deterministic, " +
-			"or does something else when it explains itself.\n"
-	}
-
-	return text + player.Save(traced.recording()) + "\n"
-}
-
-// recording is the trace for the page.
-func (s *simulation) recording() *recording.Recording {
-	title := fmt.Sprintf("Seed %d", s.seed)
-	t := recording.NewTranscript(recording.Cluster{Title: title, Features: s.algorithm.Features()})
-	for _, e := range s.trace {
-		t.Step(*e)
-	}
-	return t.Recording
-}
-
-// text is the end of the trace as text.
-func (s *simulation) text(events int) string {
-	var b strings.Builder
-	for _, e := range s.trace[max(0, len(s.trace)-events):] {
-		b.WriteString(e.String())
-	}
-	return b.String()
 }
 
 // packagePath is the import path of the package that defines the algorithm, which is that of the test.

@@ -6,13 +6,15 @@
 // The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
 // the same seed always gives the same run.
 //
-// [Run] and [RunUnsafe] run many seeds as a test. A user controls a [Cluster], and a script a [Manual] one.
+// If the algorithm is Raft, package referee judges each call of a core too. A run that fails is shrunk to a short
+// story: see story.go and shrink.go.
+//
+// [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. A user controls a [Cluster], and a script a [Manual] one.
 package sim
 
 import (
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -20,12 +22,10 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// maxFaultyEvents ends the faults of a busy run early, because another seed shows more than a longer run.
-const maxFaultyEvents = 10_000
-
 // A simulation is the run of one seed.
 type simulation struct {
 	algorithm core.Algorithm
+	level     Level
 	seed      uint64
 	rand      *rand.Rand
 	conditions
@@ -42,6 +42,7 @@ type simulation struct {
 	healed               bool
 	healedAt, progressAt time.Duration
 	deaf                 *node // see DeafLeader; nil once it receives again
+	repair               repair
 	// Since stableSince, all nodes have been up to date, in stableTerm.
 	stableSince time.Duration
 	stableTerm  uint64
@@ -53,20 +54,29 @@ type simulation struct {
 	checksum uint64 // of everything that happened
 	traced   bool
 	trace    []*trace.Event
+	story    *story // nil unless the run is written down
 	// watch, if not nil, is called when a message arrives or gets lost.
 	watch func(m *core.Message, sent time.Duration, lost bool)
 }
 
+// A setup is what all seeds of a test have in common.
+type setup struct {
+	algorithm core.Algorithm
+	level     Level
+	unsafe    bool // failover
+}
+
 // simulate runs a seed.
-func simulate(a core.Algorithm, seed uint64, unsafe, traced bool) *simulation {
-	s := newSimulation(a, seed, unsafe, traced)
+func (u setup) simulate(seed uint64, traced bool) *simulation {
+	s := u.newSimulation(seed, traced)
 	s.run()
 	return s
 }
 
-func newSimulation(a core.Algorithm, seed uint64, unsafe, traced bool) *simulation {
+func (u setup) newSimulation(seed uint64, traced bool) *simulation {
+	a := u.algorithm
 	r := rand.New(rand.NewPCG(seed, 0))
-	s := &simulation{algorithm: a, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
+	s := &simulation{algorithm: a, level: u.level, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
 	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
 		s.DeafLeader = oneOf(r, true, false)
 	}
@@ -82,7 +92,9 @@ func newSimulation(a core.Algorithm, seed uint64, unsafe, traced bool) *simulati
 		s.FatalLosses = r.IntN(8) == 0
 	}
 
-	s.addNodes(ids, unsafe)
+	s.limitTo(u.level)
+	s.addNodes(ids, u.unsafe)
+	s.checker.callReferee(a, u.level)
 	return s
 }
 
@@ -128,11 +140,7 @@ func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
 
 // run runs events until a property is violated, or all faults have ended and the cluster has recovered or had its time.
 func (s *simulation) run() {
-	defer func() {
-		if p := recover(); p != nil {
-			s.checker.violated(core.NoPanic, "%v\n%s", p, debug.Stack())
-		}
-	}()
+	defer s.checker.catchPanic()
 
 	s.startCluster(s.nodes)
 	for range s.EarlyFaults {
@@ -143,17 +151,22 @@ func (s *simulation) run() {
 	s.repeat(s.CheckEvery, s.checkCluster)
 	s.repeat(s.FaultEvery, s.injectFault)
 
-	for !s.checker.failed {
-		s.watchRecovery()
-		timeIsUp := s.healed && s.now >= s.progressAt+s.recoveryTime()
-		if s.recovered || timeIsUp {
-			break
-		}
-		s.runNextEvent()
-	}
-
+	s.runEvents(s.recoveryTime())
 	if !s.checker.failed {
 		s.checkEnd()
+	}
+}
+
+// runEvents runs until a property is violated, the cluster has recovered, or it's healthy and has made no progress for
+// some time.
+func (s *simulation) runEvents(patience time.Duration) {
+	for !s.checker.failed {
+		s.watchRecovery()
+		timeIsUp := s.healed && s.now >= s.progressAt+patience
+		if s.recovered || timeIsUp {
+			return
+		}
+		s.runNextEvent()
 	}
 }
 
@@ -166,7 +179,7 @@ func (s *simulation) runNextEvent() {
 	s.hash(uint64(s.now))
 	e.do()
 
-	enoughFaults := s.now > s.FaultsEnd || s.events > maxFaultyEvents
+	enoughFaults := s.now > s.FaultsEnd || s.events > s.FaultyEvents
 	if enoughFaults && !s.healed {
 		s.heal()
 	}

@@ -17,10 +17,13 @@ import (
 
 func (v Violation) String() string { return string(v.Property) + ": " + v.Text }
 
+func safe(a core.Algorithm) setup     { return setup{algorithm: a} }
+func unsafely(a core.Algorithm) setup { return setup{algorithm: a, unsafe: true} }
+
 // violations runs seeds until a violation contains want, and returns all violations so far.
 func violations(a core.Algorithm, unsafe bool, want string) (all string) {
 	for seed := range uint64(200) {
-		for _, v := range simulate(a, seed, unsafe, false).checker.violations {
+		for _, v := range (setup{algorithm: a, unsafe: unsafe}).simulate(seed, false).checker.violations {
 			all += v.String() + "\n"
 			if strings.Contains(v.String(), want) {
 				return all
@@ -32,8 +35,8 @@ func violations(a core.Algorithm, unsafe bool, want string) (all string) {
 
 func TestSimulation_CorrectAlgorithmPasses(t *testing.T) {
 	for seed := range uint64(50) {
-		require.Empty(t, simulate(toy.Algorithm(""), seed, false, false).checker.violations, "seed %d", seed)
-		require.Empty(t, simulate(toy.WithSnapshots(""), seed, false, false).checker.violations,
+		require.Empty(t, safe(toy.Algorithm("")).simulate(seed, false).checker.violations, "seed %d", seed)
+		require.Empty(t, safe(toy.WithSnapshots("")).simulate(seed, false).checker.violations,
 			"seed %d, with snapshots", seed)
 	}
 }
@@ -102,10 +105,10 @@ func TestChecker_FindsEachSnapshotBug(t *testing.T) {
 
 func TestUnsafeFailover_ViolatesOnlyWhatItCan(t *testing.T) {
 	for seed := range uint64(50) {
-		s := simulate(toy.Algorithm(""), seed, true, false)
+		s := unsafely(toy.Algorithm("")).simulate(seed, false)
 		require.False(t, s.checker.failed, "seed %d: %v", seed, s.checker.violations)
 	}
-	require.True(t, simulate(toy.Algorithm("doesn't persist the term"), 1, true, false).checker.failed)
+	require.True(t, unsafely(toy.Algorithm("doesn't persist the term")).simulate(1, false).checker.failed)
 	for _, want := range []string{
 		"which was committed in term",
 		"commits in term",
@@ -163,12 +166,12 @@ func TestOutcomes_MatchTheFinalLog(t *testing.T) {
 
 func TestSeed_ReplaysExactly(t *testing.T) {
 	for seed := range uint64(5) {
-		first := simulate(toy.Algorithm(""), seed, false, true)
-		second := simulate(toy.Algorithm(""), seed, false, true)
+		first := safe(toy.Algorithm("")).simulate(seed, true)
+		second := safe(toy.Algorithm("")).simulate(seed, true)
 		require.Equal(t, first.text(first.events), second.text(second.events))
-		require.Equal(t, first.checksum, simulate(toy.Algorithm(""), seed, false, false).checksum,
+		require.Equal(t, first.checksum, safe(toy.Algorithm("")).simulate(seed, false).checksum,
 			"tracing changes nothing")
-		require.NotEqual(t, first.checksum, simulate(toy.Algorithm(""), seed+5, false, false).checksum)
+		require.NotEqual(t, first.checksum, safe(toy.Algorithm("")).simulate(seed+5, false).checksum)
 	}
 }
 
@@ -186,7 +189,7 @@ func TestSeed_OrderOfReceiversDoesNotMatter(t *testing.T) {
 	other := a
 	other.Start = func(o core.Options, disk []any) core.Core { return lastNodeFirst{a.Start(o, disk).(*toy.Core)} }
 	for seed := range uint64(5) {
-		require.Equal(t, simulate(a, seed, false, false).checksum, simulate(other, seed, false, false).checksum)
+		require.Equal(t, safe(a).simulate(seed, false).checksum, safe(other).simulate(seed, false).checksum)
 	}
 }
 
@@ -243,9 +246,9 @@ func TestRun_ReportsSeeds(t *testing.T) {
 		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
 		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
 		{"failure", "✗ Persist Before Send is violated: n", func(t testing.TB) { Run(t, broken, 3, 0) }},
-		{"replay command", "  To replay it: go test raftworkbook/common/check/sim -run Sim -seed=7\n",
+		{"replay command", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay_command -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
-		{"trace", "after     leader", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"story", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
 		{"unsafe failover", "was acknowledged, but isn't in the log",
 			func(t testing.TB) { RunUnsafe(t, toy.Algorithm(""), 20, 0) }},
@@ -263,15 +266,15 @@ func TestRun_ReportsSeeds(t *testing.T) {
 func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	a := toy.Algorithm("doesn't persist the term")
-	failed := simulate(a, 7, false, false)
-	require.NotContains(t, failed.report(simulate(a, 7, false, true)), "different run")
-	require.Contains(t, failed.report(simulate(toy.Algorithm(""), 7, false, true)), "different run")
+	failed := safe(a).simulate(7, false)
+	require.NotContains(t, failed.report(safe(a).simulate(7, true)).text, "different run")
+	require.Contains(t, failed.report(safe(toy.Algorithm("")).simulate(7, true)).text, "different run")
 }
 
 func TestSimulation_CoversAllEvents(t *testing.T) {
 	var b strings.Builder
 	for seed := range uint64(10) {
-		s := simulate(toy.WithSnapshots(""), seed, false, true)
+		s := safe(toy.WithSnapshots("")).simulate(seed, true)
 		b.WriteString(s.text(s.events))
 	}
 	for _, want := range []string{
@@ -285,7 +288,7 @@ func TestSimulation_CoversAllEvents(t *testing.T) {
 
 // A real event loop takes everything that has arrived before it asks for a Ready.
 func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
-	s := newSimulation(toy.Algorithm(""), 1, false, true)
+	s := safe(toy.Algorithm("")).newSimulation(1, true)
 	s.Batching = 1000
 	s.BatchDelay = span{time.Millisecond, time.Millisecond}
 	n := s.nodes[0]
@@ -332,8 +335,8 @@ func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 func TestConditions_CoverAllCombinations(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(500) {
-		c := newSimulation(toy.Algorithm(""), seed, false, false).conditions
-		require.Equal(t, c, newSimulation(toy.Algorithm(""), seed, false, false).conditions)
+		c := safe(toy.Algorithm("")).newSimulation(seed, false).conditions
+		require.Equal(t, c, safe(toy.Algorithm("")).newSimulation(seed, false).conditions)
 		for what, there := range map[string]bool{
 			"loss":           c.Loss > 0,
 			"duplicates":     c.Duplicate > 0,
@@ -384,7 +387,7 @@ func TestQueue_KeepsOrderAtTheSameTime(t *testing.T) {
 
 func TestNetwork_InOrderNeverReorders(t *testing.T) {
 	for _, inOrder := range []bool{true, false} {
-		s := newSimulation(toy.Algorithm(""), 1, false, true)
+		s := safe(toy.Algorithm("")).newSimulation(1, true)
 		s.conditions = conditions{Delay: span{1, time.Second}, InOrder: inOrder, Inbox: largeInbox}
 		to := s.nodes[1]
 		to.core = &toy.Core{}
@@ -419,7 +422,7 @@ func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 		{"5@5", "n1"},
 	} {
 		for seed := range uint64(20) {
-			s := newSimulation(toy.Algorithm(""), seed, false, false)
+			s := safe(toy.Algorithm("")).newSimulation(seed, false)
 			s.nodes = nil
 			for i, word := range strings.Fields(c.logs) {
 				n := &node{replica: replica{id: "n" + strconv.Itoa(i+1), core: &toy.Core{}}}
@@ -444,7 +447,7 @@ func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 // A leader may die before its term reaches another node. If the next one led an earlier term and committed entries in
 // it, the dead node's log would seem more up to date later.
 func TestSafeFailover_OnlyUsesLaterTerms(t *testing.T) {
-	s := newSimulation(toy.Algorithm(""), 1, false, false)
+	s := safe(toy.Algorithm("")).newSimulation(1, false)
 	s.Batching = 0
 	for _, n := range s.nodes {
 		s.start(n)

@@ -8,12 +8,12 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"runtime"
 
 	"raftworkbook/common/internal/linker"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab/prompt"
+	"raftworkbook/common/web/player"
 )
 
 // pagesDir is in the workbook, because a browser in a sandbox can't read the temporary directory. Git ignores it.
@@ -102,9 +102,5 @@ func Open(page string) {
 		return // a script has asked, not a person
 	}
 
-	opener := "xdg-open"
-	if runtime.GOOS == "darwin" {
-		opener = "open"
-	}
-	exec.Command(opener, page).Start()
+	exec.Command(player.Opener(), page).Start()
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 
 	"raftworkbook/common/web/recording"
@@ -35,8 +36,8 @@ func Events(page []byte) []byte {
 	return events
 }
 
-// Save writes the page to a file in the system's temporary directory, where it stays. It returns a sentence that names
-// the file, for the report of a failure.
+// Save writes the page to a file in the system's temporary directory, where it stays. It returns a line with the
+// command that opens it, for the report of a failure.
 func Save(r *recording.Recording) string {
 	f, err := os.CreateTemp("", "recording-*.html")
 	if err == nil {
@@ -46,7 +47,18 @@ func Save(r *recording.Recording) string {
 	if err != nil {
 		return fmt.Sprintf("The recording can't be written: %v", err)
 	}
-	return "To see what happened, open " + f.Name()
+	return "To watch it: " + Opener() + " " + f.Name()
+}
+
+// Opener returns the program that shows a page on this system's desktop.
+func Opener() string {
+	switch runtime.GOOS {
+	case "darwin":
+		return "open"
+	case "windows":
+		return "explorer"
+	}
+	return "xdg-open"
 }
 
 // labPage returns the page that asks its server for the events.

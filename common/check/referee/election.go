@@ -1,0 +1,251 @@
+package referee
+
+import (
+	"fmt"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// A timer has the moments that matter for a node's timeouts, in its own ticks.
+type timer struct {
+	now int
+	// The election timer had to restart at restarted, for a reason. The paper leaves it open in some more cases, and
+	// mayHaveRestarted is the last moment of either kind.
+	restarted, mayHaveRestarted int
+	reason                      string
+	// lastReply is when the leader last got a reply of its term, or was elected.
+	lastReply int
+}
+
+func (t *timer) restart(reason string) {
+	t.restarted = t.now
+	t.mayHaveRestarted = t.now
+	t.reason = reason
+}
+
+// checkNewerTerm checks the term and role after a message (Figure 2, all servers, rule 2).
+func (n *node) checkNewerTerm(m core.Message) {
+	mayIgnoreOrCampaign := m.RPC.Kind == core.RequestVote || m.RPC.Kind == core.Other
+	if mayIgnoreOrCampaign && !n.hasFixedMembers() {
+		return
+	}
+
+	if want := max(m.Term, n.was.Term); n.is.Term != want {
+		n.foul("was in term %d and gets a message of term %d, so it must be in term %d, but it's in term %d (§5.1)",
+			n.was.Term, m.Term, want, n.is.Term)
+	}
+	if m.Term > n.was.Term && n.is.Role != core.Follower {
+		n.foul("learns of the newer term %d and is a %s; it must become a follower (§5.1)", m.Term, n.is.Role)
+	}
+	if m.Term < n.was.Term && n.is.Role != n.was.Role && m.RPC.Kind != core.RequestVoteReply { // see checkElected
+		n.foul("becomes a %s because of a message of the old term %d (§5.1)", n.is.Role, m.Term)
+	}
+}
+
+// receiveVoteRequest works out the reply (Figure 2, RequestVote).
+func (n *node) receiveVoteRequest(m core.Message) {
+	theirs := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	ours := last(n.was)
+	upToDate := theirs.Term > ours.Term || theirs.Term == ours.Term && theirs.Index >= ours.Index
+	votedFor := n.term.votedFor
+
+	r := request{from: m.From, reply: core.RequestVoteReply, term: n.is.Term, optional: !n.hasFixedMembers()}
+	switch {
+	case m.Term < n.is.Term:
+		r.why = because("the request is of the old term %d (Figure 2, RequestVote 1)", m.Term)
+	case votedFor != "" && votedFor != m.From:
+		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+	case !upToDate:
+		r.why = because("a log that ends at %v is less up-to-date than its own, which ends at %v (§5.4.1)", theirs, ours)
+	default:
+		r.success = true
+		r.why = because("it has voted for no other node in term %d, and a log that ends at %v is at least as "+
+			"up-to-date as its own, which ends at %v (Figure 2, RequestVote 2)", m.Term, theirs, ours)
+	}
+	n.requests = append(n.requests, r)
+
+	if r.success && !r.optional {
+		if votedFor == "" {
+			n.timer.restart("granted a vote")
+		}
+		n.timer.mayHaveRestarted = n.timer.now
+		n.term.votedFor = m.From
+	}
+}
+
+// because returns a text that's made only if a foul needs it.
+func because(format string, args ...any) func() string {
+	return func() string { return fmt.Sprintf(format, args...) }
+}
+
+func (n *node) receiveVote(m core.Message) {
+	if m.Term == n.is.Term && m.RPC.Success {
+		n.term.votes[m.From] = true
+	}
+}
+
+// checkTimeout checks an election that the node starts by itself.
+func (n *node) checkTimeout() {
+	if n.is.Term == n.was.Term || !n.hasFixedMembers() {
+		return
+	}
+
+	elapsed := n.timer.now - n.timer.restarted
+	switch {
+	case n.is.Role == core.Follower:
+		n.foul("goes from term %d to %d as a follower, without a message of that term (§5.1)", n.was.Term, n.is.Term)
+	case n.was.Role == core.Leader:
+		n.foul("starts an election although it's the leader; only followers and candidates time out (Figure 4)")
+	case elapsed < n.options.ElectionTicks-1:
+		n.foul("times out %d ticks after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
+			elapsed, n.timer.reason, n.options.ElectionTicks)
+	}
+}
+
+// checkRole checks a change of the role, or a new election.
+func (n *node) checkRole() {
+	newTerm := n.is.Term != n.was.Term
+	if n.is.Role == n.was.Role && !newTerm {
+		return
+	}
+	if n.was.Role != core.Follower {
+		n.timer.mayHaveRestarted = n.timer.now
+	}
+	if n.was.Role == core.Leader {
+		n.timer.restarted = min(n.timer.restarted, n.timer.now-n.options.ElectionTicks) // it needn't have a timer
+	}
+
+	campaigns := n.is.Role == core.Candidate || n.is.Role == core.Leader && newTerm
+	if campaigns {
+		n.checkCampaign()
+	}
+	if n.is.Role == core.Leader {
+		n.checkElected()
+	}
+}
+
+// checkCampaign checks a new candidate (Figure 2, candidates, rule 1).
+func (n *node) checkCampaign() {
+	if n.referee.algorithm.Elects && n.is.Term != n.was.Term+1 {
+		n.foul("was in term %d and is a candidate in term %d; a candidate increments currentTerm (§5.2)",
+			n.was.Term, n.is.Term)
+	}
+
+	n.term.campaigned = true
+	n.term.votedFor = n.options.ID
+	n.timer.restart("started an election")
+}
+
+// checkElected checks a new leader (Figure 2, candidates, rule 2).
+func (n *node) checkElected() {
+	switch {
+	case !n.referee.algorithm.Elects:
+	case !n.term.campaigned:
+		n.foul("leads term %d, in which it was no candidate (§5.2)", n.is.Term)
+	case !n.hasQuorum(n.hasVoted):
+		n.foul("leads term %d, but only %s have voted for it in that term (§5.2)", n.is.Term, n.tally(n.hasVoted))
+	case n.term.leader != "":
+		n.foul("becomes the leader of term %d a second time; only a candidate counts votes (§5.2)", n.is.Term)
+	}
+
+	n.term.leader = n.options.ID
+	n.term.firstIndex = n.log.firstOf(n.is.Term)
+	n.timer.lastReply = n.timer.now
+}
+
+func (n *node) hasVoted(id string) bool { return n.term.votes[id] }
+
+// follow checks a node that has got a message from the leader of its term.
+func (n *node) follow(m core.Message) {
+	n.term.leader = m.From
+	n.timer.restart("heard from the leader")
+	key := nodeInTerm{id: n.options.ID, term: m.Term}
+	n.referee.rounds[key] = max(n.referee.rounds[key], m.RPC.Round)
+
+	if n.is.Role != core.Follower {
+		n.foul("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)", m.From, n.is.Role)
+	}
+	if n.is.Leader != m.From {
+		n.foul("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)
+	}
+}
+
+// checkKnownLeader checks the leader in the status, to which the server sends clients.
+func (n *node) checkKnownLeader() {
+	leads := n.is.Role == core.Leader
+	namesItself := n.is.Leader == n.options.ID
+	switch {
+	case leads != namesItself:
+		n.foul("is a %s, but says in Status that the leader is %q", n.is.Role, n.is.Leader)
+	case n.is.Leader != "" && n.is.Leader != n.term.leader:
+		n.foul("says in Status that %s is the leader, but hasn't heard from it as the leader of term %d",
+			n.is.Leader, n.is.Term)
+	}
+}
+
+// checkSavedVote checks a term and vote that go to the disk.
+func (n *node) checkSavedVote(b ballot) {
+	changesVote := b.term == n.saved.term && n.saved.votedFor != "" && b.votedFor != n.saved.votedFor
+	if changesVote && n.referee.demands.Saves {
+		n.foul("has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term (§5.2)",
+			n.saved.votedFor, b.term, b.votedFor)
+	}
+	n.saved = b
+}
+
+// checkElectionDue checks that a follower or a candidate hasn't left anything undone.
+func (n *node) checkElectionDue() {
+	if n.is.Role == core.Leader || !n.referee.algorithm.Elects || !n.hasFixedMembers() {
+		return
+	}
+
+	if elapsed := n.timer.now - n.timer.mayHaveRestarted; elapsed > 2*n.options.ElectionTicks+1 {
+		n.foul("hasn't started a new election for %d ticks, more than twice ElectionTicks; only a message from "+
+			"the current leader, a granted vote or a new election restarts the timer (§5.2)", elapsed)
+	}
+	if n.is.Role != core.Candidate {
+		return
+	}
+
+	if n.hasQuorum(n.hasVoted) {
+		n.foul("is still a candidate, although %s have voted for it in term %d (§5.2)", n.tally(n.hasVoted), n.is.Term)
+	}
+	for _, id := range n.options.Nodes {
+		if id != n.options.ID && !n.term.asked[id] {
+			n.foul("is a candidate in term %d, but hasn't asked %s for its vote (§5.2)", n.is.Term, id)
+		}
+	}
+}
+
+// checkHeartbeats checks that the leader keeps its followers from timing out (Figure 2, leaders, rule 1).
+func (n *node) checkHeartbeats() {
+	for _, id := range n.options.Nodes {
+		f := n.term.followers[id]
+		silence := n.timer.now - f.sentAt
+		switch {
+		case id == n.options.ID:
+		case !f.contacted:
+			n.foul("has become the leader, but sends %s no AppendEntries; the first goes out at once (§5.2)", id)
+		case silence > 2*n.options.HeartbeatTicks:
+			n.foul("is the leader, but has sent %s nothing for %d ticks; HeartbeatTicks is %d (§5.2)",
+				id, silence, n.options.HeartbeatTicks)
+		}
+	}
+}
+
+// checkLeadership checks the two rules that keep a leader from being useless.
+func (n *node) checkLeadership() {
+	if !n.referee.demands.Quorum {
+		return
+	}
+
+	if n.is.LastTerm != n.is.Term {
+		n.foul("leads term %d, but has no entry of that term; a new leader appends a no-op (§8)", n.is.Term)
+	}
+
+	needsReplies := n.referee.algorithm.Elects && len(n.options.Nodes) > 1
+	if silence := n.timer.now - n.timer.lastReply; needsReplies && silence > 2*n.options.ElectionTicks+1 {
+		n.foul("is still the leader after %d ticks without a reply, more than twice ElectionTicks (D§6.2)", silence)
+	}
+}

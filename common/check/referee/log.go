@@ -1,0 +1,260 @@
+package referee
+
+import (
+	"slices"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// A log has the terms of a node's entries after base. Those up to base are in a snapshot, and so committed.
+type log struct {
+	base  uint64
+	terms []uint64 // never overwritten, so a copy of a log stays as it was
+}
+
+func (l log) lastIndex() uint64 { return l.base + uint64(len(l.terms)) }
+
+// at returns the position of an entry after base, or 0@0.
+func (l log) at(index uint64) trace.Position {
+	if index <= l.base || index > l.lastIndex() {
+		return trace.Position{}
+	}
+	return trace.Position{Index: index, Term: l.terms[index-l.base-1]}
+}
+
+// has reports whether the log has an entry. It assumes so for those in a snapshot.
+func (l log) has(p trace.Position) bool {
+	inSnapshot := p.Index > 0 && p.Index <= l.base
+	return inSnapshot || l.at(p.Index) == p
+}
+
+// firstOf returns the index at which the entries of the latest term begin, or would.
+func (l log) firstOf(term uint64) uint64 {
+	i, _ := slices.BinarySearch(l.terms, term)
+	return l.base + 1 + uint64(i)
+}
+
+// merge returns the log with a leader's entries (Figure 2, AppendEntries 3 and 4), and the first that's new to it.
+func (l log) merge(entries []core.Entry) (merged log, firstNew uint64) {
+	i := slices.IndexFunc(entries, func(e core.Entry) bool { return !l.has(e.Position()) })
+	if i < 0 {
+		return l, 0
+	}
+
+	firstNew = entries[i].Index
+	if firstNew <= l.lastIndex() {
+		l.terms = slices.Clip(l.terms[:firstNew-l.base-1])
+	}
+	for _, e := range entries[i:] {
+		l.terms = append(l.terms, e.Term)
+	}
+	return l, firstNew
+}
+
+// actualLog reads the core's log. That's slow, so it's done only at the start and after a snapshot has arrived.
+func (n *node) actualLog() log {
+	entries := n.Core.Log()
+	l := log{base: n.is.LastIndex - uint64(len(entries))}
+	if n.referee.algorithm.Snapshot == nil && l.base != 0 {
+		n.foul("says in Status that its log ends at %v, but Entries(0) returns %d entries", last(n.is), len(entries))
+	}
+
+	for _, e := range entries {
+		l.terms = append(l.terms, e.Term)
+	}
+	return l
+}
+
+// receiveEntries works out the log and the reply (Figure 2, AppendEntries).
+func (n *node) receiveEntries(m core.Message) {
+	r := request{from: m.From, reply: core.AppendEntriesReply, term: n.is.Term}
+	prev := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	if m.Term == n.is.Term {
+		n.follow(m)
+	}
+
+	switch {
+	case m.Term < n.is.Term:
+		r.why = because("the request is of the old term %d (Figure 2, AppendEntries 1)", m.Term)
+		n.checkUnchanged(r.why)
+	case !n.log.has(prev):
+		r.why = because("its log has no entry %v; heartbeats are checked too (Figure 2, AppendEntries 2)", prev)
+		n.checkUnchanged(r.why)
+	default:
+		r.success = true
+		r.index = prev.Index + uint64(len(m.RPC.Entries))
+		r.why = because("the request is from the leader, and its previous entry %v matches (Figure 2)", prev)
+		r.optional = n.accept(m, r.index)
+	}
+	n.requests = append(n.requests, r)
+}
+
+// checkUnchanged checks the log after a message that must be rejected.
+func (n *node) checkUnchanged(why func() string) {
+	if last(n.is) != last(n.was) {
+		n.foul("changes the end of its log from %v to %v, but must reject the message and change nothing, because %s",
+			last(n.was), last(n.is), why())
+	}
+}
+
+// accept checks a message that passes the consistency check, and covers the log up to an index. It reports whether the
+// node was free not to accept it.
+func (n *node) accept(m core.Message, covered uint64) (optional bool) {
+	merged, firstNew := n.log.merge(m.RPC.Entries)
+	unchanged := last(n.is) == last(n.was)
+
+	// The previous entry may be compacted. And after an unsafe failover, a leader may lack committed entries.
+	mayBeCompacted := n.referee.algorithm.Snapshot != nil && m.RPC.Index < n.was.CommitIndex
+	replacesCommitted := firstNew != 0 && firstNew <= n.was.CommitIndex
+	optional = mayBeCompacted || replacesCommitted
+
+	n.term.matched = max(n.term.matched, covered)
+	n.term.leaderCommit = max(n.term.leaderCommit, m.RPC.LeaderCommit)
+	n.mayCommit = max(n.mayCommit, min(n.term.leaderCommit, n.term.matched))
+	if optional && unchanged {
+		return true
+	}
+
+	n.mustCommit = max(n.mustCommit, min(m.RPC.LeaderCommit, covered))
+	n.checkMerged(merged, firstNew)
+	n.log = merged
+	return optional
+}
+
+// checkMerged compares the end of the log with what it must be.
+func (n *node) checkMerged(merged log, firstNew uint64) {
+	want := merged.at(merged.lastIndex())
+	switch {
+	case firstNew == 0 && last(n.is) == last(n.was), firstNew != 0 && last(n.is) == want:
+	case firstNew == 0 && n.is.LastIndex < n.was.LastIndex:
+		n.foul("deletes the entries after %d, although none conflicts; an old message may arrive after a newer one "+
+			"(Figure 2, AppendEntries 3)", n.is.LastIndex)
+	case firstNew == 0:
+		n.foul("has all entries of the message already, but changes the end of its log from %v to %v "+
+			"(Figure 2, AppendEntries 4)", last(n.was), last(n.is))
+	case firstNew <= n.log.lastIndex():
+		n.foul("must delete %v, which conflicts with %v, and all after it; then its log ends at %v, not at %v "+
+			"(Figure 2, AppendEntries 3 and 4)", n.log.at(firstNew), merged.at(firstNew), want, last(n.is))
+	default:
+		n.foul("must append the entries from %v on; then its log ends at %v, not at %v (Figure 2, AppendEntries 4)",
+			merged.at(firstNew), want, last(n.is))
+	}
+}
+
+// receiveSnapshot notes what a snapshot allows. The simulator checks its content.
+func (n *node) receiveSnapshot(m core.Message) {
+	if m.Term != n.is.Term {
+		return
+	}
+	n.follow(m)
+
+	n.mayCommit = max(n.mayCommit, m.RPC.Index)
+	if last(n.is) != last(n.was) {
+		n.log = n.actualLog()
+	}
+}
+
+// receiveAcknowledgement notes a reply to the leader. One of an earlier term says nothing about this leader's log.
+func (n *node) receiveAcknowledgement(m core.Message) {
+	if m.Term != n.is.Term {
+		return
+	}
+	n.timer.lastReply = n.timer.now
+
+	received := n.referee.rounds[nodeInTerm{id: m.From, term: m.Term}]
+	f := n.term.followers[m.From]
+	f.acked = max(f.acked, m.Appended)
+	f.round = max(f.round, min(m.RPC.Round, received))
+	n.term.followers[m.From] = f
+}
+
+// checkProposal checks the result of Propose (Figure 2, leaders, rule 2).
+func (n *node) checkProposal(result trace.Position, err error) {
+	leads := n.was.Role == core.Leader
+	switch {
+	case !leads && err == nil:
+		n.foul("accepts a command as a %s; only the leader does (§5.1)", n.was.Role)
+	case leads && err != nil && n.hasFixedMembers():
+		n.foul("is the leader, but Propose returns the error %q (§5.3)", err)
+	case err == nil && (n.is.LastIndex <= n.was.LastIndex || result != last(n.is)):
+		n.foul("returns the position %v from Propose, but the end of its log has gone from %v to %v (§5.3)",
+			result, last(n.was), last(n.is))
+	}
+}
+
+// leads reports whether the node was the leader during the last call.
+func (n *node) leads() bool {
+	return n.is.Role == core.Leader || n.was.Role == core.Leader && n.was.Term == n.is.Term
+}
+
+// checkLog checks that only messages change a follower's log, and that a leader only appends entries of its term.
+func (n *node) checkLog() {
+	if n.leads() {
+		for range int(min(n.is.LastIndex, n.log.lastIndex()+maxAppended)) - int(n.log.lastIndex()) {
+			n.log.terms = append(n.log.terms, n.is.Term)
+		}
+		if _, known := n.led[n.is.Term]; !known || n.is.LastIndex != n.was.LastIndex {
+			n.led[n.is.Term] = n.log
+		}
+	}
+
+	sameEnd := n.is.LastIndex == n.log.lastIndex() && n.log.has(last(n.is))
+	switch {
+	case sameEnd:
+	case n.leads():
+		n.foul("leads term %d, and changes the end of its log from %v to %v; a leader only appends entries of its "+
+			"term (§5.3)", n.is.Term, last(n.was), last(n.is))
+	default:
+		n.foul("is a %s, and changes the end of its log from %v to %v; only the leader's entries do that (§5.3)",
+			n.is.Role, last(n.was), last(n.is))
+	}
+}
+
+// maxAppended is more than any call appends. It bounds the referee's work if a status is nonsense.
+const maxAppended = 100
+
+// checkCommit checks a commit index that has risen.
+func (n *node) checkCommit() {
+	index := n.is.CommitIndex
+	switch {
+	case index <= max(n.was.CommitIndex, n.mayCommit):
+	case index > n.is.LastIndex:
+		n.foul("commits %d, but its log ends at %d (Figure 2, AppendEntries 5)", index, n.is.LastIndex)
+	case n.leads():
+		n.checkCounted(index)
+	case index > n.term.leaderCommit && index <= n.term.matched:
+		n.foul("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)", index, n.term.leaderCommit)
+	default:
+		n.foul("commits %v, but knows only that its log matches the leader's up to %d; commitIndex stops at the last "+
+			"entry that an accepted message covers (Figure 2, AppendEntries 5)", n.log.at(index), n.term.matched)
+	}
+}
+
+// checkCounted checks that a leader has counted right (Figure 2, leaders, rule 4).
+func (n *node) checkCounted(index uint64) {
+	has := func(index uint64) func(string) bool {
+		return func(id string) bool { return n.term.followers[id].acked >= index }
+	}
+
+	own := max(index, n.term.firstIndex) // an entry of its term commits all before it
+	switch {
+	case !n.hasQuorum(has(index)):
+		n.foul("commits %v, but only %s have acknowledged it in term %d (§5.3)",
+			n.log.at(index), n.tally(has(index)), n.is.Term)
+	case own > n.is.LastIndex || !n.hasQuorum(has(own)):
+		n.foul("commits %v by counting, in term %d (§5.4.2)", n.log.at(index), n.is.Term)
+	}
+}
+
+// checkApplied checks that the node has committed what the leader told it to, and has applied what it has committed.
+func (n *node) checkApplied() {
+	if n.is.CommitIndex < n.mustCommit {
+		n.foul("has commitIndex %d, but the leader's messages have committed %d (Figure 2, AppendEntries 5)",
+			n.is.CommitIndex, n.mustCommit)
+	}
+	if n.applied < n.is.CommitIndex {
+		n.foul("has commitIndex %d, but Ready.Committed has had only the entries up to %d (Figure 2, all servers)",
+			n.is.CommitIndex, n.applied)
+	}
+}

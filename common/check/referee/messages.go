@@ -1,0 +1,158 @@
+package referee
+
+import (
+	"slices"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+)
+
+// A request is one that a node has received, with the reply that Figure 2 demands.
+type request struct {
+	from  string
+	reply core.Kind
+
+	term    uint64
+	success bool
+	index   uint64 // that a successful AppendEntries covers
+	why     func() string
+
+	optional bool // the node may also reject or ignore it
+	answered bool
+}
+
+// fits reports whether m is a right reply. Nothing depends on a rejection, so that may have a later term.
+func (r request) fits(m *core.Message) bool {
+	if !m.RPC.Success {
+		return m.Term >= r.term && (!r.success || r.optional)
+	}
+	return r.success && m.Term == r.term && m.Appended == r.index
+}
+
+// checkSent checks a message in a Ready. It may have been made in an earlier term.
+func (n *node) checkSent(m *core.Message) {
+	isPeer := m.To != n.options.ID && (slices.Contains(n.options.Nodes, m.To) || !n.hasFixedMembers())
+	switch {
+	case m.RPC.Kind == "":
+		n.foul("sends a message without a body; exactly one of its pointers must be set")
+	case m.From != n.options.ID || !isPeer:
+		n.foul("sends %q with From %q and To %q; a message goes from this node to another", m.Body, m.From, m.To)
+	case m.Term > n.is.Term || m.Term == 0 && n.hasFixedMembers():
+		n.foul("sends %q in term %d; each message has the sender's currentTerm (§5.1)", m.Body, n.is.Term)
+	}
+
+	switch m.RPC.Kind {
+	case core.RequestVote:
+		n.checkVoteRequest(m)
+	case core.AppendEntries:
+		n.checkEntries(m)
+		n.noteContact(m)
+	case core.InstallSnapshot:
+		n.noteContact(m)
+	case core.RequestVoteReply, core.AppendEntriesReply:
+		n.checkReply(m)
+	}
+
+	isSaved := n.saved.term > m.Term || n.saved == ballot{term: m.Term, votedFor: m.Vote}
+	if m.Vote != "" && !isSaved && n.referee.demands.Saves {
+		n.foul("votes for %s in term %d, but has saved term %d and the vote %q; a restart would forget it (Figure 2)",
+			m.Vote, m.Term, n.saved.term, n.saved.votedFor)
+	}
+}
+
+// checkVoteRequest checks the arguments of RequestVote.
+func (n *node) checkVoteRequest(m *core.Message) {
+	if m.Term != n.is.Term {
+		return // its log may have changed since
+	}
+	n.term.asked[m.To] = true
+
+	claimed := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	switch {
+	case !n.term.campaigned:
+		n.foul("asks for votes in term %d, in which it's no candidate (§5.2)", m.Term)
+	case n.is.Role == core.Candidate && claimed != last(n.is):
+		n.foul("asks for votes with the last entry %v, but its log ends at %v (§5.4.1)", claimed, last(n.is))
+	}
+}
+
+// checkEntries checks the arguments of AppendEntries.
+func (n *node) checkEntries(m *core.Message) {
+	log, led := n.led[m.Term]
+	prev := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	switch {
+	case !led:
+		n.foul("sends %q as a %s in term %d; only the leader of a term sends AppendEntries (§5.2)",
+			m.Body, n.is.Role, n.is.Term)
+	case !log.has(prev):
+		n.foul("sends %q, but its log has no entry %v (§5.3)", m.Body, prev)
+	case m.RPC.LeaderCommit > n.is.CommitIndex:
+		n.foul("sends %q, but its commitIndex is %d (§5.3)", m.Body, n.is.CommitIndex)
+	}
+
+	for i, e := range m.RPC.Entries {
+		index := prev.Index + 1 + uint64(i)
+		switch {
+		case e.Index != index:
+			n.foul("sends %q; the entries must follow the previous one without a gap (§5.3)", m.Body)
+		case !log.has(e.Position()):
+			n.foul("sends %q, but its log in that term had %v; has a later change overwritten the message's slice?",
+				m.Body, log.at(index))
+		}
+	}
+}
+
+// noteContact notes a message of the leader.
+func (n *node) noteContact(m *core.Message) {
+	if m.Term != n.is.Term {
+		return
+	}
+
+	f := n.term.followers[m.To]
+	f.contacted = true
+	f.sentAt = n.timer.now
+	n.term.followers[m.To] = f
+	n.term.sentRound = max(n.term.sentRound, m.RPC.Round)
+}
+
+// checkReply checks that a reply is right for one of the requests. It counts for all from the same node.
+func (n *node) checkReply(m *core.Message) {
+	var latest *request
+	fits := false
+	for i := range n.requests {
+		if r := &n.requests[i]; r.from == m.To && r.reply == m.RPC.Kind {
+			r.answered = true
+			fits = fits || r.fits(m)
+			latest = r
+		}
+	}
+
+	switch {
+	case fits:
+	case latest == nil:
+		n.foul("sends %s the reply %q, but has no such request from it", m.To, m.Body)
+	case m.RPC.Success && !latest.success:
+		n.foul("replies %q to %s, but must reject the request, because %s", m.Body, m.To, latest.why())
+	case !m.RPC.Success && latest.success:
+		n.foul("replies %q to %s, but must accept the request, because %s", m.Body, m.To, latest.why())
+	case m.Term != latest.term:
+		n.foul("replies %q to %s; the reply must have its currentTerm, %d (§5.1)", m.Body, m.To, latest.term)
+	default:
+		n.foul("replies %q to %s, but the request covered the log up to %d: PrevLogIndex plus the number of entries",
+			m.Body, m.To, latest.index)
+	}
+}
+
+// checkReplied checks that each request has got a reply.
+func (n *node) checkReplied() {
+	for _, r := range n.requests {
+		switch {
+		case r.answered || r.optional:
+		case r.success:
+			n.foul("sends %s no %s; it must accept the request, because %s", r.from, r.reply, r.why())
+		default:
+			n.foul("sends %s no %s; it must say that it rejects the request, because %s", r.from, r.reply, r.why())
+		}
+	}
+	n.requests = n.requests[:0]
+}

@@ -1,0 +1,362 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/recording"
+)
+
+// A replay plays a story on a Manual cluster. If the story ends in calm, the simulation takes over its nodes.
+type replay struct {
+	*simulation
+	actors map[string]*ManualNode
+
+	mail    []letter // all messages so far
+	origins origins
+	current int   // the id of the step that's playing
+	draws   []int // that are left for it
+	taken   map[string]core.Snapshot
+
+	// played are the steps that were possible, up to the failure. Their messages are those that really arrived.
+	played []step
+
+	// Only if it's traced.
+	rows   []row
+	figure []recording.Event
+}
+
+// A letter is a message that has been sent.
+type letter struct {
+	core.Message
+	origin  origin
+	arrived bool
+}
+
+// A row tells one step.
+type row struct {
+	node, what string
+	after      view
+	sent       []core.Message
+}
+
+// play plays a story. A healthy cluster that makes no progress for the time of patience has failed.
+func (u setup) play(t story, patience time.Duration, traced bool) *replay {
+	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
+	s.Options = t.options
+	s.checker = newChecker(nil, u.unsafe || !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
+	s.checker.callReferee(u.algorithm, u.level)
+
+	r := &replay{simulation: s, actors: map[string]*ManualNode{}, origins: origins{}, taken: map[string]core.Snapshot{}}
+	r.run(t, patience)
+	return r
+}
+
+func (r *replay) run(t story, patience time.Duration) {
+	defer r.checker.catchPanic()
+
+	r.startCast(t.cast)
+	for _, s := range t.steps {
+		if !r.checker.failed && r.prepare(&s) {
+			r.playStep(s)
+		}
+	}
+
+	for _, n := range r.checker.nodes {
+		if n.isUp() && len(n.inbox) == 0 && !r.checker.failed {
+			r.actors[n.id].work() // if its last step was batched
+			r.checker.compareWithDisk(n)
+		}
+	}
+	if t.calm && !r.checker.failed {
+		r.calmDown(t.deaf, patience)
+	}
+}
+
+func (r *replay) startCast(cast []actor) {
+	cluster := &Manual{algorithm: r.algorithm, driver: r, checker: &r.checker}
+	for _, a := range cast {
+		m := cluster.Add(a.id)
+		m.node.traced = r.traced
+		m.node.number = a.number
+		m.node.tick = a.tick
+		m.node.waiting = map[uint64]waiter{}
+		r.actors[a.id] = m
+	}
+
+	if r.algorithm.ChangesMembers() {
+		r.checker.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(r.Options.Nodes)))
+	}
+	for _, a := range cast {
+		r.draws = a.draws
+		r.start(r.actors[a.id])
+	}
+}
+
+func (r *replay) start(m *ManualNode) {
+	o := r.Options
+	o.Random = r.random
+	if r.algorithm.ChangesMembers() {
+		o.Nodes = nil
+	}
+	r.Record(m.Start(o))
+}
+
+// random repeats the step's numbers. The step may draw more than it did, because others were left out.
+func (r *replay) random(limit int) int {
+	if r.healed {
+		return r.rand.IntN(limit)
+	}
+	if len(r.draws) == 0 {
+		return 0
+	}
+
+	number := r.draws[0]
+	r.draws = r.draws[1:]
+	return min(number, limit-1)
+}
+
+// prepare reports whether a step is possible now. If its message wasn't sent, it takes the latest one like it.
+func (r *replay) prepare(s *step) bool {
+	n := r.actors[s.node].node
+	_, hasSnapshot := r.taken[s.node]
+	switch {
+	case n.lost:
+		return false
+	case s.action == restart || s.action == loseDisk:
+		return true
+	case !n.isUp():
+		return false
+	case s.action == takeSnapshot:
+		return n.machine.Index > 0 && n.machine.Index == n.state.AppliedIndex
+	case s.action == saveSnapshot:
+		return hasSnapshot
+	case s.action == compact:
+		return n.snapshotted != nil
+	case s.action != receive || r.find(s.message) != nil:
+		return true
+	}
+
+	for _, l := range slices.Backward(r.mail) {
+		if l.origin.channel == s.message.channel && !l.arrived {
+			s.message = l.origin
+			return true
+		}
+	}
+	return false
+}
+
+// find returns a message that has been sent, or nil.
+func (r *replay) find(o origin) *letter {
+	for i := len(r.mail) - 1; i >= 0 && r.mail[i].origin.step >= o.step; i-- {
+		if r.mail[i].origin == o {
+			return &r.mail[i]
+		}
+	}
+	return nil
+}
+
+// playStep plays a step that's possible.
+func (r *replay) playStep(s step) {
+	m := r.actors[s.node]
+	m.losesSave = s.losesSave
+	r.current = s.id
+	r.draws = s.draws
+	r.played = append(r.played, s)
+
+	if r.traced {
+		r.rows = append(r.rows, row{node: s.node, what: r.describe(s)})
+		r.figure = append(r.figure, recording.Event{Caption: trace.Names(s.node + " " + r.describe(s))})
+	}
+
+	ticks := r.act(m, s)
+	m.losesSave = false
+	if r.traced {
+		r.endRow(m.node, s, ticks)
+	}
+}
+
+// act does a step's action, and returns how many ticks that took.
+func (r *replay) act(m *ManualNode, s step) (ticks int) {
+	n := m.node
+	switch s.action {
+	case receive:
+		l := r.find(s.message)
+		l.arrived = true
+		r.input(m, s, func() { n.recv(new(l.Message)) })
+	case wait, timer, timeout:
+		return r.letTimePass(m, s)
+	case lead:
+		r.input(m, s, func() { n.lead(s.after) })
+	case propose:
+		r.input(m, s, func() { n.propose(s.command) })
+	case read:
+		r.input(m, s, func() { n.read(uint64(len(r.checker.applied))) })
+	case change:
+		r.input(m, s, func() { n.change(s.nodes) })
+	case transfer:
+		r.input(m, s, func() { n.transfer(s.nodes[0]) })
+
+	case takeSnapshot:
+		r.taken[n.id] = n.takeSnapshot(s.count)
+		r.checker.tookSnapshot(n, r.taken[n.id])
+	case saveSnapshot:
+		n.snapshotted = new(r.taken[n.id])
+		n.persistSnapshot(r.algorithm, *n.snapshotted)
+	case compact:
+		m.work() // every earlier Ready must be complete
+		m.compact()
+
+	case crash:
+		r.stop(m)
+	case restart:
+		r.stop(m)
+		r.start(m)
+	case loseDisk:
+		r.stop(m)
+		n.lost = true
+	}
+	return 0
+}
+
+// input gives a node an input, and lets it work unless the step is batched.
+func (r *replay) input(m *ManualNode, s step, call func()) {
+	r.events++
+	call()
+	r.checker.stepped(m.node)
+	if !s.batched {
+		m.work()
+	}
+}
+
+// letTimePass gives a node ticks until the step's aim is reached, or no correct node would wait any longer.
+func (r *replay) letTimePass(m *ManualNode, s step) (ticks int) {
+	limit := 2*min(r.Options.ElectionTicks, 100) + 2
+	if s.action == wait {
+		limit = s.count
+	}
+
+	before := m.node.state
+	sent := len(r.mail)
+	for ticks < limit && m.node.isUp() && !r.checker.failed {
+		ticks++
+		r.input(m, s, m.node.replica.tick)
+
+		hasSent := len(r.mail) > sent
+		if s.action == timer && hasSent || s.action != wait && !sameRole(before, m.node.state) {
+			break
+		}
+	}
+	return ticks
+}
+
+func (r *replay) stop(m *ManualNode) {
+	delete(r.taken, m.ID())
+	if m.node.isUp() {
+		m.node.crash()
+		m.note("crash", "")
+	}
+}
+
+// calmDown lets the simulation run a healthy cluster of the nodes as they are.
+func (r *replay) calmDown(deaf string, patience time.Duration) {
+	for _, n := range r.checker.nodes {
+		if !n.lost && !slices.ContainsFunc(r.nodes, func(other *node) bool { return other.number == n.number }) {
+			r.nodes = append(r.nodes, n)
+		}
+	}
+	slices.SortFunc(r.nodes, func(a, b *node) int { return a.number - b.number })
+
+	for _, n := range r.nodes {
+		n.waiting = map[uint64]waiter{}
+		if n.isUp() {
+			r.startClock(n)
+		}
+	}
+	r.operator.leader = r.checker.node(deaf)
+	r.DeafLeader = deaf != ""
+	r.heal()
+
+	r.repeat(50*time.Millisecond, r.checkCluster)
+	r.runEvents(patience)
+	if !r.checker.failed && r.checker.progressIsDue(nil) {
+		r.checkProgress()
+	}
+}
+
+// Send implements [Driver].
+func (r *replay) Send(m core.Message) (fate string) {
+	r.mail = append(r.mail, letter{Message: m, origin: r.origins.next(r.current, &m)})
+	if len(r.rows) > 0 {
+		last := &r.rows[len(r.rows)-1]
+		last.sent = append(last.sent, m)
+	}
+	return ""
+}
+
+// Record implements [Driver].
+func (r *replay) Record(e trace.Event) {
+	if r.traced {
+		r.figure = append(r.figure, recording.Event{Step: &e})
+	}
+}
+
+// describe says what's about to happen in a step.
+func (r *replay) describe(s step) string {
+	switch s.action {
+	case receive:
+		l := r.find(s.message)
+		if l.arrived {
+			return fmt.Sprintf("gets from %s again: %s", l.From, r.show(&l.Message))
+		}
+		return fmt.Sprintf("gets from %s: %s", l.From, r.show(&l.Message))
+	case lead:
+		if r.algorithm.Elects {
+			return "is told to start an election"
+		}
+		return "is told to lead"
+	case propose:
+		return "gets a command"
+	case change:
+		return "is told to make these the voters: " + strings.Join(s.nodes, " ")
+	case transfer:
+		return "is told to transfer its leadership to " + s.nodes[0]
+	}
+
+	return map[action]string{
+		wait:         "waits",
+		timer:        "waits",
+		timeout:      "waits",
+		read:         "gets a read",
+		takeSnapshot: "takes a snapshot",
+		saveSnapshot: "has saved its snapshot",
+		compact:      "compacts its log",
+		crash:        "crashes",
+		restart:      "restarts",
+		loseDisk:     "loses its disk",
+	}[s.action]
+}
+
+// endRow adds what has come of a step to its row.
+func (r *replay) endRow(n *node, s step, ticks int) {
+	row := &r.rows[len(r.rows)-1]
+	row.after = viewOf(n)
+
+	switch {
+	case ticks == 1:
+		row.what += " 1 tick"
+	case ticks > 1:
+		row.what += fmt.Sprintf(" %d ticks", ticks)
+	}
+	switch {
+	case s.batched:
+		row.what += ", and no Ready follows yet"
+	case s.losesSave && !n.isUp():
+		row.what += ", and crashes while it saves"
+	}
+}

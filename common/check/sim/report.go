@@ -1,0 +1,308 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/node/trace"
+	"raftworkbook/common/web/recording"
+)
+
+const (
+	// shortStory is how many steps a reader can follow. If a story has more, up to maxStories seeds are shrunk.
+	shortStory = 15
+	maxStories = 3
+	// lastEvents is how many events a report shows of a run that has no story. Its page has all of them.
+	lastEvents = 3
+	// maxCells is how many entries a report shows of the end of a log.
+	maxCells = 12
+)
+
+// A report tells a failure.
+type report struct {
+	seed      uint64
+	text      string
+	recording *recording.Recording
+}
+
+// shortestReport reports a seed that has failed, or a later one up to last whose story is shorter.
+func (u setup) shortestReport(failed *simulation, last uint64) report {
+	best, ok := u.shrink(u.writeDown(failed.seed))
+	bestRun := failed
+
+	stories := 1
+	for seed := failed.seed + 1; seed <= last && stories < maxStories; seed++ {
+		if ok && len(best.steps) <= shortStory || failed.checker.failure.Property == core.Determinism {
+			break
+		}
+		if s := u.simulate(seed, false); s.checker.failed {
+			stories++
+			if t, fails := u.shrink(u.writeDown(seed)); fails && (!ok || len(t.steps) < len(best.steps)) {
+				best, bestRun, ok = t, s, true
+			}
+		}
+	}
+
+	if ok {
+		if r := u.play(best, bestRun.recoveryTime(), true); r.checker.failed {
+			return r.report(best, bestRun)
+		}
+	}
+	return failed.report(u.simulate(failed.seed, true))
+}
+
+// headline is the first line of a report.
+func (v Violation) headline() string {
+	if v.Property == core.Rules {
+		return "✗ " + v.Text + "\n"
+	}
+	return fmt.Sprintf("✗ %s is violated: %s\n", v.Property, v.Text)
+}
+
+// report describes a failure that has no story, with the trace of another run.
+func (s *simulation) report(traced *simulation) report {
+	v := s.checker.failure
+	text := v.headline()
+	text += fmt.Sprintf("  Seed %d found that at event %d, and no shorter story shows it. The last events:\n", s.seed, v.Event)
+	text += traced.text(lastEvents)
+	if traced.checker.failure != v {
+		text += "The trace is of a different run: the algorithm isn't deterministic, " +
+			"or does something else when it explains itself.\n"
+	}
+	text += "\n" + traced.ending()
+
+	t := s.newTranscript(s.seed, false)
+	for _, e := range traced.trace {
+		t.Step(*e)
+	}
+	return report{seed: s.seed, text: trace.Names(text), recording: t.Recording}
+}
+
+func (s *simulation) newTranscript(seed uint64, figure bool) *recording.Transcript {
+	title := fmt.Sprintf("Seed %d", seed)
+	return recording.NewTranscript(recording.Cluster{Title: title, Features: s.algorithm.Features(), Figure: figure})
+}
+
+// text is the end of the trace as text.
+func (s *simulation) text(events int) string {
+	var b strings.Builder
+	for _, e := range s.trace[max(0, len(s.trace)-events):] {
+		b.WriteString(e.String())
+	}
+	return b.String()
+}
+
+// report tells the story that was played. It comes from a run.
+func (r *replay) report(t story, run *simulation) report {
+	text := r.checker.failure.headline() + "\n"
+	text += fmt.Sprintf("  Seed %d fails after %s. ", run.seed, count(run.events, "event"))
+	text += fmt.Sprintf("Shortened, it has %s and %s.\n", count(len(t.options.Nodes), "node"), count(len(r.rows), "step"))
+	text += "  " + t.settings() + "\n\n"
+
+	if len(r.rows) > 0 {
+		text += r.table() + "\n"
+	}
+	if r.healed {
+		text += "  Then all nodes run, and " + t.network() + ".\n"
+	}
+	text += r.ending()
+	return report{seed: run.seed, text: trace.Names(text), recording: r.recording(run.seed)}
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// settings says what a reader must know to follow the steps.
+func (t story) settings() string {
+	text := fmt.Sprintf("HeartbeatTicks is %d", t.options.HeartbeatTicks)
+	if t.options.ElectionTicks != never {
+		text += fmt.Sprintf(", ElectionTicks %d", t.options.ElectionTicks)
+	}
+	if t.options.MaxBatch != largeBatch {
+		text += fmt.Sprintf(", MaxBatch %d", t.options.MaxBatch)
+	}
+	return text + ". A message arrives only if a step says so."
+}
+
+// network says what the calm at the end of a story is like.
+func (t story) network() string {
+	text := "no message is lost"
+	if t.deaf != "" {
+		text = fmt.Sprintf("only the messages to %s are lost", t.deaf)
+	}
+	for _, a := range t.cast {
+		if a.tick != tick {
+			text += fmt.Sprintf(", and a tick of %s takes %v", a.id, a.tick)
+		}
+	}
+	return text
+}
+
+// table has a row for each step, and the messages of the last.
+func (r *replay) table() string {
+	rows := []string{"\t\t\tthen it's\tcommit\tlog"}
+	for i, row := range r.rows {
+		rows = append(rows, fmt.Sprintf("%2d\t%s\t%s\t%s\t%s\t%s",
+			i+1, row.node, row.what, row.after.role, row.after.commit, cmp.Or(strings.Join(row.after.cells, " "), "-")))
+	}
+
+	text := align(rows)
+	if !r.healed {
+		for _, m := range r.rows[len(r.rows)-1].sent {
+			text += fmt.Sprintf("            and sends %s: %s\n", m.To, r.show(&m))
+		}
+	}
+	return text
+}
+
+// show describes a message, with its round if there are reads.
+func (s *simulation) show(m *core.Message) string {
+	if s.hasReads() && m.RPC.Round != 0 {
+		return fmt.Sprintf("%v round=%d", m.Body, m.RPC.Round)
+	}
+	return fmt.Sprint(m.Body)
+}
+
+// align indents rows, and aligns their columns. A tab ends a column.
+func align(rows []string) string {
+	var aligned strings.Builder
+	columns := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(columns, "    "+trace.Names(row))
+	}
+	columns.Flush()
+
+	text := ""
+	for line := range strings.Lines(aligned.String()) {
+		text += strings.TrimRight(line, " \n") + "\n"
+	}
+	return text
+}
+
+// A view is a node as a report shows it.
+type view struct {
+	role, commit string
+	cells        []string // the terms at the end of its log
+}
+
+func viewOf(n *node) view {
+	if !n.isUp() {
+		return view{role: "down", cells: cells(n.chain)}
+	}
+
+	log := slices.Clone(n.chain[:min(uint64(len(n.chain)), n.state.LastIndex-uint64(len(n.core.Log())))])
+	for _, e := range n.core.Log() {
+		log = append(log, prefix{term: e.Term})
+	}
+	return view{
+		role:   fmt.Sprintf("%s t%d", n.state.Role, n.state.Term),
+		commit: strconv.FormatUint(n.state.CommitIndex, 10),
+		cells:  cells(log),
+	}
+}
+
+func cells(log []prefix) (terms []string) {
+	if cut := len(log) - maxCells; cut > 0 {
+		terms = append(terms, fmt.Sprintf("(%d entries)", cut))
+		log = log[cut:]
+	}
+	for _, p := range log {
+		terms = append(terms, strconv.FormatUint(p.term, 10))
+	}
+	return terms
+}
+
+// ending shows all nodes at the end. If they were to make progress, it says what they did instead.
+func (s *simulation) ending() string {
+	p := s.checker.failure.Property
+	if p == core.NoPanic {
+		return "" // the core may be in no state to answer
+	}
+
+	rows := []string{"\t\tcommit\tlog"}
+	for _, n := range s.checker.nodes {
+		if v := viewOf(n); !n.lost {
+			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", n.id, v.role, v.commit, cmp.Or(strings.Join(v.cells, " "), "-")))
+		}
+	}
+
+	text := "  At the end:\n" + align(rows)
+	if p == core.Liveness || p == core.Convergence {
+		text = "  " + s.due() + "\n" + s.instead() + "\n" + text
+	}
+	return text
+}
+
+// due says what a healthy cluster hasn't done.
+func (s *simulation) due() string {
+	switch {
+	case s.level == Elections:
+		return "It's due that one node wins an election, and that the others follow it."
+	case !s.clients.done:
+		return "It's due that there's a leader, and that it commits and applies a new command."
+	case s.owesRead():
+		return "It's due that the leader serves a read: AckedRound must reach the round that ReadIndex returns."
+	}
+	return fmt.Sprintf("It's due that %s gets the leader's whole log, commits it and applies it.", s.laggard())
+}
+
+// instead says what the nodes have sent since the faults ended, and still send.
+func (s *simulation) instead() string {
+	const recently = 2 * time.Second
+
+	var rows []string
+	channels := slices.SortedFunc(maps.Keys(s.repair.sent), func(a, b channel) int {
+		return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.kind, b.kind), cmp.Compare(a.to, b.to))
+	})
+	for _, n := range s.nodes {
+		first := len(rows)
+		if terms := int(n.state.Term - s.repair.terms[n]); terms > 2 {
+			rows = append(rows, fmt.Sprintf("%s\tgoes through %d terms", n.id, terms))
+		}
+		for _, c := range channels {
+			if t := s.repair.sent[c]; c.from == n.id && t.at > s.now-recently {
+				rows = append(rows, fmt.Sprintf("%s\tsends %s %d × %s, the last: %s", n.id, c.to, t.count, c.kind, s.show(t.last)))
+			}
+		}
+		if len(rows) == first {
+			rows = append(rows, n.id+"\tsends nothing any more")
+		}
+	}
+	return fmt.Sprintf("  Instead, in %v:\n%s", (s.now - s.healedAt).Round(time.Second), align(rows))
+}
+
+// recording is the story for the page. The calm at its end is cut short, because it repeats itself.
+func (r *replay) recording(seed uint64) *recording.Recording {
+	const calmEvents = 200
+
+	t := r.newTranscript(seed, true)
+	for _, e := range r.figure {
+		if e.Step != nil {
+			t.Step(*e.Step)
+		} else {
+			t.Add(e)
+		}
+	}
+
+	if r.healed {
+		t.Add(recording.Event{Caption: "The faults end. " + trace.Names(r.due())})
+	}
+	for _, e := range r.trace[:min(calmEvents, len(r.trace))] {
+		e.Uptime = nil // the steps before had no time
+		t.Step(*e)
+	}
+
+	t.Add(recording.Event{Caption: strings.TrimSpace(trace.Names(r.checker.failure.headline()))})
+	return t.Recording
+}

@@ -1,0 +1,250 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftworkbook/common/check/core"
+)
+
+// maxEffort bounds the inputs that all replays of one story give to cores. It isn't a time, so that a seed always gives
+// the same story.
+const maxEffort = 600_000
+
+// A shrinker leaves out parts of a story, as long as it still fails. Any failure counts, because each is a mistake of
+// the core. But a story that didn't end in calm never does.
+type shrinker struct {
+	setup
+	best   story
+	effort int
+}
+
+// shrink returns a story that fails, and from which no step and no node can be left out. It's longer if the effort is
+// used up. The result is false if the story doesn't fail, as when only clients can tell that something went wrong.
+func (u setup) shrink(t story) (story, bool) {
+	k := &shrinker{setup: u}
+	if !k.try(t) {
+		return t, false
+	}
+
+	k.takeShortcuts()
+	for k.dropSteps() || k.dropNodes() || k.simplify() || k.dropPairs() {
+	}
+	return k.best, true
+}
+
+// try plays a story, and keeps what's needed of it if it fails.
+func (k *shrinker) try(t story) bool {
+	if k.effort > maxEffort {
+		return false
+	}
+
+	patience := 20 * time.Duration(min(t.options.ElectionTicks, 30)) * tick
+	r := k.play(t, patience, false)
+	k.effort += r.events + len(t.steps)
+	if !r.checker.failed {
+		return false
+	}
+
+	t.steps = joinWaits(r.played)
+	t.calm = r.healed
+	k.best = t
+	return true
+}
+
+// trySteps tries the best story with other steps.
+func (k *shrinker) trySteps(steps []step) bool {
+	t := k.best
+	t.steps = steps
+	return k.try(t)
+}
+
+// joinWaits makes one step of a node's waits that have none of its other steps between them.
+func joinWaits(steps []step) (joined []step) {
+	latest := map[string]int{}
+	for _, s := range steps {
+		if i, ok := latest[s.node]; ok && s.action == wait && !s.losesSave {
+			if before := &joined[i]; before.action == wait && before.batched == s.batched && !before.losesSave {
+				before.count += s.count
+				before.draws = slices.Concat(before.draws, s.draws)
+				continue
+			}
+		}
+		latest[s.node] = len(joined)
+		joined = append(joined, s)
+	}
+	return joined
+}
+
+// takeShortcuts tries what usually removes most of a story at once.
+func (k *shrinker) takeShortcuts() {
+	k.trySteps(nil)
+	k.trySteps(edited(k.best.steps, func(s *step) { s.batched = false }))
+	for _, a := range []action{wait, read, propose, timer, crash} {
+		k.trySteps(slices.DeleteFunc(slices.Clone(k.best.steps), func(s step) bool { return s.action == a }))
+	}
+
+	for n := 8; n < len(k.best.steps); n += n / 2 {
+		k.trySteps(k.best.steps[len(k.best.steps)-n:])
+	}
+}
+
+func edited(steps []step, edit func(*step)) []step {
+	steps = slices.Clone(steps)
+	for i := range steps {
+		edit(&steps[i])
+	}
+	return steps
+}
+
+// dropSteps tries to leave out halves of the story, then quarters, and so on down to single steps. It reports whether
+// any could go, as the following functions do.
+func (k *shrinker) dropSteps() (dropped bool) {
+	for size := (len(k.best.steps) + 1) / 2; size > 0; size /= 2 {
+		for start := 0; start < len(k.best.steps); {
+			steps := k.best.steps
+			if k.trySteps(slices.Concat(steps[:start], steps[min(start+size, len(steps)):])) {
+				dropped = true
+			} else {
+				start += size
+			}
+		}
+	}
+	return dropped
+}
+
+// dropPairs tries to leave out two steps that only make sense together, or the steps from one to the other.
+func (k *shrinker) dropPairs() bool {
+	steps := k.best.steps
+	for j := range steps {
+		for i := range j {
+			if k.effort > maxEffort {
+				return false
+			}
+			if k.trySteps(slices.Concat(steps[:i], steps[j+1:])) ||
+				k.trySteps(slices.Concat(steps[:i], steps[i+1:j], steps[j+1:])) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// dropNodes tries to leave out one node, or two, because four nodes need the same majority as five.
+func (k *shrinker) dropNodes() bool {
+	last := 0
+	for _, a := range k.best.cast {
+		last = max(last, a.number)
+	}
+
+	for j := last; j >= 0 && last > 0; j-- {
+		fewer := k.best.without(j)
+		if len(fewer.options.Nodes) > 0 && k.try(fewer) {
+			return true
+		}
+		for i := range j {
+			if t := fewer.without(i); len(t.options.Nodes) > 0 && k.try(t) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// without returns the story without the nodes in one place of the network. Those after it move up.
+func (t story) without(number int) story {
+	names := core.Names(maxNodes)
+	rename := func(id string) string {
+		switch place := slices.Index(names, nameOf(id)); {
+		case place == number:
+			return ""
+		case place > number:
+			return strings.Replace(id, names[place], names[place-1], 1)
+		}
+		return id
+	}
+	renameAll := func(ids []string) (left []string) {
+		for _, id := range ids {
+			if rename(id) != "" {
+				left = append(left, rename(id))
+			}
+		}
+		return left
+	}
+
+	less := story{options: t.options, calm: t.calm, deaf: rename(t.deaf)}
+	less.options.Nodes = renameAll(t.options.Nodes)
+	for _, a := range t.cast {
+		if a.id = rename(a.id); a.id != "" {
+			a.number = slices.Index(names, nameOf(a.id))
+			less.cast = append(less.cast, a)
+		}
+	}
+
+	for _, s := range t.steps {
+		s.node = rename(s.node)
+		s.message.from = rename(s.message.from)
+		s.message.to = rename(s.message.to)
+		s.nodes = renameAll(s.nodes)
+
+		needsNodes := s.action == change || s.action == transfer
+		if s.node != "" && (!needsNodes || len(s.nodes) > 0) {
+			less.steps = append(less.steps, s)
+		}
+	}
+	return less
+}
+
+// simplify tries to make the options and each step more ordinary.
+func (k *shrinker) simplify() (changed bool) {
+	for _, edit := range plainerStories {
+		t := k.best
+		t.cast = slices.Clone(t.cast)
+		edit(&t)
+		if fmt.Sprint(t) != fmt.Sprint(k.best) && k.try(t) {
+			changed = true
+		}
+	}
+
+	for _, edit := range plainerSteps {
+		for i := 0; i < len(k.best.steps); i++ {
+			steps := slices.Clone(k.best.steps)
+			if edit(&steps[i]) && k.trySteps(steps) {
+				changed = true
+			}
+		}
+	}
+	return changed
+}
+
+// largeBatch is a MaxBatch that no story reaches.
+const largeBatch = 1 << 20
+
+var plainerStories = []func(*story){
+	func(t *story) { t.options.MaxBatch = largeBatch },
+	func(t *story) { t.deaf = "" },
+	func(t *story) {
+		for i := range t.cast {
+			t.cast[i].tick = tick
+		}
+	},
+}
+
+// plainerSteps change a step, and report whether they did. None undoes what another has done.
+var plainerSteps = []func(*step) bool{
+	func(s *step) bool { return replace(&s.batched, true, false) },
+	func(s *step) bool { return replace(&s.losesSave, true, false) },
+	func(s *step) bool { return s.after > 0 && replace(&s.after, s.after, 0) },
+	func(s *step) bool { return replace(&s.action, wait, timer) },
+	func(s *step) bool { return replace(&s.action, timer, timeout) },
+}
+
+func replace[T comparable](value *T, from, to T) bool {
+	if *value != from {
+		return false
+	}
+	*value = to
+	return true
+}
