@@ -25,8 +25,11 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 test: ## [STAGE=n] [BUG=name] ## run the tests
 	@$(if $(bug),$(workbook) test $(only) $(bug),$(go_test) -cpu 1 $(packages))
 
-learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in mine/
+learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) $(workbook) learn $(only) -- $(call quoted,EX)
+
+grade: ## [DIR=folder] ## test all steps of your own Raft, without a prompt
+	@$(workbook) grade $(call path_flag,dir,DIR)
 
 bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
 	@$(workbook) bug $(only) -- $(call quoted,NAME)
@@ -169,7 +172,8 @@ packages := $(patsubst %,./%/...,$(or $(stage),common $(stages)))
 only     := $(call flag,stage,STAGE)
 
 # zsh doesn't expand the tilde in BIN=~/mynode.
-bin := $(subst --bin='~/,--bin="$$HOME"'/,$(call flag,bin,BIN))
+path_flag = $(subst --$1='~/,--$1="$$HOME"'/,$(call flag,$1,$2))
+bin      := $(call path_flag,bin,BIN)
 
 workbook := go tool workbook
 site     := go run -C common/site .

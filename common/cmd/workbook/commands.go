@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strconv"
@@ -53,6 +54,18 @@ func (c learnCommand) Run(out io.Writer, w stages.Workbook) error {
 		return err
 	}
 	return learn.Run(out, w, selected, c.Name)
+}
+
+type gradeCommand struct {
+	Dir string `placeholder:"FOLDER" help:"The folder with the core. Without it, the one of make learn."`
+}
+
+func (c gradeCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	p, err := exercise.LoadProject(w)
+	if err != nil {
+		return err
+	}
+	return p.Grade(ctx, out, cmp.Or(c.Dir, learn.ProjectFolder(w, p)))
 }
 
 type exercisesCommand struct {

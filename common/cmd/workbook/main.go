@@ -29,6 +29,7 @@ type commandLine struct {
 	Test       testCommand       `cmd:"" help:"Run all tests of a stage with a bug."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
+	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder."`
 	Exercises  exercisesCommand  `cmd:"" help:"Check that each exercise fails when empty, and that its solutions pass."`
 	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`
 	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`

@@ -34,6 +34,17 @@ func Problems(w stages.Workbook) ([]string, error) {
 				problems = append(problems, fmt.Sprintf("stage %d: exercise %s: %v", s.Number, e.Name, err))
 			}
 		}
+
+		if s.Number != ProjectStage {
+			continue
+		}
+		p, err := LoadProject(w)
+		if err == nil {
+			err = p.checkNames()
+		}
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("the project's steps: %v", err))
+		}
 	}
 	return problems, nil
 }

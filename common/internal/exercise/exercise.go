@@ -1,4 +1,5 @@
-// Package exercise reads the exercises in common/course/exercises, and judges attempts at them.
+// Package exercise reads the exercises in common/course/exercises, and judges attempts at them. It does the
+// same for the [Project].
 //
 // An exercise is one function of a stage. Each stage has a file, with entries in the order of its chapter:
 //
@@ -57,7 +58,7 @@ func Load(s stages.Stage) ([]Exercise, error) {
 	}
 
 	var all []Exercise
-	for _, entry := range strings.Split("\n"+string(text), "\n== ")[1:] {
+	for _, entry := range entries(text) {
 		e, err := parse(s, entry)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", file, e.Name, err)
@@ -101,13 +102,26 @@ func parse(s stages.Stage, entry string) (Exercise, error) {
 	e.Task = strings.TrimSpace(parts[1])
 	e.another = parts[3]
 
-	for line := range strings.Lines(continuation.ReplaceAllString(parts[2], " ")) {
-		key, value, _ := strings.Cut(line, " ")
-		if err := e.set(key, strings.TrimSpace(value)); err != nil {
-			return e, err
-		}
+	if err := parseFields(parts[2], e.set); err != nil {
+		return e, err
 	}
 	return e, e.validate()
+}
+
+// entries returns the entries of a file, without their "== ".
+func entries(text []byte) []string {
+	return strings.Split("\n"+string(text), "\n== ")[1:]
+}
+
+// parseFields calls set for each field, up to the first error.
+func parseFields(fields string, set func(key, value string) error) error {
+	for line := range strings.Lines(continuation.ReplaceAllString(fields, " ")) {
+		key, value, _ := strings.Cut(line, " ")
+		if err := set(key, strings.TrimSpace(value)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (e *Exercise) set(key, value string) (err error) {

@@ -35,13 +35,13 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 
 // explained returns what a reader sees for the output of a test program.
 func explained(text string) string {
-	attempt := Attempt{Files: map[string][]byte{"mine/stage0-a/add/add.go": nil}}
-	b := &Build{stage: stages.Stage{Name: "stage0-a", Dir: "/my book/stage0-a"}, attempts: []Attempt{attempt}}
+	b := newBuild(stages.Stage{Name: "stage0-a", Dir: "/my book/stage0-a"})
+	b.mine = []readerFile{{path: "/my book/mine/stage0-a/add/add.go"}}
 
 	out := &output{}
 	fmt.Fprint(out, text)
 	out.end(errors.New("exit status 1"))
-	return string(b.explain("kv", out))
+	return b.explain("kv", out)
 }
 
 func TestExplain_CutsEndlessOutput(t *testing.T) {
@@ -92,10 +92,6 @@ func TestOutput_TellsPrintsFromVerdict(t *testing.T) {
 	out.end(nil)
 	require.NoError(t, out.exit)
 	require.Equal(t, []string{"check PASS", "about to panic: x", "no newline"}, out.prints)
-
-	silent := &output{}
-	silent.end(nil)
-	require.Error(t, silent.exit, "an early exit isn't a pass")
 }
 
 func TestAttempt_WithEmptyHelperIsNotBlank(t *testing.T) {

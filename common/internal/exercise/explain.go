@@ -14,7 +14,8 @@ var (
 	failedTest = regexp.MustCompile(`^ *--- FAIL: (\S+)`)
 	logStart   = regexp.MustCompile(`^( +)(\S+\.go:\d+): ?(.*\n)`)
 
-	crash       = regexp.MustCompile(`(?m)^(?:panic|fatal error): (.*?)(?: \[recovered.*)?\n((?s:.*))`)
+	crash       = regexp.MustCompile(`(?m)^(?:panic|fatal error): (.*(?:\n\t.*)*)\n((?s:.*))`)
+	crashNoise  = regexp.MustCompile(`(?s) \[recovered.*|\n\trunning tests:.*`)
 	hangingTest = regexp.MustCompile(`running tests:(?:\n\t\t(\S+).*)+`)
 
 	// stageOnly matches advice that doesn't hold for an attempt: the page is temporary, and go test runs the solution.
@@ -28,7 +29,7 @@ type message struct {
 }
 
 // explain says why a test program has failed, after what the code has printed.
-func (b *Build) explain(pkg string, out *output) Failure {
+func (b *Build) explain(pkg string, out *output) string {
 	report := b.shortPaths(out.report.String())
 	test, messages := firstFailure(report)
 	if match := hangingTest.FindStringSubmatch(report); match != nil {
@@ -49,10 +50,12 @@ func (b *Build) explain(pkg string, out *output) Failure {
 		text = b.explainCrash(test, crashed[1], crashed[2])
 	case len(messages) > 0:
 		text = b.explainMessage(pkg, test, messages[len(messages)-1])
+	case strings.HasPrefix(report, "✗"): // the pipe has given up on a program
+		text = harmless(strings.TrimSpace(report))
 	default:
-		text = fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(firstLines(report)))
+		text = strings.TrimSpace(fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(shorten(report))))
 	}
-	return Failure(out.printed(test) + text)
+	return out.printed(test) + text
 }
 
 // firstFailure returns the first test that has failed, down to its subtest, and what they've logged.
@@ -91,32 +94,52 @@ func (b *Build) explainMessage(pkg, test string, m message) string {
 	if !strings.HasPrefix(text, "✗") {
 		text = "✗ " + strings.TrimSpace(indent(text))
 	}
-	return fmt.Sprintf("%s\n\n  %s\n  %s", harmless(firstLines(text)), test, path.Join(b.stage.Name, pkg, m.place))
+	if isStory := strings.Contains(m.text, "To replay it:"); isStory { // all of it matters, and its test says nothing
+		return harmless(text)
+	}
+	return fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(text)), test, b.realPlace(pkg, m.place))
+}
+
+// realPlace returns the path from the workbook's root for a place in a test, such as "log_test.go:12".
+func (b *Build) realPlace(pkg, place string) string {
+	if strings.HasPrefix(place, stepTests+":") {
+		return path.Join(ProjectDir, place)
+	}
+	return path.Join(b.stage.Name, pkg, place)
 }
 
 func (b *Build) explainCrash(test, reason, stack string) string {
-	what := "panics"
-	if strings.HasPrefix(reason, "test timed out") || strings.Contains(reason, "deadlock") {
-		what = "never ends"
+	reason = strings.ReplaceAll(crashNoise.ReplaceAllString(reason, ""), "\n\t", "\n")
+	hangs := strings.HasPrefix(reason, "test timed out") || strings.Contains(reason, "deadlock")
+	switch {
+	case hangs:
+		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
+	case b.hasProgram: // the pipe's panic says it all, and the calls aren't the reader's
+		return fmt.Sprintf("✗ %s\n\n  %s", strings.TrimSpace(indent(strings.TrimLeft(reason, "✗ \n"))), test)
 	}
-	return fmt.Sprintf("✗ %s %s\n%s", test, what, indent(reason+b.calls(stack)))
+	return fmt.Sprintf("✗ %s panics\n%s", test, indent(reason+b.calls(stack)))
 }
 
-// calls lists the calls in the stage and in the attempts, innermost first. They're those of the first goroutine that
-// is in an attempt, or else in the stage.
+var frame = regexp.MustCompile(`([\w.]+)(?:\[\.\.\.\])?\([^()\n]*\)\n\t(.*\.go:\d+)`)
+
+// calls lists the calls in the stage and in the reader's files, innermost first. They're those of the first goroutine
+// that is in the reader's files, or else in the stage.
 func (b *Build) calls(stack string) string {
 	const maxCalls = 5
-	frame := regexp.MustCompile(`([\w.]+)(?:\[\.\.\.\])?\([^()\n]*\)\n\t(\S*` + b.stage.Name + `/.*\.go:\d+)`)
 
 	first := ""
 	for goroutine := range strings.SplitSeq(stack, "\n\n") {
 		text := ""
-		for _, match := range frame.FindAllStringSubmatch(goroutine, maxCalls) {
+		for _, match := range frame.FindAllStringSubmatch(goroutine, -1) {
 			_, function, _ := strings.Cut(match[1], ".")
-			text += fmt.Sprintf("\n  %s, in %s", match[2], function)
+			place := match[2]
+			isShown := b.namesReaderFile(place) || strings.HasPrefix(place, b.stage.Name+"/")
+			if isShown && !strings.Contains(place, guardFile) && strings.Count(text, "\n") < maxCalls {
+				text += fmt.Sprintf("\n  %s, in %s", place, function)
+			}
 		}
 
-		if b.namesAttempt(goroutine) {
+		if b.namesReaderFile(goroutine) {
 			return text
 		}
 		if first == "" && !strings.Contains(text, "TestMain") {
@@ -124,15 +147,4 @@ func (b *Build) calls(stack string) string {
 		}
 	}
 	return first
-}
-
-func (b *Build) namesAttempt(text string) bool {
-	for _, a := range b.attempts {
-		for name := range a.Files {
-			if strings.Contains(text, name) {
-				return true
-			}
-		}
-	}
-	return false
 }

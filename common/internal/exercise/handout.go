@@ -39,7 +39,7 @@ func (e Exercise) Blank() ([]byte, error) {
 
 	doc := docComment(solution)
 	decls := namedFunctions(e.Task+"\n"+doc, string(given)) + doc + signature(solution) + emptyBody
-	return e.fixImports(e.file(decls), importsOf(solution.Src))
+	return fixImports(filepath.Join(e.Stage.Dir, e.Pkg), e.file(decls), importsOf(solution.Src))
 }
 
 var (
@@ -95,7 +95,7 @@ func (e Exercise) Given() ([]byte, error) {
 		return nil, err
 	}
 	given := fmt.Appendf(nil, givenHeader, e.Stage.Name, e.Pkg)
-	return e.fixImports(append(given, e.file(decls)...), known)
+	return fixImports(filepath.Join(e.Stage.Dir, e.Pkg), append(given, e.file(decls)...), known)
 }
 
 // hideSolutions removes this exercise's function from code, and the bodies of the stage's other exercises.

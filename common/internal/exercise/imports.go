@@ -18,10 +18,10 @@ import (
 	"raftworkbook/common/internal/source"
 )
 
-// fixImports formats a file of the exercise's package, with the imports that it needs. It prefers the known ones,
+// fixImports formats a file of a directory, with the imports that it needs. It prefers the known ones,
 // because a name like json or rand fits several packages. It fails if the file has a syntax error.
-func (e Exercise) fixImports(src []byte, known []*ast.ImportSpec) ([]byte, error) {
-	name := filepath.Join(e.Stage.Dir, e.Pkg, "*.go")
+func fixImports(dir string, src []byte, known []*ast.ImportSpec) ([]byte, error) {
+	name := filepath.Join(dir, "*.go")
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, name, src, parser.ParseComments)
 	if err != nil {

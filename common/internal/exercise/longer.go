@@ -2,7 +2,6 @@ package exercise
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -36,16 +35,6 @@ func (b *Build) TestTogether(ctx context.Context, begin func(part string)) error
 	return b.testPackages(ctx, packages, begin)
 }
 
-func (b *Build) packages() []string {
-	var all []string
-	for _, a := range b.attempts {
-		if !slices.Contains(all, a.Pkg) {
-			all = append(all, a.Pkg)
-		}
-	}
-	return all
-}
-
 func (b *Build) testPackages(ctx context.Context, packages []string, begin func(part string)) error {
 	for _, pkg := range packages {
 		begin("all tests of " + pkg)
@@ -69,28 +58,17 @@ func (b *Build) simulate(ctx context.Context) error {
 	return err
 }
 
-// Record looks for a failure in the golden traces, and then in the simulator. It returns a page that plays
-// what led to it.
-func (b *Build) Record(ctx context.Context) (page []byte, failure Failure, err error) {
-	_, err = b.test(ctx, core, quickTimeout, "-test.run=^TestGolden$", "-test.artifacts", "-test.outputdir="+b.temp)
-	if err == nil {
-		os.RemoveAll(filepath.Join(b.temp, "_artifacts"))
-		err = b.simulate(ctx)
+// Record returns the first [Failure] in the golden traces, or else in the simulator, or nil.
+func (b *Build) Record(ctx context.Context) error {
+	_, err := b.test(ctx, core, quickTimeout, "-test.run=^TestGolden$", "-test.artifacts")
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		return nil, "", errors.New("none of these runs goes wrong with your code, so there's nothing to watch")
-	}
-
-	newest := newestPage(b.temp) // the tests stop at the first failure
-	if !errors.As(err, &failure) || newest == "" {
-		return nil, "", err
-	}
-	page, err = os.ReadFile(newest)
-	return page, failure, err
+	return b.simulate(ctx)
 }
 
-// newestPage returns the HTML file below dir that was written last, or "".
-func newestPage(dir string) (newest string) {
+// newestPage returns the content of the HTML file below dir that was written last, or nil.
+func newestPage(dir string) (newest []byte) {
 	var written time.Time
 	filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
 		if err != nil || filepath.Ext(name) != ".html" {
@@ -98,7 +76,7 @@ func newestPage(dir string) (newest string) {
 		}
 
 		if !info.ModTime().Before(written) {
-			newest = name
+			newest, _ = os.ReadFile(name) // the failure is explained without it too
 			written = info.ModTime()
 		}
 		return nil

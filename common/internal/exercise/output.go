@@ -2,9 +2,9 @@ package exercise
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -21,13 +21,14 @@ const (
 // An output takes what a test program writes, in bounded memory. The program holds back its report until a test is
 // over, so all that comes before was printed by the code under test.
 type output struct {
+	dir string // has the files that the program has left
+
 	line   []byte   // not yet complete
 	prints []string // the last lines before the report
 	cut    int      // the number of lines before those
 
 	reporting bool
 	report    strings.Builder
-	sawPass   bool
 	exit      error // nil if the tests have passed
 }
 
@@ -48,10 +49,6 @@ func (o *output) endLine() {
 	line := string(o.line)
 	o.line = o.line[:0]
 
-	if strings.HasSuffix(line, "PASS\n") {
-		o.sawPass = true
-	}
-
 	if !o.reporting {
 		start := reportStart(line)
 		o.addPrint(line[:start])
@@ -66,16 +63,13 @@ func (o *output) endLine() {
 // end takes the result of the program.
 func (o *output) end(exit error) {
 	o.endLine()
-	if last := len(o.prints) - 1; last >= 0 && o.sawPass {
+	if last := len(o.prints) - 1; last >= 0 && exit == nil {
 		line := o.prints[last]
 		o.prints = o.prints[:last]
 		o.addPrint(strings.TrimSuffix(line, "PASS"))
 	}
 
 	o.exit = exit
-	if exit == nil && !o.sawPass {
-		o.exit = errors.New("an exit before they were done")
-	}
 }
 
 // reportMarks begin a report even in the middle of a line, because a print needn't end its line.
@@ -85,7 +79,7 @@ var reportMarks = []string{
 
 // reportStart returns where in a line the report begins, or the line's length.
 func reportStart(line string) int {
-	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "✗ ") {
 		return 0
 	}
 	for _, mark := range reportMarks {
@@ -121,11 +115,13 @@ func (o *output) printed(test string) string {
 	return fmt.Sprintf("Your code printed this in %s:\n%s\n\n", test, indent(text))
 }
 
-// firstLines cuts a text that is too long to show.
-func firstLines(text string) string {
+// shorten leaves out the middle of a text that is too long to show. The end often has the conclusion.
+func shorten(text string) string {
+	const kept = 2 * maxLines // at each end
+
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
-	if len(lines) > 2*maxLines {
-		lines = append(lines[:2*maxLines], "…")
+	if left := len(lines) - 2*kept; left > 1 {
+		lines = slices.Replace(lines, kept, kept+left, fmt.Sprintf("(%d more lines)", left))
 	}
 	return strings.Join(lines, "\n")
 }

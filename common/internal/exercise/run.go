@@ -2,9 +2,15 @@ package exercise
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"raftworkbook/common/internal/toolchain"
@@ -16,46 +22,70 @@ const (
 
 	// ownWording matches the tests that a correct solution may fail, because they compare its reasons or its prints.
 	ownWording = "^TestGoldenReasons$|^TestExplain_|^TestTrace_|^Example"
-	simulator  = "^TestSim_"
+
+	simulatorPrefix = "TestSim_"
+	simulator       = "^" + simulatorPrefix
+
+	// programSlowdown multiplies the timeouts if each call of the core goes through a pipe.
+	programSlowdown = 5
 )
+
+const guardFile = "memory.guard_test.go"
 
 // memoryGuard is added to the tests. An endless loop that appends would fill the machine's memory before it times out.
 const memoryGuard = `import (
-	guardDebug "runtime/debug"
-	guardMetrics "runtime/metrics"
-	guardTime "time"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
 )
 
 func init() { guardMemory() }
 
 func guardMemory() {
-	heap := []guardMetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	guardMetrics.Read(heap)
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(heap)
 	if heap[0].Value.Uint64() > 2<<30 {
-		guardDebug.SetTraceback("all")
+		debug.SetTraceback("all")
 		panic("it uses more than 2 GB of memory; is there an endless loop?")
 	}
-	guardTime.AfterFunc(100*guardTime.Millisecond, guardMemory)
+	time.AfterFunc(100*time.Millisecond, guardMemory)
 }
 `
 
-// A Failure is the error of a test that has failed. Its text explains that to the reader.
-type Failure string
+// guardMemory adds memoryGuard to the tests of a package. It's outside the package, so its names can't clash.
+func (b *Build) guardMemory(pkg string) {
+	name := pkg
+	if pkg == "." {
+		name = "main"
+	}
+	b.files[path.Join(b.stage.Name, pkg, guardFile)] = []byte("package " + name + "_test\n\n" + memoryGuard)
+}
 
-func (f Failure) Error() string { return string(f) }
+// A Failure is the error of a test that has failed.
+type Failure struct {
+	Text      string // explains it to the reader
+	Recording []byte // a page that plays what led to it, or nil
+}
+
+func (f Failure) Error() string { return f.Text }
 
 // TestExercise runs an exercise's own tests in their order, up to the first [Failure].
 func (b *Build) TestExercise(ctx context.Context, e Exercise) error {
 	for _, name := range e.Tests {
-		out, err := b.test(ctx, e.Pkg, quickTimeout, only(name), "-test.parallel=1")
-		if err != nil {
+		if err := b.testOne(ctx, Test{Pkg: e.Pkg, Name: name}, quickTimeout, "-test.parallel=1"); err != nil {
 			return err
-		}
-		if strings.Contains(out.report.String(), noTests) {
-			return fmt.Errorf("%s/%s has no %s", b.stage.Name, e.Pkg, name)
 		}
 	}
 	return nil
+}
+
+// testOne runs a test, which must exist.
+func (b *Build) testOne(ctx context.Context, t Test, timeout time.Duration, flags ...string) error {
+	out, err := b.test(ctx, t.Pkg, timeout, append(flags, only(t.Name))...)
+	if err == nil && strings.Contains(out.report.String(), noTests) {
+		return fmt.Errorf("%s has no %s", path.Join(b.stage.Name, t.Pkg), t.Name)
+	}
+	return err
 }
 
 // test runs tests of a package, up to the first [Failure].
@@ -72,13 +102,14 @@ func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, fla
 	}
 
 	failed, _ := firstFailure(out.report.String())
-	if failed != "" && len(out.prints) > 0 { // some may be from cases that have passed
-		alone, err := b.run(ctx, pkg, timeout, only(failed))
+	ranAlone := slices.Contains(flags, only(failed))
+	if failed != "" && len(out.prints) > 0 && !ranAlone { // some prints may be from cases that have passed
+		alone, err := b.run(ctx, pkg, timeout, append(flags, only(failed))...)
 		if err == nil && alone.exit != nil {
 			out = alone
 		}
 	}
-	return nil, b.explain(pkg, out)
+	return nil, Failure{Text: b.explain(pkg, out), Recording: newestPage(out.dir)}
 }
 
 func only(test string) string {
@@ -93,19 +124,58 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	}
 
 	out := &output{}
-	flags = append(flags, "-test.failfast", "-test.paniconexit0", "-test.timeout="+timeout.String())
+	out.dir, err = os.MkdirTemp(b.temp, "")
+	if err != nil {
+		return nil, err
+	}
+	if b.hasProgram {
+		timeout *= programSlowdown
+	}
+
+	// The profile is written after the last test. Unlike a printed PASS, it shows that the code didn't exit before.
+	profile := filepath.Join(out.dir, "profile")
+	flags = append(flags, "-test.failfast", "-test.paniconexit0", "-test.timeout="+timeout.String(),
+		"-test.outputdir="+out.dir, "-test.memprofile="+profile)
+
 	limited, cancel := context.WithTimeout(ctx, 2*timeout) // the tests' own timeout doesn't cover init functions
 	defer cancel()
 	cmd := toolchain.Command(limited, filepath.Join(b.stage.Dir, pkg), program, flags...)
 	cmd.Cancel = func() error { return cmd.Process.Kill() }
-	cmd.Env = append(cmd.Env, "TMPDIR="+b.temp, "GOTMPDIR="+b.temp)
+	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "GOTMPDIR="+out.dir, "PYTHONDONTWRITEBYTECODE=1")
 	cmd.Stdout = out
 	cmd.Stderr = out
 
-	err = cmd.Run()
+	if b.hasProgram {
+		err = runWithChildren(cmd)
+	} else {
+		err = cmd.Run()
+	}
 	if cmd.ProcessState == nil { // it didn't start
 		return nil, err
 	}
+
+	_, unfinished := os.Stat(profile)
+	switch {
+	case limited.Err() != nil:
+		err = errors.New("a timeout; is there an endless loop?")
+	case err == nil && unfinished != nil:
+		err = errors.New("an exit before they were done")
+	}
 	out.end(err)
 	return out, ctx.Err()
+}
+
+// runWithChildren runs a command, and then ends the processes that it has left. A core in an endless loop would stay.
+func runWithChildren(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.WaitDelay = time.Second // for their last prints
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+
+	if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
+		return err
+	}
+	return nil
 }

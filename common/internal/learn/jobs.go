@@ -135,11 +135,19 @@ func (l *lesson) record(ctx context.Context) error {
 	defer b.Close()
 
 	l.begin("\nPlaying scripted and random runs of a cluster, until one goes wrong")
-	page, failure, err := b.Record(ctx)
-	if err != nil {
-		return err
+	return l.showRecording(f, b.Record(ctx))
+}
+
+// showRecording explains the result of some runs, and saves the page that plays the one that went wrong.
+func (l *lesson) showRecording(f folder, result error) error {
+	if result == nil {
+		return errors.New("none of these runs goes wrong with your code, so there's nothing to watch")
 	}
-	if err := f.replace(recordingFile, page); err != nil {
+	failure, _ := errors.AsType[exercise.Failure](result)
+	if failure.Recording == nil {
+		return result
+	}
+	if err := f.replace(recordingFile, failure.Recording); err != nil {
 		return err
 	}
 

@@ -23,6 +23,7 @@ type Go struct {
 }
 
 // An Overlay has content that the compiler takes instead of what is on the disk. The files needn't exist.
+// Nil removes a file.
 //
 // The keys are paths from Go.Dir, such as "raft/log.go". They're relative, because go silently ignores an absolute
 // path that it spells differently, as it may below a symbolic link.
@@ -75,6 +76,11 @@ const copiesDir = "workbook-overlay"
 func (o Overlay) write(dir string) (index string, err error) {
 	copies := map[string]string{}
 	for path, content := range o {
+		if content == nil {
+			copies[path] = ""
+			continue
+		}
+
 		name := strings.TrimPrefix(path, "../") // a stage's build may replace a file of common
 		if !filepath.IsLocal(name) {
 			return "", fmt.Errorf("the overlay's file %s isn't a path from the directory of the build", path)

@@ -1,0 +1,240 @@
+package exercise
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"go/ast"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+)
+
+// A Build is a stage with a reader's code: attempts in place of their functions, or a whole core. All other code is
+// the stage's own, so broken code affects only the builds that it's in. The stage's files stay as they are.
+type Build struct {
+	stage      stages.Stage
+	mine       []readerFile
+	expected   []function // what mine must declare
+	hasProgram bool       // the core is a program, so nothing of it is in mine
+
+	files    toolchain.Overlay // from the workbook's root
+	temp     string            // for the compiled programs, and what they leave behind
+	compiled map[string]string // the tests' programs, by package
+	printed  string            // by the first test that has passed with prints
+}
+
+// A readerFile is a Go file that a reader has written.
+type readerFile struct {
+	pkg       string // the directory in the stage
+	path      string // absolute
+	src       []byte
+	preferred []*ast.ImportSpec // if it lacks an import
+}
+
+func newBuild(s stages.Stage) *Build {
+	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}}
+}
+
+func (b *Build) open() (_ *Build, err error) {
+	b.temp, err = stages.TempDir()
+	return b, err
+}
+
+// Close removes the build's temporary files.
+func (b *Build) Close() error {
+	return os.RemoveAll(b.temp)
+}
+
+// Printed returns a paragraph with the first prints of a test that has passed, or "". A [Failure] has its own.
+func (b *Build) Printed() string {
+	return b.printed
+}
+
+// goFiles returns the Go files that a package has in this build, by their paths from the workbook's root.
+func (b *Build) goFiles(pkg string) (map[string][]byte, error) {
+	dir := path.Join(b.stage.Name, pkg)
+	names, err := stages.List(filepath.Join(root(b.stage), dir), ".go")
+	if err != nil {
+		return nil, err
+	}
+
+	files := map[string][]byte{}
+	for _, name := range names {
+		files[path.Join(dir, filepath.Base(name))], err = stages.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+	}
+	for name, src := range b.files {
+		if src == nil {
+			delete(files, name)
+		} else if path.Dir(name) == dir {
+			files[name] = src
+		}
+	}
+	return files, nil
+}
+
+// packages returns those that have files of the reader's.
+func (b *Build) packages() []string {
+	var all []string
+	for _, f := range b.mine {
+		if !slices.Contains(all, f.pkg) {
+			all = append(all, f.pkg)
+		}
+	}
+	return all
+}
+
+// addReaderFiles puts b.mine into the overlay, which must have all our files by now. It fails if a name clashes.
+func (b *Build) addReaderFiles() error {
+	var problems []string
+	for _, pkg := range b.packages() {
+		ours, err := b.goFiles(pkg)
+		if err != nil {
+			return err
+		}
+
+		mine := map[string][]byte{}
+		for _, f := range b.mine {
+			if f.pkg != pkg {
+				continue
+			}
+			if other := packageOf(f.src); other != pkg && other != "" {
+				problems = append(problems, fmt.Sprintf("%s\n  Change package %s to package %s.", f.path, other, pkg))
+			}
+
+			mine[f.path] = f.compilable()
+			name := "mine." + filepath.Base(filepath.Dir(f.path)) + "." + filepath.Base(f.path)
+			b.files[path.Join(b.stage.Name, pkg, oddCharacter.ReplaceAllString(name, "-"))] = mine[f.path]
+		}
+		problems = append(problems, clashes(namesIn(pkg, mine), namesIn(pkg, ours))...)
+	}
+
+	if len(problems) > 0 {
+		return b.compileError(strings.Join(problems, "\n"))
+	}
+	return nil
+}
+
+// oddCharacter matches what go may reject in the name of a file.
+var oddCharacter = regexp.MustCompile(`[^\w.]`)
+
+// compilable returns the file with the imports that it needs. Errors and stack traces name the reader's lines.
+func (f readerFile) compilable() []byte {
+	fixed, err := fixImports(filepath.Dir(f.path), f.src, f.preferred)
+	if err != nil {
+		return []byte(lineDirective(f.path, 1) + string(f.src) + " ") // the compiler says what's wrong, also if it's empty
+	}
+	old := header(f.src)
+	return old.Replace(lineDirective(f.path, 1) + header(fixed).Text() + lineDirective(f.path, old.LastLine()))
+}
+
+// lineDirective tells the compiler where the next line comes from.
+func lineDirective(file string, line int) string {
+	return fmt.Sprintf("\n//line %s:%d:1\n", file, line)
+}
+
+// Program compiles the stage's program, and returns its path.
+func (b *Build) Program(ctx context.Context) (string, error) {
+	program := filepath.Join(b.temp, b.stage.Name)
+	return program, b.compile(ctx, "build", "-o", program, "./"+b.stage.Name)
+}
+
+// testProgram compiles the tests of a package, once, and returns their path.
+func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
+	if program, ok := b.compiled[pkg]; ok {
+		return program, nil
+	}
+
+	const exactLines = "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
+	program := filepath.Join(b.temp, pkg+".test")
+	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+path.Join(b.stage.Name, pkg))
+	if err != nil {
+		return "", err
+	}
+
+	b.compiled[pkg] = program
+	return program, nil
+}
+
+var (
+	redeclared    = regexp.MustCompile(`(?m)^.*: (\w+) redeclared in this block\n\t.*`)
+	notCallable   = regexp.MustCompile(`(?m)^.*: invalid operation: cannot call (\w+) \(variable.*`)
+	tooMany       = regexp.MustCompile(`(?m)^.*: too many errors$`)
+	compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
+)
+
+func (b *Build) compile(ctx context.Context, verb string, args ...string) error {
+	var output bytes.Buffer
+	tool := toolchain.Go{Dir: root(b.stage), Overlay: b.files}
+	err := tool.Run(ctx, &output, &output, verb, args...)
+	if err == nil || output.Len() == 0 {
+		return err
+	}
+	return b.compileError(b.explainErrors(toolchain.OriginalPaths(compilerNoise.ReplaceAllString(output.String(), ""))))
+}
+
+func (b *Build) compileError(text string) error {
+	return fmt.Errorf("✗ it doesn't compile\n%s", indent(shorten(b.shortPaths(text))))
+}
+
+// explainErrors returns the cause of the compiler's errors if it's known, and otherwise the errors.
+func (b *Build) explainErrors(errs string) string {
+	if match := redeclared.FindStringSubmatch(errs); match != nil {
+		return fmt.Sprintf("%s\nYou have the name %s twice, so rename one.", match[0], match[1])
+	}
+	if match := notCallable.FindStringSubmatch(errs); match != nil && isBuiltIn(match[1]) {
+		return fmt.Sprintf("%s\nYour variable %s hides Go's function of that name, so rename it.", match[0], match[1])
+	}
+
+	errs = tooMany.ReplaceAllString(errs, "Fix these first. Then the compiler shows the others.")
+	missing := b.missingFunctions()
+	if missing == "" {
+		return errs
+	}
+	if !b.namesReaderFile(errs) { // errors in our files are only consequences
+		errs = ""
+	}
+	return errs + "The stage calls what your files lack. Keep these names and types:" + missing
+}
+
+// missingFunctions returns a line for each function that the reader has changed or deleted, or that an update of the
+// workbook has changed.
+func (b *Build) missingFunctions() string {
+	var present []function
+	broken := ""
+	for _, f := range b.mine {
+		present = append(present, functionsOf(f.src)...)
+		if !parses(f.src) {
+			broken += string(f.src)
+		}
+	}
+
+	text := ""
+	for _, want := range b.expected {
+		isPresent := slices.ContainsFunc(present, func(f function) bool { return f.shape == want.shape })
+		mayBePresent := strings.Contains(broken, want.name+"(")
+		if !isPresent && !mayBePresent {
+			text += "\n  " + want.signature
+		}
+	}
+	return text
+}
+
+func (b *Build) namesReaderFile(text string) bool {
+	text = b.shortPaths(text)
+	return slices.ContainsFunc(b.mine, func(f readerFile) bool { return strings.Contains(text, b.shortPaths(f.path)) })
+}
+
+// shortPaths makes the paths in a text start at the workbook's root.
+func (b *Build) shortPaths(text string) string {
+	return strings.NewReplacer(root(b.stage)+"/", "", stages.Module+"/"+b.stage.Name, b.stage.Name).Replace(text)
+}

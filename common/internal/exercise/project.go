@@ -1,0 +1,289 @@
+package exercise
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftworkbook/common/internal/source"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
+)
+
+const (
+	// ProjectStage is the number of the stage whose server and tests the project uses.
+	ProjectStage = grammar.FirstElection
+
+	// ProjectDir has the project's files. It starts at the workbook's root.
+	ProjectDir = "common/course/raft"
+
+	stepsFile = "steps.txt"
+	stepTests = "steps_test.go"
+)
+
+// The Project is all of package raft, which a reader writes in steps. They're in steps.txt:
+//
+//	== leader
+//	The task, as in an exercise.
+//	minutes 90
+//	test    raft TestA, TestB/sub     a package of the stage, and its tests, the simplest first; may repeat
+//	hint    A nudge.
+//	hint    There are two or more.
+type Project struct {
+	Stage stages.Stage
+	Steps []Step
+}
+
+// A Step is one entry of the project.
+type Step struct {
+	Name    string
+	Task    string
+	Minutes int
+	Tests   []Test
+	Hints   []string
+}
+
+// A Test is a test or a subtest of the stage.
+type Test struct {
+	Pkg  string // the directory in the stage
+	Name string
+}
+
+func (t Test) isSimulator() bool {
+	return strings.HasPrefix(t.Name, simulatorPrefix)
+}
+
+// LoadProject returns the project, with at least one step.
+func LoadProject(w stages.Workbook) (Project, error) {
+	s, err := w.Stage(strconv.Itoa(ProjectStage))
+	if err != nil {
+		return Project{}, err
+	}
+	p := Project{Stage: s}
+	text, err := p.read(stepsFile)
+	if err != nil {
+		return Project{}, err
+	}
+
+	file := path.Join(ProjectDir, stepsFile)
+	for _, entry := range entries(text) {
+		step, err := parseStep(entry)
+		if err != nil {
+			return Project{}, fmt.Errorf("%s: %s: %w", file, step.Name, err)
+		}
+		p.Steps = append(p.Steps, step)
+	}
+
+	if len(p.Steps) == 0 {
+		return Project{}, fmt.Errorf(`%s has no line "== name"`, file)
+	}
+	return p, nil
+}
+
+// parseStep reads an entry without its "== ". The result has a name even if there is an error.
+func parseStep(entry string) (Step, error) {
+	name, rest, _ := strings.Cut(entry, "\n")
+	task, fields, ok := strings.Cut(rest, "\nminutes ")
+	s := Step{Name: name, Task: strings.TrimSpace(task)}
+	if !ok {
+		return s, errors.New(`expected the task, and the fields from "minutes" on`)
+	}
+
+	if err := parseFields("minutes "+strings.TrimSpace(fields), s.set); err != nil {
+		return s, err
+	}
+	if len(s.Tests) == 0 || len(s.Hints) < 2 {
+		return s, errors.New("it needs a test and two hints")
+	}
+	return s, nil
+}
+
+func (s *Step) set(key, value string) (err error) {
+	switch key {
+	case "minutes":
+		s.Minutes, err = strconv.Atoi(value)
+	case "test":
+		pkg, names, _ := strings.Cut(value, " ")
+		for name := range strings.SplitSeq(names, ",") {
+			s.Tests = append(s.Tests, Test{Pkg: pkg, Name: strings.TrimSpace(name)})
+		}
+	case "hint":
+		s.Hints = append(s.Hints, value)
+	default:
+		err = fmt.Errorf("there is no field %q; the fields are minutes, test and hint", key)
+	}
+	return err
+}
+
+// abs returns the absolute path of a name in ProjectDir.
+func (p Project) abs(name string) string {
+	return filepath.Join(root(p.Stage), ProjectDir, name)
+}
+
+// read returns a file of ProjectDir, without the line that keeps it out of the package there.
+func (p Project) read(name string) ([]byte, error) {
+	text, err := stages.ReadFile(p.abs(name))
+	return ignoreTag.ReplaceAll(text, nil), err
+}
+
+// NewBuild returns the stage with a core in place of its own. It compiles nothing yet. The caller closes the result.
+func (p Project) NewBuild(c Core) (*Build, error) {
+	b, err := p.withoutCore()
+	if err != nil {
+		return nil, err
+	}
+	b.files[b.inCore(GivenFile)], err = p.ownFile(GivenFile)
+	if err != nil {
+		return nil, err
+	}
+
+	if c.IsProgram() {
+		err = p.addPipe(b, c)
+	} else {
+		err = p.addGo(b, c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.open()
+}
+
+// withoutCore returns a build whose package raft has only the tests that fit any core: those of package raft_test.
+func (p Project) withoutCore() (*Build, error) {
+	b := newBuild(p.Stage)
+	files, err := b.goFiles(core)
+	if err != nil {
+		return nil, err
+	}
+	for name, src := range files {
+		if packageOf(src) != core+"_test" {
+			b.files[name] = nil
+		}
+	}
+
+	for _, s := range p.Steps {
+		for _, t := range s.Tests {
+			b.guardMemory(t.Pkg)
+		}
+	}
+	b.files[b.inCore(stepTests)], err = p.ownFile(stepTests)
+	return b, err
+}
+
+// ownFile returns a file of ProjectDir for a build. Errors and stack traces name its real place.
+func (p Project) ownFile(name string) ([]byte, error) {
+	src, err := stages.ReadFile(p.abs(name))
+	src = ignoreTag.ReplaceAll(src, []byte("\n\n"))
+	return append([]byte(lineDirective(p.abs(name), 1)), src...), err
+}
+
+func (b *Build) inCore(name string) string {
+	return path.Join(b.stage.Name, core, name)
+}
+
+func (p Project) addGo(b *Build, c Core) error {
+	empty, err := p.read(emptyFile)
+	if err != nil {
+		return err
+	}
+	b.expected = append(b.expected, functionsOf(empty)...)
+
+	for name, src := range c.Files {
+		b.mine = append(b.mine, readerFile{pkg: core, path: filepath.Join(c.Dir, name), src: src})
+	}
+	return b.addReaderFiles()
+}
+
+// addPipe adds the core whose functions call a program.
+func (p Project) addPipe(b *Build, c Core) error {
+	if err := c.checkCommand(); err != nil {
+		return err
+	}
+	names, err := stages.List(p.abs(pipeDir), ".go")
+	if err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		name = filepath.Base(name)
+		if stages.IsTest(name) || name == GivenFile {
+			continue
+		}
+		b.files[b.inCore(name)], err = p.ownFile(path.Join(pipeDir, name))
+		if err != nil {
+			return err
+		}
+	}
+
+	b.files[b.inCore("mine.go")] = fmt.Appendf(nil, "package raft\n\nfunc init() { programDir = %q }\n", c.Dir)
+	b.hasProgram = true
+	return nil
+}
+
+// TestStep runs a step's tests in their order, up to the first [Failure].
+func (b *Build) TestStep(ctx context.Context, s Step) error {
+	return b.TestStepInParts(ctx, s, func(string) {})
+}
+
+// TestStepInParts is TestStep. It calls begin with the name of each part: the rules, the simulator or the server.
+func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part string)) error {
+	last := ""
+	for _, t := range s.Tests {
+		part, timeout := "the real server", longTimeout
+		switch {
+		case t.isSimulator():
+			part = "the simulator"
+		case t.Pkg == core:
+			part, timeout = "the rules", quickTimeout
+		}
+
+		if part != last {
+			begin(part)
+			last = part
+		}
+		if err := b.testOne(ctx, t, timeout); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Simulation returns the step with only the tests that run the simulator.
+func (s Step) Simulation() Step {
+	s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t Test) bool { return !t.isSimulator() })
+	return s
+}
+
+// checkNames fails unless the build has the steps' tests.
+func (p Project) checkNames() error {
+	b, err := p.withoutCore()
+	if err != nil {
+		return err
+	}
+	files, err := b.goFiles(core)
+	if err != nil {
+		return err
+	}
+	var rules strings.Builder
+	for _, src := range files {
+		rules.Write(src)
+	}
+
+	var problems []error
+	for _, s := range p.Steps {
+		for _, t := range s.Tests {
+			function, _, _ := strings.Cut(t.Name, "/")
+			if t.Pkg != core {
+				problems = append(problems, source.FindTest(p.Stage, t.Pkg, function))
+			} else if !strings.Contains(rules.String(), "\nfunc "+function+"(") {
+				problems = append(problems, fmt.Errorf("package raft_test has no %s", function))
+			}
+		}
+	}
+	return errors.Join(problems...)
+}
