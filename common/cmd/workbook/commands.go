@@ -65,7 +65,7 @@ func (c gradeCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook)
 	if err != nil {
 		return err
 	}
-	return p.Grade(ctx, out, cmp.Or(c.Dir, learn.ProjectFolder(w, p)))
+	return p.Grade(ctx, out, cmp.Or(c.Dir, learn.ProjectFolder(w, p.Stage)))
 }
 
 type exercisesCommand struct {
@@ -77,7 +77,7 @@ func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workb
 	if err != nil {
 		return err
 	}
-	return exercise.Check(ctx, out, selected)
+	return exercise.Check(ctx, out, w, selected)
 }
 
 type matrixCommand struct {

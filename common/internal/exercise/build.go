@@ -22,7 +22,7 @@ type Build struct {
 	stage      stages.Stage
 	mine       []readerFile
 	expected   []function // what mine must declare
-	hasProgram bool       // the core is a program, so nothing of it is in mine
+	programDir string     // the folder of a core that is a program, or ""
 
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
@@ -142,10 +142,24 @@ func lineDirective(file string, line int) string {
 	return fmt.Sprintf("\n//line %s:%d:1\n", file, line)
 }
 
-// Program compiles the stage's program, and returns its path.
-func (b *Build) Program(ctx context.Context) (string, error) {
+func (b *Build) hasProgram() bool {
+	return b.programDir != ""
+}
+
+// env returns the variables that the compiled programs need.
+func (b *Build) env() []string {
+	return []string{"RAFT_CORE=" + b.programDir, "PYTHONDONTWRITEBYTECODE=1"} // Python would write into the folder
+}
+
+// RunLab compiles the stage's program, calls ready, and gives the terminal to the lab. ctx bounds only the build.
+func (b *Build) RunLab(ctx context.Context, ready func()) error {
 	program := filepath.Join(b.temp, b.stage.Name)
-	return program, b.compile(ctx, "build", "-o", program, "./"+b.stage.Name)
+	if err := b.compile(ctx, "build", "-o", program, "./"+b.stage.Name); err != nil {
+		return err
+	}
+
+	ready()
+	return toolchain.HandOver(b.env(), program, "lab", "-label", "your code")
 }
 
 // testProgram compiles the tests of a package, once, and returns their path.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"runtime"
 	"strings"
@@ -64,10 +65,14 @@ func (e Exercise) checkNames() error {
 
 // Check proves that the stages' exercises can be done. For each, the files that the reader gets compile, the empty
 // function fails, and both solutions pass. It's behind "make exercises".
-func Check(ctx context.Context, out io.Writer, selected []stages.Stage) error {
+// It proves the same for the project.
+func Check(ctx context.Context, out io.Writer, w stages.Workbook, selected []stages.Stage) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, s := range selected {
+		if s.Number == ProjectStage {
+			group.Go(func() error { return checkProject(ctx, out, w) })
+		}
 		group.Go(func() error {
 			all, err := Load(s)
 			if err != nil {
@@ -162,4 +167,65 @@ func (e Exercise) checkHandout(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+// checkProject requires that the solution and the stage's own core pass all steps, and that the empty core doesn't.
+func checkProject(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	p, err := LoadProject(w)
+	if err != nil {
+		return err
+	}
+
+	err = p.checkPass(ctx, p.Steps[:1], func() (*Build, error) { return p.buildOf(emptyFile) })
+	if err == nil {
+		return errors.New("the project's first step passes with the empty core")
+	}
+	if _, failed := errors.AsType[Failure](err); !failed {
+		return fmt.Errorf("the project with %s:\n%w", emptyFile, err)
+	}
+
+	if err := p.checkPass(ctx, p.Steps, func() (*Build, error) { return p.buildOf(GoSolution) }); err != nil {
+		return fmt.Errorf("the project with %s:\n%w", GoSolution, err)
+	}
+	if err := p.checkPass(ctx, p.Steps, p.buildOfStage); err != nil {
+		return fmt.Errorf("the project with the stage's own core:\n%w", err)
+	}
+
+	fmt.Fprintf(out, "the project: the empty core fails, and both cores pass %d steps\n", len(p.Steps))
+	return nil
+}
+
+func (p Project) checkPass(ctx context.Context, steps []Step, build func() (*Build, error)) error {
+	b, err := build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	for _, s := range steps {
+		if err := b.TestStep(ctx, s); err != nil {
+			return fmt.Errorf("step %s:\n%w", s.Name, err)
+		}
+	}
+	return nil
+}
+
+// buildOf returns the build whose core is a file of ProjectDir.
+func (p Project) buildOf(name string) (*Build, error) {
+	c, err := p.coreOf(name)
+	if err != nil {
+		return nil, err
+	}
+	return p.NewBuild(c)
+}
+
+// buildOfStage returns the build that has the project's tests and the stage's own core.
+func (p Project) buildOfStage() (*Build, error) {
+	b, err := p.withoutCore()
+	if err != nil {
+		return nil, err
+	}
+
+	maps.DeleteFunc(b.files, func(name string, src []byte) bool { return src == nil && stages.IsCode(name) })
+	return b.open()
 }

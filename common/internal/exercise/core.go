@@ -24,9 +24,8 @@ const (
 	GoSolution     = "solution.go"
 	PythonSolution = "python/solution.py"
 
-	emptyFile     = "empty.go"
-	pipeDir       = "pipe"
-	pythonStarter = "python/starter"
+	emptyFile = "empty.go"
+	pipeDir   = "pipe"
 )
 
 // A Core is what a folder has for the project: Go files of package raft, or a program in any language.
@@ -56,13 +55,18 @@ func IsOutputDir(name string) bool {
 	return stages.IsLeftover(name) || notSources.MatchString(name)
 }
 
-// IsSource reports whether a path from c.Dir is a part of the core. A program may write other files as it runs.
-func (c Core) IsSource(file string) bool {
+// IsLeftover reports whether a file of this name in a folder comes from an editor or a tool.
+func IsLeftover(name string) bool {
+	return stages.IsLeftover(name) && name != "__init__.py"
+}
+
+// IsSource reports whether a path in a folder is a part of its core. A program may write other files as it runs.
+func IsSource(file string, isProgram bool) bool {
 	name := path.Base(file)
-	if stages.IsLeftover(name) && name != "__init__.py" {
+	if IsLeftover(name) {
 		return false
 	}
-	if c.IsProgram() {
+	if isProgram {
 		return sourceFile.MatchString(name)
 	}
 	return file == name && stages.IsCode(name) && name != GivenFile
@@ -87,7 +91,7 @@ func ReadCore(dir string) (Core, error) {
 		if entry.IsDir() && IsOutputDir(entry.Name()) {
 			return fs.SkipDir
 		}
-		if entry.IsDir() || !c.IsSource(file) {
+		if entry.IsDir() || !IsSource(file, c.IsProgram()) {
 			return nil
 		}
 
@@ -106,6 +110,10 @@ func (c Core) checkCommand() error {
 		return fmt.Errorf("✗ the file %s is empty\n  It needs one line, such as: python3 raft.py", CommandFile)
 	}
 
+	if strings.ContainsAny(words[0], `"'$~\`) { // only the shell knows what that names
+		return nil
+	}
+
 	program, advice := words[0], "Install it"
 	if strings.Contains(program, "/") && !filepath.IsAbs(program) {
 		program, advice = filepath.Join(c.Dir, program), "Build it"
@@ -118,8 +126,13 @@ func (c Core) checkCommand() error {
 
 // Solution returns the project's solution in Go.
 func (p Project) Solution() (Core, error) {
-	src, err := p.read(GoSolution)
-	return Core{Dir: p.abs(""), Files: map[string][]byte{GoSolution: src}}, err
+	return p.coreOf(GoSolution)
+}
+
+// coreOf returns the core that is a file of ProjectDir.
+func (p Project) coreOf(name string) (Core, error) {
+	src, err := p.read(name)
+	return Core{Dir: p.abs(""), Files: map[string][]byte{name: src}}, err
 }
 
 // GoStarter returns the files that a reader starts with in Go, by their names.
@@ -134,15 +147,10 @@ func (p Project) GoStarter() (map[string][]byte, error) {
 
 // PythonStarter returns the files that a reader starts with in Python, by their names.
 func (p Project) PythonStarter() (map[string][]byte, error) {
-	return stages.ReadTree(p.abs(pythonStarter))
-}
-
-// pythonSolution returns the files of a folder that has the solution in Python.
-func (p Project) pythonSolution() (map[string][]byte, error) {
-	files, err := p.PythonStarter()
+	given, err := p.read("python/given.py")
 	if err != nil {
 		return nil, err
 	}
-	files["raft.py"], err = p.read(PythonSolution)
-	return files, err
+	empty, err := p.read("python/empty.py")
+	return map[string][]byte{"given.py": given, "raft.py": empty, CommandFile: []byte("python3 raft.py\n")}, err
 }

@@ -114,7 +114,7 @@ func (b *Build) explainCrash(test, reason, stack string) string {
 	switch {
 	case hangs:
 		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
-	case b.hasProgram: // the pipe's panic says it all, and the calls aren't the reader's
+	case b.hasProgram(): // the pipe's panic says it all, and the calls aren't the reader's
 		return fmt.Sprintf("✗ %s\n\n  %s", strings.TrimSpace(indent(strings.TrimLeft(reason, "✗ \n"))), test)
 	}
 	return fmt.Sprintf("✗ %s panics\n%s", test, indent(reason+b.calls(stack)))

@@ -220,8 +220,7 @@ func (p Project) addPipe(b *Build, c Core) error {
 		}
 	}
 
-	b.files[b.inCore("mine.go")] = fmt.Appendf(nil, "package raft\n\nfunc init() { programDir = %q }\n", c.Dir)
-	b.hasProgram = true
+	b.programDir = c.Dir
 	return nil
 }
 

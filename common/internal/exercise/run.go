@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"raftworkbook/common/internal/toolchain"
@@ -128,7 +126,7 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	if err != nil {
 		return nil, err
 	}
-	if b.hasProgram {
+	if b.hasProgram() {
 		timeout *= programSlowdown
 	}
 
@@ -141,15 +139,12 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	defer cancel()
 	cmd := toolchain.Command(limited, filepath.Join(b.stage.Dir, pkg), program, flags...)
 	cmd.Cancel = func() error { return cmd.Process.Kill() }
-	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "GOTMPDIR="+out.dir, "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "GOTMPDIR="+out.dir)
+	cmd.Env = append(cmd.Env, b.env()...)
 	cmd.Stdout = out
 	cmd.Stderr = out
 
-	if b.hasProgram {
-		err = runWithChildren(cmd)
-	} else {
-		err = cmd.Run()
-	}
+	err = cmd.Run()
 	if cmd.ProcessState == nil { // it didn't start
 		return nil, err
 	}
@@ -163,19 +158,4 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	}
 	out.end(err)
 	return out, ctx.Err()
-}
-
-// runWithChildren runs a command, and then ends the processes that it has left. A core in an endless loop would stay.
-func runWithChildren(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.WaitDelay = time.Second // for their last prints
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-
-	if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
-		return err
-	}
-	return nil
 }

@@ -3,15 +3,14 @@ package learn
 import (
 	"context"
 	"fmt"
+	"raftworkbook/common/internal/exercise"
+	"raftworkbook/common/internal/stages"
 	"slices"
 	"strings"
 	"time"
 )
 
-const (
-	shortHelp = "Type a letter and Enter:  h hint   n next   l list   ? more   q quit"
-
-	help = `  h       show the next hint; the solution comes after the second
+const help = `  h       show the next hint; the solution comes after the second
   c       compare: show the workbook's solution
   n or s  go to the next exercise, or skip this one; your files stay
   l       list the stage's exercises; type a number to open one
@@ -20,29 +19,65 @@ const (
   r       run a cluster with your code
   reset   start this exercise over, and keep a copy of your files
   q       quit`
-)
 
-// execute does what the reader has typed.
+// A lesson leads through the exercises.
+type lesson struct {
+	*session
+
+	step   step
+	tested []folder // the step's own, or all that were solved when together began
+}
+
+// start shows the reader's progress, and opens the first step.
+func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string) error {
+	var courses []course
+	var strays []string
+	for _, s := range selected {
+		c, err := loadCourse(l.workbook, s)
+		if err != nil {
+			return err
+		}
+		courses = append(courses, c)
+		strays = append(strays, c.strays(l.workbook)...)
+	}
+	if len(strays) > 0 {
+		l.say("These exercises were renamed or removed. Your files stay where they are, but\naren't tested or run:")
+		l.say("  %s\n", strings.Join(strays, "\n  "))
+	}
+
+	if name != "" {
+		named, err := find(courses, name)
+		if err != nil {
+			return err
+		}
+		return l.open(ctx, named)
+	}
+
+	if err := l.retest(ctx, courses, untested); err != nil {
+		return err
+	}
+	next := resume(courses)
+	if len(courses) > 1 {
+		l.say("%s\nFor another stage, run: make learn STAGE=n", overview(courses))
+	} else {
+		l.say("%s", next.list())
+	}
+	if slices.ContainsFunc(selected, hasProject) {
+		l.say("To write all of Raft from an empty file: make learn STAGE=%d EX=%s", exercise.ProjectStage, goFolder)
+	}
+	return l.open(ctx, next)
+}
+
 func (l *lesson) execute(ctx context.Context, command string) error {
 	switch command {
-	case "":
-		l.say(shortHelp)
 	case "?", "help":
 		l.say(help)
 	case "l":
 		l.say("%s\nType a number to open an exercise.", l.step.list())
-	case "t":
-		l.startJob(ctx, l.test)
-	case "w":
-		l.startJob(ctx, l.record)
 	case "n", "s":
 		return l.next(ctx)
 	case "h", "c", "reset":
 		return l.executeInExercise(ctx, command)
-	case "r":
-		return errCluster
-	case "q", "quit", "exit":
-		return errQuit
 	default:
 		named, err := find([]course{l.step.course}, command)
 		if err != nil {
@@ -84,9 +119,9 @@ func (l *lesson) open(ctx context.Context, s step) error {
 	if err := f.createBlank(); err != nil {
 		return err
 	}
-	kept, err := f.refreshGiven()
-	if kept != "" {
-		l.say("%s is up to date again. The old one is now in %s", givenFile, kept)
+	given, err := f.Given()
+	if err == nil {
+		err = l.refresh(f.directory, givenFile, given)
 	}
 	l.report(err)
 	l.report(f.update(func(p *progress) { p.Opened = time.Now() }))
@@ -162,8 +197,7 @@ func (l *lesson) hint(f folder) error {
 		return l.showSolution(f)
 	}
 
-	l.say("\n%s", wrap(fmt.Sprintf("Hint %d of %d. %s", l.hints+1, len(f.Hints), f.Hints[l.hints])))
-	l.hints++
+	l.nextHint(f.Hints)
 	if l.hints == len(f.Hints) {
 		l.say("Another h shows the solution.")
 	}

@@ -28,7 +28,7 @@ func loadCourse(w stages.Workbook, s stages.Stage) (course, error) {
 
 	c := course{stage: s}
 	for _, e := range all {
-		c.folders = append(c.folders, folder{Exercise: e, root: w.Root})
+		c.folders = append(c.folders, folder{Exercise: e, directory: newDirectory(w, s, e.Name)})
 	}
 	return c, err
 }
@@ -41,7 +41,8 @@ func (c course) strays(w stages.Workbook) []string {
 	var dirs []string
 	for _, entry := range entries {
 		isKnown := slices.Contains(c.names(), entry.Name()) || stages.IsLeftover(entry.Name())
-		if entry.IsDir() && !isKnown {
+		isProject := hasProject(c.stage) && isProjectName(entry.Name())
+		if entry.IsDir() && !isKnown && !isProject {
 			dirs = append(dirs, path.Join(mine, c.stage.Name, entry.Name()))
 		}
 	}
@@ -84,6 +85,9 @@ func find(courses []course, name string) (step, error) {
 			}
 		}
 		valid += fmt.Sprintf("\n  stage %d: %s", c.stage.Number, strings.Join(c.names(), " "))
+		if hasProject(c.stage) {
+			valid += fmt.Sprintf("\n           and for all of Raft: %s %s", goFolder, pythonFolder)
+		}
 	}
 
 	switch len(found) {
@@ -150,17 +154,19 @@ func overview(courses []course) string {
 func (s step) list() string {
 	var text strings.Builder
 	for i, name := range s.names() {
-		pointer := " "
-		if i == s.index {
-			pointer = ">"
-		}
-
 		if name == together {
-			fmt.Fprintf(&text, "%s %d   %s\n", pointer, i+1, name)
+			fmt.Fprintf(&text, "%s %d   %s\n", pointer(i == s.index), i+1, name)
 			continue
 		}
 		f := s.folders[i]
-		fmt.Fprintf(&text, "%s %d %s %-28s %2d min\n", pointer, i+1, f.state().mark(), name, f.Minutes)
+		fmt.Fprintf(&text, "%s %d %s %-28s %2d min\n", pointer(i == s.index), i+1, f.state().mark(), name, f.Minutes)
 	}
 	return text.String() + "  " + legend
+}
+
+func pointer(isCurrent bool) string {
+	if isCurrent {
+		return ">"
+	}
+	return " "
 }

@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"raftworkbook/common/internal/exercise"
-	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/internal/stages"
 )
 
-// test tests the current step, and says what to do next.
 func (l *lesson) test(ctx context.Context) error {
 	if l.step.isTogether() {
 		return l.testTogether(ctx)
@@ -77,7 +76,7 @@ func (l *lesson) retest(ctx context.Context, courses []course, states ...state) 
 	for _, c := range courses {
 		for _, f := range c.folders {
 			if ctx.Err() == nil && slices.Contains(states, f.state()) {
-				l.begin("Testing what you wrote in %s", f.dir())
+				l.begin("Testing what you wrote in %s", f.dir)
 				l.judge(ctx, f, newScreen(io.Discard)) // opening the exercise explains a failure
 			}
 		}
@@ -135,11 +134,11 @@ func (l *lesson) record(ctx context.Context) error {
 	defer b.Close()
 
 	l.begin("\nPlaying scripted and random runs of a cluster, until one goes wrong")
-	return l.showRecording(f, b.Record(ctx))
+	return l.showRecording(f.directory, b.Record(ctx))
 }
 
 // showRecording explains the result of some runs, and saves the page that plays the one that went wrong.
-func (l *lesson) showRecording(f folder, result error) error {
+func (s *session) showRecording(d directory, result error) error {
 	if result == nil {
 		return errors.New("none of these runs goes wrong with your code, so there's nothing to watch")
 	}
@@ -147,11 +146,17 @@ func (l *lesson) showRecording(f folder, result error) error {
 	if failure.Recording == nil {
 		return result
 	}
-	if err := f.replace(recordingFile, failure.Recording); err != nil {
+
+	s.say("%v\n", failure)
+	return s.keepRecording(d, failure)
+}
+
+func (s *session) keepRecording(d directory, failure exercise.Failure) error {
+	if err := d.replace(recordingFile, failure.Recording); err != nil {
 		return err
 	}
 
-	l.say("%s\n\nTo watch that run, open %s", failure, path.Join(f.dir(), recordingFile))
+	s.say("To watch that run, open %s", path.Join(d.dir, recordingFile))
 	return nil
 }
 
@@ -163,12 +168,12 @@ func (l *lesson) runCluster(ctx context.Context) error {
 	}
 	defer b.Close()
 
-	l.begin("\nBuilding stage %d with your code", l.step.stage.Number)
-	program, err := b.Program(ctx)
-	if err != nil {
-		return err
-	}
+	return l.runLab(ctx, b, l.step.stage)
+}
 
-	l.say("Try the experiments of chapter %d on your code. Then exit brings you back.", l.step.stage.Number)
-	return toolchain.HandOver(program, "lab", "-label", "your code")
+func (s *session) runLab(ctx context.Context, b *exercise.Build, stage stages.Stage) error {
+	s.begin("\nBuilding stage %d with your code", stage.Number)
+	return b.RunLab(ctx, func() {
+		s.say("Try the experiments of chapter %d on your code. Then exit brings you back.", stage.Number)
+	})
 }

@@ -1,13 +1,15 @@
-// Package learn leads the reader through the exercises, and keeps their work in mine/. It's behind "make learn".
+// Package learn leads the reader through the exercises and the project, and keeps their work in mine/. It's behind
+// "make learn".
 package learn
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"strings"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -18,19 +20,43 @@ import (
 // pollTime is how often the files are checked for a save.
 const pollTime = 150 * time.Millisecond
 
-// A lesson is one run of the tool. Its job reads step and tested, so they change only while no job runs.
-type lesson struct {
+// A session is one run of the tool. Its job reads the topic, so that changes only while no job runs.
+type session struct {
 	*screen
 	workbook stages.Workbook
 
-	step   step
-	tested []folder // the step's own, or all that were solved when together began
-	files  scan     // as they were when the last save was answered
-	hints  int      // how many the reader has seen in this step
+	topic topic
+	files scan // as they were when the last save was answered
+	hints int  // how many the reader has seen in this step
 
 	cancelJob context.CancelFunc
 	job       sync.WaitGroup
 }
+
+// A topic is what the reader works on: the exercises, or the project. Paths start at the workbook's root.
+type topic interface {
+	// execute does what the reader has typed, unless it's one of the commands that [session.execute] knows.
+	execute(ctx context.Context, command string) error
+
+	// test tests the current step, and says what to do next.
+	test(ctx context.Context) error
+	record(ctx context.Context) error
+	runCluster(ctx context.Context) error
+
+	// dirs returns the reader's folders.
+	dirs() []string
+
+	// isBuilt reports whether a file is a part of what the current step tests.
+	isBuilt(file string) bool
+
+	// whyNotTested answers the save of any other file. It returns "" if that wasn't a save.
+	whyNotTested(file string) string
+
+	// reload reads the steps again, because the workbook may have been updated.
+	reload() error
+}
+
+const shortHelp = "Type a letter and Enter:  h hint   n next   l list   ? more   q quit"
 
 // Two commands end the wait for commands.
 var (
@@ -38,20 +64,21 @@ var (
 	errCluster = errors.New("the reader wants a cluster")
 )
 
-// Run opens the exercise with a name in the selected stages. Without a name, it continues where the reader has stopped.
-// It returns nil when the reader quits, after a signal, or when the standard input has ended and the tests are done.
+// Run opens the exercise with a name in the selected stages, or the project. Without a name, it continues the
+// exercises. It returns nil when the reader quits, after a signal, or when the standard input has ended and the tests
+// are done.
 func Run(out io.Writer, w stages.Workbook, selected []stages.Stage, name string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
 
-	l := &lesson{screen: newScreen(out), workbook: w, cancelJob: func() {}}
-	defer l.endWait()
-	go l.showDots(ctx)
+	s := &session{screen: newScreen(out), workbook: w, cancelJob: func() {}}
+	defer s.endWait()
+	go s.showDots(ctx)
 
-	err := l.converse(ctx, func(ctx context.Context) error { return l.start(ctx, selected, name) })
+	err := s.converse(ctx, func(ctx context.Context) error { return s.start(ctx, selected, name) })
 	for errors.Is(err, errCluster) {
-		l.report(l.runCluster(ctx)) // Ctrl-C belongs to the cluster's prompt now
-		err = l.converse(ctx, l.comeBack)
+		s.report(s.topic.runCluster(ctx)) // Ctrl-C belongs to the cluster's prompt now
+		err = s.converse(ctx, s.comeBack)
 	}
 
 	if errors.Is(err, errQuit) || errors.Is(err, context.Canceled) {
@@ -61,10 +88,10 @@ func Run(out io.Writer, w stages.Workbook, selected []stages.Stage, name string)
 }
 
 // converse calls first, and then answers commands and saves. Ctrl-C ends it.
-func (l *lesson) converse(ctx context.Context, first func(context.Context) error) error {
+func (s *session) converse(ctx context.Context, first func(context.Context) error) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
 	defer stop()
-	defer l.stopJob()
+	defer s.stopJob()
 
 	if err := first(ctx); err != nil {
 		return err
@@ -77,90 +104,100 @@ func (l *lesson) converse(ctx context.Context, first func(context.Context) error
 		case <-ctx.Done():
 			return errQuit
 		case <-poll:
-			l.report(l.answerSaves(ctx))
+			s.report(s.answerSaves(ctx))
 		case line, ok := <-typed:
 			if !ok {
-				l.job.Wait()
+				s.job.Wait()
 				return errQuit
 			}
 
-			err := l.execute(ctx, line)
+			err := s.execute(ctx, line)
 			if errors.Is(err, errQuit) || errors.Is(err, errCluster) {
 				return err
 			}
-			l.report(err)
+			s.report(err)
 			typed = readLine(os.Stdin)
 		}
 	}
 }
 
-// start shows the reader's progress, and opens the first step.
-func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string) error {
-	var courses []course
-	var strays []string
-	for _, s := range selected {
-		c, err := loadCourse(l.workbook, s)
-		if err != nil {
-			return err
-		}
-		courses = append(courses, c)
-		strays = append(strays, c.strays(l.workbook)...)
-	}
-	if len(strays) > 0 {
-		l.say("These exercises were renamed or removed. Your files stay where they are, but\naren't tested or run:")
-		l.say("  %s\n", strings.Join(strays, "\n  "))
+// start chooses the topic, and opens its first step.
+func (s *session) start(ctx context.Context, selected []stages.Stage, name string) error {
+	if isProjectName(name) && slices.ContainsFunc(selected, hasProject) {
+		p := &project{session: s}
+		s.topic = p
+		return p.start(ctx, name)
 	}
 
-	if name != "" {
-		named, err := find(courses, name)
-		if err != nil {
-			return err
-		}
-		return l.open(ctx, named)
-	}
-
-	if err := l.retest(ctx, courses, untested); err != nil {
-		return err
-	}
-	next := resume(courses)
-	if len(courses) > 1 {
-		l.say("%s\nFor another stage, run: make learn STAGE=n", overview(courses))
-	} else {
-		l.say("%s", next.list())
-	}
-	return l.open(ctx, next)
+	l := &lesson{session: s}
+	s.topic = l
+	return l.start(ctx, selected, name)
 }
 
-func (l *lesson) comeBack(ctx context.Context) error {
+// execute does what the reader has typed.
+func (s *session) execute(ctx context.Context, command string) error {
+	switch command {
+	case "":
+		s.say(shortHelp)
+	case "t":
+		s.startJob(ctx, s.topic.test)
+	case "w":
+		s.startJob(ctx, s.topic.record)
+	case "r":
+		return errCluster
+	case "q", "quit", "exit":
+		return errQuit
+	default:
+		return s.topic.execute(ctx, command)
+	}
+	return nil
+}
+
+// nextHint shows the first of the hints that the reader hasn't seen.
+func (s *session) nextHint(hints []string) {
+	s.say("\n%s", wrap(fmt.Sprintf("Hint %d of %d. %s", s.hints+1, len(hints), hints[s.hints])))
+	s.hints++
+}
+
+func (s *session) comeBack(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return errQuit
 	}
 
-	l.say("\nYou're back at the exercises. Type n to go on, or ? for all commands.")
+	s.say("\nYou're back at the exercises. Type n to go on, or ? for all commands.")
 	return nil
 }
 
 // startJob does long work in the background, so that the next command or save needn't wait. It ends the job before.
-func (l *lesson) startJob(ctx context.Context, work func(context.Context) error) {
-	l.stopJob()
+func (s *session) startJob(ctx context.Context, work func(context.Context) error) {
+	s.stopJob()
 
-	ctx, l.cancelJob = context.WithCancel(ctx)
-	l.job.Go(func() {
+	ctx, s.cancelJob = context.WithCancel(ctx)
+	s.job.Go(func() {
 		err := work(ctx)
 		if ctx.Err() == nil {
-			l.report(err)
+			s.report(err)
 		}
 	})
 }
 
-func (l *lesson) stopJob() {
-	l.cancelJob()
-	l.job.Wait()
+func (s *session) stopJob() {
+	s.cancelJob()
+	s.job.Wait()
 }
 
-// report shows an error that doesn't end the lesson.
-func (l *lesson) report(err error) {
+// report shows an error that doesn't end the session.
+func (s *session) report(err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		l.say("%v", err)
+		s.say("%v", err)
 	}
+}
+
+// refresh brings a file of ours in the reader's folder up to date.
+func (s *session) refresh(d directory, name string, content []byte) error {
+	kept, err := d.refresh(name, content)
+	if kept != "" {
+		s.say("%s is up to date again. The old one is now in %s", name, kept)
+	}
+	return err
 }

@@ -15,11 +15,15 @@ type progress struct {
 	Opened time.Time
 	Tested string // the fingerprint of the attempt that was tested last
 	Passed bool
+
+	// The project has these instead.
+	Step     string          `json:",omitempty"` // the one that was opened last
+	Verdicts map[string]bool `json:",omitempty"` // whether a step has passed its last test
 }
 
 // progress reads the folder's progress. A file that is missing or damaged counts as empty.
-func (f folder) progress() progress {
-	text, _ := os.ReadFile(f.abs(progressFile))
+func (d directory) progress() progress {
+	text, _ := os.ReadFile(d.abs(progressFile))
 
 	var p progress
 	if json.Unmarshal(text, &p) != nil {
@@ -28,15 +32,15 @@ func (f folder) progress() progress {
 	return p
 }
 
-func (f folder) update(change func(*progress)) error {
-	p := f.progress()
+func (d directory) update(change func(*progress)) error {
+	p := d.progress()
 	change(&p)
 
 	text, err := json.MarshalIndent(p, "", "\t")
 	if err != nil {
 		return err
 	}
-	return f.replace(progressFile, append(text, '\n'))
+	return d.replace(progressFile, append(text, '\n'))
 }
 
 func (f folder) saveVerdict(a exercise.Attempt, passed bool) error {

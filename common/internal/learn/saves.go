@@ -7,10 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"raftworkbook/common/internal/exercise"
 	"slices"
 	"strings"
-
-	"raftworkbook/common/internal/stages"
 )
 
 // A scan has the versions of the files that a reader may save, by their paths from the workbook's root.
@@ -22,10 +21,13 @@ type version struct {
 }
 
 // scanFiles looks at all the reader's files, and at the code of the stages.
-func (l *lesson) scanFiles() scan {
+func (s *session) scanFiles() scan {
 	files := scan{}
-	tree := os.DirFS(l.workbook.Root)
+	tree := os.DirFS(s.workbook.Root)
 	visit := func(file string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && isOutputDir(file) {
+			return fs.SkipDir
+		}
 		if err != nil || entry.IsDir() || !isWatched(file) {
 			return nil
 		}
@@ -37,13 +39,19 @@ func (l *lesson) scanFiles() scan {
 	}
 
 	fs.WalkDir(tree, mine, visit)
-	for _, f := range l.step.folders {
-		fs.WalkDir(tree, f.dir(), visit) // it may be behind a symbolic link
+	for _, dir := range s.topic.dirs() {
+		fs.WalkDir(tree, dir, visit) // it may be behind a symbolic link
 	}
-	for _, s := range l.workbook.Stages {
-		fs.WalkDir(tree, s.Name, visit)
+	for _, stage := range s.workbook.Stages {
+		fs.WalkDir(tree, stage.Name, visit)
 	}
 	return files
+}
+
+// isOutputDir reports whether a directory is inside a reader's folder, and holds nothing that they edit.
+func isOutputDir(dir string) bool {
+	isInFolder := strings.HasPrefix(dir, mine+"/") && strings.Count(dir, "/") > 2
+	return isInFolder && exercise.IsOutputDir(path.Base(dir))
 }
 
 func isWatched(file string) bool {
@@ -56,7 +64,7 @@ func isWatched(file string) bool {
 	case name == progressFile || name == recordingFile:
 		return false
 	}
-	return strings.HasPrefix(file, mine+"/") && !stages.IsLeftover(name)
+	return strings.HasPrefix(file, mine+"/") && !exercise.IsLeftover(name)
 }
 
 // changedSince returns the files that are new, different or gone, sorted.
@@ -78,25 +86,51 @@ func (now scan) changedSince(before scan) []string {
 }
 
 // answerSaves tests again if a saved file can change the result. For any other file, it says why not.
-func (l *lesson) answerSaves(ctx context.Context) error {
-	now := l.scanFiles()
-	changed := now.changedSince(l.files)
-	l.files = now
+func (s *session) answerSaves(ctx context.Context) error {
+	now := s.scanFiles()
+	changed := now.changedSince(s.files)
+	s.files = now
 
-	l.explainUntested(slices.DeleteFunc(slices.Clone(changed), l.isBuilt))
-	if !slices.ContainsFunc(changed, l.isBuilt) {
+	s.explainUntested(slices.DeleteFunc(slices.Clone(changed), s.topic.isBuilt))
+	if !slices.ContainsFunc(changed, s.topic.isBuilt) {
 		return nil
 	}
 
-	l.stopJob()
-	if err := l.reload(); err != nil {
+	s.stopJob()
+	if err := s.topic.reload(); err != nil {
 		return err
 	}
-	l.startJob(ctx, l.test)
+	s.startJob(ctx, s.topic.test)
 	return nil
 }
 
-// isBuilt reports whether a file is a part of what the current step tests.
+func (s *session) explainUntested(files []string) {
+	const maxShown = 3
+
+	var answers []string
+	for _, file := range files {
+		if why := s.topic.whyNotTested(file); why != "" {
+			answers = append(answers, fmt.Sprintf("\n%s has changed.\n%s", file, wrap(why)))
+		}
+	}
+
+	for i, answer := range answers {
+		if i == maxShown {
+			s.say("Other changed files that aren't tested: %d.", len(answers)-i)
+			return
+		}
+		s.say("%s", answer)
+	}
+}
+
+func (l *lesson) dirs() []string {
+	var all []string
+	for _, f := range l.step.folders {
+		all = append(all, f.dir)
+	}
+	return all
+}
+
 func (l *lesson) isBuilt(file string) bool {
 	if strings.HasPrefix(file, l.step.stage.Name+"/") {
 		return true
@@ -104,21 +138,11 @@ func (l *lesson) isBuilt(file string) bool {
 	return slices.ContainsFunc(l.tested, func(f folder) bool { return f.owns(file) })
 }
 
-func (l *lesson) explainUntested(files []string) {
-	const maxShown = 3
-
-	for i, file := range files {
-		if i == maxShown {
-			l.say("Other changed files that aren't tested: %d.", len(files)-i)
-			return
-		}
-		l.say("\n%s has changed.\n%s", file, wrap(l.whyNotTested(file)))
-	}
-}
+const onlyACopy = "That has no effect, because it's only a copy to read. Put helpers and prints into your own file."
 
 func (l *lesson) whyNotTested(file string) string {
 	if path.Base(file) == givenFile {
-		return "That has no effect, because it's only a copy to read. Put helpers and prints into your own file."
+		return onlyACopy
 	}
 	for i, f := range l.step.folders {
 		if f.owns(file) {
@@ -134,10 +158,9 @@ func (l *lesson) whyNotTested(file string) string {
 	if l.step.isTogether() {
 		return "It isn't tested, because it belongs to no exercise of this stage."
 	}
-	return fmt.Sprintf("It isn't tested. This exercise has only the Go files directly in %s.", l.step.folder().dir())
+	return fmt.Sprintf("It isn't tested. This exercise has only the Go files directly in %s.", l.step.folder().dir)
 }
 
-// reload reads the course again, because the workbook may have been updated.
 func (l *lesson) reload() error {
 	c, err := loadCourse(l.workbook, l.step.stage)
 	if err != nil {

@@ -22,16 +22,18 @@ func (g Go) Interact(ctx context.Context, args ...string) error {
 	if _, err := g.Output(ctx, "build", "-o", program, "."); err != nil {
 		return err
 	}
-	return HandOver(program, args...)
+	return HandOver(g.Env, program, args...)
 }
 
 // HandOver runs a program in the current directory, with this process's input and outputs. The program decides what
 // Ctrl-C means, and gets it from the terminal. Signals that end this process end the program first.
-func HandOver(program string, args ...string) error {
+// env has further variables, as NAME=value.
+func HandOver(env []string, program string, args ...string) error {
 	untilEnded, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
 	cmd := Command(untilEnded, "", program, args...)
+	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
