@@ -162,8 +162,11 @@ func (r *Raft) handleRequestVote(m Message, v RequestVote) RequestVoteReply {
 		return RequestVoteReply{}
 	}
 
-	r.votedFor = m.From
-	r.resetElectionTimer()
+	// A repeated vote doesn't restart the timer, or a candidate that hears no replies could block all elections.
+	if r.votedFor == None {
+		r.votedFor = m.From
+		r.resetElectionTimer()
+	}
 	return RequestVoteReply{Granted: true}
 }
 
@@ -259,13 +262,15 @@ func (r *Raft) resetElectionTimer() {
 
 func (r *Raft) tickElection() {
 	r.electionTimer--
-	if r.electionTimer == 0 {
+	switch {
+	case r.electionTimer == 0:
 		r.Campaign()
+	case r.role == Candidate && r.electionTimer%r.options.HeartbeatTicks == 0:
+		r.requestVotes() // again, because requests and replies can get lost (§5.1)
 	}
 }
 
-// Campaign starts an election in the next term. It asks each node once. If too much gets lost, the timer starts another
-// election.
+// Campaign starts an election in the next term.
 func (r *Raft) Campaign() {
 	if r.role == Leader {
 		return
@@ -278,10 +283,14 @@ func (r *Raft) Campaign() {
 	r.votes = map[string]bool{}
 	r.resetElectionTimer()
 
+	r.requestVotes()
+	r.countVote(r.options.ID) // in a cluster of one, that's a majority
+}
+
+func (r *Raft) requestVotes() {
 	for _, id := range r.peers {
 		r.send(id, Message{RequestVote: &RequestVote{LastLogIndex: r.last().Index, LastLogTerm: r.last().Term}})
 	}
-	r.countVote(r.options.ID) // in a cluster of one, that's a majority
 }
 
 func (r *Raft) handleRequestVoteReply(from string, reply RequestVoteReply) {
@@ -480,8 +489,12 @@ func (r *Raft) Show() Inspection {
 		i.Votes = slices.Sorted(maps.Keys(r.votes))
 	case Leader:
 		for _, id := range r.peers {
-			p := Progress{Node: id, NextIndex: r.nextIndex[id], MatchIndex: r.matchIndex[id], AckedRound: r.ackedRound[id]}
-			i.Progress = append(i.Progress, p)
+			i.Progress = append(i.Progress, Progress{
+				Node:       id,
+				NextIndex:  r.nextIndex[id],
+				MatchIndex: r.matchIndex[id],
+				AckedRound: r.ackedRound[id],
+			})
 		}
 	}
 	return i
