@@ -25,11 +25,8 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 test: ## [STAGE=n] [BUG=name] ## run the tests
 	@$(if $(bug),$(workbook) test $(only) $(bug),$(go_test) -cpu 1 $(packages))
 
-learn: ## [STAGE=n] [EX=name] ## write the stages' main functions yourself, in mine/; EX=raft: write all of Raft
+learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) $(workbook) learn $(only) -- $(call quoted,EX)
-
-grade: ## [DIR=folder] ## test all steps of your own Raft, without a prompt
-	@$(workbook) grade $(call path_flag,dir,DIR)
 
 bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without NAME, list the bugs
 	@$(workbook) bug $(only) -- $(call quoted,NAME)
@@ -47,7 +44,10 @@ modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small clus
 bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages and two libraries; SCALE: growth
 	@go tool bench $(only) $(call flag,base,BASE) $(call flag,rounds,ROUNDS) $(call switch,scale,SCALE)
 
-### For authors
+### For authors and teachers
+
+grade: ## [DIR=folder] ## test all steps of a reader's Raft without a prompt, and exit with 0 if they pass
+	@$(workbook) grade $(call path_flag,dir,DIR)
 
 carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's files into all later stages
 	@$(workbook) carry $(call flag,file,FILE) $(call flag,from,FROM) $(call flag,base,BASE)
@@ -79,7 +79,7 @@ repeat: ## TIMES=n ## run the labs' checks in virtual time again and again: test
 bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
 	@$(workbook) bugs $(only) $(call flag,pkg,PKG) $(call switch,sample,SAMPLE) $(call switch,check,CHECK)
 
-exercises: ## [STAGE=n] ## check that each exercise fails when empty, and that two solutions pass
+exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass
 	@$(workbook) exercises $(only)
 
 race: ## [STAGE=n] ## run the tests with the race detector
