@@ -1,0 +1,86 @@
+//go:build unix
+
+package raft
+
+var (
+	roles    = map[string]Role{"follower": Follower, "candidate": Candidate, "leader": Leader}
+	refusals = map[string]error{"not_leader": ErrNotLeader, "not_ready": ErrNotReady}
+)
+
+func (o *object) status() Status {
+	return Status{
+		ID:     o.text("id"),
+		Role:   roles[o.choice("role", "follower", "candidate", "leader")],
+		Term:   Term(o.number("term")),
+		Leader: o.text("leader"),
+
+		LastIndex:    Index(o.number("last_index")),
+		LastTerm:     Term(o.number("last_term")),
+		CommitIndex:  Index(o.number("commit_index")),
+		CommitTerm:   Term(o.number("commit_term")),
+		AppliedIndex: Index(o.number("applied_index")),
+	}
+}
+
+// refusal returns the answer's error, which must be one of these, or nil if it has none.
+func (o *object) refusal(allowed ...string) error {
+	if !o.has("error") {
+		return nil
+	}
+	return refusals[o.choice("error", allowed...)]
+}
+
+func (o *object) ready() (rd Ready) {
+	if !o.skipNull("hard_state") {
+		o.object("hard_state", func(hard *object) {
+			rd.HardState = &HardState{Term: Term(hard.number("term")), VotedFor: hard.text("voted_for")}
+		})
+	}
+	rd.Entries = o.entries("entries")
+	o.list("messages", func(m *object) { rd.Messages = append(rd.Messages, m.message()) })
+	rd.Committed = o.entries("committed")
+	return rd
+}
+
+func (o *object) entries(name string) (entries []Entry) {
+	o.list(name, func(e *object) {
+		entry := Entry{Index: Index(e.number("index")), Term: Term(e.number("term"))}
+		if command := e.text("command"); command != "" {
+			entry.Command = []byte(command)
+		}
+		entries = append(entries, entry)
+	})
+	return entries
+}
+
+func (o *object) message() Message {
+	kind := o.choice("type", "request_vote", "request_vote_reply", "append_entries", "append_entries_reply")
+	m := Message{From: o.text("from"), To: o.text("to"), Term: Term(o.number("term"))}
+
+	switch kind {
+	case "request_vote":
+		m.RequestVote = &RequestVote{
+			LastLogIndex: Index(o.number("last_log_index")),
+			LastLogTerm:  Term(o.number("last_log_term")),
+		}
+	case "request_vote_reply":
+		m.RequestVoteReply = &RequestVoteReply{Granted: o.boolean("granted")}
+	case "append_entries":
+		m.AppendEntries = &AppendEntries{
+			PrevLogIndex: Index(o.number("prev_log_index")),
+			PrevLogTerm:  Term(o.number("prev_log_term")),
+			Entries:      o.entries("entries"),
+			LeaderCommit: Index(o.number("leader_commit")),
+			Round:        o.number("round"),
+		}
+	case "append_entries_reply":
+		m.AppendEntriesReply = &AppendEntriesReply{
+			Success:   o.boolean("success"),
+			Index:     Index(o.number("index")),
+			HintIndex: Index(o.number("hint_index")),
+			HintTerm:  Term(o.number("hint_term")),
+			Round:     o.number("round"),
+		}
+	}
+	return m
+}

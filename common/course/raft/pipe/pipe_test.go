@@ -1,0 +1,323 @@
+//go:build unix
+
+package raft
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	given "raftworkbook/common/course/raft"
+)
+
+const anyStatus = `{"id":"n1","role":"follower","term":0,"leader":"","last_index":0,"last_term":0,` +
+	`"commit_index":0,"commit_term":0,"applied_index":0,"acked_round":0}`
+
+var options = Options{ID: "n1", Nodes: []string{"n1", "n2"}, Random: func(int) int { return 7 }}
+
+// useScript makes a shell script the program, and returns its folder. In the script, "next" reads a call and notes it
+// in the file "calls". "ok" does that too, and answers with a status.
+func useScript(t *testing.T, script string) (dir string) {
+	const functions = `next() { read -r call || exit; printf '%s\n' "$call" >>calls; }
+		ok() { next; echo '{"status":` + anyStatus + `}'; }
+	`
+	dir = t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "core.sh"), []byte(functions+script), 0o666))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "command"), []byte("sh core.sh\r\n"), 0o666))
+
+	t.Setenv("RAFT_CORE", dir)
+	t.Cleanup(func() {
+		if shared.program != nil {
+			shared.program.process.close()
+		}
+		shared.program = nil
+	})
+	return dir
+}
+
+// answer is a part of a script that answers the next call. {…} stands for a status.
+func answer(line string) string {
+	return `next; printf '%s\n' '` + strings.ReplaceAll(line, "{…}", anyStatus) + "'\n"
+}
+
+func calls(t *testing.T, dir string) []string {
+	text, err := os.ReadFile(filepath.Join(dir, "calls"))
+	require.NoError(t, err)
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+func panicOf(f func()) (text string) {
+	defer func() { text = fmt.Sprint(recover()) }()
+	f()
+	return ""
+}
+
+// A core is the pipe or the solution in Go.
+type core interface {
+	Tick()
+	Campaign()
+	Step(Message)
+	Ready() (Ready, bool)
+	Propose(json.RawMessage) (Index, Term, error)
+	ReadIndex() (uint64, Index, error)
+	Entries(Index) []Entry
+	Status() Status
+}
+
+// playPage makes the calls of lines.md, and returns their results as JSON.
+func playPage(t *testing.T, r core) string {
+	var results []any
+	note := func(values ...any) { results = append(results, values) }
+
+	note(r.Status())
+	r.Tick()
+	r.Campaign()
+	note(r.Ready())
+	r.Step(Message{From: "n2", To: "n1", Term: 1, RequestVoteReply: &RequestVoteReply{Granted: true}})
+	note(r.Ready())
+	reply := AppendEntriesReply{Success: true, Index: 1, Round: 1}
+	r.Step(Message{From: "n2", To: "n1", Term: 1, AppendEntriesReply: &reply})
+	note(r.Propose([]byte(`{"op": "put"}`)))
+	note(r.ReadIndex())
+	note(string(r.Entries(1)[0].Command))
+
+	text, err := json.Marshal(results)
+	require.NoError(t, err)
+	return strings.ReplaceAll(string(text), "[]", "null")
+}
+
+func TestPage_HasRealLines(t *testing.T) {
+	page, err := os.ReadFile("../lines.md")
+	require.NoError(t, err)
+
+	var wantCalls []string
+	script := ""
+	for line := range strings.Lines(string(page)) {
+		if call, ok := strings.CutPrefix(strings.TrimSpace(line), "→ "); ok {
+			wantCalls = append(wantCalls, call)
+		}
+		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "← "); ok {
+			script += answer(text)
+		}
+	}
+	dir := useScript(t, script)
+
+	want := playPage(t, given.New(options, HardState{}, nil))
+	require.Equal(t, want, playPage(t, New(options, HardState{}, nil)))
+	require.Equal(t, wantCalls, calls(t, dir))
+}
+
+func TestMessages_ComeBackUnchanged(t *testing.T) {
+	useScript(t, `ok; while ok; do
+		message=${call#*'"message":'}
+		next; printf '{"hard_state":null,"entries":[],"messages":[%s],"committed":[],"status":%s}\n' \
+			"${message%?}" '`+anyStatus+`'
+	done`)
+	entries := []Entry{{Index: 3, Term: 4}, {Index: 4, Term: 5, Command: []byte(`{ "é<🙂":"\u00e9\n", "n":1.0 }`)}}
+
+	r := New(options, HardState{}, nil)
+	for _, m := range []Message{
+		{RequestVote: &RequestVote{LastLogIndex: 1, LastLogTerm: 2}},
+		{RequestVoteReply: &RequestVoteReply{Granted: true}},
+		{AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries, LeaderCommit: 6, Round: 7}},
+		{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 1, HintIndex: 2, HintTerm: 3, Round: 4}},
+	} {
+		m.From, m.To, m.Term = "n2", "n1", 9
+		r.Step(m)
+		rd, _ := r.Ready()
+		require.Equal(t, []Message{m}, rd.Messages)
+	}
+}
+
+func TestStatus_NeedsNoCall(t *testing.T) {
+	useScript(t, answer(`{"status":{"id":"n1","role":"candidate","term":1,"leader":"n2","last_index":2,"last_term":3,`+
+		`"commit_index":4,"commit_term":5,"applied_index":6,"acked_round":7}}`))
+
+	r := New(options, HardState{}, nil)
+	require.Equal(t, Status{
+		ID: "n1", Role: Candidate, Term: 1, Leader: "n2",
+		LastIndex: 2, LastTerm: 3, CommitIndex: 4, CommitTerm: 5, AppliedIndex: 6,
+	}, r.Status())
+	require.EqualValues(t, 7, r.AckedRound())
+}
+
+func TestRefusals_AreErrors(t *testing.T) {
+	useScript(t, "ok;"+answer(`{"error":"not_leader","status":{…}}`)+answer(`{"error":"not_ready","status":{…}}`))
+
+	r := New(options, HardState{}, nil)
+	_, _, err := r.Propose([]byte("1"))
+	require.Equal(t, ErrNotLeader, err)
+	_, _, err = r.ReadIndex()
+	require.Equal(t, ErrNotReady, err)
+}
+
+func TestEntries_AsksOnlyAfterChange(t *testing.T) {
+	changed := strings.Replace(anyStatus, `"last_index":0`, `"last_index":1`, 1)
+	log := func(term int) string {
+		return answer(fmt.Sprintf(`{"entries":[{"index":1,"term":%d,"command":""}]}`, term))
+	}
+	useScript(t, "ok;"+log(1)+"ok; ok;"+log(2)+answer(`{"status":`+changed+`}`)+log(3))
+
+	r := New(options, HardState{}, nil)
+	require.EqualValues(t, 1, r.Entries(0)[0].Term)
+	r.Tick()
+	require.EqualValues(t, 1, r.Entries(0)[0].Term)
+
+	r.Step(Message{AppendEntries: &AppendEntries{Entries: []Entry{{}}}})
+	require.EqualValues(t, 2, r.Entries(0)[0].Term, "after entries have arrived, whatever the status says")
+	r.Step(Message{AppendEntries: &AppendEntries{}})
+	require.EqualValues(t, 3, r.Entries(0)[0].Term, "after the status has shown a change")
+}
+
+func TestAnswer_ProblemIsNamed(t *testing.T) {
+	ready := func(messages string) string {
+		return `{"hard_state":null,"entries":[],"messages":` + messages + `,"committed":[],"status":{…}}`
+	}
+	vote := func(fields string) string {
+		return ready(`[{"type":"request_vote_reply","from":"n1","to":"n2",` + fields + `}]`)
+	}
+
+	for line, want := range map[string]string{
+		`I am the leader`:                     "isn't a JSON object on one line. Prints belong on standard error",
+		`null`:                                "isn't a JSON object",
+		`{"status":{…}}`:                      "hard_state is missing",
+		ready(`null`):                         "messages is null, but must be a list",
+		ready(`[7]`):                          "messages[0] is 7, but must be an object",
+		ready(`[{"type":"vote"}]`):            `messages[0].type is "vote", but must be "request_vote" or`,
+		vote(`"term":1`):                      "messages[0].granted is missing",
+		vote(`"term":1,"granted":1`):          "messages[0].granted is 1, but must be true or false",
+		vote(`"term":-1,"granted":true`):      "messages[0].term is -1, but must be a whole number from 0",
+		vote(`"term":1.5,"granted":true`):     "messages[0].term is 1.5, but must be a whole number",
+		vote(`"term":1,"granted":true,"x":1`): "messages[0].x is an unknown field",
+	} {
+		t.Run(want, func(t *testing.T) {
+			useScript(t, "ok;"+answer(line))
+			r := New(options, HardState{}, nil)
+
+			text := panicOf(func() { r.Ready() })
+			require.Contains(t, text, `The call:   {"call":"ready","node":1,"random":7}`)
+			require.Contains(t, text, "The answer: "+strings.ReplaceAll(line, "{…}", anyStatus))
+			require.Contains(t, text, want)
+		})
+	}
+}
+
+func TestCrash_NextNodeGetsNewProcess(t *testing.T) {
+	useScript(t, "ok; next; echo 'line 7: index out of range' >&2; exit 3")
+	want := `✗ Your program ended without an answer (exit status 3).
+  The call:   {"call":"tick","node":1,"random":7}
+  line 7: index out of range`
+
+	for range 2 {
+		r := New(options, HardState{}, nil)
+		require.Equal(t, want, panicOf(r.Tick))
+		require.Equal(t, want, panicOf(r.Campaign), "the node is gone with its process")
+	}
+}
+
+func TestCrash_ReportedOneKeepsProcess(t *testing.T) {
+	dir := useScript(t, "ok;"+answer(`{"crash":"`+strings.Repeat(`frame\n`, 99)+`KeyError"}`)+"ok")
+
+	text := panicOf(New(options, HardState{}, nil).Tick)
+	require.Contains(t, text, "… 76 more lines …")
+	require.Contains(t, text, "KeyError")
+
+	New(options, HardState{}, nil)
+	require.Contains(t, calls(t, dir)[2], `"node":2`)
+}
+
+func TestNew_ForgetsDeadNodes(t *testing.T) {
+	dir := useScript(t, "while ok; do :; done")
+	alive := New(options, HardState{}, nil)
+
+	forgotten := ""
+	for began := time.Now(); forgotten == ""; runtime.GC() {
+		require.Less(t, time.Since(began), time.Minute)
+		New(options, HardState{}, nil)
+		all := calls(t, dir)
+		_, list, _ := strings.Cut(all[len(all)-1], `"forget":`)
+		forgotten = strings.Trim(list, "[]}")
+	}
+	require.NotContains(t, strings.Split(forgotten, ","), "1")
+	runtime.KeepAlive(alive)
+}
+
+func TestProgram_ServesSeveralBubblesAtOnce(t *testing.T) {
+	dir := useScript(t, "while ok; do :; done")
+
+	var tests sync.WaitGroup
+	for range 4 {
+		tests.Go(func() {
+			synctest.Test(t, func(*testing.T) {
+				r := New(options, HardState{}, nil)
+				for range 9 {
+					time.Sleep(time.Hour)
+					r.Tick()
+				}
+			})
+		})
+	}
+	tests.Wait()
+	require.Len(t, calls(t, dir), 40)
+}
+
+// TestParent isn't a test. It's the process that the following tests run, because they see it end.
+func TestParent(t *testing.T) {
+	wait, err := time.ParseDuration(os.Getenv("PIPE_PATIENCE"))
+	if err != nil {
+		t.Skip("other tests start it")
+	}
+
+	synctest.Test(t, func(*testing.T) {
+		r := New(options, HardState{}, nil)
+		patience = wait
+		r.Tick()
+	})
+}
+
+func parent(t *testing.T, patience string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestParent$")
+	cmd.Env = append(os.Environ(), "PIPE_PATIENCE="+patience)
+	return cmd
+}
+
+func TestHang_IsExplainedAndEndsRun(t *testing.T) {
+	useScript(t, "echo 'a print' >&2; ok; while next; do :; done")
+
+	out, err := parent(t, "50ms").CombinedOutput()
+	require.EqualError(t, err, "exit status 1")
+	require.Equal(t, `a print
+
+✗ Your program hasn't answered for 50ms.
+  The call:   {"call":"tick","node":1,"random":7}
+  Is it in an endless loop? Does it flush standard output after each answer?
+`, string(out))
+}
+
+func TestProgram_EndsWithKilledParent(t *testing.T) {
+	dir := useScript(t, "ok; next; sleep 1000 >alive; exit")
+	alive := filepath.Join(dir, "alive")
+	require.NoError(t, exec.Command("mkfifo", alive).Run())
+
+	cmd := parent(t, "1h")
+	require.NoError(t, cmd.Start())
+	fifo, err := os.Open(alive) // waits until the program's child has opened it
+	require.NoError(t, err)
+	defer fifo.Close()
+
+	cmd.Process.Kill()
+	cmd.Wait()
+	_, err = io.ReadAll(fifo) // ends when no process has it open
+	require.NoError(t, err)
+}

@@ -1,0 +1,131 @@
+//go:build unix
+
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/go-json-experiment/json"
+)
+
+// A program is the reader's. It gets one call at a time.
+type program struct {
+	nodes nodeNumbers
+
+	mu      sync.Mutex
+	process *process
+	failure string // why the process has ended, or ""
+}
+
+func startProgram(dir string) *program {
+	process, err := startProcess(dir)
+	if err != nil {
+		panic("✗ Your program can't be started: " + err.Error())
+	}
+	return &program{process: process}
+}
+
+func (p *program) hasFailed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failure != ""
+}
+
+// exchange sends a call, and lets read take the fields of the answer. It panics unless that's as it should be.
+func (p *program) exchange(call fields, read func(answer *object)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failure != "" {
+		panic(p.failure)
+	}
+
+	sent, err := json.Marshal(call)
+	if err != nil {
+		panic(err) // commands are JSON, and so they're UTF-8
+	}
+	line := p.roundTrip(sent)
+
+	var answer map[string]any
+	if err := json.Unmarshal(line, &answer); err != nil || answer == nil {
+		// The real answer may still come, and would be taken for that of the next call.
+		p.fail(notUnderstood(sent, line, "It isn't a JSON object on one line. Prints belong on standard error."))
+	}
+	if trace, crashed := answer["crash"].(string); crashed {
+		panic(report("Your program crashed.", sent, excerpt(trace)))
+	}
+	if problems := readObject(answer, read); len(problems) > 0 {
+		panic(notUnderstood(sent, line, strings.Join(problems[:min(len(problems), 5)], "\n")))
+	}
+}
+
+// roundTrip returns the line that answers a call, and shows what the program has printed meanwhile.
+func (p *program) roundTrip(call []byte) []byte {
+	line, err := p.process.ask(call)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		p.giveUp(call, line)
+	}
+	if err != nil {
+		// Its last words go into the text, so they appear once, however often the simulator repeats the crash.
+		exit := p.process.end()
+		p.fail(report("Your program ended without an answer ("+exit+").", call, excerpt(p.process.printed())))
+	}
+
+	if prints := p.process.printed(); prints != "" {
+		fmt.Fprint(os.Stderr, prints)
+	}
+	return line
+}
+
+// fail ends the program, with all of its nodes.
+func (p *program) fail(text string) {
+	p.process.close()
+	p.failure = text
+	panic(text)
+}
+
+// giveUp explains a hang, and exits. After a panic, the simulator would repeat the hang many times.
+func (p *program) giveUp(call, unfinished []byte) {
+	advice := "Is it in an endless loop? Does it flush standard output after each answer?"
+	if len(unfinished) > 0 {
+		advice = "Its answer has no newline at the end: " + shorten(unfinished)
+	}
+
+	p.process.interrupt()
+	what := fmt.Sprintf("Your program hasn't answered for %v.", patience)
+	fmt.Fprintf(os.Stderr, "\n%s\n", report(what, call, advice+"\n"+excerpt(p.process.printed())))
+	os.Exit(1)
+}
+
+func notUnderstood(call, answer []byte, why string) string {
+	details := "The answer: " + shorten(answer) + "\n" + why + "\nThe format is in common/course/raft/lines.md."
+	return report("Your program's answer isn't understood.", call, details)
+}
+
+func report(what string, call []byte, details string) string {
+	text := strings.TrimSpace("✗ " + what + "\nThe call:   " + shorten(call) + "\n" + details)
+	return strings.ReplaceAll(text, "\n", "\n  ")
+}
+
+func shorten(line []byte) string {
+	const most = 600
+	text := []rune(strings.TrimSpace(string(line)))
+	if len(text) <= most {
+		return string(text)
+	}
+	return fmt.Sprintf("%s … (%d more characters)", string(text[:most]), len(text)-most)
+}
+
+// excerpt keeps both ends of a long trace, because some languages begin with the cause, and others end with it.
+func excerpt(trace string) string {
+	const each = 12
+	lines := strings.Split(strings.TrimSpace(trace), "\n")
+	if left := len(lines) - 2*each; left > 1 {
+		gap := fmt.Sprintf("\n… %d more lines …\n", left)
+		return strings.Join(lines[:each], "\n") + gap + strings.Join(lines[each+left:], "\n")
+	}
+	return strings.Join(lines, "\n")
+}

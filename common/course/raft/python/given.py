@@ -1,0 +1,292 @@
+"""The types that the server, the tests and your code share, and the loop that calls your code.
+
+This file is given. You write the class Raft. Names are those of the Raft paper. §5.3 is a section of the paper, and
+D§6.4 one of Ongaro's dissertation. Tasks and failures spell the names as Go does: LastIndex is last_index here.
+
+Each node has one Raft, and calls its methods one at a time. None of them waits for anything. Where the paper sends an
+RPC, you put a Message into the next Ready, and the reply arrives in a later call of step, or never. The node's event
+loop is this:
+
+    r = Raft(options, saved_hard_state, saved_entries)
+    while True:
+        # One or more calls of r.tick, r.step, r.campaign, r.propose or r.read_index. Then, until it's empty:
+        ready = r.ready()
+        save(ready.hard_state, ready.entries)
+        send(ready.messages)
+        apply(ready.committed)
+
+The same calls must always give the same results, or a failure can't be replayed. So take random numbers only from
+options.random, and don't send messages in the order of a set. Keep all state in Raft, because the nodes of a test share
+one process. You can use print: it goes to standard error.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import traceback
+from dataclasses import dataclass, field
+from typing import Callable
+
+NONE = ""  # the ID of no node
+
+FOLLOWER = "follower"
+CANDIDATE = "candidate"
+LEADER = "leader"
+
+
+class NotLeader(Exception):
+    """Raised by calls that only the leader can serve."""
+
+
+class NotReady(Exception):
+    """Raised by a new leader's read_index until an entry of its term is committed."""
+
+
+@dataclass
+class Options:
+    id: str
+    nodes: list[str]  # the IDs of all nodes, including this one
+    heartbeat_ticks: int  # the most ticks that a leader lets pass between two AppendEntries to a follower
+    election_ticks: int  # the minimum election timeout; each timeout is random, up to twice this
+    max_batch: int  # limits the commands in one message, in bytes of UTF-8; a longer command goes alone
+    random: Callable[[int], int]  # random(election_ticks) is a random number from 0 to election_ticks-1
+
+
+@dataclass
+class HardState:
+    """The persistent state beside the log (Figure 2)."""
+
+    term: int = 0  # currentTerm; the first is 1
+    voted_for: str = NONE  # the candidate that got this node's vote in that term
+
+
+@dataclass
+class Entry:
+    index: int  # the first is 1, and 0 means "before the first entry"
+    term: int  # of the leader that created the entry
+    command: str = ""  # what propose was given; empty in a no-op (§8)
+
+
+@dataclass
+class Message:
+    """A request or reply between two nodes. A node sends none to itself.
+
+    Messages may be lost, duplicated, reordered, or arrive many terms later. But none is forged or damaged.
+    """
+
+    from_: str
+    to: str
+    term: int  # the sender's currentTerm, in a reply too
+    body: AppendEntries | AppendEntriesReply | RequestVote | RequestVoteReply
+
+
+@dataclass
+class AppendEntries:
+    """The RPC's arguments (Figure 2). Without entries it's a heartbeat, which is handled in the same way.
+
+    Its term and leaderId are the message's term and from_.
+    """
+
+    # The position of the entry before entries. Every log has the position 0@0: index 0, term 0.
+    prev_log_index: int = 0
+    prev_log_term: int = 0
+    entries: list[Entry] = field(default_factory=list)
+    leader_commit: int = 0
+    # round is for reads, and can be 0 until you write them. The leader numbers its messages in rounds, from 1. In a
+    # term, no message has a lower number than the one before it. The reply repeats the number, which shows that the
+    # follower hadn't seen a newer term when this round arrived.
+    round: int = 0
+
+
+@dataclass
+class AppendEntriesReply:
+    """The RPC's result. Unlike the paper's, it says which request it replies to, because replies may be reordered.
+
+    The reply to a request of an older term must be AppendEntriesReply(). It has the receiver's term, so if the sender
+    leads that term by now, it looks like a reply to that leader. With index and round 0, it says nothing wrong.
+    """
+
+    success: bool = False
+    # The last index that the request covered, prev_log_index + len(entries), even if the log is longer. In a rejection,
+    # it's the request's prev_log_index.
+    index: int = 0
+    # These can tell the leader where to retry after a rejection (the end of §5.3). Only your own code reads them, so
+    # you choose what they mean. They can't be negative.
+    hint_index: int = 0
+    hint_term: int = 0
+    round: int = 0  # the request's, also if the logs don't match
+
+
+@dataclass
+class RequestVote:
+    """The RPC's arguments (Figure 2). Its term and candidateId are the message's term and from_."""
+
+    # The position of the candidate's last entry, or 0@0 if its log is empty.
+    last_log_index: int = 0
+    last_log_term: int = 0
+
+
+@dataclass
+class RequestVoteReply:
+    granted: bool = False
+
+
+@dataclass
+class Ready:
+    """What the node's event loop must do. It handles the fields in this order, and finishes each before the next."""
+
+    # Must be saved. It's None if unchanged since the last Ready, or since the start.
+    hard_state: HardState | None = None
+    # Must be saved. They replace all saved entries from the first one's index on, so they reach to the end of the log.
+    entries: list[Entry] = field(default_factory=list)
+    # Must be sent, but only now: other nodes rely on what has been saved.
+    messages: list[Message] = field(default_factory=list)
+    # Must be applied. Each entry comes once and in order, no-ops too. After a start, they begin again at index 1.
+    committed: list[Entry] = field(default_factory=list)
+
+
+@dataclass
+class Status:
+    id: str = NONE
+    role: str = FOLLOWER
+    term: int = 0
+    # The leader of that term, which may be this node. It's NONE until this node has heard from one in the term, and
+    # after it has stepped down.
+    leader: str = NONE
+
+    # The position of the log's last entry, saved or not.
+    last_index: int = 0
+    last_term: int = 0
+    commit_index: int = 0
+    commit_term: int = 0  # of the entry at commit_index, or 0
+    applied_index: int = 0  # lastApplied: the index of the last entry that ready has returned in committed
+
+
+# You needn't read on. The rest turns lines of JSON into calls, as common/course/raft/lines.md describes.
+
+# Standard output is for answers, so prints go to standard error from the moment that this file is imported.
+_answers = sys.stdout.buffer
+sys.stdout = sys.stderr
+
+_BODIES = {
+    "append_entries": AppendEntries,
+    "append_entries_reply": AppendEntriesReply,
+    "request_vote": RequestVote,
+    "request_vote_reply": RequestVoteReply,
+}
+_TYPES = {body: name for name, body in _BODIES.items()}
+
+
+def serve(raft_class):
+    """Answers calls until standard input ends."""
+    nodes = _Nodes(raft_class)
+    encode = json.JSONEncoder(default=_to_json, separators=(",", ":"), check_circular=False).encode
+
+    for line in sys.stdin.buffer:
+        try:
+            answer = encode(nodes.answer(json.loads(line.decode())))
+        except Exception as error:
+            answer = encode({"crash": _describe(error)})
+        _answers.write(answer.encode() + b"\n")
+        _answers.flush()
+
+
+class _Nodes:
+    def __init__(self, raft_class):
+        self.raft_class = raft_class
+        self.by_number = {}
+        self.random = 0  # of the current call
+
+    def answer(self, call):
+        if call["call"] == "entries":
+            return {"entries": self.by_number[call["node"]].entries(call["after"])}
+
+        self.random = call["random"]
+        if call["call"] == "new":
+            self.start(call)
+        raft = self.by_number[call["node"]]
+
+        try:
+            answer = _result(raft, call)
+        except NotLeader:
+            answer = {"error": "not_leader"}
+        except NotReady:
+            answer = {"error": "not_ready"}
+
+        status = _fields(raft.status(), Status, "status()")
+        return {**answer, "status": {**status, "acked_round": raft.acked_round()}}
+
+    def start(self, call):
+        for number in call["forget"]:
+            self.by_number.pop(number, None)  # its start may have crashed
+
+        options = Options(**call["options"], random=lambda n: self.random % n)
+        hard_state = HardState(**call["hard_state"])
+        self.by_number[call["node"]] = self.raft_class(options, hard_state, _entries(call["entries"]))
+
+
+def _result(raft, call):
+    name = call["call"]
+    if name == "ready":
+        return _fields(raft.ready(), Ready, "ready()")
+    if name == "propose":
+        return _pair(raft.propose(call["command"]), "propose()", "index", "term")
+    if name == "read_index":
+        return _pair(raft.read_index(), "read_index()", "round", "index")
+
+    if name == "tick":
+        raft.tick()
+    elif name == "step":
+        raft.step(_message(call["message"]))
+    elif name == "campaign":
+        raft.campaign()
+    return {}
+
+
+def _fields(result, kind, method):
+    if not isinstance(result, kind):
+        raise TypeError(f"{method} must return a {kind.__name__}, but returned {result!r}")
+    return vars(result)
+
+
+def _pair(result, method, first, second):
+    if not isinstance(result, tuple) or len(result) != 2:
+        raise TypeError(f"{method} must return ({first}, {second}), but returned {result!r}")
+    return {first: result[0], second: result[1]}
+
+
+def _entries(entries):
+    return [Entry(**entry) for entry in entries]
+
+
+def _message(fields):
+    body = _BODIES[fields.pop("type")]
+    if body is AppendEntries:
+        fields["entries"] = _entries(fields["entries"])
+    return Message(fields.pop("from"), fields.pop("to"), fields.pop("term"), body(**fields))
+
+
+def _to_json(value):
+    if isinstance(value, (Entry, HardState)):
+        return vars(value)
+    if not isinstance(value, Message):
+        raise TypeError(f"a result contains {value!r}, which fits none of the fields in given.py")
+
+    kind = _TYPES.get(type(value.body))
+    if kind is None:
+        raise TypeError(f"the body of {value!r} must be a request or a reply")
+    return {"type": kind, "from": value.from_, "to": value.to, "term": value.term, **vars(value.body)}
+
+
+def _describe(error):
+    """Returns the traceback of an exception, with only the frames in the reader's files."""
+    folder = os.path.dirname(os.path.abspath(__file__)) + os.sep
+    frames = [
+        frame
+        for frame in traceback.extract_tb(error.__traceback__)
+        if os.path.abspath(frame.filename).startswith(folder) and frame.filename != __file__
+    ]
+    lines = traceback.format_list(frames) + traceback.format_exception_only(type(error), error)
+    return "".join(lines).replace(folder, "")

@@ -1,0 +1,344 @@
+"""One solution of the project. It makes the same choices as ../solution.go, in the order of Figure 2."""
+
+from given import *
+
+# How many entries a follower may have left unacknowledged, and still be sent more. Later entries wait for a reply, and
+# then share one message.
+WINDOW = 4
+
+
+class Raft:
+    # State.
+
+    def __init__(self, options, hard_state, entries):
+        self.options = options
+        self.peers = [node for node in options.nodes if node != options.id]
+
+        # Persistent state on all servers.
+        self.current_term = hard_state.term
+        self.voted_for = hard_state.voted_for
+        self.log = [Entry(0, 0)] + entries  # so log[i] has index i, and every entry has one before it
+
+        # Volatile state on all servers. become_leader has that on leaders.
+        self.commit_index = 0
+        self.last_applied = 0
+        self.role = FOLLOWER
+        self.leader = NONE
+        self.reset_election_timer()
+
+        self.round = 0  # counts the broadcasts of all terms
+        self.sent_round = 0  # round, as of the last Ready
+
+        # For the next Ready.
+        self.saved_state = hard_state
+        self.saved_index = len(entries)  # the disk has the log up to here
+        self.messages = []
+
+    def status(self):
+        return Status(
+            id=self.options.id,
+            role=self.role,
+            term=self.current_term,
+            leader=self.leader,
+            last_index=self.log[-1].index,
+            last_term=self.log[-1].term,
+            commit_index=self.commit_index,
+            commit_term=self.log[self.commit_index].term,
+            applied_index=self.last_applied,
+        )
+
+    def entries(self, after):
+        return self.log[after + 1 :]
+
+    def has(self, index, term):
+        return index < len(self.log) and self.log[index].term == term
+
+    # AppendEntries RPC.
+
+    def handle_append_entries(self, m, request):
+        # 1. Reject a leader of an older term (§5.1). It may lead this term by now, so the reply says nothing else.
+        if m.term < self.current_term:
+            return AppendEntriesReply()
+
+        # The sender has won this term, so a candidate gives up (§5.2).
+        self.role = FOLLOWER
+        self.leader = m.from_
+        self.reset_election_timer()
+
+        # 2. Reject the message if the log has no entry at prevLogIndex with prevLogTerm (§5.3).
+        prev = request.prev_log_index
+        if not self.has(prev, request.prev_log_term):
+            return AppendEntriesReply(index=prev, hint_index=self.retry_index(prev), round=request.round)
+
+        # 3. If an entry conflicts with a new one, delete it and all that follow it.
+        # 4. Append the entries that are missing.
+        # Without a conflict nothing is deleted, because this message may be older than the end of the log.
+        for entry in request.entries:
+            if not self.has(entry.index, entry.term):
+                self.log[entry.index :] = [entry]
+                self.saved_index = min(self.saved_index, entry.index - 1)
+
+        # 5. Advance commitIndex, but only over entries that this message has shown to be the leader's.
+        last_new = prev + len(request.entries)
+        self.commit_index = max(self.commit_index, min(request.leader_commit, last_new))
+
+        return AppendEntriesReply(success=True, index=last_new, round=request.round)
+
+    def retry_index(self, index):
+        """Returns the nextIndex that the leader should try after a mismatch at index.
+
+        It skips all that this log lacks, or else the uncommitted entries of the conflicting term (the end of §5.3).
+        """
+        if index >= len(self.log):
+            return len(self.log)
+
+        while index - 1 > self.commit_index and self.log[index - 1].term == self.log[index].term:
+            index -= 1
+        return index
+
+    # RequestVote RPC.
+
+    def handle_request_vote(self, m, request):
+        # 1. Reject a candidate of an older term (§5.1).
+        if m.term < self.current_term:
+            return RequestVoteReply(granted=False)
+
+        # 2. Vote for one candidate in a term (§5.2), whose log must be at least as up-to-date as this one (§5.4.1).
+        voted_for_another = self.voted_for not in (NONE, m.from_)
+        up_to_date = (request.last_log_term, request.last_log_index) >= (self.log[-1].term, self.log[-1].index)
+        if voted_for_another or not up_to_date:
+            return RequestVoteReply(granted=False)
+
+        # A repeated vote doesn't restart the timer, or a candidate that hears no replies could block all elections.
+        if self.voted_for == NONE:
+            self.voted_for = m.from_
+            self.reset_election_timer()
+        return RequestVoteReply(granted=True)
+
+    # Rules for all servers.
+
+    def step(self, m):
+        if m.term > self.current_term:  # §5.1
+            self.current_term = m.term
+            self.voted_for = NONE
+            self.step_down()
+
+        if isinstance(m.body, AppendEntries):
+            self.send(m.from_, self.handle_append_entries(m, m.body))
+        elif isinstance(m.body, RequestVote):
+            self.send(m.from_, self.handle_request_vote(m, m.body))
+        elif m.term < self.current_term:
+            pass  # a reply from an earlier term is about another election, or about a log that may have changed since
+        elif isinstance(m.body, RequestVoteReply) and self.role == CANDIDATE and m.body.granted:
+            self.count_vote(m.from_)
+        elif isinstance(m.body, AppendEntriesReply) and self.role == LEADER:
+            self.handle_append_entries_reply(m.from_, m.body)
+
+    def step_down(self):
+        # A follower's timer keeps running, or a candidate that can't win could put off the election of one that can.
+        if self.role != FOLLOWER:
+            self.reset_election_timer()
+
+        self.role = FOLLOWER
+        self.leader = NONE
+
+    def tick(self):
+        if self.role == LEADER:
+            self.tick_leader()
+        else:
+            self.tick_election()
+
+    def ready(self):
+        ready = Ready(
+            entries=self.log[self.saved_index + 1 :],
+            messages=self.messages,
+            committed=self.log[self.last_applied + 1 : self.commit_index + 1],
+        )
+        state = HardState(self.current_term, self.voted_for)
+        if state != self.saved_state:
+            ready.hard_state = state
+
+        self.saved_state = state
+        self.saved_index = self.log[-1].index
+        self.messages = []
+        self.sent_round = self.round
+        self.last_applied = self.commit_index
+        return ready
+
+    def send(self, to, body):
+        self.messages.append(Message(from_=self.options.id, to=to, term=self.current_term, body=body))
+
+    def is_majority(self, count):
+        return count > len(self.options.nodes) // 2
+
+    # Rules for followers and candidates (§5.2). All timers count the ticks that are left.
+
+    def reset_election_timer(self):
+        # A new timeout each time makes it unlikely that a split vote happens again.
+        self.election_timer = self.options.election_ticks + self.options.random(self.options.election_ticks)
+
+    def tick_election(self):
+        self.election_timer -= 1
+        if self.election_timer == 0:
+            self.campaign()
+        elif self.role == CANDIDATE and self.election_timer % self.options.heartbeat_ticks == 0:
+            self.request_votes()  # again, because requests and replies can get lost (§5.1)
+
+    def campaign(self):
+        if self.role == LEADER:
+            return
+
+        self.current_term += 1
+        self.voted_for = self.options.id
+        self.role = CANDIDATE
+        self.leader = NONE
+        self.votes = set()  # because a reply may arrive twice
+        self.reset_election_timer()
+
+        self.request_votes()
+        self.count_vote(self.options.id)  # in a cluster of one, that's a majority
+
+    def request_votes(self):
+        for peer in self.peers:
+            self.send(peer, RequestVote(last_log_index=self.log[-1].index, last_log_term=self.log[-1].term))
+
+    def count_vote(self, voter):
+        self.votes.add(voter)
+        if self.is_majority(len(self.votes)):
+            self.become_leader()
+
+    # Rules for leaders.
+
+    def become_leader(self):
+        self.role = LEADER
+        self.leader = self.options.id
+
+        self.next_index = {peer: len(self.log) for peer in self.peers}
+        self.match_index = {peer: 0 for peer in self.peers}
+        self.acked_rounds = {peer: 0 for peer in self.peers}
+        self.replied = set()  # since the last quorum check
+        self.quorum_timer = self.options.election_ticks
+
+        self.append("")  # the no-op, which commits the entries of earlier terms without waiting for a client (§8)
+        self.broadcast()
+
+    def tick_leader(self):
+        self.heartbeat_timer -= 1
+        if self.heartbeat_timer == 0:
+            self.broadcast()
+
+        self.quorum_timer -= 1
+        if self.quorum_timer == 0:
+            self.check_quorum()
+
+    def check_quorum(self):
+        """Makes the leader step down if no majority has replied for an election timeout (D§6.2)."""
+        if not self.is_majority(1 + len(self.replied)):
+            self.step_down()
+            return
+
+        self.replied.clear()
+        self.quorum_timer = self.options.election_ticks
+
+    def propose(self, command):
+        if self.role != LEADER:
+            raise NotLeader
+
+        self.append(command)
+        for peer in self.peers:
+            if self.has_entries_for(peer):
+                self.send_append_entries(peer)
+        return self.log[-1].index, self.current_term
+
+    def append(self, command):
+        self.log.append(Entry(index=len(self.log), term=self.current_term, command=command))
+        self.advance_commit_index()  # in a cluster of one, no reply will do it
+
+    def broadcast(self):
+        """Begins a round. It sends each follower a heartbeat, or entries if some are due."""
+        self.round += 1
+        self.heartbeat_timer = self.options.heartbeat_ticks
+
+        for peer in self.peers:
+            self.send_append_entries(peer)
+
+    def has_entries_for(self, peer):
+        return self.next_index[peer] <= min(self.log[-1].index, self.match_index[peer] + WINDOW)
+
+    def send_append_entries(self, peer):
+        """Moves nextIndex past the entries that it sends, without waiting for the reply (D§10.2.2).
+
+        If they get lost, the follower rejects the next message, and nextIndex moves back.
+        """
+        prev = self.log[self.next_index[peer] - 1]
+        request = AppendEntries(
+            prev_log_index=prev.index, prev_log_term=prev.term, leader_commit=self.commit_index, round=self.round
+        )
+        if self.has_entries_for(peer):
+            request.entries = self.batch(self.next_index[peer])
+            self.next_index[peer] += len(request.entries)
+        self.send(peer, request)
+
+    def batch(self, first):
+        """Returns the entries from first on that fit into a message, and at least one."""
+        entries = []
+        size = 0
+        for entry in self.log[first:]:
+            size += len(entry.command.encode())
+            if size > self.options.max_batch and entries:
+                break
+            entries.append(entry)
+        return entries
+
+    def handle_append_entries_reply(self, peer, reply):
+        """A reply may be late or repeated, so a success never lowers an index, and a rejection never raises one."""
+        self.replied.add(peer)
+        self.acked_rounds[peer] = max(self.acked_rounds[peer], reply.round)
+
+        if not reply.success:
+            if 0 < reply.hint_index < self.next_index[peer]:  # the reply to a request of an earlier term has no hint
+                self.next_index[peer] = reply.hint_index
+                self.send_append_entries(peer)
+            return
+
+        self.match_index[peer] = max(self.match_index[peer], reply.index)
+        self.next_index[peer] = max(self.next_index[peer], reply.index + 1)
+        self.advance_commit_index()
+        if self.has_entries_for(peer):
+            self.send_append_entries(peer)
+
+    def advance_commit_index(self):
+        """Commits what a majority has, if its last entry is of the current term.
+
+        An older one can be on a majority and still be overwritten (§5.4.2, Figure 8). The leader's own entries count
+        before they're saved, because the event loop saves before it sends or applies anything.
+        """
+        n = reached_by_majority([self.log[-1].index, *self.match_index.values()])
+        if n > self.commit_index and self.log[n].term == self.current_term:
+            self.commit_index = n
+
+    # Reads (§8, D§6.4).
+
+    def read_index(self):
+        if self.role != LEADER:
+            raise NotLeader
+        if self.log[self.commit_index].term != self.current_term:
+            raise NotReady
+
+        if self.round == self.sent_round:  # otherwise a round is still waiting for Ready, and this read shares it
+            self.broadcast()
+        return self.round, self.commit_index
+
+    def acked_round(self):
+        if self.role != LEADER:
+            return 0
+        return reached_by_majority([self.round, *self.acked_rounds.values()])
+
+
+def reached_by_majority(numbers):
+    """Returns the highest number that a majority has reached, given one for each node."""
+    return sorted(numbers)[(len(numbers) - 1) // 2]
+
+
+if __name__ == "__main__":
+    serve(Raft)
