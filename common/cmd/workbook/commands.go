@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strconv"
@@ -55,6 +56,18 @@ func (c learnCommand) Run(out io.Writer, w stages.Workbook) error {
 	return learn.Run(out, w, selected, c.Name)
 }
 
+type gradeCommand struct {
+	Dir string `placeholder:"FOLDER" help:"The folder with the core. Without it, the one of make learn."`
+}
+
+func (c gradeCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	p, err := exercise.LoadProject(w)
+	if err != nil {
+		return err
+	}
+	return p.Grade(ctx, out, cmp.Or(c.Dir, learn.ProjectFolder(w, p.Stage)))
+}
+
 type exercisesCommand struct {
 	Stage string `placeholder:"N" help:"Only this stage."`
 }
@@ -64,7 +77,7 @@ func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workb
 	if err != nil {
 		return err
 	}
-	return exercise.Check(ctx, out, selected)
+	return exercise.Check(ctx, out, w, selected)
 }
 
 type matrixCommand struct {
