@@ -245,14 +245,14 @@ func TestRun_ReportsSeeds(t *testing.T) {
 	}{
 		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
 		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
-		{"failure", "✗ Persist Before Send is violated: n", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"failure", "✗ Log Matching is violated: n1 persists 1@1 in term 0", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"replay command", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay_command -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
 		{"story", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
 		{"unsafe failover", "was acknowledged, but isn't in the log",
 			func(t testing.TB) { RunUnsafe(t, toy.Algorithm(""), 20, 0) }},
-		{"failure with unsafe failover", "Persist Before Send is violated",
+		{"failure with unsafe failover", "Log Matching is violated",
 			func(t testing.TB) { RunUnsafe(t, broken, 3, 0) }},
 		{"no loss", "no acknowledged write was lost in 10 seeds",
 			func(t testing.TB) { RunUnsafe(t, toy.Algorithm("never commits"), 10, 0) }},
@@ -391,6 +391,7 @@ func TestNetwork_InOrderNeverReorders(t *testing.T) {
 		s.conditions = conditions{Delay: span{1, time.Second}, InOrder: inOrder, Inbox: largeInbox}
 		to := s.nodes[1]
 		to.core = &toy.Core{}
+	to.calls = to.core
 		to.paused = true
 		for i := range 100 {
 			s.deliver(s.nodes[0], to, &core.Message{Body: i})
