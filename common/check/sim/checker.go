@@ -167,7 +167,7 @@ func (c *checker) stepped(n *node) {
 	}
 
 	ledThisTerm := before.Role == core.Leader && after.Term == before.Term
-	if ledThisTerm && after.CommitIndex > before.CommitIndex {
+	if (ledThisTerm || after.Role == core.Leader) && after.CommitIndex > before.CommitIndex {
 		c.decides(n, int(after.CommitIndex))
 	}
 }
