@@ -5,6 +5,7 @@ package conformance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -30,6 +31,9 @@ const (
 // A Cluster is a running store without keys, and what it promises.
 type Cluster struct {
 	Addrs []string
+	// Stage is the stage whose whole protocol the nodes speak. It's 0 for the engines, which promise only the
+	// operations on keys.
+	Stage int
 	// StaleGets tells that even a get without "max_staleness_ms" may be stale, as in stage 4.
 	StaleGets bool
 	// Faults happen one after the other. The cluster must take writes during each.
@@ -48,28 +52,52 @@ func Run(t *testing.T, cluster Cluster) {
 		run  func(*client)
 	}{
 		{"Operations", operations},
+		{"StatusDescribesNode", statusDescribesNode},
+		{"StatusCountsConnections", statusCountsConnections},
+		{"IDComesBack", idComesBack},
 		{"RequestsKeepTheirOrder", requestsKeepTheirOrder},
 		{"ManyConcurrentRequests", manyConcurrentRequests},
 		{"ConcurrentRequestHoldsUpNoOther", concurrentRequestHoldsUpNoOther},
 		{"Limits", limits},
+		{"LimitsCountDecodedBytes", limitsCountDecodedBytes},
 		{"BadRequests", badRequests},
 		{"UnusedFields", unusedFields},
+		{"ZeroValuesAreAllowed", zeroValuesAreAllowed},
 		{"BadStreams", badStreams},
 		{"Paging", paging},
 		{"PagingOfLongKeys", pagingOfLongKeys},
+		{"ListOrderAndDelimiter", listOrderAndDelimiter},
+		{"ListHasDefaultLimit", listHasDefaultLimit},
+		{"LogHasLastEntries", logHasLastEntries},
+		{"TraceIsOnOrOff", traceIsOnOrOff},
 		{"SessionIDFitsJavaScript", sessionIDFitsJavaScript},
 		{"RetryGetsFirstResponse", retryGetsFirstResponse},
 		{"RetryGetsFirstRefusal", retryGetsFirstRefusal},
 		{"LateWriteIsRejected", lateWriteIsRejected},
 		{"SessionLimits", sessionLimits},
 		{"ReadYourWrites", readYourWrites},
+		{"ListMayBeStale", listMayBeStale},
+		{"TimeoutBoundsWait", timeoutBoundsWait},
+		{"FollowerNamesLeader", followerNamesLeader},
+		{"StatusOfIsolatedFollower", statusOfIsolatedFollower},
 		{"IsolatedFollowerIsStale", isolatedFollowerIsStale},
 		{"IsolatedLeaderAnswersNoRead", isolatedLeaderAnswersNoRead},
+		{"UncommittedWrite", uncommittedWrite},
+		{"LeadChangesLeader", leadChangesLeader},
+		{"SnapshotCompactsLog", snapshotCompactsLog},
+		{"NodesKnowTheirCluster", nodesKnowTheirCluster},
+		{"MembersAreListed", membersAreListed},
+		{"TransferChangesLeader", transferChangesLeader},
 		{"Stage7Client", stage7Client},
 		{"OldClusterIDIsRefused", oldClusterIDIsRefused},
 		{"LinearizableDuringFaults", linearizableDuringFaults},
+		{"LostNodeIsReplaced", lostNodeIsReplaced},
 	} {
-		t.Run(check.name, func(t *testing.T) { check.run(&client{Cluster: cluster, t: t}) })
+		t.Run(check.name, func(t *testing.T) {
+			c := &client{Cluster: cluster, t: t, promise: "the nodes respond, and one of them is the leader"}
+			defer c.explainFailure()
+			check.run(c)
+		})
 	}
 }
 
@@ -82,6 +110,39 @@ type client struct {
 	turn         int    // counts attempts, so that all nodes get some
 	index        uint64 // the highest in a response
 	session, seq uint64 // of the last write that brought no session of its own
+
+	// A failure shows these.
+	promise           string // what the check is testing now
+	request, response string // the last lines
+}
+
+func (c *client) explainFailure() {
+	if !c.t.Failed() {
+		return
+	}
+
+	text := "✗ The promise: " + c.promise + "."
+	if c.request != "" {
+		text += "\n  The last request:  " + shorten(c.request) + "\n  The last response: " + shorten(c.response)
+	}
+	fmt.Fprintln(c.t.Output(), text)
+}
+
+// needsStage skips a check of something that begins in this stage.
+func (c *client) needsStage(first int) {
+	if c.Stage == 0 {
+		c.t.Skip("an engine promises only the operations on keys")
+	}
+	if c.Stage < first {
+		c.t.Skipf("this begins in stage %d", first)
+	}
+}
+
+// eventually waits until a promise is kept. That may take several attempts, because the leader can change at any time.
+func (c *client) eventually(promise string, kept func() bool) {
+	c.t.Helper()
+	c.promise = promise
+	await(c.t, "the promise below is kept", kept)
 }
 
 // expect fails the check unless a request gets this response. It ignores what differs from run to run.
@@ -136,7 +197,7 @@ func (c *client) complete(r wire.Request) wire.Request {
 		r.MinIndex = max(r.MinIndex, c.index)
 		return r
 	}
-	if r.Op == api.Register || r.Session != 0 {
+	if api.Operations[r.Op].Kind != api.Write || r.Op == api.Register || r.Session != 0 {
 		return r
 	}
 
@@ -168,10 +229,33 @@ func (c *client) next(leader string) string {
 // send sends a request to one node, once. The node must respond, if only with an error.
 func (c *client) send(addr string, r wire.Request) wire.Response {
 	c.t.Helper()
-	resp, err := Send(c.t.Context(), addr, r)
+	conn := c.dial(addr)
+	defer conn.Close()
+	return c.sendOn(conn, r)
+}
+
+func (c *client) dial(addr string) *wire.Conn {
+	c.t.Helper()
+	conn, err := wire.Dial(c.t.Context(), addr)
+	require.NoError(c.t, err)
+	return conn
+}
+
+func (c *client) sendOn(conn *wire.Conn, r wire.Request) wire.Response {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+
+	resp, err := conn.Do(ctx, r)
+	r.ID = max(resp.ID, 1)
+	c.request = encode(r)
+	c.response = "none"
 	if !errors.As(err, new(*wire.Error)) {
 		require.NoError(c.t, err, describe(r))
 	}
+
+	c.response = encode(resp)
+	require.Equal(c.t, resp.Error == nil, resp.OK, `"ok" must be false exactly if there's an "error"`)
 	return resp
 }
 

@@ -21,6 +21,7 @@ const keys = 40
 // a write that was rejected but applied. One more reads stale values, and shows a staleness that's too low. And stage
 // 7's client must get its writes through each fault, exactly once.
 func linearizableDuringFaults(c *client) {
+	c.promise = "during faults, operations are linearizable, and no read is more stale than it says"
 	history := linear.NewHistory()
 	faults, endFaults := context.WithCancel(c.t.Context())
 	workload := linear.Workload{

@@ -2,8 +2,10 @@ package conformance
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,26 +44,45 @@ func (c *client) exchangeWith(addr, text string) (responses []wire.Response) {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(patience))
 
+	c.request = text
+	c.response = ""
 	io.WriteString(conn, text) // the node needn't read all of it
 	conn.(*net.TCPConn).CloseWrite()
 
 	for decoder := json.NewDecoder(conn); decoder.More(); {
 		var resp wire.Response
 		require.NoError(c.t, decoder.Decode(&resp))
+		c.response += encode(resp) + "\n"
 		require.Equal(c.t, resp.Error == nil, resp.OK, `"ok" must be false exactly if there's an "error"`)
 		responses = append(responses, resp)
 	}
 	return responses
 }
 
-// badRequests get an error, with their ID if it can be read. The connection remains usable.
+func idComesBack(c *client) {
+	c.promise = `the client chooses the "id", in any order, and the response has it`
+	for _, id := range []uint64{7, 1, 1 << 53} {
+		line := fmt.Sprintf(`{"id":%d,"op":"status","timeout_ms":10000}`, id)
+		require.Equal(c.t, []outcome{{ID: 9}, {ID: id}}, c.exchange(statusLine+line+"\n"))
+	}
+}
+
 func badRequests(c *client) {
+	c.promise = `a bad request gets an error, with its "id" if that can be read, and the connection remains usable`
 	for line, want := range map[string]outcome{
 		`garbage`:                                                       {0, api.BadRequest},
 		`{"op":"get","key":"x"}`:                                        {0, api.BadRequest},
 		`{"id":1,"op":"frob"}`:                                          {1, api.UnknownOp},
 		`{"id":1,"op":"get"}`:                                           {1, api.BadRequest},
 		`{"id":1,"op":"put","key":"x"}`:                                 {1, api.BadRequest},
+		`{"id":0,"op":"get","key":"x"}`:                                 {0, api.BadRequest},
+		`{"id":1,"op":"put","key":"","value":""}`:                       {1, api.BadRequest},
+		`{"id":1,"op":"cas","value":""}`:                                {1, api.BadRequest},
+		`{"id":1,"op":"cas","key":"x"}`:                                 {1, api.BadRequest},
+		`{"id":1,"op":"append","value":""}`:                             {1, api.BadRequest},
+		`{"id":1,"op":"append","key":"x"}`:                              {1, api.BadRequest},
+		`{"id":1,"op":"delete"}`:                                        {1, api.BadRequest},
+		`{"id":1,"op":"delete","key":"x","session":1}`:                  {1, api.BadRequest},
 		`{"id":1,"op":"get","key":7}`:                                   {1, api.BadRequest},
 		`{"id":1,"op":"get","key":"x","kye":"x"}`:                       {1, api.BadRequest},
 		`{"id":1,"op":"get","key":"x","key":"y"}`:                       {1, api.BadRequest},
@@ -73,8 +94,8 @@ func badRequests(c *client) {
 	}
 }
 
-// unusedFields are rejected, because the client relies on what they mean.
 func unusedFields(c *client) {
+	c.promise = "a field that the operation doesn't use is a bad request, because the client relies on what it means"
 	c.do(put("lock", "mine"))
 	for _, fields := range []string{
 		`"op":"delete","key":"lock","expect":"yours"`,
@@ -97,8 +118,24 @@ func unusedFields(c *client) {
 	c.expect(get("lock"), found("mine"))
 }
 
-// badStreams get one error, and then the node closes the connection.
+func zeroValuesAreAllowed(c *client) {
+	c.promise = `a field with its zero value is like a missing one, and "expect":null expects no value`
+	for _, fields := range []string{
+		`"op":"put","key":"zero","value":"","session":0,"seq":0,"done":0,"limit":0,"prefix":"","concurrent":false`,
+		`"op":"cas","key":"null","value":"set","expect":null,"timeout_ms":0`,
+	} {
+		await(c.t, "a node executes the request", func() bool {
+			outcomes := c.exchange(`{"id":1,` + fields + "}\n")
+			require.NotContains(c.t, outcomes, outcome{1, api.BadRequest})
+			return slices.Contains(outcomes, outcome{ID: 1})
+		})
+	}
+	c.do(put("after null", "")) // so that this client's reads see it
+	c.expect(get("null"), found("set"))
+}
+
 func badStreams(c *client) {
+	c.promise = "after a line that's too long, unfinished or HTTP, a node sends one error and closes the connection"
 	longest := strings.Repeat(" ", api.MaxLine-len(statusLine)) + statusLine
 	require.Equal(c.t, []outcome{{ID: 9}}, c.exchange(longest), "a line at the limit")
 	tooLong := " " + longest

@@ -36,6 +36,7 @@ func allOK(responses []wire.Response) bool {
 
 // requestsKeepTheirOrder has reads that could miss the write before them, or see the one after them.
 func requestsKeepTheirOrder(c *client) {
+	c.promise = "a node answers a connection's request before it begins the next"
 	attempt := 0
 	await(c.t, "a node executes five requests in a row", func() bool {
 		attempt++
@@ -56,6 +57,7 @@ func requestsKeepTheirOrder(c *client) {
 
 // manyConcurrentRequests are more than a node takes in at once. Each must get one response, in any order.
 func manyConcurrentRequests(c *client) {
+	c.promise = `each "concurrent" request gets one response`
 	var requests []wire.Request
 	var want []uint64
 	for id := uint64(1); id <= 300; id++ {
@@ -73,6 +75,7 @@ func concurrentRequestHoldsUpNoOther(c *client) {
 	if c.links == nil {
 		c.t.Skip(`this store's reads don't wait for their "min_index"`)
 	}
+	c.promise = `a "concurrent" request doesn't hold up the next, and a read waits for its "min_index"`
 
 	await(c.t, "a write begins while the concurrent read before it waits", func() bool {
 		read := concurrent(within(anHour, get("overtaken")))

@@ -2,6 +2,8 @@ package conformance
 
 import (
 	"fmt"
+	"regexp"
+	"strings"
 
 	"github.com/go-json-experiment/json"
 
@@ -64,6 +66,23 @@ func notSwapped(current wire.Response) wire.Response {
 // describe returns the beginning of a request's line.
 func describe(r wire.Request) string {
 	r.ID = 1
-	line, _ := json.Marshal(r) // it has only strings and numbers
-	return fmt.Sprintf("%.200s", line)
+	return shorten(encode(r))
+}
+
+// encode returns the line of a request or response.
+func encode(value any) string {
+	line, _ := json.Marshal(value) // it has only strings and numbers, or was JSON before
+	return string(line)
+}
+
+var longString = regexp.MustCompile(`((?:[^"\\]|\\.){100})(?:[^"\\]|\\.)+`)
+
+// shorten keeps only the beginning of each long string, so that the fields after it are shown too.
+func shorten(line string) string {
+	const most = 1000
+	line = longString.ReplaceAllString(strings.TrimSpace(line), "$1…")
+	if len(line) > most {
+		return fmt.Sprintf("%.*s…", most, line)
+	}
+	return line
 }

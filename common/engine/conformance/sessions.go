@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"math"
 	"strings"
 
@@ -14,6 +15,7 @@ const window = 128
 
 // sessionIDFitsJavaScript reads IDs as JavaScript does, where every number is a float64.
 func sessionIDFitsJavaScript(c *client) {
+	c.promise = `register returns a "session" that a float64 can hold`
 	for range 5 {
 		session := c.register()
 		require.LessOrEqual(c.t, session, uint64(1<<53))
@@ -22,6 +24,7 @@ func sessionIDFitsJavaScript(c *client) {
 }
 
 func retryGetsFirstResponse(c *client) {
+	c.promise = "a write of a session happens once, however often it is sent, and gets the same response"
 	session := c.register()
 	for range 2 {
 		c.expect(in(session, 1, 1, appendTo("retry", "a")), length(1))
@@ -38,6 +41,7 @@ func retryGetsFirstResponse(c *client) {
 
 // retryGetsFirstRefusal matters because "too_large" has told the client that the write will never be applied.
 func retryGetsFirstRefusal(c *client) {
+	c.promise = "a write of a session that was refused is refused again"
 	refused := in(c.register(), 1, 1, appendTo("full", "b"))
 	c.do(put("full", strings.Repeat("a", api.MaxValue)))
 	c.expect(refused, refusal(api.TooLarge))
@@ -49,6 +53,7 @@ func retryGetsFirstRefusal(c *client) {
 
 // lateWriteIsRejected sends writes for which the client has said, with "done", that it no longer waits.
 func lateWriteIsRejected(c *client) {
+	c.promise = `a write whose "seq" is below the session's "done" isn't applied`
 	session := c.register()
 	c.expect(in(session, 1, 1, put("late", "applied before")), ok)
 	c.expect(in(session, 3, 3, put("late", "new")), ok)
@@ -64,6 +69,7 @@ func lateWriteIsRejected(c *client) {
 }
 
 func sessionLimits(c *client) {
+	c.promise = fmt.Sprintf(`a write needs a known "session", and a "seq" less than %d above "done"`, window)
 	session := c.register()
 	c.expect(in(session^1<<40, 1, 1, appendTo("window", "unknown session")), refusal(api.SessionExpired))
 	c.expect(in(session, 1+window, 1, appendTo("window", "too far ahead")), refusal(api.Unavailable))

@@ -25,7 +25,7 @@ func newStage7Client(t *testing.T, addrs []string) (context.Context, *stage7.Cli
 func (c *client) putAll(keys []string) {
 	ctx, app := newStage7Client(c.t, c.Addrs)
 	var writers errgroup.Group
-	writers.SetLimit(8)
+	writers.SetLimit(32)
 	for _, key := range keys {
 		writers.Go(func() error { return app.Put(ctx, key, "") })
 	}
@@ -36,6 +36,7 @@ func (c *client) putAll(keys []string) {
 
 // stage7Client makes many clients write to one key. Each append must be applied once.
 func stage7Client(c *client) {
+	c.promise = "stage 7's client works with the nodes, and each of its writes is applied once"
 	const clients = 32
 	var writers errgroup.Group
 	for range clients {
@@ -63,6 +64,7 @@ func stage7Client(c *client) {
 
 // oldClusterIDIsRefused has a client that has moved from another cluster, and wasn't restarted.
 func oldClusterIDIsRefused(c *client) {
+	c.promise = `a request for another "cluster" has no effect`
 	line := `{"id":1,"op":"put","key":"moved","value":"","cluster":"0123456789abcdef"}` + "\n"
 	outcomes := c.exchange(line)
 	require.Len(c.t, outcomes, 1)

@@ -31,7 +31,14 @@ func TestStages(t *testing.T) {
 		}
 		t.Run(fmt.Sprint(s.Number), func(t *testing.T) {
 			t.Parallel()
-			Run(t, Start(t, lab.Options{Stage: s.Number, Bin: program(t, workbook, s)}))
+			cluster := Start(t, lab.Options{Stage: s.Number, Bin: program(t, workbook, s)})
+			cluster.Stage = s.Number
+			Run(t, cluster)
+
+			if *bin != "" && !t.Failed() {
+				t.Log("This shows that your node speaks the protocol, and not that it's safe. " +
+					"To test its Raft, see common/course/raft/lines.md.")
+			}
 		})
 	}
 }

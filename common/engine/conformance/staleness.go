@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage7-membership/api"
 )
@@ -15,9 +16,11 @@ const anHour = 3_600_000
 
 // readYourWrites reads with "min_index", at one node after the other.
 func readYourWrites(c *client) {
+	c.promise = `a read with the "index" of a write as its "min_index" sees that write, or is "stale"`
 	for i := range 2 * len(c.Addrs) {
+		before := c.index
 		written := c.do(put("mine", fmt.Sprint(i)))
-		require.NotZero(c.t, written.Index, `the response to a write must have its "index"`)
+		require.Greater(c.t, written.Index, before, `the response to a write must have its "index", which is new`)
 
 		read := c.retry(within(anHour, get("mine")), api.NotLeader, api.Unavailable, api.Stale)
 		require.Equal(c.t, new(fmt.Sprint(i)), read.Value)
@@ -31,10 +34,63 @@ func readYourWrites(c *client) {
 	c.expect(ahead, refusal(api.Stale))
 }
 
+func listMayBeStale(c *client) {
+	c.promise = `list takes "min_index" and "max_staleness_ms" as get does, and has an "index" and "staleness_ms"`
+	written := c.do(put("stale list", ""))
+	list := within(anHour, wire.Request{Op: api.List, Prefix: "stale list"})
+
+	resp := c.retry(list, api.NotLeader, api.Unavailable, api.Stale)
+	require.Equal(c.t, []string{"stale list"}, resp.Keys)
+	require.GreaterOrEqual(c.t, resp.Index, written.Index)
+	require.NotNil(c.t, resp.StalenessMS)
+
+	list.MinIndex = c.index + 1e9
+	list.TimeoutMS = 50
+	c.expect(list, refusal(api.Stale))
+}
+
+// timeoutBoundsWait needs only one quick response, because a busy machine makes the others late.
+func timeoutBoundsWait(c *client) {
+	if c.links == nil {
+		c.t.Skip(`this store's reads don't wait for their "min_index"`)
+	}
+	r := within(anHour, get("x"))
+	r.MinIndex = 1e9
+	r.TimeoutMS = 20
+
+	c.eventually(`a request waits no longer than its "timeout_ms"`, func() bool {
+		began := time.Now()
+		resp := c.send(c.next(""), r)
+		return time.Since(began) < 500*time.Millisecond && resp.Error != nil && resp.Error.Code == api.Stale
+	})
+}
+
+func followerNamesLeader(c *client) {
+	c.needsStage(grammar.FirstSession)
+	redirects := func(r wire.Request) func() bool {
+		return func() bool {
+			leader := findNode(c.t, c.links, "leader")
+			err := c.send(findNode(c.t, c.links, "follower").Client, r).Error
+			return err != nil && err.Code == api.NotLeader && err.Leader == leader.Client
+		}
+	}
+	c.eventually(`a follower responds to a write with "not_leader" and the leader's address`, redirects(put("x", "")))
+
+	if !c.StaleGets {
+		c.eventually(`only the leader answers a read without "max_staleness_ms"`, redirects(get("x")))
+		return
+	}
+	c.eventually(`any node answers a read without "max_staleness_ms", and says how stale it is`, func() bool {
+		resp := c.send(findNode(c.t, c.links, "follower").Client, get("x"))
+		return resp.OK && resp.StalenessMS != nil
+	})
+}
+
 func isolatedFollowerIsStale(c *client) {
 	if c.links == nil {
 		c.t.Skip("this store promises no reads from followers")
 	}
+	c.promise = `a follower answers a read if it's within "max_staleness_ms" and has "min_index", and only then`
 	follower := findNode(c.t, c.links, "follower")
 	c.do(put("isolated", "old"))
 	c.awaitValue(follower.Client, "isolated", "old")
@@ -66,6 +122,7 @@ func isolatedLeaderAnswersNoRead(c *client) {
 	if c.links == nil || c.StaleGets {
 		c.t.Skip("this store has no elections, or no links that the lab can cut")
 	}
+	c.promise = `a read without "max_staleness_ms" is linearizable`
 	c.do(put("leader", "old"))
 	leader := findNode(c.t, c.links, "leader")
 

@@ -1,0 +1,139 @@
+package conformance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/stage7-membership/api"
+)
+
+var (
+	ownMembers       = wire.Request{Op: api.Members}
+	confirmedMembers = wire.Request{Op: api.Members, Linearizable: true}
+)
+
+// voters returns the lab's nodes as members.
+func (c *client) voters() (all []wire.Member) {
+	for _, node := range c.links.Nodes() {
+		all = append(all, wire.Member{ID: c.status(node).ID, Peer: node.Peer, Client: node.Client, State: api.Voter})
+	}
+	return all
+}
+
+func nodesKnowTheirCluster(c *client) {
+	c.needsStage(grammar.FirstMembers)
+	c.promise = `a response has the node's "cluster"`
+	cluster := c.do(get("x")).Cluster
+	require.NotEmpty(c.t, cluster)
+
+	c.awaitStatus(`a status has the node's "cluster"`, func(_ lab.Node, s api.NodeStatus) bool {
+		return s.Cluster == cluster && s.MissedBy == ""
+	})
+	c.awaitStatus(`"id" is the node's name, "#" and a random part`, func(n lab.Node, s api.NodeStatus) bool {
+		name, random, _ := strings.Cut(s.ID, "#")
+		return name == n.ID && random != ""
+	})
+
+	c.promise = `"cluster" makes only the nodes of other clusters refuse a request`
+	r := put("cluster", "")
+	r.Other = map[string]string{"cluster": cluster}
+	c.expect(r, ok)
+	r.Other = map[string]string{"cluster": "0123456789abcdef"}
+	c.expect(r, refusal(api.WrongCluster))
+
+	c.promise = "init responds with the status, and founds a cluster only on an empty node"
+	first := c.voters()[0]
+	resp := c.send(first.Client, wire.Request{Op: api.Init, Value: new(addresses(first))})
+	require.Equal(c.t, cluster, c.statusIn(resp).Cluster)
+}
+
+func addresses(m wire.Member) string { return fmt.Sprintf("%s=%s/%s", m.ID, m.Peer, m.Client) }
+
+func membersAreListed(c *client) {
+	c.needsStage(grammar.FirstMembers)
+	voters := c.voters()
+
+	c.promise = `any node responds to members with its own list, which is "stale"`
+	for _, addr := range c.Addrs {
+		resp := c.send(addr, ownMembers)
+		require.ElementsMatch(c.t, voters, resp.Members)
+		require.True(c.t, resp.Stale)
+	}
+
+	c.promise = `with "linearizable", a leader confirms the members, so they aren't "stale"`
+	resp := c.do(confirmedMembers)
+	require.ElementsMatch(c.t, voters, resp.Members)
+	require.False(c.t, resp.Stale)
+
+	leader := findNode(c.t, c.links, "leader")
+	command(c.t, c.links, "isolate "+leader.ID)
+	defer command(c.t, c.links, "heal")
+	r := confirmedMembers
+	r.TimeoutMS = 50
+	require.False(c.t, c.send(leader.Client, r).OK, "an isolated leader can't confirm anything")
+}
+
+func transferChangesLeader(c *client) {
+	c.needsStage(grammar.FirstMembers)
+	c.eventually(`transfer makes the node in "key" the leader`, func() bool {
+		node := findNode(c.t, c.links, "follower")
+		c.retry(wire.Request{Op: api.Transfer, Key: node.ID}, api.NotLeader, api.Unavailable, api.Canceled)
+		return c.status(node).Role == "leader"
+	})
+}
+
+// lostNodeIsReplaced comes last, because the cluster has only two members if it fails.
+func lostNodeIsReplaced(c *client) {
+	c.needsStage(grammar.FirstMembers)
+	cluster := c.do(get("x")).Cluster
+	watcher := c.dial(findNode(c.t, c.links, "leader").Client)
+	defer watcher.Close()
+	c.sendOn(watcher, ownMembers)
+
+	node := findNode(c.t, c.links, "follower")
+	old := wire.Member{ID: c.status(node).ID, Peer: node.Peer, Client: node.Client, State: api.Leaving}
+	command(c.t, c.links, "kill "+node.ID)
+	command(c.t, c.links, "wipe "+node.ID)
+	command(c.t, c.links, "restart "+node.ID)
+	c.eventually(`with a new data directory, a node has a new "id" and no "cluster", and is "missed_by" the old one`,
+		func() bool {
+			s := c.status(node)
+			return s.ID != old.ID && s.Cluster == "" && s.MissedBy == cluster
+		})
+
+	fresh := wire.Member{ID: c.status(node).ID, Peer: node.Peer, Client: node.Client, State: api.Joining}
+	change := wire.Request{Op: api.Change, Value: new("-" + old.ID + " +" + addresses(fresh))}
+	c.beginChange(node, change, old, fresh)
+
+	c.promise = "change replaces a member, and responds with the new members"
+	voters := c.voters()
+	resp := c.retry(change, api.NotLeader, api.Timeout, api.Unavailable, api.NotCaughtUp)
+	require.ElementsMatch(c.t, voters, resp.Members)
+
+	fresh.State = api.Voter
+	c.eventually("a client that has asked for the members gets them with another response after a change", func() bool {
+		return slices.Contains(c.sendOn(watcher, wire.Request{Op: api.Status}).Members, fresh)
+	})
+}
+
+// beginChange looks at a change that can't end, because its new node is paused.
+func (c *client) beginChange(node lab.Node, change wire.Request, old, fresh wire.Member) {
+	command(c.t, c.links, "pause "+node.ID)
+	defer command(c.t, c.links, "resume "+node.ID)
+	others := slices.DeleteFunc(slices.Clone(c.Addrs), func(addr string) bool { return addr == node.Client })
+	change.TimeoutMS = 50
+
+	c.eventually(`during a change, members have the "state" joining or leaving`, func() bool {
+		c.turn++
+		addr := others[c.turn%len(others)]
+		c.send(addr, change)
+		members := c.send(addr, ownMembers).Members
+		return slices.Contains(members, old) && slices.Contains(members, fresh)
+	})
+}
