@@ -85,7 +85,7 @@ func (c *testClient) write(text string) {
 func (c *testClient) line() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
-	require.NoError(c.t, err)
+	require.True(c.t, err == nil, "the connection has ended (%v); the server must send a response", err)
 	rule.Say(c.t, "server responds\t%s", strings.TrimSpace(line))
 	return strings.TrimSuffix(line, "\n")
 }
@@ -94,14 +94,16 @@ func (c *testClient) line() string {
 func (c *testClient) expect(want ...string) {
 	c.t.Helper()
 	for _, line := range want {
-		require.Equal(c.t, line, c.line())
+		rule.Equal(c.t, "the next response", line, c.line())
 	}
 }
 
 // expectError checks that the next response to request id has an error with this code.
 func (c *testClient) expectError(id int, code string) {
 	c.t.Helper()
-	require.Contains(c.t, c.line(), fmt.Sprintf(`{"id":%d,"ok":false,"error":{"code":%q,`, id, code))
+	got := c.line()
+	want := fmt.Sprintf(`{"id":%d,"ok":false,"error":{"code":%q,`, id, code)
+	require.True(c.t, strings.HasPrefix(got, want), "the response is    %s\nit must begin with %s", got, want)
 }
 
 // expectWorks checks that the server executes requests of this client.

@@ -109,6 +109,10 @@ func TestStep_FollowerAppliesAtOnce(t *testing.T) {
 		Committed: []Entry{{7, command("a")}, {3, command("b")}},
 		Messages:  []Message{done("n2", 7), done("n2", 3)},
 	}, n)
+
+	must = rule.New(must, "a naive follower doesn't notice that a write comes twice")
+	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}})
+	requireReady(must, Ready{Committed: []Entry{{3, command("b")}}, Messages: []Message{done("n2", 3)}}, n)
 }
 
 func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {

@@ -124,10 +124,12 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower rejects a write with notLeader, which says where the leader is").
+			Given("n2", "follows n1, and gets put x 1")
 		c := newCluster(t, 3)
 		err := errorOf(c.do("n2", put("x", "1")))
-		require.Equal(t, api.NotLeader, err.Code)
-		require.Equal(t, "n1:7000", err.Leader)
+		rule.Equal(must, "the error's Code", api.NotLeader, err.Code)
+		rule.Equal(must, "the error's Leader", "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
 	})
 }

@@ -1,14 +1,18 @@
 package server
 
 import (
+	"context"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/contend"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage2-naive-replication/api"
+	"raftworkbook/stage2-naive-replication/kv"
 	"raftworkbook/stage2-naive-replication/naive"
 )
 
@@ -27,6 +31,69 @@ func (c *cluster) ack(number uint64) {
 	n.locked(func() { n.core.Step(naive.Message{From: "n2", To: "n1", Done: number}) })
 	n.askForTurn()
 	synctest.Wait()
+}
+
+// newManualNode returns n1 without its goroutines, so the test decides what happens in which order.
+func newManualNode(leader string, cluster ...string) *Node {
+	n := &Node{
+		Config: Config{ID: "n1", Leader: leader},
+		store:  kv.New(),
+		core:   naive.New("n1", leader, cluster),
+		writes: map[uint64]*pendingWrite{},
+	}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	return n
+}
+
+func TestWrite_HoldsAndReleasesLock(t *testing.T) {
+	for _, leader := range []string{"n1", "n2"} {
+		must := rule.New(t, "n.mu guards n.core and n.writes, and is released on every path").
+			Given("leader", "%s", leader).
+			Given("n1", "gets a write, and is stopping, so n.await returns at once")
+		n := newManualNode(leader, "n1", "n2", "n3")
+		n.cancel()
+		write := func() { n.write(appendX, time.Now()) }
+
+		write()
+		require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
+		n.mu.Unlock()
+
+		state := func() string { return fmt.Sprint(*n.core, n.writes) }
+		require.False(must, contend.ChangesWithoutLock(&n.mu, state, write),
+			"write changes n.core or n.writes without the lock; it must hold n.mu")
+	}
+}
+
+func TestWrite_ProposesEncodedCommand(t *testing.T) {
+	must := rule.New(t, "the nodes replicate the command that encodeCommand makes").
+		Given("request", "an append with Concurrent, which is only about its connection")
+	n := newManualNode("n1", "n1")
+	n.cancel()
+	r := appendX
+	r.Concurrent = true
+
+	n.write(r, time.Now())
+	rd, _ := n.core.Ready()
+	rule.Equal(must, "the number of proposed entries", 1, len(rd.Committed))
+	rule.Equal(must, "the command", string(encodeCommand(r)), string(rd.Committed[0].Command))
+}
+
+func TestWrite_WaitsBeforeEntryIsApplied(t *testing.T) {
+	must := rule.New(t, "n.apply can only complete a write that it finds in n.writes").
+		Given("cluster", "only n1, so an entry is committed at once").
+		Given("event loop", "takes a turn as soon as write releases n.mu, and then the node stops")
+	n := newManualNode("n1", "n1")
+
+	var resp api.Response
+	contend.InOrder(&n.mu, func() { resp = n.write(appendX, time.Now().Add(time.Hour)) }, func() {
+		n.locked(func() {
+			n.handleReady()
+			n.cancel()
+			n.wake()
+		})
+	})
+	require.False(must, n.store.Len() == 1 && !resp.OK,
+		"the write is applied, but its error is %q; write must hold n.mu from Propose until n.await", resp.Error)
 }
 
 func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {

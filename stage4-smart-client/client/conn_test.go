@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"net"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/contend"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/stage4-smart-client/api"
@@ -55,29 +55,37 @@ func (c *conn) requireUnlocked(t testing.TB, function string) {
 func TestConn_GuardsRequestsWithOneLock(t *testing.T) {
 	must := rule.New(t, "one lock decides whether a request is sent, abandoned or answered first").
 		Given("c.mu", "is held by another goroutine")
-	procs := runtime.GOMAXPROCS(1) // so that a function runs as far as it can while the test yields
-	defer runtime.GOMAXPROCS(procs)
 
-	c := manualConn()
-	p := c.queuedGet(1)
 	for _, function := range []struct {
 		name string
-		call func()
+		call func(c *conn, p *pendingRequest)
 	}{
-		{"markSent", func() { c.markSent(p) }},
-		{"abandon", func() { c.abandon(p, io.EOF) }},
-		{"dispatch", func() { c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)) }},
+		{"markSent", func(c *conn, p *pendingRequest) { c.markSent(p) }},
+		{"abandon", func(c *conn, p *pendingRequest) { c.abandon(p, io.EOF) }},
+		{"dispatch", func(c *conn, _ *pendingRequest) { c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)) }},
 	} {
-		c.mu.Lock()
-		returned := start(function.call)
-		for range 10 {
-			runtime.Gosched()
-		}
-		require.True(must, len(returned) == 0, "%s ran without the lock; it must wait for c.mu", function.name)
+		c := manualConn()
+		c.sentGet(1)
+		p := c.queuedGet(2)
+		state := func() string { return fmt.Sprint(c.pending, c.unanswered, p.sent) }
 
-		c.mu.Unlock()
-		<-returned
+		changed := contend.ChangesWithoutLock(&c.mu, state, func() { function.call(c, p) })
+		require.False(must, changed,
+			"%s changes c.pending, c.unanswered or p.sent without the lock; it must hold c.mu", function.name)
 	}
+}
+
+// inBothOrders runs a test twice. Its function gets c.mu just before a rival the first time, and then just after it.
+func inBothOrders(must rule.T, test func(must rule.T, c *conn, compete func(function, rival func()))) {
+	c := manualConn()
+	test(must.Given("when", "as soon as c.mu is released for the first time"), c, func(function, rival func()) {
+		contend.InOrder(&c.mu, function, rival)
+	})
+
+	c = manualConn()
+	test(must.Given("when", "during the wait for c.mu"), c, func(function, rival func()) {
+		contend.InOrder(&c.mu, rival, function)
+	})
 }
 
 // start calls a function on a new goroutine. The channel has a value once it has returned.
@@ -108,12 +116,40 @@ func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
 		c := manualConn()
 		p := c.queuedGet(1)
 		tc.happen(c, p)
+		pending := len(c.pending)
 
 		wanted := c.markSent(p)
 		c.requireUnlocked(must, "markSent")
 		rule.Equal(must, "the result of markSent", tc.sent, wanted)
 		rule.Equal(must, "p.sent", tc.sent, p.sent)
 		rule.Equal(must, "the number of responses that the server owes (markUnanswered)", tc.unanswered, c.unanswered)
+		rule.Equal(must, "the number of requests in c.pending", pending, len(c.pending))
+	}
+}
+
+func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
+	for _, tc := range []struct {
+		event  string
+		happen func(c *conn)
+	}{
+		{"its call gives up", func(c *conn) { clear(c.pending) }},
+		{"the connection closes", func(c *conn) { c.err = io.EOF }},
+	} {
+		must := rule.New(t, "nothing may come between the decision to send a request and its record").
+			Given("markSent", "is asked about a request").
+			Given("meanwhile", "%s", tc.event)
+		inBothOrders(must, func(must rule.T, c *conn, compete func(function, rival func())) {
+			p := c.queuedGet(1)
+			var sent, sentBefore bool
+			compete(func() { sent = c.markSent(p) }, func() {
+				c.mu.Lock()
+				defer c.mu.Unlock()
+				tc.happen(c)
+				sentBefore = p.sent
+			})
+			require.False(must, sent && !sentBefore,
+				"markSent sets p.sent after that; it must hold c.mu from its first look to its last change")
+		})
 	}
 }
 
@@ -133,7 +169,10 @@ func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
 			Given("why", "%s", describe(tc.why))
 		c := manualConn()
 		p := c.queuedGet(1)
-		p.sent = tc.sent
+		if tc.sent {
+			c.markSent(p)
+		}
+		owed := c.unanswered
 		if tc.why == io.EOF {
 			c.close(tc.why)
 		}
@@ -145,7 +184,23 @@ func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
 
 		must = rule.New(must, "an abandoned request is forgotten, so it's neither sent nor answered later")
 		require.True(must, len(c.pending) == 0, "the request is still in c.pending; abandon must remove it")
+
+		must = rule.New(must, "the server responds to an abandoned request too")
+		rule.Equal(must, "the number of responses that it owes (c.unanswered)", owed, c.unanswered)
 	}
+}
+
+func TestAbandon_DecidesUnderOneLock(t *testing.T) {
+	must := rule.New(t, "after a definite error, the request is never sent").
+		Given("abandon", "gives up a request in the queue").
+		Given("meanwhile", "markSent is asked about it")
+	inBothOrders(must, func(must rule.T, c *conn, compete func(function, rival func())) {
+		p := c.queuedGet(1)
+		var err *api.Error
+		compete(func() { err = c.abandon(p, context.Canceled) }, func() { c.markSent(p) })
+		require.False(must, p.sent && err.Definite(),
+			"the error is %s, but the request is sent; abandon must delete it and read p.sent under one lock", err.Code)
+	})
 }
 
 func requireCause(t testing.TB, want error, err *api.Error) {

@@ -238,6 +238,25 @@ func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
 		"no response, then session_expired", api.SessionExpired, disconnect, failWith(api.SessionExpired))
 }
 
+func TestOutcome_KeepsOtherErrors(t *testing.T) {
+	for _, tc := range []struct {
+		code    string
+		unknown bool
+	}{{api.NotLeader, false}, {api.Timeout, false}, {api.Timeout, true}} {
+		must := rule.New(t, "an error that makes no false promise stays as it is, with all of its fields").
+			Given("err.Code", "%s", tc.code).
+			Given("c.unknown", "%t", tc.unknown)
+		err := api.Error{Code: tc.code, Message: "injected error", Leader: "n2:7000", Cause: context.Canceled}
+
+		got := (&call{unknown: tc.unknown}).outcome(new(err))
+		require.NotNil(must, got, "the result is nil; it must be err")
+		rule.Equal(must, "the result's Code", err.Code, got.Code)
+		rule.Equal(must, "the result's Message", err.Message, got.Message)
+		rule.Equal(must, "the result's Leader", err.Leader, got.Leader)
+		require.True(must, got.Cause == err.Cause, "the result's Cause is %v; it must be %v", got.Cause, err.Cause)
+	}
+}
+
 func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 	failures := []handler{
 		noResponse,

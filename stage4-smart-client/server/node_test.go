@@ -161,10 +161,12 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower rejects a write with notLeader, which says where the leader is").
+			Given("n2", "follows n1, and gets put x 1")
 		c := newCluster(t, 3)
 		err := errorOf(c.do("n2", put("x", "1")))
-		require.Equal(t, api.NotLeader, err.Code)
-		require.Equal(t, "n1:7000", err.Leader)
+		rule.Equal(must, "the error's Code", api.NotLeader, err.Code)
+		rule.Equal(must, "the error's Leader", "n1:7000", err.Leader)
 		c.requireValue("x", "absent", "n1", "n2", "n3")
 	})
 }
@@ -455,6 +457,50 @@ func TestFollower_AppliesAfterSync(t *testing.T) {
 		release()
 		synctest.Wait()
 		rule.Equal(must, "after the fsync, x in the store", "1", c.value("n2", "x"))
+	})
+}
+
+func TestFollower_SavesTermWithoutEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 3)
+		term := c.status("n2").Term + 1
+		must := rule.New(t, "a node saves Ready.HardState, even if there are no entries (Figure 2, persistent state)").
+			Given("n2", "gets a heartbeat of term %d, and then its power fails", term)
+
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: term, AppendEntries: &raft.AppendEntries{}})
+		c.crash("n2")
+		c.start("n2")
+		rule.Equal(must, "after a restart, its term", term, c.status("n2").Term)
+	})
+}
+
+func TestFollower_AppliesNothingAfterDiskError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		s := c.status("n2")
+		c.crash("n1")
+		c.disks["n2"].Fault = memdisk.Nth(1, errors.New("no space left"), memdisk.Write)
+		must := rule.New(t, "a node applies nothing that it couldn't save").
+			Given("n2", "gets the entry put x 1, which is committed already, and can't write it to its disk")
+
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
+			PrevLogIndex: s.LastIndex,
+			PrevLogTerm:  s.LastTerm,
+			Entries:      []raft.Entry{{Index: s.LastIndex + 1, Term: s.Term, Command: encodeCommand(put("x", "1"))}},
+			LeaderCommit: s.LastIndex + 1,
+		}})
+		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
+	})
+}
+
+func TestNode_ShowsReadyToTracer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		must := rule.New(t, "a trace shows what a node saves, sends and commits").Given("n1", "gets put x 1")
+
+		text := c.trace("n1", func() { c.put("n1", "x", "1") })
+		require.True(must, strings.Contains(text, "persist"),
+			"the trace doesn't show that n1 saves the entry; handleReady must pass each Ready to n.tracer.ready")
 	})
 }
 

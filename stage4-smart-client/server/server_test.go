@@ -82,7 +82,7 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a node answers a connection's request before it begins the next").
 			Given("client", "sends put k 1, get k, put k 2, get k and so on, all at once")
-		c := startServer(t, newNode(t)).connect()
+		c := startServer(must, newNode(t)).connect()
 
 		var requests strings.Builder
 		for i := 1; i <= 50; i++ {
@@ -100,6 +100,7 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 
 func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const staysOpen = "a bad request gets an error, and the connection stays open"
 		c := startServer(t, newNode(t)).connect()
 		for _, line := range []string{
 			"",
@@ -112,12 +113,17 @@ func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 			"\xff\x00",
 			"get x",
 		} {
-			must := rule.New(t, "a bad request gets an error, and the connection stays open").Given("line", "%q", line)
+			c.t = rule.New(t, staysOpen).Given("line", "%q", line)
 			c.send(line)
-			require.Contains(must, c.line(), `"code":"bad_request"`, "it must be the error of DecodeRequest")
+			response := c.line()
+			require.True(c.t, strings.Contains(response, `"code":"bad_request"`),
+				"the response is %s; it must have the error of DecodeRequest", response)
+			c.expectWorks()
 		}
 
-		c.send(`{"id":3,"op":"put","key":"k"}`)
+		const noValue = `{"id":3,"op":"put","key":"k"}`
+		c.t = rule.New(t, "an error has the ID of its request, if the line has one").Given("line", "%s", noValue)
+		c.send(noValue)
 		c.expectError(3, api.BadRequest)
 		c.expectWorks()
 	})

@@ -64,7 +64,7 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 	line, err := l.Next()
 	require.Error(t, err,
 		"at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)
-	require.True(t, errors.Is(err, end), "at the end, Next returned the error %q; it must return %q", err, end)
+	require.True(t, err == end, "at the end, Next returned the error %q; it must return %q itself", err, end)
 }
 
 func TestLineReader_SplitsAnyStream(t *testing.T) {

@@ -9,9 +9,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/google/btree"
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/contend"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage6-compaction/api"
 )
@@ -70,6 +72,8 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 			`{"id":1,"ok":true,"swapped":true}`},
 		{"a cas that expects no key doesn't overwrite one", new("x"), nil, new("x"),
 			`{"id":1,"ok":true,"found":true,"value":"x","swapped":false}`},
+		{"an empty value isn't a missing key", new(""), nil, new(""),
+			`{"id":1,"ok":true,"found":true,"value":"","swapped":false}`},
 		{"a missing key isn't an empty value", nil, new(""), nil,
 			`{"id":1,"ok":true,"found":false,"swapped":false}`},
 	} {
@@ -119,6 +123,49 @@ func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
 	s.values.ReplaceOrInsert(entry{"k", "b"})
 	s.mu.RUnlock()
 	require.False(must, <-swapped, "cas overwrote B's value; it must compare while it holds the write lock")
+}
+
+func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {
+	must := rule.New(t, "a request is atomic: no other comes between its read and its write").
+		Given("client A", "sends a cas that expects no key").
+		Given("client B", "gets the lock as soon as A releases the write lock")
+
+	s := New()
+	s.mu.RLock()
+	returned := contend.Start(func() { s.cas("k", nil, "a") })
+	for len(returned) == 0 && s.mu.TryRLock() { // until A waits to write, so that B comes after it
+		s.mu.RUnlock()
+	}
+	var seen api.Response
+	read := contend.Start(func() { seen = s.get("k") })
+	s.mu.RUnlock()
+	<-returned
+	<-read
+
+	require.True(must, *seen.Found, "B finds no key; cas must compare and write before it unlocks mu")
+}
+
+func TestCAS_UsesTreeOnlyUnderLock(t *testing.T) {
+	for _, expect := range []string{"x", "y"} {
+		must := rule.New(t, "mu guards the tree, and a response describes the moment of the comparison").
+			Given("key", `"x"`).
+			Given("cas", `expects %q, writes "z"`, expect)
+		s := New()
+		hadWriteLock := false
+		s.values = btree.NewG(32, func(a, b entry) bool { // each search calls it
+			require.False(must, s.mu.TryLock(), "cas uses s.values without the lock; it must hold mu")
+			if s.mu.TryRLock() {
+				s.mu.RUnlock()
+				require.False(must, hadWriteLock, "cas reads the key again after mu.Unlock; it must do that before")
+			} else {
+				hadWriteLock = true
+			}
+			return a.key < b.key
+		})
+
+		s.put("k", "x") // an empty tree needs no search
+		s.cas("k", &expect, "z")
+	}
 }
 
 func TestCAS_OnlyOneConcurrentSwapWins(t *testing.T) {

@@ -81,7 +81,8 @@ func length(n int) string { return fmt.Sprint("length ", n) }
 // requireAppend requires that an append gets this response: a length, or an error code.
 func (p *replica) requireAppend(must rule.T, id, seq, done uint64, want string) {
 	must.Helper()
-	must = must.Given("value", "length %d", p.appends())
+	before := p.appends()
+	must = must.Given("value", "length %d", before)
 	if e := p.sessions.byID[id]; e != nil {
 		s := e.Value.(*session)
 		_, known := s.responses[seq]
@@ -95,6 +96,12 @@ func (p *replica) requireAppend(must rule.T, id, seq, done uint64, want string) 
 		got = length(*resp.Length)
 	}
 	rule.Equal(must, "the response", want, got)
+
+	if resp.Error != nil {
+		must = rule.New(must, "a rejected write is neither executed nor recorded")
+		rule.Equal(must, "the value's length", before, p.appends())
+		require.False(must, p.HasResponse(id, seq), "the session has recorded the error; it must not")
+	}
 }
 
 // requireResponse compares two responses as a client would see them.
@@ -224,6 +231,32 @@ func TestApply_RejectsWriteBelowDone(t *testing.T) {
 	must := rule.New(t, "a write below the session's done may be a retry whose response is forgotten (D§6.3)")
 	p.requireAppend(must, s, 4, 4, api.SessionExpired) // its first attempt arrives now, after the client gave up
 	rule.Equal(must, "the number of executed appends", 1, p.appends())
+}
+
+func TestApply_AcceptsWriteWithOldDone(t *testing.T) {
+	must := rule.New(t, "the limit counts from the session's done, because a late request has an old one")
+	p := newReplica()
+	s := p.register()
+	p.append(s, 1000, 1000)
+
+	p.requireAppend(must, s, 1001, 1, length(2))
+}
+
+func TestApply_EachWriteUsesSession(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		seq  uint64
+	}{{"a new write", 6}, {"a retry", 5}, {"a write below its done", 4}, {"a write far above its done", 1000}} {
+		must := rule.New(t, "each write is a use of its session, and puts off its expiry (D§6.3)").
+			Given("by last use", "sessions 1 and 3, the oldest first").
+			Given("then", "session 1 sends %s", c.name)
+		p := newReplica()
+		p.append(p.register(), 5, 5)
+		p.register()
+
+		p.append(1, c.seq, 1)
+		rule.Equal(must, "the session that expires next", 3, p.listSessions()[0].id)
+	}
 }
 
 func TestApply_RejectsUnknownSession(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/contend"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage6-compaction/api"
 )
@@ -72,6 +73,24 @@ func requireFrozen(t testing.TB, s *Snapshot, values map[string]string, sessions
 		got := fmt.Sprintf("session %d, done %d, responses %v", r.Session, r.Done, seqs)
 		rule.Equal(t, fmt.Sprintf("sessions[%d]", i), sessions[i], got)
 	}
+}
+
+func TestFreeze_ClonesUnderWriteLock(t *testing.T) {
+	must := rule.New(t, "Clone changes the tree, so it needs the write lock").
+		Given("s.mu", "another goroutine holds the read lock")
+	s := New()
+	var snapshot *Snapshot
+
+	s.mu.RLock()
+	returned := contend.Start(func() { snapshot = s.Freeze() })
+	require.True(must, len(returned) == 0, "Freeze finished without the write lock; it must wait for mu.Lock")
+
+	s.values.ReplaceOrInsert(entry{"k", "v"}) // only a later Clone has it
+	s.mu.RUnlock()
+	<-returned
+	require.True(must, s.mu.TryLock(), "Freeze returned with mu locked; it must unlock it")
+	require.True(must, snapshot != nil && snapshot.values != nil, "Freeze must return a snapshot with a tree of values")
+	require.True(must, snapshot.values.Len() == 1, "Freeze took the tree before it had the lock; it must lock mu first")
 }
 
 func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {

@@ -158,6 +158,10 @@ func (s *compactionTest) takeWithFault(fault func(memdisk.Op, string) error, cau
 	return true
 }
 
+func sizes(w *WAL) string {
+	return fmt.Sprintf("end %d, start %d, snapshotSize %d", w.end.Load(), w.start, w.snapshotSize)
+}
+
 // save saves the next entry.
 func (s *compactionTest) save() {
 	next := saveEntries(1, raft.Index(len(s.saved.entries)+1), 3)
@@ -207,12 +211,16 @@ func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
 	failed := true
 	for n := 1; failed; n++ {
 		s := newCompactionTest(t, "after an error the node goes on with its old log, unless that has been replaced")
+		old := sizes(s.w)
 		failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
 		_, err := s.disk.Open(takenPath)
-		require.ErrorIs(s.must, err, fs.ErrNotExist, "%s must be gone, because the disk may be full", takenPath)
+		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s must be gone, because the disk may be full", takenPath)
 
 		renamed := failed && !strings.HasSuffix(s.step, takenPath)
 		rule.Equal(s.must, "whether w.err is set", renamed, s.w.Err() != nil)
+		if failed && !renamed {
+			rule.Equal(s.must, "what w says about the old log", old, sizes(s.w))
+		}
 		if !renamed {
 			s.save()
 			require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
@@ -265,7 +273,7 @@ func TestSwitch_FailsAfterFailedSave(t *testing.T) {
 		require.True(s.must, errors.Is(got, err), "the result is %v; it must be w.err", got)
 	}
 	_, err = s.disk.Open(takenPath)
-	require.ErrorIs(s.must, err, fs.ErrNotExist, "%s must be discarded", takenPath)
+	require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s is still there; Switch must call c.Discard", takenPath)
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 2, log from 3 to 6", s.restart(memdisk.Nothing))
 }
 
