@@ -118,6 +118,9 @@ func (n *node) accept(m core.Message, covered uint64) (optional bool) {
 
 	n.mustCommit = max(n.mustCommit, min(m.RPC.LeaderCommit, covered))
 	n.checkMerged(merged, firstNew)
+	if n.referee.demands.WholeLog && n.referee.algorithm.Snapshot == nil {
+		n.checkWholeLog(merged)
+	}
 	n.log = merged
 	return optional
 }
@@ -139,6 +142,20 @@ func (n *node) checkMerged(merged log, firstNew uint64) {
 	default:
 		n.foul("must append the entries from %v on; then its log ends at %v, not at %v (Figure 2, AppendEntries 4)",
 			merged.at(firstNew), want, last(n.is))
+	}
+}
+
+func (n *node) checkWholeLog(want log) {
+	var is, must []trace.Position
+	for _, e := range n.Core.Log() {
+		is = append(is, e.Position())
+	}
+	for i := range want.lastIndex() {
+		must = append(must, want.at(i+1))
+	}
+
+	if !slices.Equal(is, must) {
+		n.foul("has the log %v, but it must be %v (Figure 2, AppendEntries 3 and 4)", is, must)
 	}
 }
 

@@ -19,11 +19,14 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// Demands are the rules that a core needn't follow while it's being written.
+// Demands are the checks that can be left out, because a core that's being written needn't pass them yet.
 type Demands struct {
 	Saves  bool // the vote is saved before it's sent
 	Quorum bool // a new leader appends a no-op, and one that gets no replies steps down
 	Rounds bool // AckedRound is true
+
+	// WholeLog compares a follower's whole log after each message, and not only the end that Status shows. That's slow.
+	WholeLog bool
 }
 
 // A Referee judges the nodes of one cluster.

@@ -29,6 +29,11 @@ type Violation struct {
 	Text     string
 }
 
+// isStandstill reports whether the violation is a lack of progress.
+func (v Violation) isStandstill() bool {
+	return v.Property == core.Liveness || v.Property == core.Convergence
+}
+
 // A checker compares what the nodes do with the properties. It sees their disks, messages and states, and identifies a
 // log by its prefixes: two logs are the same up to an index if they have the same prefix there.
 type checker struct {
@@ -88,13 +93,15 @@ func (c *checker) violated(p core.Property, format string, args ...any) {
 	}
 }
 
-// callReferee lets a referee judge the cores that start from now on, if the algorithm is Raft.
-func (c *checker) callReferee(a core.Algorithm, l Level) {
+// callReferee lets a referee judge the cores that start from now on, if the algorithm is Raft. For wholeLog, see
+// [referee.Demands].
+func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 	if !a.Refereed {
 		return
 	}
 
 	demands := referee.Demands{Saves: l.has(Restarts), Quorum: l.has(Quorum), Rounds: a.Elects && l.has(Reads)}
+	demands.WholeLog = wholeLog
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
 }
 

@@ -177,21 +177,21 @@ func (s *simulation) checkProgress() {
 	switch {
 	case s.recovered:
 	case s.level == Elections:
-		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", s.recoveryTime())
+		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", s.patience)
 	case !s.clients.done && s.deaf != nil:
 		c.violated(core.Liveness, "nothing new is committed for %v while %s can send but not receive",
-			s.recoveryTime(), s.deaf.id)
+			s.patience, s.deaf.id)
 	case !s.clients.done:
-		c.violated(core.Liveness, "nothing new is committed %v after the last fault", s.recoveryTime())
+		c.violated(core.Liveness, "nothing new is committed %v after the last fault", s.patience)
 	case s.owesRead():
-		c.violated(core.Liveness, "no read is served %v after the last fault", s.recoveryTime())
+		c.violated(core.Liveness, "no read is served %v after the last fault", s.patience)
 	case s.laggard() != "":
 		leads := leader.id + " leads"
 		if config := c.latestConfig(leader); config.Voters != nil {
 			leads += fmt.Sprintf(" configuration %q", config)
 		}
 		c.violated(core.Convergence, "%s isn't up to date %v after the last fault; %s",
-			s.laggard(), s.recoveryTime(), leads)
+			s.laggard(), s.patience, leads)
 	}
 }
 

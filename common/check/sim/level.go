@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -33,7 +34,7 @@ func (l Level) has(other Level) bool { return l == 0 || l >= other }
 const never = 1_000_000
 
 // limitTo leaves out what a level lacks. Its runs are shorter too, because a reader waits for them.
-func (c *conditions) limitTo(l Level) {
+func (c *conditions) limitTo(l Level, r *rand.Rand) {
 	if l == 0 {
 		return
 	}
@@ -42,6 +43,8 @@ func (c *conditions) limitTo(l Level) {
 
 	if l == OneLeader {
 		c.Options.ElectionTicks = never
+	} else if oneOf(r, true, false) {
+		c.churn(r)
 	}
 	if !l.has(Restarts) {
 		c.Faults = slices.DeleteFunc(c.Faults, func(kind string) bool { return kind == "crash" || kind == "crash all" })
@@ -49,6 +52,25 @@ func (c *conditions) limitTo(l Level) {
 	if !l.has(Quorum) {
 		c.DeafLeader = false
 	}
+}
+
+// churn makes a small cluster change its leader all the time, while old messages are still on their way. Most mistakes
+// need that, and a short run has little time to get there by chance.
+func (c *conditions) churn(r *rand.Rand) {
+	c.Options.Nodes = core.Names(oneOf(r, 3, 3, 3, 5))
+	c.Options.HeartbeatTicks = max(c.Options.HeartbeatTicks, 4)
+	c.Options.ElectionTicks = 6*c.Options.HeartbeatTicks + 5
+
+	c.CheckEvery = magnitude(r, 5*time.Millisecond, 40*time.Millisecond)
+	c.Failover = 500
+	c.RequestEvery = magnitude(r, c.CheckEvery/2, 2*c.CheckEvery)
+
+	c.Delay = fast
+	c.Disk = fast
+	c.BatchDelay = span{0, c.CheckEvery}
+	c.InOrder = false
+	c.Late = 100 + chance(r.IntN(200))
+	c.LateDelay = span{0, 8 * c.CheckEvery}
 }
 
 // electFirstNode starts elections on the first node until it wins one, and gives each the time to end.

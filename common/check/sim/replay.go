@@ -41,26 +41,27 @@ type letter struct {
 // A row tells one step.
 type row struct {
 	node, what string
-	after      view
+	after      string // see view
 	sent       []core.Message
 }
 
-// play plays a story. A healthy cluster that makes no progress for the time of patience has failed.
-func (u setup) play(t story, patience time.Duration, traced bool) *replay {
+// play plays a story. It has less patience than a run, because it's played many times and the core is known to be wrong.
+func (u setup) play(t story, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
+	s.patience = 8 * time.Second
 	s.checker = newChecker(nil, u.unsafe || !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
-	s.checker.callReferee(u.algorithm, u.level)
+	s.checker.callReferee(u.algorithm, u.level, traced)
 
 	r := &replay{simulation: s, actors: map[string]*ManualNode{}, origins: origins{}, taken: map[string]core.Snapshot{}}
-	r.run(t, patience)
+	r.run(t)
 	return r
 }
 
-func (r *replay) run(t story, patience time.Duration) {
+func (r *replay) run(t story) {
 	defer r.checker.catchPanic()
 
-	r.startCast(t.cast)
+	r.startCast(t)
 	for _, s := range t.steps {
 		if !r.checker.failed && r.prepare(&s) {
 			r.playStep(s)
@@ -74,25 +75,27 @@ func (r *replay) run(t story, patience time.Duration) {
 		}
 	}
 	if t.calm && !r.checker.failed {
-		r.calmDown(t.deaf, patience)
+		r.calmDown(t)
 	}
 }
 
-func (r *replay) startCast(cast []actor) {
+func (r *replay) startCast(t story) {
 	cluster := &Manual{algorithm: r.algorithm, driver: r, checker: &r.checker}
-	for _, a := range cast {
+	for _, a := range t.cast {
 		m := cluster.Add(a.id)
 		m.node.traced = r.traced
 		m.node.number = a.number
-		m.node.tick = a.tick
-		m.node.waiting = map[uint64]waiter{}
+		m.node.tick = tick
+		if t.unevenClocks {
+			m.node.tick = a.tick
+		}
 		r.actors[a.id] = m
 	}
 
 	if r.algorithm.ChangesMembers() {
 		r.checker.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(r.Options.Nodes)))
 	}
-	for _, a := range cast {
+	for _, a := range t.cast {
 		r.draws = a.draws
 		r.start(r.actors[a.id])
 	}
@@ -170,7 +173,7 @@ func (r *replay) playStep(s step) {
 	r.played = append(r.played, s)
 
 	if r.traced {
-		r.rows = append(r.rows, row{node: s.node, what: r.describe(s)})
+		r.rows = append(r.rows, row{node: s.node, what: r.describe(s), after: "panics"})
 		r.figure = append(r.figure, recording.Event{Caption: trace.Names(s.node + " " + r.describe(s))})
 	}
 
@@ -229,7 +232,11 @@ func (r *replay) input(m *ManualNode, s step, call func()) {
 	r.events++
 	call()
 	r.checker.stepped(m.node)
-	if !s.batched {
+
+	switch {
+	case r.checker.failed: // a Ready would only blur it
+		m.send(nil, m.node.describe(core.Ready{}, true))
+	case !s.batched:
 		m.work()
 	}
 }
@@ -264,7 +271,7 @@ func (r *replay) stop(m *ManualNode) {
 }
 
 // calmDown lets the simulation run a healthy cluster of the nodes as they are.
-func (r *replay) calmDown(deaf string, patience time.Duration) {
+func (r *replay) calmDown(t story) {
 	for _, n := range r.checker.nodes {
 		if !n.lost && !slices.ContainsFunc(r.nodes, func(other *node) bool { return other.number == n.number }) {
 			r.nodes = append(r.nodes, n)
@@ -278,12 +285,14 @@ func (r *replay) calmDown(deaf string, patience time.Duration) {
 			r.startClock(n)
 		}
 	}
-	r.operator.leader = r.checker.node(deaf)
-	r.DeafLeader = deaf != ""
+	r.operator.leader = r.checker.node(t.deaf)
+	r.DeafLeader = t.deaf != ""
+	r.clients.requests = make([]request, t.requests)
+	r.standsStill = true
 	r.heal()
 
 	r.repeat(50*time.Millisecond, r.checkCluster)
-	r.runEvents(patience)
+	r.runEvents()
 	if !r.checker.failed && r.checker.progressIsDue(nil) {
 		r.checkProgress()
 	}
@@ -345,7 +354,7 @@ func (r *replay) describe(s step) string {
 // endRow adds what has come of a step to its row.
 func (r *replay) endRow(n *node, s step, ticks int) {
 	row := &r.rows[len(r.rows)-1]
-	row.after = viewOf(n)
+	row.after = view(n)
 
 	switch {
 	case ticks == 1:

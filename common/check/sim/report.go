@@ -34,7 +34,7 @@ type report struct {
 
 // shortestReport reports a seed that has failed, or a later one up to last whose story is shorter.
 func (u setup) shortestReport(failed *simulation, last uint64) report {
-	best, ok := u.shrink(u.writeDown(failed.seed))
+	best, ok := u.shrink(u.writeDown(failed))
 	bestRun := failed
 
 	stories := 1
@@ -44,18 +44,22 @@ func (u setup) shortestReport(failed *simulation, last uint64) report {
 		}
 		if s := u.simulate(seed, false); s.checker.failed {
 			stories++
-			if t, fails := u.shrink(u.writeDown(seed)); fails && (!ok || len(t.steps) < len(best.steps)) {
+			if t, fails := u.shrink(u.writeDown(s)); fails && (!ok || len(t.steps) < len(best.steps)) {
 				best, bestRun, ok = t, s, true
 			}
 		}
 	}
 
 	if ok {
-		if r := u.play(best, bestRun.recoveryTime(), true); r.checker.failed {
+		if r := u.play(best, true); r.checker.failed {
 			return r.report(best, bestRun)
 		}
 	}
-	return failed.report(u.simulate(failed.seed, true))
+
+	traced := u.newSimulation(failed.seed, true)
+	traced.standsStill = failed.checker.failure.isStandstill()
+	traced.run()
+	return failed.report(traced)
 }
 
 // headline is the first line of a report.
@@ -70,8 +74,10 @@ func (v Violation) headline() string {
 func (s *simulation) report(traced *simulation) report {
 	v := s.checker.failure
 	text := v.headline()
-	text += fmt.Sprintf("  Seed %d found that at event %d, and no shorter story shows it. The last events:\n", s.seed, v.Event)
-	text += traced.text(lastEvents)
+	text += fmt.Sprintf("  Seed %d found that at event %d, and no shorter story shows it.\n", s.seed, v.Event)
+	if !v.isStandstill() {
+		text += "  The last events:\n" + traced.text(lastEvents)
+	}
 	if traced.checker.failure != v {
 		text += "The trace is of a different run: the algorithm isn't deterministic, " +
 			"or does something else when it explains itself.\n"
@@ -112,7 +118,7 @@ func (r *replay) report(t story, run *simulation) report {
 	if r.healed {
 		text += "  Then all nodes run, and " + t.network() + ".\n"
 	}
-	text += r.ending()
+	text = strings.TrimRight(text+r.ending(), "\n") + "\n"
 	return report{seed: run.seed, text: trace.Names(text), recording: r.recording(run.seed)}
 }
 
@@ -141,9 +147,10 @@ func (t story) network() string {
 	if t.deaf != "" {
 		text = fmt.Sprintf("only the messages to %s are lost", t.deaf)
 	}
-	for _, a := range t.cast {
-		if a.tick != tick {
-			text += fmt.Sprintf(", and a tick of %s takes %v", a.id, a.tick)
+	if t.unevenClocks {
+		text += ". Their clocks differ, with ticks of"
+		for _, a := range t.cast {
+			text += fmt.Sprintf(" %v", a.tick)
 		}
 	}
 	return text
@@ -153,8 +160,7 @@ func (t story) network() string {
 func (r *replay) table() string {
 	rows := []string{"\t\t\tthen it's\tcommit\tlog"}
 	for i, row := range r.rows {
-		rows = append(rows, fmt.Sprintf("%2d\t%s\t%s\t%s\t%s\t%s",
-			i+1, row.node, row.what, row.after.role, row.after.commit, cmp.Or(strings.Join(row.after.cells, " "), "-")))
+		rows = append(rows, fmt.Sprintf("%2d\t%s\t%s\t%s", i+1, row.node, row.what, row.after))
 	}
 
 	text := align(rows)
@@ -190,29 +196,24 @@ func align(rows []string) string {
 	return text
 }
 
-// A view is a node as a report shows it.
-type view struct {
-	role, commit string
-	cells        []string // the terms at the end of its log
-}
-
-func viewOf(n *node) view {
+// view returns the columns in which a report shows a node: its role and term, its commit index and its log.
+func view(n *node) string {
 	if !n.isUp() {
-		return view{role: "down", cells: cells(n.chain)}
+		return "down\t\t" + cells(n.chain)
 	}
 
-	log := slices.Clone(n.chain[:min(uint64(len(n.chain)), n.state.LastIndex-uint64(len(n.core.Log())))])
+	log := slices.Clone(n.chain[:min(len(n.chain), int(n.snapshot.Index))])
 	for _, e := range n.core.Log() {
-		log = append(log, prefix{term: e.Term})
+		if e.Index > n.snapshot.Index || n.snapshot.Index == 0 {
+			log = append(log, prefix{term: e.Term})
+		}
 	}
-	return view{
-		role:   fmt.Sprintf("%s t%d", n.state.Role, n.state.Term),
-		commit: strconv.FormatUint(n.state.CommitIndex, 10),
-		cells:  cells(log),
-	}
+	return fmt.Sprintf("%s t%d\t%d\t%s", n.state.Role, n.state.Term, n.state.CommitIndex, cells(log))
 }
 
-func cells(log []prefix) (terms []string) {
+// cells returns the terms at the end of a log.
+func cells(log []prefix) string {
+	var terms []string
 	if cut := len(log) - maxCells; cut > 0 {
 		terms = append(terms, fmt.Sprintf("(%d entries)", cut))
 		log = log[cut:]
@@ -220,25 +221,24 @@ func cells(log []prefix) (terms []string) {
 	for _, p := range log {
 		terms = append(terms, strconv.FormatUint(p.term, 10))
 	}
-	return terms
+	return cmp.Or(strings.Join(terms, " "), "-")
 }
 
 // ending shows all nodes at the end. If they were to make progress, it says what they did instead.
 func (s *simulation) ending() string {
-	p := s.checker.failure.Property
-	if p == core.NoPanic {
+	if s.checker.failure.Property == core.NoPanic {
 		return "" // the core may be in no state to answer
 	}
 
 	rows := []string{"\t\tcommit\tlog"}
 	for _, n := range s.checker.nodes {
-		if v := viewOf(n); !n.lost {
-			rows = append(rows, fmt.Sprintf("%s\t%s\t%s\t%s", n.id, v.role, v.commit, cmp.Or(strings.Join(v.cells, " "), "-")))
+		if !n.lost {
+			rows = append(rows, n.id+"\t"+view(n))
 		}
 	}
 
 	text := "  At the end:\n" + align(rows)
-	if p == core.Liveness || p == core.Convergence {
+	if s.checker.failure.isStandstill() {
 		text = "  " + s.due() + "\n" + s.instead() + "\n" + text
 	}
 	return text
@@ -279,13 +279,11 @@ func (s *simulation) instead() string {
 			rows = append(rows, n.id+"\tsends nothing any more")
 		}
 	}
-	return fmt.Sprintf("  Instead, in %v:\n%s", (s.now - s.healedAt).Round(time.Second), align(rows))
+	return fmt.Sprintf("  Instead, in %v:\n%s", (s.now - s.healedAt).Round(100*time.Millisecond), align(rows))
 }
 
-// recording is the story for the page. The calm at its end is cut short, because it repeats itself.
+// recording is the story for the page.
 func (r *replay) recording(seed uint64) *recording.Recording {
-	const calmEvents = 200
-
 	t := r.newTranscript(seed, true)
 	for _, e := range r.figure {
 		if e.Step != nil {
@@ -298,7 +296,7 @@ func (r *replay) recording(seed uint64) *recording.Recording {
 	if r.healed {
 		t.Add(recording.Event{Caption: "The faults end. " + trace.Names(r.due())})
 	}
-	for _, e := range r.trace[:min(calmEvents, len(r.trace))] {
+	for _, e := range r.trace {
 		e.Uptime = nil // the steps before had no time
 		t.Step(*e)
 	}

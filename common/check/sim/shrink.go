@@ -1,20 +1,19 @@
 package sim
 
 import (
-	"fmt"
+	"iter"
 	"slices"
 	"strings"
-	"time"
 
 	"raftworkbook/common/check/core"
 )
 
 // maxEffort bounds the inputs that all replays of one story give to cores. It isn't a time, so that a seed always gives
 // the same story.
-const maxEffort = 600_000
+const maxEffort = 200_000
 
 // A shrinker leaves out parts of a story, as long as it still fails. Any failure counts, because each is a mistake of
-// the core. But a story that didn't end in calm never does.
+// the core.
 type shrinker struct {
 	setup
 	best   story
@@ -30,7 +29,7 @@ func (u setup) shrink(t story) (story, bool) {
 	}
 
 	k.takeShortcuts()
-	for k.dropSteps() || k.dropNodes() || k.simplify() || k.dropPairs() {
+	for k.dropSteps() || k.dropNodes() || k.simplify() || k.dropTerms() || k.dropPairs() {
 	}
 	return k.best, true
 }
@@ -41,10 +40,9 @@ func (k *shrinker) try(t story) bool {
 		return false
 	}
 
-	patience := 20 * time.Duration(min(t.options.ElectionTicks, 30)) * tick
-	r := k.play(t, patience, false)
+	r := k.play(t, false)
 	k.effort += r.events + len(t.steps)
-	if !r.checker.failed {
+	if !r.checker.failed || r.healed && !r.checker.failure.isStandstill() { // no step would show the latter
 		return false
 	}
 
@@ -81,10 +79,13 @@ func joinWaits(steps []step) (joined []step) {
 // takeShortcuts tries what usually removes most of a story at once.
 func (k *shrinker) takeShortcuts() {
 	k.trySteps(nil)
+	k.simplifyStory()
 	k.trySteps(edited(k.best.steps, func(s *step) { s.batched = false }))
 	for _, a := range []action{wait, read, propose, timer, crash} {
 		k.trySteps(slices.DeleteFunc(slices.Clone(k.best.steps), func(s step) bool { return s.action == a }))
 	}
+
+	k.trySteps(edited(k.best.steps, func(s *step) { skipTimeout(s) }))
 
 	for n := 8; n < len(k.best.steps); n += n / 2 {
 		k.trySteps(k.best.steps[len(k.best.steps)-n:])
@@ -115,6 +116,46 @@ func (k *shrinker) dropSteps() (dropped bool) {
 	return dropped
 }
 
+// dropTerms tries to leave out all steps from one election to a later one. Another node may be the leader then, so it
+// also tries with two nodes swapped in the rest.
+func (k *shrinker) dropTerms() bool {
+	steps := k.best.steps
+	var elections []int
+	for i, s := range steps {
+		if s.action == lead || s.action == timeout {
+			elections = append(elections, i)
+		}
+	}
+
+	for n, j := range slices.Backward(elections) {
+		for _, i := range elections[:n] {
+			for a, b := range k.best.pairs() {
+				swap := strings.NewReplacer(a.id, b.id, b.id, a.id).Replace
+				if k.trySteps(slices.Concat(steps[:i], renamed(steps[j:], swap))) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// pairs yields each two nodes, and first a node with itself.
+func (t story) pairs() iter.Seq2[actor, actor] {
+	return func(yield func(a, b actor) bool) {
+		if !yield(t.cast[0], t.cast[0]) {
+			return
+		}
+		for j, b := range t.cast {
+			for _, a := range t.cast[:j] {
+				if !yield(a, b) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // dropPairs tries to leave out two steps that only make sense together, or the steps from one to the other.
 func (k *shrinker) dropPairs() bool {
 	steps := k.best.steps
@@ -132,7 +173,8 @@ func (k *shrinker) dropPairs() bool {
 	return false
 }
 
-// dropNodes tries to leave out one node, or two, because four nodes need the same majority as five.
+// dropNodes tries to leave out one node, or two, because four nodes need the same majority as five. Then it tries to
+// give one node's steps to another.
 func (k *shrinker) dropNodes() bool {
 	last := 0
 	for _, a := range k.best.cast {
@@ -150,6 +192,14 @@ func (k *shrinker) dropNodes() bool {
 			}
 		}
 	}
+
+	for a, b := range k.best.pairs() {
+		t := k.best
+		t.steps = renamed(t.steps, strings.NewReplacer(b.id, a.id).Replace)
+		if t = t.without(b.number); a.number != b.number && len(t.options.Nodes) > 0 && k.try(t) {
+			return true
+		}
+	}
 	return false
 }
 
@@ -165,17 +215,11 @@ func (t story) without(number int) story {
 		}
 		return id
 	}
-	renameAll := func(ids []string) (left []string) {
-		for _, id := range ids {
-			if rename(id) != "" {
-				left = append(left, rename(id))
-			}
-		}
-		return left
-	}
 
-	less := story{options: t.options, calm: t.calm, deaf: rename(t.deaf)}
-	less.options.Nodes = renameAll(t.options.Nodes)
+	less := t
+	less.cast = nil
+	less.deaf = rename(t.deaf)
+	less.options.Nodes = renameAll(t.options.Nodes, rename)
 	for _, a := range t.cast {
 		if a.id = rename(a.id); a.id != "" {
 			a.number = slices.Index(names, nameOf(a.id))
@@ -183,31 +227,38 @@ func (t story) without(number int) story {
 		}
 	}
 
-	for _, s := range t.steps {
-		s.node = rename(s.node)
-		s.message.from = rename(s.message.from)
-		s.message.to = rename(s.message.to)
-		s.nodes = renameAll(s.nodes)
-
-		needsNodes := s.action == change || s.action == transfer
-		if s.node != "" && (!needsNodes || len(s.nodes) > 0) {
-			less.steps = append(less.steps, s)
-		}
-	}
+	less.steps = renamed(t.steps, rename)
 	return less
 }
 
-// simplify tries to make the options and each step more ordinary.
-func (k *shrinker) simplify() (changed bool) {
-	for _, edit := range plainerStories {
-		t := k.best
-		t.cast = slices.Clone(t.cast)
-		edit(&t)
-		if fmt.Sprint(t) != fmt.Sprint(k.best) && k.try(t) {
-			changed = true
+// renamed returns the steps with other IDs. A node that's renamed to "" is left out.
+func renamed(steps []step, rename func(id string) string) (left []step) {
+	for _, s := range steps {
+		s.node = rename(s.node)
+		s.message.from = rename(s.message.from)
+		s.message.to = rename(s.message.to)
+		s.nodes = renameAll(s.nodes, rename)
+
+		needsNodes := s.action == change || s.action == transfer
+		if s.node != "" && (!needsNodes || len(s.nodes) > 0) {
+			left = append(left, s)
 		}
 	}
+	return left
+}
 
+func renameAll(ids []string, rename func(id string) string) (left []string) {
+	for _, id := range ids {
+		if id = rename(id); id != "" && !slices.Contains(left, id) {
+			left = append(left, id)
+		}
+	}
+	return left
+}
+
+// simplify tries to make the options and each step more ordinary.
+func (k *shrinker) simplify() bool {
+	changed := k.simplifyStory()
 	for _, edit := range plainerSteps {
 		for i := 0; i < len(k.best.steps); i++ {
 			steps := slices.Clone(k.best.steps)
@@ -219,32 +270,41 @@ func (k *shrinker) simplify() (changed bool) {
 	return changed
 }
 
+func (k *shrinker) simplifyStory() (changed bool) {
+	for _, edit := range plainerStories {
+		t := k.best
+		if edit(&t) && k.try(t) {
+			changed = true
+		}
+	}
+	return changed
+}
+
 // largeBatch is a MaxBatch that no story reaches.
 const largeBatch = 1 << 20
 
-var plainerStories = []func(*story){
-	func(t *story) { t.options.MaxBatch = largeBatch },
-	func(t *story) { t.deaf = "" },
-	func(t *story) {
-		for i := range t.cast {
-			t.cast[i].tick = tick
-		}
-	},
+// plainerStories and plainerSteps make one change each, and report whether they did. None undoes another's.
+var plainerStories = []func(*story) bool{
+	func(t *story) bool { return set(&t.options.MaxBatch, largeBatch) },
+	func(t *story) bool { return set(&t.deaf, "") },
+	func(t *story) bool { return set(&t.unevenClocks, false) },
 }
 
-// plainerSteps change a step, and report whether they did. None undoes what another has done.
 var plainerSteps = []func(*step) bool{
-	func(s *step) bool { return replace(&s.batched, true, false) },
-	func(s *step) bool { return replace(&s.losesSave, true, false) },
-	func(s *step) bool { return s.after > 0 && replace(&s.after, s.after, 0) },
-	func(s *step) bool { return replace(&s.action, wait, timer) },
-	func(s *step) bool { return replace(&s.action, timer, timeout) },
+	func(s *step) bool { return set(&s.batched, false) },
+	func(s *step) bool { return set(&s.losesSave, false) },
+	func(s *step) bool { return set(&s.after, 0) },
+	func(s *step) bool { return s.action == wait && set(&s.action, timer) },
+	func(s *step) bool { return s.action == timer && set(&s.action, timeout) },
+	skipTimeout,
 }
 
-func replace[T comparable](value *T, from, to T) bool {
-	if *value != from {
-		return false
-	}
-	*value = to
-	return true
+// skipTimeout starts an election without the ticks before it.
+func skipTimeout(s *step) bool { return s.action == timeout && set(&s.action, lead) }
+
+// set sets a variable, and reports whether that has changed it.
+func set[T comparable](variable *T, value T) bool {
+	changed := *variable != value
+	*variable = value
+	return changed
 }

@@ -38,6 +38,9 @@ type simulation struct {
 	clients  clients
 	checker  checker
 
+	// patience is how long a healthy cluster may take to commit something new, and then to bring every node up to date.
+	patience time.Duration
+
 	// healed says that all faults have ended. The last command was applied at progressAt, if that was later.
 	healed               bool
 	healedAt, progressAt time.Duration
@@ -55,6 +58,10 @@ type simulation struct {
 	traced   bool
 	trace    []*trace.Event
 	story    *story // nil unless the run is written down
+	// standsStill says that the run is known to make no progress at its end. That repeats itself, so only its first
+	// events are traced, which calmEvents counts.
+	standsStill bool
+	calmEvents  int
 	// watch, if not nil, is called when a message arrives or gets lost.
 	watch func(m *core.Message, sent time.Duration, lost bool)
 }
@@ -80,6 +87,12 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
 		s.DeafLeader = oneOf(r, true, false)
 	}
+	s.limitTo(u.level, r)
+
+	s.patience = 30 * time.Second // a member that doesn't exist has to be given up first
+	if u.unsafe {
+		s.patience = time.Second // the cluster may never recover
+	}
 
 	ids := s.Options.Nodes
 	if a.ChangesMembers() {
@@ -92,9 +105,8 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 		s.FatalLosses = r.IntN(8) == 0
 	}
 
-	s.limitTo(u.level)
 	s.addNodes(ids, u.unsafe)
-	s.checker.callReferee(a, u.level)
+	s.checker.callReferee(a, u.level, false)
 	return s
 }
 
@@ -151,18 +163,26 @@ func (s *simulation) run() {
 	s.repeat(s.CheckEvery, s.checkCluster)
 	s.repeat(s.FaultEvery, s.injectFault)
 
-	s.runEvents(s.recoveryTime())
+	s.runEvents()
 	if !s.checker.failed {
 		s.checkEnd()
 	}
 }
 
 // runEvents runs until a property is violated, the cluster has recovered, or it's healthy and has made no progress for
-// some time.
-func (s *simulation) runEvents(patience time.Duration) {
+// some time. A storm of messages uses that time up early, because it could fill the memory first.
+func (s *simulation) runEvents() {
+	const eventTime = 200 * time.Microsecond // the largest cluster is idle for longer between two events
+
+	progressAt, progressEvent := s.progressAt, s.events
 	for !s.checker.failed {
+		if s.progressAt != progressAt {
+			progressAt, progressEvent = s.progressAt, s.events
+		}
+		waited := max(s.now-progressAt, time.Duration(s.events-progressEvent)*eventTime)
+
 		s.watchRecovery()
-		timeIsUp := s.healed && s.now >= s.progressAt+patience
+		timeIsUp := s.healed && waited >= s.patience
 		if s.recovered || timeIsUp {
 			return
 		}
@@ -185,15 +205,6 @@ func (s *simulation) runNextEvent() {
 	}
 }
 
-// recoveryTime is how long a healthy cluster may take to commit something new, and then to bring every node up to date.
-// A member that doesn't exist has to be given up first. After unsafe failovers the cluster may never recover.
-func (s *simulation) recoveryTime() time.Duration {
-	if s.checker.unsafe {
-		return time.Second
-	}
-	return 30 * time.Second
-}
-
 // hash adds numbers to the checksum (FNV-1a, by words).
 func (s *simulation) hash(numbers ...uint64) {
 	for _, n := range numbers {
@@ -203,9 +214,19 @@ func (s *simulation) hash(numbers ...uint64) {
 
 // record adds an event to the trace, unless it's nil.
 func (s *simulation) record(e *trace.Event) {
-	if e != nil && s.traced {
-		e.Uptime = new(s.now)
-		s.trace = append(s.trace, e)
+	const enough = 200 // events of a standstill
+
+	if e == nil || !s.traced {
+		return
+	}
+	e.Uptime = new(s.now)
+	s.trace = append(s.trace, e)
+
+	if s.healed && s.standsStill {
+		s.calmEvents++
+		for _, n := range s.nodes {
+			n.traced = s.calmEvents < enough
+		}
 	}
 }
 

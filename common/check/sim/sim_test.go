@@ -391,7 +391,7 @@ func TestNetwork_InOrderNeverReorders(t *testing.T) {
 		s.conditions = conditions{Delay: span{1, time.Second}, InOrder: inOrder, Inbox: largeInbox}
 		to := s.nodes[1]
 		to.core = &toy.Core{}
-	to.calls = to.core
+		to.calls = to.core
 		to.paused = true
 		for i := range 100 {
 			s.deliver(s.nodes[0], to, &core.Message{Body: i})

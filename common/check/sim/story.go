@@ -17,9 +17,11 @@ type story struct {
 	// faulty is how many steps came before the faults ended.
 	faulty int
 	// calm says that the cluster is left to itself after the steps, without faults, and must recover. Only deaf, if it
-	// isn't "", receives nothing.
-	calm bool
-	deaf string
+	// isn't "", receives nothing. requests is the number of its first command.
+	calm         bool
+	deaf         string
+	unevenClocks bool
+	requests     int
 
 	origins map[*core.Message]origin // while it's written down
 }
@@ -87,17 +89,18 @@ func (o origins) next(step int, m *core.Message) origin {
 	return next
 }
 
-// writeDown runs a seed, and returns its story.
-func (u setup) writeDown(seed uint64) story {
-	s := u.newSimulation(seed, false)
-	s.story = &story{options: s.Options, origins: map[*core.Message]origin{}}
+// writeDown repeats a run that has failed, and returns its story.
+func (u setup) writeDown(failed *simulation) story {
+	s := u.newSimulation(failed.seed, false)
+	s.story = &story{options: s.Options, unevenClocks: s.UnevenClocks, origins: map[*core.Message]origin{}}
 	s.run()
 
 	told := *s.story
 	told.origins = nil
-	if p := s.checker.failure.Property; p == core.Liveness || p == core.Convergence {
+	if s.checker.failure.isStandstill() {
 		told.steps = told.steps[:told.faulty]
 		told.calm = true
+		told.requests = s.clients.lastFaulty
 		if s.deaf != nil {
 			told.deaf = s.deaf.id
 		}
