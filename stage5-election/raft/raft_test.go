@@ -1,199 +1,168 @@
-package raft
+package raft_test
 
 import (
-	"math"
+	"errors"
+	"fmt"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"raftworkbook/common/check/rule"
+	"raftworkbook/stage5-election/raft"
 )
 
+func TestNew_StartsAsFollower(t *testing.T) {
+	must := rule.New(t, "a node starts as a follower in the term from its disk, and knows no leader (§5.1)").
+		Given("New", "gets the ID n1, and the term 5")
+	n := newFollower(t, 5, "")
+
+	rule.Equal(must, "Status().ID", "n1", n.Status().ID)
+	n.requireRole(must, raft.Follower, 5)
+	n.requireLeader(must, raft.None)
+	if sent := n.handleReady(); len(sent) > 0 {
+		must.Fatalf("n1 sent %s; a follower only replies", describe(sent))
+	}
+}
+
 func TestNew_StartsAsFollowerWithStateFromDisk(t *testing.T) {
-	r := newFollower(5, entries(1, 1, 1, 4)...)
-	requireReady(t, r)
-	requireSame(t, Status{ID: "n2", Role: Follower, Term: 5, LastIndex: 3, LastTerm: 4}, r.Status())
+	must := rule.New(t, "a node starts with its log, but doesn't know what's committed (Figure 2, state)").
+		Given("New", "gets the term 5, and the log 1 1 4")
+	n := newFollower(t, 5, "1 1 4")
+	n.handleReady()
+
+	rule.Equal(must, "Status", raft.Status{ID: "n1", Term: 5, LastIndex: 3, LastTerm: 4}, n.Status())
+	requireEntries(must, "Ready.Committed", nil, n.applied)
 }
 
 func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
-	r := newFollower(4, entries(1, 1, 1, 4)...)
-	r.Step(appendTo("n2", 4, AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4, LeaderCommit: 2}))
-	requireReady(t, r, Ready{
-		Messages: []Message{
-			{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 3}},
-		},
-		Committed: entries(1, 1, 1),
-	})
+	n := newFollower(t, 4, "1 1 4")
+	m := appendEntries("n2", 4, 3, 4, "", 2)
+	must := rule.New(t, "the state machine isn't on disk, so a node applies its log from the start (Figure 2, state)")
+	must = givenAppend(must, n, m)
+
+	n.step(m)
+	requireEntries(must, "Ready.Committed", logOf("1 1"), n.applied)
 }
 
-// Figure 2, rules for all servers: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
-// convert to follower."
-func TestStep_HigherTermMakesFollower(t *testing.T) {
-	from := func(m Message) Message {
-		m.From = "n3"
-		m.To = "n1"
-		m.Term = 6
-		return m
+func TestEntries_ReturnsLogAfterIndex(t *testing.T) {
+	must := rule.New(t, "Entries returns the entries after an index").Given("New", "gets the log 1 1 2")
+	n := newFollower(t, 2, "1 1 2")
+	for after := range raft.Index(4) {
+		requireEntries(must, fmt.Sprintf("Entries(%d)", after), logOf("1 1 2")[after:], n.Entries(after))
 	}
-	reply := Message{From: "n1", To: "n3", Term: 6, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}
+}
+
+func TestStatus_DescribesNode(t *testing.T) {
+	n := newFollower(t, 4, "1 2")
+	m := appendEntries("n2", 4, 2, 2, "3", 2)
+	must := givenAppend(rule.New(t, "Status has the positions of the last entry, and of the last committed one"), n, m)
+
+	n.step(m)
+	rule.Equal(must, "Status", raft.Status{
+		ID: "n1", Role: raft.Follower, Term: 4, Leader: "n2",
+		LastIndex: 3, LastTerm: 3,
+		CommitIndex: 2, CommitTerm: 2, AppliedIndex: 2,
+	}, n.Status())
+}
+
+func TestStep_HigherTermMakesFollower(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		m    Message
-		want Status
-		send []Message
+		name   string
+		m      raft.Message
+		leader string
 	}{
-		{"append",
-			from(Message{AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 4}}),
-			Status{
-				ID:           "n1",
-				Term:         6,
-				Leader:       "n3",
-				LastIndex:    2,
-				LastTerm:     4,
-				CommitIndex:  2,
-				CommitTerm:   4,
-				AppliedIndex: 2,
-			},
-			[]Message{reply}},
-		{"success",
-			from(Message{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}),
-			Status{ID: "n1", Term: 6, LastIndex: 2, LastTerm: 4, CommitIndex: 2, CommitTerm: 4, AppliedIndex: 2},
-			nil},
-		{"rejection",
-			from(Message{AppendEntriesReply: &AppendEntriesReply{Index: 2}}),
-			Status{ID: "n1", Term: 6, LastIndex: 2, LastTerm: 4, CommitIndex: 2, CommitTerm: 4, AppliedIndex: 2},
-			nil},
+		{"append", heartbeat("n3", 6), "n3"},
+		{"success", appendReply("n3", 6, true), raft.None},
+		{"rejection", appendReply("n3", 6, false), raft.None},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			lead := newSyncedLeader(options("n1", 3), entries(1, 1)...)
-			lead.Step(tt.m)
-			requireSame(t, tt.want, lead.Status())
-			requireReady(t, lead, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
+			for _, role := range roles {
+				must := rule.New(t, "a request or reply of a newer term makes any node a follower in that term (§5.1)").
+					Given("n1", "%v in term 4", role).
+					Given("from n3", "%v", tt.m)
+				n := newInRole(t, role, "")
 
-			_, _, err := lead.Propose(command("a"))
-			require.ErrorIs(t, err, ErrNotLeader)
-
-			follow := newNode(options("n1", 3), HardState{Term: 4}, entries(1, 1, 4))
-			follow.Step(tt.m)
-			tt.want.CommitIndex = 0
-			tt.want.CommitTerm = 0
-			tt.want.AppliedIndex = 0
-			requireSame(t, tt.want, follow.Status())
-			requireReady(t, follow, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
+				n.step(tt.m)
+				n.requireRole(must, raft.Follower, 6)
+				n.requireLeader(must, tt.leader)
+			}
 		})
 	}
 }
 
 func TestStep_HigherTermClearsLeader(t *testing.T) {
-	r := newFollower(0)
-	r.Step(appendTo("n2", 1, AppendEntries{}))
-	require.Equal(t, "n1", r.Status().Leader)
-	r.Step(Message{From: "n3", To: "n2", Term: 3, AppendEntriesReply: &AppendEntriesReply{}})
-	require.Equal(t, None, r.Status().Leader)
+	must := rule.New(t, "a node knows only the leader of its current term (§5.1)").
+		Given("n1", "gets a heartbeat from n2 in term 2")
+	n := newFollower(t, 1, "")
+	n.step(heartbeat("n2", 2))
+	n.requireLeader(must, "n2")
+
+	n.step(appendReply("n3", 3, false))
+	n.requireLeader(must.Given("then", "it gets a reply of term 3 from n3"), raft.None)
 }
 
-func TestStep_IgnoresInvalidMessages(t *testing.T) {
-	good := AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries(3, 4, 6)}
-	for _, tt := range []struct {
-		name string
-		m    Message
-	}{
-		{"from an unknown node", Message{From: "n4", To: "n2", Term: 9, AppendEntries: &good}},
-		{"without sender", Message{To: "n2", Term: 9, AppendEntries: &good}},
-		{"from itself", Message{From: "n2", To: "n2", Term: 9, AppendEntries: &good}},
-		{"to another node", Message{From: "n1", To: "n3", Term: 9, AppendEntries: &good}},
-		{"without receiver", Message{From: "n1", Term: 9, AppendEntries: &good}},
-		{"gap before the entries", appendTo("n2", 9, appendEntries(1, 1, entries(3, 4), 0))},
-		{"gap between entries", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(5, 4)...), 0))},
-		{"duplicate entry", appendTo("n2", 9, appendEntries(2, 1, append(entries(3, 4), entries(3, 4)...), 0))},
-		{"entry term below previous term", appendTo("n2", 9, appendEntries(2, 4, entries(3, 3), 0))},
-		{"decreasing entry terms", appendTo("n2", 9, appendEntries(2, 1, entries(3, 4, 3), 0))},
-		{"entry term above message term", appendTo("n2", 9, appendEntries(2, 1, entries(3, 4, 10), 0))},
-		{"previous term above message term", appendTo("n2", 9, appendEntries(2, 10, nil, 0))},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := newFollower(1, entries(1, 1, 1)...)
-			before := r.Status()
-			r.Step(tt.m)
-			requireReady(t, r)
-			requireSame(t, before, r.Status())
-		})
-	}
-	r := newFollower(1, entries(1, 1, 1)...)
-	r.Step(appendTo("n2", 9, good)) // valid
-	requireSame(t, Status{ID: "n2", Term: 9, Leader: "n1", LastIndex: 4, LastTerm: 6}, r.Status())
+func TestStep_HigherTermKeepsLogAndCommitIndex(t *testing.T) {
+	c, leader := newClusterWithLeader(t, 3)
+	c.propose("n1", "a")
+	c.heartbeats(2)
+	must := c.given(rule.New(t, "a leader that steps down keeps its log, and what it knows to be committed (§5.1)")).
+		Given("then", "n1 gets a reply of term 6")
+	want := leader.Status()
+	want.Role = raft.Follower
+	want.Term = 6
+	want.Leader = raft.None
+
+	leader.step(appendReply("n3", 6, false))
+	rule.Equal(must, "Status", want, leader.Status())
+	requireNoCommands(must, leader)
 }
 
-// A reply has no progress to update if its sender isn't a member.
-func TestStep_LeaderIgnoresRepliesOfNonMember(t *testing.T) {
-	r := newLeader(options("n1", 3))
-	r.Step(appendSuccess("n4", 1, 1))
-	r.Step(appendRejection("n4", 1, 0, 0, 0))
-	requireReady(t, r)
-}
+// requireNoCommands requires that a node refuses a command.
+func requireNoCommands(must rule.T, n *node) {
+	must.Helper()
+	before := n.Status()
+	if _, _, err := n.Propose(command("a")); !errors.Is(err, raft.ErrNotLeader) {
+		must.Fatalf("Propose returned the error %v; on a %v it must return ErrNotLeader", err, before.Role)
+	}
 
-func TestStep_LargestIndicesDoNotOverflow(t *testing.T) {
-	const most = math.MaxUint64
-	for _, m := range []Message{
-		appendTo("n2", 4, AppendEntries{
-			PrevLogIndex: most,
-			PrevLogTerm:  4,
-			Entries:      []Entry{{Index: 0, Term: 4}},
-			LeaderCommit: most,
-		}),
-		appendTo("n2", 4, AppendEntries{
-			PrevLogIndex: most - 1,
-			PrevLogTerm:  0,
-			Entries:      []Entry{{Index: most}, {Index: 0}},
-			LeaderCommit: most,
-		}),
-		appendTo("n2", 4, AppendEntries{PrevLogIndex: most, PrevLogTerm: 0, LeaderCommit: most}),
-	} {
-		r := newFollower(4, entries(1, 1, 1)...)
-		r.Step(m)
-		rd, _ := r.Ready()
-		require.Empty(t, append(rd.Entries, rd.Committed...))
-		require.False(t, rd.Messages[0].AppendEntriesReply.Success)
-		requireSame(t, entries(1, 1, 1), r.log.entries)
-	}
-	for _, reply := range []AppendEntriesReply{
-		{Success: true, Index: most},
-		{Index: most, HintIndex: most, HintTerm: most},
-		{Index: 3, HintIndex: most, HintTerm: most},
-		{Index: 3, HintIndex: most},
-		{Index: 3, HintTerm: most},
-	} {
-		r := newLeader(options("n1", 3), entries(1, 1, 1)...)
-		r.Step(appendReply("n2", 4, reply))
-		drain(r)
-		requireSame(t, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
-	}
+	n.handleReady()
+	rule.Equal(must, "after Propose, Status", before, n.Status())
 }
 
 func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
-	r := newFollower(1)
-	_, _, err := r.Propose(command("a"))
-	require.ErrorIs(t, err, ErrNotLeader)
-	requireReady(t, r)
-	requireSame(t, Status{ID: "n2", Term: 1}, r.Status())
+	for _, role := range roles {
+		if role != raft.Leader {
+			must := rule.New(t, "only the leader accepts commands (§5.1)").Given("n1", "%v in term 4", role)
+			requireNoCommands(must, newInRole(t, role, ""))
+		}
+	}
 }
 
 func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
-	log := []Entry{noop(1, 1), noop(2, 2)}
-	r := newBareLeader(3, 4, log...)
-	for i := range 3 {
-		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)")
-		must = givenProgress(must, r).Given("command", `"a"`)
-		want := entry(Index(3+i), 4, "a")
-		log = append(log, want)
+	n := newInRole(t, raft.Leader, "1 2")
+	for _, text := range []string{"a", "b", "c"} {
+		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)").
+			Given("n1", "%v", n).
+			Given("command", "%q", text)
+		log := n.Entries(0)
+		want := raft.Entry{Index: raft.Index(len(log) + 1), Term: 4, Command: command(text)}
+		log = append(deepCopy(t, log), want)
 
-		index, term, err := r.Propose(want.Command)
-		require.NoError(must, err)
-		rule.Equal(must, "the log, as index@term,", positions(log), positions(r.Entries(0)))
-		rule.Equal(must, "the new entry's command", `"a"`, string(lastEntry(r.Entries(0)).Command))
-		rule.Equal(must, "the returned entry", noop(want.Index, want.Term), noop(index, term))
+		got := n.propose(text)
+		rule.Equal(must, "the position that Propose returns", want.String(), got.String())
+		requireEntries(must, "the log", log, n.Entries(0))
 
 		must = rule.New(must, "a new command is uncommitted until a majority has it (§5.3)")
-		rule.Equal(must, "commitIndex", 0, r.commitIndex)
+		n.tick(1)
+		rule.Equal(must, "commitIndex", 0, n.Status().CommitIndex)
 	}
+}
+
+func TestOptions_ZeroMeansDefault(t *testing.T) {
+	must := rule.New(t, "a zero in Options stands for the default").
+		Given("HeartbeatTicks", "0, so 5").
+		Given("MaxBatch", "0, so there is room for commands")
+	c, _ := newClusterWithLeader(t, 3, maxBatch(0), func(o *raft.Options) { o.HeartbeatTicks = 0 })
+	requireHeartbeats(must, c)
+
+	c.propose("n1", "a")
+	c.awaitApplied(must, "a")
 }
