@@ -43,41 +43,6 @@ func TestLead_ReinitializesLeaderState(t *testing.T) {
 	rule.Equal(must, "r.heartbeatElapsed", 0, r.heartbeatElapsed)
 }
 
-func TestLead_EachTermHasOneOwner(t *testing.T) {
-	for size := 1; size <= 7; size++ {
-		owner := map[Term]string{}
-		for _, id := range nodeIDs(size) {
-			r := newNode(options(id, size), HardState{}, nil)
-			for last := Term(0); last < 30; last = r.Status().Term {
-				r.Lead()
-				term := r.Status().Term
-				require.Greater(t, term, last)
-				require.Empty(t, owner[term], "term %d of %d nodes, by %s", term, size, id)
-				owner[term] = id
-			}
-		}
-		for term := Term(1); term <= 30; term++ {
-			require.Contains(t, owner, term, "of %d nodes", size)
-		}
-	}
-}
-
-func TestLead_TakesNextOwnTerm(t *testing.T) {
-	for _, tt := range []struct {
-		id        string
-		has, want Term
-	}{
-		{"n1", 0, 1}, {"n2", 0, 2}, {"n3", 0, 3}, // new cluster
-		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // led the last term before a restart
-		{"n1", 3, 4}, {"n1", 5, 7}, {"n2", 6, 8}, {"n3", 4, 6},
-	} {
-		r := newNode(options(tt.id, 3), HardState{Term: tt.has}, nil)
-		require.Equal(t, Follower, r.Status().Role, "until Lead is called")
-		r.Lead()
-		require.Equal(t, tt.want, r.Status().Term, "%s after term %d", tt.id, tt.has)
-	}
-}
-
 // Another leader may have replaced what the followers had.
 func TestLead_ResetsMatchIndex(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3), entries(1, 1, 1)...)
@@ -106,45 +71,4 @@ func TestLead_OnLeaderStartsNewTerm(t *testing.T) {
 	r.Step(appendSuccess("n3", 1, 1))
 	requireReady(t, r)
 	require.EqualValues(t, 1, r.Status().CommitIndex)
-}
-
-// n3 has led term 3, but no running node knows that. The next terms of n2 are 2 and 5.
-func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		term Term   // in which n2 commits a write
-		next string // the node with the most up-to-date log after that
-		kept bool
-	}{
-		{name: "lower term loses the write", term: 2, next: "n3", kept: false},
-		{name: "higher term keeps it", term: 5, next: "n2", kept: true},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			c := newCluster(t, options("", 0), entries(1, 1), entries(1, 1), entries(1, 1, 3))
-			c.kill("n3")
-
-			c.drop = isolate("n2")
-			for c.nodes["n2"].currentTerm < tt.term {
-				c.forceLeader("n2")
-			}
-			require.Zero(t, c.nodes["n2"].commitIndex, "while it's isolated")
-
-			c.drop = nil
-			c.heartbeat()
-			index, term := c.propose("n2", "x")
-			require.Equal(t, index, c.nodes["n2"].commitIndex)
-
-			for id := range c.nodes {
-				c.start(id) // after a power failure
-			}
-			for _, log := range c.disks {
-				require.GreaterOrEqual(t, lastEntry(c.disks[tt.next]).Term, lastEntry(log).Term)
-			}
-
-			c.forceLeader(tt.next)
-			for id, r := range c.nodes {
-				require.Equal(t, tt.kept, r.log.has(index, term), "whether %s has the write", id)
-			}
-		})
-	}
 }

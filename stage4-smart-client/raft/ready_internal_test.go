@@ -39,19 +39,6 @@ func TestReady_LeaderSavesTermBeforeSending(t *testing.T) {
 	require.Len(t, rd.Messages, 2)
 }
 
-func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
-	r := newFollower(0)
-	r.Step(appendTo("n2", 1, AppendEntries{Entries: entries(1, 1, 1), LeaderCommit: 1}))
-	requireReady(t, r, Ready{
-		HardState: &HardState{Term: 1},
-		Entries:   entries(1, 1, 1),
-		Messages: []Message{
-			{From: "n2", To: "n1", Term: 1, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}},
-		},
-		Committed: entries(1, 1),
-	})
-}
-
 func TestReady_BatchesAllCallsBeforeIt(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	for _, text := range []string{"a", "b", "c"} {

@@ -1,8 +1,6 @@
 package raft
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,120 +8,61 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
-// The receiver's steps in the AppendEntries box of Figure 2. The follower is in term 4. Its first entry is committed.
-func TestAppendEntries_ReceiverSteps(t *testing.T) {
+// What the rules leave open: the hints, the reply to an older term, and which entries are saved. The follower is in term
+// 4, and its first entry is committed.
+func TestAppendEntries_ExactReady(t *testing.T) {
 	const (
-		older     = "a message of an older term changes nothing, and gets a zero AppendEntriesReply (step 1, §5.1)"
-		check     = "a follower rejects a message unless it has the previous entry, with that term (step 2, §5.3)"
-		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
-		hint      = "a rejection's hint is the last position where the logs may match (step 2, §5.3)"
-		conflict  = "new entries replace the first conflicting entry and all that follow it (step 3, §5.3)"
-		missing   = "a follower appends only the entries that it lacks (step 4, §5.3)"
-		late      = "a message may be late, so it neither deletes nor confirms the entries beyond it (step 3, §5.3)"
-		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
-		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
-		monotonic = "commitIndex never decreases (step 5, §5.3)"
-		behind    = "commitIndex never decreases, even if the message ends before it (step 5, §5.3)"
+		older     = "a message of an older term gets a zero AppendEntriesReply (step 1, §5.1)"
+		hint      = "a rejection has PrevLogIndex, and its hint is the last position where the logs may match (§5.3)"
+		saved     = "matching entries stay, so only new ones are saved before the reply (steps 3 and 4)"
 		committed = "a follower ignores a message that conflicts with a committed entry (§5.4)"
 	)
-	ok := func(index Index) *AppendEntriesReply { return &AppendEntriesReply{Success: true, Index: index} }
-	reject := func(index, hint Index, hintTerm Term) *AppendEntriesReply {
-		return &AppendEntriesReply{Index: index, HintIndex: hint, HintTerm: hintTerm}
+	ok := func(index Index, saved ...Entry) Ready {
+		return Ready{Entries: saved, Messages: []Message{appendSuccess("n2", 4, index)}}
+	}
+	reject := func(index, hint Index, hintTerm Term) Ready {
+		return Ready{Messages: []Message{appendRejection("n2", 4, index, hint, hintTerm)}}
 	}
 	for _, tt := range []struct {
-		name   string
-		rule   string
-		log    []Term
-		term   Term // of the message
-		a      AppendEntries
-		reply  *AppendEntriesReply // nil for none
-		want   []Term              // the log after the message
-		saved  Index               // the first entry to save; 0 for none
-		commit Index
+		name string
+		rule string
+		log  []Term
+		term Term // of the message
+		a    AppendEntries
+		want Ready
 	}{
-		{"1 older term", older, []Term{1, 1}, 3, appendEntries(2, 1, entries(3, 3), 2),
-			reject(0, 0, 0), []Term{1, 1}, 0, 1},
-		{"1 heartbeat of older term", older, []Term{1, 1}, 3, appendEntries(2, 1, nil, 2),
-			reject(0, 0, 0), []Term{1, 1}, 0, 1},
+		{"older term", older, []Term{1, 1}, 3, appendEntries(2, 1, entries(3, 3), 2), reject(0, 0, 0)},
+		{"heartbeat of older term", older, []Term{1, 1}, 3, appendEntries(2, 1, nil, 2), reject(0, 0, 0)},
 
-		{"2 gap", check, []Term{1, 1}, 4, appendEntries(5, 1, entries(6, 4), 6),
-			reject(5, 2, 1), []Term{1, 1}, 0, 1},
-		{"2 heartbeat after gap", heartbeat, []Term{1, 1}, 4, appendEntries(3, 1, nil, 3),
-			reject(3, 2, 1), []Term{1, 1}, 0, 1},
-		{"2 other term", check, []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4),
-			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 heartbeat after other term", heartbeat, []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3),
-			reject(3, 3, 2), []Term{1, 2, 2}, 0, 1},
-		{"2 hint skips newer terms", hint, []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4),
-			reject(4, 2, 1), []Term{1, 1, 3, 3}, 0, 1},
+		{"empty log", hint, nil, 4, appendEntries(3, 1, entries(4, 4), 0), reject(3, 0, 0)},
+		{"gap", hint, []Term{1, 1}, 4, appendEntries(5, 1, entries(6, 4), 6), reject(5, 2, 1)},
+		{"heartbeat after gap", hint, []Term{1, 1}, 4, appendEntries(3, 1, nil, 3), reject(3, 2, 1)},
+		{"other term", hint, []Term{1, 2, 2}, 4, appendEntries(3, 3, entries(4, 4), 4), reject(3, 3, 2)},
+		{"heartbeat after other term", hint, []Term{1, 2, 2}, 4, appendEntries(3, 3, nil, 3), reject(3, 3, 2)},
+		{"hint skips newer terms", hint, []Term{1, 1, 3, 3}, 4, appendEntries(4, 2, nil, 4), reject(4, 2, 1)},
 
-		{"4 new entries", missing, []Term{1}, 4, appendEntries(1, 1, entries(2, 4, 4), 1),
-			ok(3), []Term{1, 4, 4}, 2, 1},
-		{"4 entries beyond message stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, entries(2, 2), 1),
-			ok(2), []Term{1, 2, 2, 4}, 0, 1},
-		{"4 entries beyond heartbeat stay", late, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1),
-			ok(1), []Term{1, 2, 2, 4}, 0, 1},
-		{"4 no new entries", missing, []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1),
-			ok(3), []Term{1, 2, 2}, 0, 1},
-		{"4 some new entries", missing, []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
-			ok(4), []Term{1, 2, 2, 4}, 4, 1},
+		{"heartbeat", saved, []Term{1, 2, 2, 4}, 4, appendEntries(1, 1, nil, 1), ok(1)},
+		{"no new entries", saved, []Term{1, 2, 2}, 4, appendEntries(1, 1, entries(2, 2, 2), 1), ok(3)},
+		{"some new entries", saved, []Term{1, 2, 2}, 4, appendEntries(0, 0, entries(1, 1, 2, 2, 4), 1),
+			ok(4, entries(4, 4)...)},
+		{"conflict", saved, []Term{1, 2, 2, 3, 3}, 4, appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1),
+			ok(6, entries(4, 4, 4, 4)...)},
 
-		{"3 conflict deletes the rest", conflict, []Term{1, 2, 2, 2, 2}, 4, appendEntries(1, 1, entries(2, 3), 1),
-			ok(2), []Term{1, 3}, 2, 1},
-		{"3 entries before conflict stay", conflict, []Term{1, 2, 2, 3, 3}, 4,
-			appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1), ok(6), []Term{1, 2, 2, 4, 4, 4}, 4, 1},
-		{"3 older entry replaces newer", conflict, []Term{1, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 1),
-			ok(2), []Term{1, 2}, 2, 1},
-
-		{"5 commit", commit, []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4, 4), 3),
-			ok(4), []Term{1, 2, 4, 4}, 3, 3},
-		{"5 commit by heartbeat", commit, []Term{1, 2, 4}, 4, appendEntries(3, 4, nil, 3),
-			ok(3), []Term{1, 2, 4}, 0, 3},
-		{"5 no commit beyond log", covered, []Term{1, 2}, 4, appendEntries(2, 2, entries(3, 4), 9),
-			ok(3), []Term{1, 2, 4}, 3, 3},
-		{"5 no commit beyond heartbeat", covered, []Term{1, 2, 3, 3}, 4, appendEntries(2, 2, nil, 4),
-			ok(2), []Term{1, 2, 3, 3}, 0, 2},
-		{"5 no commit beyond message", covered, []Term{1, 2, 3, 3}, 4, appendEntries(1, 1, entries(2, 2), 4),
-			ok(2), []Term{1, 2, 3, 3}, 0, 2},
-		{"5 commit index never decreases", monotonic, []Term{1, 2}, 4, appendEntries(2, 2, nil, 0),
-			ok(2), []Term{1, 2}, 0, 1},
-		{"5 message ends before commit index", behind, []Term{1, 2}, 4, appendEntries(0, 0, nil, 2),
-			ok(0), []Term{1, 2}, 0, 1},
-
-		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2),
-			nil, []Term{1, 2}, 0, 1},
-		{"empty log", check, nil, 7, appendEntries(3, 1, entries(4, 7), 0),
-			reject(3, 0, 0), nil, 0, 0},
-		{"first entries", missing, nil, 7, appendEntries(0, 0, entries(1, 1, 7), 1),
-			ok(2), []Term{1, 7}, 1, 1},
+		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2), Ready{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newFollower(4, entries(1, tt.log...)...)
 			r.commitTo(min(1, r.log.lastIndex()))
-			applied := len(ready(r).Committed)
+			r.Ready()
 			m := appendTo("n2", tt.term, tt.a)
 			must := givenAppend(rule.New(t, tt.rule), r, m)
+			before := terms(r.Entries(0))
 
 			r.Step(m)
-			log := entries(1, tt.want...)
-			rule.Equal(must, "currentTerm", max(4, tt.term), r.currentTerm)
-			rule.Equal(must, "the follower's log", terms(log), terms(r.Entries(0)))
-			requireSame(must, log, r.Entries(0), "the follower's entries:")
-			rule.Equal(must, "commitIndex", tt.commit, r.commitIndex)
-			requireAppendReply(must, r, tt.reply)
-
-			want := Ready{Committed: log[applied:tt.commit]}
-			if tt.term > 4 {
-				want.HardState = &HardState{Term: tt.term}
+			if len(tt.want.Entries) == 0 {
+				rule.Equal(must, "the follower's log", before, terms(r.Entries(0)))
 			}
-			if tt.reply != nil {
-				want.Messages = []Message{appendReply("n2", max(4, tt.term), *tt.reply)}
-			}
-			if tt.saved > 0 {
-				want.Entries = log[tt.saved-1:]
-			}
-			must = rule.New(must, "matching entries stay, so only new ones are saved before the reply (steps 3 and 4)")
-			requireSame(must, want, ready(r))
+			requireSame(must, tt.want, ready(r))
 			requireReady(must, r)
 		})
 	}
@@ -136,83 +75,6 @@ func givenAppend(must rule.T, r *Raft, m Message) rule.T {
 		Given(r.role.String(), "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex).
 		Given("message", "from %s, term %d, previous entry %d@%d, entries %v, LeaderCommit %d",
 			m.From, m.Term, a.PrevLogIndex, a.PrevLogTerm, a.Entries, a.LeaderCommit)
-}
-
-// requireAppendReply requires that this reply waits for the next Ready, or none if it's nil.
-func requireAppendReply(t testing.TB, r *Raft, want *AppendEntriesReply) {
-	t.Helper()
-	if want == nil {
-		rule.Equal(t, "the number of replies", 0, len(r.messages))
-		return
-	}
-
-	rule.Equal(t, "the number of replies", 1, len(r.messages))
-	rule.Equal(t, "the reply's receiver", "n1", r.messages[0].To)
-	got := r.messages[0].AppendEntriesReply
-	require.NotNil(t, got, "the reply has no body; it must have an AppendEntriesReply")
-	requireSame(t, *want, *got)
-}
-
-func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
-	for _, tt := range []struct {
-		m      Message
-		leader string
-	}{
-		{appendTo("n2", 4, appendEntries(1, 1, nil, 0)), "n1"},
-		{appendTo("n2", 4, appendEntries(2, 1, nil, 0)), "n1"},
-		{appendTo("n2", 3, appendEntries(1, 1, nil, 0)), None},
-	} {
-		r := newFollower(4, entries(1, 1)...)
-		must := rule.New(t, "a node follows a sender of its own term, whether or not their logs match (§5.2)")
-		must = givenAppend(must, r, tt.m)
-
-		r.Step(tt.m)
-		requireKnownLeader(must, r, tt.leader)
-	}
-}
-
-// Messages arrive in every possible order, some of them twice. The follower's log is always a prefix of the leader's,
-// and never loses an acknowledged entry.
-func TestAppendEntries_AnyOrder(t *testing.T) {
-	log := entries(1, 1, 1, 1, 1, 1)
-	messages := []AppendEntries{
-		appendEntries(0, 0, log[:1], 0),
-		appendEntries(1, 1, log[1:3], 1),
-		appendEntries(1, 1, log[1:5], 2),
-		appendEntries(3, 1, log[3:5], 3),
-		appendEntries(5, 1, nil, 5),
-	}
-	var permute func(order, rest []AppendEntries)
-	permute = func(order, rest []AppendEntries) {
-		for i := range rest {
-			permute(append(order, rest[i]), slices.Delete(slices.Clone(rest), i, i+1))
-		}
-		if len(rest) > 0 {
-			return
-		}
-		r := newFollower(1)
-		var applied []Entry
-		acked := Index(0)
-		for _, a := range slices.Concat(order, order[:2], messages) {
-			before := r.commitIndex
-			m := appendTo("n2", 1, a)
-			must := givenAppend(rule.New(t, "late and repeated messages take nothing back (§5.3)"), r, m)
-
-			r.Step(m)
-			rd := ready(r)
-			applied = append(applied, rd.Committed...)
-			if reply := rd.Messages[0].AppendEntriesReply; reply.Success {
-				acked = max(acked, reply.Index)
-			}
-
-			last := r.log.lastIndex()
-			require.True(must, r.commitIndex >= before, "commitIndex fell to %d; it must never decrease", r.commitIndex)
-			require.True(must, last >= acked, "the log ends at %d; it must keep the acknowledged entry %d", last, acked)
-			requireSame(must, log[:last], r.Entries(0), "the follower's entries:")
-		}
-		requireSame(rule.New(t, "each committed entry is applied once, in order (§5.3)"), log, applied)
-	}
-	permute(nil, messages)
 }
 
 func TestFollower_IgnoresReplies(t *testing.T) {
@@ -244,15 +106,6 @@ func TestLeader_RejectsLeaderOfOlderTerm(t *testing.T) {
 	requireReady(must, r, Ready{Messages: []Message{reply}})
 }
 
-func TestLeader_StepsDownAfterReplyOfNewerTerm(t *testing.T) {
-	follower := newFollower(5, entries(1, 1)...)
-	follower.Step(appendTo("n2", 4, appendEntries(1, 1, nil, 0)))
-	r := newSyncedLeader(options("n1", 3), entries(1, 1)...)
-	r.Step(ready(follower).Messages[0])
-	require.Equal(t, Follower, r.Status().Role)
-	require.EqualValues(t, 5, r.Status().Term)
-}
-
 // All calls between two Readys count together.
 func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
@@ -268,7 +121,7 @@ func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
 
 // What a leader sends.
 
-func TestHeartbeat_SentWhenIdle(t *testing.T) {
+func TestHeartbeat_OncePerInterval(t *testing.T) {
 	r := newSyncedLeader(options("n1", 3))
 	toBoth := func(a AppendEntries) []Message { return []Message{appendTo("n2", 1, a), appendTo("n3", 1, a)} }
 
@@ -292,7 +145,7 @@ func TestHeartbeat_SentWhenIdle(t *testing.T) {
 	a := appendEntries(1, 1, []Entry{entry(2, 1, "a")}, 1)
 	requireReady(must, r, Ready{Messages: toBoth(a), Entries: a.Entries})
 	r.Step(appendSuccess("n2", 1, 2))
-	requireReady(must, r, Ready{Committed: a.Entries})
+	requireSame(must, a.Entries, ready(r).Committed)
 
 	// A follower that lacks the new entry rejects this heartbeat.
 	must = rule.New(must, "a heartbeat stays due until Ready sends it, and follows the last entry sent (§5.2)").
@@ -431,6 +284,26 @@ func TestBacklog_SplitByMaxBatch(t *testing.T) {
 		"5@1", // a longer command goes alone
 		"6@1 7@1",
 	}, got)
+}
+
+// A wrong nextIndex costs messages, but never correctness.
+func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
+	log := entries(1, 1, 1, 1, 1, 1)
+	for next := Index(1); next <= 7; next++ {
+		r := newLeader(options("n1", 2), log...)
+		follower := newFollower(1, log[:3]...)
+		r.progress["n2"] = &progress{nextIndex: next, sentIndex: next - 1}
+		propose(t, r, "a")
+
+		for range 2 {
+			for _, m := range sendHeartbeat(r) {
+				follower.Step(m)
+				r.Step(ready(follower).Messages[0])
+			}
+		}
+		requireSame(t, r.Entries(0), follower.Entries(0), "after nextIndex %d:", next)
+		require.EqualValues(t, 7, r.progress["n2"].matchIndex)
+	}
 }
 
 // What a leader learns from replies (Figure 2, leaders, rule 3). n2 has acknowledged 2@1. The leader has sent it 3@1 and
@@ -572,30 +445,6 @@ func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
 
 	r.progress["n5"].matchIndex = 0
 	requireCommit(rule.New(t, "commitIndex never decreases (Figure 2, state)"), r, 4)
-}
-
-func TestCommit_NeedsMajority(t *testing.T) {
-	for _, tt := range []struct{ size, followers int }{{1, 0}, {2, 1}, {3, 1}, {4, 2}, {5, 2}, {6, 3}, {7, 3}} {
-		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
-			r := newBareLeader(tt.size, 1)
-			propose(t, r, "a")
-			r.Ready() // saves it
-
-			must := rule.New(t, "an entry is committed once more than half of all nodes have it (§5.3)")
-			followers := nodeIDs(tt.size)[1:]
-			for _, id := range followers[:tt.followers] {
-				requireCommit(must, r, 0)
-				r.Step(appendSuccess(id, 1, 1))
-				r.Step(appendSuccess(id, 1, 1))
-			}
-			requireCommit(must, r, 1)
-
-			for _, id := range followers[tt.followers:] {
-				r.Step(appendSuccess(id, 1, 1))
-				requireCommit(must, r, 1)
-			}
-		})
-	}
 }
 
 func TestCommit_OldTermsOnlyWithCurrentTerm(t *testing.T) {

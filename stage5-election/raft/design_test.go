@@ -67,7 +67,7 @@ func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	// The vote, the rejection, and four batches.
 	rule.Equal(must, "the number of round trips", 6, (hops+1)/2)
 	for _, a := range appendsTo("n3", c.sent) {
-		requireBatch(must, "a message", a.Entries, limit)
+		requireBatch(must, a.Entries, limit)
 	}
 
 	c.heartbeats(1)

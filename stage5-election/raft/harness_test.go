@@ -189,7 +189,7 @@ func (n *node) start() {
 
 // newFollower returns n1 of three nodes, with this term and log.
 func newFollower(t testing.TB, term raft.Term, log string, options ...option) *node {
-	return newNode(t, "n1", 3, disk{raft.HardState{Term: term}, logOf(log)}, options...)
+	return newNode(t, "n1", 3, disk{hard: raft.HardState{Term: term}, log: logOf(log)}, options...)
 }
 
 // newInRole returns n1 of three nodes in this role of term 4. No follower has replied to it.
@@ -223,13 +223,15 @@ func (n *node) handleReady() (sent []raft.Message) {
 		if !ok {
 			return sent
 		}
-		rd = deepCopy(n.t, next) // it may share memory with the core
+		rd = next
 
 		n.save(rd)
 		if n.onReady != nil {
 			n.onReady(rd)
 		}
-		sent = append(sent, rd.Messages...)
+		for _, m := range rd.Messages {
+			sent = append(sent, copyMessage(m))
+		}
 		n.applied = append(n.applied, rd.Committed...)
 	}
 
@@ -247,28 +249,35 @@ func (n *node) save(rd raft.Ready) {
 		n.disk.hard = *rd.HardState
 	}
 	if len(rd.Entries) > 0 {
-		kept := min(rd.Entries[0].Index-1, raft.Index(len(n.disk.log)))
-		n.disk.log = slices.Concat(n.disk.log[:kept], rd.Entries)
+		isReplaced := func(e raft.Entry) bool { return e.Index >= rd.Entries[0].Index }
+		kept := slices.DeleteFunc(slices.Clone(n.disk.log), isReplaced)
+		n.disk.log = append(kept, rd.Entries...)
 	}
 }
 
-// deepCopy copies a value as the network and the disk do.
-func deepCopy[V any](t testing.TB, value V) (copied V) {
-	t.Helper()
-	text, err := json.Marshal(value)
-	if err == nil {
-		err = json.Unmarshal(text, &copied)
+// copyMessage returns a message that shares no memory with a core, as the network does.
+func copyMessage(m raft.Message) raft.Message {
+	m.AppendEntries = copyOf(m.AppendEntries)
+	m.AppendEntriesReply = copyOf(m.AppendEntriesReply)
+	m.RequestVote = copyOf(m.RequestVote)
+	m.RequestVoteReply = copyOf(m.RequestVoteReply)
+	if a := m.AppendEntries; a != nil {
+		a.Entries = slices.Clone(a.Entries)
 	}
-	if err != nil {
-		rule.New(t, "a command is valid JSON, and stays as it was proposed").Fatalf("can't encode %+v: %v", value, err)
+	return m
+}
+
+func copyOf[V any](p *V) *V {
+	if p == nil {
+		return nil
 	}
-	return copied
+	return new(*p)
 }
 
 // step delivers a message, and returns what the node sends.
 func (n *node) step(m raft.Message) []raft.Message {
 	n.t.Helper()
-	n.Step(deepCopy(n.t, m))
+	n.Step(copyMessage(m))
 	return n.handleReady()
 }
 
@@ -371,7 +380,7 @@ func newCluster(t testing.TB, logs []string, options ...option) *cluster {
 
 	c := &cluster{t: t, ids: nodeIDs(len(logs)), nodes: map[string]*node{}, down: map[string]bool{}}
 	for i, id := range c.ids {
-		c.nodes[id] = newNode(t, id, len(logs), disk{hard, logOf(logs[i])}, options...)
+		c.nodes[id] = newNode(t, id, len(logs), disk{hard: hard, log: logOf(logs[i])}, options...)
 	}
 	return c
 }
@@ -450,7 +459,7 @@ func (c *cluster) deliver(m raft.Message) {
 	}
 
 	if !c.down[m.To] {
-		c.nodes[m.To].Step(deepCopy(c.t, m))
+		c.nodes[m.To].Step(copyMessage(m))
 	}
 }
 

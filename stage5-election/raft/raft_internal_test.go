@@ -5,91 +5,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"raftworkbook/common/check/rule"
 )
 
-func TestNew_StartsAsFollowerWithStateFromDisk(t *testing.T) {
-	r := newFollower(5, entries(1, 1, 1, 4)...)
-	requireReady(t, r)
-	requireSame(t, Status{ID: "n2", Role: Follower, Term: 5, LastIndex: 3, LastTerm: 4}, r.Status())
-}
-
-func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
-	r := newFollower(4, entries(1, 1, 1, 4)...)
-	r.Step(appendTo("n2", 4, AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4, LeaderCommit: 2}))
-	requireReady(t, r, Ready{
-		Messages: []Message{
-			{From: "n2", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 3}},
-		},
-		Committed: entries(1, 1, 1),
-	})
-}
-
-// Figure 2, rules for all servers: "If RPC request or response contains term T > currentTerm: set currentTerm = T,
-// convert to follower."
-func TestStep_HigherTermMakesFollower(t *testing.T) {
-	from := func(m Message) Message {
-		m.From = "n3"
-		m.To = "n1"
-		m.Term = 6
-		return m
-	}
-	reply := Message{From: "n1", To: "n3", Term: 6, AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}
-	for _, tt := range []struct {
-		name string
-		m    Message
-		want Status
-		send []Message
-	}{
-		{"append",
-			from(Message{AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 4}}),
-			Status{
-				ID:           "n1",
-				Term:         6,
-				Leader:       "n3",
-				LastIndex:    2,
-				LastTerm:     4,
-				CommitIndex:  2,
-				CommitTerm:   4,
-				AppliedIndex: 2,
-			},
-			[]Message{reply}},
-		{"success",
-			from(Message{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 2}}),
-			Status{ID: "n1", Term: 6, LastIndex: 2, LastTerm: 4, CommitIndex: 2, CommitTerm: 4, AppliedIndex: 2},
-			nil},
-		{"rejection",
-			from(Message{AppendEntriesReply: &AppendEntriesReply{Index: 2}}),
-			Status{ID: "n1", Term: 6, LastIndex: 2, LastTerm: 4, CommitIndex: 2, CommitTerm: 4, AppliedIndex: 2},
-			nil},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			lead := newSyncedLeader(options("n1", 3), entries(1, 1)...)
-			lead.Step(tt.m)
-			requireSame(t, tt.want, lead.Status())
-			requireReady(t, lead, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
-
-			_, _, err := lead.Propose(command("a"))
-			require.ErrorIs(t, err, ErrNotLeader)
-
-			follow := newNode(options("n1", 3), HardState{Term: 4}, entries(1, 1, 4))
-			follow.Step(tt.m)
-			tt.want.CommitIndex = 0
-			tt.want.CommitTerm = 0
-			tt.want.AppliedIndex = 0
-			requireSame(t, tt.want, follow.Status())
-			requireReady(t, follow, Ready{HardState: &HardState{Term: 6}, Messages: tt.send})
-		})
-	}
-}
-
-func TestStep_HigherTermClearsLeader(t *testing.T) {
-	r := newFollower(0)
-	r.Step(appendTo("n2", 1, AppendEntries{}))
-	require.Equal(t, "n1", r.Status().Leader)
-	r.Step(Message{From: "n3", To: "n2", Term: 3, AppendEntriesReply: &AppendEntriesReply{}})
-	require.Equal(t, None, r.Status().Leader)
+func TestNew_SavesNothingAgain(t *testing.T) {
+	requireReady(t, newFollower(5, entries(1, 1, 1, 4)...))
 }
 
 func TestStep_IgnoresInvalidMessages(t *testing.T) {
@@ -167,33 +86,5 @@ func TestStep_LargestIndicesDoNotOverflow(t *testing.T) {
 		r.Step(appendReply("n2", 4, reply))
 		drain(r)
 		requireSame(t, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
-	}
-}
-
-func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
-	r := newFollower(1)
-	_, _, err := r.Propose(command("a"))
-	require.ErrorIs(t, err, ErrNotLeader)
-	requireReady(t, r)
-	requireSame(t, Status{ID: "n2", Term: 1}, r.Status())
-}
-
-func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
-	log := []Entry{noop(1, 1), noop(2, 2)}
-	r := newBareLeader(3, 4, log...)
-	for i := range 3 {
-		must := rule.New(t, "a command goes to the end of the leader's log, with the current term (§5.3)")
-		must = givenProgress(must, r).Given("command", `"a"`)
-		want := entry(Index(3+i), 4, "a")
-		log = append(log, want)
-
-		index, term, err := r.Propose(want.Command)
-		require.NoError(must, err)
-		rule.Equal(must, "the log, as index@term,", positions(log), positions(r.Entries(0)))
-		rule.Equal(must, "the new entry's command", `"a"`, string(lastEntry(r.Entries(0)).Command))
-		rule.Equal(must, "the returned entry", noop(want.Index, want.Term), noop(index, term))
-
-		must = rule.New(must, "a new command is uncommitted until a majority has it (§5.3)")
-		rule.Equal(must, "commitIndex", 0, r.commitIndex)
 	}
 }

@@ -3,6 +3,7 @@ package raft_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"raftworkbook/common/check/rule"
@@ -48,6 +49,7 @@ func TestEntries_ReturnsLogAfterIndex(t *testing.T) {
 	for after := range raft.Index(4) {
 		requireEntries(must, fmt.Sprintf("Entries(%d)", after), logOf("1 1 2")[after:], n.Entries(after))
 	}
+	requireEntries(must, "Entries(9)", nil, n.Entries(9))
 }
 
 func TestStatus_DescribesNode(t *testing.T) {
@@ -144,7 +146,7 @@ func TestPropose_EachCommandGetsNextIndex(t *testing.T) {
 			Given("command", "%q", text)
 		log := n.Entries(0)
 		want := raft.Entry{Index: raft.Index(len(log) + 1), Term: 4, Command: command(text)}
-		log = append(deepCopy(t, log), want)
+		log = append(slices.Clone(log), want)
 
 		got := n.propose(text)
 		rule.Equal(must, "the position that Propose returns", want.String(), got.String())

@@ -143,60 +143,6 @@ func configsIn(log []Entry) (all []string) {
 	return all
 }
 
-// foundCluster creates a cluster as the program does: n1 has the configuration and is a candidate, the others are
-// empty. No message has been delivered yet.
-func foundCluster(t *testing.T, size int) *cluster {
-	c := newCluster(t, options("", 0))
-	c.startEmpty(nodeIDs(size)...)
-	c.hardStates["n1"], c.disks["n1"] = Bootstrap(members(nodeIDs(size)...))
-	c.start("n1")
-	c.nodes["n1"].Campaign()
-	return c
-}
-
-// startEmpty starts nodes with empty disks. They don't know any members.
-func (c *cluster) startEmpty(ids ...string) {
-	for _, id := range ids {
-		c.options = append(c.options, options(id, 0))
-		c.disks[id] = nil
-		c.start(id)
-	}
-}
-
-func (c *cluster) heartbeats(n int) {
-	c.t.Helper()
-	for range n {
-		c.heartbeat()
-	}
-}
-
-// changeMembers changes the voters, and gives the cluster time to complete the change.
-func (c *cluster) changeMembers(leader, next string) {
-	c.t.Helper()
-	require.NoError(c.t, c.nodes[leader].ChangeMembers(members(strings.Fields(next)...)))
-	c.deliverAll()
-	c.heartbeats(6)
-}
-
-// requireVoters requires that these are the voters, and that all of them that are running know it and have applied the
-// same.
-func (c *cluster) requireVoters(want string) {
-	c.t.Helper()
-	var applied []Entry
-	for _, id := range strings.Fields(want) {
-		if c.down[id] {
-			continue
-		}
-		config, committed := c.nodes[id].Configuration()
-		require.Equal(c.t, "members "+want, config.String(), id)
-		require.True(c.t, committed, id)
-		if applied == nil {
-			applied = c.applied[id]
-		}
-		c.requireSameEntries(applied, c.applied[id], id)
-	}
-}
-
 func TestConfiguration_Members(t *testing.T) {
 	for _, tt := range []struct {
 		c    Configuration
@@ -270,43 +216,6 @@ func TestBootstrap_LogHasSortedVoters(t *testing.T) {
 }
 
 // Changes.
-
-func TestChange_ReplacesVoters(t *testing.T) {
-	for _, tt := range []struct{ now, next string }{
-		{"n1", "n1 n2"},
-		{"n1 n2", "n1"},
-		{"n1 n2", "n2"}, // n1 is the leader
-		{"n1 n2 n3", "n1 n2 n3 n4"},
-		{"n1 n2 n3", "n2 n3"},
-		{"n1 n2 n3", "n1 n2 n3 n4 n5"},
-		{"n1 n2 n3", "n4 n5 n6"},
-		{"n1 n2 n3 n4 n5", "n1"},
-		{"n1 n2 n3 n4 n5", "n5"},
-	} {
-		t.Run(tt.now+" to "+tt.next, func(t *testing.T) {
-			c := foundCluster(t, len(strings.Fields(tt.now)))
-			for _, id := range strings.Fields(tt.next) {
-				if c.nodes[id] == nil {
-					c.startEmpty(id)
-				}
-			}
-			c.deliverAll()
-			c.propose("n1", "a")
-			c.changeMembers("n1", tt.next)
-			c.heartbeats(10)
-			c.requireVoters(tt.next)
-
-			last := strings.Fields(tt.next)[len(strings.Fields(tt.next))-1]
-			var want []string
-			for _, step := range []Configuration{
-				votersOnly(tt.now), learners(tt.now, tt.next), joint(tt.now, tt.next), votersOnly(tt.next),
-			} {
-				want = append(want, step.String())
-			}
-			require.Equal(t, want, configsIn(c.applied[last]))
-		})
-	}
-}
 
 func TestChange_BeginsWithOldVoters(t *testing.T) {
 	for _, next := range []string{"n1 n2 n3 n4", "n1 n2 n4", "n1 n2"} {
@@ -704,9 +613,9 @@ func TestLearner_VotesButNeverCampaigns(t *testing.T) {
 		require.Equal(t, None, r.leader)
 
 		r.Step(requestPreVote("n2", "n4", 1, 0, 0))
-		require.True(t, grantsVote(t, r))
+		require.True(t, ready(r).Messages[0].RequestVoteReply.Granted)
 		r.Step(Message{From: "n2", To: "n4", Term: 2, RequestVote: &RequestVote{}})
-		require.True(t, grantsVote(t, r))
+		require.True(t, ready(r).Messages[0].RequestVoteReply.Granted)
 	}
 }
 
@@ -806,50 +715,6 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 	}
 }
 
-// n3 is down. With n1 and n3 as the only voters, nothing could be committed any more.
-func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
-	for _, before := range []int{0, 20} { // heartbeats between n3's failure and the change
-		for _, cancel := range []bool{true, false} {
-			c := foundCluster(t, 3)
-			c.kill("n3")
-			c.deliverAll()
-			c.heartbeats(before)
-			c.changeMembers("n1", "n1 n3")
-			c.heartbeats(50)
-			require.Equal(t, Leader, c.nodes["n1"].role)
-			require.Equal(t, "members n1 n2 n3, leaving n2", c.nodes["n1"].config.String())
-			if cancel {
-				c.changeMembers("n1", "n1 n2 n3")
-				c.requireVoters("n1 n2 n3")
-				continue
-			}
-			c.start("n3")
-			c.heartbeats(50)
-			c.requireVoters("n1 n3")
-		}
-	}
-}
-
-// Only n1 has the joint configuration, so it needs the vote of n4 once n3 is gone. If n4 had an entry of n3's term, it
-// would reject n1. n1 would reject n2, and n4 is a learner by its own log: three of four nodes couldn't elect a leader.
-func TestLearner_CannotBlockElection(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.startEmpty("n4")
-	c.drop = func(m Message) bool { return m.From == "n1" && c.nodes["n1"].config.Joint }
-	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(4)...)))
-	c.heartbeats(2)
-	require.True(t, c.nodes["n1"].config.Joint)
-
-	c.drop = func(m Message) bool { return m.AppendEntries != nil && m.To != "n4" }
-	c.forceLeader("n3")
-	c.kill("n3")
-
-	c.drop = nil
-	c.heartbeats(50)
-	c.requireVoters("n1 n2 n3 n4")
-}
-
 func TestChange_CancelledWhileLearning(t *testing.T) {
 	r := newLeaderInState(learners("n1 n2 n3", "n1 n2 n4"), allCommitted)
 	must := changeRule(t, "before joint consensus, a change back to the current voters cancels in one step", r)
@@ -860,35 +725,6 @@ func TestChange_CancelledWhileLearning(t *testing.T) {
 	ackFrom(r, 3, "n3")
 	must = changeRule(t, "once the cancellation is committed, another change may start", r)
 	requireChange(must, r, members("n1", "n2"), nil, new(learners("n1 n2 n3", "n1 n2")))
-}
-
-func TestChange_ReplacesFailedMember(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.kill("n3")
-	c.startEmpty("n4")
-	c.changeMembers("n1", "n1 n2 n3 n4")
-	c.requireVoters("n1 n2 n3 n4")
-	c.changeMembers("n1", "n1 n2 n4")
-	c.requireVoters("n1 n2 n4")
-}
-
-// Figure 4.4 of the dissertation
-func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.startEmpty("n4", "n5", "n6")
-	c.drop = func(m Message) bool { return m.To >= "n3" }
-	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(6)...)))
-	for i := range 20 {
-		index, _ := c.propose("n1", fmt.Sprint(i))
-		require.Equal(t, index, c.nodes["n1"].Status().CommitIndex)
-		c.heartbeat()
-	}
-	require.Equal(t, Leader, c.nodes["n1"].role)
-	c.drop = nil
-	c.heartbeats(8)
-	c.requireVoters("n1 n2 n3 n4 n5 n6")
 }
 
 // Joint consensus.
@@ -973,17 +809,6 @@ func TestJoint_LeaderNeedsBothMajorities(t *testing.T) {
 		}
 		require.Equal(t, both, r.role == Leader, ids)
 	}
-}
-
-func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
-	c := foundCluster(t, 4)
-	c.deliverAll()
-	side := map[string]int{"n1": 1, "n2": 1, "n3": 2, "n4": 2}
-	c.drop = func(m Message) bool { return side[m.To] != side[m.From] }
-	c.changeMembers("n1", "n1 n2")
-	c.heartbeats(20)
-	require.Equal(t, "members n1 n2 n3 n4, leaving n3 n4", c.nodes["n1"].config.String())
-	require.EqualValues(t, 2, c.nodes["n1"].Status().CommitIndex)
 }
 
 func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
@@ -1086,56 +911,6 @@ func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
 		r.Step(step.m)
 		require.Equal(t, step.want, r.role)
 	}
-}
-
-func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
-	for _, isolated := range []bool{true, false} { // an isolated node doesn't learn that it's been removed
-		c := foundCluster(t, 4)
-		c.deliverAll()
-		if isolated {
-			c.drop = isolate("n4")
-		}
-		c.changeMembers("n1", "n1 n2 n3")
-		c.drop = nil
-		c.heartbeats(50)
-		c.requireVoters("n1 n2 n3")
-		require.EqualValues(t, 2, c.nodes["n1"].currentTerm)
-		require.Equal(t, Leader, c.nodes["n1"].role)
-		c.changeMembers("n1", "n1 n2 n3 n4")
-		c.requireVoters("n1 n2 n3 n4")
-	}
-}
-
-func TestChange_ShrinksToOneAndGrowsAgain(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.changeMembers("n1", "n1")
-	c.kill("n2")
-	c.kill("n3")
-	index, _ := c.propose("n1", "a")
-	require.Equal(t, index, c.nodes["n1"].commitIndex)
-	c.start("n2")
-	c.start("n3")
-	c.changeMembers("n1", "n1 n2 n3")
-	c.requireVoters("n1 n2 n3")
-}
-
-// The new member's higher term deposes the leader, and the next one continues.
-func TestChange_NewMemberWithHighTerm(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.startEmpty("n4")
-	c.hardStates["n4"] = HardState{Term: 50}
-	c.start("n4")
-	require.NoError(t, c.nodes["n1"].ChangeMembers(members(nodeIDs(4)...)))
-	c.heartbeats(40)
-	for id, r := range c.nodes {
-		if r.role == Leader && r.config.String() == "members n1 n2 n3" {
-			c.changeMembers(id, "n1 n2 n3 n4")
-		}
-	}
-	c.requireVoters("n1 n2 n3 n4")
-	require.Greater(t, c.nodes["n4"].currentTerm, Term(50))
 }
 
 func TestLeader_IgnoresNonMembers(t *testing.T) {
@@ -1295,28 +1070,6 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 	}
 }
 
-func TestPreVote_IsolatedNodeDoesNotDeposeLeader(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.drop = isolate("n3")
-	c.heartbeats(50)
-	require.EqualValues(t, 2, c.nodes["n3"].currentTerm)
-	c.propose("n1", "a")
-	c.drop = nil
-	c.heartbeats(5)
-	c.requireSameLogs("n1")
-	require.EqualValues(t, 2, c.nodes["n1"].currentTerm)
-}
-
-// D§4.1: the candidate may be in a newer configuration.
-func TestVote_ForUnknownMember(t *testing.T) {
-	r := newFollower(4, entries(1, 1)...)
-	r.Step(Message{From: "n9", To: "n2", Term: 5, RequestVote: &RequestVote{LastLogIndex: 1, LastLogTerm: 1}})
-	require.True(t, grantsVote(t, r))
-	r.Step(Message{From: "n9", To: "n2", Term: 6, RequestVote: &RequestVote{}})
-	require.False(t, grantsVote(t, r))
-}
-
 // Leadership transfer (D§3.10).
 
 func timeoutNow(from, to string, term Term) Message {
@@ -1404,19 +1157,6 @@ func TestTransfer_EndsWithTerm(t *testing.T) {
 	require.Equal(t, "n2", r.votedFor)
 	winElection(r)
 	propose(t, r, "a")
-}
-
-func TestTransfer_ElectsTransfereeAtOnce(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.propose("n1", "a")
-	for _, tt := range []struct{ from, to string }{{"n1", "n2"}, {"n2", "n1"}, {"n1", "n3"}} {
-		require.NoError(t, c.nodes[tt.from].TransferLeadership(tt.to))
-		c.deliverAll()
-		require.Equal(t, Leader, c.nodes[tt.to].role)
-		require.Equal(t, Follower, c.nodes[tt.from].role)
-	}
-	c.propose("n3", "b")
 }
 
 func TestTransfer_PausesChange(t *testing.T) {

@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -245,80 +244,6 @@ func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 		})
 }
 
-// Chunks get lost, delayed and duplicated. The follower always replies how many bytes it has.
-func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
-	s := snapshotAt(5, 2)
-	older := func(from, to int) InstallSnapshot { return chunk(snapshotAt(4, 1), from, to) }
-	newer := func(from, to int) InstallSnapshot { return chunk(s, from, to) }
-	const optional = -1 // the leader ignores this reply
-	for _, tt := range []struct {
-		name    string
-		chunks  []InstallSnapshot
-		offsets []int // in the replies
-		want    *Snapshot
-	}{
-		{"in order", []InstallSnapshot{newer(0, 4), newer(4, 8), newer(8, 10)}, []int{4, 8, 10}, &s},
-		{"duplicates", []InstallSnapshot{newer(0, 4), newer(0, 4), newer(4, 8), newer(4, 8), newer(8, 10)},
-			[]int{4, 4, 8, 8, 10}, &s},
-		{"last one early", []InstallSnapshot{newer(0, 4), newer(8, 10), newer(4, 8), newer(8, 10)},
-			[]int{4, 4, 8, 10}, &s},
-		{"reverse", []InstallSnapshot{newer(8, 10), newer(4, 8), newer(0, 4)}, []int{0, 0, 4}, nil},
-		{"one lost", []InstallSnapshot{newer(0, 4), newer(8, 10)}, []int{4, 4}, nil},
-		{"first one again", []InstallSnapshot{newer(0, 4), newer(4, 8), newer(0, 4), newer(8, 10)},
-			[]int{4, 8, 8, 10}, &s},
-		{"overlap", []InstallSnapshot{newer(0, 4), newer(2, 10), newer(4, 10)}, []int{4, 4, 10}, &s},
-		{"heartbeat between", []InstallSnapshot{newer(0, 4), newer(4, 4), newer(4, 10)}, []int{4, 4, 10}, &s},
-		{"older snapshot first", []InstallSnapshot{older(0, 4), newer(4, 8), newer(0, 4), newer(4, 10)},
-			[]int{4, 0, 4, 10}, &s},
-		{"older snapshot late", []InstallSnapshot{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)},
-			[]int{4, 4, optional, 10}, &s},
-		{"older snapshot installed first", []InstallSnapshot{older(0, 10), newer(0, 10)}, []int{10, 10}, &s},
-		{"last one again", []InstallSnapshot{newer(0, 10), newer(8, 10)}, []int{10, 10}, &s},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := newFollowerWithCommit(1, entries(1, 1, 1)...)
-			must := rule.New(t, "only the next chunk of the newest snapshot adds to the data (Figure 13, 2 to 5)")
-			var got *Snapshot
-			for i, s := range tt.chunks {
-				must = must.Given(fmt.Sprint("message ", i+1), "%s", s.describe())
-				r.Step(installTo("n2", 4, s))
-				rd := ready(r)
-				if rd.Snapshot != nil {
-					got = rd.Snapshot
-				}
-				if tt.offsets[i] == optional {
-					continue
-				}
-
-				want := InstallSnapshotReply{LastIncludedIndex: s.LastIncludedIndex, Offset: tt.offsets[i]}
-				want.Done = want.Offset == len(snapshotData)
-				reply := requireInstallReply(must, rd)
-				rule.Equal(must, "the last reply", want.describe(), reply.describe())
-			}
-			requireSame(must, tt.want, got, "the installed snapshot:")
-		})
-	}
-}
-
-// The snapshots of two leaders may differ, even if they replace the same entries.
-func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
-	for _, index := range []Index{5, 4} {
-		r := newFollowerWithCommit(1, entries(1, 1, 1)...)
-		r.Step(installTo("n2", 4, chunk(snapshotAt(5, 1), 0, 8)))
-		r.Ready()
-		s := snapshotAt(index, 1)
-		s.Data = []byte("0123456789")
-		for _, step := range []struct{ from, to, offset int }{{8, 10, 0}, {0, 8, 8}, {8, 10, 10}} {
-			m := installTo("n2", 5, chunk(s, step.from, step.to))
-			m.From = "n3"
-			r.Step(m)
-			want := InstallSnapshotReply{LastIncludedIndex: index, Offset: step.offset, Done: step.offset == 10}
-			requireSame(t, &want, r.messages[len(r.messages)-1].InstallSnapshotReply)
-		}
-		requireSame(t, &s, ready(r).Snapshot)
-	}
-}
-
 func TestInstallSnapshot_AbandonedWhenLogCatchesUp(t *testing.T) {
 	r := newFollowerWithCommit(1, entries(1, 1, 1)...)
 	r.Step(installTo("n2", 4, chunk(snapshotAt(5, 1), 0, 8)))
@@ -364,14 +289,6 @@ func TestInstallSnapshot_EntriesFollow(t *testing.T) {
 	}
 }
 
-func TestVote_ComparesWithSnapshot(t *testing.T) {
-	for index := Index(4); index <= 5; index++ {
-		r := restore(options("n2", 3), HardState{Term: 4}, snapshotAt(5, 2), nil)
-		r.Step(requestVote("n3", "n2", 5, index, 2))
-		require.Equal(t, index == 5, grantsVote(t, r))
-	}
-}
-
 func TestReady_SnapshotThenEntries(t *testing.T) {
 	r := newFollowerWithCommit(1, entries(1, 1, 1, 1)...)
 	r.Step(appendTo("n2", 4, appendEntries(3, 1, entries(4, 3), 2)))
@@ -395,39 +312,6 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 		Committed: entries(7, 4), // not entry 2, which the snapshot includes
 		Config:    &s.Config,
 	})
-}
-
-// Sending a snapshot may take longer than an election timeout.
-func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
-	for name, s := range map[string]InstallSnapshot{
-		"chunk":                chunk(snapshotAt(5, 2), 0, 4),
-		"heartbeat":            chunk(snapshotAt(5, 2), 0, 0),
-		"chunk after gap":      chunk(snapshotAt(5, 2), 4, 8),
-		"unneeded snapshot":    chunk(snapshotAt(1, 1), 0, 10),
-		"conflicting snapshot": chunk(snapshotAt(1, 2), 0, 10),
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newFollowerWithCommit(1, entries(1, 1)...)
-			must := rule.New(t, "every InstallSnapshot from the current leader counts as a heartbeat (§5.2, §7)").
-				Given("follower", "log 1, term 4, election timeout 30 ticks").
-				Given("every 29 ticks", "from n1: %v", installTo("n2", 4, s))
-			for range 5 {
-				tick(r, 29)
-				require.False(must, wantsVotes(r), "the follower started an election; it must reset its timer")
-				r.Step(installTo("n2", 4, s))
-				rule.Equal(must, "the leader that it knows", "n1", r.Status().Leader)
-			}
-
-			must = must.Given("then", "the same from a deposed leader, in term 3")
-			tick(r, 29)
-			r.Step(installTo("n2", 3, s))
-			tick(r, 1)
-			require.True(must, wantsVotes(r), "that reset the timer; the follower must start an election")
-
-			r.Step(installTo("n2", 5, s))
-			rule.Equal(must.Given("then", "an election, and the same in term 5"), "the role", Follower, r.Status().Role)
-		})
-	}
 }
 
 func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
@@ -460,31 +344,8 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 
 // The node's own snapshots.
 
-func TestNew_StartsFromSnapshot(t *testing.T) {
-	after := entries(4, 2, 3)
-	for name, log := range map[string][]Entry{
-		"log after snapshot":       after,
-		"log from last entry":      append(entries(3, 1), after...),
-		"log that isn't compacted": append(entries(1, 1, 1, 1), after...),
-		"log with older base":      append([]Entry{{Index: 2, Term: 1}}, append(entries(3, 1), after...)...),
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), log)
-			requireReady(t, r)
-			requireSame(t, Status{
-				ID:            "n2",
-				Term:          4,
-				LastIndex:     5,
-				LastTerm:      3,
-				CommitIndex:   3,
-				CommitTerm:    1,
-				AppliedIndex:  3,
-				SnapshotIndex: 3,
-			}, r.Status())
-			r.Step(appendTo("n2", 4, appendEntries(5, 3, nil, 4)))
-			requireSame(t, entries(4, 2), ready(r).Committed)
-		})
-	}
+func TestNew_PanicsAtGapAfterSnapshot(t *testing.T) {
+	requireReady(t, restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), entries(4, 3)))
 	require.Panics(t, func() { restore(options("n2", 3), HardState{Term: 4}, snapshotAt(3, 1), entries(5, 3)) },
 		"entry 4 is missing")
 }

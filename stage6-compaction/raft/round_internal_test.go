@@ -3,10 +3,7 @@ package raft
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
-	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -50,40 +47,22 @@ func TestRound_SameForAllFollowers(t *testing.T) {
 }
 
 func TestRound_SurvivesJSON(t *testing.T) {
-	cases := []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}), roundReply("n2", 1, math.MaxUint64)}
-	for _, m := range cases {
+	for _, m := range []Message{appendTo("n2", 1, AppendEntries{Round: math.MaxUint64}),
+		roundReply("n2", 1, math.MaxUint64),
+		installTo("n2", 1, InstallSnapshot{Round: math.MaxUint64}),
+		installReply("n2", 1, InstallSnapshotReply{Round: math.MaxUint64})} {
 		line, err := json.Marshal(m)
 		require.NoError(t, err)
 		require.Contains(t, string(line), `"round":18446744073709551615`)
 		var got Message
 		require.NoError(t, json.Unmarshal(line, &got))
 		require.Equal(t, m, got)
+		require.Equal(t, m.AppendEntries != nil || m.InstallSnapshot != nil,
+			m.Round() == math.MaxUint64, "replies start no round")
 	}
 }
 
-func TestAppendReply_RepeatsRound(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		term Term
-		a    AppendEntries
-		want uint64
-	}{
-		{"success", 4, appendEntries(2, 1, entries(3, 4), 0), 7},
-		{"heartbeat", 4, appendEntries(2, 1, nil, 0), 7},
-		{"rejection", 4, appendEntries(3, 4, nil, 0), 7},
-		{"newer term", 7, appendEntries(2, 1, nil, 0), 7},
-		{"older term", 3, appendEntries(2, 1, nil, 0), 0}, // the current term may have a round 7 too
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			r := newFollower(4, entries(1, 1, 1)...)
-			tt.a.Round = 7
-			r.Step(appendTo("n2", tt.term, tt.a))
-			require.Equal(t, tt.want, ready(r).Messages[0].AppendEntriesReply.Round)
-		})
-	}
-}
-
-func TestAckedRound_NeedsMajority(t *testing.T) {
+func TestAckedRound_IsHighestOnMajority(t *testing.T) {
 	must := rule.New(t, "a round counts once more than half of all nodes have acknowledged it or a later one (D§6.4)")
 	for _, tt := range []struct {
 		followers []uint64 // the last round that each has acknowledged
@@ -171,7 +150,7 @@ func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 	require.False(must, panics(func() { r.AckedRound() }), "AckedRound panics; it must return 0")
 	rule.Equal(must, "AckedRound", 0, r.AckedRound())
 
-	r.Lead()
+	winElection(r)
 	for range last { // so the new term has such a round too
 		r.Ready()
 	}
@@ -181,66 +160,4 @@ func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 
 	r.Step(roundReply("n2", r.currentTerm, 1))
 	rule.Equal(must.Given("then", "n2 acknowledges the new round 1"), "AckedRound", 1, r.AckedRound())
-}
-
-// If a majority acknowledges a round, no majority had heard of a newer term when the round was sent. So no newer leader
-// had committed anything. Messages get lost, delayed and duplicated, and any node may become a candidate at any time.
-func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
-	checked := 0
-	for seed := range uint64(100) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		size := 3 + random.IntN(3)
-		nodes := map[string]*Raft{}
-		for _, id := range nodeIDs(size) {
-			nodes[id] = newNode(options(id, size), HardState{}, nil)
-		}
-		majorityAt := map[Term]int{} // when a majority had heard of this term or a newer one
-		sentAt := map[[2]uint64]int{}
-		var inFlight []Message
-		loss := random.Float64()
-		for now := range 400 {
-			node := nodes[fmt.Sprintf("n%d", 1+random.IntN(size))]
-			switch n := len(inFlight); {
-			case random.IntN(40) == 0:
-				node.Lead()
-			case n == 0 || random.IntN(3) == 0:
-				node.Tick()
-			default:
-				i := random.IntN(n)
-				m := inFlight[i]
-				if random.IntN(10) > 0 { // or deliver it again later
-					inFlight = slices.Delete(inFlight, i, i+1)
-				}
-				if random.Float64() > loss {
-					node = nodes[m.To]
-					node.Step(m)
-				}
-			}
-			for rd, ok := node.Ready(); ok; rd, ok = node.Ready() {
-				for _, m := range rd.Messages {
-					inFlight = append(inFlight, m)
-					if a := m.AppendEntries; a != nil {
-						sentAt[[2]uint64{uint64(m.Term), a.Round}] = now
-					}
-				}
-			}
-			newest := newConfig(nodeIDs(size)).quorumIndex(func(id string) Index {
-				return Index(nodes[id].currentTerm)
-			})
-			if _, ok := majorityAt[Term(newest)]; !ok {
-				majorityAt[Term(newest)] = now
-			}
-			if round := node.AckedRound(); round > 0 {
-				at := sentAt[[2]uint64{uint64(node.currentTerm), round}]
-				for _, term := range slices.Sorted(maps.Keys(majorityAt)) {
-					if term > node.currentTerm {
-						require.Less(t, at, majorityAt[term], "seed %d: round %d of term %d",
-							seed, round, node.currentTerm)
-						checked++
-					}
-				}
-			}
-		}
-	}
-	require.Greater(t, checked, 100)
 }

@@ -1,0 +1,627 @@
+package raft_test
+
+// The tests in package raft_test check the rules of Raft, and what the exported API promises. They're true of any
+// correct core. This file has what they share: a node, a cluster, and short ways to write logs and messages.
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// Logs and messages.
+
+// nodeIDs returns n1, n2 and so on.
+func nodeIDs(n int) (ids []string) {
+	for i := range n {
+		ids = append(ids, fmt.Sprintf("n%d", i+1))
+	}
+	return ids
+}
+
+func command(text string) json.RawMessage { return json.RawMessage(`"` + text + `"`) }
+
+// entriesAfter returns the entries that follow prev, from the row of their terms: "1 1 2". The command of each is its
+// position, such as "7@2".
+func entriesAfter(prev raft.Index, row string) (entries []raft.Entry) {
+	for i, field := range strings.Fields(row) {
+		term, err := strconv.Atoi(field)
+		if err != nil {
+			panic(err)
+		}
+
+		e := raft.Entry{Index: prev + 1 + raft.Index(i), Term: raft.Term(term)}
+		e.Command = command(e.String())
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// logOf returns a log from the row of its terms.
+func logOf(row string) []raft.Entry { return entriesAfter(0, row) }
+
+// terms formats a log as the row of its terms.
+func terms(log []raft.Entry) string {
+	if len(log) == 0 {
+		return "(empty)"
+	}
+
+	var row []string
+	for _, e := range log {
+		row = append(row, fmt.Sprint(e.Term))
+	}
+	return strings.Join(row, " ")
+}
+
+// commands formats a log as the row of its commands, so it leaves out the no-ops.
+func commands(log []raft.Entry) string {
+	var row []string
+	for _, e := range log {
+		if len(e.Command) > 0 {
+			row = append(row, strings.Trim(string(e.Command), `"`))
+		}
+	}
+	return strings.Join(row, " ")
+}
+
+func lastEntry(log []raft.Entry) (last raft.Entry) {
+	if len(log) > 0 {
+		last = log[len(log)-1]
+	}
+	return last
+}
+
+func sameEntry(a, b raft.Entry) bool {
+	return a.Index == b.Index && a.Term == b.Term && bytes.Equal(a.Command, b.Command)
+}
+
+// requireEntries requires the same positions, and then the same commands.
+func requireEntries(must rule.T, what string, want, got []raft.Entry) {
+	must.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		must.Fatalf("%s is %v; it must be %v (index@term)", what, got, want)
+	}
+	rule.Equal(must, "the row of commands in "+what, commands(want), commands(got))
+}
+
+// The messages are to n1, which is the node under test.
+
+func heartbeat(from string, term raft.Term) raft.Message {
+	return appendEntries(from, term, 0, 0, "", 0)
+}
+
+func appendEntries(from string, term raft.Term, prev raft.Index, prevTerm raft.Term, row string,
+	commit raft.Index) raft.Message {
+	return raft.Message{From: from, To: "n1", Term: term, AppendEntries: &raft.AppendEntries{
+		PrevLogIndex: prev,
+		PrevLogTerm:  prevTerm,
+		Entries:      entriesAfter(prev, row),
+		LeaderCommit: commit,
+	}}
+}
+
+func appendReply(from string, term raft.Term, success bool) raft.Message {
+	return raft.Message{From: from, To: "n1", Term: term, AppendEntriesReply: &raft.AppendEntriesReply{Success: success}}
+}
+
+// requestVote returns the request of a candidate with this log. Voters answer it even if they have a leader.
+func requestVote(from string, term raft.Term, log string) raft.Message {
+	last := lastEntry(logOf(log))
+	request := raft.RequestVote{LastLogIndex: last.Index, LastLogTerm: last.Term, Force: true}
+	return raft.Message{From: from, To: "n1", Term: term, RequestVote: &request}
+}
+
+func voteReply(from string, term raft.Term, granted bool) raft.Message {
+	return raft.Message{From: from, To: "n1", Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: granted}}
+}
+
+// describe lists messages for a failure.
+func describe(messages []raft.Message) string {
+	if len(messages) == 0 {
+		return "nothing"
+	}
+
+	var list []string
+	for _, m := range messages {
+		list = append(list, fmt.Sprintf("%q from %q to %q", m, m.From, m.To))
+	}
+	return strings.Join(list, ", ")
+}
+
+// One node.
+
+const heartbeatTicks = 5
+
+var roles = []raft.Role{raft.Follower, raft.Candidate, raft.Leader}
+
+// An option changes a node's options. Without one, no test reaches a limit or a timeout.
+type option func(*raft.Options)
+
+func maxBatch(bytes int) option { return func(o *raft.Options) { o.MaxBatch = bytes } }
+
+// A disk is what a node has saved.
+type disk struct {
+	hard     raft.HardState
+	log      []raft.Entry
+	snapshot raft.Snapshot
+}
+
+// A node is a core with what a server has around it.
+type node struct {
+	*raft.Raft
+	t       testing.TB
+	options raft.Options
+	disk    disk
+	applied []raft.Entry     // since it was started
+	onReady func(raft.Ready) // if set, it sees each Ready when that has been saved
+}
+
+// newNode starts one of size nodes, with this on its disk.
+func newNode(t testing.TB, id string, size int, d disk, options ...option) *node {
+	d.snapshot.Config = voters(nodeIDs(size)...)
+	n := &node{t: t, disk: d}
+	n.options = raft.Options{
+		ID:             id,
+		HeartbeatTicks: heartbeatTicks,
+		MaxBatch:       1 << 20,
+		ElectionTicks:  1 << 20,
+		Random:         func(int) int { return 0 },
+	}
+	for _, change := range options {
+		change(&n.options)
+	}
+
+	n.start()
+	return n
+}
+
+// start starts the node, or starts it again, with what is on its disk.
+func (n *node) start() {
+	n.Raft = raft.New(n.options, n.disk.hard, n.disk.snapshot, slices.Clone(n.disk.log))
+	n.applied = nil
+}
+
+// newFollower returns n1 of three nodes, with this term and log.
+func newFollower(t testing.TB, term raft.Term, log string, options ...option) *node {
+	return newNode(t, "n1", 3, disk{hard: raft.HardState{Term: term}, log: logOf(log)}, options...)
+}
+
+// newInRole returns n1 of three nodes in this role of term 4. No follower has replied to it.
+func newInRole(t testing.TB, role raft.Role, log string, options ...option) *node {
+	t.Helper()
+	if role == raft.Follower {
+		return newFollower(t, 4, log, options...)
+	}
+
+	must := rule.New(t, "Campaign starts an election in the next term, and a majority of votes wins it (§5.2)").
+		Given("n1", "follower in term 3, one of three nodes").
+		Given("then", "Campaign is called")
+	n := newFollower(t, 3, log, options...)
+	n.campaign()
+	if role == raft.Leader {
+		must = must.Given("then", "n2 grants its vote")
+		n.step(voteReply("n2", 4, true))
+	}
+	n.requireRole(must, role, 4)
+	return n
+}
+
+// handleReady does what a node's event loop does: save, send, apply. It returns the messages.
+func (n *node) handleReady() (sent []raft.Message) {
+	n.t.Helper()
+	const most = 1000
+
+	var rd raft.Ready
+	for range most {
+		next, ok := n.Ready()
+		if !ok {
+			return sent
+		}
+		rd = next
+
+		n.save(rd)
+		if n.onReady != nil {
+			n.onReady(rd)
+		}
+		for _, m := range slices.Concat(rd.Appends, rd.Messages) {
+			sent = append(sent, copyMessage(m))
+		}
+		n.applied = append(n.applied, rd.Committed...)
+	}
+
+	rule.New(n.t, "Ready returns each thing once, and then ok is false").
+		Given("HardState", "%+v", rd.HardState).
+		Given("Entries", "%v", rd.Entries).
+		Given("Messages", "%s", describe(rd.Messages)).
+		Given("Committed", "%v", rd.Committed).
+		Fatalf("%s returned ok %d times in a row, the last time with these fields", n.options.ID, most)
+	return nil
+}
+
+func (n *node) save(rd raft.Ready) {
+	if rd.HardState != nil {
+		n.disk.hard = *rd.HardState
+	}
+	if rd.Snapshot != nil {
+		n.disk.snapshot = *rd.Snapshot
+		n.disk.log = nil
+	}
+	if len(rd.Entries) > 0 {
+		isReplaced := func(e raft.Entry) bool { return e.Index >= rd.Entries[0].Index }
+		kept := slices.DeleteFunc(slices.Clone(n.disk.log), isReplaced)
+		n.disk.log = append(kept, rd.Entries...)
+	}
+}
+
+// copyMessage returns a message that shares no memory with a core, as the network does.
+func copyMessage(m raft.Message) raft.Message {
+	m.AppendEntries = copyOf(m.AppendEntries)
+	m.AppendEntriesReply = copyOf(m.AppendEntriesReply)
+	m.RequestVote = copyOf(m.RequestVote)
+	m.RequestVoteReply = copyOf(m.RequestVoteReply)
+	if a := m.AppendEntries; a != nil {
+		a.Entries = slices.Clone(a.Entries)
+	}
+	return m
+}
+
+func copyOf[V any](p *V) *V {
+	if p == nil {
+		return nil
+	}
+	return new(*p)
+}
+
+// step delivers a message, and returns what the node sends.
+func (n *node) step(m raft.Message) []raft.Message {
+	n.t.Helper()
+	n.Step(copyMessage(m))
+	return n.handleReady()
+}
+
+// tick lets time pass, and returns what the node sends.
+func (n *node) tick(ticks int) (sent []raft.Message) {
+	n.t.Helper()
+	for range ticks {
+		n.Tick()
+		sent = append(sent, n.handleReady()...)
+	}
+	return sent
+}
+
+// campaign starts an election, and returns what the node sends.
+func (n *node) campaign() []raft.Message {
+	n.t.Helper()
+	n.Campaign()
+	return n.handleReady()
+}
+
+// propose requires that the node accepts a command, and returns the entry that it has promised.
+func (n *node) propose(text string) raft.Entry {
+	n.t.Helper()
+	index, term, err := n.Propose(command(text))
+
+	must := rule.New(n.t, "the leader accepts a command, and returns its position (§5.3)").
+		Given(n.options.ID, "%v", n)
+	if err != nil {
+		must.Fatalf("Propose returned the error %q; it must accept the command", err)
+	}
+	if index == 0 {
+		must.Fatalf("Propose returned the index 0; it must return that of the new entry, and a log begins at 1")
+	}
+	return raft.Entry{Index: index, Term: term, Command: command(text)}
+}
+
+// ask delivers a request, and returns the reply.
+func (n *node) ask(must rule.T, request raft.Message) raft.Message {
+	must.Helper()
+	sent := n.step(request)
+
+	kind := "an AppendEntriesReply"
+	isReply := func(m raft.Message) bool { return m.AppendEntriesReply != nil }
+	if request.InstallSnapshot != nil {
+		kind = "an InstallSnapshotReply"
+		isReply = func(m raft.Message) bool { return m.InstallSnapshotReply != nil }
+	}
+	if request.RequestVote != nil {
+		kind = "a RequestVoteReply"
+		isReply = func(m raft.Message) bool { return m.RequestVoteReply != nil }
+	}
+
+	replies := slices.DeleteFunc(slices.Clone(sent), func(m raft.Message) bool { return !isReply(m) })
+	if len(replies) != 1 || replies[0].From != request.To || replies[0].To != request.From {
+		must.Fatalf("%s sent %s; it must send %s from %q to %q, once",
+			request.To, describe(sent), kind, request.To, request.From)
+	}
+	return replies[0]
+}
+
+// String describes the node as a row of a grid.
+func (n *node) String() string {
+	s := n.Status()
+	return fmt.Sprintf("%s\t%v in term %d, commitIndex %d", terms(n.Entries(0)), s.Role, s.Term, s.CommitIndex)
+}
+
+func (n *node) requireRole(must rule.T, role raft.Role, term raft.Term) {
+	must.Helper()
+	if s := n.Status(); s.Role != role || s.Term != term {
+		must.Fatalf("%s is a %v in term %d; it must be a %v in term %d", n.options.ID, s.Role, s.Term, role, term)
+	}
+}
+
+// requireLeader requires which leader the node knows of.
+func (n *node) requireLeader(must rule.T, want string) {
+	must.Helper()
+	rule.Equal(must, "the leader in "+n.options.ID+"'s Status", want, n.Status().Leader)
+}
+
+// A cluster.
+
+// A cluster runs nodes in one goroutine. A message arrives at once and exactly once, unless it's dropped or its
+// receiver is down. After each delivery, checkSafety compares all nodes.
+type cluster struct {
+	t     testing.TB
+	ids   []string
+	nodes map[string]*node
+	down  map[string]bool         // such a node keeps its memory, but gets no ticks and no messages
+	drop  func(raft.Message) bool // the messages that get lost; nil for none
+
+	sent []raft.Message // all that were ever sent
+	hops int            // how often deliverAll has delivered all messages in flight
+}
+
+// emptyLogs returns the logs of a new cluster.
+func emptyLogs(size int) []string { return make([]string, size) }
+
+// newCluster starts a node for each log: n1, n2 and so on. All are in the newest term that the logs have.
+func newCluster(t testing.TB, logs []string, options ...option) *cluster {
+	var hard raft.HardState
+	for _, log := range logs {
+		hard.Term = max(hard.Term, lastEntry(logOf(log)).Term)
+	}
+
+	c := &cluster{t: t, ids: nodeIDs(len(logs)), nodes: map[string]*node{}, down: map[string]bool{}}
+	for i, id := range c.ids {
+		c.nodes[id] = newNode(t, id, len(logs), disk{hard: hard, log: logOf(logs[i])}, options...)
+	}
+	return c
+}
+
+// newClusterWithLeader returns a new cluster that n1 has led for a while, and n1.
+func newClusterWithLeader(t testing.TB, size int, options ...option) (*cluster, *node) {
+	t.Helper()
+	c := newCluster(t, emptyLogs(size), options...)
+	leader := c.makeLeader("n1")
+	c.heartbeats(3)
+	return c, leader
+}
+
+func (c *cluster) stop(ids ...string) {
+	for _, id := range ids {
+		c.down[id] = true
+	}
+}
+
+func (c *cluster) resume(ids ...string) {
+	for _, id := range ids {
+		delete(c.down, id)
+	}
+}
+
+func (c *cluster) running() (nodes []*node) {
+	for _, id := range c.ids {
+		if !c.down[id] {
+			nodes = append(nodes, c.nodes[id])
+		}
+	}
+	return nodes
+}
+
+// isolate returns a drop function that cuts one node off.
+func isolate(id string) func(raft.Message) bool {
+	return func(m raft.Message) bool { return m.From == id || m.To == id }
+}
+
+// deliverAll delivers messages, and the replies to them, until none is in flight.
+func (c *cluster) deliverAll() {
+	c.t.Helper()
+	const most = 5000
+
+	for before := len(c.sent); len(c.sent) < before+most; c.hops++ {
+		var inFlight []raft.Message
+		for _, n := range c.running() {
+			inFlight = append(inFlight, n.handleReady()...)
+		}
+		c.checkSafety()
+		if len(inFlight) == 0 {
+			return
+		}
+
+		c.sent = append(c.sent, inFlight...)
+		for _, m := range inFlight {
+			if dropped := c.drop != nil && c.drop(m); !dropped {
+				c.deliver(m)
+			}
+		}
+	}
+
+	must := c.given(rule.New(c.t, "while no time passes, messages come to an end"))
+	for _, m := range c.sent[len(c.sent)-6:] {
+		must = must.Given(m.From+" to "+m.To, "%v", m)
+	}
+	must.Fatalf("the nodes sent %d messages without a tick, and these are the last; a reply must lead somewhere", most)
+}
+
+// deliver steps the receiver of a message, unless it's down.
+func (c *cluster) deliver(m raft.Message) {
+	c.t.Helper()
+	if c.nodes[m.From] == nil || c.nodes[m.To] == nil {
+		rule.New(c.t, "a message names its sender and its receiver").
+			Fatalf("a node sent %s; From and To must be among %v", describe([]raft.Message{m}), c.ids)
+	}
+
+	if !c.down[m.To] {
+		c.nodes[m.To].Step(copyMessage(m))
+	}
+}
+
+// deliverAgain delivers late copies of messages, even if drop would lose them.
+func (c *cluster) deliverAgain(messages []raft.Message) {
+	c.t.Helper()
+	for _, m := range messages {
+		c.deliver(m)
+		c.deliverAll()
+	}
+}
+
+// repliesOf returns the replies to AppendEntries that a node has sent so far.
+func (c *cluster) repliesOf(id string) (replies []raft.Message) {
+	for _, m := range c.sent {
+		if m.From == id && m.AppendEntriesReply != nil {
+			replies = append(replies, m)
+		}
+	}
+	return replies
+}
+
+// tick lets time pass on all running nodes, and delivers all messages after each tick.
+func (c *cluster) tick(ticks int) {
+	c.t.Helper()
+	for range ticks {
+		for _, n := range c.running() {
+			n.Tick()
+		}
+		c.deliverAll()
+	}
+}
+
+// heartbeats lets n heartbeat intervals pass.
+func (c *cluster) heartbeats(n int) {
+	c.t.Helper()
+	c.tick(n * heartbeatTicks)
+}
+
+// campaign lets a node try to become the leader, and reports whether it has won.
+func (c *cluster) campaign(id string) bool {
+	c.t.Helper()
+	for range 3 { // a node that was away learns the current term from its first attempt
+		c.nodes[id].Campaign()
+		c.deliverAll()
+		if c.nodes[id].Status().Role == raft.Leader {
+			return true
+		}
+	}
+	return false
+}
+
+// makeLeader makes a node the leader, and returns it.
+func (c *cluster) makeLeader(id string) *node {
+	c.t.Helper()
+	if !c.campaign(id) {
+		c.given(rule.New(c.t, "a candidate wins if it reaches a majority whose logs aren't more up-to-date (§5.2)")).
+			Fatalf("%s isn't the leader after three calls of Campaign; it must win", id)
+	}
+	return c.nodes[id]
+}
+
+// propose gives a node a command, and delivers all messages.
+func (c *cluster) propose(id, text string) raft.Entry {
+	c.t.Helper()
+	e := c.nodes[id].propose(text)
+	c.deliverAll()
+	return e
+}
+
+// awaitApplied lets time pass until each running node has exactly these commands in its log, and has applied them.
+func (c *cluster) awaitApplied(must rule.T, want string) {
+	must.Helper()
+	const patience = 200 // heartbeats: a leader may go back by one entry in each
+
+	lags := func(n *node) bool { return commands(n.Entries(0)) != want || commands(n.applied) != want }
+	for i := 0; i < patience && slices.ContainsFunc(c.running(), lags); i++ {
+		c.heartbeats(1)
+	}
+	c.requireApplied(must, want)
+}
+
+// requireApplied requires that each running node has exactly these commands in its log, and has applied them.
+func (c *cluster) requireApplied(must rule.T, want string) {
+	must.Helper()
+	must = c.given(must)
+	for _, n := range c.running() {
+		if got := commands(n.Entries(0)); got != want {
+			must.Fatalf("in the end, %s's log has the commands [%s]; it must have [%s]", n.options.ID, got, want)
+		}
+	}
+	for _, n := range c.running() {
+		if got := commands(n.applied); got != want {
+			must.Fatalf("in the end, %s has returned the commands [%s] in Ready.Committed; it must return [%s]",
+				n.options.ID, got, want)
+		}
+	}
+}
+
+// given adds the grid of all logs to the situation.
+func (c *cluster) given(must rule.T) rule.T {
+	for _, id := range c.ids {
+		if c.down[id] {
+			must = must.Given(id, "%v, down", c.nodes[id])
+		} else {
+			must = must.Given(id, "%v", c.nodes[id])
+		}
+	}
+	return must
+}
+
+// checkSafety checks Election Safety, Log Matching and State Machine Safety (Figure 3).
+func (c *cluster) checkSafety() {
+	c.t.Helper()
+	broken := func(text string) rule.T { return c.given(rule.New(c.t, text)) }
+
+	leaders := map[raft.Term]string{}
+	logs := map[string][]raft.Entry{}
+	for i, a := range c.ids {
+		if s := c.nodes[a].Status(); s.Role == raft.Leader {
+			if b := leaders[s.Term]; b != "" {
+				broken("a term has at most one leader (§5.2)").Fatalf("%s and %s both lead term %d", b, a, s.Term)
+			}
+			leaders[s.Term] = a
+		}
+
+		applied := c.nodes[a].applied
+		for before, e := range applied {
+			if e.Index != raft.Index(before+1) {
+				broken("Ready.Committed has each entry once, in order, and the no-ops too (Figure 2, all servers)").
+					Fatalf("%s has returned %v; the next must have index %d, but is %v", a, applied[:before], before+1, e)
+			}
+		}
+
+		logs[a] = c.nodes[a].Entries(0)
+		for _, b := range c.ids[:i] {
+			same := min(len(logs[a]), len(logs[b]))
+			for same > 0 && logs[a][same-1].Term != logs[b][same-1].Term {
+				same--
+			}
+			if !slices.EqualFunc(logs[a][:same], logs[b][:same], sameEntry) {
+				broken("two logs with the same term at an index are equal up to there (§5.3)").
+					Fatalf("up to index %d, %s has %v [%s], but %s has %v [%s]", same,
+						a, logs[a][:same], commands(logs[a][:same]), b, logs[b][:same], commands(logs[b][:same]))
+			}
+
+			others := c.nodes[b].applied
+			both := min(len(applied), len(others))
+			if !slices.EqualFunc(applied[:both], others[:both], sameEntry) {
+				broken("all nodes apply the same entry at an index (§5.4.3)").
+					Fatalf("%s has applied %v [%s], but %s has applied %v [%s]",
+						a, applied, commands(applied), b, others, commands(others))
+			}
+		}
+	}
+}

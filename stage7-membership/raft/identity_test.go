@@ -1,0 +1,174 @@
+package raft_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// In these tests, n3#new has the name of n3, and another disk.
+
+// within returns a drop function that lets only these nodes talk to each other.
+func within(ids ...string) func(raft.Message) bool {
+	return func(m raft.Message) bool { return !slices.Contains(ids, m.From) || !slices.Contains(ids, m.To) }
+}
+
+// loseDisk stops a node for good, and starts its successor.
+func (c *cluster) loseDisk(id string) {
+	c.stop(id)
+	c.startEmpty(id + "#new")
+}
+
+// waitForLeader lets time pass until a running node leads. The clocks tick in turn, so no vote is split.
+func (c *cluster) waitForLeader() string {
+	c.t.Helper()
+	for range 200 {
+		for _, n := range c.running() {
+			n.Tick()
+			c.deliverAll()
+			if n.Status().Role == raft.Leader {
+				return n.options.ID
+			}
+		}
+	}
+
+	c.given(rule.New(c.t, "a majority of the voters elects a leader (§5.2)")).Fatalf("there's none after 200 ticks")
+	return raft.None
+}
+
+func TestFounding_NeedsFounderUntilSecondNodeHasEntry(t *testing.T) {
+	const most = 25
+	restarts := 0
+	for messages := range most {
+		must := rule.New(t, "a new cluster survives its founder once a second node has the first entry").
+			Given("n1", "fails after %d messages", messages)
+		c := foundCluster(t, 5)
+		c.drop = func(raft.Message) bool {
+			messages--
+			return messages < 0
+		}
+		c.deliverAll()
+		c.stop("n1")
+		c.drop = nil
+		if len(c.nodes["n2"].disk.log) == 0 {
+			c.restart("n1")
+			restarts++
+		}
+
+		c.waitForLeader()
+		c.heartbeats(1)
+		c.requireVoters(must, "n1 n2 n3 n4 n5")
+	}
+	if restarts == most {
+		t.Fatalf("n2 never got entry 1 within %d messages, so the cluster never went on without its founder", most)
+	}
+}
+
+// n5 commits in a later term than n2's, and loses its disk. If its successor could acknowledge in its place, n2 would
+// have a majority for another entry at the same index.
+func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
+	must := rule.New(t, "a node with a new disk doesn't count in place of the old one")
+	c := foundCluster(t, 5)
+	c.heartbeats(1)
+	c.drop = func(m raft.Message) bool { return m.AppendEntries != nil }
+	old := c.makeLeader("n2")
+	c.drop = within("n1", "n4", "n5")
+	rule.Equal(must, "the last entry that n5 has applied", "3@4", lastEntry(c.makeLeader("n5").applied).String())
+
+	c.loseDisk("n5")
+	c.drop = within("n2", "n3")
+	c.heartbeats(3)
+	success := raft.AppendEntriesReply{Success: true, Index: 3}
+	c.deliverAgain([]raft.Message{{From: "n5#new", To: "n2", Term: 3, AppendEntriesReply: &success}})
+
+	must = c.given(must)
+	old.requireRole(must, raft.Leader, 3)
+	rule.Equal(must, "n3's last entry", "3@3", lastEntry(c.nodes["n3"].disk.log).String())
+	if commit := old.Status().CommitIndex; commit >= 3 {
+		must.Fatalf("n2's commitIndex is %d; it must not commit 3@3, where n5 has applied 3@4", commit)
+	}
+}
+
+func TestLostDisk_SuccessorDoesNotVote(t *testing.T) {
+	must := rule.New(t, "a node with a new disk has no vote, because the old one may have voted in this term")
+	c := foundCluster(t, 3)
+	c.loseDisk("n3")
+	request := requestVote("n1", 2, "1")
+	request.To = "n3"
+	if sent := c.nodes["n3#new"].step(request); len(sent) > 0 {
+		must.Fatalf("n3#new sent %s; it must ignore a request to n3", describe(sent))
+	}
+
+	c.nodes["n1"].step(voteReply("n3#new", 2, grant))
+	c.nodes["n1"].requireRole(must, raft.Candidate, 2)
+}
+
+// While a successor catches up, it passes configurations in which the leader's name stands for another disk.
+func TestNameReuse_AllDisksReplacedInTurn(t *testing.T) {
+	must := rule.New(t, "a cluster keeps its log while each node gets a new disk, one after the other")
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.propose("n1", "a")
+
+	now := "n1 n2 n3"
+	for _, id := range []string{"n3", "n2", "n1"} {
+		c.loseDisk(id)
+		now = strings.Replace(now, id, id+"#new", 1)
+		c.changeMembers(c.waitForLeader(), now)
+		c.requireVoters(must, now)
+	}
+	c.requireApplied(must, "a")
+}
+
+func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
+	must := rule.New(t, "a node follows a leader whose name stands for another disk in its snapshot").
+		Given("n2#new", "has the snapshot 5@2, with the voters n1 n2 n3").
+		Given("from n1#new", "the committed entry 6@3")
+	n := newNode(t, "n2#new", 3, disk{hard: raft.HardState{Term: 3}, snapshot: snapshotAt(5, 2)})
+	m := appendEntries("n1#new", 3, 5, 2, "3", 6)
+	m.To = "n2#new"
+
+	n.step(m)
+	requireEntries(must, "Ready.Committed", entriesAfter(5, "3"), n.applied)
+}
+
+// Only the new n2 can win, and it needs the vote of n5, which knows only the old one.
+func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
+	must := rule.New(t, "a voter grants its vote to a successor that it hasn't heard of (D§4.1)")
+	c := foundCluster(t, 5)
+	c.deliverAll()
+	c.stop("n5")
+	c.loseDisk("n2")
+	c.changeMembers("n1", "n1 n2#new n3 n4 n5")
+	c.stop("n4")
+	c.propose("n1", "a")
+
+	c.stop("n1", "n3")
+	c.restart("n4", "n5")
+	rule.Equal(must, "the next leader", "n2#new", c.waitForLeader())
+}
+
+// The removed n3 still runs, and its successor starts late.
+func TestNameReuse_RemovedNodeIsNotPromoted(t *testing.T) {
+	must := rule.New(t, "a learner is promoted for its own replies, and not for those of its predecessor")
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.changeMembers("n1", "n1 n2")
+	c.startEmpty("n3#new")
+	c.stop("n3#new")
+	c.changeMembers("n1", "n1 n2 n3#new")
+
+	leader := c.nodes["n1"]
+	success := appendReply("n3", 2, true)
+	success.AppendEntriesReply.Index = leader.Status().LastIndex
+	c.deliverAgain([]raft.Message{success})
+	c.heartbeats(1)
+	rule.Equal(must, "n1's configuration", "members n1 n2, learners n3#new", leader.config().String())
+
+	c.resume("n3#new")
+	c.heartbeats(6)
+	c.requireVoters(must, "n1 n2 n3#new")
+}
