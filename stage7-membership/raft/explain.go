@@ -81,10 +81,16 @@ func (reply *AppendEntriesReply) describe() string {
 }
 
 func (v *RequestVote) describe() string {
+	question := "for a vote"
 	if v.PreVote {
-		return fmt.Sprintf("asks whether it would get a vote, log=%d@%d", v.LastLogIndex, v.LastLogTerm)
+		question = "whether it would get a vote"
 	}
-	return fmt.Sprintf("asks for a vote, log=%d@%d", v.LastLogIndex, v.LastLogTerm)
+
+	text := fmt.Sprintf("asks %s, log=%d@%d", question, v.LastLogIndex, v.LastLogTerm)
+	if v.Force {
+		text += ", forced"
+	}
+	return text
 }
 
 func (reply *RequestVoteReply) describe() string {
