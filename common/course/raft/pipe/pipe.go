@@ -59,12 +59,12 @@ func New(o Options, hard HardState, entries []Entry) *Raft {
 	r.node, forget = r.program.nodes.add()
 	runtime.AddCleanup(r, r.program.nodes.drop, r.node)
 
-	r.call("new", newArguments(r.options, hard, entries, forget), nil)
+	r.callWithRandom("new", newArguments(r.options, hard, entries, forget))
 	return r
 }
 
-func (r *Raft) Tick()              { r.call("tick", nil, nil) }
-func (r *Raft) Campaign()          { r.call("campaign", nil, nil) }
+func (r *Raft) Tick()              { r.callWithRandom("tick", nil) }
+func (r *Raft) Campaign()          { r.callWithRandom("campaign", nil) }
 func (r *Raft) Status() Status     { return r.status }
 func (r *Raft) AckedRound() uint64 { return r.ackedRound }
 
@@ -72,7 +72,7 @@ func (r *Raft) Step(m Message) {
 	if m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0 {
 		r.tail = nil
 	}
-	r.call("step", fields{{"message", messageFields(m)}}, nil)
+	r.callWithRandom("step", fields{{"message", messageFields(m)}})
 }
 
 func (r *Raft) Propose(command json.RawMessage) (index Index, term Term, err error) {
@@ -122,12 +122,18 @@ func (r *Raft) Entries(after Index) []Entry {
 	return slices.Clone(r.tail.entries)
 }
 
+// callWithRandom makes a call that may restart the election timer.
+func (r *Raft) callWithRandom(name string, arguments fields) {
+	random := fields{{"random", r.options.Random(r.options.ElectionTicks)}}
+	r.call(name, append(random, arguments...), nil)
+}
+
 // call makes a call that may change the node. If its answer has more than the status, result reads that.
 func (r *Raft) call(name string, arguments fields, result func(answer *object)) {
 	before := r.status
 	r.idle = false
 
-	call := fields{{"call", name}, {"node", r.node}, {"random", r.options.Random(r.options.ElectionTicks)}}
+	call := fields{{"call", name}, {"node", r.node}}
 	r.program.exchange(append(call, arguments...), func(answer *object) {
 		if result != nil {
 			result(answer)

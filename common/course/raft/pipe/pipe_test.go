@@ -206,7 +206,7 @@ func TestAnswer_ProblemIsNamed(t *testing.T) {
 			r := New(options, HardState{}, nil)
 
 			text := panicOf(func() { r.Ready() })
-			require.Contains(t, text, `The call:   {"call":"ready","node":1,"random":7}`)
+			require.Contains(t, text, `The call:   {"call":"ready","node":1}`)
 			require.Contains(t, text, "The answer: "+strings.ReplaceAll(line, "{…}", anyStatus))
 			require.Contains(t, text, want)
 		})

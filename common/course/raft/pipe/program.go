@@ -49,8 +49,10 @@ func (p *program) exchange(call fields, read func(answer *object)) {
 	}
 	line := p.roundTrip(sent)
 
-	var answer map[string]any
-	if err := json.Unmarshal(line, &answer); err != nil || answer == nil {
+	var value any // the library is faster with this than with a map
+	err = json.Unmarshal(line, &value)
+	answer, isObject := value.(map[string]any)
+	if err != nil || !isObject {
 		// The real answer may still come, and would be taken for that of the next call.
 		p.fail(notUnderstood(sent, line, "It isn't a JSON object on one line. Prints belong on standard error."))
 	}

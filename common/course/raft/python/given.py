@@ -197,13 +197,13 @@ class _Nodes:
     def __init__(self, raft_class):
         self.raft_class = raft_class
         self.by_number = {}
-        self.random = 0  # of the current call
+        self.random = 0  # of the latest call that had one
 
     def answer(self, call):
         if call["call"] == "entries":
             return {"entries": self.by_number[call["node"]].entries(call["after"])}
 
-        self.random = call["random"]
+        self.random = call.get("random", self.random)
         if call["call"] == "new":
             self.start(call)
         raft = self.by_number[call["node"]]
