@@ -32,8 +32,8 @@ type reader struct {
 	root, temp string
 }
 
-func newReader(t *testing.T) reader {
-	archive, err := txtar.ParseFile("testdata/workbooks/course.txtar")
+func newReader(t *testing.T, workbook string) reader {
+	archive, err := txtar.ParseFile("testdata/workbooks/" + workbook + ".txtar")
 	require.NoError(t, err)
 	files, err := txtar.FS(archive)
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func add(body string) string {
 
 func TestLearn_AnswersEverySave(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
+	r := newReader(t, "course")
 	_, workbook := r.files()
 	require.NoError(t, os.Mkdir(filepath.Join(r.root, "mine"), 0o755))
 	require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(r.root, "mine/stage0-first")))
@@ -151,6 +151,8 @@ func TestLearn_AnswersEverySave(t *testing.T) {
 		{addDir + "help.go", "package raft\nfunc help(any) int { panic(1) }", addDir + "help.go:2, in help"},
 		{addFile, add("return 0 }\nfunc TestSim_NeverFalls() {"), "The name TestSim_NeverFalls is taken"},
 		{addFile, add("return 0 }\nfunc (*Counter) Add() {"), "already declared at "},
+		{addFile, add("len := 1; return len(nil)"), "Your variable len hides Go's function"},
+		{addFile, add("return 0 }\nfunc (*Counter) n() {"), "The name Counter.n is taken"},
 		{"stage1-second/client/wait.go", "", "STAGE=1"},
 		{addDir + "given.go", "package raft", "no effect"},
 		{addDir + "notes.txt", "an idea", "It isn't tested"},
@@ -163,9 +165,46 @@ func TestLearn_AnswersEverySave(t *testing.T) {
 	}
 }
 
+func TestLearn_AnswersSavesOfProject(t *testing.T) {
+	t.Parallel()
+	const dir = "mine/stage5-election/raft/"
+	r := newReader(t, "project")
+	term := r.learn("raft")
+	term.until(prompt)
+
+	for _, save := range []struct{ file, text, answer string }{
+		{dir + "given.go", "package raft", "no effect"},
+		{dir + "my_test.go", "package raft", "go test ./mine/stage5-election/raft"},
+		{dir + "more.go", "package raft\nvar _ = help", dir + "more.go:2:9: undefined: help"},
+	} {
+		r.save(save.file, save.text)
+		term.until(save.answer)
+	}
+}
+
+func TestLearn_IgnoresWhatProgramWrites(t *testing.T) {
+	t.Parallel()
+	const dir = "mine/stage5-election/raft-shell/"
+	r := newReader(t, "project")
+	r.save(dir+"command", "sh raft.sh")
+	term := r.learn("raft-shell")
+	term.until(prompt)
+
+	r.save(dir+"raft.sh", "mkdir -p target; echo >> target/made.sh; echo >> debug.log")
+	output := term.until("add is solved")
+	r.save(dir+"src/more.sh", "")
+	output += term.until("add is solved")
+	r.save(dir+"notes.txt", "")
+	output += term.until("notes.txt has changed")
+
+	require.Equal(t, 2, strings.Count(output, "Testing add"), output)
+	require.Equal(t, 1, strings.Count(output, "debug.log"), output)
+	require.NotContains(t, output, "made.sh")
+}
+
 func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
+	r := newReader(t, "course")
 	r.save(addFile, add(`fmt.Print("more is ", more); return -more * more`))
 	term := r.learn("Add")
 
@@ -180,7 +219,7 @@ func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
 
 func TestLearn_InterruptEndsTestsButNotCluster(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
+	r := newReader(t, "course")
 	r.save(addFile, add("for more < 7 {}; return 0"))
 	term := r.learn("Add")
 
@@ -213,7 +252,7 @@ func playAtRandom(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 
-	r := newReader(t)
+	r := newReader(t, "course")
 	_, workbook := r.files()
 	saved := map[string]string{}
 	terminals := []terminal{r.learn(), r.learn()}
