@@ -182,6 +182,7 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 var (
 	redeclared    = regexp.MustCompile(`(?m)^.*: (\w+) redeclared in this block\n\t.*`)
 	notCallable   = regexp.MustCompile(`(?m)^.*: invalid operation: cannot call (\w+) \(variable.*`)
+	logPrint      = regexp.MustCompile(`(?m)^.*: log\.Print\w* undefined.*`)
 	tooMany       = regexp.MustCompile(`(?m)^.*: too many errors$`)
 	compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
 )
@@ -207,6 +208,9 @@ func (b *Build) explainErrors(errs string) string {
 	}
 	if match := notCallable.FindStringSubmatch(errs); match != nil && isBuiltIn(match[1]) {
 		return fmt.Sprintf("%s\nYour variable %s hides Go's function of that name, so rename it.", match[0], match[1])
+	}
+	if match := logPrint.FindString(errs); match != "" {
+		return match + "\nHere, log is your own name, and not the package. To print, use fmt.Printf."
 	}
 
 	errs = tooMany.ReplaceAllString(errs, "Fix these first. Then the compiler shows the others.")

@@ -1,0 +1,123 @@
+package learn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"raftworkbook/common/internal/exercise"
+	"strings"
+	"time"
+)
+
+// build puts the reader's core into the stage. The caller closes the result.
+func (p *project) build() (*exercise.Build, error) {
+	c, err := exercise.ReadCore(p.abs(""))
+	if err != nil {
+		return nil, err
+	}
+	return p.NewBuild(c)
+}
+
+func (p *project) test(ctx context.Context) error {
+	current := p.Steps[p.index]
+	p.begin("\nTesting %s at %s", current.Name, time.Now().Format(time.TimeOnly))
+	b, err := p.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	if err := p.judge(ctx, b, current, p.beginPart); err != nil {
+		return p.explain(err)
+	}
+	p.print(b.Printed())
+
+	if p.index > 0 {
+		p.say("This step passes. Wait for the earlier ones:")
+	}
+	for i, earlier := range p.Steps[:p.index] {
+		p.beginPart(fmt.Sprintf("step %d, %s", i+1, earlier.Name))
+		if err := p.judge(ctx, b, earlier, func(string) {}); err != nil {
+			return p.explain(err)
+		}
+	}
+
+	if p.index+1 == len(p.Steps) {
+		p.say("✓ All %d steps are solved. You've written Raft. Type r to run it live.", len(p.Steps))
+	} else {
+		p.say("✓ %s is solved. Type n to go on.", current.Name)
+	}
+	return nil
+}
+
+// judge tests a step, and saves the verdict.
+func (p *project) judge(ctx context.Context, b *exercise.Build, s exercise.Step, begin func(part string)) error {
+	err := b.TestStepInParts(ctx, s, begin)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	p.report(p.update(func(saved *progress) {
+		if saved.Verdicts == nil {
+			saved.Verdicts = map[string]bool{}
+		}
+		saved.Verdicts[s.Name] = err == nil
+	}))
+	return err
+}
+
+// explain shows a failed test, and what the reader can do next. It returns any other error.
+func (p *project) explain(err error) error {
+	failure, failed := errors.AsType[exercise.Failure](err)
+	if !failed {
+		return err
+	}
+	if failure.Recording == nil {
+		p.say("%v\n\nType h for a hint.", err)
+		return nil
+	}
+
+	p.say("%v\n\nTo replay it, with any prints that you add, save or type t.", err)
+	return p.keepRecording(p.directory, failure)
+}
+
+func (p *project) record(ctx context.Context) error {
+	b, err := p.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	// The last step has only the real server, so it takes the simulator of the one before.
+	var simulation exercise.Step
+	for _, s := range p.Steps[:p.index+1] {
+		if len(s.Simulation().Tests) > 0 {
+			simulation = s.Simulation()
+		}
+	}
+
+	p.begin("\nPlaying random runs of a cluster, until one goes wrong")
+	return p.showRecording(p.directory, b.TestStep(ctx, simulation))
+}
+
+func (p *project) runCluster(ctx context.Context) error {
+	b, err := p.build()
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	verdicts := p.progress().Verdicts
+	var missing []string
+	for _, s := range p.Steps {
+		if !verdicts[s.Name] {
+			missing = append(missing, s.Name)
+		}
+	}
+	if len(missing) > 0 {
+		p.say("\n%s", wrap("These steps aren't solved yet: "+strings.Join(missing, ", ")+". The server counts on "+
+			"all of them, so commands may time out, and nodes may stop. With the first step, status and kill show "+
+			"elections."))
+	}
+	return p.runLab(ctx, b, p.Stage)
+}

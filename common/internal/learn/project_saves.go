@@ -1,0 +1,59 @@
+package learn
+
+import (
+	"errors"
+	"path"
+	"raftworkbook/common/internal/exercise"
+	"raftworkbook/common/internal/stages"
+	"strings"
+)
+
+func (p *project) dirs() []string {
+	return []string{p.dir}
+}
+
+func (p *project) isBuilt(file string) bool {
+	name, isInFolder := strings.CutPrefix(file, p.dir+"/")
+	if !isInFolder {
+		inStage, isInStage := strings.CutPrefix(file, p.Stage.Name+"/")
+		isReplaced := path.Dir(inStage) == "raft" && stages.IsCode(inStage)
+		return isInStage && !isReplaced
+	}
+	return name == exercise.CommandFile || exercise.IsSource(name, p.isProgram())
+}
+
+func (p *project) isProgram() bool {
+	_, ok := p.files[path.Join(p.dir, exercise.CommandFile)]
+	return ok
+}
+
+func (p *project) whyNotTested(file string) string {
+	name, isInFolder := strings.CutPrefix(file, p.dir+"/")
+	switch {
+	case !isInFolder:
+		return "It isn't tested, because the project has only what's in " + p.dir
+	case p.isProgram() && p.answered[file]: // such as a log, which the program writes in each test
+		return ""
+	case p.isProgram():
+		p.answered[file] = true
+		return "It doesn't look like source code, so its changes start no test. Type t if they should."
+	case name == givenFile:
+		return onlyACopy
+	case strings.HasSuffix(name, "_test.go"):
+		return "Your own tests aren't part of the steps. To run them:\n\ngo test ./" + path.Dir(file)
+	}
+	return "It isn't tested. The project has only the Go files directly in " + p.dir
+}
+
+func (p *project) reload() error {
+	updated, err := exercise.LoadProject(p.workbook)
+	if err != nil {
+		return err
+	}
+	if len(updated.Steps) != len(p.Steps) {
+		return errors.New(`the project has other steps now; your files stay, so type q and run "make learn" again`)
+	}
+
+	p.Project = updated
+	return nil
+}
