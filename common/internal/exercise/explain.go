@@ -114,8 +114,8 @@ func (b *Build) explainCrash(test, reason, stack string) string {
 	switch {
 	case hangs:
 		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
-	case b.hasProgram(): // the pipe's panic says it all, and the calls aren't the reader's
-		return fmt.Sprintf("✗ %s\n\n  %s", strings.TrimSpace(indent(strings.TrimLeft(reason, "✗ \n"))), test)
+	case strings.HasPrefix(reason, "✗"): // the pipe's panic says it all, and the calls aren't the reader's
+		return fmt.Sprintf("%s\n\n  %s", harmless(reason), test)
 	}
 	return fmt.Sprintf("✗ %s panics\n%s", test, indent(reason+b.calls(stack)))
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/player"
 )
 
 // gradeRecording is where Grade keeps the run that it tells, from the workbook's root.
@@ -84,5 +85,5 @@ func (p Project) keepRecording(err error) string {
 	if err := stages.WriteFile(filepath.Join(root(p.Stage), gradeRecording), failure.Recording); err != nil {
 		return "\n\n" + err.Error()
 	}
-	return "\n\nTo replay that run, grade the folder again. To watch it, open " + gradeRecording
+	return "\n\nTo replay it: grade the folder again.\nTo watch it: " + player.Opener() + " " + gradeRecording
 }

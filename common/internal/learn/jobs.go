@@ -10,6 +10,7 @@ import (
 
 	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/player"
 )
 
 func (l *lesson) test(ctx context.Context) error {
@@ -156,7 +157,7 @@ func (s *session) keepRecording(d directory, failure exercise.Failure) error {
 		return err
 	}
 
-	s.say("To watch that run, open %s", path.Join(d.dir, recordingFile))
+	s.say("To watch it: %s %s", player.Opener(), path.Join(d.dir, recordingFile))
 	return nil
 }
 

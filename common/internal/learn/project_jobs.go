@@ -77,7 +77,7 @@ func (p *project) explain(err error) error {
 		return nil
 	}
 
-	p.say("%v\n\nTo replay it, with any prints that you add, save or type t.", err)
+	p.say("%v\n\nTo replay it: type t, or add prints and save.", err)
 	return p.keepRecording(p.directory, failure)
 }
 
