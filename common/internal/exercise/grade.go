@@ -7,8 +7,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/web/player"
 )
 
 // gradeRecording is where Grade keeps the run that it tells, from the workbook's root.
@@ -19,7 +21,8 @@ const gradeRecording = ".watch/grade.html"
 func (p Project) Grade(ctx context.Context, out io.Writer, dir string) error {
 	c, err := ReadCore(dir)
 	if errors.Is(err, os.ErrNotExist) && c.Dir == "" {
-		return fmt.Errorf("there is no folder %s; choose one with DIR=, or begin with: make learn EX=raft", dir)
+		return fmt.Errorf("there is no folder %s; choose one with DIR=, or begin with: make learn EX=raft",
+			strings.TrimPrefix(dir, root(p.Stage)+"/"))
 	}
 	if err != nil {
 		return err
@@ -82,5 +85,5 @@ func (p Project) keepRecording(err error) string {
 	if err := stages.WriteFile(filepath.Join(root(p.Stage), gradeRecording), failure.Recording); err != nil {
 		return "\n\n" + err.Error()
 	}
-	return "\n\nTo replay that run, grade the folder again. To watch it, open " + gradeRecording
+	return "\n\nTo replay it: grade the folder again.\nTo watch it: " + player.Opener() + " " + gradeRecording
 }
