@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -123,7 +124,9 @@ func (c *client) explainFailure() {
 
 	text := "✗ The promise: " + c.promise + "."
 	if c.request != "" {
-		text += "\n  The last request:  " + shorten(c.request) + "\n  The last response: " + shorten(c.response)
+		indent := strings.NewReplacer("\n", "\n                     ").Replace
+		text += "\n  The last request:  " + indent(shorten(c.request))
+		text += "\n  The last response: " + indent(shorten(c.response))
 	}
 	fmt.Fprintln(c.t.Output(), text)
 }

@@ -95,6 +95,8 @@ func findNode(t *testing.T, l *lab.Lab, role string) (node lab.Node) {
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for began := time.Now(); !holds(); time.Sleep(pause) {
-		require.Less(t, time.Since(began), patience, "waited in vain until %s", what)
+		if time.Since(began) > patience {
+			t.Fatalf("waited %v in vain until %s", patience, what)
+		}
 	}
 }

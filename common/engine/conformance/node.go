@@ -41,7 +41,8 @@ func statusDescribesNode(c *client) {
 	keys := len(c.do(wire.Request{Op: api.List}).Keys)
 
 	c.awaitStatus(`"node" is the node's name`, func(n lab.Node, s api.NodeStatus) bool { return s.Node == n.ID })
-	c.awaitStatus(`"keys" counts the keys`, func(_ lab.Node, s api.NodeStatus) bool { return s.Keys == keys })
+	c.awaitStatus(fmt.Sprintf(`"keys" counts the keys, of which list finds %d`, keys),
+		func(_ lab.Node, s api.NodeStatus) bool { return s.Keys == keys })
 	c.awaitStatus(`"peers" counts the connected nodes`, func(_ lab.Node, s api.NodeStatus) bool { return s.Peers == 2 })
 
 	c.awaitStatus(`all nodes name the "leader", and have its "term"`, func(n lab.Node, _ api.NodeStatus) bool {
