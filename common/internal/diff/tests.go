@@ -90,10 +90,11 @@ func (s *Step) addTests(earlier, later map[string][]byte) {
 
 // partOf returns the part that adds the most lines to what a test is named after, or nil if no part adds any. For
 // TestCommit_NeedsMajority in raft/log_test.go, that's the first of these that changes: the file raft/commit.go, a
-// function or type commit or handleCommit in raft/log.go, all of raft/log.go.
+// function or type commit or handleCommit in raft/log.go, all of raft/log.go. The same goes for
+// raft/log_internal_test.go.
 func (s *Step) partOf(t test) *Part {
 	dir, topic := path.Dir(t.file), topicOf(t.name)
-	tested := strings.TrimSuffix(t.file, "_test.go") + ".go"
+	tested := strings.TrimSuffix(strings.TrimSuffix(t.file, "_test.go"), "_internal") + ".go"
 	if name := path.Base(tested); name == "main.go" || name == "node.go" {
 		return nil // these files put the parts together
 	}
