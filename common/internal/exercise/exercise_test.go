@@ -3,6 +3,7 @@ package exercise
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -35,8 +36,12 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 
 // explained returns what a reader sees for the output of a test program.
 func explained(text string) string {
-	b := newBuild(stages.Stage{Name: "stage0-a", Dir: "/my book/stage0-a"})
-	b.mine = []readerFile{{path: "/my book/mine/stage0-a/add/add.go"}}
+	return explainedIn("/my book", text)
+}
+
+func explainedIn(root, text string) string {
+	b := newBuild(stages.Stage{Name: "stage0-a", Dir: filepath.Join(root, "stage0-a")})
+	b.mine = []readerFile{{path: root + "/mine/stage0-a/add/add.go"}}
 
 	out := &output{}
 	fmt.Fprint(out, text)
@@ -67,6 +72,30 @@ func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
     --- FAIL: TestSum/other (0.00s)
 panic: deadlock
 `))
+}
+
+func TestExplain_ShowsCodeOfBareAssertion(t *testing.T) {
+	root := t.TempDir()
+	src := []byte("package kv\n\trequire.True(t, sum > 0)\n")
+	require.NoError(t, stages.WriteTree(root, map[string][]byte{"stage0-a/kv/sum_test.go": src}))
+
+	const want = "✗ TestSum fails at this check\n    require.True(t, sum > 0)\n  Should be true\n\n" +
+		"  TestSum\n  stage0-a/kv/sum_test.go:2"
+	require.Equal(t, want, explainedIn(root, `--- FAIL: TestSum (0.00s)
+    sum_test.go:2:
+        	Error Trace:	sum_test.go:2
+        	Error:      	Should be true
+        	Test:       	TestSum
+`))
+}
+
+func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {
+	const golden = "✗ wrong\n\n  TestGolden/split\n  stage0-a/kv/testdata/split.trace"
+	require.Equal(t, golden, explained(`--- FAIL: TestGolden/split (0.00s)
+    golden.go:47: testdata/split.trace:
+        ✗ wrong
+`))
+	require.Equal(t, "✗ wrong\n\n  TestScenes", explained("--- FAIL: TestScenes (0.00s)\n    labtest.go:85: wrong\n"))
 }
 
 func TestExplain_FindsTheLoopOfAHang(t *testing.T) {

@@ -3,11 +3,14 @@ package exercise
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/internal/stages"
 )
 
 var (
@@ -17,6 +20,8 @@ var (
 	crash       = regexp.MustCompile(`(?m)^(?:panic|fatal error): (.*(?:\n\t.*)*)\n((?s:.*))`)
 	crashNoise  = regexp.MustCompile(`(?s) \[recovered.*|\n\trunning tests:.*`)
 	hangingTest = regexp.MustCompile(`running tests:(?:\n\t\t(\S+).*)+`)
+
+	traceName = regexp.MustCompile(`^testdata/\S+\.trace:`) // the place repeats it
 
 	// stageOnly matches advice that doesn't hold for an attempt: the page is temporary, and go test runs the solution.
 	stageOnly = regexp.MustCompile(`(?m)^.*(\.html$|go test |-update\b).*\n`)
@@ -86,10 +91,16 @@ func firstFailure(report string) (test string, messages []message) {
 }
 
 func (m message) isAssertion() bool {
-	return strings.HasPrefix(m.text, "\n✗") || strings.HasPrefix(m.text, "\n\tError Trace:")
+	return strings.HasPrefix(m.text, "\n✗") || m.isBare()
+}
+
+// isBare reports whether the message is from one of testify's assertions, without a rule.
+func (m message) isBare() bool {
+	return strings.HasPrefix(m.text, "\n\tError Trace:")
 }
 
 func (b *Build) explainMessage(pkg, test string, m message) string {
+	m.text = traceName.ReplaceAllString(m.text, "")
 	text := strings.TrimSpace(stageOnly.ReplaceAllString(rule.Plain(m.text)+"\n", ""))
 	if !strings.HasPrefix(text, "✗") {
 		text = "✗ " + strings.TrimSpace(indent(text))
@@ -97,15 +108,40 @@ func (b *Build) explainMessage(pkg, test string, m message) string {
 	if isStory := strings.Contains(m.text, "To replay it:"); isStory { // all of it matters, and its test says nothing
 		return harmless(text)
 	}
-	return fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(text)), test, b.realPlace(pkg, m.place))
+
+	place := b.realPlace(pkg, test, m.place)
+	if code := b.codeAt(place); code != "" && m.isBare() {
+		text = fmt.Sprintf("✗ %s fails at this check\n    %s\n  %s", test, code, strings.TrimPrefix(text, "✗ "))
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(text)), test, place))
 }
 
-// realPlace returns the path from the workbook's root for a place in a test, such as "log_test.go:12".
-func (b *Build) realPlace(pkg, place string) string {
-	if strings.HasPrefix(place, stepTests+":") {
+// realPlace returns the path from the workbook's root for a place in a test, such as "log_test.go:12". For a golden
+// trace it's the script, and for a place in a helper's package it's "".
+func (b *Build) realPlace(pkg, test, place string) string {
+	script, isGolden := strings.CutPrefix(test, "TestGolden/")
+	switch {
+	case isGolden:
+		return path.Join(b.stage.Name, pkg, "testdata", script+".trace")
+	case strings.HasPrefix(place, stepTests+":"):
 		return path.Join(ProjectDir, place)
+	case strings.Contains(place, "_test.go:"):
+		return path.Join(b.stage.Name, pkg, place)
 	}
-	return path.Join(b.stage.Name, pkg, place)
+	return ""
+}
+
+// codeAt returns the line at a result of realPlace, or "".
+func (b *Build) codeAt(place string) string {
+	file, number, _ := strings.Cut(place, ":")
+	src, _ := stages.ReadFile(filepath.Join(root(b.stage), file))
+	lines := strings.Split(string(src), "\n")
+
+	n, err := strconv.Atoi(number)
+	if err != nil || n > len(lines) {
+		return ""
+	}
+	return strings.TrimSpace(lines[n-1])
 }
 
 func (b *Build) explainCrash(test, reason, stack string) string {
