@@ -124,7 +124,7 @@ func shorten(line []byte) string {
 // excerpt keeps both ends of a long trace, because some languages begin with the cause, and others end with it.
 func excerpt(trace string) string {
 	const each = 12
-	lines := strings.Split(strings.TrimSpace(trace), "\n")
+	lines := strings.Split(strings.Trim(trace, "\n"), "\n")
 	if left := len(lines) - 2*each; left > 1 {
 		gap := fmt.Sprintf("\n… %d more lines …\n", left)
 		return strings.Join(lines[:each], "\n") + gap + strings.Join(lines[each+left:], "\n")

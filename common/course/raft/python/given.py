@@ -189,6 +189,8 @@ def serve(raft_class):
             answer = encode(nodes.answer(json.loads(line.decode())))
         except Exception as error:
             answer = encode({"crash": _describe(error)})
+        except KeyboardInterrupt as error:  # the answer took too long, so show where it is stuck
+            sys.exit(_describe(error))
         _answers.write(answer.encode() + b"\n")
         _answers.flush()
 
