@@ -58,7 +58,7 @@ func TestCluster_IsolatedLeaderContinues(t *testing.T) {
 func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
 	for arrive := range 12 {
 		must := rule.New(t, "a leader tries again until its entries arrive, whichever messages got lost (§5.3)").
-			Given("network", "delivers %d AppendEntries and replies, loses all until the last command, and heals", arrive)
+			Given("network", "delivers %d AppendEntries and replies, and loses the rest until it heals", arrive)
 		c := newCluster(t, emptyLogs(3))
 		c.drop = func(m raft.Message) bool {
 			arrive--
@@ -199,7 +199,7 @@ func TestCluster_CatchesUpWithoutHeartbeatPerEntry(t *testing.T) {
 
 	c.heartbeats(10)
 	if last := c.nodes["n3"].Status().LastIndex; last < missing {
-		must.Fatalf("n3 has %d entries; it must have all. Try again at once after a rejection, or go back further", last)
+		must.Fatalf("n3 has %d entries; it must have all. After a rejection, retry at once, or go back further", last)
 	}
 }
 

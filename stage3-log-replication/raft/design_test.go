@@ -16,7 +16,7 @@ func TestCluster_FindsConflictInFewRejections(t *testing.T) {
 	most := map[string]int{"c": 0, "d": 0, "equal logs": 0, "alternating terms": 3}
 	for _, tt := range conflicts {
 		t.Run(tt.name, func(t *testing.T) {
-			must := rule.New(t, "a conflict takes at most one rejection for each pair of terms, however long it is (§5.3)").
+			must := rule.New(t, "a conflict of any length takes at most one rejection for each pair of terms (§5.3)").
 				Given("n2 at first", "%s", terms(logOf(tt.follower)))
 			c := newCluster(t, []string{tt.leader, tt.follower, tt.leader})
 			c.makeLeader("n1")
@@ -71,7 +71,7 @@ func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	}
 
 	c.heartbeats(1)
-	rule.Equal(must, "after a heartbeat, the number of entries that n3 has applied", missing+1, len(c.nodes["n3"].applied))
+	rule.Equal(must, "after a heartbeat, n3's AppliedIndex", missing+1, c.nodes["n3"].Status().AppliedIndex)
 }
 
 func TestCluster_SendsEachCommandOnce(t *testing.T) {

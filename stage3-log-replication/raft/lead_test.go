@@ -9,7 +9,8 @@ import (
 
 func TestLead_EachTermHasOneOwner(t *testing.T) {
 	for size := 1; size <= 7; size++ {
-		must := rule.New(t, "each term belongs to exactly one node, so no term has two leaders").Given("nodes", "%d", size)
+		must := rule.New(t, "each term belongs to exactly one node, so no term has two leaders").
+			Given("nodes", "%d", size)
 		owner := map[raft.Term]string{}
 		for _, id := range nodeIDs(size) {
 			n := newNode(t, id, size, disk{})
@@ -40,7 +41,8 @@ func TestLead_TakesNextOwnTerm(t *testing.T) {
 		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // led the last term before a restart
 		{"n1", 3, 4}, {"n1", 5, 7}, {"n2", 6, 8}, {"n3", 4, 6},
 	} {
-		must := rule.New(t, "of three nodes, n1 leads the terms 1, 4, 7 and so on").Given(tt.id, "starts in term %d", tt.has)
+		must := rule.New(t, "of three nodes, n1 leads the terms 1, 4, 7 and so on").
+			Given(tt.id, "starts in term %d", tt.has)
 		n := newNode(t, tt.id, 3, disk{hard: raft.HardState{Term: tt.has}})
 		n.requireRole(must, raft.Follower, tt.has)
 

@@ -47,7 +47,7 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 		{"1 2 2", appendEntries("n2", 4, 0, 0, "1 2 3 3", 1), "1 2 3 3"},
 	} {
 		n := newFollower(t, 4, tt.log)
-		must := rule.New(t, "a follower has new entries saved, also those that replace others, before it replies (§5.3)")
+		must := rule.New(t, "a follower saves new entries before it replies, also if they replace others (§5.3)")
 		must = givenAppend(must, n, tt.m)
 		n.onReady = func(rd raft.Ready) {
 			if len(rd.Messages) > 0 {

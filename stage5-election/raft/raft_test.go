@@ -77,7 +77,7 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, role := range roles {
-				must := rule.New(t, "a request or reply of a newer term makes any node a follower in that term (§5.1)").
+				must := rule.New(t, "a request or reply of a newer term makes any node a follower in it (§5.1)").
 					Given("n1", "%v in term 4", role).
 					Given("from n3", "%v", tt.m)
 				n := newInRole(t, role, "")

@@ -8,8 +8,8 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
-// What the rules leave open: the hints, the reply to an older term, and which entries are saved. The follower is in term
-// 4, and its first entry is committed.
+// What the rules leave open: the hints, the reply to an older term, and which entries are saved. The follower is in
+// term 4, and its first entry is committed.
 func TestAppendEntries_ExactReady(t *testing.T) {
 	const (
 		older     = "a message of an older term gets a zero AppendEntriesReply (step 1, §5.1)"
@@ -48,7 +48,8 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 		{"conflict", saved, []Term{1, 2, 2, 3, 3}, 4, appendEntries(1, 1, entries(2, 2, 2, 4, 4, 4), 1),
 			ok(6, entries(4, 4, 4, 4)...)},
 
-		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2), Ready{}},
+		{"conflict with committed entry", committed, []Term{1, 2}, 4, appendEntries(0, 0, entries(1, 3, 4), 2),
+			Ready{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newFollower(4, entries(1, tt.log...)...)

@@ -110,7 +110,7 @@ func TestCampaign_IgnoredByLeader(t *testing.T) {
 }
 
 func TestElectionTimeout_StartsElection(t *testing.T) {
-	must := rule.New(t, "a follower that hears from no leader campaigns for the next term (Figure 2, followers, rule 2)").
+	must := rule.New(t, "a follower that hears from no leader starts an election (Figure 2, followers, rule 2)").
 		Given("n1", "follower in term 4, one of three nodes").
 		Given("ElectionTicks", "%d", electionTicks)
 	n := newFollower(t, 4, "", timed)
@@ -262,7 +262,7 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 				if role == raft.Leader {
 					n.propose("a")
 					tt.want = reject
-					tt.rule = "a deposed leader's own entries make its log more up-to-date than any with an older last term"
+					tt.rule = "a deposed leader's entries make its log more up-to-date than any of an older term"
 				}
 				must := rule.New(t, tt.rule+" (§5.4.1)").
 					Given("voter", "%s", terms(n.Entries(0))).
@@ -576,7 +576,8 @@ func TestElectionTimer_CandidateThatCannotWinDoesNotBlockOthers(t *testing.T) {
 	c.stop("n1")
 
 	c.tick(2 * latest)
-	rule.Equal(c.given(must), fmt.Sprintf("after %d ticks, n2's role", 2*latest), raft.Leader, c.nodes["n2"].Status().Role)
+	must = c.given(must.Given("then", "%d ticks pass", 2*latest))
+	rule.Equal(must, "n2's role", raft.Leader, c.nodes["n2"].Status().Role)
 }
 
 // Elections in a cluster.
@@ -641,7 +642,7 @@ func TestElection_WinnersLogIsUpToDateWithMajority(t *testing.T) {
 		for _, id := range []string{"n2", "n3", "n4", "n5"} {
 			c := newCluster(t, tt.logs)
 			c.stop("n1")
-			must := c.given(rule.New(t, "a candidate wins if its log is as up-to-date as those of a majority (§5.4.1)"))
+			must := c.given(rule.New(t, "a candidate wins if its log is as up-to-date as a majority's (§5.4.1)"))
 
 			switch won, mustWin := c.campaign(id), strings.Contains(tt.wins, id); {
 			case won && !mustWin:

@@ -108,7 +108,8 @@ func appendEntries(from string, term raft.Term, prev raft.Index, prevTerm raft.T
 }
 
 func appendReply(from string, term raft.Term, success bool) raft.Message {
-	return raft.Message{From: from, To: "n1", Term: term, AppendEntriesReply: &raft.AppendEntriesReply{Success: success}}
+	reply := raft.AppendEntriesReply{Success: success}
+	return raft.Message{From: from, To: "n1", Term: term, AppendEntriesReply: &reply}
 }
 
 // requestVote returns the request of a candidate with this log.
@@ -599,7 +600,7 @@ func (c *cluster) checkSafety() {
 		for before, e := range applied {
 			if e.Index != raft.Index(before+1) {
 				broken("Ready.Committed has each entry once, in order, and the no-ops too (Figure 2, all servers)").
-					Fatalf("%s has returned %v; the next must have index %d, but is %v", a, applied[:before], before+1, e)
+					Fatalf("%s has returned %v and then %v; that must have index %d", a, applied[:before], e, before+1)
 			}
 		}
 

@@ -98,8 +98,10 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		{"4 new entries", missing, "1", appendEntries("n2", 4, 1, 1, "4 4", 1), accepted, "1 4 4", 1},
 		{"4 no new entries", missing, "1 2 2", appendEntries("n2", 4, 1, 1, "2 2", 1), accepted, "1 2 2", 1},
 		{"4 some new entries", missing, "1 2 2", appendEntries("n2", 4, 0, 0, "1 2 2 4", 1), accepted, "1 2 2 4", 1},
-		{"4 entries beyond message stay", late, "1 2 2 4", appendEntries("n2", 4, 1, 1, "2", 1), accepted, "1 2 2 4", 1},
-		{"4 entries beyond heartbeat stay", late, "1 2 2 4", appendEntries("n2", 4, 1, 1, "", 1), accepted, "1 2 2 4", 1},
+		{"4 entries beyond message stay", late, "1 2 2 4", appendEntries("n2", 4, 1, 1, "2", 1),
+			accepted, "1 2 2 4", 1},
+		{"4 entries beyond heartbeat stay", late, "1 2 2 4", appendEntries("n2", 4, 1, 1, "", 1),
+			accepted, "1 2 2 4", 1},
 	} {
 		t.Run(tt.name, tt.run)
 	}
@@ -122,13 +124,16 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 		{"2 newer term", check, "1 1 3 3", appendEntries("n2", 4, 4, 2, "", 4), rejected, "1 1 3 3", 1},
 		{"2 heartbeat after other term", heartbeat, "1 2 2", appendEntries("n2", 4, 3, 3, "", 3), rejected, "1 2 2", 1},
 
-		{"3 conflict deletes the rest", conflict, "1 2 2 2 2", appendEntries("n2", 4, 1, 1, "3", 1), accepted, "1 3", 1},
+		{"3 conflict deletes the rest", conflict, "1 2 2 2 2", appendEntries("n2", 4, 1, 1, "3", 1),
+			accepted, "1 3", 1},
 		{"3 older entry replaces newer", conflict, "1 3 3", appendEntries("n2", 4, 1, 1, "2", 1), accepted, "1 2", 1},
 		{"3 entries before conflict stay", conflict, "1 2 2 3 3", appendEntries("n2", 4, 1, 1, "2 2 4 4 4", 1),
 			accepted, "1 2 2 4 4 4", 1},
 
-		{"5 no commit beyond heartbeat", covered, "1 2 3 3", appendEntries("n2", 4, 2, 2, "", 4), accepted, "1 2 3 3", 2},
-		{"5 no commit beyond message", covered, "1 2 3 3", appendEntries("n2", 4, 1, 1, "2", 4), accepted, "1 2 3 3", 2},
+		{"5 no commit beyond heartbeat", covered, "1 2 3 3", appendEntries("n2", 4, 2, 2, "", 4),
+			accepted, "1 2 3 3", 2},
+		{"5 no commit beyond message", covered, "1 2 3 3", appendEntries("n2", 4, 1, 1, "2", 4),
+			accepted, "1 2 3 3", 2},
 	} {
 		t.Run(tt.name, tt.run)
 	}
@@ -245,7 +250,7 @@ func TestHeartbeat_SentAtOnceByNewLeader(t *testing.T) {
 }
 
 func TestHeartbeat_SentWhenIdle(t *testing.T) {
-	must := rule.New(t, "an idle leader sends a heartbeat to each follower in each interval (Figure 2, leaders, rule 1)").
+	must := rule.New(t, "an idle leader sends each follower a heartbeat per interval (Figure 2, leaders, rule 1)").
 		Given("HeartbeatTicks", "%d", heartbeatTicks)
 	c, _ := newClusterWithLeader(t, 3)
 	requireHeartbeats(must, c)
@@ -314,6 +319,22 @@ func TestLeader_SendsNothingInNextLeadersTerm(t *testing.T) {
 }
 
 // What a leader sends.
+
+func TestReplicate_StartsAtEndOfLog(t *testing.T) {
+	const log = "1 1 1 1 1 1 1 1"
+	must := rule.New(t, "a new leader guesses that the other logs are equal to its own (Figure 2, state on leaders)").
+		Given("all logs", log).
+		Given("then", "n1 becomes the leader")
+	c := newCluster(t, []string{log, log, log})
+	c.makeLeader("n1")
+	c.heartbeats(2)
+
+	for _, a := range appendsTo("n2", c.sent) {
+		if len(a.Entries) > 0 && a.PrevLogIndex == 0 {
+			must.Fatalf("n1 sent n2 the entries %v; nextIndex must start at the end of the log", a.Entries)
+		}
+	}
+}
 
 func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
 	must := rule.New(t, "entries leave at once, or with the reply to those before them, but never wait for a tick").
@@ -450,7 +471,7 @@ func TestCommit_LateReplyTakesNothingBack(t *testing.T) {
 }
 
 func TestCommit_CountsNothingFromEarlierTerm(t *testing.T) {
-	must := rule.New(t, "a leader starts each term without knowing what its followers have (Figure 2, state on leaders)").
+	must := rule.New(t, "a leader starts each term without knowing what its followers have (Figure 2, state)").
 		Given("term 1", "n1 leads, and only n2 acknowledges its entries").
 		Given("then", "n3 leads, and replaces them on n1").
 		Given("then", "n1 leads again, and only n3 gets its new entry")

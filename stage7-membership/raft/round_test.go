@@ -130,7 +130,7 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 			if round := n.AckedRound(); round > 0 && ofMajority > term {
 				checked++
 				if newer := known[fmt.Sprint(term, round)]; newer > term {
-					c.given(must).Fatalf("%s's AckedRound is %d; it must be lower, because a majority was in term %d by then",
+					c.given(must).Fatalf("%s's AckedRound is %d; it must be lower: a majority was in term %d by then",
 						n.options.ID, round, newer)
 				}
 			}

@@ -54,7 +54,7 @@ func TestNew_StartsFromSnapshot(t *testing.T) {
 		"log with older base":      append([]raft.Entry{{Index: 2, Term: 1}}, entriesAfter(2, "1 2 3")...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			must := rule.New(t, "what a snapshot covers is committed and applied, and the log goes on from there (§7)").
+			must := rule.New(t, "what a snapshot covers is committed and applied, and the log follows it (§7)").
 				Given("New", "gets the snapshot 3@1, and the log %v", log)
 			n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, log: log, snapshot: snapshotAt(3, 1)})
 			n.handleReady()
@@ -65,7 +65,8 @@ func TestNew_StartsFromSnapshot(t *testing.T) {
 			}, n.Status())
 
 			n.step(appendEntries("n2", 4, 5, 3, "", 4))
-			requireEntries(must.Given("then", "entry 4 is committed"), "Ready.Committed", entriesAfter(3, "2"), n.applied)
+			must = must.Given("then", "entry 4 is committed")
+			requireEntries(must, "Ready.Committed", entriesAfter(3, "2"), n.applied)
 		})
 	}
 }
