@@ -82,6 +82,9 @@ bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the
 exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass
 	@$(workbook) exercises $(only)
 
+mistakes: ## [NAME=mistake] ## check that the project's steps catch typical mistakes, and the bugs in stage 5's raft
+	@$(workbook) mistakes $(call flag,name,NAME)
+
 race: ## [STAGE=n] ## run the tests with the race detector
 	@$(go_test) -race $(packages)
 

@@ -80,6 +80,14 @@ func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workb
 	return exercise.Check(ctx, out, w, selected)
 }
 
+type mistakesCommand struct {
+	Name string `help:"Only this mistake or bug, with the verdict that a reader gets."`
+}
+
+func (c mistakesCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	return exercise.CheckMistakes(ctx, out, w, c.Name)
+}
+
 type matrixCommand struct {
 	Stage  string `xor:"stage" placeholder:"N" help:"Only this stage."`
 	Bin    string `xor:"bin" placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`

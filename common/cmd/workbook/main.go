@@ -31,6 +31,7 @@ type commandLine struct {
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
 	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder."`
 	Exercises  exercisesCommand  `cmd:"" help:"Check that each exercise fails when empty, and that its solutions pass."`
+	Mistakes   mistakesCommand   `cmd:"" help:"Check that the project's steps catch typical mistakes."`
 	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`
 	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`
 	Book       bookCommand       `cmd:"" help:"Check the code, commands, links and names in the chapters."`

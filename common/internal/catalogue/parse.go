@@ -62,6 +62,22 @@ func (c *Catalogue) load(w stages.Workbook, file string) error {
 
 // parse reads the text of a file. Its bugs are in the given stages, unless they end earlier.
 func parse(text string, in Range) (Catalogue, error) {
+	bugs, err := ParseEntries(text, in)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range bugs {
+		bugs[i].inheritEdits()
+		if err := bugs[i].validate(); err != nil {
+			return nil, fmt.Errorf("%s: %w", bugs[i].Name, err)
+		}
+	}
+	return bugs, nil
+}
+
+// ParseEntries reads a text in the catalogue's format. Its entries may lack tests and edits.
+func ParseEntries(text string, in Range) (Catalogue, error) {
 	var bugs Catalogue
 	section := ""
 	for i, line := range strings.Split(text, "\n") {
@@ -81,13 +97,6 @@ func parse(text string, in Range) (Catalogue, error) {
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %q: %w", i+1, line, err)
-		}
-	}
-
-	for i := range bugs {
-		bugs[i].inheritEdits()
-		if err := bugs[i].validate(); err != nil {
-			return nil, fmt.Errorf("%s: %w", bugs[i].Name, err)
 		}
 	}
 	return bugs, nil

@@ -41,7 +41,8 @@ func Problems(w stages.Workbook) ([]string, error) {
 		}
 		p, err := LoadProject(w)
 		if err == nil {
-			err = p.checkNames()
+			_, err = p.trials(w)
+			err = errors.Join(err, p.checkNames())
 		}
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("the project's steps: %v", err))

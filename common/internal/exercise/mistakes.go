@@ -1,0 +1,194 @@
+package exercise
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/mutate"
+	"raftworkbook/common/internal/stages"
+)
+
+const (
+	mistakesFile = "mistakes.txt"
+
+	// allowed is the section of mistakesFile that names bugs of the catalogue which no step may catch.
+	allowed = "allowed"
+)
+
+// A trial is a core with a mistake, and what the steps must say about it.
+type trial struct {
+	name  string
+	build func() (*Build, error)
+	want  string // the first step that fails, or allowed; "" if any may fail
+}
+
+// CheckMistakes proves that the project's steps catch the mistakes of mistakes.txt in the solution, and the bugs of the
+// catalogue in the stage's own core. With a name, it tries only that one, and shows the reader's verdict. It's behind
+// "make mistakes".
+func CheckMistakes(ctx context.Context, out io.Writer, w stages.Workbook, name string) error {
+	p, err := LoadProject(w)
+	if err != nil {
+		return err
+	}
+	trials, err := p.trials(w)
+	if err != nil {
+		return err
+	}
+	if name != "" {
+		trials = slices.DeleteFunc(trials, func(t trial) bool { return t.name != name })
+	}
+	if len(trials) == 0 {
+		return fmt.Errorf("%s is neither in %s nor a bug in the stage's raft", name, path.Join(ProjectDir, mistakesFile))
+	}
+
+	var mu sync.Mutex // guards out and wrong
+	wrong := 0
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for _, t := range trials {
+		group.Go(func() error {
+			c, err := p.firstCatch(ctx, t)
+			if err != nil {
+				return fmt.Errorf("%s: %w", t.name, err)
+			}
+
+			mu.Lock()
+			defer mu.Unlock()
+			line, ok := t.judge(c)
+			fmt.Fprintln(out, line)
+			if c != nil && (name != "" || !ok) {
+				fmt.Fprintln(out, indent(c.Text))
+			}
+			if !ok {
+				wrong++
+			}
+			return nil
+		})
+	}
+
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	if wrong > 0 {
+		return fmt.Errorf("the steps misjudge %d of %d mistakes", wrong, len(trials))
+	}
+	return nil
+}
+
+// A catch is the failure of a step's test.
+type catch struct {
+	Failure
+	step, test string
+}
+
+// firstCatch runs the steps in their order. It returns nil if all pass.
+func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
+	b, err := t.build()
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+
+	for _, s := range p.Steps {
+		for _, test := range s.Tests {
+			err := b.TestStep(ctx, Step{Tests: []Test{test}})
+			if failure, failed := errors.AsType[Failure](err); failed {
+				return &catch{Failure: failure, step: s.Name, test: test.Name}, nil
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return nil, nil
+}
+
+// judge returns a line about the trial, and whether the steps were right. c is nil if all have passed.
+func (t trial) judge(c *catch) (line string, ok bool) {
+	switch {
+	case c == nil && t.want == allowed:
+		return fmt.Sprintf("✓ %s is allowed", t.name), true
+	case c == nil:
+		return fmt.Sprintf("✗ %s passes all steps", t.name), false
+	case t.want == "" || t.want == c.step:
+		return fmt.Sprintf("✓ %s fails step %s: %s", t.name, c.step, c.test), true
+	}
+	return fmt.Sprintf("✗ %s fails step %s: %s, but it's listed under %q", t.name, c.step, c.test, t.want), false
+}
+
+// trials returns the mistakes, and then the bugs. It fails if one doesn't fit the code, and compiles nothing.
+func (p Project) trials(w stages.Workbook) ([]trial, error) {
+	text, err := p.read(mistakesFile)
+	if err != nil {
+		return nil, err
+	}
+	mistakes, err := catalogue.ParseEntries(string(text), catalogue.Range{})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", mistakesFile, err)
+	}
+	bugs, err := catalogue.Load(w)
+	if err != nil {
+		return nil, err
+	}
+	bugs = slices.DeleteFunc(bugs, func(b catalogue.Bug) bool { return !p.isInCore(b) })
+
+	var all []trial
+	want := map[string]string{} // by the names of bugs
+	for _, m := range mistakes {
+		if m.Section == allowed && slices.Contains(bugs.Names(), m.Name) {
+			want[m.Name] = allowed
+			continue
+		}
+
+		c, err := p.solutionWith(m)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %s: %w", mistakesFile, m.Name, err)
+		}
+		all = append(all, trial{name: m.Name, want: m.Section, build: func() (*Build, error) { return p.NewBuild(c) }})
+	}
+
+	for _, b := range bugs {
+		all = append(all, trial{name: b.Name, want: want[b.Name], build: func() (*Build, error) { return p.buildOfBug(b) }})
+	}
+	return all, nil
+}
+
+// isInCore reports whether the stage can have a bug, and all its edits are in package raft.
+func (p Project) isInCore(b catalogue.Bug) bool {
+	elsewhere := func(e catalogue.Edit) bool { return e.Pkg != core }
+	return b.Stages.Has(p.Stage) && !slices.ContainsFunc(b.In(p.Stage).Edits, elsewhere)
+}
+
+// solutionWith returns the solution with a mistake in it.
+func (p Project) solutionWith(mistake catalogue.Bug) (Core, error) {
+	course := stages.Stage{Dir: filepath.Dir(p.abs(""))} // it has a package raft, like a stage
+	m, err := mutate.New(course, mistake.In(course))
+	return Core{Dir: p.abs(""), Files: map[string][]byte{GoSolution: m.Files[path.Join(core, GoSolution)]}}, err
+}
+
+// buildOfBug is buildOfStage with a bug of the catalogue.
+func (p Project) buildOfBug(bug catalogue.Bug) (*Build, error) {
+	m, err := mutate.New(p.Stage, bug.In(p.Stage))
+	if err != nil {
+		return nil, err
+	}
+	b, err := p.buildOfStage()
+	if err != nil {
+		return nil, err
+	}
+
+	for name, src := range m.Files {
+		b.files[path.Join(p.Stage.Name, name)] = src
+	}
+	return b, nil
+}
