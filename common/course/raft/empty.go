@@ -8,7 +8,7 @@ import "encoding/json"
 type Raft struct{}
 
 // New starts a node as a follower. It continues with the state and log from its disk, which are empty for a new node.
-// The entries have the indices 1, 2, 3 and so on. The slice stays the caller's, so copy it.
+// The entries have the indices 1, 2, 3 and so on.
 func New(o Options, hard HardState, entries []Entry) *Raft {
 	return &Raft{}
 }

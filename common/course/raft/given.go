@@ -131,12 +131,12 @@ type AppendEntries struct {
 // AppendEntriesReply is the RPC's result. In the paper it's only the term and success. This one also says which
 // request it replies to, because replies may be lost, duplicated or reordered.
 //
-// The reply to a request of an older term must be AppendEntriesReply{}. It has the receiver's term, so if the sender
-// leads that term by now, it looks like a reply to that leader. With Index and Round 0, it says nothing wrong.
+// Reject a request of an older term with AppendEntriesReply{}. The reply has the receiver's term, so if the sender leads
+// that term by now, it looks like a reply to that leader. With Index and Round 0, it says nothing wrong.
 type AppendEntriesReply struct {
 	Success bool `json:"success"`
 	// Index is the last index that the request covered, PrevLogIndex+len(Entries), even if the log is longer. In a
-	// rejection, it's the request's PrevLogIndex.
+	// rejection, only your own code reads it. The request's PrevLogIndex is a good choice, and traces call it that.
 	Index Index `json:"index"`
 	// HintIndex and HintTerm can tell the leader where to retry after a rejection (the end of §5.3). Only your own code
 	// reads them, so you choose what they mean.
@@ -162,7 +162,7 @@ type RequestVoteReply struct {
 // A Ready says what the node's event loop must do. It handles the fields in this order, and finishes each before the
 // next. It changes none of them, and is done with them before it calls Raft again.
 type Ready struct {
-	// HardState must be saved, with fsync. It's nil if unchanged since the last Ready, or since New.
+	// HardState must be saved, with fsync. Leave it nil if nothing has changed.
 	HardState *HardState
 	// Entries must be saved, with fsync. They replace all saved entries from the first one's index on, so they reach to
 	// the end of the log.
