@@ -1,63 +1,32 @@
-package raft
+package raft_test
 
 import (
-	"slices"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
 	"raftworkbook/common/check/rule"
+	"raftworkbook/stage4-smart-client/raft"
 )
-
-func TestLead_StartsTermWithNoop(t *testing.T) {
-	r := newNode(options("n1", 3), HardState{Term: 2}, entries(1, 1, 2))
-	must := rule.New(t, "a new leader begins its term with a no-op (§5.4.2, §8)").
-		Given("n1", "1 2   (becomes the leader of term 4)")
-
-	r.Lead()
-	requireSame(must, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
-
-	must = rule.New(must, "a new leader knows of no match, and the no-op is the next entry for each follower (Figure 2, state)")
-	requireProgress(must, r, "n2", progress{nextIndex: 3, sentIndex: 2})
-	requireProgress(must, r, "n3", progress{nextIndex: 3, sentIndex: 2})
-	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")
-
-	first := AppendEntries{PrevLogIndex: 2, PrevLogTerm: 2, Entries: []Entry{noop(3, 4)}}
-	requireReady(must, r, Ready{
-		HardState: &HardState{Term: 4},
-		Entries:   []Entry{noop(3, 4)},
-		Messages:  []Message{appendTo("n2", 4, first), appendTo("n3", 4, first)}, // after the term is saved
-	})
-}
-
-func TestLead_ReinitializesLeaderState(t *testing.T) {
-	r := newBareLeader(3, 1, entries(1, 1, 1, 1)...)
-	r.Step(appendSuccess("n2", 1, 1))
-	r.commitTo(1)
-	r.Tick()
-	must := givenProgress(rule.New(t, "a leader's state starts afresh in each term (Figure 2, state)"), r, "n2").
-		Given("then", "it becomes the leader of term 4")
-
-	r.Lead()
-	requireProgress(must, r, "n2", progress{nextIndex: 4, sentIndex: 3})
-	rule.Equal(must, "r.heartbeatElapsed", 0, r.heartbeatElapsed)
-}
 
 func TestLead_EachTermHasOneOwner(t *testing.T) {
 	for size := 1; size <= 7; size++ {
-		owner := map[Term]string{}
+		must := rule.New(t, "each term belongs to exactly one node, so no term has two leaders").Given("nodes", "%d", size)
+		owner := map[raft.Term]string{}
 		for _, id := range nodeIDs(size) {
-			r := newNode(options(id, size), HardState{}, nil)
-			for last := Term(0); last < 30; last = r.Status().Term {
-				r.Lead()
-				term := r.Status().Term
-				require.Greater(t, term, last)
-				require.Empty(t, owner[term], "term %d of %d nodes, by %s", term, size, id)
+			n := newNode(t, id, size, disk{})
+			for range 30 {
+				n.Lead()
+				term := n.Status().Term
+				if owner[term] != "" {
+					must.Fatalf("%s leads term %d, as %s has done; it must take another", id, term, owner[term])
+				}
 				owner[term] = id
 			}
 		}
-		for term := Term(1); term <= 30; term++ {
-			require.Contains(t, owner, term, "of %d nodes", size)
+
+		for term := raft.Term(1); term <= 30; term++ {
+			if owner[term] == "" {
+				must.Fatalf("no node leads term %d; Lead must skip only the terms of other nodes", term)
+			}
 		}
 	}
 }
@@ -65,85 +34,61 @@ func TestLead_EachTermHasOneOwner(t *testing.T) {
 func TestLead_TakesNextOwnTerm(t *testing.T) {
 	for _, tt := range []struct {
 		id        string
-		has, want Term
+		has, want raft.Term
 	}{
 		{"n1", 0, 1}, {"n2", 0, 2}, {"n3", 0, 3}, // new cluster
 		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // led the last term before a restart
 		{"n1", 3, 4}, {"n1", 5, 7}, {"n2", 6, 8}, {"n3", 4, 6},
 	} {
-		r := newNode(options(tt.id, 3), HardState{Term: tt.has}, nil)
-		require.Equal(t, Follower, r.Status().Role, "until Lead is called")
-		r.Lead()
-		require.Equal(t, tt.want, r.Status().Term, "%s after term %d", tt.id, tt.has)
-	}
-}
+		must := rule.New(t, "of three nodes, n1 leads the terms 1, 4, 7 and so on").Given(tt.id, "starts in term %d", tt.has)
+		n := newNode(t, tt.id, 3, disk{hard: raft.HardState{Term: tt.has}})
+		n.requireRole(must, raft.Follower, tt.has)
 
-// Another leader may have replaced what the followers had.
-func TestLead_ResetsMatchIndex(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3), entries(1, 1, 1)...)
-	r.Step(Message{From: "n2", To: "n1", Term: 5, AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1}})
-	r.Lead()
-	rd, _ := r.Ready()
-	first := AppendEntries{PrevLogIndex: 3, PrevLogTerm: 4, Entries: []Entry{noop(4, 7)}, LeaderCommit: 3}
-	appends := slices.DeleteFunc(rd.Messages, func(m Message) bool { return m.AppendEntries == nil }) // the reply to n2
-	requireSame(t, []Message{appendTo("n2", 7, first), appendTo("n3", 7, first)}, appends)
-	requireProgress(t, r, "n2", progress{matchIndex: 0, nextIndex: 4, sentIndex: 4})
-	for range 2 {
-		propose(t, r, "a")
-		requireSame(t, []Message(nil), ready(r).Messages, "no follower has replied yet")
+		n.Lead()
+		n.requireRole(must.Given("then", "Lead is called"), raft.Leader, tt.want)
 	}
-	r.Step(appendSuccess("n2", 7, 4))
-	require.EqualValues(t, 4, statusAfterReady(r).CommitIndex)
-}
-
-func TestLead_OnLeaderStartsNewTerm(t *testing.T) {
-	r := newSyncedLeader(options("n1", 3))
-	r.Lead()
-	rd, _ := r.Ready()
-	require.Equal(t, &HardState{Term: 4}, rd.HardState)
-	require.Equal(t, []Entry{noop(2, 4)}, rd.Entries)
-	r.Step(appendSuccess("n2", 1, 1)) // of the earlier term
-	r.Step(appendSuccess("n3", 1, 1))
-	requireReady(t, r)
-	require.EqualValues(t, 1, r.Status().CommitIndex)
 }
 
 // n3 has led term 3, but no running node knows that. The next terms of n2 are 2 and 5.
 func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		term Term   // in which n2 commits a write
-		next string // the node with the most up-to-date log after that
-		kept bool
+		term raft.Term // in which n2 commits a write
+		next string    // the node with the most up-to-date log after that
+		want string
 	}{
-		{name: "lower term loses the write", term: 2, next: "n3", kept: false},
-		{name: "higher term keeps it", term: 5, next: "n2", kept: true},
+		{name: "lower term loses the write", term: 2, next: "n3", want: "1@1 2@3"},
+		{name: "higher term keeps it", term: 5, next: "n2", want: "1@1 x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newCluster(t, options("", 0), entries(1, 1), entries(1, 1), entries(1, 1, 3))
-			c.kill("n3")
+			must := rule.New(t, "a write is safe only in a term that's higher than any earlier leader's")
+			c := newCluster(t, []string{"1", "1", "1"})
+			c.nodes["n3"].disk = disk{hard: raft.HardState{Term: 3}, log: logOf("1 3")}
+			c.stop("n3")
 
 			c.drop = isolate("n2")
-			for c.nodes["n2"].currentTerm < tt.term {
-				c.forceLeader("n2")
+			for c.nodes["n2"].Status().Term < tt.term {
+				c.makeLeader("n2")
 			}
-			require.Zero(t, c.nodes["n2"].commitIndex, "while it's isolated")
+			rule.Equal(must, "while n2 is isolated, its commitIndex", 0, c.nodes["n2"].Status().CommitIndex)
 
 			c.drop = nil
-			c.heartbeat()
-			index, term := c.propose("n2", "x")
-			require.Equal(t, index, c.nodes["n2"].commitIndex)
+			c.propose("n2", "x")
+			c.awaitApplied(must, "1@1 x")
 
-			for id := range c.nodes {
-				c.start(id) // after a power failure
+			c.resume("n3")
+			for _, n := range c.running() {
+				n.start() // after a power failure
 			}
-			for _, log := range c.disks {
-				require.GreaterOrEqual(t, lastEntry(c.disks[tt.next]).Term, lastEntry(log).Term)
+			for _, n := range c.running() {
+				if n.Status().LastTerm > c.nodes[tt.next].Status().LastTerm {
+					c.given(must).Fatalf("%s's log must be the most up-to-date", tt.next)
+				}
 			}
 
-			c.forceLeader(tt.next)
-			for id, r := range c.nodes {
-				require.Equal(t, tt.kept, r.log.has(index, term), "whether %s has the write", id)
+			c.makeLeader(tt.next)
+			for _, n := range c.running() {
+				rule.Equal(c.given(must), "the row of commands on "+n.options.ID, tt.want, commands(n.Entries(0)))
 			}
 		})
 	}

@@ -49,8 +49,10 @@ func (p *program) exchange(call fields, read func(answer *object)) {
 	}
 	line := p.roundTrip(sent)
 
-	var answer map[string]any
-	if err := json.Unmarshal(line, &answer); err != nil || answer == nil {
+	var value any // the library is faster with this than with a map
+	err = json.Unmarshal(line, &value)
+	answer, isObject := value.(map[string]any)
+	if err != nil || !isObject {
 		// The real answer may still come, and would be taken for that of the next call.
 		p.fail(notUnderstood(sent, line, "It isn't a JSON object on one line. Prints belong on standard error."))
 	}
@@ -122,7 +124,7 @@ func shorten(line []byte) string {
 // excerpt keeps both ends of a long trace, because some languages begin with the cause, and others end with it.
 func excerpt(trace string) string {
 	const each = 12
-	lines := strings.Split(strings.TrimSpace(trace), "\n")
+	lines := strings.Split(strings.Trim(trace, "\n"), "\n")
 	if left := len(lines) - 2*each; left > 1 {
 		gap := fmt.Sprintf("\n… %d more lines …\n", left)
 		return strings.Join(lines[:each], "\n") + gap + strings.Join(lines[each+left:], "\n")
