@@ -104,7 +104,7 @@ class AppendEntries:
 class AppendEntriesReply:
     """The RPC's result. Unlike the paper's, it says which request it replies to, because replies may be reordered.
 
-    The reply to a request of an older term must be AppendEntriesReply(). It has the receiver's term, so if the sender
+    Reject a request of an older term with AppendEntriesReply(). The reply has the receiver's term, so if the sender
     leads that term by now, it looks like a reply to that leader. With index and round 0, it says nothing wrong.
     """
 
@@ -137,7 +137,7 @@ class RequestVoteReply:
 class Ready:
     """What the node's event loop must do. It handles the fields in this order, and finishes each before the next."""
 
-    # Must be saved. It's None if unchanged since the last Ready, or since the start.
+    # Must be saved. Leave it None if nothing has changed.
     hard_state: HardState | None = None
     # Must be saved. They replace all saved entries from the first one's index on, so they reach to the end of the log.
     entries: list[Entry] = field(default_factory=list)
