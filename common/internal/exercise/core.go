@@ -47,7 +47,7 @@ var (
 		`lisp|lua|mjs|ml|nim|php|pl|py|rb|rkt|rs|scala|scm|sh|swift|ts|zig)$`)
 
 	// notSources matches the directories of compilers and package managers, and that of "make learn" for old files.
-	notSources = regexp.MustCompile(`^(bin|build|deps|dist|dist-newstyle|earlier|env|obj|out|target|venv|zig-out)$`)
+	notSources = regexp.MustCompile(`^(build|deps|dist|dist-newstyle|earlier|env|obj|out|target|venv|zig-out)$`)
 )
 
 // IsOutputDir reports whether a directory of this name in a folder holds nothing that a reader edits.
