@@ -29,8 +29,8 @@ const (
 // A directory is where the reader works, such as mine/stage3-log-replication/advanceCommit.
 //
 // Its methods are all the code that writes below mine. They follow one rule: a source file is created only where none
-// exists, and it's never changed or deleted, only moved. So there's no moment at which a kill, a second run or an editor
-// could make it lose anything.
+// exists, and it's never changed or deleted, only moved. So there's no moment at which a kill, a second run or an
+// editor could make it lose anything.
 type directory struct {
 	root string // of the workbook
 	dir  string // from there

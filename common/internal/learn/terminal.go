@@ -79,25 +79,37 @@ func (s *screen) dot() {
 	}
 }
 
-// wrap breaks a text into lines that fit a terminal. It keeps the empty lines between paragraphs.
+// wrap breaks a text into lines that fit a terminal. It keeps the empty lines between paragraphs, and the items of
+// lists, which begin with "- ".
 func wrap(text string) string {
 	paragraphs := strings.Split(text, "\n\n")
 	for i, paragraph := range paragraphs {
-		paragraphs[i] = wrapParagraph(paragraph)
+		items := strings.Split(strings.ReplaceAll(paragraph, "\n- ", "\n\n- "), "\n\n")
+		for j, item := range items {
+			items[j] = wrapItem(item)
+		}
+		paragraphs[i] = strings.Join(items, "\n")
 	}
 	return strings.Join(paragraphs, "\n\n")
 }
 
-func wrapParagraph(paragraph string) string {
+func wrapItem(text string) string {
 	const width = 80
 
+	margin := ""
+	if strings.HasPrefix(text, "- ") {
+		margin = "  "
+	}
+
 	var lines []string
-	for _, word := range strings.Fields(paragraph) {
-		last := len(lines) - 1
-		if last >= 0 && len(lines[last])+len(word) < width {
-			lines[last] += " " + word
-		} else {
+	for _, word := range strings.Fields(text) {
+		switch last := len(lines) - 1; {
+		case last < 0:
 			lines = append(lines, word)
+		case len(lines[last])+len(word) < width:
+			lines[last] += " " + word
+		default:
+			lines = append(lines, margin+word)
 		}
 	}
 	return strings.Join(lines, "\n")
