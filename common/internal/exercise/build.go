@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
@@ -66,7 +67,7 @@ func (b *Build) goFiles(pkg string) (map[string][]byte, error) {
 	}
 
 	files := map[string][]byte{}
-	for _, name := range names {
+	for _, name := range slices.DeleteFunc(names, source.IsExcluded) {
 		files[path.Join(dir, filepath.Base(name))], err = stages.ReadFile(name)
 		if err != nil {
 			return nil, err

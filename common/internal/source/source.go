@@ -62,7 +62,7 @@ func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 		}
 
 		match := decl.FindIndex(p.Src)
-		if match == nil || isExcluded(file) {
+		if match == nil || IsExcluded(file) {
 			continue
 		}
 
@@ -84,8 +84,8 @@ func declPattern(name string) *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^(?:func|type|var|const) ` + regexp.QuoteMeta(name) + `\b`)
 }
 
-// isExcluded reports whether a build constraint leaves the file out on this machine. A change to it would do nothing.
-func isExcluded(file string) bool {
+// IsExcluded reports whether a build constraint leaves the file out on this machine. A change to it would do nothing.
+func IsExcluded(file string) bool {
 	host := build.Default
 	host.GOOS = runtime.GOOS
 	host.GOARCH = runtime.GOARCH
