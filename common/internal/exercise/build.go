@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
@@ -66,7 +67,7 @@ func (b *Build) goFiles(pkg string) (map[string][]byte, error) {
 	}
 
 	files := map[string][]byte{}
-	for _, name := range names {
+	for _, name := range slices.DeleteFunc(names, source.IsExcluded) {
 		files[path.Join(dir, filepath.Base(name))], err = stages.ReadFile(name)
 		if err != nil {
 			return nil, err
@@ -182,6 +183,7 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 var (
 	redeclared    = regexp.MustCompile(`(?m)^.*: (\w+) redeclared in this block\n\t.*`)
 	notCallable   = regexp.MustCompile(`(?m)^.*: invalid operation: cannot call (\w+) \(variable.*`)
+	logPrint      = regexp.MustCompile(`(?m)^.*: log\.Print\w* undefined.*`)
 	tooMany       = regexp.MustCompile(`(?m)^.*: too many errors$`)
 	compilerNoise = regexp.MustCompile(`(?m)^(#|FAIL).*\n|^\./`)
 )
@@ -207,6 +209,9 @@ func (b *Build) explainErrors(errs string) string {
 	}
 	if match := notCallable.FindStringSubmatch(errs); match != nil && isBuiltIn(match[1]) {
 		return fmt.Sprintf("%s\nYour variable %s hides Go's function of that name, so rename it.", match[0], match[1])
+	}
+	if match := logPrint.FindString(errs); match != "" {
+		return match + "\nHere, log is your own name, and not the package. To print, use fmt.Printf."
 	}
 
 	errs = tooMany.ReplaceAllString(errs, "Fix these first. Then the compiler shows the others.")

@@ -97,20 +97,6 @@ func requireProgress(t testing.TB, r *Raft, id string, want progress) {
 	rule.Equal(t, id+"'s sentIndex", want.sentIndex, p.sentIndex)
 }
 
-// requireKnownLeader requires which leader a node knows of.
-func requireKnownLeader(t testing.TB, r *Raft, want string) {
-	t.Helper()
-	got := r.Status().Leader
-	require.True(t, got == want, "r.leader is %s; it must be %s", nameOrNone(got), nameOrNone(want))
-}
-
-func nameOrNone(id string) string {
-	if id == None {
-		return "None"
-	}
-	return id
-}
-
 // ready returns the next Ready, which may be empty.
 func ready(r *Raft) Ready {
 	rd, _ := r.Ready()
@@ -233,9 +219,12 @@ func requireSame(t testing.TB, want, got any, args ...any) {
 }
 
 // sameness makes nil and empty slices equal. The order of receivers doesn't matter.
+// Rounds don't count, because they have their own tests.
 var sameness = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To }),
+	cmpopts.IgnoreFields(AppendEntries{}, "Round"),
+	cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
 }
 
 // differences describes each field in which two structs differ, and other values as a whole.

@@ -3,9 +3,7 @@ package raft
 import (
 	"encoding/json"
 	"fmt"
-	"math"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -27,18 +25,16 @@ func nodeIDs(n int) (ids []string) {
 // options returns the options of one of n nodes. No test reaches a limit without lowering it first.
 func options(id string, n int) Options {
 	return Options{
-		ID: id, Nodes: nodeIDs(n), HeartbeatTicks: 5, MaxBatch: 1 << 20, MaxInflight: 16,
-		ElectionTicks: 30, Random: func(int) int { return 0 }}
+		ID:             id,
+		Nodes:          nodeIDs(n),
+		HeartbeatTicks: 5,
+		MaxBatch:       1 << 20,
+	}
 }
 
 // newNode returns a node that starts with this on its disk.
 func newNode(o Options, hard HardState, log []Entry) *Raft {
-	return restore(o, hard, Snapshot{}, log)
-}
-
-// restore returns a node that starts with this on its disk.
-func restore(o Options, hard HardState, s Snapshot, log []Entry) *Raft {
-	return New(o, hard, s, log)
+	return New(o, hard, log)
 }
 
 // newFollower returns n2 of three nodes, with this term and log on its disk.
@@ -47,31 +43,12 @@ func newFollower(term Term, log ...Entry) *Raft {
 }
 
 // newLeader returns a node that has just become the leader, and has sent its first entry. No follower has replied.
-// Its term is 1, or if there is a log, that of the last entry plus the number of nodes.
+// If it's n1 of three nodes, its term is 1, 4 or 7: the next after that of its log.
 func newLeader(o Options, log ...Entry) *Raft {
-	hard := HardState{}
-	if len(log) > 0 {
-		hard.Term = lastEntry(log).Term + Term(len(o.Nodes)) - 1
-	}
-	r := newNode(o, hard, log)
-	winElection(r)
+	r := newNode(o, HardState{Term: lastEntry(log).Term}, log)
+	r.Lead()
 	r.Ready()
 	return r
-}
-
-// winElection makes a node a candidate, and lets all others vote for it.
-func winElection(r *Raft) {
-	r.Campaign()
-	r.Ready()
-	for _, id := range r.options.Nodes {
-		if id != r.options.ID {
-			r.Step(voteReply(id, r.options.ID, r.currentTerm, true))
-		}
-	}
-}
-
-func voteReply(by, to string, term Term, granted bool) Message {
-	return Message{From: by, To: to, Term: term, RequestVoteReply: &RequestVoteReply{Granted: granted}}
 }
 
 // newSyncedLeader returns a leader whose followers all have its log. All of it is committed and applied.
@@ -120,30 +97,9 @@ func requireProgress(t testing.TB, r *Raft, id string, want progress) {
 	rule.Equal(t, id+"'s sentIndex", want.sentIndex, p.sentIndex)
 }
 
-// requireKnownLeader requires which leader a node knows of.
-func requireKnownLeader(t testing.TB, r *Raft, want string) {
-	t.Helper()
-	got := r.Status().Leader
-	require.True(t, got == want, "r.leader is %s; it must be %s", nameOrNone(got), nameOrNone(want))
-}
-
-func nameOrNone(id string) string {
-	if id == None {
-		return "None"
-	}
-	return id
-}
-
 // ready returns the next Ready, which may be empty.
 func ready(r *Raft) Ready {
 	rd, _ := r.Ready()
-	return joinMessages(rd)
-}
-
-// joinMessages moves Appends to Messages. When they leave has its own tests.
-func joinMessages(rd Ready) Ready {
-	rd.Messages = slices.Concat(rd.Messages, rd.Appends)
-	rd.Appends = nil
 	return rd
 }
 
@@ -216,11 +172,8 @@ func appendSuccess(by string, term Term, index Index) Message {
 }
 
 // appendRejection returns the rejection of a message whose previous entry was at index.
-// It's never outdated, because its round is after all others.
 func appendRejection(by string, term Term, index, hintIndex Index, hintTerm Term) Message {
-	m := appendReply(by, term, AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm})
-	m.AppendEntriesReply.Round = math.MaxUint64
-	return m
+	return appendReply(by, term, AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm})
 }
 
 // terms formats a log as the row of its terms: "1 1 2".
@@ -246,7 +199,7 @@ func requireReady(t testing.TB, r *Raft, wants ...Ready) {
 		}
 
 		rd, ok := r.Ready()
-		requireSame(t, want, joinMessages(rd), when)
+		requireSame(t, want, rd, when)
 		rule.Equal(t, "Ready's result ok", i < len(wants), ok)
 	}
 }
@@ -266,23 +219,9 @@ func requireSame(t testing.TB, want, got any, args ...any) {
 }
 
 // sameness makes nil and empty slices equal. The order of receivers doesn't matter.
-// Rounds don't count, because they have their own tests.
 var sameness = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.SortSlices(func(a, b Message) bool { return a.To < b.To }),
-	cmpopts.IgnoreFields(AppendEntries{}, "Round"),
-	cmpopts.IgnoreFields(AppendEntriesReply{}, "Round"),
-	cmpopts.IgnoreFields(InstallSnapshot{}, "Round"),
-	cmpopts.IgnoreFields(InstallSnapshotReply{}, "Round"),
-	cmpopts.AcyclicTransformer("reply", withoutFinalOffset),
-}
-
-// withoutFinalOffset clears the offset of a reply that's done, because the leader doesn't look at it.
-func withoutFinalOffset(reply InstallSnapshotReply) InstallSnapshotReply {
-	if reply.Done {
-		reply.Offset = 0
-	}
-	return reply
 }
 
 // differences describes each field in which two structs differ, and other values as a whole.
@@ -337,8 +276,6 @@ func readable(value any) string {
 		return strings.Join(lines, "\n    ")
 	case []Entry, fmt.Stringer:
 		return fmt.Sprint(value)
-	case *Snapshot:
-		return fmt.Sprintf("%v with data %q", value.position(), value.Data)
 	case []byte:
 		return fmt.Sprintf("%q", value)
 	}
