@@ -56,6 +56,10 @@ func (n *node) receiveVoteRequest(m core.Message) {
 		r.why = because("the request is of the old term %d (Figure 2, RequestVote 1)", m.Term)
 	case votedFor != "" && votedFor != m.From:
 		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+	case !upToDate && !n.referee.demands.UpToDate:
+		r.success = true
+		r.optional = true
+		r.why = because("it has voted for no other node in term %d (§5.2)", m.Term)
 	case !upToDate:
 		r.why = because("a log that ends at %v is less up-to-date than its own, which ends at %v (§5.4.1)", theirs, ours)
 	default:
@@ -98,7 +102,7 @@ func (n *node) checkTimeout() {
 	case n.was.Role == core.Leader:
 		n.foul("starts an election although it's the leader; only followers and candidates time out (Figure 4)")
 	case elapsed < n.options.ElectionTicks-1:
-		n.foul("times out %d ticks after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
+		n.foul("times out at tick %d after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
 			elapsed, n.timer.reason, n.options.ElectionTicks)
 	}
 }
@@ -184,14 +188,21 @@ func (n *node) checkKnownLeader() {
 	}
 }
 
-// checkSavedVote checks a term and vote that go to the disk.
-func (n *node) checkSavedVote(b ballot) {
-	changesVote := b.term == n.saved.term && n.saved.votedFor != "" && b.votedFor != n.saved.votedFor
-	if changesVote && n.referee.demands.Saves {
+// checkSave checks the term and vote that go to the disk.
+func (n *node) checkSave(s *core.Save) {
+	changesVote := s.Term == n.saved.term && n.saved.votedFor != "" && s.VotedFor != n.saved.votedFor
+	if changesVote {
 		n.foul("has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term (§5.2)",
-			n.saved.votedFor, b.term, b.votedFor)
+			n.saved.votedFor, s.Term, s.VotedFor)
 	}
-	n.saved = b
+	if s.Term != 0 {
+		n.saved = ballot{term: s.Term, votedFor: s.VotedFor}
+	}
+
+	if last := len(s.Entries) - 1; last >= 0 && s.Entries[last].Term > n.saved.term {
+		n.foul("saves the entry %v, but has saved only term %d; currentTerm is persistent too (Figure 2)",
+			s.Entries[last].Position(), n.saved.term)
+	}
 }
 
 // checkElectionDue checks that a follower or a candidate hasn't left anything undone.

@@ -54,7 +54,11 @@ func (n *node) checkSent(m *core.Message) {
 	}
 
 	isSaved := n.saved.term > m.Term || n.saved == ballot{term: m.Term, votedFor: m.Vote}
-	if m.Vote != "" && !isSaved && n.referee.demands.Saves {
+	switch {
+	case !n.referee.demands.Saves:
+	case m.Term > n.saved.term:
+		n.foul("sends %q, but has saved only term %d; a restart would forget the term (Figure 2)", m.Body, n.saved.term)
+	case m.Vote != "" && !isSaved:
 		n.foul("votes for %s in term %d, but has saved term %d and the vote %q; a restart would forget it (Figure 2)",
 			m.Vote, m.Term, n.saved.term, n.saved.votedFor)
 	}

@@ -21,9 +21,10 @@ import (
 
 // Demands are the checks that can be left out, because a core that's being written needn't pass them yet.
 type Demands struct {
-	Saves  bool // the vote is saved before it's sent
-	Quorum bool // a new leader appends a no-op, and one that gets no replies steps down
-	Rounds bool // AckedRound is true
+	UpToDate bool // a voter compares logs
+	Saves    bool // the term and the vote are saved before they're sent
+	Quorum   bool // a new leader appends a no-op, and one that gets no replies steps down
+	Rounds   bool // AckedRound is true
 
 	// WholeLog compares a follower's whole log after each message, and not only the end that Status shows. That's slow.
 	WholeLog bool
@@ -210,8 +211,8 @@ func (n *node) Ready() (core.Ready, bool) {
 	n.checkTimeout()
 	n.checkCall()
 
-	if rd.Save != nil && rd.Save.Term != 0 {
-		n.checkSavedVote(ballot{term: rd.Save.Term, votedFor: rd.Save.VotedFor})
+	if rd.Save != nil && n.referee.demands.Saves {
+		n.checkSave(rd.Save)
 	}
 	for _, messages := range [][]core.Message{rd.Appends, rd.Messages} {
 		for i := range messages {

@@ -100,8 +100,13 @@ func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 		return
 	}
 
-	demands := referee.Demands{Saves: l.has(Restarts), Quorum: l.has(Quorum), Rounds: a.Elects && l.has(Reads)}
-	demands.WholeLog = wholeLog
+	demands := referee.Demands{
+		UpToDate: l != OneLeader,
+		Saves:    l.has(Restarts),
+		Quorum:   l.has(Quorum),
+		Rounds:   a.Elects && l.has(Reads),
+		WholeLog: wholeLog,
+	}
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
 }
 
@@ -149,8 +154,8 @@ func (c *checker) started(n *node) {
 		c.violated(core.ElectionSafety, "%s is the leader of term %d as soon as it starts", n.id, n.state.Term)
 	}
 	if n.state.AppliedIndex != n.machine.Index {
-		c.violated(core.ApplyOrder, "%s starts with applied index %d, but its %v",
-			n.id, n.state.AppliedIndex, n.snapshot)
+		c.violated(core.ApplyOrder, "%s starts with applied index %d, but its state machine starts at %d",
+			n.id, n.state.AppliedIndex, n.machine.Index)
 	}
 
 	c.compareWithDisk(n)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"strconv"
+	"time"
 
 	"raftworkbook/common/check/core"
 )
@@ -12,7 +13,8 @@ type clients struct {
 	// lastFaulty is how many requests there were when the faults ended. done says that a later one was acknowledged.
 	lastFaulty int
 	done       bool
-	extra      int // commands since done
+	retryAt    time.Duration // of that later request
+	extra      int           // commands since done
 	// served says that a read was served after that.
 	served bool
 	// seen is the highest commit index that any client knows.
@@ -65,7 +67,9 @@ func (s *simulation) sendLastRequest() {
 	// Without a no-op, a leader needs a command of its own term to commit the rest of its log (§5.4.2).
 	needsCommand := !s.level.has(Quorum) && leader.state.LastTerm != leader.state.Term
 	switch {
+	case s.now < s.clients.retryAt:
 	case !s.clients.done:
+		s.clients.retryAt = s.now + 100*time.Millisecond
 		s.sendCommands(leader, 1)
 	case needsCommand && s.clients.extra < maxExtra:
 		s.clients.extra++

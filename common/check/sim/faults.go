@@ -143,13 +143,10 @@ func (s *simulation) resume(n *node) {
 func (s *simulation) heal() {
 	s.healed = true
 	s.healedAt = s.now
-	s.progressAt = s.now
+	s.noteProgress()
 	s.clients.lastFaulty = len(s.clients.requests)
 	s.repair = newRepair(s.nodes)
 	s.note("all", "heal", "")
-	if s.story != nil {
-		s.story.faulty = len(s.story.steps)
-	}
 
 	s.endFaults()
 	s.network = network{}

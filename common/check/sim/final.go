@@ -92,7 +92,7 @@ func (s *simulation) noteRepair(m *core.Message) {
 	try := attempt{to: m.To, prev: m.RPC.Index}
 	if m.RPC.Kind == core.AppendEntries && try.prev <= s.repair.backlog && !s.repair.tried[try] {
 		s.repair.tried[try] = true
-		s.progressAt = s.now
+		s.noteProgress()
 	}
 
 	if s.traced {
@@ -174,24 +174,25 @@ func (s *simulation) checkEnd() {
 func (s *simulation) checkProgress() {
 	c := &s.checker
 	leader := s.operator.leader
+	waited := (s.now - s.progressAt).Round(100 * time.Millisecond)
 	switch {
 	case s.recovered:
 	case s.level == Elections:
-		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", s.patience)
+		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", waited)
 	case !s.clients.done && s.deaf != nil:
 		c.violated(core.Liveness, "nothing new is committed for %v while %s can send but not receive",
-			s.patience, s.deaf.id)
+			waited, s.deaf.id)
 	case !s.clients.done:
-		c.violated(core.Liveness, "nothing new is committed %v after the last fault", s.patience)
+		c.violated(core.Liveness, "nothing new is committed %v after the last fault", waited)
 	case s.owesRead():
-		c.violated(core.Liveness, "no read is served %v after the last fault", s.patience)
+		c.violated(core.Liveness, "no read is served %v after the last fault", waited)
 	case s.laggard() != "":
 		leads := leader.id + " leads"
 		if config := c.latestConfig(leader); config.Voters != nil {
 			leads += fmt.Sprintf(" configuration %q", config)
 		}
 		c.violated(core.Convergence, "%s isn't up to date %v after the last fault; %s",
-			s.laggard(), s.patience, leads)
+			s.laggard(), waited, leads)
 	}
 }
 

@@ -39,6 +39,7 @@ func (c *conditions) limitTo(l Level, r *rand.Rand) {
 		return
 	}
 	c.FaultyEvents = 1500
+	c.DeafLeader = false // it deposes each new leader soon, and a legal repair may take longer than that
 	c.RequestEvery = max(c.RequestEvery, 10*time.Millisecond)
 
 	if l == OneLeader {
@@ -48,9 +49,6 @@ func (c *conditions) limitTo(l Level, r *rand.Rand) {
 	}
 	if !l.has(Restarts) {
 		c.Faults = slices.DeleteFunc(c.Faults, func(kind string) bool { return kind == "crash" || kind == "crash all" })
-	}
-	if !l.has(Quorum) {
-		c.DeafLeader = false
 	}
 }
 

@@ -116,7 +116,7 @@ func TestProgress_IncludesRead(t *testing.T) {
 	s := healthy("n1 n2 n3")
 	s.algorithm.Elects = true
 	s.checkProgress()
-	want := "no read is served 30s after the last fault"
+	want := "no read is served 10s after the last fault"
 	require.Equal(t, []Violation{{Property: core.Liveness, Text: want}}, s.checker.violations)
 }
 
@@ -289,7 +289,7 @@ func TestRecovered_NotDuringMembershipChange(t *testing.T) {
 			n.core.(*toy.Member).Latest = parseConfig(log)
 		}
 		s.checkEnd()
-		want := `Convergence: n1 isn't up to date 30s after the last fault; n1 leads configuration "` + log + `"`
+		want := `Convergence: n1 isn't up to date 10s after the last fault; n1 leads configuration "` + log + `"`
 		require.Equal(t, want, s.checker.violations[0].String())
 	}
 	s := healthy("n1 n2 n3")

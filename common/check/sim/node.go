@@ -197,7 +197,7 @@ func (s *simulation) afterSave(n *node) {
 	for _, e := range n.current.Committed {
 		s.reply(n, e)
 		if len(e.Command) > 0 { // there are only so many of these
-			s.progressAt = s.now
+			s.noteProgress()
 		}
 	}
 

@@ -49,7 +49,7 @@ type row struct {
 func (u setup) play(t story, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
-	s.patience = 8 * time.Second
+	s.patience = patience{time: 8 * time.Second, burst: 2000}
 	s.checker = newChecker(nil, u.unsafe || !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
 	s.checker.callReferee(u.algorithm, u.level, traced)
 

@@ -38,12 +38,12 @@ type simulation struct {
 	clients  clients
 	checker  checker
 
-	// patience is how long a healthy cluster may take to commit something new, and then to bring every node up to date.
-	patience time.Duration
+	patience patience
 
-	// healed says that all faults have ended. The last command was applied at progressAt, if that was later.
+	// healed says that all faults have ended. The last progress was at progressAt, if that was later.
 	healed               bool
 	healedAt, progressAt time.Duration
+	progressEvent        int
 	deaf                 *node // see DeafLeader; nil once it receives again
 	repair               repair
 	// Since stableSince, all nodes have been up to date, in stableTerm.
@@ -89,9 +89,9 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	}
 	s.limitTo(u.level, r)
 
-	s.patience = 30 * time.Second // a member that doesn't exist has to be given up first
+	s.patience = patience{time: 30 * time.Second, burst: 50_000} // a member that doesn't exist has to be given up first
 	if u.unsafe {
-		s.patience = time.Second // the cluster may never recover
+		s.patience.time = time.Second // the cluster may never recover
 	}
 
 	ids := s.Options.Nodes
@@ -169,25 +169,36 @@ func (s *simulation) run() {
 	}
 }
 
-// runEvents runs until a property is violated, the cluster has recovered, or it's healthy and has made no progress for
-// some time. A storm of messages uses that time up early, because it could fill the memory first.
+// runEvents runs until a property is violated, the cluster has recovered, or it's healthy and its time is up.
 func (s *simulation) runEvents() {
-	const eventTime = 200 * time.Microsecond // the largest cluster is idle for longer between two events
-
-	progressAt, progressEvent := s.progressAt, s.events
 	for !s.checker.failed {
-		if s.progressAt != progressAt {
-			progressAt, progressEvent = s.progressAt, s.events
-		}
-		waited := max(s.now-progressAt, time.Duration(s.events-progressEvent)*eventTime)
-
 		s.watchRecovery()
-		timeIsUp := s.healed && waited >= s.patience
-		if s.recovered || timeIsUp {
+		if s.recovered || s.healed && s.isOutOfPatience() {
 			return
 		}
 		s.runNextEvent()
 	}
+}
+
+// A patience is how long a healthy cluster may go without progress: to commit something new, and then to bring every
+// node up to date.
+type patience struct {
+	time time.Duration
+	// burst is how many more events there may be than in an idle cluster. A storm of messages could fill the memory.
+	burst int
+}
+
+func (s *simulation) isOutOfPatience() bool {
+	const eventTime = 250 * time.Microsecond // the largest cluster is idle for longer between two events
+
+	waited := s.now - s.progressAt
+	excess := s.events - s.progressEvent - int(waited/eventTime)
+	return waited >= s.patience.time || excess > s.patience.burst
+}
+
+func (s *simulation) noteProgress() {
+	s.progressAt = s.now
+	s.progressEvent = s.events
 }
 
 // runNextEvent runs one event, and then ends the faults if it's time.

@@ -14,8 +14,6 @@ type story struct {
 	cast    []actor
 	steps   []step
 
-	// faulty is how many steps came before the faults ended.
-	faulty int
 	// calm says that the cluster is left to itself after the steps, without faults, and must recover. Only deaf, if it
 	// isn't "", receives nothing. requests is the number of its first command.
 	calm         bool
@@ -93,19 +91,17 @@ func (o origins) next(step int, m *core.Message) origin {
 func (u setup) writeDown(failed *simulation) story {
 	s := u.newSimulation(failed.seed, false)
 	s.story = &story{options: s.Options, unevenClocks: s.UnevenClocks, origins: map[*core.Message]origin{}}
-	s.run()
-
-	told := *s.story
-	told.origins = nil
-	if s.checker.failure.isStandstill() {
-		told.steps = told.steps[:told.faulty]
-		told.calm = true
-		told.requests = s.clients.lastFaulty
-		if s.deaf != nil {
-			told.deaf = s.deaf.id
+	if failed.checker.failure.isStandstill() {
+		s.patience = patience{} // the story ends with the faults
+		s.story.calm = true
+		s.story.requests = failed.clients.lastFaulty
+		if failed.deaf != nil {
+			s.story.deaf = failed.deaf.id
 		}
 	}
-	return told
+
+	s.run()
+	return *s.story
 }
 
 // A diary adds the steps of one node to a story. All its methods do nothing if it's nil.

@@ -1,0 +1,64 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/internal/toy"
+)
+
+// firstFailure returns the first run that fails.
+func firstFailure(t *testing.T, u setup) *simulation {
+	for seed := range uint64(200) {
+		if s := u.simulate(seed, false); s.checker.failed {
+			return s
+		}
+	}
+	require.Fail(t, "no seed fails")
+	return nil
+}
+
+func TestShrink_NoStepOrNodeCanBeLeftOut(t *testing.T) {
+	for _, u := range []setup{
+		safe(toy.Algorithm("applies twice")),
+		safe(toy.Algorithm("decreases the commit index")),
+		safe(toy.Algorithm("restarts without its last entry")),
+		safe(toy.Algorithm("sends before it persists")),
+		safe(toy.Algorithm("panics")),
+		safe(toy.WithSnapshots("compacts too much")),
+	} {
+		failed := firstFailure(t, u)
+		t.Run(string(failed.checker.failure.Property), func(t *testing.T) {
+			short, ok := u.shrink(u.writeDown(failed))
+			require.True(t, ok, "the story of the run must fail too")
+			require.True(t, u.play(short, true).checker.failed)
+			require.LessOrEqual(t, len(short.steps), 25)
+
+			for i := range short.steps {
+				shorter := short
+				shorter.steps = slices.Delete(slices.Clone(short.steps), i, i+1)
+				require.False(t, u.play(shorter, false).checker.failed, "without step %d", i+1)
+			}
+			for i := range len(short.cast) - 1 {
+				require.False(t, u.play(short.without(i), false).checker.failed, "without node %d", i+1)
+			}
+		})
+	}
+}
+
+func TestReport_IsTheSameForItsSeedAlone(t *testing.T) {
+	u := safe(toy.Algorithm("decreases the commit index"))
+	shortest := u.shortestReport(firstFailure(t, u), 50)
+	alone := u.shortestReport(u.simulate(shortest.seed, false), shortest.seed)
+	require.Equal(t, shortest.text, alone.text)
+}
+
+// Without some of its steps, a safe failover would be an unsafe one, and the story would blame the wrong thing.
+func TestReport_KeepsFailoversAsTheyWere(t *testing.T) {
+	u := safe(toy.Algorithm("never commits"))
+	text := u.shortestReport(firstFailure(t, u), 0).text
+	require.Contains(t, text, "no shorter story shows it")
+	require.Contains(t, text, "It's due that there's a leader, and that it commits and applies a new command.")
+}
