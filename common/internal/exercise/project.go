@@ -236,7 +236,7 @@ func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part str
 		part, timeout := "the real server", longTimeout
 		switch {
 		case t.isSimulator():
-			part, timeout = "the simulator", simulatorTimeout
+			part = "the simulator"
 		case t.Pkg == core:
 			part, timeout = "the rules", quickTimeout
 		}

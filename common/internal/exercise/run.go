@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	quickTimeout     = 10 * time.Second // for one of an exercise's own tests
-	simulatorTimeout = 40 * time.Second // for the simulator in one step of the project
-	longTimeout      = 2 * time.Minute  // for all tests of a package
+	quickTimeout = 10 * time.Second // for one of an exercise's own tests
+	longTimeout  = 2 * time.Minute  // for all tests of a package
 
 	// ownWording matches the tests that a correct solution may fail, because they compare its reasons or its prints.
 	ownWording = "^TestGoldenReasons$|^TestExplain_|^TestTrace_|^Example"
@@ -26,7 +25,7 @@ const (
 	simulator       = "^" + simulatorPrefix
 
 	// programSlowdown multiplies the timeouts if each call of the core goes through a pipe. That notices a hang itself.
-	programSlowdown = 15
+	programSlowdown = 10
 )
 
 const guardFile = "memory.guard_test.go"
