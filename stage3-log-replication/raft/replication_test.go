@@ -80,7 +80,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
 		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
 		monotonic = "commitIndex never decreases (step 5, §5.3)"
-		behind    = "commitIndex never decreases, even if the message ends before it (step 5, §5.3)"
+		behind    = "a message that ends before commitIndex neither lowers nor raises it (step 5, §5.3)"
 	)
 	for _, tt := range []appendCase{
 		{"first entries", missing, "", appendEntries("n2", 7, 0, 0, "1 7", 1), accepted, "1 7", 1},

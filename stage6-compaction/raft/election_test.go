@@ -217,6 +217,25 @@ func TestVote_RejectsOlderTerm(t *testing.T) {
 	}
 }
 
+func TestVote_NotRepeatedForOlderTerm(t *testing.T) {
+	must := rule.New(t, "a request of an older term is rejected, even if its sender has the vote by now (§5.1)").
+		Given("voter", "has voted for n2 in term 4").
+		Given("then", "n2's request of term 3 arrives")
+	n := newFollower(t, 4, "")
+	n.step(requestVote("n2", 4, ""))
+
+	requireVote(must, n, requestVote("n2", 3, ""), reject)
+}
+
+func TestVote_MakesNoLeader(t *testing.T) {
+	must := rule.New(t, "a voter doesn't know whether its candidate wins (§5.2)").
+		Given("n1", "votes for n2 in term 4")
+	n := newFollower(t, 3, "")
+
+	requireVote(must, n, requestVote("n2", 4, ""), grant)
+	n.requireLeader(must, raft.None)
+}
+
 func TestVote_KeptUntilTermEnds(t *testing.T) {
 	must := rule.New(t, "a node that becomes a follower in the same term keeps its vote (§5.2)").
 		Given("voter", "candidate in term 4, has voted for itself").
@@ -271,8 +290,8 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 
 				must = rule.New(must, "a voter adopts a newer term, and uses up its vote only if it grants it (§5.2)")
 				n.requireRole(must, raft.Follower, 9)
-				must = must.Given("then", "another candidate asks in the same term, with the log 8")
-				requireVote(must, n, requestVote("n2", 9, "8"), !tt.want)
+				must = must.Given("then", "another candidate asks in the same term, with the log 8 8 8 8 8")
+				requireVote(must, n, requestVote("n2", 9, "8 8 8 8 8"), !tt.want)
 			})
 		}
 	}

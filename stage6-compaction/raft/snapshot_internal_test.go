@@ -154,7 +154,9 @@ func requireInstalled(t testing.TB, r *Raft, last Entry) {
 	rule.Equal(t, "the position at the start of the log", last, r.log.entries[0])
 	rule.Equal(t, "log.stable, the last index that needn't be saved,", last.Index, r.log.stable)
 	rule.Equal(t, "the position of r.snapshot", last, r.snapshot.position())
-	rule.Equal(t, "r.pendingSnapshot.Data", nil, r.pendingSnapshot.Data)
+	rule.Equal(t, "the position of r.pendingSnapshot", Entry{}, r.pendingSnapshot.position())
+	require.True(t, cap(r.pendingSnapshot.Data) == 0,
+		"r.pendingSnapshot.Data still has an array, which the next chunks would use; it must be nil")
 }
 
 func (tt receiverCase) wantReady() (want Ready) {
@@ -235,9 +237,38 @@ func TestInstallSnapshot_ReceiverSteps(t *testing.T) {
 	testReceiver(t, "a snapshot that conflicts with a committed entry is ignored, without a reply (§5.4.3)",
 		[]receiverCase{
 			{"conflict with committed entry", []Term{1, 1, 2, 2}, 4, 4, whole(2, 2), nil, 0, []Term{1, 1, 2, 2}, 4},
+			{"conflict at commit index", []Term{1, 1, 2, 2}, 4, 4, whole(4, 3), nil, 0, []Term{1, 1, 2, 2}, 4},
 			{"index 0 with a term", []Term{1, 1}, 1, 4,
 				InstallSnapshot{LastIncludedTerm: 3, Done: true}, nil, 0, []Term{1, 1}, 1},
 		})
+}
+
+func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
+	r := newFollowerWithCommit(1, entries(1, 1, 1, 1)...)
+	r.Step(installTo("n2", 4, chunk(snapshotAt(9, 2), 0, 4)))
+	drain(r)
+	must := rule.New(t, "a snapshot that ends before the pending one gets no reply").
+		Given("follower", "log 1 1 1, commitIndex 1, has 4 bytes of the snapshot 9@2")
+
+	r.Step(installTo("n2", 4, chunk(snapshotAt(5, 2), 0, 4)))
+	requireReady(must.Given("message", "a chunk of the snapshot 5@2"), r)
+
+	must = rule.New(must, "if the log has a snapshot's last entry, the reply is Done at once (Figure 13, 6)").
+		Given("message", "a chunk of the snapshot 2@1")
+	r.Step(installTo("n2", 4, chunk(snapshotAt(2, 1), 0, 4)))
+	rule.Equal(must, "the reply's Done", true, requireInstallReply(must, ready(r)).Done)
+}
+
+func TestInstallSnapshot_LeaderRejectsOlderTerm(t *testing.T) {
+	must := rule.New(t, "a leader too replies to a chunk from an older term, so that its sender steps down (§5.1)").
+		Given("n1", "the leader of term 4").
+		Given("message", "a chunk from n2, in term 3")
+	r := newInRole(Leader)
+
+	r.Step(Message{From: "n2", To: "n1", Term: 3, InstallSnapshot: new(chunk(snapshotAt(5, 2), 0, 4))})
+	requireReady(must, r, Ready{Messages: []Message{
+		{From: "n1", To: "n2", Term: 4, InstallSnapshotReply: &InstallSnapshotReply{}},
+	}})
 }
 
 func TestInstallSnapshot_AbandonedWhenLogCatchesUp(t *testing.T) {
@@ -597,6 +628,8 @@ func TestInstallReply_AcknowledgesRound(t *testing.T) {
 		want uint64
 	}{
 		{4, chunk(snapshotAt(5, 1), 0, 4), 7},
+		{4, chunk(snapshotAt(5, 1), 4, 4), 7},  // a heartbeat
+		{4, chunk(snapshotAt(5, 1), 8, 10), 7}, // too early
 		{4, chunk(snapshotAt(5, 1), 4, 10), 7},
 		{4, chunk(snapshotAt(5, 1), 0, 4), 7}, // not needed
 		{3, chunk(snapshotAt(5, 1), 0, 4), 0}, // the current term may have a round 7 too

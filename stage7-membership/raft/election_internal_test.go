@@ -172,7 +172,58 @@ func TestVoteRequest_IntervalStartsWithElection(t *testing.T) {
 	requireSilence(must, r, 4)
 }
 
+func TestVoteRequest_IntervalIsHeartbeatTicks(t *testing.T) {
+	must := rule.New(t, "a candidate asks again every r.options.HeartbeatTicks").Given("HeartbeatTicks", "7")
+	o := options("n1", 3)
+	o.HeartbeatTicks = 7
+	r := newNode(o, HardState{}, nil)
+	r.Campaign()
+	r.Ready()
+	requireSilence(must, r, 6)
+
+	r.Tick()
+	rule.Equal(must.Given("waited", "7 ticks"), "the number of requests", 2, len(ready(r).Messages))
+}
+
 // Who wins an election (Figure 2, candidates).
+
+func TestCandidate_TakesOfficeOnce(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		must := rule.New(t, "the winner of an election calls becomeLeader, once (§5.2)").
+			Given("n1", "campaigns in a cluster of %d, and gets all votes", size)
+		r := newNode(options("n1", size), HardState{}, nil)
+		r.Campaign()
+		for _, id := range nodeIDs(size)[1:] {
+			r.Step(voteReply(id, "n1", 1, true))
+		}
+
+		rule.Equal(must, "the role", Leader, r.role)
+		rule.Equal(must, "the number of no-ops, of which becomeLeader appends one,", 1, r.log.lastIndex())
+	}
+}
+
+func TestElectionTimer_NotResetByReply(t *testing.T) {
+	for _, granted := range []bool{true, false} {
+		must := rule.New(t, "an election has one timeout, however many replies arrive (§5.2)").
+			Given("n1", "one of five nodes, has been a candidate for 20 ticks").
+			Given("from n2", "a reply with Granted %t", granted)
+		r := newNode(options("n1", 5), HardState{}, nil)
+		r.Campaign()
+		tick(r, 20)
+
+		r.Step(voteReply("n2", "n1", 1, granted))
+		rule.Equal(must, "electionElapsed", 20, r.electionElapsed)
+	}
+}
+
+func TestFollower_HasNoProgress(t *testing.T) {
+	must := rule.New(t, "only a leader has r.progress (Figure 2, state on leaders)").
+		Given("n1", "the leader of term 4, sees term 5")
+	r := newInRole(Leader)
+
+	r.becomeFollower(5, None)
+	require.True(must, len(r.progress) == 0, "r.progress still has %d nodes; it must be nil", len(r.progress))
+}
 
 func TestCandidate_IgnoresForgedVotes(t *testing.T) {
 	for _, from := range []string{"n1", "n8"} {

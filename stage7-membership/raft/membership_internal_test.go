@@ -2,7 +2,6 @@ package raft
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -121,7 +120,7 @@ func requireChange(must rule.T, r *Raft, next []Member, wantErr error, want *Con
 	last := r.log.lastIndex()
 
 	err := r.ChangeMembers(next)
-	require.True(must, errors.Is(err, wantErr), "ChangeMembers returned: %v\nit must return:         %v", err, wantErr)
+	require.True(must, err == wantErr, "ChangeMembers returned: %v\nit must return:         %v", err, wantErr)
 	requireConfigAppended(must, r, last, want)
 }
 
@@ -282,6 +281,30 @@ func TestChange_Errors(t *testing.T) {
 			rule.Equal(must, "the configuration after the error", before, tt.r.config.Configuration)
 		})
 	}
+}
+
+func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
+	const text = "of several errors, the first in the doc comment's list applies"
+	r := newLeaderInState(joint("n1 n2 n3", "n1 n2 n4"), allCommitted)
+	next := members("n1", "n2")
+
+	r.transferee = "n2"
+	requireChange(changeRule(t, text, r), r, next, ErrTransferring, nil)
+	r.commitIndex = 1
+	requireChange(changeRule(t, text, r), r, next, ErrNotReady, nil)
+	r.transferee = None
+	requireChange(changeRule(t, text, r), r, next, ErrNotReady, nil)
+	requireChange(changeRule(t, text, r), r, []Member{}, ErrNoVoters, nil)
+	r.becomeFollower(2, None)
+	requireChange(changeRule(t, text, r), r, nil, ErrNotLeader, nil)
+}
+
+func TestChange_OtherAddressIsNoRepetition(t *testing.T) {
+	r := newLeaderInState(learners("n1 n2 n3", "n1 n4"), allCommitted)
+	must := changeRule(t, "a change repeats the one in progress only if the addresses are equal too", r).
+		Given("new address", "of n4")
+
+	requireChange(must, r, []Member{{ID: "n1"}, {ID: "n4", Peer: "new"}}, ErrChanging, nil)
 }
 
 // changeSteps are what n1 does with a committed configuration.
@@ -446,6 +469,17 @@ func TestConfiguration_LatestUpToIndex(t *testing.T) {
 		rule.Equal(must, call+".index, where the configuration was found,", tt.want.index, got.index)
 		rule.Equal(must, call+".nodes, which newConfig fills in,", tt.want.nodes, got.nodes)
 	}
+}
+
+func TestConfiguration_OfSnapshotHasItsIndex(t *testing.T) {
+	must := rule.New(t, "if no entry has a configuration, that of the snapshot applies, at its last index (§7)").
+		Given("snapshot", "up to index 3").
+		Given("log", "still has the entries 2 to 4, none with a configuration")
+	r := restore(options("n2", 3), HardState{Term: 1}, snapshotAt(3, 1), entries(1, 1, 1, 1, 1))
+	r.log = newLog(noop(1, 1), entries(2, 1, 1, 1))
+	r.config = config{}
+
+	rule.Equal(must, "configAt(4).index", 3, r.configAt(4).index)
 }
 
 // §6
@@ -968,6 +1002,24 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 	}
 }
 
+func TestPreVote_KeepsRoleAndLeader(t *testing.T) {
+	silent := newInRole(Follower)
+	silent.Step(Message{From: "n2", To: "n1", Term: 4, AppendEntries: &AppendEntries{}})
+	silent.electionElapsed = 30
+	drain(silent)
+
+	for state, r := range map[string]*Raft{"follows n2, which is silent": silent, "candidate": newInRole(Candidate)} {
+		must := rule.New(t, "only the terms and the logs decide a pre-vote, and it changes nothing (D§9.6)").
+			Given("voter n1", "term 4, empty log, %s", state).
+			Given("sender n3", "term 4, empty log")
+		before := r.Status()
+
+		r.Step(requestPreVote("n3", "n1", 4, 0, 0))
+		requireSame(must, before, r.Status())
+		requireReady(must, r, Ready{Messages: []Message{preVoteReply("n1", "n3", 4, true)}})
+	}
+}
+
 // The request has the sender's current term, which has begun already. Like any message, it tells a node that's behind.
 func TestPreVote_VoterLearnsTermButDoesNotVote(t *testing.T) {
 	r := newFollower(2)
@@ -1036,6 +1088,8 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 		{live, "n1", 29, vote, true},
 		{live, "n1", 29, preVote, true},
 		{live, "n1", 0, requestPreVote("n3", "n2", 1, 1, 1), true},
+		{live, "n1", 0, requestPreVote("n3", "n2", 0, 0, 0), true},
+		{live, "n3", 0, vote, true},
 		{live, "n2", 0, vote, true},
 		{live, "n2", 0, preVote, true},
 		{silent, "n1", 30, vote, false},
@@ -1058,7 +1112,7 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 		must := rule.New(t, tt.rule).
 			Given("n2", "%v in term 1; its leader is %s", r.role, cmp.Or(r.leader, "None")).
 			Given("timer", "electionElapsed %d, ElectionTicks 30, electionTimeout 59", tt.elapsed).
-			Given("message", "%v", tt.m)
+			Given("from "+tt.m.From, "%v", tt.m)
 		rule.Equal(must, "isDisruptive", tt.ignored, r.isDisruptive(tt.m))
 
 		r.Step(tt.m)

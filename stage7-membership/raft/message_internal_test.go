@@ -79,6 +79,7 @@ func TestMessage_String(t *testing.T) {
 		{Message{Term: 2, RequestVote: &RequestVote{LastLogIndex: 3, LastLogTerm: 1}}, "t2 asks for a vote, log=3@1"},
 		{voteReply("n2", "n1", 2, true), "t2 votes for it"},
 		{voteReply("n2", "n1", 2, false), "t2 does not vote for it"},
+		{requestVote("n1", "n2", 2, 3, 1), "t2 asks for a vote, log=3@1, forced"},
 		{requestPreVote("n1", "n2", 2, 3, 1), "t2 asks whether it would get a vote, log=3@1"},
 		{preVoteReply("n2", "n1", 2, true), "t2 would vote for it"},
 		{preVoteReply("n2", "n1", 2, false), "t2 would not vote for it"},

@@ -68,6 +68,19 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 	}
 }
 
+func TestAppendEntries_KeepsArrayOfDeletedEntries(t *testing.T) {
+	must := rule.New(t, "messages may still use the log's array, so its entries are never overwritten").
+		Given("follower", "1 1 1").
+		Given("message", "replaces entry 2 by 2@4")
+	r := newFollower(4, entries(1, 1, 1, 1)...)
+	sent := r.log.after(0, 3)
+
+	r.Step(appendTo("n2", 4, appendEntries(1, 1, entries(2, 4), 0)))
+	require.True(must, terms(sent) == "1 1 1" && r.log.stable == 1,
+		"the old array has %s, and log.stable is %d; entries must be deleted with r.log.truncate",
+		terms(sent), r.log.stable)
+}
+
 // givenAppend adds a node and the AppendEntries message that it gets to the situation.
 func givenAppend(must rule.T, r *Raft, m Message) rule.T {
 	a := m.AppendEntries
@@ -435,6 +448,30 @@ func requireCommit(must rule.T, r *Raft, want Index) {
 	rd := ready(r)
 	rule.Equal(must, "commitIndex", want, r.commitIndex)
 	rule.Equal(must, "Ready.Committed", log[applied:want], rd.Committed)
+}
+
+func TestCommit_CountsLeaderOnce(t *testing.T) {
+	for _, own := range []Index{0, 2} {
+		must := rule.New(t, "the leader counts as one copy, whatever its own matchIndex says (§5.3)").
+			Given("n1", "matchIndex %d", own)
+		r := newBareLeader(3, 1, entries(1, 1, 1)...)
+		r.progress["n1"].matchIndex = own
+		r.Step(appendSuccess("n2", 1, 1))
+		requireCommit(must, r, 1)
+	}
+}
+
+func TestCommit_CausesNoMessage(t *testing.T) {
+	must := rule.New(t, "in this design, followers learn of a commit with the next batch or regular heartbeat").
+		Given("n1", "the leader, has sent all of its entries").
+		Given("then", "n2 acknowledges entry 2, which commits it")
+	r := newSyncedLeader(options("n1", 3))
+	propose(t, r, "a")
+	drain(r)
+
+	r.Step(appendSuccess("n2", r.currentTerm, 2))
+	sent := ready(r).Messages
+	require.True(must, len(sent) == 0, "n1 sends %v; it must send nothing, and leave r.heartbeatDue alone", sent)
 }
 
 func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
