@@ -110,7 +110,7 @@ class AppendEntriesReply:
 
     success: bool = False
     # The last index that the request covered, prev_log_index + len(entries), even if the log is longer. In a rejection,
-    # it's the request's prev_log_index.
+    # only your own code reads it. The request's prev_log_index is a good choice, and traces call it that.
     index: int = 0
     # These can tell the leader where to retry after a rejection (the end of §5.3). Only your own code reads them, so
     # you choose what they mean. They can't be negative.
