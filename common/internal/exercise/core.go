@@ -119,7 +119,7 @@ func (c Core) checkCommand() error {
 		program, advice = filepath.Join(c.Dir, program), "Build it"
 	}
 	if _, err := exec.LookPath(program); err != nil {
-		return fmt.Errorf("✗ there is no program %q\n  %s, or name another in the file %s.", words[0], advice, CommandFile)
+		return fmt.Errorf("✗ there is no program %q\n  %s, or name another in the file %q", words[0], advice, CommandFile)
 	}
 	return nil
 }
