@@ -116,7 +116,7 @@ func (r *replay) report(t story, run *simulation) report {
 		text += r.table() + "\n"
 	}
 	if r.healed {
-		text += "  Then all nodes run, and " + t.network() + ".\n"
+		text += "  From here on all nodes run, and " + t.network() + ".\n"
 	}
 	text = strings.TrimRight(text+r.ending(), "\n") + "\n"
 	return report{seed: run.seed, text: trace.Names(text), recording: r.recording(run.seed)}
