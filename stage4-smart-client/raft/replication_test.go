@@ -3,6 +3,7 @@ package raft_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"raftworkbook/common/check/rule"
@@ -80,7 +81,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
 		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
 		monotonic = "commitIndex never decreases (step 5, §5.3)"
-		behind    = "commitIndex never decreases, even if the message ends before it (step 5, §5.3)"
+		behind    = "a message that ends before commitIndex neither lowers nor raises it (step 5, §5.3)"
 	)
 	for _, tt := range []appendCase{
 		{"first entries", missing, "", appendEntries("n2", 7, 0, 0, "1 7", 1), accepted, "1 7", 1},
@@ -316,17 +317,18 @@ func TestLeader_SendsNothingInNextLeadersTerm(t *testing.T) {
 // What a leader sends.
 
 func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
+	const texts = "a b c d e f g h i j" // so many that some must wait for replies
 	must := rule.New(t, "entries leave at once, or with the reply to those before them, but never wait for a tick").
 		Given("MaxBatch", "holds one command").
-		Given("n1", "gets the commands a, b and c, and then all messages arrive, but no tick passes")
+		Given("n1", "gets the commands %s, and then all messages arrive, but no tick passes", texts)
 	c, leader := newClusterWithLeader(t, 3, maxBatch(len(command("a"))))
-	for _, text := range []string{"a", "b", "c"} {
+	for text := range strings.FieldsSeq(texts) {
 		leader.propose(text)
 	}
 
 	c.deliverAll()
 	for _, n := range c.running() {
-		rule.Equal(c.given(must), "the row of commands on "+n.options.ID, "a b c", commands(n.Entries(0)))
+		rule.Equal(c.given(must), "the row of commands on "+n.options.ID, texts, commands(n.Entries(0)))
 	}
 }
 

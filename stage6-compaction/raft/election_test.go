@@ -271,8 +271,8 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 
 				must = rule.New(must, "a voter adopts a newer term, and uses up its vote only if it grants it (§5.2)")
 				n.requireRole(must, raft.Follower, 9)
-				must = must.Given("then", "another candidate asks in the same term, with the log 8")
-				requireVote(must, n, requestVote("n2", 9, "8"), !tt.want)
+				must = must.Given("then", "another candidate asks in the same term, with the log 8 8 8 8 8")
+				requireVote(must, n, requestVote("n2", 9, "8 8 8 8 8"), !tt.want)
 			})
 		}
 	}

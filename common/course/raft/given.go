@@ -195,13 +195,13 @@ type Status struct {
 	AppliedIndex Index
 }
 
-// An Inspection is what the lab's page shows of a node, besides its status and its log. No test needs it. To see it on
-// the page, give Raft one more method:
+// An Inspection is what the lab's page shows of a node, besides its status and its log. No step needs it. The page shows
+// no votes, timers or followers' indices unless you give Raft one more method:
 //
 //	func (r *Raft) Show() Inspection
 type Inspection struct {
 	Voters   []string   // Options.Nodes
-	Progress []Progress // on the leader
+	Progress []Progress // on the leader: one for each node, itself too
 	VotedFor string
 	Votes    []string // on a candidate: the nodes that have granted their vote
 

@@ -488,6 +488,8 @@ func (r *Raft) Show() Inspection {
 	case Candidate:
 		i.Votes = slices.Sorted(maps.Keys(r.votes))
 	case Leader:
+		own := Progress{Node: r.options.ID, MatchIndex: r.last().Index, AckedRound: r.round}
+		i.Progress = append(i.Progress, own)
 		for _, id := range r.peers {
 			i.Progress = append(i.Progress, Progress{
 				Node:       id,

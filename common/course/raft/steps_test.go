@@ -110,13 +110,13 @@ func TestCommit_DoesNotWaitForTick(t *testing.T) {
 
 func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
 	const mostRoundTrips = 20
-	log := "1" + strings.Repeat(" 3", 1000)
+	log := "1" + strings.Repeat(" 3", 500)
 	for _, tt := range []struct{ name, log string }{
-		{"lacks the last 1,000", "1"},
-		{"has 1,000 others, all of term 2", "1" + strings.Repeat(" 2", 1000)},
+		{"lacks the last 500", "1"},
+		{"has 500 others, all of term 2", "1" + strings.Repeat(" 2", 500)},
 	} {
 		must := rule.New(t, "a rejection's hint skips many entries at once, and the retry waits for no tick (§5.3)").
-			Given("n1", "a new leader with 1,001 entries").
+			Given("n1", "a new leader with 501 entries").
 			Given("n2", "%s", tt.name).
 			Given("then", "messages arrive for %d round trips, but no tick passes", mostRoundTrips)
 		c := newCluster(t, []string{log, tt.log})

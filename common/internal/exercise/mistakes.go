@@ -91,7 +91,7 @@ type catch struct {
 	step, test string
 }
 
-// firstCatch runs the steps in their order. It returns nil if all pass.
+// firstCatch runs the steps' tests up to the first failure. It returns nil if all pass.
 func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 	b, err := t.build()
 	if err != nil {
@@ -99,15 +99,25 @@ func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 	}
 	defer b.Close()
 
+	var steps, simulations []Step // of one test each
 	for _, s := range p.Steps {
 		for _, test := range s.Tests {
-			err := b.TestStep(ctx, Step{Tests: []Test{test}})
-			if failure, failed := errors.AsType[Failure](err); failed {
-				return &catch{Failure: failure, step: s.Name, test: test.Name}, nil
+			single := Step{Name: s.Name, Tests: []Test{test}}
+			if t.want == "" && test.isSimulator() { // any step may fail, so these slow tests can wait
+				simulations = append(simulations, single)
+			} else {
+				steps = append(steps, single)
 			}
-			if err != nil {
-				return nil, err
-			}
+		}
+	}
+
+	for _, s := range slices.Concat(steps, simulations) {
+		err := b.TestStep(ctx, s)
+		if failure, failed := errors.AsType[Failure](err); failed {
+			return &catch{Failure: failure, step: s.Name, test: s.Tests[0].Name}, nil
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 	return nil, nil
