@@ -24,8 +24,8 @@ const (
 	simulatorPrefix = "TestSim_"
 	simulator       = "^" + simulatorPrefix
 
-	// programSlowdown multiplies the timeouts if each call of the core goes through a pipe.
-	programSlowdown = 5
+	// programSlowdown multiplies the timeouts if each call of the core goes through a pipe. That notices a hang itself.
+	programSlowdown = 10
 )
 
 const guardFile = "memory.guard_test.go"
