@@ -61,7 +61,8 @@ func (n *node) receiveVoteRequest(m core.Message) {
 		r.optional = true
 		r.why = because("it has voted for no other node in term %d (§5.2)", m.Term)
 	case !upToDate:
-		r.why = because("a log that ends at %v is less up-to-date than its own, which ends at %v (§5.4.1)", theirs, ours)
+		r.why = because("a log that ends at %v is less up-to-date than its own, which ends at %v (§5.4.1)",
+			theirs, ours)
 	default:
 		r.success = true
 		r.why = because("it has voted for no other node in term %d, and a log that ends at %v is at least as "+
@@ -168,7 +169,8 @@ func (n *node) follow(m core.Message) {
 	n.referee.rounds[key] = max(n.referee.rounds[key], m.RPC.Round)
 
 	if n.is.Role != core.Follower {
-		n.foul("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)", m.From, n.is.Role)
+		n.foul("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)",
+			m.From, n.is.Role)
 	}
 	if n.is.Leader != m.From {
 		n.foul("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)

@@ -241,7 +241,8 @@ func (n *node) checkCommit() {
 	case n.leads():
 		n.checkCounted(index)
 	case index > n.term.leaderCommit && index <= n.term.matched:
-		n.foul("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)", index, n.term.leaderCommit)
+		n.foul("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)",
+			index, n.term.leaderCommit)
 	default:
 		n.foul("commits %v, but knows only that its log matches the leader's up to %d; commitIndex stops at the last "+
 			"entry that an accepted message covers (Figure 2, AppendEntries 5)", n.log.at(index), n.term.matched)

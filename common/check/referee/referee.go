@@ -83,13 +83,13 @@ type term struct {
 	matched, leaderCommit uint64
 
 	// On the leader.
-	followers             map[string]follower
+	followers             map[string]progress
 	firstIndex            uint64 // of its own entries
 	sentRound, ackedRound uint64
 }
 
-// A follower is what has passed between it and the leader.
-type follower struct {
+// A progress is what has passed between the leader and one follower.
+type progress struct {
 	acked, round uint64 // the highest that it has acknowledged
 	contacted    bool
 	sentAt       int // in the leader's ticks
@@ -126,7 +126,7 @@ func newTerm(votedFor string) term {
 		votedFor:  votedFor,
 		votes:     map[string]bool{},
 		asked:     map[string]bool{},
-		followers: map[string]follower{},
+		followers: map[string]progress{},
 	}
 }
 

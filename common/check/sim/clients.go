@@ -79,7 +79,7 @@ func (s *simulation) sendLastRequest() {
 	}
 }
 
-// maxExtra bounds the commands that stand in for no-ops. Each is progress, so a run with endless elections wouldn't end.
+// maxExtra bounds the commands that stand in for no-ops. Each is progress, and elections may never end.
 const maxExtra = 20
 
 func (s *simulation) hasReads() bool { return s.algorithm.Elects && s.level.has(Reads) }

@@ -50,10 +50,15 @@ func (u setup) play(t story, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
 	s.patience = patience{time: 8 * time.Second, burst: 2000}
-	s.checker = newChecker(nil, u.unsafe || !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
+	s.checker = newChecker(nil, !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
 	s.checker.callReferee(u.algorithm, u.level, traced)
 
-	r := &replay{simulation: s, actors: map[string]*ManualNode{}, origins: origins{}, taken: map[string]core.Snapshot{}}
+	r := &replay{
+		simulation: s,
+		actors:     map[string]*ManualNode{},
+		origins:    origins{},
+		taken:      map[string]core.Snapshot{},
+	}
 	r.run(t)
 	return r
 }

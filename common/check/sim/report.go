@@ -107,9 +107,10 @@ func (s *simulation) text(events int) string {
 
 // report tells the story that was played. It comes from a run.
 func (r *replay) report(t story, run *simulation) report {
+	nodes := count(len(t.options.Nodes), "node")
 	text := r.checker.failure.headline() + "\n"
 	text += fmt.Sprintf("  Seed %d fails after %s. ", run.seed, count(run.events, "event"))
-	text += fmt.Sprintf("Shortened, it has %s and %s.\n", count(len(t.options.Nodes), "node"), count(len(r.rows), "step"))
+	text += fmt.Sprintf("Shortened, it has %s and %s.\n", nodes, count(len(r.rows), "step"))
 	text += "  " + t.settings() + "\n\n"
 
 	if len(r.rows) > 0 {
@@ -272,7 +273,8 @@ func (s *simulation) instead() string {
 		}
 		for _, c := range channels {
 			if t := s.repair.sent[c]; c.from == n.id && t.at > s.now-recently {
-				rows = append(rows, fmt.Sprintf("%s\tsends %s %d × %s, the last: %s", n.id, c.to, t.count, c.kind, s.show(t.last)))
+				rows = append(rows, fmt.Sprintf("%s\tsends %s %d × %s, the last: %s",
+					n.id, c.to, t.count, c.kind, s.show(t.last)))
 			}
 		}
 		if len(rows) == first {

@@ -61,8 +61,8 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 	for seed := first; seed <= last; seed++ {
 		s := u.simulate(seed, false)
 		if seed%4 == first%4 && u.simulate(seed, false).checksum != s.checksum {
-			s.checker.violated(core.Determinism, "a second run of the seed differs; a core may use no clock, no global "+
-				"variable, no random numbers but those of Options.Random, and mustn't depend on the order of a map")
+			s.checker.violated(core.Determinism, "a second run of the seed differs; a core may use no clock, "+
+				"no global variable and no random numbers but Options.Random, and mustn't depend on the order of a map")
 		}
 		if s.checker.failed {
 			r := u.shortestReport(s, last)

@@ -246,7 +246,7 @@ func TestRun_ReportsSeeds(t *testing.T) {
 		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
 		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
 		{"failure", "✗ Log Matching is violated: n1 persists 1@1 in term 0", func(t testing.TB) { Run(t, broken, 3, 0) }},
-		{"replay command", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay_command -seed=7\n",
+		{"replay", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
 		{"story", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
