@@ -133,7 +133,10 @@ func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
 		happen func(c *conn)
 	}{
 		{"its call gives up", func(c *conn) { clear(c.pending) }},
-		{"the connection closes", func(c *conn) { c.err = io.EOF }},
+		{"the connection closes", func(c *conn) {
+			c.err = io.EOF
+			close(c.done)
+		}},
 	} {
 		must := rule.New(t, "nothing may come between the decision to send a request and its record").
 			Given("markSent", "is asked about a request").
