@@ -138,6 +138,28 @@ func TestReadIndex_SingleNode(t *testing.T) {
 	requireConfirmed(must, leader, round)
 }
 
+func TestReadIndex_GetsUnsentRound(t *testing.T) {
+	must := rule.New(t, "a read's round is one that hasn't been sent yet (§8, D§6.4)").
+		Given("n1", "gets a read right after a Ready with heartbeats")
+	_, leader := newClusterWithLeader(t, 3)
+	requireReadIndex(must, leader)
+
+	var sent []*raft.AppendEntries
+	for i := 0; i < 2*heartbeatTicks && len(sent) == 0; i++ {
+		leader.Tick()
+		rd, _ := leader.Ready()
+		sent = appendsTo("n2", rd.Appends)
+	}
+	if len(sent) == 0 {
+		must.Fatalf("n1 has sent n2 no AppendEntries in %d ticks; it must send one", 2*heartbeatTicks)
+	}
+
+	before := sent[0].Round
+	if round, _ := requireReadIndex(must, leader); round <= before {
+		must.Fatalf("the read's round is %d; it must be higher than that of the heartbeats, %d", round, before)
+	}
+}
+
 // Another leader may have been elected since an earlier round was sent.
 func TestReadIndex_NeedsLaterRound(t *testing.T) {
 	must := rule.New(t, "a read waits for a round that begins after it has arrived (§8, D§6.4)").
