@@ -49,6 +49,7 @@ type row struct {
 func (u setup) play(t story, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
+	s.showsRounds = t.isAboutRounds
 	s.patience = patience{time: 8 * time.Second, burst: 2000}
 	s.checker = newChecker(nil, !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
 	s.checker.callReferee(u.algorithm, u.level, traced)
@@ -98,7 +99,8 @@ func (r *replay) startCast(t story) {
 	}
 
 	if r.algorithm.ChangesMembers() {
-		r.checker.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(r.Options.Nodes)))
+		members := idsOf(r.checker.nodes[:len(r.Options.Nodes)])
+		r.checker.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(members)))
 	}
 	for _, a := range t.cast {
 		r.draws = a.draws

@@ -58,6 +58,7 @@ func (u setup) shortestReport(failed *simulation, last uint64) report {
 
 	traced := u.newSimulation(failed.seed, true)
 	traced.standsStill = failed.checker.failure.isStandstill()
+	traced.showsRounds = failed.failsOnRounds()
 	traced.run()
 	return failed.report(traced)
 }
@@ -173,9 +174,16 @@ func (r *replay) table() string {
 	return text
 }
 
-// show describes a message, with its round if there are reads.
+// failsOnRounds reports whether it takes the messages' rounds to understand the failure.
+func (s *simulation) failsOnRounds() bool {
+	v := s.checker.failure
+	waitsForRead := v.isStandstill() && s.clients.done && s.owesRead()
+	return waitsForRead || v.Property == core.Linearizability || strings.Contains(v.Text, "round")
+}
+
+// show describes a message.
 func (s *simulation) show(m *core.Message) string {
-	if s.hasReads() && m.RPC.Round != 0 {
+	if s.showsRounds && m.RPC.Kind != core.RequestVote && m.RPC.Kind != core.RequestVoteReply {
 		return fmt.Sprintf("%v round=%d", m.Body, m.RPC.Round)
 	}
 	return fmt.Sprint(m.Body)

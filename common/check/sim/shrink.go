@@ -48,6 +48,7 @@ func (k *shrinker) try(t story) bool {
 
 	t.steps = joinWaits(r.played)
 	t.calm = r.healed
+	t.isAboutRounds = r.failsOnRounds()
 	k.best = t
 	return true
 }
@@ -286,6 +287,7 @@ const largeBatch = 1 << 20
 // plainerStories and plainerSteps make one change each, and report whether they did. None undoes another's.
 var plainerStories = []func(*story) bool{
 	func(t *story) bool { return set(&t.options.MaxBatch, largeBatch) },
+	func(t *story) bool { return t.options.MaxBatch != largeBatch && set(&t.options.MaxBatch, 1) },
 	func(t *story) bool { return set(&t.deaf, "") },
 	func(t *story) bool { return set(&t.unevenClocks, false) },
 }

@@ -53,11 +53,12 @@ type simulation struct {
 
 	cutOneWay, lostFounder bool // for Coverage
 
-	events   int
-	checksum uint64 // of everything that happened
-	traced   bool
-	trace    []*trace.Event
-	story    *story // nil unless the run is written down
+	events      int
+	checksum    uint64 // of everything that happened
+	traced      bool
+	trace       []*trace.Event
+	showsRounds bool   // in a report
+	story       *story // nil unless the run is written down
 	// standsStill says that the run is known to make no progress at its end. That repeats itself, so only its first
 	// events are traced, which calmEvents counts.
 	standsStill bool

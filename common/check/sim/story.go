@@ -21,6 +21,8 @@ type story struct {
 	unevenClocks bool
 	requests     int
 
+	isAboutRounds bool // its failure
+
 	origins map[*core.Message]origin // while it's written down
 }
 

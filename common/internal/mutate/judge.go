@@ -3,12 +3,14 @@ package mutate
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/web/player"
 )
 
 // A finding is what a test did with the bug in the code.
@@ -87,7 +89,28 @@ func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ..
 	defer os.RemoveAll(temp)
 
 	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp}}
-	return build.Test(ctx, catalogue.Dir(pkg), names, flags...)
+	run, err := build.Test(ctx, catalogue.Dir(pkg), names, flags...)
+	if err == nil && pkg == "raft" {
+		err = m.keepRecording(temp)
+	}
+	return run, err
+}
+
+// storyPage is where the recording of the simulator's latest story is, from the workbook's root. Git ignores it.
+const storyPage = ".watch/bug.html"
+
+// keepRecording saves the page that the simulator has left in dir, if it has failed.
+func (m Mutant) keepRecording(dir string) error {
+	pages, err := stages.List(dir, ".html")
+	if len(pages) == 0 {
+		return err
+	}
+
+	page, err := os.ReadFile(pages[0])
+	if err != nil {
+		return err
+	}
+	return stages.WriteFile(filepath.Join(m.Stage.Dir, "..", storyPage), page)
 }
 
 // judge says what became of a test. If it ran alone, the package's failure is its own: it may have left goroutines
@@ -140,6 +163,14 @@ func brokenRule(output string) []string {
 	indent := match[1]
 
 	lines := []string{match[2]}
+	if story, _, isStory := strings.Cut(match[3], "To replay it:"); isStory { // that command would lack the bug
+		for line := range strings.SplitSeq(strings.TrimRight(story, " "), "\n") {
+			lines = append(lines, strings.TrimPrefix(line, indent))
+		}
+		lines[len(lines)-1] = "  To replay it: run the same command again."
+		return append(lines, "  To watch it: "+player.Opener()+" "+storyPage)
+	}
+
 	for line := range strings.SplitSeq(match[3], "\n") {
 		if !strings.HasPrefix(line, indent+" ") {
 			break

@@ -108,7 +108,7 @@ func describe(findings []finding) string {
 			continue
 		}
 		for _, line := range f.situation {
-			fmt.Fprintf(&text, "    %.200s\n", line)
+			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("    %.200s", line), " "))
 		}
 	}
 	return text.String()
