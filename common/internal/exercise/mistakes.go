@@ -29,7 +29,7 @@ const (
 type trial struct {
 	name  string
 	build func() (*Build, error)
-	want  string // the first step that fails, or allowed; "" if any may fail
+	want  string // the step of the first test that fails, or allowed; "" if any may fail
 }
 
 // CheckMistakes proves that the project's steps catch the mistakes of mistakes.txt in the solution, and the bugs of the
@@ -92,6 +92,9 @@ type catch struct {
 }
 
 // firstCatch runs the steps' tests up to the first failure. It returns nil if all pass.
+//
+// The simulations come last. They're slow, and they use all that a finished core has. For example, its no-op lets the
+// first step's simulation find mistakes in the log.
 func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 	b, err := t.build()
 	if err != nil {
@@ -103,7 +106,7 @@ func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 	for _, s := range p.Steps {
 		for _, test := range s.Tests {
 			single := Step{Name: s.Name, Tests: []Test{test}}
-			if t.want == "" && test.isSimulator() { // any step may fail, so these slow tests can wait
+			if test.isSimulator() {
 				simulations = append(simulations, single)
 			} else {
 				steps = append(steps, single)
