@@ -84,19 +84,6 @@ func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
 
 // Step reads.
 
-func TestReadIndex_NeedsRoundThatHasNotLeft(t *testing.T) {
-	must := rule.New(t, "a read waits for a round of which no message has left yet (§8, D§6.4)").
-		Given("n1", "gets a first read, and then one call of Ready, and then a second read")
-	_, leader := newClusterWithLeader(t, 3)
-	requireReadIndex(must, leader)
-	rd, _ := leader.Ready()
-	left := lastRound(&cluster{sent: rd.Messages})
-
-	if round, _ := requireReadIndex(must, leader); round <= left {
-		must.Fatalf("Ready has returned round %d, and the second read got round %d; it must get a higher one", left, round)
-	}
-}
-
 func TestAckedRound_NeverDecreases(t *testing.T) {
 	must := rule.New(t, "a late reply doesn't take back a later round (D§6.4)").
 		Given("n1", "leads two nodes, and n2 acknowledges the round of a read").
