@@ -42,7 +42,6 @@ func (s *simulation) found(founder *node) {
 // loseDisk stops a node for good. A successor starts with its name and address, an empty disk and a new ID.
 func (s *simulation) loseDisk(n *node) {
 	s.kill(n)
-	n.diary.add(step{action: loseDisk})
 	n.lost = true
 	n.incarnation++ // if it was down already, it mustn't restart
 	s.note(n.id, "lose", "its disk")
@@ -50,7 +49,9 @@ func (s *simulation) loseDisk(n *node) {
 		s.lostFounder = true
 	}
 
-	s.start(s.succeed(n, s.newID(nameOf(n.id))))
+	successor := s.succeed(n, s.newID(nameOf(n.id)))
+	successor.diary = n.diary.succeed(successor.id)
+	s.start(successor)
 }
 
 // succeed puts a node with an empty disk in the place of one that is down.

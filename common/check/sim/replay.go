@@ -15,7 +15,8 @@ import (
 // A replay plays a story on a Manual cluster. If the story ends in calm, the simulation takes over its nodes.
 type replay struct {
 	*simulation
-	actors map[string]*ManualNode
+	cluster *Manual
+	actors  map[string]*ManualNode
 
 	mail    []letter // all messages so far
 	origins origins
@@ -51,6 +52,9 @@ func (u setup) play(t story, traced bool) *replay {
 	s.Options = t.options
 	s.showsRounds = t.isAboutRounds
 	s.patience = patience{time: 8 * time.Second, burst: 2000}
+	if u.algorithm.ChangesMembers() {
+		s.patience.time = recoveryTime
+	}
 	s.checker = newChecker(nil, !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
 	s.checker.callReferee(u.algorithm, u.level, traced)
 
@@ -74,8 +78,8 @@ func (r *replay) run(t story) {
 		}
 	}
 
-	for _, n := range r.checker.nodes {
-		if n.isUp() && len(n.inbox) == 0 && !r.checker.failed {
+	for _, n := range r.nodes {
+		if n.isUp() && !r.checker.failed {
 			r.actors[n.id].work() // if its last step was batched
 			r.checker.compareWithDisk(n)
 		}
@@ -86,26 +90,34 @@ func (r *replay) run(t story) {
 }
 
 func (r *replay) startCast(t story) {
-	cluster := &Manual{algorithm: r.algorithm, driver: r, checker: &r.checker}
-	for _, a := range t.cast {
-		m := cluster.Add(a.id)
-		m.node.traced = r.traced
-		m.node.number = a.number
-		m.node.tick = tick
-		if t.unevenClocks {
-			m.node.tick = a.tick
+	r.cluster = &Manual{algorithm: r.algorithm, driver: r, checker: &r.checker}
+	r.nodes = make([]*node, len(t.cast))
+	for number, a := range t.cast {
+		if !t.unevenClocks {
+			a.tick = tick
 		}
-		r.actors[a.id] = m
+		r.place(a, number)
 	}
 
 	if r.algorithm.ChangesMembers() {
-		members := idsOf(r.checker.nodes[:len(r.Options.Nodes)])
-		r.checker.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(members)))
+		members := idsOf(r.nodes[:len(r.Options.Nodes)])
+		r.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(members)))
 	}
 	for _, a := range t.cast {
 		r.draws = a.draws
 		r.start(r.actors[a.id])
 	}
+}
+
+// place puts a node that's down into the network.
+func (r *replay) place(a actor, number int) {
+	m := r.cluster.Add(a.id)
+	m.node.traced = r.traced
+	m.node.number = number
+	m.node.tick = a.tick
+
+	r.actors[a.id] = m
+	r.nodes[number] = m.node
 }
 
 func (r *replay) start(m *ManualNode) {
@@ -133,12 +145,19 @@ func (r *replay) random(limit int) int {
 
 // prepare reports whether a step is possible now. If its message wasn't sent, it takes the latest one like it.
 func (r *replay) prepare(s *step) bool {
-	n := r.actors[s.node].node
+	m := r.actors[s.node]
+	if m == nil {
+		return false
+	}
+
+	n := m.node
 	_, hasSnapshot := r.taken[s.node]
 	switch {
 	case n.lost:
 		return false
-	case s.action == restart || s.action == loseDisk:
+	case s.action == loseDisk:
+		return n.hasNameOf(s.nodes[0])
+	case s.action == restart:
 		return true
 	case !n.isUp():
 		return false
@@ -230,6 +249,7 @@ func (r *replay) act(m *ManualNode, s step) (ticks int) {
 	case loseDisk:
 		r.stop(m)
 		n.lost = true
+		r.place(actor{id: s.nodes[0], tick: n.tick}, n.number)
 	}
 	return 0
 }
@@ -279,13 +299,6 @@ func (r *replay) stop(m *ManualNode) {
 
 // calmDown lets the simulation run a healthy cluster of the nodes as they are.
 func (r *replay) calmDown(t story) {
-	for _, n := range r.checker.nodes {
-		if !n.lost && !slices.ContainsFunc(r.nodes, func(other *node) bool { return other.number == n.number }) {
-			r.nodes = append(r.nodes, n)
-		}
-	}
-	slices.SortFunc(r.nodes, func(a, b *node) int { return a.number - b.number })
-
 	for _, n := range r.nodes {
 		n.waiting = map[uint64]waiter{}
 		if n.isUp() {
@@ -354,7 +367,7 @@ func (r *replay) describe(s step) string {
 		compact:      "compacts its log",
 		crash:        "crashes",
 		restart:      "restarts",
-		loseDisk:     "loses its disk",
+		loseDisk:     "loses its disk, and a new node takes its name",
 	}[s.action]
 }
 

@@ -21,6 +21,8 @@ const (
 	maxStories = 3
 	// lastEvents is how many events a report shows of a run that has no story. Its page has all of them.
 	lastEvents = 3
+	// maxRows is how many steps a report shows of a story that couldn't be made short.
+	maxRows = 60
 	// maxCells is how many entries a report shows of the end of a log.
 	maxCells = 12
 )
@@ -161,8 +163,12 @@ func (t story) network() string {
 // table has a row for each step, and the messages of the last.
 func (r *replay) table() string {
 	rows := []string{"\t\t\tthen it's\tcommit\tlog"}
-	for i, row := range r.rows {
-		rows = append(rows, fmt.Sprintf("%2d\t%s\t%s\t%s", i+1, row.node, row.what, row.after))
+	first := max(len(r.rows)-maxRows, 0)
+	if first > 0 {
+		rows = append(rows, fmt.Sprintf("\t\t(the page has the first %s)\t\t\t", count(first, "step")))
+	}
+	for i, row := range r.rows[first:] {
+		rows = append(rows, fmt.Sprintf("%2d\t%s\t%s\t%s", first+i+1, row.node, row.what, row.after))
 	}
 
 	text := align(rows)
@@ -240,10 +246,8 @@ func (s *simulation) ending() string {
 	}
 
 	rows := []string{"\t\tcommit\tlog"}
-	for _, n := range s.checker.nodes {
-		if !n.lost {
-			rows = append(rows, n.id+"\t"+view(n))
-		}
+	for _, n := range s.nodes {
+		rows = append(rows, n.id+"\t"+view(n))
 	}
 
 	text := "  At the end:\n" + align(rows)
@@ -263,7 +267,10 @@ func (s *simulation) due() string {
 	case s.owesRead():
 		return "It's due that the leader serves a read: AckedRound must reach the round that ReadIndex returns."
 	}
-	return fmt.Sprintf("It's due that %s gets the leader's whole log, commits it and applies it.", s.laggard())
+	if s.algorithm.ChangesMembers() && s.laggard() == s.operator.leader.id {
+		return "It's due that a voter leads, and that it completes or gives up its membership change."
+	}
+	return fmt.Sprintf("It's due that %s has the leader's whole log, commits it and applies it.", s.laggard())
 }
 
 // instead says what the nodes have sent since the faults ended, and still send.

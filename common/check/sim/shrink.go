@@ -1,29 +1,34 @@
 package sim
 
 import (
-	"iter"
 	"slices"
 	"strings"
 
 	"raftworkbook/common/check/core"
 )
 
-// maxEffort bounds the inputs that all replays of one story give to cores. It isn't a time, so that a seed always gives
-// the same story.
-const maxEffort = 200_000
+// The effort of shrinking is the inputs that all replays give to cores. It isn't a time, so that a seed always gives the
+// same story. A core that's being written gets less, because a reader waits, and the core may be a slow program.
+const (
+	maxEffort      = 2_000_000
+	maxLevelEffort = 200_000
+)
 
 // A shrinker leaves out parts of a story, as long as it still fails. Any failure counts, because each is a mistake of
 // the core.
 type shrinker struct {
 	setup
 	best   story
-	effort int
+	effort int // that is left
 }
 
 // shrink returns a story that fails, and from which no step and no node can be left out. It's longer if the effort is
 // used up. The result is false if the story doesn't fail, as when only clients can tell that something went wrong.
 func (u setup) shrink(t story) (story, bool) {
-	k := &shrinker{setup: u}
+	k := &shrinker{setup: u, effort: maxEffort}
+	if u.level != 0 {
+		k.effort = maxLevelEffort
+	}
 	if !k.try(t) {
 		return t, false
 	}
@@ -36,12 +41,12 @@ func (u setup) shrink(t story) (story, bool) {
 
 // try plays a story, and keeps what's needed of it if it fails.
 func (k *shrinker) try(t story) bool {
-	if k.effort > maxEffort {
+	if k.effort < 0 || len(t.options.Nodes) == 0 {
 		return false
 	}
 
 	r := k.play(t, false)
-	k.effort += r.events + len(t.steps)
+	k.effort -= r.events + len(t.steps)
 	if !r.checker.failed || r.healed && !r.checker.failure.isStandstill() { // no step would show the latter
 		return false
 	}
@@ -128,11 +133,17 @@ func (k *shrinker) dropTerms() bool {
 		}
 	}
 
+	swaps := []*strings.Replacer{strings.NewReplacer()}
+	for j, b := range k.best.cast {
+		for _, a := range k.best.cast[:j] {
+			swaps = append(swaps, strings.NewReplacer(a.id, b.id, b.id, a.id))
+		}
+	}
+
 	for n, j := range slices.Backward(elections) {
 		for _, i := range elections[:n] {
-			for a, b := range k.best.pairs() {
-				swap := strings.NewReplacer(a.id, b.id, b.id, a.id).Replace
-				if k.trySteps(slices.Concat(steps[:i], renamed(steps[j:], swap))) {
+			for _, swap := range swaps {
+				if k.trySteps(slices.Concat(steps[:i], renamed(steps[j:], swap.Replace))) {
 					return true
 				}
 			}
@@ -141,28 +152,12 @@ func (k *shrinker) dropTerms() bool {
 	return false
 }
 
-// pairs yields each two nodes, and first a node with itself.
-func (t story) pairs() iter.Seq2[actor, actor] {
-	return func(yield func(a, b actor) bool) {
-		if !yield(t.cast[0], t.cast[0]) {
-			return
-		}
-		for j, b := range t.cast {
-			for _, a := range t.cast[:j] {
-				if !yield(a, b) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // dropPairs tries to leave out two steps that only make sense together, or the steps from one to the other.
 func (k *shrinker) dropPairs() bool {
 	steps := k.best.steps
 	for j := range steps {
 		for i := range j {
-			if k.effort > maxEffort {
+			if k.effort < 0 {
 				return false
 			}
 			if k.trySteps(slices.Concat(steps[:i], steps[j+1:])) ||
@@ -177,28 +172,19 @@ func (k *shrinker) dropPairs() bool {
 // dropNodes tries to leave out one node, or two, because four nodes need the same majority as five. Then it tries to
 // give one node's steps to another.
 func (k *shrinker) dropNodes() bool {
-	last := 0
-	for _, a := range k.best.cast {
-		last = max(last, a.number)
-	}
-
-	for j := last; j >= 0 && last > 0; j-- {
-		fewer := k.best.without(j)
-		if len(fewer.options.Nodes) > 0 && k.try(fewer) {
+	best := k.best
+	for j := range slices.Backward(best.cast) {
+		fewer := best.without(j)
+		if k.try(fewer) {
 			return true
 		}
+
 		for i := range j {
-			if t := fewer.without(i); len(t.options.Nodes) > 0 && k.try(t) {
+			merged := best
+			merged.steps = renamed(best.steps, strings.NewReplacer(best.cast[j].id, best.cast[i].id).Replace)
+			if k.try(fewer.without(i)) || k.try(merged.without(j)) {
 				return true
 			}
-		}
-	}
-
-	for a, b := range k.best.pairs() {
-		t := k.best
-		t.steps = renamed(t.steps, strings.NewReplacer(b.id, a.id).Replace)
-		if t = t.without(b.number); a.number != b.number && len(t.options.Nodes) > 0 && k.try(t) {
-			return true
 		}
 	}
 	return false
@@ -223,7 +209,6 @@ func (t story) without(number int) story {
 	less.options.Nodes = renameAll(t.options.Nodes, rename)
 	for _, a := range t.cast {
 		if a.id = rename(a.id); a.id != "" {
-			a.number = slices.Index(names, nameOf(a.id))
 			less.cast = append(less.cast, a)
 		}
 	}
@@ -240,7 +225,7 @@ func renamed(steps []step, rename func(id string) string) (left []step) {
 		s.message.to = rename(s.message.to)
 		s.nodes = renameAll(s.nodes, rename)
 
-		needsNodes := s.action == change || s.action == transfer
+		needsNodes := s.action == change || s.action == transfer || s.action == loseDisk
 		if s.node != "" && (!needsNodes || len(s.nodes) > 0) {
 			left = append(left, s)
 		}

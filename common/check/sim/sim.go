@@ -90,7 +90,7 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	}
 	s.limitTo(u.level, r)
 
-	s.patience = patience{time: 30 * time.Second, burst: 50_000} // a member that doesn't exist has to be given up first
+	s.patience = patience{time: recoveryTime, burst: 50_000}
 	if u.unsafe {
 		s.patience.time = time.Second // the cluster may never recover
 	}
@@ -188,6 +188,9 @@ type patience struct {
 	// burst is how many more events there may be than in an idle cluster. A storm of messages could fill the memory.
 	burst int
 }
+
+// recoveryTime is the usual patience. A member that doesn't exist has to be given up first.
+const recoveryTime = 30 * time.Second
 
 func (s *simulation) isOutOfPatience() bool {
 	const eventTime = 250 * time.Microsecond // the largest cluster is idle for longer between two events

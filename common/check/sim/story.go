@@ -26,12 +26,11 @@ type story struct {
 	origins map[*core.Message]origin // while it's written down
 }
 
-// An actor is a node of a story. It's up from the start.
+// An actor is a node with which a story begins. It's up from the start.
 type actor struct {
-	id     string
-	number int
-	tick   time.Duration
-	draws  []int // as it starts
+	id    string
+	tick  time.Duration
+	draws []int // as it starts
 }
 
 // An action is what happens to a node in a step.
@@ -51,8 +50,8 @@ const (
 	saveSnapshot
 	compact
 	crash
-	restart // after a crash, if it's up
-	loseDisk
+	restart  // after a crash, if it's up
+	loseDisk // nodes has its successor, which is down
 )
 
 // A step is an action, and all that the node then does.
@@ -109,16 +108,26 @@ func (u setup) writeDown(failed *simulation) story {
 // A diary adds the steps of one node to a story. All its methods do nothing if it's nil.
 type diary struct {
 	story  *story
-	actor  int
-	last   int // its latest step; -1 before the node has started, and then 0 until there is one
+	id     string
+	last   int // the id of its latest step; -1 before an actor has started, and then 0 until there is one
 	sent   origins
 	before trace.State // the last tick
 }
 
 // add adds a node that's about to start.
 func (t *story) add(n *node) *diary {
-	t.cast = append(t.cast, actor{id: n.id, number: n.number, tick: n.tick})
-	return &diary{story: t, actor: len(t.cast) - 1, last: -1, sent: origins{}}
+	t.cast = append(t.cast, actor{id: n.id, tick: n.tick})
+	return &diary{story: t, id: n.id, last: -1, sent: origins{}}
+}
+
+// succeed notes that the node loses its disk, and returns the diary of its successor.
+func (d *diary) succeed(id string) *diary {
+	if d == nil {
+		return nil
+	}
+
+	d.add(step{action: loseDisk, nodes: []string{id}})
+	return &diary{story: d.story, id: id, sent: origins{}}
 }
 
 func (d *diary) add(s step) {
@@ -131,7 +140,7 @@ func (d *diary) add(s step) {
 	}
 
 	s.id = len(d.story.steps) + 1
-	s.node = d.story.cast[d.actor].id
+	s.node = d.id
 	d.story.steps = append(d.story.steps, s)
 	d.last = s.id
 }
@@ -193,8 +202,8 @@ func (d *diary) losesSave() {
 func (d *diary) drawn(number int) int {
 	switch {
 	case d == nil:
-	case d.last == 0:
-		a := &d.story.cast[d.actor]
+	case d.last == 0: // the newest actor starts
+		a := &d.story.cast[len(d.story.cast)-1]
 		a.draws = append(a.draws, number)
 	default:
 		d.latest().draws = append(d.latest().draws, number)
