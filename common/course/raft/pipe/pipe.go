@@ -111,7 +111,7 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 	return rd, ok
 }
 
-// Entries asks the program only if the log may have changed, because the referee looks at it after every call.
+// Entries asks the program only if the log may have changed, because tests and traces look at it after most calls.
 func (r *Raft) Entries(after Index) []Entry {
 	if r.tail == nil || r.tail.after != after {
 		tail := &logTail{after: after}
