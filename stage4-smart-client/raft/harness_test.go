@@ -260,7 +260,14 @@ func copyOf[V any](p *V) *V {
 // step delivers a message, and returns what the node sends.
 func (n *node) step(m raft.Message) []raft.Message {
 	n.t.Helper()
+	before := n.Status().CommitIndex
 	n.Step(copyMessage(m))
+
+	if after := n.Status().CommitIndex; after < before { // Ready might panic over that, far from the cause
+		rule.New(n.t, "commitIndex never decreases, because a message may be late (Figure 2, AppendEntries 5)").
+			Given(n.options.ID+" gets", "%v", m).
+			Fatalf("its commitIndex went from %d to %d; it must stay %[1]d", before, after)
+	}
 	return n.handleReady()
 }
 

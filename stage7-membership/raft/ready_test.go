@@ -59,6 +59,21 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 	}
 }
 
+func TestReady_SavesEntriesBeforeLaterConflict(t *testing.T) {
+	n := newFollower(t, 2, "")
+	must := rule.New(t, "a conflict before the next Ready leaves the entries before it still to be saved")
+	for _, m := range []raft.Message{
+		appendEntries("n2", 2, 0, 0, "2 2", 0),
+		appendEntries("n3", 3, 1, 2, "3", 0),
+	} {
+		must = givenAppend(must, n, m)
+		n.Step(m)
+	}
+
+	n.handleReady()
+	requireEntries(must, "the saved log", logOf("2 3"), n.disk.log)
+}
+
 func TestReady_SavesAllChangesSinceTheLast(t *testing.T) {
 	n := newFollower(t, 2, "1 2 2")
 	must := rule.New(t, "several calls may come before one Ready, which has all their changes saved")

@@ -26,7 +26,7 @@ const (
 	Durability Property = "Durability"
 	// PersistBeforeSend: a crash can't take back anything that a message says.
 	PersistBeforeSend Property = "Persist Before Send"
-	// Persistence: once a node has completed a Ready, its log in memory is the one on its disk.
+	// Persistence: once Ready has nothing more to do, its log in memory is the one on its disk.
 	Persistence Property = "Persistence"
 	// Monotonicity: a node's term, commit index and applied index never decrease.
 	Monotonicity Property = "Monotonicity"

@@ -124,12 +124,17 @@ func (c *checker) compareWithDisk(n *node) {
 
 // compareEndWithDisk compares only the ends of the logs in memory and on disk.
 func (c *checker) compareEndWithDisk(n *node) {
-	memory := trace.Position{Index: n.state.LastIndex, Term: n.state.LastTerm}
-	disk := trace.Position{Index: uint64(len(n.chain)), Term: n.last().term}
-	if memory != disk {
+	if memory, disk := n.ends(); memory != disk {
 		c.violated(core.Persistence, "%s has a log that ends at %v, but the one on its disk ends at %v",
 			n.id, memory, disk)
 	}
+}
+
+// ends returns the last positions of a node's log in memory and on disk.
+func (n *node) ends() (memory, disk trace.Position) {
+	memory = trace.Position{Index: n.state.LastIndex, Term: n.state.LastTerm}
+	disk = trace.Position{Index: uint64(len(n.chain)), Term: n.last().term}
+	return memory, disk
 }
 
 // tookSnapshot checks a snapshot that a node took of its state machine.

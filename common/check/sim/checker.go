@@ -210,14 +210,18 @@ func (c *checker) isCommitted(index int, p prefix) bool {
 	return c.committed[index-1].prefix == p
 }
 
-// upToDate checks a node whose disk has everything that the current Ready wants there.
+// upToDate checks a node whose disk has everything that the current Ready wants there. A core may leave a part of its
+// log for the next Ready, and then the checks wait for that.
 func (c *checker) upToDate(n *node) {
-	c.compareEndWithDisk(n)
-	c.usesLatestConfig(n)
-
 	if n.state.Role != core.Leader {
 		n.leads = 0
-	} else if n.leads != n.state.Term {
+	}
+	if memory, disk := n.ends(); memory != disk {
+		return
+	}
+
+	c.usesLatestConfig(n)
+	if n.state.Role == core.Leader && n.leads != n.state.Term {
 		c.elected(n, n.state.Term)
 	}
 	c.commits(n, int(n.state.CommitIndex))

@@ -108,11 +108,13 @@ func (s *simulation) kill(n *node) {
 		return
 	}
 
-	if !n.saving {
+	switch {
+	case !n.more:
 		s.checker.compareWithDisk(n)
-	} else if s.rand.IntN(2) == 0 {
+	case !n.saving:
+	case s.rand.IntN(2) == 0:
 		n.save(&s.checker, n.current.Save)
-	} else {
+	default:
 		n.diary.losesSave()
 	}
 

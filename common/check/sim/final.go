@@ -155,7 +155,7 @@ func (s *simulation) checkEnd() {
 		s.checkProgress()
 	}
 	for _, n := range s.nodes {
-		if !n.saving {
+		if !n.more {
 			c.compareWithDisk(n)
 		}
 	}

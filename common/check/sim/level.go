@@ -65,6 +65,7 @@ func (c *conditions) churn(r *rand.Rand) {
 
 	c.Delay = fast
 	c.Disk = fast
+	c.Batching = chance(r.IntN(500))
 	c.BatchDelay = span{0, c.CheckEvery}
 	c.InOrder = false
 	c.Late = 100 + chance(r.IntN(200))

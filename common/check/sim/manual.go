@@ -171,6 +171,7 @@ func (m *ManualNode) work() {
 		}
 	}
 
+	m.cluster.checker.compareEndWithDisk(m.node)
 	m.node.serveReads(func(read pendingRead, applied uint64, lost bool) {
 		if lost {
 			m.note("serve", "no read: the leader was deposed")

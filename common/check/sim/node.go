@@ -123,6 +123,7 @@ func (s *simulation) work(n *node) {
 		if n.more {
 			s.process(n)
 		} else {
+			s.checker.compareEndWithDisk(n)
 			s.serveReads(n)
 		}
 	}

@@ -122,7 +122,7 @@ type AppendEntries struct {
 	PrevLogTerm  Term    `json:"prev_term"`
 	Entries      []Entry `json:"entries,omitempty"`
 	LeaderCommit Index   `json:"commit"`
-	// Round is for reads, and can be 0 until you write them. The leader numbers its messages in rounds, from 1. In a
+	// Round is for reads, and can be 0 before that step. The leader numbers its messages in rounds, from 1. In a
 	// term, no message has a lower number than the one before it. The reply repeats the number, which shows that the
 	// follower hadn't seen a newer term when this round arrived.
 	Round uint64 `json:"round,omitzero"`

@@ -3,11 +3,12 @@ package learn
 import (
 	"context"
 	"fmt"
-	"raftworkbook/common/internal/exercise"
-	"raftworkbook/common/internal/stages"
 	"slices"
 	"strings"
 	"time"
+
+	"raftworkbook/common/internal/exercise"
+	"raftworkbook/common/internal/stages"
 )
 
 const help = `  h       show the next hint; the solution comes after the second

@@ -206,13 +206,14 @@ func (p *project) open(ctx context.Context, index int) error {
 	p.index = index
 	p.hints = 0
 	p.files = p.scanFiles()
+	blank := p.isBlank() // now, or a save right after the prompt would be tested twice
 	p.report(p.update(func(saved *progress) { saved.Step = s.Name }))
 
 	p.say("\n── Step %d of %d: %s (about %d minutes)\n", index+1, len(p.Steps), s.Name, s.Minutes)
 	p.say("%s\n\n%s\n", wrap(s.Task), p.dir)
 	p.say("%s\n%s", wrap(p.advice()), shortHelp)
 
-	if !p.isBlank() {
+	if !blank {
 		p.startJob(ctx, p.test)
 	}
 	return nil

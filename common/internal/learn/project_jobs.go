@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"raftworkbook/common/internal/exercise"
 	"strings"
 	"time"
+
+	"raftworkbook/common/internal/exercise"
 )
 
 // build puts the reader's core into the stage. The caller closes the result.

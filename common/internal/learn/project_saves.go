@@ -3,9 +3,10 @@ package learn
 import (
 	"errors"
 	"path"
+	"strings"
+
 	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/stages"
-	"strings"
 )
 
 func (p *project) dirs() []string {

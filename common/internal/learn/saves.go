@@ -7,9 +7,10 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"raftworkbook/common/internal/exercise"
 	"slices"
 	"strings"
+
+	"raftworkbook/common/internal/exercise"
 )
 
 // A scan has the versions of the files that a reader may save, by their paths from the workbook's root.

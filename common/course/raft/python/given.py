@@ -94,7 +94,7 @@ class AppendEntries:
     prev_log_term: int = 0
     entries: list[Entry] = field(default_factory=list)
     leader_commit: int = 0
-    # round is for reads, and can be 0 until you write them. The leader numbers its messages in rounds, from 1. In a
+    # round is for reads, and can be 0 before that step. The leader numbers its messages in rounds, from 1. In a
     # term, no message has a lower number than the one before it. The reply repeats the number, which shows that the
     # follower hadn't seen a newer term when this round arrived.
     round: int = 0
