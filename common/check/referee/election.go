@@ -56,6 +56,11 @@ func (n *node) receiveVoteRequest(m core.Message) {
 		r.why = because("the request is of the old term %d (Figure 2, RequestVote 1)", m.Term)
 	case votedFor != "" && votedFor != m.From:
 		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+	case !upToDate && votedFor == m.From: // the log has grown since the vote, so repeating it changes nothing
+		r.success = true
+		r.optional = true
+		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+		n.timer.mayHaveRestarted = n.timer.now
 	case !upToDate && !n.referee.demands.UpToDate:
 		r.success = true
 		r.optional = true

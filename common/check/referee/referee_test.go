@@ -245,6 +245,16 @@ func TestReferee_AcceptsLegalChoices(t *testing.T) {
 			p.hear(after(2, 1))
 			p.send(acks(2), "n2")
 		}},
+		"repeating a vote after the log has grown": {start: follower, act: func(p *puppet) {
+			p.get("n2", 2, asks(2, 1))
+			p.next.Save = &core.Save{Term: 2, VotedFor: "n2"}
+			p.send(granted, "n2")
+			p.setLog(1, 1, 2)
+			p.hear(after(2, 1, 2))
+			p.get("n2", 2, asks(2, 1))
+			p.next.Messages = append(p.next.Messages, message("n1", "n2", 2, acks(3)))
+			p.send(granted, "n2")
+		}},
 		"counting votes in Ready": {start: candidate, act: func(p *puppet) {
 			p.get("n2", 3, granted)
 			p.win()

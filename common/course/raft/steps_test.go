@@ -24,6 +24,84 @@ func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, s
 func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seedsPerStep, *seed) }
 func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seedsPerStep, *seed) }
 
+// Step leader.
+
+func TestNew_DoesNotChangeNodes(t *testing.T) {
+	must := rule.New(t, "other nodes may share Options.Nodes, so a node changes only a copy of it").
+		Given("New", "gets the ID n1, and the nodes n1 n2 n3")
+	rule.Equal(must, "after New, Options.Nodes", nodeIDs(3), newFollower(t, 0, "").options.Nodes)
+}
+
+func TestVote_RivalChangesNothing(t *testing.T) {
+	lost := newInRole(t, raft.Candidate, "")
+	lost.step(heartbeat("n2", 4))
+	for _, n := range []*node{newInRole(t, raft.Candidate, ""), newInRole(t, raft.Leader, ""), lost} {
+		before := n.Status()
+		must := rule.New(t, "a rival of the same term changes neither a node's role nor its leader (§5.2)").
+			Given("n1", "has voted for itself in term 4, and is now a %v in that term", before.Role)
+
+		for _, m := range []raft.Message{requestVote("n3", 4, ""), voteReply("n3", 4, reject)} {
+			must = must.Given("from n3", "%v", m)
+			n.step(m)
+			n.requireRole(must, before.Role, 4)
+			n.requireLeader(must, before.Leader)
+		}
+	}
+}
+
+func TestElectionTimeout_VariesAfterSplitVote(t *testing.T) {
+	must := rule.New(t, "a candidate draws a new timeout for each election, or a split vote repeats itself (§5.2)").
+		Given("n1", "is a candidate, and gets no message until it starts the next election; ten times").
+		Given("ElectionTicks", "%d", electionTicks)
+	n := newInRole(t, raft.Candidate, "", timed, randomized(1))
+
+	var timeouts []int
+	for range 10 {
+		waited, _ := awaitElection(must, n)
+		timeouts = append(timeouts, waited)
+	}
+	if slices.Max(timeouts)-slices.Min(timeouts) < electionTicks/5 {
+		must.Fatalf("n1 waited %v ticks; it must pick each timeout with Options.Random(ElectionTicks)", timeouts)
+	}
+}
+
+// Step log.
+
+func TestStatus_AppliedIndexWaitsForReady(t *testing.T) {
+	n := newFollower(t, 4, "1 4")
+	m := appendEntries("n2", 4, 2, 4, "", 2)
+	must := givenAppend(rule.New(t, "an entry counts as applied only once Ready has returned it"), n, m)
+
+	n.Step(m)
+	rule.Equal(must, "before the next Ready, AppliedIndex", 0, n.Status().AppliedIndex)
+}
+
+func TestCommit_HighestIndexThatMajorityHas(t *testing.T) {
+	must := rule.New(t, "a leader commits all that a majority has, even if their logs differ in length (§5.3)").
+		Given("n2", "acknowledges ten commands, and stops").
+		Given("then", "n1 gets one more, n3 acknowledges all eleven, and a tick passes")
+	c, _ := newClusterWithLeader(t, 5)
+	c.stop("n3", "n4", "n5")
+	catchUp := func(id string, e raft.Entry) {
+		for i := 0; i < 200*heartbeatTicks && c.nodes[id].Status().LastIndex < e.Index; i++ {
+			c.tick(1)
+		}
+	}
+
+	var tenth raft.Entry
+	for range 10 {
+		tenth = c.propose("n1", "a")
+	}
+	catchUp("n2", tenth)
+	c.stop("n2")
+
+	last := c.propose("n1", "b")
+	c.resume("n3")
+	catchUp("n3", last)
+	c.tick(1)
+	requireCommitted(must, c, tenth)
+}
+
 // Step repair.
 
 func TestReplicate_WaitingMessageKeepsItsEntries(t *testing.T) {
@@ -49,6 +127,28 @@ func TestReplicate_WaitingMessageKeepsItsEntries(t *testing.T) {
 	}
 }
 
+func TestReplicate_StartsAtEndOfLogInEachTerm(t *testing.T) {
+	must := rule.New(t, "nextIndex starts again after each election (Figure 2, state on leaders)").
+		Given("n1", "leads term 1").
+		Given("then", "n2 leads, and all nodes get its commands a b c").
+		Given("then", "n1 leads again")
+	c, _ := newClusterWithLeader(t, 3)
+	c.makeLeader("n2")
+	a := c.propose("n2", "a")
+	c.propose("n2", "b")
+	c.propose("n2", "c")
+	c.awaitApplied(must, "a b c")
+
+	c.sent = nil
+	c.makeLeader("n1")
+	c.heartbeats(2)
+	for _, sent := range appendsTo("n3", c.sent) {
+		if len(sent.Entries) > 0 && sent.PrevLogIndex < a.Index {
+			must.Fatalf("n1 sent n3 the entries %v; nextIndex must start at the end of the log", sent.Entries)
+		}
+	}
+}
+
 func TestRejection_OfEarlierTermDoesNoHarm(t *testing.T) {
 	for _, log := range []string{"", "1 1"} {
 		c := newCluster(t, []string{log, log, log})
@@ -63,6 +163,24 @@ func TestRejection_OfEarlierTermDoesNoHarm(t *testing.T) {
 		c.propose("n1", "a")
 		c.awaitApplied(must, strings.TrimSpace(commands(logOf(log))+" a"))
 	}
+}
+
+// Step restarts.
+
+func TestReady_SavesOnlyChanges(t *testing.T) {
+	n := newFollower(t, 4, "1 4")
+	m := appendEntries("n2", 4, 2, 4, "", 0)
+	must := rule.New(t, "if nothing has changed, there's nothing to save, because each save waits for the disk").
+		Given("n1", "has just started with its saved term and log")
+	must = givenAppend(must, n, m)
+	n.onReady = func(rd raft.Ready) {
+		if rd.HardState != nil {
+			must.Fatalf("Ready.HardState is %+v, which is on the disk already; it must be nil", *rd.HardState)
+		}
+		requireEntries(must, "Ready.Entries", nil, rd.Entries)
+	}
+
+	n.step(m)
 }
 
 // Step quorum.
@@ -82,6 +200,76 @@ func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
 	}
 }
 
+func TestCheckQuorum_RejectionsCount(t *testing.T) {
+	must := rule.New(t, "a follower that rejects entries has replied too (D§6.2)").
+		Given("ElectionTicks", "%d", electionTicks).
+		Given("n1", "leads two nodes, and gets only rejections from n2, in each heartbeat interval")
+	c := newCluster(t, []string{"1 1", ""}, timed)
+	leader := c.makeLeader("n1")
+	c.heartbeats(2)
+	rejections := slices.DeleteFunc(c.repliesOf("n2"), isSuccess)
+
+	c.drop = isSuccess
+	for i := 0; i < 30 && len(rejections) > 0; i++ {
+		c.deliverAgain(rejections)
+		c.heartbeats(1)
+		leader.requireRole(must, raft.Leader, 2)
+	}
+}
+
+func isSuccess(m raft.Message) bool {
+	return m.AppendEntriesReply != nil && m.AppendEntriesReply.Success
+}
+
+func TestCheckQuorum_IgnoresRepliesOfEarlierTerm(t *testing.T) {
+	must := rule.New(t, "a reply of an earlier term doesn't show that its sender follows this leader (D§6.2)").
+		Given("ElectionTicks", "%d", electionTicks).
+		Given("n1", "leader in term 4, gets only replies of term 3, for up to two ElectionTicks")
+	n := newInRole(t, raft.Leader, "", timed)
+
+	for i := 0; i < latest && n.Status().Role == raft.Leader; i++ {
+		n.step(appendReply("n2", 3, true))
+		n.tick(1)
+	}
+	n.requireRole(must, raft.Follower, 4)
+}
+
+func TestCheckQuorum_StartsAgainInEachTerm(t *testing.T) {
+	for ticks := range earliest {
+		must := rule.New(t, "a new leader gives its followers ElectionTicks to reply (D§6.2)").
+			Given("ElectionTicks", "%d", electionTicks).
+			Given("n1", "leads term 4 for %d ticks, follows n2 in term 5, and wins term 6", ticks).
+			Given("then", "%d ticks pass without a reply", earliest-1)
+		n := newInRole(t, raft.Leader, "", timed)
+		n.tick(ticks)
+		n.step(heartbeat("n2", 5))
+		n.campaign()
+		n.step(voteReply("n2", 6, grant))
+
+		n.tick(earliest - 1)
+		n.requireRole(must, raft.Leader, 6)
+	}
+}
+
+func TestCheckQuorum_FormerLeaderIgnoresReplies(t *testing.T) {
+	must := rule.New(t, "a leader that has stepped down is a follower, even though its term is the same (D§6.2)").
+		Given("n1", "leads term 2, gets no replies, and steps down").
+		Given("then", "the replies of n2 arrive, which lacks entries")
+	c := newCluster(t, []string{"1 1", ""}, timed)
+	c.drop = func(m raft.Message) bool { return m.AppendEntriesReply != nil }
+	old := c.makeLeader("n1")
+	for i := 0; i < latest && old.Status().Role == raft.Leader; i++ {
+		c.tick(1)
+	}
+	old.requireRole(must, raft.Follower, 2)
+
+	for _, m := range c.repliesOf("n2") {
+		if sent := old.step(m); len(appendsTo("n2", sent)) > 0 {
+			must.Fatalf("n1 sent %s; only a leader handles an AppendEntriesReply", describe(sent))
+		}
+	}
+}
+
 // Step reads.
 
 func TestAckedRound_NeverDecreases(t *testing.T) {
@@ -95,6 +283,43 @@ func TestAckedRound_NeverDecreases(t *testing.T) {
 
 	leader.Step(old[0])
 	requireConfirmed(must, leader, round)
+}
+
+func TestAckedRound_RejectionsCount(t *testing.T) {
+	must := rule.New(t, "a rejection acknowledges its round too, because it has the leader's term (D§6.4)").
+		Given("n1", "leads three nodes, and gets a read").
+		Given("then", "n2 is down, and only the rejections of n3 arrive, which lacks entries")
+	c := newCluster(t, []string{"1 1", "1 1", ""})
+	c.stop("n3")
+	leader := c.makeLeader("n1")
+	c.heartbeats(3)
+
+	c.stop("n2")
+	c.resume("n3")
+	c.drop = isSuccess
+	round, _ := requireReadIndex(must, leader)
+	c.heartbeats(1)
+	if rejections := slices.DeleteFunc(c.repliesOf("n3"), isSuccess); len(rejections) > 0 {
+		requireConfirmed(must, leader, round)
+	}
+}
+
+func TestAckedRound_ZeroAfterSteppingDown(t *testing.T) {
+	must := rule.New(t, "only a leader has an acknowledged round (D§6.4)").
+		Given("n1", "leads two nodes, and n2 acknowledges the round of a read").
+		Given("then", "n2 stops, and n1 gets a read with each tick, for up to two ElectionTicks")
+	c, leader := newClusterWithLeader(t, 2, timed)
+	requireReadIndex(must, leader)
+	c.heartbeats(1)
+
+	c.stop("n2")
+	for i := 0; i < latest && leader.Status().Role == raft.Leader; i++ {
+		requireReadIndex(must, leader)
+		c.tick(1)
+	}
+	stepsDown := rule.New(must, "a leader without a majority steps down, even if it gets reads (D§6.2)")
+	leader.requireRole(stepsDown, raft.Follower, 1)
+	rule.Equal(must, "AckedRound", 0, leader.AckedRound())
 }
 
 // Step server.
