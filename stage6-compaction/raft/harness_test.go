@@ -578,6 +578,9 @@ func (c *cluster) requireApplied(must rule.T, want string) {
 
 // given adds the grid of all logs to the situation.
 func (c *cluster) given(must rule.T) rule.T {
+	if limit := c.nodes[c.ids[0]].options.MaxBatch; 0 < limit && limit < len(command("1@1")) {
+		must = must.Given("MaxBatch", "%d, so each command goes alone", limit)
+	}
 	for _, id := range c.ids {
 		if c.down[id] {
 			must = must.Given(id, "%v, down", c.nodes[id])

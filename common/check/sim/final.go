@@ -177,6 +177,8 @@ func (s *simulation) checkProgress() {
 	waited := (s.now - s.progressAt).Round(100 * time.Millisecond)
 	switch {
 	case s.recovered:
+	case s.isFlooded():
+		c.violated(core.Liveness, "the nodes send ever more messages after the last fault, and don't catch up")
 	case s.level == Elections:
 		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", waited)
 	case !s.clients.done && s.deaf != nil:

@@ -90,7 +90,7 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	}
 	s.limitTo(u.level, r)
 
-	s.patience = patience{time: recoveryTime, burst: 50_000}
+	s.patience = patience{time: recoveryTime, burst: 30_000}
 	if u.unsafe {
 		s.patience.time = time.Second // the cluster may never recover
 	}
@@ -192,12 +192,14 @@ type patience struct {
 // recoveryTime is the usual patience. A member that doesn't exist has to be given up first.
 const recoveryTime = 30 * time.Second
 
-func (s *simulation) isOutOfPatience() bool {
+func (s *simulation) isOutOfPatience() bool { return s.now-s.progressAt >= s.patience.time || s.isFlooded() }
+
+// isFlooded reports whether there have been too many events since the last progress, or too many are to come.
+func (s *simulation) isFlooded() bool {
 	const eventTime = 250 * time.Microsecond // the largest cluster is idle for longer between two events
 
-	waited := s.now - s.progressAt
-	excess := s.events - s.progressEvent - int(waited/eventTime)
-	return waited >= s.patience.time || excess > s.patience.burst
+	idle := int((s.now - s.progressAt) / eventTime)
+	return s.events-s.progressEvent > idle+s.patience.burst || len(s.queue) > s.patience.burst
 }
 
 func (s *simulation) noteProgress() {
