@@ -236,12 +236,12 @@ func (n *node) handleReady() (sent []raft.Message) {
 		n.applied = append(n.applied, rd.Committed...)
 	}
 
-	rule.New(n.t, "Ready returns each thing once, and then ok is false").
-		Given("HardState", "%+v", rd.HardState).
+	rule.New(n.t, "Ready returns each thing once, and then nothing, with ok false").
+		Given("HardState", "%s", strings.TrimPrefix(fmt.Sprintf("%+v", rd.HardState), "&")).
 		Given("Entries", "%v", rd.Entries).
 		Given("Messages", "%s", describe(rd.Messages)).
 		Given("Committed", "%v", rd.Committed).
-		Fatalf("%s returned ok %d times in a row, the last time with these fields", n.options.ID, most)
+		Fatalf("%s had something to do %d times in a row, the last time this", n.options.ID, most)
 	return nil
 }
 

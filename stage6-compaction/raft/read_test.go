@@ -22,11 +22,13 @@ func requireReadIndex(must rule.T, n *node) (round uint64, index raft.Index) {
 // requireReadError requires that the node refuses a read.
 func requireReadError(must rule.T, n *node, want error) {
 	must.Helper()
+	name := map[error]string{raft.ErrNotLeader: "ErrNotLeader", raft.ErrNotReady: "ErrNotReady"}[want]
+
 	switch _, _, err := n.ReadIndex(); {
 	case err == nil:
-		must.Fatalf("ReadIndex accepted the read; it must return the error %q", want)
+		must.Fatalf("ReadIndex accepted the read; it must fail with %s", name)
 	case !errors.Is(err, want):
-		must.Fatalf("ReadIndex returned the error %q; it must return the package's %q", err, want)
+		must.Fatalf("ReadIndex returned the error %q; it must fail with %s", err, name)
 	}
 }
 

@@ -355,16 +355,16 @@ func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
 
 func TestReplicate_RespectsMaxBatch(t *testing.T) {
 	must := rule.New(t, "a message has at most MaxBatch bytes of commands, but a longer command goes alone").
-		Given("MaxBatch", "10")
+		Given("MaxBatch", "10; quotes count, and é has two bytes")
 	c, leader := newClusterWithLeader(t, 2, maxBatch(10))
 	c.stop("n2")
-	for _, text := range []string{"1234", "12", "1", "much-too-long", "1", "2"} {
+	for _, text := range []string{"1234", "12", "1", "much-too-long", "1", "2", "éé", "éé", "éé"} {
 		leader.propose(text)
 	}
 	c.deliverAll()
 	c.resume("n2")
 
-	c.awaitApplied(must, "1234 12 1 much-too-long 1 2")
+	c.awaitApplied(must, "1234 12 1 much-too-long 1 2 éé éé éé")
 	for _, a := range appendsTo("n2", c.sent) {
 		requireBatch(must, a.Entries, 10)
 	}

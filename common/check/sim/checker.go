@@ -124,6 +124,9 @@ func (c *checker) catchPanic() {
 		return
 	}
 	text, explained := strings.CutPrefix(fmt.Sprint(p), "✗ ")
+	if !explained {
+		text = "panic: " + text
+	}
 
 	_, stack, _ := strings.Cut(string(debug.Stack()), "\npanic(")
 	for _, call := range frame.FindAllStringSubmatch(stack, 8) {
@@ -179,6 +182,9 @@ func (c *checker) stepped(n *node) {
 	}
 
 	ledThisTerm := before.Role == core.Leader && after.Term == before.Term
+	if ledThisTerm && after.Role != core.Leader {
+		n.resigned++
+	}
 	if (ledThisTerm || after.Role == core.Leader) && after.CommitIndex > before.CommitIndex {
 		c.decides(n, int(after.CommitIndex))
 	}

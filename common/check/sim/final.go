@@ -52,9 +52,9 @@ func (s *simulation) agreeOnLeader() bool {
 
 // A repair is what the nodes have sent since the faults ended.
 type repair struct {
-	backlog uint64           // the length of the longest log at that moment
-	tried   map[attempt]bool // up to backlog
-	terms   map[*node]uint64 // at that moment
+	backlog uint64            // the length of the longest log at that moment
+	tried   map[attempt]bool  // up to backlog
+	before  map[*node]history // at that moment
 	sent    map[channel]*traffic
 }
 
@@ -78,10 +78,10 @@ type traffic struct {
 }
 
 func newRepair(nodes []*node) repair {
-	r := repair{tried: map[attempt]bool{}, terms: map[*node]uint64{}, sent: map[channel]*traffic{}}
+	r := repair{tried: map[attempt]bool{}, before: map[*node]history{}, sent: map[channel]*traffic{}}
 	for _, n := range nodes {
 		r.backlog = max(r.backlog, uint64(len(n.chain)))
-		r.terms[n] = n.term
+		r.before[n] = n.history
 	}
 	return r
 }

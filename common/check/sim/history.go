@@ -40,6 +40,7 @@ type history struct {
 	matching int
 
 	leads       uint64 // the term that it leads, or 0
+	resigned    int    // how often it has stopped leading within a term
 	commitIndex int    // the last one that was checked
 }
 

@@ -46,7 +46,7 @@ type row struct {
 	sent       []core.Message
 }
 
-// play plays a story. It has less patience than a run, because it's played many times and the core is known to be wrong.
+// play plays a story. It has less patience than a run, because the core is known to be wrong.
 func (u setup) play(t story, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
@@ -199,7 +199,7 @@ func (r *replay) playStep(s step) {
 	r.played = append(r.played, s)
 
 	if r.traced {
-		r.rows = append(r.rows, row{node: s.node, what: r.describe(s), after: "panics"})
+		r.rows = append(r.rows, row{node: s.node, what: r.describe(s), after: "(the call fails)"})
 		r.figure = append(r.figure, recording.Event{Caption: trace.Names(s.node + " " + r.describe(s))})
 	}
 

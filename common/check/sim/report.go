@@ -67,7 +67,7 @@ func (u setup) shortestReport(failed *simulation, last uint64) report {
 
 // headline is the first line of a report.
 func (v Violation) headline() string {
-	if v.Property == core.Rules {
+	if v.Property == core.Rules || v.Property == core.NoPanic {
 		return "✗ " + v.Text + "\n"
 	}
 	return fmt.Sprintf("✗ %s is violated: %s\n", v.Property, v.Text)
@@ -230,7 +230,7 @@ func view(n *node) string {
 func cells(log []prefix) string {
 	var terms []string
 	if cut := len(log) - maxCells; cut > 0 {
-		terms = append(terms, fmt.Sprintf("(%d entries)", cut))
+		terms = append(terms, fmt.Sprintf("(%d more)", cut))
 		log = log[cut:]
 	}
 	for _, p := range log {
@@ -283,9 +283,13 @@ func (s *simulation) instead() string {
 	})
 	for _, n := range s.nodes {
 		first := len(rows)
-		if terms := int(n.state.Term - s.repair.terms[n]); terms > 2 {
+		if terms := int(n.state.Term - s.repair.before[n].term); terms > 2 {
 			rows = append(rows, fmt.Sprintf("%s\tgoes through %d terms", n.id, terms))
 		}
+		if times := n.resigned - s.repair.before[n].resigned; times > 0 {
+			rows = append(rows, n.id+"\tgives up leading "+count(times, "time")+", without a newer term")
+		}
+
 		for _, c := range channels {
 			if t := s.repair.sent[c]; c.from == n.id && t.at > s.now-recently {
 				rows = append(rows, fmt.Sprintf("%s\tsends %s %d × %s, the last: %s",

@@ -7,8 +7,8 @@ import (
 	"raftworkbook/common/check/core"
 )
 
-// The effort of shrinking is the inputs that all replays give to cores. It isn't a time, so that a seed always gives the
-// same story. A core that's being written gets less, because a reader waits, and the core may be a slow program.
+// The effort of shrinking is the inputs that all replays give to cores. It isn't a time, so that a seed always gives
+// the same story. A core that's being written gets less, because a reader waits, and the core may be a slow program.
 const (
 	maxEffort      = 2_000_000
 	maxLevelEffort = 200_000

@@ -192,7 +192,9 @@ type patience struct {
 // recoveryTime is the usual patience. A member that doesn't exist has to be given up first.
 const recoveryTime = 30 * time.Second
 
-func (s *simulation) isOutOfPatience() bool { return s.now-s.progressAt >= s.patience.time || s.isFlooded() }
+func (s *simulation) isOutOfPatience() bool {
+	return s.now-s.progressAt >= s.patience.time || s.isFlooded()
+}
 
 // isFlooded reports whether there have been too many events since the last progress, or too many are to come.
 func (s *simulation) isFlooded() bool {

@@ -68,7 +68,7 @@ func TestChecker_FindsEachBug(t *testing.T) {
 		{"applies twice", "Apply Order: n"},
 		{"followers never commit", "isn't up to date 30s after the last fault"},
 		{"never commits", "Liveness: nothing new is committed 30s after the last fault"},
-		{"panics", "No Panic: toy panic\n"},
+		{"panics", "No Panic: panic: toy panic\n"},
 		{"is always ready", "has a Ready without end"},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
@@ -245,7 +245,7 @@ func TestRun_ReportsSeeds(t *testing.T) {
 	}{
 		{"count", "3 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 0) }},
 		{"single", "1 seeds, ", func(t testing.TB) { Run(t, toy.Algorithm(""), 3, 7) }},
-		{"failure", "✗ Log Matching is violated: n1 persists 1@1 in term 0", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"failure", "✗ Log Matching is violated: n1 persists 1@1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"replay", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
 		{"story", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},

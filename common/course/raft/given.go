@@ -131,8 +131,8 @@ type AppendEntries struct {
 // AppendEntriesReply is the RPC's result. In the paper it's only the term and success. This one also says which
 // request it replies to, because replies may be lost, duplicated or reordered.
 //
-// Reject a request of an older term with AppendEntriesReply{}. The reply has the receiver's term, so if the sender leads
-// that term by now, it looks like a reply to that leader. With Index and Round 0, it says nothing wrong.
+// Reject a request of an older term with AppendEntriesReply{}. The reply has the receiver's term, so if the sender
+// leads that term by now, it looks like a reply to that leader. With Index and Round 0, it says nothing wrong.
 type AppendEntriesReply struct {
 	Success bool `json:"success"`
 	// Index is the last index that the request covered, PrevLogIndex+len(Entries), even if the log is longer. In a
@@ -195,8 +195,8 @@ type Status struct {
 	AppliedIndex Index
 }
 
-// An Inspection is what the lab's page shows of a node, besides its status and its log. No step needs it. The page shows
-// no votes, timers or followers' indices unless you give Raft one more method:
+// An Inspection is what the lab's page shows of a node, besides its status and its log. No step needs it. The page
+// shows no votes, timers or followers' indices unless you give Raft one more method:
 //
 //	func (r *Raft) Show() Inspection
 type Inspection struct {

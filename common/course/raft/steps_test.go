@@ -6,7 +6,9 @@ package raft_test
 // step's level, and check what the tasks of steps.txt demand beyond the stage's tests.
 
 import (
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -15,14 +17,18 @@ import (
 	"raftworkbook/stage5-election/raft"
 )
 
-const seedsPerStep = 100
+// seeds returns how many seeds a step's simulation runs. RAFT_SEEDS in the environment asks for more.
+func seeds() int {
+	asked, _ := strconv.Atoi(os.Getenv("RAFT_SEEDS"))
+	return max(100, asked)
+}
 
-func TestSim_Leader(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Elections, seedsPerStep, *seed) }
-func TestSim_Log(t *testing.T)      { sim.RunLevel(t, algorithm, sim.OneLeader, seedsPerStep, *seed) }
-func TestSim_Repair(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Repair, seedsPerStep, *seed) }
-func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, seedsPerStep, *seed) }
-func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seedsPerStep, *seed) }
-func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seedsPerStep, *seed) }
+func TestSim_Leader(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Elections, seeds(), *seed) }
+func TestSim_Log(t *testing.T)      { sim.RunLevel(t, algorithm, sim.OneLeader, seeds(), *seed) }
+func TestSim_Repair(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Repair, seeds(), *seed) }
+func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, seeds(), *seed) }
+func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seeds(), *seed) }
+func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seeds(), *seed) }
 
 // Step leader.
 

@@ -104,11 +104,11 @@ func (o *output) addPrint(line string) {
 
 // printed returns a paragraph with the prints, or "" if there are none.
 func (o *output) printed(test string) string {
-	if len(o.prints) == 0 {
+	text := strings.Join(o.prints, "\n")
+	if strings.TrimSpace(text) == "" {
 		return ""
 	}
 
-	text := strings.Join(o.prints, "\n")
 	if o.cut > 0 {
 		text = fmt.Sprintf("(%d earlier lines are cut)\n%s", o.cut, text)
 	}

@@ -225,7 +225,9 @@ func (p *project) advice() string {
 	case goFolder:
 		return edit + "raft.go has the functions to fill in, and given.go the types. Prints show up here."
 	case pythonFolder:
-		return edit + "raft.py has the functions to fill in, and given.py the types. Prints show up here."
+		return edit + "raft.py has the functions to fill in, and given.py the types. Prints show up here. " +
+			"Tasks and failures use Go's names: New is __init__, LastIndex is last_index, and to fail with " +
+			"ErrNotReady is to raise NotReady."
 	}
 	return edit + exercise.ProjectDir + "/lines.md describes the calls. Print to standard error."
 }

@@ -301,7 +301,7 @@ func TestHang_IsExplainedAndEndsRun(t *testing.T) {
 
 ✗ Your program hasn't answered for 50ms.
   The call:   {"call":"tick","node":1,"random":7}
-  Is it in an endless loop? Does it flush standard output after each answer?
+  Is it in an endless loop? If it writes the lines itself, does it flush after each?
 `, string(out))
 }
 

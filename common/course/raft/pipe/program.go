@@ -91,7 +91,7 @@ func (p *program) fail(text string) {
 
 // giveUp explains a hang, and exits. After a panic, the simulator would repeat the hang many times.
 func (p *program) giveUp(call, unfinished []byte) {
-	advice := "Is it in an endless loop? Does it flush standard output after each answer?"
+	advice := "Is it in an endless loop? If it writes the lines itself, does it flush after each?"
 	if len(unfinished) > 0 {
 		advice = "Its answer has no newline at the end: " + shorten(unfinished)
 	}

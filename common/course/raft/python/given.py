@@ -29,8 +29,6 @@ import traceback
 from dataclasses import dataclass, field
 from typing import Callable
 
-NONE = ""  # the ID of no node
-
 FOLLOWER = "follower"
 CANDIDATE = "candidate"
 LEADER = "leader"
@@ -59,7 +57,7 @@ class HardState:
     """The persistent state beside the log (Figure 2)."""
 
     term: int = 0  # currentTerm; the first is 1
-    voted_for: str = NONE  # the candidate that got this node's vote in that term
+    voted_for: str | None = None  # the candidate that got this node's vote in that term
 
 
 @dataclass
@@ -149,12 +147,12 @@ class Ready:
 
 @dataclass
 class Status:
-    id: str = NONE
+    id: str = ""
     role: str = FOLLOWER
     term: int = 0
-    # The leader of that term, which may be this node. It's NONE until this node has heard from one in the term, and
+    # The leader of that term, which may be this node. It's None until this node has heard from one in the term, and
     # after it has stepped down.
-    leader: str = NONE
+    leader: str | None = None
 
     # The position of the log's last entry, saved or not.
     last_index: int = 0
@@ -176,6 +174,7 @@ _BODIES = {
     "request_vote": RequestVote,
     "request_vote_reply": RequestVoteReply,
 }
+_METHODS = {"tick", "step", "campaign", "propose", "ready", "status", "entries", "read_index", "acked_round"}
 _TYPES = {body: name for name, body in _BODIES.items()}
 
 
@@ -217,22 +216,32 @@ class _Nodes:
         except NotReady:
             answer = {"error": "not_ready"}
 
+        _check_methods(raft)
         status = _fields(raft.status(), Status, "status()")
-        return {**answer, "status": {**status, "acked_round": raft.acked_round()}}
+        status = {**status, "leader": status["leader"] or "", "acked_round": raft.acked_round()}
+        return {**answer, "status": status}
 
     def start(self, call):
         for number in call["forget"]:
             self.by_number.pop(number, None)  # its start may have crashed
 
         options = Options(**call["options"], random=lambda n: self.random % n)
-        hard_state = HardState(**call["hard_state"])
+        hard_state = HardState(call["hard_state"]["term"], call["hard_state"]["voted_for"] or None)
         self.by_number[call["node"]] = self.raft_class(options, hard_state, _entries(call["entries"]))
+
+
+def _check_methods(raft):
+    for name in _METHODS.intersection(getattr(raft, "__dict__", ())):
+        raise TypeError(f"self.{name} hides the method {name}(); give the attribute another name")
 
 
 def _result(raft, call):
     name = call["call"]
     if name == "ready":
-        return _fields(raft.ready(), Ready, "ready()")
+        ready = _fields(raft.ready(), Ready, "ready()")
+        if not isinstance(ready["hard_state"], (HardState, type(None))):
+            raise TypeError(f"Ready.hard_state must be a HardState or None, but is {ready['hard_state']!r}")
+        return ready
     if name == "propose":
         return _pair(raft.propose(call["command"]), "propose()", "index", "term")
     if name == "read_index":
@@ -271,8 +280,10 @@ def _message(fields):
 
 
 def _to_json(value):
-    if isinstance(value, (Entry, HardState)):
+    if isinstance(value, Entry):
         return vars(value)
+    if isinstance(value, HardState):
+        return {"term": value.term, "voted_for": value.voted_for or ""}
     if not isinstance(value, Message):
         raise TypeError(f"a result contains {value!r}, which fits none of the fields in given.py")
 

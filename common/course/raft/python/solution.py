@@ -23,7 +23,7 @@ class Raft:
         self.commit_index = 0
         self.last_applied = 0
         self.role = FOLLOWER
-        self.leader = NONE
+        self.leader = None
         self.reset_election_timer()
 
         self.round = 0  # counts the broadcasts of all terms
@@ -104,13 +104,13 @@ class Raft:
             return RequestVoteReply(granted=False)
 
         # 2. Vote for one candidate in a term (§5.2), whose log must be at least as up-to-date as this one (§5.4.1).
-        voted_for_another = self.voted_for not in (NONE, m.from_)
+        voted_for_another = self.voted_for not in (None, m.from_)
         up_to_date = (request.last_log_term, request.last_log_index) >= (self.log[-1].term, self.log[-1].index)
         if voted_for_another or not up_to_date:
             return RequestVoteReply(granted=False)
 
         # A repeated vote doesn't restart the timer, or a candidate that hears no replies could block all elections.
-        if self.voted_for == NONE:
+        if self.voted_for is None:
             self.voted_for = m.from_
             self.reset_election_timer()
         return RequestVoteReply(granted=True)
@@ -120,7 +120,7 @@ class Raft:
     def step(self, m):
         if m.term > self.current_term:  # §5.1
             self.current_term = m.term
-            self.voted_for = NONE
+            self.voted_for = None
             self.step_down()
 
         if isinstance(m.body, AppendEntries):
@@ -140,7 +140,7 @@ class Raft:
             self.reset_election_timer()
 
         self.role = FOLLOWER
-        self.leader = NONE
+        self.leader = None
 
     def tick(self):
         if self.role == LEADER:
@@ -191,7 +191,7 @@ class Raft:
         self.current_term += 1
         self.voted_for = self.options.id
         self.role = CANDIDATE
-        self.leader = NONE
+        self.leader = None
         self.votes = set()  # because a reply may arrive twice
         self.reset_election_timer()
 
