@@ -189,6 +189,37 @@ func TestReady_SavesOnlyChanges(t *testing.T) {
 	n.step(m)
 }
 
+func TestCluster_RepairsLogOverSlowLink(t *testing.T) {
+	const (
+		delay    = 2   // heartbeats
+		patience = 300 // likewise
+		log      = "2 4 6 8 10 12 14 16"
+	)
+	must := rule.New(t, "nextIndex keeps moving back, even if rejections of earlier messages still arrive (§5.3)").
+		Given("n1", "a new leader with the log %s", log).
+		Given("n2", "its replies arrive in order, but %d heartbeats late", delay)
+	c := newCluster(t, []string{log, "1 3 5 7 9 11 13 15"})
+	onTheWay := make([][]raft.Message, delay)
+	c.drop = func(m raft.Message) bool { return m.AppendEntriesReply != nil }
+	leader := c.makeLeader("n1")
+	leader.propose("a")
+
+	for range patience {
+		c.heartbeats(1)
+		onTheWay = append(onTheWay, c.repliesOf("n2"))
+		c.sent = nil
+
+		for _, m := range onTheWay[0] {
+			leader.Step(m)
+		}
+		onTheWay = onTheWay[1:]
+		if c.nodes["n2"].Status().LastTerm == leader.Status().Term {
+			return
+		}
+	}
+	c.given(must).Fatalf("n2 hasn't got n1's log after %d heartbeats; it must have caught up", patience)
+}
+
 // Step quorum.
 
 func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
