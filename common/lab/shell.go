@@ -21,7 +21,7 @@ func (c *console) shell() prompt.Shell {
 
 func (c *console) candidates(before []string) []string {
 	cluster := c.lab().cluster(c.ctx)
-	_, cluster.Scenes = findScenes(cluster.Stage)
+	_, cluster.Scenes = c.opt.findScenes()
 	return cluster.Candidates(before)
 }
 

@@ -3,17 +3,19 @@
 //	memlab 5 -scene stage5-election/scenes/leader-killed.scene
 //	memlab 5-vote_is_not_saved < lines
 //
-// Package linker builds it, with the stages that a tool needs.
+// As WebAssembly, it takes its lines from a page of the site. Package linker builds it, with the stages that a tool
+// needs.
 package main
 
 import (
 	"log"
+	"maps"
 	"os"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"testing/synctest"
 
-	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/inmem"
 )
 
@@ -23,14 +25,14 @@ var programs = map[string]inmem.Program{}
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		log.Fatal("usage: memlab STAGE[-BUG] [flags], for a stage that package linker has built in")
+		log.Fatalf("this lab has only these stages and bugs: %v", slices.Sorted(maps.Keys(programs)))
 	}
 	name, args := os.Args[1], os.Args[2:]
 	debug.SetGCPercent(400) // a lab has a small heap and much garbage
 
 	inVirtualTime(func() {
 		machine := inmem.New(programs[name], inmem.Seed())
-		os.Exit(lab.CommandOn(machine, int(name[0]-'0'), args))
+		os.Exit(runLab(machine, int(name[0]-'0'), args))
 	})
 }
 

@@ -200,7 +200,7 @@ func (c *checker) checkSection(steps section) {
 		if continuesLab && !usedLab {
 			c.report(s.line(), `begin this section with "$ make run", "> reset" or "> play"`)
 		}
-		if s.action == openLab || s.action == typeInLab {
+		if s.usesLab() {
 			usedLab = true
 		}
 	}

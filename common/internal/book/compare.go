@@ -20,8 +20,8 @@ func (c *checker) compare(s step, output []string) {
 }
 
 // shows reports whether a block of the page has this output, apart from what may differ.
-func (c *checker) shows(b block, output []string) bool {
-	want := pattern(b.normalize(c.lines[b.first:b.end]))
+func (p page) shows(b block, output []string) bool {
+	want := pattern(b.normalize(p.lines[b.first:b.end]))
 	return regexp.MustCompile(`^` + want + `$`).MatchString(b.normalize(output))
 }
 

@@ -36,8 +36,7 @@ func (p *page) moveIntoMemory() (labs []string) {
 			if s.action == openLab {
 				open = s.typed
 			}
-			usesLab := s.action == openLab || s.action == typeInLab
-			if usesLab && plainLab.MatchString(open) {
+			if s.usesLab() && plainLab.MatchString(open) {
 				steps[j].inMemory = true
 				labs = append(labs, open)
 			}
@@ -57,8 +56,7 @@ func buildLabs(ctx context.Context, w stages.Workbook, dir string, commands []st
 
 	var programs []linker.Program
 	for _, command := range commands {
-		match := plainLab.FindStringSubmatch(command)
-		p, err := findProgram(w, match[1], match[2])
+		p, err := FindProgram(w, command)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +71,10 @@ func buildLabs(ctx context.Context, w stages.Workbook, dir string, commands []st
 	return labs, err
 }
 
-func findProgram(w stages.Workbook, stage, bug string) (linker.Program, error) {
+// FindProgram returns what a command "make run STAGE=n" runs, with BUG or without.
+func FindProgram(w stages.Workbook, command string) (linker.Program, error) {
+	match := plainLab.FindStringSubmatch(command)
+	stage, bug := match[1], match[2]
 	if bug == "" {
 		s, err := w.Stage(stage)
 		return linker.Program{Stage: s}, err

@@ -24,6 +24,7 @@ type section []step
 type step struct {
 	action   action
 	typed    string
+	opening  int // the index of the line that opens its block
 	output   block
 	inMemory bool           // its lab is
 	servers  *regexp.Regexp // for stopServers: matches their commands
@@ -32,6 +33,10 @@ type step struct {
 // line returns the index of the last line that's typed.
 func (s step) line() int {
 	return s.output.first - 1
+}
+
+func (s step) usesLab() bool {
+	return s.action == openLab || s.action == typeInLab
 }
 
 type action int
@@ -188,38 +193,13 @@ func (p *parser) steps(b block) []step {
 			line += "\n" + p.lines[i]
 		}
 
-		s := step{action: b.actionOf(line), output: b}
+		s := step{action: b.actionOf(line), opening: b.first - 1, output: b}
 		_, s.typed, _ = strings.Cut(line, " ")
 		s.output.first = i + 1
 		s.output.end = i + 1
 		steps = append(steps, s)
 	}
 	return steps
-}
-
-// A Command is what the reader types after a prompt, and what the page shows below it.
-type Command struct {
-	Prompt string
-	Typed  string
-	Output []string
-}
-
-// Commands returns the commands in the lines of a block. It has none unless it begins with a prompt.
-func Commands(lines []string) []Command {
-	if len(lines) == 0 || !isTyped(lines[0]) {
-		return nil
-	}
-
-	var commands []Command
-	p := parser{page: page{lines: lines}}
-	for _, s := range p.steps(block{end: len(lines)}) {
-		c := Command{Prompt: shellPrompt, Typed: s.typed, Output: lines[s.output.first:s.output.end]}
-		if s.action == typeInLab {
-			c.Prompt = labPrompt
-		}
-		commands = append(commands, c)
-	}
-	return commands
 }
 
 var opensLab = regexp.MustCompile(`^\$ (make run\b|go run \./stage[\w-]+( lab\b|$))`)

@@ -33,16 +33,18 @@ func (p Program) Name() string {
 	return fmt.Sprintf("%d-%s", p.Stage.Number, p.Bug)
 }
 
+// MemlabDir has the command memlab, from the root of the workbook.
+const MemlabDir = "common/cmd/memlab"
+
 // Memlab builds the command memlab with these programs, and returns its file, which is in dir.
 func Memlab(ctx context.Context, w stages.Workbook, dir string, programs ...Program) (string, error) {
-	const command = "common/cmd/memlab"
-	build, err := Link(w, command+"/linked.go", "main", programs...)
+	build, err := Link(w, MemlabDir+"/linked.go", "main", programs...)
 	if err != nil {
 		return "", err
 	}
 
 	file := filepath.Join(dir, "memlab")
-	_, err = build.Output(ctx, "build", "-o", file, "./"+command)
+	_, err = build.Output(ctx, "build", "-o", file, "./"+MemlabDir)
 	return file, err
 }
 
