@@ -2,7 +2,7 @@
 //
 // Events become pictures in model/, which knows nothing of the browser. Pictures become elements in view/.
 /** @import { Event, Message } from './model/events.js' */
-import { isEventful, Playback } from './model/playback.js'
+import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
 import { clusterView } from './view/cluster.js'
 import { fill, render } from './view/dom.js'
@@ -14,8 +14,7 @@ import { scrollLogs } from './view/logs.js'
 /**
  * @typedef {object} Source what the cluster can do, if there is one
  * @property {(line: string) => Promise<void>} [run]
- * @property {(until: number) => void} [simulate] makes the player receive the events up to a time
- * @property {() => unknown} [titleView] takes the place of the title
+ * @property {boolean} [virtual] its time stands still between commands, and the page around the player has the prompt
  *
  * @typedef {{node?: string, link?: string, message?: Message}} Selection at most one of these
  */
@@ -24,9 +23,6 @@ import { scrollLogs } from './view/logs.js'
 const MOVE = 25
 const IDLE = 60
 const REFRESH = 200
-
-/** AHEAD is how far a simulation is ahead of the picture. A timeout must be known in time to be stretched. */
-export const AHEAD = 1000
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
@@ -41,6 +37,7 @@ export class Player {
   notice = ''
 
   #refreshed = 0
+  #isAwake = false
 
   /** @param {HTMLElement} root @param {Source} source */
   constructor(root, source) {
@@ -49,8 +46,7 @@ export class Player {
 
     root.tabIndex = -1
     root.addEventListener('click', event => this.#clicked(event))
-    addEventListener('resize', () => this.draw())
-    this.#animate(performance.now())
+    new ResizeObserver(() => this.#wake()).observe(root)
   }
 
   get recording() {
@@ -58,12 +54,13 @@ export class Player {
   }
 
   get isMoving() {
-    return this.playback.playing && !reducedMotion.matches
+    return this.playback.isRunning && !reducedMotion.matches
   }
 
   /** @param {Event[]} events */
   receive(events) {
     for (const event of events) this.recording.add(event)
+    this.#wake()
   }
 
   /**
@@ -77,18 +74,17 @@ export class Player {
   }
 
   /**
-   * connect forgets the recording, to show another cluster at the same speed.
+   * connect forgets the recording, to show another cluster.
    * @param {Source} source
    */
   connect(source) {
-    const { speed } = this.playback
-    this.playback = new Playback(new Recording())
-    this.playback.speed = speed
+    this.playback = new Playback(new Recording(), source.virtual)
     this.playback.goLive()
 
     this.source = source
     this.selection = {}
     this.notice = ''
+    this.#wake()
   }
 
   /** @param {string} notice */
@@ -104,20 +100,15 @@ export class Player {
   }
 
   next() {
-    const { playback, source } = this
-    if (!source.simulate) {
-      playback.pause(playback.nextStop)
-      return
-    }
-
-    // In an idle simulation there's no next step, so some time passes.
-    source.simulate(playback.picture().at + AHEAD)
-    playback.pause(playback.nextStep ?? playback.timeline.shownAt(playback.picture().at + AHEAD))
-    source.simulate(playback.picture().at + AHEAD)
+    this.playback.pause(this.playback.nextStop)
   }
 
   playOrPause() {
     const { playback } = this
+    if (playback.isAtRest) {
+      playback.replay()
+      return
+    }
     if (playback.playing) {
       playback.pause()
       return
@@ -126,11 +117,6 @@ export class Player {
     const isOver = !this.source.run && playback.nextStop === undefined
     if (isOver) playback.position = playback.start
     playback.playing = true
-  }
-
-  /** Whether there's a cluster whose time passes by itself. */
-  get canGoLive() {
-    return Boolean(this.source.run) && !this.source.simulate
   }
 
   /** @param {Selection} selection */
@@ -174,7 +160,7 @@ export class Player {
       this.showAnswers(false)
     },
     ' ': () => this.playOrPause(),
-    l: () => this.canGoLive && this.playback.goLive(),
+    l: () => this.source.run && this.playback.goLive(),
   }
 
   /**
@@ -227,30 +213,47 @@ export class Player {
     fill(this.root, '.lanes', size => lanesView(this.playback, picture, size))
     fill(this.root, '.cluster', size => clusterView(this, picture, size))
     scrollLogs(this.root)
+    if (this.playback.isRunning) this.#wake()
   }
 
-  /** @param {number} previous the time of the previous call */
-  #animate(previous) {
-    const now = performance.now()
-    const passed = Math.min(now - previous, 500) // the reader didn't see the rest: the tab was hidden
+  /** #wake draws soon, and again for as long as the playback runs. A player that nobody can see stays asleep. */
+  #wake(since = performance.now()) {
+    if (this.#isAwake) return
+    this.#isAwake = true
 
-    if (this.playback.playing) this.#advance(passed)
-    else if (this.canGoLive) this.draw() // the recording grows
+    const onFrame = () => {
+      this.#isAwake = false
+      if (this.root.getClientRects().length === 0) return
 
-    const interval = isEventful(this.playback.picture()) ? MOVE : IDLE
-    setTimeout(requestAnimationFrame, this.isMoving ? interval : REFRESH, () => this.#animate(now))
+      if (!this.playback.isRunning) {
+        this.draw()
+        return
+      }
+
+      const now = performance.now()
+      this.#wake(now)
+      this.#advance(Math.min(now - since, 500)) // the reader didn't see the rest: the tab was hidden
+    }
+    setTimeout(() => requestAnimationFrame(onFrame), this.#pause)
+  }
+
+  get #pause() {
+    const { playback, source } = this
+    if (this.isMoving) return playback.isBehind ? MOVE : IDLE
+
+    const keepsChanging = playback.isRunning || (source.run && !source.virtual)
+    return keepsChanging ? REFRESH : 0
   }
 
   /** @param {number} passed */
   #advance(passed) {
     const { playback } = this
     const before = playback.picture()
-    this.source.simulate?.(before.at + AHEAD)
     playback.advance(passed)
     if (!this.source.run && playback.position >= playback.timeline.end) playback.pause()
 
     const picture = playback.picture()
-    const hasChanged = picture.act !== before.act || !playback.playing
+    const hasChanged = picture.act !== before.act || !playback.isRunning
     if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw()
     else fill(this.root, '.cluster', size => clusterView(this, picture, size))
   }

@@ -1,12 +1,14 @@
-// Gives the page's <main> to a player.
+// Gives an element to a player, with the keys and an alert for errors.
 /** @import { Source } from './player.js' */
 import { Player } from './player.js'
 import { h, render } from './view/dom.js'
 
-/** @param {Source} source */
-export function start(source) {
+/**
+ * @param {Source} source
+ * @param {HTMLElement} root without one, the player is the whole page
+ */
+export function start(source, root = /** @type {HTMLElement} */ (document.querySelector('main'))) {
   const alert = document.body.appendChild(document.createElement('div'))
-  const root = /** @type {HTMLElement} */ (document.querySelector('main'))
 
   /** @param {unknown} error */
   const showError = error => {
@@ -20,7 +22,8 @@ export function start(source) {
   addEventListener('keydown', event => {
     // Keys in the rest of a page, such as a search field, aren't the player's.
     const target = /** @type {Node} */ (event.target)
-    if (target === document.body || root.contains(target)) player.press(event)
+    const isWholePage = root.matches('main')
+    if ((isWholePage && target === document.body) || root.contains(target)) player.press(event)
   })
   return player
 }

@@ -31,21 +31,6 @@ export class Flights {
   /** When the latest quiet message has left, by link. @type {Map<string, {time: number}>} */
   #beats = new Map()
 
-  /** copy shares the flights that have landed, because they don't change any more. */
-  copy() {
-    const copy = new Flights()
-    copy.all = [...this.all]
-    copy.#beats = structuredClone(this.#beats)
-
-    for (const [key, flight] of this.#open) {
-      const own = { ...flight }
-      const index = copy.all.lastIndexOf(flight)
-      copy.#open.set(key, own)
-      if (index >= 0) copy.all[index] = own
-    }
-    return copy
-  }
-
   /**
    * depart starts a flight. Unless we hear of it again, it ends after duration.
    * @param {Message} message

@@ -1,14 +1,17 @@
 // Which moment of a recording is shown, and how that moves.
-/** @import { Recording } from './recording.js' */
+/** @import { Picture, Recording } from './recording.js' */
 import { clamp } from './lists.js'
 
-/** LAG is how far a live page stays behind the events, because they come in batches. */
+/** LAG is how far a live page stays behind the events of a real cluster, because they come in batches. */
 const LAG = 400
 
-/** CATCH_UP is the speed of a live page that is behind, while nothing happens. */
+/** CATCH_UP is the speed while nothing happens, of a playback that has to reach the present. */
 const CATCH_UP = 10
 
-/** If a live page has this much to play, it skips to the present. */
+/** What came before the latest command passes at the speed that would leave none of it after this time. */
+const HURRY = 100
+
+/** If a real cluster is this far ahead, the page skips to the present. */
 const SKIP = 25_000
 
 /** READING is how long a reader needs for each character of a caption. */
@@ -18,11 +21,9 @@ export class Playback {
   /** The time of the playback. */
   position = 0
   playing = false
-  /** Whether it follows a real cluster. */
+  /** Whether it follows a cluster to its present. */
   live = false
   speed = 1
-  /** The factor on the speed while nothing happens. A simulation has only so much time. */
-  idleSpeed = 1
   /** Whether a step is a whole caption. */
   byCaption = false
   /** Where the preparation of a complete recording ends. */
@@ -30,9 +31,13 @@ export class Playback {
   /** How long the time still stands, so that a caption can be read. */
   #reading = 0
 
-  /** @param {Recording} recording */
-  constructor(recording) {
+  /**
+   * @param {Recording} recording
+   * @param {boolean} virtual whether the cluster's time stands still between commands
+   */
+  constructor(recording, virtual = false) {
     this.recording = recording
+    this.virtual = virtual
   }
 
   get timeline() {
@@ -43,24 +48,43 @@ export class Playback {
     return Math.max(this.#prepared, this.timeline.first.shown)
   }
 
-  /** How much of the playback a live page has to catch up. */
-  get backlog() {
-    return this.timeline.end - LAG - this.position
+  /** As far as a live playback goes. */
+  get present() {
+    return this.virtual ? this.timeline.end : this.timeline.end - LAG
   }
 
+  /** Whether the picture is the cluster's past. */
   get isBehind() {
-    return this.backlog > LAG
+    if (this.virtual) return this.position < this.present
+    return !this.live || this.position < this.present - LAG
   }
 
+  /** Whether all has been shown, and nothing will happen before the next command. */
+  get isAtRest() {
+    return this.virtual && !this.isBehind
+  }
+
+  get isRunning() {
+    return this.playing && !this.isAtRest
+  }
+
+  get isSlowMotion() {
+    const hurries = this.live && this.position < this.recording.latestCause
+    return this.isRunning && !hurries && isEventful(this.picture())
+  }
+
+  /** @returns {Picture} */
   picture() {
-    return this.recording.picture(this.position)
+    const picture = this.recording.picture(this.position)
+    return this.isAtRest ? { ...picture, act: { rest: true }, flights: [] } : picture
   }
 
   /** stops returns the times at which stepping stops. */
   stops() {
     const { start, timeline } = this
     const frames = this.byCaption ? timeline.captionEnds() : timeline.frames.filter(frame => frame.isStop)
-    const times = [...frames, timeline.last].map(frame => frame.shown).filter(time => time >= start)
+    const last = this.virtual ? timeline.end : timeline.last.shown
+    const times = [...frames.map(frame => frame.shown), last].filter(time => time >= start)
 
     const onlyCaptions = this.byCaption && this.recording.cluster.figure
     return onlyCaptions ? times : [start, ...times]
@@ -68,11 +92,6 @@ export class Playback {
 
   get nextStop() {
     return this.stops().find(time => time > this.position)
-  }
-
-  /** The time of the next thing that is worth a look. */
-  get nextStep() {
-    return this.timeline.frames.find(frame => frame.isStop && frame.shown > this.position)?.shown
   }
 
   get previousStop() {
@@ -99,7 +118,7 @@ export class Playback {
   }
 
   goLive() {
-    this.position = Math.max(this.position, this.timeline.end - LAG)
+    this.position = Math.max(this.position, this.present)
     this.playing = true
     this.live = true
     this.speed = 1
@@ -108,6 +127,12 @@ export class Playback {
   /** stayLive returns to the present, but doesn't skip what a live page has yet to show. */
   stayLive() {
     if (!this.live) this.goLive()
+  }
+
+  /** replay shows the latest command again. */
+  replay() {
+    this.goLive()
+    this.position = this.recording.latestCause
   }
 
   /**
@@ -133,42 +158,46 @@ export class Playback {
       return this.position
     }
 
-    const picture = this.picture()
-    const target = this.position + passed * (isEventful(picture) ? 1 : this.idleSpeed)
+    const target = this.virtual ? this.#catchUp(passed) : this.position + passed
 
     const { caption } = this.timeline.around('shown', target).frame
-    const isNew = caption && caption !== picture.caption
-    if (isNew && !this.byCaption) this.waitForReader(caption)
+    const isNew = caption && caption !== this.picture().caption
+    if (isNew && !this.byCaption) this.#reading = READING * caption.text.length
     return target
   }
 
   /**
-   * waitForReader lets the time stand still while a caption is read.
-   * @param {{text: string}} [caption]
-   */
-  waitForReader(caption) {
-    this.#reading = READING * (caption?.text.length ?? 0)
-  }
-
-  /**
-   * #follow returns the next position of a live page.
+   * #follow returns the next position of a live playback. Slow motion is only for what the latest command has caused.
    * @param {number} passed
    */
   #follow(passed) {
-    const { backlog, position } = this
-    if (backlog > SKIP) return position + backlog
-    if (backlog < 0) return position + passed / 2
+    const { position, present } = this
+    if (!this.virtual && present - position > SKIP) return present
 
+    const { latestCause } = this.recording
+    if (position < latestCause) {
+      const speed = Math.max(CATCH_UP, (latestCause - position) / HURRY)
+      return Math.min(position + passed * speed, latestCause)
+    }
+
+    if (position > present) return position + passed / 2
+    return this.isBehind ? Math.min(this.#catchUp(passed), present) : position + passed
+  }
+
+  /**
+   * #catchUp returns the next position, and loses no time on moments in which nothing happens.
+   * @param {number} passed
+   */
+  #catchUp(passed) {
+    const { position } = this
     const steady = position + passed
-    if (!this.isBehind || isEventful(this.picture())) return steady
-
-    const { next } = this.timeline.around('shown', position)
-    return clamp(position + passed * CATCH_UP, steady, next.shown)
+    if (isEventful(this.picture())) return steady
+    return clamp(position + passed * CATCH_UP, steady, this.recording.quietUntil(position))
   }
 }
 
 /**
  * isEventful reports whether a moment needs its time.
- * @param {import('./recording.js').Picture} picture
+ * @param {Picture} picture
  */
-export const isEventful = picture => picture.stretched || picture.flights.some(flight => !flight.quiet)
+const isEventful = picture => picture.stretched || picture.flights.some(flight => !flight.quiet)

@@ -10,7 +10,7 @@ import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
 import { sinceOnlyWrite } from './stores.js'
-import { Timeline } from './timeline.js'
+import { isStretched, Timeline } from './timeline.js'
 import { Timers } from './timers.js'
 
 /** @typedef {ReturnType<Recording['picture']>} Picture */
@@ -32,6 +32,8 @@ export class Recording {
   flights = new Flights()
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
+  /** When the playback shows the latest command begin, or else the process or link that it has changed. */
+  latestCause = 0
 
   #timers = new Timers()
   #routine = new Routine()
@@ -52,36 +54,7 @@ export class Recording {
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
     if (caption) this.#addCaption(caption)
-    if (faults) this.timeline.add({ faults })
-  }
-
-  /** copy returns a recording that can get other events than this one from now on. */
-  copy() {
-    const copy = new Recording()
-    copy.cluster = this.cluster
-    copy.timeline = this.timeline.copy()
-    copy.flights = this.flights.copy()
-    copy.commands = [...this.commands]
-
-    copy.#timers = this.#timers.copy()
-    copy.#routine = this.#routine.copy()
-    copy.#background = structuredClone(this.#background)
-    for (const [id, checker] of this.#checkers) copy.#checkers.set(id, checker.copy())
-    return copy
-  }
-
-  /**
-   * waiting returns the lines that have no answer yet at a time of the playback.
-   * @param {number} shown
-   */
-  waiting(shown) {
-    /** @type {string[]} */
-    const lines = []
-    for (const { line, done } of this.commands.filter(command => command.shown <= shown)) {
-      if (!done) lines.push(line)
-      else if (lines.includes(line)) lines.splice(lines.indexOf(line), 1)
-    }
-    return lines
+    if (faults) this.latestCause = this.timeline.add({ faults }).shown
   }
 
   /**
@@ -101,7 +74,7 @@ export class Recording {
       features: this.cluster.features,
       flights: this.flights.at(shown),
       timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
-      stretched: next.shown - frame.shown > next.at - frame.at + 1,
+      stretched: isStretched(frame, next),
     }
   }
 
@@ -118,6 +91,17 @@ export class Recording {
     const ended = this.flights.all.filter(flight => since < flight.end && flight.end <= shown)
     const flying = picture.flights.filter(flight => flight.end > shown)
     return { ...picture, act: {}, flights: [...flying, ...ended.filter(flight => flight.lost).reverse()] }
+  }
+
+  /**
+   * quietUntil returns when the next thing after a time of the playback begins that is worth a look.
+   * @param {number} shown
+   */
+  quietUntil(shown) {
+    const { frames, end } = this.timeline
+    const step = frames.find((f, i) => f.shown > shown && (f.isStop || isStretched(f, frames[i + 1] ?? f)))
+    const flights = this.flights.all.filter(flight => flight.start > shown && !flight.quiet)
+    return Math.min(step?.shown ?? end, ...flights.map(flight => flight.start))
   }
 
   /** @param {string} id */
@@ -156,6 +140,7 @@ export class Recording {
 
     const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
     pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
+    if (!command.done) this.latestCause = shown
   }
 
   /** @param {Process} process */
@@ -168,7 +153,8 @@ export class Recording {
     if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
     this.#timers.follow(after, this.timeline.now)
-    this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
+    const { shown } = this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
+    if (process.state !== 'gone') this.latestCause = shown // a node goes only at the end of its removal
   }
 
   /** @param {Store} store */

@@ -14,12 +14,6 @@ export class Routine {
   /** The terms in which a step was news. @type {Map<string, number[]>} */
   #seen = new Map()
 
-  copy() {
-    const copy = new Routine()
-    copy.#seen = structuredClone(this.#seen)
-    return copy
-  }
-
   /**
    * isNews is false for heartbeats that change nothing, and for a step that only repeats one.
    * @param {Turn} turn

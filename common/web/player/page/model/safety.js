@@ -27,15 +27,6 @@ export class Checker {
   /** @type {Map<number, Applied>} */
   #applied = new Map()
 
-  copy() {
-    const copy = new Checker()
-    copy.violations = { ...this.violations }
-    copy.#leaders = new Map(this.#leaders)
-    copy.#positions = new Map(this.#positions)
-    copy.#applied = structuredClone(this.#applied)
-    return copy
-  }
-
   /** @param {Node} before @param {Node} after */
   check(before, after) {
     if (after.role === 'leader') {

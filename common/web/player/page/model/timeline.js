@@ -7,8 +7,16 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
 
 /**
  * @typedef {{step: Step, before: Node, after: Node}} Turn
- * @typedef {{turn?: Turn, process?: Process, message?: Delivery, command?: Command, store?: Store, gap?: true}} Act
  * @typedef {{text: string, shown: number}} Caption
+ *
+ * @typedef {object} Act has at most one of these
+ * @property {Turn} [turn]
+ * @property {Process} [process]
+ * @property {Delivery} [message]
+ * @property {Command} [command]
+ * @property {Store} [store]
+ * @property {true} [gap] steps are left out
+ * @property {true} [rest] the cluster's time stands still
  */
 
 /**
@@ -30,6 +38,13 @@ export const MAX_FRAMES = 10_000
 /** INSTANT gives each frame a time of its own in the playback. */
 const INSTANT = 0.001
 
+/**
+ * isStretched reports whether the playback takes longer than the cluster from one frame to the next.
+ * @param {{at: number, shown: number}} frame
+ * @param {{at: number, shown: number}} next
+ */
+export const isStretched = (frame, next) => next.shown - frame.shown > next.at - frame.at + 1
+
 export class Timeline {
   /** @type {Frame[]} */
   frames = [{ at: 0, shown: 0, hold: INSTANT, isStop: false, act: {}, nodes: [], faults: [], violations: {} }]
@@ -48,14 +63,6 @@ export class Timeline {
   /** Where the playback ends, so far. */
   get end() {
     return this.last.shown + Math.max(this.last.hold, this.now - this.last.at)
-  }
-
-  /** copy shares all frames but the last, which may still get its store. */
-  copy() {
-    const copy = new Timeline()
-    copy.frames = this.frames.with(-1, { ...this.last })
-    copy.now = this.now
-    return copy
   }
 
   /**

@@ -14,12 +14,6 @@ export class Timers {
   /** @type {Map<string, Reading[]>} */
   #readings = new Map()
 
-  copy() {
-    const copy = new Timers()
-    for (const [name, readings] of this.#readings) copy.#readings.set(name, [...readings])
-    return copy
-  }
-
   /** @param {string} name @param {Reading} reading */
   set(name, reading) {
     pushBounded(remember(this.#readings, name, []), reading, MAX_READINGS)

@@ -1,8 +1,6 @@
 // The controls of the time.
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
-import { isEventful } from '../model/playback.js'
-import { seconds } from '../model/words.js'
 import { classes, h } from './dom.js'
 import { clockOf } from './lanes.js'
 
@@ -16,19 +14,17 @@ export function backButton(player) {
 
 /** @param {Player} player */
 export function nextButton(player) {
-  const isOver = player.playback.nextStop === undefined && !player.source.simulate
+  const isOver = player.playback.nextStop === undefined
   const attributes = { 'data-do': 'next', 'aria-disabled': isOver, class: classes({ filled: !player.source.run }) }
   return h('button.button', { ...attributes, title: 'Right arrow', onclick: () => player.next() }, 'Next ›')
 }
 
 /** @param {Player} player */
 function playButton(player) {
-  const attributes = { 'data-do': 'play', class: classes({ filled: player.source.run }), title: 'Space' }
-  return h(
-    'button.button',
-    { ...attributes, onclick: () => player.playOrPause() },
-    player.playback.playing ? 'Pause' : '▶ Play',
-  )
+  const { isAtRest, playing, virtual } = player.playback
+  const attributes = { 'data-do': 'play', class: classes({ filled: player.source.run && !virtual }), title: 'Space' }
+  const label = playing ? 'Pause' : '▶ Play'
+  return h('button.button', { ...attributes, onclick: () => player.playOrPause() }, isAtRest ? 'Replay' : label)
 }
 
 /**
@@ -61,10 +57,14 @@ function speedMenu({ playback }) {
 }
 
 /** @param {Player} player */
-export function controlsView(player) {
-  const { playback } = player
-  const live = { 'data-do': 'live', 'aria-pressed': playback.live, title: 'L', onclick: () => playback.goLive() }
+function liveButton({ playback }) {
+  const live = { 'data-do': 'live', title: 'L', onclick: () => playback.goLive() }
+  if (playback.virtual) return h('button.button', { ...live, 'aria-disabled': playback.isAtRest }, 'Skip »')
+  return h('button.button', { ...live, 'aria-pressed': playback.live }, playback.isBehind ? 'Go live »' : '● Live')
+}
 
+/** @param {Player} player */
+export function controlsView(player) {
   return h(
     'div.controls',
     {},
@@ -72,7 +72,7 @@ export function controlsView(player) {
     playButton(player),
     nextButton(player),
     speedMenu(player),
-    player.canGoLive && h('button.button', live, playback.live && !playback.isBehind ? '● Live' : 'Go live »'),
+    player.source.run && liveButton(player),
   )
 }
 
@@ -105,34 +105,15 @@ export function sliderView(player, picture) {
 }
 
 /**
- * paceView says when the playback isn't as fast as the cluster.
+ * paceView says whether the picture is the cluster's present or its past.
  * @param {Player} player
  * @param {Picture} picture
  */
-export function paceView({ playback, recording, source }, picture) {
-  if (!playback.playing && source.simulate) return pauseView(recording, picture)
-  if (!playback.playing || recording.cluster.figure) return undefined
+export function paceView({ playback, source }, picture) {
+  const pace = playback.isSlowMotion && !playback.recording.cluster.figure && h('span', {}, 'Slow motion')
+  if (!source.run) return h('p.pace', {}, pace)
+  if (!playback.isBehind) return h('p.pace', {}, h('b', {}, 'Now'))
 
-  if (isEventful(picture)) {
-    const lag = `${Math.ceil((playback.timeline.now - picture.at) / 1000)} s behind the cluster`
-    return h('p.pace', {}, h('b', {}, 'Slow motion'), playback.live && h('span', {}, lag))
-  }
-  return playback.live && playback.isBehind && h('p.pace', {}, h('b', {}, 'Catching up »'))
-}
-
-/** A simulation is idle if its last step is this long ago. */
-const IDLE = 500
-
-/**
- * pauseView says that a simulation stands still, and what it's waiting for.
- * @param {Player['recording']} recording
- * @param {Picture} picture
- */
-function pauseView(recording, { at, shown }) {
-  const [line] = recording.waiting(shown)
-  if (line) return h('p.pace.waits', { role: 'status' }, h('b', {}, `${line} waits.`), ' Press Play or Next.')
-
-  const lastStep = recording.timeline.frames.findLast(frame => frame.isStop && frame.shown <= shown)
-  const idle = at - (lastStep?.at ?? 0)
-  return h('p.pace', {}, h('b', {}, 'Paused'), idle > IDLE && `Nothing new for ${seconds(idle)}`)
+  const ago = `${Math.ceil((playback.timeline.now - picture.at) / 1000)} s ago`
+  return h('p.pace', {}, pace, h('b.past', {}, playback.virtual ? 'Replay' : ago))
 }

@@ -26,17 +26,13 @@ export function fullView(player, picture) {
     h(
       'div.panes',
       { style: `--rows:${picture.nodes.length}` },
-      h(
-        'section.nodes',
-        { 'aria-label': 'Nodes and links' },
-        h('div.cluster'),
-        paceView(player, picture),
-        clusterLegend(picture),
-      ),
+      h('section.nodes', { 'aria-label': 'Nodes and links' }, h('div.cluster'), clusterLegend(picture)),
       h(
         'div.side',
         {},
-        inspectorView(player, picture) ?? transcriptView(player, picture) ?? stepView(picture, player.playback.playing),
+        inspectorView(player, picture) ??
+          transcriptView(player, picture) ??
+          stepView(picture, player.playback.isRunning),
         h('div.data', {}, data, noteView(picture.nodes)),
       ),
       bandsView(picture),
@@ -51,7 +47,8 @@ function headerView(player, picture) {
   return h(
     'header',
     {},
-    player.source.titleView?.() ?? titleView(player),
+    !player.source.virtual && titleView(player),
+    paceView(player, picture),
     h(
       'p.summary',
       { role: 'status' },
@@ -93,14 +90,11 @@ function storyView(player, picture) {
 }
 
 /** @param {Player} player */
-function helpView({ source, recording, canGoLive }) {
+function helpView({ source, recording }) {
   const { features } = recording.cluster
   const tips = [
     '← and → step, Space plays or pauses, Home and End jump. Drag across the lanes to go to any moment.',
-    canGoLive && 'L returns to the present.',
-    source.simulate &&
-      'A command runs at the moment that you see, and replaces what came after it, unless it only looks.',
-    source.simulate && 'You can paste a chapter’s experiment. Log indexes can be one lower than in the book.',
+    source.run && 'L returns to the present. A command runs in the present, whatever moment you see.',
     'Click a node or a message to see its fields. Escape closes them.',
     source.run &&
       features.includes('cluster') &&

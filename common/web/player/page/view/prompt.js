@@ -9,19 +9,19 @@ const SHOWN_ANSWERS = 50
 
 /** @param {Player} player @param {string} [subject] */
 export function offersView(player, subject) {
-  // A real cluster runs a line in its present, whatever moment is shown.
+  // A cluster runs a line in its present, whatever moment is shown.
   const { cluster, timeline } = player.recording
-  const frame = player.canGoLive ? timeline.last : timeline.around('shown', player.playback.position).frame
-
-  return offers(cluster, frame, subject).map(line =>
+  return offers(cluster, timeline.last, subject).map(line =>
     h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
   )
 }
 
 /** @param {Player} player @param {Picture} picture */
 export function promptView(player, picture) {
+  if (player.source.virtual) return undefined
+
   // A real cluster's answers don't wait for the playback.
-  const commands = player.recording.commands.filter(command => player.canGoLive || command.shown <= picture.shown)
+  const commands = player.recording.commands.filter(command => player.source.run || command.shown <= picture.shown)
   if (!player.source.run && player.recording.commands.length === 0) return undefined
 
   return h(
