@@ -9,14 +9,14 @@ import { fill, render } from './view/dom.js'
 import { figureView } from './view/figure.js'
 import { fullView } from './view/full.js'
 import { lanesView } from './view/lanes.js'
-import { scrollLogs } from './view/logs.js'
+import { gridView, scrollLogs } from './view/logs.js'
 
 /**
  * @typedef {object} Source what the cluster can do, if there is one
  * @property {(line: string) => Promise<void>} [run]
  * @property {boolean} [virtual] its time stands still between commands, and the page around the player has the prompt
  *
- * @typedef {{node?: string, link?: string, message?: Message}} Selection at most one of these
+ * @typedef {{node?: string, link?: string, partition?: boolean, message?: Message}} Selection at most one of these
  */
 
 // Pauses between two drawings: of messages, of heartbeats, and of everything. They leave the machine to the cluster.
@@ -212,6 +212,7 @@ export class Player {
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
     fill(this.root, '.lanes', size => lanesView(this.playback, picture, size))
     fill(this.root, '.cluster', size => clusterView(this, picture, size))
+    fill(this.root, '.logs', size => gridView(this, picture, size))
     scrollLogs(this.root)
     if (this.playback.isRunning) this.#wake()
   }

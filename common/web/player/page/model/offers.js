@@ -5,7 +5,7 @@
 import { leaderOf } from './node.js'
 
 /**
- * offers returns lines for a node, for a link such as n1>n2, or for the cluster.
+ * offers returns lines for a node, for a link such as n1>n2, for the partition, or for the cluster.
  * @param {Cluster} cluster
  * @param {Frame} frame the moment at which they would run
  */
@@ -16,6 +16,7 @@ export function offers(cluster, frame, subject = '') {
 
   let lines = clusterLines(cluster, frame)
   if (node) lines = nodeLines(node, newName(nodes))
+  else if (subject === 'partition') lines = ['heal']
   else if (subject) lines = linkLines(subject)
   return lines.filter(line => commands.includes(line.split(' ')[0]))
 }

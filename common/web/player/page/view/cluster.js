@@ -3,14 +3,24 @@
 /** @import { Player } from '../player.js' */
 /** @import { Size } from './dom.js' */
 /** @import { Disc } from './geometry.js' */
+import { groupsOf, seat } from '../model/groups.js'
 import { pushBounded } from '../model/lists.js'
 import { classes, h } from './dom.js'
 import { flightsView } from './flights.js'
 import { arrange, boxOf, encloses, pathOf, Room, styleOf } from './geometry.js'
 import { linksView } from './links.js'
 import { groundView, nodeView } from './node.js'
+import { groupsView, partitionLabel } from './partition.js'
 
-/** @typedef {{player: Player, picture: Picture, discs: Map<string, Disc>, room: Room, small: boolean}} Canvas */
+/**
+ * @typedef {object} Canvas
+ * @property {Player} player
+ * @property {Picture} picture
+ * @property {Map<string, Disc>} discs in their order around the ring, and then the client
+ * @property {string[][]} groups of a partition
+ * @property {Room} room
+ * @property {boolean} small
+ */
 
 const MAX_LOOP = 2000 // points
 
@@ -19,8 +29,13 @@ export function clusterView(player, picture, size) {
   const { places, client, small } = arrange(picture.nodes.length, size)
   const withClient = showsClient(player, picture)
 
+  const groups = groupsOf(picture)
+  const names = picture.nodes.map(node => node.name)
+  const seats = seat(names, groups)
+  const placeOfNode = names.map(name => places[seats.indexOf(name)])
+
   /** @type {Map<string, Disc>} */
-  const discs = new Map(picture.nodes.map((node, i) => [node.name, places[i]]))
+  const discs = new Map(seats.map((name, i) => [name, places[i]]))
   const room = new Room(places.flatMap(place => [boxOf(place), place.words]))
   const clientBox = { ...client, width: 46, height: 22 }
   if (withClient) {
@@ -28,18 +43,19 @@ export function clusterView(player, picture, size) {
     room.taken.push(clientBox)
   }
 
-  const canvas = { player, picture, discs, room, small }
+  const canvas = { player, picture, discs, groups, room, small }
+  const partition = partitionLabel(canvas)
   const flights = flightsView(canvas)
   const links = linksView(canvas)
 
   return h(
     'div.ring',
     { class: classes({ small }), ...(player.source.run && loopHandlers(canvas)) },
-    groundView(picture, places),
+    groupsView(canvas),
+    groundView(picture, placeOfNode),
     h(
       'svg',
       {},
-
       h(
         'g',
         {},
@@ -49,7 +65,8 @@ export function clusterView(player, picture, size) {
       h('path.loop', { d: pathOf(player.loop) }),
     ),
     withClient && h('div.client', { style: styleOf(clientBox) }, 'client'),
-    picture.nodes.map((node, i) => nodeView(canvas, node, places[i])),
+    picture.nodes.map((node, i) => nodeView(canvas, node, placeOfNode[i])),
+    partition,
     flights.map(flight => flight.label),
   )
 }

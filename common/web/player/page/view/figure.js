@@ -1,7 +1,7 @@
 // The player as a figure. It has only the parts that its captions need, and keeps its height.
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
-import { MAX_LOG, isCampaigning } from '../model/node.js'
+import { isCampaigning } from '../model/node.js'
 import { bandsView } from './bands.js'
 import { captionView, counterView } from './captions.js'
 import { clusterLegend } from './cluster.js'
@@ -24,7 +24,7 @@ export function figureView(player, picture) {
   const length = Math.max(0, ...nodes.map(node => node.last_index))
   const hasData = !nodes.some(isCampaigning) || length > 1 // an election among empty logs needs only the ring
   const data = picture.features.includes('log')
-    ? logsView(player, picture, length < MAX_LOG ? length : 0)
+    ? logsView(player, picture)
     : storesView(picture)
 
   return [

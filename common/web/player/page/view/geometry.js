@@ -30,8 +30,8 @@ export function arrange(count, { width, height }) {
     return beside({ x, y, r }, words, across < -0.01 ? 'left' : 'right')
   })
 
-  const hasRoom = !small && height >= 340
-  if (count === 5 && hasRoom) widen(places)
+  const hasCorners = height / 2 >= r + words.height / 2 + 24
+  if (count === 5 && hasCorners) widen(places)
 
   const client = { x: count === 1 ? 50 : width / 2, y: height * (count === 3 ? 0.6 : 0.5), r: 22 }
   if (count === 2) client.y = height - margin

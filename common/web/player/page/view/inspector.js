@@ -3,6 +3,7 @@
 /** @import { Player } from '../player.js' */
 import { nameOf } from '../model/events.js'
 import { messageFields, nodeFields } from '../model/fields.js'
+import { describeGroups, groupsOf } from '../model/groups.js'
 import { h } from './dom.js'
 import { describeFaults } from './links.js'
 import { spellRole } from './parts.js'
@@ -13,8 +14,8 @@ export function inspectorView(player, picture) {
   const subject = inspect(player, picture)
   if (!subject) return undefined
 
-  const { node, link } = player.selection
-  const target = player.source.run && (node ?? link)
+  const { node, link, partition } = player.selection
+  const target = player.source.run && (partition ? 'partition' : (node ?? link))
   return h(
     'section.inspector.card',
     { 'aria-label': subject.title },
@@ -35,6 +36,10 @@ function inspect({ selection }, picture) {
   if (m)
     return { title: `${m.kind ?? 'A message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`, fields: messageFields(m) }
   if (link) return { title: `The link ${link}`, fields: [['faults', describeFaults(picture.faults, link) || 'none']] }
+
+  const groups = groupsOf(picture)
+  if (selection.partition && groups.length > 0)
+    return { title: 'No message passes between these groups', fields: [['groups', describeGroups(groups)]] }
 
   const node = picture.nodes.find(node => node.name === selection.node)
   return node && { title: `${node.name}, ${spellRole(node, picture)}`, fields: nodeFields(node, picture) }

@@ -1,8 +1,10 @@
-// The links between the nodes. Each can be clicked, but is drawn only if it's faulty or selected.
+// The links between the nodes. Each can be clicked, but is drawn only if it's faulty or selected. The cuts that
+// make up a partition are drawn as its groups instead.
 /** @import { Fault } from '../model/events.js' */
 /** @import { Canvas } from './cluster.js' */
 /** @import { Line } from './geometry.js' */
 import { linkOf } from '../model/events.js'
+import { areApart } from '../model/groups.js'
 import { classes, h } from './dom.js'
 import { arrowhead } from './flights.js'
 import { pathOf, way } from './geometry.js'
@@ -27,14 +29,14 @@ export function describeFaults(faults, link) {
 }
 
 /** @param {Canvas} canvas @param {{from: string, to: string}} ends @param {Line} line */
-function linkView({ player, picture, room }, { from, to }, line) {
+function linkView({ player, picture, groups, room }, { from, to }, line) {
   const link = linkOf({ from, to })
   const selected = player.selection.link === link
   const faults = describeFaults(picture.faults, link)
 
   // The same fault in both directions is one line without a head.
   const mutual = faults === describeFaults(picture.faults, linkOf({ from: to, to: from }))
-  const faulty = faults !== '' && (!mutual || from < to)
+  const faulty = faults !== '' && (!mutual || from < to) && !areApart(groups, from, to)
   const box = faulty && room.claim(line, 0.5, { width: textWidth(faults), height: 16 })
 
   const attributes = {

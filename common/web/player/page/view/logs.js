@@ -3,48 +3,75 @@
 /** @import { Node } from '../model/node.js' */
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
+/** @import { Size } from './dom.js' */
 import { actorOf } from '../model/explain.js'
-import { clamp, range } from '../model/lists.js'
-import { isDown, leaderOf, MAX_LOG } from '../model/node.js'
+import { byNumber, clamp, range } from '../model/lists.js'
+import { isDown, MAX_LOG } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
+import { abridged, columnsOf, fitting } from './columns.js'
 import { classes, h } from './dom.js'
-import { conflictsOf, progressView } from './marks.js'
-import { signedName, spellRole, termClass } from './parts.js'
+import { conflictsOf, markedNodes, markingLeader, progressView } from './marks.js'
+import { signedName, spellRole, termClass, textWidth } from './parts.js'
 import { storeView } from './stores.js'
 
 /** @typedef {ReturnType<typeof gridOf>} Grid */
 
-/** @param {Picture} picture @param {number} length the least number of entries to leave room for */
-function gridOf(picture, length) {
-  const { nodes, act } = picture
-  const actor = nodes.find(node => node.name === actorOf(act))
-  const leader = actor?.role === 'leader' ? actor : leaderOf(nodes)
+/** What an entry needs besides its words: margins, borders, and the gap after its term. */
+const ENTRY_FRAME = 11
 
-  const last = Math.max(length, ...nodes.map(node => node.last_index)) + 1 // one more for nextIndex
-  const first = Math.max(1, last - MAX_LOG)
-  const column = (/** @type {number} */ index) => clamp(index, first - 1, last) - first + 3
+/**
+ * logsView leaves the grid to gridView, which needs its width.
+ * @param {Player} player
+ * @param {Picture} picture
+ */
+export function logsView(player, picture) {
+  return [h('div.logs', { role: 'region', 'aria-label': 'Logs', tabindex: 0 }), legendView(player, picture)]
+}
+
+/**
+ * lastIndexOf leaves room for the entries to come in a figure, so that its columns stay.
+ * @param {Player} player
+ * @param {Picture} picture
+ */
+function lastIndexOf({ compact, recording }, { nodes }) {
+  const toCome = compact ? recording.timeline.captionEnds().flatMap(frame => frame.nodes) : []
+  const all = [...nodes, ...toCome.filter(node => node.last_index < MAX_LOG)]
+  return Math.max(1, ...all.map(node => node.last_index))
+}
+
+/** @param {Player} player @param {Picture} picture @param {number} width */
+function gridOf(player, picture, width) {
+  const { nodes, act } = picture
+  const leader = markingLeader(player, picture)
+
+  const last = lastIndexOf(player, picture)
+  const first = Math.max(1, last - MAX_LOG + 1)
+  const column = (/** @type {number} */ index) => clamp(index, first - 1, last + 1) - first + 2
+  const longest = [`${last}`, ...nodes.map(node => `t${node.last_term}`)].sort(byNumber).at(-1) ?? ''
 
   return {
     picture,
-    actor,
+    actor: nodes.find(node => node.name === actorOf(act)),
     leader,
     first,
     last,
+    columns: columnsOf(width, { count: last - first + 1, longest, compact: player.compact }),
     held: leader ? heldBack(leader) : [],
     conflicts: conflictsOf(picture, leader),
+    marked: markedNodes(player, picture),
     /**
-     * span returns the style of something that covers some indexes.
+     * span returns the style of something that covers some indexes. The name's column stands for all before the first.
      * @param {number} from
      */
     span: (from, to = from) => `grid-column:${column(from)}/${column(to) + 1}`,
   }
 }
 
-/** @param {Player} player @param {Picture} picture */
-export function logsView(player, picture, length = 0) {
-  const grid = gridOf(picture, length)
+/** @param {Player} player @param {Picture} picture @param {Size} size */
+export function gridView(player, picture, { width }) {
+  const grid = gridOf(player, picture, width)
   const { first, last, leader, actor } = grid
-  const hasStore = picture.features.includes('store') && !player.compact
+  const { name, cell, end, hasStore } = grid.columns
   const focus = clamp(leader?.repairs[0]?.next ?? (actor ?? leader)?.last_index ?? last, first, last)
 
   const head = h(
@@ -52,37 +79,22 @@ export function logsView(player, picture, length = 0) {
     {},
     h('span.name', {}, 'index'),
     range(first, last).map(index =>
-      h('span', { style: grid.span(index), class: classes({ focus: index === focus }) }, index),
+      h('span.index', { style: grid.span(index), class: classes({ focus: index === focus }) }, index),
     ),
     h('span.end', {}, h('span.commit', {}, 'commit'), hasStore && h('span.store', {}, 'store')),
   )
 
-  const attributes = {
-    class: classes({ wide: hasStore }),
-    role: 'region',
-    'aria-label': 'Logs',
-    tabindex: 0,
-    style: `--columns:${last - first + 1}`,
-  }
-  return [
-    h(
-      'div.logs',
-      attributes,
-      h(
-        'div.grid',
-        {},
-        head,
-        picture.nodes.map(node => rowView(player, grid, node, hasStore)),
-      ),
-    ),
-    legendView(grid),
-  ]
+  return h(
+    'div.grid',
+    { style: `--name:${name}px;--cell:${cell}px;--end:${end}px;--columns:${last - first + 1}` },
+    head,
+    picture.nodes.map(node => rowView(player, grid, node)),
+  )
 }
 
-/** @param {Player} player @param {Grid} grid @param {Node} node @param {boolean} hasStore */
-function rowView(player, grid, node, hasStore) {
-  const { picture, first } = grid
-  const role = `${spellRole(node, picture)}, term ${node.term}`
+/** @param {Player} player @param {Grid} grid @param {Node} node */
+function rowView(player, grid, node) {
+  const { picture, first, columns } = grid
 
   return h(
     'div.row',
@@ -91,21 +103,21 @@ function rowView(player, grid, node, hasStore) {
       'button.name',
       { onclick: () => player.select({ node: node.name }) },
       h('b', {}, signedName(node, picture.nodes)),
-      h('small', {}, role),
+      columns.hasRoles && h('small', {}, `${spellRole(node, picture)}, term ${node.term}`),
     ),
     startView(grid, node),
     node.log.filter(entry => entry.index >= first).map(entry => entryView(grid, node, entry)),
     grid.conflicts
       .filter(c => c.name === node.name && c.index > node.last_index)
       .slice(0, 1)
-      .map(({ index }) => h('span.missing', { style: grid.span(index) }, 'none')),
+      .map(({ index }) => h('span.missing', { style: grid.span(index) }, fitting(['none', '–'], columns.cell - 6))),
     node.commit_index >= first && h('span.hook', { style: grid.span(first, node.commit_index) }),
-    progressView(grid, node),
+    grid.marked.includes(node) && progressView(grid, node),
     h(
       'span.end',
       {},
       h('b.commit', {}, isDown(node) ? '–' : node.commit_index),
-      hasStore && storeView(node, picture.nodes),
+      columns.hasStore && storeView(node, picture.nodes),
     ),
   )
 }
@@ -115,14 +127,17 @@ function rowView(player, grid, node, hasStore) {
  * @param {Grid} grid
  * @param {Node} node
  */
-function startView({ first, last, span }, node) {
+function startView({ first, last, span, columns }, node) {
   if (node.compacted >= first) {
-    const text = node.compacted - first < 2 ? 'snap' : `snapshot up to ${node.snapshot_index}`
-    return h('span.snapshot', { style: span(first, node.compacted) }, text)
+    const cells = columns.scrolls ? 1 : node.compacted - first + 1 // all but its last may be out of view
+    const labels = [`snapshot up to ${node.snapshot_index}`, 'snapshot', 'snap', 'S']
+    const attributes = { style: span(first, node.compacted), title: labels[0] }
+    return h('span.snapshot', attributes, fitting(labels, cells * columns.cell - 7))
   }
 
   const isUnseen = node.last_index > 0 && !node.log.some(entry => entry.index >= first)
-  return isUnseen && h('span.unseen', { style: span(first, last) }, `the log ends at ${node.last_index}`)
+  if (!isUnseen) return undefined
+  return h('span.unseen', { style: span(first, last) }, h('span', {}, `the log ends at ${node.last_index}`))
 }
 
 /** @param {Grid} grid @param {Node} node @param {Entry} entry */
@@ -131,6 +146,9 @@ function entryView(grid, node, { index, term, text = '', config }) {
   const retry = node.retries.includes(index)
   const held = grid.held.some(entry => entry.index === index && entry.term === term)
   const differs = grid.conflicts.some(c => c.name === node.name && c.index === index)
+
+  const room = grid.columns.cell - textWidth(`t${term}`, 'bold 12px') - ENTRY_FRAME
+  const words = fitting(config ? [phaseOf(config)] : abridged(text), room)
 
   const attributes = {
     class: `${termClass(term)} ${classes({ committed, retry, held, config })}`,
@@ -143,7 +161,7 @@ function entryView(grid, node, { index, term, text = '', config }) {
     'span.entry',
     attributes,
     h('b', {}, `t${term}`),
-    h('span.text', {}, config ? phaseOf(config) : text),
+    words && h('span.text', {}, words),
     differs && h('i.badge', {}, '≠'),
     retry && h('i.badge', {}, '↻'),
   )
@@ -173,17 +191,18 @@ export function configsLegend({ nodes }) {
   )
 }
 
-/** @param {Grid} grid */
-function legendView({ picture: { nodes }, leader }) {
+/** @param {Player} player @param {Picture} picture */
+function legendView(player, picture) {
+  const leader = markingLeader(player, picture)
   return h(
     'p.legend',
     {},
-    leader &&
-      leader.progress.length > 1 && [
-        h('span', {}, h('b', {}, '● matchIndex'), `: ${leader.name} knows it’s equal up to here`),
-        h('span', {}, h('b', {}, '▲ nextIndex'), ': its guess at the first missing entry'),
-      ],
-    nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'),
+    markedNodes(player, picture).length > 0
+      ? [
+          h('span', {}, h('b', {}, '● matchIndex'), `: ${leader?.name} knows it’s equal up to here`),
+          h('span', {}, h('b', {}, '▲ nextIndex'), ': its guess at the first missing entry'),
+        ]
+      : picture.nodes.some(node => node.commit_index > 0) && h('span', {}, h('i.hook'), 'knows it’s committed'),
   )
 }
 
@@ -203,5 +222,5 @@ export function scrollLogs(root) {
   if (scrolledTo.get(logs) === target) return
 
   scrolledTo.set(logs, target)
-  logs.scrollLeft = focus.offsetLeft - logs.clientWidth * 0.4
+  logs.scrollLeft = focus.offsetLeft - logs.clientWidth * 0.4 // the style snaps it to a whole column
 }

@@ -1,6 +1,7 @@
 // Lines below the logs, about what the grid alone doesn't explain.
 /** @import { Node } from '../model/node.js' */
 import { nameOf } from '../model/events.js'
+import { areApart, describeGroups, groupsOf } from '../model/groups.js'
 import { labelOf } from '../model/messages.js'
 import { leaderOf } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
@@ -48,8 +49,9 @@ function retryNote({ retries, applied_index: index }) {
  * networkView tells in words what a ring would show: cut links, and the latest messages that are on their way.
  * @param {import('../model/recording.js').Picture} picture
  */
-export function networkView({ faults, flights, shown }) {
-  const cuts = faults.filter(fault => fault.kind === 'cut')
+export function networkView({ nodes, faults, flights, shown }) {
+  const groups = groupsOf({ nodes, faults })
+  const cuts = faults.filter(({ kind, from, to }) => kind === 'cut' && !areApart(groups, nameOf(from), nameOf(to)))
   const links = cuts.flatMap(({ from, to }) => {
     const mutual = cuts.some(cut => cut.from === to && cut.to === from)
     if (!mutual) return `from ${nameOf(from)} to ${nameOf(to)}`
@@ -62,6 +64,7 @@ export function networkView({ faults, flights, shown }) {
   return h(
     'p.note',
     {},
+    groups.length > 0 && [h('b.bad', {}, 'Partition: '), describeGroups(groups), '. '],
     links.length > 0 && [h('b.bad', {}, 'Cut: '), links.join(', '), '. '],
     messages.length > 0 && [h('b', {}, 'On the way: '), messages.slice(-3).join(', '), messages.length > 3 && ', …'],
   )

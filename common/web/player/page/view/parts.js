@@ -40,10 +40,15 @@ export const nodeData = (node, role) => ({
 })
 
 const ruler = document.createElement('canvas').getContext('2d')
-if (ruler) ruler.font = `bold 13px ${getComputedStyle(document.body).fontFamily}`
+const { fontFamily } = getComputedStyle(document.body)
 
 /**
- * textWidth returns the most that a label needs, in pixels.
+ * textWidth returns what a label needs, in pixels. No label has a wider font than the default.
  * @param {string} text
  */
-export const textWidth = text => Math.ceil(ruler?.measureText(text).width ?? 0)
+export function textWidth(text, font = 'bold 13px') {
+  if (!ruler) return 0
+
+  ruler.font = `${font} ${fontFamily}`
+  return Math.ceil(ruler.measureText(text).width)
+}

@@ -19,7 +19,7 @@ export function safetyView({ violations, features, hasGaps }) {
       { 'aria-label': 'Safety properties' },
       hasGaps && h('li', {}, 'While the cluster was busy, steps were left out. In the others:'),
       Object.entries(PROPERTIES).map(([name, meaning]) =>
-        h('li', {}, verdict(!violations[name], name), `: ${meaning}`),
+        h('li', {}, verdict(!violations[name], name), `: ${meaning}`, violations[name] && h('p.bad', {}, `${violations[name]}.`)),
       ),
     ),
   )
@@ -31,7 +31,7 @@ export function violationsView({ violations }) {
     'div.violations',
     { role: 'alert' },
     Object.entries(violations).map(([name, text]) =>
-      h('p', { 'data-violated': name }, verdict(false, name), `: ${text}.`),
+      h('p', { 'data-violated': name }, verdict(false, name), h('span', {}, `: ${text}.`)),
     ),
   )
 }

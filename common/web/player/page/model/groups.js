@@ -1,0 +1,48 @@
+// A partition, as the groups of nodes that it leaves.
+/** @import { Fault } from './events.js' */
+import { nameOf } from './events.js'
+
+/**
+ * groupsOf returns the names in each group of nodes, if there are several groups with no way between them.
+ * @param {{nodes: {name: string}[], faults: Fault[]}} picture
+ */
+export function groupsOf({ nodes, faults }) {
+  /** @param {string} from @param {string} to */
+  const isCut = (from, to) => faults.some(f => f.kind === 'cut' && nameOf(f.from) === from && nameOf(f.to) === to)
+  const names = nodes.map(node => node.name)
+
+  /** @type {string[][]} */
+  const groups = []
+  for (const first of names) {
+    if (groups.flat().includes(first)) continue
+
+    const reached = new Set([first]) // the loop also visits the names that it adds
+    for (const a of reached) {
+      for (const b of names.filter(b => !isCut(a, b) || !isCut(b, a))) reached.add(b)
+    }
+    groups.push(names.filter(name => reached.has(name)))
+  }
+  return groups.length > 1 ? groups : []
+}
+
+/** @param {string[][]} groups @param {string} a @param {string} b */
+export function areApart(groups, a, b) {
+  const [ofA, ofB] = [a, b].map(name => groups.find(group => group.includes(name)))
+  return Boolean(ofA && ofB) && ofA !== ofB
+}
+
+/**
+ * seat returns the names in an order around a ring in which each group sits together. If they do, none moves.
+ * @param {string[]} names
+ * @param {string[][]} groups
+ */
+export function seat(names, groups) {
+  const borders = names.filter((name, i) => areApart(groups, name, names[(i + 1) % names.length]))
+  return borders.length > groups.length ? groups.flat() : names
+}
+
+/**
+ * describeGroups returns "n1, n2 | n3".
+ * @param {string[][]} groups
+ */
+export const describeGroups = groups => groups.map(group => group.join(', ')).join(' | ')
