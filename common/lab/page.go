@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"time"
@@ -29,30 +28,32 @@ const (
 )
 
 // URL is the address of the page that shows the cluster; empty without one.
-func (l *Lab) URL() string { return l.url }
-
-// servePage shows the cluster on a page of its own, until the lab is closed.
-func (l *Lab) servePage() error {
-	listener, err := player.Listen(l.opt.Port, firstPagePort)
-	if err != nil {
-		return err
+func (l *Lab) URL() string {
+	if l.opt.page == nil {
+		return ""
 	}
+	return l.opt.page.URL
+}
 
-	l.pagePort = listener.Addr().(*net.TCPAddr).Port
-	key := player.NewKey(l.pagePort)
-	l.url = fmt.Sprintf("http://%v/%s/", listener.Addr(), key)
-	l.tasks.Go(func() {
-		player.Serve(l.ctx, listener, key, player.Live{Recording: l.recorder.Recording, Run: l.runFromPage})
-	})
+// openPage takes the page's port. That comes before a lab starts, so that its nodes avoid the port that the user chose.
+func openPage(port int) (*player.Server, error) {
+	listener, err := player.Listen(port, firstPagePort)
+	if err != nil {
+		return nil, err
+	}
+	return player.NewServer(listener, player.NewKey(listener.Addr().(*net.TCPAddr).Port)), nil
+}
 
+// showOnPage puts this lab in the place of the one that the page has shown so far.
+func (l *Lab) showOnPage() {
+	l.opt.page.Show(player.Live{Recording: l.recorder.Recording, Run: l.runFromPage})
 	l.tasks.Go(l.followSilent)
-	return nil
 }
 
 func (l *Lab) runFromPage(ctx context.Context, line string) string {
 	answer, err := l.Run(ctx, line)
 	if request, ok := errors.AsType[resetRequest](err); ok && l.opt.console != nil {
-		answer, err = l.opt.console.serve(l.opt.console.ctx, request, io.Discard) // ctx ends with this lab
+		answer, err = l.opt.console.serve(l.opt.console.ctx, request, io.Discard) // the page may be closed meanwhile
 	}
 	if err != nil {
 		return err.Error()

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -314,6 +315,41 @@ func TestPage_FollowsNextLab(t *testing.T) {
 
 	follows := func() bool { return strings.Contains(p.text(), "the next") }
 	require.Eventually(t, follows, waitTimeout, 50*time.Millisecond)
+}
+
+// A connection that fails would be an error on the console.
+func TestPage_StaysConnectedDuringReset(t *testing.T) {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, free.Close())
+	_, port, _ := net.SplitHostPort(free.Addr().String())
+
+	program := exec.Command(stage5, "lab", "-port", port)
+	lines, err := program.StdinPipe()
+	require.NoError(t, err)
+	output, printed := io.Pipe()
+	program.Stderr = printed
+	require.NoError(t, program.Start())
+	t.Cleanup(func() {
+		lines.Close()
+		output.Close()
+		program.Wait()
+	})
+
+	var address string
+	_, err = fmt.Fscanf(output, "See it at %s\n", &address)
+	require.NoError(t, err)
+	go io.Copy(io.Discard, output)
+	p := open(t, address)
+	p.wait(`document.querySelectorAll('.node').length === 5`)
+
+	fmt.Fprintln(lines, "reset 3")
+	p.wait(`document.querySelectorAll('.node').length === 3`)
+
+	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), "reset 2\r"))
+	p.wait(`document.querySelectorAll('.node').length === 2`)
+	p.run("put x 1")
+	p.waitForLogs(2, "[data-key=x]")
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
@@ -102,11 +103,17 @@ const virtualClock = `{
 		now += delay
 		return realTimeout(callback, 0, ...args)
 	}
+	true
 }`
 
 func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
-	p := openPlayground(t, 5)
-	p.load(virtualClock)
+	t.Parallel()
+	live := showLab(t, lab.Options{Stage: 5, Program: stage5, Nodes: 5, Page: true})
+	live.run("kill leader")
+	live.run("wait put x 1 => ok")
+
+	p := live.replay()
+	eval[bool](p, virtualClock)
 	eval[bool](p, `{
 		const sights = ['.node.dead', '.timer:is([data-left^="1"]:not([data-left="100"]), [data-left="0"])',
 			'[data-kind=RequestVote]', '[data-kind=RequestVoteReply]', '.node.leader']
@@ -120,10 +127,13 @@ func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 		true
 	}`)
 
-	p.click("[data-line='kill leader']")
 	p.click("[data-do=play]")
-	p.wait(`document.querySelector('.node.leader:not([data-node=n1])')`)
+	p.wait(`document.querySelector('[data-do=next][aria-disabled=true]')`)
 	require.Empty(t, eval[[]string](p, `missed`))
+
+	// At the end, the player sets no more timers, so the virtual clock stands still.
+	eval[bool](p, `window.readings = [], true`)
+	p.wait(`(readings.push(performance.now()), readings.at(-10) === readings.at(-1))`)
 }
 
 func TestPage_ShowsItsOwnError(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package player shows a recording on a web page on which one can go back in time.
 //
 // The page is a single file, which is joined from those in the directory page. Its events are in the file
-// ([WriteFile]), or they come from a live cluster ([Serve]). The site puts the same modules into its own pages.
+// ([WriteFile]), or they come from a live cluster ([Server]). The site puts the same modules into its own pages.
 package player
 
 import (

@@ -39,14 +39,10 @@ func serve(t *testing.T, r *recording.Recording) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		run := func(_ context.Context, line string) string { return "ran " + line }
-		Serve(ctx, l, testKey, Live{Recording: r, Run: run})
-	}()
-	t.Cleanup(func() { cancel(); <-done })
+
+	s := NewServer(l, testKey)
+	t.Cleanup(s.Close)
+	s.Show(Live{Recording: r, Run: func(_ context.Context, line string) string { return "ran " + line }})
 	return l.Addr().String()
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"raftworkbook/common/web/recording"
@@ -38,27 +39,47 @@ type Live struct {
 	Run func(ctx context.Context, line string) string
 }
 
-// Serve shows a cluster at /KEY/ until ctx ends. It closes the listener.
+// A Server shows one cluster after the other at the same address.
+type Server struct {
+	// URL is the address of the page.
+	URL string
+
+	listener net.Listener
+	http     http.Server
+	cluster  atomic.Pointer[Live]
+}
+
+// NewServer returns a server for /KEY/, which responds once it has a cluster to show. The caller must call Close.
 //
 // Requests from pages of other origins, or with a foreign host name, are refused, because any page on the web can make
 // a browser send them.
-func Serve(ctx context.Context, l net.Listener, key Key, cluster Live) {
+func NewServer(l net.Listener, key Key) *Server {
+	s := &Server{URL: fmt.Sprintf("http://%v/%s/", l.Addr(), key), listener: l}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /"+key.String()+"/{$}", servePage)
-	mux.HandleFunc("GET /"+key.String()+"/events", cluster.serveEvents)
-	mux.HandleFunc("POST /"+key.String()+"/run", cluster.serveRun)
+	mux.HandleFunc("GET /"+key.String()+"/events", s.serveEvents)
+	mux.HandleFunc("POST /"+key.String()+"/run", s.serveRun)
 	mux.HandleFunc("GET /"+key.String()+"/secret", serveText(key.secret))
 	mux.HandleFunc("GET /nonce", serveText(key.nonce))
 	mux.HandleFunc("GET /", serveHint)
 
-	server := &http.Server{
-		Handler:           onlyLocalHosts(http.NewCrossOriginProtection().Handler(mux)),
-		ReadHeaderTimeout: headerTimeout,
-		BaseContext:       func(net.Listener) context.Context { return ctx },
+	s.http.Handler = onlyLocalHosts(http.NewCrossOriginProtection().Handler(mux))
+	s.http.ReadHeaderTimeout = headerTimeout
+	return s
+}
+
+// Show makes all pages show this cluster, also those that are open.
+func (s *Server) Show(cluster Live) {
+	if previous := s.cluster.Swap(&cluster); previous == nil {
+		go s.http.Serve(s.listener)
 	}
-	stop := context.AfterFunc(ctx, func() { server.Close() })
-	defer stop()
-	server.Serve(l)
+}
+
+// Close ends all requests, and closes the listener.
+func (s *Server) Close() {
+	s.http.Close()
+	s.listener.Close() // in case nothing was shown
 }
 
 // onlyLocalHosts refuses requests unless the browser has asked for its own machine. Any port will do, because it may
@@ -88,24 +109,30 @@ func serveHint(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "open the whole address that the lab has printed, with its latest key", http.StatusNotFound)
 }
 
-func (c Live) serveRun(w http.ResponseWriter, q *http.Request) {
+func (s *Server) serveRun(w http.ResponseWriter, q *http.Request) {
 	var line string
 	if err := json.NewDecoder(http.MaxBytesReader(w, q.Body, maxLine)).Decode(&line); err != nil {
 		http.Error(w, "want a line as a JSON string: "+err.Error(), http.StatusBadRequest)
 		return
 	}
-	json.NewEncoder(w).Encode(c.Run(q.Context(), line))
+	json.NewEncoder(w).Encode(s.cluster.Load().Run(q.Context(), line))
 }
 
-// serveEvents sends all events from the beginning, and then new ones.
-func (c Live) serveEvents(w http.ResponseWriter, q *http.Request) {
+// serveEvents sends all events from the beginning, and then new ones. Those of the next cluster follow in the same
+// stream, and the page knows them by the first, which describes the cluster.
+func (s *Server) serveEvents(w http.ResponseWriter, q *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 
+	var shown *recording.Recording
 	var events recording.Encoded
 	next := 0
 	for {
-		until := max(0, c.Recording.Time(time.Now())-lag)
-		events, next = c.Recording.Until(next, until)
+		if current := s.cluster.Load().Recording; current != shown {
+			shown, next = current, 0
+		}
+
+		until := max(0, shown.Time(time.Now())-lag)
+		events, next = shown.Until(next, until)
 
 		clock := fmt.Appendf(nil, `{"at":%v}`, recording.Milliseconds(until)) // the browser's follows the events
 		if err := send(w, append(events, clock)); err != nil {

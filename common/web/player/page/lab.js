@@ -5,43 +5,26 @@ import { start } from './start.js'
 /** For this many milliseconds, the events are mostly old ones. The page skips them, and opens at the present. */
 const LOADING = 500
 
-/** This many milliseconds lie between two looks for the next cluster. */
+/** This many milliseconds lie between two looks for the next program. */
 const LOOK_PAUSE = 300
 
 const player = start({ run })
 const secret = read('secret')
-follow(location.pathname, () => false)
+/** @type {(event: Event) => boolean} */
+const isCommand = event => Boolean(event.command ?? event.caption)
+
+let clusters = 0
+let skipUntil = 0
+follow(location.pathname)
 
 /**
- * follow shows the cluster at a path until it stops, and then the next one.
+ * follow shows the clusters at a path until their program stops, and then those of the next one.
  * @param {string} path
- * @param {(event: Event) => boolean} isWanted whether an old event must not be skipped
  */
-function follow(path, isWanted) {
+function follow(path) {
   const stream = new EventSource(`${path}events`)
-  let skipUntil = 0
-
-  stream.onopen = () => {
-    history.replaceState(null, '', path + location.search)
-    player.connect({ run })
-    skipUntil = performance.now() + LOADING
-  }
-
-  stream.onmessage = ({ data }) => {
-    /** @type {Event[]} */
-    const events = JSON.parse(data)
-    const isLoading = player.recording.timeline.now === 0 || performance.now() < skipUntil
-    const wanted = events.findIndex(isWanted)
-    const old = wanted < 0 ? events : events.slice(0, wanted)
-
-    player.receive(old)
-    if (isLoading) player.playback.goLive()
-    player.receive(events.slice(old.length))
-
-    if (wanted >= 0) skipUntil = 0
-    document.title = player.recording.cluster.title
-  }
-
+  stream.onopen = () => history.replaceState(null, '', path + location.search)
+  stream.onmessage = ({ data }) => receive(JSON.parse(data))
   stream.onerror = () => {
     stream.close() // another cluster may answer next time
     player.disconnect('The cluster has stopped.')
@@ -49,7 +32,29 @@ function follow(path, isWanted) {
   }
 }
 
-/** followNext waits for the next lab on this port, and shows it from its first command on. key.go has its address. */
+/**
+ * receive skips the past of the first cluster. It shows a later one from its first command on.
+ * @param {Event[]} events
+ */
+function receive(events) {
+  const { cluster } = events[0]
+  if (cluster) {
+    clusters++
+    skipUntil = performance.now() + LOADING
+    document.title = cluster.title
+    player.connect({ run })
+  }
+
+  const wanted = clusters > 1 ? events.findIndex(isCommand) : -1
+  const old = wanted < 0 ? events : events.slice(0, wanted)
+  player.receive(old)
+  if (performance.now() < skipUntil) player.playback.goLive()
+
+  player.receive(events.slice(old.length))
+  if (wanted >= 0) skipUntil = 0
+}
+
+/** followNext waits for the next program on this port. key.go has its address. */
 async function followNext() {
   const nonce = await read('/nonce')
   if (nonce === '') {
@@ -58,7 +63,7 @@ async function followNext() {
   }
 
   const key = await digest((await secret) + nonce)
-  follow(`/${key}/`, event => Boolean(event.command ?? event.caption))
+  follow(`/${key}/`)
 }
 
 /**

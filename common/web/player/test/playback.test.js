@@ -7,6 +7,9 @@ import { election, message, record, step } from './events.js'
 
 const TICK = 10
 
+const begin = { command: { line: 'a line' } }
+const heartbeat = { recv: message('n1>n2', 'AppendEntries', 1) }
+
 /**
  * watch follows a cluster that is idle from now on.
  * @param {Playback} playback
@@ -46,7 +49,6 @@ test('a reply to a heartbeat leaves after the heartbeat has arrived', () => {
 })
 
 test('stepping skips heartbeats and repetitions, but not a new commit index', () => {
-  const heartbeat = { recv: message('n1>n2', 'AppendEntries', 1) }
   const asks = step('n3', { role: 'precandidate' }, { send: [message('n3>n1', 'PreVote', 1)] })
   const { timeline } = record(
     step('n2'),
@@ -130,15 +132,76 @@ test('a repetition is no news because a heartbeat is in the same step', () => {
   assert.equal(timeline.frames.filter(frame => frame.isStop).length, 1)
 })
 
-test('a command does not skip the election that a live page is showing', () => {
+test('a command returns to the present, but leaves it to the playback to hurry there', () => {
   const playback = new Playback(record(...election))
   watch(playback, 1000)
   playback.stayLive()
   assert.equal(playback.isBehind, true)
 
   playback.pause()
+  assert.equal(playback.isBehind, true, 'the cluster goes on')
   playback.stayLive()
   assert.equal(playback.isBehind, false)
+})
+
+/**
+ * untilRest plays a cluster whose time stands still, and returns the pictures on the way.
+ * @param {Playback} playback
+ */
+function untilRest(playback) {
+  const pictures = []
+  playback.live = true
+  playback.playing = true
+  while (playback.isRunning) {
+    assert.ok(pictures.length < 60_000 / TICK, 'it comes to rest')
+    playback.advance(TICK)
+    pictures.push(playback.picture())
+  }
+  return pictures
+}
+
+test('a killed leader is dead within half a second, whatever was left to show', () => {
+  const killed = { process: { node: 'n1', state: /** @type {const} */ ('dead') } }
+  const recording = record(begin, ...election.slice(0, 4), begin, ...election.slice(4), killed)
+  const pictures = watch(new Playback(recording), 500)
+  assert.equal(pictures.at(-1)?.nodes[0].state, 'dead')
+})
+
+test('only the latest command is in slow motion', () => {
+  const last = untilRest(new Playback(record(begin, ...election), true))
+  const earlier = untilRest(new Playback(record(begin, ...election, begin), true))
+  assert.ok(last.length > 4000 / TICK)
+  assert.ok(earlier.length < 500 / TICK)
+})
+
+test('the removal of a node is in slow motion, although it ends with its process', () => {
+  const playback = new Playback(record(begin, ...election, { process: { node: 'n2', state: 'gone' } }), true)
+  assert.ok(untilRest(playback).length > 4000 / TICK)
+})
+
+test('a stretch with only heartbeats passes quickly, and nothing after it is missed', () => {
+  const heartbeats = Array.from({ length: 400 }, (_, i) => ({ at: 5 * i, ...step('n2', {}, heartbeat) }))
+  const request = { at: 2000, message: { ...message('client>n2', 'get', 0), sent: 1999 } }
+  const pictures = untilRest(new Playback(record(step('n2'), ...heartbeats, request), true))
+
+  assert.ok(pictures.filter(picture => picture.at < 1999).length < 300 / TICK)
+  assert.ok(pictures.filter(picture => picture.flights.length > 0).length >= FLIGHT / TICK - 1)
+})
+
+test('a cluster whose time stands still rests at its end, without a message in the air', () => {
+  const unanswered = step('n2', { role: 'candidate', term: 3 }, { send: [message('n2>n1', 'RequestVote', 3)] })
+  const playback = new Playback(record(...election, begin, unanswered), true)
+  const { shown, flights, act } = untilRest(playback).at(-1) ?? assert.fail()
+  assert.deepEqual([shown, flights, act], [playback.timeline.end, [], { rest: true }])
+
+  playback.pause(playback.previousStop)
+  assert.equal(playback.picture().flights.length, 1)
+  playback.pause(playback.nextStop)
+  assert.equal(playback.isAtRest, true)
+
+  playback.replay()
+  assert.equal(playback.picture().nodes[1].role, 'follower')
+  assert.equal(playback.picture().nodes[0].role, 'leader')
 })
 
 test('a live page that has half a minute to play skips to the present', () => {
