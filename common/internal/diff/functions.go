@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"raftworkbook/common/internal/stages"
 )
@@ -31,6 +32,14 @@ func Functions(s stages.Stage) ([]Function, error) {
 		}
 	}
 	return functions, nil
+}
+
+// Signature returns the line that begins with "func", and its number in the file.
+func (f Function) Signature() (text string, line int) {
+	i := slices.IndexFunc(f.lines, func(l Line) bool { return strings.HasPrefix(l.Text, "func") })
+	i = max(i, 0) // a reader's code may not be formatted
+	text, _, _ = strings.Cut(f.lines[i].Text, " {")
+	return text, f.above + i + 1
 }
 
 func functionsIn(path string, text []byte) []Function {

@@ -13,7 +13,7 @@ import (
 	"raftworkbook/common/site/highlight"
 )
 
-// convertBlock converts a fenced block: a diagram, commands, code, or a drawing.
+// convertBlock converts a fenced block: a diagram, commands, grids of logs, code, or a drawing.
 func (c converter) convertBlock(n *ast.FencedCodeBlock) error {
 	language := c.page.language(n)
 	text := string(n.Lines().Value(c.page.source))
@@ -24,6 +24,9 @@ func (c converter) convertBlock(n *ast.FencedCodeBlock) error {
 	}
 	if commands := checks.Commands(lines); commands != nil {
 		return c.placeCommands(n, commands)
+	}
+	if gridHeader.MatchString(lines[0]) {
+		return placeGrids(n, text)
 	}
 
 	code := struct {

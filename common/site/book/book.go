@@ -6,6 +6,8 @@
 //	make watch NAME=x STAGE=n     "The figure below", so it must begin a sentence; the figure follows the paragraph
 //	make read PAGE=path           a link with the title of that page
 //	make diff STAGE=n [PART=m]    a link to these changes
+//
+// A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
 package book
 
 import (
@@ -129,7 +131,7 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/print.css")
 	return b.site.AddPage(p)
 }
 

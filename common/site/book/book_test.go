@@ -77,6 +77,12 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"```\n$ make diff STAGE=1 PART=2\n```", `<a href="../changes/1/2.html">The second part</a>`},
 		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n&lt;out&gt;\n</pre>"},
 		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\">n1 1 2\n&gt; 3\n</pre>"},
+		{"```\nindex 1  2\nn1    1  9  leader\n```", `★</i></th><td><span class="book-entry t1">t1</span></td>` +
+			`<td><span class="book-entry t1">t9</span></td><td>leader</td>`},
+		{"```\nindex 1  2\nn1    2|    dead\n```", `✕</i></th><td class="book-committed" title="committed up to here">` +
+			`<span class="book-entry t2">t2</span></td><td></td><td>dead</td>`},
+		{"```\nindex 1\nn1    .\n\nthen index  1\nn1 sends   (3)\n```", `book-named t3">(t3)</span>`},
+		{"```\nindex 1\nn1    .\n```", `book-compacted`},
 		{"```go\nfunc last() {}\n```", `<a href="../stage1-a/raft/log.go.html#L3">raft/log.go:3</a>`},
 		{"```\n\ta\n\n\t\tb\n```", ">a\n\n\tb\n</pre>"},
 		{"```mermaid\n" + drawn + "```", `alt="A leads to B." width="30" height="20"`},
@@ -95,6 +101,8 @@ func TestBuild_SaysWhatIsWrong(t *testing.T) {
 		"`make read PAGE=puzzles/gone`":     `there is no page "puzzles/gone"`,
 		"`make diff STAGE=1 PART=9`":        `there is no page "changes/1/9"`,
 		"`make watch NAME=gone`":            `there is no figure or scene "gone"`,
+		"```\nindex 1  2\nn1    1 2\n```":   "put each term below its index",
+		"```\nindex 1\n\nn1    1\n```":      "a grid begins with",
 		"```mermaid\nflowchart TD\n```":     "accDescr",
 		"```mermaid\n" + drawn + "B\n```\n": "make browser UPDATE=1",
 	} {

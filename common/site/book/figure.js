@@ -4,8 +4,7 @@ import { Player } from '../../web/player/page/player.js'
 /** @param {Element} figure */
 function showFigure(figure) {
   const place = /** @type {HTMLElement} */ (figure.querySelector('.book-player'))
-  const root = document.createElement('div')
-  place.replaceChildren(root)
+  const root = place.appendChild(document.createElement('div'))
 
   const player = new Player(root, {})
   player.receive(JSON.parse(figure.querySelector('script')?.textContent ?? ''))

@@ -51,7 +51,7 @@ func TestBook_ChaptersAreLight(t *testing.T) {
 
 		size := site.compressedSize(t, chapter)
 		for _, address := range eval[[]string](p, loaded) {
-			assert.NotRegexp(t, `wasm|search\.json`, address)
+			assert.NotRegexp(t, `wasm|search-index`, address)
 			size += site.compressedSize(t, strings.TrimPrefix(address, host))
 		}
 		t.Logf("%s: %d KB", chapter, size/1000)
@@ -66,7 +66,7 @@ func TestBook_ReadsWithoutJavaScript(t *testing.T) {
 	require.NoError(t, err)
 	p.do(chromedp.EmulateViewport(phone.width, phone.height), chromedp.Navigate(serveSite(t)+chapter5))
 
-	require.Contains(t, p.text(), "(c) \"a\" is on a majority now", "a figure's caption")
+	require.Contains(t, p.text(), "The vote is split", "a figure's caption")
 	require.Zero(t, eval[int](p, `[...document.querySelectorAll('button, input')].filter(e => e.offsetWidth).length`))
 
 	require.NotContains(t, p.text(), "Naive replication")
@@ -132,6 +132,74 @@ func TestSearch_WorksOnPhone(t *testing.T) {
 	p.click(".site-search input")
 	p.do(chromedp.KeyEvent("<qqq"))
 	p.wait(`document.querySelector('.site-results').innerText.startsWith('No section')`)
+}
+
+func TestSearch_FindsTermsAndFunctions(t *testing.T) {
+	p := openSite(t, "stage0-kvserver/index.html")
+	for query, want := range map[string]string{
+		"split brain":          "stage5-election/index.html#one-vote-per-term",
+		"Split-brain":          "stage5-election/index.html#one-vote-per-term",
+		"linearizability":      "stage5-election/index.html#linearizable-reads",
+		"pre-vote":             "stage7-membership/index.html#prevote",
+		"pre votes":            "stage7-membership/index.html#prevote",
+		"handleRequestVote":    "changes/functions/raft/Raft.handleRequestVote.html",
+		"Raft.handlePreVote()": "stage7-membership/raft/prevote.go.html#L",
+	} {
+		assert.Contains(t, p.search(query), want, query)
+	}
+
+	p.do(chromedp.Navigate(p.search("upToDate")))
+	p.wait(`document.querySelector(':target')?.innerText.startsWith('func (l *log) upToDate(')`)
+}
+
+// search returns the address of the best result.
+func (p *page) search(query string) string {
+	p.t.Helper()
+	p.load(`document.querySelector('.site-search input').value = ''
+		document.querySelector('.site-results p').textContent = ''`)
+	p.click(".site-search input")
+
+	_, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: query})
+	require.NoError(p.t, err)
+	p.wait(`document.querySelector('.site-results p').textContent`)
+	return eval[string](p, `document.querySelector('.site-results a')?.href ?? ''`)
+}
+
+func TestBook_PrintsAnswersAndNoControls(t *testing.T) {
+	p := openSite(t, chapter5)
+	p.click(".site-theme")
+	const answer = "A follower accepts the new leader's entries only after its log matches"
+	require.NotContains(t, p.text(), answer)
+
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
+	require.NoError(t, err)
+
+	assert.Contains(t, p.text(), answer)
+	assert.Contains(t, p.text(), "The vote is split", "a later caption of a figure")
+	assert.Equal(t, "rgb(27, 31, 36)", eval[string](p, `getComputedStyle(document.body).color`))
+	assert.Equal(t, "none", eval[string](p, `getComputedStyle(document.querySelector('.book-diagram img')).filter`))
+	assert.Equal(t, "exact", eval[string](p, `getComputedStyle(document.querySelector('.node')).printColorAdjust`))
+
+	assert.True(t, eval[bool](p, `document.querySelector('.node').checkVisibility()`))
+	assert.Empty(t, eval[[]string](p, `[...document.querySelectorAll('nav, aside, input, button')]
+		.filter(e => e.checkVisibility() && !e.closest('.cluster, .data')).map(e => e.outerHTML)`))
+}
+
+func TestFile_WorksOrSaysMakeRead(t *testing.T) {
+	require.NoError(t, makeSite())
+	dir, err := filepath.Abs(siteDir)
+	require.NoError(t, err)
+	site := "file://" + dir + "/"
+
+	p := open(t, site+chapter5)
+	p.click(".book-figure [data-do=next]")
+	p.wait(`parseInt(document.querySelector('.book-figure .counter').innerText) === 2`)
+	assert.Contains(t, p.search("split brain"), site+chapter5)
+
+	for _, name := range []string{"puzzles/node_votes_twice.html", "playground/index.html"} {
+		p.do(chromedp.Navigate(site + name))
+		p.wait(`document.body.innerText.includes('Use “make read”')`)
+	}
 }
 
 func TestTheme_FollowsSystemUntilChosen(t *testing.T) {

@@ -103,8 +103,11 @@ func (h *history) last() *version { return h.Versions[len(h.Versions)-1] }
 // Name returns the function's last name.
 func (h *history) Name() string { return h.last().Function().Name }
 
-func (h *history) Path() string {
-	return fmt.Sprintf("changes/functions/%s/%s.html", h.Package, h.Name())
+func (h *history) Path() string { return HistoryPath(h.Package, h.Name()) }
+
+// HistoryPath returns where the versions of a function are, if the site has them.
+func HistoryPath(pkg, name string) string {
+	return fmt.Sprintf("changes/functions/%s/%s.html", pkg, name)
 }
 
 // handler matches the functions that receive the paper's three RPCs and their replies.

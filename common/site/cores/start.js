@@ -1,4 +1,5 @@
 // Starts the Go program that lies beside the page.
+import { requireServer } from './server.js'
 
 /**
  * startProgram returns what the program has put into the window under a name.
@@ -7,6 +8,8 @@
  * @returns {Promise<any>}
  */
 export async function startProgram(name, onExit) {
+  requireServer()
+
   const globals = /** @type {any} */ (window)
   const [response] = await Promise.all([fetch('raft.wasm'), import(new URL('wasm_exec.js', location.href).href)])
   if (!response.ok) throw new Error(`raft.wasm: ${response.status} ${response.statusText}`)

@@ -65,7 +65,7 @@ var (
 	frameScripts = []string{"site/layout/search.js"}
 )
 
-// themeScript isn't loaded as a module, because it must run before anything is drawn.
+// themeScript isn't deferred, because it must run before anything is drawn.
 const themeScript = "site/layout/theme.js"
 
 // PlayerStyles returns the styles that a page with a player needs besides.
@@ -129,6 +129,10 @@ func (s *Site) Title(path string) (title string, ok bool) {
 	return title, ok
 }
 
+// likeModule gives a script what a module has: strict mode, its own names, and await. Real modules don't load in a page
+// that was opened as a file.
+const likeModule = "(async () => {\n'use strict';\n%s})().catch(reportError);\n"
+
 // addAsset adds a style or a script below assets/, unless it's there.
 func (s *Site) addAsset(name string) error {
 	if _, ok := s.files["assets/"+name]; ok {
@@ -140,6 +144,7 @@ func (s *Site) addAsset(name string) error {
 	content, err := read(name)
 	if strings.HasSuffix(name, ".js") {
 		content, err = player.Bundle(read, name)
+		content = fmt.Appendf(nil, likeModule, content)
 	}
 	s.Add("assets/"+name, content)
 	return err

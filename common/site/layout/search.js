@@ -1,7 +1,7 @@
-// The search field at the top of each page. It scans the book's sections, which it loads when it's first used.
+// The search field at the top of each page. It loads its index when it's first used.
+/** @import { Index, Query, Section } from './rank.js' */
 import { h, render } from '../../web/player/page/view/dom.js'
-
-/** @typedef {{path: string, page: string, heading: string, text: string}} Section */
+import { parseQuery, rank } from './rank.js'
 
 const MAX_RESULTS = 20
 
@@ -15,12 +15,22 @@ const status = /** @type {HTMLElement} */ (form.querySelector('[role=status]'))
 const list = /** @type {HTMLElement} */ (form.querySelector('ul'))
 const home = /** @type {HTMLAnchorElement} */ (document.querySelector('.site-name')).href
 
-/** @type {Promise<Section[]> | undefined} */
+/** @type {Promise<Index> | undefined} */
 let loading
+
+/** @returns {Promise<Index>} */
+function loadIndex() {
+  return new Promise((resolve, reject) => {
+    const script = document.head.appendChild(document.createElement('script'))
+    script.onload = () => resolve(/** @type {any} */ (window).searchIndex)
+    script.onerror = reject
+    script.src = new URL('search-index.js', home).href
+  })
+}
 
 async function search() {
   try {
-    loading ??= fetch(new URL('search.json', home)).then(response => response.json())
+    loading ??= loadIndex()
     show(await loading)
   } catch {
     loading = undefined
@@ -28,74 +38,46 @@ async function search() {
   }
 }
 
-/** @param {Section[]} sections */
-function show(sections) {
-  const query = field.value.trim().toLowerCase()
-  const words = wordsOf(query)
-  const found = query ? rank(sections, words) : []
+/** @param {Index} index */
+function show(index) {
+  const typed = field.value.trim()
+  const query = parseQuery(typed)
+  const found = typed ? rank(index, query) : []
 
-  status.textContent = query && summary(found.length)
+  status.textContent = typed && summary(found.length)
   render(
     list,
-    found.slice(0, MAX_RESULTS).map(section => resultView(section, words)),
+    found.slice(0, MAX_RESULTS).map(section => resultView(section, query)),
   )
-}
-
-/**
- * wordsOf leaves out the small words of a question, unless it has no others.
- * @param {string} query
- */
-function wordsOf(query) {
-  const all = query.replace(/\?$/, '').split(/\s+/)
-  const telling = all.filter(word => !/^(what|why|how|is|are|do|does|a|an|the)$/.test(word))
-  return telling.length > 0 ? telling : all
 }
 
 /** @param {number} count */
 function summary(count) {
-  if (count === 0) return 'No section has all of these words.'
-  if (count > MAX_RESULTS) return `The best ${MAX_RESULTS} of ${count} sections`
-  return count === 1 ? '1 section' : `${count} sections`
+  if (count === 0) return 'No section or function has all of these words.'
+  if (count > MAX_RESULTS) return `The best ${MAX_RESULTS} of ${count} results`
+  return count === 1 ? '1 result' : `${count} results`
 }
 
-/**
- * rank returns the sections that have all words, the best first.
- * @param {Section[]} sections
- * @param {string[]} words
- */
-function rank(sections, words) {
-  const scored = sections.flatMap(section => {
-    const heading = section.heading.toLowerCase()
-    const text = section.text.toLowerCase()
-    if (!words.every(word => heading.includes(word) || text.includes(word))) return []
-
-    const inHeading = words.every(word => heading.includes(word))
-    const mentions = text.split(words.join(' ')).length - 1
-    return [{ section, score: inHeading ? 1000 + mentions : mentions }]
-  })
-  return scored.sort((a, b) => b.score - a.score).map(({ section }) => section)
-}
-
-/** @param {Section} section @param {string[]} words */
-function resultView({ path, page, heading, text }, words) {
-  const parts = [h('b', {}, heading), page !== heading && h('small', {}, page), h('span', {}, excerpt(text, words))]
+/** @param {Section} section @param {Query} query */
+function resultView({ path, page, heading, text }, query) {
+  const parts = [h('b', {}, heading), page !== heading && h('small', {}, page), h('span', {}, excerpt(text, query))]
   return h('li', {}, h('a', { href: new URL(path, home).href }, parts))
 }
 
 /**
  * excerpt returns the text around the first match, with the match marked.
  * @param {string} text
- * @param {string[]} words
+ * @param {Query} query
  */
-function excerpt(text, words) {
-  const lower = text.toLowerCase()
-  const match = [words.join(' '), ...words].find(word => lower.includes(word)) ?? ''
-  const start = lower.indexOf(match)
-  const end = start + match.length
+function excerpt(text, { phrase, words }) {
+  const match = [phrase, ...words].map(pattern => pattern.exec(text)).find(Boolean)
+  const start = match?.index ?? 0
+  const end = start + (match?.[0].length ?? 0)
 
   const from = start > BEFORE ? text.lastIndexOf(' ', start - BEFORE) + 1 : 0
+  const to = Math.max(end, from + EXCERPT)
   const before = (from > 0 ? '… ' : '') + text.slice(from, start)
-  return [before, h('mark', {}, text.slice(start, end)), text.slice(end, from + EXCERPT), ' …']
+  return [before, h('mark', {}, text.slice(start, end)), text.slice(end, to), to < text.length && ' …']
 }
 
 /** @param {number} by */

@@ -1,5 +1,6 @@
 // The page of one puzzle.
 import { h, render } from '../../../web/player/page/view/dom.js'
+import { NoServerError } from '../../cores/server.js'
 import { startProgram } from '../../cores/start.js'
 import { boardView } from './board.js'
 import { Game } from './game.js'
@@ -11,7 +12,8 @@ const panel = element('panel')
 
 /** @param {unknown} cause */
 function fail(cause) {
-  const text = `This puzzle has failed. Reload the page to try again. ${cause}`
+  const advice = `This puzzle has failed. Reload the page to try again. ${cause}`
+  const text = cause instanceof NoServerError ? cause.message : advice
   render(element('board'), [])
   render(panel, h('p.card.notice', { role: 'alert' }, text))
 }
