@@ -7,10 +7,10 @@ import { groupsOf, seat } from '../model/groups.js'
 import { pushBounded } from '../model/lists.js'
 import { classes, h } from './dom.js'
 import { flightsView } from './flights.js'
-import { arrange, boxOf, encloses, pathOf, Room, styleOf } from './geometry.js'
+import { arrange, encloses, pathOf, Room, styleOf } from './geometry.js'
 import { linksView } from './links.js'
-import { groundView, nodeView } from './node.js'
-import { groupsView, partitionLabel } from './partition.js'
+import { groundView, nodeView, takenBy } from './node.js'
+import { partitionView } from './partition.js'
 
 /**
  * @typedef {object} Canvas
@@ -36,7 +36,7 @@ export function clusterView(player, picture, size) {
 
   /** @type {Map<string, Disc>} */
   const discs = new Map(seats.map((name, i) => [name, places[i]]))
-  const room = new Room(places.flatMap(place => [boxOf(place), place.words]))
+  const room = new Room(picture.nodes.flatMap((node, i) => takenBy(node, placeOfNode[i], picture, small)))
   const clientBox = { ...client, width: 46, height: 22 }
   if (withClient) {
     discs.set('client', client)
@@ -44,15 +44,15 @@ export function clusterView(player, picture, size) {
   }
 
   const canvas = { player, picture, discs, groups, room, small }
-  const partition = partitionLabel(canvas)
+  const partition = partitionView(canvas)
   const flights = flightsView(canvas)
   const links = linksView(canvas)
 
   return h(
     'div.ring',
     { class: classes({ small }), ...(player.source.run && loopHandlers(canvas)) },
-    groupsView(canvas),
-    groundView(picture, placeOfNode),
+    groundView(canvas, placeOfNode),
+    partition.ground,
     h(
       'svg',
       {},
@@ -66,7 +66,7 @@ export function clusterView(player, picture, size) {
     ),
     withClient && h('div.client', { style: styleOf(clientBox) }, 'client'),
     picture.nodes.map((node, i) => nodeView(canvas, node, placeOfNode[i])),
-    partition,
+    partition.label,
     flights.map(flight => flight.label),
   )
 }

@@ -39,5 +39,8 @@ export const fitting = (labels, width) => labels.find(label => textWidth(label, 
 export function abridged(command) {
   const [verb, key, value, ...rest] = command.split(' ')
   const isSimplePut = verb === 'put' && value && rest.length === 0
-  return isSimplePut ? [command, `${key}=${value}`, value, verb] : [command, verb]
+  if (!isSimplePut) return [command, verb]
+
+  const isWord = /^\D+$/.test(value) // a number alone would look like a term or an index
+  return [command, `${key}=${value}`, isWord ? value : verb, verb]
 }

@@ -23,9 +23,7 @@ export function figureView(player, picture) {
   const hasRing = !playback.byCaption || nodes.some(isCampaigning)
   const length = Math.max(0, ...nodes.map(node => node.last_index))
   const hasData = !nodes.some(isCampaigning) || length > 1 // an election among empty logs needs only the ring
-  const data = picture.features.includes('log')
-    ? logsView(player, picture)
-    : storesView(picture)
+  const data = picture.features.includes('log') ? logsView(player, picture) : storesView(picture)
 
   return [
     h('header', {}, h('h2', {}, recording.cluster.title), ends.length > 0 && detailButton(player)),

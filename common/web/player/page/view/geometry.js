@@ -75,6 +75,18 @@ function widen(places) {
 }
 
 /**
+ * filledPart returns the part of a place's box for words that some words fill.
+ * @param {Place} place
+ * @param {Size} size
+ * @returns {Box}
+ */
+export function filledPart({ words, side }, size) {
+  const { x, y, width, height } = words
+  if (side === 'above') return { ...size, x, y: y + (height - size.height) / 2 }
+  return { ...size, x: x + ((side === 'left' ? 1 : -1) * (width - size.width)) / 2, y }
+}
+
+/**
  * way returns the line from one disc to another, a little beside the way back.
  * @param {Disc} a
  * @param {Disc} b
@@ -105,6 +117,20 @@ export const pathOf = points => points.map((p, i) => `${i ? 'L' : 'M'}${p.x.toFi
 /** @param {Disc} disc @returns {Box} */
 export const boxOf = ({ x, y, r }) => ({ x, y, width: 2 * r, height: 2 * r })
 
+/**
+ * around returns the box that holds some others.
+ * @param {Box[]} boxes
+ * @param {number} padding
+ * @returns {Box}
+ */
+export function around(boxes, padding) {
+  const left = Math.min(...boxes.map(box => box.x - box.width / 2)) - padding
+  const right = Math.max(...boxes.map(box => box.x + box.width / 2)) + padding
+  const top = Math.min(...boxes.map(box => box.y - box.height / 2)) - padding
+  const bottom = Math.max(...boxes.map(box => box.y + box.height / 2)) + padding
+  return { x: (left + right) / 2, y: (top + bottom) / 2, width: right - left, height: bottom - top }
+}
+
 /** @param {Box} box */
 export function styleOf({ x, y, width, height }) {
   return `translate:${Math.round(x - width / 2)}px ${Math.round(y - height / 2)}px;width:${width}px;height:${height}px`
@@ -131,9 +157,11 @@ export class Room {
    */
   claim(line, part, size) {
     const obstacles = [...this.taken, boxOf({ ...line.to, r: 6 })] // the arrow's head too
+    const shifts = [0, size.height / 2, -size.height / 2] // with its edge on the line, it still belongs to it
 
     for (let distance = 0; distance < 1; distance += 0.02) {
-      const boxes = [part - distance, part + distance].map(p => ({ ...along(line, clamp(p, 0, 1)), ...size }))
+      const points = [part - distance, part + distance].map(p => along(line, clamp(p, 0, 1)))
+      const boxes = shifts.flatMap(shift => points.map(({ x, y }) => ({ x, y: y + shift, ...size })))
       const free = boxes.find(box => !obstacles.some(other => overlap(box, other)))
       if (!free) continue
 

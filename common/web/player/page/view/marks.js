@@ -71,7 +71,9 @@ export function progressView(grid, node) {
 
   const repair = leader.repairs.find(repair => repair.node === node.id)
   return [
-    match < grid.first ? atLeftEdge(`● ${match}`) : h('span.mark.match', { style: span(match) }, h('span', {}, `match ${match} ●`)),
+    match < grid.first
+      ? atLeftEdge(`● ${match}`)
+      : h('span.mark.match', { style: span(match) }, h('span', {}, `match ${match} ●`)),
     repair ? repairView(grid, repair) : h('span.mark.next', { style: span(next) }, h('span', {}, `▲ next ${next}`)),
   ]
 }

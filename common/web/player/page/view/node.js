@@ -11,8 +11,8 @@ import { isCampaigning, isDown, roleOf } from '../model/node.js'
 import { countVotes } from '../model/quorum.js'
 import { count } from '../model/words.js'
 import { classes, h } from './dom.js'
-import { boxOf, styleOf } from './geometry.js'
-import { nodeData, signedName, spellRole, termClass } from './parts.js'
+import { around, boxOf, filledPart, styleOf } from './geometry.js'
+import { nodeData, signedName, spellRole, termClass, textWidth } from './parts.js'
 
 /** @param {Canvas} canvas @param {Node} node @param {Place} place */
 export function nodeView({ player, picture, small }, node, place) {
@@ -23,6 +23,7 @@ export function nodeView({ player, picture, small }, node, place) {
 
   const name = signedName(node, picture.nodes)
   const term = small ? `t${node.term}` : `term ${node.term}`
+  const remark = remarkOn(node, picture, small)
 
   const attributes = {
     ...nodeData(node, role),
@@ -44,31 +45,37 @@ export function nodeView({ player, picture, small }, node, place) {
       'div.words',
       { class: `${place.side} ${termClass(node.term)} ${classes({ acts })}`, style: styleOf(place.words) },
       h('b', {}, spellRole(node, picture)),
-      remarks(node, picture, small),
+      showsVotes(node, picture) ? votesView(node, small) : remark && h('span', {}, remark),
     ),
   ]
 }
 
 /**
- * groundView marks the node that acts.
+ * takenBy returns the boxes that a node and its words cover. Messages may have the rest.
+ * @param {Node} node
+ * @param {Place} place
  * @param {Picture} picture
+ * @param {boolean} small
+ */
+export function takenBy(node, place, picture, small) {
+  if (showsVotes(node, picture)) return [boxOf(place), place.words]
+
+  const lines = [spellRole(node, picture), remarkOn(node, picture, small)].filter(line => line !== undefined)
+  const width = Math.max(...lines.map(line => textWidth(line, small ? 'bold 12px' : 'bold 13px')))
+  return [boxOf(place), filledPart(place, { width, height: lines.length * (small ? 13 : 18) })]
+}
+
+/**
+ * groundView marks the node that acts.
+ * @param {Canvas} canvas
  * @param {Place[]} places
  */
-export function groundView({ nodes, act }, places) {
-  const place = places[nodes.findIndex(node => node.name === actorOf(act))]
-  if (!place) return undefined
+export function groundView({ picture, small }, places) {
+  const i = picture.nodes.findIndex(node => node.name === actorOf(picture.act))
+  if (i < 0) return undefined
 
-  const { x, y, r, words, side } = place
-  const box =
-    side === 'above'
-      ? { x, y: y - words.height / 4, width: words.width, height: 2 * r + words.height / 2 + 16 }
-      : {
-          x: x + (Math.sign(words.x - x) * (words.width + 4)) / 2,
-          y,
-          width: 2 * r + words.width + 12,
-          height: 2 * r + 6,
-        }
-  return h('div.ground', { style: styleOf(box) })
+  const boxes = takenBy(picture.nodes[i], places[i], picture, small)
+  return h('div.ground', { style: styleOf(around(boxes, small ? 3 : 6)) })
 }
 
 /** @param {{left: number, timeout: number}} [timer] */
@@ -85,25 +92,27 @@ function timerView(timer) {
   )
 }
 
-/** @param {Node} node @param {Picture} picture @param {boolean} small */
-function remarks(node, { features, act }, small) {
-  if (isDown(node) || !node.traced) return undefined
+/** @param {Node} node @param {Picture} picture */
+function showsVotes(node, { act: { turn } }) {
+  const hasJustWon = turn?.after.name === node.name && isCampaigning(turn.before) && node.role === 'leader'
+  return node.traced && (isCampaigning(node) || hasJustWon)
+}
 
-  const hasJustWon = act.turn?.after.name === node.name && isCampaigning(act.turn.before) && node.role === 'leader'
-  if (isCampaigning(node) || hasJustWon) return votesView(node, small)
-  if (node.reads.count > 0) return h('span', {}, `holds ${count(node.reads.count, 'read')}`)
+/** @param {Node} node @param {Picture} picture @param {boolean} small */
+function remarkOn(node, { features }, small) {
+  if (isDown(node) || !node.traced) return undefined
+  if (node.reads.count > 0) return `holds ${count(node.reads.count, 'read')}`
   if (!features.includes('elections')) return undefined
 
-  if (node.role === 'leader')
-    return (
-      node.votes.length > 0 && h('span', {}, `won with ${small ? node.votes.length : count(node.votes.length, 'vote')}`)
-    )
-  if (node.voted_for)
-    return h('span', {}, 'voted for ', h('b', {}, node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)))
+  if (node.role === 'leader') {
+    const votes = node.votes.length
+    return votes > 0 ? `won with ${small ? votes : count(votes, 'vote')}` : undefined
+  }
+  if (node.voted_for) return `voted for ${node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)}`
 
   const role = roleOf(node, features)
-  if (role === 'joining') return h('span', {}, 'knows no voters') // a founder may count it all the same
-  return h('span', {}, role === 'follower' ? 'hasn’t voted' : 'doesn’t count')
+  if (role === 'joining') return 'knows no voters' // a founder may count it all the same
+  return role === 'follower' ? 'hasn’t voted' : 'doesn’t count'
 }
 
 /** @param {Node} node @param {boolean} small */

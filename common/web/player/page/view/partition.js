@@ -1,47 +1,52 @@
-// A partition: an outline around each group of nodes, and one label between them.
+// A partition: each group of nodes on a ground of its own, and a wall between them.
 /** @import { Canvas } from './cluster.js' */
+/** @import { Point } from './geometry.js' */
 import { areApart, describeGroups } from '../model/groups.js'
 import { h } from './dom.js'
-import { pathOf, styleOf } from './geometry.js'
+import { along, pathOf, styleOf } from './geometry.js'
 
 const LABEL = { width: 62, height: 18 }
 
-/** @param {Canvas} canvas */
-export function groupsView({ groups, discs }) {
-  const outlines = groups.map(group => {
-    const members = [...discs].filter(([name]) => group.includes(name)).map(([, disc]) => disc)
-
-    // A thick line through the centres covers the discs. A thinner one on top of it leaves only its edge.
-    const d = `${pathOf(members)}Z`
-    const width = 2 * members[0].r + 8
-    return h(
-      'g.group',
-      { 'data-group': group.join() },
-      h('path.edge', { d, 'stroke-width': width }),
-      h('path', { d, 'stroke-width': width - 3 }),
-    )
-  })
-  return h('svg', { 'aria-hidden': true }, outlines)
-}
-
 /**
- * partitionLabel goes between two neighbours on the ring, because the messages need the middle.
+ * partitionView returns what lies behind the nodes, and the label by which the partition is selected.
  * @param {Canvas} canvas
  */
-export function partitionLabel({ player, groups, discs, room }) {
-  if (groups.length === 0) return undefined
+export function partitionView({ player, groups, discs, room }) {
+  if (groups.length === 0) return {}
 
   const ring = [...discs].filter(([name]) => name !== 'client')
+  const grounds = groups.map(group => {
+    // A thick line through the centres covers the discs.
+    const members = ring.filter(([name]) => group.includes(name)).map(([, disc]) => disc)
+    const outline = { d: `${pathOf(members)}Z`, 'stroke-width': 2 * members[0].r + 8 }
+    return h('path.group', { ...outline, 'data-group': group.join() })
+  })
+
+  // The wall passes through each gap in the ring at which one group ends.
   const gaps = ring.flatMap(([a, from], i) => {
     const [b, to] = ring[(i + 1) % ring.length]
-    return areApart(groups, a, b) ? [{ from, to }] : []
+    return areApart(groups, a, b) ? along({ from, to }, 0.5) : []
   })
-  const widest = gaps.reduce((a, b) => (Math.abs(b.to.x - b.from.x) > Math.abs(a.to.x - a.from.x) ? b : a))
-  const box = room.claim(widest, 0.5, LABEL)
+  const hub = middleOf(gaps)
+  const walls = gaps.map(gap => ({ from: hub, to: along({ from: hub, to: gap }, 1.3) }))
 
-  const attributes = {
+  let box
+  for (const wall of walls) box ??= room.claim(wall, 0.8, LABEL)
+
+  const label = {
+    style: styleOf(box ?? { ...hub, ...LABEL }),
     'aria-label': `partition ${describeGroups(groups)}`,
     onclick: () => player.select({ partition: true }),
   }
-  return box && h('button.partition', { ...attributes, style: styleOf(box) }, 'partition')
+  const d = walls.map(wall => pathOf([wall.from, wall.to])).join('')
+  return {
+    ground: h('svg', { 'aria-hidden': true }, grounds, h('path.wall', { d })),
+    label: h('button.partition', label, 'partition'),
+  }
 }
+
+/** @param {Point[]} points */
+const middleOf = points => ({
+  x: points.reduce((sum, p) => sum + p.x, 0) / points.length,
+  y: points.reduce((sum, p) => sum + p.y, 0) / points.length,
+})

@@ -19,7 +19,13 @@ export function safetyView({ violations, features, hasGaps }) {
       { 'aria-label': 'Safety properties' },
       hasGaps && h('li', {}, 'While the cluster was busy, steps were left out. In the others:'),
       Object.entries(PROPERTIES).map(([name, meaning]) =>
-        h('li', {}, verdict(!violations[name], name), `: ${meaning}`, violations[name] && h('p.bad', {}, `${violations[name]}.`)),
+        h(
+          'li',
+          {},
+          verdict(!violations[name], name),
+          `: ${meaning}`,
+          violations[name] && h('p.bad', {}, `${violations[name]}.`),
+        ),
       ),
     ),
   )
