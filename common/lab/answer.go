@@ -121,8 +121,13 @@ func (l *Lab) display(answer string) string {
 		return answer
 	}
 
-	runningMembers := l.pick(func(n *node) bool { return n.member && n.state() == wording.Running })
-	return wording.WithReason(answer, len(runningMembers), len(l.members()))
+	members := len(l.members())
+	quorum := members/2 + 1
+	up := len(l.pick(func(n *node) bool { return n.member && n.state() == running }))
+	if up >= quorum {
+		return answer
+	}
+	return fmt.Sprintf("%s (only %d of %d nodes run, and writes need %d; restart some)", answer, up, members, quorum)
 }
 
 // otherNodeMay reports whether a request wasn't applied and another node may accept it.

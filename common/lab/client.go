@@ -11,7 +11,6 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
-	"raftworkbook/common/lab/wording"
 )
 
 const (
@@ -122,7 +121,7 @@ func (c *client) announceLeader() string {
 	if leader == known {
 		return ""
 	}
-	return wording.NewLeader(leader.(string))
+	return fmt.Sprintf(" (%s is the leader now)", leader)
 }
 
 // writeOnce numbers a write, if it's in a session, and sends it. The caller holds writing.

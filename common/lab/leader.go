@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/trace"
 )
 
 // electionTime bounds the wait for the end of an election. It's longer than the usual election timeouts.
@@ -127,8 +129,8 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	var status map[string]any
 	err := l.poll(ctx, electionTime, func() error {
 		status = l.status(ctx, n)
-		if !wording.ElectionIsOver(status, term) {
-			return errors.New(wording.NoMajority(n.ID, term, l.votesFor(n)))
+		if !electionIsOver(status, term) {
+			return errors.New(l.noMajority(n, term))
 		}
 		return nil
 	})
@@ -139,16 +141,32 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	case status["role"] == "leader":
 		return l.followLeader(ctx, n), nil
 	default:
-		return wording.Lost(n.ID, term), nil
+		return fmt.Sprintf("%s lost the election of term %d", n.ID, term), nil
 	}
 }
 
-// votesFor names the voters of a candidate, if its trace has them.
-func (l *Lab) votesFor(n *node) []string {
-	if l.recorder == nil {
-		return nil
+// electionIsOver reports whether the node with this status has won, or is past its candidacy in a term.
+func electionIsOver(status map[string]any, term int) bool {
+	if status["role"] == "leader" {
+		return true
 	}
-	return l.recorder.decisions.Votes(n.ID)
+	if current := wording.Number(status["term"]); current != term {
+		return current > term
+	}
+	return status["role"] != "candidate"
+}
+
+// noMajority says that a node is still a candidate, and names its voters if its trace has them.
+func (l *Lab) noMajority(n *node, term int) string {
+	text := fmt.Sprintf("%s has no majority in term %d", n.ID, term)
+	if l.recorder == nil {
+		return text
+	}
+
+	if votes := l.recorder.decisions.Votes(n.ID); len(votes) > 0 {
+		text += ": only " + wording.OneLine(trace.Names(strings.Join(votes, " "))) + " voted for it"
+	}
+	return text
 }
 
 func (l *Lab) runTransfer(ctx context.Context, call grammar.Call) (string, error) {
@@ -185,5 +203,5 @@ func (l *Lab) leadership(ctx context.Context, n *node) string {
 	case status["role"] != "leader":
 		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, wording.Number(status["term"]))
 	}
-	return wording.Leads(n.ID, wording.Number(status["term"]))
+	return fmt.Sprintf("%s leads term %d", n.ID, wording.Number(status["term"]))
 }

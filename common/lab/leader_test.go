@@ -8,8 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/lab/wording"
-
 	"raftworkbook/common/lab/wire"
 )
 
@@ -55,6 +53,6 @@ func TestElection_IsOverAfterCandidacy(t *testing.T) {
 		{"follower", 2, true},
 		{"candidate", 3, true},
 	} {
-		require.Equal(t, c.over, wording.ElectionIsOver(map[string]any{"role": c.role, "term": c.term}, 2), "%v", c)
+		require.Equal(t, c.over, electionIsOver(map[string]any{"role": c.role, "term": c.term}, 2), "%v", c)
 	}
 }

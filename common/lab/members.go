@@ -11,7 +11,6 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
-	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 )
 
@@ -178,7 +177,7 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	for _, n := range toRemove {
 		ids := n.idsAmong(current)
 		if ids == nil {
-			return "", wording.NotMember(n.ID)
+			return "", fmt.Errorf("%s isn't a member; members lists them", n.ID)
 		}
 		for _, id := range ids {
 			change = append(change, "-"+id)
@@ -199,7 +198,7 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	switch {
 	case err == nil:
 		l.setMembers(resp.Members)
-		return call.Report() + wording.NewMembers(ids(l.members())), nil
+		return call.Report() + "; the members are " + strings.Join(ids(l.members()), " "), nil
 	case hasCode(err, "timeout"): // it may still succeed, so old and new ones count
 		l.setMembers(current)
 	}
@@ -240,7 +239,8 @@ func (l *Lab) requestChange(ctx context.Context, r wire.Request) (resp wire.Resp
 	}
 
 	if timedOut {
-		return resp, &wire.Error{Code: "timeout", Message: wording.ChangeGoesOn}
+		const goesOn = "the change isn't complete yet, and may still succeed; members shows it"
+		return resp, &wire.Error{Code: "timeout", Message: goesOn}
 	}
 	return resp, err
 }

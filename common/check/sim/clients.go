@@ -145,8 +145,5 @@ func (s *simulation) serveReads(n *node) {
 
 		s.clients.served = s.clients.done
 		s.clients.seen = max(s.clients.seen, applied)
-		if read.reply != nil {
-			read.reply(applied)
-		}
 	})
 }

@@ -155,6 +155,7 @@ func (s *simulation) heal() {
 	s.operator.unsafe = false
 
 	if s.DeafLeader && s.operator.leader != nil {
+		const forever = 1 << 62
 		s.deaf = s.operator.leader
 		s.deafen(s.deaf, forever)
 	}

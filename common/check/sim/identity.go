@@ -20,7 +20,8 @@ func (n *node) hasNameOf(id string) bool { return nameOf(n.id) == nameOf(id) }
 
 // startCluster starts nodes as the program does. If members can change, the first node founds the cluster: it alone has
 // the configuration, and starts an election at once.
-func (s *simulation) startCluster(nodes []*node) {
+func (s *simulation) startCluster() {
+	nodes := s.nodes
 	if s.algorithm.ChangesMembers() {
 		s.found(nodes[0])
 		nodes = nodes[1:]
@@ -49,20 +50,14 @@ func (s *simulation) loseDisk(n *node) {
 		s.lostFounder = true
 	}
 
-	successor := s.succeed(n, s.newID(nameOf(n.id)))
+	successor := s.newNode(s.newID(nameOf(n.id)), n.number)
 	successor.diary = n.diary.succeed(successor.id)
-	s.start(successor)
-}
-
-// succeed puts a node with an empty disk in the place of one that is down.
-func (s *simulation) succeed(n *node, id string) *node {
-	successor := s.newNode(id, n.number)
 	s.nodes[n.number] = successor
 	s.checker.nodes = append(s.checker.nodes, successor)
 	if s.operator.leader == n {
 		s.operator.leader = nil
 	}
-	return successor
+	s.start(successor)
 }
 
 // progressIsDue reports whether the nodes that still have their disks must be able to commit, even without one of them,

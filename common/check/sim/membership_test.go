@@ -69,7 +69,7 @@ func TestFounding_OnlyFirstNodeHasEntry(t *testing.T) {
 func founded(seed uint64) *simulation {
 	s := safe(toy.WithMembers()).newSimulation(seed, false)
 	s.Batching = 1000
-	s.startCluster(s.nodes)
+	s.startCluster()
 	return s
 }
 

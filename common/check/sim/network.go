@@ -15,19 +15,6 @@ type network [maxNodes][maxNodes]linkState
 type linkState struct {
 	cutUntil    time.Duration
 	lastArrival time.Duration
-	slow        time.Duration // how much longer than usual it takes
-
-	stalled bool
-	held    []func() // sends the messages that wait for the end of the stall
-}
-
-// maxHeld is how many messages a stalled link holds back. It loses the others, like a connection that is given up.
-const maxHeld = 100
-
-func (l *linkState) hold(send func()) {
-	if len(l.held) < maxHeld {
-		l.held = append(l.held, send)
-	}
 }
 
 // cut loses everything sent from a to b for a while.
@@ -45,7 +32,7 @@ func (s *simulation) send(n *node, messages []core.Message) {
 			s.noteRepair(m)
 		}
 		fate := s.transmit(n, m)
-		if n.event != nil && !n.event.Minor {
+		if n.event != nil {
 			n.event.Send = append(n.event.Send, m.Traced(fate))
 		}
 	}
@@ -55,9 +42,6 @@ func (s *simulation) send(n *node, messages []core.Message) {
 func (s *simulation) transmit(from *node, m *core.Message) (fate string) {
 	to := s.receiver(m.To)
 	if !s.reaches(from, to) || s.Loss.happens(s.rand) {
-		if s.watch != nil {
-			s.watch(m, s.now, true)
-		}
 		return "LOST"
 	}
 
@@ -88,13 +72,7 @@ func (s *simulation) receiver(id string) *node {
 // deliver plans the arrival of a message.
 func (s *simulation) deliver(from, to *node, m *core.Message) {
 	link := &s.network[from.number][to.number]
-	if link.stalled {
-		link.hold(func() { s.deliver(from, to, m) })
-		return
-	}
-
-	sent := s.now
-	arrival := sent + s.Delay.draw(s.rand) + link.slow
+	arrival := s.now + s.Delay.draw(s.rand)
 	if s.Late.happens(s.rand) {
 		arrival += s.LateDelay.draw(s.rand)
 	}
@@ -103,11 +81,8 @@ func (s *simulation) deliver(from, to *node, m *core.Message) {
 	}
 	link.lastArrival = arrival
 
-	s.after(arrival-sent, func() {
+	s.after(arrival-s.now, func() {
 		s.hash(m.Term, m.Appended)
-		if s.watch != nil {
-			s.watch(m, sent, !to.isUp())
-		}
 		s.input(to, func() { to.recv(m) })
 	})
 }

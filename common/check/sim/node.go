@@ -17,9 +17,6 @@ type node struct {
 	number      int           // its place in the network, which a successor takes over
 	incarnation int           // changes at each start and crash
 	tick        time.Duration // by its own clock
-
-	// watchApply, if not nil, is called before its state machine applies an entry.
-	watchApply func(m machine, e core.Entry)
 }
 
 // volatile is what a node loses in a crash.
@@ -173,9 +170,6 @@ func (n *node) apply(c *checker, rd core.Ready) {
 
 	c.applying(n, rd.Committed)
 	for _, e := range rd.Committed {
-		if n.watchApply != nil {
-			n.watchApply(n.machine, e)
-		}
 		n.machine.apply(e)
 	}
 }

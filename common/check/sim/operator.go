@@ -75,11 +75,9 @@ func (s *simulation) findLeader() {
 }
 
 // leader returns the leader of the latest term, or nil.
-func (s *simulation) leader() *node { return leaderAmong(s.nodes) }
-
-func leaderAmong(nodes []*node) *node {
+func (s *simulation) leader() *node {
 	var latest *node
-	for _, n := range nodes {
+	for _, n := range s.nodes {
 		if !n.isUp() || n.state.Role != core.Leader {
 			continue
 		}

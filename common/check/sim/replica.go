@@ -23,7 +23,6 @@ type replica struct {
 	snapshot core.Snapshot // the latest on disk
 
 	traced bool
-	brief  bool          // of heartbeats that change nothing, the event has only the timer
 	inputs []trace.Input // since the last event
 	before trace.State   // at the last event
 
@@ -35,8 +34,6 @@ type pendingRead struct {
 	term, round, index uint64
 	// atLeast is the commit index that clients knew when the read began. A linearizable read reflects it.
 	atLeast uint64
-	// reply, if not nil, gets the index that the read reflects.
-	reply func(applied uint64)
 }
 
 func (r pendingRead) String() string {
@@ -241,9 +238,6 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 	if len(e.Inputs) == 0 {
 		e.Inputs = []trace.Input{{Kind: "continue"}}
 	}
-	for _, m := range slices.Concat(rd.Appends, rd.Messages) {
-		e.Send = append(e.Send, m.Traced(""))
-	}
 
 	var saved []core.Entry
 	if rd.Save != nil {
@@ -251,18 +245,8 @@ func (r *replica) describe(rd core.Ready, ok bool) *trace.Event {
 		saved = rd.Save.Entries
 	}
 
-	if r.brief && r.isRoutine(e) {
-		return new(r.timerEvent())
-	}
 	r.inspect(e, saved)
-	e.Send = nil // the node may crash before it has sent them
 	return e
-}
-
-// isRoutine reports whether a step has only heartbeats that change nothing, and that no read waits for.
-func (r *replica) isRoutine(e *trace.Event) bool {
-	changed := e.Before != e.After || len(e.Because) > 0
-	return !changed && len(r.reads) == 0 && e.OnlyHeartbeats()
 }
 
 // timerEvent returns an event that has only the election timer.

@@ -9,7 +9,7 @@
 // If the algorithm is Raft, package referee judges each call of a core too. A run that fails is shrunk to a short
 // story: see story.go and shrink.go.
 //
-// [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. A user controls a [Cluster], and a script a [Manual] one.
+// [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. A script controls a [Manual] cluster.
 package sim
 
 import (
@@ -63,8 +63,6 @@ type simulation struct {
 	// events are traced, which calmEvents counts.
 	standsStill bool
 	calmEvents  int
-	// watch, if not nil, is called when a message arrives or gets lost.
-	watch func(m *core.Message, sent time.Duration, lost bool)
 }
 
 // A setup is what all seeds of a test have in common.
@@ -106,18 +104,13 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 		s.FatalLosses = r.IntN(8) == 0
 	}
 
-	s.addNodes(ids, u.unsafe)
-	s.checker.callReferee(a, u.level, false)
-	return s
-}
-
-// addNodes adds nodes that haven't started yet. The first ones are members.
-func (s *simulation) addNodes(ids []string, unsafe bool) {
-	for i, id := range ids {
+	for i, id := range ids { // the first ones are members
 		s.nodes = append(s.nodes, s.newNode(id, i))
 	}
-	s.operator.unsafe = unsafe
-	s.checker = newChecker(s.nodes, unsafe)
+	s.operator.unsafe = u.unsafe
+	s.checker = newChecker(s.nodes, u.unsafe)
+	s.checker.callReferee(a, u.level, false)
+	return s
 }
 
 func (s *simulation) newNode(id string, number int) *node {
@@ -155,7 +148,7 @@ func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
 func (s *simulation) run() {
 	defer s.checker.catchPanic()
 
-	s.startCluster(s.nodes)
+	s.startCluster()
 	for range s.EarlyFaults {
 		latest := magnitude(s.rand, fast.min, 200*time.Millisecond)
 		s.after(span{0, latest}.draw(s.rand), s.injectFault)

@@ -117,7 +117,7 @@ func FuzzRead_KeepsErrorsShort(f *testing.F) {
 
 func TestHelp_FitsScreen(t *testing.T) {
 	for stage := range 8 {
-		help := overview(Names(stage))
+		help := overview(stage)
 		require.Equal(t, stage >= FirstMembers, strings.Contains(help, "replace OLD NEW"))
 
 		lines := strings.Split(help, "\n")

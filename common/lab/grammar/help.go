@@ -12,10 +12,10 @@ const ScreenWidth = 80
 const legend = `A NODE is n1, leader or all. @n1 asks that node alone. A LINK is n1 n2 for both
 directions, n1>n2 for one, or client<n1. "help kill" explains one command.`
 
-// Help answers a call of "help": it explains one command of the stage, or lists those that are offered.
-func Help(call Call, stage int, offered []string) (string, error) {
+// Help answers a call of "help": it explains one command of the stage, or lists them all.
+func Help(call Call, stage int) (string, error) {
 	if len(call.Texts) == 0 {
-		return overview(offered), nil
+		return overview(stage), nil
 	}
 
 	c, err := Find(call.Texts[0], stage)
@@ -25,13 +25,13 @@ func Help(call Call, stage int, offered []string) (string, error) {
 	return fmt.Sprintf("%s\n  %s\n  Example: %s", c.usage(), c.help, c.example), nil
 }
 
-func overview(offered []string) string {
+func overview(stage int) string {
 	const gap = "   "
 	var lines []string
 	heading := ""
 
 	for _, c := range commands {
-		if !slices.Contains(offered, c.Name) {
+		if stage < c.first {
 			continue
 		}
 

@@ -1,6 +1,5 @@
 // Package grammar is the language in which a reader talks to a cluster: at the lab's prompt, in a scene, and on the
-// page of a simulated cluster. It knows all commands, with their arguments, their help and the errors for mistakes.
-// It runs none of them.
+// page. It knows all commands, with their arguments, their help and the errors for mistakes. It runs none of them.
 //
 // [Parse] splits a line, [Find] finds its command, and [Command.Read] reads the arguments into a [Call].
 package grammar

@@ -4,22 +4,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/netfault"
 )
 
-// A Fault is one fault on one direction of a link.
-type Fault struct {
-	From, To string
-	Kind     string        // cut, delay or stall
-	Delay    time.Duration // 0 for the other kinds
-}
-
 // sides returns the groups of nodes between which all links are cut. Without a partition, there's only one.
-func sides(nodes []string, faults []Fault) (groups [][]string) {
+func sides(nodes []string, faults []netfault.Fault) (groups [][]string) {
 	isCut := func(from, to string) bool {
-		return slices.Contains(faults, Fault{From: from, To: to, Kind: "cut"})
+		return slices.Contains(faults, netfault.Fault{From: from, To: to, Kind: "cut"})
 	}
 
 	for _, first := range nodes {
@@ -62,9 +55,9 @@ func partitionCommands(groups [][]string) (commands []string) {
 }
 
 // asCommands writes faults as one would type them: "isolate n5, cut n1 n2, slow n1>n3 200ms".
-func asCommands(nodes []string, faults []Fault) string {
+func asCommands(nodes []string, faults []netfault.Fault) string {
 	groups := sides(nodes, faults)
-	isImplied := func(f Fault) bool {
+	isImplied := func(f netfault.Fault) bool {
 		betweenNodes := slices.Contains(nodes, f.From) && slices.Contains(nodes, f.To)
 		return f.Kind == "cut" && betweenNodes && sideOf(groups, f.From) != sideOf(groups, f.To)
 	}
@@ -73,10 +66,10 @@ func asCommands(nodes []string, faults []Fault) string {
 	return strings.Join(append(partitionCommands(groups), linkCommands(others)...), ", ")
 }
 
-func linkCommands(faults []Fault) (commands []string) {
+func linkCommands(faults []netfault.Fault) (commands []string) {
 	for _, f := range faults {
 		link := f.From + ">" + f.To
-		back := Fault{From: f.To, To: f.From, Kind: f.Kind, Delay: f.Delay}
+		back := netfault.Fault{From: f.To, To: f.From, Kind: f.Kind, Delay: f.Delay}
 		if slices.Contains(faults, back) {
 			if f.From > f.To {
 				continue // it's written together with the way back

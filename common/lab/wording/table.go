@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/netfault"
 )
 
 // A Row of a table is about one node.
@@ -20,7 +21,7 @@ type Row struct {
 }
 
 // Status answers the command status.
-func Status(stage int, rows []Row, faults []Fault) string {
+func Status(stage int, rows []Row, faults []netfault.Fault) string {
 	table := statusTable(stage, rows)
 	if len(faults) == 0 {
 		return table

@@ -132,7 +132,7 @@ func (t *Turn) isNews(e Event, reads Reads) bool {
 	if reads.Count > 0 && len(e.Inputs) > 0 {
 		return true // reads wait for the replies to heartbeats
 	}
-	return !e.OnlyHeartbeats() || slices.ContainsFunc(e.Inputs, t.acknowledgesMore)
+	return !e.onlyHeartbeats() || slices.ContainsFunc(e.Inputs, t.acknowledgesMore)
 }
 
 // acknowledgesMore reports whether an input may raise a matchIndex. A core needn't give a reason for that.
@@ -170,9 +170,9 @@ func (t *Turn) complete(e Event, r Report) Event {
 	return e
 }
 
-// OnlyHeartbeats reports whether the node takes and sends nothing but ticks, heartbeats and acknowledgments.
+// onlyHeartbeats reports whether the node takes and sends nothing but ticks, heartbeats and acknowledgments.
 // Requests don't count, because one that a node accepts changes its log or its reads.
-func (e Event) OnlyHeartbeats() bool {
+func (e Event) onlyHeartbeats() bool {
 	messages := slices.Clone(e.Send)
 	for _, in := range e.Inputs {
 		if in.Message != nil {

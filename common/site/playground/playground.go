@@ -4,12 +4,8 @@ package playground
 import (
 	"context"
 	_ "embed"
-	"fmt"
 	"html/template"
 
-	"raftworkbook/common/internal/stages"
-	"raftworkbook/common/lab/grammar"
-	"raftworkbook/common/site/cores"
 	"raftworkbook/common/site/layout"
 )
 
@@ -20,10 +16,6 @@ var body string
 
 // Build adds the playground to the site.
 func Build(ctx context.Context, site *layout.Site) error {
-	if err := cores.AddProgram(ctx, site, "playground", electingCores(site.Workbook)); err != nil {
-		return err
-	}
-
 	return site.AddPage(layout.Page{
 		Path:    layout.Playground.Path,
 		Title:   "Playground",
@@ -32,14 +24,4 @@ func Build(ctx context.Context, site *layout.Site) error {
 		Scripts: []string{"site/playground/playground.js"},
 		Body:    template.HTML(body),
 	})
-}
-
-// electingCores are those that need no operator.
-func electingCores(w stages.Workbook) (all []cores.Core) {
-	for _, stage := range w.Stages {
-		if stage.Number >= grammar.FirstElection {
-			all = append(all, cores.Core{Name: fmt.Sprintf("stage%d", stage.Number), Stage: stage})
-		}
-	}
-	return all
 }

@@ -155,22 +155,6 @@ func (r *Recording) JSON(n int) (array []byte, next int) {
 	return events.Array(), next
 }
 
-// Take returns all events as a JSON array, and forgets them.
-func (r *Recording) Take() (array []byte) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	var events Encoded
-	for _, e := range r.events {
-		events = append(events, e.json)
-	}
-
-	r.first += len(r.events)
-	r.events = nil
-	r.size = 0
-	return events.Array()
-}
-
 // Until returns the events from number n up to a time, and the number after them. Events that are added afterwards
 // count as no earlier than that time.
 func (r *Recording) Until(n int, until time.Duration) (events Encoded, next int) {
