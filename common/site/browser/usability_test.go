@@ -121,7 +121,7 @@ func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 
 		// Each must be in a later picture than the one before it.
 		new MutationObserver(() => {
-			const slow = document.querySelector('.pace')?.textContent.includes('Slow motion')
+			const slow = document.querySelector('.pace span:not(.unseen)')
 			if (slow && document.querySelector(sights[0])) sights.shift()
 		}).observe(document.body, { subtree: true, attributes: true })
 		true

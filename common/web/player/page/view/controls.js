@@ -110,9 +110,10 @@ export function sliderView(player, picture) {
  * @param {Picture} picture
  */
 export function paceView({ playback, source }, picture) {
-  const pace = playback.isSlowMotion && !playback.recording.cluster.figure && h('span', {}, 'Slow motion')
+  const unseen = !playback.isSlowMotion || playback.recording.cluster.figure
+  const pace = !playback.virtual && h('span', { class: classes({ unseen }) }, 'Slow motion')
   if (!source.run) return h('p.pace', {}, pace)
-  if (!playback.isBehind) return h('p.pace', {}, h('b', {}, 'Now'))
+  if (!playback.isBehind) return h('p.pace', {}, pace, h('b', {}, 'Now'))
 
   const ago = `${Math.ceil((playback.timeline.now - picture.at) / 1000)} s ago`
   return h('p.pace', {}, pace, h('b.past', {}, playback.virtual ? 'Replay' : ago))
