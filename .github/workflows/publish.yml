@@ -28,6 +28,8 @@ jobs:
           go-version: "1.26.x"
           cache-dependency-path: "**/go.sum"
       - run: make site
+        env:
+          CLONE_URL: ${{ github.server_url }}/${{ github.repository }}.git
       - uses: actions/upload-pages-artifact@v4
         with:
           path: .site

@@ -17,6 +17,7 @@ import (
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/site/book"
 	"raftworkbook/common/site/changes"
+	"raftworkbook/common/site/front"
 	"raftworkbook/common/site/layout"
 	"raftworkbook/common/site/playground"
 	"raftworkbook/common/site/puzzles"
@@ -33,6 +34,7 @@ var parts = []struct {
 	{"the changes", changes.Build},
 	{"the playground", playground.Build},
 	{"the puzzles", puzzles.Build},
+	{"the first screen", front.Build},
 	{"the book and its figures", book.Build},
 }
 

@@ -36,40 +36,50 @@ func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stag
 
 // Play is Record, but returns the page itself.
 func (s Script) Play(ctx context.Context, w stages.Workbook, stage stages.Stage) (html []byte, err error) {
+	if s.Kind == Scene {
+		return PlayScene(ctx, w, stage, s.File(stage), "-label", s.Name)
+	}
+
+	return pageOf(func(dir string) (string, error) {
+		pages, err := PlayFigures(ctx, stage, dir, s.Name)
+		return pages[s.Name], err
+	})
+}
+
+// PlayScene is Play for a scene in any file. The flags are the lab's.
+func PlayScene(
+	ctx context.Context, w stages.Workbook, stage stages.Stage, file string, flags ...string,
+) (html []byte, err error) {
+	return pageOf(func(dir string) (string, error) {
+		program := linker.Program{Stage: stage}
+		memlab, err := linker.Memlab(ctx, w, dir, program)
+		if err != nil {
+			return "", err
+		}
+
+		page := filepath.Join(dir, "recording.html")
+		args := append([]string{program.Name(), "-scene", file, "-record", page}, flags...)
+		if output, err := toolchain.Command(ctx, "", memlab, args...).CombinedOutput(); err != nil {
+			return page, fmt.Errorf("the scene has failed: %w\n%s", err, output)
+		}
+		return page, nil
+	})
+}
+
+// pageOf returns the page that play leaves somewhere in a temporary directory.
+func pageOf(play func(dir string) (file string, err error)) (html []byte, err error) {
 	temp, err := stages.TempDir()
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(temp)
 
-	played, failure := s.playInto(ctx, w, stage, temp)
+	played, failure := play(temp)
 	html, err = os.ReadFile(played)
 	if err != nil {
 		return nil, errors.Join(errors.New("nothing was recorded"), failure)
 	}
 	return html, failure
-}
-
-// playInto leaves the page somewhere in dir.
-func (s Script) playInto(ctx context.Context, w stages.Workbook, stage stages.Stage, dir string) (string, error) {
-	if s.Kind == Figure {
-		pages, err := PlayFigures(ctx, stage, dir, s.Name)
-		return pages[s.Name], err
-	}
-
-	program := linker.Program{Stage: stage}
-	memlab, err := linker.Memlab(ctx, w, dir, program)
-	if err != nil {
-		return "", err
-	}
-
-	page := filepath.Join(dir, "recording.html")
-	args := []string{program.Name(), "-scene", s.File(stage), "-record", page, "-label", s.Name}
-	lab := toolchain.Command(ctx, "", memlab, args...)
-	if output, err := lab.CombinedOutput(); err != nil {
-		return page, fmt.Errorf("the scene has failed: %w\n%s", err, output)
-	}
-	return page, nil
 }
 
 // PlayFigures runs a stage's test of some golden traces. It returns their pages by name, which are somewhere in dir.

@@ -31,6 +31,7 @@ var templates = template.Must(template.New("").Parse(templateText))
 // A builder has what the pages share. Its paths are from the root of the workbook.
 type builder struct {
 	site    *layout.Site
+	clone   string            // the address to clone from, or ""
 	files   map[string][]byte // of the stages and common
 	pages   []*page           // in the order of reading
 	figures map[string]*figure
@@ -39,7 +40,7 @@ type builder struct {
 
 // Build adds the book to the site. It comes last, because it checks its links to the other parts.
 func Build(ctx context.Context, site *layout.Site) error {
-	b := &builder{site: site, sources: map[string]bool{}}
+	b := &builder{site: site, clone: cloneAddress(ctx, site.Workbook.Root), sources: map[string]bool{}}
 	if err := b.readFiles(); err != nil {
 		return err
 	}

@@ -93,6 +93,10 @@ func (b *builder) readPage(file string) (*page, error) {
 		return nil, err
 	}
 
+	if file == frontPage {
+		source = sayHowToClone(source, b.clone)
+	}
+
 	p := &page{Path: pagePath(file), file: file, source: source}
 	p.root = markdown.Parser().Parse(text.NewReader(source))
 	p.nameHeadings()

@@ -22,6 +22,8 @@ import (
 // A Site is a tree of files in memory. Paths are from its root, such as "puzzles/index.html".
 type Site struct {
 	Workbook stages.Workbook
+	// FirstScreen has the styles, scripts and body that the front page gets before its own.
+	FirstScreen Page
 
 	files  map[string][]byte
 	titles map[string]string // of the pages
@@ -87,6 +89,12 @@ func (s *Site) Add(path string, content []byte) { s.files[path] = content }
 
 // AddPage adds a page, with its styles and scripts.
 func (s *Site) AddPage(p Page) error {
+	if p.Path == Book.Path {
+		p.Styles = slices.Concat(s.FirstScreen.Styles, p.Styles)
+		p.Scripts = slices.Concat(s.FirstScreen.Scripts, p.Scripts)
+		p.Body = s.FirstScreen.Body + p.Body
+	}
+
 	p.Styles = slices.Concat(frameStyles, p.Styles)
 	p.Scripts = slices.Concat(frameScripts, p.Scripts)
 	for _, name := range slices.Concat(p.Styles, p.Scripts, []string{themeScript}) {

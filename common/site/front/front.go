@@ -1,0 +1,43 @@
+// Package front makes the site's first screen, which stands above the text of the front page.
+package front
+
+import (
+	"context"
+	_ "embed"
+	"html/template"
+	"path/filepath"
+
+	"raftworkbook/common/internal/watch"
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/site/layout"
+	"raftworkbook/common/web/player"
+)
+
+const (
+	scene = "common/site/front/election.scene"
+
+	// pace slows the cluster down until a reader can follow single heartbeats.
+	pace = "10"
+)
+
+//go:embed front.html
+var screenText string
+
+var screen = template.Must(template.New("front").Parse(screenText))
+
+// Build lets the first stage with elections play the scene, and gives the site its first screen.
+func Build(ctx context.Context, site *layout.Site) error {
+	w := site.Workbook
+	page, err := watch.PlayScene(ctx, w, w.Stages[grammar.FirstElection], filepath.Join(w.Root, scene), "-pace", pace)
+	if err != nil {
+		return err
+	}
+
+	body, err := layout.Render(screen, template.JS(player.Events(page)))
+	site.FirstScreen = layout.Page{
+		Styles:  []string{"web/player/page/style/cluster.css", "site/front/front.css"},
+		Scripts: []string{"site/front/front.js"},
+		Body:    body,
+	}
+	return err
+}
