@@ -131,10 +131,11 @@ page: ## [UPDATE=1] ## check the page's format and types, and test its model; ne
 	@$(npm_bin)/tsc --project common
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
-browser: ## [SAMPLE=1] [UPDATE=1] ## test the site in Chromium; needs npm; SAMPLE: some pages; UPDATE: draw the diagrams
+browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## test the site in Chromium; needs npm; SAMPLE: some pages; UPDATE: draw the diagrams; IN: the evening in these
 	@$(npm_install)
 	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(call switch,short,SAMPLE) \
-		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,./...)
+		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,\
+		$(if $(call option,IN),./browser -run TestOtherBrowsers $(call flag,in,IN),./...))
 
 ### Help
 

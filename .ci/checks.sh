@@ -60,22 +60,33 @@ report() {
 	echo "== passed in $SECONDS s"
 }
 
-# with_browser COMMAND... waits until a browser is installed.
+# with_browser COMMAND... waits until the browsers are installed.
 with_browser() {
 	if ! wait "$installer"; then
 		cat "$logs/installer"
-		echo "These tests need a browser. Install Chromium or Chrome, and run them again."
+		echo "These tests need browsers. Install what the lines above name, and run them again."
 		return 1
 	fi
 	"$@"
 }
 
-install_browser() {
-	has_browser || { as_root apt-get update -qq && as_root apt-get install -qq chromium; }
+install_browsers() {
+	local missing=()
+	has chromium chromium-browser google-chrome || [ -d "/Applications/Google Chrome.app" ] || missing+=(chromium)
+	if [[ " $chosen " == *" browsers "* ]]; then
+		has firefox-esr firefox || missing+=(firefox-esr)
+		has WebKitWebDriver || missing+=(webkit2gtk-driver)
+		has Xvfb || missing+=(xvfb)
+	fi
+	[ ${#missing[@]} != 0 ] || return 0
+
+	echo "missing: ${missing[*]}"
+	as_root apt-get update -qq && as_root apt-get install -qq "${missing[@]}"
 }
 
-has_browser() {
-	command -v chromium chromium-browser google-chrome > /dev/null || [ -d "/Applications/Google Chrome.app" ]
+# has PROGRAM... succeeds if one of them is installed.
+has() {
+	command -v "$@" > /dev/null
 }
 
 as_root() {
@@ -90,7 +101,7 @@ logs=$(mktemp -d)
 trap 'exit 130' INT # or Ctrl-C would end only one check
 trap '[ -z "$aside" ] || kill -- "-$aside"; rm -rf "$logs"' EXIT
 
-if [[ " $chosen " == *" browser "* ]]; then
-	install_browser < /dev/null > "$logs/installer" 2>&1 & # takes a while, and needs little CPU time
+if [[ " $chosen " == *" browser"* ]]; then
+	install_browsers < /dev/null > "$logs/installer" 2>&1 & # takes a while, and needs little CPU time
 	installer=$!
 fi

@@ -24,6 +24,7 @@ import (
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/site/browser/webdriver"
 )
 
 // inRoot runs go in the directory of the workbook.
@@ -132,6 +133,9 @@ type page struct {
 	t   *testing.T
 	ctx context.Context
 	lab *lab.Lab // nil for a recording
+
+	// other is nil in Chromium. Another browser can only click, press keys, and evaluate expressions.
+	other *webdriver.Browser
 }
 
 // show starts a cluster of n1 and its followers, and opens its page. No election timer runs out, so the test decides
@@ -210,32 +214,57 @@ func (p *page) wait(condition string) {
 		const check = () => ` + condition + ` ? resolve(true) : requestAnimationFrame(check)
 		check()
 	})`
-	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](promise, chromedp.EvalAwaitPromise))
+	_, err := evaluate[bool](ctx, p, promise)
 	require.NoError(p.t, err, "%s\nThe page: %s", condition, p.text())
+}
+
+// evaluate returns the value of a script. If that's a promise, it waits for it.
+func evaluate[T any](ctx context.Context, p *page, script string) (value T, err error) {
+	if p.other != nil {
+		err := p.other.Evaluate(script, &value)
+		return value, err
+	}
+	return chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 }
 
 func eval[T any](p *page, expression string) T {
 	p.t.Helper()
-	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
+	value, err := evaluate[T](p.ctx, p, expression)
 	require.NoError(p.t, err, expression)
 	return value
 }
 
 func (p *page) text() string {
-	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](`document.body.innerText`))
+	text, _ := evaluate[string](p.ctx, p, `document.body.innerText`)
 	return text
 }
 
 func (p *page) click(selector string) {
 	p.t.Helper()
+	if p.other != nil {
+		p.wait(fmt.Sprintf(`document.querySelector(%q)?.checkVisibility({opacityProperty: true})`, selector))
+		require.NoError(p.t, p.other.Click(selector), selector)
+		return
+	}
 	p.do(chromedp.Click(chromedp.CSS(selector)))
+}
+
+// press presses a key for each character. "\r" is Enter.
+func (p *page) press(keys string) {
+	p.t.Helper()
+	if p.other != nil {
+		require.NoError(p.t, p.other.Type(keys))
+		return
+	}
+	p.do(chromedp.KeyEvent(keys))
 }
 
 // run types a line, and waits for its answer.
 func (p *page) run(line string) {
 	p.t.Helper()
 	answers := eval[int](p, `document.querySelectorAll('.answers .answer').length`)
-	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), line+"\r"))
+	eval[bool](p, `document.querySelector('[name=line]').focus(), true`)
+	p.press(line + "\r")
 	p.wait(fmt.Sprintf(`document.querySelectorAll('.answers .answer').length > %d`, answers))
 }
 

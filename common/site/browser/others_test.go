@@ -1,0 +1,102 @@
+package browser
+
+import (
+	"context"
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab"
+	"raftworkbook/common/site/browser/webdriver"
+)
+
+var others = flag.String("in", "", "the browsers for TestOtherBrowsers: firefox, webkit, or both with a comma")
+
+var starters = map[string]func(ctx context.Context, dir string) (*webdriver.Browser, error){
+	"firefox": webdriver.Firefox,
+	"webkit":  webdriver.WebKit,
+}
+
+// TestOtherBrowsers does once what a reader does in an evening. The details are for the tests in Chromium.
+func TestOtherBrowsers(t *testing.T) {
+	for name := range strings.FieldsFuncSeq(*others, func(r rune) bool { return r == ',' }) {
+		t.Run(name, func(t *testing.T) {
+			site := serveSite(t)
+			other := startOther(t, name)
+			visit := func(name, address string, use func(*page)) {
+				t.Run(name, func(t *testing.T) {
+					p := &page{t: t, ctx: t.Context(), other: other}
+					require.NoError(t, other.Navigate(address))
+					eval[bool](p, noteErrors)
+					use(p)
+					assert.Empty(t, eval[[]string](p, `errors`))
+				})
+			}
+
+			visit("figure", site+chapter5, stepFigure)
+			visit("search", site+chapter5, searchAndFollow)
+			visit("puzzle", site+"puzzles/node_votes_twice.html", solvePuzzle)
+			visit("live page", startLab(t), healAtPrompt)
+		})
+	}
+}
+
+// noteErrors stands in for the console, which WebDriver doesn't show.
+const noteErrors = `window.errors = [],
+	addEventListener('error', event => errors.push(event.message)),
+	addEventListener('unhandledrejection', event => errors.push(String(event.reason))),
+	true`
+
+func startOther(t *testing.T, name string) *webdriver.Browser {
+	t.Helper()
+	require.Contains(t, starters, name)
+
+	ctx, cancel := context.WithTimeout(context.Background(), 3*timeout) // t's context ends before Close
+	t.Cleanup(cancel)
+	other, err := starters[name](ctx, t.TempDir())
+	require.NoError(t, err, `".ci/full browsers" installs what this test needs`)
+	t.Cleanup(func() { assert.NoError(t, other.Close()) })
+
+	require.NoError(t, other.Resize(laptop.width, laptop.height))
+	return other
+}
+
+// startLab returns the address of its page.
+func startLab(t *testing.T) string {
+	t.Helper()
+	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Program: stage5, Page: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+	return l.URL()
+}
+
+func stepFigure(p *page) {
+	p.click(".book-figure [data-do=next]")
+	p.wait(`parseInt(document.querySelector('.book-figure .counter').innerText) === 2`)
+}
+
+func searchAndFollow(p *page) {
+	p.click(".site-search input")
+	p.press("split brain")
+	p.wait(`document.querySelector('.site-results mark')?.innerText === 'split brain'`)
+
+	p.click(".site-results a")
+	p.wait(`location.hash === '#one-vote-per-term'`)
+}
+
+func solvePuzzle(p *page) {
+	p.wait(`document.querySelector('#goal')`)
+	for _, move := range eval[[]string](p, solutionOfPage) {
+		p.click(moveButton(move))
+	}
+	assert.Contains(p.t, p.text(), "Solved")
+}
+
+// healAtPrompt types a line that is a whole command's name, where a list of suggestions would take the first Enter.
+func healAtPrompt(p *page) {
+	p.wait(`document.querySelector('.node.leader')`)
+	p.run("heal")
+}
