@@ -37,7 +37,7 @@ func TestOtherBrowsers(t *testing.T) {
 			}
 
 			visit("figure", site+chapter5, stepFigure)
-			visit("search", site+chapter5, searchAndFollow)
+			visit("search", site+"common/course/evening.html", searchAndFollow)
 			visit("puzzle", site+"puzzles/node_votes_twice.html", solvePuzzle)
 			visit("live page", startLab(t), healAtPrompt)
 		})
@@ -80,11 +80,11 @@ func stepFigure(p *page) {
 
 func searchAndFollow(p *page) {
 	p.click(".site-search input")
-	p.press("split brain")
-	p.wait(`document.querySelector('.site-results mark')?.innerText === 'split brain'`)
+	p.press("wrong leaders")
+	p.wait(`document.querySelector('.site-results b')?.innerText === 'The wrong leader'`)
 
 	p.click(".site-results a")
-	p.wait(`location.hash === '#one-vote-per-term'`)
+	p.wait(`location.hash === '#the-wrong-leader'`)
 }
 
 func solvePuzzle(p *page) {

@@ -32,7 +32,10 @@ export function promptView(player, picture) {
   )
 }
 
-/** @param {Player} player */
+/**
+ * lineView has no list of suggestions, because in WebKit that would take the first Enter.
+ * @param {Player} player
+ */
 function lineView(player) {
   /** @param {SubmitEvent & {target: HTMLFormElement}} event */
   const onsubmit = event => {
@@ -49,18 +52,12 @@ function lineView(player) {
     h('input', {
       type: 'text',
       name: 'line',
-      list: 'commands',
-      placeholder: 'command',
+      placeholder: 'a command, or help',
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',
       spellcheck: false,
     }),
-    h(
-      'datalist',
-      { id: 'commands' },
-      player.recording.cluster.commands?.map(value => h('option', { value })),
-    ),
   )
 }
 
