@@ -6,6 +6,8 @@
 //	make watch NAME=x STAGE=n     "The figure below", so it must begin a sentence; the figure follows the paragraph
 //	make read PAGE=path           a link with the title of that page
 //	make diff STAGE=n [PART=m]    a link to these changes
+//
+// A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
 package book
 
 import (
@@ -29,6 +31,7 @@ var templates = template.Must(template.New("").Parse(templateText))
 // A builder has what the pages share. Its paths are from the root of the workbook.
 type builder struct {
 	site    *layout.Site
+	clone   string            // the address to clone from, or ""
 	files   map[string][]byte // of the stages and common
 	pages   []*page           // in the order of reading
 	figures map[string]*figure
@@ -37,7 +40,7 @@ type builder struct {
 
 // Build adds the book to the site. It comes last, because it checks its links to the other parts.
 func Build(ctx context.Context, site *layout.Site) error {
-	b := &builder{site: site, sources: map[string]bool{}}
+	b := &builder{site: site, clone: cloneAddress(ctx, site.Workbook.Root), sources: map[string]bool{}}
 	if err := b.readFiles(); err != nil {
 		return err
 	}
@@ -129,7 +132,7 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/print.css")
 	return b.site.AddPage(p)
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/site/browser/webdriver"
 )
 
 // inRoot runs go in the directory of the workbook.
@@ -131,6 +133,9 @@ type page struct {
 	t   *testing.T
 	ctx context.Context
 	lab *lab.Lab // nil for a recording
+
+	// other is nil in Chromium. Another browser can only click, press keys, and evaluate expressions.
+	other *webdriver.Browser
 }
 
 // show starts a cluster of n1 and its followers, and opens its page. No election timer runs out, so the test decides
@@ -209,32 +214,57 @@ func (p *page) wait(condition string) {
 		const check = () => ` + condition + ` ? resolve(true) : requestAnimationFrame(check)
 		check()
 	})`
-	_, err := chromedp.Run(ctx, chromedp.Evaluate[bool](promise, chromedp.EvalAwaitPromise))
+	_, err := evaluate[bool](ctx, p, promise)
 	require.NoError(p.t, err, "%s\nThe page: %s", condition, p.text())
+}
+
+// evaluate returns the value of a script. If that's a promise, it waits for it.
+func evaluate[T any](ctx context.Context, p *page, script string) (value T, err error) {
+	if p.other != nil {
+		err := p.other.Evaluate(script, &value)
+		return value, err
+	}
+	return chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 }
 
 func eval[T any](p *page, expression string) T {
 	p.t.Helper()
-	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
+	value, err := evaluate[T](p.ctx, p, expression)
 	require.NoError(p.t, err, expression)
 	return value
 }
 
 func (p *page) text() string {
-	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](`document.body.innerText`))
+	text, _ := evaluate[string](p.ctx, p, `document.body.innerText`)
 	return text
 }
 
 func (p *page) click(selector string) {
 	p.t.Helper()
+	if p.other != nil {
+		p.wait(fmt.Sprintf(`document.querySelector(%q)?.checkVisibility({opacityProperty: true})`, selector))
+		require.NoError(p.t, p.other.Click(selector), selector)
+		return
+	}
 	p.do(chromedp.Click(chromedp.CSS(selector)))
+}
+
+// press presses a key for each character. "\r" is Enter.
+func (p *page) press(keys string) {
+	p.t.Helper()
+	if p.other != nil {
+		require.NoError(p.t, p.other.Type(keys))
+		return
+	}
+	p.do(chromedp.KeyEvent(keys))
 }
 
 // run types a line, and waits for its answer.
 func (p *page) run(line string) {
 	p.t.Helper()
 	answers := eval[int](p, `document.querySelectorAll('.answers .answer').length`)
-	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), line+"\r"))
+	eval[bool](p, `document.querySelector('[name=line]').focus(), true`)
+	p.press(line + "\r")
 	p.wait(fmt.Sprintf(`document.querySelectorAll('.answers .answer').length > %d`, answers))
 }
 
@@ -314,6 +344,41 @@ func TestPage_FollowsNextLab(t *testing.T) {
 
 	follows := func() bool { return strings.Contains(p.text(), "the next") }
 	require.Eventually(t, follows, waitTimeout, 50*time.Millisecond)
+}
+
+// A connection that fails would be an error on the console.
+func TestPage_StaysConnectedDuringReset(t *testing.T) {
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, free.Close())
+	_, port, _ := net.SplitHostPort(free.Addr().String())
+
+	program := exec.Command(stage5, "lab", "-port", port)
+	lines, err := program.StdinPipe()
+	require.NoError(t, err)
+	output, printed := io.Pipe()
+	program.Stderr = printed
+	require.NoError(t, program.Start())
+	t.Cleanup(func() {
+		lines.Close()
+		output.Close()
+		program.Wait()
+	})
+
+	var address string
+	_, err = fmt.Fscanf(output, "See it at %s\n", &address)
+	require.NoError(t, err)
+	go io.Copy(io.Discard, output)
+	p := open(t, address)
+	p.wait(`document.querySelectorAll('.node').length === 5`)
+
+	fmt.Fprintln(lines, "reset 3")
+	p.wait(`document.querySelectorAll('.node').length === 3`)
+
+	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), "reset 2\r"))
+	p.wait(`document.querySelectorAll('.node').length === 2`)
+	p.run("put x 1")
+	p.waitForLogs(2, "[data-key=x]")
 }
 
 func TestPage_KillsLeaderByMouse(t *testing.T) {

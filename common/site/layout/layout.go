@@ -22,6 +22,8 @@ import (
 // A Site is a tree of files in memory. Paths are from its root, such as "puzzles/index.html".
 type Site struct {
 	Workbook stages.Workbook
+	// FirstScreen has the styles, scripts and body that the front page gets before its own.
+	FirstScreen Page
 
 	files  map[string][]byte
 	titles map[string]string // of the pages
@@ -65,7 +67,7 @@ var (
 	frameScripts = []string{"site/layout/search.js"}
 )
 
-// themeScript isn't loaded as a module, because it must run before anything is drawn.
+// themeScript isn't deferred, because it must run before anything is drawn.
 const themeScript = "site/layout/theme.js"
 
 // PlayerStyles returns the styles that a page with a player needs besides.
@@ -87,6 +89,12 @@ func (s *Site) Add(path string, content []byte) { s.files[path] = content }
 
 // AddPage adds a page, with its styles and scripts.
 func (s *Site) AddPage(p Page) error {
+	if p.Path == Book.Path {
+		p.Styles = slices.Concat(s.FirstScreen.Styles, p.Styles)
+		p.Scripts = slices.Concat(s.FirstScreen.Scripts, p.Scripts)
+		p.Body = s.FirstScreen.Body + p.Body
+	}
+
 	p.Styles = slices.Concat(frameStyles, p.Styles)
 	p.Scripts = slices.Concat(frameScripts, p.Scripts)
 	for _, name := range slices.Concat(p.Styles, p.Scripts, []string{themeScript}) {
@@ -129,6 +137,10 @@ func (s *Site) Title(path string) (title string, ok bool) {
 	return title, ok
 }
 
+// likeModule gives a script what a module has: strict mode, its own names, and await. Real modules don't load in a page
+// that was opened as a file.
+const likeModule = "(async () => {\n'use strict';\n%s})().catch(reportError);\n"
+
 // addAsset adds a style or a script below assets/, unless it's there.
 func (s *Site) addAsset(name string) error {
 	if _, ok := s.files["assets/"+name]; ok {
@@ -140,6 +152,7 @@ func (s *Site) addAsset(name string) error {
 	content, err := read(name)
 	if strings.HasSuffix(name, ".js") {
 		content, err = player.Bundle(read, name)
+		content = fmt.Appendf(nil, likeModule, content)
 	}
 	s.Add("assets/"+name, content)
 	return err

@@ -9,19 +9,19 @@ const SHOWN_ANSWERS = 50
 
 /** @param {Player} player @param {string} [subject] */
 export function offersView(player, subject) {
-  // A real cluster runs a line in its present, whatever moment is shown.
+  // A cluster runs a line in its present, whatever moment is shown.
   const { cluster, timeline } = player.recording
-  const frame = player.canGoLive ? timeline.last : timeline.around('shown', player.playback.position).frame
-
-  return offers(cluster, frame, subject).map(line =>
+  return offers(cluster, timeline.last, subject).map(line =>
     h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
   )
 }
 
 /** @param {Player} player @param {Picture} picture */
 export function promptView(player, picture) {
+  if (player.source.virtual) return undefined
+
   // A real cluster's answers don't wait for the playback.
-  const commands = player.recording.commands.filter(command => player.canGoLive || command.shown <= picture.shown)
+  const commands = player.recording.commands.filter(command => player.source.run || command.shown <= picture.shown)
   if (!player.source.run && player.recording.commands.length === 0) return undefined
 
   return h(
@@ -32,7 +32,10 @@ export function promptView(player, picture) {
   )
 }
 
-/** @param {Player} player */
+/**
+ * lineView has no list of suggestions, because in WebKit that would take the first Enter.
+ * @param {Player} player
+ */
 function lineView(player) {
   /** @param {SubmitEvent & {target: HTMLFormElement}} event */
   const onsubmit = event => {
@@ -49,18 +52,12 @@ function lineView(player) {
     h('input', {
       type: 'text',
       name: 'line',
-      list: 'commands',
-      placeholder: 'command',
+      placeholder: 'a command, or help',
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',
       spellcheck: false,
     }),
-    h(
-      'datalist',
-      { id: 'commands' },
-      player.recording.cluster.commands?.map(value => h('option', { value })),
-    ),
   )
 }
 
