@@ -32,7 +32,7 @@ var parts = []struct {
 	build func(context.Context, *layout.Site) error
 }{
 	{"the changes", changes.Build},
-	{"the playground", playground.Build},
+	{"the playground, with all stages", playground.Build},
 	{"the puzzles", puzzles.Build},
 	{"the first screen", front.Build},
 	{"the book and its figures", book.Build},

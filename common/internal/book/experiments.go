@@ -1,6 +1,7 @@
 package book
 
 import (
+	"path/filepath"
 	"slices"
 	"strconv"
 
@@ -56,9 +57,13 @@ type Experiment struct {
 	Commands []Command
 }
 
-// Experiments returns those of a page, from top to bottom.
-func Experiments(w stages.Workbook, text string) ([]Experiment, error) {
-	p, err := parsePage(text)
+// Experiments returns those of a page, by its path from the root, from top to bottom.
+func Experiments(w stages.Workbook, file string) ([]Experiment, error) {
+	text, err := stages.ReadFile(filepath.Join(w.Root, file))
+	if err != nil {
+		return nil, err
+	}
+	p, err := parsePage(string(text))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,8 @@
 package book
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"html/template"
@@ -73,10 +75,12 @@ type session struct {
 	// lines for the lab in one paste would keep them all.
 	Runs  [][]checks.Command
 	Links []link
+	// Experiment is what experiment.js runs, as JSON. It's empty if the commands need a shell.
+	Experiment string
 }
 
-func (c converter) placeCommands(n ast.Node, commands []checks.Command) error {
-	var s session
+func (c converter) placeCommands(n *ast.FencedCodeBlock, commands []checks.Command) error {
+	s := session{Experiment: c.page.experiment(n)}
 	for i, command := range commands {
 		if i == 0 || command.Prompt != commands[i-1].Prompt {
 			s.Runs = append(s.Runs, nil)
@@ -93,6 +97,18 @@ func (c converter) placeCommands(n ast.Node, commands []checks.Command) error {
 		}
 	}
 	return replace(n, "session", s)
+}
+
+// experiment returns the block's experiment as JSON, or "" if it has none.
+func (p *page) experiment(n *ast.FencedCodeBlock) string {
+	firstLine := bytes.Count(p.source[:n.Lines().At(0).Start], []byte("\n"))
+	for _, e := range p.experiments {
+		if e.Opening+1 == firstLine {
+			text, _ := json.Marshal(map[string][]string{"earlier": append([]string{}, e.Earlier...), "lines": e.Lines})
+			return string(text)
+		}
+	}
+	return ""
 }
 
 var (

@@ -7,6 +7,7 @@
 //	make read PAGE=path           a link with the title of that page
 //	make diff STAGE=n [PART=m]    a link to these changes
 //
+// A block of commands that needs no shell is an experiment, and gets a button that runs it.
 // A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
 package book
 
@@ -19,8 +20,8 @@ import (
 	"slices"
 
 	"raftworkbook/common/internal/stages"
-	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/site/layout"
+	"raftworkbook/common/site/playground"
 )
 
 //go:embed book.html
@@ -120,6 +121,10 @@ func (b *builder) addPage(p *page) error {
 		framed.Scripts = append(framed.Scripts, "site/book/figure.js")
 		framed.Styles = layout.PlayerStyles()
 	}
+	if len(p.experiments) > 0 {
+		framed.Scripts = append(framed.Scripts, "site/book/experiment.js")
+		framed.Styles = append(playground.TerminalStyles(), "site/book/experiment.css")
+	}
 	return b.add(framed, "page", view)
 }
 
@@ -154,12 +159,9 @@ func margin(stage *stages.Stage) []link {
 			Note: "One idea at a time.",
 		})
 	}
-	if stage.Number >= grammar.FirstElection {
-		links = append(links, link{
-			Path: fmt.Sprintf("%s#%d", layout.Playground.Path, stage.Number),
-			Text: "The playground",
-			Note: "This stage's core runs in your browser.",
-		})
-	}
-	return links
+	return append(links, link{
+		Path: fmt.Sprintf("%s#stage=%d", layout.Playground.Path, stage.Number),
+		Text: "The playground",
+		Note: "This stage runs in your browser.",
+	})
 }

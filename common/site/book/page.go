@@ -44,6 +44,8 @@ type page struct {
 	source  []byte
 	root    ast.Node
 	figures []string // their commands
+
+	experiments []checks.Experiment
 }
 
 type heading struct {
@@ -105,6 +107,9 @@ func (b *builder) readPage(file string) (*page, error) {
 	}
 	p.Title = p.Headings[0].Text
 	p.figures = p.figureCommands()
+	if p.experiments, err = checks.Experiments(b.site.Workbook, file); err != nil {
+		return nil, err
+	}
 
 	for _, stage := range b.site.Workbook.Stages {
 		if file == stage.Name+"/README.md" {

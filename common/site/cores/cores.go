@@ -8,10 +8,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
-	"strings"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
@@ -76,50 +74,20 @@ func (c Core) copyTo(overlay toolchain.Overlay, dir string) error {
 	return nil
 }
 
-// AddProgram compiles the package in part/wasm with these cores, and adds it to the site as part/raft.wasm. A page of
-// that part starts it with cores/start.js.
+// AddProgram compiles the package in part/wasm with these cores, and adds it to the site. A page of that part starts it
+// with cores/start.js.
 func AddProgram(ctx context.Context, site *layout.Site, part string, cores []Core) error {
 	build, err := Link(site.Workbook, part+"/wasm", cores)
 	if err != nil {
 		return err
 	}
-	build.Env = []string{"GOOS=js", "GOARCH=wasm"}
-
-	program, err := compile(ctx, build, "./"+part+"/wasm")
+	program, err := Compile(ctx, build, "./"+part+"/wasm")
 	if err != nil {
 		return err
 	}
-	site.Add(part+"/raft.wasm", program)
+	site.Add(part+"/raft"+Extension, program)
 
-	loader, err := readLoader(ctx, build)
+	loader, err := Loader(ctx, site.Workbook)
 	site.Add(part+"/wasm_exec.js", loader)
 	return err
-}
-
-func compile(ctx context.Context, build toolchain.Go, pkg string) ([]byte, error) {
-	temp, err := stages.TempDir()
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(temp)
-
-	file := filepath.Join(temp, "raft.wasm")
-	if _, err := build.Output(ctx, "build", "-trimpath", "-ldflags=-s -w", "-o", file, pkg); err != nil {
-		return nil, err
-	}
-	return os.ReadFile(file)
-}
-
-// readLoader returns the JavaScript that starts a Go program. It must come from the same Go as the program.
-func readLoader(ctx context.Context, build toolchain.Go) ([]byte, error) {
-	goroot, err := toolchain.Go{Dir: build.Dir}.Output(ctx, "env", "GOROOT")
-	if err != nil {
-		return nil, err
-	}
-
-	loader, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(goroot)), "lib", "wasm", "wasm_exec.js"))
-	if err != nil {
-		return nil, fmt.Errorf("no loader for WebAssembly in the directory of Go: %w", err)
-	}
-	return loader, nil
 }
