@@ -36,7 +36,8 @@ export function clusterView(player, picture, size) {
 
   /** @type {Map<string, Disc>} */
   const discs = new Map(seats.map((name, i) => [name, places[i]]))
-  const room = new Room(picture.nodes.flatMap((node, i) => takenBy(node, placeOfNode[i], picture, small)))
+  const taken = picture.nodes.flatMap((node, i) => takenBy(node, placeOfNode[i], picture, small))
+  const room = new Room(taken, { x: size.width / 2, y: size.height / 2 })
   const clientBox = { ...client, width: 46, height: 22 }
   if (withClient) {
     discs.set('client', client)
@@ -64,9 +65,9 @@ export function clusterView(player, picture, size) {
       h('g', {}, links),
       h('path.loop', { d: pathOf(player.loop) }),
     ),
+    partition.label,
     withClient && h('div.client', { style: styleOf(clientBox) }, 'client'),
     picture.nodes.map((node, i) => nodeView(canvas, node, placeOfNode[i])),
-    partition.label,
     flights.map(flight => flight.label),
   )
 }

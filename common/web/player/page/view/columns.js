@@ -18,7 +18,7 @@ export function columnsOf(width, { count, longest, compact }) {
   const end = hasStore ? 136 : 50
   const room = width - name - end
 
-  const least = hasStore ? WITH_WORDS : Math.max(30, textWidth(longest) + 10)
+  const least = hasStore ? WITH_WORDS : textWidth(longest) + 8
   const visible = Math.max(1, Math.min(count, Math.floor(room / least)))
   const scrolls = visible < count
   const cell = scrolls ? room / visible : Math.min(Math.floor(room / visible), WIDEST)

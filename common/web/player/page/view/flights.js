@@ -5,7 +5,7 @@
 import { linkOf, nameOf } from '../model/events.js'
 import { actorOf } from '../model/explain.js'
 import { clamp } from '../model/lists.js'
-import { isRejection, labelOf } from '../model/messages.js'
+import { isRejection, isReply, labelOf } from '../model/messages.js'
 import { shorten } from '../model/words.js'
 import { classes, h } from './dom.js'
 import { along, pathOf, styleOf, way } from './geometry.js'
@@ -62,7 +62,8 @@ function flightView(canvas, flight, line) {
   const text = (lost ? 'lost: ' : '') + shorten(labelOf(message), small ? 16 : 22)
 
   const size = { width: textWidth(term + text) + (term ? 26 : 16), height: small ? 22 : 26 }
-  const box = quiet ? undefined : room.claim(line, part, size)
+  let box = quiet ? undefined : room.claim(line, part, size)
+  if (bold && isReply(message)) box ??= room.claimNear(along(line, 0.5), size) // the step's verdict is worth a detour
   const place = box ?? dotOf(room, line, part, quiet)
 
   const tentative = message.kind?.startsWith('PreVote')

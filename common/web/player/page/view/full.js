@@ -99,6 +99,7 @@ function helpView({ source, recording }) {
     source.run &&
       features.includes('cluster') &&
       'Click a link to break it, or draw a loop around nodes to cut them off.',
+    features.includes('log') && 'Click the leader to see its matchIndex and nextIndex for each follower.',
     'Messages are too fast to see, so the playback and the lanes stretch the moments in which something happens.',
     features.includes('log') && 'A colour is a term: a period with at most one leader (★). t2 means term 2.',
     features.includes('log') && 'Small dots are some of the heartbeats and repetitions. Stepping skips them.',

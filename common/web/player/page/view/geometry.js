@@ -112,6 +112,12 @@ export const along = ({ from, to }, part) => ({
 })
 
 /** @param {Point[]} points */
+export const middleOf = points => ({
+  x: points.reduce((sum, p) => sum + p.x, 0) / points.length,
+  y: points.reduce((sum, p) => sum + p.y, 0) / points.length,
+})
+
+/** @param {Point[]} points */
 export const pathOf = points => points.map((p, i) => `${i ? 'L' : 'M'}${p.x.toFixed(1)} ${p.y.toFixed(1)}`).join('')
 
 /** @param {Disc} disc @returns {Box} */
@@ -144,8 +150,9 @@ function overlap(a, b) {
 
 /** Room hands out space for labels, so that none covers another, or a node. */
 export class Room {
-  /** @param {Box[]} taken */
-  constructor(taken) {
+  /** @param {Box[]} taken @param {Point} middle */
+  constructor(taken, middle) {
+    this.middle = middle
     this.taken = taken
   }
 
@@ -156,7 +163,20 @@ export class Room {
    * @param {Size} size
    */
   claim(line, part, size) {
-    const obstacles = [...this.taken, boxOf({ ...line.to, r: 6 })] // the arrow's head too
+    return this.#first(line, part, size, [...this.taken, boxOf({ ...line.to, r: 6 })]) // the arrow's head too
+  }
+
+  /**
+   * claimNear returns a free box on the way from a point to the middle of the ring, where there's most room.
+   * @param {Point} point
+   * @param {Size} size
+   */
+  claimNear(point, size) {
+    return this.#first({ from: point, to: this.middle }, 0, size, this.taken)
+  }
+
+  /** @param {Line} line @param {number} part @param {Size} size @param {Box[]} obstacles */
+  #first(line, part, size, obstacles) {
     const shifts = [0, size.height / 2, -size.height / 2] // with its edge on the line, it still belongs to it
 
     for (let distance = 0; distance < 1; distance += 0.02) {

@@ -21,7 +21,7 @@ export function markingLeader({ selection }, { nodes, act }) {
 
 /**
  * markedNodes returns the followers whose matchIndex and nextIndex matter now: from a rejection to the reply that ends
- * the repair. The reader asks for all of them by selecting the leader, and a caption by naming them.
+ * the repair. The reader asks for all of them by selecting the leader, and a story by naming them in a caption.
  * @param {Player} player
  * @param {Picture} picture
  */
@@ -30,8 +30,9 @@ export function markedNodes(player, picture) {
   if (!leader) return []
 
   const followers = picture.nodes.filter(node => node !== leader && progressOf(leader, node.id))
-  const isAsked = player.selection.node === leader.name || /matchIndex|nextIndex/.test(picture.caption?.text ?? '')
-  if (isAsked) return followers
+  const ends = player.recording.timeline.captionEnds()
+  const areNamed = ends.some(({ caption }) => /matchIndex|nextIndex/.test(caption?.text ?? ''))
+  if (areNamed || player.selection.node === leader.name) return followers
 
   const repairs = [...leader.repairs, ...(picture.act.turn?.before.repairs ?? [])]
   const names = [...repairs.map(repair => nameOf(repair.node)), ...conflictsOf(picture, leader).map(c => c.name)]

@@ -1,9 +1,8 @@
 // A partition: each group of nodes on a ground of its own, and a wall between them.
 /** @import { Canvas } from './cluster.js' */
-/** @import { Point } from './geometry.js' */
 import { areApart, describeGroups } from '../model/groups.js'
 import { h } from './dom.js'
-import { along, pathOf, styleOf } from './geometry.js'
+import { along, middleOf, pathOf, styleOf } from './geometry.js'
 
 const LABEL = { width: 62, height: 18 }
 
@@ -32,6 +31,7 @@ export function partitionView({ player, groups, discs, room }) {
 
   let box
   for (const wall of walls) box ??= room.claim(wall, 0.8, LABEL)
+  box ??= room.claimNear(hub, LABEL)
 
   const label = {
     style: styleOf(box ?? { ...hub, ...LABEL }),
@@ -44,9 +44,3 @@ export function partitionView({ player, groups, discs, room }) {
     label: h('button.partition', label, 'partition'),
   }
 }
-
-/** @param {Point[]} points */
-const middleOf = points => ({
-  x: points.reduce((sum, p) => sum + p.x, 0) / points.length,
-  y: points.reduce((sum, p) => sum + p.y, 0) / points.length,
-})

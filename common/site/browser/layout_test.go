@@ -1,0 +1,189 @@
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/watch"
+	"raftworkbook/common/lab"
+)
+
+var (
+	halfWindow = screen{width: 683, height: 768}
+
+	// The boxes that the site gives to a player: beside a text, in the playground, and below a text on a phone.
+	panels = []screen{{width: 640, height: 720}, {width: 900, height: 720}, {width: 390, height: 400}}
+)
+
+// inEachLayout calls check for the whole page on three screens, and for each panel.
+func (p *page) inEachLayout(check func(s screen)) {
+	p.t.Helper()
+	for _, s := range []screen{laptop, halfWindow, phone} {
+		p.resize(s)
+		check(s)
+	}
+
+	p.resize(laptop) // so that only the box can have changed the layout
+	for _, s := range panels {
+		eval[bool](p, fmt.Sprintf(`{
+			Object.assign(document.body.style, { width: '%dpx', height: '%dpx' })
+			for (const e of document.querySelectorAll('h1, .brand, .commands')) e.style.display = 'none'
+			true
+		}`, s.width, s.height))
+		p.redraw()
+		check(s)
+	}
+}
+
+func (p *page) resize(s screen) {
+	p.t.Helper()
+	p.do(chromedp.EmulateViewport(s.width, s.height))
+	p.redraw()
+}
+
+// redraw doesn't wait for the player to notice a new size. It draws after each click.
+func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click(), true`) }
+
+// hiddenEssentials lists what a reader must see without scrolling, but is missing, covered or cut off.
+const hiddenEssentials = `['.summary b:not(.bad)', '.node', '[data-log] .name b', '.step h2', '.decides .question',
+	'.decides .values', '[data-violated] b', '[data-do=back]', '[data-do=play]', '[data-do=next]'].flatMap(selector => {
+	const all = [...document.querySelectorAll(selector)]
+	if (all.length === 0) return selector
+
+	return all.filter(e => {
+		const { left, right, top, bottom, width } = e.getBoundingClientRect()
+		const middle = left + width / 2
+		const isThere = y => document.elementsFromPoint(middle, y).find(other => !other.matches('.message.dot'))
+		const isOutside = right > document.body.offsetWidth || bottom > document.body.offsetHeight
+		return isOutside || !e.contains(isThere(top + 3) ?? null) || !e.contains(isThere(bottom - 3) ?? null)
+	}).map(e => e.outerHTML)
+})`
+
+// The fullest picture of five nodes has a violation, and a step with all checks of a vote.
+func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
+	t.Parallel()
+	p := show(t, buildWithBug(t, "one_vote_is_enough"), 5)
+	p.run("partition n1,n2")
+	p.elect("n2")
+	p.elect("n3")
+	p.elect("n4")
+
+	r := p.replay()
+	r.do(chromedp.KeyEvent(kb.End))
+	r.pressUntil("back", `document.querySelector('.step h2').textContent.includes('votes for n4')`)
+	r.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](r, hiddenEssentials), "%v", s) })
+}
+
+// pressUntil presses Back or Next until a JavaScript expression is true.
+func (p *page) pressUntil(button, condition string) {
+	p.t.Helper()
+	found := eval[bool](p, fmt.Sprintf(`{
+		const button = document.querySelector('[data-do=%s]')
+		const isThere = () => Boolean(%s)
+		while (!isThere() && button.ariaDisabled !== 'true') button.click()
+		isThere()
+	}`, button, condition))
+	require.True(p.t, found, condition)
+}
+
+// cutOffEntries lists the entries and indexes that show only in part, or whose words don't fit into them.
+const cutOffEntries = `(() => {
+	const boxOf = selector => document.querySelector('.logs ' + selector).getBoundingClientRect()
+	const view = { left: boxOf('.name').right, right: boxOf('.end').left }
+	const holds = (outer, inner) => outer.left - 1 <= inner.left && inner.right <= outer.right + 1
+	const shows = box => box.right > view.left + 1 && box.left < view.right - 1
+
+	return [...document.querySelectorAll('.logs :is(.entry, .index, .missing, .snapshot)')].filter(e => {
+		const box = e.getBoundingClientRect()
+		const words = new Range()
+		words.selectNodeContents(e)
+		if (e.querySelector('.badge')) words.setEndBefore(e.querySelector('.badge'))
+
+		const text = words.getBoundingClientRect()
+		const whole = e.matches('.snapshot') ? text : box // a snapshot may be wider than the view
+		return shows(whole) && !(holds(view, whole) && holds(box, text))
+	}).map(e => e.outerHTML)
+})()`
+
+func TestLayout_NoEntryIsCutOff(t *testing.T) {
+	t.Parallel()
+	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Program: stage5, Nodes: 3, Page: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+
+	write := func(times int, line string) *page {
+		for range times {
+			_, err := l.Run(t.Context(), line)
+			require.NoError(t, err)
+		}
+		return (&page{t: t, lab: l}).replay()
+	}
+	short := write(4, "put a-key-that-is-longer-than-any-entry right")
+	long := write(100, "put x 1")
+
+	for _, r := range []*page{short, long} {
+		r.do(chromedp.KeyEvent(kb.End))
+		r.inEachLayout(func(s screen) {
+			require.Empty(t, eval[[]string](r, cutOffEntries), "%v", s)
+			eval[int](r, `document.querySelector('.logs').scrollLeft = 111`)
+			require.Empty(t, eval[[]string](r, cutOffEntries), "%v, scrolled", s)
+		})
+	}
+}
+
+func TestLayout_NoEntryIsCutOffInFigures(t *testing.T) {
+	t.Parallel()
+	files, err := watch.PlayFigures(t.Context(), workbook(t).Last(), t.TempDir(),
+		"figure-7", "empty-follower-gets-snapshot", "learner-becomes-voter")
+	require.NoError(t, err)
+
+	for name, file := range files {
+		p := open(t, "file://"+file)
+		for _, s := range []screen{laptop, phone} {
+			p.resize(s)
+			p.do(chromedp.KeyEvent(kb.Home))
+			p.pressUntil("next", cutOffEntries+`.length || button.ariaDisabled === 'true'`)
+			require.Empty(t, eval[[]string](p, cutOffEntries), "%s %v", name, s)
+		}
+	}
+}
+
+func TestPage_PartitionIsGroups(t *testing.T) {
+	t.Parallel()
+	p := show(t, stage5, 5)
+	p.run("partition n1,n3")
+	p.run("cut n2>n4")
+	p.wait(`document.querySelector('.link.faulty')`)
+
+	const drawn = `[...document.querySelectorAll('.group, .link.faulty')].map(e => e.dataset.group ?? e.dataset.link)`
+	require.Equal(t, []string{"n1,n3", "n2,n4,n5", "n2>n4"}, eval[[]string](p, drawn))
+
+	p.click(".partition")
+	p.click(".inspector [data-line=heal]")
+	p.wait(drawn + `.length === 0`)
+}
+
+func TestPage_MarksOnlyForRepairOrOnRequest(t *testing.T) {
+	t.Parallel()
+	p := show(t, stage5, 3)
+	p.run("kill n3")
+	p.run("put x 1")
+	p.elect("n2")
+	p.run("restart n3")
+	p.waitForLogs(3, "[data-key=x]")
+
+	const marked = `[...document.querySelectorAll('.row:has(.mark)')].map(e => e.dataset.log)`
+	r := p.replay()
+	r.pressUntil("next", marked+`.length`)
+	require.Equal(t, []string{"n3"}, eval[[]string](r, marked))
+
+	r.do(chromedp.KeyEvent(kb.Home))
+	r.pressUntil("next", `document.querySelector('[data-node=n2].leader')`)
+	require.Empty(t, eval[[]string](r, marked))
+	r.click("[data-node=n2]")
+	require.Equal(t, []string{"n1", "n3"}, eval[[]string](r, marked))
+}
