@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -108,11 +109,14 @@ const virtualClock = `{
 
 func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 	t.Parallel()
-	live := showLab(t, lab.Options{Stage: 5, Program: stage5, Nodes: 5, Page: true})
-	live.run("kill leader")
-	live.run("wait put x 1 => ok")
+	l, err := lab.Start(t.Context(), lab.Options{Stage: 5, Program: stage5, Nodes: 3, Record: true})
+	require.NoError(t, err)
+	t.Cleanup(func() { l.Close() })
+	require.NoError(t, l.Scene(t.Context(), strings.NewReader("kill n1\nwait put x 1 => ok\n"), io.Discard))
 
-	p := live.replay()
+	p := (&page{t: t, lab: l}).replay()
+	require.NoError(t, l.Close())
+	p.wait(`(document.querySelector('[data-do=next]').click(), document.querySelector('.node.dead'))`)
 	eval[bool](p, virtualClock)
 	eval[bool](p, `{
 		const sights = ['.node.dead', '.timer:is([data-left^="1"]:not([data-left="100"]), [data-left="0"])',
@@ -128,10 +132,11 @@ func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 	}`)
 
 	p.click("[data-do=play]")
-	p.wait(`document.querySelector('[data-do=next][aria-disabled=true]')`)
+	p.wait(`document.querySelector('.node.leader')`)
 	require.Empty(t, eval[[]string](p, `missed`))
 
-	// At the end, the player sets no more timers, so the virtual clock stands still.
+	// A paused player sets no timers, so the virtual clock stands still.
+	p.do(chromedp.KeyEvent(kb.End))
 	eval[bool](p, `window.readings = [], true`)
 	p.wait(`(readings.push(performance.now()), readings.at(-10) === readings.at(-1))`)
 }
