@@ -13,7 +13,7 @@ export function labOf(line) {
  * toLink returns the part of an address after the #, such as "stage=5&line=put+x+1".
  * @param {string[]} lines the first one starts a lab
  */
-export function toLink([first, ...rest]) {
+export function toLink([first = '', ...rest]) {
   const { stage = '', bug } = labOf(first) ?? {}
   const link = new URLSearchParams(bug ? { stage, bug } : { stage })
   for (const line of rest) link.append('line', line)

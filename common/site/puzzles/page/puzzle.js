@@ -18,6 +18,11 @@ function fail(cause) {
   render(panel, h('p.card.notice', { role: 'alert' }, text))
 }
 
+/** @param {number} part */
+function showProgress(part) {
+  render(panel, h('p.card.notice', { 'aria-busy': true }, `Loading Raft: ${Math.round(part * 100)}%`))
+}
+
 /** @param {Game} game */
 function draw(game) {
   const isSolved = Boolean(game.outcome.replay)
@@ -60,10 +65,10 @@ function follow(game) {
 }
 
 addEventListener('error', event => fail(event.error ?? event.message))
-render(panel, h('p.card.notice', { 'aria-busy': true }, 'Loading Raft …'))
+showProgress(0)
 try {
   const level = JSON.parse(element('level').textContent)
-  const program = await startProgram('playPuzzle', () => fail('Its program has ended.'))
+  const program = await startProgram('playPuzzle', showProgress, () => fail('Its program has ended.'))
   follow(new Game(level, program))
 } catch (error) {
   fail(error)
