@@ -66,10 +66,10 @@ func TestFront_FitsFirstScreenAndIsLight(t *testing.T) {
 	p := open(t, host+"index.html")
 	assert.Equal(t, 1, eval[int](p, `document.querySelectorAll('h1').length`))
 
-	for _, screen := range [][2]int64{{1366, 768}, {390, 664}} {
-		p.do(chromedp.EmulateViewport(screen[0], screen[1]))
+	for _, s := range []screen{laptop, phone} {
+		p.do(chromedp.EmulateViewport(s.width, s.height))
 		assert.True(t, eval[bool](p, `[...document.querySelectorAll('.front > *')]
-			.every(part => part.getBoundingClientRect().bottom <= innerHeight)`), screen)
+			.every(part => part.getBoundingClientRect().bottom <= innerHeight)`), s)
 	}
 
 	size := site.compressedSize(t, "index.html")

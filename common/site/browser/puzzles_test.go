@@ -3,15 +3,22 @@ package browser
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 const solutionOfPage = `JSON.parse(document.getElementById('level').textContent).solution`
+
+// told is what the page says about the last move, with the coach's words.
+const told = `document.querySelector('.told').textContent`
+
+const givesUp = `(?i)start over|too late|lost|undo|can.t`
 
 func openPuzzle(t *testing.T, name string) *page {
 	t.Helper()
@@ -40,17 +47,88 @@ func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
 		solution := eval[[]string](p, solutionOfPage)
 		for _, move := range solution {
 			require.NotContains(t, p.text(), "Solved", name)
+			require.NotRegexp(t, givesUp, eval[string](p, told), name)
 			p.click(moveButton(move))
 		}
 
 		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)
 		require.True(t, eval[bool](p, `document.querySelector('.replay').dataset.survives === 'true'`), name)
 		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="+"]').checkVisibility()`), name)
+		require.True(t, eval[bool](p, `document.querySelector('.network .leader').checkVisibility()`), name)
 		next = ".controls a"
 	}
 
 	p.follow(next, ".progress:not(:empty)")
 	require.Equal(t, len(names), strings.Count(p.text(), "★★"))
+}
+
+// playMoves starts over, and makes moves. It returns what the page has told before each, and after the last.
+func (p *page) playMoves(moves []string) []string {
+	p.t.Helper()
+	return eval[[]string](p, fmt.Sprintf(`{
+		document.querySelector('.controls :nth-child(2)').click();
+		[%[1]s, ...%[2]q.split(', ').map(move => {
+			document.querySelector('button[data-move="' + move + '"]').click()
+			return %[1]s
+		})]
+	}`, told, strings.Join(moves, ", ")))
+}
+
+// interleavings returns all orders of the moves that keep the order of a, and that of b.
+func interleavings(a, b []string) (orders [][]string) {
+	if len(a) == 0 || len(b) == 0 {
+		return [][]string{slices.Concat(a, b)}
+	}
+	for _, rest := range interleavings(a[1:], b) {
+		orders = append(orders, slices.Concat(a[:1], rest))
+	}
+	for _, rest := range interleavings(a, b[1:]) {
+		orders = append(orders, slices.Concat(b[:1], rest))
+	}
+	return orders
+}
+
+func TestCoach_NeverGivesUpBeforeWin(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html")
+	wins := interleavings(
+		[]string{"timeout n1", "deliver n1 n3", "deliver n3 n1"},
+		[]string{"timeout n2", "deliver n2 n3", "deliver n3 n2"})
+	inSecondTerm := "timeout n1, deliver n1 n2, deliver n1 n3, deliver n2 n1, restart n1, timeout n1, timeout n2, " +
+		"deliver n2 n3, deliver n1 n3 2, deliver n3 n2, deliver n3 n1 2"
+
+	for _, moves := range append(wins, strings.Split(inSecondTerm, ", ")) {
+		said := p.playMoves(moves)
+		require.Contains(t, p.text(), "Solved", moves)
+		require.NotRegexp(t, givesUp, strings.Join(said, "\n"), moves)
+		require.Contains(t, said[len(moves)-1], "It needs one more vote.", moves)
+	}
+}
+
+func TestPuzzle_SaysWhyMoveDidNothing(t *testing.T) {
+	p := openPuzzle(t, "vote_is_not_saved.html")
+	const asked = "timeout n1, deliver n1 n2, "
+	const won = asked + "deliver n2 n1, deliver n1 n2, "
+
+	for moves, why := range map[string]string{
+		asked + "restart n1, deliver n2 n1":                   "it’s no longer a candidate",
+		asked + "timeout n1, deliver n2 n1":                   "the message is from term 1, and it’s in term 2 now",
+		"timeout n2, " + asked + "deliver n2 n1 2":            "only a granted vote counts",
+		won + "deliver n1 n3, deliver n3 n1":                  "it has won already",
+		won + "restart n1, deliver n2 n1":                     "it’s no longer the leader",
+		won + "deliver n2 n1, deliver n1 n3 2, deliver n3 n1": "the reply lets it commit nothing new",
+	} {
+		p.playMoves(strings.Split(moves, ", "))
+		assert.Contains(t, eval[string](p, told), "n1 does nothing, because "+why, moves)
+	}
+}
+
+func TestPuzzle_ShowsMessagesAndWhoLacksEntry(t *testing.T) {
+	p := openPuzzle(t, "old_entry_is_committed_by_counting.html")
+	p.playMoves(eval[[]string](p, solutionOfPage)[:7])
+
+	assert.Contains(t, p.text(), "Committed: entries 1–2. n3 lacks 2@1.")
+	assert.Equal(t, []string{"vote for me?", "entry 3@3", "entry 3@3"},
+		eval[[]string](p, `[...document.querySelectorAll('.network .content')].map(e => e.textContent)`))
 }
 
 func TestPuzzle_IsSolvedByKeyboard(t *testing.T) {
@@ -102,7 +180,7 @@ func TestPuzzle_IsSolvedOnPhone(t *testing.T) {
 	require.Contains(t, p.text(), "Each change overlaps")
 
 	for i, move := range eval[[]string](p, solutionOfPage) {
-		if words := strings.Fields(move); words[0] != "deliver" {
+		if words := strings.Fields(move); words[0] == "change" {
 			p.tap("[data-node=" + words[1] + "] .select")
 		}
 		p.tap(moveButton(move))

@@ -5,7 +5,6 @@ import { range } from '../../../web/player/page/model/lists.js'
 import { classes, h } from '../../../web/player/page/view/dom.js'
 import { termClass } from '../../../web/player/page/view/parts.js'
 import { lastBoard, verbOf } from './outcome.js'
-import { ringView } from './ring.js'
 import { votersOf } from './words.js'
 
 /** @type {Record<string, string>} */
@@ -19,7 +18,7 @@ export function boardView(game) {
   const isReplay = game.replayed !== undefined
 
   return [
-    !game.outcome.replay && ringView(game),
+    h('div.network', { 'aria-hidden': true, class: classes({ solved: game.outcome.replay }) }),
     h(
       'section.card.nodes',
       { 'aria-label': 'Nodes', style: `--length: ${Math.max(length, 1)}` },
@@ -49,14 +48,19 @@ function rowView(game, { memory, disk }) {
   const { move, board } = game.shown[game.shown.length - 1]
   const moves = game.outcome.replay ? [] : (board.moves ?? []).filter(m => m.node === name && !m.message)
   const acts = move.node === name && verbOf(move) !== 'drop'
+  const selected = game.selected === name
   const hasConfig = memory.log?.some(entry => entry.config)
   const voters = hasConfig && h('small.voters', {}, `voters ${votersOf(memory)}`)
 
   return h(
     'div.row',
-    { class: classes({ acts, selected: game.selected === name }), 'data-node': name },
+    { class: classes({ acts, selected }), 'data-node': name },
     h('span.who', {}, h('b', {}, memory.role === 'leader' ? `★ ${name}` : name), ' ', memory.role, voters),
-    h('button.select', { 'aria-label': `Show the moves of ${name}`, onclick: () => (game.selected = name) }),
+    h('button.select', {
+      'aria-label': `Memory, disk and all moves of ${name}`,
+      'aria-expanded': selected,
+      onclick: () => (game.selected = selected ? '' : name),
+    }),
     h('span.term', {}, `term ${memory.term}`),
     logView(memory),
     h('dl', {}, hardState('memory', memory, false), hardState('disk', disk, disk.voted_for !== memory.voted_for)),

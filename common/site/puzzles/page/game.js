@@ -8,8 +8,8 @@ export class Game {
   hints = 0
   /** The step of the correct core that the board shows instead of the reader's. @type {number | undefined} */
   replayed = undefined
-  /** The node whose details a small screen shows. */
-  selected = 'n1'
+  /** The node whose details a small screen shows, if any. */
+  selected = ''
 
   #play
 

@@ -2,12 +2,12 @@
 /** @import { Game } from './game.js' */
 /** @import { Message, Replay, Step } from './outcome.js' */
 import { range } from '../../../web/player/page/model/lists.js'
-import { count, entries } from '../../../web/player/page/model/words.js'
+import { count } from '../../../web/player/page/model/words.js'
 import { h } from '../../../web/player/page/view/dom.js'
 import { termClass } from '../../../web/player/page/view/parts.js'
 import { countMoves, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
 import { bestOf, rate } from './progress.js'
-import { coach, contentOf, detailOf, nameMove, tellEffect } from './words.js'
+import { coach, contentOf, detailOf, nameMove, tellCommitted, tellEffect } from './words.js'
 
 /** @param {Game} game @param {{teaches: boolean}} options */
 export function panelView(game, { teaches }) {
@@ -44,7 +44,8 @@ function goalView({ level, outcome: { steps } }) {
   return [
     h('p.eyebrow', {}, 'Goal', h('span', {}, rate(bestOf(level.name), shortest))),
     h('h2', {}, level.goal),
-    h('p.soft', {}, `Leaders so far: ${leaders || 'none'}. `, committed > 0 && `Committed: ${entries(1, committed)}.`),
+    h('p.soft', {}, `Leaders so far: ${leaders || 'none'}.`),
+    committed > 0 && h('p.soft', {}, tellCommitted(steps)),
     h('p.soft', {}, `Your moves: ${countMoves(steps)}. Shortest known solution: ${shortest}.`),
   ]
 }

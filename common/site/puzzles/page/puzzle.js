@@ -1,10 +1,11 @@
 // The page of one puzzle.
-import { h, render } from '../../../web/player/page/view/dom.js'
+import { fill, h, render } from '../../../web/player/page/view/dom.js'
 import { NoServerError } from '../../cores/server.js'
 import { startProgram } from '../../cores/start.js'
 import { boardView } from './board.js'
 import { Game } from './game.js'
 import { panelView } from './panel.js'
+import { ringView } from './ring.js'
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
 const main = element('main')
@@ -25,6 +26,7 @@ function draw(game) {
   const isNewlySolved = isSolved && element('ending').hidden
 
   render(element('board'), boardView(game))
+  fill(main, '.network', size => ringView(game, size))
   render(panel, panelView(game, { teaches: main.dataset.number === '1' }))
   element('ending').hidden = !isSolved
   element('change').hidden = isSolved
@@ -45,6 +47,7 @@ function follow(game) {
     draw(game)
   }
   addEventListener('hashchange', openLink)
+  addEventListener('resize', () => draw(game))
   openLink()
 
   // A button changes the game, and then its click arrives here.

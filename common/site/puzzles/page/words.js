@@ -1,5 +1,5 @@
 // The sentences of a puzzle. They come from what has changed on the board, so they're true for any bug.
-/** @import { Knowledge, Message, Step } from './outcome.js' */
+/** @import { Board, Knowledge, Message, Node, Step } from './outcome.js' */
 import { fieldsOf } from '../../../web/player/page/model/events.js'
 import { isHeartbeat, isRejection, labelOf } from '../../../web/player/page/model/messages.js'
 import { entries, names } from '../../../web/player/page/model/words.js'
@@ -84,8 +84,36 @@ export function tellEffect(steps, i) {
   if (verbOf(move) === 'restart') return `${move.node} is a follower, and knows only what’s on its disk.`
 
   const deeds = [...roleDeeds(before, after), ...logDeeds(before, after), ...new Set(sent.map(sendingDeed))]
-  if (deeds.length === 0) return verbOf(move) === 'change' ? `${move.node} refuses.` : `${move.node} does nothing.`
-  return `${move.node} ${new Intl.ListFormat('en').format(deeds)}.`
+  if (deeds.length > 0) return `${move.node} ${new Intl.ListFormat('en').format(deeds)}.`
+
+  if (verbOf(move) === 'change') return `${move.node} refuses.`
+  const message = messagesOf(steps[i - 1].board).find(({ id }) => id === move.message)
+  return `${move.node} does nothing, because ${whyNothing(before, message)}.`
+}
+
+/**
+ * whyNothing returns why a message or a timeout has left a node as it was. A core seldom says that itself. An old term
+ * is the last reason, because some bugs don't check it.
+ * @param {Knowledge} node
+ * @param {Message} [m]
+ */
+function whyNothing({ role, term, votes = [] }, m) {
+  if (!m) return 'it isn’t a voter'
+  const lateness = `the message is from term ${m.term}, and it’s in term ${term} now`
+
+  switch (m.kind) {
+    case 'RequestVoteReply':
+      if (role === 'leader') return 'it has won already'
+      if (role !== 'candidate') return 'it’s no longer a candidate'
+      if (isRejection(m)) return 'only a granted vote counts'
+      return votes.includes(m.from) ? `it has ${m.from}’s vote already` : lateness
+    case 'AppendEntriesReply':
+      if (role !== 'leader') return 'it’s no longer the leader'
+      if (m.term !== term) return lateness
+      return isRejection(m) ? 'the rejection is out of date' : 'the reply lets it commit nothing new'
+    default:
+      return role === 'leader' ? 'it’s the leader itself' : 'it rejects the message without a reply'
+  }
 }
 
 /** @param {Knowledge} before @param {Knowledge} after */
@@ -141,19 +169,44 @@ export function votersOf({ config: { voters = [], next, joint } }) {
 }
 
 /**
- * coach returns the next thing that the first puzzle teaches.
+ * tellCommitted returns what is committed, and which nodes lack its last entry: "Committed: entry 1. n3 lacks 1@1."
+ * @param {Step[]} steps
+ */
+export function tellCommitted(steps) {
+  const { nodes, committed } = lastBoard(steps)
+  const termIn = (/** @type {Node} */ { memory }) => memory.log?.[committed - 1]?.term
+  const witness = steps.flatMap(step => step.board.nodes).find(node => node.memory.commit_index >= committed)
+  const term = witness && termIn(witness)
+
+  const lacking = nodes.filter(node => termIn(node) !== term).map(node => node.memory.node)
+  const gap = `${names(lacking)} ${lacking.length === 1 ? 'lacks' : 'lack'} ${committed}@${term}.`
+  return `Committed: ${entries(1, committed)}. ${lacking.length > 0 ? gap : ''}`
+}
+
+/**
+ * coach returns the next thing that the first puzzle teaches. It says what is on the board, and never that a game is
+ * lost, because it can't know that: a later term is always a new chance.
  * @param {Step[]} steps
  */
 export function coach(steps) {
-  const messages = messagesOf(lastBoard(steps))
-  if (lastBoard(steps).elected) {
-    return 'That’s one leader. For two, you need two candidates in one term. If it’s too late for that, Start over.'
-  }
-  if (messages.some(m => m.kind === 'RequestVoteReply')) {
+  const board = lastBoard(steps)
+  const messages = messagesOf(board)
+  if (board.elected) return coachSecondLeader(board)
+
+  if (messages.some(m => m.kind === 'RequestVoteReply' && !isRejection(m))) {
     return 'The vote is a message too. The candidate knows nothing of it until you deliver it.'
   }
-  if (messages.length > 0) {
-    return 'You are the network, so the candidate’s requests wait for you. Press Deliver on one of them.'
+  if (messages.some(m => m.kind === 'RequestVote')) {
+    return 'You are the network, so messages wait for you. Deliver one, or let another node time out.'
   }
   return 'Nothing happens until you make it happen. Press Time out on a node, and it starts an election.'
+}
+
+/** @param {Board} board */
+function coachSecondLeader({ nodes, elected = [] }) {
+  for (const { node, term } of elected) {
+    const rival = nodes.find(({ memory }) => memory.role === 'candidate' && memory.term === term)?.memory.node
+    if (rival) return `${node} has won term ${term}, but ${rival} is still a candidate in it. It needs one more vote.`
+  }
+  return 'For two leaders, you need two candidates in the same term. Time out takes a node to its next term.'
 }
