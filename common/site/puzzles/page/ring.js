@@ -30,7 +30,8 @@ const PLACES = {
 }
 
 /** @param {Game} game @param {Size} size */
-export function ringView(game, { width, height }) {
+export function ringView(game, size) {
+  const { width, height } = size
   const { nodes } = lastBoard(game.shown)
   const discs = PLACES[nodes.length].map(([x, y]) => ({
     x: WORDS + RADIUS + x * (width - 2 * (WORDS + RADIUS)),
@@ -39,14 +40,14 @@ export function ringView(game, { width, height }) {
   }))
 
   const isWon = Boolean(lastBoard(game.shown).violation)
-  const labels = isWon ? [] : placeLabels(game, discs)
+  const labels = isWon ? [] : placeLabels(game, discs, size)
   const links = Map.groupBy(labels, ({ message }) => `${message.from} ${message.to}`)
 
   return h(
     'svg',
     { width, height },
     h('g', {}, [...links.values()].map(arrowView)),
-    nodes.map((node, i) => discView(node.memory, discs[i], { width, height })),
+    nodes.map((node, i) => discView(node.memory, discs[i], size)),
     labels.map(label => labelView(game, label)),
   )
 }
@@ -55,12 +56,13 @@ export function ringView(game, { width, height }) {
  * placeLabels puts each message near its sender. A crowded link gets only letters, and in the end nothing more.
  * @param {Game} game
  * @param {Disc[]} discs
+ * @param {Size} size
  * @returns {Label[]}
  */
-function placeLabels(game, discs) {
+function placeLabels(game, discs, size) {
   const board = lastBoard(game.shown)
   const discOf = (/** @type {string} */ name) => discs[board.nodes.findIndex(node => node.memory.node === name)]
-  const room = new Room(discs.map(boxOf))
+  const room = new Room(discs.map(boxOf), size)
 
   return messagesOf(board).flatMap(message => {
     const line = lane(discOf(message.from), discOf(message.to))
