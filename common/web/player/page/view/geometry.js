@@ -25,7 +25,7 @@ export function arrange(count, { width, height }) {
 
   const places = Array.from({ length: count }, (_, i) => {
     const { across, down } = onRing(i, count)
-    const x = width / 2 + across * Math.min(width / 2 - words.width - r - 8, 1.2 * height)
+    const x = width / 2 + across * Math.min(width / 2 - words.width - r - 8, Math.max(1.2 * height, 200))
     const y = margin + down * (height - 2 * margin)
     return beside({ x, y, r }, words, across < -0.01 ? 'left' : 'right')
   })
@@ -33,7 +33,8 @@ export function arrange(count, { width, height }) {
   const hasCorners = height / 2 >= r + words.height / 2 + 24
   if (count === 5 && hasCorners) widen(places)
 
-  const client = { x: count === 1 ? 50 : width / 2, y: height * (count === 3 ? 0.6 : 0.5), r: 22 }
+  const isTopNear = count % 2 === 1 && count > 1 && height < 340 // the client leaves room for a message to that node
+  const client = { x: count === 1 ? 50 : width / 2, y: height * (isTopNear ? 0.68 : 0.5), r: small ? 14 : 22 }
   if (count === 2) client.y = height - margin
   return { places, client, small, width, height }
 }

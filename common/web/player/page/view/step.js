@@ -22,7 +22,7 @@ export function stepView({ act }, playing) {
       h('p.reason', {}, h('span.soft', {}, 'It says: '), h('span', {}, text), h('cite', {}, section)),
     ),
     effect && h('p.effect', {}, effect),
-    output && h('pre', {}, output),
+    output && h('pre', { class: classes({ table: output.includes('\n') }) }, output),
   )
 }
 
