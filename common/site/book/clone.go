@@ -29,7 +29,8 @@ func sayHowToClone(page []byte, address string) []byte {
 // cloneAddress returns from where a stranger can clone the workbook in root, or "".
 func cloneAddress(ctx context.Context, root string) string {
 	// It fails without Git, a repository or a remote, and then prints nothing. A repository around root doesn't count.
-	origin, _ := toolchain.Command(ctx, root, "git", "--git-dir=.git", "config", "--local", "remote.origin.url").Output()
+	git := toolchain.Command(ctx, root, "git", "--git-dir=.git", "config", "--local", "remote.origin.url")
+	origin, _ := git.Output()
 	return publicAddress(cmp.Or(os.Getenv("CLONE_URL"), strings.TrimSpace(string(origin))))
 }
 

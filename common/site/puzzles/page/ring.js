@@ -59,10 +59,10 @@ export function ringView(game, size) {
  * @param {Size} size
  * @returns {Label[]}
  */
-function placeLabels(game, discs, size) {
+function placeLabels(game, discs, { width, height }) {
   const board = lastBoard(game.shown)
   const discOf = (/** @type {string} */ name) => discs[board.nodes.findIndex(node => node.memory.node === name)]
-  const room = new Room(discs.map(boxOf), size)
+  const room = new Room(discs.map(boxOf), { x: width / 2, y: height / 2 })
 
   return messagesOf(board).flatMap(message => {
     const line = lane(discOf(message.from), discOf(message.to))
