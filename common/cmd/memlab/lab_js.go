@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"sync"
+	"syscall"
 	"syscall/js"
 	"testing/fstest"
 	"testing/synctest"
@@ -29,13 +30,16 @@ var (
 	lines = make(chan string, 1)
 )
 
-// runLab serves the page that has started this worker. Its file cluster.js describes the messages.
-func runLab(m machine.Machine, stage int, _ []string) int {
+// init runs before virtual time begins. A callback that is made there would stop it for good.
+func init() {
 	js.Global().Set("onmessage", js.FuncOf(func(_ js.Value, args []js.Value) any {
 		lines <- args[0].Get("data").String()
 		return nil
 	}))
+}
 
+// runLab serves the page that has started this worker. The site's playground/cluster.js describes the messages.
+func runLab(m machine.Machine, stage int, _ []string) int {
 	ctx := context.Background()
 	cluster, err := lab.Embed(ctx, lab.Options{Stage: stage, Machine: m, Scenes: scenes, Out: screen{}})
 	if err != nil {
@@ -62,7 +66,7 @@ func postAnswer(answer string, err error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		post("error", "this prompt needn't be left; reset starts a new cluster\n")
-	case errors.Is(err, errors.ErrUnsupported):
+	case errors.Is(err, syscall.ENOSYS):
 		post("error", "a browser has no files; the link to the playground holds your lines\n")
 	case err != nil:
 		post("error", err.Error()+"\n")
