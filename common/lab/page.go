@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"runtime"
 	"time"
 
 	"raftworkbook/common/lab/wire"
@@ -38,10 +37,6 @@ func (l *Lab) URL() string {
 
 // openPage takes the page's port. That comes before a lab starts, so that its nodes avoid the port that the user chose.
 func openPage(port int) (*player.Server, error) {
-	if runtime.GOOS == "js" { // so a browser needn't download a web server
-		return nil, errors.ErrUnsupported
-	}
-
 	listener, err := player.Listen(port, firstPagePort)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,10 @@ import (
 
 // nodeUnit is the organizational unit in a node's certificate.
 const nodeUnit = "node"
+
+// InBrowser says that the program is built as WebAssembly, where it can't have credentials. Checking this constant lets
+// the compiler leave out TLS, which would be a quarter of the download.
+const InBrowser = runtime.GOOS == "js"
 
 // Credentials are this process's certificate, and the authority that it trusts. A nil *Credentials stands for
 // connections without TLS.
@@ -82,6 +87,10 @@ func (c *Credentials) read() (identity, error) {
 }
 
 func (c *Credentials) readFiles() (*identity, error) {
+	if InBrowser {
+		return nil, errors.New("a browser has no files, and so no certificates")
+	}
+
 	certificate, err := tls.LoadX509KeyPair(c.cert, c.key)
 	if err != nil {
 		return nil, err
@@ -151,7 +160,7 @@ func verify(certificates []*x509.Certificate, authority *x509.CertPool, nodesOnl
 // Connect starts TLS on a connection that this process made to a node. If the other end has no node's certificate, it
 // closes conn and returns an error.
 func (c *Credentials) Connect(ctx context.Context, conn net.Conn) (net.Conn, error) {
-	if c == nil {
+	if c == nil || InBrowser {
 		return conn, nil
 	}
 

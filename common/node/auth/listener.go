@@ -40,7 +40,7 @@ type Options struct {
 // Listen returns a listener whose Accept returns only connections that have shown a certificate. Without credentials it
 // returns l, and logs a warning if other machines can connect to it.
 func (c *Credentials) Listen(l net.Listener, o Options) net.Listener {
-	if c == nil {
+	if c == nil || InBrowser {
 		if addr, ok := l.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
 			o.Log("%s is open to other machines without TLS: anyone who reaches it can read and change the data; "+
 				"set -tls-cert, -tls-key and -tls-ca", addr)
