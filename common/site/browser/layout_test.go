@@ -63,19 +63,19 @@ const hiddenEssentials = `['.summary b:not(.bad)', '.node', '[data-log] .name b'
 	}).map(e => e.outerHTML)
 })`
 
-// The fullest picture of five nodes has a violation, and a step with all checks of a vote.
+// The fullest picture of five nodes has a violation, and a step with checks.
 func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
 	t.Parallel()
 	p := show(t, buildWithBug(t, "one_vote_is_enough"), 5)
 	p.run("partition n1,n2")
 	p.elect("n2")
 	p.elect("n3")
-	p.elect("n4")
+	p.run("put x 1 @n3")
+	p.wait(`document.querySelector('[data-log=n3] [data-key=x]')`)
 
-	r := p.replay()
-	r.do(chromedp.KeyEvent(kb.End))
-	r.pressUntil("back", `document.querySelector('.step h2').textContent.includes('votes for n4')`)
-	r.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](r, hiddenEssentials), "%v", s) })
+	p.click("[data-do=play]") // pauses
+	p.pressUntil("back", `document.querySelector('.decides')`)
+	p.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](p, hiddenEssentials), "%v", s) })
 }
 
 // pressUntil presses Back or Next until a JavaScript expression is true.

@@ -80,14 +80,10 @@ export function progressView(grid, node) {
 }
 
 /** @param {Grid} grid @param {Repair} repair */
-function repairView({ span }, { next, was }) {
-  const hasRoom = was - next >= 3
+function repairView({ span, columns }, { next, was }) {
+  const hasRoom = (was - next) * columns.cell >= 70
   return [
-    h(
-      'span.mark.moved',
-      { style: `${span(next, was)};--span:${was - next + 1}` },
-      h('span', {}, hasRoom ? `▲ next ${next}` : '▲', h('i')),
-    ),
-    h('span.mark.next', { style: span(was) }, h('span', {}, hasRoom ? `△ was ${was}` : `△ next ${next}, was ${was}`)),
+    h('span.mark.moved', { style: span(next, was - 1) }, h('span', {}, hasRoom ? `▲ next ${next}` : '▲', h('i'))),
+    h('span.mark.next', { style: span(was) }, h('span', {}, `△ was ${was}`)),
   ]
 }
