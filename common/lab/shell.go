@@ -32,13 +32,19 @@ func (c *console) runTyped(ctx context.Context, line string, out io.Writer) (str
 	case errors.Is(err, errExit):
 		return "", io.EOF
 	case err != nil:
-		return "", errors.New(wording.OneLine(err.Error())) // with the answer, if that was unexpected
+		return "", inOneLine{err} // with the answer, if that was unexpected
 	case isError(answer):
 		return "", errors.New(answer)
 	default:
 		return answer, nil
 	}
 }
+
+// inOneLine is an error whose text has no line break.
+type inOneLine struct{ cause error }
+
+func (e inOneLine) Error() string { return wording.OneLine(e.cause.Error()) }
+func (e inOneLine) Unwrap() error { return e.cause }
 
 // title names what runs, for the banner and the page.
 func (o Options) title() string {

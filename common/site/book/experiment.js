@@ -14,7 +14,10 @@ lab.append(terminal.element, terminal.picture, bar)
 function barView() {
   const { typed, pending } = terminal
   const { stage, bug } = labOf(typed[0] ?? '') ?? {}
-  const link = { href: `${HOME}index.html#${toLink([...typed, ...pending])}`, title: 'A link to this stage and these lines' }
+  const link = {
+    href: `${HOME}index.html#${toLink([...typed, ...pending])}`,
+    title: 'A link to this stage and these lines',
+  }
 
   return [
     h('b', {}, stage && `Stage ${stage}`, bug && ` with BUG=${bug}`),

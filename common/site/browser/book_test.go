@@ -19,6 +19,9 @@ import (
 
 const chapter5 = "stage5-election/index.html"
 
+// pageOf returns the path of a Markdown file's page on the site.
+var pageOf = strings.NewReplacer(".github", "github", "README.md", "index.html", ".md", ".html").Replace
+
 func TestBook_HasEveryPage(t *testing.T) {
 	site := readSite(t)
 	w, err := stages.Open(inRoot.Dir)
@@ -26,11 +29,10 @@ func TestBook_HasEveryPage(t *testing.T) {
 	files, err := book.Pages(w)
 	require.NoError(t, err)
 
-	toSite := strings.NewReplacer(".github", "github", "README.md", "index.html", ".md", ".html")
 	for _, file := range files {
 		text, err := os.ReadFile(filepath.Join(w.Root, file))
 		require.NoError(t, err)
-		html := string(site[toSite.Replace(file)])
+		html := string(site[pageOf(file)])
 
 		require.NotEmpty(t, html, "no page links to %s", file)
 		assert.Equal(t, strings.Count(string(text), "```go\n"), strings.Count(html, ".go.html#L"), "quotes in %s", file)

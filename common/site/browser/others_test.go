@@ -36,6 +36,7 @@ func TestOtherBrowsers(t *testing.T) {
 				})
 			}
 
+			visit("evening", site+pageOf(evening), doEvening)
 			visit("figure", site+chapter5, stepFigure)
 			visit("search", site+"common/course/evening.html", searchAndFollow)
 			visit("puzzle", site+"puzzles/node_votes_twice.html", solvePuzzle)
@@ -71,6 +72,11 @@ func startLab(t *testing.T) string {
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l.URL()
+}
+
+func doEvening(p *page) {
+	p.runExperiments(readExperiments(p.t, evening))
+	assert.Equal(p.t, "healed all links", p.typeLine("heal"))
 }
 
 func stepFigure(p *page) {

@@ -6,19 +6,17 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 )
 
-// openPlayground opens a stage with a new cluster, and pauses it. The tests step, because playing takes long.
-func openPlayground(t *testing.T, stage int) *page {
+func openPlayground(t *testing.T, link string) *page {
 	t.Helper()
-	p := openSite(t, fmt.Sprintf("playground/index.html#%d", stage))
-	p.wait(`document.querySelectorAll('.node').length === 5 && !document.querySelector('[aria-busy]')`)
-	p.click("[data-do=play]")
-	p.click("[data-do=reset]")
+	p := openSite(t, "playground/index.html#"+link)
+	p.waitForTerminal()
 	return p
 }
 
@@ -33,111 +31,110 @@ func (p *page) stepUntil(button, condition string) {
 	require.True(p.t, reached, "%s\nThe page: %s", condition, p.text())
 }
 
-// enter types a line, and doesn't wait for its answer.
-func (p *page) enter(line string) {
-	p.t.Helper()
-	p.do(chromedp.SendKeys(chromedp.CSS("[name=line]"), line+"\r"))
-}
-
-const (
-	lastAnswer       = `document.querySelector('.answers summary b').textContent`
-	simulatedSeconds = `parseFloat(document.querySelector('[aria-label=Time]').ariaValueText)`
-)
-
-func TestPlayground_ChangedPastHasNewFuture(t *testing.T) {
-	p := openPlayground(t, 5)
-	p.enter("put x 1")
-	require.Contains(t, p.text(), "put x 1 waits.")
-	p.stepUntil("next", lastAnswer+` === 'ok'`)
-
-	p.click("[data-line='kill leader']")
-	require.Equal(t, "killed n1", eval[string](p, lastAnswer))
-	p.stepUntil("next", `document.querySelector('.node.leader')`)
-	successor := p.leader()
-
-	p.stepUntil("back", `document.querySelector('[data-node=n1].leader')`)
-	p.enter("kill " + successor)
-	p.stepUntil("next", simulatedSeconds+` > 4`)
-
-	require.Equal(t, "n1", p.leader(), "it isn't dead any more")
-	require.Contains(t, p.text(), "5 safety rules hold")
-	require.Contains(t, p.text(), "Nothing new for")
-
-	p.do(chromedp.SendKeys(chromedp.CSS(".site-tabs a"), " "))
-	require.Contains(t, p.text(), "▶ Play", "a pause stays a pause, and keys in the header aren't the player's")
-}
-
-// countEvents makes window.received the size of all events that the page gets from now on.
-const countEvents = `{
-	const { events } = simulation
-	simulation.events = () => {
-		const text = events()
-		window.received += text.length
-		return text
-	}
-	window.received = 0
-}`
-
-func TestPlayground_HelpKeepsTheFuture(t *testing.T) {
-	p := openPlayground(t, 5)
-	p.click("[data-do=next]")
-	p.enter("kill n1")
+func TestPlayground_CommandContinuesFromPresent(t *testing.T) {
+	p := openPlayground(t, "stage=5")
+	require.Equal(t, "killed n1", p.typeLine("kill leader"))
+	p.wait(`document.querySelector('[data-node=n1].dead')`)
 	p.stepUntil("back", `document.querySelector('[data-node=n1].leader')`)
 
-	p.enter("help")
-	require.Equal(t, "n1", p.leader(), "the picture stays in the past")
-	p.stepUntil("next", `document.querySelector('[data-node=n1].dead')`)
+	require.Regexp(t, `^ok \(n[2-5] is the leader now\)$`, p.typeLine("put x 1"))
+	p.wait(`document.querySelector('[data-node=n1].dead')`)
 }
 
-func TestPlayground_CommandDoesNotReplayTheRun(t *testing.T) {
-	p := openPlayground(t, 7)
-	eval[int](p, countEvents)
+func TestPlayground_TimeStandsStill(t *testing.T) {
+	p := openPlayground(t, "stage=5&line=after+1s+kill+n2")
+	p.click("[data-do=live]")
+	p.wait(`document.body.innerText.includes('Time stands still')`)
 
-	workAfter := func(seconds int) float64 {
-		p.stepUntil("next", fmt.Sprintf(`%s > %d`, simulatedSeconds, seconds))
-		eval[int](p, `window.received = 0`)
-		p.enter("status")
-		return eval[float64](p, `window.received`)
-	}
-	early := workAfter(3)
-	require.Less(t, workAfter(25), 2*early)
+	// The command is due in a second of the cluster's time, so the test must let a real one pass.
+	p.load(`window.work = 0
+		const original = requestAnimationFrame
+		window.requestAnimationFrame = callback => (work++, original(callback))`)
+	work := await[int](p, `new Promise(resolve => setTimeout(() => resolve(work), 1500))`)
+	require.LessOrEqual(t, work, 1, "the page rests")
+	require.NotContains(t, p.screen(), "killed")
 
-	// The checkpoints of the far past have been thinned out.
-	p.stepUntil("back", simulatedSeconds+` < 1`)
-	p.enter("kill n2")
-	require.Equal(t, 2, eval[int](p, `document.querySelectorAll('.answer').length`), "reset and kill")
+	require.Contains(t, p.typeLine("sleep 1s"), "killed n2")
 }
 
 func TestPlayground_RunsPastedExperiment(t *testing.T) {
-	p := openPlayground(t, 5)
-	experiment := "$ make run STAGE=6\n> put x 1\nok\n> snapshot n1\n...\n> log n1\n"
+	p := openPlayground(t, "stage=0")
+	experiment := "$ make run STAGE=6\n> put x 1\nok\n> snapshot n1\n...\n"
 	eval[bool](p, `{
 		const clipboardData = new DataTransfer()
 		clipboardData.setData('text', `+strconv.Quote(experiment)+`)
 		const paste = new ClipboardEvent('paste', { clipboardData, bubbles: true })
 		document.querySelector('[name=line]').dispatchEvent(paste)
 	}`)
-	p.stepUntil("next", lastAnswer+` === 'snapshot up to index 2'`)
+	p.click("[data-do=all]")
+	p.waitForTerminal()
+	require.Contains(t, p.screen(), "n1 has a snapshot up to index 3")
 
 	for _, s := range []screen{laptop, phone} {
 		p.do(chromedp.EmulateViewport(s.width, s.height))
-		p.click("[data-do=reset]")
-		forScreenReaders := []string{"<h1>Playground</h1>"}
-		require.Equal(t, forScreenReaders, eval[[]string](p, outOfSight), "%v", s)
 		require.Equal(t, s.width, eval[int64](p, `document.documentElement.scrollWidth`))
 		require.Equal(t, s.height, eval[int64](p, `document.documentElement.scrollHeight`))
 	}
 }
 
+func TestPlayground_SaysWhatNeedsShellOrFiles(t *testing.T) {
+	p := openPlayground(t, "stage=7")
+	require.Contains(t, p.typeLine("make test"), "need a shell")
+	require.Contains(t, p.typeLine("save mine.scene"), "a browser has no files")
+	require.Contains(t, p.typeLine("play mine.scene"), "a browser has no files")
+	require.Contains(t, p.typeLine("run get x -tls-cert a -tls-key b -tls-ca c"), "a browser has no files")
+	require.Contains(t, p.typeLine("exit"), "reset starts")
+	require.Equal(t, "ok", p.typeLine("put x 1"))
+}
+
+// startAgain expects a message, and a button that brings a working cluster back.
+func (p *page) startAgain(message string) {
+	p.t.Helper()
+	p.wait(fmt.Sprintf(`document.querySelector('.screen [role=alert]')?.innerText.includes(%q)`, message))
+	p.click(".terminal .filled")
+	p.waitForTerminal()
+	require.Equal(p.t, "ok", p.typeLine("put x 1"))
+}
+
+// noteWorker makes window.worker the one that gets the next line.
+const noteWorker = `const { postMessage } = Worker.prototype
+	Worker.prototype.postMessage = function (message) { window.worker = this; postMessage.call(this, message) }`
+
+func TestPlayground_FailureGetsWayToStartAgain(t *testing.T) {
+	p := openPlayground(t, "stage=0")
+	p.load(noteWorker)
+
+	p.typeLine("make run STAGE=0 BUG=unknown") // the program exits, as after a panic
+	p.startAgain("The cluster has ended: this lab has only these stages and bugs")
+
+	p.load(`const original = setTimeout
+		window.setTimeout = (callback, delay) => original(callback, worker.hangs ? 0 : delay)
+		worker.terminate()
+		worker.hangs = true`)
+	p.click(".terminal input")
+	p.press("status\r")
+	p.startAgain("The cluster hangs")
+}
+
+func TestPlayground_LongLineCanBeStopped(t *testing.T) {
+	p := openPlayground(t, "stage=5")
+	p.click(".terminal input")
+	p.press("sleep 1h\r")
+	p.wait(`document.querySelector('[data-do=stop]')?.checkVisibility({visibilityProperty: true})`)
+	p.click("[data-do=stop]")
+	p.startAgain("You have stopped it")
+}
+
 func TestPlayground_DamagedDownloadGetsMessage(t *testing.T) {
 	require.NoError(t, makeSite())
+	var downloads atomic.Int64
 	host := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.HasSuffix(r.URL.Path, ".wasm") {
+		isFirstProgram := strings.HasSuffix(r.URL.Path, ".gzip") && downloads.Add(1) == 1
+		if !isFirstProgram {
 			http.FileServer(http.Dir(siteDir)).ServeHTTP(w, r)
 		}
 	}))
 	t.Cleanup(host.Close)
 
-	p := open(t, host.URL+"/playground/")
-	p.wait(`document.body.innerText.includes('reload this page') && !document.querySelector('[aria-busy]')`)
+	open(t, host.URL+"/playground/#stage=0").startAgain("couldn’t be loaded")
 }

@@ -148,11 +148,15 @@ func isProgram(name string) bool {
 
 func TestSite_WebAssemblyIsSmall(t *testing.T) {
 	site := readSite(t)
-	programs := site.ending(".wasm")
+	programs := site.ending(".gzip")
 
 	require.NotEmpty(t, programs)
 	for _, name := range programs {
-		assert.LessOrEqual(t, site.compressedSize(t, name), 2_500_000, name)
+		limit := 2_500_000
+		if strings.HasPrefix(name, "playground/") { // it has a whole stage
+			limit = 4_500_000
+		}
+		assert.LessOrEqual(t, len(site[name]), limit, name)
 	}
 }
 

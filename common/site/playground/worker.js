@@ -1,4 +1,3 @@
-
 // Runs the lab in a worker, after Go's loader. The first message has the program, and then the program takes over.
 {
   const { fs, Go } = /** @type {any} */ (globalThis)

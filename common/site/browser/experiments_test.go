@@ -1,0 +1,189 @@
+package browser
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/stages"
+)
+
+const evening = "common/course/evening.md"
+
+func readExperiments(t *testing.T, file string) []book.Experiment {
+	t.Helper()
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	experiments, err := book.Experiments(w, file)
+	require.NoError(t, err)
+	return experiments
+}
+
+// answers has what the terminal shows below each line.
+const answers = `[...document.querySelectorAll('.exchange')]
+	.map(exchange => [...exchange.querySelectorAll('samp')].map(output => output.textContent).join('').trimEnd())`
+
+func (p *page) waitForTerminal() {
+	p.t.Helper()
+	p.wait(`document.querySelector('.terminal[aria-busy=false]')`)
+}
+
+// pressRun unfolds the page's experiment with a number, from 0 on, and waits for its first answer.
+func (p *page) pressRun(number int) {
+	p.t.Helper()
+	eval[bool](p, fmt.Sprintf(`document.querySelectorAll('[data-experiment]').forEach((block, i) => {
+		block.id = 'experiment' + i
+		if (i === %d && block.closest('details')) block.closest('details').open = true
+	}), true`, number))
+
+	p.click(fmt.Sprintf("#experiment%d [data-do=run]", number))
+	p.waitForTerminal()
+}
+
+// runExperiment runs one line after the other, and compares the answers with the book.
+func (p *page) runExperiment(number int, e book.Experiment) {
+	p.t.Helper()
+	p.pressRun(number)
+	for eval[bool](p, `Boolean(document.querySelector('[data-do=line]'))`) {
+		p.click("[data-do=line]")
+		p.waitForTerminal()
+	}
+
+	got := eval[[]string](p, answers)
+	require.Len(p.t, got, len(e.Commands), "line %d\n%s", e.Opening+1, p.screen())
+	for i, c := range e.Commands {
+		lines := strings.FieldsFunc(got[i], func(r rune) bool { return r == '\n' })
+		assert.True(p.t, c.Allows(lines), "line %d: %s\nprints\n%s", e.Opening+1, c.Typed, got[i])
+	}
+}
+
+func (p *page) runExperiments(experiments []book.Experiment) {
+	p.t.Helper()
+	for i, e := range experiments {
+		p.runExperiment(i, e)
+	}
+}
+
+func (p *page) screen() string {
+	return eval[string](p, `document.querySelector('.screen').innerText`)
+}
+
+// typeLine types at the terminal's prompt, and returns the answer.
+func (p *page) typeLine(line string) string {
+	p.t.Helper()
+	p.click(".terminal input")
+	p.press(line + "\r")
+	p.waitForTerminal()
+	return eval[string](p, answers+`.at(-1)`)
+}
+
+// With -short, it takes the evening, and the first experiment of each other page.
+func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
+	site := readSite(t)
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	files, err := book.Pages(w)
+	require.NoError(t, err)
+
+	for _, file := range files {
+		experiments := readExperiments(t, file)
+		html := string(site[pageOf(file)])
+		require.Equal(t, len(experiments), strings.Count(html, " data-experiment="), file)
+		if len(experiments) == 0 {
+			continue
+		}
+
+		t.Run(file, func(t *testing.T) {
+			if testing.Short() && file != evening {
+				experiments = experiments[:1]
+			}
+			openSite(t, pageOf(file)).runExperiments(experiments)
+		})
+	}
+}
+
+func TestExperiments_OthersSayThatTheyNeedShell(t *testing.T) {
+	site := readSite(t)
+	for _, name := range site.ending(".html") {
+		for _, block := range strings.Split(string(site[name]), `<div class="book-code"`)[1:] {
+			if !strings.Contains(block, `class="book-prompt"`) {
+				continue
+			}
+			runs := strings.HasPrefix(block, " data-experiment=")
+			hasShellCommand := shellCommand.MatchString(block)
+			assert.NotEqual(t, runs, hasShellCommand, "%s: %.200s", name, block)
+			assert.NotEqual(t, runs, strings.Contains(block, "needs a shell"), "%s: %.200s", name, block)
+		}
+	}
+}
+
+// shellCommand matches all but "make run".
+var shellCommand = regexp.MustCompile(`\$ </span><kbd>(make [^r]|[^m]|m[^a])`)
+
+// continuing returns the number of the evening's first experiment that depends on a fault in an earlier one.
+func continuing(t *testing.T) (int, book.Experiment) {
+	experiments := readExperiments(t, evening)
+	i := slices.IndexFunc(experiments, func(e book.Experiment) bool { return e.Lines[0] == "heal" })
+	require.NotEqual(t, -1, i)
+	return i, experiments[i]
+}
+
+func TestExperiment_GetsStateOfEarlierOnes(t *testing.T) {
+	p := openSite(t, pageOf(evening))
+	number, e := continuing(t)
+	p.runExperiment(number, e)
+
+	require.Equal(t, "ok", p.typeLine("put x mine"))
+	p.runExperiment(number-1, readExperiments(t, evening)[number-1])
+	require.Equal(t, "ok", p.typeLine("put x mine"))
+	p.runExperiment(number, e) // without the reader's own line
+}
+
+func TestExperiment_LinkHoldsStageAndLines(t *testing.T) {
+	p := openSite(t, pageOf(evening))
+	p.runExperiment(continuing(t))
+	p.typeLine(`put "a&b" "#1 + 100%"`)
+
+	p.do(chromedp.Navigate(eval[string](p, `document.querySelector('.book-bar a').href`)))
+	p.waitForTerminal()
+	p.click("[data-do=all]")
+	p.waitForTerminal()
+
+	require.Contains(t, p.screen(), "make run STAGE=3")
+	require.Equal(t, "new", p.typeLine("get x"))
+	require.Equal(t, `"#1 + 100%"`, p.typeLine(`get "a&b"`))
+	require.Contains(t, eval[string](p, `location.hash`), "&line=get+x&")
+}
+
+func TestExperiment_PictureAndLinesFitTheWindow(t *testing.T) {
+	const box = `(({left, top, right, bottom}) => [left, top, right, bottom].map(Math.round))
+		(document.querySelector('%s').getBoundingClientRect())`
+
+	for _, s := range []screen{laptop, phone} {
+		p := openSite(t, pageOf(evening))
+		p.do(chromedp.EmulateViewport(s.width, s.height))
+		p.runExperiment(continuing(t))
+
+		lines := eval[[4]int64](p, fmt.Sprintf(box, ".terminal"))
+		picture := eval[[4]int64](p, fmt.Sprintf(box, ".book-lab .player-box"))
+		for _, edges := range [][4]int64{lines, picture} {
+			assert.True(t, edges[0] >= 0 && edges[1] >= 0 && edges[2] <= s.width && edges[3] <= s.height, "%v", edges)
+		}
+		if s == phone {
+			assert.LessOrEqual(t, lines[3], picture[1], "the picture is below the lines")
+		} else {
+			assert.LessOrEqual(t, lines[2], picture[0], "the picture is beside the lines")
+			p.audit("an experiment that runs")
+		}
+
+		p.click("[data-do=close]")
+		assert.Equal(t, "▶ Run", eval[string](p, `document.activeElement.innerText`))
+	}
+}
