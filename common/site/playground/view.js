@@ -41,8 +41,9 @@ function entryView({ line, output }) {
  * @param {string} text
  */
 export function outputView(text) {
-  if (/^index +\d/.test(text)) return h('span.table', {}, text.split(/^/m).map(logView))
-  return /^node +process/.test(text) ? h('span.table', {}, text) : text
+  const [, table, rest] = text.match(/^((?:index|node) {2}.*\n(?:n\d+ .*\n)+)([^]*)$/) ?? []
+  if (!table) return text
+  return [h('span.table', {}, table.startsWith('index') ? table.split(/^/m).map(logView) : table), rest]
 }
 
 /** @param {string} row */
