@@ -19,6 +19,7 @@
 //	<!-- book: keeps running: WHY -->     each command has its own terminal, until the section ends
 //	<!-- book: ctrl-c /REGEXP/: WHY -->   stops those of them that match
 //	<!-- book: not run: WHY -->
+//	<!-- book: plain: WHY -->             on the site, the picture shows no logs and rules
 package book
 
 import (

@@ -55,6 +55,8 @@ type Experiment struct {
 	// Lines are its commands as a lab in memory takes them, where "make run" always names its stage.
 	Lines    []string
 	Commands []Command
+	// Plain says that its picture should have no logs and rules.
+	Plain bool
 }
 
 // Experiments returns those of a page, by its path from the root, from top to bottom.
@@ -71,7 +73,7 @@ func Experiments(w stages.Workbook, file string) ([]Experiment, error) {
 	var experiments []Experiment
 	var typed []string // what the open cluster depends on; nil if there's none that a lab in memory could make
 	for _, steps := range p.blocks() {
-		e := Experiment{Opening: steps[0].opening}
+		e := Experiment{Opening: steps[0].opening, Plain: steps[0].output.plain}
 		needsShell := false
 
 		for i, s := range steps {

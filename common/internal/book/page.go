@@ -57,6 +57,7 @@ type block struct {
 	notRun       bool
 	keepsRunning bool
 	anyOrder     bool
+	plain        bool
 	varies       []*regexp.Regexp
 }
 
@@ -110,8 +111,9 @@ func (p *parser) endSection() {
 }
 
 var (
-	comment    = regexp.MustCompile(`^<!-- book: (not run|keeps running|any order|(varies|ctrl-c) /(.+)/): .+ -->$`)
-	errComment = errors.New(`expected "not run", "keeps running", "any order", "varies /…/" or "ctrl-c /…/", and why`)
+	comment    = regexp.MustCompile(`^<!-- book: (not run|keeps running|any order|plain|(varies|ctrl-c) /(.+)/): .+ -->$`)
+	errComment = errors.New(
+		`expected "not run", "keeps running", "any order", "plain", "varies /…/" or "ctrl-c /…/", and why`)
 )
 
 func (p *parser) parseComment(line string) error {
@@ -131,6 +133,8 @@ func (p *parser) parseComment(line string) error {
 		p.next.keepsRunning = true
 	case "any order":
 		p.next.anyOrder = true
+	case "plain":
+		p.next.plain = true
 	case "varies":
 		p.next.varies = append(p.next.varies, expression)
 	case "ctrl-c":

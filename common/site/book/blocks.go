@@ -104,7 +104,11 @@ func (p *page) experiment(n *ast.FencedCodeBlock) string {
 	firstLine := bytes.Count(p.source[:n.Lines().At(0).Start], []byte("\n"))
 	for _, e := range p.experiments {
 		if e.Opening+1 == firstLine {
-			text, _ := json.Marshal(map[string][]string{"earlier": append([]string{}, e.Earlier...), "lines": e.Lines})
+			text, _ := json.Marshal(struct {
+				Earlier []string `json:"earlier,omitempty"`
+				Lines   []string `json:"lines"`
+				Plain   bool     `json:"plain,omitempty"`
+			}{e.Earlier, e.Lines, e.Plain})
 			return string(text)
 		}
 	}

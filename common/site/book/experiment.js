@@ -11,6 +11,11 @@ const bar = Object.assign(document.createElement('div'), { className: 'book-bar'
 const terminal = new Terminal(() => render(bar, barView()))
 lab.append(terminal.element, terminal.picture, bar)
 
+// Beside other text, the picture would seem to belong to that.
+new IntersectionObserver(changes => lab.classList.toggle('far', !changes.at(-1)?.isIntersecting), {
+  rootMargin: '50%',
+}).observe(terminal.element)
+
 function barView() {
   const { typed, pending } = terminal
   const { stage, bug } = labOf(typed[0] ?? '') ?? {}
@@ -20,7 +25,13 @@ function barView() {
   }
 
   return [
-    h('b', {}, stage && `Stage ${stage}`, bug && ` with BUG=${bug}`),
+    h(
+      'b',
+      {},
+      stage && `Stage ${stage}`,
+      bug && ` with BUG=${bug}`,
+      h('span.soft', {}, ', from an experiment elsewhere'),
+    ),
     stage && h('a', link, 'Open in the playground'),
     h('button.button', { 'data-do': 'close', onclick: close }, 'Close'),
   ]

@@ -44,7 +44,7 @@ func TestPlayground_CommandContinuesFromPresent(t *testing.T) {
 func TestPlayground_TimeStandsStill(t *testing.T) {
 	p := openPlayground(t, "stage=5&line=after+1s+kill+n2")
 	p.click("[data-do=live]")
-	p.wait(`document.body.innerText.includes('Time stands still')`)
+	p.wait(`document.body.textContent.includes('Time stands still')`)
 
 	// The command is due in a second of the cluster's time, so the test must let a real one pass.
 	p.load(`window.work = 0

@@ -19,7 +19,7 @@ function showLines() {
 /** @param {string[]} lines */
 function open(lines) {
   menu.value = lines[0]
-  terminal.begin({ earlier: [], lines })
+  terminal.begin({ lines })
 }
 
 menu.onchange = () => {

@@ -8,8 +8,9 @@ import { terminalView } from './view.js'
 
 /**
  * @typedef {object} Experiment
- * @property {string[]} earlier make the cluster that it continues; the first one starts a lab
+ * @property {string[]} [earlier] make the cluster that it continues; the first one starts a lab
  * @property {string[]} lines
+ * @property {boolean} [plain] whether its picture has no logs and rules
  *
  * @typedef {{line: string, output: {text: string, isError: boolean}[]}} Entry
  */
@@ -34,7 +35,7 @@ export class Terminal {
   failure = ''
 
   /** @type {Experiment} */
-  #experiment = { earlier: [], lines: [] }
+  #experiment = { lines: [] }
   /** @type {Cluster | undefined} */
   #cluster
   /** Tasks run one after the other. When the cluster is stopped, those that wait are dropped. */
@@ -60,7 +61,7 @@ export class Terminal {
    * @param {Experiment} experiment
    */
   begin(experiment = this.#experiment) {
-    const { earlier, lines } = experiment
+    const { earlier = [], lines, plain = false } = experiment
     const continues = !this.isBusy && earlier.length > 0 && earlier.join('\n') === this.typed.join('\n')
     if (!continues) this.stop()
 
@@ -68,6 +69,8 @@ export class Terminal {
     this.entries = []
     this.pending = [...lines]
     this.failure = ''
+    this.player.isPlain = plain
+    this.player.draw()
 
     if (!continues) this.#replay(earlier)
     if (labOf(lines[0])) this.next()

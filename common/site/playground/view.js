@@ -42,7 +42,7 @@ function entryView({ line, output }) {
  */
 export function outputView(text) {
   const [, table, rest] = text.match(/^((?:index|node) {2}.*\n(?:n\d+ .*\n)+)([^]*)$/) ?? []
-  if (!table) return text
+  if (!table) return /\S {3}/.test(text) ? h('span.table', {}, text) : text
   return [h('span.table', {}, table.startsWith('index') ? table.split(/^/m).map(logView) : table), rest]
 }
 

@@ -29,6 +29,8 @@ const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 export class Player {
   playback = new Playback(new Recording())
   compact = false
+  /** Whether it leaves out logs and rules, which the reader hasn't met yet. */
+  isPlain = false
   /** @type {Selection} */
   selection = {}
   /** The points of a loop that the reader is drawing. @type {import('./view/geometry.js').Point[]} */

@@ -17,6 +17,45 @@ export function deedsOf(turn) {
   return topics.flatMap(topic => [...topic(turn)])
 }
 
+/**
+ * surpriseOf returns the deed in which a node says no, or gives something up. Those are the moments that a rule is for.
+ * @param {Turn} turn
+ */
+export function surpriseOf(turn) {
+  const { step, before, after } = turn
+  const refuses = step.because?.some(reason => reason.rule === 'refused')
+  const rejects = step.send?.some(m => verdictOf(m) && isRejection(m))
+
+  if (before.role === 'leader' && after.role !== 'leader') return 'steps down'
+  if (deletedIn(turn)) return [...log(turn)][0]
+  return refuses || rejects ? [...verdicts(turn)][0] : undefined
+}
+
+/**
+ * milestoneOf returns the deed with which a node changes its role, or commits as the leader.
+ * @param {Turn} turn
+ * @returns {string | undefined}
+ */
+export const milestoneOf = turn => [...roles(turn), ...commitsAsLeader(turn)][0]
+
+/**
+ * plainDeedOf is for a reader who doesn't know of terms and logs yet.
+ * @param {Turn} turn
+ */
+export function plainDeedOf(turn) {
+  const { step, before, after } = turn
+  const leads = after.role === 'leader'
+  const vote = step.send?.find(m => m.kind === 'RequestVoteReply')
+
+  if (leads && before.role !== 'leader') return 'has enough votes, and is the new leader'
+  if (after.role === 'candidate' && after.term > before.term) return 'misses the leader, and asks for votes'
+  if (vote) return verdictOf(vote)
+  if (after.last_index > before.last_index) return leads ? 'sends the write to its followers' : 'saves it, and replies'
+  if (after.applied_index > before.applied_index) return 'knows that most nodes have it, and updates its store'
+  if (after.reads.count > before.reads.count) return 'makes sure that it still leads'
+  return leads || isCampaigning(after) ? 'gets a reply' : 'hears from the leader'
+}
+
 /** @param {Turn} turn */
 function* verdicts(turn) {
   if (turn.step.because?.some(reason => reason.rule === 'refused')) yield 'refuses to replace a committed entry'
@@ -77,10 +116,19 @@ function* snapshots({ step, before, after }) {
   if (chunks.length > 0) yield `sends ${names(chunks.map(m => m.to))} a chunk of its snapshot`
 }
 
-/** @param {Turn} turn */
-function* log({ before, after }) {
+/**
+ * deletedIn returns the first entry that a node has deleted because of a conflict.
+ * @param {Turn} turn
+ */
+function deletedIn({ before, after }) {
   const firstSeen = after.log[0]?.index ?? after.last_index + 1
-  const deleted = before.log.find(e => e.index >= firstSeen && entryAt(after, e.index)?.term !== e.term)
+  return before.log.find(e => e.index >= firstSeen && entryAt(after, e.index)?.term !== e.term)
+}
+
+/** @param {Turn} turn */
+function* log(turn) {
+  const { before, after } = turn
+  const deleted = deletedIn(turn)
   if (deleted) yield `deletes its conflicting ${entries(deleted.index, before.last_index)}`
 
   const first = deleted?.index ?? Math.max(before.last_index, after.compacted) + 1

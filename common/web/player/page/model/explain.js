@@ -4,7 +4,7 @@
 /** @import { Picture } from './recording.js' */
 /** @import { Act, Turn } from './timeline.js' */
 import { checksOf } from './checks.js'
-import { deedsOf } from './deeds.js'
+import { deedsOf, plainDeedOf } from './deeds.js'
 import { nameOf, receivedIn } from './events.js'
 import { labelOf } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
@@ -40,6 +40,16 @@ export function explain({ turn, process, message, command, store, gap, rest }) {
   if (store) return { headline: `${nameOf(store.node)} reports what it stores by now.`, output: describeStore(store) }
   if (command) return { cause: 'a command is done', headline: `> ${command.line}`, output: command.answer }
   return { headline: 'Before the next step', effect: '→ steps, and Space plays. Click a node to see what it knows.' }
+}
+
+/**
+ * explainPlainly is for a reader who doesn't know of terms and logs yet.
+ * @param {Act} act
+ * @returns {Explanation}
+ */
+export function explainPlainly(act) {
+  if (act.turn) return { headline: `${act.turn.after.name} ${plainDeedOf(act.turn)}.` }
+  return { ...explain(act), cause: undefined }
 }
 
 /** @param {Turn} turn */

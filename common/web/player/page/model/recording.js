@@ -2,8 +2,9 @@
 /** @import { Cluster, Command, Delivery, Event, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
-import { linkOf, nameOf, receivedIn } from './events.js'
+import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
+import { Highlights } from './highlights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
 import { isHeartbeat, isReply } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
@@ -15,9 +16,10 @@ import { Timers } from './timers.js'
 
 /** @typedef {ReturnType<Recording['picture']>} Picture */
 
-// How long the playback takes at least: for a step, for a change of role, and for a timer that runs out.
+// How long the playback takes at least: for a step, a change of role, a surprise, and a timer that runs out.
 const STEP = 100
 const CHANGE = 500
+const SURPRISE = 2500
 const TIMEOUT = 2500
 
 /** A message of which we hear no more disappears after this time. */
@@ -30,6 +32,7 @@ export class Recording {
   cluster = { title: 'Raft', features: [] }
   timeline = new Timeline()
   flights = new Flights()
+  highlights = new Highlights()
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
   /** When the playback shows the latest command begin, or else the process or link that it has changed. */
@@ -37,6 +40,7 @@ export class Recording {
 
   #timers = new Timers()
   #routine = new Routine()
+  #isRegistering = false
   /** One for each cluster ID. @type {Map<string, Checker>} */
   #checkers = new Map()
   /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
@@ -136,7 +140,10 @@ export class Recording {
 
   /** @param {Command} command */
   #addCommand(command) {
-    if (!command.done) this.#routine.reset()
+    if (!command.done) {
+      this.#routine.reset()
+      this.highlights.begin(command.line)
+    }
 
     const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
     pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
@@ -195,8 +202,10 @@ export class Recording {
 
     const arriving = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
     const earliest = Math.max(this.#timeoutShown(turn), ...arriving.map(flight => flight.start + FLIGHT))
-    const hold = before.role === after.role ? STEP : CHANGE
+    const usual = before.role === after.role ? STEP : CHANGE
+    const hold = this.highlights.isSurprise(turn) ? SURPRISE : usual
     const { shown } = this.timeline.add({ ...changes, act: { turn }, hold }, earliest)
+    this.highlights.add(turn, shown)
 
     for (const flight of arriving) this.flights.land(flight, shown)
     this.#send(turn, shown)
@@ -268,5 +277,11 @@ export class Recording {
     const { shown } = this.timeline.add({ act: { message }, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
     this.flights.land(ending, shown)
+
+    // A client's first write needs a session. That isn't what the reader has asked for, so the playback hurries.
+    if (message.from === 'client') {
+      if (this.#isRegistering) this.latestCause = ending.start
+      this.#isRegistering = fieldsOf(message).op === 'register'
+    }
   }
 }

@@ -38,7 +38,7 @@ export function figureView(player, picture) {
     inspectorView(player, picture),
     captionView(ends, picture),
     h('footer', {}, counterView(ends, picture), backButton(player), nextButton(player)),
-    !playback.byCaption && stepView(picture, playback.playing),
+    !playback.byCaption && stepView(player, picture),
   ]
 }
 

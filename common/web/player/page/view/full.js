@@ -12,12 +12,13 @@ import { logsView } from './logs.js'
 import { noteView } from './notes.js'
 import { promptView, transcriptView } from './prompt.js'
 import { safetyView, violationsView } from './safety.js'
-import { stepView } from './step.js'
+import { highlightsView, stepView } from './step.js'
 import { storesView } from './stores.js'
 
 /** @param {Player} player @param {Picture} picture */
 export function fullView(player, picture) {
-  const data = picture.features.includes('log') ? logsView(player, picture) : storesView(picture)
+  const hasLogs = picture.features.includes('log') && !player.isPlain
+  const data = hasLogs ? logsView(player, picture) : storesView(picture)
 
   return [
     headerView(player, picture),
@@ -32,7 +33,8 @@ export function fullView(player, picture) {
         {},
         inspectorView(player, picture) ??
           transcriptView(player, picture) ??
-          stepView(picture, player.playback.isRunning),
+          highlightsView(player) ??
+          stepView(player, picture),
         h('div.data', {}, data, noteView(picture.nodes)),
       ),
       bandsView(picture),
@@ -58,7 +60,7 @@ function headerView(player, picture) {
       ' ',
       h('span', {}, remark),
     ),
-    safetyView(picture),
+    !player.isPlain && safetyView(picture),
     helpView(player),
   )
 }

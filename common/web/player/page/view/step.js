@@ -1,20 +1,23 @@
 // The panel that says what happened in a step, and by which rule.
 /** @import { Check } from '../model/checks.js' */
+/** @import { Highlight } from '../model/highlights.js' */
 /** @import { Picture } from '../model/recording.js' */
-import { explain } from '../model/explain.js'
+/** @import { Player } from '../player.js' */
+import { explain, explainPlainly } from '../model/explain.js'
+import { names } from '../model/words.js'
 import { classes, h } from './dom.js'
 
 /**
  * A screen reader would lag behind a playback, so it reads only while the reader steps.
+ * @param {Player} player
  * @param {Picture} picture
- * @param {boolean} playing
  */
-export function stepView({ act }, playing) {
-  const { cause, headline, checks = [], reasons = [], effect, output } = explain(act)
+export function stepView({ playback, isPlain }, { act }) {
+  const { cause, headline, checks = [], reasons = [], effect, output } = isPlain ? explainPlainly(act) : explain(act)
 
   return h(
     'section.step.card',
-    { 'aria-label': 'This step', 'aria-live': playing ? 'off' : 'polite', tabindex: 0 },
+    { 'aria-label': 'This step', 'aria-live': playback.isRunning ? 'off' : 'polite', tabindex: 0 },
     h('p.cause', {}, h('span.eyebrow', {}, 'This step'), cause),
     h('h2', {}, headline),
     checks.map((check, i) => checkView(check, i === checks.length - 1)),
@@ -23,6 +26,31 @@ export function stepView({ act }, playing) {
     ),
     effect && h('p.effect', {}, effect),
     output && h('pre', { class: classes({ table: output.includes('\n') }) }, output),
+  )
+}
+
+/**
+ * highlightsView takes the place of the step while time stands still. Each line leads back to its step.
+ * @param {Player} player
+ */
+export function highlightsView({ playback, recording, isPlain }) {
+  const { line, all } = recording.highlights
+  if (!playback.isAtRest || !line || isPlain) return undefined
+
+  /** @param {Highlight} highlight */
+  const lineView = ({ deed, nodes: [first, ...others], shown }) =>
+    h(
+      'li',
+      {},
+      h('button', { title: 'Show this step', onclick: () => playback.pause(shown) }, `${first} ${deed}`),
+      others.length > 0 && h('span.soft', {}, ` (${names(others)} too)`),
+    )
+
+  return h(
+    'section.step.highlights.card',
+    { 'aria-label': 'What has happened', tabindex: 0 },
+    h('p.cause', {}, h('span.eyebrow', {}, 'Time stands still'), `After ${line}:`),
+    h('ol', {}, all.map(lineView)),
   )
 }
 
