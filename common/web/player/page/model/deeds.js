@@ -39,6 +39,13 @@ export function surpriseOf(turn) {
 export const milestoneOf = turn => [...roles(turn), ...commitsAsLeader(turn)][0]
 
 /**
+ * repairOf returns the deed with which a follower gets entries.
+ * @param {Turn} turn
+ * @returns {string | undefined}
+ */
+export const repairOf = turn => (turn.after.role === 'follower' ? [...log(turn)][0] : undefined)
+
+/**
  * plainDeedOf is for a reader who doesn't know of terms and logs yet.
  * @param {Turn} turn
  */

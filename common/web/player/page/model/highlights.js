@@ -1,6 +1,6 @@
 // The few steps that tell what a command has caused.
 /** @import { Turn } from './timeline.js' */
-import { milestoneOf, surpriseOf } from './deeds.js'
+import { milestoneOf, repairOf, surpriseOf } from './deeds.js'
 
 /** @typedef {{deed: string, nodes: string[], shown: number}} Highlight shown is when the first of the nodes does it */
 
@@ -32,7 +32,9 @@ export class Highlights {
 
   /** @param {Turn} turn @param {number} shown */
   add(turn, shown) {
-    const deed = surpriseOf(turn) ?? milestoneOf(turn)
+    const { name } = turn.after
+    const isListed = this.#hasBegun && this.all.some(highlight => highlight.nodes.includes(name))
+    const deed = surpriseOf(turn) ?? milestoneOf(turn) ?? (isListed ? repairOf(turn) : undefined)
     if (!deed) return
 
     if (!this.#hasBegun) {
@@ -41,7 +43,6 @@ export class Highlights {
       this.#hasBegun = true
     }
 
-    const { name } = turn.after
     const same = this.all.find(highlight => highlight.deed === deed)
     if (same) same.nodes = [...new Set([...same.nodes, name])]
     else if (this.all.length < MAX_HIGHLIGHTS) this.all.push({ deed, nodes: [name], shown })

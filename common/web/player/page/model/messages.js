@@ -32,6 +32,15 @@ export function isRejection(m) {
 }
 
 /**
+ * plainLabelOf is labelOf for a reader who doesn't know of logs yet.
+ * @param {Message} m
+ */
+export function plainLabelOf(m) {
+  if (m.kind === 'AppendEntries') return isHeartbeat(m) ? 'I still lead' : 'save this'
+  return fieldsOf(m).success ? '✓ ok' : labelOf(m)
+}
+
+/**
  * labelOf returns a few plain words.
  * @param {Message} m
  */

@@ -116,5 +116,5 @@ export function paceView({ playback, source }, picture) {
   if (!playback.isBehind) return h('p.pace', {}, pace, h('b', {}, 'Now'))
 
   const ago = `${Math.ceil((playback.timeline.now - picture.at) / 1000)} s ago`
-  return h('p.pace', {}, pace, h('b.past', {}, playback.virtual ? 'Replay' : ago))
+  return h('p.pace', {}, pace, h('b.past', {}, playback.virtual ? 'Past' : ago))
 }

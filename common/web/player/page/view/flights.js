@@ -5,7 +5,7 @@
 import { linkOf, nameOf } from '../model/events.js'
 import { actorOf } from '../model/explain.js'
 import { clamp } from '../model/lists.js'
-import { isRejection, isReply, labelOf } from '../model/messages.js'
+import { isRejection, isReply, labelOf, plainLabelOf } from '../model/messages.js'
 import { shorten } from '../model/words.js'
 import { classes, h } from './dom.js'
 import { along, pathOf, styleOf, way } from './geometry.js'
@@ -59,7 +59,8 @@ function flightView(canvas, flight, line) {
   const lost = flight.lost && (isOver || (player.isMoving && part > 0.25))
   const bold = isNew || (isOver && !lost)
   const term = message.term ? `t${message.term}` : ''
-  const text = (lost ? 'lost: ' : '') + shorten(labelOf(message), small ? 16 : 22)
+  const words = canvas.player.isPlain ? plainLabelOf(message) : labelOf(message)
+  const text = (lost ? 'lost: ' : '') + shorten(words, small ? 16 : 22)
 
   const size = { width: textWidth(term + text) + (term ? 26 : 16), height: small ? 22 : 26 }
   let box = quiet ? undefined : room.claim(line, part, size)
