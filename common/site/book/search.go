@@ -58,7 +58,8 @@ func (b *builder) functions() ([]section, error) {
 
 			file := path.Join(stage.Name, f.Path)
 			signature, line := f.Signature()
-			s := section{Path: fmt.Sprintf("%s#L%d", sourcePath(file), line), Page: file, Heading: f.Name, Text: signature}
+			code := fmt.Sprintf("%s#L%d", sourcePath(file), line)
+			s := section{Path: code, Page: file, Heading: f.Name, Text: signature}
 			if title, ok := b.site.Title(history); ok {
 				s.Path = history
 				s.Page = title

@@ -170,6 +170,7 @@ func (p *page) search(query string) string {
 func TestBook_PrintsAnswersAndNoControls(t *testing.T) {
 	p := openSite(t, chapter5)
 	p.click(".site-theme")
+	p.pressRun(0)
 	const answer = "A follower accepts the new leader's entries only after its log matches"
 	require.NotContains(t, p.text(), answer)
 
@@ -177,12 +178,14 @@ func TestBook_PrintsAnswersAndNoControls(t *testing.T) {
 	require.NoError(t, err)
 
 	assert.Contains(t, p.text(), answer)
+	assert.Contains(t, p.text(), "error unavailable: there is no leader", "the printed answer of what runs")
 	assert.Contains(t, p.text(), "The vote is split", "a later caption of a figure")
 	assert.Equal(t, "rgb(27, 31, 36)", eval[string](p, `getComputedStyle(document.body).color`))
 	assert.Equal(t, "none", eval[string](p, `getComputedStyle(document.querySelector('.book-diagram img')).filter`))
-	assert.Equal(t, "exact", eval[string](p, `getComputedStyle(document.querySelector('.node')).printColorAdjust`))
 
-	assert.True(t, eval[bool](p, `document.querySelector('.node').checkVisibility()`))
+	const node = `document.querySelector('.figure .node')`
+	assert.Equal(t, "exact", eval[string](p, `getComputedStyle(`+node+`).printColorAdjust`))
+	assert.True(t, eval[bool](p, node+`.checkVisibility()`))
 	assert.Empty(t, eval[[]string](p, `[...document.querySelectorAll('nav, aside, input, button')]
 		.filter(e => e.checkVisibility() && !e.closest('.cluster, .data')).map(e => e.outerHTML)`))
 }
@@ -197,6 +200,9 @@ func TestFile_WorksOrSaysMakeRead(t *testing.T) {
 	p.click(".book-figure [data-do=next]")
 	p.wait(`parseInt(document.querySelector('.book-figure .counter').innerText) === 2`)
 	assert.Contains(t, p.search("split brain"), site+chapter5)
+
+	p.pressRun(0)
+	assert.Contains(t, p.screen(), "Use “make read”")
 
 	for _, name := range []string{"puzzles/node_votes_twice.html", "playground/index.html"} {
 		p.do(chromedp.Navigate(site + name))

@@ -45,7 +45,7 @@ func drawDiagrams(t *testing.T, w stages.Workbook, sources map[string]string) {
 
 	pictures := map[string][]byte{}
 	for file, source := range sources {
-		pictures[file] = []byte(await[string](p, fmt.Sprintf("draw(%q)", source)) + "\n")
+		pictures[file] = []byte(eval[string](p, fmt.Sprintf("draw(%q)", source)) + "\n")
 	}
 
 	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, book.DiagramDir)))

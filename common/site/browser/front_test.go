@@ -24,7 +24,7 @@ const takeOverTime = `new Promise(resolve => {
 
 func TestFront_ElectsLeaderInLoop(t *testing.T) {
 	p := openSite(t, "index.html")
-	await[bool](p, takeOverTime)
+	eval[bool](p, takeOverTime)
 
 	captions := eval[[]string](p, `Array.from({length: 100}, () => {
 		pass(400)
@@ -36,14 +36,14 @@ func TestFront_ElectsLeaderInLoop(t *testing.T) {
 
 func TestFront_RestsWhenPausedOrScrolledAway(t *testing.T) {
 	p := openSite(t, "index.html")
-	await[bool](p, takeOverTime)
+	eval[bool](p, takeOverTime)
 
 	p.click(".front button.button")
 	require.False(t, eval[bool](p, `pass(1000)`), "paused")
 	p.click(".front button.button")
 	require.True(t, eval[bool](p, `pass(1000)`), "playing")
 
-	await[bool](p, `new Promise(resolve => {
+	eval[bool](p, `new Promise(resolve => {
 		document.querySelector('#sources').scrollIntoView()
 		new IntersectionObserver(() => resolve(true)).observe(document.body)
 	})`)

@@ -50,7 +50,7 @@ func TestPlayground_TimeStandsStill(t *testing.T) {
 	p.load(`window.work = 0
 		const original = requestAnimationFrame
 		window.requestAnimationFrame = callback => (work++, original(callback))`)
-	work := await[int](p, `new Promise(resolve => setTimeout(() => resolve(work), 1500))`)
+	work := eval[int](p, `new Promise(resolve => setTimeout(() => resolve(work), 1500))`)
 	require.LessOrEqual(t, work, 1, "the page rests")
 	require.NotContains(t, p.screen(), "killed")
 

@@ -73,14 +73,6 @@ func (p *page) load(script string) {
 	require.NoError(p.t, err)
 }
 
-// await is eval for a promise.
-func await[T any](p *page, promise string) T {
-	p.t.Helper()
-	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](promise, chromedp.EvalAwaitPromise))
-	require.NoError(p.t, err, promise)
-	return value
-}
-
 // siteFiles are the files of the site, by their paths in it.
 type siteFiles map[string][]byte
 
@@ -263,11 +255,11 @@ func (p *page) audit(name string) {
 	p.do(chromedp.EmulateViewport(phone.width, phone.height))
 
 	p.load(`document.documentElement.dataset.theme = 'light'`)
-	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, `{}`)), "%s, light", name)
+	assert.Empty(p.t, eval[[]string](p, fmt.Sprintf(seriousFindings, `{}`)), "%s, light", name)
 
 	p.do(chromedp.EmulateViewport(laptop.width, laptop.height))
 	p.load(`document.documentElement.dataset.theme = 'dark'`)
-	assert.Empty(p.t, await[[]string](p, fmt.Sprintf(seriousFindings, colourRules)), "%s, dark", name)
+	assert.Empty(p.t, eval[[]string](p, fmt.Sprintf(seriousFindings, colourRules)), "%s, dark", name)
 
 	p.do(chromedp.EmulateViewport(phone.width, phone.height)) // for the next visit
 }

@@ -51,8 +51,13 @@ function logView(row) {
   const [, name, cells, remark] = row.match(/^(n\d+)([\d .|]*)(.*)$/s) ?? []
   if (!name) return row
 
-  const colour = (/** @type {string} */ term) => h('mark', { class: `t${((Number(term) - 1) % COLOURS) + 1}` }, term)
-  return [name, cells.split(/(\d+)/).map((text, i) => (i % 2 === 1 ? colour(text) : text)), remark]
+  return [name, cells.split(/(\d+|\|)/).map(cellView), remark]
+}
+
+/** @param {string} text a term, the bar that ends the committed entries, or what is between them */
+function cellView(text) {
+  if (text === '|') return h('b', {}, text)
+  return /^\d/.test(text) ? h('mark', { class: `t${((Number(text) - 1) % COLOURS) + 1}` }, text) : text
 }
 
 /** @param {Terminal} terminal */
