@@ -19,7 +19,10 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-const frontPage = "README.md"
+const (
+	frontPage = "README.md"
+	evening   = "common/course/evening.md" // the front page tells the reader to begin there
+)
 
 // markdown is a forge's dialect. It lets HTML through, for <details> and <br>.
 var markdown = goldmark.New(
@@ -64,9 +67,12 @@ func (p *page) Name() string {
 	return p.Title
 }
 
-// readPages reads the front page, the chapters, and then the other pages in the order in which links name them.
+// readPages reads the front page, the evening, the chapters, and then the other pages as links name them.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
+	if _, ok := b.files[evening]; ok {
+		files = append(files, evening)
+	}
 	for _, stage := range b.site.Workbook.Stages {
 		files = append(files, stage.Name+"/README.md")
 	}

@@ -50,7 +50,8 @@ func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click
 
 // hiddenEssentials lists what a reader must see without scrolling, but is missing, covered or cut off.
 const hiddenEssentials = `['.summary b:not(.bad)', '.node', '[data-log] .name b', '.step h2', '.decides .question',
-	'.decides .values', '[data-violated] b', '[data-do=back]', '[data-do=play]', '[data-do=next]'].flatMap(selector => {
+	'.decides .values', '[data-violated] b', '[data-store]',
+	'[data-do=back]', '[data-do=play]', '[data-do=next]'].flatMap(selector => {
 	const all = [...document.querySelectorAll(selector)]
 	if (all.length === 0) return selector
 
@@ -133,6 +134,18 @@ func TestLayout_NoEntryIsCutOff(t *testing.T) {
 			require.Empty(t, eval[[]string](r, cutOffEntries), "%v, scrolled", s)
 		})
 	}
+}
+
+func TestLayout_WritesHaveOneForm(t *testing.T) {
+	t.Parallel()
+	p := show(t, stage5, 3)
+	p.run("put x a")
+	p.run("put x longer")
+	p.wait(`document.querySelector('[data-log=n1] [data-key=x]')?.textContent === 'longer'`)
+
+	const forms = `new Set([...document.querySelectorAll('.entry[title^="put x"] .text')]
+		.map(e => e.textContent.match(/^(put x |x=|)/)[0])).size`
+	p.inEachLayout(func(s screen) { require.Equal(t, 1, eval[int](p, forms), "%v", s) })
 }
 
 func TestLayout_NoEntryIsCutOffInFigures(t *testing.T) {

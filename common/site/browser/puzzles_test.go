@@ -131,6 +131,34 @@ func TestPuzzle_ShowsMessagesAndWhoLacksEntry(t *testing.T) {
 		eval[[]string](p, `[...document.querySelectorAll('.network .content')].map(e => e.textContent)`))
 }
 
+func TestPuzzle_NewestMessageIsFirst(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html#timeout-n1,deliver-n1-n2")
+	assert.Contains(t, eval[string](p, told), "You delivered n1’s vote request")
+	assert.Equal(t, "deliver n2 n1", eval[string](p, `document.querySelector('.envelope button').dataset.move`))
+}
+
+func TestPuzzle_ClosedHintComesBack(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html")
+	p.click(".controls :last-child")
+	p.click(".controls :last-child")
+	p.click(".hints .close")
+	require.NotContains(t, p.text(), "Deliver both requests")
+
+	p.click(".controls :last-child")
+	require.Contains(t, p.text(), "Deliver both requests")
+}
+
+func TestPuzzles_LeadBackToEvening(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html")
+	p.playMoves(eval[[]string](p, solutionOfPage))
+	p.follow(".hints a:last-child", ".puzzle:not([data-number='1']) #goal")
+
+	p.playMoves(eval[[]string](p, solutionOfPage))
+	assert.Contains(t, p.text(), "Without it, n1 sends entry 3, but doesn’t commit entry 2.")
+	assert.Contains(t, p.text(), "can erase that entry")
+	p.follow(".hints a", "h2:target")
+}
+
 func TestPuzzle_IsSolvedByKeyboard(t *testing.T) {
 	p := openPuzzle(t, "vote_is_not_saved.html")
 	for _, move := range eval[[]string](p, solutionOfPage) {

@@ -6,6 +6,7 @@ import { noteSolved } from './progress.js'
 export class Game {
   /** How many hints the reader has asked for. The last one is the solution. */
   hints = 0
+  showsHint = false
   /** The step of the correct core that the board shows instead of the reader's. @type {number | undefined} */
   replayed = undefined
   /** The node whose details a small screen shows, if any. */
@@ -49,6 +50,12 @@ export class Game {
   make(move) {
     this.#setMoves([...this.moves, move])
     if (this.outcome.replay) noteSolved(this.level.name, countMoves(this.outcome.steps))
+  }
+
+  /** askForHint brings back a hint that was closed, or else goes on to the next one. */
+  askForHint() {
+    if (this.showsHint || this.hints === 0) this.hints++
+    this.showsHint = true
   }
 
   undo() {

@@ -1,19 +1,24 @@
 // What's beside the nodes: the goal, the last move, the messages, the hints, and in the end the correct core's answer.
 /** @import { Game } from './game.js' */
-/** @import { Message, Replay, Step } from './outcome.js' */
+/** @import { Board, Message, Replay, Step } from './outcome.js' */
 import { range } from '../../../web/player/page/model/lists.js'
-import { count } from '../../../web/player/page/model/words.js'
-import { h } from '../../../web/player/page/view/dom.js'
+import { classes, h } from '../../../web/player/page/view/dom.js'
 import { termClass } from '../../../web/player/page/view/parts.js'
 import { countMoves, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
 import { bestOf, rate } from './progress.js'
-import { coach, contentOf, detailOf, nameMove, tellCommitted, tellEffect } from './words.js'
+import { coach, contentOf, detailOf, nameMove, tellCommitted, tellEffect, tellMove } from './words.js'
+
+/** The puzzles to which "Raft in one evening" sends its reader. */
+const EVENING = { first: 'node_votes_twice', last: 'old_entry_is_committed_by_counting' }
+
+/** @param {Game} game */
+const isOfEvening = game => Object.values(EVENING).includes(game.level.name)
 
 /** @param {Game} game @param {{teaches: boolean}} options */
 export function panelView(game, { teaches }) {
   const { steps, problem, replay } = game.outcome
   const last = steps.length - 1
-  const caption = last > 0 && [h('b', {}, `${nameMove(steps, last)}. `), effectView(steps, last)]
+  const caption = last > 0 && [h('b', {}, `${tellMove(steps, last)}. `), effectView(steps, last)]
 
   return [
     h('section.card.goal', { id: 'goal', tabindex: -1 }, replay ? verdictView(game) : goalView(game)),
@@ -30,7 +35,7 @@ export function panelView(game, { teaches }) {
       replay ? replayView(game, replay) : messagesView(game),
       last > 0 && h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps)),
     ),
-    h('div.hints', { 'aria-live': 'polite' }, !replay && game.hints > 0 && hintView(game)),
+    h('div.hints', { 'aria-live': 'polite' }, replay ? eveningView(game) : game.showsHint && hintView(game)),
     controlsView(game),
   ]
 }
@@ -55,11 +60,14 @@ function verdictView({ level, outcome: { steps } }) {
   const moves = countMoves(steps)
   const shortest = level.solution.length
   const comparison = moves > shortest ? `It can be done in ${shortest}.` : 'We know no shorter way.'
+  const { violation } = lastBoard(steps)
 
   return [
     h('p.eyebrow', {}, 'Goal'),
     h('h2.good', {}, `✓ Solved in ${moves} moves`),
-    h('p.violation', {}, 'You broke ', lastBoard(steps).violation),
+    h('p.violation', {}, 'You broke ', violation),
+    violation?.startsWith('Leader Completeness') &&
+      h('p', {}, 'A leader makes the other logs match its own. So its next messages can erase that entry for good.'),
     h('p.soft', {}, comparison),
   ]
 }
@@ -68,18 +76,23 @@ function verdictView({ level, outcome: { steps } }) {
  * effectView has what a node did, and the reasons that its code gives.
  * @param {Step[]} steps
  * @param {number} i
+ * @param {Board} [other] as for tellEffect
  */
-function effectView(steps, i) {
+function effectView(steps, i, other) {
   const explaining = (steps[i].because ?? []).filter(({ text }) => !/^n\d n\d/.test(text)) // not a list of voters
   const reasons = explaining.map(({ text, section }) => (section ? `${text} (${section})` : text))
   const because = [...new Set(reasons)].join('; ')
-  return [tellEffect(steps, i), because && h('small.because', {}, `Its code says: ${because}.`)]
+  return [tellEffect(steps, i, other), because && h('small.because', {}, `Its code says: ${because}.`)]
 }
 
-/** @param {Game} game */
+/**
+ * messagesView puts what the last move has sent first, because a long list ends out of view. Old messages look like
+ * the others, because some puzzles are won with them.
+ * @param {Game} game
+ */
 function messagesView(game) {
-  const messages = messagesOf(lastBoard(game.shown))
-  const waiting = `${count(messages.length, 'message')} ${messages.length === 1 ? 'waits' : 'wait'} for you`
+  const messages = messagesOf(lastBoard(game.shown)).toReversed()
+  const waiting = messages.length === 1 ? '1 message waits for you' : `${messages.length} messages wait, newest first`
   return h(
     'section.card.messages',
     {},
@@ -123,12 +136,24 @@ function movesView(steps) {
 }
 
 /** @param {Game} game */
-function hintView({ level, hints, solution }) {
+function hintView(game) {
+  const { level, hints, solution } = game
   const text = level.hints[hints - 1]
   return [
+    h('button.button.close', { 'aria-label': 'Close the hint', onclick: () => (game.showsHint = false) }, '✕'),
     h('h2.eyebrow', {}, `Hint ${hints} of ${level.hints.length + 1}`, !text && ': a solution, from the start'),
     text ? h('p', {}, text) : movesView(solution),
   ]
+}
+
+/** @param {Game} game */
+function eveningView(game) {
+  if (!isOfEvening(game)) return undefined
+
+  const back = h('a.button', { href: '../common/course/evening.html#your-turn' }, '‹ Back to the evening')
+  const onward =
+    game.level.name === EVENING.first && h('a.button', { href: `${EVENING.last}.html` }, 'On to Figure 8 ›')
+  return [h('h2.eyebrow', {}, 'If you came from “Raft in one evening”'), h('div.actions', {}, back, onward)]
 }
 
 /** @param {Game} game @param {Replay} replay */
@@ -143,15 +168,15 @@ function replayView(game, replay) {
     button('Next ›', at < differs && show(at + 1)),
     button('Close', show(undefined)),
   ]
-  const caption = at ? [`${at}. ${nameMove(replay.steps, at)}. `, tellEffect(replay.steps, at)] : 'The start.'
+  const caption = at ? [`${at}. ${tellMove(replay.steps, at)}. `, tellEffect(replay.steps, at)] : 'The start.'
 
   return h(
     'section.card.replay',
     { 'data-survives': !replay.violation },
     h('h2.eyebrow', {}, 'Your moves on the correct code'),
-    h('p', {}, `The first difference is in step ${differs}: `, h('b', {}, `${nameMove(steps, differs)}.`)),
+    h('p', {}, `The first difference is in step ${differs}: `, h('b', {}, `${tellMove(steps, differs)}.`)),
     h('p', {}, h('b.bad', {}, '✗ With the bug, '), tellEffect(steps, differs)),
-    h('p', {}, h('b.good', {}, '✓ Without it, '), effectView(replay.steps, differs)),
+    h('p', {}, h('b.good', {}, '✓ Without it, '), effectView(replay.steps, differs, steps[differs].board)),
     h('p.soft', {}, replay.violation ?? 'So your moves break nothing there.'),
     h('div.actions', {}, stepping || button('Step through it', show(0))),
     at !== undefined && h('p', { 'aria-live': 'polite' }, caption),
@@ -161,13 +186,13 @@ function replayView(game, replay) {
 /** @param {Game} game */
 function controlsView(game) {
   const hasMoves = game.moves.length > 0
-  const hasHints = game.hints <= game.level.hints.length
+  const hasHints = !game.showsHint || game.hints <= game.level.hints.length
   const next = document.querySelector('[aria-label="Next puzzle"]')?.getAttribute('href')
 
-  const hintLabel = game.hints === 0 ? 'Hint' : hasHints ? 'Next hint' : 'Hide hint'
+  const onward = { href: next ?? 'index.html', class: classes({ filled: !isOfEvening(game) }) }
   const forward = game.outcome.replay
-    ? h('a.button.filled', { href: next ?? 'index.html' }, next ? 'Next puzzle ›' : 'All puzzles ›')
-    : button(hintLabel, () => (game.hints = hasHints ? game.hints + 1 : 0))
+    ? h('a.button', onward, next ? 'Next puzzle ›' : 'All puzzles ›')
+    : button(game.showsHint ? 'Next hint' : 'Hint', hasHints && (() => game.askForHint()))
 
   return h(
     'div.actions.controls',

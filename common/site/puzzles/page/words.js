@@ -30,6 +30,16 @@ export function nameMove(steps, i) {
 }
 
 /**
+ * tellMove is nameMove for a move that has been made, so that it doesn't read as an instruction.
+ * @param {Step[]} steps
+ * @param {number} i from 1
+ */
+export const tellMove = (steps, i) =>
+  nameMove(steps, i)
+    .replace(/^Deliver/, 'You delivered')
+    .replace(/^Drop/, 'You dropped')
+
+/**
  * contentOf returns a few words for a message. An entry has its own term, which may be older than the message's.
  * @param {Message} m
  */
@@ -71,8 +81,9 @@ export function detailOf(m) {
  * tellEffect returns what the node did in a step: "n3 moves to term 1 and votes for n1."
  * @param {Step[]} steps
  * @param {number} i from 1
+ * @param {Board} [other] the same step on another core, which may have committed more
  */
-export function tellEffect(steps, i) {
+export function tellEffect(steps, i, other = steps[i].board) {
   const { move, board } = steps[i]
   const before = memoryOf(steps[i - 1].board, move.node)
   const after = memoryOf(board, move.node)
@@ -84,7 +95,9 @@ export function tellEffect(steps, i) {
   if (verbOf(move) === 'restart') return `${move.node} is a follower, and knows only what’s on its disk.`
 
   const deeds = [...roleDeeds(before, after), ...logDeeds(before, after), ...new Set(sent.map(sendingDeed))]
-  if (deeds.length > 0) return `${move.node} ${new Intl.ListFormat('en').format(deeds)}.`
+  const [ours, theirs] = [after.commit_index, memoryOf(other, move.node).commit_index]
+  const omission = ours < theirs ? `, but doesn’t commit ${entries(ours + 1, theirs)}` : ''
+  if (deeds.length > 0) return `${move.node} ${new Intl.ListFormat('en').format(deeds)}${omission}.`
 
   if (verbOf(move) === 'change') return `${move.node} refuses.`
   const message = messagesOf(steps[i - 1].board).find(({ id }) => id === move.message)

@@ -94,14 +94,19 @@ function storyView(player, picture) {
 /** @param {Player} player */
 function helpView({ source, recording }) {
   const { features } = recording.cluster
+  const hasKeys = !matchMedia('(pointer: coarse)').matches
+  const click = hasKeys ? 'Click' : 'Tap'
   const tips = [
-    '← and → step, Space plays or pauses, Home and End jump. Drag across the lanes to go to any moment.',
-    source.run && 'L returns to the present. A command runs in the present, whatever moment you see.',
-    'Click a node or a message to see its fields. Escape closes them.',
+    `${click} a node or a message to see its fields.`,
     source.run &&
       features.includes('cluster') &&
-      'Click a link to break it, or draw a loop around nodes to cut them off.',
-    features.includes('log') && 'Click the leader to see its matchIndex and nextIndex for each follower.',
+      `${click} a link to break it, or draw a loop around nodes to cut them off.`,
+    features.includes('log') && `${click} the leader to see its matchIndex and nextIndex for each follower.`,
+    'Drag across the lanes at the bottom to go to any moment.',
+    hasKeys && '← and → step, Space plays or pauses, Home and End jump. Escape closes the fields.',
+    hasKeys && source.run && 'L returns to the present.',
+    source.run && 'A command runs in the present, whatever moment you see.',
+    features.includes('log') && 'The line under a log ends at the last entry that the node knows is committed.',
     'Messages are too fast to see, so the playback and the lanes stretch the moments in which something happens.',
     features.includes('log') && 'A colour is a term: a period with at most one leader (★). t2 means term 2.',
     features.includes('log') && 'Small dots are some of the heartbeats and repetitions. Stepping skips them.',

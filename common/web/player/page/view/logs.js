@@ -8,7 +8,7 @@ import { actorOf } from '../model/explain.js'
 import { byNumber, clamp, range } from '../model/lists.js'
 import { isDown, MAX_LOG } from '../model/node.js'
 import { heldBack } from '../model/quorum.js'
-import { abridged, columnsOf, fitting } from './columns.js'
+import { abridger, columnsOf, fitting } from './columns.js'
 import { classes, h } from './dom.js'
 import { conflictsOf, markedNodes, markingLeader, progressView } from './marks.js'
 import { signedName, spellRole, termClass, textWidth } from './parts.js'
@@ -48,6 +48,10 @@ function gridOf(player, picture, width) {
   const first = Math.max(1, last - MAX_LOG + 1)
   const column = (/** @type {number} */ index) => clamp(index, first - 1, last + 1) - first + 2
   const longest = [`${last}`, ...nodes.map(node => `t${node.last_term}`)].sort(byNumber).at(-1) ?? ''
+  const columns = columnsOf(width, { count: last - first + 1, longest, compact: player.compact })
+
+  const commands = nodes.flatMap(node => node.log.flatMap(({ index, text = '' }) => (index >= first ? text : [])))
+  const termWidth = Math.max(...nodes.map(node => textWidth(`t${node.last_term}`, 'bold 12px')))
 
   return {
     picture,
@@ -55,7 +59,8 @@ function gridOf(player, picture, width) {
     leader,
     first,
     last,
-    columns: columnsOf(width, { count: last - first + 1, longest, compact: player.compact }),
+    columns,
+    abridge: abridger(commands, columns.cell - termWidth - ENTRY_FRAME),
     held: leader ? heldBack(leader) : [],
     conflicts: conflictsOf(picture, leader),
     marked: markedNodes(player, picture),
@@ -71,7 +76,7 @@ function gridOf(player, picture, width) {
 export function gridView(player, picture, { width }) {
   const grid = gridOf(player, picture, width)
   const { first, last, leader, actor } = grid
-  const { name, cell, end, hasStore } = grid.columns
+  const { name, cell, end, hasCommit, hasStore } = grid.columns
   const focus = clamp(leader?.repairs[0]?.next ?? (actor ?? leader)?.last_index ?? last, first, last)
 
   const head = h(
@@ -81,7 +86,7 @@ export function gridView(player, picture, { width }) {
     range(first, last).map(index =>
       h('span.index', { style: grid.span(index), class: classes({ focus: index === focus }) }, index),
     ),
-    h('span.end', {}, h('span.commit', {}, 'commit'), hasStore && h('span.store', {}, 'store')),
+    h('span.end', {}, hasCommit && h('span.commit', {}, 'commit'), hasStore && h('span.store', {}, 'store')),
   )
 
   return h(
@@ -116,7 +121,7 @@ function rowView(player, grid, node) {
     h(
       'span.end',
       {},
-      h('b.commit', {}, isDown(node) ? '–' : node.commit_index),
+      columns.hasCommit && h('b.commit', {}, isDown(node) ? '–' : node.commit_index),
       columns.hasStore && storeView(node, picture.nodes),
     ),
   )
@@ -147,8 +152,7 @@ function entryView(grid, node, { index, term, text = '', config }) {
   const held = grid.held.some(entry => entry.index === index && entry.term === term)
   const differs = grid.conflicts.some(c => c.name === node.name && c.index === index)
 
-  const room = grid.columns.cell - textWidth(`t${term}`, 'bold 12px') - ENTRY_FRAME
-  const words = fitting(config ? [phaseOf(config)] : abridged(text), room)
+  const words = grid.abridge(config ? phaseOf(config) : text)
 
   const attributes = {
     class: `${termClass(term)} ${classes({ committed, retry, held, config })}`,
