@@ -39,7 +39,7 @@ export function explain({ turn, process, message, command, store, gap, rest }) {
   if (message) return explainMessage(message)
   if (store) return { headline: `${nameOf(store.node)} reports what it stores by now.`, output: describeStore(store) }
   if (command) return { cause: 'a command is done', headline: `> ${command.line}`, output: command.answer }
-  return { headline: 'Before the next step', effect: '→ steps, and Space plays. Click a node to see what it knows.' }
+  return { headline: 'Before the next step', effect: 'Next goes to it. Choose a node to see what it knows.' }
 }
 
 /**
