@@ -59,13 +59,18 @@ function close() {
   const isSeen = (/** @type {Element} */ element) => element.getBoundingClientRect().bottom > 0
   const firstSeen = [...document.querySelectorAll('.book-text > *')].find(isSeen) ?? block
 
-  terminal.stop()
-  keepInPlace(
-    () => firstSeen.getBoundingClientRect().top,
-    () => lab.remove(),
-  )
+  remove(firstSeen)
   const button = /** @type {HTMLElement} */ (block.querySelector('[data-do=run]'))
   button.focus({ preventScroll: true })
+}
+
+/** @param {Element} anchor stays where it is in the window */
+function remove(anchor) {
+  terminal.stop()
+  keepInPlace(
+    () => anchor.getBoundingClientRect().top,
+    () => lab.remove(),
+  )
 }
 
 /**
@@ -77,6 +82,11 @@ function keepInPlace(position, change) {
   const before = position()
   change()
   scrollBy(0, position() - before)
+}
+
+// An answer that is folded takes its experiment along.
+for (const summary of document.querySelectorAll('.book-text > details > summary')) {
+  summary.addEventListener('click', () => summary.parentElement?.contains(lab) && remove(summary))
 }
 
 for (const block of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-experiment]'))) {

@@ -107,8 +107,8 @@ func TestPlayground_FailureGetsWayToStartAgain(t *testing.T) {
 	p.typeLine("make run STAGE=0 BUG=unknown") // the program exits, as after a panic
 	p.startAgain("The cluster has ended: this lab has only these stages and bugs")
 
-	p.load(`const original = setTimeout
-		window.setTimeout = (callback, delay) => original(callback, worker.hangs ? 0 : delay)
+	p.load(`const original = setInterval
+		window.setInterval = (callback, delay) => original(callback, worker.hangs ? 0 : delay)
 		worker.terminate()
 		worker.hangs = true`)
 	p.click(".terminal input")
@@ -117,12 +117,16 @@ func TestPlayground_FailureGetsWayToStartAgain(t *testing.T) {
 }
 
 func TestPlayground_LongLineCanBeStopped(t *testing.T) {
-	p := openPlayground(t, "stage=5")
-	p.click(".terminal input")
+	p := openPlayground(t, "stage=0")
+	p.typeLine("make run STAGE=3")
+	p.typeLine("put kept 1")
 	p.press("sleep 1h\r")
 	p.wait(`document.querySelector('[data-do=stop]')?.checkVisibility({visibilityProperty: true})`)
 	p.click("[data-do=stop]")
 	p.startAgain("You have stopped it")
+
+	require.Contains(t, p.screen(), "make run STAGE=3")
+	require.Equal(t, "1", p.typeLine("get kept"))
 }
 
 func TestPlayground_DamagedDownloadGetsMessage(t *testing.T) {

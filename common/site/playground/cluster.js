@@ -16,8 +16,8 @@ import { loadProgram } from '../cores/load.js'
  * @property {(events: Event[]) => void} receive
  */
 
-/** A lab that works reports several times in each of its seconds. After this many milliseconds without, it hangs. */
-const SILENCE = 20_000
+/** A lab that works reports several times in each of its seconds. After this many real seconds without, it hangs. */
+const SILENCE = 20
 
 /** The playground's directory. This script is somewhere below the site's assets. */
 export const HOME = /** @type {HTMLScriptElement} */ (document.currentScript).src.replace(
@@ -35,7 +35,7 @@ export class Cluster {
   #stopped = new AbortController()
   /** Settles the promise of the latest start or run. @type {{resolve: () => void, reject: (why: Error) => void}} */
   #waiting = { resolve() {}, reject() {} }
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  /** @type {ReturnType<typeof setInterval> | undefined} */
   #watchdog
 
   /** @param {Listener} listener */
@@ -71,7 +71,7 @@ export class Cluster {
   stop(reason) {
     this.#stopped.abort(new Error(reason))
     this.#worker?.terminate()
-    clearTimeout(this.#watchdog)
+    clearInterval(this.#watchdog)
     this.#waiting.reject(this.#stopped.signal.reason)
   }
 
@@ -85,9 +85,14 @@ export class Cluster {
     })
   }
 
+  /** #watch counts the seconds one by one, because a browser may freeze the whole page for many. */
   #watch() {
-    clearTimeout(this.#watchdog)
-    this.#watchdog = setTimeout(() => this.stop('The cluster hangs, so it has been stopped.'), SILENCE)
+    let seconds = 0
+    clearInterval(this.#watchdog)
+    this.#watchdog = setInterval(() => {
+      seconds++
+      if (seconds === SILENCE) this.stop('The cluster hangs, so it has been stopped.')
+    }, 1000)
   }
 
   /** @param {Report} report */
@@ -100,7 +105,7 @@ export class Cluster {
     if (events) this.#listener.receive(JSON.parse(events))
     if (ended !== undefined) this.stop(`The cluster has ended: ${ended.trim().split('\n')[0]}`)
     if (ready) {
-      clearTimeout(this.#watchdog)
+      clearInterval(this.#watchdog)
       this.#waiting.resolve()
     }
   }

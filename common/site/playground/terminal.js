@@ -18,6 +18,8 @@ import { terminalView } from './view.js'
 /** The screen keeps this many commands, and of each one this many pieces of output. */
 const SCROLLBACK = 200
 
+const LAST_STAGE = 'make run STAGE=7'
+
 export class Terminal {
   element = document.createElement('div')
   /** Has the player. The page gives it a place and a size. */
@@ -87,7 +89,10 @@ export class Terminal {
 
   /** all runs all lines that are pending. */
   all() {
-    this.pending.forEach(() => this.next())
+    const { pending } = this
+    this.#enqueue(async () => {
+      while (pending.length > 0) await this.#show(pending.shift() ?? '')
+    })
   }
 
   /** @param {string} line */
@@ -101,8 +106,11 @@ export class Terminal {
     this.next()
   }
 
-  /** stop ends the cluster, whatever it's doing. */
+  /** stop ends the cluster, whatever it's doing. To start again means to repeat the lines that have worked. */
   stop(failure = '') {
+    if (this.typed.length > 0)
+      this.#experiment = { lines: [...this.typed, ...this.pending], plain: this.player.isPlain }
+
     this.#tasks.clear()
     this.#cluster?.stop(failure)
     this.#cluster = undefined
@@ -147,6 +155,7 @@ export class Terminal {
 
   /** @param {string} line */
   async #show(line) {
+    if (line === 'make run') line = LAST_STAGE
     this.entries = [...this.entries.slice(1 - SCROLLBACK), { line, output: [] }]
     this.draw()
 

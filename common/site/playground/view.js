@@ -7,6 +7,8 @@ import { fromPaste, labOf } from './lines.js'
 /** As in the player's tokens.css. */
 const COLOURS = 8
 
+const SHOWN_PENDING = 50
+
 /** @param {Terminal} terminal */
 export function terminalView(terminal) {
   const { entries, pending, progress, failure } = terminal
@@ -21,7 +23,7 @@ export function terminalView(terminal) {
         progress && h('p.soft', {}, `${progress} …`),
         failure && h('p.bad', { role: 'alert' }, failure),
       ),
-      h('div.pending', {}, [pending.map(commandView)]),
+      h('div.pending', {}, [pending.slice(0, SHOWN_PENDING).map(commandView)]),
     ),
     h('div.actions', {}, actionsView(terminal), terminal.isBusy && stopView(terminal)),
   ]
