@@ -231,6 +231,7 @@ export class Terminal {
 
     if (hadFocus && !element.contains(document.activeElement)) this.focus() // the button was replaced
     this.#scroll()
+    if (hadFocus && this.isBusy) element.lastElementChild?.scrollIntoView({ block: 'nearest' }) // the screen has grown
     this.#onChange()
   }
 
@@ -241,10 +242,14 @@ export class Terminal {
     control?.focus({ preventScroll: true })
   }
 
-  /** #scroll shows the end of the latest answer. */
+  /** #scroll shows the end of the latest answer. If that's complete and too long, it shows the beginning. */
   #scroll() {
     const screen = /** @type {HTMLElement} */ (this.element.querySelector('.screen'))
     const past = /** @type {HTMLElement} */ (screen.firstElementChild)
-    screen.scrollTo(0, past.offsetHeight - screen.clientHeight)
+    const latest = /** @type {HTMLElement | undefined} */ ([...past.querySelectorAll('.exchange')].at(-1))
+
+    const end = past.offsetHeight - screen.clientHeight
+    const beginning = latest && !this.isBusy && !this.failure ? latest.offsetTop - past.offsetTop : end
+    screen.scrollTo(0, Math.min(beginning, end))
   }
 }

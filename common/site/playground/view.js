@@ -39,12 +39,12 @@ function entryView({ line, output }) {
 }
 
 /**
- * outputView keeps the lines of a table whole, and gives each term in the table of logs its colour.
+ * outputView keeps the lines of a table whole, and gives each term in the table of logs its colour. Other lines wrap.
  * @param {string} text
  */
 export function outputView(text) {
   const [, table, rest] = text.match(/^((?:index|node) {2}.*\n(?:n\d+ .*\n)+)([^]*)$/) ?? []
-  if (!table) return /\S {3}/.test(text) ? h('span.table', {}, text) : text
+  if (!table) return text.split(/^/m).map(line => h('span.line', {}, line))
   return [h('span.table', {}, table.startsWith('index') ? table.split(/^/m).map(logView) : table), rest]
 }
 

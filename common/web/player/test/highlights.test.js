@@ -34,6 +34,25 @@ test('the highlights are those of the latest command that has any', () => {
   assert.equal(later.highlights.all.length, 1)
 })
 
+test('a fault or a death ends the highlights of an earlier command', () => {
+  const afterCut = record(...lostElection, command('cut n1 n2'), { faults: [] }).highlights
+  assert.deepEqual([afterCut.line, afterCut.all], ['cut n1 n2', []])
+
+  const afterKill = record(...lostElection, command('kill n2'), { process: { node: 'n2', state: 'dead' } }).highlights
+  assert.deepEqual(
+    afterKill.all.map(({ deed }) => deed),
+    ['dies'],
+  )
+})
+
+test('a client that retries is shown only a few times', () => {
+  const retries = Array.from({ length: 50 }, (_, i) => ({
+    message: { from: 'client', to: 'n1', kind: 'Request', text: 'put x 1', key: String(i), sent: 0 },
+  }))
+  const { frames } = record(step('n1'), command('put x 1'), ...retries).timeline
+  assert.equal(frames.filter(frame => frame.isStop && frame.act.message).length, 3)
+})
+
 test('the first rejection stays long enough to be read, and the next one doesn’t', () => {
   const { frames } = record(...lostElection).timeline
   const [first, second] = frames.filter(frame => frame.act.turn?.step.send).map(frame => frame.hold)

@@ -39,28 +39,31 @@ export function surpriseOf(turn) {
 export const milestoneOf = turn => [...roles(turn), ...commitsAsLeader(turn)][0]
 
 /**
- * repairOf returns the deed with which a follower gets entries.
+ * appendOf returns the deed with which a node's log grows.
  * @param {Turn} turn
  * @returns {string | undefined}
  */
-export const repairOf = turn => (turn.after.role === 'follower' ? [...log(turn)][0] : undefined)
+export const appendOf = turn => [...log(turn)][0]
 
 /**
  * plainDeedOf is for a reader who doesn't know of terms and logs yet.
  * @param {Turn} turn
  */
-export function plainDeedOf(turn) {
-  const { step, before, after } = turn
-  const leads = after.role === 'leader'
+export function plainDeedOf({ step, before, after }) {
   const vote = step.send?.find(m => m.kind === 'RequestVoteReply')
+  const grows = after.last_index > before.last_index
 
-  if (leads && before.role !== 'leader') return 'has enough votes, and is the new leader'
-  if (after.role === 'candidate' && after.term > before.term) return 'misses the leader, and asks for votes'
+  if (after.role === 'leader') {
+    if (before.role !== 'leader') return 'has enough votes, and is the new leader'
+    if (grows) return 'sends the write to its followers'
+    if (after.reads.count > before.reads.count) return 'makes sure that it still leads'
+    return 'collects the replies'
+  }
+  if (isCampaigning(after))
+    return after.term > before.term ? 'hears from no leader, and asks for votes' : 'counts votes'
   if (vote) return verdictOf(vote)
-  if (after.last_index > before.last_index) return leads ? 'sends the write to its followers' : 'saves it, and replies'
-  if (after.applied_index > before.applied_index) return 'knows that most nodes have it, and updates its store'
-  if (after.reads.count > before.reads.count) return 'makes sure that it still leads'
-  return leads || isCampaigning(after) ? 'gets a reply' : 'hears from the leader'
+  if (after.leader !== before.leader) return 'hears from the new leader'
+  return grows ? 'saves the write, and replies' : 'catches up with the leader'
 }
 
 /** @param {Turn} turn */

@@ -48,8 +48,11 @@ export function explain({ turn, process, message, command, store, gap, rest }) {
  * @returns {Explanation}
  */
 export function explainPlainly(act) {
-  if (act.turn) return { headline: `${act.turn.after.name} ${plainDeedOf(act.turn)}.` }
-  return { ...explain(act), cause: undefined }
+  if (!act.turn) return { ...explain(act), cause: undefined }
+
+  // Without their names, the followers' steps are one sentence, which stays long enough to be read.
+  const { name, role } = act.turn.after
+  return { headline: `${role === 'follower' ? 'A follower' : name} ${plainDeedOf(act.turn)}.` }
 }
 
 /** @param {Turn} turn */

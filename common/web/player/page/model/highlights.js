@@ -1,50 +1,64 @@
 // The few steps that tell what a command has caused.
 /** @import { Turn } from './timeline.js' */
-import { milestoneOf, repairOf, surpriseOf } from './deeds.js'
+import { appendOf, milestoneOf, plainDeedOf, surpriseOf } from './deeds.js'
 
-/** @typedef {{deed: string, nodes: string[], shown: number}} Highlight shown is when the first of the nodes does it */
+/**
+ * @typedef {object} Highlight
+ * @property {string} deed
+ * @property {string} [plain] the same without terms and logs, if it's worth telling
+ * @property {string[]} nodes that have done it
+ * @property {number} shown when the first of them does it
+ */
 
 const MAX_HIGHLIGHTS = 12
 
 export class Highlights {
-  /** The latest command that has any. */
+  /** The latest command that has changed something. */
   line = ''
   /** @type {Highlight[]} */
   all = []
 
-  #running = ''
-  #hasBegun = false
+  /** The latest command, until it changes something. @type {string | undefined} */
+  #next
 
   /** @param {string} line */
   begin(line) {
-    this.#running = line
-    this.#hasBegun = false
+    this.#next = line
+  }
+
+  /** noteChange forgets what an earlier command has caused. */
+  noteChange() {
+    if (this.#next === undefined) return
+    this.line = this.#next
+    this.all = []
+    this.#next = undefined
   }
 
   /**
-   * isSurprise reports whether a step is the first of its kind since the command, and needs time to be read.
+   * weigh says what a step is, if it's the first of its kind since the command.
    * @param {Turn} turn
    */
-  isSurprise(turn) {
-    const deed = surpriseOf(turn)
-    return deed !== undefined && !(this.#hasBegun && this.all.some(highlight => highlight.deed === deed))
+  weigh(turn) {
+    const surprise = surpriseOf(turn)
+    const deed = surprise ?? milestoneOf(turn)
+    const isRepeated = this.#next === undefined && this.all.some(highlight => highlight.deed === deed)
+    if (!deed || isRepeated) return undefined
+    return surprise ? 'surprise' : 'milestone'
   }
 
   /** @param {Turn} turn @param {number} shown */
-  add(turn, shown) {
-    const { name } = turn.after
-    const isListed = this.#hasBegun && this.all.some(highlight => highlight.nodes.includes(name))
-    const deed = surpriseOf(turn) ?? milestoneOf(turn) ?? (isListed ? repairOf(turn) : undefined)
-    if (!deed) return
+  addTurn(turn, shown) {
+    const { before, after } = turn
+    const deed = surpriseOf(turn) ?? milestoneOf(turn) ?? appendOf(turn)
+    const plain = before.role === after.role ? undefined : plainDeedOf(turn)
+    if (deed) this.add(after.name, { deed, plain, shown })
+  }
 
-    if (!this.#hasBegun) {
-      this.line = this.#running
-      this.all = []
-      this.#hasBegun = true
-    }
-
-    const same = this.all.find(highlight => highlight.deed === deed)
+  /** @param {string} name @param {Omit<Highlight, 'nodes'>} highlight */
+  add(name, highlight) {
+    this.noteChange()
+    const same = this.all.find(({ deed }) => deed === highlight.deed)
     if (same) same.nodes = [...new Set([...same.nodes, name])]
-    else if (this.all.length < MAX_HIGHLIGHTS) this.all.push({ deed, nodes: [name], shown })
+    else if (this.all.length < MAX_HIGHLIGHTS) this.all.push({ ...highlight, nodes: [name] })
   }
 }

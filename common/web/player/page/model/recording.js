@@ -1,12 +1,12 @@
 // Turns events into frames and flights, and gives the picture at any time. Of a long run, it keeps the end.
-/** @import { Cluster, Command, Delivery, Event, Message, Process, Step, Store, Timer } from './events.js' */
+/** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
 import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
 import { Highlights } from './highlights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
-import { isHeartbeat, isReply } from './messages.js'
+import { isHeartbeat, isReply, labelOf } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
@@ -16,11 +16,16 @@ import { Timers } from './timers.js'
 
 /** @typedef {ReturnType<Recording['picture']>} Picture */
 
-// How long the playback takes at least: for a step, a change of role, a surprise, and a timer that runs out.
+// How long the playback takes at least: for a step, a change of a role or a process, and a timer that runs out.
 const STEP = 100
 const CHANGE = 500
-const SURPRISE = 2500
 const TIMEOUT = 2500
+
+/** The first step of its kind since a command takes this long, so that its sentence can be read. */
+const READING = { milestone: 1200, surprise: 2500 }
+
+/** Of a client's messages with the same words since a command, this many are worth a look. The rest are retries. */
+const MAX_REPEATS = 3
 
 /** A message of which we hear no more disappears after this time. */
 const PATIENCE = 3000
@@ -41,6 +46,8 @@ export class Recording {
   #timers = new Timers()
   #routine = new Routine()
   #isRegistering = false
+  /** How often a client's message has had these words since the latest command. @type {Map<string, number>} */
+  #clientWords = new Map()
   /** One for each cluster ID. @type {Map<string, Checker>} */
   #checkers = new Map()
   /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
@@ -58,7 +65,7 @@ export class Recording {
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
     if (caption) this.#addCaption(caption)
-    if (faults) this.latestCause = this.timeline.add({ faults }).shown
+    if (faults) this.#addFaults(faults)
   }
 
   /**
@@ -142,12 +149,19 @@ export class Recording {
   #addCommand(command) {
     if (!command.done) {
       this.#routine.reset()
+      this.#clientWords.clear()
       this.highlights.begin(command.line)
     }
 
     const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
     pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
     if (!command.done) this.latestCause = shown
+  }
+
+  /** @param {Fault[]} faults */
+  #addFaults(faults) {
+    this.latestCause = this.timeline.add({ faults }).shown
+    this.highlights.noteChange()
   }
 
   /** @param {Process} process */
@@ -162,6 +176,9 @@ export class Recording {
     this.#timers.follow(after, this.timeline.now)
     const { shown } = this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
     if (process.state !== 'gone') this.latestCause = shown // a node goes only at the end of its removal
+
+    const deed = { running: 'runs', paused: 'is paused', dead: 'dies', gone: 'is gone' }[process.state]
+    if (before) this.highlights.add(after.name, { deed, plain: deed, shown })
   }
 
   /** @param {Store} store */
@@ -203,9 +220,10 @@ export class Recording {
     const arriving = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
     const earliest = Math.max(this.#timeoutShown(turn), ...arriving.map(flight => flight.start + FLIGHT))
     const usual = before.role === after.role ? STEP : CHANGE
-    const hold = this.highlights.isSurprise(turn) ? SURPRISE : usual
+    const weight = this.highlights.weigh(turn)
+    const hold = weight ? READING[weight] : usual
     const { shown } = this.timeline.add({ ...changes, act: { turn }, hold }, earliest)
-    this.highlights.add(turn, shown)
+    this.highlights.addTurn(turn, shown)
 
     for (const flight of arriving) this.flights.land(flight, shown)
     this.#send(turn, shown)
@@ -254,6 +272,16 @@ export class Recording {
   }
 
   /** @param {Delivery} message */
+  #countRepeats(message) {
+    if (message.from !== 'client' && message.to !== 'client') return 0
+
+    const words = labelOf(message)
+    const count = (this.#clientWords.get(words) ?? 0) + 1
+    this.#clientWords.set(words, count)
+    return count
+  }
+
+  /** @param {Delivery} message */
   #addMessage(message) {
     const earlier = this.flights.find(message)
     if (earlier?.arrived) this.flights.land(earlier, earlier.end) // this is a repetition
@@ -266,7 +294,7 @@ export class Recording {
     }
 
     const stepsTellOfIt = [message.from, message.to].every(id => id !== 'client') && this.#node(message.from)?.traced
-    const isBackground = message.quiet || stepsTellOfIt
+    const isBackground = message.quiet || stepsTellOfIt || this.#countRepeats(message) > MAX_REPEATS
     if (!flight && isBackground) {
       Object.assign(remember(this.#background, linkOf(message), { sent: 0 }), message)
       this.flights.beat(message, this.timeline.end)

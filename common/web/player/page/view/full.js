@@ -33,7 +33,7 @@ export function fullView(player, picture) {
         {},
         inspectorView(player, picture) ??
           transcriptView(player, picture) ??
-          highlightsView(player) ??
+          highlightsView(player, picture) ??
           stepView(player, picture),
         h('div.data', {}, data, noteView(picture.nodes)),
       ),

@@ -4,6 +4,7 @@
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { explain, explainPlainly } from '../model/explain.js'
+import { isDown } from '../model/node.js'
 import { names } from '../model/words.js'
 import { classes, h } from './dom.js'
 
@@ -32,25 +33,33 @@ export function stepView({ playback, isPlain }, { act }) {
 /**
  * highlightsView takes the place of the step while time stands still. Each line leads back to its step.
  * @param {Player} player
+ * @param {Picture} picture
  */
-export function highlightsView({ playback, recording, isPlain }) {
+export function highlightsView({ playback, recording, isPlain }, { nodes }) {
   const { line, all } = recording.highlights
-  if (!playback.isAtRest || !line || isPlain) return undefined
+  const told = all.filter(highlight => highlight.plain || !isPlain)
+  if (!playback.isAtRest || !line || told.length === 0) return undefined
 
   /** @param {Highlight} highlight */
-  const lineView = ({ deed, nodes: [first, ...others], shown }) =>
+  const lineView = ({ deed, plain, nodes: [first, ...others], shown }) =>
     h(
       'li',
       {},
-      h('button', { title: 'Show this step', onclick: () => playback.pause(shown) }, `${first} ${deed}`),
+      h(
+        'button',
+        { title: 'Show this step', onclick: () => playback.pause(shown) },
+        `${first} ${isPlain ? plain : deed}`,
+      ),
       others.length > 0 && h('span.soft', {}, ` (${names(others)} too)`),
     )
 
+  const waiting = nodes.filter(node => node.role === 'leader' && !isDown(node) && node.commit_index < node.last_index)
   return h(
     'section.step.highlights.card',
     { 'aria-label': 'What has happened', tabindex: 0 },
-    h('p.cause', {}, h('span.eyebrow', {}, 'Time stands still'), `After ${line}:`),
-    h('ol', {}, all.map(lineView)),
+    h('p.soft', {}, 'After ', h('b', {}, line), '. Time stands still now.'),
+    h('ol', {}, told.map(lineView)),
+    waiting.map(node => h('p', {}, `${node.name} hasn’t committed entry ${node.last_index}.`)),
   )
 }
 
