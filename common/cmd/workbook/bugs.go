@@ -42,20 +42,6 @@ func (c bugCommand) list(out io.Writer, w stages.Workbook) error {
 	return bugs.List(out, selected)
 }
 
-type runCommand struct {
-	bugStage
-	Bug   string   `required:"" placeholder:"NAME" help:"The bug."`
-	Flags []string `arg:"" optional:"" help:"Flags for the lab, after --."`
-}
-
-func (c runCommand) Run(ctx context.Context, w stages.Workbook) error {
-	experiment, err := mutate.Choose(w, c.Bug, c.Stage)
-	if err != nil {
-		return err
-	}
-	return experiment.Run(ctx, c.Flags...)
-}
-
 type testCommand struct {
 	bugStage
 	Bug string `required:"" placeholder:"NAME" help:"The bug."`

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"strconv"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/explore"
 	"raftworkbook/common/internal/learn"
-	"raftworkbook/common/internal/matrix"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
@@ -81,31 +79,11 @@ func (c exercisesCommand) Run(ctx context.Context, out io.Writer, w stages.Workb
 }
 
 type mistakesCommand struct {
-	Name string `help:"Only this mistake or bug, with the verdict that a reader gets."`
+	Name string `arg:"" optional:"" help:"Only this mistake or bug, with the verdict that a reader gets."`
 }
 
 func (c mistakesCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
 	return exercise.CheckMistakes(ctx, out, w, c.Name)
-}
-
-type matrixCommand struct {
-	Stage  string `xor:"stage" placeholder:"N" help:"Only this stage."`
-	Bin    string `xor:"bin" placeholder:"PROGRAM" help:"Run this program as the nodes, instead of the stage's own."`
-	Engine string `xor:"stage,bin" placeholder:"PROGRAM" help:"Run this build of common/engine as stage 5's nodes."`
-	Real   bool   `help:"Play on processes, and not in memory."`
-	Times  int    `placeholder:"N" help:"Play each scene this often."`
-}
-
-func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	if c.Engine != "" {
-		c.Stage = strconv.Itoa(stages.EngineStage)
-	}
-	selected, err := w.Select(c.Stage)
-	if err != nil {
-		return err
-	}
-	o := matrix.Options{Stages: selected, Bin: c.Bin, Engine: c.Engine, Real: c.Real, Times: c.Times}
-	return matrix.Run(ctx, out, w, o)
 }
 
 type modelcheckCommand struct {

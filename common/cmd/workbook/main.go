@@ -25,16 +25,18 @@ type commandLine struct {
 	Check checkCommand `cmd:"" help:"Check the imports, and all that quotes or names the code."`
 
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
-	Run        runCommand        `cmd:"" help:"Start a stage's lab with a bug."`
 	Test       testCommand       `cmd:"" help:"Run all tests of a stage with a bug."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
 	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder."`
 	Exercises  exercisesCommand  `cmd:"" help:"Check that each exercise fails when empty, and that its solutions pass."`
 	Mistakes   mistakesCommand   `cmd:"" help:"Check that the project's steps catch typical mistakes."`
-	Matrix     matrixCommand     `cmd:"" help:"Play each scene in each stage."`
 	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`
 	Book       bookCommand       `cmd:"" help:"Check the code, commands, links and names in the chapters."`
+
+	Run         runCommand         `cmd:"" help:"Start a cluster, with a prompt and a live page."`
+	Matrix      matrixCommand      `cmd:"" help:"Play each scene in each stage."`
+	Conformance conformanceCommand `cmd:"" help:"Test the client protocol."`
 }
 
 func main() {

@@ -90,12 +90,12 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 func (o Options) ends(w stages.Workbook) (from, to stages.Stage, err error) {
 	if o.Stage != "" {
 		if o.From != "" || o.To != "" {
-			return from, to, errors.New("give either STAGE, or FROM and TO")
+			return from, to, errors.New("choose either one stage, or the two to compare")
 		}
 		return stepTo(w, o.Stage)
 	}
 	if o.From == "" || o.To == "" {
-		return from, to, errors.New("say which step, as in STAGE=5 or FROM=4 TO=5")
+		return from, to, errors.New("say which step, as in STAGE=5 or FROM=4 TO=5 (without make: --stage 5)")
 	}
 
 	from, err = w.Stage(o.From)
@@ -107,7 +107,7 @@ func (o Options) ends(w stages.Workbook) (from, to stages.Stage, err error) {
 		return from, to, err
 	}
 	if from.Number >= to.Number {
-		return from, to, errors.New("FROM must be an earlier stage than TO, as in FROM=4 TO=5")
+		return from, to, errors.New("a diff goes from an earlier stage to a later one")
 	}
 	return from, to, nil
 }

@@ -21,7 +21,7 @@ const gradeRecording = ".watch/grade.html"
 func (p Project) Grade(ctx context.Context, out io.Writer, dir string) error {
 	c, err := ReadCore(dir)
 	if errors.Is(err, os.ErrNotExist) && c.Dir == "" {
-		return fmt.Errorf("there is no folder %s; choose one with DIR=, or begin with: make learn EX=raft",
+		return fmt.Errorf("there is no folder %s; choose another, or begin with: make learn EX=raft",
 			strings.TrimPrefix(dir, root(p.Stage)+"/"))
 	}
 	if err != nil {

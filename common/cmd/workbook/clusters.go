@@ -1,0 +1,137 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"raftworkbook/common/internal/matrix"
+	"raftworkbook/common/internal/mutate"
+	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/lab/grammar"
+)
+
+// The commands here run a stage's own nodes, a reader's program, or an engine. The lab can't start etcd, so only the
+// conformance suite has that engine. Nor can it cut hashicorp-raft's links, which the matrix needs.
+
+type runCommand struct {
+	Stage  string   `xor:"stage" placeholder:"N" help:"The stage; by default, the last, or the first that has the bug."`
+	Bug    string   `xor:"nodes" placeholder:"NAME" help:"Put this bug into the stage."`
+	Bin    string   `xor:"nodes" placeholder:"PROGRAM" help:"Run this program as the nodes."`
+	Engine *string  `xor:"stage,nodes" enum:"etcd-raft,hashicorp-raft" help:"Run this engine as the nodes: ${enum}."`
+	Port   string   `placeholder:"N" help:"The port of the page."`
+	Flags  []string `arg:"" optional:"" help:"More flags for the lab, after --."`
+}
+
+func (c runCommand) Run(ctx context.Context, w stages.Workbook) (err error) {
+	if c.Port != "" {
+		c.Flags = append(c.Flags, "--port="+c.Port)
+	}
+	if c.Bug != "" {
+		experiment, err := mutate.Choose(w, c.Bug, c.Stage)
+		if err != nil {
+			return err
+		}
+		return experiment.Run(ctx, c.Flags...)
+	}
+
+	if c.Engine != nil {
+		c.Stage = strconv.Itoa(stages.EngineStage)
+		c.Flags = append(c.Flags, "--flags=--engine="+*c.Engine)
+		c.Bin, err = buildEngine(ctx, w)
+		if err != nil {
+			return err
+		}
+	}
+	s, err := w.Stage(cmp.Or(c.Stage, strconv.Itoa(w.Last().Number)))
+	if err != nil {
+		return err
+	}
+	return toolchain.Go{Dir: s.Dir}.Interact(ctx, append([]string{"lab", "--bin=" + c.Bin}, c.Flags...)...)
+}
+
+type matrixCommand struct {
+	Stage  string  `xor:"stage" placeholder:"N" help:"Only this stage."`
+	Bin    string  `xor:"nodes" placeholder:"PROGRAM" help:"Run this program as the nodes."`
+	Engine *string `xor:"stage,nodes" enum:"etcd-raft" help:"Run this engine as the nodes: ${enum}."`
+	Real   bool    `help:"Play on processes, and not in memory."`
+	Times  int     `placeholder:"N" help:"Play each scene this often."`
+}
+
+func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) (err error) {
+	o := matrix.Options{Bin: c.Bin, Real: c.Real, Times: c.Times}
+	if c.Engine != nil {
+		c.Stage = strconv.Itoa(stages.EngineStage)
+		o.Engine, err = buildEngine(ctx, w)
+		if err != nil {
+			return err
+		}
+	}
+
+	o.Stages, err = w.Select(c.Stage)
+	if err != nil {
+		return err
+	}
+	return matrix.Run(ctx, out, w, o)
+}
+
+type conformanceCommand struct {
+	Stage  string  `xor:"stage" placeholder:"N" help:"Only this stage."`
+	Bin    string  `xor:"nodes" placeholder:"PROGRAM" help:"Run this program as the nodes."`
+	Engine *string `xor:"stage,nodes" enum:"etcd-raft,hashicorp-raft,etcd" help:"Test this engine: ${enum}."`
+}
+
+func (c conformanceCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
+	suite, err := c.suite(w)
+	if err != nil {
+		return err
+	}
+
+	temp, err := stages.TempDir()
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp) // it stays if a failed test has left a drawing there
+
+	// The tests mostly wait for clusters, so more of them can run at once than there are CPUs.
+	args := append([]string{"-v", "-count=1", "-parallel=4"}, suite...)
+	err = toolchain.Go{Dir: engineDir(w), Env: []string{"TMPDIR=" + temp}}.Run(ctx, out, os.Stderr, "test", args...)
+	if ctx.Err() != nil {
+		os.RemoveAll(temp) // interrupted tests don't clean up
+	}
+	return err
+}
+
+// suite returns the arguments of "go test" that choose the tests.
+func (c conformanceCommand) suite(w stages.Workbook) ([]string, error) {
+	if c.Engine != nil {
+		return []string{"-run", toolchain.Exactly([]string{"TestConformance/" + *c.Engine}), "."}, nil
+	}
+	if c.Bin != "" && c.Stage == "" {
+		return nil, errors.New("choose a stage too, which says what your node promises")
+	}
+
+	selected, err := w.Select(c.Stage)
+	if err != nil {
+		return nil, err
+	}
+	if selected[len(selected)-1].Number < grammar.FirstSession {
+		return nil, fmt.Errorf("the suite needs sessions, which begin in stage %d", grammar.FirstSession)
+	}
+	return []string{"./conformance", "-args", "--stage=" + c.Stage, "--bin=" + c.Bin}, nil
+}
+
+// buildEngine builds what "make engine" does, and returns its path. It stays there, because linking it takes long.
+func buildEngine(ctx context.Context, w stages.Workbook) (string, error) {
+	dir := filepath.Join(w.Root, ".tools") + string(filepath.Separator)
+	_, err := toolchain.Go{Dir: engineDir(w)}.Output(ctx, "build", "-o", dir, ".")
+	return dir + "engine", err
+}
+
+func engineDir(w stages.Workbook) string { return filepath.Join(w.Root, "common", "engine") }
