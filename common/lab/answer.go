@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/neterr"
 	"raftworkbook/common/node/trace"
 )
 
@@ -101,7 +101,7 @@ func (l *Lab) explain(err error) string {
 	}
 
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case neterr.IsRefused(err):
 		return prefix + "connection refused"
 	case errors.Is(err, context.Canceled):
 		return prefix + "interrupted"

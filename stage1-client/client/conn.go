@@ -10,9 +10,9 @@ import (
 	"net"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
+	"raftworkbook/common/node/neterr"
 	"raftworkbook/stage1-client/api"
 )
 
@@ -292,8 +292,7 @@ func describe(err error) string {
 		return "timed out"
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.EPIPE), errors.Is(err, syscall.ECONNRESET): // a read or a write may notice it first
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), neterr.IsReset(err):
 		return "the server closed the connection"
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "the server stopped responding"

@@ -71,7 +71,7 @@ type Result struct {
 	// Violation is "" if every property held. Path leads to it.
 	Violation string
 	Path      []trace.Event
-	// Seconds is the CPU time that it took. Only [Serve] sets it.
+	// Seconds is the time that it took. Only [Serve] sets it.
 	Seconds float64
 }
 

@@ -1,12 +1,9 @@
-//go:build unix
-
 package modelcheck
 
 import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"syscall"
 	"time"
 
 	"raftworkbook/common/check/core"
@@ -27,14 +24,8 @@ func Serve(a core.Algorithm) error {
 		return fmt.Errorf("the bound InFlight is %d; it must be from 1 to %d", b.InFlight, maxInFlight)
 	}
 
+	began := time.Now()
 	result := Explore(a, b)
-	result.Seconds = cpuTime().Seconds()
+	result.Seconds = time.Since(began).Seconds()
 	return json.NewEncoder(os.Stdout).Encode(result)
-}
-
-// cpuTime is how long this process has computed.
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for other arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -37,7 +37,7 @@ func (r *run) build(ctx context.Context, name, source string, stage int) (server
 		return server{}, err
 	}
 
-	cluster := lab.Options{Stage: stage, Bin: filepath.Join(dir, "node"), Nodes: 1, Direct: true}
+	cluster := lab.Options{Stage: stage, Bin: toolchain.ProgramFile(dir, "node"), Nodes: 1, Direct: true}
 	if stage >= grammar.FirstCluster {
 		cluster.Nodes = clusterSize
 	}

@@ -54,7 +54,7 @@ func openTerminal(dir, command string) (*terminal, error) {
 func openProgram(dir string, words []string) (*terminal, error) {
 	process := toolchain.Command(context.Background(), dir, words[0], words[1:]...)
 	process.Env = append(process.Env, "GOFLAGS=-trimpath") // so that all copies of the workbook share one build cache
-	process.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	ownGroup(process)
 
 	keyboard, err := process.StdinPipe()
 	if err != nil {
@@ -141,15 +141,14 @@ func (t *terminal) close() {
 	if t == nil {
 		return
 	}
-	group := -t.process.Process.Pid
 
 	t.keyboard.Close()
-	syscall.Kill(group, syscall.SIGINT)
+	signalGroup(t.process, syscall.SIGINT)
 
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	t.readUntil(ctx, func([]string) bool { return false })
 
-	syscall.Kill(group, syscall.SIGKILL)
+	signalGroup(t.process, syscall.SIGKILL)
 	t.process.Wait()
 }

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"golang.org/x/term"
+	"raftworkbook/common/lab/prompt"
 )
 
 // A printer collects the text of "make diff". Changes have the unified format.
@@ -173,11 +173,7 @@ func lineRange(above, length int) string {
 }
 
 func isTerminal(out io.Writer) bool {
-	file, ok := out.(*os.File)
-	if !ok || os.Getenv("TERM") == "dumb" {
-		return false
-	}
-	return term.IsTerminal(int(file.Fd()))
+	return os.Getenv("TERM") != "dumb" && prompt.IsScreen(out)
 }
 
 func hasColor(out io.Writer) bool {
@@ -190,7 +186,8 @@ func page(out io.Writer, text string) error {
 	if _, err := exec.LookPath("less"); err == nil && program == "" {
 		program = "less"
 	}
-	if program == "" || !isTerminal(out) {
+	_, noShell := exec.LookPath("sh") // as on Windows
+	if program == "" || noShell != nil || !isTerminal(out) {
 		_, err := io.WriteString(out, text)
 		return err
 	}

@@ -53,7 +53,7 @@ func (b *Build) add(a Attempt) error {
 
 	for name, src := range a.Files {
 		name = filepath.Join(root(a.Stage), name)
-		b.mine = append(b.mine, readerFile{pkg: a.Pkg, path: name, src: src, preferred: importsOf(solution.Src)})
+		b.mine = append(b.mine, readerFile{pkg: a.Pkg, path: filepath.ToSlash(name), src: src, preferred: importsOf(solution.Src)})
 	}
 	return nil
 }

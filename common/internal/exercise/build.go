@@ -34,7 +34,7 @@ type Build struct {
 // A readerFile is a Go file that a reader has written.
 type readerFile struct {
 	pkg       string // the directory in the stage
-	path      string // absolute
+	path      string // absolute, with forward slashes
 	src       []byte
 	preferred []*ast.ImportSpec // if it lacks an import
 }
@@ -154,7 +154,7 @@ func (b *Build) env() []string {
 
 // RunLab compiles the stage's program, calls ready, and gives the terminal to the lab. ctx bounds only the build.
 func (b *Build) RunLab(ctx context.Context, ready func()) error {
-	program := filepath.Join(b.temp, b.stage.Name)
+	program := toolchain.ProgramFile(b.temp, b.stage.Name)
 	if err := b.compile(ctx, "build", "-o", program, "./"+b.stage.Name); err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	}
 
 	const exactLines = "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
-	program := filepath.Join(b.temp, pkg+".test")
+	program := toolchain.ProgramFile(b.temp, pkg+".test")
 	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+path.Join(b.stage.Name, pkg))
 	if err != nil {
 		return "", err
@@ -195,7 +195,7 @@ func (b *Build) compile(ctx context.Context, verb string, args ...string) error 
 	if err == nil || output.Len() == 0 {
 		return err
 	}
-	return b.compileError(b.explainErrors(toolchain.OriginalPaths(compilerNoise.ReplaceAllString(output.String(), ""))))
+	return b.compileError(b.explainErrors(compilerNoise.ReplaceAllString(toolchain.OriginalPaths(output.String()), "")))
 }
 
 func (b *Build) compileError(text string) error {
@@ -255,5 +255,6 @@ func (b *Build) namesReaderFile(text string) bool {
 
 // shortPaths makes the paths in a text start at the workbook's root.
 func (b *Build) shortPaths(text string) string {
-	return strings.NewReplacer(root(b.stage)+"/", "", stages.Module+"/"+b.stage.Name, b.stage.Name).Replace(text)
+	top := filepath.ToSlash(root(b.stage)) + "/"
+	return strings.NewReplacer(top, "", stages.Module+"/"+b.stage.Name, b.stage.Name).Replace(text)
 }

@@ -1,6 +1,7 @@
 package exercise
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"raftworkbook/common/internal/stages"
@@ -105,6 +107,10 @@ func ReadCore(dir string) (Core, error) {
 
 // checkCommand fails unless the program that the command starts exists.
 func (c Core) checkCommand() error {
+	if runtime.GOOS == "windows" {
+		return errors.New("✗ on Windows, the core must be in Go\n  For another language, use WSL")
+	}
+
 	words := strings.Fields(string(c.Files[CommandFile]))
 	if len(words) == 0 {
 		return fmt.Errorf("✗ the file %s is empty\n  It needs one line, such as: python3 raft.py", CommandFile)

@@ -22,7 +22,7 @@ func (p Project) Grade(ctx context.Context, out io.Writer, dir string) error {
 	c, err := ReadCore(dir)
 	if errors.Is(err, os.ErrNotExist) && c.Dir == "" {
 		return fmt.Errorf("there is no folder %s; choose another, or begin with: make learn EX=raft",
-			strings.TrimPrefix(dir, root(p.Stage)+"/"))
+			strings.TrimPrefix(dir, root(p.Stage)+string(filepath.Separator)))
 	}
 	if err != nil {
 		return err

@@ -194,7 +194,7 @@ func (p Project) addGo(b *Build, c Core) error {
 	b.expected = append(b.expected, functionsOf(empty)...)
 
 	for name, src := range c.Files {
-		b.mine = append(b.mine, readerFile{pkg: core, path: filepath.Join(c.Dir, name), src: src})
+		b.mine = append(b.mine, readerFile{pkg: core, path: filepath.ToSlash(filepath.Join(c.Dir, name)), src: src})
 	}
 	return b.addReaderFiles()
 }

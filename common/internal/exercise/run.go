@@ -139,7 +139,7 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 	defer cancel()
 	cmd := toolchain.Command(limited, filepath.Join(b.stage.Dir, pkg), program, flags...)
 	cmd.Cancel = func() error { return cmd.Process.Kill() }
-	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "GOTMPDIR="+out.dir)
+	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "TMP="+out.dir, "GOTMPDIR="+out.dir)
 	cmd.Env = append(cmd.Env, b.env()...)
 	cmd.Stdout = out
 	cmd.Stderr = out

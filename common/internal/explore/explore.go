@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -17,6 +16,7 @@ import (
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/node/trace"
 )
 
@@ -43,7 +43,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 	}
 	defer os.RemoveAll(temp)
 
-	correct, err := buildExplorer(ctx, filepath.Join(temp, "correct"), o.Stage, nil)
+	correct, err := buildExplorer(ctx, toolchain.ProgramFile(temp, "correct"), o.Stage, nil)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, o Options) error
 		if err != nil {
 			return err
 		}
-		wrong, err := buildExplorer(ctx, filepath.Join(temp, "wrong"), o.Stage, m.Files)
+		wrong, err := buildExplorer(ctx, toolchain.ProgramFile(temp, "wrong"), o.Stage, m.Files)
 		if err != nil {
 			return err
 		}

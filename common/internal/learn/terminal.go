@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/term"
+	"raftworkbook/common/lab/prompt"
 )
 
 // A screen prints whole messages, and dots while the reader waits. It's safe for concurrent use.
@@ -22,9 +22,7 @@ type screen struct {
 }
 
 func newScreen(out io.Writer) *screen {
-	file, isFile := out.(*os.File)
-	isTerminal := isFile && term.IsTerminal(int(file.Fd()))
-	return &screen{out: out, colour: isTerminal && os.Getenv("NO_COLOR") == ""}
+	return &screen{out: out, colour: prompt.IsScreen(out) && os.Getenv("NO_COLOR") == ""}
 }
 
 var colours = strings.NewReplacer("✓", "\x1b[1;32m✓\x1b[0m", "✗", "\x1b[1;31m✗\x1b[0m")

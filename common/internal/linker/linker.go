@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"path/filepath"
 	"regexp"
 	"strconv"
 
@@ -43,7 +42,7 @@ func Memlab(ctx context.Context, w stages.Workbook, dir string, programs ...Prog
 		return "", err
 	}
 
-	file := filepath.Join(dir, "memlab")
+	file := toolchain.ProgramFile(dir, "memlab")
 	_, err = build.Output(ctx, "build", "-o", file, "./"+MemlabDir)
 	return file, err
 }

@@ -76,7 +76,7 @@ func buildInMemory(ctx context.Context, w stages.Workbook, all []stages.Stage, d
 func buildProcesses(ctx context.Context, _ stages.Workbook, all []stages.Stage, dir string) (labs, error) {
 	built := labs{}
 	for _, s := range all {
-		built[s] = command{program: filepath.Join(dir, s.Name), name: "lab", env: []string{lab.Patiently}}
+		built[s] = command{program: toolchain.ProgramFile(dir, s.Name), name: "lab", env: []string{lab.Patiently}}
 		if _, err := (toolchain.Go{Dir: s.Dir}).Output(ctx, "build", "-o", built[s].program, "."); err != nil {
 			return nil, err
 		}

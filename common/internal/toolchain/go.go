@@ -101,6 +101,8 @@ func (o Overlay) write(dir string) (index string, err error) {
 }
 
 var (
+	upToPosition = regexp.MustCompile(`.*\.go:\d`)
+
 	copyPrefix = regexp.MustCompile(`(?m)^.*?/` + copiesDir + `/`)
 
 	// After a position that comes from a //line directive, the compiler may add the copy's, in brackets.
@@ -108,7 +110,9 @@ var (
 )
 
 // OriginalPaths makes the compiler's errors name the files of an overlay, instead of their temporary copies.
+// The paths have forward slashes on every system, like those in a stack trace.
 func OriginalPaths(output string) string {
+	output = upToPosition.ReplaceAllStringFunc(output, filepath.ToSlash)
 	output = copyPosition.ReplaceAllString(output, "$1")
 	return copyPrefix.ReplaceAllString(output, "")
 }

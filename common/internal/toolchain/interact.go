@@ -18,7 +18,7 @@ func (g Go) Interact(ctx context.Context, args ...string) error {
 	}
 	defer os.RemoveAll(temp)
 
-	program := filepath.Join(temp, filepath.Base(g.Dir))
+	program := ProgramFile(temp, filepath.Base(g.Dir))
 	if _, err := g.Output(ctx, "build", "-o", program, "."); err != nil {
 		return err
 	}
@@ -37,6 +37,6 @@ func HandOver(env []string, program string, args ...string) error {
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Cancel = func() error { return end(cmd.Process, syscall.SIGTERM) }
 	return cmd.Run()
 }

@@ -6,8 +6,10 @@ package toolchain
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -25,7 +27,7 @@ const stopTime = 10 * time.Second
 func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = dir
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.Cancel = func() error { return end(cmd.Process, os.Interrupt) }
 	cmd.WaitDelay = stopTime
 
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), unwanted.MatchString)
@@ -40,6 +42,23 @@ func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd
 		}
 	}
 	return cmd
+}
+
+// end sends a signal that ends a process. Windows can only kill it.
+func end(process *os.Process, signal os.Signal) error {
+	err := process.Signal(signal)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return process.Kill()
+	}
+	return err
+}
+
+// ProgramFile returns the file in dir for a program that is to be built. Windows runs it only with the right suffix.
+func ProgramFile(dir, name string) string {
+	if runtime.GOOS == "windows" {
+		name += ".exe"
+	}
+	return filepath.Join(dir, name)
 }
 
 // unwanted matches the environment variables that commands don't inherit.

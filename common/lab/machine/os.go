@@ -5,10 +5,15 @@ import (
 	"errors"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
+
+// pipeTimeout is how long the output of a dead process may take to be read, if another process holds its pipes open.
+const pipeTimeout = time.Second
 
 // OS is the machine that this program runs on. The stage's own program is the running one.
 type OS struct{}
@@ -42,3 +47,28 @@ func (OS) RemoveAll(dir string) error { return os.RemoveAll(dir) }
 
 // ChildEnv is 1 in the environment of a process that OS has started.
 const ChildEnv = "LAB_CHILD"
+
+func (OS) Start(c Command) (_ Process, err error) {
+	if c.Program == "" {
+		c.Program, err = os.Executable()
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	cmd := exec.Command(c.Program, c.Args...)
+	cmd.Stdout = c.Stdout
+	cmd.Stderr = c.Stderr
+	cmd.WaitDelay = pipeTimeout
+
+	// A binary with the race detector stops at the first race, so that the lab notices it.
+	own := []string{ChildEnv + "=1", "GORACE=halt_on_error=1 " + os.Getenv("GORACE")}
+	cmd.Env = slices.Concat(os.Environ(), own, c.Env)
+
+	if c.HoldStdin {
+		if _, err := cmd.StdinPipe(); err != nil { // it stays open until Wait
+			return nil, err
+		}
+	}
+	return startGroup(cmd)
+}

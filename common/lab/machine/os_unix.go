@@ -4,15 +4,8 @@ package machine
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"slices"
 	"syscall"
-	"time"
 )
-
-// pipeTimeout is how long the output of a dead process may take to be read, if another process holds its pipes open.
-const pipeTimeout = time.Second
 
 // CheckPort binds the port but doesn't listen: a child process that starts at this moment inherits open sockets until
 // it executes its own program. A port that is only bound blocks no process (SO_REUSEADDR), but a listening one would
@@ -36,29 +29,4 @@ func (OS) CheckPort(port int) error {
 		return fmt.Errorf("port %d: %w", port, err)
 	}
 	return nil
-}
-
-func (OS) Start(c Command) (_ Process, err error) {
-	if c.Program == "" {
-		c.Program, err = os.Executable()
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	cmd := exec.Command(c.Program, c.Args...)
-	cmd.Stdout = c.Stdout
-	cmd.Stderr = c.Stderr
-	cmd.WaitDelay = pipeTimeout
-
-	// A binary with the race detector stops at the first race, so that the lab notices it.
-	own := []string{ChildEnv + "=1", "GORACE=halt_on_error=1 " + os.Getenv("GORACE")}
-	cmd.Env = slices.Concat(os.Environ(), own, c.Env)
-
-	if c.HoldStdin {
-		if _, err := cmd.StdinPipe(); err != nil { // it stays open until Wait
-			return nil, err
-		}
-	}
-	return startGroup(cmd)
 }

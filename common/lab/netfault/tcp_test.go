@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"raftworkbook/common/node/neterr"
 	"raftworkbook/common/node/proxy"
 
 	"github.com/stretchr/testify/assert"
@@ -72,7 +73,7 @@ func TestDial_ReportsRefusedConnection(t *testing.T) {
 	require.ErrorContains(t, err, unused)
 
 	_, err = proxy.Dial(t.Context(), tcp, unused, "n1", unused)
-	require.ErrorIs(t, err, syscall.ECONNREFUSED, "no forwarder")
+	require.True(t, neterr.IsRefused(err), "no forwarder: %v", err)
 }
 
 func TestDial_EndsWithContextOnCutLink(t *testing.T) {

@@ -52,7 +52,7 @@ type Prompt struct {
 	interrupt func() // stops the running command; nil while a line is read
 }
 
-// New returns a prompt with this text on standard input and output, which must be a terminal.
+// New returns a prompt with this text on standard input and output, which must be a terminal: see [IsScreen].
 // The caller must call End.
 func New(text string) (*Prompt, error) {
 	in := int(os.Stdin.Fd())
@@ -172,7 +172,7 @@ func (p *Prompt) read(interrupt func()) (string, error) {
 	}
 	defer p.endEditing(interrupt)
 
-	if width, height, err := term.GetSize(p.in); err == nil && width > 0 {
+	if width, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil && width > 0 {
 		p.terminal.SetSize(width, height)
 	}
 	return p.terminal.ReadLine()

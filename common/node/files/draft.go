@@ -157,7 +157,8 @@ func (d *Draft) rename(path string) error {
 }
 
 // Replace makes a synced draft the log: it renames the draft, and syncs the directory. A crash leaves the old file or
-// the new one, and only the new one once Replace has returned nil. A program that's reading the old one can go on.
+// the new one, and only the new one once Replace has returned nil. A program that's reading the old one can go on,
+// but on Windows it makes the rename fail.
 //
 // After ErrLogKept, the log can be used as before. After any other error, it can only be closed.
 func (l *LogFile) Replace(d *Draft) error {

@@ -93,9 +93,13 @@ func MakeDir(sys System, dir string) error {
 }
 
 // join is like filepath.Join, but leaves ".." to the system, because a symbolic link may come before it.
+// Windows takes both kinds of slash, and gets the kind that dir has.
 func join(dir, name string) string {
-	const separator = string(os.PathSeparator)
-	return strings.TrimRight(strings.TrimRight(dir, "/"), separator) + separator + name
+	separator := "/"
+	if strings.ContainsRune(dir, os.PathSeparator) {
+		separator = string(os.PathSeparator)
+	}
+	return strings.TrimRight(dir, "/"+separator) + separator + name
 }
 
 // LogPath returns the name of a stage's log in a directory.

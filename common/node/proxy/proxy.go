@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"raftworkbook/common/node/neterr"
 )
 
 // maxHead is the longest head of an HTTP request or response, in bytes.
@@ -25,9 +27,9 @@ var longAgo = time.Unix(1, 0)
 // A DialFunc works like net.Dialer's DialContext.
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Dial connects to target through the forwarder at proxy. Node self is the caller. The error wraps
-// syscall.ECONNREFUSED if nothing listens at target or proxy, and ctx's error if ctx ends first, which happens when the
-// link is cut. The connection is the one that dial returned.
+// Dial connects to target through the forwarder at proxy. Node self is the caller. The error satisfies
+// [neterr.IsRefused] if nothing listens at target or proxy. It wraps ctx's error if ctx ends first, which happens when
+// the link is cut. The connection is the one that dial returned.
 func Dial(ctx context.Context, dial DialFunc, proxy, self, target string) (net.Conn, error) {
 	conn, err := dial(ctx, "tcp", proxy)
 	if err != nil {
@@ -87,6 +89,10 @@ func ReadRequest(conn net.Conn) (self, target string, err error) {
 
 // Respond reports the outcome of a request. The status line holds the error.
 func Respond(conn net.Conn, err error) error {
+	if neterr.IsRefused(err) {
+		err = syscall.ECONNREFUSED // the caller knows it by this text
+	}
+
 	status := "200 OK"
 	if err != nil {
 		status = "502 " + strings.ReplaceAll(err.Error(), "\n", " ")

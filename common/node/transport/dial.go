@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 
 	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/neterr"
 )
 
 // The pause before the next attempt to dial a peer doubles from minPause to maxPause. Up to half of it is subtracted at
@@ -88,7 +88,7 @@ func (t *Transport) connect(ctx context.Context, id, addr string) error {
 	dialing, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := t.config.Dial(dialing, addr)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if neterr.IsRefused(err) {
 		return fmt.Errorf("%w; check that it runs and has this address for nodes", err)
 	}
 	if err != nil {

@@ -1,0 +1,12 @@
+package book
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// The pages need bash and make, so they aren't played on Windows. These two let the other tools compile there.
+
+func ownGroup(*exec.Cmd) {}
+
+func signalGroup(cmd *exec.Cmd, _ syscall.Signal) { cmd.Process.Kill() }

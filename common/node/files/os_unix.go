@@ -1,0 +1,45 @@
+//go:build unix
+
+package files
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+)
+
+func (OS) Lock(dir string) (io.Closer, error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		err = errLocked
+	}
+	if err != nil {
+		f.Close()
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return f, nil
+}
+
+// Rename doesn't wait until the file that it replaces is freed, which takes long for a large one. The system frees it
+// when it's closed for the last time, and so we close it in the background.
+func (OS) Rename(from, to string) error {
+	if replaced, err := os.Open(to); err == nil {
+		defer func() { go replaced.Close() }()
+	}
+	return os.Rename(from, to)
+}
+
+func (OS) SyncDir(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
