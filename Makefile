@@ -55,7 +55,7 @@ carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's
 
 lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, imports, format; run vet and staticcheck
 	@status=0; \
-	$(workbook) check || status=1; \
+	go tool workbook check || status=1; \
 	"$$(go env GOROOT)/bin/gofmt" -l common $(stages) | sed 's/$$/ needs gofmt -w/' | grep . && status=1; \
 	staticcheck=$$(go tool -modfile=.tools/go.mod -n staticcheck) || exit 1; \
 	for module in ./go.mod $$(find ./common -name go.mod); do \
@@ -156,8 +156,6 @@ export GO111MODULE := on
 
 # Fewer garbage collections make the tests faster by a third.
 test race repeat soak: export GOGC := 400
-
-workbook := go tool workbook
 
 # Ctrl-C is a normal way to leave.
 interactive := trap 'exit 0' INT;

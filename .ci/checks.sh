@@ -60,23 +60,29 @@ report() {
 	echo "== passed in $SECONDS s"
 }
 
-# with_browser COMMAND... waits until the browsers are installed.
-with_browser() {
+# with_packages COMMAND... waits until the browsers or Wine are installed.
+with_packages() {
 	if ! wait "$installer"; then
 		cat "$logs/installer"
-		echo "These tests need browsers. Install what the lines above name, and run them again."
+		echo "These tests need more programs. Install what the lines above name, and run them again."
 		return 1
 	fi
 	"$@"
 }
 
-install_browsers() {
+install_packages() {
 	local missing=()
-	has chromium chromium-browser google-chrome || [ -d "/Applications/Google Chrome.app" ] || missing+=(chromium)
+	if [[ " $chosen " == *" browser"* ]]; then
+		has chromium chromium-browser google-chrome || [ -d "/Applications/Google Chrome.app" ] || missing+=(chromium)
+	fi
 	if [[ " $chosen " == *" browsers "* ]]; then
 		has firefox-esr firefox || missing+=(firefox-esr)
 		has WebKitWebDriver || missing+=(webkit2gtk-driver)
 		has Xvfb || missing+=(xvfb)
+	fi
+	if [[ " $chosen " == *" wine "* ]]; then
+		has /usr/lib/wine/wine64 || missing+=(wine64)
+		has ld || missing+=(binutils)
 	fi
 	[ ${#missing[@]} != 0 ] || return 0
 
@@ -101,7 +107,5 @@ logs=$(mktemp -d)
 trap 'exit 130' INT # or Ctrl-C would end only one check
 trap '[ -z "$aside" ] || kill -- "-$aside"; rm -rf "$logs"' EXIT
 
-if [[ " $chosen " == *" browser"* ]]; then
-	install_browsers < /dev/null > "$logs/installer" 2>&1 & # takes a while, and needs little CPU time
-	installer=$!
-fi
+install_packages < /dev/null > "$logs/installer" 2>&1 & # takes a while, and needs little CPU time
+installer=$!

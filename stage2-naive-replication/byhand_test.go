@@ -47,14 +47,13 @@ func (term *terminal) expect(pattern string) {
 	}
 }
 
-// freeName returns a bare name that no other test uses, and its address for clients. A test reserves the name with the
-// UDP port of the same number. Labs use the lower names.
+// freeName returns a bare name that no other test uses, and its address for clients. A test reserves the name with a
+// port that no node has. Labs use the lower names.
 func freeName(t *testing.T) (name, addr string) {
 	for number := 98; number > 60; number-- {
-		addr = fmt.Sprintf("127.0.0.1:%d", 7000+number)
-		if reserved, err := net.ListenPacket("udp", addr); err == nil {
+		if reserved, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 6700+number)); err == nil {
 			t.Cleanup(func() { reserved.Close() })
-			return fmt.Sprintf("n%d", number), addr
+			return fmt.Sprintf("n%d", number), fmt.Sprintf("127.0.0.1:%d", 7000+number)
 		}
 	}
 	require.FailNow(t, "no free name")
@@ -84,7 +83,7 @@ func TestByHand_NamesAreEnough(t *testing.T) {
 	require.NotContains(t, second.printed, "warning")
 
 	status := succeeds(t, "status", "-servers", addrA+",127.0.0.1:1,"+addrB)
-	require.Regexp(t, addrA+" +"+a+" .*\n"+addrB+" +"+b+" .*\n127.0.0.1:1 .*connection refused", status)
+	require.Regexp(t, addrA+" +"+a+" .*\n"+addrB+" +"+b+" .*\n127.0.0.1:1 .*refused", status)
 
 	second.stop()
 	second = start("-id", b, "-listen", "127.0.0.1:0")

@@ -92,6 +92,7 @@ func TestCommands_TellFailedFromUnknown(t *testing.T) {
 }
 
 func TestCommands_StopOnInterrupt(t *testing.T) {
+	labtest.NeedsSignals(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

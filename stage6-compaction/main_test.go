@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -124,8 +123,8 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 		{"stdin closed", func(_ *exec.Cmd, stdin *os.File) error { return stdin.Close() }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if runtime.GOOS == "windows" && tc.name != "stdin closed" {
-				t.Skip("Windows can't send a signal to a process")
+			if tc.name != "stdin closed" {
+				labtest.NeedsSignals(t)
 			}
 			t.Parallel()
 			cmd := program(t, "node", "-listen", "127.0.0.1:0", "-exit-on-stdin-close")

@@ -39,3 +39,28 @@ jobs:
       - run: make test
       - run: make lint
         if: ${{ !cancelled() }}
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash # PowerShell would go on after a command that fails
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+          cache-dependency-path: "**/go.sum"
+      - run: go test ./stage... ./common/node/...
+      - run: |
+          go run ./stage5-election lab -scene stage5-election/scenes/first-server-hangs.scene
+          go run ./stage6-compaction lab -scene stage6-compaction/scenes/log-is-compacted.scene
+          go tool workbook diff --stage 5
+          go tool workbook bug --stage 5 one_vote_is_enough
+          go tool workbook exercises --stage 3
+        if: ${{ !cancelled() }}
+        env:
+          LAB_PATIENCE: 4

@@ -130,7 +130,7 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 	require.NoError(t, l.Close(), "a second time")
 
 	for _, n := range nodes {
-		require.ErrorIs(t, syscall.Kill(n.proc.PID(), 0), syscall.ESRCH)
+		requireReaped(t, n.proc.PID())
 	}
 	_, err = l.ports.Accept()
 	require.ErrorIs(t, err, net.ErrClosed)

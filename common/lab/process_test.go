@@ -1,34 +1,12 @@
 package lab
 
 import (
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-
-	"raftworkbook/common/lab/machine"
 
 	"github.com/stretchr/testify/require"
 )
-
-// writeScript writes a shell script to run as the nodes. In it, the command "node" runs a fake node.
-func writeScript(t *testing.T, body string) (file string) {
-	t.Helper()
-	self, err := os.Executable()
-	require.NoError(t, err)
-	text := fmt.Sprintf("#!/bin/sh\nnode() { %s \"$@\"; }\n%s\n", shellQuote(self), body)
-
-	// A child that inherited the open file would keep us from running it.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-
-	file = filepath.Join(t.TempDir(), "my node")
-	require.NoError(t, os.WriteFile(file, []byte(text), 0o755))
-	return file
-}
 
 // wrapper starts a node, and another process that only SIGKILL ends.
 const wrapper = `
@@ -36,13 +14,6 @@ trap '' HUP INT TERM
 sleep 600 >/dev/null 2>&1 &
 node "$@"
 exit $?`
-
-// isAlive reports whether anything is left of a process group.
-func isAlive(t *testing.T, id int) bool {
-	gone, err := machine.IsGone(id)
-	require.NoError(t, err)
-	return !gone
-}
 
 func TestWrapper_SignalsReachAllProcesses(t *testing.T) {
 	t.Parallel()

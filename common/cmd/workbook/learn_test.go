@@ -1,3 +1,7 @@
+//go:build unix
+
+// These tests press Ctrl-C by sending a signal to a process group, which only Unix has.
+
 package main
 
 import (

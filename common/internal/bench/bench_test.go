@@ -1,3 +1,7 @@
+//go:build unix
+
+// The benchmark reads what a process uses from /proc or ps, which only Unix has.
+
 package bench
 
 import (

@@ -52,8 +52,8 @@ func (b *Build) add(a Attempt) error {
 	b.expected = append(b.expected, functionsOf(a.file(solution.Text()))...)
 
 	for name, src := range a.Files {
-		name = filepath.Join(root(a.Stage), name)
-		b.mine = append(b.mine, readerFile{pkg: a.Pkg, path: filepath.ToSlash(name), src: src, preferred: importsOf(solution.Src)})
+		name = filepath.ToSlash(filepath.Join(root(a.Stage), name))
+		b.mine = append(b.mine, readerFile{pkg: a.Pkg, path: name, src: src, preferred: importsOf(solution.Src)})
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,7 @@ func TestDataDir_DefaultSurvivesPowerFailure(t *testing.T) {
 	disk := memdisk.New(1)
 	dir, err := processOn(disk).DataDir("", ".data/stage3", "localhost:1", "127.0.0.1:2")
 	require.NoError(t, err)
-	require.Equal(t, ".data/stage3/n1", dir)
+	require.Equal(t, ".data/stage3/n1", filepath.ToSlash(dir))
 
 	disk.Restart(memdisk.Nothing)
 	require.NoError(t, disk.Mkdir(dir))

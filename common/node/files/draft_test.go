@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -93,7 +94,14 @@ func TestReplace_LeavesOldFileToItsReaders(t *testing.T) {
 	require.NoError(t, err)
 	defer reader.Close()
 
-	require.NoError(t, l.Replace(newDraft(t, l)))
+	err = l.Replace(newDraft(t, l))
+	if runtime.GOOS == "windows" {
+		require.ErrorIs(t, err, files.ErrLogKept)
+		require.Equal(t, "old", readLog(t, l))
+	} else {
+		require.NoError(t, err)
+	}
+
 	text := make([]byte, 3)
 	_, err = reader.Read(text)
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -58,7 +59,14 @@ func TestLock_HeldUntilProcessEnds(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
+func skipOnWindows(t *testing.T, reason string) {
+	if runtime.GOOS == "windows" {
+		t.Skip(reason)
+	}
+}
+
 func TestCheckName_NoticesLostName(t *testing.T) {
+	skipOnWindows(t, "on Windows, an open file can't lose its name")
 	t.Chdir(t.TempDir())
 	for _, sys := range []files.System{files.OS{}, memdisk.New(1)} {
 		for _, c := range []struct {

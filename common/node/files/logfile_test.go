@@ -46,6 +46,7 @@ func (r *syncRecorder) SyncDir(dir string) error {
 }
 
 func TestOpenLog_SyncsParentOfAnyPath(t *testing.T) {
+	skipOnWindows(t, "Windows syncs no directory")
 	for _, c := range []struct{ from, path, want string }{
 		{".", "a/new", "a/new"},
 		{".", "a/new/", "a/new"},
@@ -106,6 +107,7 @@ func TestOpenLog_RejectsOlderDirectory(t *testing.T) {
 }
 
 func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
+	skipOnWindows(t, "on Windows, an open file can't be deleted")
 	dir := t.TempDir()
 	l := openLog(t, files.OS{}, dir)
 	require.NoError(t, l.Sync())

@@ -58,7 +58,10 @@ func moveFile(from, to string) error {
 	return windows.MoveFileEx(wideFrom, wideTo, windows.MOVEFILE_REPLACE_EXISTING|windows.MOVEFILE_WRITE_THROUGH)
 }
 
-// SyncDir does nothing, because Windows documents no way to sync a directory. A log gets its name by Rename, which is
-// durable by itself. NTFS writes all changes of names to one journal, in order, so the directory's name is durable by
-// then, too. FAT has no journal, and gives no such promise.
-func (OS) SyncDir(string) error { return nil }
+// SyncDir only checks that the directory exists, because Windows documents no way to sync one. A log gets its name by
+// Rename, which is durable by itself. NTFS writes all changes of names to one journal, in order, so the directory's
+// name is durable by then, too. FAT has no journal, and gives no such promise.
+func (OS) SyncDir(dir string) error {
+	_, err := os.Stat(dir)
+	return err
+}

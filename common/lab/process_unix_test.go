@@ -1,0 +1,43 @@
+//go:build unix
+
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/lab/machine"
+)
+
+// writeScript writes a shell script to run as the nodes. In it, the command "node" runs a fake node.
+func writeScript(t *testing.T, body string) (file string) {
+	t.Helper()
+	self, err := os.Executable()
+	require.NoError(t, err)
+	text := fmt.Sprintf("#!/bin/sh\nnode() { %s \"$@\"; }\n%s\n", shellQuote(self), body)
+
+	// A child that inherited the open file would keep us from running it.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+
+	file = filepath.Join(t.TempDir(), "my node")
+	require.NoError(t, os.WriteFile(file, []byte(text), 0o755))
+	return file
+}
+
+// isAlive reports whether anything is left of a process group.
+func isAlive(t *testing.T, id int) bool {
+	gone, err := machine.IsGone(id)
+	require.NoError(t, err)
+	return !gone
+}
+
+// requireReaped fails if a process exists, even as a zombie.
+func requireReaped(t *testing.T, pid int) {
+	require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH)
+}
