@@ -1,24 +1,38 @@
 package main
 
 import (
+	"fmt"
+	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage5-election/api"
 )
 
-// An engineFunc is an engine that has nothing to close.
-type engineFunc func(r api.Request, reply func(api.Response))
+// A recorder is an engine that only passes on its requests.
+type recorder chan api.Request
 
-func (f engineFunc) do(r api.Request, reply func(api.Response)) { f(r, reply) }
-func (engineFunc) close()                                       {}
+func (recorder) close() {}
+
+func (c recorder) do(r api.Request) api.Response {
+	c <- r
+	return api.Response{}
+}
 
 // An engine saves a write in its log as it gets it.
-func TestExecute_KeepsConcurrentOutOfTheLog(t *testing.T) {
-	var got api.Request
-	neverAnswers := engineFunc(func(r api.Request, _ func(api.Response)) { got = r })
+func TestServe_KeepsConcurrentOutOfTheLog(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer l.Close()
+	requests := make(recorder)
+	go serve(limits.Listen(l), requests)
 
-	execute(neverAnswers, api.Request{ID: 1, Op: api.Delete, Key: "x", Concurrent: true}, nil)
-	require.Equal(t, api.Request{ID: 1, Op: api.Delete, Key: "x"}, got)
+	client, err := net.Dial("tcp", l.Addr().String())
+	require.NoError(t, err)
+	defer client.Close()
+	fmt.Fprintln(client, `{"id":1,"op":"delete","key":"x","concurrent":true}`)
+
+	require.Equal(t, api.Request{ID: 1, Op: api.Delete, Key: "x"}, <-requests)
 }

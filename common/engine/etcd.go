@@ -103,27 +103,24 @@ func (e *etcdCluster) noteFailures(logf func(format string, args ...any)) grpc.D
 
 func (e *etcdCluster) close() { e.client.Close() }
 
-func (e *etcdCluster) do(r api.Request, reply func(api.Response)) {
+func (e *etcdCluster) do(r api.Request) api.Response {
 	select {
 	case e.slots <- struct{}{}:
+		defer func() { <-e.slots }()
 	default:
-		reply(api.ErrorResponse(r.ID, errBusy))
-		return
+		return api.ErrorResponse(r.ID, errBusy)
 	}
 
-	go func() {
-		defer func() { <-e.slots }()
-		ctx, cancel := context.WithDeadline(context.Background(), deadline(r))
-		defer cancel()
+	ctx, cancel := context.WithDeadline(context.Background(), deadline(r))
+	defer cancel()
 
-		resp, err := e.execute(clientv3.WithRequireLeader(ctx), r) // a member that's cut off then fails at once
-		if err != nil {
-			resp = api.Response{Error: failure(e.withLastFailure(err))}
-		}
-		resp.ID = r.ID
-		resp.OK = resp.Error == nil
-		reply(withStaleness(r, resp))
-	}()
+	resp, err := e.execute(clientv3.WithRequireLeader(ctx), r) // a member that's cut off then fails at once
+	if err != nil {
+		resp = api.Response{Error: failure(e.withLastFailure(err))}
+	}
+	resp.ID = r.ID
+	resp.OK = resp.Error == nil
+	return withStaleness(r, resp)
 }
 
 // withLastFailure adds to a timeout what etcd's library saw last.

@@ -36,9 +36,7 @@ func ask(e engine, r api.Request) api.Response {
 	if r.TimeoutMS == 0 {
 		r.TimeoutMS = uint64(maxLimit.Milliseconds())
 	}
-	response := make(chan api.Response, 1)
-	e.do(r, func(resp api.Response) { response <- resp })
-	return <-response
+	return e.do(r)
 }
 
 func TestEtcd_WritesToOneKeyTakeOneEntryEach(t *testing.T) {

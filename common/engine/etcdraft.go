@@ -79,6 +79,19 @@ type request struct {
 
 func (r request) fail(err *api.Error) { r.reply(api.ErrorResponse(r.ID, err)) }
 
+// submit puts a request into a queue, unless that's full, and waits for the response.
+func submit(queue chan<- request, r api.Request) api.Response {
+	response := make(chan api.Response, 1) // so that the event loop never waits
+	reply := func(resp api.Response) { response <- resp }
+
+	select {
+	case queue <- request{Request: r, arrived: time.Now(), deadline: deadline(r), reply: reply}:
+		return <-response
+	default:
+		return api.ErrorResponse(r.ID, errBusy)
+	}
+}
+
 // A memoryLog is the log in memory. Like stage 5, it takes the members from a flag. etcd keeps them in log entries and
 // snapshots.
 type memoryLog struct {
@@ -208,21 +221,14 @@ func (n *etcdRaft) close() {
 }
 
 // do passes a request to the event loop, except for those about the node itself.
-func (n *etcdRaft) do(r api.Request, reply func(api.Response)) {
+func (n *etcdRaft) do(r api.Request) api.Response {
 	if r.Kind() == api.Local {
-		reply(n.local(r))
-		return
+		return n.local(r)
 	}
 	if r.Op == api.Register {
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
-
-	waiting := request{Request: r, arrived: time.Now(), deadline: deadline(r), reply: reply}
-	select {
-	case n.requests <- waiting:
-	default:
-		waiting.fail(errBusy)
-	}
+	return submit(n.requests, r)
 }
 
 // call makes the event loop run f. It returns when f has returned or the node has stopped.

@@ -152,25 +152,21 @@ var errNoSnapshots = errors.New("this node takes no snapshots")
 func (applier) Snapshot() (raft.FSMSnapshot, error) { return nil, errNoSnapshots }
 func (applier) Restore(io.ReadCloser) error         { return errNoSnapshots }
 
-func (h *hashicorpRaft) do(r api.Request, reply func(api.Response)) {
+func (h *hashicorpRaft) do(r api.Request) api.Response {
 	switch {
 	case r.Op == api.Status:
-		reply(api.Response{ID: r.ID, OK: true, Status: h.status()})
+		return api.Response{ID: r.ID, OK: true, Status: h.status()}
 	case r.Kind() == api.Local:
-		reply(api.ErrorResponse(r.ID, api.Errorf(api.UnknownOp, "%s isn't available with this engine", r.Op)))
+		return api.ErrorResponse(r.ID, api.Errorf(api.UnknownOp, "%s isn't available with this engine", r.Op))
 	case r.Kind() == api.Read:
-		select {
-		case h.reads <- request{Request: r, reply: reply}:
-		default:
-			reply(api.ErrorResponse(r.ID, errBusy))
-		}
+		return submit(h.reads, r)
 	default:
-		h.write(r, reply)
+		return h.write(r)
 	}
 }
 
-// write appends a write to the log. The response comes when the entry has been applied here.
-func (h *hashicorpRaft) write(r api.Request, reply func(api.Response)) {
+// write appends a write to the log, and returns when the entry has been applied here.
+func (h *hashicorpRaft) write(r api.Request) api.Response {
 	if r.Op == api.Register {
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
@@ -180,13 +176,10 @@ func (h *hashicorpRaft) write(r api.Request, reply func(api.Response)) {
 	}
 
 	applied := h.raft.Apply(command, time.Until(deadline(r)))
-	go func() {
-		if err := applied.Error(); err != nil {
-			reply(api.ErrorResponse(r.ID, h.failure(r, err)))
-			return
-		}
-		reply(applied.Response().(api.Response))
-	}()
+	if err := applied.Error(); err != nil {
+		return api.ErrorResponse(r.ID, h.failure(r, err))
+	}
+	return applied.Response().(api.Response)
 }
 
 // failure translates an error of the library. Only a write can have an unknown outcome.

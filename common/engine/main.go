@@ -16,14 +16,15 @@ import (
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/common/node/transport"
 	"raftworkbook/stage5-election/api"
 )
 
 // An engine keeps the store.
 type engine interface {
-	// do executes a request and passes the response to reply, once, from any goroutine. reply never blocks.
-	do(r api.Request, reply func(api.Response))
+	// do executes a request, and returns when it has the response. Many goroutines call it at once.
+	do(r api.Request) api.Response
 	// close ends the engine. Requests that still wait may get no response.
 	close()
 }
@@ -82,7 +83,7 @@ func node(call *cli.Call) error {
 	}
 	defer e.close()
 
-	go serve(clients, e)
+	go serve(limits.Listen(clients), e)
 	p.Announce(clients)
 	p.Wait(context.Background())
 	return nil

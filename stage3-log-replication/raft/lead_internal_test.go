@@ -17,7 +17,7 @@ func TestLead_StartsTermWithNoop(t *testing.T) {
 	r.Lead()
 	requireSame(must, Status{ID: "n1", Role: Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}, r.Status())
 
-	must = rule.New(must, "a new leader knows of no match, and the no-op is the next entry for each follower (Figure 2, state)")
+	must = rule.New(must, "a new leader has no match yet, and the no-op is the next entry for each follower (Figure 2, state)")
 	requireProgress(must, r, "n2", progress{nextIndex: 3, sentIndex: 2})
 	requireProgress(must, r, "n3", progress{nextIndex: 3, sentIndex: 2})
 	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")

@@ -326,7 +326,7 @@ func (n *node) requireRole(must rule.T, role raft.Role, term raft.Term) {
 	}
 }
 
-// requireLeader requires which leader the node knows of.
+// requireLeader requires which node this one takes for the leader.
 func (n *node) requireLeader(must rule.T, want string) {
 	must.Helper()
 	rule.Equal(must, "the leader in "+n.options.ID+"'s Status", want, n.Status().Leader)

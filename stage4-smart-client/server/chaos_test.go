@@ -177,7 +177,7 @@ func (c *chaos) failOver() {
 	}
 }
 
-// hasLeader reports whether the last failover is complete: a majority has heard of the new leader, so older ones do no
+// hasLeader reports whether the last failover is complete: a majority knows the new leader, so older ones do no
 // harm.
 func (c *chaos) hasLeader() bool {
 	return slices.ContainsFunc(c.connected(), func(id string) bool {

@@ -305,7 +305,7 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 // The event loop saves a Ready's HardState before it sends that Ready's messages.
 func TestVote_SavedBeforeReply(t *testing.T) {
 	for _, term := range []raft.Term{0, 3} {
-		must := rule.New(t, "a vote is saved before any node hears of it (Figure 2, state)").
+		must := rule.New(t, "a vote is saved before it's sent (Figure 2, state)").
 			Given("voter", "n1 in term %d, hasn't voted", term).
 			Given("then", "n2 asks in term 3, with an equal log")
 		n := newFollower(t, term, "")

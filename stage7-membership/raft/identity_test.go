@@ -137,7 +137,7 @@ func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
 
 // Only the new n2 can win, and it needs the vote of n5, which knows only the old one.
 func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
-	must := rule.New(t, "a voter grants its vote to a successor that it hasn't heard of (D§4.1)")
+	must := rule.New(t, "a voter grants its vote to a successor that it doesn't know (D§4.1)")
 	c := foundCluster(t, 5)
 	c.deliverAll()
 	c.stop("n5")

@@ -204,7 +204,7 @@ func (r *Raft) Step(m Message) {
 	}
 }
 
-// stepDown makes this node a follower that knows of no leader. A follower's timer keeps running, or a candidate that
+// stepDown makes this node a follower without a known leader. A follower's timer keeps running, or a candidate that
 // can't win could put off the election of one that can (§5.2).
 func (r *Raft) stepDown() {
 	if r.role != Follower {

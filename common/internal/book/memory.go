@@ -13,25 +13,13 @@ import (
 // frontPage is played on processes, so that one page shows that "make run" works.
 const frontPage = "README.md"
 
-var (
-	// plainLab matches a lab that needs nothing of the operating system.
-	plainLab = regexp.MustCompile(`^make run STAGE=(\d)(?: BUG=(\w+))?$`)
-
-	// labWithData matches a lab that keeps its data for the shell. A later section that resets it leaves that data.
-	labWithData = regexp.MustCompile(`^go run \./stage(\d)\S* lab -dir \S+$`)
-)
+// plainLab matches a lab that needs nothing of the operating system.
+var plainLab = regexp.MustCompile(`^make run STAGE=(\d)(?: BUG=(\w+))?$`)
 
 // moveIntoMemory marks the steps that don't need processes, and returns the commands that open their labs.
 func (p *page) moveIntoMemory() (labs []string) {
 	open := "" // the command of the open lab
-	for i, steps := range p.sections {
-		first := steps[0]
-		if labWithData.MatchString(open) && first.action == typeInLab && startsAfresh.MatchString(first.typed) {
-			first.action = openLab
-			first.typed = labWithData.ReplaceAllString(open, "make run STAGE=$1")
-			steps = slices.Insert(steps, 0, first)
-		}
-
+	for _, steps := range p.sections {
 		for j, s := range steps {
 			if s.action == openLab {
 				open = s.typed
@@ -41,7 +29,6 @@ func (p *page) moveIntoMemory() (labs []string) {
 				labs = append(labs, open)
 			}
 		}
-		p.sections[i] = steps
 	}
 	return labs
 }

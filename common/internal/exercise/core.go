@@ -124,11 +124,6 @@ func (c Core) checkCommand() error {
 	return nil
 }
 
-// Solution returns the project's solution in Go.
-func (p Project) Solution() (Core, error) {
-	return p.coreOf(GoSolution)
-}
-
 // coreOf returns the core that is a file of ProjectDir.
 func (p Project) coreOf(name string) (Core, error) {
 	src, err := p.read(name)

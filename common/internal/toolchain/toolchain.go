@@ -44,7 +44,7 @@ func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd
 
 // unwanted matches the environment variables that commands don't inherit.
 var unwanted = regexp.MustCompile(`^(` + strings.Join([]string{
-	`(GNU)?MAKE\w+|MFLAGS|STAGE|UPDATE`,      // of the make that has started the tool
+	`(GNU)?MAKE\w+|MFLAGS`,                   // of the make that has started the tool
 	`BASH_ENV|CDPATH|SHELLOPTS|GREP_\w+`,     // of the shell
 	`GODEBUG|GORACE|GOTRACEBACK`,             // how a Go program reports a failure
 	`RAFT_SERVERS|RAFT_CLUSTER_ID|RAFT_SOAK`, // of the reader's own experiments

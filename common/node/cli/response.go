@@ -36,7 +36,7 @@ type Fields map[string]jsontext.Value
 var envelope = []string{"id", "ok", "index", "staleness_ms", "cluster"}
 
 // Results returns the text of each field that's a result, in the order of their names. So the result of an operation
-// shows even if this package has never heard of it.
+// shows even if this package doesn't know it.
 func (f Fields) Results() (texts []string) {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		if !slices.Contains(envelope, name) {
