@@ -126,9 +126,9 @@ func (p *printer) file(step Step, file File) {
 	after := step.To.Name + "/" + file.Path
 	switch file.Kind {
 	case Added:
-		before = os.DevNull
+		before = "/dev/null"
 	case Removed:
-		after = os.DevNull
+		after = "/dev/null"
 	}
 	p.line(bold, "--- %s", before)
 	p.line(bold, "+++ %s", after)
