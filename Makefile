@@ -64,6 +64,8 @@ lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, import
 		done; \
 	done; \
 	go list -deps $(stages:%=./%) | grep -E '^testing$$|/common/fake/' | sed 's/^/no stage may link /' | grep . && status=1; \
+	GOOS=windows GOARCH=386 go vet ./... || status=1; \
+	GOOS=darwin GOARCH=arm64 go vet ./... || status=1; \
 	GOOS=js GOARCH=wasm go vet $(stages:%=./%) ./common/cmd/memlab || status=1; \
 	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
 	exit $$status
