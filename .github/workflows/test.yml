@@ -60,7 +60,7 @@ jobs:
           go run ./stage6-compaction lab -scene stage6-compaction/scenes/log-is-compacted.scene
           go tool workbook diff --stage 5
           go tool workbook bug --stage 5 one_vote_is_enough
-          go tool workbook exercises --stage 3
+          go tool workbook exercises --stage 0
         if: ${{ !cancelled() }}
         env:
           LAB_PATIENCE: 4
