@@ -23,6 +23,7 @@ import (
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/neterr"
 )
 
 // TestMain lets the test binary also be the program, for tests that start it as a process.
@@ -122,6 +123,9 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 		{"stdin closed", func(_ *exec.Cmd, stdin *os.File) error { return stdin.Close() }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			if tc.name != "stdin closed" {
+				labtest.NeedsSignals(t)
+			}
 			t.Parallel()
 			cmd := program(t, "node", "-listen", "127.0.0.1:0", "-exit-on-stdin-close")
 			cmd.Args = append(cmd.Args, "-peer", "127.0.0.1:0")
@@ -145,7 +149,7 @@ func TestNode_StopsWhenAsked(t *testing.T) {
 			require.NoError(t, tc.stop(cmd, stdin))
 			require.NoError(t, cmd.Wait())
 			_, err = net.Dial("tcp", addr)
-			require.ErrorIs(t, err, syscall.ECONNREFUSED)
+			require.True(t, neterr.IsRefused(err), err)
 		})
 	}
 }

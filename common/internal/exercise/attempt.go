@@ -52,7 +52,7 @@ func (b *Build) add(a Attempt) error {
 	b.expected = append(b.expected, functionsOf(a.file(solution.Text()))...)
 
 	for name, src := range a.Files {
-		name = filepath.Join(root(a.Stage), name)
+		name = filepath.ToSlash(filepath.Join(root(a.Stage), name))
 		b.mine = append(b.mine, readerFile{pkg: a.Pkg, path: name, src: src, preferred: importsOf(solution.Src)})
 	}
 	return nil

@@ -1,6 +1,7 @@
 package exercise
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 
 	"raftworkbook/common/internal/stages"
@@ -105,6 +107,10 @@ func ReadCore(dir string) (Core, error) {
 
 // checkCommand fails unless the program that the command starts exists.
 func (c Core) checkCommand() error {
+	if runtime.GOOS == "windows" {
+		return errors.New("✗ on Windows, the core must be in Go\n  For another language, use WSL")
+	}
+
 	words := strings.Fields(string(c.Files[CommandFile]))
 	if len(words) == 0 {
 		return fmt.Errorf("✗ the file %s is empty\n  It needs one line, such as: python3 raft.py", CommandFile)
@@ -122,11 +128,6 @@ func (c Core) checkCommand() error {
 		return fmt.Errorf("✗ there is no program %q\n  %s, or name another in the file %q", words[0], advice, CommandFile)
 	}
 	return nil
-}
-
-// Solution returns the project's solution in Go.
-func (p Project) Solution() (Core, error) {
-	return p.coreOf(GoSolution)
 }
 
 // coreOf returns the core that is a file of ProjectDir.
