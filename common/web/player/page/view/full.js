@@ -118,7 +118,7 @@ function helpView({ source, recording }) {
     h('summary', {}, 'Help'),
     h(
       'ul.popup.card',
-      {},
+      { tabindex: 0 },
       tips.map(tip => tip && h('li', {}, tip)),
     ),
   )

@@ -16,7 +16,7 @@ export function safetyView({ violations, features, hasGaps }) {
     h('summary', {}, broken ? verdict(false, `${broken} of 5 rules broken`) : unbroken),
     h(
       'ul.popup.card',
-      { 'aria-label': 'Safety properties' },
+      { 'aria-label': 'Safety properties', tabindex: 0 },
       hasGaps && h('li', {}, 'While the cluster was busy, steps were left out. In the others:'),
       Object.entries(PROPERTIES).map(([name, meaning]) =>
         h(
