@@ -290,10 +290,6 @@ func (p *page) replay() *page {
 	return open(p.t, "file://"+file)
 }
 
-func (p *page) leader() string {
-	return eval[string](p, `document.querySelector('.node.leader').dataset.node`)
-}
-
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)

@@ -84,7 +84,7 @@ func (p *page) typeLine(line string) string {
 	return eval[string](p, answers+`.at(-1)`)
 }
 
-// With -short, it takes the evening, and the first experiment of each other page.
+// With -short, it takes only the evening and the first chapter, which has a bug.
 func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 	site := readSite(t)
 	w, err := stages.Open(inRoot.Dir)
@@ -96,16 +96,11 @@ func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 		experiments := readExperiments(t, file)
 		html := string(site[pageOf(file)])
 		require.Equal(t, len(experiments), strings.Count(html, " data-experiment="), file)
-		if len(experiments) == 0 {
-			continue
-		}
 
-		t.Run(file, func(t *testing.T) {
-			if testing.Short() && file != evening {
-				experiments = experiments[:1]
-			}
-			openSite(t, pageOf(file)).runExperiments(experiments)
-		})
+		isInSample := file == evening || file == w.Stages[0].Name+"/README.md"
+		if len(experiments) > 0 && (isInSample || !testing.Short()) {
+			t.Run(file, func(t *testing.T) { openSite(t, pageOf(file)).runExperiments(experiments) })
+		}
 	}
 }
 

@@ -20,22 +20,11 @@ func openPlayground(t *testing.T, link string) *page {
 	return p
 }
 
-// stepUntil presses a button, next or back, until a JavaScript expression is true.
-func (p *page) stepUntil(button, condition string) {
-	p.t.Helper()
-	reached := eval[bool](p, fmt.Sprintf(`{
-		const holds = () => Boolean(%s)
-		for (let i = 0; i < 400 && !holds(); i++) document.querySelector('[data-do=%s]').click()
-		holds()
-	}`, condition, button))
-	require.True(p.t, reached, "%s\nThe page: %s", condition, p.text())
-}
-
 func TestPlayground_CommandContinuesFromPresent(t *testing.T) {
 	p := openPlayground(t, "stage=5")
 	require.Equal(t, "killed n1", p.typeLine("kill leader"))
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
-	p.stepUntil("back", `document.querySelector('[data-node=n1].leader')`)
+	p.pressUntil("back", `document.querySelector('[data-node=n1].leader')`)
 
 	require.Regexp(t, `^ok \(n[2-5] is the leader now\)$`, p.typeLine("put x 1"))
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
