@@ -133,9 +133,9 @@ page: ## [UPDATE=1] ## check the page's format and types, and test its model; ne
 	@.ci/node_modules/.bin/tsc --project common
 	@node --test --test-reporter=spec common/web/player/test/*.test.js
 
-browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## test the site in Chromium; needs npm; SAMPLE: some pages; UPDATE: draw the diagrams; IN: the evening in these
+browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## test the site in Chromium; needs npm; SAMPLE: some pages, no layouts; UPDATE: draw the diagrams; IN: the evening in these
 	@$(npm_install)
-	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(if $(call on,SAMPLE),-short) \
+	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(if $(call on,SAMPLE),-short -skip ^TestLayout_) \
 		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,\
 		$(if $(call option,IN),./browser -run TestOtherBrowsers $(call flags_for,IN),./...))
 

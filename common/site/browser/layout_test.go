@@ -180,7 +180,7 @@ func TestPage_PartitionIsGroups(t *testing.T) {
 	p.wait(drawn + `.length === 0`)
 }
 
-func TestPage_MarksOnlyForRepairOrOnRequest(t *testing.T) {
+func TestLayout_MarksOnlyForRepairOrOnRequest(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 3)
 	p.run("kill n3")

@@ -54,7 +54,7 @@ const overlappingLabels = `{
 	found
 }`
 
-func TestPage_SevenNodesFitBothScreens(t *testing.T) {
+func TestLayout_SevenNodesFitBothScreens(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 7)
 	p.run("cut n1>n2")
