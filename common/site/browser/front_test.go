@@ -5,26 +5,42 @@ import (
 	"testing"
 
 	"github.com/chromedp/cdproto/emulation"
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// takeOverTime lets a test run the page's timers itself. pass(ms) returns whether the page still has one then.
-const takeOverTime = `new Promise(resolve => {
-	let now = performance.now()
+// virtualTime lets a test run the page's timers itself. pass(ms) returns whether the page still has one then.
+const virtualTime = `{
+	let now = 0
 	const due = []
 	performance.now = () => now
-	window.setTimeout = window.requestAnimationFrame = f => resolve(due.push(f) > 0)
+	window.setTimeout = window.requestAnimationFrame = f => due.push(f)
 	window.pass = ms => {
 		for (const end = now + ms; now < end && due.length > 0; now += 100) due.shift()()
 		return due.length > 0
 	}
-})`
+}`
+
+// observed waits until the page knows what's in view. Observers are called in the order in which they were created.
+const observed = `new Promise(resolve => new IntersectionObserver(() => resolve(true)).observe(document.body))`
+
+// openFront installs virtualTime before the page's scripts, so that none of their timers is a real one.
+func openFront(t *testing.T) *page {
+	t.Helper()
+	p := open(t, "about:blank")
+	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: virtualTime}
+	_, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, script)
+	require.NoError(t, err)
+
+	p.do(chromedp.Navigate(serveSite(t) + "index.html"))
+	eval[bool](p, observed)
+	return p
+}
 
 func TestFront_ElectsLeaderInLoop(t *testing.T) {
-	p := openSite(t, "index.html")
-	eval[bool](p, takeOverTime)
+	p := openFront(t)
 
 	captions := eval[[]string](p, `Array.from({length: 100}, () => {
 		pass(400)
@@ -35,18 +51,14 @@ func TestFront_ElectsLeaderInLoop(t *testing.T) {
 }
 
 func TestFront_RestsWhenPausedOrScrolledAway(t *testing.T) {
-	p := openSite(t, "index.html")
-	eval[bool](p, takeOverTime)
+	p := openFront(t)
 
 	p.click(".front button.button")
 	require.False(t, eval[bool](p, `pass(1000)`), "paused")
 	p.click(".front button.button")
 	require.True(t, eval[bool](p, `pass(1000)`), "playing")
 
-	eval[bool](p, `new Promise(resolve => {
-		document.querySelector('#sources').scrollIntoView()
-		new IntersectionObserver(() => resolve(true)).observe(document.body)
-	})`)
+	eval[bool](p, `document.querySelector('#sources').scrollIntoView(), `+observed)
 	require.False(t, eval[bool](p, `pass(1000)`), "scrolled away")
 }
 
