@@ -56,7 +56,11 @@ type appendCase struct {
 func (tt appendCase) run(t *testing.T) {
 	n := newFollower(t, 4, tt.log)
 	if tt.log != "" {
-		n.step(appendEntries("n2", 4, 1, 1, "", 1))
+		heartbeat := appendEntries("n2", 4, 1, 1, "", 1)
+		must := givenAppend(rule.New(t, "a message may be late, so it deletes no entries beyond it (step 3, §5.3)"),
+			n, heartbeat)
+		n.step(heartbeat)
+		requireEntries(must, "the follower's log", logOf(tt.log), n.Entries(0))
 	}
 	must := givenAppend(rule.New(t, tt.rule), n, tt.m)
 	if tt.log != "" && n.Status().CommitIndex != 1 {
