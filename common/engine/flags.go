@@ -59,7 +59,7 @@ var (
 	// raftFlags are only for the other engines.
 	raftFlags = []string{"cluster", "data", "election", "heartbeat", "json", "peer", "proxy", "trace"}
 	// labFlags do nothing with hashicorp-raft, which can't reject them: the lab gives them to every node.
-	labFlags = []string{"heartbeat", "json", "proxy"}
+	labFlags = []string{"heartbeat", "proxy"}
 )
 
 // parseFlags reads and checks the flags of a node.

@@ -109,7 +109,7 @@ func hashicorpOptions(c config) *raft.Config {
 	options.SnapshotThreshold = math.MaxUint64 // like stage 5, without compaction
 
 	options.LogOutput = io.Discard
-	if c.trace {
+	if c.trace && !c.json { // the library writes only text, and the lab would print all of it
 		options.LogOutput = host.OS().Log()
 	}
 	return options

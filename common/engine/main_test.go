@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -76,4 +77,10 @@ func TestNode_UsesOnlyItsOwnData(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(ofStage, "raft.log"), nil, 0o600))
 		requireRefusal("has the log of a stage", ofStage, engine)
 	}
+}
+
+// The lab gives -trace -json to every node, and shows all lines that aren't events.
+func TestHashicorpRaft_LogsOnlyInTextTrace(t *testing.T) {
+	require.NotEqual(t, io.Discard, hashicorpOptions(config{trace: true}).LogOutput)
+	require.Equal(t, io.Discard, hashicorpOptions(config{trace: true, json: true}).LogOutput)
 }
