@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -72,10 +73,12 @@ func (n *Node) handleReady() {
 // send passes messages to the transport, which never blocks.
 func (n *Node) send(messages []naive.Message) {
 	for _, m := range messages {
-		line, err := json.Marshal(m)
-		if err != nil {
+		var line bytes.Buffer
+		encoder := json.NewEncoder(&line)
+		encoder.SetEscapeHTML(false) // passes the commands on as they are
+		if err := encoder.Encode(m); err != nil {
 			panic(err) // its commands are JSON already
 		}
-		n.transport.Send(m.To, append(line, '\n'))
+		n.transport.Send(m.To, line.Bytes())
 	}
 }

@@ -122,6 +122,11 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
 }
 
+func TestWrite_CommandIsNotEscaped(t *testing.T) {
+	must := rule.New(t, "a command is no longer than JSON demands, because it must travel to each follower")
+	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(encodeCommand(put("x", "<&>"))))
+}
+
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a follower rejects a write with notLeader, which says where the leader is").

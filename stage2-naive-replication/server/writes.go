@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/json"
 	"time"
 
@@ -46,11 +47,13 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 func encodeCommand(r api.Request) json.RawMessage {
 	r.Concurrent = false // it's about the connection, not about the store
 
-	command, err := json.Marshal(r)
-	if err != nil {
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false) // or each < would take six bytes
+	if err := encoder.Encode(r); err != nil {
 		panic(err) // it was decoded from JSON
 	}
-	return command
+	return bytes.TrimSpace(line.Bytes())
 }
 
 // apply executes a replicated write on the store, and passes the response to its client if that waits at this node.

@@ -4,9 +4,12 @@ package raft_test
 // They're in this package because they need its cluster.
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage3-log-replication/raft"
@@ -41,7 +44,7 @@ func TestCluster_FindsConflictInFewRejections(t *testing.T) {
 func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	const (
 		missing = 10_000
-		limit   = 256 << 10
+		limit   = 64 << 10
 	)
 	must := rule.New(t, "a follower gets what it lacks in full batches, without waiting for heartbeats").
 		Given("n3", "lacks %d commands of 100 bytes", missing).
@@ -64,14 +67,42 @@ func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
 	}
 	c.makeLeader("n1")
 	rule.Equal(must, "n3's last index", missing+1, c.nodes["n3"].Status().LastIndex)
-	// The rejection, and four batches.
-	rule.Equal(must, "the number of round trips", 5, (hops+1)/2)
+	// The rejection, and 22 batches, because with their overhead the entries take 1.4 MB.
+	rule.Equal(must, "the number of round trips", 23, (hops+1)/2)
 	for _, a := range appendsTo("n3", c.sent) {
 		requireBatch(must, a.Entries, limit)
 	}
 
 	c.heartbeats(1)
 	rule.Equal(must, "after a heartbeat, n3's AppliedIndex", missing+1, c.nodes["n3"].Status().AppliedIndex)
+}
+
+func TestCluster_SplitsManyNoOpsIntoBatches(t *testing.T) {
+	const (
+		missing = 1000
+		limit   = 1000 // bytes, so some 30 no-ops as JSON
+	)
+	must := rule.New(t, "an entry without a command takes room in a batch too, or a message could have any length").
+		Given("n3", "lacks %d no-ops", missing).
+		Given("MaxBatch", "%d", limit)
+	log := logOf(strings.Repeat("1 ", missing))
+	for i := range log {
+		log[i].Command = nil
+	}
+	c := newCluster(t, []string{"1", "1", ""}, maxBatch(limit))
+	for _, n := range c.running()[:2] {
+		n.disk.log = log
+		n.start()
+	}
+
+	c.makeLeader("n1")
+
+	rule.Equal(must, "n3's last index", missing+1, c.nodes["n3"].Status().LastIndex)
+	for _, a := range appendsTo("n3", c.sent) {
+		text, err := json.Marshal(a.Entries)
+		require.NoError(t, err)
+		require.LessOrEqual(must, len(text), limit, "the bytes of a message's entries, as JSON")
+	}
 }
 
 func TestCluster_SendsEachCommandOnce(t *testing.T) {

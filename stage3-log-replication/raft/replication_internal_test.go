@@ -239,7 +239,7 @@ func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newBareLeader(2, 4, log...)
-			r.options.MaxBatch = 2 * len(log[0].Command)
+			r.options.MaxBatch = 2 * (entryOverhead + len(log[0].Command))
 			r.progress["n2"] = &progress{nextIndex: tt.next, sentIndex: tt.sent}
 			r.heartbeatDue = tt.due
 			must := givenProgress(rule.New(t, tt.rule), r, "n2").
@@ -279,7 +279,7 @@ func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 
 func TestBacklog_SplitByMaxBatch(t *testing.T) {
 	o := options("n1", 2)
-	o.MaxBatch = 10
+	o.MaxBatch = 2*entryOverhead + 10
 	r := newSyncedLeader(o)
 	for _, text := range []string{"1234", "12", "1", "much too long", "1", "2"} {
 		propose(t, r, text)
@@ -295,7 +295,7 @@ func TestBacklog_SplitByMaxBatch(t *testing.T) {
 	require.Equal(t, []string{
 		"2@1 3@1", // 6 and 4 bytes
 		"4@1",
-		"5@1", // a longer command goes alone
+		"5@1", // too long to share a batch
 		"6@1 7@1",
 	}, got)
 }

@@ -7,7 +7,8 @@ import (
 )
 
 // A state describes a node at the end of a turn of its event loop. By then, all that the core has decided is saved and
-// applied. It never changes, so it needs no lock.
+// sent, and the store has the entries up to AppliedIndex. That's below CommitIndex while the node works through a long
+// log. A state never changes, so it needs no lock.
 type state struct {
 	raft.Status
 }

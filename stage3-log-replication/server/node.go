@@ -21,8 +21,8 @@ import (
 const heartbeatTicks = 5
 
 const (
-	// maxBatch is how many bytes of commands go into one message. It leaves room for their JSON in a line.
-	maxBatch = 256 << 10
+	// maxBatch is how many bytes of entries go into one message. It's small, because heartbeats wait behind it.
+	maxBatch = 64 << 10
 	// maxInbox is how many messages from other nodes may wait. They share one fsync.
 	maxInbox = 6
 	// maxUncommitted is how many bytes of one term's commands may wait for a majority, even after their clients have

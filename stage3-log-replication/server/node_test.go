@@ -129,6 +129,11 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
 }
 
+func TestWrite_CommandIsNotEscaped(t *testing.T) {
+	must := rule.New(t, "a command is no longer than JSON demands, because it must travel to each follower")
+	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(encodeCommand(put("x", "<&>"))))
+}
+
 func TestFollower_RedirectsToLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a follower rejects a write with notLeader, which says where the leader is").
@@ -250,10 +255,10 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 	})
 }
 
-// Six bytes of JSON stand for each < in a command, and such a command goes alone. In a batch of short commands, the JSON
-// around each is at most three times as long as the command.
+// Six bytes of JSON stand for each control character in a command, and such a command goes alone. In a batch of short
+// entries, even the longest indices and terms take less than twice the overhead that the core counts.
 func TestNode_LongestCommandFitsMessage(t *testing.T) {
-	text := func(n int) string { return strings.Repeat("<", n) }
+	text := func(n int) string { return strings.Repeat("\x01", n) }
 	r := api.Request{
 		ID:        1,
 		Op:        api.CAS,
@@ -265,18 +270,17 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 		After:     text(api.MaxKey),
 	}
 	require.Nil(t, r.Check())
-	command, err := json.Marshal(r)
-	require.NoError(t, err)
+	command := encodeCommand(r)
 
 	const maxLine, envelope = 2 << 20, 1 << 10
 	require.Less(t, len(command)+envelope, maxLine)
-	require.Less(t, 4*maxBatch+envelope, maxLine)
+	require.Less(t, 2*maxBatch+envelope, maxLine)
 }
 
 func TestFollower_GetsCommandsByteForByte(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.put("n1", "x", "<a & b>\u2028") // encodeCommand escapes these
+		c.put("n1", "x", "<a & b>\u2028") // encoders differ in which of these they escape
 		c.waitForHeartbeat()
 
 		entries := func(id string) (all []raft.Entry) {

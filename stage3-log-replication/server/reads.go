@@ -8,18 +8,24 @@ import (
 // staleRead reads this node's store, which may lack the latest writes. It doesn't lock the node, so it never waits for
 // the disk.
 func (n *Node) staleRead(r api.Request) api.Response {
-	if !isReadable(n.state().Status) {
-		return fail(api.Unavailable, "%s doesn't know the commit index until a leader contacts it; retry", n.ID)
+	if why := whyUnreadable(n.state().Status); why != "" {
+		return fail(api.Unavailable, "%s %s; retry", n.ID, why)
 	}
 	return n.store.Do(r)
 }
 
-// isReadable reports whether a node knows enough to answer reads.
-func isReadable(s raft.Status) bool {
-	if s.Role == raft.Leader {
-		// A leader has every committed entry, but knows the commit index only after an entry of its own term (§8).
-		return s.CommitTerm == s.Term && s.AppliedIndex == s.CommitIndex
+// whyUnreadable returns why a node can't answer reads yet, or "". A leader's store must have all that's committed. A
+// follower's may be stale, but without a commit index it may be empty.
+func whyUnreadable(s raft.Status) string {
+	isLeader := s.Role == raft.Leader
+	switch {
+	case isLeader && s.CommitTerm != s.Term:
+		return "doesn't know the commit index until a majority has its no-op" // §8
+	case isLeader && s.AppliedIndex < s.CommitIndex:
+		return "is still applying its log"
+	case s.CommitIndex == 0:
+		return "doesn't know the commit index until a leader contacts it"
+	default:
+		return ""
 	}
-	// A follower's store may be stale. Without a commit index it may be empty.
-	return s.CommitIndex > 0
 }

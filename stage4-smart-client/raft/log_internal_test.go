@@ -47,8 +47,8 @@ func TestLog_SliceIsLimitedInBytes(t *testing.T) {
 	}{
 		{1, 5, 1000, []Index{1, 2, 3, 4, 5}},
 		{2, 4, 1000, []Index{2, 3, 4}},
-		{1, 5, 6, []Index{1, 2, 3}}, // exactly 6 bytes
-		{1, 5, 5, []Index{1}},
+		{1, 5, 3*entryOverhead + 6, []Index{1, 2, 3}}, // exactly full
+		{1, 5, 3*entryOverhead + 5, []Index{1, 2}},
 		{1, 5, 0, []Index{1}},
 		{5, 5, 3, []Index{5}}, // longer than the limit
 		{4, 9, 3, []Index{4}},

@@ -19,13 +19,14 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 	}
 
 	// 2. Check that the store is fresh enough. That comes first, because the read may find something newer.
+	why := whyUnreadable(s.Status)
 	age := s.stalenessMS()
 	limit := r.MaxStalenessMS // nil if the client takes any
 	switch {
 	case !caughtUp(s):
 		return fail(api.Stale, "%s hasn't applied what this read must see; retry, or ask the leader", n.ID)
-	case !isReadable(s.Status):
-		return fail(api.Unavailable, "%s doesn't know the commit index until a leader contacts it; retry", n.ID)
+	case why != "":
+		return fail(api.Unavailable, "%s %s; retry", n.ID, why)
 	case limit != nil && age == nil:
 		return fail(api.Stale, "%s doesn't know how stale it is; retry, or ask the leader", n.ID)
 	case limit != nil && *age > *limit:
@@ -49,12 +50,18 @@ func (s *state) stalenessMS() *uint64 {
 	return new(uint64(roundedUp.Milliseconds()))
 }
 
-// isReadable reports whether a node knows enough to answer reads.
-func isReadable(s raft.Status) bool {
-	if s.Role == raft.Leader {
-		// A leader has every committed entry, but knows the commit index only after an entry of its own term (§8).
-		return s.CommitTerm == s.Term && s.AppliedIndex == s.CommitIndex
+// whyUnreadable returns why a node can't answer reads yet, or "". A leader's store must have all that's committed. A
+// follower's may be stale, but without a commit index it may be empty.
+func whyUnreadable(s raft.Status) string {
+	isLeader := s.Role == raft.Leader
+	switch {
+	case isLeader && s.CommitTerm != s.Term:
+		return "doesn't know the commit index until a majority has its no-op" // §8
+	case isLeader && s.AppliedIndex < s.CommitIndex:
+		return "is still applying its log"
+	case s.CommitIndex == 0:
+		return "doesn't know the commit index until a leader contacts it"
+	default:
+		return ""
 	}
-	// A follower's store may be stale. Without a commit index it may be empty.
-	return s.CommitIndex > 0
 }

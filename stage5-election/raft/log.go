@@ -75,7 +75,10 @@ func (l *log) has(index Index, term Term) bool {
 	return ok && t == term
 }
 
-// slice returns the entries from first to last, but at most limit bytes of commands. A longer command comes alone.
+// entryOverhead is about how many bytes an entry takes in a message beside its command. A no-op takes them too.
+const entryOverhead = 40
+
+// slice returns the entries from first to last, but at most limit bytes of them. A longer entry comes alone.
 func (l *log) slice(first, last Index, limit int) []Entry {
 	last = min(last, l.lastIndex())
 	if first > last {
@@ -85,7 +88,7 @@ func (l *log) slice(first, last Index, limit int) []Entry {
 	entries := l.after(first-1, last)
 	size := 0
 	for i, e := range entries {
-		size += len(e.Command)
+		size += entryOverhead + len(e.Command)
 		if size > limit && i > 0 {
 			return slices.Clip(entries[:i])
 		}

@@ -148,9 +148,12 @@ func (a *adapter) Applied() (index, term uint64) {
 }
 
 func (a *adapter) Compact(s core.Snapshot) *core.Save {
-	if !a.raft.Compact(raftSnapshot(s), a.keep) {
+	before := a.raft.Status().SnapshotIndex
+	a.raft.Compact(raftSnapshot(s), a.keep)
+	if a.raft.Status().SnapshotIndex == before {
 		return nil
 	}
+
 	log := a.raft.Log()
 	return &core.Save{Record: saved{Entries: log, Whole: true}, Entries: simEntries(log[1:]), Compacted: true}
 }

@@ -157,7 +157,7 @@ func TestPipeline_OutdatedRejectionStartsNoSnapshot(t *testing.T) {
 				leader.Step(replyTo(follower, m))
 			}
 			drain(leader)
-			require.True(must, leader.Compact(snapshotAt(5, 1), 0))
+			leader.Compact(snapshotAt(5, 1), 0)
 
 			must = givenReply(must.Given("snapshot", "up to 5@1"), leader, rejection)
 			leader.Step(rejection)
@@ -202,7 +202,7 @@ func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
 	}
 	leader.commitTo(4) // as if other followers had it
 	drain(leader)
-	require.True(t, leader.Compact(snapshotAt(4, 1), 0))
+	leader.Compact(snapshotAt(4, 1), 0)
 
 	leader.Step(replyTo(follower, sendHeartbeat(leader)[0]))
 	want := appendTo("n2", 1, appendEntries(4, 1, []Entry{entry(5, 1, "d")}, 4))
@@ -216,7 +216,7 @@ func TestPipeline_HeartbeatFollowsCompactedBatch(t *testing.T) {
 	drain(r)
 	r.Step(appendSuccess("n2", 1, 2))
 	drain(r)
-	require.True(t, r.Compact(snapshotAt(2, 1), 0))
+	r.Compact(snapshotAt(2, 1), 0)
 
 	want := appendTo("n3", 1, appendEntries(2, 1, nil, 2))
 	requireSame(t, []Message{want}, messagesTo("n3", sendHeartbeat(r)))

@@ -23,6 +23,9 @@ func (n *Node) run() {
 	for !n.stopped() {
 		select {
 		case <-n.turnWanted:
+			if s := n.state(); s.AppliedIndex < s.CommitIndex {
+				continue // the last turn took a whole tick, so let that tick count first, or heartbeats would be late
+			}
 			runtime.Gosched() // lets more requests in, so that they share one fsync
 		case <-ticks:
 			n.mu.Lock()
@@ -98,10 +101,12 @@ func (n *Node) step(m envelope) {
 	n.staleness.unwrap(m, time.Now())
 }
 
-// handleReady saves, sends and applies each Ready, until ok is false. After an error, which is the disk's,
-// nothing that depends on the write has been sent or applied.
+// handleReady saves, sends and applies each Ready, until ok is false or applying has taken a tick. The next turn goes on
+// then, so a long log doesn't hold up heartbeats. It never stops inside a Ready, whose entries the core already counts
+// as applied. After an error, which is the disk's, nothing that depends on the write has been sent or applied.
 func (n *Node) handleReady() error {
-	for {
+	var applying time.Duration
+	for applying < tick {
 		rd, ok := n.core.Ready()
 		n.tracer.ready(rd)
 		if !ok {
@@ -113,11 +118,15 @@ func (n *Node) handleReady() error {
 			return err
 		}
 		n.send(rd.Messages)
+
+		began := time.Now()
 		for _, e := range rd.Committed {
 			n.traceRetry(e)
 			n.apply(e)
 		}
+		applying += time.Since(began)
 	}
+	return nil
 }
 
 // persist makes durable what the core wants.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"io/fs"
 	"strings"
 	"sync"
@@ -186,6 +187,60 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 		c.appendTimes("n3", "b", 1)
 		c.requireValue("x", strings.Repeat("a", 100)+"b", "n1", "n2", "n3")
 	})
+}
+
+func TestSnapshot_FollowerCatchesUpDuringWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower whose link carries twice the writes catches up with one snapshot")
+		behind, warnings := returnDuringWrites(t, 2*writeRate)
+
+		require.Less(must, behind, 10, "the entries that n3 lacks; a few are always in flight")
+		require.Empty(must, warnings)
+	})
+}
+
+func TestSnapshot_LeaderWarnsOfSlowFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader logs a follower that needs one snapshot after another").
+			Given("n3", "has a link that's slower than the writes")
+		_, warnings := returnDuringWrites(t, writeRate/2)
+
+		require.NotEmpty(must, warnings)
+		require.Contains(must, warnings[0], "n3 needs another snapshot")
+	})
+}
+
+// writeRate is how many bytes a second returnDuringWrites writes.
+const writeRate = 100_000
+
+// returnDuringWrites lets n3 come back on a narrow link, while a client overwrites the store every two seconds. It
+// returns how many entries n3 is behind after that has happened eight times, and what the leader has said about it.
+func returnDuringWrites(t *testing.T, bytesPerSecond int) (behind int, warnings []string) {
+	const keys, size = 20, 10_000
+	c := newCluster(t, 3, withSnapshots(keys*size))
+	leader := c.node("n1")
+	leader.locked(func() {
+		leader.Logf = func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	})
+	overwrite := func(times int) {
+		for i := range times * keys {
+			c.put("n1", fmt.Sprint(i%keys), strings.Repeat("a", size))
+			time.Sleep(time.Second * size / writeRate)
+		}
+	}
+
+	c.crash("n3")
+	overwrite(4) // so long that the leader gives up on n3, which is no reason for a warning
+
+	c.setFault(fault{bytesPerSecond: bytesPerSecond}, "n1>n3")
+	c.start("n3")
+	overwrite(8)
+
+	behind = int(c.status("n1").LastIndex - c.status("n3").LastIndex)
+	c.heal()
+	time.Sleep(reconnectTime) // until no goroutine waits for the link
+	c.crash("n1")
+	return behind, warnings
 }
 
 // While a node takes a snapshot, the leader sends it a newer one.

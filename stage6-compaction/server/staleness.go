@@ -155,8 +155,8 @@ func (s *staleness) updateLeader(status raft.Status, acked uint64, now time.Time
 	for len(s.sent) > 0 && s.sent[0].number < acked {
 		s.sent = s.sent[1:]
 	}
-	if !isReadable(status) {
-		return
+	if whyUnreadable(status) != "" {
+		return // its store may lack some of that
 	}
 
 	switch {

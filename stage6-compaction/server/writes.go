@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/json"
 	"math/rand/v2"
 	"time"
@@ -45,12 +46,14 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	s := n.await(deadline, func(s *state) bool { return w.applied || !s.leads(term) })
 	delete(n.writes, position{index, term})
 
-	// 3. Respond. If it isn't applied, its outcome is unknown, because a leader may still commit it.
+	// 3. Respond. If it isn't applied, its outcome is unknown, because it may still be committed and applied.
 	switch {
 	case w.applied:
 		return w.response
 	case !s.leads(term):
 		return fail(api.Timeout, "leadership was lost; the write may or may not be applied")
+	case s.CommitIndex >= index:
+		return fail(api.Timeout, "the write is committed, but %s is still applying the entries before it", n.ID)
 	default:
 		return fail(api.Timeout, "no majority acknowledged it in time; the write may or may not be applied")
 	}
@@ -64,11 +67,13 @@ func encodeCommand(r api.Request) json.RawMessage {
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
 
-	command, err := json.Marshal(r)
-	if err != nil {
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false) // or each < would take six bytes
+	if err := encoder.Encode(r); err != nil {
 		panic(err) // it was decoded from JSON
 	}
-	return command
+	return bytes.TrimSpace(line.Bytes())
 }
 
 // apply executes a replicated write on the store, and passes the response to its client if that waits at this node.

@@ -51,8 +51,8 @@ func TestLog_SliceIsLimitedInBytes(t *testing.T) {
 	}{
 		{1, 5, 1000, []Index{1, 2, 3, 4, 5}},
 		{2, 4, 1000, []Index{2, 3, 4}},
-		{1, 5, 6, []Index{1, 2, 3}}, // exactly 6 bytes
-		{1, 5, 5, []Index{1}},
+		{1, 5, 3*entryOverhead + 6, []Index{1, 2, 3}}, // exactly full
+		{1, 5, 3*entryOverhead + 5, []Index{1, 2}},
 		{1, 5, 0, []Index{1}},
 		{5, 5, 3, []Index{5}}, // longer than the limit
 		{4, 9, 3, []Index{4}},
@@ -81,8 +81,8 @@ func TestLog_ConfigurationsCountTowardsLimit(t *testing.T) {
 	}
 	size := 64 + 2 + 3 + 3 + 64 + 2
 	l := newLog(Entry{}, []Entry{config(1), config(2), config(3)})
-	require.Len(t, l.slice(1, 3, 2*size), 2)
-	require.Len(t, l.slice(1, 3, 2*size-1), 1)
+	require.Len(t, l.slice(1, 3, 2*(entryOverhead+size)), 2)
+	require.Len(t, l.slice(1, 3, 2*(entryOverhead+size)-1), 1)
 	require.EqualValues(t, 1, l.compactIndex(3, 2*size))
 	require.EqualValues(t, 2, l.compactIndex(3, 2*size-1))
 }

@@ -60,7 +60,7 @@ func TestReady_BatchesAllCallsBeforeIt(t *testing.T) {
 
 func TestReady_CommitsInOrderInLimitedBatches(t *testing.T) {
 	o := options("n2", 3)
-	o.MaxBatch = len(`"1@1""2@1"`)
+	o.MaxBatch = 2*entryOverhead + len(`"1@1""2@1"`)
 	long := entry(4, 1, "longer than a batch")
 	log := append(append(entries(1, 1, 1, 1), long), entries(5, 1, 1)...)
 	r := newNode(o, HardState{Term: 1}, log)

@@ -50,51 +50,79 @@ type InstallSnapshotReply struct {
 
 // snapshotProgress is what a leader knows about a snapshot that it's sending to one follower.
 type snapshotProgress struct {
-	snapshot    Snapshot
-	offset      int    // how many bytes the follower has
-	inflight    bool   // the chunk at offset has been sent
-	sentRound   uint64 `modelcheck:"-"` // the round in which it was sent
-	advanced    bool   // the follower has received something since the last Compact
-	compactions int    // how often Compact has run meanwhile
+	snapshot  Snapshot
+	offset    int    // how many bytes the follower has
+	inflight  bool   // the chunk at offset has been sent
+	sentRound uint64 `modelcheck:"-"` // the round in which it was sent
 }
 
-// maxCompactions is how many times Compact keeps the entries that follow a snapshot which is being sent. If a follower
-// is slower than that, the leader starts again with a newer snapshot. Otherwise its log would grow without a bound.
+// A retention makes Compact keep the entries that a follower needs, from its snapshot until it has caught up. Without
+// it, the entries that are written meanwhile would be gone before they're sent, and the follower would need the next
+// snapshot, forever.
+type retention struct {
+	advanced    bool // the follower has acknowledged new bytes or entries since the last Compact
+	compactions int  // how often Compact has kept entries for it
+}
+
+// maxCompactions is how often Compact keeps entries for one follower. If that's too slow to catch up by then, it starts
+// again with a newer snapshot. Otherwise the leader's log would grow without a bound.
 const maxCompactions = 4
 
 // Compact replaces log entries by a snapshot that has been saved. It keeps the last ones, up to keep bytes of commands,
-// so that a slow follower doesn't need the snapshot. Returns false, with no effect, if this node already has a
-// snapshot that's at least as new.
-func (r *Raft) Compact(s Snapshot, keep int) bool {
+// so that a slow follower doesn't need the snapshot. It has no effect if this node already has a snapshot that's at
+// least as new. Returns the followers that haven't caught up from an earlier snapshot, and now need this one.
+func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
 	if s.LastIncludedIndex <= r.snapshot.LastIncludedIndex {
-		return false
+		return nil
 	}
 	r.snapshot = s
 
 	base := r.log.compactIndex(s.LastIncludedIndex, keep)
-	base = r.keepForFollowers(base)
+	base, leftBehind = r.keepForFollowers(base)
 	r.log.compact(base)
-	return true
+	return leftBehind
 }
 
-// keepForFollowers lowers the log's next base for the followers that are still receiving an older snapshot.
-func (r *Raft) keepForFollowers(base Index) Index {
-	for _, p := range r.progress {
-		sp := p.snapshot
-		if sp == nil {
-			continue
-		}
-		if !sp.advanced || sp.compactions >= maxCompactions {
-			p.snapshot = nil // a follower that's stuck mustn't keep the log from being compacted
+// keepForFollowers lowers the log's next base for the followers that are catching up from a snapshot.
+func (r *Raft) keepForFollowers(base Index) (lowered Index, leftBehind []string) {
+	lowered = base
+	for _, id := range r.config.nodes {
+		p := r.progress[id]
+		if p == nil || p.retention == nil {
 			continue
 		}
 
-		// Keep the entries that this follower needs after its snapshot.
-		base = min(base, sp.snapshot.LastIncludedIndex)
-		sp.advanced = false
-		sp.compactions++
+		caughtUp := p.snapshot == nil && p.matchIndex >= base
+		tooSlow := !p.retention.advanced || p.retention.compactions >= maxCompactions
+		switch {
+		case caughtUp:
+			p.retention = nil
+		case tooSlow:
+			p.retention = nil
+			p.snapshot = nil
+			leftBehind = append(leftBehind, id)
+		default:
+			p.retention.advanced = false
+			p.retention.compactions++
+			lowered = min(lowered, p.needsAfter())
+		}
 	}
-	return base
+	return max(lowered, r.log.base()), leftBehind // a rejection may have moved matchIndex into what's compacted
+}
+
+// needsAfter returns the index after which a follower needs the log's entries.
+func (p *progress) needsAfter() Index {
+	if p.snapshot != nil {
+		return p.snapshot.snapshot.LastIncludedIndex
+	}
+	return p.matchIndex
+}
+
+// markAdvanced records that a follower has acknowledged something new.
+func (p *progress) markAdvanced() {
+	if p.retention != nil {
+		p.retention.advanced = true
+	}
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
@@ -119,7 +147,8 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
 		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.sentIndex+1, r.log.base())
-		p.snapshot = &snapshotProgress{snapshot: r.snapshot, advanced: true}
+		p.snapshot = &snapshotProgress{snapshot: r.snapshot}
+		p.retention = &retention{advanced: true}
 	}
 	return p.snapshot
 }
@@ -247,7 +276,7 @@ func (r *Raft) handleInstallSnapshotReply(m Message, reply InstallSnapshotReply)
 		// The follower has more than before, so it gets the next chunk.
 		sp.offset = reply.Offset
 		sp.inflight = false
-		sp.advanced = true
+		p.markAdvanced()
 	case sp.inflight && reply.Round > sp.sentRound:
 		// It replies to a heartbeat that was sent after the chunk. So the chunk got lost, or the follower restarted.
 		sp.offset = reply.Offset

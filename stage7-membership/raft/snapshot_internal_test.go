@@ -419,7 +419,7 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 		log := r.Log()
 		require.Equal(t, r.log.entries[0], log[0])
 		requireSame(t, append(entries(tt.base+1, 1, 1, 1, 1, 1)[:5-tt.base], noop(6, 4)), log[1:])
-		require.True(t, r.Compact(snapshotAt(6, 4), tt.keep))
+		r.Compact(snapshotAt(6, 4), tt.keep)
 		require.EqualValues(t, 6, r.Status().LastIndex)
 		requireReady(t, r)
 	}
@@ -428,13 +428,15 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 func TestCompact_WhileReceivingSnapshot(t *testing.T) {
 	r := newFollowerWithCommit(3, entries(1, 1, 1, 1)...)
 	r.Step(installTo("n2", 4, chunk(snapshotAt(5, 2), 0, 4)))
-	require.True(t, r.Compact(snapshotAt(3, 1), 0))
+	r.Compact(snapshotAt(3, 1), 0)
 	require.EqualValues(t, 3, r.log.base())
 	r.Step(installTo("n2", 4, chunk(snapshotAt(5, 2), 4, 10)))
 	s := snapshotAt(5, 2)
 	requireSame(t, &s, ready(r).Snapshot)
-	require.False(t, r.Compact(snapshotAt(4, 1), 0), "the received snapshot is newer")
-	require.False(t, r.Compact(s, 0))
+
+	r.Compact(snapshotAt(4, 1), 0)
+	r.Compact(Snapshot{LastIncludedIndex: 5, LastIncludedTerm: 2}, 0)
+	requireSame(t, s, r.snapshot, "neither is newer than the received snapshot")
 	require.EqualValues(t, 5, r.log.base())
 	requireReady(t, r)
 }
@@ -448,7 +450,7 @@ func TestCompact_SingleNodeAfterEachEntry(t *testing.T) {
 		drain(r)
 		s := r.SnapshotMetadata()
 		require.Equal(t, i+2, s.LastIncludedIndex)
-		require.True(t, r.Compact(s, 0))
+		r.Compact(s, 0)
 		require.Empty(t, r.Entries(0))
 		restarted := restore(o, HardState{1, "n1"}, s, r.Log())
 		requireReady(t, restarted)
@@ -658,7 +660,7 @@ func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 		has := 4 * (i + 1)
 		must = must.Given("then", "the leader takes snapshot %v, and n3 has %d bytes of 4@1", newer.position(), has)
 		newer.Data = []byte("0123456789")
-		require.True(must, r.Compact(newer, 0), "Compact must accept a newer snapshot")
+		r.Compact(newer, 0)
 		rule.Equal(must, "the last compacted index", 4, r.log.base())
 
 		ackSnapshot(r, 4, has)
@@ -673,13 +675,13 @@ func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 	r := newLeaderWithSnapshot(smallBatches())
 	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 0, 4))
-	require.True(t, r.Compact(snapshotAt(5, 1), 0))
+	r.Compact(snapshotAt(5, 1), 0)
 	require.EqualValues(t, 4, r.log.base())
 
 	sendHeartbeat(r)
 	ackSnapshot(r, 4, 0) // a reply, but no progress
 	requireChunksSent(t, r, chunk(snapshotAt(4, 1), 0, 4))
-	require.True(t, r.Compact(snapshotAt(6, 4), 0))
+	r.Compact(snapshotAt(6, 4), 0)
 	require.EqualValues(t, 5, r.log.base(), "entry 6 is empty, and so it's kept")
 	requireChunksSent(t, r, chunk(snapshotAt(6, 4), 0, 4))
 
@@ -708,10 +710,85 @@ func TestCompact_RestartsSlowSnapshot(t *testing.T) {
 		drain(r)
 		r.Step(appendSuccess("n2", 4, r.log.lastIndex()))
 		drain(r)
-		require.True(t, r.Compact(r.SnapshotMetadata(), 0))
+		r.Compact(r.SnapshotMetadata(), 0)
 	}
 	require.Equal(t, r.log.lastIndex(), r.log.base())
 	require.Nil(t, r.progress["n3"].snapshot)
+}
+
+// newLeaderAfterSnapshot returns a leader whose follower n3 has just installed the snapshot 4@1.
+func newLeaderAfterSnapshot() *Raft {
+	r := newLeaderWithSnapshot(smallBatches())
+	drain(r)
+	r.Step(installReply("n3", 4, InstallSnapshotReply{LastIncludedIndex: 4, Done: true}))
+	drain(r)
+	return r
+}
+
+// writeAndCompact commits two entries with the help of n2, and takes a snapshot that keeps none.
+func writeAndCompact(t *testing.T, r *Raft) (leftBehind []string) {
+	propose(t, r, "a")
+	propose(t, r, "b")
+	drain(r)
+	r.Step(appendSuccess("n2", 4, r.log.lastIndex()))
+	drain(r)
+	return r.Compact(r.SnapshotMetadata(), 0)
+}
+
+func TestCompact_KeepsEntriesUntilFollowerCatchesUp(t *testing.T) {
+	must := rule.New(t, "after its snapshot, the log stays for a follower until that has caught up (§7)")
+	r := newLeaderAfterSnapshot()
+
+	for _, has := range []Index{4, 5, 7} {
+		r.Step(appendSuccess("n3", 4, has))
+		require.Empty(must, writeAndCompact(t, r))
+		rule.Equal(must.Given("n3", "has the entries up to %d", has), "the last compacted index", has, r.log.base())
+	}
+
+	// Once a Compact finds that it has caught up, it's a follower like any other.
+	r.Step(appendSuccess("n3", 4, r.log.lastIndex()))
+	propose(t, r, "c")
+	drain(r)
+	r.Step(appendSuccess("n3", 4, r.log.lastIndex()))
+	drain(r)
+	require.Empty(must, r.Compact(r.SnapshotMetadata(), 0))
+	require.Empty(must, writeAndCompact(t, r))
+	rule.Equal(must.Given("n3", "had caught up"), "the last compacted index", r.log.lastIndex(), r.log.base())
+}
+
+func TestCompact_LeavesStuckFollowerBehind(t *testing.T) {
+	must := rule.New(t, "the log doesn't stay for a follower that has got nothing new since the last Compact")
+	r := newLeaderAfterSnapshot()
+	require.Empty(must, writeAndCompact(t, r))
+
+	r.Step(appendSuccess("n3", 4, 4)) // a reply, but no progress
+
+	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(t, r))
+	rule.Equal(must, "the last compacted index", r.log.lastIndex(), r.log.base())
+}
+
+func TestCompact_LeavesSlowFollowerBehind(t *testing.T) {
+	must := rule.New(t, "the log stays for a follower through at most maxCompactions compactions").
+		Given("n3", "gets one entry for every two that are written")
+	r := newLeaderAfterSnapshot()
+	for i := range Index(maxCompactions) {
+		require.Empty(must, writeAndCompact(t, r))
+		r.Step(appendSuccess("n3", 4, 5+i))
+	}
+
+	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(t, r))
+	rule.Equal(must, "the last compacted index", r.log.lastIndex(), r.log.base())
+}
+
+func TestCompact_CannotKeepWhatIsGone(t *testing.T) {
+	must := rule.New(t, "Compact keeps what's left for a follower that has lost its snapshot again")
+	r := newLeaderAfterSnapshot()
+	r.Step(Message{From: "n3", To: "n1", Term: 4, AppendEntriesReply: &AppendEntriesReply{Index: 4, Round: r.round}})
+	require.Zero(t, r.progress["n3"].matchIndex)
+
+	r.Compact(snapshotAt(5, 1), 0)
+
+	rule.Equal(must, "the last compacted index", 4, r.log.base())
 }
 
 func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
@@ -724,7 +801,7 @@ func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
 	winElection(r)
 	drain(r)
 	require.Nil(t, r.progress["n3"].snapshot)
-	require.True(t, r.Compact(snapshotAt(6, 4), 0))
+	r.Compact(snapshotAt(6, 4), 0)
 	require.EqualValues(t, 5, r.log.base())
 }
 

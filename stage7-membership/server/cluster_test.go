@@ -53,6 +53,16 @@ type cluster struct {
 type fault struct {
 	cut   bool          // everything is lost
 	delay time.Duration // of each write
+
+	bytesPerSecond int // 0 has no limit
+}
+
+// wait takes the time that some bytes need on the link.
+func (f fault) wait(size int) {
+	time.Sleep(f.delay)
+	if f.bytesPerSecond > 0 {
+		time.Sleep(time.Second * time.Duration(size) / time.Duration(f.bytesPerSecond))
+	}
 }
 
 // newCluster starts nodes n1, n2 and so on, and makes n1 the leader. If it fails, the others start no election, unless
@@ -232,7 +242,7 @@ func (l *link) Read(b []byte) (int, error) {
 			l.accepted = true // the first line replies to the handshake
 			return n, err
 		}
-		time.Sleep(l.c.fault(l.reverse).delay)
+		l.c.fault(l.reverse).wait(n)
 		if !l.c.fault(l.reverse).cut {
 			return n, nil
 		}
@@ -240,7 +250,7 @@ func (l *link) Read(b []byte) (int, error) {
 }
 
 func (l *link) Write(b []byte) (int, error) {
-	time.Sleep(l.c.fault(l.name).delay)
+	l.c.fault(l.name).wait(len(b))
 	if l.c.fault(l.name).cut {
 		return len(b), nil
 	}

@@ -76,6 +76,16 @@ var fast = span{100 * time.Microsecond, 2 * time.Millisecond}
 
 const largeInbox = 1 << 10
 
+// smallBatch draws a MaxBatch with room for a few commands. Sometimes it has room for their indices and terms too,
+// because a core may count those.
+func smallBatch(r *rand.Rand) int {
+	size := 1 + r.IntN(20)
+	if size > 14 {
+		return 10 * size
+	}
+	return size
+}
+
 // drawConditions draws the conditions of a run. Most faults are absent from half of the runs, because a fault that's
 // always there hides bugs that only show without it.
 func drawConditions(r *rand.Rand) conditions {
@@ -85,7 +95,7 @@ func drawConditions(r *rand.Rand) conditions {
 			Nodes:          core.Names(oneOf(r, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7)),
 			HeartbeatTicks: heartbeat,
 			ElectionTicks:  5*heartbeat + 5 + r.IntN(25), // longer than a heartbeat by the slowest clock
-			MaxBatch:       oneOf(r, 1<<20, 1+r.IntN(20)),
+			MaxBatch:       oneOf(r, 1<<20, smallBatch(r)),
 			MaxInflight:    oneOf(r, 64, 1+r.IntN(4)),
 			KeepBytes:      oneOf(r, 0, r.IntN(20), 1<<20),
 		},

@@ -65,7 +65,7 @@ type Options struct {
 	Nodes []string
 	// HeartbeatTicks is the most ticks that a leader lets pass between two AppendEntries to a follower. Default: 5.
 	HeartbeatTicks int
-	// MaxBatch limits the commands in one message, in bytes. A longer command goes alone. Default: 256 KiB.
+	// MaxBatch limits the commands in one message, in bytes. A longer command goes alone. Default: 64 KiB.
 	MaxBatch int
 	// ElectionTicks is the minimum election timeout, in ticks. Each timeout is random, up to twice this. Default: 30.
 	ElectionTicks int
@@ -78,7 +78,7 @@ type Options struct {
 // WithDefaults returns the options with the defaults in place of zero values.
 func (o Options) WithDefaults() Options {
 	o.HeartbeatTicks = cmp.Or(o.HeartbeatTicks, 5)
-	o.MaxBatch = cmp.Or(o.MaxBatch, 256<<10)
+	o.MaxBatch = cmp.Or(o.MaxBatch, 64<<10)
 	o.ElectionTicks = cmp.Or(o.ElectionTicks, 30)
 	return o
 }

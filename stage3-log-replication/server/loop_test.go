@@ -1,0 +1,114 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage3-log-replication/api"
+	"raftworkbook/stage3-log-replication/raft"
+)
+
+func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "handleReady returns once applying has taken a tick, but never in the middle of a Ready").
+			Given("n1", "has %d committed batches to apply, and each takes %v", replayBatches, batchTime)
+		c := newReplay(t)
+
+		n := c.node("n1")
+		for range 3 {
+			var s *state
+			var x string
+			n.locked(func() { s, x = n.state(), c.value("n1", "x") })
+			require.True(must, s.AppliedIndex < s.CommitIndex, "one turn has applied the whole log")
+			rule.Equal(must, fmt.Sprintf("x after entry %d", s.AppliedIndex), c.valueAt(s.AppliedIndex), x)
+			time.Sleep(batchTime)
+		}
+
+		time.Sleep(replayTime)
+		rule.Equal(must, "x in the end", strings.Repeat("a", replayBatches), c.value("n1", "x"))
+	})
+}
+
+func TestReplay_LeaderRefusesStaleReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader answers no stale read until it has applied all that's committed, and says why")
+		c := newReplay(t)
+
+		err := errorOf(c.do("n1", get("x")))
+		rule.Equal(must, "the error's Code", api.Unavailable, err.Code)
+		rule.Equal(must, "the error's Message", "n1 is still applying its log; retry", err.Message)
+
+		time.Sleep(replayTime)
+		rule.Equal(must, "x in the end", new(strings.Repeat("a", replayBatches)), c.do("n1", get("x")).Value)
+	})
+}
+
+func TestReplay_WriteTimesOutWithTrueReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a committed write that waits behind a long log doesn't blame the majority")
+		c := newReplay(t)
+
+		r := put("y", "1")
+		r.TimeoutMS = uint64(replayTime.Milliseconds() / 4)
+		err := errorOf(c.do("n1", r))
+		rule.Equal(must, "the error's Code", api.Timeout, err.Code)
+		require.Contains(must, err.Message, "the write is committed")
+
+		time.Sleep(replayTime)
+		c.requireValue("y", "1", "n1")
+	})
+}
+
+const (
+	replayBatches = 40
+	batchTime     = 2 * tick // so that each turn applies one
+	replayTime    = replayBatches * batchTime
+)
+
+// A replay is a cluster that has restarted with a long log. Its leader n1 has just begun to apply that.
+type replay struct {
+	*cluster
+	before raft.Index // the last entry before the batches
+}
+
+// newReplay writes batches of two entries: a long command that isn't a write, and an append to x. In virtual time,
+// applying takes no time. But a node logs the first command, and that takes batchTime on n1 after the restart.
+func newReplay(t *testing.T) *replay {
+	c := &replay{cluster: newCluster(t, 3)}
+	c.before = c.status("n1").LastIndex
+	long := fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
+	for range replayBatches {
+		n := c.node("n1")
+		n.locked(func() { n.core.Propose(long) })
+		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+	}
+	c.waitForHeartbeat()
+
+	c.crash("n1", "n2", "n3")
+	c.start("n2")
+	c.start("n3")
+	n := c.start("n1")
+	n.locked(func() {
+		n.Logf = func(format string, _ ...any) {
+			if strings.HasPrefix(format, "ignored a command") {
+				time.Sleep(batchTime)
+			}
+		}
+	})
+
+	c.waitForHeartbeat() // until it's connected
+	n.Lead()
+	time.Sleep(2 * batchTime) // its no-op is committed, and the first batch applied
+	return c
+}
+
+// valueAt returns x as it is once the entry at index has been applied.
+func (c *replay) valueAt(index raft.Index) string {
+	return strings.Repeat("a", min(int(index-c.before)/2, replayBatches))
+}

@@ -1,0 +1,213 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/raft"
+)
+
+func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "handleReady returns once applying has taken a tick, but never in the middle of a Ready").
+			Given("n1", "has %d committed batches to apply, and each takes %v", replayBatches, batchTime)
+		c := newReplay(t)
+
+		n := c.node("n1")
+		for range 3 {
+			var s *state
+			var x string
+			n.locked(func() { s, x = n.state(), c.value("n1", "x") })
+			require.True(must, s.AppliedIndex < s.CommitIndex, "one turn has applied the whole log")
+			rule.Equal(must, fmt.Sprintf("x after entry %d", s.AppliedIndex), c.valueAt(s.AppliedIndex), x)
+			time.Sleep(batchTime)
+		}
+
+		time.Sleep(replayTime)
+		rule.Equal(must, "x in the end", strings.Repeat("a", replayBatches), c.value("n1", "x"))
+	})
+}
+
+func TestReplay_LeaderRefusesStaleReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader answers no stale read until it has applied all that's committed, and says why")
+		c := newReplay(t)
+
+		err := errorOf(c.do("n1", staleGet("x")))
+		rule.Equal(must, "the error's Code", api.Unavailable, err.Code)
+		rule.Equal(must, "the error's Message", "n1 is still applying its log; retry", err.Message)
+
+		time.Sleep(replayTime)
+		rule.Equal(must, "x in the end", new(strings.Repeat("a", replayBatches)), c.do("n1", staleGet("x")).Value)
+	})
+}
+
+func TestReplay_WriteTimesOutWithTrueReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a committed write that waits behind a long log doesn't blame the majority")
+		c := newReplay(t)
+
+		r := put("y", "1")
+		r.TimeoutMS = uint64(replayTime.Milliseconds() / 4)
+		err := errorOf(c.do("n1", r))
+		rule.Equal(must, "the error's Code", api.Timeout, err.Code)
+		require.Contains(must, err.Message, "the write is committed")
+
+		time.Sleep(replayTime)
+		c.requireValue("y", "1", "n1")
+	})
+}
+
+func TestReplay_LeaderClaimsNoFreshness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "an acknowledged round makes a leader's store fresh only if that has all that's committed")
+		c := newReplay(t)
+
+		time.Sleep(replayTime / 2)
+		require.Nil(must, c.node("n1").Status().StalenessMS)
+
+		time.Sleep(replayTime)
+		c.requireFresh("n1")
+	})
+}
+
+func TestReplay_BusyLeaderSendsHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "while a leader applies a long log, each turn counts a tick, however many requests wait")
+		c := newReplay(t)
+		var heartbeats atomic.Int32
+		c.mu.Lock()
+		c.sent = func(link string, lines []byte) {
+			if link == "n1>n2" {
+				heartbeats.Add(int32(strings.Count(string(lines), `"append"`)))
+			}
+		}
+		c.mu.Unlock()
+
+		const turns = 30 // the replay takes longer
+		for range 2 * turns {
+			c.node("n1").askForTurn()
+			time.Sleep(batchTime / 2)
+		}
+
+		const want = turns/int32(heartbeat/tick) - 1 // the first and the last may be cut off
+		require.GreaterOrEqual(must, heartbeats.Load(), want)
+	})
+}
+
+func TestReplay_KeepsFirstLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader that needs more than an election timeout to apply its log isn't deposed for that")
+		c := newReplay(t, withElections)
+
+		time.Sleep(2 * replayTime)
+		for _, m := range c.members {
+			rule.Equal(must, "the term of "+m.ID, c.term, c.status(m.ID).Term)
+		}
+	})
+}
+
+func TestReplay_LinearizableReadWaitsForIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a linearizable read waits until the store has applied the commit index (D§6.4)")
+		c := newReplay(t)
+
+		hasty := get("x")
+		hasty.TimeoutMS = uint64(replayTime.Milliseconds() / 4)
+		rule.Equal(must, "the error", "n1 is still applying its log; retry", errorOf(c.do("n1", hasty)).Message)
+
+		rule.Equal(must, "x", new(strings.Repeat("a", replayBatches)), c.do("n1", get("x")).Value)
+	})
+}
+
+func TestLeader_SurvivesFollowerOnNarrowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a batch is so small that the heartbeats behind it arrive in time, even at 400 KB/s").
+			Given("n3", "has missed 600 KB")
+		c := newCluster(t, 3, withElections)
+		term := c.status("n1").Term
+		c.crash("n3")
+		for range 60 {
+			c.put("n1", "x", strings.Repeat("a", 10_000))
+		}
+
+		c.setFault(fault{bytesPerSecond: 400_000}, "n1>n3")
+		c.start("n3")
+		time.Sleep(5 * time.Second) // three times what the link needs
+
+		rule.Equal(must, "n1's term", term, c.status("n1").Term)
+		rule.Equal(must, "n3's last index", c.status("n1").LastIndex, c.status("n3").LastIndex)
+	})
+}
+
+func TestLeader_SurvivesLongestValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "at 10 Mbit/s, the longest value of printable characters arrives within an election timeout")
+		c := newCluster(t, 3, withElections)
+		term := c.status("n1").Term
+		c.setFault(fault{bytesPerSecond: 1_250_000}, "n1>n2", "n1>n3")
+
+		resp := c.do("n1", put("x", strings.Repeat("<", api.MaxValue)))
+
+		require.True(must, resp.OK, "%v", resp.Error)
+		rule.Equal(must, "n2's term", term, c.status("n2").Term)
+	})
+}
+
+const (
+	replayBatches = 40
+	batchTime     = 2 * tick // so that each turn applies one
+	replayTime    = replayBatches * batchTime
+)
+
+// A replay is a cluster that has restarted with a long log. Its leader n1 has just begun to apply that.
+type replay struct {
+	*cluster
+	before raft.Index // the last entry before the batches
+	term   raft.Term  // in which n1 was elected
+}
+
+// newReplay writes batches of two entries: a long command that isn't a write, and an append to x. In virtual time,
+// applying takes no time. But a node logs the first command, and that takes batchTime on n1 after the restart.
+func newReplay(t *testing.T, options ...func(*Config)) *replay {
+	c := &replay{cluster: newCluster(t, 3, options...)}
+	c.before = c.status("n1").LastIndex
+	long := fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
+	for range replayBatches {
+		n := c.node("n1")
+		n.locked(func() { n.core.Propose(long) })
+		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+	}
+	c.waitForHeartbeat()
+
+	c.crash("n1", "n2", "n3")
+	c.start("n2")
+	c.start("n3")
+	n := c.start("n1")
+	n.locked(func() {
+		n.Logf = func(format string, _ ...any) {
+			if strings.HasPrefix(format, "ignored a command") {
+				time.Sleep(batchTime)
+			}
+		}
+	})
+
+	c.waitForHeartbeat() // until it's connected
+	n.Lead()
+	c.term = n.state().Term
+	time.Sleep(2 * batchTime) // its no-op is committed, and the first batch applied
+	return c
+}
+
+// valueAt returns x as it is once the entry at index has been applied.
+func (c *replay) valueAt(index raft.Index) string {
+	return strings.Repeat("a", min(int(index-c.before)/2, replayBatches))
+}
