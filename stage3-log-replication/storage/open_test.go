@@ -335,14 +335,13 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 }
 
 func TestOpen_RejectsOtherFormat(t *testing.T) {
-	const what = "; use the program that wrote it, or another -data directory"
-	other := files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))
-	_, _, err := open(diskWithLog(t, append(encodeSynced(0), other...)))
-	require.EqualError(t, err,
-		fmt.Sprintf("n1/raft.log: it has format 99, and this program reads format %d", logVersion)+what)
+	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))...)
+	disk := diskWithLog(t, other)
 
-	_, _, err = open(diskWithLog(t, []byte(`3b9ff56f {"version":1,"cluster":"c1","node":"n1"}`+"\n")))
-	require.EqualError(t, err, "n1/raft.log: it has an older format, which this program can't read"+what)
+	_, _, err := open(disk)
+	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: it has format 99, and this program reads format %d; "+
+		"use the program that wrote it, or another -data directory", logVersion))
+	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
 }
 
 func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {

@@ -126,10 +126,7 @@ func (l *LogFile) open(first []byte) error {
 	}
 
 	l.File, err = l.sys.Open(l.Path())
-	if err != nil {
-		return err
-	}
-	return checkNoOlderFormat(l.File, l.Path())
+	return err
 }
 
 // create creates a log of which a crash leaves all or nothing.

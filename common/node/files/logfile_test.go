@@ -91,19 +91,16 @@ func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
 	openLog(t, disk, "d")
 }
 
-func TestOpenLog_RejectsOlderDirectory(t *testing.T) {
-	for _, name := range []string{"raft2.log", "snapshot"} {
-		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
-		want := dir + " has the log of an older version of a stage; " +
-			"use the program that wrote it, or another -data directory"
+func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, string(files.HashicorpLog)), nil, 0o600))
+	want := dir + " has the log of the engine hashicorp-raft; use the program that wrote it, or another -data directory"
 
-		_, err := files.OpenLog(files.OS{}, dir, nil, "")
-		require.EqualError(t, err, want)
-		_, err = files.OpenExistingLog(files.OS{}, dir, "")
-		require.EqualError(t, err, want)
-		require.NoFileExists(t, filepath.Join(dir, "raft.log"))
-	}
+	_, err := files.OpenLog(files.OS{}, dir, nil, "")
+	require.EqualError(t, err, want)
+	_, err = files.OpenExistingLog(files.OS{}, dir, "")
+	require.EqualError(t, err, want)
+	require.NoFileExists(t, filepath.Join(dir, "raft.log"))
 }
 
 func TestSync_FailsOnceLogIsDeleted(t *testing.T) {

@@ -3,9 +3,7 @@ package files
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"regexp"
 	"syscall"
 )
 
@@ -24,8 +22,6 @@ var writers = []struct {
 	name string
 }{
 	{log: StageLog, name: "a stage"},
-	{log: "raft2.log", name: "an older version of a stage"},
-	{log: "snapshot", name: "an older version of a stage"},
 	{log: "baseline", name: "the benchmarks' baseline"}, // it marks a log like hashicorp-raft's
 	{log: EtcdRaftLog, name: "the engine etcd-raft"},
 	{log: HashicorpLog, name: "the engine hashicorp-raft"},
@@ -53,24 +49,9 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 
 const otherProgram = "use the program that wrote it, or another -data directory"
 
-// FormatError returns the error for a stage's log that has another version of the format.
+// FormatError returns the error for the log of a stage that has another format.
 func FormatError(path string, found, wanted int) error {
 	return fmt.Errorf("%s: it has format %d, and this program reads format %d; %s", path, found, wanted, otherProgram)
-}
-
-// olderFormat matches the logs of older versions of the stages, in which the header was the first line.
-var olderFormat = regexp.MustCompile(`^[0-9a-f]{8} \{"version":\d`)
-
-func checkNoOlderFormat(log File, path string) error {
-	beginning := make([]byte, 32)
-	if _, err := log.ReadAt(beginning, 0); err != nil && err != io.EOF {
-		return err
-	}
-
-	if olderFormat.Match(beginning) {
-		return fmt.Errorf("%s: it has an older format, which this program can't read; %s", path, otherProgram)
-	}
-	return nil
 }
 
 // has reports whether a file or a directory has this name.
