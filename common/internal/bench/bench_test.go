@@ -6,6 +6,7 @@ package bench
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -89,10 +91,25 @@ func TestClients_AllRequestsAreCounted(t *testing.T) {
 	}
 
 	w := Workload{Op: "put", Dataset: small}
-	latencies, err := w.runClients(t.Context(), conns, time.Now().Add(time.Millisecond))
+	latencies, err := w.runClients(t.Context(), 0, conns, time.Now().Add(time.Millisecond))
 	require.NoError(t, err)
 	require.EqualValues(t, len(puts), latencies.TotalCount())
 	require.GreaterOrEqual(t, len(puts), len(conns))
+}
+
+func TestClients_AreConcurrentFromStage2(t *testing.T) {
+	for stage, want := range map[int]bool{0: false, 1: false, 2: true, 7: true} {
+		var concurrent atomic.Bool
+		client, server := net.Pipe()
+		go echo(server, func(line []byte) { concurrent.Store(bytes.Contains(line, []byte(`"concurrent":true`))) })
+		conn := wire.New(client)
+		defer conn.Close()
+
+		w := Workload{Op: "put", Dataset: small}
+		_, err := w.runClients(t.Context(), stage, []*wire.Conn{conn}, time.Time{}) // one request
+		require.NoError(t, err)
+		require.Equal(t, want, concurrent.Load(), "stage %d", stage)
+	}
 }
 
 func TestSample_KeepsNodesAndClientsApart(t *testing.T) {

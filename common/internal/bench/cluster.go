@@ -21,6 +21,7 @@ const (
 // A cluster is a server that runs.
 type cluster struct {
 	*lab.Lab
+	stage     int      // whose protocol it speaks
 	dir       string   // with its data; "" if it has none
 	leader    lab.Node // the node that accepts writes
 	followers []lab.Node
@@ -41,12 +42,12 @@ func (s server) start(ctx context.Context) (_ *cluster, err error) {
 		return nil, err
 	}
 
-	c := &cluster{Lab: l, dir: s.cluster.Dir}
+	c := &cluster{Lab: l, stage: s.cluster.Stage, dir: s.cluster.Dir}
 	c.series = Series{Name: s.name, Samples: make([][]*Sample, len(Workloads))}
 	if err := c.findRoles(ctx); err != nil {
 		return nil, errors.Join(err, c.stop())
 	}
-	if err := small.fill(ctx, c.leader.Client); err != nil {
+	if err := small.fill(ctx, c); err != nil {
 		return nil, errors.Join(err, c.stop())
 	}
 	return c, nil
@@ -71,7 +72,7 @@ func findLeader(ctx context.Context, nodes []lab.Node) (lab.Node, error) {
 	for {
 		var err error
 		for _, n := range nodes {
-			_, err = ask(ctx, n, small.request("put", 0))
+			_, err = ask(ctx, n, small.request(0, "put", 0)) // every stage takes stage 0's requests
 			if err == nil {
 				return n, nil
 			}

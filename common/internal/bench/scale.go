@@ -86,7 +86,7 @@ func (size *Size) measure(ctx context.Context, s server) (err error) {
 	puts := Workload{Op: "put", Clients: scaleClients, Dataset: size.Dataset}
 
 	size.Calm, err = s.watch(ctx, func(c *cluster) (err error) {
-		if err := size.fill(ctx, c.leader.Client); err != nil {
+		if err := size.fill(ctx, c); err != nil {
 			return err
 		}
 		size.Sample, err = puts.measure(ctx, c, scaleLength)
@@ -146,7 +146,7 @@ func (c *cluster) restart(ctx context.Context, missed Dataset) (Cost, error) {
 	if _, err := c.Run(ctx, "kill "+follower.ID); err != nil {
 		return Cost{}, err
 	}
-	if err := missed.fill(ctx, c.leader.Client); err != nil {
+	if err := missed.fill(ctx, c); err != nil {
 		return Cost{}, err
 	}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"golang.org/x/sync/errgroup"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 )
 
@@ -52,8 +53,8 @@ var Workloads = []Workload{
 }
 
 // fill writes all keys, so that every get finds a value.
-func (d Dataset) fill(ctx context.Context, addr string) error {
-	conn, err := wire.Dial(ctx, addr)
+func (d Dataset) fill(ctx context.Context, c *cluster) error {
+	conn, err := wire.Dial(ctx, c.leader.Client)
 	if err != nil {
 		return err
 	}
@@ -63,9 +64,7 @@ func (d Dataset) fill(ctx context.Context, addr string) error {
 	for first := range writers {
 		group.Go(func() error {
 			for key := first; key < d.Keys; key += writers {
-				r := d.request("put", key)
-				r.Concurrent = d != small // not every server has this field, and all get the small dataset
-				if _, err := conn.Do(ctx, r); err != nil {
+				if _, err := conn.Do(ctx, d.request(c.stage, "put", key)); err != nil {
 					return err
 				}
 			}
@@ -75,8 +74,9 @@ func (d Dataset) fill(ctx context.Context, addr string) error {
 	return group.Wait()
 }
 
-func (d Dataset) request(op string, key int) wire.Request {
-	r := wire.Request{Op: op, Key: fmt.Sprint("key-", key%d.Keys)}
+// request returns a request for a server of this stage. Like our client, it sets Concurrent once a stage has that.
+func (d Dataset) request(stage int, op string, key int) wire.Request {
+	r := wire.Request{Op: op, Key: fmt.Sprint("key-", key%d.Keys), Concurrent: stage >= grammar.FirstCluster}
 	if d.ValueSize > small.ValueSize {
 		r.TimeoutMS = responseTimeout.Milliseconds() // many long values need more than the servers' default
 	}
@@ -100,7 +100,7 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
-	if _, err := w.runClients(ctx, conns, time.Now().Add(warmUp)); err != nil {
+	if _, err := w.runClients(ctx, c.stage, conns, time.Now().Add(warmUp)); err != nil {
 		return nil, err
 	}
 
@@ -109,7 +109,7 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 		return nil, err
 	}
 	start := time.Now()
-	latencies, err := w.runClients(ctx, conns, start.Add(length))
+	latencies, err := w.runClients(ctx, c.stage, conns, start.Add(length))
 	elapsed := time.Since(start)
 	if err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func newSample(latencies *histogram, elapsed time.Duration, before, after readin
 }
 
 // runClients runs a client on each connection until end, and returns the latencies of all their requests.
-func (w Workload) runClients(ctx context.Context, conns []*wire.Conn, end time.Time) (*histogram, error) {
+func (w Workload) runClients(ctx context.Context, stage int, conns []*wire.Conn, end time.Time) (*histogram, error) {
 	var mu sync.Mutex
 	latencies := newHistogram()
 	record := func(latency time.Duration) {
@@ -148,7 +148,7 @@ func (w Workload) runClients(ctx context.Context, conns []*wire.Conn, end time.T
 
 	var group errgroup.Group
 	for i, conn := range conns {
-		group.Go(func() error { return w.runClient(ctx, conn, i, end, record) })
+		group.Go(func() error { return w.runClient(ctx, stage, conn, i, end, record) })
 	}
 	return latencies, group.Wait()
 }
@@ -164,11 +164,11 @@ var errLostKey = errors.New("a key is missing that was written before")
 
 // runClient sends one request after the other until end, at least one.
 func (w Workload) runClient(
-	ctx context.Context, conn *wire.Conn, key int, end time.Time, record func(latency time.Duration),
+	ctx context.Context, stage int, conn *wire.Conn, key int, end time.Time, record func(latency time.Duration),
 ) error {
 	sent := time.Now()
 	for {
-		resp, err := conn.Do(ctx, w.request(w.Op, key))
+		resp, err := conn.Do(ctx, w.request(stage, w.Op, key))
 		if err != nil {
 			return err
 		}
