@@ -305,12 +305,9 @@ func (f *fake) tell(r wire.Request) {
 		r.Key = f.id
 	case "init", "change": // send everything
 		r.Op = "change"
-		all := ""
-		for id := range f.peers {
-			all += " +" + id + "=" + f.peers[id] + "/" + f.clients[id]
-		}
 		r.Key = f.id
-		r.Value = &all
+		r.Remove = nil
+		r.Add = f.members()
 		r.MinIndex = uint64(len(f.log))
 		r.TimeoutMS = 0
 	}
@@ -418,10 +415,7 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		f.snapshot = len(f.log)
 		return map[string]any{"status": f.status()}
 	case "init":
-		for m := range strings.SplitSeq(*r.Value, ",") {
-			id, addrs, _ := strings.Cut(m, "=")
-			f.peers[id], f.clients[id], _ = strings.Cut(addrs, "/")
-		}
+		f.addMembers(r.Members)
 		f.joining = false
 		f.lead()
 		return map[string]any{"status": f.status()}
@@ -431,7 +425,7 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		return f.change(r, told)
 	case "transfer":
 		f.term++
-		f.leader = r.Key
+		f.leader = r.To
 		if f.leader == f.id {
 			f.lead()
 		}
@@ -505,21 +499,25 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 		for uint64(len(f.log)) < r.MinIndex {
 			f.add("what was before")
 		}
-	case why == "slow" && f.changes == 1, why == "late" && strings.Contains(*r.Value, "+"):
+	case why == "slow" && f.changes == 1, why == "late" && len(r.Add) > 0:
 		return map[string]any{"error": wire.Error{Code: "timeout", Message: "not yet"}}
 	case why == "never":
 		return map[string]any{"error": wire.Error{Code: "not_caught_up", Message: "it has not enough"}}
 	}
 
-	for order := range strings.FieldsSeq(*r.Value) {
-		id, addrs, _ := strings.Cut(order[1:], "=")
+	for _, id := range r.Remove {
 		delete(f.peers, id)
 		delete(f.clients, id)
-		if order[0] == '+' {
-			f.peers[id], f.clients[id], _ = strings.Cut(addrs, "/")
-		}
 	}
+	f.addMembers(r.Add)
 	return map[string]any{"members": f.members()}
+}
+
+func (f *fake) addMembers(added []wire.Member) {
+	for _, m := range added {
+		f.peers[m.ID] = m.Peer
+		f.clients[m.ID] = m.Client
+	}
 }
 
 func (f *fake) members() []wire.Member {

@@ -170,7 +170,7 @@ func (l *Lab) noMajority(n *node, term int) string {
 }
 
 func (l *Lab) runTransfer(ctx context.Context, call grammar.Call) (string, error) {
-	r := wire.Request{Op: "transfer", Key: call.Node, TimeoutMS: l.client.limit().Milliseconds()}
+	r := wire.Request{Op: "transfer", To: call.Node, TimeoutMS: l.client.limit().Milliseconds()}
 	if _, err := l.admin(ctx, nil, r); err != nil {
 		return l.errorAnswer(err), nil
 	}

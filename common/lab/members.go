@@ -41,7 +41,7 @@ func (l *Lab) firstNames() []string {
 // foundOrResume makes the first node found a cluster of all nodes, unless one of them is in a cluster. Unlike the
 // command init, it needn't wait for other members, because the lab has started all that have data.
 func (l *Lab) foundOrResume(ctx context.Context) error {
-	var members []string
+	var members []wire.Member
 	for _, n := range l.nodes() {
 		member, cluster, err := l.identify(ctx, n)
 		if err != nil {
@@ -53,7 +53,7 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 		members = append(members, member)
 	}
 
-	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Value: new(strings.Join(members, ","))})
+	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Members: members})
 	if err != nil {
 		return err
 	}
@@ -86,18 +86,18 @@ func (l *Lab) stopRemoved(ctx context.Context) error {
 	return each(removed, (*node).kill)
 }
 
-// identify asks a node who it is. It returns ID=PEER/CLIENT, and the node's cluster.
-func (l *Lab) identify(ctx context.Context, n *node) (member, cluster string, err error) {
+// identify asks a node who it is. It returns the node as a member, and its cluster.
+func (l *Lab) identify(ctx context.Context, n *node) (member wire.Member, cluster string, err error) {
 	resp, err := l.admin(ctx, n, wire.Request{Op: "status"})
 	if err != nil {
-		return "", "", err
+		return wire.Member{}, "", err
 	}
 
 	var status struct{ ID, Cluster string }
 	if err := json.Unmarshal(resp.Status, &status); err != nil {
-		return "", "", err
+		return wire.Member{}, "", err
 	}
-	return addresses(Node{ID: status.ID, Peer: n.Peer, Client: n.Client}), status.Cluster, nil
+	return wire.Member{ID: status.ID, Peer: n.Peer, Client: n.Client}, status.Cluster, nil
 }
 
 // leadersMembers asks the leader for the members, and waits up to limit for there to be one.
@@ -173,15 +173,13 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 		return l.errorAnswer(err), nil
 	}
 
-	var change []string
+	r := wire.Request{Op: "change", TimeoutMS: changeTimeout.Milliseconds()}
 	for _, n := range toRemove {
 		ids := n.idsAmong(current)
 		if ids == nil {
 			return "", fmt.Errorf("%s isn't a member; members lists them", n.ID)
 		}
-		for _, id := range ids {
-			change = append(change, "-"+id)
-		}
+		r.Remove = append(r.Remove, ids...)
 	}
 
 	for _, name := range toAdd {
@@ -189,11 +187,10 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		change = append(change, "+"+member)
+		r.Add = append(r.Add, member)
 		current = append(current, wire.Member{ID: name})
 	}
 
-	r := wire.Request{Op: "change", Value: new(strings.Join(change, " ")), TimeoutMS: changeTimeout.Milliseconds()}
 	resp, err := l.requestChange(ctx, r)
 	switch {
 	case err == nil:
@@ -205,16 +202,16 @@ func (l *Lab) runChange(ctx context.Context, call grammar.Call) (string, error) 
 	return l.errorAnswer(err), nil
 }
 
-// startNew starts a node unless it runs, and returns its ID=PEER/CLIENT.
-func (l *Lab) startNew(ctx context.Context, name string) (member string, err error) {
+// startNew starts a node unless it runs, and returns it as a member.
+func (l *Lab) startNew(ctx context.Context, name string) (member wire.Member, err error) {
 	n, err := l.findOrAdd(name)
 	if err != nil {
-		return "", err
+		return wire.Member{}, err
 	}
 
 	if n.state() == dead {
 		if err := l.startNode(ctx, n, nil); err != nil {
-			return "", err
+			return wire.Member{}, err
 		}
 	}
 

@@ -49,6 +49,10 @@ func (r *Request) checkFields(line []byte) *Error {
 		{"min_index", r.MinIndex != 0},
 		{"max_staleness_ms", r.MaxStalenessMS != nil},
 		{"linearizable", r.Linearizable},
+		{"members", len(r.Members) > 0},
+		{"remove", len(r.Remove) > 0},
+		{"add", len(r.Add) > 0},
+		{"to", r.To != ""},
 	}
 
 	for _, field := range fields {
@@ -88,7 +92,7 @@ func readID(line []byte) uint64 {
 // explain says what's wrong with a line, in words that don't need Go.
 func explain(err error) string {
 	if e, ok := errors.AsType[*json.SemanticError](err); ok && e.JSONPointer != "" {
-		field := e.JSONPointer.LastToken()
+		field := e.JSONPointer[1:] // a path, such as add/0/peer
 		switch {
 		case e.Err == json.ErrUnknownName:
 			return fmt.Sprintf("unknown field %.40q", field)
@@ -96,6 +100,10 @@ func explain(err error) string {
 			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", field)
 		case e.GoType.Kind() == reflect.Bool:
 			return fmt.Sprintf("%q must be true or false", field)
+		case e.GoType.Kind() == reflect.Slice:
+			return fmt.Sprintf("%q must be an array", field)
+		case e.GoType == reflect.TypeFor[Member]():
+			return fmt.Sprintf(`%q must be an object with "id", "peer" and "client"`, field)
 		default:
 			return fmt.Sprintf("%q must be a string", field)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
@@ -48,6 +49,18 @@ func TestDecode_ReadsEveryField(t *testing.T) {
 		{
 			`{"id":1,"op":"members","linearizable":true,"cluster":"c"}`,
 			Request{ID: 1, Op: Members, Linearizable: true, Cluster: "c"},
+		},
+		{
+			`{"id":1,"op":"init","members":[{"id":"n1#1","peer":"a:1","client":"a:2"}],"add":[]}`,
+			Request{ID: 1, Op: Init, Members: []Member{{ID: "n1#1", Peer: "a:1", Client: "a:2"}}},
+		},
+		{
+			`{"id":1,"op":"change","remove":["n1#1"],"add":[{"id":"n2#1"}]}`,
+			Request{ID: 1, Op: Change, Remove: []string{"n1#1"}, Add: []Member{{ID: "n2#1"}}},
+		},
+		{
+			`{"id":1,"op":"transfer","to":"n2"}`,
+			Request{ID: 1, Op: Transfer, To: "n2"},
 		},
 	} {
 		must := rule.New(t, "a valid line becomes a request with all its fields").Given("line", "%s", c.line)
@@ -136,6 +149,18 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 			TooLarge,
 			"the expected value has 131073 bytes",
 		},
+		{"empty change", `{"id":3,"op":"change","add":[]}`, 3, BadRequest, `change needs "remove", "add" or both`},
+		{"no next leader", `{"id":3,"op":"transfer"}`, 3, BadRequest, `transfer needs "to"`},
+		{"text as array", `{"id":3,"op":"change","remove":"n1#1"}`, 3, BadRequest, `"remove" must be an array`},
+		{"number as ID", `{"id":3,"op":"change","remove":[1]}`, 3, BadRequest, `"remove/0" must be a string`},
+		{"text as member", `{"id":3,"op":"init","members":["n1"]}`, 3, BadRequest,
+			`"members/0" must be an object with "id", "peer" and "client"`},
+		{"number as address", `{"id":3,"op":"change","add":[{"peer":1}]}`, 3, BadRequest,
+			`"add/0/peer" must be a string`},
+		{"unknown field of member", `{"id":3,"op":"change","add":[{"port":1}]}`, 3, BadRequest,
+			`unknown field "add/0/port"`},
+		{"long array", `{"id":3,"op":"change","remove":[""` + strings.Repeat(`,""`, MaxListed) + `]}`, 3, TooLarge,
+			"at most 1000 nodes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			must := rule.New(t, "the server rejects what it doesn't understand, and says why").
@@ -179,7 +204,13 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Get, `"key":"k","linearizable":true`, "linearizable"},
 		{Delete, `"key":"k","linearizable":true`, "linearizable"},
 		{Members, `"linearizable":true,"max_staleness_ms":1`, "max_staleness_ms"},
-		{Transfer, `"key":"n2","session":1,"seq":1`, "session"},
+		{Transfer, `"to":"n2","session":1,"seq":1`, "session"},
+		{Transfer, `"to":"n2","key":"n2"`, "key"},
+		{Transfer, `"to":"n2","remove":["n1#1"]`, "remove"},
+		{Init, `"add":[{}]`, "add"},
+		{Change, `"add":[{}],"members":[{}]`, "members"},
+		{Change, `"add":[{}],"value":""`, "value"},
+		{Lead, `"to":"n2"`, "to"},
 	} {
 		line := fmt.Sprintf(`{"id":3,"op":%q,%s}`, c.op, c.fields)
 		must := rule.New(t, "a field that the operation doesn't use is an error, because the client relies on it").
@@ -229,6 +260,7 @@ func FuzzDecodeRequest(f *testing.F) {
 		`{"id":3,"op":"get","key":"\ud800","key":{"key":[]}}`,
 		"{\"id\":4,\"op\":\"get\",\"key\":\"\xff\"}",
 		`[[{"a":"\"`,
+		`{"id":5,"op":"change","remove":[],"add":[{"id":"n1#1","peer":"a:1","client":"a:2"}]}`,
 	} {
 		f.Add([]byte(line))
 	}
@@ -243,6 +275,6 @@ func FuzzDecodeRequest(f *testing.F) {
 		require.Empty(t, cmp.Diff(lenient, r))
 		again, err := DecodeRequest(encode(t, r))
 		require.Nil(t, err)
-		require.Empty(t, cmp.Diff(r, again))
+		require.Empty(t, cmp.Diff(r, again, cmpopts.EquateEmpty())) // an empty array is left out
 	})
 }

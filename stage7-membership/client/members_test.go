@@ -214,7 +214,7 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 func TestChange_NotCaughtUpIsFinal(t *testing.T) {
 	handlers := []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
+		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
 		var refused *api.Error
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, api.NotCaughtUp, refused.Code)
@@ -224,7 +224,7 @@ func TestChange_NotCaughtUpIsFinal(t *testing.T) {
 }
 
 func TestChange_LostResponseIsUnknown(t *testing.T) {
-	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
+	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
 		for _, first := range []handler{failWith(api.Timeout), noResponse, disconnect} {
 			handlers := []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}
 			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
@@ -236,7 +236,7 @@ func TestChange_LostResponseIsUnknown(t *testing.T) {
 }
 
 func TestChange_RejectedRetryIsUnknown(t *testing.T) {
-	for _, r := range []api.Request{{Op: api.Change, Value: new("+n9=a:1/b:1")}, {Op: api.Transfer, Key: "n2"}} {
+	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
 		for _, code := range []string{api.BadRequest, api.TooLarge, api.NotCaughtUp} {
 			handlers := []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}
 			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
@@ -252,7 +252,7 @@ func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
 	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Value: new("+n9=a:1/b:1")})
+		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
 		requireError(t, api.NotCaughtUp, err)
 		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
 		require.EqualValues(t, 4500, c.log[len(c.log)-1].TimeoutMS)
@@ -261,7 +261,7 @@ func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
 
 func TestChange_RetriesUntilLeaderElected(t *testing.T) {
 	withCluster(t, []handler{failWith(api.Unavailable), listMembers("n1", "n2")}, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, Key: "n2"})
+		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
 		require.NoError(t, err)
 	})
 }
@@ -334,7 +334,7 @@ func TestProblems_GivenServerIsNamedToo(t *testing.T) {
 func TestTransfer_AbandonedIsNotRepeated(t *testing.T) {
 	handlers := []handler{delayed(2*time.Second, failWith(api.Canceled)), redirectTo("n1")}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, Key: "n2"})
+		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
 		require.EqualError(t, err, "canceled: injected error")
 		require.Equal(t, []string{"n1"}, c.asked(api.Transfer))
 	})

@@ -121,11 +121,11 @@ func (c *cluster) wipe(ids ...string) {
 // found makes n1 found a cluster of all nodes, as the command init does.
 func (c *cluster) found() {
 	c.t.Helper()
-	var list []string
+	var list []api.Member
 	for _, m := range c.members {
-		list = append(list, c.id(m.ID)+"="+m.Peer+"/"+m.Client)
+		list = append(list, api.Member{ID: c.id(m.ID), Peer: m.Peer, Client: m.Client})
 	}
-	require.Nil(c.t, c.node("n1").Init(strings.Join(list, ",")))
+	require.Nil(c.t, c.node("n1").Init(list))
 }
 
 // id returns the full ID for a name, also if no such node has ever run.

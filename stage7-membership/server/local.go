@@ -25,7 +25,7 @@ func (n *Node) local(r api.Request) api.Response {
 			return api.Response{Error: err}
 		}
 	case api.Init:
-		if err := n.Init(*r.Value); err != nil {
+		if err := n.Init(r.Members); err != nil {
 			return api.Response{Error: err}
 		}
 	case api.Members:

@@ -130,6 +130,15 @@ n2   recv      n1 t2 append prev=3@2 [] commit=3
 	})
 }
 
+func TestTrace_NamesNodesOfOperatorsRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add("n4")
+		require.Contains(t, c.trace("n1", func() { c.do("n1", c.changeOf("-n3 +n4")) }), `change "-n3 +n4"`)
+		require.Contains(t, c.trace("n1", func() { c.do("n1", transfer("n2")) }), "transfer n2")
+	})
+}
+
 func TestTrace_ShowsReadThatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

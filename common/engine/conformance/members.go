@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -49,11 +48,14 @@ func nodesKnowTheirCluster(c *client) {
 
 	c.promise = "init responds with the status, and founds a cluster only on an empty node"
 	first := c.voters()[0]
-	resp := c.send(first.Client, wire.Request{Op: api.Init, Value: new(addresses(first))})
+	resp := c.send(first.Client, wire.Request{Op: api.Init, Members: listed(first)})
 	require.Equal(c.t, cluster, c.statusIn(resp).Cluster)
 }
 
-func addresses(m wire.Member) string { return fmt.Sprintf("%s=%s/%s", m.ID, m.Peer, m.Client) }
+// listed returns a list of one member for a request, in which it has no state.
+func listed(m wire.Member) []wire.Member {
+	return []wire.Member{{ID: m.ID, Peer: m.Peer, Client: m.Client}}
+}
 
 func membersAreListed(c *client) {
 	c.needsStage(grammar.FirstMembers)
@@ -81,9 +83,9 @@ func membersAreListed(c *client) {
 
 func transferChangesLeader(c *client) {
 	c.needsStage(grammar.FirstMembers)
-	c.eventually(`transfer makes the node in "key" the leader`, func() bool {
+	c.eventually(`transfer makes the node in "to" the leader`, func() bool {
 		node := findNode(c.t, c.links, "follower")
-		c.retry(wire.Request{Op: api.Transfer, Key: node.ID}, api.NotLeader, api.Unavailable, api.Canceled)
+		c.retry(wire.Request{Op: api.Transfer, To: node.ID}, api.NotLeader, api.Unavailable, api.Canceled)
 		return c.status(node).Role == "leader"
 	})
 }
@@ -108,7 +110,7 @@ func lostNodeIsReplaced(c *client) {
 		})
 
 	fresh := wire.Member{ID: c.status(node).ID, Peer: node.Peer, Client: node.Client, State: api.Joining}
-	change := wire.Request{Op: api.Change, Value: new("-" + old.ID + " +" + addresses(fresh))}
+	change := wire.Request{Op: api.Change, Remove: []string{old.ID}, Add: listed(fresh)}
 	c.beginChange(node, change, old, fresh)
 
 	c.promise = "change replaces a member, and responds with the new members"

@@ -54,6 +54,11 @@ type Request struct {
 	MaxStalenessMS *uint64 `json:"max_staleness_ms,omitzero"`
 	Linearizable   bool    `json:"linearizable,omitzero"`
 
+	Members []Member `json:"members,omitzero"`
+	Remove  []string `json:"remove,omitzero"`
+	Add     []Member `json:"add,omitzero"`
+	To      string   `json:"to,omitzero"`
+
 	Other map[string]string `json:",embed"` // any fields, for an operation that a reader has added
 }
 
@@ -83,12 +88,12 @@ type Response struct {
 	Other cli.Fields `json:",embed"` // what else the response has
 }
 
-// A Member is a node of the cluster. State is "voter", "joining" or "leaving".
+// A Member is a node of the cluster. State is "voter", "joining" or "leaving", and empty in a request.
 type Member struct {
 	ID     string `json:"id"`
 	Peer   string `json:"peer"`
 	Client string `json:"client"`
-	State  string `json:"state"`
+	State  string `json:"state,omitzero"`
 }
 
 // An Error is the server's reason for not executing a request. Only with the code "timeout" is the outcome unknown.

@@ -83,6 +83,9 @@ func (p Program) allCommands() []Command {
 	for _, name := range slices.Sorted(maps.Keys(p.Operations)) {
 		if !slices.ContainsFunc(all, func(c Command) bool { return c.Name == name }) {
 			arguments := strings.ToUpper(p.Operations[name].Takes)
+			if name == "change" {
+				arguments = `-- "-ID +ID=PEER/CLIENT"`
+			}
 			all = append(all, Command{Name: name, Arguments: arguments, Help: operationHelp[name], Run: p.Request})
 		}
 	}

@@ -158,6 +158,10 @@ func (c *Client) parseRequest() ([]byte, error) {
 		}
 	}
 
+	if r.Op == "change" {
+		return c.changeRequest()
+	}
+
 	args := c.Args
 	for field := range strings.FieldsSeq(c.Operations[r.Op].Takes) {
 		name, optional := strings.CutSuffix(field, "?")

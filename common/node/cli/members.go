@@ -23,6 +23,27 @@ func ParseMembers(args []string) ([]members.Member, error) {
 	return all, nil
 }
 
+// changeRequest returns the line for a change such as "-ID +ID=PEER/CLIENT".
+func (c *Client) changeRequest() ([]byte, error) {
+	var remove, joining []string
+	for word := range strings.FieldsSeq(strings.Join(c.Args, " ")) {
+		if id, ok := strings.CutPrefix(word, "-"); ok {
+			remove = append(remove, id)
+		} else {
+			joining = append(joining, strings.TrimPrefix(word, "+"))
+		}
+	}
+	if remove == nil && joining == nil {
+		return nil, c.Misused()
+	}
+
+	add, err := ParseMembers(joining)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(map[string]any{"id": 1, "op": "change", "remove": remove, "add": add})
+}
+
 // PrintChange prints the response to a change of the members, and notes what it did. before is the response to an
 // earlier request for the members.
 func (c *Client) PrintChange(before, after []byte) error {

@@ -3,6 +3,7 @@
 package members
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -13,9 +14,9 @@ import (
 
 // A Member is a node of a cluster.
 type Member struct {
-	ID     string // its name, and maybe more: see Name
-	Peer   string // its address for other nodes
-	Client string // its address for clients
+	ID     string `json:"id"`     // its name, and maybe more: see Name
+	Peer   string `json:"peer"`   // its address for other nodes
+	Client string `json:"client"` // its address for clients
 }
 
 // Name returns the part of an ID that people and certificates use: n1, both for n1 and for n1#5f0c9a17e2b4d638.
@@ -31,25 +32,32 @@ func Parse(list string) ([]Member, error) {
 	}
 
 	var all []Member
-	seen := map[string]bool{}
 	for text := range strings.SplitSeq(list, ",") {
 		m, err := parseMember(text)
 		if err != nil {
 			return nil, err
 		}
+		all = append(all, m)
+	}
+	return all, Check(all)
+}
+
+// Check returns an error unless each member has a valid name and valid addresses, none of which appears twice.
+func Check(all []Member) error {
+	seen := map[string]bool{}
+	for _, m := range all {
+		if err := cmp.Or(CheckAddress(m.Peer), CheckAddress(m.Client), CheckName(Name(m.ID))); err != nil {
+			return err
+		}
 
 		for _, word := range []string{Name(m.ID), m.Peer, m.Client} {
-			if err := CheckName(word); err != nil {
-				return nil, err
-			}
 			if seen[word] {
-				return nil, fmt.Errorf("%s appears twice", word)
+				return fmt.Errorf("%s appears twice", word)
 			}
 			seen[word] = true
 		}
-		all = append(all, m)
 	}
-	return all, nil
+	return nil
 }
 
 func parseMember(text string) (Member, error) {
@@ -62,13 +70,6 @@ func parseMember(text string) (Member, error) {
 	if !ok || id == "" {
 		return Member{}, fmt.Errorf("%.80q isn't a member; write n1 to n98 for this machine, "+
 			"or NAME=HOST:PORT/HOST:PORT with the address for nodes first", text)
-	}
-
-	if err := CheckAddress(peer); err != nil {
-		return Member{}, err
-	}
-	if err := CheckAddress(client); err != nil {
-		return Member{}, err
 	}
 	return Member{ID: id, Peer: peer, Client: client}, nil
 }
