@@ -154,7 +154,8 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 // by one entry. Here both sides skip every entry that can't match (§5.3).
 //
 // The leader believes a rejection even of an entry that was acknowledged. If the follower's disk has lost entries, it
-// gets them back. If the rejection is just late, they're sent again in vain.
+// gets them back. If the rejection is just late, they're sent again in vain. So a lost batch is sent again once for
+// each heartbeat that was in flight behind it.
 func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesReply) {
 	rejectsBatch := reply.Index == p.nextIndex-1
 	rejectsHeartbeat := reply.Index == p.sentIndex
