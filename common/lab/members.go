@@ -53,6 +53,14 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 		members = append(members, member)
 	}
 
+	if l.opt.RunInit {
+		answer, err := l.runInit(ctx, grammar.Call{Name: "init", Nodes: l.ids()})
+		if isError(answer) {
+			return errors.New(answer)
+		}
+		return err
+	}
+
 	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Members: members})
 	if err != nil {
 		return err

@@ -85,6 +85,8 @@ func (r *run) buildBase(ctx context.Context, stage stages.Stage) ([]server, erro
 	}
 
 	s, err := r.build(ctx, "at "+r.Base, filepath.Join(tree, stage.Name), stage.Number)
+	s.cluster.Program = s.cluster.Bin
+	s.cluster.RunInit = true
 	return []server{s}, err
 }
 

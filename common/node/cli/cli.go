@@ -84,7 +84,7 @@ func (p Program) allCommands() []Command {
 		if !slices.ContainsFunc(all, func(c Command) bool { return c.Name == name }) {
 			arguments := strings.ToUpper(p.Operations[name].Takes)
 			if name == "change" {
-				arguments = `-- "-ID +ID=PEER/CLIENT"`
+				arguments = `"-ID +ID=PEER/CLIENT"`
 			}
 			all = append(all, Command{Name: name, Arguments: arguments, Help: operationHelp[name], Run: p.Request})
 		}
