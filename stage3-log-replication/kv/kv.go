@@ -20,8 +20,8 @@ type Store struct {
 // An entry is a key with its value.
 type entry struct{ key, value string }
 
-// newTree returns an empty tree. google/btree is archived, but tidwall/btree is no gain here: its BTreeG is a little
-// slower for a get, and its Map takes no comparison function, with which a test sees whether mu is held.
+// newTree returns an empty tree. google/btree is archived, but tidwall/btree (v1.8.2) can keep overwritten values in
+// memory, and so fails TestStore_FreesOverwrittenValues.
 func newTree() *btree.BTreeG[entry] {
 	return btree.NewG(32, func(a, b entry) bool { return a.key < b.key })
 }
