@@ -9,8 +9,8 @@ type progress struct {
 	ackedRound uint64 `modelcheck:"-"`
 	// snapshot is set while the follower needs entries that the log no longer has.
 	snapshot *snapshotProgress
-	// retention is set from then on, until a Compact finds that the follower has caught up or is too slow.
-	retention *retention
+	// retention begins with each such snapshot.
+	retention retention
 
 	// inflight has the last index of each batch in flight, oldest first.
 	inflight []Index
@@ -157,7 +157,7 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 		r.because("%s's log matches up to %d", from, index)
 		p.matchIndex = index
 		p.movedRound = r.round
-		p.markAdvanced()
+		p.retention.advanced = true
 	}
 	p.nextIndex = max(p.nextIndex, index+1)
 	p.sentIndex = max(p.sentIndex, index)

@@ -56,6 +56,7 @@ type snapshotProgress struct {
 // it, the entries that are written meanwhile would be gone before they're sent, and the follower would need the next
 // snapshot, forever.
 type retention struct {
+	active      bool // until a Compact finds that the follower has caught up, or is too slow
 	advanced    bool // the follower has acknowledged new bytes or entries since the last Compact
 	compactions int  // how often Compact has kept entries for it
 }
@@ -84,41 +85,31 @@ func (r *Raft) keepForFollowers(base Index) (lowered Index, leftBehind []string)
 	lowered = base
 	for _, id := range r.config.nodes {
 		p := r.progress[id]
-		if p == nil || p.retention == nil {
+		if p == nil || !p.retention.active {
 			continue
 		}
 
-		caughtUp := p.snapshot == nil && p.matchIndex >= base
+		has := p.matchIndex
+		if p.snapshot != nil {
+			has = p.snapshot.snapshot.LastIncludedIndex // once that has arrived
+		}
+
+		caughtUp := p.snapshot == nil && has >= base
 		tooSlow := !p.retention.advanced || p.retention.compactions >= maxCompactions
 		switch {
 		case caughtUp:
-			p.retention = nil
+			p.retention.active = false
 		case tooSlow:
-			p.retention = nil
+			p.retention.active = false
 			p.snapshot = nil
 			leftBehind = append(leftBehind, id)
 		default:
 			p.retention.advanced = false
 			p.retention.compactions++
-			lowered = min(lowered, p.needsAfter())
+			lowered = min(lowered, has)
 		}
 	}
 	return max(lowered, r.log.base()), leftBehind // a rejection may have moved matchIndex into what's compacted
-}
-
-// needsAfter returns the index after which a follower needs the log's entries.
-func (p *progress) needsAfter() Index {
-	if p.snapshot != nil {
-		return p.snapshot.snapshot.LastIncludedIndex
-	}
-	return p.matchIndex
-}
-
-// markAdvanced records that a follower has acknowledged something new.
-func (p *progress) markAdvanced() {
-	if p.retention != nil {
-		p.retention.advanced = true
-	}
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
@@ -143,7 +134,7 @@ func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
 		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.sentIndex+1, r.log.base())
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot}
-		p.retention = &retention{advanced: true}
+		p.retention = retention{active: true, advanced: true}
 	}
 	return p.snapshot
 }
@@ -268,7 +259,7 @@ func (r *Raft) handleInstallSnapshotReply(m Message, reply InstallSnapshotReply)
 		// The follower has more than before, so it gets the next chunk.
 		sp.offset = reply.Offset
 		sp.inflight = false
-		p.markAdvanced()
+		p.retention.advanced = true
 	case sp.inflight && reply.Round > sp.sentRound:
 		// It replies to a heartbeat that was sent after the chunk. So the chunk got lost, or the follower restarted.
 		sp.offset = reply.Offset
