@@ -28,7 +28,7 @@ var commands = map[string]command{
 		min:   1, max: many, run: (*script).setRule,
 	},
 	"batch": {
-		usage: "BYTES: the most in a message",
+		usage: "BYTES: the most in a message; an entry takes 40 beside its command",
 		min:   1, max: 1, run: (*script).setBatch,
 	},
 	"inflight": {

@@ -30,7 +30,7 @@ func (c *cluster) restart(id string, disk []any, explain bool) *replica {
 	options := core.Options{
 		ID:             id,
 		HeartbeatTicks: 1,
-		MaxBatch:       1,
+		MaxBatch:       80, // two no-ops, with their overhead; a command goes alone
 		MaxInflight:    1,
 		NoRounds:       true,
 		ElectionTicks:  1 << 20, // never: the search starts the elections
