@@ -20,7 +20,11 @@ import (
 	"raftworkbook/common/node/members"
 )
 
-// A chaos is a cluster with random faults, and clients that record what they see.
+// maxSync is how long an fsync may take. That's long enough for messages, requests and crashes to come in the middle of
+// one. But it's less than half a heartbeat, so a node that does a few in a row doesn't seem to have failed.
+const maxSync = 20 * time.Millisecond
+
+// A chaos is a cluster with slow disks, random faults, and clients that record what they see.
 type chaos struct {
 	*cluster
 	history   *linear.History
@@ -51,6 +55,7 @@ func newChaos(t *testing.T, seed uint64) *chaos {
 
 	for _, m := range c.members {
 		c.serveClients(m)
+		c.slowDisk(m.ID, 0)
 	}
 	return c
 }
@@ -62,6 +67,32 @@ func (c *chaos) serveClients(m members.Member) {
 	n := c.node(m.ID)
 	clients := serve(c.t, n, l)
 	context.AfterFunc(n.Context(), func() { clients.Close() })
+}
+
+// slowDisk makes each fsync of a node take some time. Until the faults end, the power fails in some percent of the
+// disk's operations. It also fails when the node is closed, or a crash would wait for the fsync to succeed.
+func (c *chaos) slowDisk(id string, percent int) {
+	n := c.node(id)
+	c.disks[id].SetFault(func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync || op == memdisk.SyncDir {
+			time.Sleep(c.upTo(maxSync))
+		}
+
+		closed := n.Context().Err() != nil
+		unlucky := c.chance(percent)
+		if closed || unlucky && c.faulty.Err() == nil {
+			return memdisk.ErrPowerFailure
+		}
+		return nil
+	})
+}
+
+// crash ends a node. Its disk keeps any part of what wasn't synced.
+func (c *chaos) crash(id string) {
+	keeps := []memdisk.Keep{memdisk.Nothing, memdisk.Some, memdisk.All}
+	c.node(id).Close()
+	c.disks[id].Restart(keeps[c.intN(len(keeps))])
+	c.cluster.crash(id)
 }
 
 func (c *chaos) intN(n int) int {
@@ -121,6 +152,7 @@ func (c *chaos) startAll() {
 		if c.node(m.ID) == nil {
 			c.start(m.ID)
 			c.serveClients(m)
+			c.slowDisk(m.ID, 0)
 			delete(c.badDisks, m.ID)
 		}
 	}
@@ -158,8 +190,7 @@ func (c *chaos) injectFault() {
 		}
 	case 3:
 		if n != nil && spare {
-			synctest.Wait() // until no goroutine uses the disk
-			c.disks[id].SetFault(memdisk.Nth(1+c.intN(5), memdisk.ErrPowerFailure, memdisk.Write, memdisk.Sync))
+			c.slowDisk(id, 30) // so the power fails in one of the next few operations
 			c.badDisks[id] = true
 		}
 	case 4:
@@ -183,8 +214,20 @@ func (c *chaos) repair() {
 	time.Sleep(reconnectTime)
 }
 
+// requireDurable restarts each node, and requires that its log still has all that it had applied. Clients rarely notice
+// a log that has lost entries, because the leader sends them again.
+func (c *chaos) requireDurable() {
+	for _, m := range c.members {
+		applied := c.status(m.ID).AppliedIndex
+		c.crash(m.ID)
+		c.start(m.ID)
+		require.GreaterOrEqual(c.t, c.status(m.ID).LastIndex, applied, "%s has lost entries in a crash", m.ID)
+	}
+}
+
 // runChaos lets clients work while things fail, from the cluster's first moment. It checks that the cluster recovers,
-// and that what the clients saw is linearizable. It returns how many calls succeeded during the faults.
+// that the logs are durable, and that what the clients saw is linearizable. It returns how many calls succeeded during
+// the faults.
 func runChaos(t *testing.T, seed uint64) (completed int) {
 	var c *chaos
 	synctest.Test(t, func(t *testing.T) {
@@ -193,6 +236,7 @@ func runChaos(t *testing.T, seed uint64) (completed int) {
 		c.injectFaults()
 		c.repair()
 		c.requireProgress(waitForClients())
+		c.requireDurable()
 	})
 	linear.Require(t, c.history)
 	return int(c.completed.Load())

@@ -80,7 +80,7 @@ func newFollowers(t testing.TB, size int, options ...func(*Config)) *cluster {
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = memdisk.New(1)
+		c.disks[id] = memdisk.New(rand.Uint64())
 	}
 	for _, m := range c.members {
 		c.start(m.ID)

@@ -103,7 +103,7 @@ func (c *cluster) add(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
 		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = memdisk.New(1)
+		c.disks[id] = memdisk.New(rand.Uint64())
 		c.start(id)
 	}
 }
@@ -113,7 +113,7 @@ func (c *cluster) wipe(ids ...string) {
 	c.t.Helper()
 	c.crash(ids...)
 	for _, id := range ids {
-		c.disks[id] = memdisk.New(1)
+		c.disks[id] = memdisk.New(rand.Uint64())
 		c.start(id)
 	}
 }
