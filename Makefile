@@ -73,8 +73,9 @@ lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, import
 book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] [REAL=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice; REAL: on processes
 	@go tool workbook book $(flags)
 
-repeat: ## TIMES=n ## run the labs' checks in virtual time again and again: tests, scenes, matrix and pages
-	@go test -short -timeout=0 -count=$(call quoted,TIMES) ./common/lab ./common/lab/inmem $(stages:%=./%)
+repeat: ## TIMES=n ## look for failures by chance: repeat the tests of servers, clients and labs, the matrix and the pages
+	@go test -short -timeout=0 -count=$(call quoted,TIMES) ./common/lab ./common/lab/inmem $(stages:%=./%) \
+		$(stages:%=./%/server) $(wildcard $(stages:%=./%/client))
 	@go tool workbook matrix $(flags)
 	@go tool workbook book $(flags)
 

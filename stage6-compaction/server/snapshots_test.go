@@ -191,7 +191,8 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 // While a node takes a snapshot, the leader sends it a newer one.
 func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, withSnapshots(2000))
+		// Nodes take snapshots only when asked. A leader that has begun to send one goes on with it after taking another.
+		c := newCluster(t, 3)
 		c.appendTimes("n1", "a", 10) // makes the old log longer than the leader's snapshot
 		c.waitForHeartbeat()
 
