@@ -172,6 +172,7 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 		c := newCluster(t, 3, withSnapshots(2000))
 		c.crash("n3")
 		c.appendTimes("n1", "a", 100)
+		synctest.Wait() // until the snapshot is complete
 		require.NotZero(t, c.status("n1").SnapshotIndex)
 		c.start("n3")
 		time.Sleep(reconnectTime)
