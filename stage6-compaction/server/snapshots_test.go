@@ -173,6 +173,7 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 		c := newCluster(t, 3, withSnapshots(2000))
 		c.crash("n3")
 		c.appendTimes("n1", "a", 100)
+		synctest.Wait() // until the snapshot is complete
 		require.NotZero(t, c.status("n1").SnapshotIndex)
 		c.start("n3")
 		time.Sleep(reconnectTime)
@@ -246,7 +247,8 @@ func returnDuringWrites(t *testing.T, bytesPerSecond int) (behind int, warnings 
 // While a node takes a snapshot, the leader sends it a newer one.
 func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, withSnapshots(2000))
+		// Nodes take snapshots only when asked. A leader that has begun to send one goes on with it after taking another.
+		c := newCluster(t, 3)
 		c.appendTimes("n1", "a", 10) // makes the old log longer than the leader's snapshot
 		c.waitForHeartbeat()
 
