@@ -35,8 +35,8 @@ func (rd *Ready) empty() bool {
 // Ready returns what must be done now, and whether there's anything. On the leader, it also advances commitIndex and
 // creates the AppendEntries messages.
 //
-// Do it all before any other call, because Status counts Committed as applied from now on. Committed has only one
-// batch, so call Ready again until ok is false. Ticks and messages may come in between.
+// Do it all before you call any other method, because the core already counts Committed as applied. Committed has only
+// one batch, so call Ready again until ok is false. You may call Tick and Step before the next Ready.
 // Each call confirms that the last Ready is saved.
 // It's cheaper to call Step and Propose many times before it, because they then share one fsync.
 func (r *Raft) Ready() (rd Ready, ok bool) {

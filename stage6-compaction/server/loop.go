@@ -23,8 +23,8 @@ func (n *Node) run() {
 	for !n.stopped() {
 		select {
 		case <-n.turnWanted:
-			if s := n.state(); s.AppliedIndex < s.CommitIndex {
-				continue // the last turn took a whole tick, so let that tick count first, or heartbeats would be late
+			if n.state().hasBacklog() {
+				continue // the last turn took so long that a tick is due, and heartbeats need every tick
 			}
 			runtime.Gosched() // lets more requests in, so that they share one fsync
 		case <-ticks:
@@ -59,7 +59,13 @@ func (n *Node) turn() error {
 		<-n.turnWanted // this turn also serves those that asked while it waited for the lock
 	}
 	for range len(n.inbox) {
-		n.step(<-n.inbox)
+		m := <-n.inbox
+		n.step(m)
+
+		hasBatch := m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0
+		if hasBatch && n.state().hasBacklog() {
+			break // a turn may apply only one batch, and the backlog mustn't grow
+		}
 	}
 
 	if err := n.handleReady(); err != nil {
@@ -101,9 +107,9 @@ func (n *Node) step(m envelope) {
 	n.staleness.unwrap(m, time.Now())
 }
 
-// handleReady saves, sends and applies each Ready, until ok is false or applying has taken a tick. The next turn goes on
-// then, so a long log doesn't hold up heartbeats. It never stops inside a Ready, whose entries the core already counts
-// as applied. After an error, which is the disk's, nothing that depends on the write has been sent or applied.
+// handleReady saves, sends and applies each Ready, until ok is false or applying has taken a tick. Later turns apply
+// the rest, so a long log doesn't hold up heartbeats. It never stops inside a Ready, whose entries the core already
+// counts as applied. After an error, which is the disk's, nothing that depends on the write has been sent or applied.
 func (n *Node) handleReady() error {
 	var applying time.Duration
 	for applying < tick {

@@ -156,7 +156,7 @@ func (s *staleness) updateLeader(status raft.Status, acked uint64, now time.Time
 		s.sent = s.sent[1:]
 	}
 	if whyUnreadable(status) != "" {
-		return // its store may lack some of that
+		return // its store may lack committed entries
 	}
 
 	switch {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"raftworkbook/common/node/limits"
 )
 
 // DecodeRequest reads one line. Unlike encoding/json it rejects unknown and repeated fields,
@@ -15,6 +17,10 @@ import (
 //
 // With an error, the request has nothing but its ID, so that the client learns which request was rejected.
 func DecodeRequest(line []byte) (Request, *Error) {
+	if limits.HasLongList(line) {
+		return Request{ID: readID(line)}, Errorf(TooLarge, "the request lists too many nodes")
+	}
+
 	var r Request
 	err := json.Unmarshal(line, &r, json.RejectUnknownMembers(true))
 	if err != nil {

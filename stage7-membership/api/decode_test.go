@@ -59,6 +59,10 @@ func TestDecode_ReadsEveryField(t *testing.T) {
 			Request{ID: 1, Op: Change, Remove: []string{"n1#1"}, Add: []Member{{ID: "n2#1"}}},
 		},
 		{
+			`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("{},", 1000) + `"}`, // only looks like a list
+			Request{ID: 1, Op: Put, Key: "k", Value: new(strings.Repeat("{},", 1000))},
+		},
+		{
 			`{"id":1,"op":"transfer","to":"n2"}`,
 			Request{ID: 1, Op: Transfer, To: "n2"},
 		},
@@ -159,8 +163,9 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 			`"add/0/peer" must be a string`},
 		{"unknown field of member", `{"id":3,"op":"change","add":[{"port":1}]}`, 3, BadRequest,
 			`unknown field "add/0/port"`},
-		{"long array", `{"id":3,"op":"change","remove":[""` + strings.Repeat(`,""`, MaxListed) + `]}`, 3, TooLarge,
-			"at most 1000 nodes"},
+		{"long array", `{"id":3,"op":"change","remove":[""` + strings.Repeat(`,""`, 1000) + `]}`, 3, TooLarge,
+			"too many nodes"},
+		{"endless array", `{"id":3,"op":"get","add":[` + strings.Repeat(`{},`, 1000), 3, TooLarge, "too many nodes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			must := rule.New(t, "the server rejects what it doesn't understand, and says why").

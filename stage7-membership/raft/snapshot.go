@@ -56,22 +56,14 @@ type snapshotProgress struct {
 	sentRound uint64 `modelcheck:"-"` // the round in which it was sent
 }
 
-// A retention makes Compact keep the entries that a follower needs, from its snapshot until it has caught up. Without
-// it, the entries that are written meanwhile would be gone before they're sent, and the follower would need the next
-// snapshot, forever.
-type retention struct {
-	active      bool // until a Compact finds that the follower has caught up, or is too slow
-	advanced    bool // the follower has acknowledged new bytes or entries since the last Compact
-	compactions int  // how often Compact has kept entries for it
-}
-
-// maxCompactions is how often Compact keeps entries for one follower. If that's too slow to catch up by then, it starts
-// again with a newer snapshot. Otherwise the leader's log would grow without a bound.
+// maxCompactions is how often Compact keeps the entries that a follower needs, from its snapshot until it has caught
+// up. If it kept none, a follower could need one snapshot after another. But the leader's log must have a bound, so a
+// follower that's stuck, or hasn't caught up by then, starts again with a newer snapshot.
 const maxCompactions = 4
 
 // Compact replaces log entries by a snapshot that has been saved. It keeps the last ones, up to keep bytes of commands,
 // so that a slow follower doesn't need the snapshot. It has no effect if this node already has a snapshot that's at
-// least as new. Returns the followers that haven't caught up from an earlier snapshot, and now need this one.
+// least as new. A leader returns the followers that need this snapshot now.
 func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
 	if s.LastIncludedIndex <= r.snapshot.LastIncludedIndex {
 		return nil
@@ -79,41 +71,39 @@ func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
 	r.snapshot = s
 
 	base := r.log.compactIndex(s.LastIncludedIndex, keep)
-	base, leftBehind = r.keepForFollowers(base)
+	base = r.keepForFollowers(base)
 	r.log.compact(base)
+
+	for _, id := range r.config.nodes {
+		isFollower := r.role == Leader && id != r.options.ID
+		if p := r.progress[id]; isFollower && p.sentIndex < base && p.snapshot == nil {
+			leftBehind = append(leftBehind, id)
+		}
+	}
 	return leftBehind
 }
 
 // keepForFollowers lowers the log's next base for the followers that are catching up from a snapshot.
-func (r *Raft) keepForFollowers(base Index) (lowered Index, leftBehind []string) {
-	lowered = base
-	for _, id := range r.config.nodes {
-		p := r.progress[id]
-		if p == nil || !p.retention.active {
-			continue
-		}
-
+func (r *Raft) keepForFollowers(base Index) Index {
+	lowered := base
+	for _, p := range r.progress {
 		has := p.matchIndex
 		if p.snapshot != nil {
-			has = p.snapshot.snapshot.LastIncludedIndex // once that has arrived
+			has = p.snapshot.snapshot.LastIncludedIndex // it will have these entries when its snapshot is complete
 		}
 
 		caughtUp := p.snapshot == nil && has >= base
-		tooSlow := !p.retention.advanced || p.retention.compactions >= maxCompactions
-		switch {
-		case caughtUp:
-			p.retention.active = false
-		case tooSlow:
-			p.retention.active = false
-			p.snapshot = nil
-			leftBehind = append(leftBehind, id)
-		default:
-			p.retention.advanced = false
-			p.retention.compactions++
-			lowered = min(lowered, has)
+		if caughtUp || !p.advanced || p.retain == 0 {
+			p.retain = 0
+			p.snapshot = nil // if it still needs one, it starts again with the latest
+			continue
 		}
+
+		lowered = min(lowered, has)
+		p.advanced = false
+		p.retain--
 	}
-	return max(lowered, r.log.base()), leftBehind // a rejection may have moved matchIndex into what's compacted
+	return max(lowered, r.log.base()) // a rejection may have moved matchIndex into what's compacted
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
@@ -139,7 +129,8 @@ func (r *Raft) snapshotFor(to string, p *progress) *snapshotProgress {
 	if p.snapshot == nil {
 		r.because("§7: %s needs entry %d, but the log starts after %d", to, p.sentIndex+1, r.log.base())
 		p.snapshot = &snapshotProgress{snapshot: r.snapshot}
-		p.retention = retention{active: true, advanced: true}
+		p.retain = maxCompactions
+		p.advanced = true
 	}
 	return p.snapshot
 }
@@ -267,7 +258,7 @@ func (r *Raft) handleInstallSnapshotReply(m Message, reply InstallSnapshotReply)
 		// The follower has more than before, so it gets the next chunk.
 		sp.offset = reply.Offset
 		sp.inflight = false
-		p.retention.advanced = true
+		p.advanced = true
 	case sp.inflight && reply.Round > sp.sentRound:
 		// It replies to a heartbeat that was sent after the chunk. So the chunk got lost, or the follower restarted.
 		sp.offset = reply.Offset

@@ -179,6 +179,58 @@ func TestReplay_SnapshotHasWhatItCovers(t *testing.T) {
 	})
 }
 
+func TestReplay_SnapshotIsWorthIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node that restarts with too long a log applies half of it before it takes a snapshot")
+		c := newReplay(t)
+		n := c.node("n1")
+		n.locked(func() { n.SnapshotBytes = 1000 })
+
+		time.Sleep(replayTime)
+
+		require.GreaterOrEqual(must, int(c.status("n1").SnapshotIndex), replayBatches, "a batch has two entries")
+	})
+}
+
+func TestFollower_AcceptsNoMoreThanItApplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower that can't apply batches as fast as they come leaves them to the leader").
+			Given("n3", "gets committed batches twice as fast as it applies them")
+		c := newCluster(t, 3)
+		s := c.status("n3")
+		c.crash("n1")
+		n := c.node("n3")
+		n.applySlowly()
+
+		for i := range raft.Index(replayBatches) {
+			prev := s.LastIndex + i
+			a := raft.AppendEntries{PrevLogIndex: prev, PrevLogTerm: s.Term, LeaderCommit: prev + 1}
+			a.Entries = []raft.Entry{{Index: prev + 1, Term: s.Term, Command: slowCommand}}
+			c.deliver(raft.Message{From: "n1", To: "n3", Term: s.Term, AppendEntries: &a})
+			time.Sleep(batchTime / 2)
+		}
+
+		s = c.status("n3")
+		require.LessOrEqual(must, int(s.LastIndex-s.AppliedIndex), maxInbox, "the entries that it hasn't applied")
+		time.Sleep(replayTime) // until it's done
+	})
+}
+
+// slowCommand takes more than half of a batch, and isn't a write.
+var slowCommand = fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
+
+// applySlowly makes a node take batchTime for each slowCommand. In virtual time, applying takes no time. But a node
+// logs a command that isn't a write, and the log can wait.
+func (n *Node) applySlowly() {
+	n.locked(func() {
+		n.Logf = func(format string, _ ...any) {
+			if strings.HasPrefix(format, "ignored a command") {
+				time.Sleep(batchTime)
+			}
+		}
+	})
+}
+
 const (
 	replayBatches = 40
 	batchTime     = 2 * tick // so that each turn applies one
@@ -192,15 +244,13 @@ type replay struct {
 	term   raft.Term  // in which n1 was elected
 }
 
-// newReplay writes batches of two entries: a long command that isn't a write, and an append to x. In virtual time,
-// applying takes no time. But a node logs the first command, and that takes batchTime on n1 after the restart.
+// newReplay writes batches of two entries: slowCommand, and an append to x. After the restart, n1 is slow.
 func newReplay(t *testing.T, options ...func(*Config)) *replay {
 	c := &replay{cluster: newCluster(t, 3, options...)}
 	c.before = c.status("n1").LastIndex
-	long := fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
 	for range replayBatches {
 		n := c.node("n1")
-		n.locked(func() { n.core.Propose(long) })
+		n.locked(func() { n.core.Propose(slowCommand) })
 		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
 	}
 	c.waitForHeartbeat()
@@ -209,13 +259,7 @@ func newReplay(t *testing.T, options ...func(*Config)) *replay {
 	c.start("n2")
 	c.start("n3")
 	n := c.start("n1")
-	n.locked(func() {
-		n.Logf = func(format string, _ ...any) {
-			if strings.HasPrefix(format, "ignored a command") {
-				time.Sleep(batchTime)
-			}
-		}
-	})
+	n.applySlowly()
 
 	c.waitForHeartbeat() // until it's connected
 	n.Lead()

@@ -134,7 +134,7 @@ func TestTrace_NamesNodesOfOperatorsRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.add("n4")
-		require.Contains(t, c.trace("n1", func() { c.do("n1", c.changeOf("-n3 +n4")) }), `change "-n3 +n4"`)
+		require.Contains(t, c.trace("n1", func() { c.do("n1", c.changeOf("-n3 +n4")) }), "change -n3 +n4")
 		require.Contains(t, c.trace("n1", func() { c.do("n1", transfer("n2")) }), "transfer n2")
 	})
 }

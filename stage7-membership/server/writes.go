@@ -32,7 +32,7 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 
 	// 1. Propose it, unless the log is already far ahead of the majority.
 	if n.uncommitted+len(command) > maxUncommitted {
-		return fail(api.Unavailable, "too many writes wait for a majority; retry")
+		return fail(api.Unavailable, "too many writes wait for a majority, or to be applied; retry")
 	}
 	index, term, err := n.core.Propose(command)
 	if err != nil {

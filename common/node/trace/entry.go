@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -15,12 +16,21 @@ type Request struct {
 	Op, Key       string
 	Expect, Value *string
 	Session, Seq  uint64
+
+	To          string   // the next leader
+	Remove, Add []string // IDs of members, which print as: change -n2 +n4
 }
 
 func (r Request) String() string {
 	words := []string{r.Op}
-	if r.Key != "" {
-		words = append(words, quote(r.Key))
+	if name := cmp.Or(r.Key, r.To); name != "" {
+		words = append(words, quote(name))
+	}
+	for _, id := range r.Remove {
+		words = append(words, quote("-"+Names(id)))
+	}
+	for _, id := range r.Add {
+		words = append(words, quote("+"+Names(id)))
 	}
 	if r.Expect != nil {
 		words = append(words, quote(*r.Expect))
