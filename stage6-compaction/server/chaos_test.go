@@ -69,8 +69,8 @@ func (c *chaos) serveClients(m members.Member) {
 	context.AfterFunc(n.Context(), func() { clients.Close() })
 }
 
-// slowDisk makes each fsync of a node take some time. Until the faults end, the power fails in some percent of the
-// disk's operations. It also fails when the node is closed, or a crash would wait for the fsync to succeed.
+// slowDisk makes each fsync of a node take some time. Until the faults end, the power fails in this percentage of the
+// disk's operations. It also fails once the node is closed, so that a crash interrupts an fsync.
 func (c *chaos) slowDisk(id string, percent int) {
 	n := c.node(id)
 	c.disks[id].SetFault(func(op memdisk.Op, _ string) error {

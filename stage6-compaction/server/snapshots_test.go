@@ -192,7 +192,7 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 // While a node takes a snapshot, the leader sends it a newer one.
 func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// Nodes take snapshots only when asked. A leader that has begun to send one goes on with it after taking another.
+		// No node takes a snapshot by itself, or the leader might begin to send an older one and go on with that.
 		c := newCluster(t, 3)
 		c.appendTimes("n1", "a", 10) // makes the old log longer than the leader's snapshot
 		c.waitForHeartbeat()
