@@ -14,8 +14,8 @@ import (
 	"strings"
 )
 
-// Limits in bytes. Those of a key and a value count decoded bytes. JSON needs at most six bytes for one of them,
-// so a key and a value always fit a line, but the two values of a cas may not.
+// Limits in bytes. Keys and values are measured after decoding. JSON takes at most six bytes to encode one byte, so a
+// key and a value always fit a line, but the two values of a cas may not.
 const (
 	MaxKey   = 1 << 10   // a key has at least one byte
 	MaxValue = 128 << 10 // a value may be empty
@@ -35,9 +35,9 @@ const (
 
 // An Operation is something that a client can ask for.
 type Operation struct {
-	// Takes are the fields that are its arguments; those with a ? may be missing.
+	// Takes names the fields of Request that are its arguments, separated by spaces. Those with a ? may be missing.
 	Takes string
-	// Options are the other fields that it uses.
+	// Options names the other fields that it accepts.
 	Options string
 }
 
@@ -62,7 +62,7 @@ type Request struct {
 	Key string `json:"key,omitempty"`
 	// Value is what put, cas and append write.
 	Value *string `json:"value,omitempty"`
-	// Expect is the value that cas must find; nil means none.
+	// Expect is the value that cas must find; nil means that the key must not exist.
 	Expect *string `json:"expect,omitempty"`
 	// Prefix is the start of every key that list returns.
 	Prefix string `json:"prefix,omitempty"`
@@ -70,7 +70,7 @@ type Request struct {
 	Delimiter string `json:"delimiter,omitempty"`
 	// After continues a list: it's the last name that the previous list returned.
 	After string `json:"after,omitempty"`
-	// Limit is how much list returns at most; 0 means DefaultLimit.
+	// Limit is how many keys and prefixes list returns at most; 0 means DefaultLimit.
 	Limit uint64 `json:"limit,omitempty"`
 }
 
@@ -89,12 +89,12 @@ type Response struct {
 	// Value is what get found, or what cas found instead of the expected value.
 	Value   *string `json:"value,omitempty"`
 	Swapped *bool   `json:"swapped,omitempty"`
-	// Length is that of the value after append, in bytes.
+	// Length is the length of the value after append, in bytes.
 	Length *int `json:"length,omitempty"`
 	// Keys and Prefixes are what list found, each in byte order.
 	Keys     []string `json:"keys,omitzero"`
 	Prefixes []string `json:"prefixes,omitzero"`
-	// More tells that there is more than the limit or the length of a line allows.
+	// More is set if the result was cut short, by the request's limit or by the length of a line.
 	More   bool        `json:"more,omitempty"`
 	Status *NodeStatus `json:"status,omitempty"`
 }
@@ -106,7 +106,7 @@ type NodeStatus struct {
 	Clients int    `json:"clients"` // connections, including this one
 }
 
-// ErrorResponse is the response to request id when err is why nothing was done.
+// ErrorResponse returns the response that rejects request id with err.
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
 
 // Check returns what's wrong with the values of the request, or nil.

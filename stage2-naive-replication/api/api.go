@@ -16,8 +16,8 @@ import (
 	"strings"
 )
 
-// Limits in bytes. Those of a key and a value count decoded bytes. JSON needs at most six bytes for one of them,
-// so a key and a value always fit a line, but the two values of a cas may not.
+// Limits in bytes. Keys and values are measured after decoding. JSON takes at most six bytes to encode one byte, so a
+// key and a value always fit a line, but the two values of a cas may not.
 const (
 	MaxKey   = 1 << 10   // a key has at least one byte
 	MaxValue = 128 << 10 // a value may be empty
@@ -39,17 +39,17 @@ const (
 type Kind int
 
 const (
-	Read  Kind = iota // the store, which doesn't change
-	Write             // the store, which may change
-	Local             // the node, about itself
+	Read  Kind = iota // the store answers, and doesn't change
+	Write             // the store answers, and may change
+	Local             // the node answers about itself
 )
 
 // An Operation is something that a client can ask for.
 type Operation struct {
 	Kind Kind
-	// Takes are the fields that are its arguments; those with a ? may be missing.
+	// Takes names the fields of Request that are its arguments, separated by spaces. Those with a ? may be missing.
 	Takes string
-	// Options are the other fields that it uses.
+	// Options names the other fields that it accepts.
 	Options string
 }
 
@@ -74,7 +74,7 @@ type Request struct {
 	Key string `json:"key,omitempty"`
 	// Value is what put, cas and append write.
 	Value *string `json:"value,omitempty"`
-	// Expect is the value that cas must find; nil means none.
+	// Expect is the value that cas must find; nil means that the key must not exist.
 	Expect *string `json:"expect,omitempty"`
 	// Prefix is the start of every key that list returns.
 	Prefix string `json:"prefix,omitempty"`
@@ -82,7 +82,7 @@ type Request struct {
 	Delimiter string `json:"delimiter,omitempty"`
 	// After continues a list: it's the last name that the previous list returned.
 	After string `json:"after,omitempty"`
-	// Limit is how much list returns at most; 0 means DefaultLimit.
+	// Limit is how many keys and prefixes list returns at most; 0 means DefaultLimit.
 	Limit uint64 `json:"limit,omitempty"`
 	// TimeoutMS is how long the server may take, in milliseconds; 0 lets the server choose.
 	TimeoutMS uint64 `json:"timeout_ms,omitempty"`
@@ -105,17 +105,17 @@ type Response struct {
 	// Value is what get found, or what cas found instead of the expected value.
 	Value   *string `json:"value,omitempty"`
 	Swapped *bool   `json:"swapped,omitempty"`
-	// Length is that of the value after append, in bytes.
+	// Length is the length of the value after append, in bytes.
 	Length *int `json:"length,omitempty"`
 	// Keys and Prefixes are what list found, each in byte order.
 	Keys     []string `json:"keys,omitzero"`
 	Prefixes []string `json:"prefixes,omitzero"`
-	// More tells that there is more than the limit or the length of a line allows.
+	// More is set if the result was cut short, by the request's limit or by the length of a line.
 	More   bool        `json:"more,omitempty"`
 	Status *NodeStatus `json:"status,omitempty"`
 }
 
-// Answers reports whether a response has what op promises.
+// Answers reports whether the response has the fields that a successful op must return.
 func (r *Response) Answers(op string) bool {
 	switch op {
 	case Get:
@@ -135,20 +135,20 @@ func (r *Response) Answers(op string) bool {
 	case Status:
 		return r.Status != nil
 	}
-	return true // the others promise nothing
+	return true // the other operations have no required fields
 }
 
 // NodeStatus is what a node reports about itself.
 type NodeStatus struct {
 	Node    string `json:"node"`
 	Role    string `json:"role"`   // leader or follower
-	Leader  string `json:"leader"` // the leader's id
+	Leader  string `json:"leader"` // the leader's name
 	Peers   int    `json:"peers"`  // nodes that this one is connected to
 	Keys    int    `json:"keys"`
 	Clients int    `json:"clients"` // connections, including this one
 }
 
-// ErrorResponse is the response to request id when err is why nothing was done.
+// ErrorResponse returns the response that rejects request id with err.
 func ErrorResponse(id uint64, err *Error) Response { return Response{ID: id, Error: err} }
 
 // Kind says who answers the request.

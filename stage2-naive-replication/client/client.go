@@ -25,8 +25,9 @@ type Client struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	addr   string
-	lastID atomic.Uint64
-	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
+	lastID atomic.Uint64 // the ID of the latest request; no two requests get the same ID
+	// current holds the latest connection, or nil. All earlier ones are closed. The channel is also a lock: receive the
+	// value to lock it, and send one to unlock it. So only one call at a time dials.
 	current chan *conn
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
@@ -126,7 +127,7 @@ func (c *Client) connect(ctx context.Context) (*conn, *api.Error) {
 	return current, nil
 }
 
-// unreachable returns the error for a failed connection. It's definite.
+// unreachable returns the error for a failed dial. The error is definite, because nothing was sent.
 func (c *Client) unreachable(err error) *api.Error {
 	return newError(api.Unavailable, "no connection to "+c.addr, err)
 }

@@ -50,7 +50,7 @@ type pendingRequest struct {
 	id       uint64
 	op       string
 	line     []byte
-	response chan api.Response // has room for one
+	response chan api.Response // buffered, so that readLoop never blocks on it
 	sent     bool              // some of it may have reached the server; guarded by conn.mu
 }
 
@@ -109,7 +109,7 @@ func (c *conn) roundTrip(ctx context.Context, r api.Request) (api.Response, *api
 func encode(r api.Request) ([]byte, *api.Error) {
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false) // or two long values might not fit a line
+	encoder.SetEscapeHTML(false) // escapes such as \u003c could make the line too long
 
 	err := encoder.Encode(r)
 	if err != nil || line.Len() > api.MaxLine {
@@ -146,8 +146,8 @@ func (c *conn) add(p *pendingRequest) {
 	c.pending[p.id] = p
 }
 
-// abandon gives up a request, and returns the error for its call. That is definite only if the request wasn't sent,
-// and then it never will be.
+// abandon gives up a request, and returns the error for its call. The error is definite only if the request wasn't
+// sent, and then it never will be.
 func (c *conn) abandon(p *pendingRequest, why error) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -191,8 +191,8 @@ func (c *conn) send(out *bufio.Writer, p *pendingRequest) error {
 	return out.Flush()
 }
 
-// markSent reports whether a request may be written, which it may not after it was abandoned or the connection has
-// closed. If it may, its outcome is unknown from now on, until the response arrives.
+// markSent reports whether a request may be written: it must not be abandoned, and the connection must be open. If so,
+// the request counts as sent, and its outcome is unknown until the response arrives.
 func (c *conn) markSent(p *pendingRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -237,7 +237,7 @@ func (c *conn) dispatch(line []byte) error {
 		return err
 	}
 	if resp.ID == 0 && resp.Error != nil {
-		return resp.Error // it's about the connection, which the server closes now
+		return resp.Error // an error without an ID is about the connection, which the server closes now
 	}
 
 	c.mu.Lock()

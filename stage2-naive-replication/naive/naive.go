@@ -43,7 +43,7 @@ type Naive struct {
 	leader  string
 	cluster []string
 
-	number  uint64                   // of the last entry proposed
+	number  uint64                   // the number of the last proposed entry
 	pending map[uint64]*pendingEntry // on the leader: entries without a majority, by number
 	ready   Ready
 }

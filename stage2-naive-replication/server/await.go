@@ -42,6 +42,6 @@ func (n *Node) wake() {
 		}
 	}
 
-	clear(n.waiters[len(waiting):]) // lets go of their requests
+	clear(n.waiters[len(waiting):]) // so that the finished requests can be garbage collected
 	n.waiters = waiting
 }

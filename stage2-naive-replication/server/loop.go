@@ -12,10 +12,10 @@ import (
 // protocol is the version of the messages between nodes.
 const protocol = 1
 
-// tick is how often the event loop looks at the time.
+// tick is the interval of the event loop's timer. Deadlines are checked at least that often.
 const tick = 10 * time.Millisecond
 
-// run is the event loop. It takes a turn whenever the core has new input, and with each tick.
+// run is the event loop. It does one iteration, called a turn, whenever the core has new input, and with each tick.
 func (n *Node) run() {
 	ticks := time.Tick(tick)
 	for !n.stopped() {
@@ -37,7 +37,7 @@ func (n *Node) run() {
 func (n *Node) askForTurn() {
 	select {
 	case n.turnWanted <- struct{}{}:
-	default: // it will anyway
+	default: // a turn has been asked for already
 	}
 }
 
@@ -57,7 +57,7 @@ func (n *Node) deliver(from string, line []byte) error {
 	return nil
 }
 
-// handleReady does what the core wants.
+// handleReady applies the entries and sends the messages that the core has ready.
 func (n *Node) handleReady() {
 	rd, ok := n.core.Ready()
 	if !ok {

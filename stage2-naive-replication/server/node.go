@@ -27,7 +27,7 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Random works like rand.IntN. A test or a lab can bring its own.
 	Random func(n int) int
-	// Logf takes a line for the operator.
+	// Logf logs a line for the operator.
 	Logf func(format string, args ...any)
 }
 
@@ -39,7 +39,7 @@ type Node struct {
 	transport *transport.Transport
 	clients   atomic.Int64 // how many are connected
 
-	turnWanted chan struct{} // see askForTurn
+	turnWanted chan struct{} // wakes the event loop; see askForTurn
 
 	mu      sync.Mutex // guards this group of fields
 	core    *naive.Naive

@@ -30,11 +30,11 @@ func DecodeRequest(line []byte) (Request, *Error) {
 	return r, nil
 }
 
-// checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. r is from line.
+// checkFields rejects a field that the operation would ignore, such as the "expect" of a delete. line is r as JSON.
 func (r *Request) checkFields(line []byte) *Error {
 	fields := []struct {
 		name  string
-		isSet bool // like a missing field, a zero asks for nothing
+		isSet bool // a zero value counts as a missing field
 	}{
 		{"key", r.Key != ""},
 		{"value", r.Value != nil},
@@ -53,7 +53,7 @@ func (r *Request) checkFields(line []byte) *Error {
 	return nil
 }
 
-// expectsNull reports whether a line has "expect":null. That's a condition too, but a Request doesn't show it.
+// expectsNull reports whether a line has "expect":null. After decoding, that looks like a missing field.
 func expectsNull(line []byte) bool {
 	if !bytes.Contains(line, []byte("null")) {
 		return false // so that few lines are decoded twice
@@ -63,8 +63,8 @@ func expectsNull(line []byte) bool {
 	return r.Expect == nil
 }
 
-// DecodeCommand reads a write that a leader has replicated, and reports whether it is one. The leader has accepted its
-// fields, so no node may reject them now.
+// DecodeCommand decodes a replicated command, and reports whether it's a valid write. It skips checkFields, because no
+// node may reject fields that the leader has accepted.
 func DecodeCommand(command []byte) (r Request, isWrite bool) {
 	err := json.Unmarshal(command, &r, json.RejectUnknownMembers(true))
 	return r, err == nil && r.Check() == nil && r.Kind() == Write
@@ -79,7 +79,7 @@ func readID(line []byte) uint64 {
 	return r.ID
 }
 
-// explain says what's wrong with a line, in words that don't need Go.
+// explain says why a line couldn't be decoded, without the names of Go's types.
 func explain(err error) string {
 	if e, ok := errors.AsType[*json.SemanticError](err); ok && e.JSONPointer != "" {
 		field := e.JSONPointer.LastToken()

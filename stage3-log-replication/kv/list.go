@@ -7,8 +7,8 @@ import (
 	"raftworkbook/stage3-log-replication/api"
 )
 
-// maxNames is how many bytes the names in one response may take, as JSON. The rest of the line is for what's around
-// them.
+// maxNames is how many bytes the keys and prefixes in one response may take, as JSON. It leaves room in the line for
+// the response's other fields.
 const maxNames = api.MaxLine - 1<<10
 
 // list returns keys in byte order, up to the limits of the request and of a line. Keys with a delimiter after the
@@ -22,7 +22,7 @@ func (s *Store) list(r api.Request) api.Response {
 	if limit == 0 {
 		limit = api.DefaultLimit
 	}
-	size := 0       // of the names so far, in bytes
+	size := 0       // how many bytes the names take so far
 	last := r.After // the latest name
 
 	resp := api.Response{Keys: []string{}}
@@ -33,10 +33,10 @@ func (s *Store) list(r api.Request) api.Response {
 		}
 		name, grouped := group(e.key, len(r.Prefix), r.Delimiter)
 		if name <= last {
-			return true // the same group
+			return true // this key or its group has been returned already
 		}
 
-		quoted, _ := json.Marshal(name) // at least as long as on the line, where < > & aren't escaped
+		quoted, _ := json.Marshal(name) // an upper bound, because the response doesn't escape < > &
 		size += len(quoted) + len(",")
 		if limit == 0 || size > maxNames {
 			resp.More = true

@@ -1,10 +1,10 @@
 package raft
 
-// advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
+// advanceCommit commits the last entry that a majority has, if it's from the current term (Figure 2, leaders, rule 4).
 // An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
 // of the current term that follows it (§5.4.2).
 func (r *Raft) advanceCommit() {
-	r.progress[r.options.ID].matchIndex = r.log.lastIndex() // Ready has it saved before anything is applied
+	r.progress[r.options.ID].matchIndex = r.log.lastIndex() // these entries are saved before any of them is applied
 
 	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
 	if index <= r.commitIndex {

@@ -1,10 +1,16 @@
 package raft
 
-// progress is what a leader knows about one node's log. It has one for itself too, because it counts in majorities.
+// progress is what a leader knows about one node's log. The leader has one for itself too, only to count in majorities.
+//
+// For each follower, matchIndex < nextIndex <= sentIndex+1, and sentIndex is at most the leader's last index.
 type progress struct {
-	nextIndex  Index // the next entry to send
-	matchIndex Index // the follower's log matches the leader's up to here
-	sentIndex  Index // the entries from nextIndex to here are in flight; nextIndex-1 if none are
+	// nextIndex is the first entry that the leader believes the follower lacks. Only replies move it, not sending.
+	nextIndex Index
+	// matchIndex is the last entry that the follower has acknowledged, so the logs match up to there. A rejection can
+	// lower it, unlike in Figure 2, because the follower's disk may have lost entries.
+	matchIndex Index
+	// sentIndex is the last entry in flight: sent, but not acknowledged. It's nextIndex-1 if none is in flight.
+	sentIndex Index
 }
 
 // tickHeartbeat asks the next Ready for heartbeats, once per interval (Figure 2, leaders, rule 1).
@@ -16,10 +22,10 @@ func (r *Raft) tickHeartbeat() {
 	}
 }
 
-// replicate sends each follower the entries that it lacks (Figure 2, leaders, rule 3). They don't wait for a heartbeat.
+// replicate sends each follower the entries that it lacks, without waiting for a heartbeat (Figure 2, leaders, rule 3).
 // But only one batch is in flight at a time, so entries that arrive meanwhile share the next.
 //
-// A heartbeat is empty, and its previous entry is the last one sent. If that got lost, the follower rejects the
+// A heartbeat has no entries, and its PrevLogIndex is the last entry sent. If that got lost, the follower rejects the
 // heartbeat, and the leader tries again. Repeating the batch in each heartbeat would flood a slow link.
 func (r *Raft) replicate() {
 	for _, id := range r.config.nodes {
@@ -148,7 +154,7 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 // by one entry. Here both sides skip every entry that can't match (§5.3).
 //
 // The leader believes a rejection even of an entry that was acknowledged. If the follower's disk has lost entries, it
-// gets them back. If the rejection is just late, they're sent again in vain. So a lost batch is sent again once for
+// gets them back. If the rejection is just late, they're sent again needlessly. So a lost batch is sent again once for
 // each heartbeat that was in flight behind it.
 func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesReply) {
 	rejectsBatch := reply.Index == p.nextIndex-1
@@ -159,8 +165,8 @@ func (r *Raft) handleRejection(from string, p *progress, reply AppendEntriesRepl
 	}
 
 	index, _ := r.log.findConflictByTerm(reply.HintIndex, reply.HintTerm)
-	p.nextIndex = min(p.nextIndex, index+1) // never forward, or a heartbeat's hint could undo the search forever
+	p.nextIndex = min(p.nextIndex, index+1) // if a heartbeat's hint could raise it, the search might never end
 	p.sentIndex = p.nextIndex - 1
-	p.matchIndex = min(p.matchIndex, index) // a lost copy mustn't count
+	p.matchIndex = min(p.matchIndex, index) // entries that the follower has lost mustn't count for a majority
 	r.because("§5.3: nextIndex of %s is now %d", from, p.nextIndex)
 }

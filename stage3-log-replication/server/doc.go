@@ -1,7 +1,7 @@
 // Package server runs a node, and serves its clients over TCP.
 //
 // Each kind of request is one function that you can read from top to bottom. If it needs other nodes, it locks this
-// one, tells the core what it wants, and waits. Meanwhile the event loop does what the core decides.
+// node, calls the core (the replication algorithm), and waits. Meanwhile the event loop does what the core decides.
 //
 //	server.go      reads requests, and passes each to its function
 //	writes.go      a write, from the proposal to the response

@@ -14,17 +14,17 @@ import (
 // protocol is the version of the messages between nodes.
 const protocol = 1
 
-// tick is how often the event loop looks at the time.
+// tick is the interval of the event loop's timer. Deadlines are checked at least that often.
 const tick = 10 * time.Millisecond
 
-// run is the event loop. It takes a turn whenever the core has new input, and with each tick.
+// run is the event loop. It does one iteration, called a turn, whenever the core has new input, and with each tick.
 func (n *Node) run() {
 	ticks := time.Tick(tick)
 	for !n.stopped() {
 		select {
 		case <-n.turnWanted:
 			if n.state().hasBacklog() {
-				continue // the last turn took so long that a tick is due, and heartbeats need every tick
+				continue // leave the turn to the tick that's due by now, so that heartbeats aren't delayed
 			}
 			runtime.Gosched() // lets more requests in, so that they share one fsync
 		case <-ticks:
@@ -47,16 +47,16 @@ func (n *Node) run() {
 func (n *Node) askForTurn() {
 	select {
 	case n.turnWanted <- struct{}{}:
-	default: // it will anyway
+	default: // a turn has been asked for already
 	}
 }
 
 // turn passes the messages that have arrived to the core, does what the core then wants, and wakes the requests that
-// were waiting for that. It has n.mu throughout. So all that arrives during one fsync waits, and shares the next.
+// were waiting for that. The caller holds n.mu. So all that arrives during one fsync waits, and shares the next.
 func (n *Node) turn() error {
 	began := time.Now()
 	if len(n.turnWanted) > 0 {
-		<-n.turnWanted // this turn also serves those that asked while it waited for the lock
+		<-n.turnWanted // this turn also serves the calls of askForTurn that came while it waited for the lock
 	}
 	for range len(n.inbox) {
 		m := <-n.inbox
@@ -64,7 +64,7 @@ func (n *Node) turn() error {
 
 		hasBatch := m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0
 		if hasBatch && n.state().hasBacklog() {
-			break // a turn may apply only one batch, and the backlog mustn't grow
+			break // a turn may manage to apply only one batch, so accepting more would grow the backlog
 		}
 	}
 

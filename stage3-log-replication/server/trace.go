@@ -8,7 +8,7 @@ import (
 	"raftworkbook/stage3-log-replication/raft"
 )
 
-// A tracer tells package trace what the event loop does, while it's on.
+// A tracer records what the event loop does, for package trace. It does nothing while tracing is off.
 type tracer struct {
 	on      bool
 	started time.Time
@@ -95,7 +95,7 @@ func (n *Node) traceStore() trace.Store {
 	return trace.NewStore(values, list.More)
 }
 
-// lastEntries returns up to count entries from the end of the log. more tells that there are older ones.
+// lastEntries returns up to count entries from the end of the log. more reports whether there are older ones.
 func lastEntries(core *raft.Raft, count raft.Index) (entries []raft.Entry, more bool) {
 	last := core.Status().LastIndex
 	if last <= count {

@@ -46,9 +46,9 @@ import (
 // record, and a crash can tear only the last one. That one wasn't acknowledged, and Open drops it.
 type WAL struct {
 	file *files.LogFile
-	end  int64  // of the last record
+	end  int64  // the offset where the last record ends
 	line []byte // the last record, whose memory the next one reuses
-	err  error  // of the first write that failed
+	err  error  // the error of the first write that failed; every later Save returns it
 }
 
 // Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync,
@@ -67,7 +67,7 @@ func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
 	return w.err
 }
 
-// write makes a line the file's last one, and durable. Only then may the first line say so.
+// write writes the file's last record and syncs it. Only then may the first line count it as synced.
 func (w *WAL) write(line []byte, offset int64) error {
 	if err := w.file.WritePadded(line, offset); err != nil {
 		return err

@@ -34,24 +34,28 @@ const maxNodes = 64
 type Client struct {
 	// Dial connects to a server, by default over TCP. Set it before the first call.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Random chooses servers and pauses, by default with rand.IntN. Set it before the first call.
+	// Random chooses servers and the length of pauses. It's rand.IntN by default. Set it before the first call.
 	Random func(n int) int
 	// MaxStaleness is how stale the response to a read may be; 0 allows any staleness. Set it before the first call.
 	MaxStaleness time.Duration
 
-	lastID atomic.Uint64
-	// session holds the session, or nil. It's also a lock: take the value out, and put one back.
+	lastID atomic.Uint64 // the ID of the latest request; no two requests get the same ID
+	// session holds the session for new writes, or nil. The channel is also a lock: receive the value to lock it, and
+	// send one to unlock it. So only one call at a time opens a session.
 	session chan *session
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelCauseFunc
 
+	// mu guards the fields below. It's never held while waiting for a server.
 	mu     sync.Mutex
-	nodes  []*node
-	leader *node  // nil if unknown
-	index  uint64 // the highest index in a response; later reads must not be older
+	nodes  []*node // the servers that the client knows of
+	leader *node   // the server to ask first, or nil; it's only a guess, because each server checks its own role
+	// index is the highest log index in a response. It never decreases, and each read demands a state at least that
+	// new. So the client reads its own writes, and its reads never go back in time (D§6.4.1).
+	index uint64
 }
 
-// A node is one server, with a connection that's made when a request needs it.
+// A node is the client's view of one server. It connects when a request needs a connection.
 type node struct {
 	client *Client
 	addr   string
@@ -92,7 +96,7 @@ func (c *Client) nodeAt(addr string) *node {
 	return n
 }
 
-// findNode returns the one of nodes that has an address, or nil.
+// findNode returns the node with this address, or nil.
 func findNode(nodes []*node, addr string) *node {
 	for _, n := range nodes {
 		if n.addr == addr {
@@ -212,13 +216,13 @@ func validate(r api.Request) *api.Error {
 func (n *node) dial(ctx context.Context) (*conn, error) {
 	fresh, err := n.client.Dial(ctx, "tcp", n.addr)
 	if err != nil {
-		n.noteProblem(n.unreachable(err)) // the call that needed it may have gone on to another server
+		n.noteProblem(n.unreachable(err)) // the call that began this dial may no longer be waiting for its error
 		return nil, err
 	}
 	return newConn(fresh), nil
 }
 
-// unreachable returns the error for a failed connection. It's definite.
+// unreachable returns the error for a failed dial. The error is definite, because nothing was sent.
 func (n *node) unreachable(err error) *api.Error {
 	return newError(api.Unavailable, "no connection to "+n.addr, err)
 }

@@ -25,7 +25,7 @@ func (e *Entry) follows(prev Entry) bool {
 
 // A log holds entries in memory.
 //
-// Messages share its array, so entries are never overwritten: after truncate, the next append copies the log.
+// Messages point into its array, so entries are never overwritten: after truncate, the next append copies the log.
 type log struct {
 	entries []Entry // entries[0] has index 1
 	stable  Index   // the last index that Ready has returned to be saved
@@ -33,7 +33,7 @@ type log struct {
 
 // newLog returns a log with the entries from disk.
 func newLog(entries []Entry) log {
-	var prev Entry // 0@0
+	var prev Entry // the first entry follows index 0 in term 0
 	for _, e := range entries {
 		if !e.follows(prev) {
 			panic(fmt.Sprintf("raft: gap in the log: entry %v follows %v", e, prev))
@@ -68,17 +68,17 @@ func (l *log) term(index Index) (term Term, ok bool) {
 	return l.entries[l.offset(index)].Term, true
 }
 
-// has reports whether the log has an entry with this index and term. If so, it's equal to any other log that has one,
-// up to that index (Log Matching, §5.3).
+// has reports whether the log has an entry with this index and term. Two logs that have such an entry are equal up to
+// that index (Log Matching, §5.3).
 func (l *log) has(index Index, term Term) bool {
 	t, ok := l.term(index)
 	return ok && t == term
 }
 
-// entryOverhead is about how many bytes an entry takes in a message beside its command. A no-op takes them too.
+// entryOverhead is about how many bytes an entry takes in a message beside its command, even if that's empty.
 const entryOverhead = 40
 
-// slice returns the entries from first to last, but at most limit bytes of them. A longer entry comes alone.
+// slice returns the entries from first to last, but at most limit bytes of them. A larger entry is returned alone.
 func (l *log) slice(first, last Index, limit int) []Entry {
 	last = min(last, l.lastIndex())
 	if first > last {
@@ -111,16 +111,16 @@ func (l *log) truncate(index Index) {
 	l.stable = min(l.stable, index-1)
 }
 
-// takeUnstable returns the entries that must be saved, once.
+// takeUnstable returns the entries that must be saved, and counts them as stable from now on.
 func (l *log) takeUnstable() []Entry {
 	unstable := l.after(l.stable, l.lastIndex())
 	l.stable = l.lastIndex()
 	return unstable
 }
 
-// findConflictByTerm returns the last position where this log may match another one that has term at index. It skips
-// the entries of newer terms, because terms never decrease along a log. So one rejected append usually finds the
-// conflict (§5.3).
+// findConflictByTerm returns the last position where this log may match another log, whose entry at index has the given
+// term. It skips the entries of newer terms, because terms never decrease along a log. So one rejected append usually
+// finds the conflict (§5.3).
 func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	index = min(index, l.lastIndex())
 	for {

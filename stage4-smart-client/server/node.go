@@ -45,9 +45,9 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Random works like rand.IntN. A test or a lab can bring its own.
 	Random func(n int) int
-	// Logf takes a line for the operator.
+	// Logf logs a line for the operator.
 	Logf func(format string, args ...any)
-	// Explain takes the node's explanations while tracing is on.
+	// Explain receives the node's trace events while tracing is on.
 	Explain func(trace.Event)
 }
 
@@ -59,8 +59,8 @@ type Node struct {
 	transport *transport.Transport
 	clients   atomic.Int64 // how many are connected
 
-	turnWanted chan struct{} // see askForTurn
-	inbox      chan envelope // from other nodes, for the next turn
+	turnWanted chan struct{} // wakes the event loop; see askForTurn
+	inbox      chan envelope // messages from other nodes, which wait for the next turn
 	lastState  atomic.Pointer[state]
 
 	mu          host.Mutex // guards this group of fields

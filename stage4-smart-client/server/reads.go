@@ -18,10 +18,10 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 		n.mu.Unlock()
 	}
 
-	// 2. Check that the store is fresh enough. That comes first, because the read may find something newer.
+	// 2. Check that the store is fresh enough. It only gets fresher, so the bound still holds when it's read.
 	why := whyUnreadable(s.Status)
 	age := s.stalenessMS()
-	limit := r.MaxStalenessMS // nil if the client takes any
+	limit := r.MaxStalenessMS // nil if the client accepts any staleness
 	switch {
 	case !caughtUp(s):
 		return fail(api.Stale, "%s hasn't applied what this read must see; retry, or ask the leader", n.ID)

@@ -10,15 +10,15 @@ import (
 const (
 	// maxRounds is how many unacknowledged rounds a leader remembers.
 	maxRounds = 1024
-	// maxAge is the highest staleness that a node believes.
+	// maxAge is the highest staleness that a node accepts in a message. It ignores a higher one.
 	maxAge = 24 * time.Hour
 )
 
 // An envelope is what one node sends to another: a message, and what the receiver needs to bound its staleness. Clocks
-// aren't compared: each node sends its own clock, and returns the last one that it received.
+// aren't compared: each node sends a timestamp from its own clock, and echoes the last one that it received.
 type envelope struct {
 	raft.Message
-	// Stamp is the sender's clock in microseconds. Echo is the receiver's, from its last message to the sender.
+	// Stamp is the sender's clock in microseconds. Echo is the last Stamp that the sender got from the receiver.
 	Stamp uint64 `json:"stamp"`
 	Echo  uint64 `json:"echo,omitzero"`
 	// Age is the sender's staleness in microseconds, at least 1; 0 if it's unknown.
@@ -31,11 +31,11 @@ type envelope struct {
 type staleness struct {
 	freshAt    time.Time // zero if unknown
 	started    time.Time
-	firstStamp uint64 // the Stamp at this node's start; random, so that echoes from before a restart can be told
+	firstStamp uint64 // the Stamp at this node's start; it's random, so that an echo from before a restart is invalid
 
-	sent  []sentRound       // by a leader: the newest acknowledged round, if any, and those after it
+	sent  []sentRound       // on a leader: the newest acknowledged round, if any, and those after it
 	heard map[string]uint64 // the last Stamp from each node
-	next  *bound            // what a follower will know once it has applied enough, or nil
+	next  *bound            // on a follower: a bound whose entry isn't applied yet, or nil
 }
 
 type sentRound struct {
@@ -43,7 +43,7 @@ type sentRound struct {
 	at     time.Time
 }
 
-// A bound says that the store is as fresh as at freshAt once it has applied the entry at commit.
+// A bound says that once the entry at commit is applied, the store has every write acknowledged before freshAt.
 type bound struct {
 	commit  raft.Index
 	freshAt time.Time
@@ -83,7 +83,7 @@ func (s *staleness) rememberRound(number uint64, now time.Time) {
 			return
 		}
 		if newest > number {
-			s.sent = nil // they are of an earlier term
+			s.sent = nil // the numbers have restarted, so these rounds are from an earlier term
 		}
 	}
 
@@ -119,7 +119,7 @@ func (s *staleness) unwrap(e envelope, now time.Time) {
 	}
 
 	freshAt := echoed.Add(-time.Duration(e.Age) * time.Microsecond)
-	if freshAt.After(s.freshAt) { // otherwise it's old news, and must not take the place of a better bound
+	if freshAt.After(s.freshAt) { // a bound that improves nothing mustn't keep a better one out of s.next
 		s.next = &bound{commit: e.AppendEntries.LeaderCommit, freshAt: freshAt}
 	}
 }
@@ -160,7 +160,7 @@ func (s *staleness) updateLeader(status raft.Status, acked uint64, now time.Time
 	}
 
 	switch {
-	case len(s.sent) == 0 && acked > 0: // the only node
+	case len(s.sent) == 0 && acked > 0: // a cluster of one node sends no messages
 		s.advance(now)
 	case len(s.sent) > 0 && s.sent[0].number == acked:
 		s.advance(s.sent[0].at)

@@ -63,7 +63,7 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 func encodeCommand(r api.Request) json.RawMessage {
 	r.Concurrent = false // it's about the connection, not about the store
 
-	if r.Op == api.Register { // random, so that a client of another cluster doesn't have the same
+	if r.Op == api.Register { // the session's ID is random, so that a client of another cluster won't have it too
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
 
@@ -79,7 +79,7 @@ func encodeCommand(r api.Request) json.RawMessage {
 // apply executes a replicated write on the store, and passes the response to its client if that waits at this node.
 // Any other command is logged and ignored.
 func (n *Node) apply(e raft.Entry) {
-	n.uncommitted = max(0, n.uncommitted-len(e.Command)) // those of earlier terms weren't counted
+	n.uncommitted = max(0, n.uncommitted-len(e.Command)) // commands of earlier terms weren't counted
 	if len(e.Command) == 0 {
 		return // not a write, such as the empty entry that starts a term
 	}

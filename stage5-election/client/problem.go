@@ -19,7 +19,7 @@ func (n *node) noteProblem(err *api.Error) {
 	case err.Leader != "":
 		n.problem.Store(new("redirects to " + err.Leader))
 	case err.Definite() && errors.Is(err, context.DeadlineExceeded):
-		n.problem.CompareAndSwap(nil, new("no connection in time")) // why an earlier dial failed says more
+		n.problem.CompareAndSwap(nil, new("no connection in time")) // an earlier problem says more, so keep it
 	default:
 		n.problem.Store(new(reason(err)))
 	}
@@ -40,7 +40,7 @@ func (c *Client) addProblems(err *api.Error) {
 	}
 }
 
-// reason says what went wrong, but not what that means for a write.
+// reason returns what went wrong, without the part of the message that gives advice or describes the outcome.
 func reason(err *api.Error) string {
 	if err.Cause == nil {
 		whatHappened, _, _ := strings.Cut(err.Message, ";")

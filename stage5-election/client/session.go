@@ -9,8 +9,8 @@ import (
 	"raftworkbook/stage5-election/api"
 )
 
-// window bounds how far the newest write of a session may be ahead of the oldest pending one. Servers remember as many
-// responses per session, so that a retry of the oldest still finds its own.
+// window bounds how far the newest write of a session may be ahead of the oldest pending one. Servers remember that
+// many responses per session, so that a retry of the oldest write still finds its response.
 const window = 128
 
 // A session lets servers recognize a write that they've applied before. They return the remembered response then.
@@ -19,7 +19,7 @@ type session struct {
 	expired atomic.Bool // the servers have forgotten it
 
 	mu      sync.Mutex
-	changed *sync.Cond // a write has finished, or its context has ended
+	changed *sync.Cond // signals that a write has finished, or that a waiting write's context has ended
 	last    uint64     // sequence number of the newest write; the first is 1
 	pending []uint64   // sequence numbers of unfinished writes, in order
 }

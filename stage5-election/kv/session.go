@@ -56,8 +56,8 @@ func (s *Store) apply(r api.Request) api.Response {
 // index, or a retry would be applied on one and rejected on another.
 const (
 	maxSessions  = 4096
-	maxResponses = 128      // in one session: those to the writes from done on, so that the oldest always has a place
-	maxBytes     = 64 << 20 // of all responses
+	maxResponses = 128      // per session, counted from its done, so that the oldest pending write always has room
+	maxBytes     = 64 << 20 // for the responses of all sessions together
 )
 
 // sessions remember responses, so that a retry isn't applied a second time (§8). The least recently used session
@@ -65,7 +65,7 @@ const (
 type sessions struct {
 	byID  map[uint64]*list.Element // of *session
 	byUse *list.List               // the most recently used first
-	bytes int                      // in all responses
+	bytes int                      // the size of all remembered responses
 }
 
 // A session belongs to one client.

@@ -7,7 +7,7 @@ type RequestVote struct {
 	LastLogTerm  Term  `json:"last_term"`
 }
 
-// RequestVoteReply is the reply to RequestVote. Its term is that of the message.
+// RequestVoteReply is the reply to RequestVote. The voter's term is in Message.Term.
 type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }
@@ -39,7 +39,7 @@ func (r *Raft) Campaign() {
 }
 
 // requestVotes asks every node that hasn't granted its vote. It also counts the votes, because in a cluster of one
-// there's none to wait for.
+// node, the candidate's own vote is a majority.
 func (r *Raft) requestVotes() {
 	for _, id := range r.config.nodes {
 		if r.votes[id] {
@@ -115,7 +115,7 @@ func (r *Raft) resetElectionTimer() {
 	r.electionTimeout = r.options.ElectionTicks + r.options.Random(r.options.ElectionTicks)
 }
 
-// tickQuorum gives a majority one election timeout to reply. A leader has no other use for its timer.
+// tickQuorum calls checkQuorum once per election timeout. It uses the election timer, which a leader doesn't need.
 func (r *Raft) tickQuorum() {
 	r.electionElapsed++
 	if r.electionElapsed >= r.options.ElectionTicks {
@@ -123,7 +123,7 @@ func (r *Raft) tickQuorum() {
 	}
 }
 
-// checkQuorum makes a leader step down if no majority has acknowledged anything new since the last check (D§6.2). Its
+// checkQuorum makes a leader step down if no majority has acknowledged a new round since the last check (D§6.2). Its
 // clients would wait in vain, and another node may lead by now. A late reply counts too, so that a leader survives
 // links that become slower than the election timeout.
 func (r *Raft) checkQuorum() {

@@ -15,8 +15,8 @@ type Status struct {
 	LastIndex   Index
 	LastTerm    Term
 	CommitIndex Index
-	// CommitTerm is the term of the entry at CommitIndex. Until it's Term, a new leader doesn't know all that's
-	// committed (§8).
+	// CommitTerm is the term of the entry at CommitIndex. Until it equals Term, a new leader doesn't know which entries
+	// are committed (§8).
 	CommitTerm   Term
 	AppliedIndex Index
 }

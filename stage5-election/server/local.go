@@ -58,7 +58,7 @@ func (n *Node) Lead() {
 	n.awaitTurn()
 }
 
-// Trace turns the node's explanations on or off.
+// Trace turns tracing on or off. While it's on, the node explains each of its decisions.
 func (n *Node) Trace(on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,14 +66,14 @@ func (n *Node) Trace(on bool) {
 	n.tracer.on = on
 	n.tracer.turn = trace.Turn{}
 	n.core.Explain(on)
-	n.awaitTurn() // the first event has the whole state
+	n.awaitTurn() // that turn emits the first event, which has the node's whole state
 }
 
 // maxLogBytes is how many bytes the entries in one response can take as JSON. It leaves room for the rest of the line.
 const maxLogBytes = api.MaxLine - 1<<10
 
-// Entries describes the last entries of the log, up to limit or, if that's 0, api.DefaultLog. more tells that there are
-// older ones.
+// Entries describes the last entries of the log, up to limit or, if that's 0, api.DefaultLog. more reports whether
+// there are older ones.
 func (n *Node) Entries(limit uint64) (log []string, more bool) {
 	if limit == 0 {
 		limit = api.DefaultLog

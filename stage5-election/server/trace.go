@@ -9,7 +9,7 @@ import (
 	"raftworkbook/stage5-election/raft"
 )
 
-// A tracer tells package trace what the event loop does, while it's on.
+// A tracer records what the event loop does, for package trace. It does nothing while tracing is off.
 type tracer struct {
 	on      bool
 	started time.Time
@@ -137,7 +137,7 @@ func (t *tracer) waitingReads(s *state) trace.Reads {
 	return trace.Reads{Count: len(t.reads), Round: t.reads[0].round, Index: uint64(t.reads[0].index)}
 }
 
-// lastEntries returns up to count entries from the end of the log. more tells that there are older ones.
+// lastEntries returns up to count entries from the end of the log. more reports whether there are older ones.
 func lastEntries(core *raft.Raft, count raft.Index) (entries []raft.Entry, more bool) {
 	last := core.Status().LastIndex
 	if last <= count {

@@ -82,7 +82,7 @@ func decodeSynced(line []byte) (n int64, intact bool) {
 	return n, intact && err == nil
 }
 
-// encodeTop returns the first two lines of a file that has no more.
+// encodeTop returns the first two lines of a new file: the number of synced bytes, and the header.
 func encodeTop(h header) []byte {
 	line := files.EncodeLine(marshal(h))
 	return append(encodeSynced(syncedSize+int64(len(line))), line...)

@@ -95,13 +95,13 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 	return nil
 }
 
-// checkEnd tells a crash from damage, once r has read a line that isn't intact.
+// checkEnd is called at the first line that isn't intact. It returns an error unless a crash can explain that line.
 func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
 	rest, err := r.Rest()
 	if err != nil {
 		return err
 	}
-	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // the unused part
+	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // empty lines are only padding
 	synced, known := decodeSynced(firstLine)
 
 	switch {

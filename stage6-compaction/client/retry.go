@@ -12,7 +12,7 @@ import (
 const (
 	// maxAttempt bounds one attempt, so that a server that doesn't respond leaves time for the others.
 	maxAttempt = time.Second
-	// The pause after a pass is random. Its limit starts at firstBackoff and doubles up to maxBackoff.
+	// The pause after a pass over all servers is random. Its limit starts at firstBackoff and doubles up to maxBackoff.
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = 500 * time.Millisecond
 )
@@ -32,10 +32,10 @@ type call struct {
 	client  *Client
 	request api.Request
 	started time.Time
-	timeout time.Duration // of an attempt
+	timeout time.Duration // the per-attempt timeout
 
-	err     *api.Error // of an attempt; see recordError
-	unknown bool       // whether the outcome of an attempt is unknown
+	err     *api.Error // the most informative error of any attempt so far
+	unknown bool       // whether any attempt may have taken effect; once set, it stays set
 }
 
 // read sends a linearizable read to the leader, or a stale read to any server. The data must be at least as new as
@@ -98,8 +98,8 @@ func (c *call) needsLeader() bool {
 	return c.request.Kind() == api.Write || linearizable
 }
 
-// nextNode picks a server that wasn't asked in this pass; nil if there's none. A request that needs the leader goes
-// there first. Others spread over all servers, but their retries spare the leader, because it has the most to do.
+// nextNode picks a server that wasn't asked in this pass, or nil if there's none. A request that needs the leader goes
+// there first. Others go to a random server, but their retries avoid the leader, because it has the most to do.
 func (c *call) nextNode(asked []*node) *node {
 	client := c.client
 	client.mu.Lock()
@@ -115,7 +115,7 @@ func (c *call) nextNode(asked []*node) *node {
 		return nil
 	}
 
-	if len(asked) > 0 { // a retry spares the leader while it can
+	if len(asked) > 0 { // a retry goes to the leader only if no other server is left
 		if followers := without(left, client.leader); len(followers) > 0 {
 			left = followers
 		}
@@ -151,7 +151,7 @@ func (c *call) observe(n *node, resp api.Response, err *api.Error) {
 	client.index = max(client.index, resp.Index)
 
 	if !c.needsLeader() {
-		return // any server may have responded
+		return // any server can answer this request, so the response doesn't show which one leads
 	}
 	switch {
 	case err == nil:
@@ -163,7 +163,7 @@ func (c *call) observe(n *node, resp api.Response, err *api.Error) {
 	}
 }
 
-// recordError keeps the latest error that says more than not_leader and comes from a server, or else the first error.
+// recordError chooses the error to report: the latest from a server, other than not_leader, or else the first error.
 func (c *call) recordError(err *api.Error) {
 	if c.hasEffect() && !err.Definite() {
 		c.unknown = true
@@ -176,7 +176,7 @@ func (c *call) recordError(err *api.Error) {
 	}
 }
 
-// hasEffect reports whether the request changes something when it's executed. An unused session doesn't count.
+// hasEffect reports whether executing the request changes something. Register doesn't: an unused session is harmless.
 func (c *call) hasEffect() bool {
 	return c.request.Kind() == api.Write && c.request.Op != api.Register
 }

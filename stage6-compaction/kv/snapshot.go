@@ -51,7 +51,7 @@ func (s *Store) Freeze() *Snapshot {
 // Encode returns the snapshot as lines of JSON. Stores that have applied the same log return the same bytes. It takes
 // long, so call it from a goroutine of its own.
 func (s *Snapshot) Encode() []byte {
-	// A buffer that grows is copied, and the garbage collector can stop all goroutines until that's done.
+	// Allocate the buffer once. Growing would copy it, and the garbage collector can stall all goroutines meanwhile.
 	text := bytes.NewBuffer(make([]byte, 0, s.encodedSize()))
 	lines := json.NewEncoder(text)
 	lines.SetEscapeHTML(false)

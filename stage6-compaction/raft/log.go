@@ -29,16 +29,16 @@ func (e *Entry) follows(prev Entry) bool {
 // A log holds entries in memory.
 // Its beginning may have been compacted, because a snapshot covers it.
 //
-// Messages share its array, so entries are never overwritten: after truncate, the next append copies the log.
+// Messages point into its array, so entries are never overwritten: after truncate, the next append copies the log.
 type log struct {
-	// entries[0] has only the index and term of the last compacted entry, or 0@0. So entries[1] is the log's first
-	// entry.
+	// entries[0] is a placeholder with the index and term of the last compacted entry, or zeros if there's none. So
+	// entries[1] is the log's first entry.
 	entries []Entry
-	stable  Index // the last index that Ready has returned; its next call confirms that it's on disk
+	stable  Index // the last index that Ready has returned to be saved; it's on disk by the next call of Ready
 }
 
 // newLog returns a log with the entries from disk.
-// They may overlap the snapshot, which ends at the position snapshot.
+// snapshot has the index and term of the last entry that the snapshot covers. The entries may begin before that one.
 func newLog(snapshot Entry, entries []Entry) log {
 	base := snapshot
 	if len(entries) > 0 && entries[0].Index <= snapshot.Index {
@@ -76,7 +76,7 @@ func (l *log) lastTerm() Term {
 func (l *log) offset(index Index) int { return int(index - l.base()) }
 
 // term returns the term of the entry at index.
-// It's still known for the last compacted entry.
+// Of the compacted entries, only the last one's term is still known.
 func (l *log) term(index Index) (term Term, ok bool) {
 	if index < l.base() {
 		return 0, false
@@ -87,20 +87,20 @@ func (l *log) term(index Index) (term Term, ok bool) {
 	return l.entries[l.offset(index)].Term, true
 }
 
-// has reports whether the log has an entry with this index and term. If so, it's equal to any other log that has one,
-// up to that index (Log Matching, §5.3).
+// has reports whether the log has an entry with this index and term. Two logs that have such an entry are equal up to
+// that index (Log Matching, §5.3).
 func (l *log) has(index Index, term Term) bool {
 	if index < l.base() {
-		return true // compacted, so committed, so every leader has it
+		return true // a compacted entry is committed, so it matches the leader's
 	}
 	t, ok := l.term(index)
 	return ok && t == term
 }
 
-// entryOverhead is about how many bytes an entry takes in a message beside its command. A no-op takes them too.
+// entryOverhead is about how many bytes an entry takes in a message beside its command, even if that's empty.
 const entryOverhead = 40
 
-// slice returns the entries from first to last, but at most limit bytes of them. A longer entry comes alone.
+// slice returns the entries from first to last, but at most limit bytes of them. A larger entry is returned alone.
 func (l *log) slice(first, last Index, limit int) []Entry {
 	last = min(last, l.lastIndex())
 	if first > last {
@@ -133,16 +133,16 @@ func (l *log) truncate(index Index) {
 	l.stable = min(l.stable, index-1)
 }
 
-// takeUnstable returns the entries that must be saved, once.
+// takeUnstable returns the entries that must be saved, and counts them as stable from now on.
 func (l *log) takeUnstable() []Entry {
 	unstable := l.after(l.stable, l.lastIndex())
 	l.stable = l.lastIndex()
 	return unstable
 }
 
-// findConflictByTerm returns the last position where this log may match another one that has term at index. It skips
-// the entries of newer terms, because terms never decrease along a log. So one rejected append usually finds the
-// conflict (§5.3).
+// findConflictByTerm returns the last position where this log may match another log, whose entry at index has the given
+// term. It skips the entries of newer terms, because terms never decrease along a log. So one rejected append usually
+// finds the conflict (§5.3).
 // If it reaches the compacted entries, it returns an index below base.
 func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	index = min(index, l.lastIndex())

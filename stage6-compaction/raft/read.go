@@ -24,8 +24,8 @@ func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 	return r.round + 1, r.commitIndex, nil
 }
 
-// heartbeatForReads makes the current round go to all followers if a read waits, unless the round for earlier reads is
-// still under way. So all reads that arrive during one round share the next (D§6.4).
+// heartbeatForReads makes heartbeats due if a read waits for a round, unless the round for earlier reads is still
+// unacknowledged. So all reads that arrive during one round share the next (D§6.4).
 func (r *Raft) heartbeatForReads() {
 	if r.readWaits && r.AckedRound() >= r.readRound {
 		r.readWaits = false

@@ -13,12 +13,12 @@ type Ready struct {
 	Snapshot *Snapshot
 	// Entries must be saved, with fsync. They replace all saved entries from the first one's index on.
 	Entries []Entry
-	// Messages must be sent, but only now: other nodes rely on what has been saved.
+	// Messages must be sent, but only after saving, because their receivers rely on that state surviving a crash.
 	Messages []Message
-	// Committed must be applied to the state machine. Each entry comes once, and again after a restart.
-	// Entries that the snapshot covers don't come again.
+	// Committed must be applied to the state machine. Each entry is returned once, and again after a restart.
+	// Entries that the snapshot covers aren't returned again.
 	Committed []Entry
-	// Because explains the decisions since the last Ready, for traces (Options.Explain). It doesn't count for ok.
+	// Because explains the decisions since the last Ready (Options.Explain). It may be set even if ok is false.
 	Because []string
 }
 
@@ -37,8 +37,8 @@ func (rd *Ready) empty() bool {
 //
 // Do it all before you call any other method, because the core already counts Committed as applied. Committed has only
 // one batch, so call Ready again until ok is false. You may call Tick and Step before the next Ready.
-// Each call confirms that the last Ready is saved.
-// It's cheaper to call Step and Propose many times before it, because they then share one fsync.
+// By calling Ready, you confirm that all of the previous Ready has been saved.
+// It's cheaper to call Step and Propose many times before one Ready, because they then share one fsync.
 func (r *Raft) Ready() (rd Ready, ok bool) {
 	if r.role == Leader {
 		r.advanceCommit()

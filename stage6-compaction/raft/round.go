@@ -1,13 +1,13 @@
 package raft
 
-// beginRound numbers the messages that the leader creates next. The leader counts in their majority too.
+// beginRound starts a round: the messages of one Ready, which share a number. The leader acknowledges it at once.
 func (r *Raft) beginRound() {
 	r.round++
 	r.progress[r.options.ID].ackedRound = r.round
 }
 
-// ackRound records that a follower has replied to a message of a round. No correct one replies to a round that hasn't
-// begun.
+// ackRound records that a follower has replied to a message of a round. It ignores a round that hasn't begun, because
+// no correct follower replies to that.
 func (r *Raft) ackRound(p *progress, round uint64) {
 	if round <= r.round {
 		p.ackedRound = max(p.ackedRound, round)

@@ -7,7 +7,7 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// linearizableRead reads the store once that's sure to have every acknowledged write (§8, D§6.4).
+// linearizableRead reads the store once it's certain to have every acknowledged write (§8, D§6.4).
 func (n *Node) linearizableRead(r api.Request, deadline time.Time) api.Response {
 	n.mu.Lock()
 	n.tracer.request(r)
@@ -57,7 +57,7 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 		n.mu.Unlock()
 	}
 
-	// 2. Check that the store is fresh enough. That comes first, because the read may find something newer.
+	// 2. Check that the store is fresh enough. It only gets fresher, so the bound still holds when it's read.
 	why := whyUnreadable(s.Status)
 	age := s.stalenessMS()
 	switch {

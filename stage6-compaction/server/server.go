@@ -16,7 +16,7 @@ import (
 const (
 	// defaultTimeout is how long a request may take unless it says otherwise.
 	defaultTimeout = time.Second
-	// maxTimeout is the most that it can ask for.
+	// maxTimeout is the longest timeout that a request can ask for.
 	maxTimeout = 10 * time.Second
 )
 
@@ -34,7 +34,7 @@ func (n *Node) Serve(l *limits.Listener) {
 	}
 }
 
-// serveClient answers a client until it leaves or has to.
+// serveClient answers a client's requests until it disconnects, or an error ends the connection.
 func (n *Node) serveClient(conn *limits.Conn) {
 	defer conn.Close()
 	n.clients.Add(1)
@@ -68,7 +68,7 @@ func (n *Node) serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Res
 		case !r.Concurrent:
 			err = out.Send(n.Do(r))
 		default:
-			memory := len(line) + responseSize(r) // out bounds that
+			memory := len(line) + responseSize(r) // out limits the memory of all concurrent requests
 			started := out.Go(memory, func() api.Response { return n.Do(r) })
 			if !started {
 				err = out.Send(api.ErrorResponse(r.ID, errBusy))
@@ -98,7 +98,7 @@ func (n *Node) Do(r api.Request) api.Response {
 		resp = n.local(r)
 	}
 
-	if n.stopped() { // that ends every wait, so the response may be wrong
+	if n.stopped() { // stopping ends every wait early, so resp may be wrong
 		resp = fail(api.Timeout, "%s has stopped; the request may or may not take effect", n.ID)
 	}
 	resp.ID = r.ID

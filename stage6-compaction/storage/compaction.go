@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// shortTail is how many bytes of records Write may leave to Switch, during which the node does nothing else.
+	// shortTail is how many bytes of records Write may leave for Switch to copy. It's small, as Switch blocks the node.
 	shortTail = 1 << 20
-	// maxRounds is how often Write tries to get there. It can't if the log grows as fast as the disk writes.
+	// maxRounds limits how often Write copies new records, because the log may grow as fast as Write can copy it.
 	maxRounds = 8
 )
 
@@ -21,14 +21,14 @@ type Compaction struct {
 	wal    *WAL
 	name   files.DraftName
 	header header
-	first  record // what was saved at the beginning, and isn't in the snapshot
+	first  record // the term, the vote and the entries after the snapshot, as of BeginCompaction
 
 	old    io.ReaderAt
 	copied int64 // the old file's records up to here are in first, or have been copied
 	next   *files.Draft
 }
 
-// BeginCompaction notes what's saved now. entries must be all saved entries that the snapshot won't cover.
+// BeginCompaction starts a compaction from what's saved now. entries must be all saved entries after the snapshot.
 func (w *WAL) BeginCompaction(entries []raft.Entry) *Compaction {
 	return &Compaction{
 		wal:    w,
@@ -62,8 +62,8 @@ func (c *Compaction) Write(s raft.Snapshot) (err error) {
 	return nil
 }
 
-// catchUp copies the records that the old file has got meanwhile. Then the next file is fit to be renamed: all of it is
-// durable, and its first line says so.
+// catchUp copies the records that were added to the old file meanwhile. Then the next file is ready to be renamed: all
+// of it is durable, and its first line says so.
 func (c *Compaction) catchUp() error {
 	end := c.wal.end.Load()
 	if err := c.next.Copy(c.old, c.copied, end); err != nil {
@@ -71,7 +71,7 @@ func (c *Compaction) catchUp() error {
 	}
 	c.copied = end
 
-	// Unlike in the log, this line may come before the fsync, because no start reads a file with this name.
+	// Unlike in the log, this line may be written before the fsync, because Open never reads a file before its rename.
 	if err := c.next.WriteAt(encodeSynced(c.next.Size()), 0); err != nil {
 		return err
 	}
@@ -81,8 +81,8 @@ func (c *Compaction) catchUp() error {
 // Discard removes the next file, if there is one.
 func (c *Compaction) Discard() { c.next.Discard() }
 
-// Switch makes the file that c has written the log, with all that was saved since. After an error, the node can go on
-// with the old log only if no start can find the new one. Otherwise the error is permanent, and Err returns it.
+// Switch replaces the log by the file that c has written, plus all that was saved since. After an error, the node may
+// go on with the old log only if no restart can find the new one. Otherwise the error is permanent: see Err.
 func (w *WAL) Switch(c *Compaction) error {
 	if w.err != nil {
 		c.Discard()
@@ -122,7 +122,7 @@ func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entr
 		err = w.Switch(c)
 	}
 
-	w.err = err // even if the old log is kept, because the core has dropped it
+	w.err = err // the error is permanent even if the old file is intact, because the core has dropped that log
 	return err
 }
 

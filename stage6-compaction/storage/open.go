@@ -19,7 +19,7 @@ const advice = "run the cluster without this node, because an empty directory or
 type State struct {
 	HardState raft.HardState
 	Snapshot  raft.Snapshot
-	Entries   []raft.Entry // that follow the snapshot
+	Entries   []raft.Entry // the entries after the snapshot
 }
 
 // Open locks a node's directory and returns what was saved there. It creates the directory if its parent exists.
@@ -116,13 +116,13 @@ func (w *WAL) readSnapshot(r *files.Reader) (raft.Snapshot, error) {
 	return s, nil
 }
 
-// checkEnd tells a crash from damage, once r has read a line that isn't intact.
+// checkEnd is called at the first line that isn't intact. It returns an error unless a crash can explain that line.
 func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
 	rest, err := r.Rest()
 	if err != nil {
 		return err
 	}
-	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // the unused part
+	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // empty lines are only padding
 	synced, known := decodeSynced(firstLine)
 
 	switch {

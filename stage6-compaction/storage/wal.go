@@ -48,14 +48,14 @@ import (
 // record, and a crash can tear only the last one. That one wasn't acknowledged, and Open drops it.
 type WAL struct {
 	file *files.LogFile
-	end  atomic.Int64 // of the last record; a Compaction reads it in another goroutine
+	end  atomic.Int64 // the offset where the last record ends; a Compaction reads it in another goroutine
 	line []byte       // the last record, whose memory the next one reuses
-	err  error        // of the first write that failed
+	err  error        // the error of the first write that failed; every later Save returns it
 
-	header       header         // for the next file
-	hard         raft.HardState // as saved last
+	header       header         // the header for the next file
+	hard         raft.HardState // the term and vote that were saved last
 	snapshotSize int64
-	start        int64 // from where the log's growth counts
+	start        int64 // the offset from which NeedsSnapshot measures the log's growth
 }
 
 // Save makes entries, and hard unless it's nil, durable with one fsync. An error is permanent: after a failed fsync,
@@ -75,14 +75,14 @@ func (w *WAL) Save(hard *raft.HardState, entries []raft.Entry) error {
 	return w.err
 }
 
-// remember keeps what the next file must repeat of a record.
+// remember keeps the parts of a record that a compaction must carry over to the next file.
 func (w *WAL) remember(r record) {
 	if r.HardState != nil {
 		w.hard = *r.HardState
 	}
 }
 
-// write makes a line the file's last one, and durable. Only then may the first line say so.
+// write writes the file's last record and syncs it. Only then may the first line count it as synced.
 func (w *WAL) write(line []byte, offset int64) error {
 	if err := w.file.WritePadded(line, offset); err != nil {
 		return err

@@ -52,12 +52,12 @@ type pendingRequest struct {
 	id       uint64
 	op       string
 	line     []byte
-	response chan api.Response // has room for one
+	response chan api.Response // buffered, so that readLoop never blocks on it
 	sent     bool              // some of it may have reached the server; guarded by conn.mu
 }
 
 // newConn takes over c, and starts its goroutines.
-// It calls onResponse for every valid response, after the caller has received it.
+// It calls onResponse for every valid response, after passing the response to the call that waits for it.
 func newConn(c net.Conn, onResponse func(api.Response)) *conn {
 	conn := &conn{
 		Conn:    c,
@@ -114,7 +114,7 @@ func (c *conn) roundTrip(ctx context.Context, r api.Request) (api.Response, *api
 func encode(r api.Request) ([]byte, *api.Error) {
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false) // or two long values might not fit a line
+	encoder.SetEscapeHTML(false) // escapes such as \u003c could make the line too long
 
 	err := encoder.Encode(r)
 	if err != nil || line.Len() > api.MaxLine {
@@ -151,8 +151,8 @@ func (c *conn) add(p *pendingRequest) {
 	c.pending[p.id] = p
 }
 
-// abandon gives up a request, and returns the error for its call. That is definite only if the request wasn't sent,
-// and then it never will be.
+// abandon gives up a request, and returns the error for its call. The error is definite only if the request wasn't
+// sent, and then it never will be.
 func (c *conn) abandon(p *pendingRequest, why error) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,8 +196,8 @@ func (c *conn) send(out *bufio.Writer, p *pendingRequest) error {
 	return out.Flush()
 }
 
-// markSent reports whether a request may be written, which it may not after it was abandoned or the connection has
-// closed. If it may, its outcome is unknown from now on, until the response arrives.
+// markSent reports whether a request may be written: it must not be abandoned, and the connection must be open. If so,
+// the request counts as sent, and its outcome is unknown until the response arrives.
 func (c *conn) markSent(p *pendingRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -242,7 +242,7 @@ func (c *conn) dispatch(line []byte) error {
 		return err
 	}
 	if resp.ID == 0 && resp.Error != nil {
-		return resp.Error // it's about the connection, which the server closes now
+		return resp.Error // an error without an ID is about the connection, which the server closes now
 	}
 
 	defer c.onResponse(resp) // last, because it may close this connection

@@ -6,10 +6,10 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
-// A clusterPin keeps a client with one cluster, even if a node of another one takes over an address. That's the first
-// cluster that executes a request, and not the first that responds: a forgotten node of a dead cluster responds too.
+// A clusterPin keeps a client with one cluster, even if a node of another takes over an address. It pins the first
+// cluster that executes a request, not the first that responds, because a leftover node of a dead cluster responds too.
 type clusterPin struct {
-	id     string // of the cluster that responded last
+	id     string // the pinned cluster, or until then the one that responded last
 	pinned bool   // id doesn't change any more
 }
 
@@ -29,7 +29,7 @@ func (c *Client) requiredCluster(n *node) string {
 	return c.pin.id
 }
 
-// pinCluster learns from the response to r. It returns an error if another call has pinned another cluster meanwhile.
+// pinCluster pins the cluster that has executed r, if any has. It returns an error if another one is pinned already.
 func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

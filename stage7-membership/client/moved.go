@@ -2,8 +2,8 @@ package client
 
 import "slices"
 
-// lookAlsoAt gives the client the new address of a member. That node may win an election before the address is in the
-// log, and then the others redirect every client to the old one.
+// lookAlsoAt adds a member's new address to the fallbacks. That member may win an election before the address is in the
+// log, and then the others redirect every client to its old address.
 func (c *Client) lookAlsoAt(addr string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -16,7 +16,7 @@ func (c *Client) lookAlsoAt(addr string) {
 // fallbacks returns the servers to ask after the members. The caller holds mu.
 func (c *Client) fallbacks() []*node {
 	if c.Cluster == "" && c.pin.id == "" {
-		return c.given // a new address mustn't choose the cluster, because a typo could lead to another one
+		return c.given // no cluster is known yet, and a mistyped new address could pin the wrong one
 	}
 	return slices.Concat(c.given, c.moved)
 }

@@ -17,7 +17,7 @@ type Store struct {
 	mu     sync.RWMutex
 	values *btree.BTreeG[entry]
 
-	// sessions belongs to the goroutine that calls Apply.
+	// sessions needs no lock, because only the goroutine that calls Apply uses it.
 	sessions *sessions
 	// index is the log index of the last write that has begun. A read loads it after the value, so that the index in a
 	// response is never older than the value.

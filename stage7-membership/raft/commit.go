@@ -1,10 +1,10 @@
 package raft
 
-// advanceCommit commits what a majority has, if its last entry is from the current term (Figure 2, leaders, rule 4).
+// advanceCommit commits the last entry that a majority has, if it's from the current term (Figure 2, leaders, rule 4).
 // An older entry can be on a majority and still be overwritten (Figure 8). It's committed together with the first entry
 // of the current term that follows it (§5.4.2).
 func (r *Raft) advanceCommit() {
-	r.progress[r.options.ID].matchIndex = r.log.stable // Appends leave before the rest is saved (D§10.2.1)
+	r.progress[r.options.ID].matchIndex = r.log.stable // the leader counts only entries that it has saved (D§10.2.1)
 
 	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
 	if index <= r.commitIndex {
@@ -26,7 +26,7 @@ func (r *Raft) commitTo(index Index) {
 	}
 
 	if r.pendingSnapshot.LastIncludedIndex <= r.commitIndex {
-		r.pendingSnapshot = Snapshot{} // the log has caught up without it
+		r.pendingSnapshot = Snapshot{} // the log has caught up, so the partial snapshot isn't needed
 	}
 }
 

@@ -1,6 +1,6 @@
 package raft
 
-// An Inspection is what the lab's page shows of a node, besides its status and its log.
+// An Inspection is the inner state that the lab shows in the browser, besides a node's status and log.
 type Inspection struct {
 	Config      Configuration
 	ConfigIndex Index

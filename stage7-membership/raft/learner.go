@@ -1,6 +1,6 @@
 package raft
 
-// maxCatchUpPasses is how many passes a learner may take to catch up.
+// maxCatchUpPasses is how many passes a learner may take to catch up. Type catchUp explains passes.
 const maxCatchUpPasses = 10
 
 // maxStalledTimeouts is how many election timeouts a change may go without any progress.
@@ -11,13 +11,13 @@ const maxStalledTimeouts = 10
 // (D§4.2.1 calls the passes rounds.)
 type catchUp struct {
 	passes   int
-	target   Index // the current pass ends here
+	target   Index // the pass ends when the learner has this entry
 	elapsed  int   `modelcheck:"-"` // ticks since the pass started
 	caughtUp bool
 
-	match   Index // matchIndex at the last progress
-	offset  int   // bytes of the snapshot at the last progress
-	stalled int   // ticks since the last progress
+	match   Index // the learner's matchIndex at the last update
+	offset  int   // how many bytes of a snapshot it had then
+	stalled int   // ticks since match or offset last changed
 }
 
 // promoteLearners starts joint consensus once all learners have caught up. If one can't, it abandons the change.
@@ -48,8 +48,8 @@ func (r *Raft) promoteLearners() {
 	r.enterJoint()
 }
 
-// update records the learner's progress, and starts the next pass if it has all entries of the current one. last is
-// the leader's last entry.
+// update records the learner's progress, and starts the next pass if it has all entries of the current one. last is the
+// last index of the leader's log.
 func (c *catchUp) update(p *progress, last Index, electionTicks int) {
 	switch {
 	case c.passes == 0:
@@ -93,11 +93,12 @@ func (r *Raft) tickLearners() {
 	r.jointWaitElapsed++
 }
 
-// learnerMustWait reports whether a node is a learner and this leader hasn't committed an entry of its term yet.
+// learnerMustWait reports whether a node is a learner and this leader hasn't committed an entry of its term yet. Until
+// it has, the leader sends the learner nothing.
 //
-// A node that's a learner here may be a voter in the log of another node, which has an earlier leader's joint
-// configuration. As a candidate, that node needs the learner's vote. Now suppose that only the learner got this
-// leader's entry, and the leader fails. The learner would reject the candidate's older log, and couldn't campaign
+// Another node may still have an earlier leader's joint configuration, in which the learner is a voter. To be elected,
+// that node needs the learner's vote. Suppose that only the learner gets this leader's entry, and the leader fails. The
+// learner would reject that node's log as less up-to-date, and can't be a candidate itself. No node might ever win.
 // itself.
 func (r *Raft) learnerMustWait(id string) bool {
 	return !r.config.isVoter(id) && !r.committedInTerm()

@@ -2,11 +2,11 @@ package raft
 
 import "slices"
 
-// separateAppends moves a leader's entries, chunks and heartbeats from Messages to Appends. They promise nothing about
-// its own disk, so the leader can save while its followers do (D§10.2.1).
+// separateAppends moves a leader's entries, snapshot chunks and heartbeats from Messages to Appends. They don't claim
+// that anything is on the leader's disk, so it can save while its followers do (D§10.2.1).
 func (rd *Ready) separateAppends() {
 	if rd.HardState != nil {
-		return // a leader that forgot its term could lead it again, and send other entries
+		return // the term must be saved first, or after a crash this node could lead it again, with other entries
 	}
 
 	isAppend := func(m Message) bool { return m.AppendEntries != nil || m.InstallSnapshot != nil }
@@ -42,7 +42,7 @@ func (r *Raft) sendBatches(to string, p *progress) {
 	}
 }
 
-// freeWindow follows a success. The logs match, and the batches up to matchIndex are no longer in flight.
+// freeWindow is called after a success. It ends probing, and drops the batches up to matchIndex from inflight.
 func (p *progress) freeWindow() {
 	p.probing = false
 	for len(p.inflight) > 0 && p.inflight[0] <= p.matchIndex {
@@ -50,15 +50,15 @@ func (p *progress) freeWindow() {
 	}
 }
 
-// startProbing follows a rejection, which the leader got in this round.
+// startProbing is called after a rejection, with the leader's current round. It gives up on all batches in flight.
 func (p *progress) startProbing(round uint64) {
 	p.probing = true
 	p.inflight = nil
 	p.movedRound = round
 }
 
-// isOutdated reports whether the leader has learned more since it sent the message of a round, whose rejection would
-// make it go back to index.
+// isOutdated reports whether to ignore a rejection, because the leader has learned more since it sent the rejected
+// message. round is that message's round, and index is the last at which the rejection says that the logs may match.
 func (p *progress) isOutdated(round uint64, index Index) bool {
 	if round == 0 {
 		return true // the message was from an earlier term
@@ -69,7 +69,7 @@ func (p *progress) isOutdated(round uint64, index Index) bool {
 
 	// All messages behind a lost batch are rejected, and only the first rejection may start a retry.
 	alreadyWentBack := p.probing && p.nextIndex <= index+1
-	// Going back into what's compacted would cost a snapshot.
+	// Going back behind matchIndex could reach compacted entries, and then the follower would get a needless snapshot.
 	alreadyMatched := index < p.matchIndex
 	return alreadyWentBack || alreadyMatched
 }

@@ -31,8 +31,8 @@ func (r *Raft) handlePreVote(m Message, v RequestVote) {
 	r.send(m.From, Message{RequestVoteReply: &RequestVoteReply{Granted: granted, PreVote: true}})
 }
 
-// handlePreVoteReply counts a pre-vote. Only a pre-candidate may, because the sender is still free to vote for another
-// node.
+// handlePreVoteReply counts a pre-vote, if this node is still a pre-candidate. A candidate mustn't count it as a vote,
+// because the sender is still free to vote for another node.
 func (r *Raft) handlePreVoteReply(m Message, reply RequestVoteReply) {
 	if r.role != PreCandidate || m.Term != r.currentTerm {
 		return

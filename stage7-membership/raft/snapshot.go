@@ -2,8 +2,8 @@ package raft
 
 import "slices"
 
-// A Snapshot replaces all log entries up to one (§7). It's the state machine as it was once that entry had been
-// applied.
+// A Snapshot replaces the log up to and including some entry (§7). It's the state machine as it was once that entry had
+// been applied.
 type Snapshot struct {
 	// LastIncludedIndex and LastIncludedTerm are the position of that entry. The consistency check of AppendEntries
 	// needs them for the entry that follows.
@@ -25,7 +25,7 @@ func (s *Snapshot) position() Entry {
 type InstallSnapshot struct {
 	LastIncludedIndex Index `json:"last_index"`
 	LastIncludedTerm  Term  `json:"last_term"`
-	// Config is that of the snapshot.
+	// Config is the snapshot's configuration. Every chunk repeats it.
 	Config Configuration `json:"config"`
 	// Offset is the position of Data in the snapshot, in bytes.
 	Offset int    `json:"offset"`
@@ -36,8 +36,8 @@ type InstallSnapshot struct {
 	Round uint64 `json:"round,omitzero" modelcheck:"-"`
 }
 
-// InstallSnapshotReply is the reply to InstallSnapshot. The paper's has only a term, which is that of the message. This
-// one also says what the follower has, because chunks can get lost, be delayed or arrive twice.
+// InstallSnapshotReply is the reply to InstallSnapshot. The paper's has only a term, which is in Message.Term here.
+// This one also says what the follower has, because chunks can get lost, be delayed or arrive twice.
 type InstallSnapshotReply struct {
 	LastIncludedIndex Index `json:"last_index"`
 	// Offset is how many bytes of the snapshot the follower has. With Done, it doesn't matter.
@@ -56,14 +56,14 @@ type snapshotProgress struct {
 	sentRound uint64 `modelcheck:"-"` // the round in which it was sent
 }
 
-// maxCompactions is how often Compact keeps the entries that a follower needs, from its snapshot until it has caught
-// up. If it kept none, a follower could need one snapshot after another. But the leader's log must have a bound, so a
-// follower that's stuck, or hasn't caught up by then, starts again with a newer snapshot.
+// maxCompactions is how many compactions spare the entries that a follower needs after its snapshot. If none did, the
+// follower could need one snapshot after another. But the leader's log must have a bound, so a follower that's stuck,
+// or hasn't caught up by then, starts again with a newer snapshot.
 const maxCompactions = 4
 
 // Compact replaces log entries by a snapshot that has been saved. It keeps the last ones, up to keep bytes of commands,
 // so that a slow follower doesn't need the snapshot. It has no effect if this node already has a snapshot that's at
-// least as new. A leader returns the followers that need this snapshot now.
+// least as new. On a leader, it returns the IDs of the followers that now need this snapshot.
 func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
 	if s.LastIncludedIndex <= r.snapshot.LastIncludedIndex {
 		return nil
@@ -83,7 +83,7 @@ func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
 	return leftBehind
 }
 
-// keepForFollowers lowers the log's next base for the followers that are catching up from a snapshot.
+// keepForFollowers returns how far to compact: up to base, or less if a follower is catching up from a snapshot.
 func (r *Raft) keepForFollowers(base Index) Index {
 	lowered := base
 	for _, p := range r.progress {
@@ -107,7 +107,7 @@ func (r *Raft) keepForFollowers(base Index) Index {
 }
 
 // Log returns the log that remains after Compact, for callers that then save all of it again, and for tests. Its first
-// entry is only the position that the others follow.
+// entry is a placeholder, with only the index and term of the last compacted entry.
 func (r *Raft) Log() []Entry { return slices.Clone(r.log.entries) }
 
 // SnapshotMetadata returns a snapshot without data. It has the index and term of the last entry that Ready has returned
@@ -219,7 +219,7 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 }
 
 // install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
-// and 8). All that it covers counts as committed and applied. The next Ready has the event loop save it and load it.
+// and 8). All that it covers counts as committed and applied. The next Ready returns it, to be saved and loaded.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())
 	r.log.restore(s.position())

@@ -17,8 +17,8 @@ type Status struct {
 	LastIndex   Index
 	LastTerm    Term
 	CommitIndex Index
-	// CommitTerm is the term of the entry at CommitIndex. Until it's Term, a new leader doesn't know all that's
-	// committed (§8).
+	// CommitTerm is the term of the entry at CommitIndex. Until it equals Term, a new leader doesn't know which entries
+	// are committed (§8).
 	CommitTerm   Term
 	AppliedIndex Index
 	// SnapshotIndex is the last index that the latest snapshot covers.
@@ -47,7 +47,7 @@ func (r *Raft) Status() Status {
 }
 
 // Entries returns a copy of the log's entries after index.
-// Compacted ones are missing.
+// It leaves out those that have been compacted.
 func (r *Raft) Entries(after Index) []Entry {
 	after = max(after, r.log.base())
 	return slices.Clone(r.log.slice(after+1, r.log.lastIndex(), math.MaxInt))

@@ -11,7 +11,7 @@ import (
 )
 
 // Recover makes a stopped node the only member of a new cluster, and returns the position of the last entry that it
-// had. moved has its name and new addresses, or is empty.
+// had. If the node has new addresses, moved[0] holds them with its name. Otherwise moved is empty.
 //
 // This is outside of Raft: writes that the log lacks are lost, and all that it has will be committed. So node and
 // cluster get new IDs, which keep the old nodes and clients out. It's one record, so a crash leaves all or nothing.

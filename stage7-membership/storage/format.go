@@ -16,13 +16,13 @@ const logVersion = 17
 // A header says which node a file belongs to, and with which snapshot it begins.
 type header struct {
 	Version  int      `json:"version"`
-	Node     string   `json:"node"`     // its name
-	Identity Identity `json:"identity"` // until a record changes it
+	Node     string   `json:"node"`     // the node's name
+	Identity Identity `json:"identity"` // a later record may replace it
 
 	// The snapshot's data isn't part of this line. It follows as the state machine has encoded it.
 	Snapshot raft.Snapshot `json:"snapshot,omitzero"`
-	Size     int64         `json:"size,omitzero"` // of the data, in bytes
-	Checksum string        `json:"sum,omitzero"`  // of the data
+	Size     int64         `json:"size,omitzero"` // the size of that data, in bytes
+	Checksum string        `json:"sum,omitzero"`  // the checksum of that data
 }
 
 // A record is what one Save writes.
@@ -92,7 +92,7 @@ func decodeSynced(line []byte) (n int64, intact bool) {
 	return n, intact && err == nil
 }
 
-// encodeTop returns the first two lines of a file that has no more.
+// encodeTop returns the first two lines of a new file: the number of synced bytes, and the header.
 func encodeTop(h header) []byte {
 	line := files.EncodeLine(marshal(h))
 	return append(encodeSynced(syncedSize+int64(len(line))), line...)

@@ -8,8 +8,8 @@ import (
 // An Identity says who a node is. It's saved in the log, beside the votes and entries that it stands for. So a node
 // that loses those loses its ID too.
 type Identity struct {
-	ID      string `json:"id"`      // made with the directory
-	Cluster string `json:"cluster"` // empty until the node enters one
+	ID      string `json:"id"`      // the node's ID, chosen when its directory was created
+	Cluster string `json:"cluster"` // its cluster's ID; empty until the node enters a cluster
 }
 
 // Identity returns the identity that was saved last.
@@ -21,7 +21,7 @@ func (w *WAL) SaveIdentity(id Identity, hard raft.HardState, entries []raft.Entr
 	return w.save(record{Identity: &id, HardState: &hard, Entries: entries})
 }
 
-// anyNode is a name that no node has.
+// anyNode, in place of a node's name, makes load accept the log of any node.
 const anyNode = ""
 
 // OpenExisting is like Open, but accepts the directory of any node, and creates nothing.

@@ -20,7 +20,7 @@ const advice = "keep what's left, start the node with an empty directory, and re
 type State struct {
 	HardState raft.HardState
 	Snapshot  raft.Snapshot
-	Entries   []raft.Entry // that follow the snapshot
+	Entries   []raft.Entry // the entries after the snapshot
 }
 
 // Open locks a node's directory and returns what was saved there. It creates the directory if its parent exists.
@@ -37,7 +37,7 @@ func Open(sys files.System, dir, node, newID string) (*WAL, State, error) {
 	return load(file, node)
 }
 
-// load continues with the log of the node with this name, which may be anyNode.
+// load reads a log file and prepares it for Save. The file must belong to the named node, unless that's anyNode.
 func load(file *files.LogFile, node string) (*WAL, State, error) {
 	w := &WAL{file: file}
 	saved, err := w.read(node)
@@ -121,13 +121,13 @@ func (w *WAL) readSnapshot(r *files.Reader) (raft.Snapshot, error) {
 	return s, nil
 }
 
-// checkEnd tells a crash from damage, once r has read a line that isn't intact.
+// checkEnd is called at the first line that isn't intact. It returns an error unless a crash can explain that line.
 func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
 	rest, err := r.Rest()
 	if err != nil {
 		return err
 	}
-	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // the unused part
+	rest = bytes.TrimLeft(append(badLine, rest...), "\n") // empty lines are only padding
 	synced, known := decodeSynced(firstLine)
 
 	switch {

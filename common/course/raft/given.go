@@ -38,7 +38,7 @@ type Term uint64
 // a huge number.
 type Index uint64
 
-// None is the ID of no node.
+// None stands in for a node's ID where there's no such node, as when the leader is unknown.
 const None = ""
 
 var (
@@ -154,7 +154,7 @@ type RequestVote struct {
 	LastLogTerm  Term  `json:"last_term"`
 }
 
-// RequestVoteReply is the reply to RequestVote. Its term is that of the message.
+// RequestVoteReply is the reply to RequestVote. The voter's term is in Message.Term.
 type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }
@@ -167,7 +167,7 @@ type Ready struct {
 	// Entries must be saved, with fsync. They replace all saved entries from the first one's index on, so they reach to
 	// the end of the log.
 	Entries []Entry
-	// Messages must be sent, but only now: other nodes rely on what has been saved.
+	// Messages must be sent, but only after saving, because their receivers rely on that state surviving a crash.
 	Messages []Message
 	// Committed must be applied to the state machine. Each entry comes once and in order, no-ops too. After New, they
 	// begin again at index 1.
