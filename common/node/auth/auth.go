@@ -36,14 +36,14 @@ type Credentials struct {
 	logf func(format string, args ...any) // nil until Listen
 }
 
-// An identity is what the files held when they were last read without an error.
+// An identity is the certificate and the authority, as of the last time that their files were read without an error.
 type identity struct {
 	certificate tls.Certificate
 	authority   *x509.CertPool
 	outdated    string // why the files couldn't be read since, or ""
 }
 
-// Flags defines the flags that name the files. Call Load after they are parsed.
+// Flags defines the flags that name the certificate, its key and the authority. Call Load after they are parsed.
 func Flags(flags *flag.FlagSet) *Credentials {
 	c := &Credentials{}
 	flags.StringVar(&c.cert, "tls-cert", "", "`file` with this program's certificate; turns on TLS")

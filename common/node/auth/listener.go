@@ -19,7 +19,7 @@ const (
 	// maxHandshakes is how many connections may be doing that at once. Beyond it, the oldest of those that have sent
 	// nothing is closed, so that silent connections can't keep others out.
 	maxHandshakes = 256
-	// minTime is how long each connection has at least to send something. While all are younger, new ones wait.
+	// minTime is how long a connection is safe from being closed to make room. While all are younger, new ones wait.
 	minTime = 100 * time.Millisecond
 	// maxReports is how many reasons for rejections are logged per reportInterval. Each is logged once, because clients
 	// and nodes keep trying.
@@ -70,7 +70,7 @@ type listener struct {
 	mu         sync.Mutex
 	handshakes []*handshake // the oldest first
 	reports    map[string]bool
-	reported   time.Time // when reports was empty
+	reported   time.Time // when reports was last cleared
 }
 
 // A handshake is a connection that hasn't shown its certificate yet.
@@ -168,7 +168,7 @@ func (l *listener) handshake(conn *handshake) {
 	ctx, cancel := context.WithTimeout(l.ctx, handshakeTime)
 	defer cancel()
 	secure := tls.Server(conn, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return l.credentials.config(l.NodesOnly) // reads files, so silent connections mustn't cause it
+		return l.credentials.config(l.NodesOnly) // this reads files, so it waits until the client has sent something
 	}})
 
 	err := secure.HandshakeContext(ctx)

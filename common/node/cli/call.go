@@ -17,12 +17,12 @@ import (
 type Call struct {
 	*host.Host
 	Command    Command
-	Operations map[string]Operation // the program's
+	Operations map[string]Operation // copied from Program.Operations
 	Flags      *flag.FlagSet
 	Args       []string // the words that aren't flags; set by Parse
 
 	words []string
-	log   host.Log // nil unless it's a node
+	log   host.Log // nil unless the command runs a node
 }
 
 // Parse sets the flags and Args. Flags may come before, between and after the arguments, and everything after "--" is
@@ -117,7 +117,7 @@ func isSwitch(f *flag.Flag) bool {
 	return ok && s.IsBoolFlag()
 }
 
-// checkValue returns how to write the value of a flag, unless it's right. Package flag would say only "parse error",
+// checkValue returns an error that says how to write a wrong value. Package flag would say only "parse error",
 // read 010 as eight, and accept a time that the protocol's whole milliseconds can't carry.
 func checkValue(f *flag.Flag, value string) error {
 	getter, ok := f.Value.(flag.Getter)

@@ -30,13 +30,13 @@ var operationHelp = map[string]string{
 	"change":   "change the members by their IDs; add, remove and replace take names",
 }
 
-// A Client is a call of a command that talks to servers.
+// A Client is one run of a command that talks to servers.
 type Client struct {
 	*Call
 	Servers []string // at least one; set by Parse
 	JSON    bool     // whether to print responses as they are
 
-	// Parse sets these if there are IdentityFlags.
+	// Parse sets these if IdentityFlags has been called.
 	Cluster     string            // the ID of the only cluster to use; empty for any
 	Credentials *auth.Credentials // nil without TLS
 
@@ -70,7 +70,7 @@ func (c *Client) IdentityFlags() {
 	c.tlsFlags = auth.Flags(c.Flags)
 }
 
-// Parse is [Call.Parse], sets Servers, and loads the Credentials.
+// Parse calls [Call.Parse], sets Servers, and loads the Credentials.
 func (c *Client) Parse() (err error) {
 	if err := c.Call.Parse(); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (c *Client) Request(send Send) error {
 	return c.PrintResponse(response)
 }
 
-// A request is a line of the protocol, as far as a command line can say it.
+// A request has those fields of the protocol's requests that a command line can set.
 type request struct {
 	ID        int               `json:"id"`
 	Op        string            `json:"op"`

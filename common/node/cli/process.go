@@ -14,11 +14,11 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// A Process is a call of the command that runs a node. The stage sets its fields by flags.
+// A Process is one run of the command that runs a node. The stage sets its fields by flags.
 type Process struct {
 	*Call
-	Name             string // of the node
-	Proxy            string // the address through which Connect goes; empty for none
+	Name             string // the node's name
+	Proxy            string // the address of the proxy that Connect uses; empty for none
 	Trace            bool   // whether the node explains what it does from the start
 	JSON             bool   // whether Explain writes JSON
 	ExitOnStdinClose bool
@@ -34,7 +34,7 @@ func NewProcess(call *Call) *Process {
 	return &Process{Call: call}
 }
 
-// Parse is [Call.Parse], and checks Proxy.
+// Parse calls [Call.Parse], and checks Proxy.
 func (p *Process) Parse() error {
 	if err := p.Call.Parse(); err != nil || p.Proxy == "" {
 		return err
@@ -95,8 +95,8 @@ func (p *Process) Announce(clients net.Listener) {
 	}
 }
 
-// Wait follows Announce. It returns when the node is told to stop, or when ctx ends. After that, another signal ends
-// the process at once.
+// Wait must be called after Announce. It returns when the node is told to stop, or when ctx ends. After that, another
+// signal ends the process at once.
 func (p *Process) Wait(ctx context.Context) {
 	defer p.stop()
 	if p.ExitOnStdinClose {
@@ -137,7 +137,7 @@ func (p *Process) DataDir(given, parent string, addrs ...string) (string, error)
 	return dir, err
 }
 
-// prepareDefault creates parent and the directory above it. A power failure must not take their names.
+// prepareDefault creates parent and the directory above it, so that both survive a power failure.
 func (p *Process) prepareDefault(parent string, addrs []string) error {
 	for _, addr := range addrs {
 		host, _, _ := net.SplitHostPort(addr)

@@ -15,7 +15,7 @@ import (
 	"raftworkbook/common/node/members"
 )
 
-// A response has those fields of a line that need more than printing.
+// A response has named fields for the results that need special treatment. Rest collects all others.
 type response struct {
 	Found    *bool          `json:"found"`
 	Swapped  *bool          `json:"swapped"`
@@ -96,7 +96,7 @@ func isFalse(b *bool) bool { return b != nil && !*b }
 // aboutMembers has the commands whose result is the list of members. Any other response may bring it along.
 var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
 
-// usualResults has the fields with the results of the operations that the workbook has.
+// usualResults names the fields of Rest that hold the result of one of the workbook's own operations.
 var usualResults = []string{"value", "length", "session"}
 
 // describe returns the response to a command as lines for people.
@@ -140,7 +140,7 @@ func (r response) describeKeys(onTerminal bool) (names, notes []string) {
 		notes = append(notes, "there are more keys; continue with -after "+forShell(slices.Max(names)))
 	}
 	hasNewline := slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") })
-	if hasNewline && !onTerminal { // there, Print quotes the key
+	if hasNewline && !onTerminal { // on a terminal, Print quotes the key
 		notes = append(notes, "a key contains a newline, so a script must use -json to tell the keys apart")
 	}
 	return names, notes

@@ -45,7 +45,7 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 	}
 
 	d := &Draft{sys: l.sys, path: path, file: file}
-	if name == TakenSnapshot { // the node can do without it
+	if name == TakenSnapshot { // this snapshot can wait, so it mustn't fill the disk
 		if err := d.discardAfter(d.checkRoom(parts)); err != nil {
 			return nil, err
 		}
@@ -59,7 +59,7 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 	return d, nil
 }
 
-// checkRoom fails if the disk is known to be too full for parts. An attempt would take the room that the log needs.
+// checkRoom fails if the disk is known to be too full for parts. Writing them anyway would leave no room for the log.
 func (d *Draft) checkRoom(parts [][]byte) error {
 	file, ok := d.file.(interface{ Room() (int64, bool) })
 	if !ok {
@@ -123,7 +123,7 @@ func (d *Draft) Sync() error {
 // Size returns the draft's length in bytes.
 func (d *Draft) Size() int64 { return d.size }
 
-// Discard removes the draft. It does nothing if there's none, or none any more.
+// Discard removes the draft. It does nothing if d is nil, or has been discarded or renamed already.
 func (d *Draft) Discard() {
 	if d == nil || d.file == nil {
 		return

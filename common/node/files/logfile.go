@@ -20,21 +20,21 @@ var newlines = bytes.Repeat([]byte("\n"), GrowBy)
 // A LogFile is the file StageLog in a data directory, which is locked as long as the LogFile is open. The file only
 // ever gets that name by a rename, when it's complete and synced. What's in it is up to a stage's package storage.
 type LogFile struct {
-	File // Replace changes it
+	File // the open log; Replace swaps it for the next one
 
 	sys    System
 	dir    string
 	lock   io.Closer
-	size   int64  // with the unused part; known after Truncate
+	size   int64  // the file's size with its padding; it's unknown until Truncate
 	advice string // what to do with a node that has lost data
 
 	repairs []string
 }
 
 // OpenLog locks a data directory and opens its log. On a node's first start it creates the directory, if its parent
-// exists, and a log with the text first. advice ends the errors of a log that is damaged or gets lost.
+// exists, and a log whose content is first. advice is appended to the errors about a damaged or lost log.
 //
-// The directory's name is durable then. The log's is only after SyncDir.
+// Once it returns, the directory survives a crash. A new log is only certain to survive after SyncDir.
 func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, error) {
 	if err := MakeDir(sys, dir); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func MakeDir(sys System, dir string) error {
 		return nil
 	}
 
-	sys.Remove(dir) // or the next start would trust its name
+	sys.Remove(dir) // or the next start would find it, and assume that it's durable
 	return fmt.Errorf("cannot make the name of %s durable (%w); create that directory yourself, and run sync", dir, err)
 }
 
@@ -129,7 +129,7 @@ func (l *LogFile) open(first []byte) error {
 	return err
 }
 
-// create creates a log of which a crash leaves all or nothing.
+// create creates the log atomically: a crash leaves all of it or nothing.
 func (l *LogFile) create(text []byte) error {
 	d, err := l.NewDraft(firstLog, text)
 	if err != nil {
@@ -144,7 +144,7 @@ func (l *LogFile) create(text []byte) error {
 // Path returns the log's name, with its directory.
 func (l *LogFile) Path() string { return LogPath(l.dir) }
 
-// WritePadded is like WriteAt, but makes the file grow by GrowBy. It may use the capacity of text for that.
+// WritePadded is like WriteAt, but pads the file to a multiple of GrowBy. It may overwrite the spare capacity of text.
 func (l *LogFile) WritePadded(text []byte, offset int64) error {
 	if end := offset + int64(len(text)); end > l.size {
 		l.size = (end + GrowBy - 1) / GrowBy * GrowBy // rounds up
@@ -170,7 +170,7 @@ func (l *LogFile) Sync() error {
 	return l.CheckName()
 }
 
-// CheckName is that of the File, with an error for the operator.
+// CheckName is like File.CheckName, but its error tells the operator what to do.
 func (l *LogFile) CheckName() error {
 	err := l.File.CheckName()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrReplaced) {
@@ -183,7 +183,7 @@ func (l *LogFile) CheckName() error {
 // SyncDir makes the log's name durable.
 func (l *LogFile) SyncDir() error { return l.sys.SyncDir(l.dir) }
 
-// NoteRepair notes what a start repairs in the log, because a crash can explain it.
+// NoteRepair adds a line to Repairs, about damage that a crash can explain and that is repaired at this start.
 func (l *LogFile) NoteRepair(format string, args ...any) {
 	repair := fmt.Sprintf(format, args...)
 	l.repairs = append(l.repairs, l.Path()+": "+repair+"; if the node didn't crash, check its disk")

@@ -24,7 +24,7 @@ type queuedLog struct {
 // A job is a text to write, or a call of Flush that waits for the texts before it.
 type job struct {
 	text    []byte
-	flushed chan struct{} // of a Flush; closed when it's the job's turn
+	flushed chan struct{} // set only by Flush; closed once all earlier texts are written
 }
 
 // newQueuedLog returns a log that passes up to 1024 pending texts on to out.

@@ -32,13 +32,13 @@ type Conn struct {
 	writer   DeadlineWriter
 	listener *Listener
 
-	deadline     Deadline  // of Read
+	deadline     Deadline  // the deadline of Read
 	lineDeadline time.Time // for the line that has begun; zero until Read waits for its rest
 
 	mu         sync.Mutex
 	inLine     bool      // a line has begun and not ended
-	unanswered int       // lines
-	answeredAt time.Time // the last line, or when the client connected
+	unanswered int       // how many lines still wait for a response
+	answeredAt time.Time // when the last response was written, or else when the client connected
 }
 
 func newConn(l *Listener, conn net.Conn) *Conn {
@@ -120,7 +120,7 @@ func (c *Conn) Close() error {
 // abort ends the connection at once.
 func (c *Conn) abort() error {
 	if tls, ok := c.conn.(interface{ NetConn() net.Conn }); ok {
-		return tls.NetConn().Close() // TLS would wait until the client has room for its goodbye
+		return tls.NetConn().Close() // TLS would wait until the client has room for its close_notify alert
 	}
 	return c.conn.Close()
 }

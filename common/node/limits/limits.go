@@ -1,4 +1,4 @@
-// Package limits keeps one bad connection, or a passing lack of resources, from stopping a node. A [Listener] bounds
+// Package limits keeps one bad connection, or a temporary lack of resources, from stopping a node. A [Listener] bounds
 // the number of clients, a [Conn] the time that each may take, and a [Pipeline] the requests that wait.
 package limits
 

@@ -24,12 +24,12 @@ const tooMany = `{"id":0,"ok":false,"error":{"code":"unavailable",` +
 // longest, so a program that leaks connections can't lock the others out. If none is idle, it's rejected.
 type Listener struct {
 	listener net.Listener
-	places   int                 // for clients
-	rejected *semaphore.Weighted // for further ones, while they learn that there are too many
+	places   int                 // how many clients may be connected at once
+	rejected *semaphore.Weighted // limits the connections that stay open only to be told of their rejection
 
-	// What the pipelines of all clients share.
+	// The pipelines of all clients share these.
 	slots   *semaphore.Weighted
-	workers *semaphore.Weighted // goroutines that stay for further requests
+	workers *semaphore.Weighted // limits the goroutines that are kept for further requests
 
 	mu    sync.Mutex
 	conns map[*Conn]struct{} // nil after Close

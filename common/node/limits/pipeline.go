@@ -17,8 +17,8 @@ const (
 	SlotBytes = 4 << 10
 	// ClientSlots is how many slots one client has.
 	ClientSlots = 128
-	// NodeSlots is how many all clients have together. Some requests of each don't count, so that no client can lock
-	// the others out: its first, and short ones up to ownRequests.
+	// NodeSlots is how many slots all clients share. So that no client can lock the others out, some requests need none
+	// of them: a client's only running request, and a short one while it has fewer than ownRequests running.
 	NodeSlots   = 2048
 	ownRequests = 4
 )
@@ -31,13 +31,13 @@ type Pipeline[R any] struct {
 
 	listener *Listener
 	slots    *semaphore.Weighted
-	jobs     chan job[R]  // for goroutines that have nothing to do
-	running  atomic.Int32 // requests of Go whose responses haven't begun to be sent
+	jobs     chan job[R]  // idle goroutines receive their next request here
+	running  atomic.Int32 // counts the requests passed to Go whose responses aren't being sent yet
 
-	mu       host.Mutex // its holder may have to wait for the client
+	mu       host.Mutex // guards the fields below; it's held while writing to the client
 	buffer   *bufio.Writer
 	encoder  *json.Encoder // writes to buffer
-	response R             // the one that's being encoded, which needs no memory of its own here
+	response R             // the response that's being encoded; as a field, it needs no allocation
 }
 
 // NewPipeline returns a pipeline for the client of c.
@@ -89,13 +89,13 @@ func (p *Pipeline[R]) Go(size int, do func() R) bool {
 	return true
 }
 
-// A job is a request of Go, with the slots that it has of its client and of the node.
+// A job is a request passed to Pipeline.Go, with how many slots it holds: the client's, and the node's shared ones.
 type job[R any] struct {
 	do            func() R
 	slots, shared int64
 }
 
-// start passes a job to another goroutine. It uses goroutines again, because it takes time to grow a new one's stack.
+// start passes a job to another goroutine. It reuses an idle one, because it takes time to grow a new one's stack.
 func (p *Pipeline[R]) start(j job[R]) {
 	select {
 	case p.jobs <- j:
@@ -125,7 +125,7 @@ func (p *Pipeline[R]) run(j job[R]) {
 	p.slots.Release(j.slots)
 }
 
-// finish sends the response to a request of Go. An error closes the connection, so the next read fails.
+// finish sends the response to a job. An error closes the connection, so the next read fails.
 func (p *Pipeline[R]) finish(resp R) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,7 +133,7 @@ func (p *Pipeline[R]) finish(resp R) {
 	others := p.running.Add(-1)
 	p.encode(resp)
 
-	if others > 0 { // those that have finished too can share the write
+	if others > 0 { // yield, so that other finished jobs can share the write
 		p.mu.Unlock()
 		runtime.Gosched()
 		p.mu.Lock()
@@ -148,10 +148,10 @@ func (p *Pipeline[R]) encode(resp R) {
 		p.BeforeSend(&p.response)
 	}
 	p.encoder.Encode(&p.response)
-	p.response = *new(R) // it may be long
+	p.response = *new(R) // it may be large, so let it be garbage collected
 }
 
-// Wait returns when every request of Go has its response. It must be called, once, after the last Go.
+// Wait returns when every job has its response. It must be called, once, after the last call of Go.
 func (p *Pipeline[R]) Wait() {
 	close(p.jobs)
 	p.slots.Acquire(context.Background(), ClientSlots)

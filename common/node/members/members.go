@@ -14,7 +14,7 @@ import (
 
 // A Member is a node of a cluster.
 type Member struct {
-	ID     string `json:"id"`     // its name, and maybe more: see Name
+	ID     string `json:"id"`     // its name, which may be followed by "#" and a random part
 	Peer   string `json:"peer"`   // its address for other nodes
 	Client string `json:"client"` // its address for clients
 }
@@ -126,11 +126,11 @@ func Fingerprint(all []Member) string {
 const (
 	// MaxName is how many bytes a name or an address can have.
 	MaxName = 255
-	// punctuation may be in names and addresses. None of it is longer in JSON.
+	// punctuation has the characters that names and addresses may have besides letters and digits. JSON escapes none.
 	punctuation = "-_.:[]%"
 )
 
-// CheckName returns an error unless a name or an address is fit for a log and for terminals.
+// CheckName returns an error unless a name or an address is safe to write to a log or a terminal.
 func CheckName(name string) error {
 	fits := 1 <= len(name) && len(name) <= MaxName
 	if !fits || strings.ContainsFunc(name, notAllowed) {

@@ -15,7 +15,7 @@ type Slot[C any] struct {
 	dial  func(context.Context) (*C, error)
 	alive func(*C) bool
 
-	// current holds the connection, or nil. It's also a lock: take the value out, and put one back.
+	// current holds the connection, or nil. The channel is also a lock: receive to lock it, and send to unlock it.
 	current chan *C
 	closed  error // why no connection may be made any more; guarded by current
 }
@@ -41,7 +41,7 @@ func (s *Slot[C]) Get(ctx context.Context) (*C, error) {
 		return current, nil
 	}
 
-	// The dial goes on when ctx ends. A distant server may take longer than one attempt, and the next one needs it too.
+	// The dial goes on when ctx ends, because a distant server may take longer to connect to than one attempt lasts.
 	var err error
 	dialed := make(chan struct{})
 	go func() {

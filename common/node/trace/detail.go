@@ -15,8 +15,8 @@ const (
 	MaxKeys = 12
 )
 
-// A Detail is what a node knows after a step, besides its State. Only the page shows it. A stage leaves out what it
-// doesn't have.
+// A Detail is what a node knows after a step, besides its State. Only the player in the browser shows it. A stage
+// leaves out what it doesn't have.
 type Detail struct {
 	// Log has the terms of the log's last entries, MaxLog at most. The entries up to Compacted are gone.
 	Log       []Run  `json:"log,omitempty"`
@@ -44,7 +44,7 @@ type Detail struct {
 	SnapshotReceived int    `json:"snapshot_received,omitempty"`
 }
 
-// SetDetail gives the event what a core has told about itself, and adds to that. log is the end of the node's log.
+// SetDetail sets the event's Detail to d, and fills in its Log from log, the last positions of the node's log.
 func (e *Event) SetDetail(d Detail, log []Position) {
 	d.Log = Runs(last(log, MaxLog))
 	e.Detail = &d
@@ -124,7 +124,7 @@ type Content struct {
 	// Text is "put x 1", "no-op" or "members n1 n2", for example.
 	Text   string  `json:"text"`
 	Config *Config `json:"config,omitempty"`
-	// Session and Seq identify a write. Its retries have the same.
+	// Session and Seq identify a write, so all its retries have the same values.
 	Session uint64 `json:"session,omitempty"`
 	Seq     uint64 `json:"seq,omitempty"`
 }

@@ -52,7 +52,7 @@ func quote(s string) string {
 	return quoted
 }
 
-// An Entry is one of a node's log. It prints as: 7@2 put x 1.
+// An Entry is an entry of a node's log. It prints as: 7@2 put x 1.
 type Entry struct {
 	Position Position
 	// Command is what the log holds. Request is what that means, or nil if it can't be decoded.
@@ -77,7 +77,7 @@ func (e Entry) text() string {
 	}
 }
 
-// Content returns the entry as an event has it.
+// Content converts the entry for Event.Entries.
 func (e Entry) Content() Content {
 	c := Content{Index: e.Position.Index, Term: e.Position.Term, Text: e.text(), Config: e.Config}
 	if e.Request != nil {

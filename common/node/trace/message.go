@@ -25,7 +25,7 @@ type Message struct {
 	Kind   string `json:"kind,omitempty"`
 	Term   uint64 `json:"term,omitempty"`
 	Fields Fields `json:"fields,omitzero"`
-	// Key is the same where the message is sent, carried and received. A repetition has it too.
+	// Key is a hash of the content, so it's the same at the sender, in the network and at the receiver.
 	Key  string `json:"key,omitempty"`
 	Text string `json:"text,omitempty"`
 	// Fate is what the network does with it, if that's known and unusual: LOST.

@@ -37,16 +37,16 @@ type Event struct {
 	Commit  string `json:"commit,omitempty"`
 	Log     string `json:"log,omitempty"`
 
-	// The text leaves out the rest, and all of an event that's Minor.
+	// String leaves out the fields from here on. For a Minor event, it returns nothing at all.
 	Minor  bool    `json:"minor,omitempty"`
 	Detail *Detail `json:"detail,omitempty"`
 	// Entries are those that the node saves. When a trace begins, they're those that it has. MaxLog at most.
 	Entries []Content `json:"entries,omitempty"`
 	// Retries are the indexes of entries applied in this step, to which their session already had a response.
 	Retries []uint64 `json:"retries,omitempty"`
-	// Store is there if it may have changed.
+	// Store is set if the node's store may have changed.
 	Store *Store `json:"store,omitempty"`
-	// Timer is all that an event has, if nothing else has changed.
+	// Timer is the election timer. If nothing else has changed, the event reports only this.
 	Timer Timer `json:"timer,omitzero"`
 }
 
@@ -56,7 +56,7 @@ type Input struct {
 	// transfer and compact, and its faults.
 	Kind string `json:"kind"`
 	Text string `json:"text,omitempty"`
-	// Message is that of a recv or a drop.
+	// Message is set if Kind is recv or drop.
 	Message *Message `json:"message,omitempty"`
 }
 

@@ -16,8 +16,8 @@ type Turn struct {
 	savedFrom uint64 // the first entry that the node saves, or 0
 
 	continues bool       // an earlier turn has ended
-	reads     Reads      // at its end
-	progress  []Progress // in the last event
+	reads     Reads      // the reads that waited at the end of the previous turn
+	progress  []Progress // the leader's progress, as of the last event
 }
 
 // Input adds something that the node received.
@@ -25,7 +25,7 @@ func (t *Turn) Input(in Input) {
 	t.event.Inputs = append(t.event.Inputs, in)
 }
 
-// Decide adds that the node has taken its inputs, and the reasons for what it does next.
+// Decide notes the time at which the node has taken its inputs, and adds the reasons for what it does next.
 func (t *Turn) Decide(because []string) {
 	if t.event.Clock.IsZero() {
 		t.event.Clock = time.Now()
@@ -85,7 +85,7 @@ func (t *Turn) Retry(index uint64) {
 type Report struct {
 	Uptime        time.Duration
 	Before, After State
-	// Changed says that the node's status has changed, which may have more than a State.
+	// Changed says that the node's status has changed, perhaps in a field that State doesn't have.
 	Changed bool
 
 	// Log has the last MaxLog positions of the log, and Entry returns the entry at Log[i].
@@ -99,9 +99,9 @@ type Report struct {
 	Cluster string
 }
 
-// End ends the turn, and passes its event to explain. Heartbeats that change nothing have none, or only the timer.
+// End ends the turn, and passes its event to explain. If heartbeats changed nothing, it passes only the timer, if any.
 func (t *Turn) End(r Report, explain func(Event)) {
-	t.Decide(nil) // if there was nothing to do
+	t.Decide(nil) // sets Clock, in case the turn had nothing to decide
 	e := t.event
 	e.Node = r.After.Node
 	e.Timer = r.Timer
@@ -121,7 +121,7 @@ func (t *Turn) End(r Report, explain func(Event)) {
 	*t = Turn{continues: true, reads: r.Reads, progress: t.progress}
 }
 
-// isNews reports whether the page needs a turn's event.
+// isNews reports whether the player in the browser needs the turn's whole event.
 func (t *Turn) isNews(e Event, reads Reads) bool {
 	if !t.continues || !e.Minor {
 		return true

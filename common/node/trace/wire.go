@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// Describe returns a stage's own message as a trace has it. It goes by the JSON, so the stages needn't convert their
-// messages, and agree with whoever decodes them on the way.
+// Describe converts a stage's own message for a trace. It goes through the message's JSON, so a stage needs no code for
+// that, and the result agrees with what Decode makes of the same message on the network.
 func Describe(from, to string, message any) Message {
 	line, _ := json.Marshal(message) // without JSON, it has no kind
 	m := Decode(from, to, line)

@@ -8,7 +8,7 @@ import (
 	"raftworkbook/common/node/limits"
 )
 
-// maxLinks is the number of connections from which on a node closes one for each that it accepts.
+// maxLinks limits a node's connections. At the limit, it closes one for each that it accepts.
 const maxLinks = 128
 
 // Serve accepts connections from peers until Close, which also closes l.

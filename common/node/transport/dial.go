@@ -19,7 +19,7 @@ const (
 	maxPause = time.Second
 )
 
-// RedialTime is long enough for a running cluster to dial a member that it misses.
+// RedialTime is long enough for a running cluster to dial a member again that it isn't connected to.
 const RedialTime = maxPause + 200*time.Millisecond
 
 // maxReasons is how many lines one outage may add to the log.
@@ -29,7 +29,7 @@ const maxReasons = 4
 type outage struct {
 	began  time.Time
 	pause  time.Duration // before the next attempt
-	logged []string      // the reasons
+	logged []string      // the reasons that have been logged already
 }
 
 func newOutage() *outage { return &outage{began: time.Now(), pause: minPause} }
@@ -42,7 +42,7 @@ func (t *Transport) dialLoop(ctx context.Context, id, addr string) {
 		err := t.connect(ctx, id, addr)
 		if err != nil {
 			t.logOutage(o, id, addr, err)
-		} else if time.Since(dialed) > maxPause { // a shorter connection may have ended for a reason that stays
+		} else if time.Since(dialed) > maxPause { // only a connection that has lasted resets the backoff
 			o = newOutage()
 			t.lastRejection.Store("")
 		}

@@ -10,7 +10,7 @@ const TLSOnly = `{"error":{"code":"bad_request",` +
 	`"message":"this node accepts only TLS; set -tls-cert, -tls-key and -tls-ca"}}`
 
 // checkCertificate returns why the other end of a connection can't be the node with this ID, or nil. A certificate is
-// for a name, so it outlasts a disk.
+// for a name, so it stays valid when a node loses its disk and gets a new ID.
 func checkCertificate(l *link, id string) *Rejection {
 	certified := auth.Name(l.Conn)
 	if certified == "" {

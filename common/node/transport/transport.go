@@ -15,9 +15,9 @@ import (
 	"raftworkbook/common/node/members"
 )
 
-// A Config says who a node is, and how its transport reaches the rest of it and the world.
+// A Config says who a node is, and how its transport connects, delivers lines and logs.
 type Config struct {
-	// ID is the node's own.
+	// ID is this node's ID.
 	ID string
 	// Protocol is the version of the lines, from 1 up. Nodes with different versions reject each other.
 	Protocol int
@@ -28,14 +28,14 @@ type Config struct {
 	// Deliver receives the lines from peers, without their newlines and valid until it returns. Each connection calls
 	// it from a goroutine of its own. Its errors are logged, once for each connection.
 	Deliver func(from string, line []byte) error
-	// Logf takes a line for the operator.
+	// Logf logs a line for the operator.
 	Logf func(format string, args ...any)
 
 	// Admit returns why a node that has dialed is rejected, or nil. Its certificate has been checked by then.
 	// Without Admit, only the peers of the same cluster get in.
 	Admit func(Handshake) *Rejection
-	// Moved has further addresses for peers, by their names. Otherwise a cluster that moved to other addresses at once
-	// couldn't meet to record them.
+	// Moved has further addresses for peers, by their names. If all nodes get new addresses at once, they need these to
+	// elect a leader, which can then record them in the log.
 	Moved []members.Member
 }
 
