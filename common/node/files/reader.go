@@ -33,7 +33,7 @@ func (r *Reader) Bytes(n int64) []byte {
 		if n <= 0 || n > math.MaxInt64-r.offset {
 			return nil, nil
 		}
-		if _, err := r.log.ReadAt(make([]byte, 1), r.offset+n-1); err != nil { // check the length before allocating n bytes
+		if _, err := r.log.ReadAt(make([]byte, 1), r.offset+n-1); err != nil { // check before allocating n bytes
 			return nil, err
 		}
 
