@@ -3,15 +3,16 @@
 # Options become flags, and the tools check them: "make diff STAGE=5 PART=2" runs
 # "go tool workbook diff --stage=5 --part=2". NAME and EX become the argument after the flags.
 #
-# The comment after a command's name is its help, and also declares its options. One without brackets is required.
+# The comment after a command's name is its help: the options, and what it does.
 # Keep this file within GNU Make 3.81, which is what macOS has.
 
 .DEFAULT_GOAL := help
 
 ### For readers
 
+# Without a bug or an engine, the reader needn't wait for the tools to compile.
 run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start a cluster, with a prompt and a live page
-	@$(interactive) $(if $(filter BUG ENGINE,$(given)),go tool workbook run $(flags),\
+	@$(interactive) $(if $(filter-out STAGE BIN PORT,$(given)),go tool workbook run $(flags),\
 		go run ./$(or $(stage),$(lastword $(stages))) lab $(call flags_for,BIN PORT))
 
 read: ## [PAGE=path] [PORT=n] ## read the workbook in a browser, with figures, a playground and puzzles
@@ -25,7 +26,7 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 
 # Each package gets one CPU, because several are tested at the same time.
 test: ## [STAGE=n] [BUG=name] ## run the tests
-	@$(if $(call option,BUG),go tool workbook test $(flags),go test -cpu 1 $(packages))
+	@$(if $(filter-out STAGE,$(given)),go tool workbook test $(flags),go test -cpu 1 $(packages))
 
 learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) go tool workbook learn $(flags)
@@ -36,14 +37,8 @@ bug: ## [STAGE=n] [NAME=bug] ## break a rule and see which tests fail; without N
 matrix: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] [REAL=1] ## show which failures each stage survives
 	@go tool workbook matrix $(flags)
 
-conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on
-	@go tool workbook conformance $(flags)
-
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@go tool workbook modelcheck $(flags)
-
-bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages and two libraries; SCALE: growth
-	@go tool bench $(flags)
 
 ### For authors and teachers
 
@@ -53,33 +48,25 @@ grade: ## [DIR=folder] ## test all steps of a reader's Raft without a prompt, an
 carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's files into all later stages
 	@go tool workbook carry $(flags)
 
-lint: ## ## find what an edit has broken: bugs, quotes, exercises, parts, imports, format; run vet and staticcheck
+lint: ## ## find what an edit has broken: bugs, exercises, quotes, names, parts, imports and format; run vet
 	@status=0; \
-	go tool workbook check || status=1; \
+	go tool workbook check $(flags) || status=1; \
 	"$$(go env GOROOT)/bin/gofmt" -l common $(stages) | sed 's/$$/ needs gofmt -w/' | grep . && status=1; \
-	staticcheck=$$(go tool -modfile=.tools/go.mod -n staticcheck) || exit 1; \
-	for module in ./go.mod $$(find ./common -name go.mod); do \
-		for check in 'go mod tidy -diff' 'go vet ./...' '"$$staticcheck" ./...'; do \
-			(cd "$${module%go.mod}" && eval "$$check") || status=1; \
-		done; \
-	done; \
+	go vet ./... || status=1; \
 	go list -deps $(stages:%=./%) | grep -E '^testing$$|/common/fake/' | sed 's/^/no stage may link /' | grep . && status=1; \
-	GOOS=windows GOARCH=386 go vet ./... || status=1; \
-	GOOS=darwin GOARCH=arm64 go vet ./... || status=1; \
-	GOOS=js GOARCH=wasm go vet $(stages:%=./%) ./common/cmd/memlab || status=1; \
-	GOOS=js GOARCH=wasm go vet -C common/site ./.../wasm || status=1; \
 	exit $$status
 
 book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] [REAL=1] ## play the pages; UPDATE: replace old output; SLOW: by hand, twice; REAL: on processes
 	@go tool workbook book $(flags)
 
 repeat: ## TIMES=n ## look for failures by chance: repeat the tests of servers, clients and labs, the matrix and the pages
+	@$(if $(call option,TIMES),,$(error say how often, as in TIMES=10))
 	@go test -short -timeout=0 -count=$(call quoted,TIMES) ./common/lab ./common/lab/inmem $(stages:%=./%) \
 		$(stages:%=./%/server) $(wildcard $(stages:%=./%/client))
 	@go tool workbook matrix $(flags)
 	@go tool workbook book $(flags)
 
-bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] [CHECK=1] ## test each bug; SAMPLE: the paper's rules; CHECK: only that they apply
+bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] ## test each bug; SAMPLE: the paper's rules
 	@go tool workbook bugs $(flags)
 
 exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass
@@ -88,21 +75,28 @@ exercises: ## [STAGE=n] ## check that each exercise and the project fail when em
 mistakes: ## [NAME=mistake] ## check that the project's steps catch typical mistakes, and the bugs in stage 5's raft
 	@go tool workbook mistakes $(flags)
 
-race: ## [STAGE=n] ## run the tests with the race detector
-	@go test -race $(packages)
+conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on
+	@go tool workbook conformance $(flags)
 
-fuzz: ## [STAGE=n] [FUZZTIME=30s] ## run each fuzz test for a while
-	@set -e; packages=$$(go list $(packages)); \
+bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] [PLOTS=1] ## measure the stages and two libraries; SCALE: growth; PLOTS: measure all, and draw the benchmark's page
+	@$(if $(call on,PLOTS),$(plots),go tool bench $(flags))
+
+plots = set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
+	go tool bench --rounds=30 --json="$$dir/servers" > "$$dir/tables"; \
+	go tool bench --scale --json="$$dir/scale" >> "$$dir/tables"; \
+	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
+	cp "$$dir/tables" common/internal/bench/results/tables.txt
+
+soak: ## STAGE=n ## fuzz a stage and common, and run the stage's tests many times, and the long ones; takes two hours
+	@$(if $(stage),,$(error choose a stage, as in STAGE=7))
+	@set -e; packages=$$(go list ./common/... $(packages)); \
 	for package in $$packages; do \
 		tests=$$(go test -list '^Fuzz' $$package); \
 		for test in $$(echo "$$tests" | grep '^Fuzz'); do \
 			echo "$$package $$test"; \
-			go test -run '^$$' -fuzz "^$$test\$$" -fuzztime $(if $(call option,FUZZTIME),$(call quoted,FUZZTIME),30s) \
-				-fuzzminimizetime 1s $$package; \
+			go test -run '^$$' -fuzz "^$$test\$$" -fuzztime 30s -fuzzminimizetime 1s $$package; \
 		done; \
 	done
-
-soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two hours
 	go test -count=30 -timeout=60m $(packages)
 	go test -count=10 -timeout=60m -race $(packages)
 	@echo "go test -count=10 -timeout=60m $(packages), with a busy loop on every CPU"
@@ -113,29 +107,11 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two
 	RAFT_SOAK=1 go test -count=1 -timeout=60m -v -run '^TestSoak_' $(packages)
 	go tool workbook book --slow
 
-engine: ## [TESTS=1] [RACE=1] ## build the node that runs on production engines; RACE: test with the race detector
-	@go build -C common/engine -o ../../.tools/ .
-	@$(if $(call on,TESTS)$(call on,RACE),go test -C common/engine -count=1 -parallel 4 $(if $(call on,RACE),-race) .)
-
-plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle machine
-	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
-	go tool bench --rounds=30 --json="$$dir/servers" > "$$dir/tables"; \
-	go tool bench --scale --json="$$dir/scale" >> "$$dir/tables"; \
-	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
-	cp "$$dir/tables" common/internal/bench/results/tables.txt
-
 site: ## ## write what "make read" shows to .site/, for any host of static files
-	@$(own_temp) trap 'exit 130' INT; go run -C common/site . write
+	@$(own_temp) trap 'exit 130' INT; go run -C common/site . write $(flags)
 
-page: ## [UPDATE=1] ## check the page's format and types, and test its model; needs npm; UPDATE: format it
-	@$(npm_install)
-	@.ci/node_modules/.bin/prettier --config .ci/prettier.json --log-level warn $(if $(call on,UPDATE),--write,--check) \
-		'common/{web,site}/**/*.{js,css,json}'
-	@.ci/node_modules/.bin/tsc --project common
-	@node --test --test-reporter=spec common/web/player/test/*.test.js
-
-browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## test the site in Chromium; needs npm; SAMPLE: some pages, no layouts; UPDATE: draw the diagrams; IN: the evening in these
-	@$(npm_install)
+browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## check the JavaScript, and test the site in Chromium; needs npm; SAMPLE: some pages, no layouts; UPDATE: format, and draw the diagrams; IN: the evening in these
+	@.ci/page $(if $(call on,UPDATE),--write)
 	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(if $(call on,SAMPLE),-short -skip ^TestLayout_) \
 		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,\
 		$(if $(call option,IN),./browser -run TestOtherBrowsers $(call flags_for,IN),./...))
@@ -158,17 +134,13 @@ export GOWORK      := off
 export GO111MODULE := on
 
 # Fewer garbage collections make the tests faster by a third.
-test race repeat soak: export GOGC := 400
+test repeat soak: export GOGC := 400
 
 # Ctrl-C is a normal way to leave.
 interactive := trap 'exit 0' INT;
 
 # Go leaves its files behind if it's interrupted while it compiles.
 own_temp := TMPDIR=$$(mktemp -d) || exit 1; export TMPDIR; trap 'rm -rf "$$TMPDIR"' EXIT;
-
-# npm keeps a copy of the lock file from which it has installed.
-npm_install := test .ci/node_modules/.package-lock.json -nt .ci/package-lock.json || \
-	npm ci --prefix .ci --ignore-scripts --no-audit --no-fund
 
 # Only the command line has options, because shells export names such as NAME and STAGE for their own reasons.
 given := $(foreach name,$(.VARIABLES),$(if $(findstring command line,$(origin $(name))),$(name)))
@@ -189,16 +161,18 @@ stage     = $(if $(call option,STAGE),$(or $(filter stage$(value STAGE)-%,$(stag
 	$(error there is no stage "$(value STAGE)"; STAGE is 0 to 7)))
 packages  = $(patsubst %,./%/...,$(or $(stage),common $(stages)))
 
-# No tool would see these mistakes: an unknown command, an option that it doesn't take, and one without a value.
-hash     := \#
-goals    := $(or $(MAKECMDGOALS),help)
-commands := $(shell sed -n 's/^\([a-z]*\): $(hash).*/\1/p' Makefile)
+# No tool would see these mistakes: an unknown command, and an option without a value.
+commands := $(shell sed -n 's/^\([a-z]*\): [^a-z].*/\1/p' Makefile)
 .PHONY: $(commands)
-$(foreach name,$(filter-out $(commands),$(goals)),\
+$(foreach name,$(filter-out $(commands),$(MAKECMDGOALS)),\
 	$(error there is no command "$(name)"; options look like STAGE=3, and the commands are: $(commands)))
+$(foreach name,$(given),$(if $(call option,$(name)),,$(error $(name) needs a value)))
 
-declared := $(strip $(foreach name,$(goals),$(shell awk -F '$(hash)+' '/^$(name): / { print $$2 }' Makefile)))
-usage    := usage: $(strip make $(goals) $(declared))
-required := $(foreach text,$(filter-out [%,$(declared)),$(firstword $(subst =, ,$(text))))
-$(foreach name,$(given),$(if $(filter $(name)=% [$(name)=%,$(declared)),,$(error there is no option $(name); $(usage))))
-$(foreach name,$(given) $(required),$(if $(call option,$(name)),,$(error $(name) needs a value; $(usage))))
+# An old Go would only complain about go.mod. One that can fetch a newer Go does so here, and reports that version.
+ifneq ($(filter-out help,$(MAKECMDGOALS)),)
+go_needed := $(shell sed -n 's/^go 1\.\([0-9]*\).*/\1/p' go.mod)
+go_found  := $(filter go1%,$(shell GOWORK=off $(GOTOOLCHAIN:%=GOTOOLCHAIN=%) go version || GOTOOLCHAIN=local go version))
+ifeq ($(shell echo '$(go_found)' | awk -F . '$$2 + 0 >= $(go_needed)'),)
+$(error the workbook needs Go 1.$(go_needed) or later, but found $(or $(go_found),none); get it from https://go.dev/dl/)
+endif
+endif

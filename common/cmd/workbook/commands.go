@@ -18,7 +18,6 @@ type bugsCommand struct {
 	Stage  string `placeholder:"N" help:"Only this stage."`
 	Pkg    string `placeholder:"PACKAGE" help:"Only bugs that tests of this package catch."`
 	Sample bool   `help:"Only the rules of the paper, each in the first stage that has it."`
-	Check  bool   `help:"Run no tests; only see that each bug applies and that its tests exist."`
 }
 
 func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -33,10 +32,6 @@ func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 	trials, err := mutate.Trials(bugs, mutate.Selection{Stages: selected, Pkg: c.Pkg, Sample: c.Sample})
 	if err != nil {
 		return err
-	}
-
-	if c.Check {
-		return mutate.CheckAll(out, trials)
 	}
 	return mutate.TryAll(ctx, out, trials)
 }

@@ -39,6 +39,6 @@ func (c carryCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer)
 
 type checkCommand struct{}
 
-func (checkCommand) Run(w stages.Workbook, out io.Writer) error {
-	return lint.Run(w, out)
+func (checkCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+	return lint.Run(ctx, w, out)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/stages"
 )
 
@@ -73,23 +74,23 @@ func (c *checker) checkQuotes() {
 type nameKind struct {
 	what           string
 	mention        *regexp.Regexp
-	suffixes       []string       // of the files that define such names
-	definition     *regexp.Regexp // in such a file; nil if the file's own name is the name
+	suffixes       []string                   // of the files that define such names
+	definitions    func(text string) []string // in such a file; nil if the file's own name is the name
 	prefixIsEnough bool
 }
 
 var nameKinds = []nameKind{
 	{
-		what:       "make target",
-		mention:    regexp.MustCompile("(?:`|^\\$ )make (?:-s )?([a-z]+)"),
-		suffixes:   []string{"Makefile"},
-		definition: regexp.MustCompile(`(?m)^([a-z]+):`),
+		what:        "make target",
+		mention:     regexp.MustCompile("(?:`|^\\$ )make (?:-s )?([a-z]+)"),
+		suffixes:    []string{"Makefile"},
+		definitions: firstGroups(`(?m)^([a-z]+):`),
 	},
 	{
 		what:           "test",
 		mention:        regexp.MustCompile(`\b((?:Test|Fuzz|Benchmark)[A-Z]\w*)`),
 		suffixes:       []string{"_test.go"},
-		definition:     regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`),
+		definitions:    firstGroups(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`),
 		prefixIsEnough: true, // as for "go test -run"
 	},
 	{
@@ -108,11 +109,27 @@ var nameKinds = []nameKind{
 		suffixes: []string{".trace", ".scene"},
 	},
 	{
-		what:       "bug",
-		mention:    regexp.MustCompile(`\b(?:bug (?:STAGE=\d )?NAME|BUG)=(\w+)`),
-		suffixes:   []string{".txt"},
-		definition: regexp.MustCompile(`(?m)^== (\w+)$`),
+		what:        "bug",
+		mention:     regexp.MustCompile(`\b(?:bug (?:STAGE=\d )?NAME|BUG)=(\w+)`),
+		suffixes:    []string{".txt"},
+		definitions: entryNames,
 	},
+}
+
+// firstGroups returns a function that finds the first group of each match.
+func firstGroups(pattern string) func(text string) []string {
+	definition := regexp.MustCompile(pattern)
+	return func(text string) (names []string) {
+		for _, match := range definition.FindAllStringSubmatch(text, -1) {
+			names = append(names, match[1])
+		}
+		return names
+	}
+}
+
+func entryNames(text string) []string {
+	names, _ := entries.Parse(text, func(e entries.Entry) (string, error) { return e.Name, nil }) // or it has none
+	return names
 }
 
 // checkNames looks whether all names on the page exist.
@@ -136,13 +153,10 @@ func (k nameKind) definedIn(files map[string][]byte) []string {
 		if !slices.ContainsFunc(k.suffixes, endsPath) {
 			continue
 		}
-		if k.definition == nil {
+		if k.definitions == nil {
 			names = append(names, strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)))
-			continue
-		}
-
-		for _, match := range k.definition.FindAllSubmatch(text, -1) {
-			names = append(names, string(match[1]))
+		} else {
+			names = append(names, k.definitions(string(text))...)
 		}
 	}
 	return names

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/stages"
 )
 
@@ -62,49 +63,21 @@ func (c *Catalogue) load(w stages.Workbook, file string) error {
 
 // parse reads the text of a file. Its bugs are in the given stages, unless they end earlier.
 func parse(text string, in Range) (Catalogue, error) {
-	bugs, err := ParseEntries(text, in)
-	if err != nil {
-		return nil, err
-	}
-
-	for i := range bugs {
-		bugs[i].inheritEdits()
-		if err := bugs[i].validate(); err != nil {
-			return nil, fmt.Errorf("%s: %w", bugs[i].Name, err)
-		}
-	}
-	return bugs, nil
-}
-
-// ParseEntries reads a text in the catalogue's format. Its entries may lack tests and edits.
-func ParseEntries(text string, in Range) (Catalogue, error) {
-	var bugs Catalogue
-	section := ""
-	for i, line := range strings.Split(text, "\n") {
-		key, value := splitLine(line)
-
-		var err error
-		switch {
-		case line == "":
-		case key == "#":
-			section = value
-		case key == "==":
-			bugs = append(bugs, Bug{Name: value, Section: section, Stages: in, variants: []Variant{{from: in.First}}})
-		case len(bugs) == 0:
-			err = errors.New(`expected "== name" first`)
-		default:
-			err = bugs[len(bugs)-1].parseLine(line)
-		}
+	return entries.Parse(text, func(e entries.Entry) (Bug, error) {
+		b, err := ParseEntry(e, in)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %q: %w", i+1, line, err)
+			return b, err
 		}
-	}
-	return bugs, nil
+		b.inheritEdits()
+		return b, b.validate()
+	})
 }
 
-func splitLine(line string) (key, value string) {
-	key, value, _ = strings.Cut(line, " ")
-	return key, strings.TrimSpace(value)
+// ParseEntry reads an entry in the catalogue's format. It may lack tests and edits.
+func ParseEntry(e entries.Entry, in Range) (Bug, error) {
+	b := Bug{Name: e.Name, Section: e.Section, Stages: in, variants: []Variant{{from: in.First}}}
+	err := e.Lines(b.parseLine)
+	return b, err
 }
 
 // parseLine reads a line of the entry that follows its name.
@@ -115,7 +88,7 @@ func (b *Bug) parseLine(line string) (err error) {
 	}
 
 	v := &b.variants[len(b.variants)-1]
-	switch key, value := splitLine(line); key {
+	switch key, value := entries.Field(line); key {
 	case "rule":
 		b.Rule = value
 	case "search":
@@ -131,7 +104,7 @@ func (b *Bug) parseLine(line string) (err error) {
 		err = scan(value, "stage %d:", &next.from)
 		b.variants = append(b.variants, next)
 	case "in":
-		pkg, decl := splitLine(value)
+		pkg, decl := entries.Field(value)
 		v.Edits = append(v.Edits, Edit{Pkg: pkg, Decl: decl})
 	default:
 		err = v.parseEdit(line)

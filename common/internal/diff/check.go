@@ -70,7 +70,7 @@ func (o *outline) claimProblems(comparisons []comparison) []string {
 func (o *outline) sectionProblems(chapter string) []string {
 	var problems []string
 	for i, s := range o.sections {
-		if len(s.note) == 0 || len(s.paths) == 0 {
+		if s.note == "" || len(s.paths) == 0 {
 			problems = append(problems, fmt.Sprintf("part %d needs a note and at least one file", i+1))
 		}
 

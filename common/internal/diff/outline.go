@@ -1,11 +1,12 @@
 package diff
 
 import (
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/stages"
 )
 
@@ -25,7 +26,7 @@ type outline struct {
 
 type section struct {
 	title string
-	note  []string // lines
+	note  string
 	paths []string // in reading order
 }
 
@@ -42,47 +43,24 @@ func outlinePath(to stages.Stage) string {
 }
 
 func readOutline(w stages.Workbook, to stages.Stage) (*outline, error) {
-	text, err := stages.ReadFile(filepath.Join(w.Root, outlinePath(to)))
-	if err != nil {
-		return nil, err
-	}
-
 	o := &outline{owner: map[claim]int{}}
-	for i, line := range strings.Split(string(text), "\n") {
-		if err := o.parseLine(strings.TrimSpace(line)); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", outlinePath(to), i+1, err)
-		}
-	}
-	return o, nil
+	_, err := entries.Read(w.Root, outlinePath(to), func(e entries.Entry) (*outline, error) {
+		note, claims := e.Cut("in ")
+		o.sections = append(o.sections, section{title: e.Name, note: note.Text()})
+		return o, claims.Fields(o.addClaims)
+	})
+	return o, err
 }
 
-func (o *outline) parseLine(line string) error {
-	if line == "" {
-		return nil
+// addClaims reads a line "in FILE DECLARATION...". It gives the declarations to the last section, or the rest of the
+// file if there are none.
+func (o *outline) addClaims(key, value string) error {
+	if key != "in" || value == "" {
+		return errors.New(`expected "in FILE [DECLARATION...]" or "== Title"`)
 	}
-	if title, ok := strings.CutPrefix(line, "== "); ok {
-		o.sections = append(o.sections, section{title: title})
-		return nil
-	}
-	if len(o.sections) == 0 {
-		return fmt.Errorf(`expected "== Title", got %q`, line)
-	}
+	words := strings.Fields(value)
+	path, names := words[0], words[1:]
 
-	if rest, ok := strings.CutPrefix(line, "in "); ok {
-		words := strings.Fields(rest)
-		return o.addClaims(words[0], words[1:])
-	}
-
-	last := &o.sections[len(o.sections)-1]
-	if len(last.paths) > 0 {
-		return fmt.Errorf(`expected "in FILE [DECLARATION...]" or "== Title", got %q`, line)
-	}
-	last.note = append(last.note, line)
-	return nil
-}
-
-// addClaims gives declarations to the last section, or the rest of the file if there are no names.
-func (o *outline) addClaims(path string, names []string) error {
 	last := len(o.sections) - 1
 	if !slices.Contains(o.sections[last].paths, path) {
 		o.sections[last].paths = append(o.sections[last].paths, path)

@@ -2,7 +2,6 @@ package diff
 
 import (
 	"slices"
-	"strings"
 
 	"raftworkbook/common/internal/stages"
 )
@@ -75,7 +74,7 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 // part returns the changes of a section.
 func (o *outline) part(section int, comparisons []comparison) Part {
 	s := o.sections[section]
-	part := Part{Title: s.title, Note: strings.Join(s.note, "\n")}
+	part := Part{Title: s.title, Note: s.note}
 
 	for _, path := range s.paths {
 		i := slices.IndexFunc(comparisons, func(c comparison) bool { return c.path == path })

@@ -17,8 +17,8 @@ import (
 	"raftworkbook/common/internal/toolchain"
 )
 
-// Problems returns the exercises that no longer fit their stage's code, tests or chapter. It compiles nothing.
-func Problems(w stages.Workbook) ([]string, error) {
+// Problems returns the exercises that no longer fit their stage's code, tests or chapter. It runs no tests.
+func Problems(ctx context.Context, w stages.Workbook) []string {
 	var problems []string
 	for _, s := range w.Stages {
 		all, err := Load(s)
@@ -35,6 +35,9 @@ func Problems(w stages.Workbook) ([]string, error) {
 				problems = append(problems, fmt.Sprintf("stage %d: exercise %s: %v", s.Number, e.Name, err))
 			}
 		}
+		if err := compileOthers(ctx, s, all); err != nil {
+			problems = append(problems, fmt.Sprintf("stage %d: with the other solutions:\n%v", s.Number, err))
+		}
 
 		if s.Number != ProjectStage {
 			continue
@@ -42,13 +45,13 @@ func Problems(w stages.Workbook) ([]string, error) {
 		p, err := LoadProject(w)
 		if err == nil {
 			_, err = p.trials(w)
-			err = errors.Join(err, p.checkNames())
+			err = errors.Join(err, p.checkNames(), p.compileSolution(ctx))
 		}
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("the project's steps: %v", err))
 		}
 	}
-	return problems, nil
+	return problems
 }
 
 // checkNames fails unless the stage has the exercise's function and tests, and the other solution has its signature.
@@ -62,6 +65,45 @@ func (e Exercise) checkNames() error {
 		err = errors.Join(err, source.FindTest(e.Stage, e.Pkg, name))
 	}
 	return err
+}
+
+// compileOthers fails unless the stage compiles with the other solutions of its exercises.
+func compileOthers(ctx context.Context, s stages.Stage, all []Exercise) error {
+	b, err := NewBuild(s, otherSolutions(all)...)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	var packages []string
+	for _, pkg := range b.packages() {
+		packages = append(packages, "./"+path.Join(s.Name, pkg))
+	}
+	return b.compile(ctx, "build", packages...)
+}
+
+func otherSolutions(all []Exercise) []Attempt {
+	var others []Attempt
+	for _, e := range all {
+		others = append(others, e.attempt(e.file(e.another)))
+	}
+	return others
+}
+
+// compileSolution fails unless the stage's program and the tests of its core compile with the project's solution.
+func (p Project) compileSolution(ctx context.Context) error {
+	b, err := p.buildOf(GoSolution)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	// "go list -export" compiles, but doesn't link.
+	dir := "./" + p.Stage.Name
+	if err := b.compile(ctx, "list", "-export", `-f={{""}}`, dir); err != nil {
+		return err
+	}
+	return b.compile(ctx, "list", "-export", `-f={{""}}`, "-test", dir+"/"+core)
 }
 
 // Check proves that the stages' exercises can be done. For each, the files that the reader gets compile, the empty
@@ -91,16 +133,15 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, selected []sta
 }
 
 func checkStage(ctx context.Context, s stages.Stage, all []Exercise) error {
-	var own, others []Attempt
+	var own []Attempt
 	for _, e := range all {
 		solution, err := e.Solution()
 		if err != nil {
 			return err
 		}
 		own = append(own, e.attempt(e.file(solution.Text())))
-		others = append(others, e.attempt(e.file(e.another)))
 	}
-	if err := checkPass(ctx, s, others, allTests); err != nil {
+	if err := checkPass(ctx, s, otherSolutions(all), allTests); err != nil {
 		return fmt.Errorf("with the other solutions:\n%w", err)
 	}
 	if err := checkPass(ctx, s, own, ownTests); err != nil { // their longer tests are "make test"

@@ -21,11 +21,11 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 )
@@ -52,23 +52,10 @@ func (e Exercise) Solution() (source.Place, error) {
 // Load returns the exercises of a stage, at least one. Errors name the file and the entry.
 func Load(s stages.Stage) ([]Exercise, error) {
 	file := path.Join("common/course/exercises", strings.TrimPrefix(s.Name, "stage")+".txt")
-	text, err := stages.ReadFile(filepath.Join(root(s), file))
+	all, err := entries.Read(root(s), file, func(entry entries.Entry) (Exercise, error) { return parse(s, entry) })
 	if err != nil {
 		return nil, err
 	}
-
-	var all []Exercise
-	for _, entry := range entries(text) {
-		e, err := parse(s, entry)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", file, e.Name, err)
-		}
-		if Index(all, e.Name) >= 0 {
-			return nil, fmt.Errorf("%s has %s twice", file, e.Name)
-		}
-		all = append(all, e)
-	}
-
 	if len(all) == 0 {
 		return nil, fmt.Errorf(`%s has no line "== name"`, file)
 	}
@@ -85,43 +72,18 @@ func Index(all []Exercise, name string) int {
 	return slices.IndexFunc(all, func(e Exercise) bool { return strings.EqualFold(e.Name, name) })
 }
 
-var (
-	entryParts   = regexp.MustCompile(`(?s)^(.+?)\n(write  .*?)\nanother solution:\n(.+)`)
-	continuation = regexp.MustCompile(`\n +`)
-)
-
-// parse reads an entry without its "== ". The result has a name even if there is an error.
-func parse(s stages.Stage, entry string) (Exercise, error) {
-	name, rest, _ := strings.Cut(entry, "\n")
-	e := Exercise{Stage: s, Name: name}
-
-	parts := entryParts.FindStringSubmatch(rest)
-	if parts == nil {
-		return e, errors.New(`expected the task, the fields from "write" on, and "another solution:"`)
+func parse(s stages.Stage, entry entries.Entry) (Exercise, error) {
+	task, rest := entry.Cut("write  ")
+	fields, another := rest.Cut("another solution:")
+	if len(task) == 0 || len(another) == 0 {
+		return Exercise{}, errors.New(`expected the task, the fields from "write" on, and "another solution:"`)
 	}
-	e.Task = strings.TrimSpace(parts[1])
-	e.another = parts[3]
 
-	if err := parseFields(parts[2], e.set); err != nil {
+	e := Exercise{Stage: s, Name: entry.Name, Task: task.Text(), another: another[1:].Text() + "\n"}
+	if err := fields.Fields(e.set); err != nil {
 		return e, err
 	}
 	return e, e.validate()
-}
-
-// entries returns the entries of a file, without their "== ".
-func entries(text []byte) []string {
-	return strings.Split("\n"+string(text), "\n== ")[1:]
-}
-
-// parseFields calls set for each field, up to the first error.
-func parseFields(fields string, set func(key, value string) error) error {
-	for line := range strings.Lines(continuation.ReplaceAllString(fields, " ")) {
-		key, value, _ := strings.Cut(line, " ")
-		if err := set(key, strings.TrimSpace(value)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (e *Exercise) set(key, value string) (err error) {

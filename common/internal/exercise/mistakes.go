@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 )
@@ -141,13 +142,10 @@ func (t trial) judge(c *catch) (line string, ok bool) {
 
 // trials returns the mistakes, and then the bugs. It fails if one doesn't fit the code, and compiles nothing.
 func (p Project) trials(w stages.Workbook) ([]trial, error) {
-	text, err := p.read(mistakesFile)
+	parse := func(e entries.Entry) (catalogue.Bug, error) { return catalogue.ParseEntry(e, catalogue.Range{}) }
+	mistakes, err := entries.Read(w.Root, path.Join(ProjectDir, mistakesFile), parse)
 	if err != nil {
 		return nil, err
-	}
-	mistakes, err := catalogue.ParseEntries(string(text), catalogue.Range{})
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", mistakesFile, err)
 	}
 	bugs, err := catalogue.Load(w)
 	if err != nil {

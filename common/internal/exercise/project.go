@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab/grammar"
@@ -64,41 +65,26 @@ func LoadProject(w stages.Workbook) (Project, error) {
 	if err != nil {
 		return Project{}, err
 	}
-	p := Project{Stage: s}
-	text, err := p.read(stepsFile)
+
+	file := path.Join(ProjectDir, stepsFile)
+	steps, err := entries.Read(w.Root, file, parseStep)
 	if err != nil {
 		return Project{}, err
 	}
-
-	file := path.Join(ProjectDir, stepsFile)
-	for _, entry := range entries(text) {
-		step, err := parseStep(entry)
-		if err != nil {
-			return Project{}, fmt.Errorf("%s: %s: %w", file, step.Name, err)
-		}
-		p.Steps = append(p.Steps, step)
-	}
-
-	if len(p.Steps) == 0 {
+	if len(steps) == 0 {
 		return Project{}, fmt.Errorf(`%s has no line "== name"`, file)
 	}
-	return p, nil
+	return Project{Stage: s, Steps: steps}, nil
 }
 
-// parseStep reads an entry without its "== ". The result has a name even if there is an error.
-func parseStep(entry string) (Step, error) {
-	name, rest, _ := strings.Cut(entry, "\n")
-	task, fields, ok := strings.Cut(rest, "\nminutes ")
-	s := Step{Name: name, Task: strings.TrimSpace(task)}
-	if !ok {
-		return s, errors.New(`expected the task, and the fields from "minutes" on`)
-	}
-
-	if err := parseFields("minutes "+strings.TrimSpace(fields), s.set); err != nil {
+func parseStep(entry entries.Entry) (Step, error) {
+	task, fields := entry.Cut("minutes ")
+	s := Step{Name: entry.Name, Task: task.Text()}
+	if err := fields.Fields(s.set); err != nil {
 		return s, err
 	}
 	if len(s.Tests) == 0 || len(s.Hints) < 2 {
-		return s, errors.New("it needs a test and two hints")
+		return s, errors.New("after its task, it needs minutes, a test and two hints")
 	}
 	return s, nil
 }
@@ -276,11 +262,11 @@ func (p Project) checkNames() error {
 	var problems []error
 	for _, s := range p.Steps {
 		for _, t := range s.Tests {
-			function, _, _ := strings.Cut(t.Name, "/")
-			if t.Pkg != core {
-				problems = append(problems, source.FindTest(p.Stage, t.Pkg, function))
-			} else if !strings.Contains(rules.String(), "\nfunc "+function+"(") {
+			function, _, isSubtest := strings.Cut(t.Name, "/")
+			if t.Pkg == core && !strings.Contains(rules.String(), "\nfunc "+function+"(") {
 				problems = append(problems, fmt.Errorf("package raft_test has no %s", function))
+			} else if t.Pkg != core || isSubtest {
+				problems = append(problems, source.FindTest(p.Stage, t.Pkg, t.Name))
 			}
 		}
 	}

@@ -1,8 +1,9 @@
-// Package lint finds what an edit has broken, without running anything. It checks what's at the top level, who imports
+// Package lint finds what an edit has broken, without running a test. It checks what's at the top level, who imports
 // whom, and all that quotes or names the code: the parts of the diffs, the bugs, the exercises and the pages.
 package lint
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -19,10 +20,14 @@ import (
 // A check returns the problems that it has found. Its error is a problem after which it couldn't go on.
 type check func(stages.Workbook) ([]string, error)
 
-var checks = []check{topLevelProblems, importProblems, diff.Problems, bugProblems, exercise.Problems, book.Problems}
-
 // Run prints all problems, and fails if there is any.
-func Run(w stages.Workbook, out io.Writer) error {
+func Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
+	checks := []check{
+		topLevelProblems, importProblems, diff.Problems, bugProblems,
+		exerciseProblems, nameProblems, projectNameProblems, book.Problems,
+	}
+
 	found := 0
 	for _, check := range checks {
 		problems, err := check(w)

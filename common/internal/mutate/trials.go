@@ -85,16 +85,6 @@ func testedIn(trials []Trial, pkg string) ([]Trial, error) {
 	return selected, nil
 }
 
-// CheckAll fails if there are [Problems].
-func CheckAll(out io.Writer, trials []Trial) error {
-	problems := Problems(trials)
-	fmt.Fprintf(out, "%d of %d bugs apply, and their tests exist\n", len(trials)-len(problems), len(trials))
-	if len(problems) > 0 {
-		return errors.New(strings.Join(problems, "\n"))
-	}
-	return nil
-}
-
 // Problems returns one text for each bug that doesn't apply, or that names a test that doesn't exist. It runs no tests.
 func Problems(trials []Trial) []string {
 	var problems []string

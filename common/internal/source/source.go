@@ -8,6 +8,8 @@ import (
 	"bytes"
 	"fmt"
 	"go/build"
+	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -114,22 +116,68 @@ func FindFunc(s stages.Stage, pkg, name string) (Place, error) {
 	return p, nil
 }
 
-// FindTest fails unless the package has the test. It doesn't look for subtests.
+// FindTest fails unless the package has the test or subtest.
+//
+// Only a run knows the names of subtests for sure. But a name is that of a script in the package's testdata or scenes,
+// or the test puts it together from numbers, its own strings and those of the tables that it ranges over.
 func FindTest(s stages.Stage, pkg, name string) error {
-	name, _, _ = strings.Cut(name, "/")
-	files, err := stages.List(filepath.Join(s.Dir, pkg), "_test.go")
+	function, subtest, _ := strings.Cut(name, "/")
+	dir := filepath.Join(s.Dir, pkg)
+	files, err := stages.List(dir, "_test.go")
 	if err != nil {
 		return err
 	}
 
+	var tests []byte
 	for _, file := range files {
 		src, err := stages.ReadFile(file)
 		if err != nil {
 			return err
 		}
-		if bytes.Contains(src, []byte("\nfunc "+name+"(")) {
-			return nil
-		}
+		tests = append(tests, src...)
+	}
+
+	code := declaration(tests, "func "+function+"(")
+	for _, table := range rangedOver.FindAllStringSubmatch(code, -1) {
+		code += declaration(tests, "var "+table[1]+" ")
+	}
+	if code != "" && (subtest == "" || hasScript(dir, subtest) || canSpell(code, subtest)) {
+		return nil
 	}
 	return fmt.Errorf("package %s has no %s", pkg, name)
+}
+
+// declaration returns what follows start at the beginning of a line, up to the next declaration.
+func declaration(src []byte, start string) string {
+	_, rest, _ := bytes.Cut(src, []byte("\n"+start))
+	if next := anyDecl.FindIndex(rest); next != nil {
+		rest = rest[:next[0]]
+	}
+	return string(rest)
+}
+
+func hasScript(dir, name string) bool {
+	scripts, _ := fs.Glob(os.DirFS(dir), "*/"+name+".*") // a name that is no pattern is no script's
+	return len(scripts) > 0
+}
+
+var (
+	rangedOver    = regexp.MustCompile(`range (\w+)`)
+	stringLiteral = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"`)
+	constant      = regexp.MustCompile(`\.([A-Z]\w*)[,}]`) // such as raft.Follower in a list, which prints as follower
+	formatVerb    = regexp.MustCompile(`%\w`)
+)
+
+// canSpell reports whether the name of a subtest consists of numbers, durations, and the strings and constants in code.
+func canSpell(code, subtest string) bool {
+	pieces := []string{`\d+(m?s)?`, `[_/]`}
+	for _, literal := range stringLiteral.FindAllString(code, -1) {
+		for _, piece := range formatVerb.Split(strings.Trim(literal, `"`), -1) {
+			pieces = append(pieces, regexp.QuoteMeta(strings.ReplaceAll(piece, " ", "_"))) // as "go test" does
+		}
+	}
+	for _, match := range constant.FindAllStringSubmatch(code, -1) {
+		pieces = append(pieces, strings.ToLower(match[1]))
+	}
+	return regexp.MustCompile(`^(` + strings.Join(pieces, "|") + `)+$`).MatchString(subtest)
 }

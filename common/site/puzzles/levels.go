@@ -3,12 +3,12 @@ package puzzles
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/site/cores"
@@ -42,44 +42,14 @@ func Load(w stages.Workbook) ([]Level, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := stages.ReadFile(filepath.Join(w.Root, file))
-	if err != nil {
-		return nil, err
-	}
-	levels, err := parse(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-
-	for i := range levels {
-		if err := levels[i].addBug(w, bugs); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", file, levels[i].Name, err)
+	return entries.Read(w.Root, file, func(e entries.Entry) (Level, error) {
+		l := Level{Name: e.Name}
+		if err := e.Fields(l.set); err != nil {
+			return l, err
 		}
-	}
-	return levels, nil
-}
-
-func parse(text string) ([]Level, error) {
-	var levels []Level
-	for i, line := range strings.Split(text, "\n") {
-		key, value, _ := strings.Cut(line, " ")
-		value = strings.TrimSpace(value)
-
-		var err error
-		switch {
-		case line == "" || key == "#":
-		case key == "==":
-			levels = append(levels, Level{Name: value})
-		case len(levels) == 0:
-			err = errors.New(`expected "== name" first`)
-		default:
-			err = levels[len(levels)-1].set(key, value)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %q: %w", i+1, line, err)
-		}
-	}
-	return levels, nil
+		err := l.addBug(w, bugs)
+		return l, err
+	})
 }
 
 func (l *Level) set(key, value string) (err error) {

@@ -22,8 +22,3 @@ func TestLevels_PassTheirTests(t *testing.T) {
 	require.NoError(t, err, "%s", out)
 	t.Logf("%s", out)
 }
-
-func TestParse_NamesTheWrongLine(t *testing.T) {
-	_, err := parse("== a\ntitle A\nhnit Try it.\n")
-	require.ErrorContains(t, err, `line 3: "hnit Try it."`)
-}

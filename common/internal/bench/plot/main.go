@@ -1,4 +1,4 @@
-// Plot draws the pictures of the benchmark's page. "make plots" calls it. It's a module of its own, so that its
+// Plot draws the pictures of the benchmark's page. "make bench PLOTS=1" calls it. It's a module of its own, so that its
 // libraries don't become the stages'.
 //
 //	plot DIRECTORY FILE...
@@ -32,7 +32,7 @@ var pictures = map[string]func(bench.Results) []*plot.Plot{
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) < 3 {
-		log.Fatal(`usage: plot DIRECTORY FILE...; "make plots" calls it`)
+		log.Fatal(`usage: plot DIRECTORY FILE...; "make bench PLOTS=1" calls it`)
 	}
 	if err := run(os.Args[1], os.Args[2:]); err != nil {
 		log.Fatal(err)

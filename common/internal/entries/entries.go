@@ -1,0 +1,135 @@
+// Package entries reads the layout that the text files in common/course share. The package that uses a file says which
+// fields its entries have.
+//
+//	# Elections                  a heading or a comment; the last one above an entry is its section
+//
+//	== name                      begins an entry
+//	Some text.
+//	hint    A field is a key and a value,
+//	        which may go on in indented lines.
+package entries
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftworkbook/common/internal/stages"
+)
+
+// An Entry is a line "== name" and the lines up to the next one.
+type Entry struct {
+	Name    string
+	Section string
+	Body
+}
+
+// A Body is the lines of an entry, or some of them.
+type Body []line
+
+type line struct {
+	number int // in the file, from 1
+	text   string
+}
+
+func (l line) wrap(err error) error {
+	return fmt.Errorf("line %d: %q: %w", l.number, l.text, err)
+}
+
+// Read is [Parse] for a file, given by its path from root. Its errors name the file.
+func Read[T any](root, file string, convert func(Entry) (T, error)) ([]T, error) {
+	text, err := stages.ReadFile(filepath.Join(root, file))
+	if err != nil {
+		return nil, err
+	}
+	all, err := Parse(string(text), convert)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return all, nil
+}
+
+// Parse returns what convert makes of each entry of a text. Its errors name the entry or the line.
+func Parse[T any](text string, convert func(Entry) (T, error)) ([]T, error) {
+	var found []Entry
+	section := ""
+	for i, text := range strings.Split(text, "\n") {
+		l := line{number: i + 1, text: text}
+		switch key, value := Field(text); {
+		case key == "#":
+			section = value
+		case key == "==":
+			if slices.ContainsFunc(found, func(e Entry) bool { return strings.EqualFold(e.Name, value) }) {
+				return nil, l.wrap(errors.New("an earlier entry has this name"))
+			}
+			found = append(found, Entry{Name: value, Section: section})
+		case len(found) > 0:
+			last := &found[len(found)-1]
+			last.Body = append(last.Body, l)
+		case text != "":
+			return nil, l.wrap(errors.New(`expected "== name" first`))
+		}
+	}
+
+	var all []T
+	for _, e := range found {
+		converted, err := convert(e)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", e.Name, err)
+		}
+		all = append(all, converted)
+	}
+	return all, nil
+}
+
+// Field splits a line into its first word and the rest.
+func Field(line string) (key, value string) {
+	key, value, _ = strings.Cut(line, " ")
+	return key, strings.TrimSpace(value)
+}
+
+// Cut splits the body before the first line that begins with prefix. Without such a line, after is empty.
+func (b Body) Cut(prefix string) (before, after Body) {
+	i := slices.IndexFunc(b, func(l line) bool { return strings.HasPrefix(l.text, prefix) })
+	if i < 0 {
+		return b, nil
+	}
+	return b[:i], b[i:]
+}
+
+// Text returns the lines as they are, without white space at either end.
+func (b Body) Text() string {
+	var text strings.Builder
+	for _, l := range b {
+		text.WriteString(l.text + "\n")
+	}
+	return strings.TrimSpace(text.String())
+}
+
+// Lines calls parse for each line that isn't empty, up to the first error. It adds the line to that error.
+func (b Body) Lines(parse func(line string) error) error {
+	for _, l := range b {
+		if l.text == "" {
+			continue
+		}
+		if err := parse(l.text); err != nil {
+			return l.wrap(err)
+		}
+	}
+	return nil
+}
+
+// Fields is [Body.Lines] for fields. An indented line continues the value above it.
+func (b Body) Fields(set func(key, value string) error) error {
+	var fields Body
+	for _, l := range b {
+		if strings.HasPrefix(l.text, " ") && len(fields) > 0 {
+			fields[len(fields)-1].text += " " + strings.TrimSpace(l.text)
+		} else {
+			fields = append(fields, l)
+		}
+	}
+	return fields.Lines(func(line string) error { return set(Field(line)) })
+}
