@@ -26,7 +26,8 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 
 # Each package gets one CPU, because several are tested at the same time.
 test: ## [STAGE=n] [BUG=name] ## run the tests
-	@$(if $(filter-out STAGE,$(given)),go tool workbook test $(flags),go test -cpu 1 $(packages))
+	@$(call only,STAGE BUG)
+	@$(if $(call option,BUG),go tool workbook test $(flags),go test -cpu 1 $(packages))
 
 learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) go tool workbook learn $(flags)
@@ -60,13 +61,13 @@ book: ## [STAGE=n] [PAGE=path] [UPDATE=1] [SLOW=1] [REAL=1] ## play the pages; U
 	@go tool workbook book $(flags)
 
 repeat: ## TIMES=n ## look for failures by chance: repeat the tests of servers, clients and labs, the matrix and the pages
-	@$(if $(call option,TIMES),,$(error say how often, as in TIMES=10))
+	@$(call only,TIMES) $(if $(call option,TIMES),,$(error say how often, as in TIMES=10))
 	@go test -short -timeout=0 -count=$(call quoted,TIMES) ./common/lab ./common/lab/inmem $(stages:%=./%) \
 		$(stages:%=./%/server) $(wildcard $(stages:%=./%/client))
 	@go tool workbook matrix $(flags)
 	@go tool workbook book $(flags)
 
-bugs: ## [STAGE=n] [PKG=raft] [SAMPLE=1] ## test each bug; SAMPLE: the paper's rules
+bugs: ## [STAGE=n] [PKG=raft] ## test each bug; PKG: only those that this package's tests catch
 	@go tool workbook bugs $(flags)
 
 exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass
@@ -88,7 +89,7 @@ plots = set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' I
 	cp "$$dir/tables" common/internal/bench/results/tables.txt
 
 soak: ## STAGE=n ## fuzz a stage and common, and run the stage's tests many times, and the long ones; takes two hours
-	@$(if $(stage),,$(error choose a stage, as in STAGE=7))
+	@$(call only,STAGE) $(if $(stage),,$(error choose a stage, as in STAGE=7))
 	@set -e; packages=$$(go list ./common/... $(packages)); \
 	for package in $$packages; do \
 		tests=$$(go test -list '^Fuzz' $$package); \
@@ -111,6 +112,7 @@ site: ## ## write what "make read" shows to .site/, for any host of static files
 	@$(own_temp) trap 'exit 130' INT; go run -C common/site . write $(flags)
 
 browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## check the JavaScript, and test the site in Chromium; needs npm; SAMPLE: some pages, no layouts; UPDATE: format, and draw the diagrams; IN: the evening in these
+	@$(call only,SAMPLE UPDATE IN)
 	@.ci/page $(if $(call on,UPDATE),--write)
 	@go test -C common/site -count=1 -timeout=20m -parallel 4 $(if $(call on,SAMPLE),-short -skip ^TestLayout_) \
 		$(if $(call on,UPDATE),./browser -run TestDiagrams -update,\
@@ -167,6 +169,9 @@ commands := $(shell sed -n 's/^\([a-z]*\): [^a-z].*/\1/p' Makefile)
 $(foreach name,$(filter-out $(commands),$(MAKECMDGOALS)),\
 	$(error there is no command "$(name)"; options look like STAGE=3, and the commands are: $(commands)))
 $(foreach name,$(given),$(if $(call option,$(name)),,$(error $(name) needs a value)))
+
+# A command that has no tool behind it names its options.
+only = $(foreach name,$(filter-out $1,$(given)),$(error there is no option $(name); make $@ takes $1))
 
 # An old Go would only complain about go.mod. One that can fetch a newer Go does so here, and reports that version.
 ifneq ($(filter-out help,$(MAKECMDGOALS)),)

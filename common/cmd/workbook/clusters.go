@@ -127,7 +127,7 @@ func (c conformanceCommand) suite(w stages.Workbook) ([]string, error) {
 	return []string{"./conformance", "-args", "--stage=" + c.Stage, "--bin=" + c.Bin}, nil
 }
 
-// buildEngine builds the engines' program in .tools, and returns its path. It stays there, because linking it takes long.
+// buildEngine builds the engines' program, and returns its path. It stays in .tools, because linking it takes long.
 func buildEngine(ctx context.Context, w stages.Workbook) (string, error) {
 	dir := filepath.Join(w.Root, ".tools") + string(filepath.Separator)
 	_, err := toolchain.Go{Dir: engineDir(w)}.Output(ctx, "build", "-o", dir, ".")

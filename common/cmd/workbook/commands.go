@@ -15,9 +15,8 @@ import (
 )
 
 type bugsCommand struct {
-	Stage  string `placeholder:"N" help:"Only this stage."`
-	Pkg    string `placeholder:"PACKAGE" help:"Only bugs that tests of this package catch."`
-	Sample bool   `help:"Only the rules of the paper, each in the first stage that has it."`
+	Stage string `placeholder:"N" help:"Only this stage."`
+	Pkg   string `placeholder:"PACKAGE" help:"Only bugs that tests of this package catch."`
 }
 
 func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -29,7 +28,7 @@ func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 	if err != nil {
 		return err
 	}
-	trials, err := mutate.Trials(bugs, mutate.Selection{Stages: selected, Pkg: c.Pkg, Sample: c.Sample})
+	trials, err := mutate.Trials(bugs, selected, c.Pkg)
 	if err != nil {
 		return err
 	}

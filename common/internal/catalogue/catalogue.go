@@ -151,11 +151,6 @@ func (b Bug) SearchIn(s stages.Stage) (Search, bool) {
 	return Search{}, false
 }
 
-// FromPaper reports whether the rule names a place in the paper or the dissertation.
-func (b Bug) FromPaper() bool {
-	return strings.Contains(b.Rule, "§") || strings.Contains(b.Rule, "Figure ")
-}
-
 // Names returns the names of the bugs.
 func (c Catalogue) Names() []string {
 	var names []string

@@ -25,24 +25,13 @@ type Trial struct {
 	variant catalogue.Variant
 }
 
-// A Selection says which bugs to try.
-type Selection struct {
-	Stages []stages.Stage
-	Pkg    string // only bugs that tests of this package catch; "" for all
-	Sample bool   // only the rules of the paper, each in the first stage that has it
-}
-
-// Trials returns a trial for each selected bug in each stage that can have it, but only one for a bug that is the
-// same in all. It fails if there is none.
-func Trials(bugs catalogue.Catalogue, selection Selection) ([]Trial, error) {
+// Trials returns a trial for each bug in each selected stage that can have it, but only one for a bug that is the
+// same in all. Unless pkg is "", it takes only the bugs that tests of this package catch. It fails if there is none.
+func Trials(bugs catalogue.Catalogue, selected []stages.Stage, pkg string) ([]Trial, error) {
 	var trials []Trial
 	shared := map[string]bool{} // the names of such bugs that have their trial
-	for _, s := range selection.Stages {
+	for _, s := range selected {
 		for _, b := range bugs {
-			inSample := b.FromPaper() && b.Stages.First == s.Number
-			if selection.Sample && !inSample {
-				continue
-			}
 			v := b.In(s)
 			if !b.Stages.Has(s) || v.Shared() && shared[b.Name] {
 				continue
@@ -53,13 +42,11 @@ func Trials(bugs catalogue.Catalogue, selection Selection) ([]Trial, error) {
 		}
 	}
 
-	switch numbers := stages.Numbers(selection.Stages); {
-	case len(trials) == 0 && selection.Sample:
-		return nil, fmt.Errorf("no rule of the paper is new in stage %s; leave out SAMPLE or STAGE", numbers)
-	case len(trials) == 0:
-		return nil, fmt.Errorf(`stage %s has no bugs; "make bug" lists all`, numbers)
-	case selection.Pkg != "":
-		return testedIn(trials, selection.Pkg)
+	if len(trials) == 0 {
+		return nil, fmt.Errorf(`stage %s has no bugs; "make bug" lists all`, stages.Numbers(selected))
+	}
+	if pkg != "" {
+		return testedIn(trials, pkg)
 	}
 	return trials, nil
 }
