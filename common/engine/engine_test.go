@@ -2,20 +2,16 @@ package main
 
 import (
 	"encoding/base64"
-	"encoding/json"
-	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
-	hashicorp "github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3"
 
 	"raftworkbook/common/engine/conformance"
 	"raftworkbook/common/lab"
-	"raftworkbook/common/node/members"
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/kv"
 )
@@ -39,15 +35,12 @@ func labOptions(t *testing.T, stage int, flags ...string) lab.Options {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"etcd-raft", "hashicorp-raft"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			// With the race detector on a busy machine, the default timeouts make leaders come and go.
-			o := labOptions(t, 5, "-engine", name, "-election", "1s", "-heartbeat", "100ms")
-			o.Direct = name == "hashicorp-raft"
-			conformance.Run(t, conformance.Start(t, o))
-		})
-	}
+	t.Run("etcd-raft", func(t *testing.T) {
+		t.Parallel()
+		// With the race detector on a busy machine, the default timeouts make leaders come and go.
+		o := labOptions(t, 5, "-engine", "etcd-raft", "-election", "1s", "-heartbeat", "100ms")
+		conformance.Run(t, conformance.Start(t, o))
+	})
 
 	t.Run("etcd", func(t *testing.T) {
 		t.Parallel()
@@ -107,31 +100,8 @@ func TestEtcdRaft_LongestWriteFitsAMessage(t *testing.T) {
 }
 
 // A log may have a write with a field that clients may no longer send. That write was acknowledged, so it must count.
-func TestLibraries_ReplayWriteWithUnusedField(t *testing.T) {
+func TestEtcdRaft_ReplaysWriteWithUnusedField(t *testing.T) {
 	write := api.Request{ID: 1, Op: api.Put, Key: "x", Value: new("new"), Expect: new("old")}
 	_, _, isWrite := decodeCommand(encodeCommand(1, write))
-	require.True(t, isWrite, "etcd-raft")
-
-	command, err := json.Marshal(write)
-	require.NoError(t, err)
-	resp := applier{kv.New()}.Apply(&hashicorp.Log{Index: 1, Data: command})
-	require.Equal(t, api.Response{ID: 1, OK: true, Index: 1}, resp, "hashicorp-raft")
-}
-
-// The lab waits for this number before each line.
-func TestHashicorpRaft_StatusCountsPeers(t *testing.T) {
-	peer, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer peer.Close()
-
-	all := []members.Member{
-		{ID: "n1", Peer: "127.0.0.1:0"},
-		{ID: "n2", Peer: peer.Addr().String()},
-		{ID: "n3", Peer: "127.0.0.1:1"},
-	}
-	c := config{id: "n1", peer: all[0].Peer, members: all, data: t.TempDir(), election: time.Hour}
-	e, err := startHashicorpRaft(c)
-	require.NoError(t, err)
-	defer e.close()
-	require.Equal(t, 1, ask(e, api.Request{Op: api.Status}).Status.Peers)
+	require.True(t, isWrite)
 }

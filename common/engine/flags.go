@@ -54,12 +54,10 @@ func (c config) checkOwner(found string) error {
 }
 
 var (
-	// etcdFlags are only for the engine etcd. The other engines' nodes talk to each other without TLS.
+	// etcdFlags are only for the engine etcd. The nodes of etcd-raft talk to each other without TLS.
 	etcdFlags = []string{"etcd", "etcd-ca", "etcd-cert", "etcd-key", "tls-ca", "tls-cert", "tls-key"}
-	// raftFlags are only for the other engines.
+	// raftFlags are only for the engine etcd-raft.
 	raftFlags = []string{"cluster", "data", "election", "heartbeat", "json", "peer", "proxy", "trace"}
-	// labFlags do nothing with hashicorp-raft, which can't reject them: the lab gives them to every node.
-	labFlags = []string{"heartbeat", "proxy"}
 )
 
 // parseFlags reads and checks the flags of a node.
@@ -138,7 +136,7 @@ func (c *config) completeRaft(flags *flag.FlagSet, cluster string) (err error) {
 	if c.election < tick || c.election%tick != 0 || c.heartbeat%tick != 0 {
 		return fmt.Errorf("-heartbeat and -election must be multiples of %v, such as 50ms and 300ms", tick)
 	}
-	if c.engine == "etcd-raft" && (c.heartbeat < tick || c.election < 2*c.heartbeat) {
+	if c.heartbeat < tick || c.election < 2*c.heartbeat {
 		return fmt.Errorf("-heartbeat must be at least %v, and -election at least twice as long", tick)
 	}
 
@@ -156,9 +154,6 @@ func (c *config) completeRaft(flags *flag.FlagSet, cluster string) (err error) {
 	c.peer = cmp.Or(c.peer, own.Peer)
 	if err := own.CheckListeners(c.peer, c.listen); err != nil {
 		c.logf("warning: %v", err)
-	}
-	if unused := given(flags, labFlags); unused != "" && c.engine == "hashicorp-raft" {
-		c.logf("warning: hashicorp-raft ignores %s", unused)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Engine serves the workbook's protocol on consensus libraries that companies run. It takes the flags of stage 5's
+// Engine serves the workbook's protocol on software that companies run. It takes the flags of stage 5's
 // node, so the lab can start it:
 //
 //	make run ENGINE=etcd-raft
@@ -31,13 +31,9 @@ type engine interface {
 
 // engines has each engine's name with the function that starts it.
 var engines = map[string]func(config) (engine, error){
-	"etcd":           startEtcd,
-	"etcd-raft":      startEtcdRaft,
-	"hashicorp-raft": startHashicorpRaft,
+	"etcd":      startEtcd,
+	"etcd-raft": startEtcdRaft,
 }
-
-// logs has the logs of the engines that keep data.
-var logs = map[string]files.Log{"etcd-raft": files.EtcdRaftLog, "hashicorp-raft": files.HashicorpLog}
 
 var program = cli.Program{
 	Name: "engine",
@@ -68,8 +64,8 @@ func node(call *cli.Call) error {
 	}
 	defer clients.Close()
 
-	if log, ok := logs[c.engine]; ok {
-		lock, err := lockData(c.data, log)
+	if c.engine == "etcd-raft" {
+		lock, err := lockData(c.data)
 		if err != nil {
 			return fmt.Errorf("%s cannot start: %w", c.id, err)
 		}
@@ -91,11 +87,11 @@ func node(call *cli.Call) error {
 
 // lockData creates a data directory, and locks it for as long as the result is open. It fails if another process uses
 // the directory, or another program has its log there.
-func lockData(dir string, own files.Log) (io.Closer, error) {
+func lockData(dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := files.CheckNoOtherLog(files.OS{}, dir, own); err != nil {
+	if err := files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog); err != nil {
 		return nil, err
 	}
 	return files.OS{}.Lock(dir)

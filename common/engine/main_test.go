@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -29,7 +28,7 @@ func run(t *testing.T, args ...string) (code cli.Exit, notes string) {
 
 func TestNode_MistakesAreNamed(t *testing.T) {
 	for args, want := range map[string]string{
-		"-engine raft":                             "use one of etcd, etcd-raft, hashicorp-raft",
+		"-engine raft":                             "use one of etcd, etcd-raft",
 		"-engine etcd":                             "-etcd needs addresses",
 		"-engine etcd -etcd http://localhost:1":    "write HOST:PORT",
 		"-engine etcd -etcd a:1 -etcd-cert c":      "need -etcd-ca",
@@ -40,8 +39,8 @@ func TestNode_MistakesAreNamed(t *testing.T) {
 		"-data d -heartbeat 0s":                    "-heartbeat must be at least 10ms",
 		"-data d -election -1s":                    "from 0 on",
 		"-data d -id n2":                           "-id n2 is not in -cluster n1",
-		"-data d hashicorp-raft":                   "unexpected argument",
-		"-engine hashicorp-raft":                   "-data is missing",
+		"-data d etcd-raft":                        "unexpected argument",
+		"-engine etcd-raft":                        "-data is missing",
 	} {
 		code, notes := run(t, strings.Fields("node "+args)...)
 		require.Equal(t, cli.Usage, code, args)
@@ -50,37 +49,30 @@ func TestNode_MistakesAreNamed(t *testing.T) {
 }
 
 func TestNode_UsesOnlyItsOwnData(t *testing.T) {
-	start := func(dir, engine string, flags ...string) (cli.Exit, string) {
-		args := []string{"node", "-engine", engine, "-data", dir, "-cluster", "n1,n2",
+	start := func(dir string, flags ...string) (cli.Exit, string) {
+		args := []string{"node", "-engine", "etcd-raft", "-data", dir, "-cluster", "n1,n2",
 			"-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0", "-exit-on-stdin-close"}
 		return run(t, append(args, flags...)...)
 	}
-	requireRefusal := func(why, dir, engine string, flags ...string) {
+	requireRefusal := func(why, dir string, flags ...string) {
 		t.Helper()
-		code, notes := start(dir, engine, flags...)
+		code, notes := start(dir, flags...)
 		require.Equal(t, cli.Failed, code)
 		require.Contains(t, notes, why)
 	}
 
-	for engine, other := range map[string]string{"etcd-raft": "hashicorp-raft", "hashicorp-raft": "etcd-raft"} {
-		dir := t.TempDir()
-		code, notes := start(dir, engine)
-		require.Equal(t, cli.Done, code, notes)
+	dir := t.TempDir()
+	code, notes := start(dir)
+	require.Equal(t, cli.Done, code, notes)
 
-		requireRefusal("has the log of the engine "+engine, dir, other)
-		requireRefusal("belongs to n1", dir, engine, "-id", "n2")
-		requireRefusal("belongs to n1", dir, engine, "-cluster", "n1")
-		code, notes = start(dir, engine)
-		require.Equal(t, cli.Done, code, notes)
+	requireRefusal("belongs to n1", dir, "-id", "n2")
+	requireRefusal("belongs to n1", dir, "-cluster", "n1")
+	code, notes = start(dir)
+	require.Equal(t, cli.Done, code, notes)
 
-		ofStage := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(ofStage, "raft.log"), nil, 0o600))
-		requireRefusal("has the log of a stage", ofStage, engine)
+	for log, writer := range map[string]string{"raft.log": "a stage", "wal-meta.db": "hashicorp/raft"} {
+		other := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(other, log), nil, 0o600))
+		requireRefusal("has the log of "+writer, other)
 	}
-}
-
-// The lab gives -trace -json to every node, and shows all lines that aren't events.
-func TestHashicorpRaft_LogsOnlyInTextTrace(t *testing.T) {
-	require.NotEqual(t, io.Discard, hashicorpOptions(config{trace: true}).LogOutput)
-	require.Equal(t, io.Discard, hashicorpOptions(config{trace: true, json: true}).LogOutput)
 }

@@ -18,13 +18,13 @@ import (
 )
 
 // The commands here run a stage's own nodes, a reader's program, or an engine. The lab can't start etcd, so only the
-// conformance suite has that engine. Nor can it cut hashicorp-raft's links, which the matrix needs.
+// conformance suite has that engine.
 
 type runCommand struct {
 	Stage  string   `xor:"stage" placeholder:"N" help:"The stage; by default, the last, or the first that has the bug."`
 	Bug    string   `xor:"nodes" placeholder:"NAME" help:"Put this bug into the stage."`
 	Bin    string   `xor:"nodes" placeholder:"PROGRAM" help:"Run this program as the nodes."`
-	Engine *string  `xor:"stage,nodes" enum:"etcd-raft,hashicorp-raft" help:"Run this engine as the nodes: ${enum}."`
+	Engine *string  `xor:"stage,nodes" enum:"etcd-raft" help:"Run this engine as the nodes: ${enum}."`
 	Port   string   `placeholder:"N" help:"The port of the page."`
 	Flags  []string `arg:"" optional:"" help:"More flags for the lab, after --."`
 }
@@ -84,7 +84,7 @@ func (c matrixCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook
 type conformanceCommand struct {
 	Stage  string  `xor:"stage" placeholder:"N" help:"Only this stage."`
 	Bin    string  `xor:"nodes" placeholder:"PROGRAM" help:"Run this program as the nodes."`
-	Engine *string `xor:"stage,nodes" enum:"etcd-raft,hashicorp-raft,etcd" help:"Test this engine: ${enum}."`
+	Engine *string `xor:"stage,nodes" enum:"etcd-raft,etcd" help:"Test this engine: ${enum}."`
 }
 
 func (c conformanceCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {

@@ -40,7 +40,7 @@ type Cluster struct {
 	// Faults happen one after the other. The cluster must take writes during each.
 	Faults []Fault
 
-	links *lab.Lab // nil unless followers answer reads, and their links can be cut
+	links *lab.Lab // nil for etcd, whose members the lab doesn't run
 }
 
 // A Fault harms a cluster, and returns what repairs it.

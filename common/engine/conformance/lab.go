@@ -14,8 +14,7 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
-// Start starts three nodes in a lab, until the test ends. They promise what the stage does. If their links are Direct,
-// the suite can't isolate a node, and doesn't expect followers to answer reads.
+// Start starts three nodes in a lab, until the test ends. They promise what the stage does.
 func Start(t *testing.T, o lab.Options) Cluster {
 	o.Nodes = 3
 	o.Out = t.Output()
@@ -23,12 +22,9 @@ func Start(t *testing.T, o lab.Options) Cluster {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, l.Close()) })
 
-	var c Cluster
+	c := Cluster{links: l}
 	for _, n := range l.Nodes() {
 		c.Addrs = append(c.Addrs, n.Client)
-	}
-	if !o.Direct {
-		c.links = l
 	}
 
 	c.Faults = []Fault{hit(l, "follower", "kill NODE", "restart NODE")}
@@ -43,10 +39,8 @@ func Start(t *testing.T, o lab.Options) Cluster {
 	c.Faults = append(c.Faults,
 		hit(l, "leader", "kill NODE", "restart NODE"),
 		hit(l, "leader", "pause NODE", "resume NODE"),
-		hit(l, "leader", "kill n1 n2 n3; restart n1 n2 n3", ""))
-	if !o.Direct {
-		c.Faults = append(c.Faults, hit(l, "leader", "isolate NODE", "heal"))
-	}
+		hit(l, "leader", "kill n1 n2 n3; restart n1 n2 n3", ""),
+		hit(l, "leader", "isolate NODE", "heal"))
 	return c
 }
 

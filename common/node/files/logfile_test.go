@@ -93,8 +93,8 @@ func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
 
 func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, string(files.HashicorpLog)), nil, 0o600))
-	want := dir + " has the log of the engine hashicorp-raft; use the program that wrote it, or another -data directory"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "wal-meta.db"), nil, 0o600))
+	want := dir + " has the log of hashicorp/raft; use the program that wrote it, or another -data directory"
 
 	_, err := files.OpenLog(files.OS{}, dir, nil, "")
 	require.EqualError(t, err, want)

@@ -12,9 +12,8 @@ type Log string
 
 // These are the logs that the workbook's programs write.
 const (
-	StageLog     Log = "raft.log"
-	EtcdRaftLog  Log = "wal"
-	HashicorpLog Log = "wal-meta.db"
+	StageLog    Log = "raft.log"
+	EtcdRaftLog Log = "wal"
 )
 
 var writers = []struct {
@@ -22,9 +21,8 @@ var writers = []struct {
 	name string
 }{
 	{log: StageLog, name: "a stage"},
-	{log: "baseline", name: "the benchmarks' baseline"}, // it marks a log like hashicorp-raft's
 	{log: EtcdRaftLog, name: "the engine etcd-raft"},
-	{log: HashicorpLog, name: "the engine hashicorp-raft"},
+	{log: "wal-meta.db", name: "hashicorp/raft"}, // as in the benchmark's baseline
 	{log: "member/wal", name: "etcd"},
 }
 
