@@ -10,9 +10,8 @@ import (
 
 // A declaration is the lines of a top-level declaration, with the comments and blank lines above it.
 type declaration struct {
-	name   string // such as "New", "Raft" or "Raft.Step"
-	lines  []Line
-	isFunc bool
+	name  string // such as "New", "Raft" or "Raft.Step"
+	lines []Line
 }
 
 // split cuts a file into declarations. If it isn't valid Go, the whole file is one, without a name.
@@ -36,8 +35,7 @@ func split(text []byte) []declaration {
 	for _, decl := range file.Decls {
 		name := nameOf(decl)
 		end := lineOf(decl.End())
-		_, isFunc := decl.(*ast.FuncDecl)
-		declarations = append(declarations, declaration{name: name, lines: lines[start:end], isFunc: isFunc})
+		declarations = append(declarations, declaration{name: name, lines: lines[start:end]})
 
 		if receiver, _, isMethod := strings.Cut(name, "."); isMethod {
 			label(lines[start:end], receiver)

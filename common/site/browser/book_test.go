@@ -136,22 +136,17 @@ func TestSearch_WorksOnPhone(t *testing.T) {
 	p.wait(`document.querySelector('.site-results').innerText.startsWith('No section')`)
 }
 
-func TestSearch_FindsTermsAndFunctions(t *testing.T) {
+func TestSearch_FindsTerms(t *testing.T) {
 	p := openSite(t, "stage0-kvserver/index.html")
 	for query, want := range map[string]string{
-		"split brain":          "stage5-election/index.html#one-vote-per-term",
-		"Split-brain":          "stage5-election/index.html#one-vote-per-term",
-		"linearizability":      "stage5-election/index.html#linearizable-reads",
-		"pre-vote":             "stage7-membership/index.html#prevote",
-		"pre votes":            "stage7-membership/index.html#prevote",
-		"handleRequestVote":    "changes/functions/raft/Raft.handleRequestVote.html",
-		"Raft.handlePreVote()": "stage7-membership/raft/prevote.go.html#L",
+		"split brain":     "stage5-election/index.html#one-vote-per-term",
+		"Split-brain":     "stage5-election/index.html#one-vote-per-term",
+		"linearizability": "stage5-election/index.html#linearizable-reads",
+		"pre-vote":        "stage7-membership/index.html#prevote",
+		"pre votes":       "stage7-membership/index.html#prevote",
 	} {
 		assert.Contains(t, p.search(query), want, query)
 	}
-
-	p.do(chromedp.Navigate(p.search("upToDate")))
-	p.wait(`document.querySelector(':target')?.innerText.startsWith('func (l *log) upToDate(')`)
 }
 
 // search returns the address of the best result.

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 )
 
@@ -37,33 +36,4 @@ func TestChanges_ContextUnfolds(t *testing.T) {
 
 	p.click(".file:last-of-type .piece:last-child summary")
 	require.Contains(t, p.text(), signature)
-}
-
-const visibleVerdicts = `[...document.querySelectorAll('.verdict')]
-	.filter(e => e.checkVisibility()).map(e => e.textContent)`
-
-func TestChanges_StepsThroughVersions(t *testing.T) {
-	p := openSite(t, "changes/functions/raft/Raft.handleAppendEntries.html#stage4")
-	shows := func(hash, verdict string) {
-		t.Helper()
-		p.wait(`document.querySelector('.stepper [aria-current]').hash === '` + hash + `'`)
-		require.Equal(t, hash, eval[string](p, `location.hash`))
-		require.Equal(t, []string{verdict}, eval[[]string](p, visibleVerdicts))
-		require.Zero(t, eval[int](p, `scrollY`))
-	}
-	shows("#stage4", "changed in stage 4.")
-
-	p.do(chromedp.KeyEvent(kb.ArrowLeft), chromedp.KeyEvent(kb.ArrowLeft))
-	shows("#stage3", "new in stage 3.")
-
-	p.click("[href='#stage6']")
-	shows("#stage6", "unchanged in stage 6.")
-
-	p.click("[data-by='1']")
-	shows("#stage7", "changed in stage 7.")
-
-	const changeIsInSight = `document.querySelector('#stage7 ins').getBoundingClientRect().bottom < innerHeight`
-	require.False(t, eval[bool](p, changeIsInSight))
-	p.click("#stage7 button")
-	p.wait(changeIsInSight)
 }

@@ -1,7 +1,6 @@
-// Package changes adds the pages that compare the stages: each step part by part, as "make diff" divides it, and the
-// versions of each function.
+// Package changes adds the pages that compare the stages: each step part by part, as "make diff" divides it.
 //
-// All that the pages show is in their HTML. The scripts only remember a choice, and show one version at a time.
+// All that the pages show is in their HTML. The script only remembers the choice between one column and two.
 package changes
 
 import (
@@ -24,16 +23,7 @@ func Build(_ context.Context, site *layout.Site) error {
 	if err != nil {
 		return err
 	}
-	histories, err := readHistories(site.Workbook)
-	if err != nil {
-		return err
-	}
-	link(steps, histories)
 
-	return errors.Join(addSteps(site, steps), addHistories(site, histories))
-}
-
-func addSteps(site *layout.Site, steps []*step) error {
 	// A place is what the templates need for a page with a sidebar. On the first page of a step, Part is nil.
 	type place struct {
 		Steps []*step
@@ -49,14 +39,6 @@ func addSteps(site *layout.Site, steps []*step) error {
 			title := p.Title + " · " + s.Title()
 			errs = append(errs, addPage(site, p.Path(), title, "part", place{Steps: steps, Step: s, Part: p}))
 		}
-	}
-	return errors.Join(errs...)
-}
-
-func addHistories(site *layout.Site, histories []*history) error {
-	errs := []error{addPage(site, "changes/functions/index.html", "Follow a function", "functions", group(histories))}
-	for _, h := range histories {
-		errs = append(errs, addPage(site, h.Path(), "Versions of "+h.Package+"."+h.Name(), "function", h))
 	}
 	return errors.Join(errs...)
 }

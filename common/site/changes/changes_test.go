@@ -3,7 +3,6 @@ package changes
 import (
 	"fmt"
 	"html"
-	"maps"
 	"os"
 	"path"
 	"regexp"
@@ -32,14 +31,6 @@ func TestBuild(t *testing.T) {
 	require.NoError(t, err)
 
 	t.Run("ShowsEveryChangeOfMakeDiff", func(t *testing.T) { testShowsEveryChange(t, w, files) })
-	t.Run("LinksHaveTheirAnchors", func(t *testing.T) { testLinks(t, files) })
-	t.Run("PathsDifferInMoreThanCase", func(t *testing.T) { // as on macOS they must
-		seen := map[string]bool{}
-		for name := range files {
-			require.False(t, seen[strings.ToLower(name)], name)
-			seen[strings.ToLower(name)] = true
-		}
-	})
 	t.Run("PartLinksToChapterAndSource", func(t *testing.T) {
 		page := string(files["changes/5/2.html"])
 		require.Contains(t, page, `stage5-election/index.html#a-leader-that-lost-its-majority">Read why`)
@@ -124,74 +115,6 @@ func shownChanges(page string) []string {
 func sortedWithoutBlanks(changes []string) []string {
 	slices.Sort(changes)
 	return slices.DeleteFunc(changes, func(c string) bool { return strings.HasSuffix(c, " ") })
-}
-
-var ownLink = regexp.MustCompile(`href="(?:\.\./)*(changes/[^"#]*)#(\w+)"`)
-
-// Pieces and versions link to each other by anchors.
-func testLinks(t *testing.T, files map[string][]byte) {
-	links := 0
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		for _, match := range ownLink.FindAllStringSubmatch(string(files[name]), -1) {
-			found := strings.Contains(string(files[match[1]]), ` id="`+match[2]+`"`)
-			require.True(t, found, "%s has %s", name, match[0])
-			links++
-		}
-	}
-	require.NotZero(t, links)
-}
-
-func TestVersions_AgreeWithTheParts(t *testing.T) {
-	w, err := stages.Open(".")
-	require.NoError(t, err)
-	steps, err := readSteps(w)
-	require.NoError(t, err)
-	histories, err := readHistories(w)
-	require.NoError(t, err)
-	link(steps, histories)
-
-	for _, h := range histories {
-		for _, v := range h.Versions[1:] {
-			isUnchanged := v.Verdict() == "unchanged"
-			require.Equal(t, isUnchanged, v.Piece == nil, "%s in stage %d", h.Name(), v.Stage.Number)
-		}
-	}
-}
-
-func TestHistories_FollowMovesAndRenames(t *testing.T) {
-	const body = "() {\n\tone()\n\ttwo()\n\tthree()\n}\n"
-	const never = "func never() {}\n"
-	w := workbookOf(t,
-		map[string]string{"p/a.go": "func old" + body + never},
-		map[string]string{"p/a.go": never, "p/b.go": "func old" + body},
-		map[string]string{"p/a.go": never, "p/b.go": "func (t T) renamed" + body},
-		map[string]string{"p/a.go": never, "p/b.go": "func unrelated() {\n}\n", "q/b.go": "func f" + body},
-		map[string]string{"p/a.go": never},
-	)
-
-	histories, err := readHistories(w)
-	require.NoError(t, err)
-	require.Len(t, histories, 1)
-
-	var got []string
-	for _, v := range histories[0].Versions {
-		got = append(got, v.Verdict()+" "+v.Function().Path+" "+v.Function().Name)
-	}
-	want := []string{"new p/a.go old", "unchanged p/b.go old", "changed p/b.go T.renamed", "removed p/b.go T.renamed"}
-	require.Equal(t, want, got)
-}
-
-// workbookOf returns a workbook with a stage for each set of files. They get a package clause.
-func workbookOf(t *testing.T, trees ...map[string]string) stages.Workbook {
-	var w stages.Workbook
-	for i, tree := range trees {
-		s := stages.Stage{Number: i, Dir: t.TempDir()}
-		for name, code := range tree {
-			require.NoError(t, stages.WriteFile(path.Join(s.Dir, name), []byte("package p\n"+code)))
-		}
-		w.Stages = append(w.Stages, s)
-	}
-	return w
 }
 
 func TestBlocks_PairLinesAndMarkWords(t *testing.T) {

@@ -18,14 +18,12 @@ type file struct {
 
 // A piece is a whole declaration in which a part changes something. The lines that "make diff" doesn't show are folded.
 type piece struct {
-	Part    *part
-	File    string // its path inside the stage
-	Name    string // of the declaration
-	Kind    diff.Kind
-	Number  int // within the part
-	Line    int // the first one that changes
-	Runs    []run
-	History *history // nil unless it's a function with versions
+	Part *part
+	File string // its path inside the stage
+	Name string // of the declaration
+	Kind diff.Kind
+	Line int // the first one that changes
+	Runs []run
 }
 
 // A run is lines that are all shown, or all folded.
@@ -50,7 +48,6 @@ func (p *part) addFile(changes diff.File) {
 	isOurChange := func(l diff.Line) bool { return isShown(l) && isChange(l) }
 
 	f := file{Path: changes.Path, Kind: changes.Kind, Size: sizeOf(diff.Part{Files: []diff.File{changes}})}
-	earlier := len(p.pieces())
 
 	for _, lines := range cut(changes.Lines, nameOf) {
 		lines = withoutGap(lines)
@@ -61,13 +58,12 @@ func (p *part) addFile(changes diff.File) {
 
 		kind := kindOf(lines)
 		f.Pieces = append(f.Pieces, &piece{
-			Part:   p,
-			File:   f.Path,
-			Name:   nameOf(lines[0]),
-			Kind:   kind,
-			Number: earlier + len(f.Pieces) + 1,
-			Line:   numberIn(kind, lines[first]),
-			Runs:   fold(lines, isShown),
+			Part: p,
+			File: f.Path,
+			Name: nameOf(lines[0]),
+			Kind: kind,
+			Line: numberIn(kind, lines[first]),
+			Runs: fold(lines, isShown),
 		})
 	}
 	p.Files = append(p.Files, f)

@@ -1,5 +1,5 @@
 // The search field at the top of each page. It loads its index when it's first used.
-/** @import { Index, Query, Section } from './rank.js' */
+/** @import { Query, Section } from './rank.js' */
 import { h, render } from '../../web/player/page/view/dom.js'
 import { parseQuery, rank } from './rank.js'
 
@@ -15,10 +15,10 @@ const status = /** @type {HTMLElement} */ (form.querySelector('[role=status]'))
 const list = /** @type {HTMLElement} */ (form.querySelector('ul'))
 const home = /** @type {HTMLAnchorElement} */ (document.querySelector('.site-name')).href
 
-/** @type {Promise<Index> | undefined} */
+/** @type {Promise<Section[]> | undefined} */
 let loading
 
-/** @returns {Promise<Index>} */
+/** @returns {Promise<Section[]>} */
 function loadIndex() {
   return new Promise((resolve, reject) => {
     const script = document.head.appendChild(document.createElement('script'))
@@ -38,7 +38,7 @@ async function search() {
   }
 }
 
-/** @param {Index} index */
+/** @param {Section[]} index */
 function show(index) {
   const typed = field.value.trim()
   const query = parseQuery(typed)
@@ -53,7 +53,7 @@ function show(index) {
 
 /** @param {number} count */
 function summary(count) {
-  if (count === 0) return 'No section or function has all of these words.'
+  if (count === 0) return 'No section has all of these words.'
   if (count > MAX_RESULTS) return `The best ${MAX_RESULTS} of ${count} results`
   return count === 1 ? '1 result' : `${count} results`
 }
