@@ -16,10 +16,8 @@ import (
 
 type commandLine struct {
 	Stage  string `placeholder:"N" help:"Measure only this stage."`
-	Base   string `placeholder:"REVISION" help:"Also measure the last stage as it was at this revision."`
 	Rounds int    `default:"15" help:"Measure each server this often."`
 	Scale  bool   `help:"Measure how costs grow with the nodes and the data, in --stage or the last one."`
-	JSON   string `placeholder:"FILE" help:"Also write all figures to this file."`
 }
 
 func main() {
@@ -30,10 +28,6 @@ func main() {
 }
 
 func run() error {
-	if len(os.Args) > 1 && os.Args[1] == "node" { // started by the benchmark itself, with a node's flags
-		return bench.RunLimit(os.Args[2:])
-	}
-
 	var options commandLine
 	kong.Parse(&options, kong.Name("bench"), kong.Description("Measure how fast the stages are."), kong.UsageOnError())
 

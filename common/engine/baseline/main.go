@@ -12,7 +12,6 @@ import (
 	"log"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -103,7 +102,7 @@ func run() error {
 
 // startRaft starts the library with what's in the data directory. Like our log, raft-wal has one fsync for each batch.
 func (s *server) startRaft() error {
-	if err := claimData(); err != nil {
+	if err := os.MkdirAll(*data, 0o755); err != nil {
 		return err
 	}
 	disk, err := wal.Open(*data)
@@ -129,27 +128,6 @@ func (s *server) startRaft() error {
 		return nil // it has a log already
 	}
 	return err
-}
-
-// claimData makes an empty data directory this node's. It fails if the directory has the data of any other.
-func claimData() error {
-	if err := os.MkdirAll(*data, 0o755); err != nil {
-		return err
-	}
-	entries, err := os.ReadDir(*data)
-	if err != nil {
-		return err
-	}
-
-	name := filepath.Join(*data, "baseline")
-	owner := *id + " of " + *cluster
-	if len(entries) == 0 {
-		return os.WriteFile(name, []byte(owner), 0o644)
-	}
-	if found, _ := os.ReadFile(name); string(found) != owner {
-		return fmt.Errorf("%s has the data of another program or node; use an empty -data directory", *data)
-	}
-	return nil
 }
 
 func options() *raft.Config {

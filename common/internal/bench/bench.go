@@ -7,7 +7,6 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -26,19 +25,13 @@ const maxGroup = 3
 type Options struct {
 	// Stage is a number, as a user has typed it. "" means all stages, or with Scale the last.
 	Stage string
-	// Base is a revision for Git, or "". Its version of the last of these stages is measured too.
-	Base string
 	// Rounds is how often each server is measured.
 	Rounds int
 	// Scale measures how the costs of one stage grow with its size, instead of comparing servers.
 	Scale bool
-	// JSON is the path of a file that gets the Results, or "".
-	JSON string
 }
 
 // Run measures, and prints tables to out. That takes minutes. It fails if ctx ends or a server stops working.
-//
-// It starts the running program again with the command "node", which must call [RunLimit].
 func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Writer) (err error) {
 	selected, err := o.selectStages(w)
 	if err != nil {
@@ -52,7 +45,7 @@ func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Wri
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
 	r := run{Options: o, root: w.Root, dir: dir, out: out, progress: progress}
-	r.results.Machine = fmt.Sprintf("%d cores, %s/%s, %s",
+	r.machine = fmt.Sprintf("%d cores, %s/%s, %s",
 		runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 
 	if o.Scale {
@@ -63,7 +56,7 @@ func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Wri
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
-	return errors.Join(err, r.save())
+	return err
 }
 
 // selectStages returns the stages to measure, or an error that says what's valid.
@@ -79,9 +72,6 @@ func (o Options) selectStages(w stages.Workbook) ([]stages.Stage, error) {
 		return selected, nil
 	}
 
-	if o.Base != "" {
-		return nil, errors.New("SCALE measures one stage alone; leave out BASE")
-	}
 	last := selected[len(selected)-1]
 	if last.Number < grammar.FirstElection {
 		return nil, fmt.Errorf("measuring how costs grow needs elections; choose a stage from %d to %d",
@@ -105,21 +95,15 @@ type run struct {
 	dir           string // for the programs and their data
 	out, progress io.Writer
 
-	results     Results
+	machine string // as the tables describe it
+
+	measured    []series
+	failovers   []failover
 	missedTurns int
 }
 
-// compare measures the stages between the limits and the libraries. The last stage is also compared with the baseline,
-// and with its older version.
+// compare measures the stages and the libraries. The last stage is also compared with the baseline.
 func (r *run) compare(ctx context.Context, selected []stages.Stage) error {
-	older, err := r.buildBase(ctx, selected[len(selected)-1]) // first, because the revision may be a typo
-	if err != nil {
-		return err
-	}
-	fastest, err := limits(r.dir)
-	if err != nil {
-		return err
-	}
 	ours, err := r.buildStages(ctx, selected)
 	if err != nil {
 		return err
@@ -131,35 +115,22 @@ func (r *run) compare(ctx context.Context, selected []stages.Stage) error {
 
 	earlier := ours[:len(ours)-1]
 	last := ours[len(ours)-1]
-	rivals := append(older, baseline)
 
-	groups := slices.Collect(slices.Chunk(slices.Concat(fastest, earlier), maxGroup))
-	groups = append(groups, slices.Concat([]server{last}, rivals, []server{etcdRaft}))
+	groups := slices.Collect(slices.Chunk(earlier, maxGroup))
+	groups = append(groups, []server{last, baseline, etcdRaft})
 	for _, group := range groups {
 		if err := r.measureGroup(ctx, group); err != nil {
 			return err
 		}
 	}
-	r.printTables(last, rivals)
+	r.printTables(last, baseline)
 
 	if last.cluster.Stage < grammar.FirstElection {
 		return nil
 	}
-	if err := r.measureFailovers(ctx, slices.Concat([]server{last}, rivals)); err != nil {
+	if err := r.measureFailovers(ctx, []server{last, baseline}); err != nil {
 		return err
 	}
 	r.printFailovers()
 	return nil
-}
-
-func (r *run) save() error {
-	if r.JSON == "" {
-		return nil
-	}
-
-	text, err := json.Marshal(r.results)
-	if err != nil {
-		return err
-	}
-	return stages.WriteFile(r.JSON, text)
 }

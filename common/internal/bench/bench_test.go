@@ -1,6 +1,6 @@
 //go:build unix
 
-// The benchmark reads what a process uses from /proc or ps, which only Unix has.
+// The benchmark reads what a process uses from a clock of Linux or from ps, which only Unix has.
 
 package bench
 
@@ -22,33 +22,42 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/wire"
 )
 
-// TestMain also runs the limits, and a process that uses CPU time and memory.
+// TestMain also runs a node, and a process that uses CPU time.
 func TestMain(m *testing.M) {
 	switch {
 	case lab.Child():
-		fmt.Fprintln(os.Stderr, RunLimit(os.Args[2:]))
-		os.Exit(1)
+		listener, err := net.Listen("tcp", os.Args[slices.Index(os.Args, "-listen")+1])
+		for err == nil {
+			var conn net.Conn
+			conn, err = listener.Accept()
+			go echo(conn, func([]byte) {})
+		}
+		panic(err)
 	case os.Getenv("RAFT_TEST_BURN") != "":
-		memory := slices.Repeat([]byte{1}, burnedBytes)
 		for ownCPU() < burnedTime {
 		}
-		fmt.Println(memory[burnedBytes-1])
+		fmt.Println("burned")
 		io.Copy(io.Discard, os.Stdin)
 	default:
 		os.Exit(m.Run())
 	}
 }
 
-const (
-	burnedTime  = 200 * time.Millisecond
-	burnedBytes = 50 << 20
-)
+// echo shows each request to see, and sends it back with "ok" added, which makes it a response.
+func echo(conn net.Conn, see func(line []byte)) {
+	defer conn.Close()
+	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		see(lines.Bytes())
+		fmt.Fprintf(conn, "{\"ok\":true,%s\n", bytes.TrimPrefix(lines.Bytes(), []byte("{")))
+	}
+}
+
+const burnedTime = 200 * time.Millisecond
 
 func ownCPU() time.Duration {
 	var u syscall.Rusage
@@ -69,14 +78,13 @@ func TestUsage_IsThatOfOneProcess(t *testing.T) {
 	_, err = bufio.NewReader(stdout).ReadString('\n')
 	require.NoError(t, err)
 
-	used, err := usageOf(child.Process.Pid)
+	used, err := cpuTime(child.Process.Pid)
 	require.NoError(t, err)
 	require.NoError(t, stdin.Close())
 	require.NoError(t, child.Wait())
 
-	require.GreaterOrEqual(t, used.cpu, burnedTime*9/10)
-	require.LessOrEqual(t, used.cpu, child.ProcessState.UserTime()+child.ProcessState.SystemTime()+burnedTime/10)
-	require.GreaterOrEqual(t, used.memory, int64(burnedBytes))
+	require.GreaterOrEqual(t, used, burnedTime*9/10)
+	require.LessOrEqual(t, used, child.ProcessState.UserTime()+child.ProcessState.SystemTime()+burnedTime/10)
 }
 
 func TestClients_AllRequestsAreCounted(t *testing.T) {
@@ -112,91 +120,45 @@ func TestClients_AreConcurrentFromStage2(t *testing.T) {
 	}
 }
 
-func TestSample_KeepsNodesAndClientsApart(t *testing.T) {
+func TestSample_IsPerRequest(t *testing.T) {
 	latencies := newHistogram()
 	require.NoError(t, latencies.RecordValues(100, 1000))
 
-	before := reading{leader: usage{cpu: time.Hour}, followers: usage{cpu: time.Minute}}
-	after := reading{
-		leader:    usage{cpu: time.Hour + 30*time.Millisecond},
-		followers: usage{cpu: time.Minute + 20*time.Millisecond},
-		clients:   usage{cpu: 10 * time.Millisecond},
-	}
-
-	want := &Sample{
-		Throughput: 500,
-		P99:        100,
-		Nodes:      50 * time.Microsecond,
-		Followers:  20 * time.Microsecond,
-		Clients:    10 * time.Microsecond,
-	}
-	require.Equal(t, want, newSample(latencies, 2*time.Second, before, after))
-}
-
-func TestDurable_FsyncsBeforeResponse(t *testing.T) {
-	disk := memdisk.New(1)
-	file, err := disk.Create("journal")
-	require.NoError(t, err)
-	require.NoError(t, disk.SyncDir("."))
-	j := &journal{file: file, waiting: make(chan entry, maxBatch)}
-	go j.run()
-	defer close(j.waiting)
-	client, server := net.Pipe()
-	defer client.Close()
-	go echo(server, j.append)
-
-	var want string
-	for i := range 3 {
-		request := fmt.Sprintf(`{"id":%d,"op":"put"}`+"\n", i)
-		_, err = io.WriteString(client, request)
-		require.NoError(t, err)
-		response, err := bufio.NewReader(client).ReadString('\n')
-		require.NoError(t, err)
-		require.JSONEq(t, fmt.Sprintf(`{"ok":true,"id":%d,"op":"put"}`, i), response)
-		want += request
-	}
-
-	disk.Restart(memdisk.Nothing)
-	file, err = disk.Open("journal")
-	require.NoError(t, err)
-	saved := make([]byte, len(want))
-	_, err = file.ReadAt(saved, 0)
-	require.NoError(t, err)
-	require.Equal(t, want, string(saved))
+	want := &Sample{Throughput: 500, P99: 100, CPU: 50 * time.Microsecond}
+	require.Equal(t, want, newSample(latencies, 2*time.Second, 50*time.Millisecond))
 }
 
 func TestInterrupt_LeavesNoProcess(t *testing.T) {
-	servers, err := limits(t.TempDir())
-	require.NoError(t, err)
+	servers := []server{{name: "echo", cluster: lab.Options{Direct: true}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(500*time.Millisecond, cancel)
 
 	r := run{Options: Options{Rounds: 1000}, progress: io.Discard}
 	require.Error(t, r.measureGroup(ctx, servers))
-	_, err = syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
+	_, err := syscall.Wait4(-1, nil, syscall.WNOHANG, nil)
 	require.Equal(t, syscall.ECHILD, err, "a child process is left")
 }
 
-// series returns a server whose nodes need these microseconds in its rounds. 0 is a turn that failed.
-func series(name string, cpu ...time.Duration) Series {
+// withCPU returns a server whose nodes need these microseconds in its rounds. 0 is a turn that failed.
+func withCPU(name string, cpu ...time.Duration) series {
 	samples := make([]*Sample, len(cpu))
 	for round, micros := range cpu {
 		if micros > 0 {
-			samples[round] = &Sample{Nodes: micros * time.Microsecond}
+			samples[round] = &Sample{CPU: micros * time.Microsecond}
 		}
 	}
-	return Series{Name: name, Samples: slices.Repeat([][]*Sample{samples}, len(Workloads))}
+	return series{Name: name, Samples: slices.Repeat([][]*Sample{samples}, len(workloads))}
 }
 
 func TestTable_RatiosPairTheRounds(t *testing.T) {
 	var out strings.Builder
 	r := run{out: &out}
-	r.results.Servers = []Series{
-		series("ours", 10, 20, 30, 40, 50, 60, 70),
-		series("rival", 20, 0, 60, 80, 100, 120, 140),
-		series("unlucky", 0, 0, 0, 0, 0, 9, 11),
+	r.measured = []series{
+		withCPU("ours", 10, 20, 30, 40, 50, 60, 70),
+		withCPU("rival", 20, 0, 60, 80, 100, 120, 140),
+		withCPU("unlucky", 0, 0, 0, 0, 0, 9, 11),
 	}
-	r.printTables(server{name: "ours"}, []server{{name: "rival"}})
+	r.printTables(server{name: "ours"}, server{name: "rival"})
 
 	_, table, _ := strings.Cut(out.String(), "CPU time of all nodes")
 	require.Regexp(t, `\nours +40\.0 ±75% `, table)
@@ -208,12 +170,10 @@ func TestRun_MistakesSayWhatIsValid(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	w := stages.Workbook{Root: t.TempDir(), Stages: []stages.Stage{{Number: 4}, {Number: 5}, {Number: 6}}}
 	for options, want := range map[Options]string{
-		{Rounds: 1, Stage: "9"}:                "choose one of: 4 5 6",
-		{Rounds: 1, Stage: "*"}:                "choose one of: 4 5 6",
-		{Rounds: 1, Stage: "4", Scale: true}:   "choose a stage from 5 to 6",
-		{Rounds: 1, Base: "HEAD", Scale: true}: "leave out BASE",
-		{Rounds: 1, Base: "--help"}:            "BASE must be a revision",
-		{Rounds: 0}:                            "ROUNDS must be at least 1",
+		{Rounds: 1, Stage: "9"}:              "choose one of: 4 5 6",
+		{Rounds: 1, Stage: "*"}:              "choose one of: 4 5 6",
+		{Rounds: 1, Stage: "4", Scale: true}: "choose a stage from 5 to 6",
+		{Rounds: 0}:                          "ROUNDS must be at least 1",
 	} {
 		require.ErrorContains(t, Run(t.Context(), w, options, io.Discard, io.Discard), want, "%+v", options)
 	}

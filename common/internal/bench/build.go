@@ -5,18 +5,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/grammar"
-)
-
-// The names of the servers on libraries.
-const (
-	Baseline = "hashicorp/raft"
-	EtcdRaft = "etcd's raft"
 )
 
 // clusterSize is the number of nodes, in the stages that have several.
@@ -63,48 +56,12 @@ func (r *run) buildStages(ctx context.Context, list []stages.Stage) ([]server, e
 
 func (r *run) buildLibraries(ctx context.Context) (baseline, etcdRaft server, err error) {
 	engine := filepath.Join(r.root, "common", "engine")
-	baseline, err = r.build(ctx, Baseline, filepath.Join(engine, "baseline"), stages.EngineStage)
+	baseline, err = r.build(ctx, "hashicorp/raft", filepath.Join(engine, "baseline"), stages.EngineStage)
 	if err != nil {
 		return server{}, server{}, err
 	}
 
-	etcdRaft, err = r.build(ctx, EtcdRaft, engine, stages.EngineStage)
+	etcdRaft, err = r.build(ctx, "etcd's raft", engine, stages.EngineStage)
 	etcdRaft.cluster.Flags = []string{"-engine", "etcd-raft"}
 	return baseline, etcdRaft, err
-}
-
-// buildBase returns a stage as it was at the revision Base, or no server without one. It must take today's flags.
-func (r *run) buildBase(ctx context.Context, stage stages.Stage) ([]server, error) {
-	if r.Base == "" {
-		return nil, nil
-	}
-
-	tree := filepath.Join(r.dir, "base")
-	if err := r.extractBase(ctx, tree); err != nil {
-		return nil, fmt.Errorf("BASE must be a revision of this clone, such as HEAD~1: %w", err)
-	}
-
-	s, err := r.build(ctx, "at "+r.Base, filepath.Join(tree, stage.Name), stage.Number)
-	s.cluster.Program = s.cluster.Bin
-	s.cluster.RunInit = true
-	return []server{s}, err
-}
-
-// extractBase writes the files of the revision Base to a new directory. The reader's repository stays as it is.
-func (r *run) extractBase(ctx context.Context, tree string) error {
-	if err := os.Mkdir(tree, 0o755); err != nil {
-		return err
-	}
-
-	archive := tree + ".tar"
-	for _, args := range [][]string{
-		{"git", "archive", "--output", archive, "--end-of-options", r.Base},
-		{"tar", "-xf", archive, "-C", tree},
-	} {
-		output, err := toolchain.Command(ctx, r.root, args[0], args[1:]...).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%s: %w: %s", args[0], err, strings.TrimSpace(string(output)))
-		}
-	}
-	return nil
 }

@@ -26,7 +26,7 @@ type cluster struct {
 	leader    lab.Node // the node that accepts writes
 	followers []lab.Node
 
-	series Series
+	series series
 }
 
 // start starts a server with nothing but the small dataset. The caller must call stop.
@@ -43,7 +43,7 @@ func (s server) start(ctx context.Context) (_ *cluster, err error) {
 	}
 
 	c := &cluster{Lab: l, stage: s.cluster.Stage, dir: s.cluster.Dir}
-	c.series = Series{Name: s.name, Samples: make([][]*Sample, len(Workloads))}
+	c.series = series{Name: s.name, Samples: make([][]*Sample, len(workloads))}
 	if err := c.findRoles(ctx); err != nil {
 		return nil, errors.Join(err, c.stop())
 	}
@@ -96,33 +96,14 @@ func ask(ctx context.Context, n lab.Node, r wire.Request) (wire.Response, error)
 	return conn.Do(ctx, r)
 }
 
-// A usage is what processes have used since their start.
-type usage struct {
-	cpu    time.Duration // of all together
-	memory int64         // the peak of the largest, in bytes
-}
-
-// usageOf returns what some running nodes have used.
-func (c *cluster) usageOf(nodes ...lab.Node) (total usage, err error) {
+// cpuOf returns the CPU time that some running nodes have used together since their start.
+func (c *cluster) cpuOf(nodes ...lab.Node) (total time.Duration, err error) {
 	for _, n := range nodes {
-		u, err := usageOf(c.PID(n.ID))
+		cpu, err := cpuTime(c.PID(n.ID))
 		if err != nil {
-			return usage{}, fmt.Errorf("%s: %w", n.ID, err)
+			return 0, fmt.Errorf("the CPU time of %s: %w", n.ID, err)
 		}
-		total.cpu += u.cpu
-		total.memory = max(total.memory, u.memory)
+		total += cpu
 	}
 	return total, nil
-}
-
-// A reading is what all processes of a measurement have used until some moment.
-type reading struct{ leader, followers, clients usage }
-
-func (c *cluster) read() (reading, error) {
-	leader, errLeader := c.usageOf(c.leader)
-	followers, errFollowers := c.usageOf(c.followers...)
-	clients, errClients := usageOf(os.Getpid())
-
-	r := reading{leader: leader, followers: followers, clients: clients}
-	return r, errors.Join(errLeader, errFollowers, errClients)
 }

@@ -45,19 +45,14 @@ func (r *run) measureGroup(ctx context.Context, servers []server) (err error) {
 	}
 
 	for _, c := range clusters {
-		used, err := c.usageOf(c.Nodes()...)
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.series.Name, err)
-		}
-		c.series.PeakMemory = used.memory
-		r.results.Servers = append(r.results.Servers, c.series)
+		r.measured = append(r.measured, c.series)
 	}
 	return nil
 }
 
 // measureRound adds a round to the series of each cluster. A turn may fail, if the cluster has a leader afterwards.
 func (r *run) measureRound(ctx context.Context, clusters []*cluster) error {
-	for w, workload := range Workloads {
+	for w, workload := range workloads {
 		for _, c := range clusters {
 			sample, err := workload.measure(ctx, c, length)
 			c.series.Samples[w] = append(c.series.Samples[w], sample)
@@ -83,10 +78,10 @@ func (r *run) measureFailovers(ctx context.Context, servers []server) error {
 	fmt.Fprintln(r.progress, "killing leaders")
 
 	group, ctx := errgroup.WithContext(ctx)
-	r.results.Failovers = make([]Failover, len(servers)*len(elections))
-	for i := range r.results.Failovers {
+	r.failovers = make([]failover, len(servers)*len(elections))
+	for i := range r.failovers {
 		s := servers[i/len(elections)]
-		f := &r.results.Failovers[i]
+		f := &r.failovers[i]
 		f.Name = s.name
 		f.Election = elections[i%len(elections)]
 
@@ -96,7 +91,7 @@ func (r *run) measureFailovers(ctx context.Context, servers []server) error {
 }
 
 // measure fills in the pauses.
-func (f *Failover) measure(ctx context.Context, s server, rounds int) error {
+func (f *failover) measure(ctx context.Context, s server, rounds int) error {
 	s.cluster.Flags = []string{"-election", f.Election.String()}
 	for range rounds {
 		pause, err := s.failOver(ctx)

@@ -13,29 +13,24 @@ import (
 
 // The metrics, in the units of the tables.
 var (
-	Throughput Metric = func(s *Sample) float64 { return s.Throughput / 1000 }
-	P99        Metric = func(s *Sample) float64 { return s.P99.Seconds() * 1000 }
-	NodesCPU   Metric = func(s *Sample) float64 { return micros(s.Nodes) }
-
-	followersCPU Metric = func(s *Sample) float64 { return micros(s.Followers) }
-	clientsCPU   Metric = func(s *Sample) float64 { return micros(s.Clients) }
+	throughput metric = func(s *Sample) float64 { return s.Throughput / 1000 }
+	p99        metric = func(s *Sample) float64 { return s.P99.Seconds() * 1000 }
+	nodesCPU   metric = func(s *Sample) float64 { return micros(s.CPU) }
 )
 
 func micros(d time.Duration) float64 { return d.Seconds() * 1e6 }
 
-// A table has a row for each server, and a column for each workload.
+// A table has a row for each server, and a column for each workload. It ends with the ratios of the last stage to its
+// rival.
 type table struct {
 	title  string
-	metric Metric
-	ratios bool // it ends with the last stage's ratios to its rivals
+	metric metric
 }
 
 var tables = []table{
-	{title: "CPU time of the clients per request, in µs", metric: clientsCPU},
-	{title: "CPU time of the followers per request, in µs", metric: followersCPU},
-	{title: "Requests per second, in thousands", metric: Throughput, ratios: true},
-	{title: "99th percentile of the latency in a turn, in ms", metric: P99, ratios: true},
-	{title: "CPU time of all nodes per request, in µs", metric: NodesCPU, ratios: true},
+	{title: "Requests per second, in thousands", metric: throughput},
+	{title: "99th percentile of the latency in a turn, in ms", metric: p99},
+	{title: "CPU time of all nodes per request, in µs", metric: nodesCPU},
 }
 
 const (
@@ -51,37 +46,32 @@ Clusters have %d nodes. From stage %d on, gets are linearizable. Values have %d 
 `
 
 // printTables prints all tables, the most important one last.
-func (r *run) printTables(last server, rivals []server) {
-	fmt.Fprintln(r.out, "Peak memory of the largest node, in MB")
-	for _, s := range r.results.Servers {
-		fmt.Fprintf(r.out, nameColumn+cellColumn+"\n", s.Name, cell([]float64{float64(s.PeakMemory) / 1e6}))
-	}
-	fmt.Fprintln(r.out)
-
-	ours := r.results.Series(last.name)
+func (r *run) printTables(last, rival server) {
+	ours := r.seriesOf(last)
+	theirs := r.seriesOf(rival)
 	for _, t := range tables {
 		fmt.Fprintln(r.out, t.title)
-		printRow(r.out, "", func(w int) string { return fmt.Sprint(Workloads[w].Op, " ", Workloads[w].Clients) })
+		printRow(r.out, "", func(w int) string { return fmt.Sprint(workloads[w].Op, " ", workloads[w].Clients) })
 
-		for _, s := range r.results.Servers {
-			printRow(r.out, s.Name, func(w int) string { return cell(s.Figures(w, t.metric)) })
+		for _, s := range r.measured {
+			printRow(r.out, s.Name, func(w int) string { return cell(s.figures(w, t.metric)) })
 		}
-		if t.ratios {
-			for _, rival := range rivals {
-				theirs := r.results.Series(rival.name)
-				printRow(r.out, "÷ "+rival.name, func(w int) string { return cell(ours.ratios(theirs, w, t.metric)) })
-			}
-		}
+		printRow(r.out, "÷ "+rival.name, func(w int) string { return cell(ours.ratios(theirs, w, t.metric)) })
 		fmt.Fprintln(r.out)
 	}
 
 	fmt.Fprintf(r.out, footer, r.Rounds, length, r.missedTurns,
-		last.name, clusterSize, grammar.FirstElection, small.ValueSize, r.results.Machine)
+		last.name, clusterSize, grammar.FirstElection, small.ValueSize, r.machine)
+}
+
+// seriesOf returns the figures of a server that has been measured.
+func (r *run) seriesOf(s server) series {
+	return r.measured[slices.IndexFunc(r.measured, func(m series) bool { return m.Name == s.name })]
 }
 
 func printRow(out io.Writer, name string, cell func(workload int) string) {
 	fmt.Fprintf(out, nameColumn, name)
-	for w := range Workloads {
+	for w := range workloads {
 		fmt.Fprintf(out, cellColumn, cell(w))
 	}
 	fmt.Fprintln(out)
@@ -96,7 +86,7 @@ func (r *run) printFailovers() {
 	}
 	fmt.Fprintln(r.out)
 
-	for row := range slices.Chunk(r.results.Failovers, len(elections)) {
+	for row := range slices.Chunk(r.failovers, len(elections)) {
 		fmt.Fprintf(r.out, nameColumn, row[0].Name)
 		for _, f := range row {
 			var seconds []float64
@@ -114,10 +104,7 @@ func cell(figures []float64) string {
 	if len(figures) == 0 {
 		return "-"
 	}
-	s := Summarize(figures)
-	if s.Center == 0 {
-		return "-" // a single node has no followers
-	}
+	s := summarize(figures)
 
 	decimals := 2
 	switch {

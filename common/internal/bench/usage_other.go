@@ -10,22 +10,18 @@ import (
 	"time"
 )
 
-// usageOf returns what a running process has used so far. ps knows the CPU time only to 10 ms, and the memory only as
-// it is now.
-func usageOf(pid int) (usage, error) {
-	ps := exec.Command("ps", "-o", "time=", "-o", "rss=", "-p", strconv.Itoa(pid))
+// cpuTime returns what a running process has used so far. ps knows that only to 10 ms.
+func cpuTime(pid int) (time.Duration, error) {
+	ps := exec.Command("ps", "-o", "time=", "-p", strconv.Itoa(pid))
 	ps.Env = append(os.Environ(), "LC_ALL=C") // a point in 0:01.25, not a comma
 	out, err := ps.Output()
 	if err != nil {
-		return usage{}, fmt.Errorf("ps: %w", err)
+		return 0, fmt.Errorf("ps: %w", err)
 	}
 
 	var minutes, seconds float64
-	var kibibytes int64
-	if _, err := fmt.Sscanf(string(out), "%f:%f %d", &minutes, &seconds, &kibibytes); err != nil {
-		return usage{}, fmt.Errorf("ps: %q: %w", out, err)
+	if _, err := fmt.Sscanf(string(out), "%f:%f", &minutes, &seconds); err != nil {
+		return 0, fmt.Errorf("ps: %q: %w", out, err)
 	}
-
-	cpu := time.Duration((minutes*60 + seconds) * float64(time.Second))
-	return usage{cpu: cpu, memory: kibibytes << 10}, nil
+	return time.Duration((minutes*60 + seconds) * float64(time.Second)), nil
 }

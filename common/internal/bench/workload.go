@@ -40,8 +40,8 @@ type Workload struct {
 	Dataset
 }
 
-// Workloads are measured of each server.
-var Workloads = []Workload{
+// workloads are measured of each server.
+var workloads = []Workload{
 	{Op: "put", Clients: 1, Dataset: small},
 	{Op: "put", Clients: 8, Dataset: small},
 	{Op: "put", Clients: 64, Dataset: small},
@@ -104,7 +104,7 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 		return nil, err
 	}
 
-	before, err := c.read()
+	before, err := c.cpuOf(c.Nodes()...)
 	if err != nil {
 		return nil, err
 	}
@@ -114,25 +114,20 @@ func (w Workload) measure(ctx context.Context, c *cluster, length time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	after, err := c.read()
+	after, err := c.cpuOf(c.Nodes()...)
 	if err != nil {
 		return nil, err
 	}
-	return newSample(latencies, elapsed, before, after), nil
+	return newSample(latencies, elapsed, after-before), nil
 }
 
-// newSample describes the requests between two readings.
-func newSample(latencies *histogram, elapsed time.Duration, before, after reading) *Sample {
+// newSample describes some requests, for which the nodes have used this CPU time.
+func newSample(latencies *histogram, elapsed, cpu time.Duration) *Sample {
 	requests := latencies.TotalCount()
-	perRequest := func(before, after usage) time.Duration { return (after.cpu - before.cpu) / time.Duration(requests) }
-
-	followers := perRequest(before.followers, after.followers)
 	return &Sample{
 		Throughput: float64(requests) / elapsed.Seconds(),
 		P99:        time.Duration(latencies.ValueAtQuantile(99)),
-		Nodes:      perRequest(before.leader, after.leader) + followers,
-		Followers:  followers,
-		Clients:    perRequest(before.clients, after.clients),
+		CPU:        cpu / time.Duration(requests),
 	}
 }
 
