@@ -17,15 +17,15 @@ run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start
 read: ## [PAGE=path] [PORT=n] ## read the workbook in a browser, with figures, a playground and puzzles
 	@$(own_temp) $(interactive) go run -C common/site . read $(flags)
 
-diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
+diff: ## [STAGE=n] [PART=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
 	@go tool workbook diff $(flags)
 
 watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the browser; without NAME, list them
 	@go tool workbook watch $(flags)
 
 # Each package gets one CPU, because several are tested at the same time.
-test: ## [STAGE=n] [BUG=name] ## run the tests
-	@$(if $(call option,BUG),go tool workbook test $(flags),go test -cpu 1 $(packages))
+test: ## [STAGE=n] ## run the tests
+	@go test -cpu 1 $(packages)
 
 learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) go tool workbook learn $(flags)
@@ -42,7 +42,7 @@ conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client p
 modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small cluster
 	@go tool workbook modelcheck $(flags)
 
-bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages and two libraries; SCALE: growth
+bench: ## [STAGE=n] [ROUNDS=15] [SCALE=1] ## measure the stages and two libraries; SCALE: growth
 	@go tool bench $(flags)
 
 ### For authors and teachers
@@ -116,13 +116,6 @@ soak: ## STAGE=n ## run a stage's tests many times, and the long ones; takes two
 engine: ## [TESTS=1] [RACE=1] ## build the node that runs on production engines; RACE: test with the race detector
 	@go build -C common/engine -o ../../.tools/ .
 	@$(if $(call on,TESTS)$(call on,RACE),go test -C common/engine -count=1 -parallel 4 $(if $(call on,RACE),-race) .)
-
-plots: ## ## measure and draw the benchmark's page; takes 20 minutes on an idle machine
-	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
-	go tool bench --rounds=30 --json="$$dir/servers" > "$$dir/tables"; \
-	go tool bench --scale --json="$$dir/scale" >> "$$dir/tables"; \
-	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
-	cp "$$dir/tables" common/internal/bench/results/tables.txt
 
 site: ## ## write what "make read" shows to .site/, for any host of static files
 	@$(own_temp) trap 'exit 130' INT; go run -C common/site . write

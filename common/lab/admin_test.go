@@ -219,3 +219,19 @@ func TestTLS_AuthenticatesNodesAndClients(t *testing.T) {
 		require.NoDirExists(t, l.tlsDir)
 	})
 }
+
+// A status with a field of the wrong type gets the parser's reason, and only once.
+func TestStatus_WrongTypeIsExplained(t *testing.T) {
+	t.Setenv("FAKE_KEYS", "many")
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := startLab(t, Options{Out: &out})
+
+		answer(t, l, "status")
+		answer(t, l, "status")
+		require.NoError(t, l.Close())
+
+		require.Regexp(t, `n1 sends a wrong status: .*"/keys".*; the status is .*"keys":"many"`, out.String())
+		require.Equal(t, 1, strings.Count(out.String(), "wrong status"))
+	})
+}

@@ -50,7 +50,7 @@ func TestReset_SurvivesMistakes(t *testing.T) {
 			{"put x kept", "ok"},
 			{"reset 0", "0 is not a number of nodes"},
 			{"reset 2", "needs stage 2"},
-			{"play missing.scene", "no such file"},
+			{"play missing", "has no scene"},
 			{"get x", "kept"},
 			{"reset -frob", "flag provided but not defined: -frob"},
 			{"get x", "no cluster runs; reset starts one"},
@@ -95,8 +95,6 @@ func TestPlay_FindsScenesOfStage(t *testing.T) {
 		const played = "> wait get x => absent\nabsent ✓\n"
 		typed(c, "put x 1")
 		require.Equal(t, played, typed(c, "play fresh"))
-		require.Equal(t, "saved my.scene", typed(c, "save my.scene"))
-		require.Contains(t, typed(c, "play my.scene"), played)
 
 		interrupted, cancel := context.WithCancel(t.Context())
 		cancel()

@@ -66,6 +66,7 @@ func fakeProgram(h *host.Host, args []string) int {
 // waiting for them. These variables change it:
 //   - FAKE_ELECTED names the leader from stage 5 on. Before, a node with data leads when it's told to.
 //   - FAKE_EARLY names a file. The node that deletes it has timed out twice when it starts.
+//   - FAKE_KEYS replaces the number of keys in its status by this text.
 //   - FAKE_LACKS names an operation that it refuses.
 //   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time
 //     out), or never (refused).
@@ -550,6 +551,9 @@ func (f *fake) status() map[string]any {
 	}
 	if f.joining {
 		status["cluster"] = ""
+	}
+	if keys := os.Getenv("FAKE_KEYS"); keys != "" {
+		status["keys"] = keys
 	}
 	if f.snapshot > 0 {
 		status["snapshot_index"] = f.snapshot

@@ -33,12 +33,12 @@ func (l *Lab) startedAsUsual(ctx context.Context) bool {
 		return true
 	}
 
-	term := 1
+	term := uint64(1)
 	if l.opt.Stage >= grammar.FirstMembers {
 		term++ // the first is that of the founder's configuration
 	}
 	rows := l.rows(ctx, 0)
-	isLater := func(r row) bool { return r.number("term") > term }
+	isLater := func(r row) bool { return r.Term.Value > term }
 	return rows[0].leads() && !slices.ContainsFunc(rows, isLater)
 }
 
@@ -81,34 +81,33 @@ func (l *Lab) awaitLeader(ctx context.Context) {
 // readyLeader is the leader that a node knows. It fails until the node knows that its whole log is committed: before
 // that a leader takes no requests, and a follower may refuse reads.
 func (l *Lab) readyLeader(ctx context.Context, n *node) (string, error) {
-	r := row{status: l.status(ctx, n)}
-	leader, _ := r.status["leader"].(string)
-
+	r := l.status(ctx, n)
 	switch {
-	case r.status == nil:
+	case !r.responds:
 		return "", fmt.Errorf("%s doesn't respond to status", n.ID)
-	case leader == "":
-		return "", fmt.Errorf("%s knows none in term %d", n.ID, r.number("term"))
-	case r.number("commit_index") != r.number("last_index"):
+	case r.Leader.Value == "":
+		return "", fmt.Errorf("%s knows none in term %d", n.ID, r.Term.Value)
+	case r.CommitIndex.Value != r.LastIndex.Value:
 		return "", fmt.Errorf("%s has committed %d of %d entries", n.ID,
-			r.number("commit_index"), r.number("last_index"))
+			r.CommitIndex.Value, r.LastIndex.Value)
 	}
-	return leader, nil
+	return r.Leader.Value, nil
 }
 
 // leader is the running node that says it's the leader, in the latest term if there are several; nil if there is none.
 func (l *Lab) leader(ctx context.Context) (leader *node) {
-	term := -1
+	var term uint64
 	for _, r := range l.rows(ctx, 0) {
-		if r.leads() && r.number("term") > term {
+		isLatest := leader == nil || r.Term.Value > term
+		if r.leads() && isLatest {
 			leader = r.node
-			term = r.number("term")
+			term = r.Term.Value
 		}
 	}
 	return leader
 }
 
-func (l *Lab) term(ctx context.Context, n *node) int { return wording.Number(l.status(ctx, n)["term"]) }
+func (l *Lab) term(ctx context.Context, n *node) uint64 { return l.status(ctx, n).Term.Value }
 
 func (l *Lab) lead(ctx context.Context, n *node) error {
 	_, err := l.admin(ctx, n, wire.Request{Op: "lead"})
@@ -126,7 +125,7 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	}
 
 	term := max(before+1, l.term(ctx, n)) // with a pre-vote, the new term hasn't begun yet
-	var status map[string]any
+	var status status
 	err := l.poll(ctx, electionTime, func() error {
 		status = l.status(ctx, n)
 		if !electionIsOver(status, term) {
@@ -138,7 +137,7 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 	switch {
 	case err != nil:
 		return err.Error(), nil
-	case status["role"] == "leader":
+	case status.leads():
 		return l.followLeader(ctx, n), nil
 	default:
 		return fmt.Sprintf("%s lost the election of term %d", n.ID, term), nil
@@ -146,18 +145,18 @@ func (l *Lab) runLead(ctx context.Context, call grammar.Call) (string, error) {
 }
 
 // electionIsOver reports whether the node with this status has won, or is past its candidacy in a term.
-func electionIsOver(status map[string]any, term int) bool {
-	if status["role"] == "leader" {
+func electionIsOver(status status, term uint64) bool {
+	if status.leads() {
 		return true
 	}
-	if current := wording.Number(status["term"]); current != term {
+	if current := status.Term.Value; current != term {
 		return current > term
 	}
-	return status["role"] != "candidate"
+	return status.Role.Value != "candidate"
 }
 
 // noMajority says that a node is still a candidate, and names its voters if its trace has them.
-func (l *Lab) noMajority(n *node, term int) string {
+func (l *Lab) noMajority(n *node, term uint64) string {
 	text := fmt.Sprintf("%s has no majority in term %d", n.ID, term)
 	if l.recorder == nil {
 		return text
@@ -198,10 +197,10 @@ func (l *Lab) followLeader(ctx context.Context, leader *node) string {
 func (l *Lab) leadership(ctx context.Context, n *node) string {
 	status := l.status(ctx, n)
 	switch {
-	case status == nil:
+	case !status.responds:
 		return n.ID + " has accepted, but doesn't respond now"
-	case status["role"] != "leader":
-		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, wording.Number(status["term"]))
+	case !status.leads():
+		return fmt.Sprintf("%s doesn't lead: it has seen term %d", n.ID, status.Term.Value)
 	}
-	return fmt.Sprintf("%s leads term %d", n.ID, wording.Number(status["term"]))
+	return fmt.Sprintf("%s leads term %d", n.ID, status.Term.Value)
 }

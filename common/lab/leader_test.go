@@ -21,7 +21,7 @@ func TestStart_RepeatsAfterEarlyTimeout(t *testing.T) {
 		l := startLab(t, Options{Stage: 5, Nodes: 2})
 		require.NoFileExists(t, file)
 		for _, n := range l.nodes() {
-			require.LessOrEqual(t, l.term(t.Context(), n), 1)
+			require.LessOrEqual(t, l.term(t.Context(), n), uint64(1))
 		}
 	})
 }
@@ -44,7 +44,7 @@ func TestWrite_NamesNewLeaderOnce(t *testing.T) {
 func TestElection_IsOverAfterCandidacy(t *testing.T) {
 	for _, c := range []struct {
 		role string
-		term int
+		term uint64
 		over bool
 	}{
 		{"pre-candidate", 1, false},
@@ -53,6 +53,9 @@ func TestElection_IsOverAfterCandidacy(t *testing.T) {
 		{"follower", 2, true},
 		{"candidate", 3, true},
 	} {
-		require.Equal(t, c.over, electionIsOver(map[string]any{"role": c.role, "term": c.term}, 2), "%v", c)
+		var s status
+		s.Role.Value = c.role
+		s.Term.Value = c.term
+		require.Equal(t, c.over, electionIsOver(s, 2), "%v", c)
 	}
 }

@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -53,21 +52,13 @@ func (l *Lab) foundOrResume(ctx context.Context) error {
 		members = append(members, member)
 	}
 
-	if l.opt.RunInit {
-		answer, err := l.runInit(ctx, grammar.Call{Name: "init", Nodes: l.ids()})
-		if isError(answer) {
-			return errors.New(answer)
-		}
-		return err
-	}
-
 	_, err := l.admin(ctx, l.nodes()[0], wire.Request{Op: "init", Members: members})
 	if err != nil {
 		return err
 	}
 
 	l.await(ctx, l.opt.patient(connectTime), "the nodes to join", l.allRunning(func(n *node) error {
-		if l.status(ctx, n)["cluster"] == "" {
+		if l.status(ctx, n).awaitsCluster() {
 			return fmt.Errorf("%s is in no cluster", n.ID)
 		}
 		return nil
@@ -101,11 +92,11 @@ func (l *Lab) identify(ctx context.Context, n *node) (member wire.Member, cluste
 		return wire.Member{}, "", err
 	}
 
-	var status struct{ ID, Cluster string }
-	if err := json.Unmarshal(resp.Status, &status); err != nil {
+	status, err := resp.ReadStatus()
+	if err != nil {
 		return wire.Member{}, "", err
 	}
-	return wire.Member{ID: status.ID, Peer: n.Peer, Client: n.Client}, status.Cluster, nil
+	return wire.Member{ID: status.ID.Value, Peer: n.Peer, Client: n.Client}, status.Cluster.Value, nil
 }
 
 // leadersMembers asks the leader for the members, and waits up to limit for there to be one.

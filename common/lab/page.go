@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"raftworkbook/common/lab/wire"
-	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
 )
@@ -130,7 +129,7 @@ func (l *Lab) glance(n *node) (commit int) {
 		l.recorder.decisions.Miss()
 		l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})
 	}
-	return wording.Number(l.status(l.ctx, n)["commit_index"])
+	return int(l.status(l.ctx, n).CommitIndex.Value)
 }
 
 // resumeTrace turns a node's trace on again, if a glance has turned it off.

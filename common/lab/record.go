@@ -306,10 +306,19 @@ func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {
 		return nil // its first step has come meanwhile, and may be newer
 	}
 
-	step := trace.Event{Node: n.ID}
-	if err := json.Unmarshal(resp.Status, &step.After); err != nil {
+	s, err := resp.ReadStatus()
+	if err != nil {
 		return err
 	}
+	step := trace.Event{Node: n.ID, After: trace.State{
+		Node:         s.Node.Value,
+		Role:         s.Role.Value,
+		Term:         s.Term.Value,
+		Leader:       s.Leader.Value,
+		LastIndex:    s.LastIndex.Value,
+		CommitIndex:  s.CommitIndex.Value,
+		AppliedIndex: s.AppliedIndex.Value,
+	}}
 	l.recorder.addNew("step "+n.ID, time.Now(), recording.Event{Step: new(step.Clean())})
 	return nil
 }

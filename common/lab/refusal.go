@@ -21,13 +21,13 @@ func (l *Lab) refusers(ctx context.Context, leader row, rows []row) (refusers []
 	}
 
 	for _, r := range rows {
-		index := r.number("commit_index")
-		if r.number("term") != leader.number("term") || index <= leader.number("commit_index") {
+		index := r.CommitIndex.Value
+		if r.Term.Value != leader.Term.Value || index <= leader.CommitIndex.Value {
 			continue
 		}
 
 		term, known := l.termAt(ctx, r, index)
-		fromLeader := term == leader.number("term") // it has committed the entry since it reported its status
+		fromLeader := term == leader.Term.Value // it has committed the entry since it reported its status
 		if !known || fromLeader {
 			continue
 		}
@@ -39,15 +39,15 @@ func (l *Lab) refusers(ctx context.Context, leader row, rows []row) (refusers []
 }
 
 // termAt returns the term of a node's entry, or 0 if its log ends before index.
-func (l *Lab) termAt(ctx context.Context, r row, index int) (term int, known bool) {
-	count := r.number("last_index") - index + 1
-	if count <= 0 {
+func (l *Lab) termAt(ctx context.Context, r row, index uint64) (term uint64, known bool) {
+	if r.LastIndex.Value < index {
 		return 0, true
 	}
 
-	resp, _ := l.admin(ctx, r.node, wire.Request{Op: "log", Limit: min(count, maxLog)})
-	text, known := wording.Row{Log: resp.Log}.Terms()[index]
-	return wording.Number(text), known
+	count := r.LastIndex.Value - index + 1
+	resp, _ := l.admin(ctx, r.node, wire.Request{Op: "log", Limit: int(min(count, maxLog))})
+	text, known := wording.Row{Log: resp.Log}.Terms()[int(index)]
+	return uint64(wording.Number(text)), known
 }
 
 // explainTimeout replaces a leader's timeout with its real cause, if that's a stall. Otherwise it returns err.
@@ -108,15 +108,15 @@ func (l *Lab) stall(ctx context.Context, leader *node) (cause, advice string) {
 // may be committed, and together with the leader they must be a majority. A node that restarts doesn't know what's
 // committed and would obey, so the leader has to go first.
 func (l *Lab) wayOut(ctx context.Context, leader *node, rows []row, quorum int) string {
-	term := 0
+	var term uint64
 	for _, r := range rows {
 		if r.node == leader {
-			term = r.number("term")
+			term = r.Term.Value
 		}
 	}
 
 	untouched := slices.DeleteFunc(slices.Clone(rows), func(r row) bool {
-		last, _ := l.termAt(ctx, r, r.number("last_index"))
+		last, _ := l.termAt(ctx, r, r.LastIndex.Value)
 		return last >= term
 	})
 	if len(untouched) == 0 || len(untouched)+1 < quorum {
@@ -127,11 +127,11 @@ func (l *Lab) wayOut(ctx context.Context, leader *node, rows []row, quorum int) 
 
 // mostUpToDate returns the node whose log ends in the highest term, and of those the first with the longest (§5.4.1).
 func (l *Lab) mostUpToDate(ctx context.Context, rows []row) row {
-	ends := map[*node][]int{}
+	ends := map[*node][]uint64{}
 	for _, r := range rows {
-		index := r.number("last_index")
+		index := r.LastIndex.Value
 		term, _ := l.termAt(ctx, r, index)
-		ends[r.node] = []int{term, index}
+		ends[r.node] = []uint64{term, index}
 	}
 	return slices.MaxFunc(rows, func(a, b row) int { return slices.Compare(ends[a.node], ends[b.node]) })
 }

@@ -48,10 +48,6 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 	} else {
 		answer, err = l.runNow(ctx, line, try)
 	}
-
-	if err == nil || errors.Is(err, grammar.ErrUnexpected) {
-		l.history.add(l.sceneLine(command, line, answer))
-	}
 	done(answer, err)
 	return answer, err
 }

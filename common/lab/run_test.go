@@ -1,12 +1,9 @@
 package lab
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -199,62 +196,4 @@ func TestLook_FindsWhatStageLacks(t *testing.T) {
 	}
 	_, err := Look(strings.NewReader(`put "x`), 0)
 	require.ErrorContains(t, err, "closing quote")
-}
-
-func TestSave_WritesSceneThatPasses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		file := filepath.Join(t.TempDir(), "my scene")
-		l := startLab(t, Options{Stage: 2, Nodes: 3})
-		for _, line := range []string{
-			"put x 1", "get x", `put "a key" ""`, `get "a key"`, "get  y =>  absent", "put big 1",
-			"list", "status", "help",
-			`cas x 1 "|"`, "timeout 100ms", "cut client<n2", "get x @n2", "heal", "timeout 2s",
-			"get x => 1", "append w a", "retry", "after 1ms get w", "frob", "get x @n9", "kill n3", "# a comment",
-			"put x 2 @n2", "restart n3", "get x @n3",
-		} {
-			l.Run(t.Context(), line) // some fail
-		}
-		run(t, l, "save "+grammar.Quote(file)+" => ok")
-		saved, err := os.ReadFile(file)
-		require.NoError(t, err)
-		require.Equal(t, `# A session with stage 2, nodes: 3.
-
-put x 1 => ok
-wait get x => 1
-put "a key" "" => ok
-wait get "a key" => ""
-wait get y => absent
-put big 1 => error too_large
-wait list => "a key" x
-status
-help
-cas x 1 "|" => swapped
-timeout 100ms => ok
-cut client<n2 => ok
-wait get x @n2 => error timeout
-heal => ok
-timeout 2s => ok
-wait get x => "|"
-append w a => 1
-retry => 2
-after 1ms get w
-kill n3 => ok
-put x 2 @n2 => error not_leader
-restart n3 => ok
-wait get x @n3 => absent
-`, string(saved))
-		_, err = l.Run(t.Context(), "save "+grammar.Quote(file))
-		require.ErrorIs(t, err, os.ErrExist)
-		another := startLab(t, Options{Stage: 2, Nodes: 3})
-		require.NoError(t, another.Scene(t.Context(), bytes.NewReader(saved), io.Discard))
-	})
-}
-
-func TestSave_RefusesLongSession(t *testing.T) {
-	l := new(Lab)
-	for range 17 {
-		l.history.add(strings.Repeat("x", 1<<20))
-	}
-	requireErrors(t, l, []wrongLine{{"save " + grammar.Quote(filepath.Join(t.TempDir(), "my scene")),
-		"too long to save"}})
 }

@@ -32,7 +32,7 @@ var (
 
 	// reads look at the cluster, and asides don't even do that. All other commands may change it.
 	reads  = []string{"get", "list", "status", "log", "trace", "members"}
-	asides = []string{"timeout", "sleep", "reset", "play", "save", "help", "exit"}
+	asides = []string{"timeout", "sleep", "reset", "play", "help", "exit"}
 )
 
 // A change is a command that the cluster may still be reacting to.

@@ -34,7 +34,7 @@ func (l *Lab) survey(ctx context.Context) survey {
 		if r.state != dead {
 			s.alive++
 		}
-		outside := r.status["cluster"] == "" || !slices.Contains(members, r.node)
+		outside := r.awaitsCluster() || !slices.Contains(members, r.node)
 		if r.state == running && !outside {
 			s.rows = append(s.rows, r)
 		}
@@ -73,10 +73,10 @@ func (s survey) connecting() error {
 	}
 
 	for _, r := range s.rows {
-		if r.status["peers"] == nil {
+		if !r.Peers.Present {
 			continue
 		}
-		peers := r.number("peers")
+		peers := r.Peers.Value
 		expected := len(s.connected(r)) - 1
 		if peers < expected || peers >= s.alive {
 			return fmt.Errorf("%s is connected to %d other nodes, not to %d", r.node.ID, peers, expected)
@@ -92,37 +92,51 @@ func (s survey) replicating(leader row) error {
 	}
 	reached := slices.DeleteFunc(s.connected(leader), refuses)
 	for _, r := range reached {
-		if r.status == nil {
-			return fmt.Errorf("%s doesn't respond", r.node.ID)
-		}
-		for _, field := range []string{"term", "last_index", "commit_index", "applied_index"} {
-			if r.number(field) != leader.number(field) {
-				return fmt.Errorf("%s has %s %d, but the leader %s has %d",
-					r.node.ID, field, r.number(field), leader.node.ID, leader.number(field))
-			}
+		if err := lagsBehind(r, leader); err != nil {
+			return err
 		}
 	}
 	if len(reached) < s.quorum(leader) {
 		return nil
 	}
 
-	if leader.number("commit_index") != leader.number("last_index") {
-		return fmt.Errorf("the leader %s hasn't committed entry %d", leader.node.ID, leader.number("last_index"))
+	if leader.CommitIndex.Value != leader.LastIndex.Value {
+		return fmt.Errorf("the leader %s hasn't committed entry %d", leader.node.ID, leader.LastIndex.Value)
 	}
 	for _, r := range reached {
-		if r.status["staleness_ms"] == nil && leader.status["staleness_ms"] != nil {
+		if leader.StalenessMS.Present && !r.StalenessMS.Present {
 			return fmt.Errorf("%s doesn't know how stale it is", r.node.ID)
 		}
 	}
 	return nil
 }
 
+// lagsBehind says in what a node still differs from its leader.
+func lagsBehind(r, leader row) error {
+	if !r.responds {
+		return fmt.Errorf("%s doesn't respond", r.node.ID)
+	}
+
+	compare := func(field string, own, leaders uint64) error {
+		if own == leaders {
+			return nil
+		}
+		return fmt.Errorf("%s has %s %d, but the leader %s has %d", r.node.ID, field, own, leader.node.ID, leaders)
+	}
+	return cmp.Or(
+		compare("term", r.Term.Value, leader.Term.Value),
+		compare("last_index", r.LastIndex.Value, leader.LastIndex.Value),
+		compare("commit_index", r.CommitIndex.Value, leader.CommitIndex.Value),
+		compare("applied_index", r.AppliedIndex.Value, leader.AppliedIndex.Value),
+	)
+}
+
 // timingOut says why a node is about to step down, to give up on its leader, or to get one.
 func (s survey) timingOut(r row) error {
 	reached := s.connected(r)
 	hears := func(other row) bool { return other.leads() && s.isOpen(other, r) }
-	campaigns := func(other row) bool { return other.status["role"] != "follower" }
-	leader, _ := r.status["leader"].(string)
+	campaigns := func(other row) bool { return other.Role.Value != "follower" }
+	leader := r.Leader.Value
 
 	switch {
 	case r.leads() && len(reached) < s.quorum(r):
@@ -141,7 +155,7 @@ func (s survey) timingOut(r row) error {
 
 // mayWin reports whether a node reaches a majority whose logs are no longer than its own.
 func (s survey) mayWin(r row) bool {
-	rejects := func(voter row) bool { return voter.number("last_index") > r.number("last_index") }
+	rejects := func(voter row) bool { return voter.LastIndex.Value > r.LastIndex.Value }
 	return len(slices.DeleteFunc(s.connected(r), rejects)) >= s.quorum(r)
 }
 

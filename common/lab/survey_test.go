@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -10,46 +11,51 @@ import (
 	"raftworkbook/common/lab/netfault"
 )
 
-type status = map[string]any
+// fields are a status as a node sends it; nil if it doesn't respond.
+type fields = map[string]any
 
 // surveyOf returns the survey of a cluster of three, in which the running nodes report this.
-func surveyOf(faults []netfault.Fault, running ...status) survey {
+func surveyOf(t *testing.T, faults []netfault.Fault, running ...fields) survey {
 	s := survey{faults: faults, members: 3, alive: len(running)}
 	for i, reported := range running {
-		s.rows = append(s.rows, row{node: &node{Node: Node{ID: fmt.Sprint("n", i+1)}}, status: reported})
+		r := row{node: &node{Node: Node{ID: fmt.Sprint("n", i+1)}}, status: status{responds: reported != nil}}
+		text, err := json.Marshal(reported)
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(text, &r.Status))
+		s.rows = append(s.rows, r)
 	}
 	return s
 }
 
 func TestSurvey_KnowsWhetherMoreWillHappen(t *testing.T) {
 	var (
-		leader    = status{"role": "leader", "leader": "n1", "last_index": 2, "commit_index": 2}
-		waiting   = status{"role": "leader", "leader": "n1", "last_index": 2, "commit_index": 1}
-		follower  = status{"role": "follower", "leader": "n1", "last_index": 2, "commit_index": 2}
-		behind    = status{"role": "follower", "leader": "n1", "last_index": 2, "commit_index": 1}
-		restarted = status{"role": "follower"}
-		candidate = status{"role": "candidate"}
+		leader    = fields{"role": "leader", "leader": "n1", "last_index": 2, "commit_index": 2}
+		waiting   = fields{"role": "leader", "leader": "n1", "last_index": 2, "commit_index": 1}
+		follower  = fields{"role": "follower", "leader": "n1", "last_index": 2, "commit_index": 2}
+		behind    = fields{"role": "follower", "leader": "n1", "last_index": 2, "commit_index": 1}
+		restarted = fields{"role": "follower"}
+		candidate = fields{"role": "candidate"}
 
 		cut  = []netfault.Fault{{From: "n1", To: "n2", Kind: "cut"}}
 		slow = []netfault.Fault{{From: "n1", To: "n2", Kind: "delay", Delay: time.Second}}
 	)
 
 	for name, c := range map[string]struct {
-		running               []status
+		running               []fields
 		faults                []netfault.Fault
 		byHand, withElections bool
 	}{
-		"caught up":            {[]status{leader, follower}, nil, true, true},
-		"behind":               {[]status{leader, behind}, nil, false, false},
-		"uncommitted":          {[]status{waiting, behind}, nil, false, false},
-		"behind a slow link":   {[]status{leader, behind}, slow, true, true},
-		"behind a cut link":    {[]status{leader, behind, follower}, cut, true, false},
-		"leader of a minority": {[]status{waiting}, nil, true, false},
-		"timer still runs":     {[]status{restarted}, nil, true, false},
-		"open election":        {[]status{candidate, restarted}, nil, true, false},
-		"hopeless election":    {[]status{candidate}, nil, true, true},
+		"caught up":            {[]fields{leader, follower}, nil, true, true},
+		"behind":               {[]fields{leader, behind}, nil, false, false},
+		"uncommitted":          {[]fields{waiting, behind}, nil, false, false},
+		"behind a slow link":   {[]fields{leader, behind}, slow, true, true},
+		"behind a cut link":    {[]fields{leader, behind, follower}, cut, true, false},
+		"leader of a minority": {[]fields{waiting}, nil, true, false},
+		"timer still runs":     {[]fields{restarted}, nil, true, false},
+		"open election":        {[]fields{candidate, restarted}, nil, true, false},
+		"hopeless election":    {[]fields{candidate}, nil, true, true},
 	} {
-		s := surveyOf(c.faults, c.running...)
+		s := surveyOf(t, c.faults, c.running...)
 		require.Equal(t, c.byHand, s.unrest() == nil, name)
 
 		s.elects = true
@@ -58,13 +64,13 @@ func TestSurvey_KnowsWhetherMoreWillHappen(t *testing.T) {
 }
 
 func TestSurvey_SaysWhatIsMissing(t *testing.T) {
-	for unrest, s := range map[string]survey{
-		"n1 is connected to 2 other nodes, not to 1": surveyOf(nil, status{"peers": 2}, status{"peers": 1}),
-		"n2 is connected to 0 other nodes, not to 1": surveyOf(nil, status{"peers": 1}, status{"peers": 0}),
-		"n2 has term 1, but the leader n1 has 2":     surveyOf(nil, status{"role": "leader", "term": 2}, status{"term": 1}),
-		"n2 doesn't know how stale it is":            surveyOf(nil, status{"role": "leader", "staleness_ms": 1}, status{}),
-		"n2 doesn't respond":                         surveyOf(nil, status{"role": "leader"}, nil),
+	for unrest, running := range map[string][]fields{
+		"n1 is connected to 2 other nodes, not to 1": {{"peers": 2}, {"peers": 1}},
+		"n2 is connected to 0 other nodes, not to 1": {{"peers": 1}, {"peers": 0}},
+		"n2 has term 1, but the leader n1 has 2":     {{"role": "leader", "term": 2}, {"term": 1}},
+		"n2 doesn't know how stale it is":            {{"role": "leader", "staleness_ms": 1}, {}},
+		"n2 doesn't respond":                         {{"role": "leader"}, nil},
 	} {
-		require.EqualError(t, s.unrest(), unrest)
+		require.EqualError(t, surveyOf(t, nil, running...).unrest(), unrest)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log"
 	"sync"
-	"syscall"
 	"syscall/js"
 	"testing/fstest"
 	"testing/synctest"
@@ -66,8 +65,6 @@ func postAnswer(answer string, err error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		post("error", "this prompt needn't be left; reset starts a new cluster\n")
-	case errors.Is(err, syscall.ENOSYS):
-		post("error", "a browser has no files; the link to the playground holds your lines\n")
 	case err != nil:
 		post("error", err.Error()+"\n")
 	case answer != "":

@@ -9,13 +9,9 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-type bugStage struct {
-	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
-}
-
 type bugCommand struct {
-	bugStage
-	Name string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
+	Stage string `placeholder:"N" help:"The stage to put the bug into; by default, the first that has the code."`
+	Name  string `arg:"" optional:"" help:"The bug. Without it, list the bugs."`
 }
 
 func (c bugCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -40,17 +36,4 @@ func (c bugCommand) list(out io.Writer, w stages.Workbook) error {
 		return err
 	}
 	return bugs.List(out, selected)
-}
-
-type testCommand struct {
-	bugStage
-	Bug string `required:"" placeholder:"NAME" help:"The bug."`
-}
-
-func (c testCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
-	experiment, err := mutate.Choose(w, c.Bug, c.Stage)
-	if err != nil {
-		return err
-	}
-	return experiment.Test(ctx, out)
 }

@@ -25,7 +25,6 @@ type commandLine struct {
 	Check checkCommand `cmd:"" help:"Check the imports, and all that quotes or names the code."`
 
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
-	Test       testCommand       `cmd:"" help:"Run all tests of a stage with a bug."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
 	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder."`

@@ -12,8 +12,6 @@ import (
 
 type diffCommand struct {
 	Stage string `help:"Show the step that leads to this stage."`
-	From  string `help:"The earlier stage."`
-	To    string `help:"The later stage."`
 	Part  string `help:"Show only the part with this number."`
 	File  string `help:"Show only this file or directory, such as raft/log.go."`
 	Tests bool   `help:"Show the tests too."`

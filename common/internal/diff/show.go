@@ -14,11 +14,10 @@ import (
 
 // Options are those of "make diff", as the reader has typed them. Each may be empty.
 type Options struct {
-	Stage    string // short for the step that leads to this stage
-	From, To string
-	Part     string // counts from 1
-	File     string // a file or directory inside the stage
-	Tests    bool
+	Stage string // the later of the two stages
+	Part  string // counts from 1
+	File  string // a file or directory inside the stage
+	Tests bool
 }
 
 // Show prints a step, or without options a table of all steps. In a terminal, it uses colors and the reader's pager.
@@ -53,7 +52,10 @@ func showAll(p *printer, w stages.Workbook) error {
 }
 
 func showStep(p *printer, w stages.Workbook, o Options) error {
-	from, to, err := o.ends(w)
+	if o.Stage == "" {
+		return errors.New("say which step, as in STAGE=5 (without make: --stage 5)")
+	}
+	from, to, err := stepTo(w, o.Stage)
 	if err != nil {
 		return err
 	}
@@ -84,32 +86,6 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 		p.tests(step, o.Tests)
 	}
 	return nil
-}
-
-// ends returns the two stages to compare.
-func (o Options) ends(w stages.Workbook) (from, to stages.Stage, err error) {
-	if o.Stage != "" {
-		if o.From != "" || o.To != "" {
-			return from, to, errors.New("choose either one stage, or the two to compare")
-		}
-		return stepTo(w, o.Stage)
-	}
-	if o.From == "" || o.To == "" {
-		return from, to, errors.New("say which step, as in STAGE=5 or FROM=4 TO=5 (without make: --stage 5)")
-	}
-
-	from, err = w.Stage(o.From)
-	if err != nil {
-		return from, to, err
-	}
-	to, err = w.Stage(o.To)
-	if err != nil {
-		return from, to, err
-	}
-	if from.Number >= to.Number {
-		return from, to, errors.New("a diff goes from an earlier stage to a later one")
-	}
-	return from, to, nil
 }
 
 // stepTo returns a stage and the one before it.

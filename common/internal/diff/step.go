@@ -7,7 +7,7 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// A Step is what changes from one stage to a later one.
+// A Step is what changes from one stage to the next.
 type Step struct {
 	From, To stages.Stage
 	Parts    []Part
@@ -30,8 +30,8 @@ type File struct {
 	Lines []Line // the whole file, with the changes of all parts
 }
 
-// Read returns the step between two stages. Only neighbors have an outline, so other stages' code comes in one part.
-// Files that aren't code follow in a last part, if extra accepts their paths.
+// Read returns the step from a stage to the next. Files that aren't code follow in a last part, if extra accepts their
+// paths.
 func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool) (Step, error) {
 	earlier, later, err := readFiles(from, to)
 	if err != nil {
@@ -39,16 +39,11 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 	}
 	comparisons := compare(earlier, later)
 
-	o := &outline{}
-	code := Part{Title: "All changes to the code"}
-	if to.Number == from.Number+1 {
-		o, err = readOutline(w, to)
-		if err != nil {
-			return Step{}, err
-		}
-		o.advanceFields(comparisons, fieldUses(to, later))
-		code = Part{Title: "Other changes", Note: "No part expects these changes. Perhaps they're your own."}
+	o, err := readOutline(w, to)
+	if err != nil {
+		return Step{}, err
 	}
+	o.advanceFields(comparisons, fieldUses(to, later))
 
 	step := Step{From: from, To: to}
 	for i := range o.sections {
@@ -56,6 +51,7 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 	}
 	step.addTests(earlier, later)
 
+	code := Part{Title: "Other changes", Note: "No part expects these changes. Perhaps they're your own."}
 	others := Part{Title: "Tests and other files"}
 	for _, c := range comparisons {
 		if stages.IsCode(c.path) {

@@ -43,7 +43,7 @@ func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...strin
 	return TestRun{Passed: err == nil, Events: events}, nil
 }
 
-// Exactly returns the pattern for -run or -skip that matches these tests and no others.
+// Exactly returns the pattern for -run that matches these tests and no others.
 func Exactly(names []string) string {
 	var patterns []string
 	for _, name := range names {

@@ -7,25 +7,15 @@ import (
 
 // A Command is one that can be typed at a prompt, piped in, or stand in a scene.
 type Command struct {
-	Name   string
-	Answer AnswerKind
+	Name string
 
 	arguments []argument
 	group     string // its heading in the help
 	first     int    // the first stage that has it
 	help      string
 	example   string
+	reports   bool // its answer is a sentence that says what it has done, for which a scene may write "ok"
 }
-
-// An AnswerKind says what to expect of a command when a session is played again.
-type AnswerKind int
-
-const (
-	Exact   AnswerKind = iota // the same answer
-	Lags                      // the same answer after a while, because a follower may lag behind
-	Reports                   // a sentence that says what it has done, for which a scene may write "ok"
-	Varies                    // any answer, because it differs from run to run
-)
 
 // Names returns the names of a stage's commands.
 func Names(stage int) (names []string) {
@@ -87,7 +77,6 @@ var commands = []Command{
 		Name:      "get",
 		arguments: []argument{key, within, atNode},
 		group:     "data",
-		Answer:    Lags,
 		help:      `Print a value, or absent. From stage 4 on, "within 1s" accepts one that is 1s stale.`,
 		example:   "get x @n2",
 	},
@@ -116,7 +105,6 @@ var commands = []Command{
 		Name:      "list",
 		arguments: []argument{prefix, atNode},
 		group:     "data",
-		Answer:    Lags,
 		help:      "List keys by their prefix; with a delimiter, one level of them.",
 		example:   "list /app/ /",
 	},
@@ -144,7 +132,6 @@ var commands = []Command{
 	{
 		Name:    "status",
 		group:   "nodes",
-		Answer:  Varies,
 		help:    "Show all nodes, and the faults that are set.",
 		example: "status",
 	},
@@ -153,7 +140,6 @@ var commands = []Command{
 		arguments: []argument{nodeAndCount},
 		group:     "nodes",
 		first:     FirstDurable,
-		Answer:    Varies,
 		help:      "Compare the terms in all logs, or show the last entries of one log.",
 		example:   "log n1 5",
 	},
@@ -161,7 +147,7 @@ var commands = []Command{
 		Name:      "kill",
 		arguments: []argument{nodes},
 		group:     "nodes",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Kill a node, like a crash.",
 		example:   "kill leader",
 	},
@@ -169,7 +155,7 @@ var commands = []Command{
 		Name:      "restart",
 		arguments: []argument{nodes, among},
 		group:     "nodes",
-		Answer:    Reports,
+		reports:   true,
 		help:      `Start a node again with its data. Up to stage 6, "among n1,n2,n3" changes its -cluster flag.`,
 		example:   "restart all",
 	},
@@ -177,7 +163,7 @@ var commands = []Command{
 		Name:      "pause",
 		arguments: []argument{nodes},
 		group:     "nodes",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Freeze a node (SIGSTOP).",
 		example:   "pause n1 n2",
 	},
@@ -185,7 +171,7 @@ var commands = []Command{
 		Name:      "resume",
 		arguments: []argument{nodes},
 		group:     "nodes",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Let a paused node continue.",
 		example:   "resume all",
 	},
@@ -194,7 +180,7 @@ var commands = []Command{
 		arguments: []argument{nodes},
 		group:     "nodes",
 		first:     FirstDurable,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Delete the data of a dead node.",
 		example:   "wipe n3",
 	},
@@ -203,7 +189,7 @@ var commands = []Command{
 		arguments: []argument{node},
 		group:     "nodes",
 		first:     FirstDurable,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Make a node the leader; from stage 5 on, start an election on it, which it can lose.",
 		example:   "lead n2",
 	},
@@ -212,7 +198,6 @@ var commands = []Command{
 		arguments: []argument{onOrOff, nodes.as("[NODE...]")},
 		group:     "nodes",
 		first:     FirstDurable,
-		Answer:    Varies,
 		help:      `Show what nodes have decided since the last trace. "on" prints every step as it happens.`,
 		example:   "trace n1 n2",
 	},
@@ -221,7 +206,7 @@ var commands = []Command{
 		arguments: []argument{node},
 		group:     "nodes",
 		first:     FirstSnapshot,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Make a node compact its log.",
 		example:   "snapshot n1",
 	},
@@ -230,7 +215,6 @@ var commands = []Command{
 		arguments: []argument{atNode},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Lags,
 		help:      "List the members, as the leader or one node knows them.",
 		example:   "members @n2",
 	},
@@ -239,7 +223,7 @@ var commands = []Command{
 		arguments: []argument{texts.as("NAME...")},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Start new nodes and add them to the cluster.",
 		example:   "add n6 n7",
 	},
@@ -248,7 +232,7 @@ var commands = []Command{
 		arguments: []argument{nodes},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Remove nodes from the cluster. They run until killed.",
 		example:   "remove n2",
 	},
@@ -257,7 +241,7 @@ var commands = []Command{
 		arguments: []argument{nodes},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Found a cluster of empty nodes.",
 		example:   "init n1 n2 n3",
 	},
@@ -266,7 +250,7 @@ var commands = []Command{
 		arguments: []argument{oldNodes, text.as("NEW")},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Replace a node by a new one in one step. It may have the same name.",
 		example:   "replace n2 n6",
 	},
@@ -275,7 +259,7 @@ var commands = []Command{
 		arguments: []argument{node},
 		group:     "members",
 		first:     FirstMembers,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Transfer leadership to a node.",
 		example:   "transfer n2",
 	},
@@ -283,7 +267,7 @@ var commands = []Command{
 		Name:      "cut",
 		arguments: []argument{link},
 		group:     "links",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Lose all messages on a link.",
 		example:   "cut client<n1",
 	},
@@ -291,7 +275,7 @@ var commands = []Command{
 		Name:      "stall",
 		arguments: []argument{link},
 		group:     "links",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Hold back all messages on a link until it is healed. Nodes give up such a link after 10 s.",
 		example:   "stall n1 n2",
 	},
@@ -299,7 +283,7 @@ var commands = []Command{
 		Name:      "slow",
 		arguments: []argument{linkAndTime},
 		group:     "links",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Delay all messages on a link.",
 		example:   "slow n1>n2 200ms",
 	},
@@ -308,7 +292,7 @@ var commands = []Command{
 		arguments: []argument{group},
 		group:     "links",
 		first:     FirstCluster,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Cut a node off from all others, but not from clients.",
 		example:   "isolate n5",
 	},
@@ -317,7 +301,7 @@ var commands = []Command{
 		arguments: []argument{groups},
 		group:     "links",
 		first:     FirstCluster,
-		Answer:    Reports,
+		reports:   true,
 		help:      "Cut all links between groups.",
 		example:   "partition n1,n2 n3,n4,n5",
 	},
@@ -325,7 +309,7 @@ var commands = []Command{
 		Name:      "heal",
 		arguments: []argument{link.as("[LINK]")},
 		group:     "links",
-		Answer:    Reports,
+		reports:   true,
 		help:      "Remove the faults from one link, or from all.",
 		example:   "heal n1 n2",
 	},
@@ -368,23 +352,13 @@ var commands = []Command{
 		Name:      "play",
 		arguments: []argument{text.as("[SCENE]")},
 		group:     "session",
-		Answer:    Varies,
-		help:      "Reset, and play a scene of this stage or a file NAME.scene. Without SCENE, list the scenes.",
+		help:      "Reset, and play a scene of this stage. Without SCENE, list the scenes.",
 		example:   "play server-killed",
-	},
-	{
-		Name:      "save",
-		arguments: []argument{text.as("FILE")},
-		group:     "session",
-		Answer:    Reports,
-		help:      "Save the commands since the last reset as a scene, for: play my.scene",
-		example:   "save my.scene",
 	},
 	{
 		Name:      "help",
 		arguments: []argument{text.as("[COMMAND]")},
 		group:     "session",
-		Answer:    Varies,
 		help:      "List the commands, or explain one.",
 		example:   "help kill",
 	},

@@ -48,9 +48,6 @@ var (
 	forStages = regexp.MustCompile(`^stage(\d)(?:-(\d))?:\s+(.+)$`)
 )
 
-// ErrUnexpected is the beginning of the error for an answer that isn't the expected one.
-var ErrUnexpected = errors.New("expected")
-
 var errOutcome = errors.New(`wrong outcome after =>; write one, such as 1 or "", and others for some stages, ` +
 	`such as: 1 | stage2: absent`)
 
@@ -172,15 +169,15 @@ func (l Line) Check(stage int, answer string) error {
 	if l.Outcome == "" || matches(l.OutcomeIn(stage), answer) {
 		return nil
 	}
-	if l.OutcomeIn(stage) == "ok" && l.IsOK(answer) {
+	if l.OutcomeIn(stage) == "ok" && l.isOK(answer) {
 		return nil
 	}
 	return l.Unexpected(stage, answer)
 }
 
-// Unexpected returns an error that names the outcome and the answer. It wraps [ErrUnexpected].
+// Unexpected returns an error that names the outcome and the answer.
 func (l Line) Unexpected(stage int, answer string) error {
-	return fmt.Errorf("%w %s, got %s", ErrUnexpected, l.OutcomeIn(stage), Shorten(answer))
+	return fmt.Errorf("expected %s, got %s", l.OutcomeIn(stage), Shorten(answer))
 }
 
 // matches compares an answer with an outcome. Line ends count as spaces. An expected error may be only the first words

@@ -59,9 +59,9 @@ func JoinGroups(groups [][]string) (words []string) {
 	return words
 }
 
-// IsOK reports whether an answer to this line counts as "ok", although it may say more.
-func (l Line) IsOK(answer string) bool {
-	reports := func(c Command) bool { return c.Name == l.Words[0].Text && c.Answer == Reports }
+// isOK reports whether an answer to this line counts as "ok", although it may say more.
+func (l Line) isOK(answer string) bool {
+	reports := func(c Command) bool { return c.Name == l.Words[0].Text && c.reports }
 	if slices.ContainsFunc(commands, reports) {
 		return !strings.HasPrefix(answer, "error ")
 	}

@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,14 +11,15 @@ import (
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/netfault"
+	"raftworkbook/common/lab/wire"
 )
 
 // A Row of a table is about one node.
 type Row struct {
 	Node   string
-	State  string         // of its process
-	Status map[string]any // nil if it doesn't respond
-	Log    []string       // its last entries, as INDEX@TERM COMMAND
+	State  string      // of its process
+	Status wire.Status // empty if it doesn't respond
+	Log    []string    // its last entries, as INDEX@TERM COMMAND
 }
 
 // Status answers the command status.
@@ -38,7 +40,7 @@ func Status(stage int, rows []Row, faults []netfault.Fault) string {
 func statusTable(stage int, rows []Row) string {
 	var columns []column
 	for _, c := range statusColumns {
-		reports := func(r Row) bool { return r.Status[c.field] != nil }
+		reports := func(r Row) bool { return c.cell(r.Status) != "" }
 		if c.mattersIn(stage) && slices.ContainsFunc(rows, reports) {
 			columns = append(columns, c)
 		}
@@ -50,24 +52,25 @@ func statusTable(stage int, rows []Row) string {
 	return tabulate(rows, columns)
 }
 
-// A column of the status table has a heading and the field of the status that it shows.
+// A column of the status table shows one field.
 type column struct {
-	field, heading string
-	until          int // the first stage that has more important things to show; 0 for none
+	heading string
+	cell    func(wire.Status) string // empty if the node doesn't report the field
+	until   int                      // the first stage that has more important things to show; 0 for none
 }
 
 func (c column) mattersIn(stage int) bool { return c.until == 0 || stage < c.until }
 
 // statusColumns are in the order of importance: what doesn't fit on the screen is left out, from the end.
 var statusColumns = []column{
-	{field: "role", heading: "role"},
-	{field: "term", heading: "term"},
-	{field: "leader", heading: "leader"},
-	{field: "last_index", heading: "last"},
-	{field: "commit_index", heading: "commit"},
-	{field: "snapshot_index", heading: "snap", until: grammar.FirstMembers},
-	{field: "log_bytes", heading: "log", until: grammar.FirstMembers},
-	{field: "keys", heading: "keys", until: grammar.FirstDurable},
+	{heading: "role", cell: func(s wire.Status) string { return text(s.Role) }},
+	{heading: "term", cell: func(s wire.Status) string { return text(s.Term) }},
+	{heading: "leader", cell: func(s wire.Status) string { return text(s.Leader) }},
+	{heading: "last", cell: func(s wire.Status) string { return text(s.LastIndex) }},
+	{heading: "commit", cell: func(s wire.Status) string { return text(s.CommitIndex) }},
+	{heading: "snap", cell: func(s wire.Status) string { return text(s.SnapshotIndex) }, until: grammar.FirstMembers},
+	{heading: "log", cell: func(s wire.Status) string { return kibibytes(s.LogBytes) }, until: grammar.FirstMembers},
+	{heading: "keys", cell: func(s wire.Status) string { return text(s.Keys) }, until: grammar.FirstDurable},
 }
 
 func tabulate(rows []Row, columns []column) string {
@@ -82,7 +85,7 @@ func tabulate(rows []Row, columns []column) string {
 	for _, r := range rows {
 		fmt.Fprint(w, "\n", r.Node, "\t", r.State)
 		for _, c := range columns {
-			fmt.Fprint(w, "\t", c.cell(r.Status[c.field]))
+			fmt.Fprint(w, "\t", cmp.Or(c.cell(r.Status), "-"))
 		}
 	}
 
@@ -90,15 +93,20 @@ func tabulate(rows []Row, columns []column) string {
 	return b.String()
 }
 
-// cell writes a value: sizes in KiB.
-func (c column) cell(v any) string {
-	if v == nil || v == "" {
-		return "-"
+// text is the cell for a field. An empty value gets a dash, so that its column stays while no node has a leader.
+func text[T any](field wire.Optional[T]) string {
+	if !field.Present {
+		return ""
 	}
-	if strings.HasSuffix(c.field, "_bytes") {
-		return fmt.Sprintf("%.1fK", float64(Number(v))/1024)
+	return cmp.Or(OneLine(fmt.Sprint(field.Value)), "-")
+}
+
+// kibibytes is the cell for a size in bytes.
+func kibibytes(size wire.Optional[int64]) string {
+	if !size.Present {
+		return ""
 	}
-	return OneLine(fmt.Sprint(v))
+	return fmt.Sprintf("%.1fK", float64(size.Value)/1024)
 }
 
 func fitsScreen(table string) bool {
@@ -160,17 +168,17 @@ func (g grid) line(r Row) string {
 	line := fmt.Sprintf("%-6s", r.Node)
 	for index := g.first; index <= g.last; index++ {
 		end := " "
-		if index == Number(r.Status["commit_index"]) {
+		if uint64(index) == r.Status.CommitIndex.Value {
 			end = "|"
 		}
 		line += fmt.Sprintf(" %*s%s", g.digits, terms[index], end)
 	}
 
-	switch role := r.Status["role"]; {
+	switch role := r.Status.Role.Value; {
 	case r.State != Running:
 		line += " " + r.State
-	case role != nil && role != "follower":
-		line += " " + OneLine(fmt.Sprint(role))
+	case role != "" && role != "follower":
+		line += " " + OneLine(role)
 	}
 	return strings.TrimRight(line, " ")
 }

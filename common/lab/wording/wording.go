@@ -3,7 +3,6 @@
 package wording
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode"
@@ -20,9 +19,9 @@ func Lines(lines []string) string {
 	return Printable(strings.Join(lines, "\n"))
 }
 
-// Number is a number in a status; 0 if there is none.
-func Number(v any) int {
-	n, _ := strconv.Atoi(fmt.Sprint(v))
+// Number is the number in a text; 0 if it is none.
+func Number(text string) int {
+	n, _ := strconv.Atoi(text)
 	return n
 }
 

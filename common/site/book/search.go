@@ -9,6 +9,7 @@ import (
 
 // A section is the text below a heading, as layout/search.js needs it.
 type section struct {
+	Path    string `json:"path"`
 	Page    string `json:"page"`
 	Heading string `json:"heading"`
 	Text    string `json:"text"`
