@@ -20,10 +20,7 @@ export function parseQuery(typed) {
   const telling = all.filter(word => !SMALL_WORD.test(word))
   const patterns = (telling.length > 0 ? telling : all).map(patternOf)
 
-  return {
-    words: patterns.map(pattern => new RegExp(pattern, 'i')),
-    phrase: new RegExp(patterns.join('[- ]?'), 'i'),
-  }
+  return { words: patterns.map(pattern => new RegExp(pattern, 'i')), phrase: new RegExp(patterns.join('[- ]?'), 'i') }
 }
 
 /**
