@@ -22,13 +22,12 @@ import (
 )
 
 var (
-	id       = flag.String("id", "", "`name` of this node")
-	listen   = flag.String("listen", "", "`address` for clients")
-	peer     = flag.String("peer", "", "`address` for other nodes")
-	cluster  = flag.String("cluster", "", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
-	data     = flag.String("data", "", "`directory` for the log")
-	election = flag.Duration("election", 300*time.Millisecond, "minimum election `timeout`")
-	_        = flag.Bool("exit-on-stdin-close", true, "exit when standard input is closed; it always does")
+	id      = flag.String("id", "", "`name` of this node")
+	listen  = flag.String("listen", "", "`address` for clients")
+	peer    = flag.String("peer", "", "`address` for other nodes")
+	cluster = flag.String("cluster", "", "all `members`: n1=PEER/CLIENT,n2=PEER/CLIENT,...")
+	data    = flag.String("data", "", "`directory` for the log")
+	_       = flag.Bool("exit-on-stdin-close", true, "exit when standard input is closed; it always does")
 )
 
 const (
@@ -36,6 +35,7 @@ const (
 	cachedEntries    = 4 * maxAppendEntries
 	idleConns        = 3 // to each other node
 	rpcTimeout       = 10 * time.Second
+	election         = 300 * time.Millisecond // the stages' minimum timeout
 )
 
 const usage = `usage: baseline node -id NAME -listen ADDRESS -peer ADDRESS -cluster MEMBERS -data DIRECTORY
@@ -74,7 +74,7 @@ var isMemberList = regexp.MustCompile(`^(,[^\s,=/]+=[^\s,=/]+/[^\s,=/]+)+$`).Mat
 func flagsAreValid() bool {
 	complete := !slices.Contains([]string{*id, *listen, *peer, *data}, "")
 	isMember := strings.Contains(","+*cluster, ","+*id+"=")
-	return complete && isMember && isMemberList(","+*cluster) && *election > 0
+	return complete && isMember && isMemberList(","+*cluster)
 }
 
 // run serves clients until it fails.
@@ -140,10 +140,10 @@ func options() *raft.Config {
 	o.LogOutput = io.Discard
 	o.LogLevel = "off"
 
-	// With -election 1s, these are the library's defaults.
-	o.HeartbeatTimeout = *election
-	o.ElectionTimeout = *election
-	o.LeaderLeaseTimeout = *election / 2
+	// With an election timeout of 1 s, these are the library's defaults.
+	o.HeartbeatTimeout = election
+	o.ElectionTimeout = election
+	o.LeaderLeaseTimeout = election / 2
 	return o
 }
 

@@ -98,7 +98,6 @@ type run struct {
 	machine string // as the tables describe it
 
 	measured    []series
-	failovers   []failover
 	missedTurns int
 }
 
@@ -128,9 +127,5 @@ func (r *run) compare(ctx context.Context, selected []stages.Stage) error {
 	if last.cluster.Stage < grammar.FirstElection {
 		return nil
 	}
-	if err := r.measureFailovers(ctx, []server{last, baseline}); err != nil {
-		return err
-	}
-	r.printFailovers()
-	return nil
+	return r.measureFailovers(ctx, []server{last, baseline})
 }

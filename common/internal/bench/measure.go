@@ -8,15 +8,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // length is that of one turn.
 const length = 200 * time.Millisecond
-
-// elections are the timeouts with which failovers are measured: our default, and that of hashicorp/raft.
-var elections = []time.Duration{300 * time.Millisecond, time.Second}
 
 // measureGroup starts some servers, and lets them take turns at each workload. A shared machine changes its speed
 // from second to second, so only turns that follow each other closely can be compared.
@@ -73,32 +68,19 @@ func (r *run) measureRound(ctx context.Context, clusters []*cluster) error {
 	return nil
 }
 
-// measureFailovers measures each server with each timeout. They all run at once, because they do little but wait.
+// measureFailovers prints how long the writes of each server pause when it loses its leader.
 func (r *run) measureFailovers(ctx context.Context, servers []server) error {
-	fmt.Fprintln(r.progress, "killing leaders")
-
-	group, ctx := errgroup.WithContext(ctx)
-	r.failovers = make([]failover, len(servers)*len(elections))
-	for i := range r.failovers {
-		s := servers[i/len(elections)]
-		f := &r.failovers[i]
-		f.Name = s.name
-		f.Election = elections[i%len(elections)]
-
-		group.Go(func() error { return f.measure(ctx, s, r.Rounds) })
-	}
-	return group.Wait()
-}
-
-// measure fills in the pauses.
-func (f *failover) measure(ctx context.Context, s server, rounds int) error {
-	s.cluster.Flags = []string{"-election", f.Election.String()}
-	for range rounds {
-		pause, err := s.failOver(ctx)
-		if err != nil {
-			return fmt.Errorf("failover of %s: %w", s.name, err)
+	fmt.Fprintln(r.out, "\nPause after the leader is killed, in seconds")
+	for _, s := range servers {
+		var seconds []float64
+		for range r.Rounds {
+			pause, err := s.failOver(ctx)
+			if err != nil {
+				return fmt.Errorf("failover of %s: %w", s.name, err)
+			}
+			seconds = append(seconds, pause.Seconds())
 		}
-		f.Pauses = append(f.Pauses, pause)
+		fmt.Fprintf(r.out, nameColumn+cellColumn+"\n", s.name, cell(seconds))
 	}
 	return nil
 }

@@ -20,13 +20,6 @@ type Sample struct {
 	CPU        time.Duration // of all nodes, per request
 }
 
-// A failover has the pauses after a server's leader was killed, one from each round.
-type failover struct {
-	Name     string
-	Election time.Duration // the nodes' minimum timeout
-	Pauses   []time.Duration
-}
-
 // A metric takes one figure from a sample.
 type metric func(*Sample) float64
 

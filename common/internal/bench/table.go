@@ -77,28 +77,6 @@ func printRow(out io.Writer, name string, cell func(workload int) string) {
 	fmt.Fprintln(out)
 }
 
-// printFailovers prints a row for each server, and a column for each timeout.
-func (r *run) printFailovers() {
-	fmt.Fprintln(r.out, "\nPause after the leader is killed, in seconds, by the minimum election timeout")
-	fmt.Fprintf(r.out, nameColumn, "")
-	for _, timeout := range elections {
-		fmt.Fprintf(r.out, cellColumn, timeout)
-	}
-	fmt.Fprintln(r.out)
-
-	for row := range slices.Chunk(r.failovers, len(elections)) {
-		fmt.Fprintf(r.out, nameColumn, row[0].Name)
-		for _, f := range row {
-			var seconds []float64
-			for _, pause := range f.Pauses {
-				seconds = append(seconds, pause.Seconds())
-			}
-			fmt.Fprintf(r.out, cellColumn, cell(seconds))
-		}
-		fmt.Fprintln(r.out)
-	}
-}
-
 // cell writes the median of some figures, and how far its confidence interval reaches if there is one: "41.3 ±3%".
 func cell(figures []float64) string {
 	if len(figures) == 0 {
