@@ -18,16 +18,16 @@ run: ## [STAGE=n] [BUG=name] [PORT=n] [BIN=./mynode] [ENGINE=etcd-raft] ## start
 read: ## [PAGE=path] [PORT=n] ## read the workbook in a browser, with figures, a playground and puzzles
 	@$(own_temp) $(interactive) go run -C common/site . read $(flags)
 
-diff: ## [STAGE=n] [PART=n] [FROM=n] [TO=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
+diff: ## [STAGE=n] [PART=n] [FILE=path] [TESTS=1] ## show what a stage changes, one idea at a time
 	@go tool workbook diff $(flags)
 
 watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the browser; without NAME, list them
 	@go tool workbook watch $(flags)
 
 # Each package gets one CPU, because several are tested at the same time.
-test: ## [STAGE=n] [BUG=name] ## run the tests
-	@$(call only,STAGE BUG)
-	@$(if $(call option,BUG),go tool workbook test $(flags),go test -cpu 1 $(packages))
+test: ## [STAGE=n] ## run the tests
+	@$(call only,STAGE)
+	@go test -cpu 1 $(packages)
 
 learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) go tool workbook learn $(flags)
@@ -79,14 +79,8 @@ mistakes: ## [NAME=mistake] ## check that the project's steps catch typical mist
 conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on
 	@go tool workbook conformance $(flags)
 
-bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] [PLOTS=1] ## measure the stages and two libraries; SCALE: growth; PLOTS: measure all, and draw the benchmark's page
-	@$(if $(call on,PLOTS),$(plots),go tool bench $(flags))
-
-plots = set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; trap 'exit 130' INT TERM HUP; \
-	go tool bench --rounds=30 --json="$$dir/servers" > "$$dir/tables"; \
-	go tool bench --scale --json="$$dir/scale" >> "$$dir/tables"; \
-	go run -C common/internal/bench/plot . ../results "$$dir/servers" "$$dir/scale"; \
-	cp "$$dir/tables" common/internal/bench/results/tables.txt
+bench: ## [STAGE=n] [BASE=revision] [ROUNDS=15] [SCALE=1] ## measure the stages against two libraries, or against BASE; SCALE: growth
+	@go tool bench $(flags)
 
 soak: ## STAGE=n ## fuzz a stage and common, and run the stage's tests many times, and the long ones; takes two hours
 	@$(call only,STAGE) $(if $(stage),,$(error choose a stage, as in STAGE=7))

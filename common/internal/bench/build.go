@@ -13,12 +13,6 @@ import (
 	"raftworkbook/common/lab/grammar"
 )
 
-// The names of the servers on libraries.
-const (
-	Baseline = "hashicorp/raft"
-	EtcdRaft = "etcd's raft"
-)
-
 // clusterSize is the number of nodes, in the stages that have several.
 const clusterSize = 3
 
@@ -61,33 +55,35 @@ func (r *run) buildStages(ctx context.Context, list []stages.Stage) ([]server, e
 	return servers, nil
 }
 
-func (r *run) buildLibraries(ctx context.Context) (baseline, etcdRaft server, err error) {
-	engine := filepath.Join(r.root, "common", "engine")
-	baseline, err = r.build(ctx, Baseline, filepath.Join(engine, "baseline"), stages.EngineStage)
-	if err != nil {
-		return server{}, server{}, err
+// buildRivals returns what a stage is compared with: the stores on the two libraries, or its own version at Base.
+func (r *run) buildRivals(ctx context.Context, stage stages.Stage) ([]server, error) {
+	if r.Base != "" {
+		older, err := r.buildBase(ctx, stage)
+		return []server{older}, err
 	}
 
-	etcdRaft, err = r.build(ctx, EtcdRaft, engine, stages.EngineStage)
+	engine := filepath.Join(r.root, "common", "engine")
+	baseline, err := r.build(ctx, "hashicorp/raft", filepath.Join(engine, "baseline"), stages.EngineStage)
+	if err != nil {
+		return nil, err
+	}
+
+	etcdRaft, err := r.build(ctx, "etcd's raft", engine, stages.EngineStage)
 	etcdRaft.cluster.Flags = []string{"-engine", "etcd-raft"}
-	return baseline, etcdRaft, err
+	return []server{baseline, etcdRaft}, err
 }
 
-// buildBase returns a stage as it was at the revision Base, or no server without one. It must take today's flags.
-func (r *run) buildBase(ctx context.Context, stage stages.Stage) ([]server, error) {
-	if r.Base == "" {
-		return nil, nil
-	}
-
+// buildBase returns a stage as it was at the revision Base. It must take today's flags.
+func (r *run) buildBase(ctx context.Context, stage stages.Stage) (server, error) {
 	tree := filepath.Join(r.dir, "base")
 	if err := r.extractBase(ctx, tree); err != nil {
-		return nil, fmt.Errorf("BASE must be a revision of this clone, such as HEAD~1: %w", err)
+		return server{}, fmt.Errorf("BASE must be a revision of this clone, such as HEAD~1: %w", err)
 	}
 
 	s, err := r.build(ctx, "at "+r.Base, filepath.Join(tree, stage.Name), stage.Number)
 	s.cluster.Program = s.cluster.Bin
 	s.cluster.RunInit = true
-	return []server{s}, err
+	return s, err
 }
 
 // extractBase writes the files of the revision Base to a new directory. The reader's repository stays as it is.
