@@ -100,11 +100,14 @@ func (l *Lab) explain(err error) string {
 		late = "no connection in time"
 	}
 
+	var bad *wire.BadResponse
 	switch {
 	case neterr.IsRefused(err):
 		return prefix + "connection refused"
 	case errors.Is(err, context.Canceled):
 		return prefix + "interrupted"
+	case errors.As(err, &bad):
+		return wording.OneLine(prefix + bad.Error())
 	case errors.Is(err, context.DeadlineExceeded):
 		return prefix + late
 	case errors.As(err, new(*net.OpError)), errors.Is(err, io.EOF):

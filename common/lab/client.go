@@ -328,6 +328,12 @@ func (l *Lab) request(ctx context.Context, n *node, r wire.Request, limit time.D
 		}
 
 		resp, err := conn.Do(ctx, r)
+		if errors.Is(err, context.DeadlineExceeded) && l.forwarder != nil {
+			if start := l.forwarder.Unfinished(n.ID, grammar.Client); start != nil {
+				err = fmt.Errorf("%w: %w", err, wire.Unfinished(start))
+			}
+		}
+
 		mayRetry := lost == nil && ctx.Err() == nil
 		if !errors.Is(err, wire.ErrNotSent) || !mayRetry {
 			return resp, err

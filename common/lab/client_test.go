@@ -86,6 +86,27 @@ func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
 	})
 }
 
+func TestClient_ShowsMalformedResponse(t *testing.T) {
+	for sent, want := range map[string]string{
+		`{"id":1,"ok":true}`:  `the response lacks its newline: {"id":1,"ok":true}`,
+		`{"ok":true}` + "\n":  `the response lacks the "id" of its request: {"ok":true}`,
+		`{"id":99}` + "\n":    `the response lacks the "id" of its request: {"id":99}`,
+		`{"error":{}}` + "\n": `the response lacks the "id" of its request: {"error":{}}`,
+		"hello\n":             "invalid character 'h' at start of value): hello",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			t.Setenv("FAKE_GARBLES", "get "+sent)
+			require.Contains(t, answer(t, startLab(t, Options{Stage: 0}), "get x"), want)
+		})
+
+		synctest.Test(t, func(t *testing.T) {
+			t.Setenv("FAKE_GARBLES", "status "+sent)
+			_, err := Start(t.Context(), inMemory(t, Options{Stage: 0}))
+			require.ErrorContains(t, err, want)
+		})
+	}
+}
+
 func TestClient_NeverRepeatsRequestWithUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 3})

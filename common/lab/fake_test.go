@@ -67,6 +67,7 @@ func fakeProgram(h *host.Host, args []string) int {
 //   - FAKE_ELECTED names the leader from stage 5 on. Before, a node with data leads when it's told to.
 //   - FAKE_EARLY names a file. The node that deletes it has timed out twice when it starts.
 //   - FAKE_LACKS names an operation that it refuses.
+//   - FAKE_GARBLES is an operation, a space, and the bytes that it sends in place of a response.
 //   - FAKE_CHANGE says how a membership change fails: slow (the first one times out), late (all that add a node time
 //     out), or never (refused).
 //
@@ -239,6 +240,10 @@ func (f *fake) serve(conn net.Conn) {
 		}
 		if err := f.refusal(r.Request); err != nil && !r.Told {
 			respond(conn, r.ID, map[string]any{"error": err})
+			continue
+		}
+		if garbled, ok := strings.CutPrefix(os.Getenv("FAKE_GARBLES"), r.Op+" "); ok {
+			fmt.Fprint(conn, garbled)
 			continue
 		}
 		if r.Key == "goodbye" {

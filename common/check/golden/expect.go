@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/node/trace"
 )
 
@@ -50,13 +51,12 @@ var comments = regexp.MustCompile(`(?m)(^#.*\n)+`)
 // unexpected ends the test with the script's last comment, which tells the situation, and with what's wrong.
 func (s *script) unexpected(format string, args ...any) {
 	s.t.Helper()
-	text := "\n✗ the nodes must do what the script expects\n"
+	f := rule.Failure{Rule: "the nodes must do what the script expects", Problem: fmt.Sprintf(format, args...)}
 	if all := comments.FindAllString(s.played, -1); len(all) > 0 {
-		for line := range strings.Lines(all[len(all)-1]) {
-			text += "    " + line
-		}
+		f.Given = all[len(all)-1]
 	}
-	s.t.Fatalf("%s    %s\n  %s", text, s.line, fmt.Sprintf(format, args...))
+	f.Given += s.line
+	rule.Fatal(s.t, f)
 }
 
 // expectState requires that a trace would show each of the words in the node's state.

@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
 )
 
 const (
@@ -64,13 +65,15 @@ func withoutReasons(trace string) string { return reasons.ReplaceAllString(trace
 func compare(t *testing.T, file, want, got string) {
 	t.Helper()
 	if want != got {
-		t.Fatalf("%s:%s\nIf the new trace is right, run the test with -update.", file, firstDifference(want, got))
+		f := firstDifference(want, got)
+		f.Advice = "If the new trace is right, run the test with -update. That rewrites " + file + "."
+		rule.Fatal(t, f)
 	}
 }
 
 // firstDifference describes the first line in which two different traces differ. Before it come the script of its
 // section and the event so far.
-func firstDifference(want, got string) string {
+func firstDifference(want, got string) rule.Failure {
 	wantLines := strings.Split(want, "\n")
 	gotLines := strings.Split(got, "\n")
 
@@ -80,12 +83,12 @@ func firstDifference(want, got string) string {
 		same = commonLines(withoutPadding(want), withoutPadding(got))
 	}
 
-	text := "\n✗ the nodes must do what the golden trace says\n"
-	for _, line := range situation(wantLines[:same]) {
-		text += "    " + line + "\n"
+	return rule.Failure{
+		Rule:  "the nodes must do what the golden trace says",
+		Given: strings.Join(situation(wantLines[:same]), "\n"),
+		Problem: fmt.Sprintf("the next line is\n  %s\nit must be\n  %s",
+			cmp.Or(gotLines[same], "(nothing more)"), cmp.Or(wantLines[same], "(nothing more)")),
 	}
-	return text + fmt.Sprintf("  the next line is\n    %s\n  it must be\n    %s",
-		cmp.Or(gotLines[same], "(nothing more)"), cmp.Or(wantLines[same], "(nothing more)"))
 }
 
 var padding = regexp.MustCompile(` +`)

@@ -111,8 +111,7 @@ func directoryWith(t *testing.T, files map[string]string) string {
 
 func TestGolden_ShowsFirstDifference(t *testing.T) {
 	const same = "lead n1\n----\nn1 lead\n\ndeliver\n----\nn2 recv\n  log 1\nn3 recv\n  log 2\n"
-	require.Equal(t, `
-✗ the nodes must do what the golden trace says
+	require.Equal(t, `✗ the nodes must do what the golden trace says
     deliver
     ----
     n3 recv
@@ -120,13 +119,13 @@ func TestGolden_ShowsFirstDifference(t *testing.T) {
   the next line is
     (nothing more)
   it must be
-      send n1`, firstDifference(same+"  send n1\n  send n2\n", same))
+      send n1`, firstDifference(same+"  send n1\n  send n2\n", same).String())
 }
 
 func TestGolden_BlamesPaddingLast(t *testing.T) {
 	const want = "before follower  t0\nafter  candidate t1\n"
-	require.Contains(t, firstDifference(want, "before follower t0\nafter  leader   t1\n"), "must be\n    after")
-	require.Contains(t, firstDifference(want, "before follower t0\nafter  candidate t1\n"), "must be\n    before")
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  leader   t1\n").Problem, "must be\n  after")
+	require.Contains(t, firstDifference(want, "before follower t0\nafter  candidate t1\n").Problem, "must be\n  before")
 }
 
 func TestGolden_UpdatesFile(t *testing.T) {

@@ -32,14 +32,14 @@ func (n *node) checkNewerTerm(m core.Message) {
 	}
 
 	if want := max(m.Term, n.was.Term); n.is.Term != want {
-		n.foul("was in term %d and gets a message of term %d, so it must be in term %d, but it's in term %d (§5.1)",
+		n.fail("was in term %d and gets a message of term %d, so it must be in term %d, but it's in term %d (§5.1)",
 			n.was.Term, m.Term, want, n.is.Term)
 	}
 	if m.Term > n.was.Term && n.is.Role != core.Follower {
-		n.foul("learns of the newer term %d and is a %s; it must become a follower (§5.1)", m.Term, n.is.Role)
+		n.fail("learns of the newer term %d and is a %s; it must become a follower (§5.1)", m.Term, n.is.Role)
 	}
 	if m.Term < n.was.Term && n.is.Role != n.was.Role && m.RPC.Kind != core.RequestVoteReply { // see checkElected
-		n.foul("becomes a %s because of a message of the old term %d (§5.1)", n.is.Role, m.Term)
+		n.fail("becomes a %s because of a message of the old term %d (§5.1)", n.is.Role, m.Term)
 	}
 }
 
@@ -84,7 +84,7 @@ func (n *node) receiveVoteRequest(m core.Message) {
 	}
 }
 
-// because returns a text that's made only if a foul needs it.
+// because returns a text that's made only if a violation needs it.
 func because(format string, args ...any) func() string {
 	return func() string { return fmt.Sprintf(format, args...) }
 }
@@ -104,11 +104,11 @@ func (n *node) checkTimeout() {
 	elapsed := n.timer.now - n.timer.restarted
 	switch {
 	case n.is.Role == core.Follower:
-		n.foul("goes from term %d to %d as a follower, without a message of that term (§5.1)", n.was.Term, n.is.Term)
+		n.fail("goes from term %d to %d as a follower, without a message of that term (§5.1)", n.was.Term, n.is.Term)
 	case n.was.Role == core.Leader:
-		n.foul("starts an election although it's the leader; only followers and candidates time out (Figure 4)")
+		n.fail("starts an election although it's the leader; only followers and candidates time out (Figure 4)")
 	case elapsed < n.options.ElectionTicks-1:
-		n.foul("times out at tick %d after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
+		n.fail("times out at tick %d after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
 			elapsed, n.timer.reason, n.options.ElectionTicks)
 	}
 }
@@ -138,7 +138,7 @@ func (n *node) checkRole() {
 // checkCampaign checks a new candidate (Figure 2, candidates, rule 1).
 func (n *node) checkCampaign() {
 	if n.referee.algorithm.Elects && n.is.Term != n.was.Term+1 {
-		n.foul("was in term %d and is a candidate in term %d; a candidate increments currentTerm (§5.2)",
+		n.fail("was in term %d and is a candidate in term %d; a candidate increments currentTerm (§5.2)",
 			n.was.Term, n.is.Term)
 	}
 
@@ -152,11 +152,11 @@ func (n *node) checkElected() {
 	switch {
 	case !n.referee.algorithm.Elects:
 	case !n.term.campaigned:
-		n.foul("leads term %d, in which it was no candidate (§5.2)", n.is.Term)
+		n.fail("leads term %d, in which it was no candidate (§5.2)", n.is.Term)
 	case !n.hasQuorum(n.hasVoted):
-		n.foul("leads term %d, but only %s have voted for it in that term (§5.2)", n.is.Term, n.tally(n.hasVoted))
+		n.fail("leads term %d, but only %s have voted for it in that term (§5.2)", n.is.Term, n.tally(n.hasVoted))
 	case n.term.leader != "":
-		n.foul("becomes the leader of term %d a second time; only a candidate counts votes (§5.2)", n.is.Term)
+		n.fail("becomes the leader of term %d a second time; only a candidate counts votes (§5.2)", n.is.Term)
 	}
 
 	n.term.leader = n.options.ID
@@ -174,11 +174,11 @@ func (n *node) follow(m core.Message) {
 	n.referee.rounds[key] = max(n.referee.rounds[key], m.RPC.Round)
 
 	if n.is.Role != core.Follower {
-		n.foul("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)",
+		n.fail("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)",
 			m.From, n.is.Role)
 	}
 	if n.is.Leader != m.From {
-		n.foul("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)
+		n.fail("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)
 	}
 }
 
@@ -188,9 +188,9 @@ func (n *node) checkKnownLeader() {
 	namesItself := n.is.Leader == n.options.ID
 	switch {
 	case leads != namesItself:
-		n.foul("is a %s, but says in Status that the leader is %q", n.is.Role, n.is.Leader)
+		n.fail("is a %s, but says in Status that the leader is %q", n.is.Role, n.is.Leader)
 	case n.is.Leader != "" && n.is.Leader != n.term.leader:
-		n.foul("says in Status that %s is the leader, but hasn't heard from it as the leader of term %d",
+		n.fail("says in Status that %s is the leader, but hasn't heard from it as the leader of term %d",
 			n.is.Leader, n.is.Term)
 	}
 }
@@ -199,7 +199,7 @@ func (n *node) checkKnownLeader() {
 func (n *node) checkSave(s *core.Save) {
 	changesVote := s.Term == n.saved.term && n.saved.votedFor != "" && s.VotedFor != n.saved.votedFor
 	if changesVote {
-		n.foul("has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term (§5.2)",
+		n.fail("has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term (§5.2)",
 			n.saved.votedFor, s.Term, s.VotedFor)
 	}
 	if s.Term != 0 {
@@ -207,7 +207,7 @@ func (n *node) checkSave(s *core.Save) {
 	}
 
 	if last := len(s.Entries) - 1; last >= 0 && s.Entries[last].Term > n.saved.term {
-		n.foul("saves the entry %v, but has saved only term %d; currentTerm is persistent too (Figure 2)",
+		n.fail("saves the entry %v, but has saved only term %d; currentTerm is persistent too (Figure 2)",
 			s.Entries[last].Position(), n.saved.term)
 	}
 }
@@ -219,7 +219,7 @@ func (n *node) checkElectionDue() {
 	}
 
 	if elapsed := n.timer.now - n.timer.mayHaveRestarted; elapsed > 2*n.options.ElectionTicks+1 {
-		n.foul("hasn't started a new election for %d ticks, more than twice ElectionTicks; only a message from "+
+		n.fail("hasn't started a new election for %d ticks, more than twice ElectionTicks; only a message from "+
 			"the current leader, a granted vote or a new election restarts the timer (§5.2)", elapsed)
 	}
 	if n.is.Role != core.Candidate {
@@ -227,11 +227,11 @@ func (n *node) checkElectionDue() {
 	}
 
 	if n.hasQuorum(n.hasVoted) {
-		n.foul("is still a candidate, although %s have voted for it in term %d (§5.2)", n.tally(n.hasVoted), n.is.Term)
+		n.fail("is still a candidate, although %s have voted for it in term %d (§5.2)", n.tally(n.hasVoted), n.is.Term)
 	}
 	for _, id := range n.options.Nodes {
 		if id != n.options.ID && !n.term.asked[id] {
-			n.foul("is a candidate in term %d, but hasn't asked %s for its vote (§5.2)", n.is.Term, id)
+			n.fail("is a candidate in term %d, but hasn't asked %s for its vote (§5.2)", n.is.Term, id)
 		}
 	}
 }
@@ -244,9 +244,9 @@ func (n *node) checkHeartbeats() {
 		switch {
 		case id == n.options.ID:
 		case !f.contacted:
-			n.foul("has become the leader, but sends %s no AppendEntries; the first goes out at once (§5.2)", id)
+			n.fail("has become the leader, but sends %s no AppendEntries; the first goes out at once (§5.2)", id)
 		case silence > 2*n.options.HeartbeatTicks:
-			n.foul("is the leader, but has sent %s nothing for %d ticks; HeartbeatTicks is %d (§5.2)",
+			n.fail("is the leader, but has sent %s nothing for %d ticks; HeartbeatTicks is %d (§5.2)",
 				id, silence, n.options.HeartbeatTicks)
 		}
 	}
@@ -259,11 +259,11 @@ func (n *node) checkLeadership() {
 	}
 
 	if n.is.LastTerm != n.is.Term {
-		n.foul("leads term %d, but has no entry of that term; a new leader appends a no-op (§8)", n.is.Term)
+		n.fail("leads term %d, but has no entry of that term; a new leader appends a no-op (§8)", n.is.Term)
 	}
 
 	needsReplies := n.referee.algorithm.Elects && len(n.options.Nodes) > 1
 	if silence := n.timer.now - n.timer.lastReply; needsReplies && silence > 2*n.options.ElectionTicks+1 {
-		n.foul("is still the leader after %d ticks without a reply, more than twice ElectionTicks (D§6.2)", silence)
+		n.fail("is still the leader after %d ticks without a reply, more than twice ElectionTicks (D§6.2)", silence)
 	}
 }

@@ -57,7 +57,7 @@ func (n *node) actualLog() log {
 	entries := n.Core.Log()
 	l := log{base: n.is.LastIndex - uint64(len(entries))}
 	if n.referee.algorithm.Snapshot == nil && l.base != 0 {
-		n.foul("says in Status that its log ends at %v, but Entries(0) returns %d entries", last(n.is), len(entries))
+		n.fail("says in Status that its log ends at %v, but Entries(0) returns %d entries", last(n.is), len(entries))
 	}
 
 	for _, e := range entries {
@@ -93,7 +93,7 @@ func (n *node) receiveEntries(m core.Message) {
 // checkUnchanged checks the log after a message that must be rejected.
 func (n *node) checkUnchanged(why func() string) {
 	if last(n.is) != last(n.was) {
-		n.foul("changes the end of its log from %v to %v, but must reject the message and change nothing, because %s",
+		n.fail("changes the end of its log from %v to %v, but must reject the message and change nothing, because %s",
 			last(n.was), last(n.is), why())
 	}
 }
@@ -131,16 +131,16 @@ func (n *node) checkMerged(merged log, firstNew uint64) {
 	switch {
 	case firstNew == 0 && last(n.is) == last(n.was), firstNew != 0 && last(n.is) == want:
 	case firstNew == 0 && n.is.LastIndex < n.was.LastIndex:
-		n.foul("deletes the entries after %d, although none conflicts; an old message may arrive after a newer one "+
+		n.fail("deletes the entries after %d, although none conflicts; an old message may arrive after a newer one "+
 			"(Figure 2, AppendEntries 3)", n.is.LastIndex)
 	case firstNew == 0:
-		n.foul("has all entries of the message already, but changes the end of its log from %v to %v "+
+		n.fail("has all entries of the message already, but changes the end of its log from %v to %v "+
 			"(Figure 2, AppendEntries 4)", last(n.was), last(n.is))
 	case firstNew <= n.log.lastIndex():
-		n.foul("must delete %v, which conflicts with %v, and all after it; then its log ends at %v, not at %v "+
+		n.fail("must delete %v, which conflicts with %v, and all after it; then its log ends at %v, not at %v "+
 			"(Figure 2, AppendEntries 3 and 4)", n.log.at(firstNew), merged.at(firstNew), want, last(n.is))
 	default:
-		n.foul("must append the entries from %v on; then its log ends at %v, not at %v (Figure 2, AppendEntries 4)",
+		n.fail("must append the entries from %v on; then its log ends at %v, not at %v (Figure 2, AppendEntries 4)",
 			merged.at(firstNew), want, last(n.is))
 	}
 }
@@ -155,7 +155,7 @@ func (n *node) checkWholeLog(want log) {
 	}
 
 	if !slices.Equal(is, must) {
-		n.foul("has the log %v, but it must be %v (Figure 2, AppendEntries 3 and 4)", is, must)
+		n.fail("has the log %v, but it must be %v (Figure 2, AppendEntries 3 and 4)", is, must)
 	}
 }
 
@@ -191,11 +191,11 @@ func (n *node) checkProposal(result trace.Position, err error) {
 	leads := n.was.Role == core.Leader
 	switch {
 	case !leads && err == nil:
-		n.foul("accepts a command as a %s; only the leader does (§5.1)", n.was.Role)
+		n.fail("accepts a command as a %s; only the leader does (§5.1)", n.was.Role)
 	case leads && err != nil && n.hasFixedMembers():
-		n.foul("is the leader, but Propose returns the error %q (§5.3)", err)
+		n.fail("is the leader, but Propose returns the error %q (§5.3)", err)
 	case err == nil && (n.is.LastIndex <= n.was.LastIndex || result != last(n.is)):
-		n.foul("returns the position %v from Propose, but the end of its log has gone from %v to %v (§5.3)",
+		n.fail("returns the position %v from Propose, but the end of its log has gone from %v to %v (§5.3)",
 			result, last(n.was), last(n.is))
 	}
 }
@@ -220,10 +220,10 @@ func (n *node) checkLog() {
 	switch {
 	case sameEnd:
 	case n.leads():
-		n.foul("leads term %d, and changes the end of its log from %v to %v; a leader only appends entries of its "+
+		n.fail("leads term %d, and changes the end of its log from %v to %v; a leader only appends entries of its "+
 			"term (§5.3)", n.is.Term, last(n.was), last(n.is))
 	default:
-		n.foul("is a %s, and changes the end of its log from %v to %v; only the leader's entries do that (§5.3)",
+		n.fail("is a %s, and changes the end of its log from %v to %v; only the leader's entries do that (§5.3)",
 			n.is.Role, last(n.was), last(n.is))
 	}
 }
@@ -237,14 +237,14 @@ func (n *node) checkCommit() {
 	switch {
 	case index <= max(n.was.CommitIndex, n.mayCommit):
 	case index > n.is.LastIndex:
-		n.foul("commits %d, but its log ends at %d (Figure 2, AppendEntries 5)", index, n.is.LastIndex)
+		n.fail("commits %d, but its log ends at %d (Figure 2, AppendEntries 5)", index, n.is.LastIndex)
 	case n.leads():
 		n.checkCounted(index)
 	case index > n.term.leaderCommit && index <= n.term.matched:
-		n.foul("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)",
+		n.fail("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)",
 			index, n.term.leaderCommit)
 	default:
-		n.foul("commits %v, but knows only that its log matches the leader's up to %d; commitIndex stops at the last "+
+		n.fail("commits %v, but knows only that its log matches the leader's up to %d; commitIndex stops at the last "+
 			"entry that an accepted message covers (Figure 2, AppendEntries 5)", n.log.at(index), n.term.matched)
 	}
 }
@@ -258,21 +258,21 @@ func (n *node) checkCounted(index uint64) {
 	own := max(index, n.term.firstIndex) // an entry of its term commits all before it
 	switch {
 	case !n.hasQuorum(has(index)):
-		n.foul("commits %v, but only %s have acknowledged it in term %d (§5.3)",
+		n.fail("commits %v, but only %s have acknowledged it in term %d (§5.3)",
 			n.log.at(index), n.tally(has(index)), n.is.Term)
 	case own > n.is.LastIndex || !n.hasQuorum(has(own)):
-		n.foul("commits %v by counting, in term %d (§5.4.2)", n.log.at(index), n.is.Term)
+		n.fail("commits %v by counting, in term %d (§5.4.2)", n.log.at(index), n.is.Term)
 	}
 }
 
 // checkApplied checks that the node has committed what the leader told it to, and has applied what it has committed.
 func (n *node) checkApplied() {
 	if n.is.CommitIndex < n.mustCommit {
-		n.foul("has commitIndex %d, but the leader's messages have committed %d (Figure 2, AppendEntries 5)",
+		n.fail("has commitIndex %d, but the leader's messages have committed %d (Figure 2, AppendEntries 5)",
 			n.is.CommitIndex, n.mustCommit)
 	}
 	if n.applied < n.is.CommitIndex {
-		n.foul("has commitIndex %d, but Ready.Committed has had only the entries up to %d (Figure 2, all servers)",
+		n.fail("has commitIndex %d, but Ready.Committed has had only the entries up to %d (Figure 2, all servers)",
 			n.is.CommitIndex, n.applied)
 	}
 }

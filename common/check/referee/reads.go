@@ -13,17 +13,17 @@ func (n *node) ReadIndex() (round, index uint64, err error) {
 	isAlone := len(n.options.Nodes) == 1
 	switch {
 	case err != nil && n.is.Role == core.Leader && knowsCommit:
-		n.foul("is the leader and has committed an entry of its term, but ReadIndex returns the error %q (§8)", err)
+		n.fail("is the leader and has committed an entry of its term, but ReadIndex returns the error %q (§8)", err)
 	case err != nil:
 	case n.is.Role != core.Leader:
-		n.foul("starts a read as a %s; only the leader knows what's committed (§8)", n.is.Role)
+		n.fail("starts a read as a %s; only the leader knows what's committed (§8)", n.is.Role)
 	case !knowsCommit && index+1 < n.term.firstIndex:
-		n.foul("starts a read at index %d before it has committed an entry of its term; entries up to %d may be "+
+		n.fail("starts a read at index %d before it has committed an entry of its term; entries up to %d may be "+
 			"committed (§8)", index, n.term.firstIndex-1)
 	case index < n.is.CommitIndex:
-		n.foul("starts a read at index %d, but its commitIndex is %d (D§6.4)", index, n.is.CommitIndex)
+		n.fail("starts a read at index %d, but its commitIndex is %d (D§6.4)", index, n.is.CommitIndex)
 	case round <= n.term.sentRound && !isAlone:
-		n.foul("lets round %d confirm a read, but had sent round %d before the read; it may have been deposed since "+
+		n.fail("lets round %d confirm a read, but had sent round %d before the read; it may have been deposed since "+
 			"(D§6.4)", round, n.term.sentRound)
 	}
 	return round, index, err
@@ -45,7 +45,7 @@ func (n *node) checkAckedRound() {
 
 	hasAcked := func(id string) bool { return n.term.followers[id].round >= acked }
 	if !n.hasQuorum(hasAcked) {
-		n.foul("returns %d from AckedRound, but only %s have received and acknowledged that round of term %d (D§6.4)",
+		n.fail("returns %d from AckedRound, but only %s have received and acknowledged that round of term %d (D§6.4)",
 			acked, n.tally(hasAcked), n.is.Term)
 	}
 }

@@ -113,10 +113,10 @@ func (r *Referee) Watch(c core.Core, o core.Options, votedFor string) core.Core 
 	n.findQuorums()
 
 	if n.is.Role != core.Follower {
-		n.foul("starts as a %s; each node starts as a follower (§5.2)", n.is.Role)
+		n.fail("starts as a %s; each node starts as a follower (§5.2)", n.is.Role)
 	}
 	if n.is.Node != o.ID {
-		n.foul("says in Status that its ID is %q", n.is.Node)
+		n.fail("says in Status that its ID is %q", n.is.Node)
 	}
 	return n
 }
@@ -130,8 +130,8 @@ func newTerm(votedFor string) term {
 	}
 }
 
-// foul reports a wrong step. The text follows the node's name.
-func (n *node) foul(format string, args ...any) {
+// fail reports a wrong step. The text follows the node's name.
+func (n *node) fail(format string, args ...any) {
 	if r := n.referee; r.report != nil {
 		r.report(n.options.ID + " " + fmt.Sprintf(format, args...))
 		r.report = nil
@@ -159,7 +159,7 @@ func (n *node) Lead(after uint64) {
 		n.log = n.actualLog()
 	}
 	if n.was.Role != core.Leader && n.is.Term == n.was.Term && n.hasFixedMembers() {
-		n.foul("starts an election, but stays in term %d; a candidate increments currentTerm (§5.2)", n.is.Term)
+		n.fail("starts an election, but stays in term %d; a candidate increments currentTerm (§5.2)", n.is.Term)
 	}
 	n.checkCall()
 }
@@ -234,7 +234,7 @@ const maxReadies = 100
 func (n *node) checkReady(rd core.Ready, ok bool) {
 	hasWork := rd.Save != nil || len(rd.Appends)+len(rd.Messages)+len(rd.Committed) > 0
 	if hasWork && !ok {
-		n.foul("returns a Ready with something to do, but ok is false, so it's never done")
+		n.fail("returns a Ready with something to do, but ok is false, so it's never done")
 	}
 
 	n.readies++
@@ -242,7 +242,7 @@ func (n *node) checkReady(rd core.Ready, ok bool) {
 		n.readies = 0
 	}
 	if n.readies > maxReadies {
-		n.foul("has a Ready without end; each thing to do is returned once, and then ok is false")
+		n.fail("has a Ready without end; each thing to do is returned once, and then ok is false")
 	}
 
 	if rd.Save != nil && rd.Save.Snapshot != nil {
@@ -252,7 +252,7 @@ func (n *node) checkReady(rd core.Ready, ok bool) {
 		n.applied = rd.Committed[len(rd.Committed)-1].Index
 	}
 	if n.is.AppliedIndex != n.applied {
-		n.foul("says in Status that it has applied %d, but Ready.Committed has had the entries up to %d",
+		n.fail("says in Status that it has applied %d, but Ready.Committed has had the entries up to %d",
 			n.is.AppliedIndex, n.applied)
 	}
 }

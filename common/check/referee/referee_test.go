@@ -18,8 +18,8 @@ type puppet struct {
 	next         core.Ready
 	round, acked uint64
 
-	judged core.Core
-	foul   string
+	judged    core.Core
+	violation string
 }
 
 func (p *puppet) Tick()              {}
@@ -47,7 +47,7 @@ func follower() *puppet {
 	p.setLog(1, 1)
 
 	all := Demands{UpToDate: true, Saves: true, Quorum: true, Rounds: true}
-	r := New(core.Algorithm{Elects: true}, all, func(text string) { p.foul = text })
+	r := New(core.Algorithm{Elects: true}, all, func(text string) { p.violation = text })
 	p.judged = r.Watch(p, core.Options{ID: "n1", Nodes: core.Names(3), HeartbeatTicks: 2, ElectionTicks: 10}, "")
 	return p
 }
@@ -161,19 +161,19 @@ type play struct {
 	want  string
 }
 
-func requireFouls(t *testing.T, plays []play) {
+func requireViolations(t *testing.T, plays []play) {
 	for _, c := range plays {
 		t.Run(c.want, func(t *testing.T) {
 			p := c.start()
-			require.Empty(t, p.foul, "before the wrong step")
+			require.Empty(t, p.violation, "before the wrong step")
 			c.act(p)
-			require.Contains(t, p.foul, c.want)
+			require.Contains(t, p.violation, c.want)
 		})
 	}
 }
 
 func TestReferee_NamesWrongStepOfElection(t *testing.T) {
-	requireFouls(t, []play{
+	requireViolations(t, []play{
 		{follower, func(p *puppet) { p.get("n2", 5, denied) }, "so it must be in term 5, but it's in term 2"},
 		{follower, func(p *puppet) { p.judged.Lead(0) }, "starts an election, but stays in term 2"},
 		{follower, func(p *puppet) { p.wait(22); p.drain() }, "hasn't started a new election for 22 ticks"},
@@ -197,7 +197,7 @@ func TestReferee_NamesWrongStepOfElection(t *testing.T) {
 }
 
 func TestReferee_NamesWrongStepOfReplication(t *testing.T) {
-	requireFouls(t, []play{
+	requireViolations(t, []play{
 		{follower, func(p *puppet) { p.hear(after(2, 2)); p.send(acks(2), "n2") }, "its log has no entry 2@2"},
 		{follower, func(p *puppet) { p.hear(after(1, 1)); p.send(acks(2), "n2") }, "covered the log up to 1"},
 		{follower, func(p *puppet) { p.hear(after(1, 1)); p.send(rejected, "n2") }, "must accept the request"},
@@ -221,7 +221,7 @@ func TestReferee_NamesWrongStepOfReplication(t *testing.T) {
 
 func TestReferee_NamesWrongStepOfRead(t *testing.T) {
 	read := func(p *puppet) { p.judged.(core.Reader).ReadIndex() }
-	requireFouls(t, []play{
+	requireViolations(t, []play{
 		{follower, read, "starts a read as a follower"},
 		{leader, read, "before it has committed an entry of its term"},
 		{leader, func(p *puppet) {
@@ -274,7 +274,7 @@ func TestReferee_AcceptsLegalChoices(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := c.start()
 			c.act(p)
-			require.Empty(t, p.foul)
+			require.Empty(t, p.violation)
 		})
 	}
 }

@@ -14,7 +14,7 @@
 //	    candidate  1 1 1 1
 //	  the voter granted its vote; it must reject this candidate
 //
-// A test that begins with [Tell] also says what it did when it passes.
+// That text is made from a [Failure]. A test that begins with [Tell] also says what it did when it passes.
 package rule
 
 import (
@@ -59,17 +59,9 @@ func (t T) Given(label, format string, args ...any) T {
 // Errorf reports a failure under the rule and the situation. testify's assertions call it.
 func (t T) Errorf(format string, args ...any) {
 	t.Helper()
-
-	var text strings.Builder
-	fmt.Fprintf(&text, "\n✗ %s\n", t.rule)
-	for line := range strings.Lines(table(t.given)) {
-		text.WriteString("    " + line)
-	}
-
-	for line := range strings.Lines(Plain(fmt.Sprintf(format, args...))) {
-		text.WriteString("  " + line)
-	}
-	t.TB.Errorf("%s", text.String())
+	f := Failure{Rule: t.rule, Given: table(t.given), Problem: plain(fmt.Sprintf(format, args...))}
+	f.record(t.TB)
+	t.TB.Errorf("\n%v", f)
 }
 
 // Fatalf is Errorf, and ends the test.
@@ -124,9 +116,9 @@ var (
 	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but .*|.* not to be nil\.)$`)
 )
 
-// Plain returns the message of a failed assertion, and then testify's own complaint if that adds anything.
+// plain returns the message of a failed assertion, and then testify's own complaint if that adds anything.
 // A text that isn't from testify stays as it is.
-func Plain(report string) string {
+func plain(report string) string {
 	fields := testifyFields.FindStringSubmatch(report)
 	if fields == nil {
 		return report

@@ -40,8 +40,9 @@ func (c *checker) persisted(n *node, s *core.Save) {
 	c.keepsCommitted(n, knownTerm)
 }
 
-// changes returns the entries of a Save without those at its start that are on the disk already. A core may save those
-// again. If the last one is, and replaces more, it's a change.
+// changes returns the entries of a Save that change the disk. A core may save entries again, so those at the start that
+// the disk has already are left out. But saving an entry also deletes all after it, so the last entry counts if the log
+// on disk goes on.
 func (n *node) changes(entries []core.Entry) []core.Entry {
 	for len(entries) > 0 && n.has(entries[0]) {
 		e := entries[0]
@@ -91,8 +92,9 @@ func (c *checker) appended(n *node, e core.Entry) {
 	c.seen[e.Position()] = p
 }
 
-// keepsCommitted updates how much of the committed log is on a node's disk. The node may drop what was committed in a
-// term that it didn't know, because then its copy wasn't counted.
+// keepsCommitted updates how much of the committed log is on a node's disk, and checks that the node has dropped none
+// of it. It may drop an entry that was committed in a term after knownTerm, because its copy wasn't part of that
+// majority.
 func (c *checker) keepsCommitted(n *node, knownTerm uint64) {
 	before := n.matching
 	for n.matching > 0 && !c.isCommitted(n.matching, n.prefix(n.matching)) {

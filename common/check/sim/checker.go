@@ -29,8 +29,8 @@ type Violation struct {
 	Text     string
 }
 
-// isStandstill reports whether the violation is a lack of progress.
-func (v Violation) isStandstill() bool {
+// isLiveness reports whether the violation is a lack of progress, and not one of safety.
+func (v Violation) isLiveness() bool {
 	return v.Property == core.Liveness || v.Property == core.Convergence
 }
 
@@ -39,7 +39,7 @@ func (v Violation) isStandstill() bool {
 type checker struct {
 	nodes      []*node // also those whose disks are lost
 	unsafe     bool    // failover is unsafe, at least until the faults end
-	event      int     // the number of the current one
+	event      int     // the number of the current event
 	violations []Violation
 	failed     bool      // a property is violated that must hold
 	failure    Violation // the first such violation
@@ -48,11 +48,11 @@ type checker struct {
 
 	seen      map[trace.Position]prefix // the log up to each position of any log
 	committed []commit                  // by index
-	decided   int                       // how far leaders have found the log committed
-	applied   []core.Entry              // by any node
+	decided   int                       // the highest commit index that any leader has reached
+	applied   []core.Entry              // the entries that any node has applied, in order
 	configs   map[prefix]core.Config    // the latest configuration of each prefix that has one
 	leaders   map[uint64]*node          // by term
-	votes     map[ballot]string         // the candidate
+	votes     map[ballot]string         // the candidate that got each vote
 }
 
 // A ballot is one vote of a node.
@@ -110,28 +110,30 @@ func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
 }
 
-// isFouled reports whether the referee has seen a wrong step. What follows from that isn't worth watching.
-func (c *checker) isFouled() bool { return c.failed && c.failure.Property == core.Rules }
+// brokeRule reports whether the referee has seen a wrong step. The run then stops at once, because all later trouble
+// would only be a consequence.
+func (c *checker) brokeRule() bool { return c.failed && c.failure.Property == core.Rules }
 
 // frame matches a call in a stack: its function without the package, and its place.
 var frame = regexp.MustCompile(`(?m)^\S*?\.(\S+)\(.*\)\n\t(\S+:\d+)`)
 
-// catchPanic is deferred. It turns a panic into a violation, with the calls that led to it inside the core. A text that
-// begins with ✗ explains itself.
+// catchPanic must be deferred. It turns a panic into a violation, with the calls that led to it inside the core.
 func (c *checker) catchPanic() {
 	p := recover()
 	if p == nil {
 		return
 	}
-	text, explained := strings.CutPrefix(fmt.Sprint(p), "✗ ")
-	if !explained {
-		text = "panic: " + text
+	// The pipe to a core in another language explains its own failures, and Go's stack has none of that core's calls.
+	if p, ok := p.(interface{ Explanation() string }); ok {
+		c.violated(core.NoPanic, "%s", p.Explanation())
+		return
 	}
 
+	text := fmt.Sprint("panic: ", p)
 	_, stack, _ := strings.Cut(string(debug.Stack()), "\npanic(")
 	for _, call := range frame.FindAllStringSubmatch(stack, 8) {
 		function, place := call[1], call[2]
-		if explained || strings.Contains(place, "adapter_test.go") || strings.Contains(place, "/check/sim/") {
+		if strings.Contains(place, "adapter_test.go") || strings.Contains(place, "/check/sim/") {
 			break
 		}
 		if !strings.Contains(place, "runtime/") {
@@ -190,7 +192,8 @@ func (c *checker) stepped(n *node) {
 	}
 }
 
-// decides checks that a majority of each quorum has what a leader finds committed.
+// decides checks that an index which a leader has just committed is on the disks of a majority. In a joint
+// configuration, it needs both majorities.
 func (c *checker) decides(n *node, index int) {
 	c.decided = max(c.decided, index)
 
@@ -216,8 +219,8 @@ func (c *checker) isCommitted(index int, p prefix) bool {
 	return c.committed[index-1].prefix == p
 }
 
-// upToDate checks a node whose disk has everything that the current Ready wants there. A core may leave a part of its
-// log for the next Ready, and then the checks wait for that.
+// upToDate checks a node once its current Ready is saved. If the core has left a part of its log for the next Ready to
+// save, the checks wait for that one.
 func (c *checker) upToDate(n *node) {
 	if n.state.Role != core.Leader {
 		n.leads = 0

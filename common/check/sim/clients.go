@@ -10,13 +10,12 @@ import (
 // clients are all clients of the cluster. Each command is its request's number.
 type clients struct {
 	requests []request
-	// lastFaulty is how many requests there were when the faults ended. done says that a later one was acknowledged.
+	// lastFaulty is how many requests there were when the faults ended.
 	lastFaulty int
-	done       bool
-	retryAt    time.Duration // of that later request
-	extra      int           // commands since done
-	// served says that a read was served after that.
-	served bool
+	// After that, the clients send a new command until one is acknowledged, and then a read until one is served.
+	done, served bool
+	retryAt      time.Duration // when to send the command again
+	extra        int           // how many more commands they've sent in place of a no-op
 	// seen is the highest commit index that any client knows.
 	seen uint64
 }
@@ -79,7 +78,8 @@ func (s *simulation) sendLastRequest() {
 	}
 }
 
-// maxExtra bounds the commands that stand in for no-ops. Each is progress, and elections may never end.
+// maxExtra bounds the commands that stand in for no-ops. Each counts as progress, so without a bound, a run with
+// endless elections would never end.
 const maxExtra = 20
 
 func (s *simulation) hasReads() bool { return s.algorithm.Elects && s.level.has(Reads) }

@@ -44,8 +44,9 @@ type conditions struct {
 	EarlyFaults int
 	// FatalLosses allows the loss of disks that the cluster can't do without.
 	FatalLosses bool
-	// DeafLeader says that when the other faults end, the leader receives nothing until another one commits a command.
-	DeafLeader bool
+	// UnreachableLeader leaves a one-way partition when the other faults end: the leader can send but not receive,
+	// until another leader commits a command.
+	UnreachableLeader bool
 
 	// Clients send requests of up to Batch commands every RequestEvery on average.
 	RequestEvery time.Duration
@@ -71,13 +72,13 @@ type span struct{ min, max time.Duration }
 
 func (s span) String() string { return fmt.Sprintf("%v-%v", s.min, s.max) }
 
-// The delays and the inbox of a healthy node.
+// fast is the delay of a healthy network or disk.
 var fast = span{100 * time.Microsecond, 2 * time.Millisecond}
 
 const largeInbox = 1 << 10
 
-// smallBatch draws a MaxBatch with room for a few commands. Sometimes it has room for their indices and terms too,
-// because a core may count those.
+// smallBatch draws a MaxBatch, in bytes, with room for a few commands. Sometimes it's ten times that, because a core
+// may count the entries' indices and terms too.
 func smallBatch(r *rand.Rand) int {
 	size := 1 + r.IntN(20)
 	if size > 14 {
@@ -94,7 +95,7 @@ func drawConditions(r *rand.Rand) conditions {
 		Options: core.Options{
 			Nodes:          core.Names(oneOf(r, 1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7)),
 			HeartbeatTicks: heartbeat,
-			ElectionTicks:  5*heartbeat + 5 + r.IntN(25), // longer than a heartbeat by the slowest clock
+			ElectionTicks:  5*heartbeat + 5 + r.IntN(25), // more than the heartbeat of the slowest clock
 			MaxBatch:       oneOf(r, 1<<20, smallBatch(r)),
 			MaxInflight:    oneOf(r, 64, 1+r.IntN(4)),
 			KeepBytes:      oneOf(r, 0, r.IntN(20), 1<<20),

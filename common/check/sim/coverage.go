@@ -2,7 +2,8 @@ package sim
 
 import "slices"
 
-// Coverage says in how many runs something happened. Runs that pass show nothing about what didn't happen in them.
+// Coverage counts the runs in which something happened. A test checks these, because passing runs prove nothing about a
+// case that never occurred.
 type Coverage struct {
 	OneWayLinks int // a link was cut in one direction
 	LostDisk    int
@@ -10,7 +11,8 @@ type Coverage struct {
 	LostFounder int
 	// ReusedName: two nodes of the same name were voters in committed configurations.
 	ReusedName int
-	// ProgressDue: the cluster had to recover. DueAfterLoss: although a voter had lost its disk.
+	// ProgressDue: enough disks were left that the cluster had to recover. DueAfterLoss: the same, although a voter had
+	// lost its disk.
 	ProgressDue, DueAfterLoss int
 }
 

@@ -2,7 +2,9 @@ package sim
 
 import "time"
 
-var faultKinds = []string{"crash", "crash all", "pause", "cut link", "deafen", "mute", "isolate", "partition"}
+var faultKinds = []string{
+	"crash", "crash all", "pause", "cut link", "cut inbound", "cut outbound", "isolate", "partition",
+}
 
 // diskLoss is a fault only for algorithms whose members can change. Others can't replace a node.
 const diskLoss = "lose disk"
@@ -28,10 +30,10 @@ func (s *simulation) injectFault() {
 		to := oneOf(s.rand, s.nodes...)
 		s.note("net", "cut", "%s>%s", n.id, to.id)
 		s.cutLink(n, to, until)
-	case "deafen":
-		s.deafen(n, until)
-	case "mute":
-		s.mute(n, until)
+	case "cut inbound":
+		s.cutInbound(n, until)
+	case "cut outbound":
+		s.cutOutbound(n, until)
 	case diskLoss:
 		if s.FatalLosses || s.checker.progressIsDue(n) {
 			s.loseDisk(n)
@@ -43,8 +45,7 @@ func (s *simulation) injectFault() {
 	}
 }
 
-// pickNode draws a node. It prefers the current leader in this many eighths of the draws, because what happens there
-// shows the most.
+// pickNode draws a node. In this many eighths of the draws it takes the leader, because most bugs show there.
 func (s *simulation) pickNode(eighths int) *node {
 	if s.operator.leader != nil && s.rand.IntN(8) < eighths {
 		return s.operator.leader
@@ -60,16 +61,16 @@ func (s *simulation) cutLink(from, to *node, until time.Duration) {
 	}
 }
 
-// deafen cuts all links to a node. It can still send.
-func (s *simulation) deafen(n *node, until time.Duration) {
+// cutInbound cuts all links to a node. It can still send.
+func (s *simulation) cutInbound(n *node, until time.Duration) {
 	s.note("net", "cut", "all>%s", n.id)
 	for _, other := range s.nodes {
 		s.cutLink(other, n, until)
 	}
 }
 
-// mute cuts all links from a node. It can still receive.
-func (s *simulation) mute(n *node, until time.Duration) {
+// cutOutbound cuts all links from a node. It can still receive.
+func (s *simulation) cutOutbound(n *node, until time.Duration) {
 	s.note("net", "cut", "%s>all", n.id)
 	for _, other := range s.nodes {
 		s.cutLink(n, other, until)
@@ -115,7 +116,7 @@ func (s *simulation) kill(n *node) {
 	case s.rand.IntN(2) == 0:
 		n.save(&s.checker, n.current.Save)
 	default:
-		n.diary.losesSave()
+		n.recorder.losesSave()
 	}
 
 	s.note(n.id, "crash", "")
@@ -141,7 +142,7 @@ func (s *simulation) resume(n *node) {
 	s.work(n)
 }
 
-// heal ends all faults for good, but for lost disks and DeafLeader. From now on, failover is safe.
+// heal ends all faults for good. Only lost disks and an unreachable leader remain. From now on, failover is safe.
 func (s *simulation) heal() {
 	s.healed = true
 	s.healedAt = s.now
@@ -154,10 +155,10 @@ func (s *simulation) heal() {
 	s.network = network{}
 	s.operator.unsafe = false
 
-	if s.DeafLeader && s.operator.leader != nil {
+	if s.UnreachableLeader && s.operator.leader != nil {
 		const forever = 1 << 62
-		s.deaf = s.operator.leader
-		s.deafen(s.deaf, forever)
+		s.unreachable = s.operator.leader
+		s.cutInbound(s.unreachable, forever)
 	}
 
 	for _, n := range s.nodes {
@@ -168,14 +169,15 @@ func (s *simulation) heal() {
 	}
 }
 
-// healDeafNode repairs the last links, once the other nodes have committed a command or can't do without the deaf one.
-func (s *simulation) healDeafNode() {
-	if s.deaf == nil {
+// healUnreachable restores the links to the unreachable node, once the others have committed a command, or if they have
+// no majority without it.
+func (s *simulation) healUnreachable() {
+	if s.unreachable == nil {
 		return
 	}
-	if s.clients.done || !s.checker.progressIsDue(s.deaf) {
+	if s.clients.done || !s.checker.progressIsDue(s.unreachable) {
 		s.note("all", "heal", "")
-		s.deaf = nil
+		s.unreachable = nil
 		s.network = network{}
 		s.healedAt = s.now
 	}

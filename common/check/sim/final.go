@@ -27,7 +27,7 @@ func (s *simulation) watchRecovery() {
 	if !s.clients.done || s.owesRead() {
 		return
 	}
-	if s.deaf != nil || s.laggard() != "" {
+	if s.unreachable != nil || s.laggard() != "" {
 		return
 	}
 
@@ -50,11 +50,11 @@ func (s *simulation) agreeOnLeader() bool {
 	})
 }
 
-// A repair is what the nodes have sent since the faults ended.
+// A repair is what the nodes have done since the faults ended. It shows progress, and explains a lack of it.
 type repair struct {
-	backlog uint64            // the length of the longest log at that moment
-	tried   map[attempt]bool  // up to backlog
-	before  map[*node]history // at that moment
+	backlog uint64            // the length of the longest log when the faults ended
+	tried   map[attempt]bool  // only those within the backlog, so that they can't go on for ever
+	before  map[*node]history // the nodes when the faults ended
 	sent    map[channel]*traffic
 }
 
@@ -181,9 +181,9 @@ func (s *simulation) checkProgress() {
 		c.violated(core.Liveness, "the nodes send ever more messages after the last fault, and don't catch up")
 	case s.level == Elections:
 		c.violated(core.Liveness, "there is no leader that all nodes know %v after the last fault", waited)
-	case !s.clients.done && s.deaf != nil:
+	case !s.clients.done && s.unreachable != nil:
 		c.violated(core.Liveness, "nothing new is committed for %v while %s can send but not receive",
-			waited, s.deaf.id)
+			waited, s.unreachable.id)
 	case !s.clients.done:
 		c.violated(core.Liveness, "nothing new is committed %v after the last fault", waited)
 	case s.owesRead():

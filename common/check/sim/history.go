@@ -33,15 +33,15 @@ func extendHash(hash uint64, e core.Entry) uint64 {
 type history struct {
 	state trace.State // after the last call of its core
 
-	// What's on its disk. Up to base, a snapshot replaces the log, and the first matching entries are committed.
+	// These describe its disk.
 	term     uint64
-	chain    []prefix
-	base     int
-	matching int
+	chain    []prefix // the log up to each index, also where a snapshot has replaced it
+	base     int      // the last index that a snapshot has replaced
+	matching int      // how many entries at the start are those of the committed log
 
 	leads       uint64 // the term that it leads, or 0
 	resigned    int    // how often it has stopped leading within a term
-	commitIndex int    // the last one that was checked
+	commitIndex int    // its commit index when that was last checked
 }
 
 // last returns the whole log on a node's disk.

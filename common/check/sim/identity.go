@@ -51,7 +51,7 @@ func (s *simulation) loseDisk(n *node) {
 	}
 
 	successor := s.newNode(s.newID(nameOf(n.id)), n.number)
-	successor.diary = n.diary.succeed(successor.id)
+	successor.recorder = n.recorder.succeed(successor.id)
 	s.nodes[n.number] = successor
 	s.checker.nodes = append(s.checker.nodes, successor)
 	if s.operator.leader == n {
@@ -60,14 +60,14 @@ func (s *simulation) loseDisk(n *node) {
 	s.start(successor)
 }
 
-// progressIsDue reports whether the nodes that still have their disks must be able to commit, even without one of them,
-// which may be nil. They must if one of them knows the members, and each configuration that may still count has a
-// majority among them.
+// progressIsDue reports whether the nodes that still have their disks must be able to commit. If without isn't nil,
+// that node doesn't count. They must if one of them knows the members, and they're a majority of each configuration
+// that may still count.
 func (c *checker) progressIsDue(without *node) bool {
 	left := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.lost || n == without })
 	membersKnown := slices.ContainsFunc(left, func(n *node) bool { return len(n.chain) > 0 })
 	if !membersKnown {
-		return len(left) == len(c.nodes) // or else entry 1 may be gone with the founder
+		return len(left) == len(c.nodes) // after a lost disk, the first configuration may be gone with the founder
 	}
 
 	for _, config := range c.openConfigs() {
@@ -99,8 +99,9 @@ func (c *checker) openConfigs() (configs []core.Config) {
 	return slices.CompactFunc(configs, core.Config.Equal)
 }
 
-// keepsMajority reports whether a majority of the voters is left after the lost disks, and without one more node. A
-// voter that never existed is no excuse, because the algorithm mustn't depend on one.
+// keepsMajority reports whether a majority of the voters is left, apart from those that have lost their disks and the
+// node without. A voter that never existed counts as left, because a correct leader doesn't let the cluster depend on
+// one.
 func (c *checker) keepsMajority(voters []string, without *node) bool {
 	left := len(voters)
 	for _, n := range c.nodes {

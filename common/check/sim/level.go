@@ -39,7 +39,7 @@ func (c *conditions) limitTo(l Level, r *rand.Rand) {
 		return
 	}
 	c.FaultyEvents = 1500
-	c.DeafLeader = false // it deposes each new leader soon, and a legal repair may take longer than that
+	c.UnreachableLeader = false // it would depose each new leader before a slow but legal repair ends
 	c.RequestEvery = max(c.RequestEvery, 10*time.Millisecond)
 
 	if l == OneLeader {
@@ -72,7 +72,8 @@ func (c *conditions) churn(r *rand.Rand) {
 	c.LateDelay = span{0, 8 * c.CheckEvery}
 }
 
-// electFirstNode starts elections on the first node until it wins one, and gives each the time to end.
+// electFirstNode tells the first node to start elections until it wins one. It waits between two, so that the votes can
+// arrive.
 func (s *simulation) electFirstNode() {
 	n := s.nodes[0]
 	if n.state.Role != core.Leader && s.now >= s.operator.nextElection {

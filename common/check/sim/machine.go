@@ -20,8 +20,8 @@ func (m *machine) apply(e core.Entry) {
 	m.hash = extendHash(m.hash, e)
 }
 
-// snapshot returns a snapshot with padding bytes more than it needs. Snapshots of different padding share no part, so
-// that mixing them up is noticed.
+// snapshot returns a snapshot that's longer than it needs to be by padding bytes, so that it takes several chunks. The
+// padding repeats the state and its own length, so chunks of different snapshots don't fit together unnoticed.
 func (m machine) snapshot(padding int) core.Snapshot {
 	text := fmt.Sprintf("%v %016x %d ", m.Position, m.hash, padding)
 	repeated := strings.Repeat(text, padding/len(text)+1)

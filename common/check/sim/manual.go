@@ -166,7 +166,7 @@ func (m *ManualNode) work() {
 		}
 
 		m.complete(rd, e)
-		if !more || m.cluster.checker.isFouled() {
+		if !more || m.cluster.checker.brokeRule() {
 			break
 		}
 	}

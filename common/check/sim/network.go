@@ -69,7 +69,7 @@ func (s *simulation) receiver(id string) *node {
 	return nil
 }
 
-// deliver plans the arrival of a message.
+// deliver queues the arrival of a message.
 func (s *simulation) deliver(from, to *node, m *core.Message) {
 	link := &s.network[from.number][to.number]
 	arrival := s.now + s.Delay.draw(s.rand)

@@ -13,25 +13,27 @@ type node struct {
 	replica
 	history
 	volatile
-	lost        bool          // its disk, so it's down for good
+	lost        bool          // it has lost its disk, so it's down for good
 	number      int           // its place in the network, which a successor takes over
 	incarnation int           // changes at each start and crash
-	tick        time.Duration // by its own clock
+	tick        time.Duration // how long a tick takes by its clock
 }
 
 // volatile is what a node loses in a crash.
 type volatile struct {
 	inbox   []func()
 	waiting map[uint64]waiter // clients, by the index of their command
-	ordered bool              // to lead, but it hasn't read the order yet
+	ordered bool              // the operator's order to lead is still in its inbox
 
 	// The current Ready and its event. more says that another one may follow.
 	current core.Ready
 	event   *trace.Event
 	more    bool
 
-	paused, asleep bool // asleep: the event loop runs later
-	saving, saved  bool // the current Ready
+	paused bool // by a fault
+	asleep bool // its event loop is late, so that inputs pile up
+	saving bool // the disk is writing the current Ready
+	saved  bool // the disk has finished, and the rest of the Ready is still to be done
 
 	// A snapshot is being written, or is on disk but the core doesn't know yet.
 	snapshotting bool
@@ -42,9 +44,9 @@ type volatile struct {
 func (s *simulation) start(n *node) {
 	n.incarnation++
 	o := s.Options
-	o.Random = func(limit int) int { return n.diary.drawn(s.rand.IntN(limit)) }
-	if s.story != nil && n.diary == nil {
-		n.diary = s.story.add(n)
+	o.Random = func(limit int) int { return n.recorder.drawn(s.rand.IntN(limit)) }
+	if s.schedule != nil && n.recorder == nil {
+		n.recorder = s.schedule.add(n)
 	}
 	if s.algorithm.ChangesMembers() {
 		o.Nodes = nil // they're on disk
@@ -83,7 +85,7 @@ func (s *simulation) input(n *node, call func()) {
 	s.work(n)
 }
 
-// maxReadies is how many Readies in a row a correct core never has at one moment.
+// maxReadies is more Readies than a correct core ever has in a row without time passing.
 const maxReadies = 100_000
 
 func (n *node) checkReadies(inARow int) {
@@ -94,7 +96,7 @@ func (n *node) checkReadies(inARow int) {
 
 // work runs a node's event loop until it has nothing to do or has to wait.
 func (s *simulation) work(n *node) {
-	for readies := 0; n.isUp() && !n.isWaiting() && !s.checker.isFouled(); readies++ {
+	for readies := 0; n.isUp() && !n.isWaiting() && !s.checker.brokeRule(); readies++ {
 		n.checkReadies(readies)
 
 		switch {
@@ -191,7 +193,7 @@ func (s *simulation) afterSave(n *node) {
 	n.apply(&s.checker, n.current)
 	for _, e := range n.current.Committed {
 		s.reply(n, e)
-		if len(e.Command) > 0 { // there are only so many of these
+		if len(e.Command) > 0 { // no-ops don't count, because endless elections would make ever more
 			s.noteProgress()
 		}
 	}

@@ -26,7 +26,7 @@ type operator struct {
 // checkCluster lets the operator look at the cluster, and act.
 func (s *simulation) checkCluster() {
 	if s.healed {
-		s.healDeafNode()
+		s.healUnreachable()
 		s.sendLastRequest()
 	}
 
@@ -120,7 +120,7 @@ func (s *simulation) makeLeader(n *node) {
 		after = 0
 	}
 	s.operator.leader = n
-	s.operator.term += uint64(len(s.nodes)) // one of these terms is the node's
+	s.operator.term += uint64(len(s.nodes)) // the nodes take turns at terms, so its new one is at most this far ahead
 
 	n.ordered = len(n.inbox) < s.Inbox // or else the order is lost
 	s.input(n, func() {

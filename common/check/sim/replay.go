@@ -12,22 +12,23 @@ import (
 	"raftworkbook/common/web/recording"
 )
 
-// A replay plays a story on a Manual cluster. If the story ends in calm, the simulation takes over its nodes.
+// A replay plays a schedule on a Manual cluster. If the schedule heals the cluster, the simulation then takes over the
+// nodes, to check liveness.
 type replay struct {
 	*simulation
 	cluster *Manual
-	actors  map[string]*ManualNode
+	manual  map[string]*ManualNode
 
 	mail    []letter // all messages so far
 	origins origins
-	current int   // the id of the step that's playing
-	draws   []int // that are left for it
-	taken   map[string]core.Snapshot
+	current int                      // the id of the step that's playing
+	draws   []int                    // the random numbers that this step hasn't used yet
+	taken   map[string]core.Snapshot // by node: the latest snapshot that it has taken since it started
 
 	// played are the steps that were possible, up to the failure. Their messages are those that really arrived.
 	played []step
 
-	// Only if it's traced.
+	// If the replay is traced, these are the report's table and the events for the player.
 	rows   []row
 	figure []recording.Event
 }
@@ -39,28 +40,29 @@ type letter struct {
 	arrived bool
 }
 
-// A row tells one step.
+// A row is one step in the report's table.
 type row struct {
 	node, what string
-	after      string // see view
+	after      string // the node's state after the step, from view
 	sent       []core.Message
 }
 
-// play plays a story. It has less patience than a run, because the core is known to be wrong.
-func (u setup) play(t story, traced bool) *replay {
+// play replays a schedule. Its liveness bound is tighter than that of a run, because the core is known to be wrong, and
+// shrinking needs many replays.
+func (u setup) play(t schedule, traced bool) *replay {
 	s := &simulation{algorithm: u.algorithm, level: u.level, rand: rand.New(rand.NewPCG(0, 0)), traced: traced}
 	s.Options = t.options
 	s.showsRounds = t.isAboutRounds
-	s.patience = patience{time: 8 * time.Second, burst: 2000}
+	s.bound = livenessBound{time: 8 * time.Second, burst: 2000}
 	if u.algorithm.ChangesMembers() {
-		s.patience.time = recoveryTime
+		s.bound.time = recoveryTime
 	}
 	s.checker = newChecker(nil, !u.algorithm.Elects) // without some of its steps, a failover may be unsafe
 	s.checker.callReferee(u.algorithm, u.level, traced)
 
 	r := &replay{
 		simulation: s,
-		actors:     map[string]*ManualNode{},
+		manual:     map[string]*ManualNode{},
 		origins:    origins{},
 		taken:      map[string]core.Snapshot{},
 	}
@@ -68,10 +70,10 @@ func (u setup) play(t story, traced bool) *replay {
 	return r
 }
 
-func (r *replay) run(t story) {
+func (r *replay) run(t schedule) {
 	defer r.checker.catchPanic()
 
-	r.startCast(t)
+	r.startNodes(t)
 	for _, s := range t.steps {
 		if !r.checker.failed && r.prepare(&s) {
 			r.playStep(s)
@@ -80,19 +82,19 @@ func (r *replay) run(t story) {
 
 	for _, n := range r.nodes {
 		if n.isUp() && !r.checker.failed {
-			r.actors[n.id].work() // if its last step was batched
+			r.manual[n.id].work() // its last step may still lack its Ready
 			r.checker.compareWithDisk(n)
 		}
 	}
-	if t.calm && !r.checker.failed {
-		r.calmDown(t)
+	if t.heals && !r.checker.failed {
+		r.runHealed(t)
 	}
 }
 
-func (r *replay) startCast(t story) {
+func (r *replay) startNodes(t schedule) {
 	r.cluster = &Manual{algorithm: r.algorithm, driver: r, checker: &r.checker}
-	r.nodes = make([]*node, len(t.cast))
-	for number, a := range t.cast {
+	r.nodes = make([]*node, len(t.initial))
+	for number, a := range t.initial {
 		if !t.unevenClocks {
 			a.tick = tick
 		}
@@ -103,20 +105,20 @@ func (r *replay) startCast(t story) {
 		members := idsOf(r.nodes[:len(r.Options.Nodes)])
 		r.nodes[0].save(&r.checker, new(r.algorithm.Bootstrap(members)))
 	}
-	for _, a := range t.cast {
+	for _, a := range t.initial {
 		r.draws = a.draws
-		r.start(r.actors[a.id])
+		r.start(r.manual[a.id])
 	}
 }
 
-// place puts a node that's down into the network.
-func (r *replay) place(a actor, number int) {
+// place adds a node with this number to the cluster, and doesn't start it.
+func (r *replay) place(a initialNode, number int) {
 	m := r.cluster.Add(a.id)
 	m.node.traced = r.traced
 	m.node.number = number
 	m.node.tick = a.tick
 
-	r.actors[a.id] = m
+	r.manual[a.id] = m
 	r.nodes[number] = m.node
 }
 
@@ -143,9 +145,10 @@ func (r *replay) random(limit int) int {
 	return min(number, limit-1)
 }
 
-// prepare reports whether a step is possible now. If its message wasn't sent, it takes the latest one like it.
+// prepare reports whether a step is possible now. If the step's message was never sent in this replay, it changes the
+// step to receive the latest undelivered one of the same channel.
 func (r *replay) prepare(s *step) bool {
-	m := r.actors[s.node]
+	m := r.manual[s.node]
 	if m == nil {
 		return false
 	}
@@ -192,7 +195,7 @@ func (r *replay) find(o origin) *letter {
 
 // playStep plays a step that's possible.
 func (r *replay) playStep(s step) {
-	m := r.actors[s.node]
+	m := r.manual[s.node]
 	m.losesSave = s.losesSave
 	r.current = s.id
 	r.draws = s.draws
@@ -249,7 +252,7 @@ func (r *replay) act(m *ManualNode, s step) (ticks int) {
 	case loseDisk:
 		r.stop(m)
 		n.lost = true
-		r.place(actor{id: s.nodes[0], tick: n.tick}, n.number)
+		r.place(initialNode{id: s.nodes[0], tick: n.tick}, n.number)
 	}
 	return 0
 }
@@ -261,7 +264,7 @@ func (r *replay) input(m *ManualNode, s step, call func()) {
 	r.checker.stepped(m.node)
 
 	switch {
-	case r.checker.failed: // a Ready would only blur it
+	case r.checker.failed: // end the step here, so that the report shows only the wrong call
 		m.send(nil, m.node.describe(core.Ready{}, true))
 	case !s.batched:
 		m.work()
@@ -297,18 +300,18 @@ func (r *replay) stop(m *ManualNode) {
 	}
 }
 
-// calmDown lets the simulation run a healthy cluster of the nodes as they are.
-func (r *replay) calmDown(t story) {
+// runHealed hands the nodes to the simulation as they are, which runs them without faults and checks liveness.
+func (r *replay) runHealed(t schedule) {
 	for _, n := range r.nodes {
 		n.waiting = map[uint64]waiter{}
 		if n.isUp() {
 			r.startClock(n)
 		}
 	}
-	r.operator.leader = r.checker.node(t.deaf)
-	r.DeafLeader = t.deaf != ""
+	r.operator.leader = r.checker.node(t.unreachable)
+	r.UnreachableLeader = t.unreachable != ""
 	r.clients.requests = make([]request, t.requests)
-	r.standsStill = true
+	r.stalls = true
 	r.heal()
 
 	r.repeat(50*time.Millisecond, r.checkCluster)

@@ -24,12 +24,12 @@ type replica struct {
 
 	traced bool
 	inputs []trace.Input // since the last event
-	before trace.State   // at the last event
+	before trace.State   // the node's state at the last event
 
-	diary *diary // nil unless the run is written down
+	recorder *recorder // nil unless the run is being recorded
 }
 
-// A pendingRead waits until the node may serve it: see Reader.
+// A pendingRead is a linearizable read that waits for its round and its index: see [core.Reader].
 type pendingRead struct {
 	term, round, index uint64
 	// atLeast is the commit index that clients knew when the read began. A linearizable read reflects it.
@@ -42,7 +42,7 @@ func (r pendingRead) String() string {
 
 // start starts or restarts the node and returns the event for it.
 func (r *replica) start(a core.Algorithm, o core.Options, judge *referee.Referee) trace.Event {
-	r.diary.add(step{action: restart})
+	r.recorder.add(step{action: restart})
 	o.ID = r.id
 	o.Explain = r.traced
 	r.machine, _ = restore(r.snapshot)
@@ -61,7 +61,7 @@ func (r *replica) start(a core.Algorithm, o core.Options, judge *referee.Referee
 }
 
 func (r *replica) crash() {
-	r.diary.add(step{action: crash})
+	r.recorder.add(step{action: crash})
 	r.core = nil
 	r.calls = nil
 	r.inputs = nil
@@ -82,32 +82,32 @@ func (r *replica) recv(m *core.Message) {
 	if r.traced {
 		r.inputs = append(r.inputs, trace.Received(m.Traced("")))
 	}
-	r.diary.receive(m)
+	r.recorder.receive(m)
 	r.calls.Step(*m)
 }
 
 func (r *replica) tick() {
 	r.note("tick", "")
-	r.diary.tick(r.core)
+	r.recorder.tick(r.core)
 	r.calls.Tick()
-	r.diary.ticked(r.core)
+	r.recorder.ticked(r.core)
 }
 
 func (r *replica) lead(after uint64) {
 	r.note("lead", "")
-	r.diary.input(step{action: lead, after: after})
+	r.recorder.input(step{action: lead, after: after})
 	r.calls.Lead(after)
 }
 
 func (r *replica) propose(command []byte) (index, term uint64, err error) {
-	r.diary.input(step{action: propose, command: command})
+	r.recorder.input(step{action: propose, command: command})
 	index, term, err = r.calls.Propose(command)
 	r.note("propose", "%s: %v", command, result(trace.Position{Index: index, Term: term}, err))
 	return index, term, err
 }
 
 func (r *replica) read(atLeast uint64) {
-	r.diary.input(step{action: read})
+	r.recorder.input(step{action: read})
 	round, index, err := r.calls.(core.Reader).ReadIndex()
 	pending := pendingRead{term: r.core.State().Term, round: round, index: index, atLeast: atLeast}
 	r.note("read", "%v", result(pending, err))
@@ -117,13 +117,13 @@ func (r *replica) read(atLeast uint64) {
 }
 
 func (r *replica) change(voters []string) {
-	r.diary.input(step{action: change, nodes: voters})
+	r.recorder.input(step{action: change, nodes: voters})
 	err := r.core.(core.Changer).ChangeMembers(voters)
 	r.note("change", "%s: %v", strings.Join(voters, " "), result("ok", err))
 }
 
 func (r *replica) transfer(to string) {
-	r.diary.input(step{action: transfer, nodes: []string{to}})
+	r.recorder.input(step{action: transfer, nodes: []string{to}})
 	err := r.core.(core.Changer).TransferLeadership(to)
 	r.note("transfer", "%s: %v", to, result("ok", err))
 }
@@ -161,7 +161,7 @@ func (r *replica) serveReads(serve func(read pendingRead, applied uint64, lost b
 
 // takeSnapshot returns a snapshot of the state machine, at the position that the core reports.
 func (r *replica) takeSnapshot(padding int) core.Snapshot {
-	r.diary.add(step{action: takeSnapshot, count: padding})
+	r.recorder.add(step{action: takeSnapshot, count: padding})
 	s := r.machine.snapshot(padding)
 	s.Index, s.Term = r.core.(core.Snapshotter).Applied()
 	if c, ok := r.core.(core.Changer); ok {
@@ -183,7 +183,7 @@ func (r *replica) persist(s *core.Save) {
 
 // persistSnapshot writes a snapshot that this node took, unless a newer one is on disk.
 func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
-	r.diary.add(step{action: saveSnapshot})
+	r.recorder.add(step{action: saveSnapshot})
 	if s.Index > r.snapshot.Index {
 		r.disk = append(r.disk, a.Snapshot(s))
 		r.snapshot = s
@@ -193,7 +193,7 @@ func (r *replica) persistSnapshot(a core.Algorithm, s core.Snapshot) {
 // compact tells the core that a snapshot is on disk, and returns what to do then.
 func (r *replica) compact(s core.Snapshot) (rd core.Ready, ok bool, e *trace.Event) {
 	r.note("compact", "%v", s)
-	r.diary.add(step{action: compact})
+	r.recorder.add(step{action: compact})
 	rd.Save = r.core.(core.Snapshotter).Compact(s)
 	ok = rd.Save != nil
 	return rd, ok, r.describe(rd, ok)
@@ -205,7 +205,7 @@ func (r *replica) ready() (rd core.Ready, ok bool, e *trace.Event) {
 	// A core may range over a map. With a fixed order of receivers, the same seed still gives the same run.
 	slices.SortStableFunc(rd.Appends, byReceiver)
 	slices.SortStableFunc(rd.Messages, byReceiver)
-	r.diary.ready(rd)
+	r.recorder.ready(rd)
 	return rd, ok, r.describe(rd, ok)
 }
 

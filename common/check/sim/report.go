@@ -11,42 +11,43 @@ import (
 	"time"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/recording"
 )
 
 const (
-	// shortStory is how many steps a reader can follow. If a story has more, up to maxStories seeds are shrunk.
-	shortStory = 15
-	maxStories = 3
-	// lastEvents is how many events a report shows of a run that has no story. Its page has all of them.
+	// shortSchedule is how many steps a reader can follow. If a shrunk schedule has more, later seeds get a try, until
+	// maxShrunk have been shrunk.
+	shortSchedule = 15
+	maxShrunk     = 3
+	// lastEvents is how many events a report shows of a run that can't be shrunk. Its recording has all of them.
 	lastEvents = 3
-	// maxRows is how many steps a report shows of a story that couldn't be made short.
+	// maxRows is how many steps a report shows of a schedule that couldn't be made short.
 	maxRows = 60
 	// maxCells is how many entries a report shows of the end of a log.
 	maxCells = 12
 )
 
-// A report tells a failure.
+// A report describes a failed run.
 type report struct {
-	seed      uint64
-	text      string
+	rule.Failure
 	recording *recording.Recording
 }
 
-// shortestReport reports a seed that has failed, or a later one up to last whose story is shorter.
+// shortestReport reports a seed that has failed, or a later one up to last that fails with a shorter schedule.
 func (u setup) shortestReport(failed *simulation, last uint64) report {
-	best, ok := u.shrink(u.writeDown(failed))
+	best, ok := u.shrink(u.recordSchedule(failed))
 	bestRun := failed
 
-	stories := 1
-	for seed := failed.seed + 1; seed <= last && stories < maxStories; seed++ {
-		if ok && len(best.steps) <= shortStory || failed.checker.failure.Property == core.Determinism {
+	shrunk := 1
+	for seed := failed.seed + 1; seed <= last && shrunk < maxShrunk; seed++ {
+		if ok && len(best.steps) <= shortSchedule || failed.checker.failure.Property == core.Determinism {
 			break
 		}
 		if s := u.simulate(seed, false); s.checker.failed {
-			stories++
-			if t, fails := u.shrink(u.writeDown(s)); fails && (!ok || len(t.steps) < len(best.steps)) {
+			shrunk++
+			if t, fails := u.shrink(u.recordSchedule(s)); fails && (!ok || len(t.steps) < len(best.steps)) {
 				best, bestRun, ok = t, s, true
 			}
 		}
@@ -59,7 +60,7 @@ func (u setup) shortestReport(failed *simulation, last uint64) report {
 	}
 
 	traced := u.newSimulation(failed.seed, true)
-	traced.standsStill = failed.checker.failure.isStandstill()
+	traced.stalls = failed.checker.failure.isLiveness()
 	traced.showsRounds = failed.failsOnRounds()
 	traced.run()
 	return failed.report(traced)
@@ -68,18 +69,17 @@ func (u setup) shortestReport(failed *simulation, last uint64) report {
 // headline is the first line of a report.
 func (v Violation) headline() string {
 	if v.Property == core.Rules || v.Property == core.NoPanic {
-		return "✗ " + v.Text + "\n"
+		return trace.Names(v.Text)
 	}
-	return fmt.Sprintf("✗ %s is violated: %s\n", v.Property, v.Text)
+	return fmt.Sprintf("%s is violated: %s", v.Property, trace.Names(v.Text))
 }
 
-// report describes a failure that has no story, with the trace of another run.
+// report describes a failure that can't be shrunk. traced is a second run of the same seed, with the trace on.
 func (s *simulation) report(traced *simulation) report {
 	v := s.checker.failure
-	text := v.headline()
-	text += fmt.Sprintf("  Seed %d found that at event %d, and no shorter story shows it.\n", s.seed, v.Event)
-	if !v.isStandstill() {
-		text += "  The last events:\n" + traced.text(lastEvents)
+	text := fmt.Sprintf("Seed %d found that at event %d, and no shorter run shows it.\n", s.seed, v.Event)
+	if !v.isLiveness() {
+		text += "The last events:\n" + traced.text(lastEvents)
 	}
 	if traced.checker.failure != v {
 		text += "The trace is of a different run: the algorithm isn't deterministic, " +
@@ -91,7 +91,7 @@ func (s *simulation) report(traced *simulation) report {
 	for _, e := range traced.trace {
 		t.Step(*e)
 	}
-	return report{seed: s.seed, text: trace.Names(text), recording: t.Recording}
+	return report{rule.Failure{Rule: v.headline(), Problem: trace.Names(text), Seed: s.seed}, t.Recording}
 }
 
 func (s *simulation) newTranscript(seed uint64, figure bool) *recording.Transcript {
@@ -108,22 +108,23 @@ func (s *simulation) text(events int) string {
 	return b.String()
 }
 
-// report tells the story that was played. It comes from a run.
-func (r *replay) report(t story, run *simulation) report {
+// report describes the schedule that was replayed, which was shrunk from run.
+func (r *replay) report(t schedule, run *simulation) report {
 	nodes := count(len(t.options.Nodes), "node")
-	text := r.checker.failure.headline() + "\n"
-	text += fmt.Sprintf("  Seed %d fails after %s. ", run.seed, count(run.events, "event"))
+	text := fmt.Sprintf("\nSeed %d fails after %s. ", run.seed, count(run.events, "event"))
 	text += fmt.Sprintf("Shortened, it has %s and %s.\n", nodes, count(len(r.rows), "step"))
-	text += "  " + t.settings() + "\n\n"
+	text += t.settings() + "\n\n"
 
 	if len(r.rows) > 0 {
 		text += r.table() + "\n"
 	}
 	if r.healed {
-		text += "  From here on all nodes run, and " + t.network() + ".\n"
+		text += "From here on all nodes run, and " + t.network() + ".\n"
 	}
-	text = strings.TrimRight(text+r.ending(), "\n") + "\n"
-	return report{seed: run.seed, text: trace.Names(text), recording: r.recording(run.seed)}
+	text = strings.TrimRight(text+r.ending(), "\n")
+
+	f := rule.Failure{Rule: r.checker.failure.headline(), Problem: trace.Names(text), Seed: run.seed}
+	return report{f, r.recording(run.seed)}
 }
 
 func count(n int, noun string) string {
@@ -134,7 +135,7 @@ func count(n int, noun string) string {
 }
 
 // settings says what a reader must know to follow the steps.
-func (t story) settings() string {
+func (t schedule) settings() string {
 	text := fmt.Sprintf("HeartbeatTicks is %d", t.options.HeartbeatTicks)
 	if t.options.ElectionTicks != never {
 		text += fmt.Sprintf(", ElectionTicks %d", t.options.ElectionTicks)
@@ -145,15 +146,15 @@ func (t story) settings() string {
 	return text + ". A message arrives only if a step says so."
 }
 
-// network says what the calm at the end of a story is like.
-func (t story) network() string {
+// network says what the network is like once it has been healed.
+func (t schedule) network() string {
 	text := "no message is lost"
-	if t.deaf != "" {
-		text = fmt.Sprintf("only the messages to %s are lost", t.deaf)
+	if t.unreachable != "" {
+		text = fmt.Sprintf("only the messages to %s are lost", t.unreachable)
 	}
 	if t.unevenClocks {
 		text += ". Their clocks differ, with ticks of"
-		for _, a := range t.cast {
+		for _, a := range t.initial {
 			text += fmt.Sprintf(" %v", a.tick)
 		}
 	}
@@ -174,7 +175,7 @@ func (r *replay) table() string {
 	text := align(rows)
 	if !r.healed {
 		for _, m := range r.rows[len(r.rows)-1].sent {
-			text += fmt.Sprintf("            and sends %s: %s\n", m.To, r.show(&m))
+			text += fmt.Sprintf("          and sends %s: %s\n", m.To, r.show(&m))
 		}
 	}
 	return text
@@ -183,7 +184,7 @@ func (r *replay) table() string {
 // failsOnRounds reports whether it takes the messages' rounds to understand the failure.
 func (s *simulation) failsOnRounds() bool {
 	v := s.checker.failure
-	waitsForRead := v.isStandstill() && s.clients.done && s.owesRead()
+	waitsForRead := v.isLiveness() && s.clients.done && s.owesRead()
 	return waitsForRead || v.Property == core.Linearizability || strings.Contains(v.Text, "round")
 }
 
@@ -200,7 +201,7 @@ func align(rows []string) string {
 	var aligned strings.Builder
 	columns := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
-		fmt.Fprintln(columns, "    "+trace.Names(row))
+		fmt.Fprintln(columns, "  "+trace.Names(row))
 	}
 	columns.Flush()
 
@@ -250,14 +251,14 @@ func (s *simulation) ending() string {
 		rows = append(rows, n.id+"\t"+view(n))
 	}
 
-	text := "  At the end:\n" + align(rows)
-	if s.checker.failure.isStandstill() {
-		text = "  " + s.due() + "\n" + s.instead() + "\n" + text
+	text := "At the end:\n" + align(rows)
+	if s.checker.failure.isLiveness() {
+		text = s.due() + "\n" + s.instead() + "\n" + text
 	}
 	return text
 }
 
-// due says what a healthy cluster hasn't done.
+// due says what the healed cluster should have done, and has not.
 func (s *simulation) due() string {
 	switch {
 	case s.level == Elections:
@@ -300,10 +301,10 @@ func (s *simulation) instead() string {
 			rows = append(rows, n.id+"\tsends nothing any more")
 		}
 	}
-	return fmt.Sprintf("  Instead, in %v:\n%s", (s.now - s.healedAt).Round(100*time.Millisecond), align(rows))
+	return fmt.Sprintf("Instead, in %v:\n%s", (s.now - s.healedAt).Round(100*time.Millisecond), align(rows))
 }
 
-// recording is the story for the page.
+// recording returns the replay as data for the player in the browser.
 func (r *replay) recording(seed uint64) *recording.Recording {
 	t := r.newTranscript(seed, true)
 	for _, e := range r.figure {
@@ -322,6 +323,6 @@ func (r *replay) recording(seed uint64) *recording.Recording {
 		t.Step(*e)
 	}
 
-	t.Add(recording.Event{Caption: strings.TrimSpace(trace.Names(r.checker.failure.headline()))})
+	t.Add(recording.Event{Caption: "✗ " + r.checker.failure.headline()})
 	return t.Recording
 }

@@ -12,11 +12,12 @@ import (
 	"time"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/web/player"
 )
 
-// Run runs the seeds from 1 to count, or a single one unless that's 0, and requires that every property holds.
-// Failovers by the operator are safe.
+// Run runs the seeds from 1 to count, and requires that every property holds. If single isn't 0, it runs only that
+// seed. In an algorithm without elections, the operator replaces leaders only in ways that are safe.
 func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
 	covered, _ := setup{algorithm: a}.runSeeds(t, packagePath(a), count, single)
@@ -66,8 +67,9 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 		}
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
-			t.Fatalf("\n%s\n  To replay it: go test %s -run %s -seed=%d\n  %s", r.text, pkg, t.Name(), r.seed,
-				player.Save(r.recording))
+			r.Advice = fmt.Sprintf("\nTo replay it: go test %s -run %s -seed=%d\n%s",
+				pkg, t.Name(), r.Seed, player.Save(r.recording))
+			rule.Fatal(t, r.Failure)
 		}
 
 		for _, v := range s.checker.violations {

@@ -7,24 +7,25 @@ import (
 	"raftworkbook/common/check/core"
 )
 
-// The effort of shrinking is the inputs that all replays give to cores. It isn't a time, so that a seed always gives
-// the same story. A core that's being written gets less, because a reader waits, and the core may be a slow program.
+// Shrinking ends when its replays have given the cores this many inputs. That isn't a time, so that a seed always
+// shrinks to the same schedule. A core that's being written gets less, because a reader waits, and the core may be a
+// slow program.
 const (
 	maxEffort      = 2_000_000
 	maxLevelEffort = 200_000
 )
 
-// A shrinker leaves out parts of a story, as long as it still fails. Any failure counts, because each is a mistake of
-// the core.
+// A shrinker leaves out parts of a schedule, as long as it still fails. Any failure counts, because each is a mistake
+// of the core.
 type shrinker struct {
 	setup
-	best   story
-	effort int // that is left
+	best   schedule
+	effort int // how many more inputs the replays may use
 }
 
-// shrink returns a story that fails, and from which no step and no node can be left out. It's longer if the effort is
-// used up. The result is false if the story doesn't fail, as when only clients can tell that something went wrong.
-func (u setup) shrink(t story) (story, bool) {
+// shrink returns a schedule that fails, and from which no step and no node can be left out. It's longer if the effort
+// is used up. The result is false if the schedule doesn't fail, as when only the clients could see the mistake.
+func (u setup) shrink(t schedule) (schedule, bool) {
 	k := &shrinker{setup: u, effort: maxEffort}
 	if u.level != 0 {
 		k.effort = maxLevelEffort
@@ -39,33 +40,34 @@ func (u setup) shrink(t story) (story, bool) {
 	return k.best, true
 }
 
-// try plays a story, and keeps what's needed of it if it fails.
-func (k *shrinker) try(t story) bool {
+// try replays a schedule, and reports whether it fails. If so, its steps up to the failure become the best schedule.
+func (k *shrinker) try(t schedule) bool {
 	if k.effort < 0 || len(t.options.Nodes) == 0 {
 		return false
 	}
 
 	r := k.play(t, false)
 	k.effort -= r.events + len(t.steps)
-	if !r.checker.failed || r.healed && !r.checker.failure.isStandstill() { // no step would show the latter
+	failsAfterSteps := r.healed && !r.checker.failure.isLiveness() // so the report's steps wouldn't show why
+	if !r.checker.failed || failsAfterSteps {
 		return false
 	}
 
 	t.steps = joinWaits(r.played)
-	t.calm = r.healed
+	t.heals = r.healed
 	t.isAboutRounds = r.failsOnRounds()
 	k.best = t
 	return true
 }
 
-// trySteps tries the best story with other steps.
+// trySteps tries the best schedule with other steps.
 func (k *shrinker) trySteps(steps []step) bool {
 	t := k.best
 	t.steps = steps
 	return k.try(t)
 }
 
-// joinWaits makes one step of a node's waits that have none of its other steps between them.
+// joinWaits merges a node's waits into one step, unless the node does something else between them.
 func joinWaits(steps []step) (joined []step) {
 	latest := map[string]int{}
 	for _, s := range steps {
@@ -82,10 +84,10 @@ func joinWaits(steps []step) (joined []step) {
 	return joined
 }
 
-// takeShortcuts tries what usually removes most of a story at once.
+// takeShortcuts tries what usually removes most of a schedule at once.
 func (k *shrinker) takeShortcuts() {
 	k.trySteps(nil)
-	k.simplifyStory()
+	k.simplifySchedule()
 	k.trySteps(edited(k.best.steps, func(s *step) { s.batched = false }))
 	for _, a := range []action{wait, read, propose, timer, crash} {
 		k.trySteps(slices.DeleteFunc(slices.Clone(k.best.steps), func(s step) bool { return s.action == a }))
@@ -106,8 +108,8 @@ func edited(steps []step, edit func(*step)) []step {
 	return steps
 }
 
-// dropSteps tries to leave out halves of the story, then quarters, and so on down to single steps. It reports whether
-// any could go, as the following functions do.
+// dropSteps tries to leave out halves of the schedule, then quarters, and so on down to single steps. It reports
+// whether any could go, as the following functions do.
 func (k *shrinker) dropSteps() (dropped bool) {
 	for size := (len(k.best.steps) + 1) / 2; size > 0; size /= 2 {
 		for start := 0; start < len(k.best.steps); {
@@ -134,8 +136,8 @@ func (k *shrinker) dropTerms() bool {
 	}
 
 	swaps := []*strings.Replacer{strings.NewReplacer()}
-	for j, b := range k.best.cast {
-		for _, a := range k.best.cast[:j] {
+	for j, b := range k.best.initial {
+		for _, a := range k.best.initial[:j] {
 			swaps = append(swaps, strings.NewReplacer(a.id, b.id, b.id, a.id))
 		}
 	}
@@ -173,7 +175,7 @@ func (k *shrinker) dropPairs() bool {
 // give one node's steps to another.
 func (k *shrinker) dropNodes() bool {
 	best := k.best
-	for j := range slices.Backward(best.cast) {
+	for j := range slices.Backward(best.initial) {
 		fewer := best.without(j)
 		if k.try(fewer) {
 			return true
@@ -181,7 +183,7 @@ func (k *shrinker) dropNodes() bool {
 
 		for i := range j {
 			merged := best
-			merged.steps = renamed(best.steps, strings.NewReplacer(best.cast[j].id, best.cast[i].id).Replace)
+			merged.steps = renamed(best.steps, strings.NewReplacer(best.initial[j].id, best.initial[i].id).Replace)
 			if k.try(fewer.without(i)) || k.try(merged.without(j)) {
 				return true
 			}
@@ -190,8 +192,9 @@ func (k *shrinker) dropNodes() bool {
 	return false
 }
 
-// without returns the story without the nodes in one place of the network. Those after it move up.
-func (t story) without(number int) story {
+// without returns the schedule without the node of this number and its successors. Later nodes are renamed to close the
+// gap.
+func (t schedule) without(number int) schedule {
 	names := core.Names(maxNodes)
 	rename := func(id string) string {
 		switch place := slices.Index(names, nameOf(id)); {
@@ -204,12 +207,12 @@ func (t story) without(number int) story {
 	}
 
 	less := t
-	less.cast = nil
-	less.deaf = rename(t.deaf)
+	less.initial = nil
+	less.unreachable = rename(t.unreachable)
 	less.options.Nodes = renameAll(t.options.Nodes, rename)
-	for _, a := range t.cast {
+	for _, a := range t.initial {
 		if a.id = rename(a.id); a.id != "" {
-			less.cast = append(less.cast, a)
+			less.initial = append(less.initial, a)
 		}
 	}
 
@@ -244,7 +247,7 @@ func renameAll(ids []string, rename func(id string) string) (left []string) {
 
 // simplify tries to make the options and each step more ordinary.
 func (k *shrinker) simplify() bool {
-	changed := k.simplifyStory()
+	changed := k.simplifySchedule()
 	for _, edit := range plainerSteps {
 		for i := 0; i < len(k.best.steps); i++ {
 			steps := slices.Clone(k.best.steps)
@@ -256,8 +259,8 @@ func (k *shrinker) simplify() bool {
 	return changed
 }
 
-func (k *shrinker) simplifyStory() (changed bool) {
-	for _, edit := range plainerStories {
+func (k *shrinker) simplifySchedule() (changed bool) {
+	for _, edit := range plainerSchedules {
 		t := k.best
 		if edit(&t) && k.try(t) {
 			changed = true
@@ -266,15 +269,16 @@ func (k *shrinker) simplifyStory() (changed bool) {
 	return changed
 }
 
-// largeBatch is a MaxBatch that no story reaches.
+// largeBatch is a MaxBatch that no schedule reaches.
 const largeBatch = 1 << 20
 
-// plainerStories and plainerSteps make one change each, and report whether they did. None undoes another's.
-var plainerStories = []func(*story) bool{
-	func(t *story) bool { return set(&t.options.MaxBatch, largeBatch) },
-	func(t *story) bool { return t.options.MaxBatch != largeBatch && set(&t.options.MaxBatch, 1) },
-	func(t *story) bool { return set(&t.deaf, "") },
-	func(t *story) bool { return set(&t.unevenClocks, false) },
+// plainerSchedules and plainerSteps make one simplification each, and report whether that changed anything. None undoes
+// another's, so shrinking ends.
+var plainerSchedules = []func(*schedule) bool{
+	func(t *schedule) bool { return set(&t.options.MaxBatch, largeBatch) },
+	func(t *schedule) bool { return t.options.MaxBatch != largeBatch && set(&t.options.MaxBatch, 1) },
+	func(t *schedule) bool { return set(&t.unreachable, "") },
+	func(t *schedule) bool { return set(&t.unevenClocks, false) },
 }
 
 var plainerSteps = []func(*step) bool{

@@ -31,8 +31,8 @@ func TestShrink_NoStepOrNodeCanBeLeftOut(t *testing.T) {
 	} {
 		failed := firstFailure(t, u)
 		t.Run(string(failed.checker.failure.Property), func(t *testing.T) {
-			short, ok := u.shrink(u.writeDown(failed))
-			require.True(t, ok, "the story of the run must fail too")
+			short, ok := u.shrink(u.recordSchedule(failed))
+			require.True(t, ok, "the schedule of the run must fail too")
 			require.True(t, u.play(short, true).checker.failed)
 			require.LessOrEqual(t, len(short.steps), 25)
 
@@ -41,7 +41,7 @@ func TestShrink_NoStepOrNodeCanBeLeftOut(t *testing.T) {
 				shorter.steps = slices.Delete(slices.Clone(short.steps), i, i+1)
 				require.False(t, u.play(shorter, false).checker.failed, "without step %d", i+1)
 			}
-			for i := range len(short.cast) - 1 {
+			for i := range len(short.initial) - 1 {
 				require.False(t, u.play(short.without(i), false).checker.failed, "without node %d", i+1)
 			}
 		})
@@ -51,14 +51,14 @@ func TestShrink_NoStepOrNodeCanBeLeftOut(t *testing.T) {
 func TestReport_IsTheSameForItsSeedAlone(t *testing.T) {
 	u := safe(toy.Algorithm("decreases the commit index"))
 	shortest := u.shortestReport(firstFailure(t, u), 50)
-	alone := u.shortestReport(u.simulate(shortest.seed, false), shortest.seed)
-	require.Equal(t, shortest.text, alone.text)
+	alone := u.shortestReport(u.simulate(shortest.Seed, false), shortest.Seed)
+	require.Equal(t, shortest.Failure, alone.Failure)
 }
 
-// Without some of its steps, a safe failover would be an unsafe one, and the story would blame the wrong thing.
+// Without some of its steps, a safe failover would be an unsafe one, and the schedule would blame the wrong thing.
 func TestReport_KeepsFailoversAsTheyWere(t *testing.T) {
 	u := safe(toy.Algorithm("never commits"))
-	text := u.shortestReport(firstFailure(t, u), 0).text
-	require.Contains(t, text, "no shorter story shows it")
+	text := u.shortestReport(firstFailure(t, u), 0).Problem
+	require.Contains(t, text, "no shorter run shows it")
 	require.Contains(t, text, "It's due that there's a leader, and that it commits and applies a new command.")
 }

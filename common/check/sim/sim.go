@@ -6,8 +6,20 @@
 // The whole cluster runs in one goroutine and in virtual time. A seed decides everything, also which faults occur, so
 // the same seed always gives the same run.
 //
-// If the algorithm is Raft, package referee judges each call of a core too. A run that fails is shrunk to a short
-// story: see story.go and shrink.go.
+// A run has two phases. In the first, faults occur, and only safety is checked. Then the cluster is healed, and must
+// also show liveness: it has a bounded time to commit a new command and to bring every voter up to date.
+//
+// A run that fails is recorded as a schedule, which is the list of the nodes' inputs without the times between them
+// (schedule.go). The schedule is shrunk to the few steps that still fail (shrink.go), and replayed for the report.
+//
+// These words have a meaning of their own here:
+//   - A core is a node's consensus algorithm, without network, disk or clock. A Ready is the work that it asks for.
+//   - The checker compares all nodes with the paper's properties. The referee, in a package of its own, judges each
+//     single call of a Raft core by the rules of Figure 2.
+//   - The operator is the simulated person who picks leaders if there are no elections, and who changes the members.
+//   - The founder is the node that starts a cluster whose members can change. If a node loses its disk, its successor
+//     starts with the same name and address, but with a new ID.
+//   - A level is how much of Raft a reader's unfinished core must have.
 //
 // [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. A script controls a [Manual] cluster.
 package sim
@@ -38,38 +50,39 @@ type simulation struct {
 	clients  clients
 	checker  checker
 
-	patience patience
+	bound livenessBound
 
-	// healed says that all faults have ended. The last progress was at progressAt, if that was later.
+	// healed says that all faults have ended, at healedAt. progressAt and progressEvent are the time and the number of
+	// the event at which the cluster last made progress, or was healed.
 	healed               bool
 	healedAt, progressAt time.Duration
 	progressEvent        int
-	deaf                 *node // see DeafLeader; nil once it receives again
+	unreachable          *node // the old leader while it can send but not receive, or nil
 	repair               repair
 	// Since stableSince, all nodes have been up to date, in stableTerm.
 	stableSince time.Duration
 	stableTerm  uint64
-	recovered   bool // so the run ends
+	recovered   bool // the healed cluster has done all that it must, so the run ends
 
-	cutOneWay, lostFounder bool // for Coverage
+	cutOneWay, lostFounder bool // whether these have happened; see Coverage
 
 	events      int
-	checksum    uint64 // of everything that happened
+	checksum    uint64 // of all events, to notice if a second run of the seed differs
 	traced      bool
 	trace       []*trace.Event
-	showsRounds bool   // in a report
-	story       *story // nil unless the run is written down
-	// standsStill says that the run is known to make no progress at its end. That repeats itself, so only its first
-	// events are traced, which calmEvents counts.
-	standsStill bool
-	calmEvents  int
+	showsRounds bool      // the report shows the round of each message
+	schedule    *schedule // nil unless the run is being recorded
+	// stalls says that this repeats a run which made no progress once it was healed. Such a cluster does the same again
+	// and again, so only the first of those events are traced. stalledEvents counts them.
+	stalls        bool
+	stalledEvents int
 }
 
 // A setup is what all seeds of a test have in common.
 type setup struct {
 	algorithm core.Algorithm
 	level     Level
-	unsafe    bool // failover
+	unsafe    bool // the operator may make any node the leader, at any time
 }
 
 // simulate runs a seed.
@@ -83,14 +96,15 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	a := u.algorithm
 	r := rand.New(rand.NewPCG(seed, 0))
 	s := &simulation{algorithm: a, level: u.level, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
-	if a.Elects && !s.UnevenClocks { // without a pre-vote, a deaf node with a fast clock is always the first candidate
-		s.DeafLeader = oneOf(r, true, false)
+	// Without a pre-vote, a node with a fast clock that receives nothing would time out first in every election.
+	if a.Elects && !s.UnevenClocks {
+		s.UnreachableLeader = oneOf(r, true, false)
 	}
 	s.limitTo(u.level, r)
 
-	s.patience = patience{time: recoveryTime, burst: 30_000}
+	s.bound = livenessBound{time: recoveryTime, burst: 30_000}
 	if u.unsafe {
-		s.patience.time = time.Second // the cluster may never recover
+		s.bound.time = time.Second // the cluster may never recover
 	}
 
 	ids := s.Options.Nodes
@@ -121,12 +135,12 @@ func (s *simulation) newNode(id string, number int) *node {
 	return n
 }
 
-// after plans something.
+// after queues an event that happens after a delay.
 func (s *simulation) after(delay time.Duration, do func()) {
 	s.queue.push(event{at: s.now + delay, do: do})
 }
 
-// repeat plans something again and again, with this time in between on average.
+// repeat queues an event again and again, with this time in between on average.
 func (s *simulation) repeat(mean time.Duration, do func()) {
 	s.after(around(s.rand, mean), func() {
 		do()
@@ -134,7 +148,7 @@ func (s *simulation) repeat(mean time.Duration, do func()) {
 	})
 }
 
-// afterOn plans something that doesn't happen if the node crashes first.
+// afterOn is like after, but the event doesn't happen if the node crashes first.
 func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
 	incarnation := n.incarnation
 	s.after(delay, func() {
@@ -144,7 +158,7 @@ func (s *simulation) afterOn(n *node, delay time.Duration, do func()) {
 	})
 }
 
-// run runs events until a property is violated, or all faults have ended and the cluster has recovered or had its time.
+// run runs the seed until a property is violated, or the healed cluster has recovered or run out of time.
 func (s *simulation) run() {
 	defer s.checker.catchPanic()
 
@@ -167,34 +181,35 @@ func (s *simulation) run() {
 func (s *simulation) runEvents() {
 	for !s.checker.failed {
 		s.watchRecovery()
-		if s.recovered || s.healed && s.isOutOfPatience() {
+		if s.recovered || s.healed && s.isOverdue() {
 			return
 		}
 		s.runNextEvent()
 	}
 }
 
-// A patience is how long a healthy cluster may go without progress: to commit something new, and then to bring every
-// node up to date.
-type patience struct {
+// A livenessBound is how long a healed cluster may go without progress. It must first commit something new, and then
+// bring every node up to date.
+type livenessBound struct {
 	time time.Duration
 	// burst is how many more events there may be than in an idle cluster. A storm of messages could fill the memory.
 	burst int
 }
 
-// recoveryTime is the usual patience. A member that doesn't exist has to be given up first.
+// recoveryTime is the usual bound. It's long, because a leader may first have to give up adding a node that doesn't
+// exist.
 const recoveryTime = 30 * time.Second
 
-func (s *simulation) isOutOfPatience() bool {
-	return s.now-s.progressAt >= s.patience.time || s.isFlooded()
+func (s *simulation) isOverdue() bool {
+	return s.now-s.progressAt >= s.bound.time || s.isFlooded()
 }
 
 // isFlooded reports whether there have been too many events since the last progress, or too many are to come.
 func (s *simulation) isFlooded() bool {
-	const eventTime = 250 * time.Microsecond // the largest cluster is idle for longer between two events
+	const eventTime = 250 * time.Microsecond // even the largest idle cluster has fewer events than one in this time
 
 	idle := int((s.now - s.progressAt) / eventTime)
-	return s.events-s.progressEvent > idle+s.patience.burst || len(s.queue) > s.patience.burst
+	return s.events-s.progressEvent > idle+s.bound.burst || len(s.queue) > s.bound.burst
 }
 
 func (s *simulation) noteProgress() {
@@ -226,7 +241,7 @@ func (s *simulation) hash(numbers ...uint64) {
 
 // record adds an event to the trace, unless it's nil.
 func (s *simulation) record(e *trace.Event) {
-	const enough = 200 // events of a standstill
+	const enough = 200 // events, to show what a stalled cluster does
 
 	if e == nil || !s.traced {
 		return
@@ -234,10 +249,10 @@ func (s *simulation) record(e *trace.Event) {
 	e.Uptime = new(s.now)
 	s.trace = append(s.trace, e)
 
-	if s.healed && s.standsStill {
-		s.calmEvents++
+	if s.healed && s.stalls {
+		s.stalledEvents++
 		for _, n := range s.nodes {
-			n.traced = s.calmEvents < enough
+			n.traced = s.stalledEvents < enough
 		}
 	}
 }

@@ -206,24 +206,24 @@ func randomAlgorithm() core.Algorithm {
 	return a
 }
 
-// A recorder is a test that may fail.
-type recorder struct {
+// A fakeTest is a test that may fail.
+type fakeTest struct {
 	testing.TB
 	output string
 }
 
-func (r *recorder) Fatal(args ...any) {
+func (r *fakeTest) Fatal(args ...any) {
 	r.output += fmt.Sprintln(args...)
 	runtime.Goexit()
 }
 
-func (r *recorder) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
-func (r *recorder) Log(args ...any)                   { r.output += fmt.Sprintln(args...) }
-func (r *recorder) Logf(format string, args ...any)   { r.Log(fmt.Sprintf(format, args...)) }
+func (r *fakeTest) Fatalf(format string, args ...any) { r.Fatal(fmt.Sprintf(format, args...)) }
+func (r *fakeTest) Log(args ...any)                   { r.output += fmt.Sprintln(args...) }
+func (r *fakeTest) Logf(format string, args ...any)   { r.Log(fmt.Sprintf(format, args...)) }
 
 // record returns the output of a test that may fail.
 func record(t *testing.T, test func(t testing.TB)) string {
-	r := &recorder{TB: t}
+	r := &fakeTest{TB: t}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -248,7 +248,7 @@ func TestRun_ReportsSeeds(t *testing.T) {
 		{"failure", "✗ Log Matching is violated: n1 persists 1@1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"replay", "go test raftworkbook/common/check/sim -run TestRun_ReportsSeeds/replay -seed=7\n",
 			func(t testing.TB) { Run(t, broken, 3, 7) }},
-		{"story", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},
+		{"schedule", "1  n1  is told to lead  leader t1", func(t testing.TB) { Run(t, broken, 3, 0) }},
 		{"nondeterminism", "Determinism is violated", func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) }},
 		{"unsafe failover", "was acknowledged, but isn't in the log",
 			func(t testing.TB) { RunUnsafe(t, toy.Algorithm(""), 20, 0) }},
@@ -267,8 +267,8 @@ func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	a := toy.Algorithm("doesn't persist the term")
 	failed := safe(a).simulate(7, false)
-	require.NotContains(t, failed.report(safe(a).simulate(7, true)).text, "different run")
-	require.Contains(t, failed.report(safe(toy.Algorithm("")).simulate(7, true)).text, "different run")
+	require.NotContains(t, failed.report(safe(a).simulate(7, true)).Problem, "different run")
+	require.Contains(t, failed.report(safe(toy.Algorithm("")).simulate(7, true)).Problem, "different run")
 }
 
 func TestSimulation_CoversAllEvents(t *testing.T) {

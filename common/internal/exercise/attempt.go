@@ -48,7 +48,7 @@ func (b *Build) add(a Attempt) error {
 		return err
 	}
 	b.hide(a.Name, solution)
-	b.guardMemory(a.Pkg)
+	b.addGuard(a.Pkg)
 	b.expected = append(b.expected, functionsOf(a.file(solution.Text()))...)
 
 	for name, src := range a.Files {

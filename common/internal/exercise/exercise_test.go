@@ -34,44 +34,57 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 	}
 }
 
-// explained returns what a reader sees for the output of a test program.
-func explained(text string) string {
-	return explainedIn("/my book", text)
+// explained returns what a reader sees if a test program has written this report and this crash, after these prints.
+func explained(t *testing.T, prints, report, crash string) string {
+	return explainedIn(t, "/my book", prints, report, crash)
 }
 
-func explainedIn(root, text string) string {
+func explainedIn(t *testing.T, root, prints, report, crash string) string {
 	b := newBuild(stages.Stage{Name: "stage0-a", Dir: filepath.Join(root, "stage0-a")})
 	b.mine = []readerFile{{path: root + "/mine/stage0-a/add/add.go"}}
 
-	out := &output{}
-	fmt.Fprint(out, text)
+	out := &output{dir: t.TempDir()}
+	report = strings.ReplaceAll(report, "--- FAIL", "\x16--- FAIL")
+	require.NoError(t, stages.WriteTree(out.dir, map[string][]byte{"report": []byte(report), "crash": []byte(crash)}))
+	fmt.Fprint(out, prints, crash)
 	out.end(errors.New("exit status 1"))
 	return b.explain("kv", out)
 }
 
 func TestExplain_CutsEndlessOutput(t *testing.T) {
-	text := explained(strings.Repeat("again\n", 1019) + "\x1b[2J" + strings.Repeat("x", 1<<20) + "\npanic: at last\n")
+	const lines = 3 * maxPrints / len("again\n")
+	prints := strings.Repeat("again\n", lines) + "\x1b[2J" + strings.Repeat("x", 1<<10) + "\n"
+	text := explained(t, prints, "", "panic: at last\n")
 
-	require.Contains(t, text, "(1000 earlier lines are cut)")
+	require.Contains(t, text, fmt.Sprintf("(%d earlier lines are cut)", lines+1-maxLines))
 	require.Contains(t, text, "✗ a test panics\n  at last")
 	require.NotContains(t, text, "\x1b")
 	require.Less(t, len(text), 1000)
 }
 
+func TestExplain_FindsReasonOfFatalError(t *testing.T) {
+	const stderr = "fatal error: mine\nruntime: goroutine stack exceeds\nruntime: sp=0x1\nfatal error: stack overflow\n"
+	const want = "Your code printed this in a test:\n  fatal error: mine\n\n✗ a test panics\n  stack overflow"
+	require.Equal(t, want, explained(t, stderr, "", "\nruntime stack:\n"))
+}
+
+func TestExplain_ShowsAllWithoutReport(t *testing.T) {
+	const want = "✗ the tests ended with exit status 1\n  goleak: Errors"
+	require.Equal(t, want, explained(t, "\x16PASS\ngoleak: Errors\n", "", ""))
+}
+
 func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
 	const want = "✗ after a retry\n\n  TestSum/twice\n  stage0-a/kv/sum_test.go:33"
-	require.Equal(t, want, explained(`--- FAIL: TestSum (0.00s)
-    --- FAIL: TestSum/twice (0.00s)
-        sum_test.go:30: listening
-        sum_test.go:33:
-            	Error Trace:	/my book/stage0-a/kv/sum_test.go:33
-            	Error:      	Should be true
-            	Test:       	TestSum/twice
-            	Messages:   	after a retry
-        sum_test.go:40: closing
-    --- FAIL: TestSum/other (0.00s)
-panic: deadlock
-`))
+	require.Equal(t, want, explained(t, "", `    sum_test.go:30: listening
+    sum_test.go:33:
+        	Error Trace:	/my book/stage0-a/kv/sum_test.go:33
+        	Error:      	Should be true
+        	Test:       	TestSum/twice
+        	Messages:   	after a retry
+    sum_test.go:40: closing
+--- FAIL: TestSum/twice (0.00s)
+--- FAIL: TestSum/other (0.00s)
+`, "panic: deadlock\n"))
 }
 
 func TestExplain_ShowsCodeOfBareAssertion(t *testing.T) {
@@ -81,26 +94,26 @@ func TestExplain_ShowsCodeOfBareAssertion(t *testing.T) {
 
 	const want = "✗ TestSum fails at this check\n    require.True(t, sum > 0)\n  Should be true\n\n" +
 		"  TestSum\n  stage0-a/kv/sum_test.go:2"
-	require.Equal(t, want, explainedIn(root, `--- FAIL: TestSum (0.00s)
-    sum_test.go:2:
+	require.Equal(t, want, explainedIn(t, root, "", `    sum_test.go:2:
         	Error Trace:	sum_test.go:2
         	Error:      	Should be true
         	Test:       	TestSum
-`))
+--- FAIL: TestSum (0.00s)
+`, ""))
 }
 
 func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {
 	const golden = "✗ wrong\n\n  TestGolden/split\n  stage0-a/kv/testdata/split.trace"
-	require.Equal(t, golden, explained(`--- FAIL: TestGolden/split (0.00s)
-    golden.go:47: testdata/split.trace:
-        ✗ wrong
-`))
-	require.Equal(t, "✗ wrong\n\n  TestScenes", explained("--- FAIL: TestScenes (0.00s)\n    labtest.go:85: wrong\n"))
+	require.Equal(t, golden, explained(t, "", `=== ATTR  TestGolden/split failure {"Rule":"wrong","Advice":"-update"}
+    golden.go:47: its text
+--- FAIL: TestGolden/split (0.00s)
+`, ""))
+	require.Equal(t, "✗ wrong\n\n  TestScenes", explained(t, "", "    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
 }
 
 func TestExplain_FindsTheLoopOfAHang(t *testing.T) {
 	const want = "✗ TestSum/twice never ends\n  test timed out after 10s\n    mine/stage0-a/add/add.go:7, in add"
-	require.Equal(t, want, explained(`panic: test timed out after 10s
+	require.Equal(t, want, explained(t, "", "", `panic: test timed out after 10s
 	running tests:
 		TestSum (10s)
 		TestSum/twice (10s)
@@ -113,14 +126,6 @@ goroutine 7 [runnable]:
 raftworkbook/stage0-a/kv.(*Store).add(...)
 	/my book/mine/stage0-a/add/add.go:7
 `))
-}
-
-func TestOutput_TellsPrintsFromVerdict(t *testing.T) {
-	out := &output{}
-	fmt.Fprint(out, "check PASS\nabout to panic: x\nno newlinePASS\n")
-	out.end(nil)
-	require.NoError(t, out.exit)
-	require.Equal(t, []string{"check PASS", "about to panic: x", "no newline"}, out.prints)
 }
 
 func TestAttempt_WithEmptyHelperIsNotBlank(t *testing.T) {

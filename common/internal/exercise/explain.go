@@ -1,11 +1,11 @@
 package exercise
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -14,106 +14,56 @@ import (
 )
 
 var (
-	failedTest = regexp.MustCompile(`^ *--- FAIL: (\S+)`)
-	logStart   = regexp.MustCompile(`^( +)(\S+\.go:\d+): ?(.*\n)`)
+	// In the report, ^V begins each line that package testing writes about a test.
+	failedTest = regexp.MustCompile(`\x16--- FAIL: (\S+)`)
 
-	crash       = regexp.MustCompile(`(?m)^(?:panic|fatal error): (.*(?:\n\t.*)*)\n((?s:.*))`)
+	crash       = regexp.MustCompile(`^(?:panic|fatal error): (.*(?:\n\t.*)*)\n((?s:.*))`)
 	crashNoise  = regexp.MustCompile(`(?s) \[recovered.*|\n\trunning tests:.*`)
 	hangingTest = regexp.MustCompile(`running tests:(?:\n\t\t(\S+).*)+`)
-
-	traceName = regexp.MustCompile(`^testdata/\S+\.trace:`) // the place repeats it
-
-	// stageOnly matches advice that doesn't hold for an attempt: the page is temporary, and go test runs the solution.
-	stageOnly = regexp.MustCompile(`(?m)^.*(\.html$|go test |-update\b).*\n`)
 )
-
-// A message is what a test has logged in one call.
-type message struct {
-	place string // "file.go:12"
-	text  string
-}
 
 // explain says why a test program has failed, after what the code has printed.
 func (b *Build) explain(pkg string, out *output) string {
-	report := b.shortPaths(out.report.String())
-	test, messages := firstFailure(report)
-	if match := hangingTest.FindStringSubmatch(report); match != nil {
+	failed, log := out.firstFailure()
+	test := cmp.Or(failed, "a test")
+	if match := hangingTest.FindStringSubmatch(out.crash); match != nil {
 		test = match[1]
 	}
-	if test == "" {
-		test = "a test"
-	}
 
-	assertion := slices.IndexFunc(messages, message.isAssertion)
-	crashed := crash.FindStringSubmatch(report)
+	f, asserted := rule.Find(log)
+	crashed := crash.FindStringSubmatch(b.shortPaths(out.crash))
 
 	var text string
 	switch {
-	case assertion >= 0: // a crash after it is only its consequence
-		text = b.explainMessage(pkg, test, messages[assertion])
+	case asserted: // a crash after it is only its consequence
+		text = b.explainFailure(pkg, test, f, true)
 	case crashed != nil:
 		text = b.explainCrash(test, crashed[1], crashed[2])
-	case len(messages) > 0:
-		text = b.explainMessage(pkg, test, messages[len(messages)-1])
-	case strings.HasPrefix(report, "✗"): // the pipe has given up on a program
-		text = harmless(strings.TrimSpace(report))
+	case f.Place != "" && failed != "": // the test has ended itself with this message
+		text = b.explainFailure(pkg, test, f, false)
 	default:
-		text = strings.TrimSpace(fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(shorten(report))))
+		all := b.shortPaths(string(out.prints) + out.crash + strings.ReplaceAll(out.report[len(log):], "\x16", ""))
+		return strings.TrimSpace(fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(shorten(all))))
 	}
 	return out.printed(test) + text
 }
 
-// firstFailure returns the first test that has failed, down to its subtest, and what they've logged.
-func firstFailure(report string) (test string, messages []message) {
-	parent := "" // what the names of its subtests begin with
-	margin := "" // what the further lines of the last message begin with
-	inMessage := false
-
-	for line := range strings.Lines(report) {
-		failed := failedTest.FindStringSubmatch(line)
-		logged := logStart.FindStringSubmatch(line)
-		switch {
-		case failed != nil && !strings.HasPrefix(failed[1], parent):
-			return test, messages
-		case failed != nil:
-			test = failed[1]
-			parent = test + "/"
-			inMessage = false
-		case inMessage && strings.HasPrefix(line, margin):
-			messages[len(messages)-1].text += strings.TrimPrefix(line, margin)
-		case logged != nil:
-			inMessage = true
-			margin = logged[1] + "    "
-			messages = append(messages, message{place: logged[2], text: logged[3]})
-		}
-	}
-	return test, messages
-}
-
-func (m message) isAssertion() bool {
-	return strings.HasPrefix(m.text, "\n✗") || m.isBare()
-}
-
-// isBare reports whether the message is from one of testify's assertions, without a rule.
-func (m message) isBare() bool {
-	return strings.HasPrefix(m.text, "\n\tError Trace:")
-}
-
-func (b *Build) explainMessage(pkg, test string, m message) string {
-	m.text = traceName.ReplaceAllString(m.text, "")
-	text := strings.TrimSpace(stageOnly.ReplaceAllString(rule.Plain(m.text)+"\n", ""))
-	if !strings.HasPrefix(text, "✗") {
-		text = "✗ " + strings.TrimSpace(indent(text))
-	}
-	if isStory := strings.Contains(m.text, "To replay it:"); isStory { // all of it matters, and its test says nothing
-		return harmless(text)
+func (b *Build) explainFailure(pkg, test string, f rule.Failure, asserted bool) string {
+	f.Advice = ""    // its commands would run the stage's own code
+	if f.Seed != 0 { // each step of the simulator's run matters, and its test says nothing
+		return harmless(b.shortPaths(f.String()))
 	}
 
-	place := b.realPlace(pkg, test, m.place)
-	if code := b.codeAt(place); code != "" && m.isBare() {
-		text = fmt.Sprintf("✗ %s fails at this check\n    %s\n  %s", test, code, strings.TrimPrefix(text, "✗ "))
+	place := b.realPlace(pkg, test, f.Place)
+	switch code := b.codeAt(place); {
+	case f.Rule != "":
+	case asserted && code != "":
+		f.Rule = test + " fails at this check"
+		f.Given = code
+	default:
+		f.Rule, f.Problem, _ = strings.Cut(f.Problem, "\n")
 	}
-	return strings.TrimSpace(fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(text)), test, place))
+	return strings.TrimSpace(fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(b.shortPaths(f.String()))), test, place))
 }
 
 // realPlace returns the path from the workbook's root for a place in a test, such as "log_test.go:12". For a golden
@@ -150,8 +100,9 @@ func (b *Build) explainCrash(test, reason, stack string) string {
 	switch {
 	case hangs:
 		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
-	case strings.HasPrefix(reason, "✗"): // the pipe's panic says it all, and the calls aren't the reader's
-		return fmt.Sprintf("%s\n\n  %s", harmless(reason), test)
+	case b.hasProgram() && strings.Contains(stack, b.stage.Name+"/"+core+"."):
+		// Package raft is the pipe. Its panic says it all, and the calls aren't the reader's.
+		return fmt.Sprintf("✗ %s\n\n  %s", harmless(reason), test)
 	}
 	return fmt.Sprintf("✗ %s panics\n%s", test, indent(reason+b.calls(stack)))
 }

@@ -54,13 +54,13 @@ func (b *Build) testPackages(ctx context.Context, packages []string, begin func(
 }
 
 func (b *Build) simulate(ctx context.Context) error {
-	_, err := b.test(ctx, core, longTimeout, "-test.run="+simulator)
+	_, err := b.test(ctx, core, longTimeout, runFlag+simulator)
 	return err
 }
 
 // Record returns the first [Failure] in the golden traces, or else in the simulator, or nil.
 func (b *Build) Record(ctx context.Context) error {
-	_, err := b.test(ctx, core, quickTimeout, "-test.run=^TestGolden$", "-test.artifacts")
+	_, err := b.test(ctx, core, quickTimeout, only("TestGolden"), "-test.artifacts")
 	if err != nil {
 		return err
 	}

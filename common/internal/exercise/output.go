@@ -3,6 +3,8 @@ package exercise
 import (
 	"bytes"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,107 +14,77 @@ import (
 const (
 	maxLines  = 20      // of prints, or of a failure, that are shown
 	maxWidth  = 300     // characters of a line that are shown
-	maxLine   = 4 << 10 // bytes of a line that are kept
-	maxReport = 4 << 20 // bytes
-
-	noTests = "testing: warning: no tests to run"
+	maxPrints = 4 << 20 // bytes that are kept
 )
 
-// An output takes what a test program writes, in bounded memory. The program holds back its report until a test is
-// over, so all that comes before was printed by the code under test.
+// An output is what a test program has written. Package testing and the runtime each write to a file of their own (see
+// guard), so nothing that the code prints can be taken for their words, or hide them.
 type output struct {
-	dir string // has the files that the program has left
+	dir  string // has the files that the program has left
+	exit error  // nil if the tests have passed
 
-	line   []byte   // not yet complete
-	prints []string // the last lines before the report
-	cut    int      // the number of lines before those
-
-	reporting bool
-	report    strings.Builder
-	exit      error // nil if the tests have passed
+	report string // from package testing
+	crash  string // from the runtime, or ""
+	prints []byte // the end of standard output and standard error
+	cut    int    // the number of lines before that
 }
 
+// Write keeps the latest prints, in bounded memory.
 func (o *output) Write(data []byte) (int, error) {
-	for part := range bytes.Lines(data) {
-		o.line = append(o.line, part...)
-		if len(o.line) > maxLine { // keep the end too, where a report may begin
-			o.line = append(o.line[:maxLine/2], o.line[len(o.line)-maxLine/2:]...)
-		}
-		if bytes.HasSuffix(part, []byte("\n")) {
-			o.endLine()
-		}
+	o.prints = append(o.prints, data...)
+	if len(o.prints) > 2*maxPrints {
+		old := len(o.prints) - maxPrints
+		o.cut += bytes.Count(o.prints[:old], []byte("\n"))
+		o.prints = o.prints[old:]
 	}
 	return len(data), nil
 }
 
-func (o *output) endLine() {
-	line := string(o.line)
-	o.line = o.line[:0]
+var (
+	// fatalError matches the start of a crash that isn't a panic. The runtime prints it before it uses the crash file.
+	fatalError = regexp.MustCompile(`(?:runtime: goroutine stack .*\n.*\n)?(fatal error: .*\n)$`)
+	// lastWord matches the result of all tests, which package testing prints to standard output.
+	lastWord = regexp.MustCompile(`\x16(PASS|FAIL)\n`)
+)
 
-	if !o.reporting {
-		start := reportStart(line)
-		o.addPrint(line[:start])
-		line = line[start:]
-		o.reporting = line != ""
-	}
-	if o.report.Len() < maxReport {
-		o.report.WriteString(line)
-	}
-}
-
-// end takes the result of the program.
+// end reads the files of a program that has ended. They're missing if it ended before its tests began.
 func (o *output) end(exit error) {
-	o.endLine()
-	if last := len(o.prints) - 1; last >= 0 && exit == nil {
-		line := o.prints[last]
-		o.prints = o.prints[:last]
-		o.addPrint(strings.TrimSuffix(line, "PASS"))
-	}
-
+	report, _ := os.ReadFile(filepath.Join(o.dir, "report"))
+	crash, _ := os.ReadFile(filepath.Join(o.dir, "crash"))
 	o.exit = exit
-}
+	o.report = string(report)
+	o.crash = string(crash)
 
-// reportMarks begin a report even in the middle of a line, because a print needn't end its line.
-var reportMarks = []string{
-	"--- FAIL: ", "panic: test timed out", "panic: runtime error", "runtime: goroutine stack", "goleak: ", noTests,
-}
-
-// reportStart returns where in a line the report begins, or the line's length.
-func reportStart(line string) int {
-	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "✗ ") {
-		return 0
-	}
-	for _, mark := range reportMarks {
-		if i := strings.Index(line, mark); i >= 0 {
-			return i
+	o.prints = o.prints[:max(0, len(o.prints)-len(crash))] // standard error ends with a copy
+	if o.crash != "" && !strings.HasPrefix(o.crash, "panic: ") {
+		if match := fatalError.FindSubmatch(o.prints); match != nil {
+			o.crash = string(match[1]) + o.crash
+			o.prints = bytes.TrimSuffix(o.prints, match[0])
 		}
 	}
-	return len(line)
+	o.prints = lastWord.ReplaceAll(o.prints, nil)
 }
 
-func (o *output) addPrint(line string) {
-	if line == "" || strings.HasPrefix(line, "=== ARTIFACTS") {
-		return
+// firstFailure returns the first test or subtest that has failed, or "", and the report up to its end.
+func (o *output) firstFailure() (test, log string) {
+	match := failedTest.FindStringSubmatchIndex(o.report)
+	if match == nil {
+		return "", o.report
 	}
-
-	o.prints = append(o.prints, strings.TrimSuffix(line, "\n"))
-	if len(o.prints) > maxLines {
-		o.prints = o.prints[1:]
-		o.cut++
-	}
+	return o.report[match[2]:match[3]], o.report[:match[0]]
 }
 
-// printed returns a paragraph with the prints, or "" if there are none.
+// printed returns a paragraph with the last prints, or "" if there are none.
 func (o *output) printed(test string) string {
-	text := strings.Join(o.prints, "\n")
-	if strings.TrimSpace(text) == "" {
+	if len(bytes.TrimSpace(o.prints)) == 0 {
 		return ""
 	}
 
-	if o.cut > 0 {
-		text = fmt.Sprintf("(%d earlier lines are cut)\n%s", o.cut, text)
+	lines := strings.Split(strings.TrimSuffix(string(o.prints), "\n"), "\n")
+	if early := len(lines) - maxLines; early > 0 {
+		lines = slices.Replace(lines, 0, early, fmt.Sprintf("(%d earlier lines are cut)", o.cut+early))
 	}
-	return fmt.Sprintf("Your code printed this in %s:\n%s\n\n", test, indent(text))
+	return fmt.Sprintf("Your code printed this in %s:\n%s\n\n", test, indent(strings.Join(lines, "\n")))
 }
 
 // shorten leaves out the middle of a text that is too long to show. The end often has the conclusion.

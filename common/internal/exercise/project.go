@@ -168,7 +168,7 @@ func (p Project) withoutCore() (*Build, error) {
 
 	for _, s := range p.Steps {
 		for _, t := range s.Tests {
-			b.guardMemory(t.Pkg)
+			b.addGuard(t.Pkg)
 		}
 	}
 	b.files[b.inCore(stepTests)], err = p.ownFile(stepTests)

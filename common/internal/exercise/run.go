@@ -28,16 +28,26 @@ const (
 	programSlowdown = 10
 )
 
-const guardFile = "memory.guard_test.go"
+const guardFile = "0.guard_test.go" // its test is the first to run, because files are sorted
 
-// memoryGuard is added to the tests. An endless loop that appends would fill the machine's memory before it times out.
-const memoryGuard = `import (
+// guard is added to the tests, outside their package. It gives package testing and the runtime a file each, and bounds
+// the memory: an endless loop that appends would fill the machine's before it times out.
+const guard = `import (
+	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
 )
 
-func init() { guardMemory() }
+func init() {
+	if dir := os.Getenv("RAFT_OUTPUT"); dir != "" {
+		os.Unsetenv("RAFT_OUTPUT") // a test may start this program again, as a node
+		os.Stdout, _ = os.Create(dir + "/report")
+		crash, _ := os.Create(dir + "/crash")
+		debug.SetCrashOutput(crash, debug.CrashOptions{})
+	}
+	guardMemory()
+}
 
 func guardMemory() {
 	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
@@ -50,13 +60,29 @@ func guardMemory() {
 }
 `
 
-// guardMemory adds memoryGuard to the tests of a package. It's outside the package, so its names can't clash.
-func (b *Build) guardMemory(pkg string) {
+// guardTest takes the report's file away from the code under test. Package testing keeps the os.Stdout that it found
+// before the first test. This is inside the reader's package, whose tests run first, so it avoids ordinary names.
+const guardTest = `import (
+	guardOS "os"
+	guardTesting "testing"
+)
+
+var guardStdout = guardOS.Stdout
+
+func TestGuard(*guardTesting.T) {
+	guardOS.Stdout = guardStdout
+	guardOS.Stderr = guardStdout // package testing has pointed it to the report too
+}
+`
+
+// addGuard adds guard and guardTest to the tests of a package.
+func (b *Build) addGuard(pkg string) {
 	name := pkg
 	if pkg == "." {
 		name = "main"
 	}
-	b.files[path.Join(b.stage.Name, pkg, guardFile)] = []byte("package " + name + "_test\n\n" + memoryGuard)
+	b.files[path.Join(b.stage.Name, pkg, guardFile)] = []byte("package " + name + "\n\n" + guardTest)
+	b.files[path.Join(b.stage.Name, pkg, "init."+guardFile)] = []byte("package " + name + "_test\n\n" + guard)
 }
 
 // A Failure is the error of a test that has failed.
@@ -80,7 +106,7 @@ func (b *Build) TestExercise(ctx context.Context, e Exercise) error {
 // testOne runs a test, which must exist.
 func (b *Build) testOne(ctx context.Context, t Test, timeout time.Duration, flags ...string) error {
 	out, err := b.test(ctx, t.Pkg, timeout, append(flags, only(t.Name))...)
-	if err == nil && strings.Contains(out.report.String(), noTests) {
+	if err == nil && !strings.Contains(out.report, " "+t.Name+"\n") {
 		return fmt.Errorf("%s has no %s", path.Join(b.stage.Name, t.Pkg), t.Name)
 	}
 	return err
@@ -99,7 +125,7 @@ func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, fla
 		return out, nil
 	}
 
-	failed, _ := firstFailure(out.report.String())
+	failed, _ := out.firstFailure()
 	ranAlone := slices.Contains(flags, only(failed))
 	if failed != "" && len(out.prints) > 0 && !ranAlone { // some prints may be from cases that have passed
 		alone, err := b.run(ctx, pkg, timeout, append(flags, only(failed))...)
@@ -110,8 +136,11 @@ func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, fla
 	return nil, Failure{Text: b.explain(pkg, out), Recording: newestPage(out.dir)}
 }
 
+// runFlag begins the flag that chooses tests. The guard's test must always run.
+const runFlag = "-test.run=^TestGuard$|"
+
 func only(test string) string {
-	return "-test.run=" + toolchain.Exactly([]string{test})
+	return runFlag + toolchain.Exactly([]string{test})
 }
 
 // run runs the tests' program itself. Unlike "go test", that can be stopped at once and buffers no output.
@@ -132,14 +161,14 @@ func (b *Build) run(ctx context.Context, pkg string, timeout time.Duration, flag
 
 	// The profile is written after the last test. Unlike a printed PASS, it shows that the code didn't exit before.
 	profile := filepath.Join(out.dir, "profile")
-	flags = append(flags, "-test.failfast", "-test.paniconexit0", "-test.timeout="+timeout.String(),
-		"-test.outputdir="+out.dir, "-test.memprofile="+profile)
+	flags = append(flags, "-test.v=test2json", "-test.failfast", "-test.paniconexit0",
+		"-test.timeout="+timeout.String(), "-test.outputdir="+out.dir, "-test.memprofile="+profile)
 
 	limited, cancel := context.WithTimeout(ctx, 2*timeout) // the tests' own timeout doesn't cover init functions
 	defer cancel()
 	cmd := toolchain.Command(limited, filepath.Join(b.stage.Dir, pkg), program, flags...)
 	cmd.Cancel = func() error { return cmd.Process.Kill() }
-	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "TMP="+out.dir, "GOTMPDIR="+out.dir)
+	cmd.Env = append(cmd.Env, "TMPDIR="+out.dir, "TMP="+out.dir, "GOTMPDIR="+out.dir, "RAFT_OUTPUT="+out.dir)
 	cmd.Env = append(cmd.Env, b.env()...)
 	cmd.Stdout = out
 	cmd.Stderr = out

@@ -1,12 +1,14 @@
 package mutate
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
@@ -96,8 +98,8 @@ func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ..
 	return run, err
 }
 
-// storyPage is where the recording of the simulator's latest story is, from the workbook's root. Git ignores it.
-const storyPage = ".watch/bug.html"
+// recordingPage is where the recording of the simulator's last failure is, from the workbook's root. Git ignores it.
+const recordingPage = ".watch/bug.html"
 
 // keepRecording saves the page that the simulator has left in dir, if it has failed.
 func (m Mutant) keepRecording(dir string) error {
@@ -110,7 +112,7 @@ func (m Mutant) keepRecording(dir string) error {
 	if err != nil {
 		return err
 	}
-	return stages.WriteFile(filepath.Join(m.Stage.Dir, "..", storyPage), page)
+	return stages.WriteFile(filepath.Join(m.Stage.Dir, "..", recordingPage), page)
 }
 
 // judge says what became of a test. If it ran alone, the package's failure is its own: it may have left goroutines
@@ -142,66 +144,53 @@ func judge(run toolchain.TestRun, test string, alone bool) finding {
 	if !failed {
 		return finding{test: test, verdict: gotAway, detail: "the test passes"}
 	}
-	if lines := brokenRule(output.String()); lines != nil {
+
+	f, _ := rule.Find(output.String())
+	if f.Rule != "" {
+		lines := brokenRule(f)
 		return finding{test: test, verdict: caught, detail: lines[0], situation: lines[1:]}
 	}
-	how, detail := whyFailed(output.String(), run.Output())
-	return finding{test: test, verdict: caught, how: how, detail: detail}
+
+	how, detail := findCrash(output.String())
+	switch {
+	case how != "":
+	case f.Place != "":
+		detail = f.Place + ": " + oneLine(f.Problem)
+	default: // go test may report a panic after the test
+		how, detail = findCrash(run.Output())
+	}
+	return finding{test: test, verdict: caught, how: how, detail: cmp.Or(detail, firstLine(output.String()))}
 }
 
-// maxSituation is how many lines are shown below a broken rule.
+// maxSituation is how many lines are shown below a broken rule, unless it's from the simulator.
 const maxSituation = 24
 
-var ruleLine = regexp.MustCompile(`(?m)^( *)(✗ .*)\n((?s).*)`)
-
-// brokenRule returns the lines of the first failure that package rule has written, or nil.
-func brokenRule(output string) []string {
-	match := ruleLine.FindStringSubmatch(output)
-	if match == nil {
-		return nil
-	}
-	indent := match[1]
-
-	lines := []string{match[2]}
-	if story, _, isStory := strings.Cut(match[3], "To replay it:"); isStory { // that command would lack the bug
-		for line := range strings.SplitSeq(strings.TrimRight(story, " "), "\n") {
-			lines = append(lines, strings.TrimPrefix(line, indent))
-		}
-		lines[len(lines)-1] = "  To replay it: run the same command again."
-		return append(lines, "  To watch it: "+player.Opener()+" "+storyPage)
+// brokenRule returns the lines of a failure.
+func brokenRule(f rule.Failure) []string {
+	f.Advice = "" // its commands would lack the bug
+	if f.Seed != 0 {
+		f.Advice = "\nTo replay it: run the same command again.\nTo watch it: " + player.Opener() + " " + recordingPage
 	}
 
-	for line := range strings.SplitSeq(match[3], "\n") {
-		if !strings.HasPrefix(line, indent+" ") {
-			break
-		}
-		if len(lines) > maxSituation {
-			return append(lines, "  ...")
-		}
-		lines = append(lines, strings.TrimPrefix(line, indent))
+	lines := strings.Split(f.String(), "\n")
+	if f.Seed == 0 && len(lines) > 1+maxSituation {
+		return append(lines[:1+maxSituation], "  ...")
 	}
 	return lines
 }
 
-// whyFailed looks for the reason in the test's own output, and then in all: go test reports a panic after the test.
-func whyFailed(own, all string) (how, detail string) {
-	for _, output := range []string{own, all} {
-		for _, c := range complaints {
-			matches := c.pattern.FindAllStringSubmatch(output, -1)
-			if matches == nil {
-				continue
-			}
-
-			last := matches[len(matches)-1]
-			words := strings.Fields(strings.Join(last[1:], ": "))
-			return c.how, strings.Join(words, " ")
+// findCrash returns the kind of the crash in an output and its main line, or "".
+func findCrash(output string) (how, detail string) {
+	for _, c := range crashes {
+		if match := c.pattern.FindStringSubmatch(output); match != nil {
+			return c.how, oneLine(strings.Join(match[1:], ": "))
 		}
 	}
-	return "", firstLine(own)
+	return "", ""
 }
 
-// complaints find the line that says why a test failed, the most telling first.
-var complaints = []struct {
+// crashes find what the runtime or goleak says about a test, the most telling first. Neither offers more than text.
+var crashes = []struct {
 	how     string
 	pattern *regexp.Regexp
 }{
@@ -209,17 +198,9 @@ var complaints = []struct {
 	{how: "race", pattern: regexp.MustCompile(`WARNING: (DATA RACE)\n(?:.*\n(?:  runtime\..*\n.*\n)*)  (.*)`)},
 	{how: "panic", pattern: regexp.MustCompile(`(?m)^((?:panic|fatal error): .*)`)},
 	{how: "leaks", pattern: regexp.MustCompile(`found unexpected (goroutines):\s+\[?(Goroutine .*) on top of`)},
-	{pattern: regexp.MustCompile(testifyPlace + testifyError + testifyEnd)},
-	{pattern: regexp.MustCompile(`(?m)^ +(\w+\.go:\d+): (.+)`)},
 }
 
-// testify prints a list of fields, and indents their further lines.
-const (
-	testifyIndent = `[ \t]+\t {12}\t`
-	testifyPlace  = `Error Trace:\t.*?([^/\n]+)\n(?:` + testifyIndent + `.*\n)*`
-	testifyError  = `\s+Error:      \t((?:.*\n` + testifyIndent + `)*?.*)\n`
-	testifyEnd    = `(?:` + testifyIndent + `Diff:|\s+\t(?:Test|Messages):)`
-)
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // firstLine returns the first line that says something.
 func firstLine(output string) string {

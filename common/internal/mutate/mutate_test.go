@@ -71,10 +71,8 @@ func failedWith(output string) finding {
 }
 
 func TestDescribe_ShowsOneBrokenRuleWhole(t *testing.T) {
-	f := failedWith(`    vote_test.go:12:
-        ✗ one vote per term
-            voter  n1
-          it voted twice
+	f := failedWith(`=== ATTR  TestVote failure {"Rule":"one vote per term","Given":"voter  n1","Problem":"it voted twice"}
+    vote_test.go:12: its text
     cluster_test.go:7: the trace
 panic: deadlock
 `)
@@ -89,7 +87,9 @@ TestVote: caught
 }
 
 func TestJudge_CutsLongSituation(t *testing.T) {
-	f := failedWith("  ✗ a rule\n" + strings.Repeat("    a row\n", 1000))
+	f := failedWith(`=== ATTR  TestVote failure {"Rule":"a rule","Given":"` + strings.Repeat(`a row\n`, 1000) + `"}
+    vote_test.go:12: its text
+`)
 	require.Len(t, f.situation, maxSituation+1)
 }
 

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -51,7 +52,7 @@ func Start(t *testing.T, opt lab.Options) *lab.Lab {
 
 	t.Cleanup(func() {
 		if t.Failed() && opt.Record {
-			t.Log(l.SaveRecording())
+			fmt.Fprintln(t.Output(), l.SaveRecording()) // with t.Log, it would pass for the reason of the failure
 		}
 		require.NoError(t, l.Close())
 	})

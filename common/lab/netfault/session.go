@@ -12,6 +12,8 @@ const (
 	maxLine = 2 << 20
 	// readSize is how much is read at once, in bytes.
 	readSize = 32 << 10
+	// maxUnfinished is how much [Forwarder.Unfinished] shows of a line, in bytes.
+	maxUnfinished = 1 << 10
 )
 
 // A session is a connection through the forwarder: one flow in each direction.
@@ -73,10 +75,11 @@ type flow struct {
 	from, to net.Conn
 	back     *flow // the other direction
 
-	mu      sync.Mutex
-	changed sync.Cond // for what follows
-	queue   queue
-	closed  bool
+	mu         sync.Mutex
+	changed    sync.Cond // for what follows
+	queue      queue
+	closed     bool
+	unfinished []byte // the start of a line whose newline hasn't come
 }
 
 // update changes the queue and wakes the goroutines that wait for it.
@@ -101,7 +104,17 @@ func (f *flow) close() {
 func (f *flow) read() {
 	messages := bufio.NewScanner(f.from)
 	messages.Buffer(make([]byte, readSize), maxLine)
-	messages.Split(f.queue.splitMessages)
+	messages.Split(func(data []byte, atEOF bool) (advance int, message []byte, err error) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+
+		advance, message, err = f.queue.splitMessages(data, atEOF)
+		f.unfinished = nil
+		if advance == 0 {
+			f.unfinished = append(f.unfinished, data[:min(len(data), maxUnfinished)]...)
+		}
+		return advance, message, err
+	})
 
 	for f.waitForRoom() && messages.Scan() {
 		f.update(func(q *queue, now time.Time) { q.push(messages.Bytes(), now) })

@@ -106,6 +106,19 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
+// A BadResponse is something from a server that no request can take as its response.
+type BadResponse struct {
+	Reason string
+	Got    string
+}
+
+func (e *BadResponse) Error() string { return fmt.Sprintf("%s: %.200s", e.Reason, e.Got) }
+
+// Unfinished describes the start of a line whose end hasn't come.
+func Unfinished(start []byte) *BadResponse {
+	return &BadResponse{Reason: "the response lacks its newline", Got: fmt.Sprintf("%.200s", start)}
+}
+
 // A Conn is a connection to one server. Many goroutines can use it at once, but the server takes their requests one
 // after the other, unless they are Concurrent.
 type Conn struct {
@@ -116,6 +129,7 @@ type Conn struct {
 	nextID  uint64
 	pending map[uint64]chan Response // by request ID
 	err     error                    // why the connection ended; nil before that
+	suspect *BadResponse             // the last thing that came, if it explains why requests still wait
 	done    chan struct{}            // closed when read has returned
 }
 
@@ -143,7 +157,7 @@ func (c *Conn) Close() {
 }
 
 // Do sends a request and waits for its response. The error is an [*Error] if the server sent one in response to this
-// request. Otherwise it wraps [ErrUnknown] or [ErrNotSent].
+// request. Otherwise it wraps [ErrUnknown] or [ErrNotSent], and a [*BadResponse] if that is the cause.
 func (c *Conn) Do(ctx context.Context, r Request) (Response, error) {
 	if err := ctx.Err(); err != nil {
 		return Response{}, fmt.Errorf("%w: %w", ErrNotSent, err)
@@ -168,6 +182,11 @@ func (c *Conn) await(ctx context.Context, response <-chan Response) (Response, e
 	case resp := <-response:
 		return resp, resp.err()
 	case <-ctx.Done():
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.suspect != nil {
+			return Response{}, fmt.Errorf("%w: %w: %w", ErrUnknown, ctx.Err(), c.suspect)
+		}
 		return Response{}, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 	case <-c.done:
 	}
@@ -234,13 +253,12 @@ func (c *Conn) read() {
 
 	lines := bufio.NewScanner(c.conn)
 	lines.Buffer(nil, MaxLine)
+	lines.Split(c.splitLines)
 	for lines.Scan() {
-		var resp Response
-		if err := json.Unmarshal(lines.Bytes(), &resp); err != nil {
-			c.end(fmt.Errorf("a line that is not a response: %w", err))
+		if err := c.deliver(lines.Bytes()); err != nil {
+			c.end(err)
 			return
 		}
-		c.deliver(resp)
 	}
 
 	err := lines.Err()
@@ -250,22 +268,49 @@ func (c *Conn) read() {
 	c.end(err)
 }
 
-// deliver passes a response to its request, if that is still pending. ID 0 belongs to no request: the server sends it
-// to say why it's about to close the connection.
-func (c *Conn) deliver(resp Response) {
+// splitLines is [bufio.ScanLines], and remembers a line that isn't complete yet.
+func (c *Conn) splitLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.suspect = nil
+	advance, line, err = bufio.ScanLines(data, atEOF)
+	if advance == 0 && len(data) > 0 {
+		c.suspect = Unfinished(data)
+	}
+	return advance, line, err
+}
+
+// deliver passes a response to its request, if that is still pending. It fails if the line can't be any request's.
+func (c *Conn) deliver(line []byte) error {
+	var resp Response
+	if err := json.Unmarshal(line, &resp); err != nil {
+		return &BadResponse{Reason: fmt.Sprintf("the response can't be read (%v)", err), Got: string(line)}
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if response, ok := c.pending[resp.ID]; ok {
 		response <- resp
 		delete(c.pending, resp.ID)
-		return
+		return nil
+	}
+	if isLate := 0 < resp.ID && resp.ID <= c.nextID; isLate {
+		return nil
 	}
 
-	closing := resp.ID == 0 && resp.Error != nil
-	if closing && c.err == nil {
+	stray := &BadResponse{Reason: `the response lacks the "id" of its request`, Got: string(line)}
+	if resp.ID != 0 || resp.Error == nil {
+		return stray
+	}
+
+	// With ID 0, a server says why it's about to close the connection. If it then doesn't, it has forgotten the ID.
+	c.suspect = stray
+	if c.err == nil {
 		c.err = errors.New(resp.Error.Error()) // not an *Error, because pending requests may have been executed
 	}
+	return nil
 }
 
 // end closes the connection and keeps the first error.

@@ -189,7 +189,7 @@ func TestAnswer_ProblemIsNamed(t *testing.T) {
 	}
 
 	for line, want := range map[string]string{
-		`I am the leader`:                     "isn't a JSON object on one line. Prints belong on standard error",
+		`I am the leader`:                     "Prints belong on standard error.\n  The parser says: ",
 		`null`:                                "isn't a JSON object",
 		`{"status":{…}}`:                      "hard_state is missing",
 		ready(`null`):                         "messages is null, but must be a list",
@@ -215,7 +215,7 @@ func TestAnswer_ProblemIsNamed(t *testing.T) {
 
 func TestCrash_NextNodeGetsNewProcess(t *testing.T) {
 	useScript(t, "ok; next; echo 'line 7: index out of range' >&2; exit 3")
-	want := `✗ Your program ended without an answer (exit status 3).
+	want := `Your program ended without an answer (exit status 3).
   The call:   {"call":"tick","node":1,"random":7}
   line 7: index out of range`
 
@@ -296,13 +296,13 @@ func TestHang_IsExplainedAndEndsRun(t *testing.T) {
 	useScript(t, "echo 'a print' >&2; ok; while next; do :; done")
 
 	out, err := parent(t, "50ms").CombinedOutput()
-	require.EqualError(t, err, "exit status 1")
+	require.EqualError(t, err, "exit status 2")
+	text, _, _ := strings.Cut(string(out), "\ngoroutine ")
 	require.Equal(t, `a print
-
-✗ Your program hasn't answered for 50ms.
-  The call:   {"call":"tick","node":1,"random":7}
-  Is it in an endless loop? If it writes the lines itself, does it flush after each?
-`, string(out))
+panic: Your program hasn't answered for 50ms.
+	  The call:   {"call":"tick","node":1,"random":7}
+	  Is it in an endless loop? If it writes the lines itself, does it flush after each?
+`, text)
 }
 
 func TestProgram_EndsWithKilledParent(t *testing.T) {

@@ -18,13 +18,21 @@ type program struct {
 
 	mu      sync.Mutex
 	process *process
-	failure string // why the process has ended, or ""
+	failure failure // why the process has ended, or ""
 }
+
+// A failure is the value of a panic that explains what the program did wrong.
+type failure string
+
+func (f failure) Error() string { return string(f) }
+
+// Explanation tells the simulator to show this text alone, without Go's stack.
+func (f failure) Explanation() string { return string(f) }
 
 func startProgram(dir string) *program {
 	process, err := startProcess(dir)
 	if err != nil {
-		panic("✗ Your program can't be started: " + err.Error())
+		panic(failure("Your program can't be started: " + err.Error()))
 	}
 	return &program{process: process}
 }
@@ -53,8 +61,11 @@ func (p *program) exchange(call fields, read func(answer *object)) {
 	err = json.Unmarshal(line, &value)
 	answer, isObject := value.(map[string]any)
 	if err != nil || !isObject {
-		// The real answer may still come, and would be taken for that of the next call.
-		p.fail(notUnderstood(sent, line, "It isn't a JSON object on one line. Prints belong on standard error."))
+		why := "It isn't a JSON object on one line. Prints belong on standard error."
+		if err != nil {
+			why += "\nThe parser says: " + err.Error()
+		}
+		p.fail(notUnderstood(sent, line, why)) // the real answer may still come, and would be taken for the next one
 	}
 	if trace, crashed := answer["crash"].(string); crashed {
 		panic(report("Your program crashed.", sent, excerpt(trace)))
@@ -83,13 +94,13 @@ func (p *program) roundTrip(call []byte) []byte {
 }
 
 // fail ends the program, with all of its nodes.
-func (p *program) fail(text string) {
+func (p *program) fail(text failure) {
 	p.process.close()
 	p.failure = text
 	panic(text)
 }
 
-// giveUp explains a hang, and exits. After a panic, the simulator would repeat the hang many times.
+// giveUp explains a hang, and crashes the whole test program.
 func (p *program) giveUp(call, unfinished []byte) {
 	advice := "Is it in an endless loop? If it writes the lines itself, does it flush after each?"
 	if len(unfinished) > 0 {
@@ -98,18 +109,21 @@ func (p *program) giveUp(call, unfinished []byte) {
 
 	p.process.interrupt()
 	what := fmt.Sprintf("Your program hasn't answered for %v.", patience)
-	fmt.Fprintf(os.Stderr, "\n%s\n", report(what, call, advice+"\n"+excerpt(p.process.printed())))
-	os.Exit(1)
+	hang := report(what, call, advice+"\n"+excerpt(p.process.printed()))
+
+	// The simulator would recover from a panic in this goroutine, and repeat the hang many times.
+	go func() { panic(hang) }()
+	select {}
 }
 
-func notUnderstood(call, answer []byte, why string) string {
+func notUnderstood(call, answer []byte, why string) failure {
 	details := "The answer: " + shorten(answer) + "\n" + why + "\nThe format is in common/course/raft/lines.md."
 	return report("Your program's answer isn't understood.", call, details)
 }
 
-func report(what string, call []byte, details string) string {
-	text := strings.TrimSpace("✗ " + what + "\nThe call:   " + shorten(call) + "\n" + details)
-	return strings.ReplaceAll(text, "\n", "\n  ")
+func report(what string, call []byte, details string) failure {
+	text := strings.TrimSpace(what + "\nThe call:   " + shorten(call) + "\n" + details)
+	return failure(strings.ReplaceAll(text, "\n", "\n  "))
 }
 
 func shorten(line []byte) string {
