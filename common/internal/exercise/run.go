@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
 )
 
@@ -32,11 +33,15 @@ const guardFile = "0.guard_test.go" // its test is the first to run, because fil
 
 // guard is added to the tests, outside their package. It gives package testing and the runtime a file each, and bounds
 // the memory: an endless loop that appends would fill the machine's before it times out.
-const guard = `import (
+const guard = `package %s_test
+
+import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	_ %q // so that its variables get the real os.Stdout
 )
 
 func init() {
@@ -62,7 +67,9 @@ func guardMemory() {
 
 // guardTest takes the report's file away from the code under test. Package testing keeps the os.Stdout that it found
 // before the first test. This is inside the reader's package, whose tests run first, so it avoids ordinary names.
-const guardTest = `import (
+const guardTest = `package %s
+
+import (
 	guardOS "os"
 	guardTesting "testing"
 )
@@ -81,8 +88,9 @@ func (b *Build) addGuard(pkg string) {
 	if pkg == "." {
 		name = "main"
 	}
-	b.files[path.Join(b.stage.Name, pkg, guardFile)] = []byte("package " + name + "\n\n" + guardTest)
-	b.files[path.Join(b.stage.Name, pkg, "init."+guardFile)] = []byte("package " + name + "_test\n\n" + guard)
+	dir := path.Join(b.stage.Name, pkg)
+	b.files[path.Join(dir, guardFile)] = fmt.Appendf(nil, guardTest, name)
+	b.files[path.Join(dir, "init."+guardFile)] = fmt.Appendf(nil, guard, name, path.Join(stages.Module, dir))
 }
 
 // A Failure is the error of a test that has failed.
