@@ -20,6 +20,7 @@ type Failure struct {
 	Place string `json:"-"` // "file.go:12", which only package testing knows
 }
 
+// String returns the text for people.
 func (f Failure) String() string {
 	return strings.TrimSpace("✗ " + f.Rule + "\n" + indent(4, f.Given) + indent(2, f.Problem) + indent(2, f.Advice))
 }
@@ -50,6 +51,7 @@ func (f Failure) record(t testing.TB) {
 }
 
 // logged matches what a test has logged in one call: the record if there is one, the place, and the indented text.
+// Package testing marks its own lines with ^V, and "go test -json" removes that from all but very long ones.
 var logged = regexp.MustCompile(`(?m)^(?:\x16?=== ATTR  \S+ failure (.*)\n)?` +
 	`    (\S+\.go:\d+): ?(.*\n(?:        .*\n)*)`)
 

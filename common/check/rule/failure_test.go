@@ -22,7 +22,8 @@ func TestFind_ReturnsWhatTestHasReported(t *testing.T) {
 
 	f, asserted := Find(run("test2json"))
 	require.True(t, asserted)
-	require.Equal(t, Failure{Rule: "the rule", Given: "voter  1 2\n", Problem: "it voted", Place: "failure_test.go:14"}, f)
+	want := Failure{Rule: "the rule", Given: "voter  1 2\n", Problem: "it voted", Place: "failure_test.go:14"}
+	require.Equal(t, want, f)
 
 	require.NotContains(t, run("true"), "ATTR", "a person gets only the text")
 }

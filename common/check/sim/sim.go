@@ -97,6 +97,7 @@ func (u setup) newSimulation(seed uint64, traced bool) *simulation {
 	r := rand.New(rand.NewPCG(seed, 0))
 	s := &simulation{algorithm: a, level: u.level, seed: seed, rand: r, conditions: drawConditions(r), traced: traced}
 	// Without a pre-vote, a node with a fast clock that receives nothing would time out first in every election.
+	// So the leader becomes unreachable only if the clocks are even.
 	if a.Elects && !s.UnevenClocks {
 		s.UnreachableLeader = oneOf(r, true, false)
 	}

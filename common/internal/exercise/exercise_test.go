@@ -108,7 +108,9 @@ func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {
     golden.go:47: its text
 --- FAIL: TestGolden/split (0.00s)
 `, ""))
-	require.Equal(t, "✗ wrong\n\n  TestScenes", explained(t, "", "    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
+
+	const scene = "✗ wrong\n\n  TestScenes"
+	require.Equal(t, scene, explained(t, "", "    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
 }
 
 func TestExplain_FindsTheLoopOfAHang(t *testing.T) {

@@ -22,10 +22,13 @@ var (
 	hangingTest = regexp.MustCompile(`running tests:(?:\n\t\t(\S+).*)+`)
 )
 
+// unknownTest stands for the name of a test after a crash in another goroutine, which doesn't tell it.
+const unknownTest = "a test"
+
 // explain says why a test program has failed, after what the code has printed.
 func (b *Build) explain(pkg string, out *output) string {
 	failed, log := out.firstFailure()
-	test := cmp.Or(failed, "a test")
+	test := cmp.Or(failed, unknownTest)
 	if match := hangingTest.FindStringSubmatch(out.crash); match != nil {
 		test = match[1]
 	}
@@ -49,8 +52,10 @@ func (b *Build) explain(pkg string, out *output) string {
 }
 
 func (b *Build) explainFailure(pkg, test string, f rule.Failure, asserted bool) string {
-	f.Advice = ""    // its commands would run the stage's own code
-	if f.Seed != 0 { // each step of the simulator's run matters, and its test says nothing
+	f.Advice = "" // its commands would run the stage's own code
+
+	// Each step of a run of the simulator matters, and the name of its test says nothing.
+	if f.Seed != 0 {
 		return harmless(b.shortPaths(f.String()))
 	}
 
@@ -102,7 +107,7 @@ func (b *Build) explainCrash(test, reason, stack string) string {
 		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
 	case b.hasProgram() && strings.Contains(stack, b.stage.Name+"/"+core+"."):
 		// Package raft is the pipe. Its panic says it all, and the calls aren't the reader's.
-		return fmt.Sprintf("✗ %s\n\n  %s", harmless(reason), test)
+		return strings.TrimSuffix(fmt.Sprintf("✗ %s\n\n  %s", harmless(reason), test), "\n\n  "+unknownTest)
 	}
 	return fmt.Sprintf("✗ %s panics\n%s", test, indent(reason+b.calls(stack)))
 }

@@ -57,6 +57,8 @@ func (e explorer) explore(ctx context.Context, bounds modelcheck.Bounds) (modelc
 	}
 
 	var result modelcheck.Result
-	err = json.NewDecoder(&stdout).Decode(&result) // "PASS" follows
-	return result, err
+	if err := json.NewDecoder(bytes.NewReader(stdout.Bytes())).Decode(&result); err != nil { // "PASS" follows
+		return result, fmt.Errorf("the model checker's result can't be read: %w\n%s", err, &stdout)
+	}
+	return result, nil
 }

@@ -71,7 +71,8 @@ func failedWith(output string) finding {
 }
 
 func TestDescribe_ShowsOneBrokenRuleWhole(t *testing.T) {
-	f := failedWith(`=== ATTR  TestVote failure {"Rule":"one vote per term","Given":"voter  n1","Problem":"it voted twice"}
+	f := failedWith(`
+=== ATTR  TestVote failure {"Rule":"one vote per term","Given":"voter  n1","Problem":"it voted twice"}
     vote_test.go:12: its text
     cluster_test.go:7: the trace
 panic: deadlock
