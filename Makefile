@@ -67,7 +67,7 @@ repeat: ## TIMES=n ## look for failures by chance: repeat the tests of servers, 
 	@go tool workbook matrix $(flags)
 	@go tool workbook book $(flags)
 
-bugs: ## [STAGE=n] [PKG=raft] ## test each bug; PKG: only those that this package's tests catch
+bugs: ## [STAGE=n] ## check that the tests catch each bug
 	@go tool workbook bugs $(flags)
 
 exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass

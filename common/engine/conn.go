@@ -27,7 +27,7 @@ func serve(l *limits.Listener, e engine) {
 	}
 }
 
-// serveClient answers a client until it leaves or has to.
+// serveClient answers a client until it leaves, or breaks a limit.
 func serveClient(conn *limits.Conn, e engine) {
 	defer conn.Close()
 

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// tick is how often the event loop looks at the time.
+	// tick is the interval of the core's clock: all its timeouts count ticks.
 	tick = 10 * time.Millisecond
 	// maxWaiting is how many requests may wait for other nodes, and maxInbox how many messages for the event loop.
 	maxWaiting = 1024

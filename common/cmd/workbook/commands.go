@@ -16,7 +16,6 @@ import (
 
 type bugsCommand struct {
 	Stage string `placeholder:"N" help:"Only this stage."`
-	Pkg   string `placeholder:"PACKAGE" help:"Only bugs that tests of this package catch."`
 }
 
 func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -28,7 +27,7 @@ func (c bugsCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) 
 	if err != nil {
 		return err
 	}
-	trials, err := mutate.Trials(bugs, selected, c.Pkg)
+	trials, err := mutate.Trials(bugs, selected)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func bugProblems(w stages.Workbook) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	trials, err := mutate.Trials(bugs, w.Stages, "")
+	trials, err := mutate.Trials(bugs, w.Stages)
 	return mutate.Problems(trials), err
 }
 

@@ -120,7 +120,7 @@ in node/counter Counter.Add
 	bugs, err := catalogue.Load(w)
 	require.NoError(t, err)
 
-	trials, err := Trials(bugs, w.Stages[1:], "")
+	trials, err := Trials(bugs, w.Stages[1:])
 	require.NoError(t, err)
 	var got []string
 	for _, trial := range trials {

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 
@@ -26,8 +24,8 @@ type Trial struct {
 }
 
 // Trials returns a trial for each bug in each selected stage that can have it, but only one for a bug that is the
-// same in all. Unless pkg is "", it takes only the bugs that tests of this package catch. It fails if there is none.
-func Trials(bugs catalogue.Catalogue, selected []stages.Stage, pkg string) ([]Trial, error) {
+// same in all. It fails if there is none.
+func Trials(bugs catalogue.Catalogue, selected []stages.Stage) ([]Trial, error) {
 	var trials []Trial
 	shared := map[string]bool{} // the names of such bugs that have their trial
 	for _, s := range selected {
@@ -45,31 +43,7 @@ func Trials(bugs catalogue.Catalogue, selected []stages.Stage, pkg string) ([]Tr
 	if len(trials) == 0 {
 		return nil, fmt.Errorf(`stage %s has no bugs; "make bug" lists all`, stages.Numbers(selected))
 	}
-	if pkg != "" {
-		return testedIn(trials, pkg)
-	}
 	return trials, nil
-}
-
-// testedIn returns the trials with a test in the package. Its error names the packages that have some.
-func testedIn(trials []Trial, pkg string) ([]Trial, error) {
-	var selected []Trial
-	others := map[string]bool{}
-	for _, t := range trials {
-		for _, tests := range t.variant.Tests {
-			if tests.Pkg == pkg {
-				selected = append(selected, t)
-				break
-			}
-			others[tests.Pkg] = true
-		}
-	}
-
-	if len(selected) == 0 {
-		valid := strings.Join(slices.Sorted(maps.Keys(others)), " ")
-		return nil, fmt.Errorf("none of these bugs has a test in package %q; choose one of: %s", pkg, valid)
-	}
-	return selected, nil
 }
 
 // Problems returns one text for each bug that doesn't apply, or that names a test that doesn't exist. It runs no tests.
