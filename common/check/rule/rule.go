@@ -14,7 +14,8 @@
 //	    candidate  1 1 1 1
 //	  the voter granted its vote; it must reject this candidate
 //
-// That text is made from a [Failure]. A test that begins with [Tell] also says what it did when it passes.
+// That text is made from a [Failure]. A test that begins with [Tell] also says what it did when it passes. One that
+// begins with [Is] only names its rule, and goes on with its own t.
 package rule
 
 import (
@@ -45,6 +46,15 @@ func New(t testing.TB, rule string) T {
 		return outer
 	}
 	return T{TB: t, rule: rule}
+}
+
+// Is names the rule of a test whose assertions use the test's own t. If the test fails, the rule follows their reports.
+func Is(t testing.TB, rule string) {
+	t.Cleanup(func() {
+		if t.Failed() {
+			fmt.Fprintln(t.Output(), Failure{Rule: rule})
+		}
+	})
 }
 
 // Given returns t with one more row in its situation. The row is formatted now, so it shows the state before the test
