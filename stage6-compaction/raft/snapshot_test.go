@@ -2,177 +2,262 @@ package raft_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage6-compaction/raft"
 )
 
-const snapshotData = "abcdefghij"
+// A node takes a snapshot (§7).
 
-func snapshotAt(index raft.Index, term raft.Term) raft.Snapshot {
-	return raft.Snapshot{LastIncludedIndex: index, LastIncludedTerm: term, Data: []byte(snapshotData)}
+func TestSnapshotMetadata_FollowsCommitted(t *testing.T) {
+	must := rule.New(t, "a snapshot has the index and term of the last applied entry (§7)").
+		Given("log", "1 1 2 3").
+		Given("node", "term 4, commitIndex 3")
+	n := newFollower(t, 4, "1 1 2 3", maxBatch(1)) // so each Ready returns one entry
+	n.Step(appendEntries("n2", 4, 4, 3, "", 3))
+
+	for applied, want := range []string{"0@0", "1@1", "2@1", "3@2"} {
+		must := must.Given("applied", "%d of these entries", applied)
+		rule.Equal(must, "index@term", want, positionOf(n.SnapshotMetadata()).String())
+		n.Ready()
+	}
+
+	n.Compact(snapshotAt(2, 1), 0)
+	want := snapshotAt(3, 2)
+	want.Data = nil
+	rule.Equal(must.Given("then", "entries 1 and 2 are compacted"), "the result", want, n.SnapshotMetadata())
 }
 
-// chunk returns a message from n2 with the bytes of a snapshot between two offsets.
-func chunk(term raft.Term, s raft.Snapshot, from, to int) raft.Message {
-	return raft.Message{From: "n2", To: "n1", Term: term, InstallSnapshot: &raft.InstallSnapshot{
-		LastIncludedIndex: s.LastIncludedIndex,
-		LastIncludedTerm:  s.LastIncludedTerm,
-		Offset:            from,
-		Data:              s.Data[from:to],
-		Done:              to == len(s.Data),
-	}}
-}
+func TestCompact_SingleNodeAfterEachEntry(t *testing.T) {
+	must := rule.New(t, "a snapshot may replace the whole log, and the node goes on from it (§7)")
+	c, n := newClusterWithLeader(t, 1)
+	for range 10 {
+		e := c.propose("n1", "a")
+		s := n.SnapshotMetadata()
+		n.Compact(s, 0)
+		requireEntries(must, "the log", nil, n.Entries(0))
 
-// requireReceived delivers a chunk, and requires how many bytes the follower has by its reply.
-func requireReceived(must rule.T, n *node, m raft.Message, want int) {
-	must.Helper()
-	reply := n.ask(must, m).InstallSnapshotReply
-	rule.Equal(must, "the last reply's LastIncludedIndex", m.InstallSnapshot.LastIncludedIndex, reply.LastIncludedIndex)
-	rule.Equal(must, "the last reply's Done", want == len(snapshotData), reply.Done)
-	if !reply.Done {
-		rule.Equal(must, "the last reply's Offset", want, reply.Offset)
+		restarted := newNode(t, "n1", 1, disk{hard: n.disk.hard, snapshot: s, log: n.Log()})
+		restarted.handleReady()
+		requireEntries(must, "what it applies again after a restart", nil, restarted.applied)
+		rule.Equal(must, "after a restart, the applied index", e.Index, restarted.Status().AppliedIndex)
+		rule.Equal(must, "after a restart, the last index", e.Index, restarted.Status().LastIndex)
 	}
 }
 
-// requireSnapshot requires which snapshot Ready has returned last.
-func requireSnapshot(must rule.T, n *node, want raft.Snapshot) {
-	must.Helper()
-	got := n.disk.snapshot
-	rule.Equal(must, "the installed snapshot's last index", want.LastIncludedIndex, got.LastIncludedIndex)
-	rule.Equal(must, "the installed snapshot's last term", want.LastIncludedTerm, got.LastIncludedTerm)
-	rule.Equal(must, "the installed snapshot's data", want.Data, got.Data)
+func TestCompact_IgnoresOlderSnapshot(t *testing.T) {
+	must := rule.New(t, "a node never goes back to an older snapshot of its own").
+		Given("n1", "has the snapshot 4@1, and has kept all its entries")
+	n := newFollowerWithCommit(t, "1 1 1 1 1", 5)
+	n.Compact(snapshotAt(4, 1), 1<<20)
+
+	for _, index := range []raft.Index{3, 4} {
+		n.Compact(snapshotAt(index, 1), 0)
+
+		must := must.Given("then", "Compact gets the snapshot %d@1", index)
+		rule.Equal(must, "the snapshot's index", 4, n.Status().SnapshotIndex)
+		requireCompacted(must, n, 0)
+	}
 }
 
-func TestNew_StartsFromSnapshot(t *testing.T) {
-	for name, log := range map[string][]raft.Entry{
-		"log after snapshot":       entriesAfter(3, "2 3"),
-		"log from last entry":      entriesAfter(2, "1 2 3"),
-		"log that isn't compacted": logOf("1 1 1 2 3"),
-		"log with older base":      append([]raft.Entry{{Index: 2, Term: 1}}, entriesAfter(2, "1 2 3")...),
-	} {
-		t.Run(name, func(t *testing.T) {
-			must := rule.New(t, "what a snapshot covers is committed and applied, and the log follows it (§7)").
-				Given("New", "gets the snapshot 3@1, and the log %v", log)
-			n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, log: log, snapshot: snapshotAt(3, 1)})
-			n.handleReady()
-			rule.Equal(must, "Status", raft.Status{
-				ID: "n1", Term: 4,
-				LastIndex: 5, LastTerm: 3,
-				CommitIndex: 3, CommitTerm: 1, AppliedIndex: 3, SnapshotIndex: 3,
-			}, n.Status())
+func TestCompact_WhileReceivingSnapshot(t *testing.T) {
+	must := rule.New(t, "a node's own snapshot neither interrupts nor replaces a newer one from the leader (§7)").
+		Given("n1", "takes the snapshot 3@1 between two chunks of 5@2")
+	s := snapshotAt(5, 2)
+	n := newFollowerWithCommit(t, "1 1 1", 3)
 
-			n.step(appendEntries("n2", 4, 5, 3, "", 4))
-			must = must.Given("then", "entry 4 is committed")
-			requireEntries(must, "Ready.Committed", entriesAfter(3, "2"), n.applied)
-		})
+	n.step(chunk(4, s, 0, 4))
+	n.Compact(snapshotAt(3, 1), 0)
+	requireCompacted(must, n, 3)
+	n.step(chunk(4, s, 4, 10))
+	rule.Equal(must, "the installed snapshot", s, n.disk.snapshot)
+
+	must = must.Given("then", "Compact gets the snapshot 4@1")
+	n.Compact(snapshotAt(4, 1), 0)
+	rule.Equal(must, "the snapshot's index", 5, n.Status().SnapshotIndex)
+	requireCompacted(must, n, 5)
+}
+
+// A log that continues a snapshot (§7).
+
+func TestNew_StartsFromSnapshot(t *testing.T) {
+	must := rule.New(t, "after a restart, what the snapshot covers is committed and applied, and the log follows (§7)")
+
+	for _, tt := range []struct {
+		log  []raft.Entry
+		base raft.Entry // the position before the first entry that the node keeps
+	}{
+		{entriesAfter(3, "2 3"), raft.Entry{Index: 3, Term: 1}},
+		{entriesAfter(2, "1 2 3"), raft.Entry{Index: 3, Term: 1}},
+		{entriesAfter(1, "1 1 2 3"), raft.Entry{Index: 2, Term: 1}},
+		{logOf("1 1 1 2 3"), raft.Entry{Index: 1, Term: 1}},
+		{append([]raft.Entry{{}}, logOf("1 1 1 2 3")...), raft.Entry{}},
+	} {
+		must := must.Given("New", "gets the snapshot 3@1, and the log %v", tt.log)
+		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, log: tt.log, snapshot: snapshotAt(3, 1)})
+		n.onReady = func(rd raft.Ready) { requireEntries(must, "Ready.Entries", nil, rd.Entries) }
+
+		n.handleReady()
+		rule.Equal(must, "the start of the log", tt.base, n.Log()[0])
+		rule.Equal(must, "Status", raft.Status{
+			ID: "n1", Term: 4,
+			LastIndex: 5, LastTerm: 3,
+			CommitIndex: 3, CommitTerm: 1, AppliedIndex: 3, SnapshotIndex: 3,
+		}, n.Status())
+
+		n.step(appendEntries("n2", 4, 5, 3, "", 4))
+		requireEntries(must.Given("then", "entry 4 is committed"), "Ready.Committed", entriesAfter(3, "2"), n.applied)
+	}
+}
+
+func TestNew_PanicsAtGapAfterSnapshot(t *testing.T) {
+	must := rule.New(t, "a node refuses to start with a log that doesn't continue its snapshot")
+
+	for mistake, log := range map[string][]raft.Entry{
+		"entry 4 is missing":          entriesAfter(4, "2"),
+		"entry 4 is missing, not 3":   slices.Concat(entriesAfter(1, "2 2"), entriesAfter(4, "2")),
+		"it ends before the snapshot": logOf("1 1"),
+		"entry 3 has another term":    logOf("1 1 3 3"),
+		"entry 4 has an older term":   entriesAfter(3, "1"),
+	} {
+		must := must.Given("New", "gets the snapshot 3@2, and the log %v", log)
+		start := func() { newNode(t, "n1", 3, disk{log: log, snapshot: snapshotAt(3, 2)}) }
+		require.Panics(must, start, "New must panic, because %s", mistake)
 	}
 }
 
 func TestVote_ComparesWithSnapshot(t *testing.T) {
+	must := rule.New(t, "a voter whose log is all in a snapshot compares candidates with that snapshot (§5.4.1, §7)").
+		Given("voter", "the snapshot 5@2, and no entries")
+
 	for log, want := range map[string]bool{"1 1 2 2": reject, "1 1 2 2 2": grant} {
-		must := rule.New(t, "a log that's all in a snapshot ends where the snapshot does (§5.4.1, §7)").
-			Given("voter", "the snapshot 5@2, and no entries").
-			Given("candidate", "%s", log)
 		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(5, 2)})
-		requireVote(must, n, requestVote("n3", 5, log), want)
+		requireVote(must.Given("candidate", "%s", log), n, requestVote("n3", 5, log), want)
 	}
 }
 
-// Chunks get lost, delayed and duplicated. The follower always replies how many bytes it has.
-func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
-	s := snapshotAt(5, 2)
-	older := func(from, to int) raft.Message { return chunk(4, snapshotAt(4, 1), from, to) }
-	newer := func(from, to int) raft.Message { return chunk(4, s, from, to) }
-	const optional = -1 // the leader ignores this reply
-	for _, tt := range []struct {
-		name    string
-		chunks  []raft.Message
-		offsets []int // in the replies
-		want    raft.Snapshot
-	}{
-		{"in order", []raft.Message{newer(0, 4), newer(4, 8), newer(8, 10)}, []int{4, 8, 10}, s},
-		{"duplicates", []raft.Message{newer(0, 4), newer(0, 4), newer(4, 8), newer(4, 8), newer(8, 10)},
-			[]int{4, 4, 8, 8, 10}, s},
-		{"last one early", []raft.Message{newer(0, 4), newer(8, 10), newer(4, 8), newer(8, 10)},
-			[]int{4, 4, 8, 10}, s},
-		{"reverse", []raft.Message{newer(8, 10), newer(4, 8), newer(0, 4)}, []int{0, 0, 4}, raft.Snapshot{}},
-		{"one lost", []raft.Message{newer(0, 4), newer(8, 10)}, []int{4, 4}, raft.Snapshot{}},
-		{"first one again", []raft.Message{newer(0, 4), newer(4, 8), newer(0, 4), newer(8, 10)},
-			[]int{4, 8, 8, 10}, s},
-		{"overlap", []raft.Message{newer(0, 4), newer(2, 10), newer(4, 10)}, []int{4, 4, 10}, s},
-		{"heartbeat between", []raft.Message{newer(0, 4), newer(4, 4), newer(4, 10)}, []int{4, 4, 10}, s},
-		{"older snapshot first", []raft.Message{older(0, 4), newer(4, 8), newer(0, 4), newer(4, 10)},
-			[]int{4, 0, 4, 10}, s},
-		{"older snapshot late", []raft.Message{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)},
-			[]int{4, 4, optional, 10}, s},
-		{"older snapshot installed first", []raft.Message{older(0, 10), newer(0, 10)}, []int{10, 10}, s},
-		{"last one again", []raft.Message{newer(0, 10), newer(8, 10)}, []int{10, 10}, s},
+func TestLog_CompactedEntriesMatch(t *testing.T) {
+	must := rule.New(t, "a compacted entry passes the consistency check, because it's committed (§7)").
+		Given("snapshot", "up to 3@2")
+	n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 2)})
+
+	for _, m := range []raft.Message{
+		appendEntries("n2", 4, 0, 0, "", 0),
+		appendEntries("n2", 4, 2, 1, "", 0),
+		appendEntries("n2", 4, 2, 4, "", 0), // its term isn't known any more
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			must := rule.New(t, "only the next chunk of the newest snapshot adds to the data (Figure 13, 2 to 5)")
-			n := newFollower(t, 4, "1 1")
-			for i, m := range tt.chunks {
-				must = must.Given(fmt.Sprint("message ", i+1), "%v", m)
-				if tt.offsets[i] == optional {
-					n.step(m)
-				} else {
-					requireReceived(must, n, m, tt.offsets[i])
-				}
-			}
-			requireSnapshot(must, n, tt.want)
-		})
+		requireAppend(givenAppend(must, n, m), n, m, accepted)
 	}
 }
 
-func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
-	for _, index := range []raft.Index{5, 4} {
-		must := rule.New(t, "the snapshots of two leaders may differ, even if they replace the same entries (§7)").
-			Given("term 4", "the follower gets 8 bytes of the snapshot 5@1")
-		n := newFollower(t, 4, "1 1")
-		n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+func TestLog_CompactionKeepsTheRest(t *testing.T) {
+	must := rule.New(t, "from the snapshot's last entry on, a compacted log works like a whole one (§7)")
+	const row = "1 1 2 2 3 3"
+	all := logOf(row)
 
-		s := snapshotAt(index, 1)
-		s.Data = []byte("0123456789")
-		for _, step := range []struct{ from, to, offset int }{{8, 10, 0}, {0, 8, 8}, {8, 10, 10}} {
-			m := chunk(5, s, step.from, step.to)
-			m.From = "n3"
-			must = must.Given("from n3", "%v", m)
-			requireReceived(must, n, m, step.offset)
+	for _, last := range all {
+		s := snapshotAt(last.Index, last.Term)
+		for how, n := range followersWithSnapshot(t, row, s) {
+			must := must.Given("log", "%s, %s up to %v", row, how, last)
+			rule.Equal(must, "the start of the log", positionOf(s), n.Log()[0])
+			requireEntries(must, "the log", all[last.Index:], n.Entries(0))
+
+			for _, prev := range all[last.Index-1:] {
+				requireEntries(must, fmt.Sprint("the log after ", prev), all[prev.Index:], n.Entries(prev.Index))
+				requireAppend(must, n, appendEntries("n2", 4, prev.Index, prev.Term, "", 0), accepted)
+				requireAppend(must, n, appendEntries("n2", 4, prev.Index, 4, "", 0), rejected)
+			}
+			requireAppend(must, n, appendEntries("n2", 4, 7, 3, "", 0), rejected)
+
+			must = must.Given("then", "two entries of term 4 replace the others")
+			var saved []raft.Entry
+			n.onReady = func(rd raft.Ready) { saved = append(saved, rd.Entries...) }
+			n.step(appendEntries("n2", 4, last.Index, last.Term, "4 4", 0))
+			requireEntries(must, "the log", entriesAfter(last.Index, "4 4"), n.Entries(0))
+			requireEntries(must, "Ready.Entries", entriesAfter(last.Index, "4 4"), saved)
 		}
-		requireSnapshot(must, n, s)
 	}
 }
 
-// Sending a snapshot may take longer than an election timeout.
-func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
-	for name, m := range map[string]raft.Message{
-		"chunk":                chunk(4, snapshotAt(5, 2), 0, 4),
-		"heartbeat":            chunk(4, snapshotAt(5, 2), 0, 0),
-		"chunk after gap":      chunk(4, snapshotAt(5, 2), 4, 8),
-		"unneeded snapshot":    chunk(4, snapshotAt(1, 1), 0, 10),
-		"conflicting snapshot": chunk(4, snapshotAt(1, 2), 0, 10),
+// Our design: which entries a compaction keeps.
+
+func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
+	must := rule.New(t, "a compaction keeps the last entries that it covers, so that a slow follower needs no snapshot").
+		Given("log", "the commands 4 to 6 of 5 bytes each, the no-op 7, and the command 8")
+	log := entriesAfter(3, "1 1 1 1 1")
+	log[3].Command = nil
+
+	for _, tt := range []struct {
+		snapshot raft.Index
+		keep     int
+		want     raft.Index // the last compacted entry
+	}{
+		{4, 0, 4},
+		{4, 5, 3},
+		{6, 0, 6},
+		{6, 4, 6},
+		{6, 5, 5},
+		{6, 9, 5},
+		{6, 10, 4},
+		{6, 14, 4},
+		{6, 15, 3},
+		{6, 1000, 3},
+		{7, 0, 6}, // a no-op has no bytes
+		{7, 10, 4},
 	} {
-		t.Run(name, func(t *testing.T) {
-			follower := func() *node {
-				n := newFollower(t, 4, "1", timed)
-				n.step(appendEntries("n2", 4, 1, 1, "", 1))
-				return n
-			}
-			requireTimer(t, follower(), m, restarts)
+		must := must.Given("Compact", "up to %d, and keep %d bytes", tt.snapshot, tt.keep)
+		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 1), log: log})
+		n.step(appendEntries("n2", 4, 8, 1, "", 8))
 
-			old := m
-			old.Term = 3
-			requireTimer(t, follower(), old, runsOn)
+		n.Compact(snapshotAt(tt.snapshot, 1), tt.keep)
+		requireCompacted(must, n, tt.want)
+		requireEntries(must, "the rest of the log", log[tt.want-3:], n.Log()[1:])
+		rule.Equal(must, "the snapshot's index", tt.snapshot, n.Status().SnapshotIndex)
+		_, ok := n.Ready()
+		require.False(must, ok, "Ready has something to do; a compaction must leave nothing")
+	}
+}
 
-			must := rule.New(t, "every InstallSnapshot from the current leader counts as a heartbeat (§5.2, §7)").
-				Given("n1", "candidate in term 4").
-				Given("from n2", "%v", m)
-			n := newInRole(t, raft.Candidate, "1")
-			n.step(m)
-			n.requireRole(must, raft.Follower, 4)
-			n.requireLeader(must, "n2")
-		})
+func TestLog_ResultIsNeverOverwritten(t *testing.T) {
+	must := rule.New(t, "the caller of Log gets a copy, so it can save that while the node goes on")
+	n := newFollowerWithCommit(t, "1 1 1 1", 2)
+	n.Compact(snapshotAt(2, 1), 0)
+	log := append(n.Log(), raft.Entry{Index: 99})
+
+	log[1].Term = 9
+	n.step(appendEntries("n2", 4, 4, 1, "4", 0))
+	requireEntries(must, "the node's log", entriesAfter(2, "1 1 4"), n.Entries(0))
+	rule.Equal(must, "the caller's log", "[2@1 3@9 4@1 99@0]", fmt.Sprint(log))
+}
+
+// followersWithSnapshot returns followers of term 4 with this log and snapshot, by how they have come to it.
+func followersWithSnapshot(t testing.TB, row string, s raft.Snapshot) map[string]*node {
+	index := s.LastIncludedIndex
+	log := logOf(row)
+	restart := func(log []raft.Entry) *node {
+		return newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: s, log: log})
+	}
+
+	once := newFollowerWithCommit(t, row, index)
+	once.Compact(s, 0)
+
+	twice := newFollowerWithCommit(t, row, index)
+	twice.Compact(snapshotAt(1, log[0].Term), 0)
+	twice.Compact(s, 0)
+
+	installed := newFollower(t, 4, "")
+	installed.step(chunk(4, s, 0, len(s.Data)))
+	installed.step(appendEntries("n2", 4, 0, 0, row, 0))
+
+	return map[string]*node{
+		"compacted":                 once,
+		"compacted twice":           twice,
+		"installed":                 installed,
+		"restarted with a snapshot": restart(log[index:]),
+		"restarted from Log":        restart(once.Log()),
 	}
 }

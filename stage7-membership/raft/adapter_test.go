@@ -20,7 +20,7 @@ var algorithm = core.Algorithm{
 			all.add(record.(saved))
 		}
 		if all.Snapshot == nil && len(o.Nodes) > 0 { // for scripts whose logs have no configuration, as in the paper
-			all.Snapshot = &raft.Snapshot{Config: voters(o.Nodes...)}
+			all.Snapshot = &raft.Snapshot{Config: raft.Configuration{Voters: members(o.Nodes...)}}
 		}
 
 		options := raft.Options{
@@ -283,15 +283,6 @@ func simEntries(entries []raft.Entry) []core.Entry {
 	}
 	return all
 }
-
-func members(ids ...string) (all []raft.Member) {
-	for _, id := range ids {
-		all = append(all, raft.Member{ID: id})
-	}
-	return all
-}
-
-func voters(ids ...string) raft.Configuration { return raft.Configuration{Voters: members(ids...)} }
 
 func simConfig(c raft.Configuration) core.Config {
 	return core.Config{Voters: raft.IDs(c.Voters), Next: raft.IDs(c.Next), Joint: c.Joint}

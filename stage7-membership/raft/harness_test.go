@@ -1,16 +1,22 @@
 package raft_test
 
-// The tests in package raft_test check the rules of Raft, and what the exported API promises. They're true of any
-// correct core. This file has what they share: a node, a cluster, and short ways to write logs and messages.
+// The tests in package raft_test use only the exported API. Each file begins with rules, which any correct core keeps,
+// and ends with the choices of our design. This file has what they share: short ways to write logs and messages, a
+// node, a cluster, and what the tests require of them.
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/raft"
@@ -91,6 +97,21 @@ func requireEntries(must rule.T, what string, want, got []raft.Entry) {
 	rule.Equal(must, "the row of commands in "+what, commands(want), commands(got))
 }
 
+// What a follower does with an AppendEntries message.
+const (
+	accepted = true
+	rejected = false
+)
+
+// What a voter does with a request.
+const (
+	grant  = true
+	reject = false
+)
+
+// goodLog is more up-to-date than the log of a node from newInRole, whether or not that has appended a no-op.
+const goodLog = "4 4 4"
+
 // The messages are to n1, which is the node under test.
 
 func heartbeat(from string, term raft.Term) raft.Message {
@@ -112,6 +133,29 @@ func appendReply(from string, term raft.Term, success bool) raft.Message {
 	return raft.Message{From: from, To: "n1", Term: term, AppendEntriesReply: &reply}
 }
 
+// acknowledgement returns a follower's success for the entries up to index.
+func acknowledgement(from string, term raft.Term, index raft.Index) raft.Message {
+	m := appendReply(from, term, accepted)
+	m.AppendEntriesReply.Index = index
+	return m
+}
+
+// rejection returns the rejection of a message whose previous entry was at index.
+// It's never outdated, because its round is after all others.
+func rejection(from string, term raft.Term, index, hintIndex raft.Index, hintTerm raft.Term) raft.Message {
+	m := appendReply(from, term, rejected)
+	*m.AppendEntriesReply = raft.AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm}
+	m.AppendEntriesReply.Round = math.MaxUint64
+	return m
+}
+
+// roundReply returns the reply to a heartbeat of a round.
+func roundReply(from string, term raft.Term, round uint64) raft.Message {
+	m := appendReply(from, term, accepted)
+	m.AppendEntriesReply.Round = round
+	return m
+}
+
 // requestVote returns the request of a candidate with this log. Voters answer it even if they have a leader.
 func requestVote(from string, term raft.Term, log string) raft.Message {
 	last := lastEntry(logOf(log))
@@ -121,6 +165,53 @@ func requestVote(from string, term raft.Term, log string) raft.Message {
 
 func voteReply(from string, term raft.Term, granted bool) raft.Message {
 	return raft.Message{From: from, To: "n1", Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: granted}}
+}
+
+// requestPreVote returns the question of a pre-candidate with this log.
+func requestPreVote(from string, term raft.Term, log string) raft.Message {
+	m := unforced(requestVote(from, term, log))
+	m.RequestVote.PreVote = true
+	return m
+}
+
+// unforced makes a request for a vote into one after a timeout, which a voter with a live leader ignores.
+func unforced(request raft.Message) raft.Message {
+	request.RequestVote.Force = false
+	return request
+}
+
+func preVoteReply(from string, term raft.Term, granted bool) raft.Message {
+	m := voteReply(from, term, granted)
+	m.RequestVoteReply.PreVote = true
+	return m
+}
+
+func timeoutNow(from string, term raft.Term) raft.Message {
+	return raft.Message{From: from, To: "n1", Term: term, TimeoutNow: &raft.TimeoutNow{}}
+}
+
+// sentTo returns the messages to a node.
+func sentTo(id string, messages []raft.Message) []raft.Message {
+	return slices.DeleteFunc(slices.Clone(messages), func(m raft.Message) bool { return m.To != id })
+}
+
+// appendsTo returns the AppendEntries among the messages to a node.
+func appendsTo(id string, messages []raft.Message) (appends []*raft.AppendEntries) {
+	for _, m := range messages {
+		if m.To == id && m.AppendEntries != nil {
+			appends = append(appends, m.AppendEntries)
+		}
+	}
+	return appends
+}
+
+// roundsOf returns the round of the AppendEntries to each node.
+func roundsOf(messages []raft.Message) map[string]uint64 {
+	rounds := map[string]uint64{}
+	for _, m := range messages {
+		rounds[m.To] = m.AppendEntries.Round
+	}
+	return rounds
 }
 
 // describe lists messages for a failure.
@@ -140,12 +231,38 @@ func describe(messages []raft.Message) string {
 
 const heartbeatTicks = 5
 
+// A timeout is from electionTicks to twice that. Cores may differ by one tick in how they count.
+const (
+	electionTicks = 30
+	earliest      = electionTicks - 1
+	latest        = 2*electionTicks + 1
+)
+
 var roles = []raft.Role{raft.Follower, raft.Candidate, raft.Leader}
 
 // An option changes a node's options. Without one, no test reaches a limit or a timeout.
 type option func(*raft.Options)
 
 func maxBatch(bytes int) option { return func(o *raft.Options) { o.MaxBatch = bytes } }
+
+func maxInflight(batches int) option { return func(o *raft.Options) { o.MaxInflight = batches } }
+
+// entryOverhead is what our core adds to the length of a command when it fills a batch.
+const entryOverhead = 40
+
+// timed is the option that lets election timers run out.
+func timed(o *raft.Options) { o.ElectionTicks = electionTicks }
+
+// randomized is the option that gives nodes different timeouts.
+func randomized(seed uint64) option {
+	random := rand.New(rand.NewPCG(seed, 0))
+	return func(o *raft.Options) { o.Random = random.IntN }
+}
+
+// delays is the option that says what Random returns on each node.
+func delays(ticks map[string]int) option {
+	return func(o *raft.Options) { o.Random = func(n int) int { return ticks[o.ID] % n } }
+}
 
 // A disk is what a node has saved.
 type disk struct {
@@ -160,14 +277,18 @@ type node struct {
 	t       testing.TB
 	options raft.Options
 	disk    disk
-	applied []raft.Entry     // since it was started
-	onReady func(raft.Ready) // if set, it sees each Ready when that has been saved
+	applied []raft.Entry      // since it was started
+	onReady func(raft.Ready)  // if set, it sees each Ready when that has been saved
+	rounds  map[string]uint64 // of the last message that handleReady has sent to each node
 }
 
-// newNode starts one of size nodes, with this on its disk.
+// newNode starts one of size nodes, with this on its disk. If size is 0, only the disk says who the voters are.
 func newNode(t testing.TB, id string, size int, d disk, options ...option) *node {
-	d.snapshot.Config = voters(nodeIDs(size)...)
-	n := &node{t: t, disk: d}
+	if size > 0 {
+		d.snapshot.Config.Voters = members(nodeIDs(size)...)
+	}
+
+	n := &node{t: t, disk: d, rounds: map[string]uint64{}}
 	n.options = raft.Options{
 		ID:             id,
 		HeartbeatTicks: heartbeatTicks,
@@ -208,9 +329,16 @@ func newInRole(t testing.TB, role raft.Role, log string, options ...option) *nod
 	n.campaign()
 	if role == raft.Leader {
 		must = must.Given("then", "n2 grants its vote")
-		n.step(voteReply("n2", 4, true))
+		n.step(voteReply("n2", 4, grant))
 	}
 	n.requireRole(must, role, 4)
+	return n
+}
+
+// newLeader returns n1 of size nodes, which has just won term 9 with this log. No follower has replied to it.
+func newLeader(t testing.TB, size int, log string, options ...option) *node {
+	n := newNode(t, "n1", size, disk{hard: raft.HardState{Term: 8}, log: logOf(log)}, options...)
+	n.lead()
 	return n
 }
 
@@ -233,6 +361,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 		}
 		for _, m := range slices.Concat(rd.Appends, rd.Messages) {
 			sent = append(sent, copyMessage(m))
+			n.rounds[m.To] = m.Round()
 		}
 		n.applied = append(n.applied, rd.Committed...)
 	}
@@ -244,6 +373,15 @@ func (n *node) handleReady() (sent []raft.Message) {
 		Given("Committed", "%v", rd.Committed).
 		Fatalf("%s had something to do %d times in a row, the last time this", n.options.ID, most)
 	return nil
+}
+
+// ready takes a single Ready, and saves it. handleReady would go on until it gets an empty one.
+// Its Messages include the Appends.
+func (n *node) ready() raft.Ready {
+	rd, _ := n.Ready()
+	n.save(rd)
+	rd.Messages = slices.Concat(rd.Appends, rd.Messages)
+	return rd
 }
 
 func (n *node) save(rd raft.Ready) {
@@ -311,6 +449,23 @@ func (n *node) campaign() []raft.Message {
 	return n.handleReady()
 }
 
+// tickWithoutReady lets time pass, and leaves what follows from that to the next Ready.
+func (n *node) tickWithoutReady(ticks int) {
+	for range ticks {
+		n.Tick()
+	}
+}
+
+// lead makes n1 the leader of its next term, and returns what it sends as the leader.
+func (n *node) lead() (sent []raft.Message) {
+	n.t.Helper()
+	n.campaign()
+	for _, id := range raft.IDs(n.config().Members()) {
+		sent = append(sent, n.step(voteReply(id, n.Status().Term, grant))...)
+	}
+	return sent
+}
+
 // propose requires that the node accepts a command, and returns the entry that it has promised.
 func (n *node) propose(text string) raft.Entry {
 	n.t.Helper()
@@ -349,6 +504,12 @@ func (n *node) ask(must rule.T, request raft.Message) raft.Message {
 			request.To, describe(sent), kind, request.To, request.From)
 	}
 	return replies[0]
+}
+
+// progressOf returns what this leader knows about a node.
+func (n *node) progressOf(id string) raft.Progress {
+	all := n.Inspect().Progress
+	return all[slices.IndexFunc(all, func(p raft.Progress) bool { return p.Node == id })]
 }
 
 // String describes the node as a row of a grid.
@@ -435,6 +596,11 @@ func (c *cluster) running() (nodes []*node) {
 // isolate returns a drop function that cuts one node off.
 func isolate(id string) func(raft.Message) bool {
 	return func(m raft.Message) bool { return m.From == id || m.To == id }
+}
+
+// within returns a drop function that lets only these nodes talk to each other.
+func within(ids ...string) func(raft.Message) bool {
+	return func(m raft.Message) bool { return !slices.Contains(ids, m.From) || !slices.Contains(ids, m.To) }
 }
 
 // deliverAll delivers messages, and the replies to them, until none is in flight.
@@ -634,5 +800,435 @@ func (c *cluster) checkSafety() {
 						a, applied, commands(applied), b, others, commands(others))
 			}
 		}
+	}
+}
+
+// What the tests require.
+
+// givenAppend adds a node and the AppendEntries message that it gets to the situation.
+func givenAppend(must rule.T, n *node, m raft.Message) rule.T {
+	a := m.AppendEntries
+	s := n.Status()
+	return must.
+		Given(s.Role.String(), "%s   (term %d, commitIndex %d)", terms(n.Entries(0)), s.Term, s.CommitIndex).
+		Given("message", "from %s, term %d, previous entry %d@%d, entries %v, LeaderCommit %d",
+			m.From, m.Term, a.PrevLogIndex, a.PrevLogTerm, a.Entries, a.LeaderCommit)
+}
+
+// requireAppend delivers an AppendEntries message, and requires this decision.
+func requireAppend(must rule.T, n *node, m raft.Message, want bool) {
+	must.Helper()
+	term := max(n.Status().Term, m.Term)
+	reply := n.ask(must, m)
+	rule.Equal(must, "the reply's Success", want, reply.AppendEntriesReply.Success)
+	rule.Equal(rule.New(must, "a reply has its sender's current term (§5.1)"), "the reply's term", term, reply.Term)
+
+	if a := m.AppendEntries; want == accepted {
+		must = rule.New(must, "a success confirms the last index that the message covers, and no more (§5.3)")
+		rule.Equal(must, "the reply's Index", a.PrevLogIndex+raft.Index(len(a.Entries)), reply.AppendEntriesReply.Index)
+	}
+}
+
+// requireVote delivers a request, and requires this decision.
+func requireVote(must rule.T, voter *node, request raft.Message, want bool) {
+	must.Helper()
+	term := max(voter.Status().Term, request.Term)
+	reply := voter.ask(must, request)
+
+	switch granted := reply.RequestVoteReply.Granted; {
+	case granted && want == reject:
+		must.Fatalf("the voter granted its vote; it must reject this candidate")
+	case !granted && want == grant:
+		must.Fatalf("the voter rejected this candidate; it must grant its vote")
+	}
+	rule.Equal(rule.New(must, "a reply has its sender's current term (§5.1)"), "the reply's term", term, reply.Term)
+}
+
+// requireRequests requires that n1 has asked n2 and n3 for their votes in this term.
+func requireRequests(must rule.T, sent []raft.Message, term raft.Term) {
+	must.Helper()
+	for _, id := range []string{"n2", "n3"} {
+		asks := func(m raft.Message) bool {
+			return m.RequestVote != nil && m.From == "n1" && m.To == id && m.Term == term
+		}
+		if !slices.ContainsFunc(sent, asks) {
+			must.Fatalf("n1 sent %s; it must send a RequestVote of term %d from \"n1\" to %q", describe(sent), term, id)
+		}
+	}
+}
+
+// requireHeartbeats requires that no follower of n1 waits for longer than an interval.
+func requireHeartbeats(must rule.T, c *cluster) {
+	must.Helper()
+	silence := map[string]int{}
+	for range 5 * heartbeatTicks {
+		c.sent = nil
+		c.tick(1)
+
+		for _, id := range c.ids[1:] {
+			silence[id]++
+			if len(appendsTo(id, c.sent)) > 0 {
+				silence[id] = 0
+			}
+			if silence[id] == heartbeatTicks {
+				must.Fatalf("n1 has sent %s no AppendEntries in %d ticks; it must send one", id, heartbeatTicks)
+			}
+		}
+	}
+}
+
+// requireBatch requires that the entries of a message have at most limit bytes of commands, or only one command.
+func requireBatch(must rule.T, entries []raft.Entry, limit int) {
+	must.Helper()
+	var sizes []int
+	sum := 0
+	for _, e := range entries {
+		if len(e.Command) > 0 {
+			sizes = append(sizes, len(e.Command))
+			sum += len(e.Command)
+		}
+	}
+	if sum > limit && len(sizes) > 1 {
+		must.Fatalf("a message has commands of %v bytes, %d in all; it must have at most %d", sizes, sum, limit)
+	}
+}
+
+// requireSaved requires that Ready has returned the node's term and its whole log to be saved.
+func requireSaved(must rule.T, n *node) {
+	must.Helper()
+	rule.Equal(must, "the term that "+n.options.ID+" has saved", n.Status().Term, n.disk.hard.Term)
+	requireEntries(must, "the log that "+n.options.ID+" has saved", n.Entries(0), n.disk.log)
+}
+
+// requireCommitted requires that the leader, n1, has committed and applied an entry.
+func requireCommitted(must rule.T, c *cluster, e raft.Entry) {
+	must.Helper()
+	must = c.given(must)
+	leader := c.nodes["n1"]
+	rule.Equal(must, "n1's commitIndex", e.Index, leader.Status().CommitIndex)
+	rule.Equal(must, "the last entry in n1's Ready.Committed", e.String(), lastEntry(leader.applied).String())
+}
+
+// requireUncommitted requires that the leader, n1, has neither committed nor applied an entry.
+func requireUncommitted(must rule.T, c *cluster, e raft.Entry) {
+	must.Helper()
+	must = c.given(must)
+	leader := c.nodes["n1"]
+	if commit := leader.Status().CommitIndex; commit >= e.Index {
+		must.Fatalf("n1's commitIndex is %d; it must not commit %v", commit, e)
+	}
+	if last := lastEntry(leader.applied); last.Index >= e.Index {
+		must.Fatalf("n1 returned %v in Ready.Committed; it must not apply %v, which isn't committed", last, e)
+	}
+}
+
+// requireReadIndex requires that the leader accepts a read.
+func requireReadIndex(must rule.T, n *node) (round uint64, index raft.Index) {
+	must.Helper()
+	round, index, err := n.ReadIndex()
+	if err != nil {
+		must.Fatalf("ReadIndex returned the error %q; it must accept the read", err)
+	}
+	return round, index
+}
+
+// What only the tests of our design require, because another correct core may send and know other things.
+
+// requireSent requires exactly these messages, written as in a trace: "n2: t1 appended 5". They're sorted by receiver.
+func requireSent(must rule.T, sent []raft.Message, want ...string) {
+	must.Helper()
+	byReceiver := func(a, b raft.Message) int { return cmp.Compare(a.To, b.To) }
+	list := func(lines []string) string { return cmp.Or(strings.Join(lines, "\n    "), "nothing") }
+
+	var got []string
+	for _, m := range slices.SortedStableFunc(slices.Values(sent), byReceiver) {
+		got = append(got, fmt.Sprintf("%s: %v", m.To, m))
+	}
+	if !slices.Equal(want, got) {
+		must.Fatalf("n1 sent\n    %s\nit must send\n    %s", list(got), list(want))
+	}
+}
+
+// toBoth returns the same message to n2 and n3, for requireSent.
+func toBoth(text string) []string { return []string{"n2: " + text, "n3: " + text} }
+
+// requireIgnored requires that a message has no effect at all.
+func requireIgnored(must rule.T, n *node, m raft.Message) {
+	must.Helper()
+	n.handleReady()
+	must = must.Given("n1", "%v", n).Given("message", "%s", describe([]raft.Message{m}))
+	status := n.Status()
+	inner := n.Inspect()
+	elapsed, _ := n.ElectionTimer()
+
+	n.Step(m)
+
+	rule.Equal(must, "the inner state", inner, n.Inspect())
+	requireTimerAt(must, n, elapsed/tickMillis)
+	rd, ok := n.Ready()
+	requireSent(must, slices.Concat(rd.Appends, rd.Messages))
+	rule.Equal(must, "Status", status, n.Status())
+	require.False(must, ok, "Ready returned %+v; there must be nothing to do", rd)
+}
+
+// tickMillis is the length of a tick in what ElectionTimer returns.
+const tickMillis = 10
+
+// requireTimerAt requires how many ticks the election timer has counted.
+func requireTimerAt(must rule.T, n *node, want int) {
+	must.Helper()
+	switch elapsed, _ := n.ElectionTimer(); {
+	case elapsed == want*tickMillis:
+	case want == 0:
+		must.Fatalf("n1's election timer is at tick %d; it must have been reset", elapsed/tickMillis)
+	default:
+		must.Fatalf("n1's election timer is at tick %d; it must run on from tick %d", elapsed/tickMillis, want)
+	}
+}
+
+// Snapshots.
+
+const snapshotData = "abcdefghij"
+
+func snapshotAt(index raft.Index, term raft.Term) raft.Snapshot {
+	return raft.Snapshot{
+		LastIncludedIndex: index,
+		LastIncludedTerm:  term,
+		Config:            voters("n1 n2 n3"),
+		Data:              []byte(snapshotData),
+	}
+}
+
+// positionOf returns the index and term of the last entry that a snapshot covers.
+func positionOf(s raft.Snapshot) raft.Entry {
+	return raft.Entry{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}
+}
+
+// chunk returns a message from n2 with the bytes of a snapshot between two offsets.
+func chunk(term raft.Term, s raft.Snapshot, from, to int) raft.Message {
+	return raft.Message{From: "n2", To: "n1", Term: term, InstallSnapshot: &raft.InstallSnapshot{
+		LastIncludedIndex: s.LastIncludedIndex,
+		LastIncludedTerm:  s.LastIncludedTerm,
+		Config:            s.Config,
+		Offset:            from,
+		Data:              s.Data[from:to],
+		Done:              to == len(s.Data),
+	}}
+}
+
+func chunkReply(from string, term raft.Term, reply raft.InstallSnapshotReply) raft.Message {
+	return raft.Message{From: from, To: "n1", Term: term, InstallSnapshotReply: &reply}
+}
+
+// hasBytes returns a follower's reply to the last message from this leader: it has so much of the snapshot up to index.
+func (n *node) hasBytes(from string, index raft.Index, bytes int) raft.Message {
+	reply := raft.InstallSnapshotReply{LastIncludedIndex: index, Offset: bytes, Round: n.rounds[from]}
+	return chunkReply(from, n.Status().Term, reply)
+}
+
+// newFollowerWithCommit returns n1 in term 4, which has applied this log up to commit.
+func newFollowerWithCommit(t testing.TB, log string, commit raft.Index, options ...option) *node {
+	n := newFollower(t, 4, log, options...)
+	last := lastEntry(logOf(log))
+	n.step(appendEntries("n2", 4, last.Index, last.Term, "", commit))
+	return n
+}
+
+// requireCompacted requires up to which index a node has compacted its log.
+func requireCompacted(must rule.T, n *node, want raft.Index) {
+	must.Helper()
+	rule.Equal(must, "the last compacted index", want, n.Inspect().Compacted)
+}
+
+// Configurations. A group of nodes is a row such as "n1 n2 n3".
+
+func members(ids ...string) (all []raft.Member) {
+	for _, id := range ids {
+		all = append(all, raft.Member{ID: id})
+	}
+	return all
+}
+
+func group(row string) []raft.Member { return members(strings.Fields(row)...) }
+
+// voters, learners and joint return the configurations of a change: before and after it, while its new members catch
+// up, and in joint consensus.
+
+func voters(now string) raft.Configuration { return raft.Configuration{Voters: group(now)} }
+
+func learners(now, next string) raft.Configuration {
+	return raft.Configuration{Voters: group(now), Next: group(next)}
+}
+
+func joint(now, next string) raft.Configuration {
+	return raft.Configuration{Voters: group(now), Next: group(next), Joint: true}
+}
+
+func configEntry(index raft.Index, term raft.Term, c raft.Configuration) raft.Entry {
+	return raft.Entry{Index: index, Term: term, Config: &c}
+}
+
+// configLog returns a log of term 1 with these configurations.
+func configLog(configs ...raft.Configuration) (log []raft.Entry) {
+	for i, c := range configs {
+		log = append(log, configEntry(raft.Index(i+1), 1, c))
+	}
+	return log
+}
+
+// configsIn returns the configurations in a log.
+func configsIn(log []raft.Entry) (all []raft.Configuration) {
+	for _, e := range log {
+		if e.Config != nil {
+			all = append(all, *e.Config)
+		}
+	}
+	return all
+}
+
+// config returns the configuration that a node uses.
+func (n *node) config() *raft.Configuration {
+	config, _ := n.Configuration()
+	return &config
+}
+
+func (n *node) requireConfig(must rule.T, want raft.Configuration) {
+	must.Helper()
+	rule.Equal(must, n.options.ID+"'s configuration", want.String(), n.config().String())
+}
+
+// newMember returns n1 in term 1. It knows only the configurations in this log.
+func newMember(t testing.TB, log []raft.Entry) *node {
+	return newNode(t, "n1", 0, disk{hard: raft.HardState{Term: 1}, log: log}, timed)
+}
+
+// newLeaderOf returns n1, which has just won term 2. The configuration is committed, in the snapshot 1@1. No follower
+// has replied to the no-op, which is entry 2.
+func newLeaderOf(t testing.TB, c raft.Configuration) *node {
+	s := snapshotAt(1, 1)
+	s.Config = c
+	n := newNode(t, "n1", 0, disk{hard: raft.HardState{Term: 1}, snapshot: s}, timed)
+	n.lead()
+	return n
+}
+
+// newLeaderInChange returns n1, the leader of term 2. It has committed its no-op, and has begun a change with entry 3.
+func newLeaderInChange(t testing.TB, now, next string) *node {
+	t.Helper()
+	n := newLeaderOf(t, voters(now))
+	n.ack(2, now)
+	n.beginChange(next)
+	n.handleReady()
+	return n
+}
+
+// beginChange requires that the leader accepts these voters.
+func (n *node) beginChange(next string) {
+	n.t.Helper()
+	if err := n.ChangeMembers(group(next)); err != nil {
+		rule.New(n.t, "the leader accepts a change if no other is under way (§6)").
+			Given(n.options.ID, "%v", n).
+			Fatalf("ChangeMembers(%s) returned the error %q; it must accept the change", next, err)
+	}
+}
+
+// ack delivers the replies of a group to the last message that each has got: their logs match up to index. It returns
+// what the leader sends.
+func (n *node) ack(index raft.Index, from string) []raft.Message {
+	n.t.Helper()
+	for _, id := range strings.Fields(from) {
+		m := acknowledgement(id, n.Status().Term, index)
+		m.AppendEntriesReply.Round = n.rounds[id]
+		n.Step(m)
+	}
+	return n.handleReady()
+}
+
+// tickWithAcks lets time pass, and calls ack after each tick.
+func (n *node) tickWithAcks(ticks int, index raft.Index, from string) {
+	n.t.Helper()
+	for range ticks {
+		n.tick(1)
+		n.ack(index, from)
+	}
+}
+
+// A cluster whose members change.
+
+// foundCluster creates a cluster as the program does: n1 has the configuration and is a candidate for term 2, the
+// others are empty. No message has been delivered yet.
+func foundCluster(t testing.TB, size int) *cluster {
+	c := newCluster(t, nil)
+	c.startEmpty(nodeIDs(size)...)
+
+	founder := c.nodes["n1"]
+	founder.disk.hard, founder.disk.log = raft.Bootstrap(members(nodeIDs(size)...))
+	founder.start()
+	founder.Campaign()
+	return c
+}
+
+// startEmpty starts nodes with empty disks. They don't know any members.
+func (c *cluster) startEmpty(ids ...string) {
+	for _, id := range ids {
+		c.ids = append(c.ids, id)
+		c.nodes[id] = newNode(c.t, id, 0, disk{}, timed)
+	}
+}
+
+// restart starts nodes again with what is on their disks.
+func (c *cluster) restart(ids ...string) {
+	for _, id := range ids {
+		c.nodes[id].start()
+	}
+	c.resume(ids...)
+}
+
+// waitForLeader lets time pass until a running node leads. The clocks tick in turn, so no vote is split.
+func (c *cluster) waitForLeader() string {
+	c.t.Helper()
+	const patience = 200 // ticks, which is several election timeouts
+
+	for range patience {
+		for _, n := range c.running() {
+			n.Tick()
+			c.deliverAll()
+			if n.Status().Role == raft.Leader {
+				return n.options.ID
+			}
+		}
+	}
+
+	c.given(rule.New(c.t, "a majority of the voters elects a leader (§5.2)")).
+		Fatalf("there's none after %d ticks", patience)
+	return raft.None
+}
+
+// changeMembers changes the voters, and gives the cluster an election timeout to complete the change.
+func (c *cluster) changeMembers(leader, next string) {
+	c.t.Helper()
+	c.nodes[leader].beginChange(next)
+	c.deliverAll()
+	c.tick(electionTicks)
+}
+
+// requireVoters requires that these are the voters, and that all of them that are running know it and have applied the
+// same.
+func (c *cluster) requireVoters(must rule.T, want string) {
+	must.Helper()
+	must = c.given(must)
+	var applied []raft.Entry
+	for _, id := range strings.Fields(want) {
+		if c.down[id] {
+			continue
+		}
+
+		c.nodes[id].requireConfig(must, voters(want))
+		_, committed := c.nodes[id].Configuration()
+		rule.Equal(must, "whether "+id+" knows that it's committed", true, committed)
+		if applied == nil {
+			applied = c.nodes[id].applied
+		}
+		requireEntries(must, "what "+id+" has applied", applied, c.nodes[id].applied)
 	}
 }

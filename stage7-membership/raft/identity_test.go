@@ -1,7 +1,7 @@
 package raft_test
 
 import (
-	"slices"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,48 +9,43 @@ import (
 	"raftworkbook/stage7-membership/raft"
 )
 
-// In these tests, n3#new has the name of n3, and another disk.
+// A new cluster has one founder.
 
-// within returns a drop function that lets only these nodes talk to each other.
-func within(ids ...string) func(raft.Message) bool {
-	return func(m raft.Message) bool { return !slices.Contains(ids, m.From) || !slices.Contains(ids, m.To) }
-}
+func TestBootstrap_LogHasSortedVoters(t *testing.T) {
+	must := rule.New(t, "a founder starts in term 1 with one entry, which has the voters in the order of their IDs")
 
-// loseDisk stops a node for good, and starts its successor.
-func (c *cluster) loseDisk(id string) {
-	c.stop(id)
-	c.startEmpty(id + "#new")
-}
+	for _, row := range []string{"n1 n2 n10", "n2 n10 n1"} {
+		hard, log := raft.Bootstrap(group(row))
 
-// waitForLeader lets time pass until a running node leads. The clocks tick in turn, so no vote is split.
-func (c *cluster) waitForLeader() string {
-	c.t.Helper()
-	for range 200 {
-		for _, n := range c.running() {
-			n.Tick()
-			c.deliverAll()
-			if n.Status().Role == raft.Leader {
-				return n.options.ID
-			}
-		}
+		rule.Equal(must, "the state", raft.HardState{Term: 1}, hard)
+		rule.Equal(must, "the log", configLog(voters("n1 n10 n2")), log)
 	}
+}
 
-	c.given(rule.New(c.t, "a majority of the voters elects a leader (§5.2)")).Fatalf("there's none after 200 ticks")
-	return raft.None
+func TestBootstrap_OnlyVoterElectsItself(t *testing.T) {
+	must := rule.New(t, "a founder that's the only voter elects itself, and commits its first entry")
+	hard, log := raft.Bootstrap(group("n1"))
+	n := newNode(t, "n1", 0, disk{hard: hard, log: log}, timed)
+
+	n.tick(electionTicks)
+	n.requireRole(must, raft.Leader, 2)
+	rule.Equal(must, "what it has applied", "[1@1 2@2]", fmt.Sprint(n.applied))
 }
 
 func TestFounding_NeedsFounderUntilSecondNodeHasEntry(t *testing.T) {
-	const most = 25
+	must := rule.New(t, "a new cluster survives its founder once a second node has the first entry")
+	const most = 25 // messages, enough for the election and the first entries
+
 	restarts := 0
 	for messages := range most {
-		must := rule.New(t, "a new cluster survives its founder once a second node has the first entry").
-			Given("n1", "fails after %d messages", messages)
+		must := must.Given("n1", "fails after %d messages", messages)
 		c := foundCluster(t, 5)
 		c.drop = func(raft.Message) bool {
 			messages--
 			return messages < 0
 		}
 		c.deliverAll()
+
 		c.stop("n1")
 		c.drop = nil
 		if len(c.nodes["n2"].disk.log) == 0 {
@@ -63,14 +58,16 @@ func TestFounding_NeedsFounderUntilSecondNodeHasEntry(t *testing.T) {
 		c.requireVoters(must, "n1 n2 n3 n4 n5")
 	}
 	if restarts == most {
-		t.Fatalf("n2 never got entry 1 within %d messages, so the cluster never went on without its founder", most)
+		must.Fatalf("n2 never got entry 1 within %d messages, so the cluster never went on without its founder", most)
 	}
 }
+
+// A node that loses its disk comes back under a new ID.
 
 // n5 commits in a later term than n2's, and loses its disk. If its successor could acknowledge in its place, n2 would
 // have a majority for another entry at the same index.
 func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
-	must := rule.New(t, "a node with a new disk doesn't count in place of the old one")
+	must := rule.New(t, "a node with a new disk doesn't count for a commit in place of the old one")
 	c := foundCluster(t, 5)
 	c.heartbeats(1)
 	c.drop = func(m raft.Message) bool { return m.AppendEntries != nil }
@@ -81,8 +78,9 @@ func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
 	c.loseDisk("n5")
 	c.drop = within("n2", "n3")
 	c.heartbeats(3)
-	success := raft.AppendEntriesReply{Success: true, Index: 3}
-	c.deliverAgain([]raft.Message{{From: "n5#new", To: "n2", Term: 3, AppendEntriesReply: &success}})
+	success := acknowledgement("n5#new", 3, 3)
+	success.To = "n2"
+	c.deliverAgain([]raft.Message{success})
 
 	must = c.given(must)
 	old.requireRole(must, raft.Leader, 3)
@@ -96,6 +94,7 @@ func TestLostDisk_SuccessorDoesNotVote(t *testing.T) {
 	must := rule.New(t, "a node with a new disk has no vote, because the old one may have voted in this term")
 	c := foundCluster(t, 3)
 	c.loseDisk("n3")
+
 	request := requestVote("n1", 2, "1")
 	request.To = "n3"
 	if sent := c.nodes["n3#new"].step(request); len(sent) > 0 {
@@ -124,7 +123,7 @@ func TestNameReuse_AllDisksReplacedInTurn(t *testing.T) {
 }
 
 func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
-	must := rule.New(t, "a node follows a leader whose name stands for another disk in its snapshot").
+	must := rule.New(t, "a node follows a leader that has a new disk, although its snapshot still lists the old one").
 		Given("n2#new", "has the snapshot 5@2, with the voters n1 n2 n3").
 		Given("from n1#new", "the committed entry 6@3")
 	n := newNode(t, "n2#new", 3, disk{hard: raft.HardState{Term: 3}, snapshot: snapshotAt(5, 2)})
@@ -137,7 +136,7 @@ func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
 
 // Only the new n2 can win, and it needs the vote of n5, which knows only the old one.
 func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
-	must := rule.New(t, "a voter grants its vote to a successor that it doesn't know (D§4.1)")
+	must := rule.New(t, "a voter that was away can elect a node with a new disk, although it only knows the old one (D§4.1)")
 	c := foundCluster(t, 5)
 	c.deliverAll()
 	c.stop("n5")
@@ -153,7 +152,7 @@ func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
 
 // The removed n3 still runs, and its successor starts late.
 func TestNameReuse_RemovedNodeIsNotPromoted(t *testing.T) {
-	must := rule.New(t, "a learner is promoted for its own replies, and not for those of its predecessor")
+	must := rule.New(t, "a learner is promoted for its own replies, and not for those of an older node with its name")
 	c := foundCluster(t, 3)
 	c.deliverAll()
 	c.changeMembers("n1", "n1 n2")
@@ -162,13 +161,17 @@ func TestNameReuse_RemovedNodeIsNotPromoted(t *testing.T) {
 	c.changeMembers("n1", "n1 n2 n3#new")
 
 	leader := c.nodes["n1"]
-	success := appendReply("n3", 2, true)
-	success.AppendEntriesReply.Index = leader.Status().LastIndex
-	c.deliverAgain([]raft.Message{success})
+	c.deliverAgain([]raft.Message{acknowledgement("n3", 2, leader.Status().LastIndex)})
 	c.heartbeats(1)
-	rule.Equal(must, "n1's configuration", "members n1 n2, learners n3#new", leader.config().String())
+	leader.requireConfig(must, learners("n1 n2", "n1 n2 n3#new"))
 
 	c.resume("n3#new")
-	c.heartbeats(6)
+	c.tick(electionTicks)
 	c.requireVoters(must, "n1 n2 n3#new")
+}
+
+// loseDisk stops a node for good, and starts its successor: n3#new has the name of n3, and another disk.
+func (c *cluster) loseDisk(id string) {
+	c.stop(id)
+	c.startEmpty(id + "#new")
 }

@@ -1,92 +1,21 @@
 package raft_test
 
 import (
-	"fmt"
+	"cmp"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/raft"
 )
 
-// In these tests, groups of nodes are strings such as "n1 n2 n3".
-
-// foundCluster creates a cluster as the program does: n1 has the configuration and is a candidate for term 2, the
-// others are empty. No message has been delivered yet.
-func foundCluster(t *testing.T, size int) *cluster {
-	c := newCluster(t, nil)
-	c.startEmpty(nodeIDs(size)...)
-
-	founder := c.nodes["n1"]
-	founder.disk.hard, founder.disk.log = raft.Bootstrap(members(nodeIDs(size)...))
-	founder.start()
-	founder.Campaign()
-	return c
-}
-
-// startEmpty starts nodes with empty disks. They don't know any members.
-func (c *cluster) startEmpty(ids ...string) {
-	for _, id := range ids {
-		c.ids = append(c.ids, id)
-		c.nodes[id] = newNode(c.t, id, 0, disk{}, timed)
-	}
-}
-
-// restart starts nodes again with what is on their disks.
-func (c *cluster) restart(ids ...string) {
-	for _, id := range ids {
-		c.nodes[id].start()
-	}
-	c.resume(ids...)
-}
-
-// beginChange requires that the leader accepts these voters.
-func (c *cluster) beginChange(leader, next string) {
-	c.t.Helper()
-	if err := c.nodes[leader].ChangeMembers(members(strings.Fields(next)...)); err != nil {
-		c.given(rule.New(c.t, "the leader accepts a change if no other is under way (§6)")).
-			Fatalf("%s's ChangeMembers(%s) returned the error %q; it must accept the change", leader, next, err)
-	}
-	c.deliverAll()
-}
-
-// changeMembers changes the voters, and gives the cluster time to complete the change.
-func (c *cluster) changeMembers(leader, next string) {
-	c.t.Helper()
-	c.beginChange(leader, next)
-	c.heartbeats(6)
-}
-
-// config returns the configuration that a node uses.
-func (n *node) config() *raft.Configuration {
-	config, _ := n.Configuration()
-	return &config
-}
-
-// requireVoters requires that these are the voters, and that all of them that are running know it and have applied the
-// same.
-func (c *cluster) requireVoters(must rule.T, want string) {
-	must.Helper()
-	must = c.given(must)
-	var applied []raft.Entry
-	for _, id := range strings.Fields(want) {
-		if c.down[id] {
-			continue
-		}
-
-		config, committed := c.nodes[id].Configuration()
-		rule.Equal(must, id+"'s configuration", "members "+want, config.String())
-		rule.Equal(must, "whether "+id+" knows that it's committed", true, committed)
-		if applied == nil {
-			applied = c.nodes[id].applied
-		}
-		requireEntries(must, "what "+id+" has applied", applied, c.nodes[id].applied)
-	}
-}
-
-// Changes.
+// A cluster changes its members (§6).
 
 func TestChange_ReplacesVoters(t *testing.T) {
+	must := rule.New(t, "a change goes through learners and a joint configuration to the new voters (§6)")
+
 	for _, tt := range []struct{ now, next string }{
 		{"n1", "n1 n2"},
 		{"n1 n2", "n1"},
@@ -98,35 +27,23 @@ func TestChange_ReplacesVoters(t *testing.T) {
 		{"n1 n2 n3 n4 n5", "n1"},
 		{"n1 n2 n3 n4 n5", "n5"},
 	} {
-		t.Run(tt.now+" to "+tt.next, func(t *testing.T) {
-			must := rule.New(t, "a change goes through learners and a joint configuration to the new voters (§6)")
-			now, next := strings.Fields(tt.now), strings.Fields(tt.next)
-			c := foundCluster(t, len(now))
-			for _, id := range next {
-				if c.nodes[id] == nil {
-					c.startEmpty(id)
-				}
+		must := must.Given("change", "from %s to %s", tt.now, tt.next)
+		next := strings.Fields(tt.next)
+		c := foundCluster(t, len(group(tt.now)))
+		for _, id := range next {
+			if c.nodes[id] == nil {
+				c.startEmpty(id)
 			}
-			c.deliverAll()
-			c.propose("n1", "a")
+		}
+		c.deliverAll()
+		c.propose("n1", "a")
 
-			c.changeMembers("n1", tt.next)
-			c.heartbeats(10)
-			c.requireVoters(must, tt.next)
+		c.changeMembers("n1", tt.next)
+		c.tick(latest) // a removed leader needs a successor
 
-			var got []raft.Configuration
-			for _, e := range c.nodes[next[len(next)-1]].applied {
-				if e.Config != nil {
-					got = append(got, *e.Config)
-				}
-			}
-			rule.Equal(must, "the list of applied configurations", []raft.Configuration{
-				voters(now...),
-				{Voters: members(now...), Next: members(next...)},
-				{Voters: members(now...), Next: members(next...), Joint: true},
-				voters(next...),
-			}, got)
-		})
+		c.requireVoters(must, tt.next)
+		want := []raft.Configuration{voters(tt.now), learners(tt.now, tt.next), joint(tt.now, tt.next), voters(tt.next)}
+		rule.Equal(must, "the list of applied configurations", want, configsIn(c.nodes[next[len(next)-1]].applied))
 	}
 }
 
@@ -139,6 +56,7 @@ func TestChange_ReplacesFailedMember(t *testing.T) {
 
 	c.changeMembers("n1", "n1 n2 n3 n4")
 	c.requireVoters(must, "n1 n2 n3 n4")
+
 	c.changeMembers("n1", "n1 n2 n4")
 	c.requireVoters(must, "n1 n2 n4")
 }
@@ -147,6 +65,7 @@ func TestChange_ShrinksToOneAndGrowsAgain(t *testing.T) {
 	must := rule.New(t, "only the current voters count, and a removed node may come back (§6)")
 	c := foundCluster(t, 3)
 	c.deliverAll()
+
 	c.changeMembers("n1", "n1")
 	c.stop("n2", "n3")
 	requireCommitted(must, c, c.propose("n1", "a"))
@@ -154,50 +73,6 @@ func TestChange_ShrinksToOneAndGrowsAgain(t *testing.T) {
 	c.restart("n2", "n3")
 	c.changeMembers("n1", "n1 n2 n3")
 	c.requireVoters(must, "n1 n2 n3")
-}
-
-// n3 is down. With n1 and n3 as the only voters, nothing could be committed any more.
-func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
-	must := rule.New(t, "a change waits until a majority of the new voters runs, and can be cancelled until then")
-	for _, before := range []int{0, 20} { // heartbeats between n3's failure and the change
-		for _, cancel := range []bool{true, false} {
-			c := foundCluster(t, 3)
-			c.stop("n3")
-			c.deliverAll()
-			c.heartbeats(before)
-			c.changeMembers("n1", "n1 n3")
-			c.heartbeats(50)
-			c.nodes["n1"].requireRole(must, raft.Leader, 2)
-			rule.Equal(must, "n1's configuration", "members n1 n2 n3, leaving n2", c.nodes["n1"].config().String())
-
-			if cancel {
-				c.changeMembers("n1", "n1 n2 n3")
-				c.requireVoters(must, "n1 n2 n3")
-			} else {
-				c.restart("n3")
-				c.heartbeats(50)
-				c.requireVoters(must, "n1 n3")
-			}
-		}
-	}
-}
-
-func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
-	must := rule.New(t, "learners don't count, so the old majority commits while they catch up (D§4.2.1, Figure 4.4)")
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.startEmpty("n4", "n5", "n6")
-	c.drop = func(m raft.Message) bool { return m.To >= "n3" }
-	c.beginChange("n1", "n1 n2 n3 n4 n5 n6")
-	for i := range 20 {
-		requireCommitted(must, c, c.propose("n1", fmt.Sprint(i)))
-		c.heartbeats(1)
-	}
-	c.nodes["n1"].requireRole(must, raft.Leader, 2)
-
-	c.drop = nil
-	c.heartbeats(8)
-	c.requireVoters(must, "n1 n2 n3 n4 n5 n6")
 }
 
 func TestChange_NewMemberWithHighTerm(t *testing.T) {
@@ -209,119 +84,337 @@ func TestChange_NewMemberWithHighTerm(t *testing.T) {
 	c.nodes["n4"].disk.hard.Term = 50
 	c.restart("n4")
 
-	c.beginChange("n1", "n1 n2 n3 n4")
+	c.nodes["n1"].beginChange("n1 n2 n3 n4")
+	c.deliverAll()
 	leader := c.waitForLeader()
-	c.heartbeats(40)
-	if c.nodes[leader].config().String() == "members n1 n2 n3" {
-		c.changeMembers(leader, "n1 n2 n3 n4")
-	}
+	c.tick(3 * latest)
+	c.changeMembers(leader, "n1 n2 n3 n4") // in case that leader never got the change
+
 	c.requireVoters(must, "n1 n2 n3 n4")
 	if term := c.nodes["n4"].Status().Term; term <= 50 {
 		must.Fatalf("n4 is in term %d; it must follow a leader of a later term", term)
 	}
 }
 
-// Only n1 has the joint configuration, so it needs the vote of n4 once n3 is gone. If n4 had an entry of n3's term, it
-// would reject n1. n1 would reject n2, and n4 is a learner by its own log: three of four nodes couldn't elect a leader.
-func TestLearner_CannotBlockElection(t *testing.T) {
-	must := rule.New(t, "a learner gets only entries that can't keep the voters from electing a leader")
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.startEmpty("n4")
-	c.drop = func(m raft.Message) bool { return m.From == "n1" && c.nodes["n1"].config().Joint }
-	c.beginChange("n1", "n1 n2 n3 n4")
-	c.heartbeats(2)
-	rule.Equal(must, "whether n1's configuration is joint", true, c.nodes["n1"].config().Joint)
+// When a change may begin (§6, D§4.1).
 
-	c.drop = func(m raft.Message) bool { return m.AppendEntries != nil && m.To != "n4" }
-	c.makeLeader("n3")
-	c.stop("n3")
+func TestChange_BeginsWithOldVoters(t *testing.T) {
+	must := rule.New(t, "a change's first entry names the next voters, but the old ones still decide (D§4.2.1)")
 
-	c.drop = nil
-	c.heartbeats(50)
-	c.requireVoters(must, "n1 n2 n3 n4")
+	for _, next := range []string{"n1 n2 n3 n4", "n1 n2 n4", "n1 n2"} {
+		n := newLeaderInState(t, voters("n1 n2 n3"), allCommitted)
+
+		requireChange(must, n, group(next), nil, learners("n1 n2 n3", next))
+	}
 }
 
-func TestJoint_NotCommittedWithoutOldMajority(t *testing.T) {
-	must := rule.New(t, "the new voters can't complete a change without a majority of the old ones (§6)").
-		Given("network", "n1 n2 | n3 n4").
-		Given("change", "to n1 n2")
-	c := foundCluster(t, 4)
-	c.deliverAll()
-	side := map[string]int{"n1": 1, "n2": 1, "n3": 2, "n4": 2}
-	c.drop = func(m raft.Message) bool { return side[m.To] != side[m.From] }
+func TestChange_Errors(t *testing.T) {
+	rule.Is(t, "only a leader that has committed in its term begins a change, and only one at a time (D§4.1)")
 
-	c.changeMembers("n1", "n1 n2")
-	c.heartbeats(20)
-	rule.Equal(must, "n1's configuration", "members n1 n2 n3 n4, leaving n3 n4", c.nodes["n1"].config().String())
-	rule.Equal(must, "n1's commitIndex", 2, c.nodes["n1"].Status().CommitIndex)
+	rules := map[error]string{
+		raft.ErrNotLeader:    "only the leader changes the members (§6)",
+		raft.ErrNoVoters:     "a cluster without voters could never decide anything again",
+		raft.ErrNotReady:     "a leader commits an entry of its own term before it starts a change (D§4.1, erratum)",
+		raft.ErrChanging:     "a change waits until the previous one has ended and is committed (D§4.1)",
+		raft.ErrTransferring: "a leader appends nothing during a leadership transfer (D§3.10)",
+	}
+	three := voters("n1 n2 n3")
+	learning := learners("n1 n2 n3", "n1 n2 n4")
+	both := joint("n1 n2 n3", "n1 n2 n4")
+
+	for _, tt := range []struct {
+		name  string
+		c     raft.Configuration
+		state leaderState
+		next  string
+		want  error
+	}{
+		{"follower", three, deposed, "n1 n2 n3 n4", raft.ErrNotLeader},
+		{"follower with these voters", three, deposed, "n1 n2 n3", raft.ErrNotLeader},
+		{"no voters", three, allCommitted, "", raft.ErrNoVoters},
+		{"no commit in term", three, termUncommitted, "n1 n2 n3 n4", raft.ErrNotReady},
+		{"learners", learning, allCommitted, "n1 n2 n3 n4", raft.ErrChanging},
+		{"joint", both, allCommitted, "n1 n2 n3 n4", raft.ErrChanging},
+		{"uncommitted", three, configUncommitted, "n1 n2 n3 n4", raft.ErrChanging},
+		{"cancel joint", both, allCommitted, "n1 n2 n3", raft.ErrChanging},
+		{"cancel uncommitted", learning, configUncommitted, "n1 n2 n3", raft.ErrChanging},
+		{"transfer", three, transferring, "n1 n2 n3 n4", raft.ErrTransferring},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			must := rule.New(t, rules[tt.want])
+			n := newLeaderInState(t, tt.c, tt.state)
+
+			requireChange(must, n, group(tt.next), tt.want)
+			n.requireConfig(must, tt.c)
+		})
+	}
 }
 
-// Nodes that could disrupt a cluster.
+// The steps of a change (§6).
 
-func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
-	must := rule.New(t, "a removed node doesn't depose the leader, even if it doesn't know that it's removed (§6)")
-	for _, isolated := range []bool{true, false} {
-		c := foundCluster(t, 4)
-		c.deliverAll()
-		if isolated {
-			c.drop = isolate("n4")
+func TestChange_LeaderTakesNextStep(t *testing.T) {
+	rule.Is(t, "once a step of a change is committed, the leader appends the next one, and only that (§6)")
+
+	for _, step := range changeSteps {
+		n := newLeaderOf(t, step.committed)
+
+		n.ack(2, "n2 n3")
+		must := givenChange(rule.New(t, step.rule), n, step.committed).Given("then", "n2 and n3 have entry 2")
+		requireAppended(must, n, 2, step.next...)
+		n.requireRole(must, raft.Leader, 2)
+	}
+}
+
+func TestChange_NewLeaderCommitsBeforeNextStep(t *testing.T) {
+	must := rule.New(t, "a new leader commits an entry of its own term before it goes on with a change (D§4.1, erratum)")
+
+	for _, step := range changeSteps {
+		n := newLeaderOf(t, step.committed)
+
+		n.ack(1, "n2 n3")
+		requireAppended(givenChange(must, n, step.committed), n, 2)
+	}
+}
+
+func TestChange_StepsWaitForCommit(t *testing.T) {
+	must := rule.New(t, "each step of a change waits until the voters of the step before have committed that (§6)").
+		Given("change", "from n1 n2 n3 to n1 n2 n4, which begins with entry 3")
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n4")
+	steps := []raft.Configuration{learners("n1 n2 n3", "n1 n2 n4"), joint("n1 n2 n3", "n1 n2 n4"), voters("n1 n2 n4")}
+
+	for _, tt := range []struct {
+		id        string
+		has       raft.Index
+		steps     int
+		committed bool // the last of those steps
+	}{
+		{"n4", 3, 1, false}, // a learner doesn't count
+		{"n3", 3, 2, false},
+		{"n3", 4, 2, false}, // no majority of the new voters
+		{"n4", 4, 3, false},
+		{"n3", 5, 3, false}, // n3 doesn't count any more
+		{"n4", 5, 3, true},
+	} {
+		must = must.Given("then", "%s has entry %d", tt.id, tt.has)
+		n.ack(tt.has, tt.id)
+
+		requireAppended(must, n, 2, steps[:tt.steps]...)
+		_, committed := n.Configuration()
+		rule.Equal(must, "whether the configuration is committed", tt.committed, committed)
+	}
+
+	n.tick(electionTicks - 1)
+	requireAppended(must, n, 2, steps...)
+}
+
+func TestChange_NextLeaderContinues(t *testing.T) {
+	must := rule.New(t, "a new leader completes the change that it finds in its log (§6)")
+	steps := []raft.Configuration{
+		voters("n1 n2 n3"), learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2"), voters("n1 n2"),
+	}
+
+	for found := 2; found <= len(steps); found++ {
+		must := must.Given("n1", "wins with the uncommitted configuration %v", &steps[found-1])
+		n := newMember(t, configLog(steps[:found]...))
+		n.lead()
+
+		n.ack(raft.Index(found), "n2")
+		rule.Equal(must, "until its no-op is committed, the list of configurations", steps[:found], configsIn(n.Entries(0)))
+
+		for range steps {
+			n.ack(n.Status().LastIndex, "n2")
 		}
-		c.changeMembers("n1", "n1 n2 n3")
-
-		c.drop = nil
-		c.heartbeats(50)
-		c.requireVoters(must, "n1 n2 n3")
-		c.nodes["n1"].requireRole(must, raft.Leader, 2)
-
-		c.changeMembers("n1", "n1 n2 n3 n4")
-		c.requireVoters(must, "n1 n2 n3 n4")
+		rule.Equal(must, "the list of applied configurations", steps, configsIn(n.applied))
 	}
 }
 
-func TestPreVote_IsolatedNodeDoesNotDeposeLeader(t *testing.T) {
-	must := rule.New(t, "a node that can't win keeps its term, so it doesn't depose the leader when it's back (D§9.6)")
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.drop = isolate("n3")
-	c.heartbeats(50)
-	rule.Equal(must, "the isolated node's term", 2, c.nodes["n3"].Status().Term)
+// Our design: repeating and cancelling a change.
 
-	c.propose("n1", "a")
-	c.drop = nil
-	c.heartbeats(5)
-	c.requireApplied(must, "a")
-	c.nodes["n1"].requireRole(must, raft.Leader, 2)
+func TestChange_RepeatedCallHasNoEffect(t *testing.T) {
+	must := rule.New(t, "a change that's in progress or done can always be repeated, without effect")
+
+	for _, c := range []raft.Configuration{voters("n1 n2"), learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2")} {
+		for _, state := range []leaderState{allCommitted, configUncommitted, termUncommitted, transferring} {
+			requireChange(must, newLeaderInState(t, c, state), group("n1 n2"), nil)
+		}
+	}
 }
 
-func TestVote_ForUnknownMember(t *testing.T) {
-	must := rule.New(t, "a voter judges a candidate by its log, even if it doesn't know it as a member (D§4.1)").
-		Given("voter", "1")
-	n := newFollower(t, 4, "1")
-	request := func(term raft.Term, log string) raft.Message {
-		m := requestVote("n9", term, log)
-		m.RequestVote.Force = false
-		return m
-	}
+func TestChange_OtherAddressIsNoRepetition(t *testing.T) {
+	must := rule.New(t, "a change repeats the one in progress only if the addresses are equal too").
+		Given("new address", "of n4")
+	n := newLeaderInState(t, learners("n1 n2 n3", "n1 n4"), allCommitted)
 
-	requireVote(must.Given("n9", "1"), n, request(5, "1"), grant)
-	requireVote(must.Given("n9", "(empty)"), n, request(6, ""), reject)
+	requireChange(must, n, []raft.Member{{ID: "n1"}, {ID: "n4", Peer: "new"}}, raft.ErrChanging)
 }
 
-// Leadership transfer (D§3.10).
+func TestChange_AddressesInOneStep(t *testing.T) {
+	must := rule.New(t, "a new address changes no majority, so it takes one step").Given("new address", "of n1")
+	n := newLeaderInState(t, voters("n1 n2 n3"), allCommitted)
+	next := []raft.Member{{ID: "n1", Peer: "new"}, {ID: "n2"}, {ID: "n3"}}
 
-func TestTransfer_ElectsTransfereeAtOnce(t *testing.T) {
-	c := foundCluster(t, 3)
-	c.deliverAll()
-	c.propose("n1", "a")
-	for i, tt := range []struct{ from, to string }{{"n1", "n2"}, {"n2", "n1"}, {"n1", "n3"}} {
-		must := rule.New(t, "a transfer makes the transferee the leader without waiting for a timeout (D§3.10)").
-			Given("transfer", "from %s to %s", tt.from, tt.to)
-		rule.Equal(must, "the error", nil, c.nodes[tt.from].TransferLeadership(tt.to))
+	requireChange(must, n, next, nil, raft.Configuration{Voters: next})
+	rule.Equal(must, "the address of n1", "new", n.config().Voters[0].Peer)
+}
 
-		c.deliverAll()
-		c.nodes[tt.to].requireRole(must, raft.Leader, raft.Term(3+i))
-		c.nodes[tt.from].requireRole(must, raft.Follower, raft.Term(3+i))
+func TestChange_CancelledWhileLearning(t *testing.T) {
+	must := rule.New(t, "before joint consensus, a change back to the current voters cancels in one step")
+	n := newLeaderInState(t, learners("n1 n2 n3", "n1 n2 n4"), allCommitted)
+
+	requireChange(must, n, group("n1 n2 n3"), nil, voters("n1 n2 n3"))
+	requireSent(must.Given("to", "n4"), sentTo("n4", n.tick(heartbeatTicks)))
+
+	n.ack(3, "n3")
+	must = rule.New(t, "once the cancellation is committed, another change may start")
+	requireChange(must, n, group("n1 n2"), nil, learners("n1 n2 n3", "n1 n2"))
+}
+
+func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
+	must := rule.New(t, "if a change is refused for several reasons, the error is the first in ChangeMembers's list")
+	c := joint("n1 n2 n3", "n1 n2 n4")
+	requireChange(must, newLeaderInState(t, c, transferring), group("n1 n2"), raft.ErrTransferring)
+
+	n := newLeaderInState(t, c, termUncommitted)
+	requireChange(must, n, group("n1 n2"), raft.ErrNotReady)
+	require.NoError(must, n.TransferLeadership("n2"))
+	requireChange(must, n, group("n1 n2"), raft.ErrNotReady)
+	requireChange(must, n, []raft.Member{}, raft.ErrNoVoters)
+
+	requireChange(must, newLeaderInState(t, c, deposed), nil, raft.ErrNotLeader)
+}
+
+// changeSteps are what n1 appends after a committed configuration, if n2 and n3 reply.
+var changeSteps = []struct {
+	rule      string
+	committed raft.Configuration
+	next      []raft.Configuration
+}{
+	{
+		"without a change, there's no step to take",
+		voters("n1 n2 n3"), nil,
+	},
+	{
+		"the new configuration follows the joint one (§6)",
+		joint("n1 n2 n3", "n1 n2"), []raft.Configuration{voters("n1 n2")},
+	},
+	{
+		"joint consensus begins at once if no learner has to catch up (§6)",
+		learners("n1 n2 n3", "n1 n2"), []raft.Configuration{joint("n1 n2 n3", "n1 n2")},
+	},
+	{
+		"the change waits until the new member has caught up (D§4.2.1)",
+		learners("n1 n2 n3", "n1 n2 n3 n4"), nil,
+	},
+	{
+		"a leader that has just appended its removal leads until that entry is committed (§6)",
+		joint("n1 n2 n3", "n2 n3"), []raft.Configuration{voters("n2 n3")},
+	},
+}
+
+// A leaderState says what a leader is waiting for.
+type leaderState int
+
+const (
+	allCommitted      leaderState = iota
+	configUncommitted             // but an entry of its term is committed
+	termUncommitted               // but the configuration is committed
+	transferring                  // to n2
+	deposed                       // by n2
+)
+
+// newLeaderInState returns n1, which has won term 2 and uses this configuration. Its next Ready may take the next step.
+func newLeaderInState(t testing.TB, c raft.Configuration, state leaderState) *node {
+	t.Helper()
+	if state == configUncommitted {
+		return newLeaderThatAppended(t, c)
 	}
-	c.propose("n3", "b")
+
+	n := newLeaderOf(t, c)
+	switch state {
+	case deposed:
+		n.step(heartbeat("n2", 3))
+	case transferring, allCommitted:
+		require.NoError(t, n.TransferLeadership("n2")) // which holds back the next step
+		n.ack(2, "n2 n3")
+	}
+
+	if state == allCommitted {
+		require.NoError(t, n.TransferLeadership("n1")) // which cancels the transfer
+	}
+	return n
+}
+
+// newLeaderThatAppended returns n1, which has led a change as far as this configuration.
+func newLeaderThatAppended(t testing.TB, c raft.Configuration) *node {
+	t.Helper()
+	now, next := row(c.Voters), row(c.Next)
+	if c.Next == nil {
+		now, next = now+" n9", now // the change has removed n9
+	}
+
+	n := newLeaderInChange(t, now, next)
+	for range 2 {
+		if n.config().String() != c.String() {
+			n.ack(n.Status().LastIndex, now)
+		}
+	}
+	return n
+}
+
+func row(members []raft.Member) string { return strings.Join(raft.IDs(members), " ") }
+
+// literals formats configurations as they're written in Go.
+func literals(configs ...raft.Configuration) string {
+	var all []string
+	for _, c := range configs {
+		text := "Voters: " + row(c.Voters)
+		if c.Next != nil {
+			text += ", Next: " + row(c.Next)
+		}
+		if c.Joint {
+			text += ", Joint: true"
+		}
+		all = append(all, "{"+text+"}")
+	}
+	return cmp.Or(strings.Join(all, " and "), "nothing")
+}
+
+// givenChange adds what the next step of a change depends on to the situation.
+func givenChange(must rule.T, n *node, c raft.Configuration) rule.T {
+	s := n.Status()
+	must = must.Given("n1", "%v in term %d", s.Role, s.Term).
+		Given("committed", "up to %d@%d", s.CommitIndex, s.CommitTerm).
+		Given("configuration", "%s", literals(c))
+	if s.Transferee != raft.None {
+		must = must.Given("transferee", "%s", s.Transferee)
+	}
+	return must
+}
+
+// requireAppended requires that the log has only these configurations after an index, and that the node uses the last.
+func requireAppended(must rule.T, n *node, after raft.Index, want ...raft.Configuration) {
+	must.Helper()
+	entries := n.Entries(after)
+	got := configsIn(entries)
+	require.True(must, len(got) == len(entries), "n1 appended %v; it may only append configurations", entries)
+	require.True(must, literals(got...) == literals(want...),
+		"n1 appended    %s\nit must append %s", literals(got...), literals(want...))
+
+	if len(want) > 0 {
+		require.True(must, n.Inspect().ConfigIndex == n.Status().LastIndex,
+			"n1 doesn't use the new configuration; it must call appendConfig")
+	}
+}
+
+// requireChange calls ChangeMembers, and requires this error, which may be nil, and these new entries.
+func requireChange(must rule.T, n *node, next []raft.Member, wantErr error, want ...raft.Configuration) {
+	must.Helper()
+	must = givenChange(must, n, *n.config()).
+		Given("its index", "%d", n.Inspect().ConfigIndex).
+		Given("next", "%s", cmp.Or(row(next), "(empty)"))
+	last := n.Status().LastIndex
+
+	err := n.ChangeMembers(next)
+	require.True(must, err == wantErr, "ChangeMembers returned: %v\nit must return:         %v", err, wantErr)
+	requireAppended(must, n, last, want...)
 }

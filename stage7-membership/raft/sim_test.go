@@ -7,14 +7,50 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/golden"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/sim"
 )
 
-var seed = flag.Uint64("seed", 0, "run only this seed of the simulator")
+// Random faults in the simulator (Figure 3).
+
+func TestSim_KeepsAllProperties(t *testing.T) {
+	rule.Is(t, "under random crashes, partitions and message loss, all safety properties hold (Figure 3)")
+
+	simulate(t, 200)
+}
+
+func TestSoak_Sim(t *testing.T) {
+	rule.Is(t, "the simulator finds no broken rule in 20,000 runs under random faults")
+
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
+	}
+
+	simulate(t, *soakSeeds)
+}
+
+// Our design: the scripts behind the chapters' figures.
+
+func TestGolden(t *testing.T) {
+	rule.Is(t, "each script in testdata leads to exactly the messages and states that its trace shows")
+
+	golden.Run(t, algorithm, "testdata", *update)
+}
+
+// The reasons are in a test of their own, because a correct core may word them differently.
+func TestGoldenReasons(t *testing.T) {
+	rule.Is(t, "in each script in testdata, the nodes give exactly the reasons that its trace shows")
+
+	golden.RunReasons(t, algorithm, "testdata")
+}
+
+var (
+	seed   = flag.Uint64("seed", 0, "run only this seed of the simulator")
+	update = flag.Bool("update", false, "write the golden traces instead of comparing them")
+)
 
 var soakSeeds = flag.Int("seeds", 20_000, "how many seeds TestSoak_Sim runs")
-
-func TestSim_KeepsAllProperties(t *testing.T) { simulate(t, 200) }
 
 // simulate runs seeds, and requires that enough of them have had the faults that matter for identity.
 func simulate(t *testing.T, seeds int) {
@@ -23,16 +59,10 @@ func simulate(t *testing.T, seeds int) {
 	if *seed != 0 {
 		return
 	}
+
 	require.Greater(t, runs.OneWayLinks, seeds/2)
 	require.Greater(t, runs.ProgressDue, seeds*3/4)
 	require.Greater(t, runs.DueAfterLoss, seeds/4)
 	require.Greater(t, runs.ReusedName, seeds/20)
 	require.Positive(t, runs.LostFounder)
-}
-
-func TestSoak_Sim(t *testing.T) {
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
-	}
-	simulate(t, *soakSeeds)
 }

@@ -1,0 +1,236 @@
+package raft_test
+
+import (
+	"slices"
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// The leader sends entries while it saves them (D§10.2.1).
+
+func TestReady_LeaderSendsEntriesBeforeSaving(t *testing.T) {
+	must := rule.New(t, "a leader sends new entries before it has saved them itself (D§10.2.1)")
+	_, n := newClusterWithLeader(t, 3)
+
+	e := n.propose("a")
+	rd, _ := n.Ready()
+	requireEntries(must, "Ready.Entries", []raft.Entry{e}, rd.Entries)
+	requireSent(must, rd.Appends, toBoth("t1 append prev=1@1 [2@1] commit=1")...)
+	requireSent(must.Given("when", "after saving"), rd.Messages)
+}
+
+func TestReady_RepliesStayBehindTheDisk(t *testing.T) {
+	must := rule.New(t, "only the leader may send before it saves, because a follower's reply promises the entries")
+	n := newFollower(t, 1, "")
+
+	n.Step(appendEntries("n2", 1, 0, 0, "1", 0))
+	rd, _ := n.Ready()
+	requireSent(must.Given("when", "before saving"), rd.Appends)
+	requireSent(must.Given("when", "after saving"), rd.Messages, "n2: t1 appended 1")
+}
+
+func TestReady_LeaderCountsOwnCopyOnceSaved(t *testing.T) {
+	must := rule.New(t, "the leader counts its own copy of an entry only once it has saved it (D§10.2.1)")
+
+	for size, others := range map[int][]string{1: nil, 4: {"n2", "n3"}} {
+		must := must.Given("n1", "leads %d nodes, and %v have an entry before it has saved that", size, others)
+		_, n := newClusterWithLeader(t, size)
+		e := n.propose("a")
+		for _, id := range others {
+			n.Step(acknowledgement(id, 1, e.Index))
+		}
+
+		rd, _ := n.Ready()
+		requireEntries(must, "Ready.Entries", []raft.Entry{e}, rd.Entries)
+		requireEntries(must, "Ready.Committed", nil, rd.Committed)
+		for _, m := range rd.Appends {
+			rule.Equal(must, "the LeaderCommit that it sends", 1, m.AppendEntries.LeaderCommit)
+		}
+
+		rd, _ = n.Ready() // which confirms that the previous one is saved
+		requireEntries(must, "the next Ready.Committed", []raft.Entry{e}, rd.Committed)
+	}
+}
+
+// Our design: several batches in flight (D§10.2.2).
+
+func TestPipeline_StopsAtMaxInflight(t *testing.T) {
+	must := rule.New(t, "the leader sends batches without waiting for replies, up to a limit (D§10.2.2)").
+		Given("MaxInflight", "3")
+	_, n := newClusterWithLeader(t, 2, maxInflight(3))
+
+	requireSent(must, write(n), "n2: t1 append prev=1@1 [2@1] commit=1")
+	requireSent(must, write(n), "n2: t1 append prev=2@1 [3@1] commit=1")
+	requireSent(must, write(n), "n2: t1 append prev=3@1 [4@1] commit=1")
+
+	must = must.Given("then", "entries 5 to 7 arrive, and a heartbeat is due")
+	for range 3 {
+		requireSent(must, write(n))
+	}
+	requireSent(must, n.tick(heartbeatTicks), "n2: t1 append prev=4@1 [] commit=1")
+
+	must = must.Given("then", "n2 acknowledges two batches, twice, and entries 8 and 9 arrive")
+	requireSent(must, n.step(acknowledgement("n2", 1, 3)), "n2: t1 append prev=4@1 [5@1 6@1 7@1] commit=3")
+	requireSent(must, write(n), "n2: t1 append prev=7@1 [8@1] commit=3")
+	requireSent(must, write(n))
+	requireSent(must, n.step(acknowledgement("n2", 1, 3)))
+
+	must = must.Given("then", "n2 acknowledges all batches with one reply")
+	requireSent(must, n.step(acknowledgement("n2", 1, 8)), "n2: t1 append prev=8@1 [9@1] commit=8")
+}
+
+func TestProbe_OneMessageAtATime(t *testing.T) {
+	must := rule.New(t, "while the leader only guesses where the logs match, it has one batch in flight").
+		Given("n1", "has just won term 9 with the log 1, and has sent its no-op")
+	n := newLeader(t, 2, "1")
+	requireSent(must, write(n))
+
+	must = must.Given("then", "n2 rejects that")
+	requireSent(must, n.step(rejection("n2", 9, 1, 0, 0)), "n2: t9 append prev=0@0 [1@1 2@9 3@9] commit=0")
+	requireSent(must, write(n))
+
+	must = must.Given("then", "n2 accepts entries 1 to 3")
+	requireSent(must, n.step(acknowledgement("n2", 9, 3)), "n2: t9 append prev=3@9 [4@9] commit=3")
+	requireSent(must, write(n), "n2: t9 append prev=4@9 [5@9] commit=3")
+
+	must = must.Given("then", "entry 4 gets lost, and n2 rejects entry 5")
+	requireSent(must, n.step(rejection("n2", 9, 4, 3, 9)), "n2: t9 append prev=3@9 [4@9 5@9] commit=3")
+	requireSent(must, write(n))
+}
+
+func TestPipeline_LostBatchIsSentAgainOnce(t *testing.T) {
+	must := rule.New(t, "all messages behind a lost batch are rejected, but only one rejection starts a retry")
+
+	for lost := range 4 {
+		must := must.Given("lost", "the batch with entry %d, of 2 to 5", 2+lost)
+		leader, follower, batches := newPipeline(t)
+		inFlight := slices.Concat(batches[:lost], batches[lost+1:], nextHeartbeat(leader), nextHeartbeat(leader))
+
+		// The link keeps the order of messages.
+		var sentAgain []raft.Entry
+		for range 2 {
+			for ; len(inFlight) > 0; inFlight = inFlight[1:] {
+				leader.Step(follower.ask(must, inFlight[0]))
+				for _, m := range nextRound(leader) {
+					inFlight = append(inFlight, m)
+					sentAgain = append(sentAgain, m.AppendEntries.Entries...)
+				}
+			}
+			inFlight = nextHeartbeat(leader)
+		}
+
+		requireEntries(must, "what is sent again", leader.Entries(raft.Index(1+lost)), sentAgain)
+		requireEntries(must, "the follower's log", leader.Entries(0), follower.Entries(0))
+	}
+}
+
+func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
+	must := rule.New(t, "the first rejection behind a lost batch starts the retry, without waiting for a heartbeat").
+		Given("n2", "gets the batches with entries 2 and 4")
+	leader, follower, batches := newPipeline(t)
+	leader.step(follower.ask(must, batches[0]))
+
+	sent := leader.step(follower.ask(must, batches[2]))
+	requireSent(must, sent, "n2: t1 append prev=2@1 [3@1] commit=2")
+}
+
+func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
+	must := rule.New(t, "a late rejection still counts if it leads further back than the one that overtook it").
+		Given("leader", "1 2 2 2 9").
+		Given("n2", "rejects a batch with the hint 1@1, and a heartbeat with the hint 5@3, which arrives first")
+	n := newLeader(t, 3, "1 2 2 2")
+	ofBatch := rejection("n2", 9, 4, 1, 1)
+	ofBatch.AppendEntriesReply.Round = n.rounds["n2"]
+	n.tick(heartbeatTicks)
+	n.step(rejection("n2", 9, 5, 5, 3))
+
+	requireSent(must, n.step(ofBatch), "n2: t9 append prev=1@1 [2@2 3@2 4@2 5@9] commit=0")
+}
+
+// Our design: batches in flight cause no needless snapshot.
+
+func TestPipeline_OutdatedRejectionStartsNoSnapshot(t *testing.T) {
+	must := rule.New(t, "a rejection doesn't count once the follower has acknowledged more").
+		Given("n2", "rejects the last batch, which has overtaken the others, and then accepts all four").
+		Given("then", "the leader compacts them")
+
+	for _, duplicated := range []bool{false, true} {
+		must := must.Given("the rejection", "arrives now, and has arrived before: %t", duplicated)
+		leader, follower, batches := newPipeline(t)
+		late := follower.ask(must, batches[3])
+		if duplicated {
+			leader.step(late)
+		}
+		for _, m := range batches {
+			leader.Step(follower.ask(must, m))
+		}
+		leader.handleReady()
+		leader.Compact(snapshotAt(5, 1), 0)
+
+		requireSent(must, sentTo("n2", leader.step(late)))
+		rule.Equal(must, "n2's matchIndex", 5, leader.progressOf("n2").MatchIndex)
+		requireSent(must, nextHeartbeat(leader), "n2: t1 append prev=5@1 [] commit=5")
+	}
+}
+
+func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
+	must := rule.New(t, "a follower whose replies got lost goes on from its hint, and needs no snapshot").
+		Given("n2", "gets entries 2 to 4, but its replies get lost, and so does entry 5").
+		Given("then", "the leader compacts its log up to 4, and sends a heartbeat")
+	leader, follower, batches := newPipeline(t)
+	for _, m := range batches[:3] {
+		follower.step(m)
+	}
+	leader.step(acknowledgement("n3", 1, 4))
+	leader.Compact(snapshotAt(4, 1), 0)
+
+	sent := leader.step(follower.ask(must, nextHeartbeat(leader)[0]))
+	requireSent(must, sent, "n2: t1 append prev=4@1 [5@1] commit=4")
+}
+
+func TestPipeline_HeartbeatFollowsCompactedBatch(t *testing.T) {
+	must := rule.New(t, "a follower gets no snapshot while the compacted entries may still be on their way to it").
+		Given("leader", "has compacted entry 2, which n3 hasn't acknowledged")
+	_, n := newClusterWithLeader(t, 3)
+	write(n)
+	n.step(acknowledgement("n2", 1, 2))
+	n.Compact(snapshotAt(2, 1), 0)
+
+	requireSent(must, sentTo("n3", n.tick(heartbeatTicks)), "n3: t1 append prev=2@1 [] commit=2")
+
+	must = must.Given("then", "n3 rejects the heartbeat, because the entry got lost")
+	requireSent(must, n.step(rejection("n3", 1, 2, 1, 1)), "n3: t1 snapshot 2@1, 10 bytes from 0, the last")
+}
+
+// newPipeline returns the leader of term 1, its follower n2, and four batches that are in flight to n2. Each has one of
+// the entries 2 to 5.
+func newPipeline(t testing.TB) (leader, follower *node, batches []raft.Message) {
+	c, leader := newClusterWithLeader(t, 3, maxBatch(1), maxInflight(4))
+	for _, text := range []string{"a", "b", "c", "d"} {
+		leader.propose(text)
+	}
+
+	batches = nextRound(leader)
+	must := rule.New(t, "the leader sends up to MaxInflight batches at once (D§10.2.2)")
+	rule.Equal(must, "the number of batches", 4, len(batches))
+	return leader, c.nodes["n2"], batches
+}
+
+// write gives the leader a command, and returns what it sends.
+func write(leader *node) []raft.Message {
+	leader.propose("a")
+	return leader.handleReady()
+}
+
+// nextRound takes only one Ready, so that a reply can be to the leader's current round. It returns what n2 gets.
+func nextRound(leader *node) []raft.Message {
+	return sentTo("n2", leader.ready().Messages)
+}
+
+// nextHeartbeat is nextRound after a heartbeat interval.
+func nextHeartbeat(leader *node) []raft.Message {
+	leader.tickWithoutReady(heartbeatTicks)
+	return nextRound(leader)
+}

@@ -1,0 +1,375 @@
+package raft_test
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// A follower collects the chunks of a snapshot (Figure 13, 1 to 5).
+
+func TestInstallSnapshot_RejectsOlderTerm(t *testing.T) {
+	must := rule.New(t, "a chunk from an older term only gets an empty reply (Figure 13, 1)")
+	n := newFollowerWithCommit(t, "1 1", 1)
+
+	requireLogKept(must, n, chunk(3, snapshotAt(5, 2), 0, 10), 1, "n2: t4 has 0 bytes of snapshot 0")
+}
+
+func TestInstallSnapshot_LeaderRejectsOlderTerm(t *testing.T) {
+	must := rule.New(t, "a leader too replies to a chunk from an older term, so that its sender steps down (§5.1)")
+	n := newInRole(t, raft.Leader, "")
+
+	requireLogKept(must, n, chunk(3, snapshotAt(5, 2), 0, 4), 0, "n2: t4 has 0 bytes of snapshot 0")
+}
+
+func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
+	must := rule.New(t, "until the last chunk, a follower only replies how many bytes it has (Figure 13, 2 to 4)")
+
+	for _, size := range []int{4, 0} {
+		n := newFollowerWithCommit(t, "1", 1)
+
+		reply := fmt.Sprintf("n2: t4 has %d bytes of snapshot 5", size)
+		requireLogKept(must, n, chunk(4, snapshotAt(5, 2), 0, size), 1, reply)
+	}
+}
+
+func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
+	must := rule.New(t, "a chunk counts only if it begins where the received data ends (Figure 13, 3)")
+	s := snapshotAt(5, 2)
+	lastChunkAt := func(offset int) raft.Message {
+		m := chunk(4, s, 8, 10)
+		m.InstallSnapshot.Offset = offset
+		return m
+	}
+
+	for _, m := range []raft.Message{chunk(4, s, 4, 8), lastChunkAt(8), lastChunkAt(-1), lastChunkAt(math.MaxInt)} {
+		requireLogKept(must, newFollowerWithCommit(t, "1", 1), m, 1, "n2: t4 has 0 bytes of snapshot 5")
+	}
+}
+
+func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
+	must := rule.New(t, "in whatever order chunks arrive, only the next of the newest snapshot counts (Figure 13)")
+	s := snapshotAt(5, 2)
+	older := func(from, to int) raft.Message { return chunk(4, snapshotAt(4, 1), from, to) }
+	newer := func(from, to int) raft.Message { return chunk(4, s, from, to) }
+	const optional = -1 // the leader ignores this reply
+	for _, tt := range []struct {
+		name    string
+		chunks  []raft.Message
+		offsets []int // in the replies
+	}{
+		{"in order", []raft.Message{newer(0, 4), newer(4, 8), newer(8, 10)}, []int{4, 8, 10}},
+		{"duplicates", []raft.Message{newer(0, 4), newer(0, 4), newer(4, 8), newer(4, 8), newer(8, 10)},
+			[]int{4, 4, 8, 8, 10}},
+		{"last one early", []raft.Message{newer(0, 4), newer(8, 10), newer(4, 8), newer(8, 10)}, []int{4, 4, 8, 10}},
+		{"reverse", []raft.Message{newer(8, 10), newer(4, 8), newer(0, 4)}, []int{0, 0, 4}},
+		{"one lost", []raft.Message{newer(0, 4), newer(8, 10)}, []int{4, 4}},
+		{"first one again", []raft.Message{newer(0, 4), newer(4, 8), newer(0, 4), newer(8, 10)}, []int{4, 8, 8, 10}},
+		{"overlap", []raft.Message{newer(0, 4), newer(2, 10), newer(4, 10)}, []int{4, 4, 10}},
+		{"heartbeat between", []raft.Message{newer(0, 4), newer(4, 4), newer(4, 10)}, []int{4, 4, 10}},
+		{"older snapshot first", []raft.Message{older(0, 4), newer(4, 8), newer(0, 4), newer(4, 10)},
+			[]int{4, 0, 4, 10}},
+		{"older snapshot late", []raft.Message{older(0, 4), newer(0, 4), older(4, 8), newer(4, 10)},
+			[]int{4, 4, optional, 10}},
+		{"older snapshot installed first", []raft.Message{older(0, 10), newer(0, 10)}, []int{10, 10}},
+		{"last one again", []raft.Message{newer(0, 10), newer(8, 10)}, []int{10, 10}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			must := must.In(t)
+			n := newFollower(t, 4, "1 1")
+
+			for i, m := range tt.chunks {
+				must = must.Given(fmt.Sprint("message ", i+1), "%v", m)
+				if tt.offsets[i] == optional {
+					n.step(m)
+				} else {
+					requireReceived(must, n, m, tt.offsets[i])
+				}
+			}
+
+			if complete := tt.offsets[len(tt.offsets)-1] == len(s.Data); complete {
+				requireSnapshot(must, n, s)
+			} else {
+				requireSnapshot(must, n, raft.Snapshot{})
+			}
+		})
+	}
+}
+
+func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
+	must := rule.New(t, "a follower never mixes the chunks of two leaders, whose snapshots may differ (§7)").
+		Given("term 4", "the follower gets 8 bytes of the snapshot 5@1")
+
+	for _, index := range []raft.Index{5, 4} {
+		must := must
+		n := newFollower(t, 4, "1 1")
+		n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+
+		s := snapshotAt(index, 1)
+		s.Data = []byte("0123456789")
+		for _, step := range []struct{ from, to, offset int }{{8, 10, 0}, {0, 8, 8}, {8, 10, 10}} {
+			m := chunk(5, s, step.from, step.to)
+			m.From = "n3"
+			must = must.Given("from n3", "%v", m)
+			requireReceived(must, n, m, step.offset)
+		}
+		requireSnapshot(must, n, s)
+	}
+}
+
+// Sending a snapshot may take longer than an election timeout.
+func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
+	must := rule.New(t, "a chunk counts as a heartbeat if it's from the current leader, and only then (§5.2)")
+
+	for name, m := range map[string]raft.Message{
+		"chunk":                chunk(4, snapshotAt(5, 2), 0, 4),
+		"heartbeat":            chunk(4, snapshotAt(5, 2), 0, 0),
+		"chunk after gap":      chunk(4, snapshotAt(5, 2), 4, 8),
+		"unneeded snapshot":    chunk(4, snapshotAt(1, 1), 0, 10),
+		"conflicting snapshot": chunk(4, snapshotAt(1, 2), 0, 10),
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := must.In(t)
+			requireTimer(must, newFollowerWithCommit(t, "1", 1, timed), m, restarts)
+
+			old := m
+			old.Term = 3
+			requireTimer(must, newFollowerWithCommit(t, "1", 1, timed), old, runsOn)
+
+			must = must.Given("n1", "candidate in term 4").Given("from n2", "%v", m)
+			n := newInRole(t, raft.Candidate, "1")
+			n.step(m)
+			n.requireRole(must, raft.Follower, 4)
+			n.requireLeader(must, "n2")
+		})
+	}
+}
+
+func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
+	must := rule.New(t, "a reply repeats the round of its chunk, unless that's from an older term (D§6.4)")
+	s := snapshotAt(5, 1)
+	n := newFollower(t, 4, "")
+
+	for _, tt := range []struct {
+		m    raft.Message
+		want uint64
+	}{
+		{chunk(4, s, 0, 4), 7},
+		{chunk(4, s, 4, 4), 7},  // a heartbeat
+		{chunk(4, s, 8, 10), 7}, // too early
+		{chunk(4, s, 4, 10), 7},
+		{chunk(4, s, 0, 4), 7}, // not needed any more
+		{chunk(3, s, 0, 4), 0}, // the current term may have a round 7 too
+	} {
+		tt.m.InstallSnapshot.Round = 7
+		must := givenChunk(must, n, tt.m).Given("Round", "7")
+		rule.Equal(must, "the reply's Round", tt.want, n.ask(must, tt.m).InstallSnapshotReply.Round)
+	}
+}
+
+// What a snapshot does to a follower's log (Figure 13, 6 to 8).
+
+func TestInstallSnapshot_ReplacesLog(t *testing.T) {
+	must := rule.New(t, "a snapshot replaces the state machine, and a log that's too short or conflicts (Figure 13, 7)")
+
+	for _, tt := range []struct {
+		log    string
+		commit raft.Index
+		term   raft.Term // of the message
+		s      raft.Snapshot
+	}{
+		{"", 0, 4, snapshotAt(5, 2)},
+		{"1 1", 1, 4, snapshotAt(5, 2)},
+		{"1 1", 1, 7, snapshotAt(5, 2)},
+		{"1 1 1 1 1", 1, 4, snapshotAt(3, 2)},
+		{"1 3 3 3 3", 1, 4, snapshotAt(3, 2)},
+	} {
+		n := newFollowerWithCommit(t, tt.log, tt.commit)
+		m := chunk(tt.term, tt.s, 0, 10)
+		must := givenChunk(must, n, m)
+		last := positionOf(tt.s)
+
+		n.Step(m)
+		rule.Equal(must, "the log, with the position before its first entry,", []raft.Entry{last}, n.Log())
+		rule.Equal(must, "commitIndex", last.Index, n.Status().CommitIndex)
+		rule.Equal(must, "lastApplied, before Ready,", last.Index, n.Status().AppliedIndex)
+		rule.Equal(must, "the index of the node's latest snapshot", last.Index, n.Status().SnapshotIndex)
+		rule.Equal(must, "the size of the pending snapshot", 0, n.Inspect().SnapshotReceived)
+
+		n.onReady = func(rd raft.Ready) {
+			require.NotNil(must, rd.Snapshot, "Ready.Snapshot is nil; it must have the snapshot, to be saved")
+			requireEntries(must, "Ready.Entries", nil, rd.Entries)
+			requireEntries(must, "Ready.Committed", nil, rd.Committed)
+		}
+		reply := fmt.Sprintf("n2: t%d has all that snapshot %d stands for", tt.term, last.Index)
+		requireSent(must, n.handleReady(), reply)
+		requireSnapshot(must, n, tt.s)
+		rule.Equal(must, "the saved term", tt.term, n.disk.hard.Term)
+	}
+}
+
+func TestInstallSnapshot_KeepsLogWithLastEntry(t *testing.T) {
+	must := rule.New(t, "a log that has the snapshot's last entry stays, and is committed up to there (Figure 13, 6)")
+
+	for _, log := range []string{"1 1 2 2 3", "1 1 2"} {
+		for _, size := range []int{10, 0} { // the follower needs none of the data
+			n := newFollowerWithCommit(t, log, 1)
+
+			requireLogKept(must, n, chunk(4, snapshotAt(3, 2), 0, size), 3, "n2: t4 has all that snapshot 3 stands for")
+		}
+	}
+}
+
+func TestInstallSnapshot_LateOneChangesNothing(t *testing.T) {
+	must := rule.New(t, "a late snapshot takes nothing back, and the leader hears that it's done (Figure 13, 6)")
+
+	for _, s := range []raft.Snapshot{snapshotAt(2, 1), snapshotAt(4, 2), snapshotAt(0, 0)} {
+		n := newFollowerWithCommit(t, "1 1 2 2", 4)
+
+		reply := fmt.Sprintf("n2: t4 has all that snapshot %d stands for", s.LastIncludedIndex)
+		requireLogKept(must, n, chunk(4, s, 0, 10), 4, reply)
+	}
+}
+
+func TestInstallSnapshot_EntriesFollow(t *testing.T) {
+	must := rule.New(t, "after a snapshot, a follower saves and applies only the entries that follow it (§7)").
+		Given("n1", "has installed the snapshot 5@2")
+	n := newFollower(t, 0, "")
+	n.step(chunk(4, snapshotAt(5, 2), 0, 10))
+	rule.Equal(must, "Status", raft.Status{
+		ID: "n1", Term: 4, Leader: "n2",
+		LastIndex: 5, LastTerm: 2,
+		CommitIndex: 5, CommitTerm: 2, AppliedIndex: 5, SnapshotIndex: 5,
+	}, n.Status())
+	rule.Equal(must, "the snapshot that it would take", "5@2", positionOf(n.SnapshotMetadata()).String())
+
+	for _, tt := range []struct {
+		m     raft.Message
+		reply string
+	}{
+		{appendEntries("n2", 4, 5, 3, "", 9), "n2: t4 rejected prev=5, hint 5@2"},
+		{appendEntries("n2", 4, 9, 2, "", 9), "n2: t4 rejected prev=9, hint 5@2"},
+		{appendEntries("n2", 4, 5, 2, "2 4", 6), "n2: t4 appended 7"},
+		{appendEntries("n2", 4, 3, 1, "2 2 2 4 4", 6), "n2: t4 appended 8"}, // the snapshot covers the first two
+	} {
+		requireSent(givenAppend(must, n, tt.m), n.step(tt.m), tt.reply)
+	}
+	requireEntries(must, "the saved log", entriesAfter(5, "2 4 4"), n.disk.log)
+	requireEntries(must, "what it has applied", entriesAfter(5, "2"), n.applied)
+}
+
+func TestReady_SnapshotThenEntries(t *testing.T) {
+	must := rule.New(t, "a snapshot also replaces the entries that were still to be saved or applied (§7)").
+		Given("before one Ready", "entry 4 arrives and 2 is committed, then the snapshot 6@4, then entries 7 and 8")
+	s := snapshotAt(6, 4)
+	n := newFollowerWithCommit(t, "1 1 1", 1)
+
+	n.Step(appendEntries("n2", 4, 3, 1, "3", 2))
+	n.Step(chunk(4, s, 0, 10))
+	n.Step(appendEntries("n2", 4, 6, 4, "4 4", 7))
+	rd, _ := n.Ready()
+
+	rule.Equal(must, "Ready.Snapshot", &s, rd.Snapshot)
+	requireEntries(must, "Ready.Entries", entriesAfter(6, "4 4"), rd.Entries)
+	requireEntries(must, "Ready.Committed", entriesAfter(6, "4"), rd.Committed)
+	requireSent(must, rd.Messages, "n2: t4 appended 4", "n2: t4 has all that snapshot 6 stands for", "n2: t4 appended 8")
+}
+
+// Our design: chunks that a follower doesn't collect.
+
+func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
+	must := rule.New(t, "a follower doesn't reply to a snapshot that ends before the one that it's collecting").
+		Given("n1", "has 4 bytes of the snapshot 9@2")
+	n := newFollowerWithCommit(t, "1 1 1", 1)
+	n.step(chunk(4, snapshotAt(9, 2), 0, 4))
+
+	requireLogKept(must, n, chunk(4, snapshotAt(5, 2), 0, 4), 1)
+
+	must = rule.New(must, "if the log has a snapshot's last entry, the reply is Done at once (Figure 13, 6)")
+	requireLogKept(must, n, chunk(4, snapshotAt(2, 1), 0, 4), 2, "n2: t4 has all that snapshot 2 stands for")
+}
+
+func TestInstallSnapshot_AbandonedWhenLogCatchesUp(t *testing.T) {
+	must := rule.New(t, "a follower drops a partial snapshot once its own log is committed that far").
+		Given("n1", "has 8 bytes of the snapshot 5@1")
+	n := newFollowerWithCommit(t, "1 1", 1)
+	n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+
+	n.step(appendEntries("n2", 4, 2, 1, "1 1 1", 4))
+	rule.Equal(must, "at commitIndex 4, the size of the pending snapshot", 8, n.Inspect().SnapshotReceived)
+
+	n.step(appendEntries("n2", 4, 5, 1, "", 5))
+	rule.Equal(must, "at commitIndex 5, the size of the pending snapshot", 0, n.Inspect().SnapshotReceived)
+}
+
+func TestInstallSnapshot_IgnoresConflictWithCommitted(t *testing.T) {
+	must := rule.New(t, "a snapshot that conflicts with a committed entry is ignored, without a reply (§5.4.3)")
+
+	for _, s := range []raft.Snapshot{snapshotAt(2, 2), snapshotAt(4, 3), snapshotAt(0, 3)} {
+		requireLogKept(must, newFollowerWithCommit(t, "1 1 2 2", 4), chunk(4, s, 0, 10), 4)
+	}
+}
+
+func TestInstallSnapshot_IgnoredByLeaderOfTerm(t *testing.T) {
+	must := rule.New(t, "a term has only one leader, so the leader ignores a chunk of its own term (§5.2)")
+	n := newInRole(t, raft.Leader, "")
+
+	requireLogKept(must, n, chunk(4, snapshotAt(9, 4), 0, 10), 0)
+	n.requireRole(must, raft.Leader, 4)
+}
+
+func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
+	must := rule.New(t, "a snapshot is ignored if its last entry has a newer term than its sender")
+
+	requireIgnored(must, newFollower(t, 4, ""), chunk(4, snapshotAt(5, 5), 0, 10))
+}
+
+// givenChunk adds a node and the chunk that it gets to the situation.
+func givenChunk(must rule.T, n *node, m raft.Message) rule.T {
+	return must.Given("n1", "%v", n).Given("from "+m.From, "%v", m)
+}
+
+// requireLogKept delivers a chunk, and requires that the node installs and saves nothing, that it has applied its log
+// up to commit, and that it sends exactly these replies.
+func requireLogKept(must rule.T, n *node, m raft.Message, commit raft.Index, replies ...string) {
+	must.Helper()
+	must = givenChunk(must, n, m)
+	log := n.Entries(0)
+
+	n.Step(m)
+	require.True(must, n.Status().SnapshotIndex == 0, "n1 installed the snapshot; it must keep its log")
+	requireEntries(must, "the log", log, n.Entries(0))
+	rule.Equal(must, "commitIndex", commit, n.Status().CommitIndex)
+
+	n.onReady = func(rd raft.Ready) {
+		saves := rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries) > 0
+		require.False(must, saves, "Ready has something to save; it must have nothing")
+	}
+	requireSent(must, n.handleReady(), replies...)
+	requireEntries(must, "what n1 has applied", log[:commit], n.applied)
+}
+
+// requireReceived delivers a chunk, and requires how many bytes the follower has by its reply.
+func requireReceived(must rule.T, n *node, m raft.Message, want int) {
+	must.Helper()
+	reply := n.ask(must, m).InstallSnapshotReply
+	rule.Equal(must, "the last reply's LastIncludedIndex", m.InstallSnapshot.LastIncludedIndex, reply.LastIncludedIndex)
+	rule.Equal(must, "the last reply's Done", want == len(snapshotData), reply.Done)
+	if !reply.Done {
+		rule.Equal(must, "the last reply's Offset", want, reply.Offset)
+	}
+}
+
+// requireSnapshot requires which snapshot Ready has returned last.
+func requireSnapshot(must rule.T, n *node, want raft.Snapshot) {
+	must.Helper()
+	got := n.disk.snapshot
+	rule.Equal(must, "the installed snapshot's last index", want.LastIncludedIndex, got.LastIncludedIndex)
+	rule.Equal(must, "the installed snapshot's last term", want.LastIncludedTerm, got.LastIncludedTerm)
+	rule.Equal(must, "the installed snapshot's data", want.Data, got.Data)
+}

@@ -1,0 +1,365 @@
+package raft_test
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// The leader sends a snapshot (§7, Figure 13).
+
+func TestSnapshot_SentOnlyIfEntriesAreGone(t *testing.T) {
+	must := rule.New(t, "a follower gets a snapshot only if the leader has compacted the entries that it needs (§7)").
+		Given("leader", "1 1 1 1 1 9, with the snapshot 4@1")
+
+	for keep, compacted := range map[int]raft.Index{0: 4, 10: 2} {
+		for has := range raft.Index(6) {
+			must := must.Given("compacted", "up to %d", compacted).Given("n3", "has the entries up to %d", has)
+			n := newLeader(t, 3, "1 1 1 1 1")
+			n.step(acknowledgement("n2", 9, 6))
+			n.Compact(snapshotAt(4, 1), keep)
+
+			sent := n.step(rejection("n3", 9, 5, has, 1))
+			if has < compacted {
+				requireChunk(must, sent, snapshotAt(4, 1), 0, 10)
+			} else {
+				requireSent(must, sent, fmt.Sprintf("n3: t9 append prev=%d@1 %v commit=6", has, n.Entries(has)))
+			}
+		}
+	}
+}
+
+func TestSnapshot_SentByNewLeader(t *testing.T) {
+	must := rule.New(t, "a new leader can send a snapshot that it has loaded from disk, or received itself (§7)")
+	s := snapshotAt(5, 2)
+	restarted := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 8}, snapshot: s})
+	received := newFollower(t, 8, "1")
+	received.step(chunk(8, s, 0, 10))
+
+	for _, n := range []*node{restarted, received} {
+		n.Compact(raft.Snapshot{LastIncludedIndex: 5, LastIncludedTerm: 2}, 0) // isn't newer, so it changes nothing
+		n.lead()
+
+		requireChunk(must, n.step(rejection("n3", 9, 5, 0, 0)), s, 0, 10)
+	}
+}
+
+func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
+	must := givenSender(rule.New(t, "the leader sends a snapshot chunk by chunk, and then the entries after it (§7)"))
+	s := snapshotAt(4, 1)
+	n := newLeaderWithSnapshot(t)
+	requireChunk(must.Given("n3", "has nothing"), n.step(hasNothing), s, 0, 4)
+
+	n.propose("a")
+	requireSent(must.Given("n3", "hasn't replied to the first chunk"), sentTo("n3", n.handleReady()))
+
+	requireChunk(must.Given("n3", "has 4 bytes"), n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
+	requireChunk(must.Given("n3", "has 8 bytes"), n.step(n.hasBytes("n3", 4, 8)), s, 8, 10)
+
+	must = must.Given("n3", "has all of it")
+	requireSent(must, n.step(hasSnapshot(4)),
+		"n3: t9 append prev=4@1 [5@1] commit=6",
+		"n3: t9 append prev=5@1 [6@9] commit=6",
+		"n3: t9 append prev=6@9 [7@9] commit=6")
+	rule.Equal(must, "n3's matchIndex", 4, n.progressOf("n3").MatchIndex)
+	rule.Equal(must, "the size of the snapshot that's being sent", 0, n.progressOf("n3").SnapshotSize)
+}
+
+func TestSnapshot_LastChunkMayBeFull(t *testing.T) {
+	must := rule.New(t, "the chunk that reaches the snapshot's end is the last, even if it's full (Figure 13)").
+		Given("leader", "snapshot 4@1 of 10 bytes, MaxBatch 10")
+	n := newLeaderWithSnapshot(t, maxBatch(10))
+
+	requireChunk(must, n.step(hasNothing), snapshotAt(4, 1), 0, 10)
+}
+
+func TestSnapshot_WithoutData(t *testing.T) {
+	must := rule.New(t, "a snapshot of 0 bytes is sent and installed like any other (Figure 13)")
+	s := snapshotAt(5, 1)
+	s.Data = nil
+	n := newLeaderWithSnapshot(t)
+	n.Compact(s, 0)
+	requireChunk(must, n.step(hasNothing), s, 0, 0)
+
+	follower := newFollower(t, 9, "")
+	follower.step(chunk(9, s, 0, 0))
+	rule.Equal(must, "the installed snapshot", s, follower.disk.snapshot)
+}
+
+func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
+	must := givenSender(rule.New(t, "a leader that steps down forgets the snapshot that it was sending"))
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+	late := n.hasBytes("n3", 4, 4)
+
+	n.step(heartbeat("n2", 10))
+	requireIgnored(must, n, late)
+
+	must = must.Given("then", "it wins term 11, and takes the snapshot 5@1")
+	n.lead()
+	rule.Equal(must, "the size of the snapshot that's being sent", 0, n.progressOf("n3").SnapshotSize)
+	n.Compact(snapshotAt(5, 1), 0)
+	requireCompacted(must, n, 5)
+}
+
+// Our design: chunks and replies that get lost.
+
+func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
+	must := givenSender(rule.New(t, "heartbeats without data find out whether a chunk got lost, and it's sent again"))
+	s := snapshotAt(4, 1)
+	for _, lost := range []struct{ from, to int }{{0, 4}, {4, 8}, {8, 10}} {
+		must := must.Given("lost", "the chunk from byte %d", lost.from)
+		n := newLeaderWithSnapshot(t)
+		sent := n.step(hasNothing)
+		for has := 4; has <= lost.from; has += 4 {
+			sent = n.step(n.hasBytes("n3", 4, has))
+		}
+		requireChunk(must, sent, s, lost.from, lost.to)
+		early := n.hasBytes("n3", 4, lost.from)
+
+		for range 3 {
+			requireChunk(must.Given("then", "a heartbeat is due"), n.tick(heartbeatTicks), s, lost.from, lost.from)
+		}
+		requireSent(must.Given("n3", "lacked the chunk in its own round, but may still get it"), n.step(early))
+
+		must = must.Given("n3", "replies to the last heartbeat that it has %d bytes", lost.from)
+		reply := n.hasBytes("n3", 4, lost.from)
+		requireChunk(must, n.step(reply), s, lost.from, lost.to)
+		requireSent(must.Given("then", "a copy of that reply arrives"), n.step(reply))
+	}
+}
+
+func TestSnapshot_StartsAgainAfterFollowerRestart(t *testing.T) {
+	must := givenSender(rule.New(t, "a follower that has lost its chunks in a restart gets them again from the first"))
+	s := snapshotAt(4, 1)
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+	requireChunk(must, n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
+
+	n.tick(heartbeatTicks)
+	requireChunk(must.Given("n3", "replies to a heartbeat that it has 0 bytes"), n.step(n.hasBytes("n3", 4, 0)), s, 0, 4)
+}
+
+func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
+	must := givenSender(rule.New(t, "a late, repeated or impossible reply doesn't disturb the sending of a snapshot")).
+		Given("n3", "has 4 bytes, and the next chunk is in flight")
+	type reply = raft.InstallSnapshotReply
+	const latest = math.MaxUint64 // a round that's never outdated
+
+	for name, m := range map[string]raft.Message{
+		"older snapshot":     chunkReply("n3", 9, reply{LastIncludedIndex: 3, Offset: 8, Round: latest}),
+		"newer snapshot":     chunkReply("n3", 9, reply{LastIncludedIndex: 5, Offset: 8, Done: true}),
+		"impossible index":   chunkReply("n3", 9, reply{LastIncludedIndex: math.MaxUint64, Done: true}),
+		"negative offset":    chunkReply("n3", 9, reply{LastIncludedIndex: 4, Offset: -1, Round: latest}),
+		"offset beyond end":  chunkReply("n3", 9, reply{LastIncludedIndex: 4, Offset: 11, Round: latest}),
+		"older term":         chunkReply("n3", 8, reply{LastIncludedIndex: 4, Offset: 8, Done: true}),
+		"empty":              chunkReply("n3", 9, reply{}),
+		"other follower":     chunkReply("n2", 9, reply{LastIncludedIndex: 4, Offset: 4}),
+		"non-member":         chunkReply("n4", 9, reply{LastIncludedIndex: 4, Done: true}),
+		"duplicate":          chunkReply("n3", 9, reply{LastIncludedIndex: 4, Offset: 4}),
+		"late":               chunkReply("n3", 9, reply{LastIncludedIndex: 4, Offset: 0}),
+		"rejection of entry": hasNothing,
+	} {
+		must := must.Given("reply", "%s", name)
+		n := newLeaderWithSnapshot(t)
+		n.step(hasNothing)
+		n.step(n.hasBytes("n3", 4, 4))
+
+		requireIgnored(must, n, m)
+		rule.Equal(must, "how many bytes the leader thinks n3 has", 4, n.progressOf("n3").SnapshotOffset)
+		requireChunk(must, n.step(n.hasBytes("n3", 4, 8)), snapshotAt(4, 1), 8, 10)
+	}
+}
+
+func TestInstallReply_AcknowledgesRound(t *testing.T) {
+	must := givenSender(rule.New(t, "a follower that's getting a snapshot still counts for the leader's majority"))
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+	round, _ := requireReadIndex(must, n)
+	n.handleReady()
+	requireUnconfirmed(must, n, round)
+
+	n.step(n.hasBytes("n3", 4, 4))
+	rule.Equal(must.Given("n3", "replies to the round of a read"), "AckedRound", round, n.AckedRound())
+}
+
+// Our design: the leader keeps its log for a follower that catches up.
+
+// maxCompactions is how many compactions spare the entries that a follower needs after its snapshot.
+const maxCompactions = 4
+
+func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
+	must := givenSender(rule.New(t, "a follower gets all its chunks from one snapshot, although the leader takes more"))
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+
+	for i, newer := range []raft.Snapshot{snapshotAt(5, 1), snapshotAt(6, 9)} {
+		has := 4 * (i + 1)
+		must = must.Given("then", "the leader takes snapshot %v, and n3 has %d bytes of 4@1", positionOf(newer), has)
+		newer.Data = []byte("0123456789")
+		n.Compact(newer, 0)
+
+		requireCompacted(must, n, 4)
+		requireChunk(must, n.step(n.hasBytes("n3", 4, has)), snapshotAt(4, 1), has, min(has+4, 10))
+	}
+
+	requireSent(must.Given("then", "n3 has all of 4@1"), n.step(hasSnapshot(4)),
+		"n3: t9 append prev=4@1 [5@1] commit=6",
+		"n3: t9 append prev=5@1 [6@9] commit=6")
+}
+
+func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
+	must := givenSender(rule.New(t, "a follower that gets no further between two compactions starts on the new snapshot"))
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+	n.Compact(snapshotAt(5, 1), 0)
+	requireCompacted(must, n, 4)
+
+	must = must.Given("then", "n3 replies that it still has 0 bytes, and the leader takes the snapshot 6@9")
+	n.tick(heartbeatTicks)
+	requireChunk(must, n.step(n.hasBytes("n3", 4, 0)), snapshotAt(4, 1), 0, 4)
+	n.Compact(snapshotAt(6, 9), 0)
+	requireCompacted(must, n, 5) // entry 6 has no bytes, so it's kept
+	requireChunk(must, n.handleReady(), snapshotAt(6, 9), 0, 4)
+
+	must = must.Given("then", "late replies about 4@1 arrive")
+	requireSent(must, n.step(n.hasBytes("n3", 4, 8)))
+	requireSent(must, n.step(hasSnapshot(4)))
+	rule.Equal(must, "n3's matchIndex", 4, n.progressOf("n3").MatchIndex)
+
+	must = must.Given("then", "n3 has all of 6@9, and two commands arrive")
+	n.step(hasSnapshot(6))
+	n.propose("a")
+	n.propose("b")
+	requireSent(must, sentTo("n3", n.handleReady()),
+		"n3: t9 append prev=6@9 [7@9] commit=6",
+		"n3: t9 append prev=7@9 [8@9] commit=6")
+}
+
+func TestCompact_RestartsSlowSnapshot(t *testing.T) {
+	must := givenSender(rule.New(t, "a follower whose snapshot takes too many compactions starts again with a newer one"))
+	n := newLeaderWithSnapshot(t)
+	n.step(hasNothing)
+
+	for i := range maxCompactions + 1 {
+		requireCompacted(must, n, 4)
+		n.step(n.hasBytes("n3", 4, i+1)) // one byte further
+		writeAndCompact(n)
+	}
+
+	requireCompacted(must, n, n.Status().LastIndex)
+	requireChunk(must, n.handleReady(), n.SnapshotMetadata(), 0, 0)
+}
+
+func TestCompact_KeepsEntriesUntilFollowerCatchesUp(t *testing.T) {
+	must := rule.New(t, "after its snapshot, the log stays for a follower until that has caught up")
+	n := newLeaderAfterSnapshot(t)
+
+	for _, has := range []raft.Index{4, 5, 7} {
+		must := must.Given("n3", "has the entries up to %d", has)
+		n.step(acknowledgement("n3", 9, has))
+		rule.Equal(must, "who is left behind", nil, writeAndCompact(n))
+		requireCompacted(must, n, has)
+	}
+
+	must = must.Given("n3", "has caught up at one compaction, and lags again at the next")
+	n.step(acknowledgement("n3", 9, n.Status().LastIndex))
+	e := n.propose("c")
+	n.handleReady()
+	n.step(acknowledgement("n3", 9, e.Index))
+	rule.Equal(must, "who is left behind", nil, n.Compact(n.SnapshotMetadata(), 0))
+
+	writeAndCompact(n)
+	requireCompacted(must, n, n.Status().LastIndex)
+}
+
+func TestCompact_LeavesStuckFollowerBehind(t *testing.T) {
+	must := rule.New(t, "the log doesn't stay for a follower that has got nothing new since the last compaction")
+	n := newLeaderAfterSnapshot(t)
+	rule.Equal(must, "at first, who is left behind", nil, writeAndCompact(n))
+
+	n.step(acknowledgement("n3", 9, 4)) // a reply, but no progress
+
+	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(n))
+	requireCompacted(must, n, n.Status().LastIndex)
+}
+
+func TestCompact_LeavesSlowFollowerBehind(t *testing.T) {
+	must := rule.New(t, "the log stays for a slow follower through at most four compactions, so it has a bound").
+		Given("n3", "gets one entry for every two that are written")
+	n := newLeaderAfterSnapshot(t)
+
+	for i := range raft.Index(maxCompactions) {
+		rule.Equal(must, "at first, who is left behind", nil, writeAndCompact(n))
+		n.step(acknowledgement("n3", 9, 5+i))
+	}
+
+	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(n))
+	requireCompacted(must, n, n.Status().LastIndex)
+}
+
+func TestCompact_CannotKeepWhatIsGone(t *testing.T) {
+	must := rule.New(t, "a compaction keeps what's left of the log for a follower that has lost its snapshot again")
+	n := newLeaderAfterSnapshot(t)
+	n.Step(hasNothing)
+	require.Zero(must, n.progressOf("n3").MatchIndex, "n3's matchIndex must go back")
+
+	n.Compact(snapshotAt(5, 1), 0)
+	requireCompacted(must, n, 4)
+}
+
+// newLeaderWithSnapshot returns n1, the leader of term 9, with the log 1 1 1 1 1 9. A snapshot has replaced the first
+// four entries, and takes three chunks. n2 has all entries, and n3 hasn't replied yet.
+func newLeaderWithSnapshot(t testing.TB, options ...option) *node {
+	n := newLeader(t, 3, "1 1 1 1 1", append([]option{maxBatch(4)}, options...)...)
+	n.step(acknowledgement("n2", 9, 6))
+	n.Compact(snapshotAt(4, 1), 0)
+	return n
+}
+
+// givenSender adds the leader from newLeaderWithSnapshot to the situation.
+func givenSender(must rule.T) rule.T {
+	return must.Given("leader", "1 1 1 1 1 9, with the snapshot 4@1 of 10 bytes, and MaxBatch 4")
+}
+
+// newLeaderAfterSnapshot returns a leader whose follower n3 has just installed the snapshot 4@1. It has only one entry
+// in flight to n3, so the others must stay in its log.
+func newLeaderAfterSnapshot(t testing.TB) *node {
+	n := newLeaderWithSnapshot(t, maxInflight(1))
+	n.step(hasNothing)
+	n.step(hasSnapshot(4))
+	return n
+}
+
+// hasNothing is n3's reply that its log is empty.
+var hasNothing = rejection("n3", 9, 5, 0, 0)
+
+// hasSnapshot returns n3's reply that it has all of the snapshot up to index.
+func hasSnapshot(index raft.Index) raft.Message {
+	return chunkReply("n3", 9, raft.InstallSnapshotReply{LastIncludedIndex: index, Done: true})
+}
+
+// writeAndCompact commits two entries with the help of n2, and takes a snapshot that keeps none.
+func writeAndCompact(n *node) (leftBehind []string) {
+	n.propose("a")
+	last := n.propose("b")
+	n.handleReady()
+	n.step(acknowledgement("n2", 9, last.Index))
+	return n.Compact(n.SnapshotMetadata(), 0)
+}
+
+// requireChunk requires that n3 gets only one message, with the bytes of a snapshot between two offsets.
+func requireChunk(must rule.T, sent []raft.Message, s raft.Snapshot, from, to int) {
+	must.Helper()
+	sent = sentTo("n3", sent)
+	want := chunk(9, s, from, to)
+	requireSent(must, sent, "n3: "+want.String())
+
+	want.InstallSnapshot.Round = sent[0].Round()
+	rule.Equal(must, "the chunk", want.InstallSnapshot, sent[0].InstallSnapshot)
+}

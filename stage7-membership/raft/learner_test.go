@@ -1,0 +1,200 @@
+package raft_test
+
+import (
+	"fmt"
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// New members are learners at first (D§4.2.1).
+
+func TestLearner_DoesNotCount(t *testing.T) {
+	must := rule.New(t, "learners count in no majority: not to commit, to keep a leader, or to elect one (D§4.2.1)").
+		Given("n1", "leads n1 n2 n3, and only the learners n4 and n5 reply")
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4 n5")
+	round, _ := requireReadIndex(must, n)
+	n.handleReady()
+
+	n.ack(3, "n4 n5")
+	rule.Equal(must, "commitIndex", 2, n.Status().CommitIndex)
+	requireUnconfirmed(must, n, round)
+
+	n.tickWithAcks(2*electionTicks, 3, "n4 n5")
+	n.requireRole(must, raft.Follower, 2)
+
+	requireSent(must, n.tick(electionTicks),
+		"n2: t2 asks whether it would get a vote, log=3@2",
+		"n3: t2 asks whether it would get a vote, log=3@2")
+	n.step(preVoteReply("n4", 2, grant))
+	n.step(preVoteReply("n5", 2, grant))
+	n.requireRole(must, raft.PreCandidate, 2)
+}
+
+func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
+	must := rule.New(t, "the old majority goes on committing while new members catch up (D§4.2.1, Figure 4.4)")
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.startEmpty("n4", "n5", "n6")
+	c.drop = within("n1", "n2")
+
+	c.nodes["n1"].beginChange("n1 n2 n3 n4 n5 n6")
+	for i := range 20 {
+		requireCommitted(must, c, c.propose("n1", fmt.Sprint(i)))
+		c.heartbeats(1)
+	}
+	c.nodes["n1"].requireRole(must, raft.Leader, 2)
+
+	c.drop = nil
+	c.tick(2 * electionTicks)
+	c.requireVoters(must, "n1 n2 n3 n4 n5 n6")
+}
+
+func TestLearner_VotesButNeverCampaigns(t *testing.T) {
+	must := rule.New(t, "a non-voter starts no election, but it votes, because it may be a voter by now (D§4.1)")
+
+	for _, c := range []raft.Configuration{{}, voters("n2 n3 n4"), learners("n2 n3 n4", "n1 n2 n3 n4")} {
+		must := must.Given("n1's configuration", "%v", &c)
+		n := newNode(t, "n1", 0, disk{snapshot: raft.Snapshot{Config: c}}, timed)
+		n.step(heartbeat("n2", 1))
+
+		requireSent(must.Given("then", "its leader sends TimeoutNow"), n.step(timeoutNow("n2", 1)))
+		requireSent(must.Given("then", "Campaign is called"), n.campaign())
+		requireIgnored(must, n, requestPreVote("n3", 1, "")) // because it has a leader
+
+		must = must.Given("then", "its leader falls silent")
+		requireSent(must, n.tick(2*latest))
+		n.requireRole(must, raft.Follower, 1)
+		n.requireLeader(must, raft.None)
+
+		requireVote(must, n, requestPreVote("n3", 1, ""), grant)
+		requireVote(must, n, unforced(requestVote("n3", 2, "")), grant)
+	}
+}
+
+// Only n1 has the joint configuration, so it needs the vote of n4 once n3 is gone. If n4 had an entry of n3's term, it
+// would reject n1. n1 would reject n2, and n4 is a learner by its own log: three of four nodes couldn't elect a leader.
+func TestLearner_CannotBlockElection(t *testing.T) {
+	must := rule.New(t, "a learner gets only entries that can't keep the voters from electing a leader")
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.startEmpty("n4")
+	c.drop = func(m raft.Message) bool { return m.From == "n1" && c.nodes["n1"].config().Joint }
+	c.nodes["n1"].beginChange("n1 n2 n3 n4")
+	c.heartbeats(2)
+	c.nodes["n1"].requireConfig(must, joint("n1 n2 n3", "n1 n2 n3 n4"))
+
+	c.drop = func(m raft.Message) bool { return m.AppendEntries != nil && m.To != "n4" }
+	c.makeLeader("n3")
+	c.stop("n3")
+
+	c.drop = nil
+	c.tick(4 * latest)
+	c.requireVoters(must, "n1 n2 n3 n4")
+}
+
+// Our design: when a learner has caught up (D§4.2.1).
+
+const (
+	maxPasses       = 10                 // in each, a learner gets what the log had when the pass began
+	maxStalledTicks = 10 * electionTicks // how long a change may go without any progress
+)
+
+func TestLearner_PromotedAfterFastPass(t *testing.T) {
+	must := rule.New(t, "a learner has caught up once it gets the newest entries within an election timeout (D§4.2.1)")
+
+	for slow := range maxPasses {
+		must := must.Given("n4", "takes %d passes of an election timeout, and then one of a tick less", slow)
+		n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+		n.ack(3, "n2")
+
+		for range slow {
+			catchUp(n, "n4", electionTicks)
+			n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4"))
+		}
+
+		catchUp(n, "n4", electionTicks-1)
+		n.requireConfig(must, joint("n1 n2 n3", "n1 n2 n3 n4"))
+	}
+}
+
+func TestLearner_StaysCaughtUpWhileOthersLearn(t *testing.T) {
+	must := rule.New(t, "a change waits for all its learners, and one that has caught up needn't do so again").
+		Given("passes", "n4 has a fast one, then both have a slow one")
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4 n5")
+	n.ack(3, "n2")
+
+	catchUp(n, "n4", 1)
+	catchUp(n, "n4 n5", electionTicks)
+	n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4 n5"))
+
+	catchUp(n, "n5", 1)
+	n.requireConfig(must.Given("then", "n5 has a fast one"), joint("n1 n2 n3", "n1 n2 n3 n4 n5"))
+}
+
+func TestLearner_AbandonedWhenTooSlow(t *testing.T) {
+	must := rule.New(t, "a change is abandoned if its learner hasn't caught up after ten passes (D§4.2.1)")
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+	n.ack(3, "n2")
+
+	for range maxPasses {
+		catchUp(n, "n4", electionTicks)
+	}
+	n.requireConfig(must, voters("n1 n2 n3"))
+}
+
+func TestLearner_AbandonedWhenSilent(t *testing.T) {
+	must := rule.New(t, "a change is abandoned if a learner is silent for ten election timeouts, so another can begin")
+
+	for _, replying := range []string{"n2 n3", "n2 n3 n5"} {
+		must := must.Given("learners", "n4 n5").Given("replying", "%s", replying)
+		n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4 n5")
+		n.ack(3, "n2")
+
+		n.tickWithAcks(maxStalledTicks, 3, replying)
+		n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4 n5"))
+
+		n.tick(1)
+		n.requireConfig(must, voters("n1 n2 n3"))
+		requireIgnored(must, n, acknowledgement("n4", 2, 3))
+
+		n.ack(4, "n2")
+		n.beginChange("n1 n2")
+	}
+}
+
+func TestLearner_AbandonedWithoutProgress(t *testing.T) {
+	must := rule.New(t, "a learner may take long as long as it gets further, in the log or in a snapshot")
+
+	for _, inSnapshot := range []bool{false, true} {
+		for step, want := range []raft.Configuration{voters("n1 n2 n3"), learners("n1 n2 n3", "n1 n2 n3 n4")} {
+			must := must.Given("n4", "gets %d further in ten election timeouts; in a snapshot: %t", step, inSnapshot)
+			n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+			n.propose("a")
+			n.ack(4, "n2 n3")
+			if inSnapshot {
+				n.step(rejection("n4", 2, 2, 0, 0))
+			}
+
+			for i := range 3 {
+				if has := 1 + i*step; inSnapshot {
+					n.step(n.hasBytes("n4", 1, has))
+				} else {
+					n.ack(raft.Index(has), "n4")
+				}
+				n.tickWithAcks(maxStalledTicks-1, 4, "n2 n3")
+			}
+			n.requireConfig(must, want)
+		}
+	}
+}
+
+// catchUp lets learners complete a pass after this many ticks, while a client writes.
+func catchUp(leader *node, learners string, ticks int) {
+	last := leader.Status().LastIndex
+	leader.tickWithAcks(ticks, 3, "n2 n3") // entry 3 began the change
+	leader.propose("a")
+	leader.handleReady()
+	leader.ack(last, learners)
+}

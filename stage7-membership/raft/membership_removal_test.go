@@ -1,0 +1,119 @@
+package raft_test
+
+import (
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// Nodes that have been removed (§6, D§4.2.2).
+
+func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
+	must := rule.New(t, "a removed leader leads without counting itself, and steps down once that's committed (§6)").
+		Given("n1", "has appended the voters n2 n3 as entry 3, and then a command")
+	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
+	n.ack(2, "n2 n3")
+	n.requireConfig(must, voters("n2 n3"))
+	n.propose("a")
+	n.handleReady()
+
+	must = must.Given("then", "n3 has entry 4")
+	requireSent(must, n.ack(4, "n3"))
+	n.requireRole(must, raft.Leader, 2)
+	rule.Equal(must, "commitIndex", 2, n.Status().CommitIndex)
+
+	must = must.Given("then", "n2 has entry 3")
+	sent := n.ack(3, "n2")
+	n.requireRole(must, raft.Follower, 2)
+	rule.Equal(must, "commitIndex", 3, n.Status().CommitIndex)
+
+	must = rule.New(must, "a leader that leaves tells the member with the longest log to start an election (D§3.10)")
+	requireSent(must, sent, "n3: t2 campaign now")
+
+	must = rule.New(must, "a node whose removal is committed starts no election (§6)")
+	requireSent(must, n.tick(2*latest))
+}
+
+// It may be the only one that can win.
+func TestRemovedNode_MayLeadUntilCommit(t *testing.T) {
+	must := rule.New(t, "a removed node may still be elected, as long as its removal isn't committed (D§4.2.2)").
+		Given("n1's log", "members n1 n2, joint, members n2")
+
+	for _, commit := range []raft.Index{0, 2} {
+		must := must.Given("commitIndex", "%d", commit)
+		n := newMember(t, configLog(voters("n1 n2"), joint("n1 n2", "n2"), voters("n2")))
+		n.step(appendEntries("n2", 1, 3, 1, "", commit))
+
+		n.tick(electionTicks)
+		n.step(preVoteReply("n2", 1, grant))
+		n.step(voteReply("n2", 2, grant))
+		n.requireRole(must, raft.Leader, 2)
+		rule.Equal(must, "commitIndex", commit, n.Status().CommitIndex)
+
+		must = must.Given("then", "n2 has its no-op")
+		n.ack(4, "n2")
+		rule.Equal(must, "commitIndex", 4, n.Status().CommitIndex)
+		n.requireRole(must, raft.Follower, 2)
+		requireSent(must, n.tick(2*latest))
+	}
+}
+
+func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
+	must := rule.New(t, "a candidate that isn't in its own configuration doesn't count its own vote (D§4.2.2)").
+		Given("n1's log", "members n1 n2 n3, joint, members n2 n3")
+	n := newMember(t, configLog(voters("n1 n2 n3"), joint("n1 n2 n3", "n2 n3"), voters("n2 n3")))
+	n.tick(electionTicks)
+
+	for _, step := range []struct {
+		m    raft.Message
+		want raft.Role
+	}{
+		{preVoteReply("n2", 1, grant), raft.PreCandidate},
+		{preVoteReply("n3", 1, grant), raft.Candidate},
+		{voteReply("n2", 2, grant), raft.Candidate},
+		{voteReply("n3", 2, grant), raft.Leader},
+	} {
+		must = must.Given("from "+step.m.From, "%v", step.m)
+		n.step(step.m)
+		rule.Equal(must, "n1's role", step.want, n.Status().Role)
+	}
+}
+
+func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
+	must := rule.New(t, "a removed node doesn't depose the leader, even if it doesn't know that it's removed (§6)")
+
+	for _, isolated := range []bool{true, false} {
+		c := foundCluster(t, 4)
+		c.deliverAll()
+		if isolated {
+			c.drop = isolate("n4")
+		}
+		c.changeMembers("n1", "n1 n2 n3")
+
+		c.drop = nil
+		c.tick(4 * latest)
+		c.requireVoters(must, "n1 n2 n3")
+		c.nodes["n1"].requireRole(must, raft.Leader, 2)
+
+		c.changeMembers("n1", "n1 n2 n3 n4")
+		c.requireVoters(must, "n1 n2 n3 n4")
+	}
+}
+
+func TestLeader_IgnoresNonMembers(t *testing.T) {
+	must := rule.New(t, "the leader ignores the late replies of a node that it has removed").
+		Given("configuration", "members n1 n2, which n1 has just appended")
+	n := newLeaderOf(t, joint("n1 n2 n3", "n1 n2"))
+	n.ack(2, "n2")
+
+	for _, m := range []raft.Message{
+		acknowledgement("n3", 2, 3),
+		rejection("n3", 2, 1, 0, 0),
+		chunkReply("n3", 2, raft.InstallSnapshotReply{Done: true}),
+		chunkReply("n3", 2, raft.InstallSnapshotReply{}),
+		voteReply("n3", 2, grant),
+	} {
+		requireIgnored(must, n, m)
+	}
+}

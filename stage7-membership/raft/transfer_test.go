@@ -1,0 +1,167 @@
+package raft_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// The leader transfers its leadership (D§3.10).
+
+func TestTransfer_ElectsTransfereeAtOnce(t *testing.T) {
+	must := rule.New(t, "a transfer makes the transferee the leader without waiting for a timeout (D§3.10)")
+	c := foundCluster(t, 3)
+	c.deliverAll()
+	c.propose("n1", "a")
+
+	for i, tt := range []struct{ from, to string }{{"n1", "n2"}, {"n2", "n1"}, {"n1", "n3"}} {
+		must := must.Given("transfer", "from %s to %s", tt.from, tt.to)
+		require.NoError(must, c.nodes[tt.from].TransferLeadership(tt.to))
+
+		c.deliverAll()
+		c.nodes[tt.to].requireRole(must, raft.Leader, raft.Term(3+i))
+		c.nodes[tt.from].requireRole(must, raft.Follower, raft.Term(3+i))
+	}
+	c.propose("n3", "b")
+}
+
+func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
+	must := rule.New(t, "the leader tells the transferee to start its election once that has all entries (D§3.10)").
+		Given("n1", "has entries 2 and 3, and n2 has acknowledged 2")
+	n := newLeaderOf(t, voters("n1 n2 n3"))
+	n.ack(2, "n2")
+	n.propose("a")
+	requireSent(must, timeoutsIn(n.handleReady()))
+
+	must = must.Given("then", "a transfer to n2 begins, and n3 acknowledges 3")
+	require.NoError(must, n.TransferLeadership("n2"))
+	requireSent(must, timeoutsIn(n.handleReady()))
+	requireSent(must, timeoutsIn(n.ack(3, "n3")))
+
+	must = must.Given("then", "n2 acknowledges 3")
+	requireSent(must, n.ack(3, "n2"), "n2: t2 campaign now")
+
+	must = rule.New(must, "a transfer has one TimeoutNow, and goes on after it (D§3.10)")
+	requireSent(must, timeoutsIn(n.tick(heartbeatTicks)))
+	rule.Equal(must, "the transferee", "n2", n.Status().Transferee)
+
+	require.NoError(must, n.TransferLeadership("n3"))
+	requireSent(must.Given("then", "a transfer to n3 begins"), n.handleReady(), "n3: t2 campaign now")
+}
+
+func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
+	must := rule.New(t, "a node starts an election at once if its current leader tells it to, and only then (D§3.10)").
+		Given("n1", "follows n2 in term 4")
+
+	for _, m := range []raft.Message{
+		timeoutNow("n2", 3),
+		timeoutNow("n2", 5),
+		timeoutNow("n3", 4),
+		timeoutNow("n9", 4),
+		timeoutNow(raft.None, 4),
+	} {
+		must := must.Given("from "+m.From, "%v", m)
+		n := newNodeWithLeader(t, "n2")
+		requireSent(must, n.step(m))
+		n.requireRole(must, raft.Follower, max(4, m.Term))
+	}
+
+	n := newNodeWithLeader(t, "n2")
+	requireSent(must.Given("from n2", "TimeoutNow"), n.step(timeoutNow("n2", 4)),
+		"n2: t5 asks for a vote, log=0@0, forced",
+		"n3: t5 asks for a vote, log=0@0, forced")
+	rule.Equal(must, "the saved state", raft.HardState{Term: 5, VotedFor: "n1"}, n.disk.hard)
+
+	requireIgnored(must, newNodeWithLeader(t, "n1"), timeoutNow("n2", 4))
+}
+
+func TestTransfer_EndsAfterElectionTimeout(t *testing.T) {
+	must := rule.New(t, "during a transfer the leader accepts no commands, for at most an election timeout (D§3.10)")
+
+	for _, repeat := range []bool{false, true} {
+		must := must.Given("the transfer", "is requested again at each tick: %t", repeat)
+		n := newLeaderOf(t, voters("n1 n2 n3"))
+		n.tickWithAcks(20, 2, "n2 n3") // the time before the transfer doesn't count
+		require.NoError(must, n.TransferLeadership("n2"))
+
+		for range electionTicks {
+			_, _, err := n.Propose(command("a"))
+			require.ErrorIs(must, err, raft.ErrTransferring)
+			if repeat {
+				require.NoError(must, n.TransferLeadership("n2"))
+			}
+			n.tickWithAcks(1, 2, "n2 n3")
+		}
+
+		n.propose("a")
+		n.requireRole(must, raft.Leader, 2)
+	}
+}
+
+func TestTransfer_EndsWithTerm(t *testing.T) {
+	must := rule.New(t, "the leader votes for its transferee, and has forgotten the transfer when it leads again")
+	n := newLeaderOf(t, voters("n1 n2 n3"))
+	require.NoError(must, n.TransferLeadership("n2"))
+
+	requireVote(must, n, requestVote("n2", 3, "1 2"), grant)
+
+	n.lead()
+	n.propose("a")
+}
+
+// Our design: what a transfer refuses, and what it holds back.
+
+func TestTransfer_Errors(t *testing.T) {
+	must := rule.New(t, "only the leader transfers its leadership, and only to a voter")
+	require.ErrorIs(must, newFollower(t, 1, "").TransferLeadership("n1"), raft.ErrNotLeader)
+
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+	require.ErrorIs(must, n.TransferLeadership("n4"), raft.ErrNotVoter)
+	require.ErrorIs(must, n.TransferLeadership("n9"), raft.ErrNotVoter)
+	require.NoError(must, n.TransferLeadership("n1"))
+	n.propose("a")
+}
+
+func TestTransfer_ToLeaderCancelsPendingOne(t *testing.T) {
+	must := rule.New(t, "a transfer to the leader itself cancels the one that's pending")
+	_, n := newClusterWithLeader(t, 3)
+	require.NoError(must, n.TransferLeadership("n3"))
+
+	require.NoError(must, n.TransferLeadership("n1"))
+	requireSent(must, n.handleReady())
+	n.propose("a")
+}
+
+func TestTransfer_PausesChange(t *testing.T) {
+	must := rule.New(t, "during a transfer, the next step of a membership change is left to the next leader")
+
+	for _, step := range changeSteps {
+		n := newLeaderInState(t, step.committed, transferring)
+		must := givenChange(must, n, step.committed)
+		requireAppended(must, n, 2)
+
+		n.tickWithAcks(electionTicks, 2, "n2 n3")
+		requireAppended(must.Given("then", "the transfer times out"), n, 2, step.next...)
+	}
+}
+
+func TestTransfer_KeepsRemovedLeader(t *testing.T) {
+	must := rule.New(t, "a removed leader waits for the end of its transfer before it steps down").
+		Given("n1", "has appended the voters n2 n3, and transfers to n3").
+		Given("then", "its removal is committed")
+	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
+	n.ack(2, "n2 n3")
+	require.NoError(must, n.TransferLeadership("n3"))
+
+	requireSent(must, n.ack(3, "n2 n3"), "n3: t2 campaign now")
+	n.requireRole(must, raft.Leader, 2)
+}
+
+// timeoutsIn returns the TimeoutNow messages among those that were sent.
+func timeoutsIn(sent []raft.Message) []raft.Message {
+	return slices.DeleteFunc(sent, func(m raft.Message) bool { return m.TimeoutNow == nil })
+}
