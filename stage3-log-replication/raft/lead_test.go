@@ -7,11 +7,15 @@ import (
 	"raftworkbook/stage3-log-replication/raft"
 )
 
+// An operator chooses the leader.
+
 func TestLead_EachTermHasOneOwner(t *testing.T) {
+	must := rule.New(t, "each term belongs to exactly one node, so no term has two leaders")
+
 	for size := 1; size <= 7; size++ {
-		must := rule.New(t, "each term belongs to exactly one node, so no term has two leaders").
-			Given("nodes", "%d", size)
+		must := must.Given("nodes", "%d", size)
 		owner := map[raft.Term]string{}
+
 		for _, id := range nodeIDs(size) {
 			n := newNode(t, id, size, disk{})
 			for range 30 {
@@ -33,6 +37,8 @@ func TestLead_EachTermHasOneOwner(t *testing.T) {
 }
 
 func TestLead_TakesNextOwnTerm(t *testing.T) {
+	must := rule.New(t, "a node leads the next term that belongs to it: of three nodes, n1 has 1, 4, 7 and so on")
+
 	for _, tt := range []struct {
 		id        string
 		has, want raft.Term
@@ -41,8 +47,7 @@ func TestLead_TakesNextOwnTerm(t *testing.T) {
 		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // led the last term before a restart
 		{"n1", 3, 4}, {"n1", 5, 7}, {"n2", 6, 8}, {"n3", 4, 6},
 	} {
-		must := rule.New(t, "of three nodes, n1 leads the terms 1, 4, 7 and so on").
-			Given(tt.id, "starts in term %d", tt.has)
+		must := must.Given(tt.id, "starts in term %d", tt.has)
 		n := newNode(t, tt.id, 3, disk{hard: raft.HardState{Term: tt.has}})
 		n.requireRole(must, raft.Follower, tt.has)
 
@@ -51,8 +56,24 @@ func TestLead_TakesNextOwnTerm(t *testing.T) {
 	}
 }
 
+func TestLead_OnLeaderStartsNewTerm(t *testing.T) {
+	must := rule.New(t, "a leader that's told to lead starts a new term, in which earlier replies don't count").
+		Given("n1", "leads term 1, and Lead is called")
+	_, n := newClusterWithLeader(t, 3)
+
+	n.lead()
+
+	n.requireRole(must, raft.Leader, 4)
+	requireEntries(must, "the log", []raft.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 4}}, n.Entries(0))
+	requireSaved(must, n)
+	requireIgnored(must, n, acknowledgement("n2", 1, 1))
+	requireIgnored(must, n, acknowledgement("n3", 1, 1))
+}
+
 // n3 has led term 3, but no running node knows that. The next terms of n2 are 2 and 5.
 func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
+	must := rule.New(t, "a write is safe only in a term that's higher than any earlier leader's")
+
 	for _, tt := range []struct {
 		name string
 		term raft.Term // in which n2 commits a write
@@ -63,7 +84,7 @@ func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
 		{name: "higher term keeps it", term: 5, next: "n2", want: "1@1 x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			must := rule.New(t, "a write is safe only in a term that's higher than any earlier leader's")
+			must := must.In(t)
 			c := newCluster(t, []string{"1", "1", "1"})
 			c.nodes["n3"].disk = disk{hard: raft.HardState{Term: 3}, log: logOf("1 3")}
 			c.stop("n3")
@@ -94,4 +115,12 @@ func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTick_FollowerDoesNothing(t *testing.T) {
+	must := rule.New(t, "a follower waits for its leader or an operator, however much time passes")
+	n := newFollower(t, 1, "1")
+	n.onReady = func(rd raft.Ready) { must.Fatalf("Ready returned %+v; there must be nothing to do", rd) }
+
+	n.tick(20 * heartbeatTicks)
 }

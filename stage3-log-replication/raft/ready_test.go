@@ -7,18 +7,14 @@ import (
 	"raftworkbook/stage3-log-replication/raft"
 )
 
-// requireSaved requires that Ready has returned the node's term and its whole log to be saved.
-func requireSaved(must rule.T, n *node) {
-	must.Helper()
-	rule.Equal(must, "the term that "+n.options.ID+" has saved", n.Status().Term, n.disk.hard.Term)
-	requireEntries(must, "the log that "+n.options.ID+" has saved", n.Entries(0), n.disk.log)
-}
+// What a node saves, and when (Figure 2, state).
 
 func TestReady_SavesNewerTerm(t *testing.T) {
+	must := rule.New(t, "a node saves a newer term, and replies only after that (Figure 2, state)")
+
 	for _, role := range roles {
-		for _, m := range []raft.Message{heartbeat("n2", 6), appendReply("n2", 6, false)} {
-			must := rule.New(t, "a node saves a newer term, and replies only after that (Figure 2, state)").
-				Given("n1", "%v in term 4", role).
+		for _, m := range []raft.Message{heartbeat("n2", 6), appendReply("n2", 6, rejected)} {
+			must := must.Given("n1", "%v in term 4", role).
 				Given("from n2", "%v", m)
 			want := raft.HardState{Term: 6}
 			n := newInRole(t, role, "")
@@ -35,6 +31,8 @@ func TestReady_SavesNewerTerm(t *testing.T) {
 }
 
 func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
+	must := rule.New(t, "a follower saves new entries before it replies, also if they replace others (§5.3)")
+
 	for _, tt := range []struct {
 		log  string
 		m    raft.Message
@@ -47,8 +45,7 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 		{"1 2 2", appendEntries("n2", 4, 0, 0, "1 2 3 3", 1), "1 2 3 3"},
 	} {
 		n := newFollower(t, 4, tt.log)
-		must := rule.New(t, "a follower saves new entries before it replies, also if they replace others (§5.3)")
-		must = givenAppend(must, n, tt.m)
+		must := givenAppend(must, n, tt.m)
 		n.onReady = func(rd raft.Ready) {
 			if len(rd.Messages) > 0 {
 				requireEntries(must, "when the reply leaves, the saved log", logOf(tt.want), n.disk.log)
@@ -60,8 +57,9 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 }
 
 func TestReady_SavesEntriesBeforeLaterConflict(t *testing.T) {
+	must := rule.New(t, "if a conflict comes before the next Ready, the new entries before it are still saved")
 	n := newFollower(t, 2, "")
-	must := rule.New(t, "a conflict before the next Ready leaves the entries before it still to be saved")
+
 	for _, m := range []raft.Message{
 		appendEntries("n2", 2, 0, 0, "2 2", 0),
 		appendEntries("n3", 3, 1, 2, "3", 0),
@@ -75,8 +73,9 @@ func TestReady_SavesEntriesBeforeLaterConflict(t *testing.T) {
 }
 
 func TestReady_SavesAllChangesSinceTheLast(t *testing.T) {
-	n := newFollower(t, 2, "1 2 2")
 	must := rule.New(t, "several calls may come before one Ready, which has all their changes saved")
+	n := newFollower(t, 2, "1 2 2")
+
 	for _, m := range []raft.Message{
 		appendEntries("n2", 2, 3, 2, "2", 0),
 		appendEntries("n3", 3, 1, 1, "3", 0),
@@ -92,7 +91,7 @@ func TestReady_SavesAllChangesSinceTheLast(t *testing.T) {
 }
 
 func TestReady_LeaderSavesBeforeApplying(t *testing.T) {
-	must := rule.New(t, "a leader's own copy counts only if it's saved (Figure 2, state)").
+	must := rule.New(t, "a leader applies an entry only once it has saved its own copy (Figure 2, state)").
 		Given("n1", "leads a cluster of one, and gets the command a")
 	c, leader := newClusterWithLeader(t, 1)
 	leader.onReady = func(rd raft.Ready) {
@@ -105,4 +104,115 @@ func TestReady_LeaderSavesBeforeApplying(t *testing.T) {
 	c.propose("n1", "a")
 	c.awaitApplied(must, "a")
 	requireSaved(must, leader)
+}
+
+func TestReady_SavesOnlyChanges(t *testing.T) {
+	must := rule.New(t, "if nothing has changed, there's nothing to save, because each save waits for the disk")
+	n := newFollower(t, 4, "1 4")
+	m := appendEntries("n2", 4, 2, 4, "", 0)
+	must = givenAppend(must.Given("n1", "has just started with its saved term and log"), n, m)
+	n.onReady = func(rd raft.Ready) {
+		if rd.HardState != nil {
+			must.Fatalf("Ready.HardState is %+v, which is on the disk already; it must be nil", *rd.HardState)
+		}
+		requireEntries(must, "Ready.Entries", nil, rd.Entries)
+	}
+
+	n.step(m)
+}
+
+func TestCluster_SurvivesRestartOfAllNodes(t *testing.T) {
+	must := rule.New(t, "what a node has saved is all that it needs after a restart (Figure 2, state)").
+		Given("n1", "commits a, and is cut off with a command that n2 then replaces by b")
+	c, _ := newClusterWithLeader(t, 3)
+	c.propose("n1", "a")
+	c.awaitApplied(must, "a")
+
+	c.drop = isolate("n1")
+	c.propose("n1", "lost")
+	c.makeLeader("n2")
+	c.propose("n2", "b")
+	c.drop = nil
+	c.awaitApplied(must, "a b")
+
+	for _, n := range c.running() {
+		requireSaved(must, n)
+		n.start()
+	}
+
+	c.makeLeader("n1")
+	c.propose("n1", "c")
+	c.awaitApplied(must.Given("then", "all nodes restart, and n1 leads and gets c"), "a b c")
+}
+
+// Our design: what one Ready holds.
+
+func TestReady_LeaderSavesEntriesBeforeSending(t *testing.T) {
+	must := rule.New(t, "a leader's new entry is in the same Ready as its messages, so it's saved before it's sent")
+	_, n := newClusterWithLeader(t, 2)
+
+	n.propose("a")
+	rd := n.ready()
+
+	rule.Equal(must, "what Ready saves", "a", commands(rd.Entries))
+	requireSent(must, rd.Messages, "n2: t1 append prev=1@1 [2@1] commit=1")
+}
+
+// Otherwise a leader that crashes could lead the same term again, with other entries.
+func TestReady_LeaderSavesTermBeforeSending(t *testing.T) {
+	must := rule.New(t, "a new leader saves its term before it sends an entry of that term (Figure 2, state)").
+		Given("n1", "becomes the leader and gets a command, all before one Ready")
+	n := newFollower(t, 0, "")
+
+	n.Lead()
+	n.propose("a")
+	rd := n.ready()
+
+	rule.Equal(must, "the saved HardState", raft.HardState{Term: 1}, n.disk.hard)
+	rule.Equal(must, "the number of messages", 2, len(rd.Messages))
+}
+
+func TestReady_BatchesAllCallsBeforeIt(t *testing.T) {
+	must := rule.New(t, "commands that arrive before one Ready share its fsync, and one message to each follower")
+	_, n := newClusterWithLeader(t, 3)
+
+	n.propose("a")
+	n.propose("b")
+	n.propose("c")
+	rd := n.ready()
+
+	rule.Equal(must, "what Ready saves", "a b c", commands(rd.Entries))
+	requireSent(must, rd.Messages, toBoth("t1 append prev=1@1 [2@1 3@1 4@1] commit=1")...)
+	requireSent(must, n.handleReady())
+}
+
+func TestReady_FollowerBatchesMessages(t *testing.T) {
+	must := rule.New(t, "messages that arrive before one Ready share the follower's fsync, and each gets its reply")
+	n := newFollower(t, 1, "1")
+
+	n.Step(appendEntries("n2", 1, 1, 1, "1", 1))
+	n.Step(appendEntries("n2", 1, 2, 1, "1 1", 2))
+	rd := n.ready()
+
+	rule.Equal(must, "what Ready saves", "2@1 3@1 4@1", commands(rd.Entries))
+	requireSent(must, rd.Messages, "n2: t1 appended 2", "n2: t1 appended 4")
+	rule.Equal(must, "what Ready applies", "1@1 2@1", commands(rd.Committed))
+}
+
+func TestReady_CommitsInOrderInLimitedBatches(t *testing.T) {
+	must := rule.New(t, "one Ready applies at most MaxBatch bytes of entries, but a longer entry comes alone").
+		Given("MaxBatch", "holds two short commands").
+		Given("LeaderCommit", "5, then 5 again, and then 6")
+	log := logOf("1 1 1 1 1 1")
+	log[3].Command = command("much-too-long")
+	n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 1}, log: log},
+		maxBatch(2*(entryOverhead+len(command("1@1")))))
+	var batches []string
+	n.onReady = func(rd raft.Ready) { batches = append(batches, commands(rd.Committed)) }
+
+	for _, commit := range []raft.Index{5, 5, 6} {
+		n.step(appendEntries("n2", 1, 6, 1, "", commit))
+	}
+
+	rule.Equal(must, "the list of batches", []string{"1@1 2@1", "3@1", "much-too-long", "5@1", "", "6@1"}, batches)
 }

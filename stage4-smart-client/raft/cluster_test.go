@@ -1,24 +1,30 @@
 package raft_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-// One leader.
+// A cluster whose leader stays (§5.3).
 
 func TestCluster_AppliesCommandsEverywhere(t *testing.T) {
+	must := rule.New(t, "all nodes apply the leader's commands, once and in order (§5.3)").
+		Given("commands", "a b c, and no message gets lost")
+
 	for _, size := range []int{1, 3, 5} {
-		must := rule.New(t, "all nodes apply the leader's commands, once and in order (§5.3)").
-			Given("commands", "a b c, and no message gets lost")
 		c, _ := newClusterWithLeader(t, size)
+
 		for _, text := range []string{"a", "b", "c"} {
 			c.propose("n1", text)
 		}
+
 		c.awaitApplied(must, "a b c")
 	}
 }
@@ -26,6 +32,7 @@ func TestCluster_AppliesCommandsEverywhere(t *testing.T) {
 func TestCluster_CommitsOnlyWithMajority(t *testing.T) {
 	must := rule.New(t, "a cluster commits while a majority runs, and a node that was away catches up (§5.3)")
 	c, _ := newClusterWithLeader(t, 3)
+
 	c.stop("n3")
 	c.propose("n1", "a")
 	c.awaitApplied(must, "a")
@@ -42,9 +49,10 @@ func TestCluster_CommitsOnlyWithMajority(t *testing.T) {
 }
 
 func TestCluster_IsolatedLeaderContinues(t *testing.T) {
-	must := rule.New(t, "a leader tries again until its entries arrive (§5.3)").
+	must := rule.New(t, "a leader that's cut off for a moment commits nothing meanwhile, and then goes on (§5.3)").
 		Given("n1", "is cut off for a moment, and gets the command a")
 	c, leader := newClusterWithLeader(t, 3)
+
 	c.drop = isolate("n1")
 	a := c.propose("n1", "a")
 	c.heartbeats(1)
@@ -56,14 +64,16 @@ func TestCluster_IsolatedLeaderContinues(t *testing.T) {
 }
 
 func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
-	for arrive := range 12 {
-		must := rule.New(t, "a leader tries again until its entries arrive, whichever messages got lost (§5.3)").
-			Given("network", "delivers %d AppendEntries and replies, and loses the rest until it heals", arrive)
+	must := rule.New(t, "a leader tries again until its entries arrive, whichever messages got lost (§5.3)")
+
+	for arrive := range 12 { // the loss begins with the no-op, or with one of the first commands
+		must := must.Given("network", "delivers %d AppendEntries and replies, and then none until it heals", arrive)
 		c := newCluster(t, emptyLogs(3))
 		c.drop = func(m raft.Message) bool {
 			arrive--
 			return arrive < 0
 		}
+
 		c.makeLeader("n1")
 		for i := range 6 {
 			c.propose("n1", fmt.Sprint(i))
@@ -74,30 +84,14 @@ func TestCluster_RecoversFromAnyMessageLoss(t *testing.T) {
 	}
 }
 
-// Leaders change.
-
-// conflicts are the logs of Figure 7 and some worse ones: the new leader's, and a follower's.
-var conflicts = []struct{ name, leader, follower string }{
-	{"a", figure7, "1 1 1 4 4 5 5 6 6"},
-	{"b", figure7, "1 1 1 4"},
-	{"c", figure7, "1 1 1 4 4 5 5 6 6 6 6"},
-	{"d", figure7, "1 1 1 4 4 5 5 6 6 6 7 7"},
-	{"e", figure7, "1 1 1 4 4 4 4"},
-	{"f", figure7, "1 1 1 2 2 2 3 3 3 3 3"},
-	{"equal logs", figure7, figure7},
-	{"empty", figure7, ""},
-	{"nothing in common", "2 2 2", "1 1 1 1"},
-	{"nothing in common, newer follower", "1 1 1", "2 2 2 2"},
-	{"50 conflicting entries", "1" + strings.Repeat(" 3", 50), "1" + strings.Repeat(" 2", 50)},
-	{"alternating terms", "1 3 3 5 5 7 7", "1 2 2 4 4 6 6"},
-}
-
-const figure7 = "1 1 1 4 4 5 5 6 6 6"
+// How a new leader repairs the other logs (§5.3, Figure 7).
 
 func TestCluster_Figure7(t *testing.T) {
+	must := rule.New(t, "a leader finds where a follower's log matches its own, and replaces the rest (§5.3)")
+
 	for _, tt := range conflicts {
 		t.Run(tt.name, func(t *testing.T) {
-			must := rule.New(t, "a leader finds where a follower's log matches its own, and replaces the rest (§5.3)").
+			must := must.In(t).
 				Given("n2 at first", "%s", terms(logOf(tt.follower)))
 			c := newCluster(t, []string{tt.leader, tt.follower, tt.leader})
 			c.makeLeader("n1") // n1 and n3 are a majority
@@ -113,6 +107,7 @@ func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
 		Given("n1", "is cut off, and gets the command lost").
 		Given("then", "n2 becomes the leader, and gets the command kept; n1 comes back")
 	c, _ := newClusterWithLeader(t, 3)
+
 	c.drop = isolate("n1")
 	c.propose("n1", "lost")
 	c.makeLeader("n2")
@@ -132,65 +127,60 @@ func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
 	c.awaitApplied(must, "1@1 2@1 a")
 }
 
-// An entry of an earlier term can be replaced even if a majority has it (d). It's safe once a majority has an entry of
-// the current term after it (e).
-func TestCluster_Figure8(t *testing.T) {
-	// (a) n1 led term 2, and only n2 got its entry. (b) n5 led term 3, and no other node got its entry.
-	// (c) n5 is down, and n1 leads again. Its old entry spreads, but those of its new term get lost.
-	untilC := func(t *testing.T) *cluster {
-		c := newCluster(t, []string{"1 2", "1 2", "1", "1", "1 3"}, maxBatch(1))
-		c.stop("n5")
-		c.drop = func(m raft.Message) bool {
-			return m.AppendEntries != nil && lastEntry(m.AppendEntries.Entries).Term == m.Term
+func TestCluster_RepairsLogOverSlowLink(t *testing.T) {
+	must := rule.New(t, "nextIndex keeps moving back, even if rejections of earlier messages still arrive (§5.3)")
+	const (
+		delay    = 2   // heartbeats
+		patience = 300 // heartbeats too, and enough for a leader that goes back by one entry in each
+		log      = "2 4 6 8 10 12 14 16"
+	)
+	must = must.Given("n1", "a new leader with the log %s", log).
+		Given("n2", "its replies arrive in order, but %d heartbeats late", delay)
+	c := newCluster(t, []string{log, "1 3 5 7 9 11 13 15"})
+
+	onTheWay := make([][]raft.Message, delay)
+	c.drop = func(m raft.Message) bool { return m.AppendEntriesReply != nil }
+	leader := c.makeLeader("n1")
+	leader.propose("a")
+
+	for range patience {
+		c.heartbeats(1)
+		onTheWay = append(onTheWay, c.repliesOf("n2"))
+		c.sent = nil
+
+		for _, m := range onTheWay[0] {
+			leader.Step(m)
 		}
-		c.makeLeader("n1")
-		c.heartbeats(10)
-
-		must := rule.New(t, "a majority doesn't commit an entry of an older term (§5.4.2, Figure 8)")
-		requireUncommitted(must, c, raft.Entry{Index: 2, Term: 2})
-		c.drop = nil
-		return c
+		onTheWay = onTheWay[1:]
+		if c.nodes["n2"].Status().LastTerm == leader.Status().Term {
+			return
+		}
 	}
-
-	t.Run("d", func(t *testing.T) {
-		must := rule.New(t, "the next leader may replace an uncommitted entry that a majority has (Figure 8 d)")
-		c := untilC(t)
-		c.stop("n1")
-		c.resume("n5")
-		c.makeLeader("n5")
-		c.propose("n5", "d")
-
-		c.resume("n1")
-		c.awaitApplied(must, "1@1 2@3 d")
-	})
-
-	t.Run("e", func(t *testing.T) {
-		must := rule.New(t, "an entry of the current term commits the older ones before it for good (Figure 8 e)")
-		c := untilC(t)
-		c.propose("n1", "e")
-		c.awaitApplied(must, "1@1 2@2 e")
-
-		c.stop("n1")
-		c.resume("n5")
-		c.makeLeader("n3") // n5's log is no longer the most up-to-date of a majority
-		c.propose("n3", "later")
-
-		c.resume("n1")
-		c.awaitApplied(must, "1@1 2@2 e later")
-	})
+	c.given(must).Fatalf("n2 hasn't got n1's log after %d heartbeats; it must have caught up", patience)
 }
 
-func TestCluster_NewLeaderCommitsOldEntries(t *testing.T) {
-	must := rule.New(t, "a new leader's no-op commits the entries before it, without waiting for a command (§8)")
-	c := newCluster(t, []string{"1 1", "1 1", "1 3 3 3"})
-	c.makeLeader("n1")
-	c.awaitApplied(must, "1@1 2@1")
+func TestRejection_OfEarlierTermDoesNoHarm(t *testing.T) {
+	must := rule.New(t, "a leader isn't misled by the rejection of a request that it sent in an earlier term").
+		Given("n1", "leads for the second time, and copies of its first messages reach n2 and n3")
+
+	for _, log := range []string{"", "1 1"} {
+		c := newCluster(t, []string{log, log, log})
+		c.makeLeader("n1")
+		old := c.sent
+		c.makeLeader("n2")
+		c.makeLeader("n1")
+
+		c.deliverAgain(old)
+		c.propose("n1", "a")
+
+		c.awaitApplied(must, strings.TrimSpace(commands(logOf(log))+" a"))
+	}
 }
 
 func TestCluster_CatchesUpWithoutHeartbeatPerEntry(t *testing.T) {
+	must := rule.New(t, "a follower that's far behind catches up in a few heartbeat intervals (§5.3)")
 	const missing = 100
-	must := rule.New(t, "a follower that's far behind catches up in a few heartbeat intervals (§5.3)").
-		Given("n1", "a new leader with %d entries of an earlier term", missing).
+	must = must.Given("n1", "a new leader with %d entries of an earlier term", missing).
 		Given("n3", "has an empty log").
 		Given("then", "10 heartbeat intervals pass, and messages take no time")
 	log := strings.Repeat("1 ", missing)
@@ -203,26 +193,200 @@ func TestCluster_CatchesUpWithoutHeartbeatPerEntry(t *testing.T) {
 	}
 }
 
-// Restarts.
+func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
+	must := rule.New(t, "a rejection's hint skips many entries at once, and the retry waits for no tick (§5.3)")
+	const mostRoundTrips = 20
+	log := "1" + strings.Repeat(" 3", 500)
 
-func TestCluster_SurvivesRestartOfAllNodes(t *testing.T) {
-	must := rule.New(t, "what a node has saved is all that it needs after a restart (Figure 2, state)").
-		Given("n1", "commits a, and is cut off with a command that n2 then replaces by b")
-	c, _ := newClusterWithLeader(t, 3)
-	c.propose("n1", "a")
-	c.awaitApplied(must, "a")
-	c.drop = isolate("n1")
-	c.propose("n1", "lost")
-	c.makeLeader("n2")
-	c.propose("n2", "b")
-	c.drop = nil
-	c.awaitApplied(must, "a b")
+	for _, tt := range []struct{ name, log string }{
+		{"lacks the last 500", "1"},
+		{"has 500 others, all of term 2", "1" + strings.Repeat(" 2", 500)},
+	} {
+		must := must.Given("n1", "a new leader with 501 entries").
+			Given("n2", "%s", tt.name).
+			Given("then", "messages arrive for %d round trips, but no tick passes", mostRoundTrips)
+		c := newCluster(t, []string{log, tt.log})
+		c.drop = func(raft.Message) bool { return c.hops > 2*mostRoundTrips }
 
-	for _, n := range c.running() {
-		requireSaved(must, n)
+		leader := c.makeLeader("n1")
+		if c.nodes["n2"].Status().LastTerm != leader.Status().Term {
+			for _, m := range c.sent[max(0, len(c.sent)-4):] {
+				must = must.Given(m.From+" to "+m.To, "%v", m)
+			}
+			must.Fatalf("those were the last messages, and n2 still lacks n1's no-op; it must have caught up")
+		}
+	}
+}
+
+// Our design: how fast a follower catches up.
+
+func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
+	must := rule.New(t, "the leader starts again after the last of its own entries that can match the hint (§5.3)")
+
+	for _, tt := range []struct {
+		log       string // the leader's, before its no-op
+		hintIndex raft.Index
+		hintTerm  raft.Term
+		next      raft.Index
+		retry     string
+	}{
+		{"1 1 1 1", 2, 1, 3, "prev=2@1 [3@1 4@1 5@4]"},         // a shorter log
+		{"1 1 1 1", 0, 0, 1, "prev=0@0 [1@1 2@1 3@1 4@1 5@4]"}, // an empty log
+		{"1 1 3 3", 4, 2, 3, "prev=2@1 [3@3 4@3 5@4]"},         // term 2 where the leader has term 3
+		{"1 2 2 3", 3, 2, 4, "prev=3@2 [4@3 5@4]"},             // both have term 2
+		{"2 2 2 3", 4, 1, 1, "prev=0@0 [1@2 2@2 3@2 4@3 5@4]"}, // the leader has nothing that old
+		{"1 1 1 3", 3, 2, 4, "prev=3@1 [4@3 5@4]"},             // 3@1 may match; the next rejection will tell
+		{"1 1 1 3", 1 << 62, 2, 4, "prev=3@1 [4@3 5@4]"},       // an impossible hint
+	} {
+		n := newInRole(t, raft.Leader, tt.log)
+		m := rejection("n2", 4, 4, tt.hintIndex, tt.hintTerm)
+		must := must.Given("n1", "%v", n).
+			Given("n2", "matchIndex 0, nextIndex 5, sentIndex 5").
+			Given("from n2", "%v", m)
+
+		sent := n.step(m)
+
+		p := n.Inspect().Progress[1]
+		rule.Equal(must, "n2's nextIndex", tt.next, p.NextIndex)
+		rule.Equal(must, "n2's matchIndex", 0, p.MatchIndex)
+		requireSent(must.Given("then", "nothing is in flight"), sent, "n2: t4 append "+tt.retry+" commit=0")
+	}
+}
+
+// A follower rejects a message of term 1 in term 4. By then, the sender leads term 4.
+func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
+	must := rule.New(t, "the empty rejection of a request of an older term makes the leader send nothing again (§5.1)")
+	n := newInRole(t, raft.Leader, "1 1 1")
+
+	requireIgnored(must, n, rejection("n2", 4, 0, 0, 0))
+}
+
+func TestCluster_FindsConflictInFewRejections(t *testing.T) {
+	must := rule.New(t, "a conflict of any length takes at most one rejection for each pair of terms (§5.3)")
+	// All other cases take one.
+	most := map[string]int{"c": 0, "d": 0, "equal logs": 0, "alternating terms": 3}
+
+	for _, tt := range conflicts {
+		t.Run(tt.name, func(t *testing.T) {
+			must := must.In(t).
+				Given("n2 at first", "%s", terms(logOf(tt.follower)))
+			c := newCluster(t, []string{tt.leader, tt.follower, tt.leader})
+
+			c.makeLeader("n1")
+			c.heartbeats(1)
+			c.requireApplied(must, commands(logOf(tt.leader)))
+
+			want, isListed := most[tt.name]
+			if !isListed {
+				want = 1
+			}
+			rejected := map[raft.Index]bool{} // a heartbeat may be rejected for the same reason as the batch before it
+			for _, m := range c.repliesOf("n2") {
+				if reply := m.AppendEntriesReply; !reply.Success {
+					rejected[reply.HintIndex] = true
+				}
+			}
+			rule.Equal(must, "the number of different hints", want, len(rejected))
+		})
+	}
+}
+
+func TestCluster_CatchesUpInFewRoundTrips(t *testing.T) {
+	must := rule.New(t, "a follower gets what it lacks in full batches, without waiting for heartbeats")
+	const (
+		missing = 10_000
+		limit   = 64 << 10
+	)
+	must = must.Given("n3", "lacks %d commands of 100 bytes", missing).
+		Given("MaxBatch", "%d", limit)
+	log := logOf(strings.Repeat("1 ", missing))
+	for i := range log {
+		log[i].Command = command(fmt.Sprintf("%098d", i))
+	}
+	c := newCluster(t, []string{"1", "1", ""}, maxBatch(limit))
+	for _, n := range c.running()[:2] {
+		n.disk.log = log
 		n.start()
 	}
+
+	hops := 0
+	c.nodes["n3"].onReady = func(rd raft.Ready) {
+		if len(rd.Entries) > 0 {
+			hops = c.hops
+		}
+	}
 	c.makeLeader("n1")
-	c.propose("n1", "c")
-	c.awaitApplied(must.Given("then", "all nodes restart, and n1 leads and gets c"), "a b c")
+
+	rule.Equal(must, "n3's last index", missing+1, c.nodes["n3"].Status().LastIndex)
+	// The rejection, and 22 batches, because with their overhead the entries take 1.4 MB.
+	rule.Equal(must, "the number of round trips", 23, (hops+1)/2)
+	for _, a := range appendsTo("n3", c.sent) {
+		requireBatch(must, a.Entries, limit)
+	}
+
+	c.heartbeats(1)
+	rule.Equal(must, "after a heartbeat, n3's AppliedIndex", missing+1, c.nodes["n3"].Status().AppliedIndex)
 }
+
+func TestCluster_SplitsManyNoOpsIntoBatches(t *testing.T) {
+	must := rule.New(t, "an entry without a command takes room in a batch too, or a message could have any length")
+	const (
+		missing = 1000
+		limit   = 1000 // bytes, so some 30 no-ops as JSON
+	)
+	must = must.Given("n3", "lacks %d no-ops", missing).
+		Given("MaxBatch", "%d", limit)
+	log := logOf(strings.Repeat("1 ", missing))
+	for i := range log {
+		log[i].Command = nil
+	}
+	c := newCluster(t, []string{"1", "1", ""}, maxBatch(limit))
+	for _, n := range c.running()[:2] {
+		n.disk.log = log
+		n.start()
+	}
+
+	c.makeLeader("n1")
+
+	rule.Equal(must, "n3's last index", missing+1, c.nodes["n3"].Status().LastIndex)
+	for _, a := range appendsTo("n3", c.sent) {
+		text, err := json.Marshal(a.Entries)
+		require.NoError(t, err)
+		require.LessOrEqual(must, len(text), limit, "the bytes of a message's entries, as JSON")
+	}
+}
+
+func TestCluster_RepairsFollowerThatLostEntries(t *testing.T) {
+	must := rule.New(t, "a follower whose disk has lost acknowledged entries gets them again from the leader").
+		Given("n2", "acknowledges a and b, and starts again with an older copy of its data")
+	c, _ := newClusterWithLeader(t, 3)
+	follower := c.nodes["n2"]
+	old := follower.disk
+	c.propose("n1", "a")
+	c.propose("n1", "b")
+
+	follower.disk = old
+	follower.start()
+	c.heartbeats(1)
+
+	c.requireApplied(must, "a b")
+	requireSaved(must, follower)
+}
+
+// conflicts are the logs of Figure 7 and some worse ones: the new leader's, and a follower's.
+var conflicts = []struct{ name, leader, follower string }{
+	{"a", figure7, "1 1 1 4 4 5 5 6 6"},
+	{"b", figure7, "1 1 1 4"},
+	{"c", figure7, "1 1 1 4 4 5 5 6 6 6 6"},
+	{"d", figure7, "1 1 1 4 4 5 5 6 6 6 7 7"},
+	{"e", figure7, "1 1 1 4 4 4 4"},
+	{"f", figure7, "1 1 1 2 2 2 3 3 3 3 3"},
+	{"equal logs", figure7, figure7},
+	{"empty", figure7, ""},
+	{"nothing in common", "2 2 2", "1 1 1 1"},
+	{"nothing in common, newer follower", "1 1 1", "2 2 2 2"},
+	{"50 conflicting entries", "1" + strings.Repeat(" 3", 50), "1" + strings.Repeat(" 2", 50)},
+	{"alternating terms", "1 3 3 5 5 7 7", "1 2 2 4 4 6 6"},
+}
+
+const figure7 = "1 1 1 4 4 5 5 6 6 6"

@@ -10,73 +10,12 @@ import (
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-// The receiver's steps in the AppendEntries box of Figure 2.
-
-// givenAppend adds a node and the AppendEntries message that it gets to the situation.
-func givenAppend(must rule.T, n *node, m raft.Message) rule.T {
-	a := m.AppendEntries
-	s := n.Status()
-	return must.
-		Given(s.Role.String(), "%s   (term %d, commitIndex %d)", terms(n.Entries(0)), s.Term, s.CommitIndex).
-		Given("message", "from %s, term %d, previous entry %d@%d, entries %v, LeaderCommit %d",
-			m.From, m.Term, a.PrevLogIndex, a.PrevLogTerm, a.Entries, a.LeaderCommit)
-}
-
-// What a follower must do with an AppendEntries message.
-const (
-	accepted = true
-	rejected = false
-)
-
-// requireAppend delivers an AppendEntries message, and requires this decision.
-func requireAppend(must rule.T, n *node, m raft.Message, want bool) {
-	must.Helper()
-	term := max(n.Status().Term, m.Term)
-	reply := n.ask(must, m)
-	rule.Equal(must, "the reply's Success", want, reply.AppendEntriesReply.Success)
-	rule.Equal(rule.New(must, "a reply has its sender's current term (§5.1)"), "the reply's term", term, reply.Term)
-
-	if a := m.AppendEntries; want == accepted {
-		must = rule.New(must, "a success confirms the last index that the message covers, and no more (§5.3)")
-		rule.Equal(must, "the reply's Index", a.PrevLogIndex+raft.Index(len(a.Entries)), reply.AppendEntriesReply.Index)
-	}
-}
-
-// An appendCase is a message to a follower in term 4, whose first entry is committed.
-type appendCase struct {
-	name    string
-	rule    string
-	log     string
-	m       raft.Message
-	success bool
-	want    string // the log afterwards
-	commit  raft.Index
-}
-
-func (tt appendCase) run(t *testing.T) {
-	n := newFollower(t, 4, tt.log)
-	if tt.log != "" {
-		heartbeat := appendEntries("n2", 4, 1, 1, "", 1)
-		must := givenAppend(rule.New(t, "a message may be late, so it deletes no entries beyond it (step 3, §5.3)"),
-			n, heartbeat)
-		n.step(heartbeat)
-		requireEntries(must, "the follower's log", logOf(tt.log), n.Entries(0))
-	}
-	must := givenAppend(rule.New(t, tt.rule), n, tt.m)
-	if tt.log != "" && n.Status().CommitIndex != 1 {
-		must = must.Given("before", "a heartbeat with the previous entry 1@1 and LeaderCommit 1, which must commit 1@1")
-	}
-
-	requireAppend(must, n, tt.m, tt.success)
-	requireEntries(must, "the follower's log", logOf(tt.want), n.Entries(0))
-	rule.Equal(must, "commitIndex", tt.commit, n.Status().CommitIndex)
-
-	must = rule.New(must, "each committed entry is applied once, in order (Figure 2, all servers, rule 1)")
-	requireEntries(must, "all of Ready.Committed", logOf(tt.want)[:tt.commit], n.applied)
-}
+// What a follower does with its leader's entries (Figure 2, AppendEntries).
 
 // All that can happen while one leader stays: the follower's log is a prefix of the leader's.
 func TestAppendEntries_ReceiverSteps(t *testing.T) {
+	rule.Is(t, "a follower appends what it lacks if it has the previous entry, and commits no further (§5.3)")
+
 	const (
 		check     = "a follower rejects a message unless it has the previous entry (step 2, §5.3)"
 		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
@@ -114,6 +53,8 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 
 // What can happen once leaders change: the follower has entries that the leader lacks.
 func TestAppendEntries_AfterLeaderChange(t *testing.T) {
+	rule.Is(t, "a follower replaces conflicting entries, if the sender's term and previous entry fit (§5.3)")
+
 	const (
 		older     = "a message of an older term is rejected, and changes nothing (step 1, §5.1)"
 		check     = "a follower rejects a message unless it has the previous entry, with that term (step 2, §5.3)"
@@ -145,6 +86,8 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 }
 
 func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
+	must := rule.New(t, "a node follows a sender of its own term, whether or not their logs match (§5.2)")
+
 	for _, role := range roles {
 		if role == raft.Leader {
 			continue
@@ -152,7 +95,6 @@ func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
 
 		for _, m := range []raft.Message{appendEntries("n2", 4, 1, 1, "", 0), appendEntries("n2", 4, 2, 1, "", 0)} {
 			n := newInRole(t, role, "1")
-			must := rule.New(t, "a node follows a sender of its own term, whether or not their logs match (§5.2)")
 			must = givenAppend(must, n, m)
 
 			n.step(m)
@@ -165,6 +107,7 @@ func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
 // Messages arrive in every possible order, some of them twice. The follower's log is always a prefix of the leader's,
 // and never loses an acknowledged entry.
 func TestAppendEntries_AnyOrder(t *testing.T) {
+	must := rule.New(t, "late, repeated and reordered messages take nothing back from a follower's log (§5.3)")
 	log := logOf("1 1 1 1 1")
 	messages := []raft.Message{
 		appendEntries("n2", 1, 0, 0, "1", 0),
@@ -173,11 +116,12 @@ func TestAppendEntries_AnyOrder(t *testing.T) {
 		appendEntries("n2", 1, 3, 1, "1 1", 3),
 		appendEntries("n2", 1, 5, 1, "", 5),
 	}
+
 	for _, order := range permutations(messages) {
 		n := newFollower(t, 1, "")
 		var acked raft.Index
 		for _, m := range slices.Concat(order, order[:2], messages) {
-			must := givenAppend(rule.New(t, "late and repeated messages take nothing back (§5.3)"), n, m)
+			must := givenAppend(must, n, m)
 			before := n.Status()
 
 			if reply := n.ask(must, m).AppendEntriesReply; reply.Success {
@@ -200,25 +144,13 @@ func TestAppendEntries_AnyOrder(t *testing.T) {
 	}
 }
 
-func permutations(messages []raft.Message) (all [][]raft.Message) {
-	if len(messages) == 0 {
-		return [][]raft.Message{nil}
-	}
-
-	for i, last := range messages {
-		for _, others := range permutations(slices.Concat(messages[:i], messages[i+1:])) {
-			all = append(all, append(others, last))
-		}
-	}
-	return all
-}
-
-// Heartbeats.
+// Heartbeats (§5.2).
 
 func TestHeartbeat_AcceptedByFollower(t *testing.T) {
+	must := rule.New(t, "a follower accepts the heartbeat of its leader, and replies (§5.2)")
+
 	for _, term := range []raft.Term{4, 5} {
-		must := rule.New(t, "a follower accepts the heartbeat of its leader, and replies (§5.2)").
-			Given("n1", "follower in term 4").
+		must := must.Given("n1", "follower in term 4").
 			Given("from n2", "a heartbeat of term %d", term)
 		n := newFollower(t, 4, "")
 
@@ -228,9 +160,10 @@ func TestHeartbeat_AcceptedByFollower(t *testing.T) {
 }
 
 func TestHeartbeat_OfOlderTermIsRejected(t *testing.T) {
+	must := rule.New(t, "any node rejects a leader of an older term, and tells it the newer one (§5.1)")
+
 	for _, role := range roles {
-		must := rule.New(t, "any node rejects a leader of an older term, and tells it the newer one (step 1, §5.1)").
-			Given("n1", "%v in term 4", role).
+		must := must.Given("n1", "%v in term 4", role).
 			Given("from n2", "a heartbeat of term 2")
 		n := newInRole(t, role, "")
 		leader := n.Status().Leader
@@ -245,6 +178,7 @@ func TestHeartbeat_SentAtOnceByNewLeader(t *testing.T) {
 	must := rule.New(t, "a new leader sends AppendEntries to all other nodes at once (Figure 2, leaders, rule 1)").
 		Given("n1", "has just become the leader of three nodes, and no tick has passed")
 	c := newCluster(t, emptyLogs(3))
+
 	c.makeLeader("n1")
 
 	for _, id := range c.ids[1:] {
@@ -258,79 +192,19 @@ func TestHeartbeat_SentWhenIdle(t *testing.T) {
 	must := rule.New(t, "an idle leader sends each follower a heartbeat per interval (Figure 2, leaders, rule 1)").
 		Given("HeartbeatTicks", "%d", heartbeatTicks)
 	c, _ := newClusterWithLeader(t, 3)
+
 	requireHeartbeats(must, c)
 }
 
-// requireHeartbeats requires that no follower of n1 waits for longer than an interval.
-func requireHeartbeats(must rule.T, c *cluster) {
-	must.Helper()
-	silence := map[string]int{}
-	for range 5 * heartbeatTicks {
-		c.sent = nil
-		c.tick(1)
-
-		for _, id := range c.ids[1:] {
-			silence[id]++
-			if len(appendsTo(id, c.sent)) > 0 {
-				silence[id] = 0
-			}
-			if silence[id] == heartbeatTicks {
-				must.Fatalf("n1 has sent %s no AppendEntries in %d ticks; it must send one", id, heartbeatTicks)
-			}
-		}
-	}
-}
-
-// appendsTo returns the AppendEntries among the messages to a node.
-func appendsTo(id string, messages []raft.Message) (appends []*raft.AppendEntries) {
-	for _, m := range messages {
-		if m.To == id && m.AppendEntries != nil {
-			appends = append(appends, m.AppendEntries)
-		}
-	}
-	return appends
-}
-
-func TestLeader_StepsDownAfterReplyOfNewerTerm(t *testing.T) {
-	must := rule.New(t, "a deposed leader learns the newer term from the replies to its heartbeats (§5.1)").
-		Given("n1", "leads term 1, and is away while n2 becomes the leader of term 2").
-		Given("then", "n2 stops, and n1 is back for a heartbeat interval")
-	c, old := newClusterWithLeader(t, 3)
-	c.stop("n1")
-	c.makeLeader("n2")
-	c.stop("n2")
-	c.resume("n1")
-
-	c.heartbeats(1)
-	old.requireRole(must, raft.Follower, 2)
-}
-
-// All calls between two Readys count together, so a message may be made in one term and leave in the next.
-func TestLeader_SendsNothingInNextLeadersTerm(t *testing.T) {
-	must := rule.New(t, "only the leader of a term sends AppendEntries in that term (§5.2)").
-		Given("n1", "leader in term 4, gets a command and %d ticks", heartbeatTicks).
-		Given("then", "before the next Ready, it gets a heartbeat of term 5")
-	n := newInRole(t, raft.Leader, "")
-	n.propose("a")
-	for range heartbeatTicks {
-		n.Tick()
-	}
-
-	for _, m := range n.step(heartbeat("n2", 5)) {
-		if m.AppendEntries != nil && m.Term != 4 {
-			must.Fatalf("n1 sent %q to %s; it doesn't lead that term", m, m.To)
-		}
-	}
-}
-
-// What a leader sends.
+// Which entries a leader sends, and when (Figure 2, leaders, rule 3).
 
 func TestReplicate_StartsAtEndOfLog(t *testing.T) {
+	must := rule.New(t, "a new leader guesses that the other logs are equal to its own (Figure 2, state on leaders)")
 	const log = "1 1 1 1 1 1 1 1"
-	must := rule.New(t, "a new leader guesses that the other logs are equal to its own (Figure 2, state on leaders)").
-		Given("all logs", log).
+	must = must.Given("all logs", log).
 		Given("then", "n1 becomes the leader")
 	c := newCluster(t, []string{log, log, log})
+
 	c.makeLeader("n1")
 	c.heartbeats(2)
 
@@ -341,17 +215,41 @@ func TestReplicate_StartsAtEndOfLog(t *testing.T) {
 	}
 }
 
+func TestReplicate_StartsAtEndOfLogInEachTerm(t *testing.T) {
+	must := rule.New(t, "a node that leads again guesses again where the other logs end (Figure 2, state on leaders)").
+		Given("n1", "leads term 1").
+		Given("then", "n2 leads, and all nodes get its commands a b c").
+		Given("then", "n1 leads again")
+	c, _ := newClusterWithLeader(t, 3)
+	c.makeLeader("n2")
+	a := c.propose("n2", "a")
+	c.propose("n2", "b")
+	c.propose("n2", "c")
+	c.awaitApplied(must, "a b c")
+
+	c.sent = nil
+	c.makeLeader("n1")
+	c.heartbeats(2)
+
+	for _, sent := range appendsTo("n3", c.sent) {
+		if len(sent.Entries) > 0 && sent.PrevLogIndex < a.Index {
+			must.Fatalf("n1 sent n3 the entries %v; nextIndex must start at the end of the log", sent.Entries)
+		}
+	}
+}
+
 func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
+	must := rule.New(t, "entries leave at once, or with the reply to those before them, but never wait for a tick")
 	const texts = "a b c d e f g h i j" // so many that some must wait for replies
-	must := rule.New(t, "entries leave at once, or with the reply to those before them, but never wait for a tick").
-		Given("MaxBatch", "holds one command").
+	must = must.Given("MaxBatch", "holds one command").
 		Given("n1", "gets the commands %s, and then all messages arrive, but no tick passes", texts)
 	c, leader := newClusterWithLeader(t, 3, maxBatch(len(command("a"))))
+
 	for text := range strings.FieldsSeq(texts) {
 		leader.propose(text)
 	}
-
 	c.deliverAll()
+
 	for _, n := range c.running() {
 		rule.Equal(c.given(must), "the row of commands on "+n.options.ID, texts, commands(n.Entries(0)))
 	}
@@ -361,6 +259,7 @@ func TestReplicate_RespectsMaxBatch(t *testing.T) {
 	must := rule.New(t, "a message has at most MaxBatch bytes of commands, but a longer command goes alone").
 		Given("MaxBatch", "10; quotes count, and é has two bytes")
 	c, leader := newClusterWithLeader(t, 2, maxBatch(10))
+
 	c.stop("n2")
 	for _, text := range []string{"1234", "12", "1", "much-too-long", "1", "2", "éé", "éé", "éé"} {
 		leader.propose(text)
@@ -374,138 +273,315 @@ func TestReplicate_RespectsMaxBatch(t *testing.T) {
 	}
 }
 
-// requireBatch requires that the entries of a message have at most limit bytes of commands, or only one command.
-func requireBatch(must rule.T, entries []raft.Entry, limit int) {
-	must.Helper()
-	var sizes []int
-	sum := 0
-	for _, e := range entries {
-		if len(e.Command) > 0 {
-			sizes = append(sizes, len(e.Command))
-			sum += len(e.Command)
+func TestReplicate_WaitingMessageKeepsItsEntries(t *testing.T) {
+	must := rule.New(t, "a message that waits for Ready keeps its entries, even if a new leader replaces them").
+		Given("n1", "leads term 1, and gets commands and ticks").
+		Given("then", "before the next Ready, the leader of term 2 replaces the last command")
+
+	for count := 1; count <= 8; count++ { // whether append overwrites an array depends on its length
+		_, leader := newClusterWithLeader(t, 3)
+		var last raft.Entry
+		for range count {
+			last = leader.propose("a")
+		}
+		leader.tickWithoutReady(heartbeatTicks)
+
+		prevTerm := lastEntry(leader.Entries(0)[:last.Index-1]).Term
+		sent := leader.step(appendEntries("n2", 2, last.Index-1, prevTerm, "2", 0))
+
+		for _, a := range appendsTo("n3", sent) {
+			if lastEntry(a.Entries).Term == 2 {
+				must.Fatalf("n1 sent n3 the entries %v; it must send only those that it had as the leader", a.Entries)
+			}
 		}
 	}
-	if sum > limit && len(sizes) > 1 {
-		must.Fatalf("a message has commands of %v bytes, %d in all; it must have at most %d", sizes, sum, limit)
-	}
 }
 
-// What a leader commits (Figure 2, leaders, rule 4).
+// Our design: what a follower replies.
 
-// requireCommitted requires that the leader, n1, has committed and applied an entry.
-func requireCommitted(must rule.T, c *cluster, e raft.Entry) {
-	must.Helper()
-	must = c.given(must)
-	leader := c.nodes["n1"]
-	rule.Equal(must, "n1's commitIndex", e.Index, leader.Status().CommitIndex)
-	rule.Equal(must, "the last entry in n1's Ready.Committed", e.String(), lastEntry(leader.applied).String())
-}
+func TestAppendEntries_ExactReady(t *testing.T) {
+	rule.Is(t, "a follower saves only new entries, and its rejection says where the logs may match (§5.3)")
 
-// requireUncommitted requires that the leader, n1, has neither committed nor applied an entry.
-func requireUncommitted(must rule.T, c *cluster, e raft.Entry) {
-	must.Helper()
-	must = c.given(must)
-	leader := c.nodes["n1"]
-	if commit := leader.Status().CommitIndex; commit >= e.Index {
-		must.Fatalf("n1's commitIndex is %d; it must not commit %v", commit, e)
+	const (
+		older = "a message of an older term gets a zero AppendEntriesReply (step 1, §5.1)"
+		hint  = "a rejection has PrevLogIndex, and its hint is the last position where the logs may match (§5.3)"
+		saved = "matching entries stay, so only new ones are saved before the reply (steps 3 and 4)"
+	)
+	success := func(index raft.Index) raft.Message { return acknowledgement("n1", 4, index) }
+	failure := func(index, hint raft.Index, term raft.Term) raft.Message {
+		return rejection("n1", 4, index, hint, term)
 	}
-	if last := lastEntry(leader.applied); last.Index >= e.Index {
-		must.Fatalf("n1 returned %v in Ready.Committed; it must not apply %v, which isn't committed", last, e)
-	}
-}
+	for _, tt := range []struct {
+		name     string
+		rule     string
+		log      string
+		m, reply raft.Message
+		saves    string
+	}{
+		{"older term", older, "1 1", appendEntries("n2", 3, 2, 1, "3", 2), failure(0, 0, 0), ""},
+		{"heartbeat of older term", older, "1 1", appendEntries("n2", 3, 2, 1, "", 2), failure(0, 0, 0), ""},
 
-func TestCommit_NeedsMajority(t *testing.T) {
-	for size := 1; size <= 7; size++ {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			must := rule.New(t, "an entry is committed once more than half of all nodes have it (§5.3)").
-				Given("replies", "arrive twice")
-			c, _ := newClusterWithLeader(t, size)
-			c.stop(c.ids[1:]...)
-			e := c.propose("n1", "a")
+		{"empty log", hint, "", appendEntries("n2", 4, 3, 1, "4", 0), failure(3, 0, 0), ""},
+		{"gap", hint, "1 1", appendEntries("n2", 4, 5, 1, "4", 6), failure(5, 2, 1), ""},
+		{"heartbeat after gap", hint, "1 1", appendEntries("n2", 4, 3, 1, "", 3), failure(3, 2, 1), ""},
+		{"other term", hint, "1 2 2", appendEntries("n2", 4, 3, 3, "4", 4), failure(3, 3, 2), ""},
+		{"heartbeat after other term", hint, "1 2 2", appendEntries("n2", 4, 3, 3, "", 3), failure(3, 3, 2), ""},
+		{"hint skips newer terms", hint, "1 1 3 3", appendEntries("n2", 4, 4, 2, "", 4), failure(4, 2, 1), ""},
 
-			for i, id := range c.ids {
-				c.resume(id)
-				c.heartbeats(4)
-				c.deliverAgain(c.repliesOf(id))
-				c.tick(1)
+		{"heartbeat", saved, "1 2 2 4", appendEntries("n2", 4, 1, 1, "", 1), success(1), ""},
+		{"no new entries", saved, "1 2 2", appendEntries("n2", 4, 1, 1, "2 2", 1), success(3), ""},
+		{"some new entries", saved, "1 2 2", appendEntries("n2", 4, 0, 0, "1 2 2 4", 1), success(4), "4@4"},
+		{"conflict", saved, "1 2 2 3 3", appendEntries("n2", 4, 1, 1, "2 2 4 4 4", 1), success(6), "4@4 5@4 6@4"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			n := newFollower(t, 4, tt.log)
+			n.step(appendEntries("n2", 4, 1, 1, "", 1)) // commits the first entry
+			must := givenAppend(rule.New(t, tt.rule), n, tt.m)
 
-				if copies := i + 1; copies > size/2 {
-					requireCommitted(must, c, e)
-				} else {
-					requireUncommitted(must, c, e)
-				}
-			}
+			n.Step(tt.m)
+			rd := n.ready()
+
+			requireSent(must, rd.Messages, "n2: "+tt.reply.String())
+			rule.Equal(must, "the reply", tt.reply.AppendEntriesReply, rd.Messages[0].AppendEntriesReply)
+			rule.Equal(must, "what Ready saves", tt.saves, commands(rd.Entries))
+			requireSaved(must, n)
+			requireEntries(must, "Ready.Committed", nil, rd.Committed)
 		})
 	}
 }
 
-func TestCommit_CountsOnlyWhatReplyCovers(t *testing.T) {
-	must := rule.New(t, "a success confirms what its message had, and not what the leader has by now (§5.3)").
-		Given("n2", "gets the command a, but its replies are slow").
-		Given("then", "n1 gets the command b, which reaches no follower, and n2's replies arrive")
-	c, _ := newClusterWithLeader(t, 3)
+func TestAppendEntries_KeepsCommittedEntries(t *testing.T) {
+	must := rule.New(t, "a follower ignores a message that conflicts with a committed entry (§5.4)")
+	n := newFollower(t, 4, "1 2")
+	n.step(appendEntries("n2", 4, 1, 1, "", 1)) // commits the first entry
+
+	requireIgnored(must, n, appendEntries("n2", 4, 0, 0, "3 4", 2))
+}
+
+func TestLeader_RejectsLeaderOfOlderTerm(t *testing.T) {
+	must := rule.New(t, "a leader, too, answers a message of an older term with an empty rejection (§5.1)")
+	n := newInRole(t, raft.Leader, "1")
+	m := appendEntries("n2", 2, 1, 1, "", 0)
+	must = givenAppend(must, n, m)
+
+	requireSent(must, n.step(m), "n2: t4 rejected prev=0, hint 0@0")
+}
+
+func TestFollower_IgnoresReplies(t *testing.T) {
+	must := rule.New(t, "a follower ignores replies to AppendEntries, even those of its own term")
+	n := newFollower(t, 1, "1")
+
+	requireIgnored(must, n, acknowledgement("n2", 1, 1))
+	requireIgnored(must, n, rejection("n2", 1, 1, 0, 0))
+}
+
+// Our design: a leader's first messages, and its heartbeats.
+
+func TestLeader_FirstBatchIsEmptyEntry(t *testing.T) {
+	must := rule.New(t, "a new leader saves its term and its no-op, and its first messages have only that entry (§8)").
+		Given("n1", "has the log 1 2, and becomes the leader of term 4")
+	n := newFollower(t, 3, "1 2")
+
+	sent := n.lead()
+
+	want := raft.Status{ID: "n1", Role: raft.Leader, Term: 4, Leader: "n1", LastIndex: 3, LastTerm: 4}
+	rule.Equal(must, "Status", want, n.Status())
+	requireSaved(must, n)
+	requireSent(must, sent, toBoth("t4 append prev=2@2 [3@4] commit=0")...)
+}
+
+// Another leader may have replaced what the followers had.
+func TestLeader_ReinitializesProgress(t *testing.T) {
+	must := rule.New(t, "a node that leads again starts with matchIndex 0 for each follower (Figure 2, state)").
+		Given("n1", "leads term 1, in which all nodes acknowledge its no-op").
+		Given("then", "it follows n3 in term 3, and leads term 4")
+	_, n := newClusterWithLeader(t, 3)
+	n.step(heartbeat("n3", 3))
+
+	requireSent(must, n.lead(), toBoth("t4 append prev=1@1 [2@4] commit=1")...)
+	rule.Equal(must, "n2's progress", raft.Progress{Node: "n2", NextIndex: 2}, n.Inspect().Progress[1])
+
+	n.step(acknowledgement("n2", 4, 2))
+	rule.Equal(must.Given("then", "n2 acknowledges 2@4"), "commitIndex", 2, n.Status().CommitIndex)
+}
+
+func TestHeartbeat_OncePerInterval(t *testing.T) {
+	must := rule.New(t, "an idle leader sends one heartbeat to each follower, on the last tick of each interval").
+		Given("HeartbeatTicks", "%d", heartbeatTicks)
+	_, n := newClusterWithLeader(t, 3)
+
+	for range 3 {
+		requireSent(must, n.tick(heartbeatTicks-1))
+		requireSent(must, n.tick(1), toBoth("t1 append prev=1@1 [] commit=1")...)
+	}
+}
+
+func TestHeartbeat_ReplacedByEntries(t *testing.T) {
+	must := rule.New(t, "a message with entries takes the place of a heartbeat that's due").
+		Given("n1", "gets %d ticks and a command before the next Ready", heartbeatTicks)
+	_, n := newClusterWithLeader(t, 3)
+
+	n.tickWithoutReady(heartbeatTicks)
+	n.propose("a")
+
+	requireSent(must, n.handleReady(), toBoth("t1 append prev=1@1 [2@1] commit=1")...)
+}
+
+// A follower that lacks that entry rejects the heartbeat.
+func TestHeartbeat_StaysDueUntilReady(t *testing.T) {
+	must := rule.New(t, "a heartbeat stays due until Ready sends it, and follows the last entry sent").
+		Given("n1", "has sent the entry 2@1, which only n2 has acknowledged").
+		Given("then", "%d ticks pass before the next Ready", heartbeatTicks+1)
+	c, n := newClusterWithLeader(t, 3)
 	c.stop("n3")
-	c.drop = func(m raft.Message) bool { return m.From == "n2" }
 	c.propose("n1", "a")
-	c.heartbeats(1)
 
-	c.stop("n2")
-	b := c.propose("n1", "b")
-	c.heartbeats(1)
-	c.deliverAgain(c.repliesOf("n2"))
-	c.tick(1)
-	requireUncommitted(must, c, b)
+	n.tickWithoutReady(heartbeatTicks + 1)
+
+	requireSent(must, n.handleReady(), toBoth("t1 append prev=2@1 [] commit=2")...)
 }
 
-func TestCommit_LateReplyTakesNothingBack(t *testing.T) {
-	must := rule.New(t, "a late success doesn't lower matchIndex (Figure 2, state on leaders)").
-		Given("n2", "acknowledges the commands a and b, and stops").
-		Given("then", "a copy of its reply to a arrives, and n3 gets both commands")
-	c, _ := newClusterWithLeader(t, 5)
-	c.stop("n3", "n4", "n5")
-	c.propose("n1", "a")
-	c.heartbeats(2)
-	old := c.repliesOf("n2")
-	b := c.propose("n1", "b")
-	c.heartbeats(2)
+func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
+	must := rule.New(t, "a leader that steps down before the next Ready sends neither its new entries nor heartbeats").
+		Given("n1", "leads term 1, and gets a command and %d ticks", heartbeatTicks).
+		Given("then", "before the next Ready, it gets a heartbeat of term 5")
+	_, n := newClusterWithLeader(t, 3)
+	n.propose("a")
+	n.tickWithoutReady(heartbeatTicks)
 
-	c.stop("n2")
-	c.deliverAgain(old)
-	c.resume("n3")
-	c.heartbeats(10)
-	requireCommitted(must, c, b)
+	requireSent(must, n.step(heartbeat("n2", 5)), "n2: t5 appended 0")
 }
 
-func TestCommit_CountsNothingFromEarlierTerm(t *testing.T) {
-	must := rule.New(t, "a leader starts each term without knowing what its followers have (Figure 2, state)").
-		Given("term 1", "n1 leads, and only n2 acknowledges its entries").
-		Given("then", "n3 leads, and replaces them on n1").
-		Given("then", "n1 leads again, and only n3 gets its new entry")
-	c, _ := newClusterWithLeader(t, 5)
-	c.stop("n3", "n4", "n5")
-	for range 6 {
-		c.propose("n1", "lost")
-		c.heartbeats(1)
+// Our design: entries travel in batches.
+
+func TestReplicate_OneBatchAtATime(t *testing.T) {
+	must := rule.New(t, "entries wait for the reply to the batch before them, and then go together")
+	_, n := newClusterWithLeader(t, 2)
+
+	must = must.Given("n1", "gets the command a")
+	n.propose("a")
+	requireSent(must, n.handleReady(), "n2: t1 append prev=1@1 [2@1] commit=1")
+
+	must = must.Given("then", "it gets b and c, and a heartbeat interval passes")
+	n.propose("b")
+	n.propose("c")
+	requireSent(must, n.tick(heartbeatTicks), "n2: t1 append prev=2@1 [] commit=1")
+
+	must = must.Given("then", "n2 replies to the batch")
+	requireSent(must, n.step(acknowledgement("n2", 1, 2)), "n2: t1 append prev=2@1 [3@1 4@1] commit=2")
+
+	must = must.Given("then", "n2 replies to the heartbeat")
+	requireSent(must, n.step(acknowledgement("n2", 1, 2)))
+}
+
+func TestBacklog_SplitByMaxBatch(t *testing.T) {
+	must := rule.New(t, "each batch takes as many of the waiting commands as fit into MaxBatch").
+		Given("MaxBatch", "holds two commands of 10 bytes together; quotes count")
+	c, leader := newClusterWithLeader(t, 2, maxBatch(2*entryOverhead+10))
+	c.sent = nil
+
+	for _, text := range []string{"1234", "12", "1", "much-too-long", "1", "2"} {
+		leader.propose(text)
+	}
+	c.deliverAll()
+
+	var batches []string
+	for _, a := range appendsTo("n2", c.sent) {
+		batches = append(batches, commands(a.Entries))
+	}
+	rule.Equal(must, "the list of batches", []string{"1234 12", "1", "much-too-long", "1 2"}, batches)
+}
+
+func TestReplicate_HeartbeatFindsLostBatch(t *testing.T) {
+	must := rule.New(t, "a follower rejects the heartbeat after a lost batch, and gets that batch again (§5.3)").
+		Given("n2", "misses the entry 2@1, and then gets a heartbeat")
+	c, n := newClusterWithLeader(t, 2)
+	follower := c.nodes["n2"]
+	n.propose("a")
+	lost := n.handleReady()
+
+	reply := follower.ask(must, n.tick(heartbeatTicks)[0])
+
+	requireSent(must, n.step(reply), "n2: "+lost[0].String())
+}
+
+func TestCluster_SendsEachCommandOnce(t *testing.T) {
+	must := rule.New(t, "if no message gets lost, each follower gets each command once")
+	c, _ := newClusterWithLeader(t, 3)
+
+	var want []string
+	for i := range 100 {
+		want = append(want, fmt.Sprint(i))
+		c.propose("n1", want[i])
+	}
+	c.heartbeats(1)
+	c.requireApplied(must, strings.Join(want, " "))
+
+	for _, id := range c.ids[1:] {
+		times := map[raft.Index]int{}
+		for _, a := range appendsTo(id, c.sent) {
+			for _, e := range a.Entries {
+				times[e.Index]++
+				rule.Equal(must, fmt.Sprintf("the number of messages to %s with %v", id, e), 1, times[e.Index])
+			}
+		}
+	}
+}
+
+func TestCluster_IdleLeaderSendsOnlyHeartbeats(t *testing.T) {
+	must := rule.New(t, "the replies to an idle leader's heartbeats cause no further messages")
+	const intervals = 10
+	c, _ := newClusterWithLeader(t, 3)
+	c.propose("n1", "a")
+	c.sent = nil
+
+	c.heartbeats(intervals)
+
+	rule.Equal(must, "the number of messages to n2", intervals, len(appendsTo("n2", c.sent)))
+}
+
+// An appendCase is a message to a follower in term 4, whose first entry is committed.
+type appendCase struct {
+	name    string
+	rule    string
+	log     string
+	m       raft.Message
+	success bool
+	want    string // the log afterwards
+	commit  raft.Index
+}
+
+func (tt appendCase) run(t *testing.T) {
+	n := newFollower(t, 4, tt.log)
+	if tt.log != "" {
+		heartbeat := appendEntries("n2", 4, 1, 1, "", 1)
+		must := givenAppend(rule.New(t, "a message may be late, so it deletes no entries beyond it (step 3, §5.3)"),
+			n, heartbeat)
+		n.step(heartbeat)
+		requireEntries(must, "the follower's log", logOf(tt.log), n.Entries(0))
+	}
+	must := givenAppend(rule.New(t, tt.rule), n, tt.m)
+	if tt.log != "" && n.Status().CommitIndex != 1 {
+		must = must.Given("before", "a heartbeat with the previous entry 1@1 and LeaderCommit 1, which must commit 1@1")
 	}
 
-	c.stop("n1", "n2")
-	c.resume("n3", "n4", "n5")
-	c.makeLeader("n3")
-	c.propose("n3", "a")
-	c.resume("n1")
-	c.awaitApplied(rule.New(t, "a leader replaces the entries that conflict with its own (§5.3)"), "a")
+	requireAppend(must, n, tt.m, tt.success)
+	requireEntries(must, "the follower's log", logOf(tt.want), n.Entries(0))
+	rule.Equal(must, "commitIndex", tt.commit, n.Status().CommitIndex)
 
-	c.makeLeader("n1")
-	c.stop("n4", "n5")
-	b := c.propose("n1", "b")
-	c.heartbeats(4)
-	requireUncommitted(must, c, b)
+	must = rule.New(must, "each committed entry is applied once, in order (Figure 2, all servers, rule 1)")
+	requireEntries(must, "all of Ready.Committed", logOf(tt.want)[:tt.commit], n.applied)
+}
 
-	must = rule.New(must, "a reply counts only in the term of its request (§5.1)").
-		Given("then", "copies of n2's replies of term 1 arrive")
-	for _, m := range c.repliesOf("n2") {
-		c.deliverAgain([]raft.Message{m})
-		c.tick(1)
-		requireUncommitted(must.Given("the last", "%v", m), c, b)
+func permutations(messages []raft.Message) (all [][]raft.Message) {
+	if len(messages) == 0 {
+		return [][]raft.Message{nil}
 	}
+
+	for i, last := range messages {
+		for _, others := range permutations(slices.Concat(messages[:i], messages[i+1:])) {
+			all = append(all, append(others, last))
+		}
+	}
+	return all
 }

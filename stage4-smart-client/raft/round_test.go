@@ -2,15 +2,22 @@ package raft_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/raft"
 )
 
+// Rounds tell a leader that it's still the leader (D§6.4).
+
 func TestAppendReply_RepeatsRound(t *testing.T) {
+	rule.Is(t, "a reply repeats the round of its request, unless that request's term is old (D§6.4)")
+
 	const (
 		repeats = "a reply repeats the round of its request, even if it's a rejection (D§6.4)"
 		older   = "the reply to an older term has round 0, because the current term may have a round 7 too (D§6.4)"
@@ -37,20 +44,11 @@ func TestAppendReply_RepeatsRound(t *testing.T) {
 	}
 }
 
-// lastRound returns the highest round that the leader has sent.
-func lastRound(c *cluster) (round uint64) {
-	for _, m := range c.sent {
-		if m.AppendEntries != nil {
-			round = max(round, m.AppendEntries.Round)
-		}
-	}
-	return round
-}
-
 // The server bounds the staleness of a read by when the last acknowledged round was sent.
 func TestRound_RisesWithHeartbeats(t *testing.T) {
-	must := rule.New(t, "each heartbeat belongs to a new round, even if no read waits for one")
+	must := rule.New(t, "each heartbeat belongs to a new round")
 	c, _ := newClusterWithLeader(t, 3)
+
 	for range 3 {
 		before := lastRound(c)
 		c.heartbeats(1)
@@ -60,7 +58,20 @@ func TestRound_RisesWithHeartbeats(t *testing.T) {
 	}
 }
 
+func TestAckedRound_RisesWithoutReads(t *testing.T) {
+	must := rule.New(t, "a new leader's first messages are a round already, which a majority can acknowledge")
+
+	for _, size := range []int{3, 1} {
+		must := must.Given("n1", "becomes the leader of %d nodes, and all messages arrive", size)
+		leader := newCluster(t, emptyLogs(size)).makeLeader("n1")
+
+		require.True(must, leader.AckedRound() > 0, "AckedRound is 0; it must be at least 1")
+	}
+}
+
 func TestAckedRound_NeedsMajority(t *testing.T) {
+	must := rule.New(t, "a round counts once more than half of all nodes have acknowledged it (D§6.4)")
+
 	for size := 2; size <= 7; size++ {
 		c, leader := newClusterWithLeader(t, size)
 		c.stop(c.ids[1:]...)
@@ -70,8 +81,7 @@ func TestAckedRound_NeedsMajority(t *testing.T) {
 			c.resume(id)
 			c.heartbeats(2)
 
-			must := rule.New(t, "a round counts once more than half of all nodes have acknowledged it (D§6.4)").
-				Given("n1", "leads %d nodes, and all have acknowledged round %d", size, old).
+			must := must.Given("n1", "leads %d nodes, and all have acknowledged round %d", size, old).
 				Given("then", "only %v run, up to round %d", c.ids[:i+1], lastRound(c))
 			switch acked, isMajority := leader.AckedRound(), i+1 > size/2; {
 			case isMajority && acked <= old:
@@ -80,6 +90,40 @@ func TestAckedRound_NeedsMajority(t *testing.T) {
 				must.Fatalf("AckedRound is %d; it must stay at %d", acked, old)
 			}
 		}
+	}
+}
+
+func TestAckedRound_NeverDecreases(t *testing.T) {
+	must := rule.New(t, "a late reply doesn't take back a later round (D§6.4)").
+		Given("n1", "leads two nodes, and n2 acknowledges a new round").
+		Given("then", "a copy of an older reply arrives")
+	c, leader := newClusterWithLeader(t, 2)
+	old := c.repliesOf("n2")
+	round := nextRound(c)
+	c.heartbeats(1)
+
+	leader.Step(old[0])
+	requireAcked(must, leader, round)
+}
+
+func TestAckedRound_RejectionsCount(t *testing.T) {
+	must := rule.New(t, "a rejection acknowledges its round too, because it has the leader's term (D§6.4)").
+		Given("n1", "leads three nodes, and begins a new round").
+		Given("then", "n2 is down, and only the rejections of n3 arrive, which lacks entries")
+	c := newCluster(t, []string{"1 1", "1 1", ""})
+	c.stop("n3")
+	leader := c.makeLeader("n1")
+	c.heartbeats(3)
+
+	c.stop("n2")
+	c.resume("n3")
+	isSuccess := func(m raft.Message) bool { return m.AppendEntriesReply != nil && m.AppendEntriesReply.Success }
+	c.drop = isSuccess
+	round := nextRound(c)
+	c.heartbeats(1)
+
+	if rejections := slices.DeleteFunc(c.repliesOf("n3"), isSuccess); len(rejections) > 0 {
+		requireAcked(must, leader, round)
 	}
 }
 
@@ -136,7 +180,134 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 			}
 		}
 	}
+
 	if checked == 0 {
 		must.Fatalf("AckedRound was 0 on every deposed leader; it must rise when a majority replies to a heartbeat")
+	}
+}
+
+// Our design: how a leader counts rounds.
+
+func TestRound_SameForAllFollowers(t *testing.T) {
+	must := rule.New(t, "the messages of one Ready have the same round, which is higher than any before it")
+	n := newFollower(t, 0, "")
+	last := roundsOf(n.lead())["n2"]
+	require.Positive(must, last, "the first round")
+
+	for range 3 {
+		rounds := roundsOf(n.tick(heartbeatTicks))
+
+		rule.Equal(must, "the round to n3", rounds["n2"], rounds["n3"])
+		require.Greater(must, rounds["n2"], last)
+		last = rounds["n2"]
+	}
+}
+
+func TestAckedRound_IsHighestOnMajority(t *testing.T) {
+	must := rule.New(t, "a reply acknowledges all earlier rounds too, so the highest one that a majority has counts")
+
+	for _, tt := range []struct {
+		followers []uint64 // the last round that each has acknowledged
+		want      uint64
+	}{
+		{[]uint64{5}, 5},
+		{[]uint64{0}, 0},
+		{[]uint64{5, 0}, 5},
+		{[]uint64{5, 6}, 6},
+		{[]uint64{6, 5}, 6},
+		{[]uint64{5, 0, 0}, 0}, // two of four
+		{[]uint64{5, 4, 0}, 4},
+		{[]uint64{5, 4, 0, 0}, 4},
+		{[]uint64{6, 0, 0, 0}, 0},
+		{[]uint64{6, 5, 4, 3}, 5},
+	} {
+		must := must.Given("leader", "has begun more than 6 rounds").Given("followers", "rounds %v", tt.followers)
+		n := newNode(t, "n1", 1+len(tt.followers), disk{})
+		n.lead()
+		n.tick(6) // each has a Ready, which begins a round
+
+		for i, id := range nodeIDs(1 + len(tt.followers))[1:] {
+			n.step(roundReply(id, 1, tt.followers[i]))
+		}
+
+		rule.Equal(must, "AckedRound", tt.want, n.AckedRound())
+	}
+}
+
+func TestAckedRound_CountsCurrentRound(t *testing.T) {
+	must := rule.New(t, "the round that has just begun counts as soon as a majority has it, before the next Ready")
+
+	for _, size := range []int{3, 1} {
+		_, n := newClusterWithLeader(t, size)
+		n.tickWithoutReady(heartbeatTicks)
+		n.ready()
+		round := n.Inspect().Progress[0].AckedRound
+		must := must.Given("n1", "leads %d nodes, and has begun round %d", size, round)
+
+		if size > 1 {
+			must = must.Given("then", "n2 replies to that round")
+			n.Step(roundReply("n2", 1, round))
+		}
+
+		rule.Equal(must, "AckedRound", round, n.AckedRound())
+	}
+}
+
+func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
+	must := rule.New(t, "a reply acknowledges no round if its term is old, or if its round or entry doesn't exist")
+	n := newInRole(t, raft.Leader, "")
+	beyondLog := roundReply("n2", 4, 1)
+	beyondLog.AppendEntriesReply.Index = 9
+
+	requireIgnored(must, n, roundReply("n2", 3, 1))
+	requireIgnored(must, n, roundReply("n2", 4, 0))
+	requireIgnored(must, n, roundReply("n2", 4, math.MaxUint64))
+	requireIgnored(must, n, beyondLog)
+
+	n.tick(heartbeatTicks)
+	rule.Equal(must, "AckedRound", 0, n.AckedRound())
+}
+
+func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
+	must := rule.New(t, "only the leader has acknowledged rounds, and only those of its term (D§6.4)")
+	c, n := newClusterWithLeader(t, 3)
+	old := lastRound(c)
+	must = must.Given("term 1", "n1 leads three nodes, and all acknowledge round %d", old)
+	rule.Equal(must, "AckedRound", old, n.AckedRound())
+
+	must = must.Given("term 3", "n1 is a follower, so r.progress is nil")
+	n.step(heartbeat("n3", 3))
+	require.NotPanics(must, func() { n.AckedRound() }, "AckedRound panics; it must return 0")
+	rule.Equal(must, "AckedRound", 0, n.AckedRound())
+
+	must = must.Given("term 4", "n1 leads again, and gets a copy of n2's old reply")
+	rule.Equal(must, "the first round", 1, roundsOf(n.lead())["n2"])
+	n.tick(int(old)) // so the new term has such a round too
+	n.step(roundReply("n2", 1, old))
+	rule.Equal(must, "AckedRound", 0, n.AckedRound())
+
+	must = must.Given("then", "n2 acknowledges the new round 1")
+	n.step(roundReply("n2", 4, 1))
+	rule.Equal(must, "AckedRound", 1, n.AckedRound())
+}
+
+// lastRound returns the highest round that the leader has sent.
+func lastRound(c *cluster) (round uint64) {
+	for _, m := range c.sent {
+		if m.AppendEntries != nil {
+			round = max(round, m.AppendEntries.Round)
+		}
+	}
+	return round
+}
+
+// nextRound returns a round that n1 hasn't sent yet, but begins with its next heartbeats at the latest.
+func nextRound(c *cluster) uint64 { return lastRound(c) + 1 }
+
+// requireAcked requires that a majority has acknowledged a round.
+func requireAcked(must rule.T, n *node, round uint64) {
+	must.Helper()
+	if acked := n.AckedRound(); acked < round {
+		must.Fatalf("AckedRound is %d; it must have reached round %d", acked, round)
 	}
 }

@@ -5,19 +5,52 @@ import (
 	"os"
 	"testing"
 
+	"raftworkbook/common/check/golden"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/sim"
 )
 
-var seed = flag.Uint64("seed", 0, "run only this seed of the simulator")
+// Random faults in the simulator (Figure 3).
 
-func TestSim_SafeFailoverKeepsAllProperties(t *testing.T) { sim.Run(t, algorithm, 120, *seed) }
+func TestSim_SafeFailoverKeepsAllProperties(t *testing.T) {
+	rule.Is(t, "under random faults, all safety properties hold if the operator's failovers are safe (Figure 3)")
 
-func TestSim_UnsafeFailoverLosesWrites(t *testing.T) { sim.RunUnsafe(t, algorithm, 50, *seed) }
+	sim.Run(t, algorithm, 120, *seed)
+}
+
+func TestSim_UnsafeFailoverLosesWrites(t *testing.T) {
+	rule.Is(t, "an unsafe failover can lose acknowledged writes, but a term still has one leader")
+
+	sim.RunUnsafe(t, algorithm, 50, *seed)
+}
 
 func TestSoak_Sim(t *testing.T) {
+	rule.Is(t, "the simulator finds no broken rule in 20,000 runs under random faults")
+
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
 	}
+
 	sim.Run(t, algorithm, 20_000, 0)
 	sim.RunUnsafe(t, algorithm, 5_000, 0)
 }
+
+// Our design: the scripts behind the chapters' figures.
+
+func TestGolden(t *testing.T) {
+	rule.Is(t, "each script in testdata leads to exactly the messages and states that its trace shows")
+
+	golden.Run(t, algorithm, "testdata", *update)
+}
+
+// The reasons are in a test of their own, because a correct core may word them differently.
+func TestGoldenReasons(t *testing.T) {
+	rule.Is(t, "in each script in testdata, the nodes give exactly the reasons that its trace shows")
+
+	golden.RunReasons(t, algorithm, "testdata")
+}
+
+var (
+	seed   = flag.Uint64("seed", 0, "run only this seed of the simulator")
+	update = flag.Bool("update", false, "write the golden traces instead of comparing them")
+)

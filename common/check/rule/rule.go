@@ -66,6 +66,12 @@ func (t T) Given(label, format string, args ...any) T {
 	return t
 }
 
+// In returns t for one of its subtests, with the same rule and situation.
+func (t T) In(subtest testing.TB) T {
+	t.TB = subtest
+	return t
+}
+
 // Errorf reports a failure under the rule and the situation. testify's assertions call it.
 func (t T) Errorf(format string, args ...any) {
 	t.Helper()

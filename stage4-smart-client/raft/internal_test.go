@@ -1,0 +1,569 @@
+package raft
+
+// These tests check what can't be seen from outside: the log, majorities, and a leader's bookkeeping.
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+)
+
+// Our design: the log in memory.
+
+func TestLog_RejectsGapsOnDisk(t *testing.T) {
+	must := rule.New(t, "a node refuses to start with a log that has a gap, a duplicate or decreasing terms")
+
+	for _, bad := range [][]Entry{
+		entries(2, 1),                              // the first entry is missing
+		entries(0, 1, 1),                           // index 0 is reserved
+		append(entries(1, 1), entries(3, 1)...),    // gap
+		append(entries(1, 1, 1), entries(2, 1)...), // duplicate index
+		entries(1, 2, 1),                           // decreasing terms
+	} {
+		require.Panics(must, func() { newLog(bad) }, "%v", bad)
+	}
+}
+
+func TestLog_KnowsTermAtEachIndex(t *testing.T) {
+	must := rule.New(t, "the log knows the term at each of its indices and at index 0, but at none beyond its end")
+	l := newLog(entries(1, 1, 1, 3))
+
+	for index, want := range []Term{0, 1, 1, 3} {
+		must := must.Given("index", "%d of the log 1 1 3", index)
+		term, ok := l.term(Index(index))
+		require.True(must, ok, "the log has no term there")
+		rule.Equal(must, "the term", want, term)
+		require.True(must, l.has(Index(index), want), "the log must have that term there")
+		require.False(must, l.has(Index(index), want+1), "the log must have no other term there")
+	}
+
+	_, ok := l.term(4)
+	require.False(must, ok, "the log has a term beyond its end")
+	require.False(must, l.has(4, 0), "a missing entry doesn't have term 0")
+}
+
+func TestLog_SliceIsLimitedInBytes(t *testing.T) {
+	must := rule.New(t, "a part of the log ends at a limit in bytes, but has at least one entry")
+	l := newLog([]Entry{entry(1, 1, "a"), entry(2, 1, "a"), noop(3, 2), entry(4, 2, "a"), entry(5, 2, "aaaaaaaa")})
+
+	for _, tt := range []struct {
+		first, last Index
+		limit       int
+		want        []Index
+	}{
+		{1, 5, 1000, []Index{1, 2, 3, 4, 5}},
+		{2, 4, 1000, []Index{2, 3, 4}},
+		{1, 5, 3*entryOverhead + 6, []Index{1, 2, 3}}, // exactly full
+		{1, 5, 3*entryOverhead + 5, []Index{1, 2}},
+		{1, 5, 0, []Index{1}},
+		{5, 5, 3, []Index{5}}, // longer than the limit
+		{4, 9, 3, []Index{4}},
+		{4, 9, 1000, []Index{4, 5}},
+		{6, 9, 1000, nil},
+		{3, 2, 1000, nil},
+	} {
+		var got []Index
+		for _, e := range l.slice(tt.first, tt.last, tt.limit) {
+			got = append(got, e.Index)
+		}
+		require.Equal(must, tt.want, got, "%d to %d, %d bytes", tt.first, tt.last, tt.limit)
+	}
+}
+
+func TestLog_EachEntryIsUnstableOnce(t *testing.T) {
+	must := rule.New(t, "the log hands out each new entry once to be saved, also one that replaces a saved entry")
+	l := newLog(entries(1, 1, 1))
+	require.Empty(must, l.takeUnstable(), "these are on disk")
+
+	l.append(entries(3, 2, 2)...)
+	require.Equal(must, entries(3, 2, 2), l.takeUnstable())
+	require.Empty(must, l.takeUnstable())
+
+	l.append(entries(5, 2)...) // truncated before it was saved
+	l.truncate(4)
+	l.append(entries(4, 3)...)
+	require.Equal(must, entries(4, 3), l.takeUnstable())
+	require.Equal(must, entries(1, 1, 1, 2, 3), l.entries)
+
+	l.truncate(1)
+	l.append(entries(1, 4)...)
+	require.Equal(must, entries(1, 4), l.takeUnstable())
+}
+
+// Messages, the disk and the state machine may still use them.
+func TestLog_NeverOverwritesReturnedEntries(t *testing.T) {
+	must := rule.New(t, "the log never overwrites entries that it has been given or has returned")
+	disk := entries(1, 1, 1, 9) // longer than what newLog gets
+	l := newLog(disk[:2])
+
+	l.append(entries(3, 2)...)
+	require.Equal(must, entries(1, 1, 1, 9), disk)
+
+	l.append(entries(4, 2, 2, 2)...)
+	out := [][]Entry{l.slice(1, 4, math.MaxInt), l.slice(2, 6, 1), l.takeUnstable()}
+	before := [][]Entry{slices.Clone(out[0]), slices.Clone(out[1]), slices.Clone(out[2])}
+	for _, o := range out { // appending to them must not change the log either
+		_ = append(o, entries(99, 99)...)
+	}
+	require.Equal(must, entries(1, 1, 1, 2, 2, 2, 2), l.entries)
+
+	l.truncate(4)
+	l.append(entries(4, 3)...)
+	l.append(entries(5, 3, 3, 3)...)
+	require.Equal(must, before, out)
+}
+
+func TestAppendEntries_KeepsArrayOfDeletedEntries(t *testing.T) {
+	must := rule.New(t, "a follower deletes entries without overwriting them, because messages may still use them").
+		Given("follower", "1 1 1").
+		Given("message", "replaces entry 2 by 2@4")
+	r := newFollower("n2", 3, 4, entries(1, 1, 1, 1)...)
+	sent := r.log.after(0, 3)
+
+	r.Step(appendAfter(Entry{Index: 1, Term: 1}, entries(2, 4)))
+
+	require.True(must, terms(sent) == "1 1 1" && r.log.stable == 1,
+		"the old array has %s, and log.stable is %d; entries must be deleted with r.log.truncate",
+		terms(sent), r.log.stable)
+}
+
+func TestFindConflict_SkipsNewerTerms(t *testing.T) {
+	must := rule.New(t, "the search for where two logs may match skips all entries of a newer term (§5.3)")
+
+	for _, tt := range []struct {
+		log       []Term
+		index     Index // and term, in the other log
+		term      Term
+		want      Index
+		wantsTerm Term
+	}{
+		{nil, 7, 3, 0, 0},
+		{[]Term{1, 1, 1}, 7, 3, 3, 1},       // shorter log
+		{[]Term{1, 1, 4, 4}, 4, 3, 2, 1},    // the other log has no entry of term 4
+		{[]Term{1, 1, 4, 4}, 4, 4, 4, 4},    // match
+		{[]Term{1, 1, 4, 4}, 4, 9, 4, 4},    // older log
+		{[]Term{1, 1, 4, 4}, 3, 5, 3, 4},    // not after index
+		{[]Term{3, 3, 3}, 3, 2, 0, 0},       // only index 0 can match
+		{[]Term{1, 2, 2, 3, 5}, 5, 4, 4, 3}, // no entry of term 4
+		{[]Term{1, 2, 2, 3, 5}, 1 << 63, 1, 1, 1},
+		{[]Term{1, 2, 2, 3, 5}, 0, 9, 0, 0},
+	} {
+		l := newLog(entries(1, tt.log...))
+
+		index, term := l.findConflictByTerm(tt.index, tt.term)
+		require.Equal(must, tt.want, index, "%+v", tt)
+		require.Equal(must, tt.wantsTerm, term, "%+v", tt)
+	}
+}
+
+// Our design: how a leader counts the copies of an entry.
+
+func TestConfig_MajorityIsMoreThanHalf(t *testing.T) {
+	must := rule.New(t, "an index is on a majority if more than half of all nodes have reached it, in any order")
+
+	for _, tt := range []struct {
+		reached []Index
+		want    Index
+	}{
+		{[]Index{5}, 5},
+		{[]Index{5, 3}, 3},
+		{[]Index{5, 3, 4}, 4},
+		{[]Index{5, 5, 0}, 5},
+		{[]Index{5, 5, 3, 3}, 3}, // two of four aren't a majority
+		{[]Index{5, 4, 4, 0}, 4},
+		{[]Index{9, 8, 3, 2, 1}, 3},
+		{[]Index{9, 9, 9, 2, 2, 2}, 2},
+		{[]Index{7, 6, 5, 4, 3, 2, 1}, 4},
+		{[]Index{11, 10, 9, 8, 7, 6, 5, 4, 3, 2, 1}, 6},
+	} {
+		ids := nodeIDs(len(tt.reached))
+		given := slices.Clone(tt.reached)
+		for range tt.reached { // in any order
+			reached := func(id string) Index { return given[slices.Index(ids, id)] }
+			require.Equal(must, tt.want, newConfig(ids).quorumIndex(reached), "%v", given)
+			given = append(given[1:], given[0])
+		}
+	}
+}
+
+func TestConfig_OrderOfNodesDoesNotMatter(t *testing.T) {
+	must := rule.New(t, "nodes agree on the members, in whichever order their options list them")
+	given := []string{"n3", "n1", "n2"}
+
+	c := newConfig(given)
+
+	require.Equal(must, newConfig(nodeIDs(3)), c)
+	require.Equal(must, []string{"n3", "n1", "n2"}, given, "the argument must stay unsorted")
+	require.True(must, c.has("n2"), "n2 is a member")
+	require.False(must, c.has("n4") || c.has(None), "n4 and None are no members")
+}
+
+func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
+	must := rule.New(t, "the next Ready commits the highest index that a majority has, the leader included (§5.3)")
+	r := newBareLeader(5, 1, entries(1, 1, 1, 1, 1, 1)...)
+
+	r.Step(appendSuccess("n2", 1, 2))
+	r.Step(appendSuccess("n3", 1, 5))
+	r.Step(appendSuccess("n4", 1, 1))
+	r.Step(appendSuccess("n5", 1, 4))
+	requireCommit(must, r, 4)
+
+	r.progress["n5"].matchIndex = 0
+	requireCommit(rule.New(t, "commitIndex never decreases (Figure 2, state)"), r, 4)
+}
+
+func TestCommit_CountsLeaderOnce(t *testing.T) {
+	must := rule.New(t, "the leader counts as one copy, whatever its own matchIndex says (§5.3)")
+
+	for _, own := range []Index{0, 2} {
+		must := must.Given("n1", "matchIndex %d", own)
+		r := newBareLeader(3, 1, entries(1, 1, 1)...)
+		r.progress["n1"].matchIndex = own
+
+		r.Step(appendSuccess("n2", 1, 1))
+		requireCommit(must, r, 1)
+	}
+}
+
+// Our design: what a leader knows about each follower.
+
+func TestLeader_StartsWithFreshState(t *testing.T) {
+	must := rule.New(t, "a new leader has no match and nothing in flight, and its no-op is next (Figure 2, state)")
+	r := newBareLeader(3, 1, entries(1, 1, 1, 1)...)
+	r.Step(appendSuccess("n2", 1, 1))
+	r.commitTo(1)
+	r.Tick()
+	must = givenProgress(must, r, "n2").Given("then", "it becomes the leader of term 4")
+
+	r.currentTerm = 4
+	r.becomeLeader()
+
+	requireProgress(must, r, "n2", progress{nextIndex: 4, sentIndex: 3})
+	requireProgress(must, r, "n3", progress{nextIndex: 4, sentIndex: 3})
+	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")
+	rule.Equal(must, "r.heartbeatElapsed", 0, r.heartbeatElapsed)
+}
+
+func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
+	rule.Is(t, "a follower gets a batch if it lacks entries and none is in flight, or else a due heartbeat")
+
+	const (
+		lacks     = "a follower gets the entries from its nextIndex on, at once (§5.3)"
+		idle      = "an empty message goes out only if a heartbeat is due and there's nothing else to send (§5.2)"
+		batch     = "only one batch, of at most MaxBatch bytes, is in flight to a follower"
+		heartbeat = "a heartbeat is empty, and its previous entry is the last one sent (§5.2)"
+	)
+	log := entries(1, 1, 1, 2, 4, 4)
+	withStart := append([]Entry{{}}, log...)
+	after := func(prev, last Index) []Message {
+		return []Message{appendAfter(withStart[prev], log[prev:last])}
+	}
+	for _, tt := range []struct {
+		name       string
+		rule       string
+		next, sent Index
+		due        bool
+		want       []Message
+		wantSent   Index
+	}{
+		{"one entry", lacks, 5, 4, false, after(4, 5), 5},
+		{"two entries", lacks, 4, 3, false, after(3, 5), 5},
+		{"nothing", idle, 6, 5, false, nil, 5},
+		{"heartbeat", heartbeat, 6, 5, true, after(5, 5), 5},
+		{"entries replace heartbeat", idle, 5, 4, true, after(4, 5), 5},
+		{"more than a batch", batch, 1, 0, false, after(0, 2), 2},
+		{"batch in flight", batch, 1, 2, false, nil, 2},
+		{"one entry in flight", batch, 3, 3, false, nil, 3},
+		{"heartbeat behind a batch", heartbeat, 2, 3, true, after(3, 3), 3},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newBareLeader(2, 4, log...)
+			r.options.MaxBatch = 2 * (entryOverhead + len(log[0].Command))
+			r.progress["n2"] = &progress{nextIndex: tt.next, sentIndex: tt.sent}
+			r.heartbeatDue = tt.due
+			must := givenProgress(rule.New(t, tt.rule), r, "n2").
+				Given("MaxBatch", "holds two entries").
+				Given("heartbeatDue", "%t", tt.due)
+
+			r.replicate()
+			rule.Equal(must, "what it sends", describe(tt.want), describe(r.messages))
+
+			must = rule.New(must, "sentIndex moves when entries are sent, and nextIndex only with the reply (Figure 2)")
+			requireProgress(must, r, "n2", progress{nextIndex: tt.next, sentIndex: tt.wantSent})
+
+			must = rule.New(must, "what has been sent isn't sent again by the next call")
+			rule.Equal(must, "r.heartbeatDue", false, r.heartbeatDue)
+			r.messages = nil
+			r.replicate()
+			rule.Equal(must, "what a second call sends", "nothing", describe(r.messages))
+		})
+	}
+}
+
+func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
+	must := rule.New(t, "a heartbeat reaches all other nodes, always in the same order (§5.2)").
+		Given("nodes", "n1 to n9 in r.config.nodes; n1 is the leader, and only n2 lacks an entry").
+		Given("heartbeatDue", "true")
+	r := newBareLeader(9, 1, entries(1, 1)...)
+	r.progress["n2"] = &progress{nextIndex: 1}
+	r.heartbeatDue = true
+
+	r.replicate()
+
+	var receivers []string
+	for _, m := range r.messages {
+		receivers = append(receivers, m.To)
+	}
+	rule.Equal(must, "the list of receivers", nodeIDs(9)[1:], receivers)
+}
+
+func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
+	must := rule.New(t, "a wrong nextIndex costs one round trip at most, and never the follower's log").
+		Given("leader", "1 1 1 1 1 4 4").
+		Given("n2", "1 1 1")
+	log := entries(1, 1, 1, 1, 1, 1, 4, 4)
+	last := Index(len(log))
+
+	for next := Index(1); next <= last; next++ {
+		must := must.Given("nextIndex", "%d", next)
+		r := newBareLeader(2, 4, log...)
+		r.progress["n2"] = &progress{nextIndex: next, sentIndex: next - 1}
+		follower := newFollower("n2", 2, 4, log[:3]...)
+
+		for range 2 { // round trips
+			deliver(r, follower)
+			deliver(follower, r)
+		}
+
+		rule.Equal(must, "n2's log", log, follower.Entries(0))
+		rule.Equal(must, "n2's matchIndex", last, r.progress["n2"].matchIndex)
+	}
+}
+
+// n2 has acknowledged 2@1. The leader has sent it 3@1 and 4@1, but not 5@1.
+func TestAppendReply_UpdatesProgress(t *testing.T) {
+	rule.Is(t, "a success raises what the leader knows about a follower, and only a current rejection lowers it")
+
+	const (
+		success   = "a success acknowledges up to its index, and nextIndex is the entry after that (§5.3)"
+		monotonic = "a late or repeated success takes nothing back (Figure 2, state on leaders)"
+		foreign   = "a reply counts only if it's to a message of this leader and term (§5.1)"
+		rejection = "after a rejection, the leader goes back by the hint, and nothing is in flight (§5.3)"
+		forward   = "a rejection never moves nextIndex forward (Figure 2, leaders, rule 3)"
+		lost      = "the leader believes a rejection even below matchIndex, because a disk can lose entries"
+		late      = "a rejection counts only if its index is nextIndex-1 (the batch) or sentIndex (a heartbeat)"
+		found     = "a success counts even if the leader has given up on its batch (§5.3)"
+	)
+	ack := func(index Index) Message { return appendSuccess("n2", 1, index) }
+	reject := func(index, hint Index) Message { return appendRejection("n2", 1, index, hint, 1) }
+	state := func(match, next, sent Index) progress {
+		return progress{matchIndex: match, nextIndex: next, sentIndex: sent}
+	}
+	unchanged := state(2, 3, 4)
+
+	for _, tt := range []struct {
+		name    string
+		rule    string
+		replies []Message
+		want    progress
+	}{
+		{"success", success, []Message{ack(4)}, state(4, 5, 4)},
+		{"success of a part", success, []Message{ack(3)}, state(3, 4, 4)},
+		{"out of order", monotonic, []Message{ack(4), ack(3)}, state(4, 5, 4)},
+		{"duplicate", monotonic, []Message{ack(2)}, unchanged},
+		{"older term", foreign, []Message{appendSuccess("n2", 0, 4)}, unchanged},
+		{"beyond log", foreign, []Message{ack(6)}, unchanged},
+
+		{"rejection of heartbeat", rejection, []Message{reject(4, 2)}, state(2, 3, 2)},
+		{"rejection of batch", lost, []Message{reject(2, 1)}, state(1, 2, 1)},
+		{"rejection with hint before match", lost, []Message{reject(4, 0)}, state(0, 1, 0)},
+		{"rejection with hint after nextIndex", forward, []Message{reject(4, 3)}, state(2, 3, 2)},
+		{"rejection of older term", foreign, []Message{appendRejection("n2", 0, 4, 2, 1)}, unchanged},
+		{"duplicate rejection", rejection, []Message{reject(4, 2), reject(4, 2)}, state(2, 3, 2)},
+		{"rejection of earlier message", late, []Message{reject(1, 0)}, unchanged},
+		{"rejection of later message", late, []Message{reject(3, 2)}, unchanged},
+		{"rejection after newer success", late, []Message{ack(4), reject(2, 1)}, state(4, 5, 4)},
+		{"rejection of unsent entry", late, []Message{reject(5, 1)}, unchanged},
+		{"rejection before older success", found, []Message{reject(4, 2), ack(4)}, state(4, 5, 4)},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newBareLeader(3, 1, entries(1, 1, 1, 1, 1, 1)...)
+			r.progress["n2"] = new(unchanged)
+
+			var must rule.T // has the situation before the last reply
+			for _, m := range tt.replies {
+				must = givenReply(rule.New(t, tt.rule), r, m)
+				r.Step(m)
+			}
+			requireProgress(must, r, "n2", tt.want)
+
+			r.Ready()
+			rule.Equal(must, "commitIndex", tt.want.matchIndex, r.commitIndex)
+		})
+	}
+}
+
+// Our design: what one Ready holds.
+
+func TestReady_AnyFieldMakesItNonEmpty(t *testing.T) {
+	must := rule.New(t, "a Ready has something to do if any of its fields is set, except for the reasons")
+	require.True(must, (&Ready{}).empty(), "a zero Ready must be empty")
+
+	for i := range reflect.TypeFor[Ready]().NumField() {
+		rd := Ready{}
+		field := reflect.ValueOf(&rd).Elem().Field(i)
+		if field.Kind() == reflect.Pointer {
+			field.Set(reflect.New(field.Type().Elem()))
+		} else {
+			field.Set(reflect.MakeSlice(field.Type(), 1, 1))
+		}
+
+		name := reflect.TypeFor[Ready]().Field(i).Name
+		require.Equal(must, name == "Because", rd.empty(), "%s", name)
+	}
+}
+
+// newFollower returns one of size nodes, with this term and log on its disk.
+func newFollower(id string, size int, term Term, log ...Entry) *Raft {
+	return New(Options{ID: id, Nodes: nodeIDs(size)}, HardState{Term: term}, log)
+}
+
+// newBareLeader returns n1 as the leader of term, with exactly this log, all saved and sent. It runs none of the
+// leader's code, so a mistake there shows in the test, and not in its set-up.
+func newBareLeader(size int, term Term, log ...Entry) *Raft {
+	r := newFollower("n1", size, term, log...)
+	r.role = Leader
+	r.leader = "n1"
+
+	r.progress = map[string]*progress{}
+	for _, id := range nodeIDs(size) {
+		r.progress[id] = &progress{nextIndex: r.log.lastIndex() + 1, sentIndex: r.log.lastIndex()}
+	}
+	return r
+}
+
+// deliver gives one node the messages of another one's next Ready.
+func deliver(from, to *Raft) {
+	rd, _ := from.Ready()
+	for _, m := range rd.Messages {
+		to.Step(m)
+	}
+}
+
+// givenProgress adds a leader's log and what it knows about a follower to the situation.
+func givenProgress(must rule.T, r *Raft, id string) rule.T {
+	p := r.progress[id]
+	return must.
+		Given("leader", "%s   (term %d, commitIndex %d)", terms(r.Entries(0)), r.currentTerm, r.commitIndex).
+		Given(id, "matchIndex %d, nextIndex %d, sentIndex %d", p.matchIndex, p.nextIndex, p.sentIndex)
+}
+
+// givenReply adds a leader and the reply that it gets to the situation.
+func givenReply(must rule.T, r *Raft, m Message) rule.T {
+	must = givenProgress(must, r, m.From)
+	reply := m.AppendEntriesReply
+	if reply.Success {
+		return must.Given("reply", "term %d, success, index %d", m.Term, reply.Index)
+	}
+	return must.Given("reply", "term %d, rejection, index %d, hint %d@%d",
+		m.Term, reply.Index, reply.HintIndex, reply.HintTerm)
+}
+
+// requireProgress requires what a leader knows about a follower.
+func requireProgress(t testing.TB, r *Raft, id string, want progress) {
+	t.Helper()
+	p := r.progress[id]
+	require.NotNil(t, p, "the leader has no progress for %s; it needs one for each node", id)
+	rule.Equal(t, id+"'s matchIndex", want.matchIndex, p.matchIndex)
+	rule.Equal(t, id+"'s nextIndex", want.nextIndex, p.nextIndex)
+	rule.Equal(t, id+"'s sentIndex", want.sentIndex, p.sentIndex)
+}
+
+// requireCommit requires that the leader's next Ready raises commitIndex to want, or leaves it there.
+func requireCommit(must rule.T, r *Raft, want Index) {
+	must.Helper()
+	log := r.Entries(0)
+	must = must.Given("leader", "%s   (term %d, commitIndex %d)", terms(log), r.currentTerm, r.commitIndex)
+	for _, id := range r.config.nodes[1:] {
+		must = must.Given(id, "%s", terms(log[:r.progress[id].matchIndex]))
+	}
+
+	applied := r.lastApplied
+	rd, _ := r.Ready()
+	rule.Equal(must, "commitIndex", want, r.commitIndex)
+	rule.Equal(must, "Ready.Committed", log[applied:want], rd.Committed)
+}
+
+// nodeIDs returns n1, n2 and so on.
+func nodeIDs(n int) (ids []string) {
+	for i := range n {
+		ids = append(ids, fmt.Sprintf("n%d", i+1))
+	}
+	return ids
+}
+
+func entry(index Index, term Term, text string) Entry {
+	return Entry{Index: index, Term: term, Command: []byte(`"` + text + `"`)}
+}
+
+// noop is the empty entry that begins a leader's term.
+func noop(index Index, term Term) Entry { return Entry{Index: index, Term: term} }
+
+// entries returns entries of these terms, the first at index first. The command of each is its position, such as "7@2".
+func entries(first Index, terms ...Term) (all []Entry) {
+	for i, term := range terms {
+		index := first + Index(i)
+		all = append(all, entry(index, term, fmt.Sprintf("%d@%d", index, term)))
+	}
+	return all
+}
+
+// terms formats a log as the row of its terms: "1 1 2".
+func terms(log []Entry) string {
+	if len(log) == 0 {
+		return "(empty)"
+	}
+
+	var row []string
+	for _, e := range log {
+		row = append(row, fmt.Sprint(e.Term))
+	}
+	return strings.Join(row, " ")
+}
+
+// appendAfter returns a message of term 4 from n1 to n2.
+func appendAfter(prev Entry, entries []Entry) Message {
+	a := AppendEntries{PrevLogIndex: prev.Index, PrevLogTerm: prev.Term, Entries: entries}
+	return Message{From: "n1", To: "n2", Term: 4, AppendEntries: &a}
+}
+
+// appendReply returns a message to n1, the leader.
+func appendReply(by string, term Term, reply AppendEntriesReply) Message {
+	return Message{From: by, To: "n1", Term: term, AppendEntriesReply: &reply}
+}
+
+func appendSuccess(by string, term Term, index Index) Message {
+	return appendReply(by, term, AppendEntriesReply{Success: true, Index: index})
+}
+
+// appendRejection returns the rejection of a message whose previous entry was at index.
+func appendRejection(by string, term Term, index, hintIndex Index, hintTerm Term) Message {
+	return appendReply(by, term, AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm})
+}
+
+// describe lists messages as a trace does.
+func describe(messages []Message) string {
+	var list []string
+	for _, m := range messages {
+		list = append(list, fmt.Sprintf("to %s: %v", m.To, m))
+	}
+	return cmp.Or(strings.Join(list, ", "), "nothing")
+}
