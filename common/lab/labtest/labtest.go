@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,13 +24,6 @@ import (
 func NeedsProcesses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs on processes")
-	}
-}
-
-// NeedsSignals skips a test that sends a signal, if the system has none.
-func NeedsSignals(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows can't send a signal to a process")
 	}
 }
 

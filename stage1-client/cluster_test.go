@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/lab/wire"
+)
+
+// The whole program under faults.
+
+func TestScenes(t *testing.T) {
+	rule.Is(t, "each scene in the directory scenes gets the answers that it expects")
+
+	labtest.PlayScenes(t, stage, run)
+}
+
+func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
+	rule.Is(t, "a client that sends random bytes changes nothing that other clients see")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		var sender sync.WaitGroup
+		t.Cleanup(sender.Wait)
+		sender.Go(func() { sendRandomBytes(t.Context(), l) })
+
+		h := linear.NewHistory()
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, so that clients meet
+		require.NoError(t, w.Drive(t.Context(), h, addr))
+
+		linear.Require(t, h)
+	})
+}
+
+// Long runs, which only "make soak" does.
+
+func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
+	rule.Is(t, "while a client sends random bytes as fast as it can, 99% of another's writes take less than 50 ms")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go sendRandomBytes(ctx, l)
+
+	conn, err := wire.Dial(t.Context(), l.Nodes()[0].Client)
+	require.NoError(t, err)
+	defer conn.Close()
+	var latencies []time.Duration
+	for ctx.Err() == nil {
+		started := time.Now()
+		_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: "k", Value: new("v")})
+		require.NoError(t, err)
+		latencies = append(latencies, time.Since(started))
+	}
+
+	slices.Sort(latencies)
+	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
+}

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/lab/wire"
+)
+
+// The whole program under faults.
+
+func TestScenes(t *testing.T) {
+	rule.Is(t, "each scene in the directory scenes gets the answers that it expects")
+
+	labtest.PlayScenes(t, stage, run)
+}
+
+func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
+	rule.Is(t, "a client that sends random bytes changes nothing that other clients see")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		var sender sync.WaitGroup
+		t.Cleanup(sender.Wait)
+		sender.Go(func() { sendRandomBytes(t.Context(), l) })
+
+		h := linear.NewHistory()
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, so that clients meet
+		require.NoError(t, w.Drive(t.Context(), h, addr))
+
+		linear.Require(t, h)
+	})
+}
+
+func TestCluster_NeedsMajority(t *testing.T) {
+	rule.Is(t, "a cluster of three acknowledges writes while two nodes run, but not with one")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n3 => ok", "put x 1 => ok")
+		do(t, l, "kill n2 => ok", "put x 2 => error timeout")
+	})
+}
+
+// Long runs, which only "make soak" does.
+
+func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
+	rule.Is(t, "while a client sends random bytes as fast as it can, 99% of another's writes take less than 50 ms")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go sendRandomBytes(ctx, l)
+
+	conn, err := wire.Dial(t.Context(), l.Nodes()[0].Client)
+	require.NoError(t, err)
+	defer conn.Close()
+	var latencies []time.Duration
+	for ctx.Err() == nil {
+		started := time.Now()
+		_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: "k", Value: new("v")})
+		require.NoError(t, err)
+		latencies = append(latencies, time.Since(started))
+	}
+
+	slices.Sort(latencies)
+	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
+}

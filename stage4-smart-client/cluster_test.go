@@ -1,0 +1,180 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/lab/wire"
+)
+
+// The whole program under faults.
+
+func TestScenes(t *testing.T) {
+	rule.Is(t, "each scene in the directory scenes gets the answers that it expects")
+
+	labtest.PlayScenes(t, stage, run)
+}
+
+func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
+	rule.Is(t, "a client that sends random bytes changes nothing that other clients see")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		var sender sync.WaitGroup
+		t.Cleanup(sender.Wait)
+		sender.Go(func() { sendRandomBytes(t.Context(), l) })
+
+		h := linear.NewHistory()
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, so that clients meet
+		require.NoError(t, w.Drive(t.Context(), h, addr))
+
+		linear.Require(t, h)
+	})
+}
+
+func TestCluster_NeedsMajority(t *testing.T) {
+	rule.Is(t, "a cluster of three acknowledges writes while two nodes run, but not with one")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n3 => ok", "put x 1 => ok")
+		do(t, l, "kill n2 => ok", "put x 2 => error timeout")
+		do(t, l, "restart n2 => ok", "wait get x => 2") // the outcome was unknown, and now the write is applied
+	})
+}
+
+func TestCluster_LinearizableDuringFaults(t *testing.T) {
+	rule.Is(t, "writes stay linearizable while nodes crash, pause and get isolated at random")
+
+	synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, 1, 30) })
+}
+
+func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
+	rule.Is(t, "under random faults, an acknowledged append is applied exactly once, and a failed one never (D§6.3)")
+
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 2, 15) })
+}
+
+func TestFailover_StallIsExplained(t *testing.T) {
+	rule.Is(t, "if the operator chooses a leader that lacks a committed entry, the error names a better one")
+
+	synctest.Test(t, func(t *testing.T) {
+		// n2 and n5 lack the committed write. With n1 dead, n5 needs n3 or n4, and both refuse.
+		l := startFive(t)
+		do(t, l, "cut n1>n2", "cut n1>n5", "run put x 1", "sleep 1s", "kill n1", "heal", "lead n5")
+
+		const why = "n3 n4 refuse to follow n5, because it lacks a committed entry; " +
+			"choose a leader that has the entry: lead n3"
+		require.Equal(t, "error unavailable: not sent: no session could be opened: timeout: "+why, do(t, l, "put y 2"))
+		trace := do(t, l, "trace n3")
+		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
+		require.Contains(t, do(t, l, "run put y 2"), why)
+
+		do(t, l, "lead n3", "wait get x @n5 => 1")
+	})
+}
+
+func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
+	rule.Is(t, "after a wrong choice of leader, the advice never names a node that lacks a committed entry too")
+
+	for _, tc := range []struct{ dead, fault, advice string }{
+		{"n1 n3", "cut n5 n4", "lead n4"},
+		{"n1 n3 n4", "heal", "kill n5, restart the dead nodes, and compare the logs"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			// n2 will refuse to follow n5, which lacks x. But n2 lacks y, which is committed too.
+			l := startFive(t)
+			do(t, l, "cut n1>n5", "put x 1", "sleep 1s", "cut n1>n2", "put y 2")
+
+			do(t, l, "kill "+tc.dead, "heal", tc.fault, "lead n5")
+
+			require.Contains(t, do(t, l, "put z 3"), tc.advice)
+		})
+	}
+}
+
+// Long runs, which only "make soak" does.
+
+func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
+	rule.Is(t, "while a client sends random bytes as fast as it can, 99% of another's writes take less than 50 ms")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go sendRandomBytes(ctx, l)
+
+	conn, err := wire.Dial(t.Context(), l.Nodes()[0].Client)
+	require.NoError(t, err)
+	defer conn.Close()
+	var latencies []time.Duration
+	for ctx.Err() == nil {
+		started := time.Now()
+		_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: "k", Value: new("v")})
+		require.NoError(t, err)
+		latencies = append(latencies, time.Since(started))
+	}
+
+	slices.Sort(latencies)
+	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
+}
+
+func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
+	rule.Is(t, "while a follower that lacks 100,000 entries catches up, clients keep two thirds of their speed")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
+	do(t, l, "kill n3")
+	writes := keepWriting(t, l)
+	writesPerSecond := func(d time.Duration) float64 {
+		before := writes.Load()
+		started := time.Now()
+		time.Sleep(d)
+		return float64(writes.Load()-before) / time.Since(started).Seconds()
+	}
+	for writes.Load() < 100_000 {
+		require.Positive(t, writesPerSecond(time.Second))
+	}
+	alone := writesPerSecond(5 * time.Second)
+
+	missing := writes.Load()
+	do(t, l, "restart n3")
+	during := writesPerSecond(5 * time.Second)
+
+	require.Eventually(t, func() bool {
+		index, _, _ := strings.Cut(do(t, l, "log n3 1"), "@")
+		last, _ := strconv.ParseInt(index, 10, 64)
+		return last >= missing
+	}, time.Minute, 10*time.Millisecond)
+	t.Logf("%.0f writes a second before, %.0f while n3 caught up", alone, during)
+	require.Greater(t, during, alone*2/3)
+}
+
+func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
+	rule.Is(t, "a hundred runs with random faults are all linearizable")
+	needsSoak(t)
+
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+	}
+}
+
+func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
+	rule.Is(t, "none of thousands of appends is lost or applied twice under random faults (D§6.3)")
+	needsSoak(t)
+
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 3, 5_000) })
+}

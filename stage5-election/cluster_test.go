@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/lab/wire"
+)
+
+// The whole program under faults.
+
+func TestScenes(t *testing.T) {
+	rule.Is(t, "each scene in the directory scenes gets the answers that it expects")
+
+	labtest.PlayScenes(t, stage, run)
+}
+
+func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
+	rule.Is(t, "a client that sends random bytes changes nothing that other clients see")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		var sender sync.WaitGroup
+		t.Cleanup(sender.Wait)
+		sender.Go(func() { sendRandomBytes(t.Context(), l) })
+
+		h := linear.NewHistory()
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, so that clients meet
+		require.NoError(t, w.Drive(t.Context(), h, addr))
+
+		linear.Require(t, h)
+	})
+}
+
+func TestCluster_NeedsMajority(t *testing.T) {
+	rule.Is(t, "a cluster of three acknowledges writes while two nodes run, but not with one")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n3 => ok", "put x 1 => ok")
+		do(t, l, "kill n2 => ok", "put x 2 => error timeout")
+		do(t, l, "restart n2 => ok", "wait get x => 2") // the outcome was unknown, and now the write is applied
+	})
+}
+
+func TestCluster_LinearizableDuringFaults(t *testing.T) {
+	rule.Is(t, "reads and writes stay linearizable while nodes crash, pause and get isolated at random (§8)")
+
+	synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, 1, 30) })
+}
+
+func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
+	rule.Is(t, "under random faults, an acknowledged append is applied exactly once, and a failed one never (D§6.3)")
+
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 2, 15) })
+}
+
+func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
+	rule.Is(t, "after the leader is killed, writes resume within a few election timeouts (§9.3)")
+
+	// The limits are three to four minimum election timeouts: up to two for the timer, and more for the client's pauses.
+	synctest.Test(t, func(t *testing.T) {
+		require.Less(t, medianOutage(t), time.Second)
+		require.Less(t, medianOutage(t, "-heartbeat=20ms", "-election=100ms"), 400*time.Millisecond)
+	})
+}
+
+// Long runs, which only "make soak" does.
+
+func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
+	rule.Is(t, "while a client sends random bytes as fast as it can, 99% of another's writes take less than 50 ms")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go sendRandomBytes(ctx, l)
+
+	conn, err := wire.Dial(t.Context(), l.Nodes()[0].Client)
+	require.NoError(t, err)
+	defer conn.Close()
+	var latencies []time.Duration
+	for ctx.Err() == nil {
+		started := time.Now()
+		_, err := conn.Do(t.Context(), wire.Request{Op: "put", Key: "k", Value: new("v")})
+		require.NoError(t, err)
+		latencies = append(latencies, time.Since(started))
+	}
+
+	slices.Sort(latencies)
+	require.Less(t, latencies[len(latencies)*99/100], 50*time.Millisecond)
+}
+
+func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
+	rule.Is(t, "while a follower that lacks 100,000 entries catches up, clients keep two thirds of their speed")
+	needsSoak(t)
+
+	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
+	do(t, l, "kill n3")
+	writes := keepWriting(t, l)
+	writesPerSecond := func(d time.Duration) float64 {
+		before := writes.Load()
+		started := time.Now()
+		time.Sleep(d)
+		return float64(writes.Load()-before) / time.Since(started).Seconds()
+	}
+	for writes.Load() < 100_000 {
+		require.Positive(t, writesPerSecond(time.Second))
+	}
+	alone := writesPerSecond(5 * time.Second)
+
+	missing := writes.Load()
+	do(t, l, "restart n3")
+	during := writesPerSecond(5 * time.Second)
+
+	require.Eventually(t, func() bool {
+		index, _, _ := strings.Cut(do(t, l, "log n3 1"), "@")
+		last, _ := strconv.ParseInt(index, 10, 64)
+		return last >= missing
+	}, time.Minute, 10*time.Millisecond)
+	t.Logf("%.0f writes a second before, %.0f while n3 caught up", alone, during)
+	require.Greater(t, during, alone*2/3)
+}
+
+func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
+	rule.Is(t, "a hundred runs with random faults are all linearizable")
+	needsSoak(t)
+
+	for seed := range uint64(100) {
+		synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+	}
+}
+
+func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
+	rule.Is(t, "none of thousands of appends is lost or applied twice under random faults (D§6.3)")
+	needsSoak(t)
+
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 3, 5_000) })
+}
+
+func TestSoak_LeaderIsStableWithoutFaults(t *testing.T) {
+	rule.Is(t, "without faults, a leader stays in its term for ten minutes (§5.2)")
+	needsSoak(t)
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		leader, term := currentLeader(t, l)
+		require.NotEmpty(t, leader)
+
+		time.Sleep(10 * time.Minute)
+
+		leaderAfter, termAfter := currentLeader(t, l)
+		require.Equal(t, []string{leader, term}, []string{leaderAfter, termAfter})
+	})
+}

@@ -1,0 +1,382 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/host"
+	"raftworkbook/stage6-compaction/api"
+	"raftworkbook/stage6-compaction/client"
+)
+
+// TestMain lets the test binary also be the program, for tests that start it as a process.
+func TestMain(m *testing.M) {
+	if lab.Child() {
+		main()
+	}
+
+	// The shell may be set up for a cluster that isn't the tests'.
+	os.Unsetenv("RAFT_SERVERS")
+	os.Exit(m.Run())
+}
+
+func needsSoak(t *testing.T) {
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes up to a minute; make soak sets RAFT_SOAK=1")
+	}
+}
+
+// startLab starts three nodes in memory, for a test in virtual time. It also returns the address of n1, which leads.
+func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
+	m := labtest.Machine(t, run)
+	l = labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3, Flags: flags, Record: true})
+	return l, l.Nodes()[0].Client
+}
+
+// do types lines at the lab's prompt, and returns the last answer. In a line, "=>" is followed by the right answer.
+func do(t *testing.T, l *lab.Lab, lines ...string) (answer string) {
+	t.Helper()
+	for _, line := range lines {
+		var err error
+		answer, err = l.Run(t.Context(), line)
+		require.NoError(t, err, line)
+	}
+	return answer
+}
+
+// output runs a command in this process, which is faster than a new one.
+func output(h *host.Host, args ...string) (stdout, stderr string, code cli.Exit) {
+	var out, errs strings.Builder
+	h.Stdout = &out
+	h.Stderr = &errs
+	code = cli.Exit(run(h, args))
+	return out.String(), errs.String(), code
+}
+
+// A mistake is a command line that must fail.
+type mistake struct {
+	args   []string
+	stderr string
+	code   cli.Exit
+}
+
+func requireMistakes(t *testing.T, mistakes []mistake) {
+	for _, m := range mistakes {
+		stdout, stderr, code := output(host.OS(), m.args...)
+		require.Contains(t, stderr, m.stderr)
+		require.Empty(t, stdout)
+		require.Equal(t, m.code, code, m.args)
+	}
+}
+
+// program returns a command that runs the program as a process.
+func program(t *testing.T, args ...string) *exec.Cmd {
+	labtest.NeedsProcesses(t)
+	self, err := os.Executable()
+	require.NoError(t, err)
+	cmd := exec.CommandContext(t.Context(), self, args...)
+	cmd.Env = append(os.Environ(), "LAB_CHILD=1")
+	return cmd
+}
+
+// succeeds runs a command, and returns what it prints.
+func succeeds(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := program(t, args...).CombinedOutput()
+	require.NoError(t, err, "%s: %s", strings.Join(args, " "), out)
+	return string(out)
+}
+
+// A terminal has a node that runs as a process, and what it has printed.
+type terminal struct {
+	t       *testing.T
+	lines   *bufio.Scanner
+	printed string
+	stop    func()
+}
+
+// byHand starts a node in a working directory.
+func byHand(t *testing.T, dir string, flags ...string) *terminal {
+	cmd := program(t, append([]string{"node"}, flags...)...)
+	cmd.Dir = dir
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	cmd.Stderr = cmd.Stdout
+	require.NoError(t, cmd.Start())
+
+	limit := time.AfterFunc(30*time.Second, func() { cmd.Process.Kill() }) // so that expect can't wait forever
+	stop := func() {
+		limit.Stop()
+		cmd.Process.Kill()
+		cmd.Wait()
+	}
+	t.Cleanup(stop)
+	return &terminal{t: t, lines: bufio.NewScanner(out), stop: stop}
+}
+
+// expect waits until the node has printed something.
+func (term *terminal) expect(pattern string) {
+	term.t.Helper()
+	for !regexp.MustCompile(pattern).MatchString(term.printed) {
+		require.True(term.t, term.lines.Scan(), "no %q in:\n%s", pattern, term.printed)
+		term.printed += term.lines.Text() + "\n"
+	}
+}
+
+// freeName returns a bare name that no other test uses, and its address for clients. A test reserves the name with a
+// port that no node has. Labs use the lower names.
+func freeName(t *testing.T) (name, addr string) {
+	for number := 98; number > 60; number-- {
+		if reserved, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 6700+number)); err == nil {
+			t.Cleanup(func() { reserved.Close() })
+			return fmt.Sprintf("n%d", number), fmt.Sprintf("127.0.0.1:%d", 7000+number)
+		}
+	}
+	require.FailNow(t, "no free name")
+	return "", ""
+}
+
+// sendRandomBytes sends random bytes mixed with parts of requests, over one connection after the other, until ctx ends.
+func sendRandomBytes(ctx context.Context, l *lab.Lab) {
+	r := rand.New(rand.NewPCG(1, 0))
+	parts := []string{"\n", `{"id":1,"op":"put","key":"mine","value":"`, `"}`, `{"id":`, "\x00", `\ud800`, "[[[["}
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		conn, err := l.Dial(ctx, "tcp", l.Nodes()[0].Client)
+		if err != nil {
+			continue
+		}
+		conn.SetDeadline(time.Now().Add(time.Second))
+		for range r.IntN(100) {
+			b := make([]byte, r.IntN(2000))
+			for i := range b {
+				b[i] = byte(r.Uint32())
+			}
+			if _, err := conn.Write(append(b, parts[r.IntN(len(parts))]...)); err != nil {
+				break
+			}
+		}
+		conn.Close()
+	}
+}
+
+// keepWriting has 64 clients write to n1 until the test ends, and counts their writes.
+func keepWriting(t *testing.T, l *lab.Lab) *atomic.Int64 {
+	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait)
+
+	var writes atomic.Int64
+	value := strings.Repeat("x", 100)
+	for n := range 64 {
+		clients.Go(func() {
+			conn, err := wire.Dial(t.Context(), l.Nodes()[0].Client)
+			require.NoError(t, err)
+			defer conn.Close()
+
+			for i := 0; t.Context().Err() == nil; i++ {
+				key := strconv.Itoa(n*1000 + i%1000)
+				_, err := conn.Do(context.Background(), wire.Request{Op: "put", Key: key, Value: &value})
+				require.NoError(t, err)
+				writes.Add(1)
+			}
+		})
+	}
+	return &writes
+}
+
+// A faultInjector crashes, pauses and isolates nodes at random.
+type faultInjector struct {
+	*lab.Lab
+	t    *testing.T
+	rand *rand.Rand
+	undo []string // commands
+}
+
+// inject causes a fault on each of some nodes, possibly all.
+func (f *faultInjector) inject() {
+	nodes := f.Nodes()
+	f.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	for _, n := range nodes[:1+f.rand.IntN(len(nodes))] {
+		faults := []struct{ do, undo string }{
+			{"kill ", "restart " + n.ID},
+			{"pause ", "resume " + n.ID},
+			{"isolate ", "heal"},
+		}
+		fault := faults[f.rand.IntN(len(faults))]
+		do(f.t, f.Lab, fault.do+n.ID)
+		f.undo = append(f.undo, fault.undo)
+	}
+}
+
+// heal ends all faults and waits until the cluster accepts a write.
+func (f *faultInjector) heal() {
+	do(f.t, f.Lab, f.undo...)
+	f.undo = nil
+
+	require.Eventually(f.t, func() bool {
+		answer, err := f.Run(context.Background(), "put healed yes")
+		return err == nil && answer == "ok"
+	}, 30*time.Second, 10*time.Millisecond)
+}
+
+// compacting makes nodes take snapshots all the time.
+var compacting = []string{"-snapshot-bytes", "2000"}
+
+// duringFaults runs work on a cluster while faults are injected.
+func duringFaults(t *testing.T, seed uint64, work func(l *lab.Lab)) {
+	l, _ := startLab(t, compacting...)
+	f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
+	f.inject() // first, or the work may be over before anything fails
+
+	var working sync.WaitGroup
+	defer working.Wait()
+	ctx, done := context.WithCancel(t.Context())
+	working.Go(func() {
+		defer done()
+		work(l)
+	})
+	for {
+		time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes longer than the nodes' timeouts
+		f.heal()
+		if ctx.Err() != nil {
+			break
+		}
+		f.inject()
+	}
+
+	for _, n := range l.Nodes() {
+		require.Regexp(t, `"snapshot_index":[1-9]`, do(t, l, `send {"id":1,"op":"status"} @`+n.ID))
+	}
+}
+
+// requireLinearizableDuringFaults has six clients each do a number of operations.
+func requireLinearizableDuringFaults(t *testing.T, seed uint64, ops int) {
+	h := linear.NewHistory()
+	duringFaults(t, seed, func(l *lab.Lab) {
+		w := linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, Timeout: 10 * time.Second}
+		w.Dial = l.Dial
+		require.NoError(t, w.Drive(t.Context(), h, l.Servers()...))
+	})
+	linear.Require(t, h)
+}
+
+// newClient returns a client of a lab in memory.
+func newClient(l *lab.Lab) *client.Client {
+	c := client.New(l.Servers()...)
+	c.Dial = l.Dial
+	c.Random = func(n int) int { return n / 2 } // so that its pauses are the same in each run
+	return c
+}
+
+// requireExactlyOnce has clients append unique marks to a key each, and counts the marks afterwards.
+func requireExactlyOnce(t *testing.T, seed uint64, appends int) {
+	duringFaults(t, seed, func(l *lab.Lab) {
+		var clients sync.WaitGroup
+		for n := range 8 {
+			clients.Go(func() {
+				c := newClient(l)
+				defer c.Close()
+				key := fmt.Sprint("marks", n)
+
+				errs := make([]error, appends)
+				for i := range errs {
+					ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+					_, errs[i] = c.Append(ctx, key, fmt.Sprintf("%d,", i))
+					cancel()
+				}
+				require.Contains(t, errs, nil, "no append was acknowledged")
+
+				var marks string
+				require.Eventually(t, func() bool {
+					// After this write, no earlier one can still be applied.
+					_, err := c.Append(t.Context(), key, "end")
+					if err == nil {
+						marks, _, err = c.Get(t.Context(), key)
+					}
+					return err == nil
+				}, time.Minute, time.Millisecond)
+
+				for i, err := range errs {
+					count := strings.Count(","+marks, fmt.Sprintf(",%d,", i))
+					var e *api.Error
+					switch {
+					case err == nil:
+						require.Equal(t, 1, count, "append %d was acknowledged", i)
+					case errors.As(err, &e) && e.Definite():
+						require.Zero(t, count, "append %d: %v", i, err)
+					default:
+						require.LessOrEqual(t, count, 1, "append %d: %v", i, err)
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
+
+// currentLeader returns the leader and its term, or "" unless all running nodes know the same.
+func currentLeader(t *testing.T, l *lab.Lab) (leader, term string) {
+	t.Helper()
+	for line := range strings.Lines(do(t, l, "status")) {
+		fields := strings.Fields(line) // node, process, role, term, leader
+		switch {
+		case fields[0] == "node" || fields[1] != "running":
+		case fields[4] == "-":
+			return "", ""
+		case leader == "":
+			leader = fields[4]
+			term = fields[3]
+		case leader != fields[4] || term != fields[3]:
+			return "", ""
+		}
+	}
+	return leader, term
+}
+
+// medianOutage kills the leader five times, and returns the median time until the next write succeeds.
+func medianOutage(t *testing.T, flags ...string) time.Duration {
+	l, _ := startLab(t, flags...)
+	c := newClient(l)
+	defer c.Close()
+
+	var outages []time.Duration
+	for range 5 {
+		var leader string
+		require.Eventually(t, func() bool {
+			leader, _ = currentLeader(t, l)
+			return leader != ""
+		}, 10*time.Second, 5*time.Millisecond)
+		require.NoError(t, c.Put(t.Context(), "x", "v"))
+
+		do(t, l, "kill "+leader)
+		started := time.Now()
+		require.NoError(t, c.Put(t.Context(), "x", "v"))
+		outages = append(outages, time.Since(started))
+
+		do(t, l, "restart "+leader)
+	}
+
+	slices.Sort(outages)
+	t.Logf("%v: %v", flags, outages)
+	return outages[2]
+}

@@ -1,0 +1,213 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/labtest"
+	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/host"
+	"raftworkbook/stage7-membership/api"
+)
+
+// The operator's commands in a shell.
+
+func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
+	rule.Is(t, "remove, add, replace and recover each say what they did, or what to do instead")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		n1 := l.Nodes()[0]
+		n3 := l.Nodes()[2]
+		member := "n3=" + n3.Peer + "/" + n3.Client
+		expect := func(line, answer string) { require.Regexp(t, answer, do(t, l, line), line) }
+
+		expect("run remove N3", `^error .*"N3" isn't a member; the members are n1 n2 n3$`)
+		expect("run remove n3", `^removed n3\nn1 +voter .*\nn2 +voter .*$`)
+		expect("run add "+member, `^added n3\n`)
+		expect("run add "+member, `^nothing changed`)
+
+		do(t, l, "kill n3 => ok", "wipe n3 => ok", "restart n3 => ok")
+		expect("run add "+member, `^error .*run: replace n3 n3=`)
+		expect("run replace n3 "+member, `^removed n3, added n3\n`)
+		expect("run replace n3 "+strings.Replace(member, "127.0.0.1", "localhost", 1), `^moved n3\n`)
+
+		do(t, l, "kill n2 n3 => ok")
+		expect("run members -timeout 2s -servers "+addr, `\nThis list may be stale`)
+		expect("run recover -data "+grammar.Quote(n1.Dir), `^error .*another process`)
+
+		do(t, l, "kill n1 => ok")
+		expect("run recover -data "+grammar.Quote(n1.Dir), `^n1 is the only member of the new cluster`)
+		do(t, l, "restart n1 => ok")
+		expect("run members", `^n1 +voter .*$`)
+	})
+}
+
+func TestAdmin_ExplainsMistakes(t *testing.T) {
+	rule.Is(t, "an operator's command with a wrong argument says what's right")
+
+	requireMistakes(t, []mistake{
+		{[]string{"init"}, "usage: init n1[=PEER/CLIENT] ...", cli.Usage},
+		{[]string{"init", "n1", "n1"}, "n1 appears twice", cli.Usage},
+		{[]string{"add"}, "usage: add n6[=PEER/CLIENT] ...", cli.Usage},
+		{[]string{"add", "n4=0.0.0.0:7104/a:7004"}, "wildcard", cli.Usage},
+		{[]string{"remove"}, "usage: remove n2 ...", cli.Usage},
+		{[]string{"replace", "n2"}, "usage: replace n2 n6[=PEER/CLIENT]", cli.Usage},
+		{[]string{"replace", "n3", "n4=a:71040/a:7004"}, "invalid port", cli.Usage},
+		{[]string{"change"}, `usage: change "-ID +ID=PEER/CLIENT"`, cli.Usage},
+		{[]string{"change", "+n4#1=a:1"}, "isn't a member", cli.Usage},
+		{[]string{"transfer"}, "usage: transfer n2", cli.Usage},
+		{[]string{"recover"}, "usage: recover -data DIRECTORY", cli.Usage},
+		{[]string{"recover", "-data", t.TempDir()}, "no log", cli.Failed},
+		{[]string{"get", "x", "-tls-cert", "none", "-tls-key", "none", "-tls-ca", "none"}, "open none: ", cli.Usage},
+	})
+}
+
+func TestAdd_ChecksAddressForClients(t *testing.T) {
+	rule.Is(t, "add refuses a node that doesn't answer at its address for clients")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, n1 := startLab(t)
+		h := labtest.Host(l)
+		n2 := l.Nodes()[1].Client
+
+		for addr, why := range map[string]string{"127.0.0.1:1": "connection refused", n2: "n2 answers there"} {
+			_, stderr, code := output(h, "add", "n9=127.0.0.1:2/"+addr, "-servers", n1, "-timeout=1s")
+			require.Contains(t, stderr, addr)
+			require.Contains(t, stderr, why)
+			require.Equal(t, cli.Failed, code)
+		}
+
+		stdout, _, _ := output(h, "members", "-servers", n1)
+		require.NotContains(t, stdout, "n9")
+	})
+}
+
+func TestRemove_InOtherClusterGetsNoAdviceToRecover(t *testing.T) {
+	rule.Is(t, "a command that reaches the wrong cluster says so, and doesn't advise recover")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+
+		_, stderr, code := output(labtest.Host(l), "remove", "n2", "-servers", addr, "-cluster-id=other", "-timeout=1s")
+		require.Contains(t, stderr, "wrong_cluster")
+		require.NotContains(t, stderr, "use recover")
+		require.Equal(t, cli.Failed, code)
+
+		_, _, code = output(labtest.Host(l), "members", "-servers", addr, "-cluster-id=")
+		require.Equal(t, cli.Done, code, "an empty ID means any cluster")
+	})
+}
+
+func TestChange_CommandTakesIDs(t *testing.T) {
+	rule.Is(t, "change removes and adds members by their full IDs")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, n1 := startLab(t)
+		members := func(args ...string) []api.Member {
+			stdout, stderr, code := output(labtest.Host(l), slices.Insert(args, 1, "-json", "-servers", n1)...)
+			require.Equal(t, cli.Done, code, stderr)
+			var resp api.Response
+			require.NoError(t, json.Unmarshal([]byte(stdout), &resp))
+			return resp.Members
+		}
+		all := members("members")
+		n3 := all[2]
+
+		require.Equal(t, all[:2], members("change", "--", "-"+n3.ID))
+		require.Equal(t, all, members("change", "+"+n3.ID+"="+n3.Peer+"/"+n3.Client))
+	})
+}
+
+func TestTransfer_FrozenFollowerCostsLittleTime(t *testing.T) {
+	rule.Is(t, "transfer takes less than two seconds, even if the first server that it asks is frozen")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, n1 := startLab(t)
+		do(t, l, "pause n3")
+		h := labtest.Host(l)
+		h.Random = func(int) int { return 0 } // the first server
+
+		began := time.Now()
+		_, stderr, code := output(h, "transfer", "n2", "-servers", l.Nodes()[2].Client+","+n1)
+
+		require.Equal(t, cli.Done, code, stderr)
+		require.Less(t, time.Since(began), 2*time.Second)
+	})
+}
+
+// Recover adds an entry in a new term. So an old backup that's recovered twice would look newer than any other.
+func TestRecover_NamesClusterOfPosition(t *testing.T) {
+	rule.Is(t, "recover says where the log ended, and in which cluster, so that backups can be compared")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		cluster := regexp.MustCompile(`[0-9a-f]{16}`).FindString(do(t, l, "run status"))
+		do(t, l, "kill all")
+
+		for range 2 {
+			answer := do(t, l, "run recover -data "+grammar.Quote(l.Nodes()[0].Dir))
+
+			ids := regexp.MustCompile(`new cluster (\w+), .* \d+@\d+ of cluster (\w+);`).FindStringSubmatch(answer)
+			require.NotNil(t, ids, answer)
+			require.Equal(t, cluster, ids[2])
+			cluster = ids[1]
+		}
+	})
+}
+
+// The lab with changing members.
+
+func TestLab_CanFoundClusterWithCommand(t *testing.T) {
+	rule.Is(t, "the program's own command init founds a cluster that accepts writes")
+
+	synctest.Test(t, func(t *testing.T) {
+		var ranInit atomic.Bool
+		m := labtest.Machine(t, func(h *host.Host, args []string) int {
+			if args[0] == "init" {
+				ranInit.Store(true)
+			}
+			return run(h, args)
+		})
+
+		l := labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3, RunInit: true})
+
+		require.True(t, ranInit.Load())
+		require.Equal(t, "ok", do(t, l, "put x 1"))
+	})
+}
+
+func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
+	rule.Is(t, "a cluster whose only node was replaced starts again with the new node, and has its data")
+	labtest.NeedsProcesses(t)
+	t.Parallel()
+
+	dir := t.TempDir()
+	block := []byte("100\n") // of ports; another lab could take a low one between the two runs
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ports"), block, 0o644))
+
+	first := []string{"timeout 1m", "put x kept => ok", "replace n1 n2 => ok"}
+	second := []string{"wait get x => kept"}
+	for _, lines := range [][]string{first, second} {
+		l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Dir: dir, Patience: 10, Out: t.Output()})
+		require.NoError(t, err)
+		defer l.Close()
+		require.Len(t, l.Nodes(), 1)
+
+		do(t, l, lines...)
+		require.NoError(t, l.Close())
+	}
+}
