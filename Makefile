@@ -25,9 +25,9 @@ watch: ## [NAME=figure-8-d] [STAGE=n] ## step through a figure or a scene in the
 	@go tool workbook watch $(flags)
 
 # Each package gets one CPU, because several are tested at the same time.
-test: ## [STAGE=n] ## run the tests
+test: ## [STAGE=n] ## run all tests, or those of a stage with a list of its new corner cases
 	@$(call only,STAGE)
-	@go test -cpu 1 $(packages)
+	@$(if $(stage),go tool workbook test $(flags),go test -cpu 1 $(packages))
 
 learn: ## [STAGE=n] [EX=name] ## write the main functions yourself, in mine/; EX=raft: write all of Raft
 	@$(interactive) go tool workbook learn $(flags)

@@ -19,6 +19,7 @@ import (
 // commandLine has a field for each command. A command's fields are its options. Its method Run may ask for a
 // context.Context, the stages.Workbook, and an io.Writer for its output.
 type commandLine struct {
+	Test  testCommand  `cmd:"" help:"Run a stage's tests, and list its new corner cases."`
 	Diff  diffCommand  `cmd:"" help:"Show the step between two stages."`
 	Watch watchCommand `cmd:"" help:"Open a figure or the recording of a scene, or list them."`
 	Carry carryCommand `cmd:"" help:"Merge the changes to a stage into the later ones."`

@@ -5,10 +5,23 @@ import (
 	"io"
 
 	"raftworkbook/common/internal/carry"
+	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/diff"
 	"raftworkbook/common/internal/lint"
 	"raftworkbook/common/internal/stages"
 )
+
+type testCommand struct {
+	Stage string `required:"" placeholder:"N" help:"The stage to test."`
+}
+
+func (c testCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+	s, err := w.Stage(c.Stage)
+	if err != nil {
+		return err
+	}
+	return corners.Run(ctx, out, w, s)
+}
 
 type diffCommand struct {
 	Stage string `help:"Show the step that leads to this stage."`

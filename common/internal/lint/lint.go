@@ -11,6 +11,7 @@ import (
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
+	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/diff"
 	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/mutate"
@@ -25,7 +26,7 @@ func Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
 	checks := []check{
 		topLevelProblems, importProblems, diff.Problems, bugProblems,
-		exerciseProblems, nameProblems, projectNameProblems, book.Problems,
+		corners.Problems, exerciseProblems, nameProblems, projectNameProblems, book.Problems,
 	}
 
 	found := 0

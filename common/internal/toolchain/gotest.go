@@ -16,10 +16,11 @@ type TestRun struct {
 
 // An Event is a line of what "go test -json" prints.
 type Event struct {
-	Action string
-	Test   string // empty for the package as a whole
-	Output string
-	Path   string // where the test leaves files, with the flag -artifacts
+	Action  string
+	Package string // its import path
+	Test    string // empty for the package as a whole
+	Output  string
+	Path    string // where the test leaves files, with the flag -artifacts
 }
 
 // Test runs tests or subtests of the package in the directory pkg. Without names, it runs all.
@@ -36,7 +37,7 @@ func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...strin
 		return TestRun{}, ctx.Err()
 	}
 
-	events := parseEvents(output)
+	events := ParseEvents(output)
 	if len(events) == 0 {
 		return TestRun{}, err
 	}
@@ -53,7 +54,8 @@ func Exactly(names []string) string {
 	return strings.Join(patterns, "|")
 }
 
-func parseEvents(output []byte) []Event {
+// ParseEvents reads the output of "go test -json".
+func ParseEvents(output []byte) []Event {
 	var events []Event
 	for line := range bytes.Lines(output) {
 		var e Event
