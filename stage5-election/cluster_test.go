@@ -71,7 +71,7 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
 	rule.Is(t, "after the leader is killed, writes resume within a few election timeouts (§9.3)")
 
-	// The limits are three to four minimum election timeouts: up to two for the timer, and more for the client's pauses.
+	// The limits are three to four minimum election timeouts: up to two for the timer, and the client's pauses.
 	synctest.Test(t, func(t *testing.T) {
 		require.Less(t, medianOutage(t), time.Second)
 		require.Less(t, medianOutage(t, "-heartbeat=20ms", "-election=100ms"), 400*time.Millisecond)

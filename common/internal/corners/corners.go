@@ -47,8 +47,8 @@ type id struct{ dir, name string }
 
 func (c Case) id() id { return id{dir: path.Dir(c.File), name: c.Name} }
 
-// New returns the cases that a stage has and the one before it hasn't, in reading order. For the first stage, earlier is
-// the zero Stage.
+// New returns the cases that a stage has and the one before it hasn't, in reading order. For the first stage, earlier
+// is the zero Stage.
 func New(earlier, later stages.Stage) ([]Group, error) {
 	cases, err := Read(later)
 	if err != nil {
@@ -174,7 +174,8 @@ func Problems(w stages.Workbook) ([]string, error) {
 			report := func(problem string) {
 				problems = append(problems, fmt.Sprintf("%s/%s: %s %s", s.Name, c.File, c.Name, problem))
 			}
-			twin := slices.IndexFunc(cases[:i], func(o Case) bool { return o.Rule == c.Rule && o.id().dir == c.id().dir })
+			isTwin := func(o Case) bool { return o.Rule == c.Rule && o.id().dir == c.id().dir }
+			twin := slices.IndexFunc(cases[:i], isTwin)
 
 			switch {
 			case c.Rule == "":
