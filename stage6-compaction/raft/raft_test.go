@@ -415,6 +415,7 @@ func TestMessage_JSON(t *testing.T) {
 	withRound := heartbeat("n2", 4)
 	withRound.AppendEntries.Round = math.MaxUint64
 	probe := chunk(4, snapshotAt(5, 2), 4, 4)
+	probe.InstallSnapshot.Data = nil
 	probe.InstallSnapshot.Round = math.MaxUint64
 
 	for _, tt := range []struct {

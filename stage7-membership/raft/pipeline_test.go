@@ -113,7 +113,7 @@ func TestPipeline_LostBatchIsSentAgainOnce(t *testing.T) {
 		for range 2 {
 			for ; len(inFlight) > 0; inFlight = inFlight[1:] {
 				leader.Step(follower.ask(must, inFlight[0]))
-				for _, m := range nextRound(leader) {
+				for _, m := range nextMessages(leader) {
 					inFlight = append(inFlight, m)
 					sentAgain = append(sentAgain, m.AppendEntries.Entries...)
 				}
@@ -212,7 +212,7 @@ func newPipeline(t testing.TB) (leader, follower *node, batches []raft.Message) 
 		leader.propose(text)
 	}
 
-	batches = nextRound(leader)
+	batches = nextMessages(leader)
 	must := rule.New(t, "the leader sends up to MaxInflight batches at once (D§10.2.2)")
 	rule.Equal(must, "the number of batches", 4, len(batches))
 	return leader, c.nodes["n2"], batches
@@ -224,13 +224,13 @@ func write(leader *node) []raft.Message {
 	return leader.handleReady()
 }
 
-// nextRound takes only one Ready, so that a reply can be to the leader's current round. It returns what n2 gets.
-func nextRound(leader *node) []raft.Message {
+// nextMessages takes only one Ready, so that a reply can be to the leader's current round. It returns what n2 gets.
+func nextMessages(leader *node) []raft.Message {
 	return sentTo("n2", leader.ready().Messages)
 }
 
-// nextHeartbeat is nextRound after a heartbeat interval.
+// nextHeartbeat is nextMessages after a heartbeat interval.
 func nextHeartbeat(leader *node) []raft.Message {
 	leader.tickWithoutReady(heartbeatTicks)
-	return nextRound(leader)
+	return nextMessages(leader)
 }

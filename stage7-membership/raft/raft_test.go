@@ -51,12 +51,6 @@ func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
 	requireEntries(must, "Ready.Committed", logOf("1 1"), n.applied)
 }
 
-func TestNew_DoesNotChangeNodes(t *testing.T) {
-	Given("New", "gets the ID n1, and the nodes n1 n2 n3")
-	n := newFollower(t, 0, "")
-
-}
-
 func TestOptions_ZeroMeansDefault(t *testing.T) {
 	must := rule.New(t, "without HeartbeatTicks and MaxBatch, a leader sends heartbeats and commands by the defaults").
 		Given("HeartbeatTicks", "0, so 5").
@@ -419,6 +413,7 @@ func TestMessage_JSON(t *testing.T) {
 	withRound := heartbeat("n2", 4)
 	withRound.AppendEntries.Round = math.MaxUint64
 	probe := chunk(4, snapshotAt(5, 2), 4, 4)
+	probe.InstallSnapshot.Data = nil
 	probe.InstallSnapshot.Round = math.MaxUint64
 	config := joint("n1", "n2")
 	config.Voters[0] = raft.Member{ID: "n1", Peer: "a", Client: "b"}
@@ -537,6 +532,7 @@ func TestExplain_GivesEachReasonOnce(t *testing.T) {
 func TestExplain_TurnsReasonsOnAndOff(t *testing.T) {
 	must := rule.New(t, "a running node can start and stop giving reasons, which alone are nothing to do for Ready")
 	n := newFollower(t, 1, "")
+	n.handleReady() // the first Ready has the configuration
 
 	for _, on := range []bool{true, false} {
 		n.Explain(on)

@@ -154,7 +154,7 @@ func TestElectionTimer_NotResetByRepeatedVote(t *testing.T) {
 			n.tick(1)
 		}
 
-		if n.Status().Term == term {
+		if n.Status().Role == raft.Follower {
 			must.Fatalf("n1 has started no election in %d ticks; a repeated vote must not restart its timer", latest)
 		}
 	}
