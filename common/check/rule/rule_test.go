@@ -35,6 +35,12 @@ func TestFailure_HasRuleSituationAndMessage(t *testing.T) {
 	require.Equal(t, "\n✗ a rule (§5)\n    voter      1 2\n    candidate  1 1\n  it voted;\n  it must not", report)
 }
 
+func TestIn_ReportsToSubtest(t *testing.T) {
+	whole := New(t, "the rule of all cases").Given("log", "1 2")
+	report := failure(t, func(subtest T) { whole.In(subtest.TB).Fatalf("it failed") })
+	require.Equal(t, "\n✗ the rule of all cases\n    log  1 2\n  it failed", report)
+}
+
 func TestFailure_KeepsComplaintWithValue(t *testing.T) {
 	report := failure(t, func(must T) { require.NoError(must, io.EOF, "it failed") })
 	require.Equal(t, "\n✗ the rule\n  it failed\n  Received unexpected error:\n  EOF", report)

@@ -45,7 +45,7 @@ func Problems(ctx context.Context, w stages.Workbook) []string {
 		p, err := LoadProject(w)
 		if err == nil {
 			_, err = p.trials(w)
-			err = errors.Join(err, p.checkNames(), p.compileSolution(ctx))
+			err = errors.Join(err, p.checkNames(), p.checkRules(), p.compileSolution(ctx))
 		}
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("the project's steps: %v", err))

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
@@ -139,7 +140,7 @@ func (p Project) NewBuild(c Core) (*Build, error) {
 	return b.open()
 }
 
-// withoutCore returns a build whose package raft has only the tests that fit any core: those of package raft_test.
+// withoutCore returns a build whose package raft has only the tests that compile with any core: package raft_test.
 func (p Project) withoutCore() (*Build, error) {
 	b := newBuild(p.Stage)
 	files, err := b.goFiles(core)
@@ -271,4 +272,20 @@ func (p Project) checkNames() error {
 		}
 	}
 	return errors.Join(problems...)
+}
+
+// checkRules fails if a step names a test of our design, which a correct core may fail.
+func (p Project) checkRules() error {
+	cases, err := corners.Read(p.Stage)
+	for _, s := range p.Steps {
+		for _, t := range s.Tests {
+			function, _, _ := strings.Cut(t.Name, "/")
+			isDesign := func(c corners.Case) bool { return c.Design && c.Name == function && path.Dir(c.File) == core }
+			if t.Pkg == core && slices.ContainsFunc(cases, isDesign) {
+				problem := fmt.Errorf("%s checks our design, but only rules may judge a reader's core", function)
+				err = errors.Join(err, problem)
+			}
+		}
+	}
+	return err
 }
