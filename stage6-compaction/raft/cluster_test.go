@@ -121,7 +121,7 @@ func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
 }
 
 func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
-	must := rule.New(t, "the leader's log wins, even against entries of a newer term (§5.3)").
+	must := rule.New(t, "the leader's log replaces uncommitted entries, even those of a newer term than it has (§5.3)").
 		Given("n3 at first", "1 3 3 3")
 	c := newCluster(t, []string{"1 1", "1 1", "1 3 3 3"})
 	c.makeLeader("n1") // n1 and n2 are a majority
@@ -224,7 +224,7 @@ func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
 // Our design: how fast a follower catches up.
 
 func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
-	must := rule.New(t, "the leader starts again after the last of its own entries that can match the hint (§5.3)")
+	must := rule.New(t, "after a rejection, the leader goes back to its last entry that can match the hint (§5.3)")
 
 	for _, tt := range []struct {
 		log       string // the leader's, before its no-op
@@ -258,14 +258,14 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 
 // A follower rejects a message of term 1 in term 4. By then, the sender leads term 4.
 func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
-	must := rule.New(t, "the empty rejection of a request of an older term makes the leader send nothing again (§5.1)")
+	must := rule.New(t, "a leader repeats no entries when a follower rejects a request from one of its earlier terms")
 	n := newInRole(t, raft.Leader, "1 1 1")
 
 	requireIgnored(must, n, appendReply("n2", 4, rejected))
 }
 
 func TestCluster_FindsConflictInFewRejections(t *testing.T) {
-	must := rule.New(t, "a conflict of any length takes at most one rejection for each pair of terms (§5.3)")
+	must := rule.New(t, "finding a conflict takes at most one rejection for each term in it, however long it is (§5.3)")
 	// All other cases take one.
 	most := map[string]int{"c": 0, "d": 0, "equal logs": 0, "alternating terms": 3}
 

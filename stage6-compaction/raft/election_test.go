@@ -337,7 +337,7 @@ func TestLateVote_ChangesNothing(t *testing.T) {
 }
 
 func TestVote_RivalChangesNothing(t *testing.T) {
-	must := rule.New(t, "a rival of the same term changes neither a node's role nor its leader (§5.2)")
+	must := rule.New(t, "a rival candidate or a rejection changes neither a node's role nor its leader (§5.2)")
 	lost := newInRole(t, raft.Candidate, "")
 	lost.step(heartbeat("n2", 4))
 
@@ -458,7 +458,7 @@ func TestElection_WinnersLogIsUpToDateWithMajority(t *testing.T) {
 	}
 }
 
-// Our design: what a candidate sends, and what it remembers.
+// Our design: the details of an election.
 
 func TestVoteRequest_RepeatedUntilGranted(t *testing.T) {
 	must := rule.New(t, "a candidate asks only for the missing votes again, on the last tick of each interval").
@@ -534,7 +534,7 @@ func TestLateReply_ChangesNothing(t *testing.T) {
 }
 
 func TestFollower_HasNoProgress(t *testing.T) {
-	must := rule.New(t, "a deposed leader forgets its votes, and what its followers have (Figure 2, state on leaders)").
+	must := rule.New(t, "a deposed leader forgets what its followers have, and shows no votes in traces (Figure 2)").
 		Given("n1", "the leader of term 4, sees term 5")
 	n := newInRole(t, raft.Leader, "")
 	rule.Equal(must, "the leader's list of votes", []string{"n1", "n2"}, n.Inspect().Votes)

@@ -51,7 +51,7 @@ func TestLog_KnowsTermAtEachIndex(t *testing.T) {
 }
 
 func TestLog_SliceIsLimitedInBytes(t *testing.T) {
-	must := rule.New(t, "a part of the log ends at a limit in bytes, but has at least one entry")
+	must := rule.New(t, "a batch from the log ends at a limit in bytes, but has at least one entry")
 	l := newLog(Entry{},
 		[]Entry{entry(1, 1, "a"), entry(2, 1, "a"), noop(3, 2), entry(4, 2, "a"), entry(5, 2, "aaaaaaaa")})
 
@@ -301,7 +301,7 @@ func TestCommit_CountsLeaderOnce(t *testing.T) {
 // Our design: what a leader knows about each follower.
 
 func TestLeader_StartsWithFreshState(t *testing.T) {
-	must := rule.New(t, "a new leader has no match and nothing in flight, and its no-op is next (Figure 2, state)")
+	must := rule.New(t, "a new leader starts with matchIndex 0, nextIndex at its no-op, and nothing in flight (Figure 2)")
 	r := newBareLeader(3, 1, entries(1, 1, 1, 1)...)
 	r.Step(appendSuccess("n2", 1, 1))
 	r.commitTo(1)
@@ -395,7 +395,7 @@ func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 }
 
 func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
-	must := rule.New(t, "a wrong nextIndex costs one round trip at most, and never the follower's log").
+	must := rule.New(t, "a wrong nextIndex costs a round trip, but the follower still gets the right log").
 		Given("leader", "1 1 1 1 1 4 4").
 		Given("n2", "1 1 1")
 	log := entries(1, 1, 1, 1, 1, 1, 4, 4)

@@ -155,7 +155,7 @@ func TestCheckQuorum_FormerLeaderIgnoresReplies(t *testing.T) {
 }
 
 func TestAckedRound_ZeroAfterSteppingDown(t *testing.T) {
-	must := rule.New(t, "reads don't keep a leader in office, and once it steps down it confirms none (D§6.2, D§6.4)").
+	must := rule.New(t, "a leader without a majority steps down even if it gets reads, and then confirms none (D§6.2)").
 		Given("n1", "leads two nodes, and n2 acknowledges the round of a read").
 		Given("then", "n2 stops, and n1 gets a read with each tick, for up to two ElectionTicks")
 	c, leader := newClusterWithLeader(t, 2, timed)

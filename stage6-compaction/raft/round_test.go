@@ -129,7 +129,7 @@ func TestAckedRound_RejectionsCount(t *testing.T) {
 
 // Messages get lost, delayed and duplicated, and any node may try to become the leader at any time.
 func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
-	must := rule.New(t, "when an acknowledged round began, no majority had seen a newer term (D§6.4)")
+	must := rule.New(t, "if a majority acknowledges a round, no majority knew a newer term when it began (D§6.4)")
 	checked := 0
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))

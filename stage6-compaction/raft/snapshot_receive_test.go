@@ -105,12 +105,18 @@ func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
 	must := rule.New(t, "a follower never mixes the chunks of two leaders, whose snapshots may differ (§7)").
 		Given("term 4", "the follower gets 8 bytes of the snapshot 5@1")
 
-	for _, index := range []raft.Index{5, 4} {
-		must := must
+	for _, tt := range []struct {
+		index     raft.Index // of the next leader's snapshot
+		campaigns bool       // so the node begins term 5 itself
+	}{{5, false}, {4, false}, {5, true}} {
+		must := must.Given("term 5", "begins with its own election: %t", tt.campaigns)
 		n := newFollower(t, 4, "1 1")
 		n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+		if tt.campaigns {
+			n.campaign()
+		}
 
-		s := snapshotAt(index, 1)
+		s := snapshotAt(tt.index, 1)
 		s.Data = []byte("0123456789")
 		for _, step := range []struct{ from, to, offset int }{{8, 10, 0}, {0, 8, 8}, {8, 10, 10}} {
 			m := chunk(5, s, step.from, step.to)
@@ -277,7 +283,10 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 	rule.Equal(must, "Ready.Snapshot", &s, rd.Snapshot)
 	requireEntries(must, "Ready.Entries", entriesAfter(6, "4 4"), rd.Entries)
 	requireEntries(must, "Ready.Committed", entriesAfter(6, "4"), rd.Committed)
-	requireSent(must, rd.Messages, "n2: t4 appended 4", "n2: t4 has all that snapshot 6 stands for", "n2: t4 appended 8")
+	requireSent(must, rd.Messages,
+		"n2: t4 appended 4",
+		"n2: t4 has all that snapshot 6 stands for",
+		"n2: t4 appended 8")
 }
 
 // Our design: chunks that a follower doesn't collect.

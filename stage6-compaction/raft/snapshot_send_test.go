@@ -50,7 +50,8 @@ func TestSnapshot_SentByNewLeader(t *testing.T) {
 }
 
 func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
-	must := givenSender(rule.New(t, "the leader sends a snapshot chunk by chunk, and then the entries after it (§7)"))
+	must := rule.New(t, "the leader sends a snapshot chunk by chunk, and then the entries after it (§7)")
+	must = givenSender(must)
 	s := snapshotAt(4, 1)
 	n := newLeaderWithSnapshot(t)
 	requireChunk(must.Given("n3", "has nothing"), n.step(hasNothing), s, 0, 4)
@@ -60,6 +61,7 @@ func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
 
 	requireChunk(must.Given("n3", "has 4 bytes"), n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
 	requireChunk(must.Given("n3", "has 8 bytes"), n.step(n.hasBytes("n3", 4, 8)), s, 8, 10)
+	rule.Equal(must, "the size of the snapshot that's being sent", 10, n.progressOf("n3").SnapshotSize)
 
 	must = must.Given("n3", "has all of it")
 	requireSent(must, n.step(hasSnapshot(4)),
@@ -92,7 +94,8 @@ func TestSnapshot_WithoutData(t *testing.T) {
 }
 
 func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
-	must := givenSender(rule.New(t, "a leader that steps down forgets the snapshot that it was sending"))
+	must := rule.New(t, "a leader that steps down forgets the snapshot that it was sending")
+	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 	late := n.hasBytes("n3", 4, 4)
@@ -110,7 +113,8 @@ func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
 // Our design: chunks and replies that get lost.
 
 func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
-	must := givenSender(rule.New(t, "heartbeats without data find out whether a chunk got lost, and it's sent again"))
+	must := rule.New(t, "heartbeats without data find out whether a chunk got lost, and it's sent again")
+	must = givenSender(must)
 	s := snapshotAt(4, 1)
 	for _, lost := range []struct{ from, to int }{{0, 4}, {4, 8}, {8, 10}} {
 		must := must.Given("lost", "the chunk from byte %d", lost.from)
@@ -135,19 +139,21 @@ func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
 }
 
 func TestSnapshot_StartsAgainAfterFollowerRestart(t *testing.T) {
-	must := givenSender(rule.New(t, "a follower that has lost its chunks in a restart gets them again from the first"))
+	must := rule.New(t, "a follower that has lost its chunks in a restart gets them again from the first")
+	must = givenSender(must)
 	s := snapshotAt(4, 1)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 	requireChunk(must, n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
 
 	n.tick(heartbeatTicks)
-	requireChunk(must.Given("n3", "replies to a heartbeat that it has 0 bytes"), n.step(n.hasBytes("n3", 4, 0)), s, 0, 4)
+	must = must.Given("n3", "replies to a heartbeat that it has 0 bytes")
+	requireChunk(must, n.step(n.hasBytes("n3", 4, 0)), s, 0, 4)
 }
 
 func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
-	must := givenSender(rule.New(t, "a late, repeated or impossible reply doesn't disturb the sending of a snapshot")).
-		Given("n3", "has 4 bytes, and the next chunk is in flight")
+	must := rule.New(t, "a late, repeated or impossible reply doesn't disturb the sending of a snapshot")
+	must = givenSender(must).Given("n3", "has 4 bytes, and the next chunk is in flight")
 	type reply = raft.InstallSnapshotReply
 	const latest = math.MaxUint64 // a round that's never outdated
 
@@ -177,7 +183,8 @@ func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
 }
 
 func TestInstallReply_AcknowledgesRound(t *testing.T) {
-	must := givenSender(rule.New(t, "a follower that's getting a snapshot still counts for the leader's majority"))
+	must := rule.New(t, "a follower that's getting a snapshot still counts for the leader's majority")
+	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 	round, _ := requireReadIndex(must, n)
@@ -194,7 +201,8 @@ func TestInstallReply_AcknowledgesRound(t *testing.T) {
 const maxCompactions = 4
 
 func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
-	must := givenSender(rule.New(t, "a follower gets all its chunks from one snapshot, although the leader takes more"))
+	must := rule.New(t, "a follower gets all its chunks from one snapshot, although the leader takes more")
+	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 
@@ -214,7 +222,8 @@ func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 }
 
 func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
-	must := givenSender(rule.New(t, "a follower that gets no further between two compactions starts on the new snapshot"))
+	must := rule.New(t, "a follower that gets no further between two compactions starts on the new snapshot")
+	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 	n.Compact(snapshotAt(5, 1), 0)
@@ -242,7 +251,8 @@ func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 }
 
 func TestCompact_RestartsSlowSnapshot(t *testing.T) {
-	must := givenSender(rule.New(t, "a follower whose snapshot takes too many compactions starts again with a newer one"))
+	must := rule.New(t, "a follower whose snapshot takes too many compactions starts again with a newer one")
+	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
 
@@ -266,15 +276,18 @@ func TestCompact_KeepsEntriesUntilFollowerCatchesUp(t *testing.T) {
 		rule.Equal(must, "who is left behind", nil, writeAndCompact(n))
 		requireCompacted(must, n, has)
 	}
+}
 
-	must = must.Given("n3", "has caught up at one compaction, and lags again at the next")
-	n.step(acknowledgement("n3", 9, n.Status().LastIndex))
-	e := n.propose("c")
-	n.handleReady()
-	n.step(acknowledgement("n3", 9, e.Index))
+func TestCompact_KeepsNothingOnceFollowerHasCaughtUp(t *testing.T) {
+	must := rule.New(t, "once a compaction finds that a follower has caught up, the log no longer stays for it").
+		Given("n3", "has all entries at one compaction, and lacks two at the next")
+	n := newLeaderAfterSnapshot(t)
+	n.step(acknowledgement("n3", 9, n.propose("a").Index))
 	rule.Equal(must, "who is left behind", nil, n.Compact(n.SnapshotMetadata(), 0))
 
+	n.step(acknowledgement("n3", 9, n.propose("b").Index))
 	writeAndCompact(n)
+
 	requireCompacted(must, n, n.Status().LastIndex)
 }
 

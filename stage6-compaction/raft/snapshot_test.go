@@ -186,7 +186,7 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 // Our design: which entries a compaction keeps.
 
 func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
-	must := rule.New(t, "a compaction keeps the last entries that it covers, so that a slow follower needs no snapshot").
+	must := rule.New(t, "a compaction keeps the last entries that it covers, so a slow follower needs no snapshot").
 		Given("log", "the commands 4 to 6 of 5 bytes each, the no-op 7, and the command 8")
 	log := entriesAfter(3, "1 1 1 1 1")
 	log[3].Command = nil

@@ -211,7 +211,7 @@ func TestElectionTimeout_OfCandidateRunsOutOnItsTick(t *testing.T) {
 }
 
 func TestElectionTimeout_RandomizedEachTime(t *testing.T) {
-	must := rule.New(t, "each reset of the election timer draws a new random addition to ElectionTicks (§5.2)").
+	must := rule.New(t, "each reset of the election timer adds a new random number to ElectionTicks (§5.2)").
 		Given("ElectionTicks", "%d", electionTicks)
 	random := 0
 	n := newFollower(t, 0, "", timed, func(o *raft.Options) {

@@ -80,7 +80,7 @@ func TestCommit_DoesNotWaitForTick(t *testing.T) {
 }
 
 func TestCommit_CountsOnlyWhatReplyCovers(t *testing.T) {
-	must := rule.New(t, "a success confirms what its message had, and not what the leader has by now (§5.3)").
+	must := rule.New(t, "a follower's reply counts only for the entries of its request, not for later ones (§5.3)").
 		Given("n2", "gets the command a, but its replies are slow").
 		Given("then", "n1 gets the command b, which reaches no follower, and n2's replies arrive")
 	c, _ := newClusterWithLeader(t, 3)
@@ -99,7 +99,7 @@ func TestCommit_CountsOnlyWhatReplyCovers(t *testing.T) {
 }
 
 func TestCommit_LateReplyTakesNothingBack(t *testing.T) {
-	must := rule.New(t, "a late success doesn't lower matchIndex (Figure 2, state on leaders)").
+	must := rule.New(t, "a late reply doesn't take back what a follower has acknowledged since (Figure 2, state)").
 		Given("n2", "acknowledges the commands a and b, and stops").
 		Given("then", "a copy of its reply to a arrives, and n3 gets both commands")
 	c, _ := newClusterWithLeader(t, 5)
@@ -172,7 +172,7 @@ func TestCluster_NewLeaderCommitsOldEntries(t *testing.T) {
 }
 
 func TestCluster_Figure8(t *testing.T) {
-	rule.Is(t, "an old entry on a majority can be replaced, until one of the leader's term follows it (Figure 8)")
+	rule.Is(t, "an old entry on a majority can be lost, until a majority has one of the new term too (Figure 8)")
 
 	// (a) n1 led term 2, and only n2 got its entry. (b) n5 led term 3, and no other node got its entry.
 	// (c) n5 is down, and n1 leads again. Its old entry spreads, but those of its new term get lost.

@@ -70,6 +70,17 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 	}
 }
 
+func TestConfiguration_StaysWhenLaterEntriesAreTruncated(t *testing.T) {
+	must := rule.New(t, "when only entries after a configuration are overwritten, that stays and isn't reported again")
+	n := newMember(t, append(configLog(voters("n1 n2")), entriesAfter(1, "1")...))
+	n.handleReady()
+
+	n.Step(appendEntries("n2", 2, 1, 1, "2", 0))
+
+	n.requireConfig(must, voters("n1 n2"))
+	rule.Equal(must, "Ready.Config", nil, n.ready().Config)
+}
+
 func TestConfiguration_SurvivesRestart(t *testing.T) {
 	must := rule.New(t, "a node starts with the latest configuration on its disk, committed or not (§6)")
 	noOp := func(index raft.Index) raft.Entry { return raft.Entry{Index: index, Term: 1} }

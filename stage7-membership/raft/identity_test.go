@@ -136,7 +136,7 @@ func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
 
 // Only the new n2 can win, and it needs the vote of n5, which knows only the old one.
 func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
-	must := rule.New(t, "a voter that was away can elect a node with a new disk, although it only knows the old one (D§4.1)")
+	must := rule.New(t, "a voter that was away votes for a node with a new disk, knowing only the old one (D§4.1)")
 	c := foundCluster(t, 5)
 	c.deliverAll()
 	c.stop("n5")

@@ -51,7 +51,7 @@ func TestLog_KnowsTermAtEachIndex(t *testing.T) {
 }
 
 func TestLog_SliceIsLimitedInBytes(t *testing.T) {
-	must := rule.New(t, "a part of the log ends at a limit in bytes, but has at least one entry")
+	must := rule.New(t, "a batch from the log ends at a limit in bytes, but has at least one entry")
 	l := newLog(Entry{},
 		[]Entry{entry(1, 1, "a"), entry(2, 1, "a"), noop(3, 2), entry(4, 2, "a"), entry(5, 2, "aaaaaaaa")})
 
@@ -341,7 +341,7 @@ func TestMajority_JointNeedsBoth(t *testing.T) {
 }
 
 func TestConfiguration_LatestUpToIndex(t *testing.T) {
-	must := rule.New(t, "the configuration at an index is the latest up to there, or else that of the snapshot (§6, §7)").
+	must := rule.New(t, "the configuration at an index is the latest up to there, or else the snapshot's (§6, §7)").
 		Given("snapshot", "members n1 n2 n3, up to index 2").
 		Given("log", "entries 3 to 7, none of them committed").
 		Given("entry 4", "members n1 n2").
@@ -375,7 +375,7 @@ func TestConfiguration_LatestUpToIndex(t *testing.T) {
 // Our design: what a leader knows about each follower.
 
 func TestLeader_StartsWithFreshState(t *testing.T) {
-	must := rule.New(t, "a new leader has no match and nothing in flight, and its no-op is next (Figure 2, state)")
+	must := rule.New(t, "a new leader starts with matchIndex 0, nextIndex at its no-op, and nothing in flight (Figure 2)")
 	r := newBareLeader(3, 1, entries(1, 1, 1, 1)...)
 	r.Step(appendSuccess("n2", 1, 1))
 	r.commitTo(1)
@@ -469,7 +469,7 @@ func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 }
 
 func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
-	must := rule.New(t, "a wrong nextIndex costs one round trip at most, and never the follower's log").
+	must := rule.New(t, "a wrong nextIndex costs a round trip, but the follower still gets the right log").
 		Given("leader", "1 1 1 1 1 4 4").
 		Given("n2", "1 1 1")
 	log := entries(1, 1, 1, 1, 1, 1, 4, 4)

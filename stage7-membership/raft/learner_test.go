@@ -157,10 +157,12 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 
 		n.tick(1)
 		n.requireConfig(must, voters("n1 n2 n3"))
-		requireIgnored(must, n, acknowledgement("n4", 2, 3))
 
+		must = must.Given("then", "the change is requested again, so the learners get a fresh start")
 		n.ack(4, "n2")
-		n.beginChange("n1 n2")
+		n.beginChange("n1 n2 n3 n4 n5")
+		n.tickWithAcks(electionTicks, 5, "n2 n3")
+		n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4 n5"))
 	}
 }
 

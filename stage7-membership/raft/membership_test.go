@@ -166,7 +166,7 @@ func TestChange_LeaderTakesNextStep(t *testing.T) {
 }
 
 func TestChange_NewLeaderCommitsBeforeNextStep(t *testing.T) {
-	must := rule.New(t, "a new leader commits an entry of its own term before it goes on with a change (D§4.1, erratum)")
+	must := rule.New(t, "a new leader commits an entry of its term before it goes on with a change (D§4.1, erratum)")
 
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
@@ -220,7 +220,7 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 		n.lead()
 
 		n.ack(raft.Index(found), "n2")
-		rule.Equal(must, "until its no-op is committed, the list of configurations", steps[:found], configsIn(n.Entries(0)))
+		rule.Equal(must, "at first, the list of configurations", steps[:found], configsIn(n.Entries(0)))
 
 		for range steps {
 			n.ack(n.Status().LastIndex, "n2")

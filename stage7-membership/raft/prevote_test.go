@@ -66,6 +66,19 @@ func TestPreVote_RejectionTellsNewerTerm(t *testing.T) {
 	n.requireRole(must.Given("then", "it asks again, and n2 would vote for it"), raft.Candidate, 6)
 }
 
+func TestPreCandidate_WaitsForReplies(t *testing.T) {
+	must := rule.New(t, "a pre-candidate has a whole election timeout to collect its pre-votes (D§9.6)").
+		Given("n1", "one of five nodes, gets a pre-vote at once, and another one just before its timeout")
+	n := newNode(t, "n1", 5, disk{}, timed)
+	n.tick(electionTicks)
+
+	n.step(preVoteReply("n2", 0, grant))
+	n.tick(electionTicks - 1)
+	n.step(preVoteReply("n3", 0, grant))
+
+	n.requireRole(must, raft.Candidate, 1)
+}
+
 func TestPreCandidate_FollowsLeader(t *testing.T) {
 	must := rule.New(t, "a pre-candidate that hears from the leader follows it again, whatever replies come later").
 		Given("n1", "pre-candidate in term 3")

@@ -530,7 +530,7 @@ func TestExplain_GivesEachReasonOnce(t *testing.T) {
 }
 
 func TestExplain_TurnsReasonsOnAndOff(t *testing.T) {
-	must := rule.New(t, "a running node can start and stop giving reasons, which alone are nothing to do for Ready")
+	must := rule.New(t, "reasons can be turned on and off while a node runs, and a Ready with only reasons is empty")
 	n := newFollower(t, 1, "")
 	n.handleReady() // the first Ready has the configuration
 

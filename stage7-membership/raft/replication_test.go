@@ -14,7 +14,7 @@ import (
 
 // All that can happen while one leader stays: the follower's log is a prefix of the leader's.
 func TestAppendEntries_ReceiverSteps(t *testing.T) {
-	rule.Is(t, "a follower appends what it lacks if it has the previous entry, and commits no further (§5.3)")
+	rule.Is(t, "a follower appends only after a matching entry, and commits only what a message covers (§5.3)")
 
 	const (
 		check     = "a follower rejects a message unless it has the previous entry (step 2, §5.3)"
@@ -53,7 +53,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 
 // What can happen once leaders change: the follower has entries that the leader lacks.
 func TestAppendEntries_AfterLeaderChange(t *testing.T) {
-	rule.Is(t, "a follower replaces conflicting entries, if the sender's term and previous entry fit (§5.3)")
+	rule.Is(t, "a follower lets the current leader replace conflicting entries, but no older leader (§5.3)")
 
 	const (
 		older     = "a message of an older term is rejected, and changes nothing (step 1, §5.1)"
@@ -86,7 +86,7 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 }
 
 func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
-	must := rule.New(t, "a node follows a sender of its own term, whether or not their logs match (§5.2)")
+	must := rule.New(t, "AppendEntries tells a node who leads its term, whether or not their logs match (§5.2)")
 
 	for _, role := range roles {
 		if role == raft.Leader {

@@ -156,7 +156,10 @@ func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
 	must := rule.New(t, "a change is abandoned after ten election timeouts without a majority of the new voters").
 		Given("change", "from n1 n2 n3 to n1 n3, while n3 is silent")
 
-	for lastMoment, want := range map[string]raft.Configuration{"n2": voters("n1 n2 n3"), "n3": joint("n1 n2 n3", "n1 n3")} {
+	for lastMoment, want := range map[string]raft.Configuration{
+		"n2": voters("n1 n2 n3"),
+		"n3": joint("n1 n2 n3", "n1 n3"),
+	} {
 		n := newLeaderOf(t, voters("n1 n2 n3"))
 		n.tickWithAcks(electionTicks, 2, "n2") // the time before the change doesn't count
 		n.beginChange("n1 n3")

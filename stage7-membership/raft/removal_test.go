@@ -24,15 +24,27 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	rule.Equal(must, "commitIndex", 2, n.Status().CommitIndex)
 
 	must = must.Given("then", "n2 has entry 3")
-	sent := n.ack(3, "n2")
+	n.ack(3, "n2")
 	n.requireRole(must, raft.Follower, 2)
 	rule.Equal(must, "commitIndex", 3, n.Status().CommitIndex)
 
-	must = rule.New(must, "a leader that leaves tells the member with the longest log to start an election (D§3.10)")
-	requireSent(must, sent, "n3: t2 campaign now")
-
 	must = rule.New(must, "a node whose removal is committed starts no election (§6)")
 	requireSent(must, n.tick(2*latest))
+}
+
+func TestRemovedLeader_PicksSuccessor(t *testing.T) {
+	must := rule.New(t, "a leader that leaves tells the member with the longest log to start an election at once")
+
+	for longer, shorter := range map[string]string{"n2": "n3", "n3": "n2"} {
+		must := must.Given("n1", "has appended the voters n2 n3 as entry 3, and then a command").
+			Given("then", "%s has entry 4, and %s has entry 3", longer, shorter)
+		n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
+		n.ack(2, "n2 n3")
+		n.propose("a")
+		n.ack(4, longer)
+
+		requireSent(must, n.ack(3, shorter), longer+": t2 campaign now")
+	}
 }
 
 // It may be the only one that can win.
