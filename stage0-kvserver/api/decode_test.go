@@ -12,7 +12,11 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
+// Which lines are valid requests.
+
 func TestDecode_ReadsEveryField(t *testing.T) {
+	rule.Is(t, "a valid line becomes a request with all of its fields")
+
 	for _, c := range []struct {
 		line string
 		want Request
@@ -34,7 +38,7 @@ func TestDecode_ReadsEveryField(t *testing.T) {
 			Request{ID: 1, Op: List, Prefix: "p", Delimiter: "/", After: "a", Limit: 7},
 		},
 	} {
-		must := rule.New(t, "a valid line becomes a request with all its fields").Given("line", "%s", c.line)
+		must := rule.New(t, "each field of the line arrives in the request").Given("line", "%s", c.line)
 
 		got, err := DecodeRequest([]byte(c.line))
 		require.True(must, err == nil, "DecodeRequest returned the error %q; it must accept this line", err)
@@ -43,6 +47,8 @@ func TestDecode_ReadsEveryField(t *testing.T) {
 }
 
 func TestDecode_KeepsEveryCharacter(t *testing.T) {
+	rule.Is(t, "keys and values keep every character, whether or not it's escaped")
+
 	for _, c := range []struct{ line, key, value string }{
 		{`{"id":1,"op":"put","key":"a\nb\u0000c","value":""}`, "a\nb\x00c", ""},
 		{`{"id":1,"op":"put","key":"ключ","value":"\u00e9é\ud83d\ude00😀"}`, "ключ", "éé😀😀"},
@@ -52,12 +58,28 @@ func TestDecode_KeepsEveryCharacter(t *testing.T) {
 	} {
 		got, err := DecodeRequest([]byte(c.line))
 		require.Nil(t, err, c.line)
+
 		require.Equal(t, c.key, got.Key)
 		require.Equal(t, c.value, *got.Value)
 	}
 }
 
+func TestLimits_LeaveRoomForEscapes(t *testing.T) {
+	rule.Is(t, "the longest key and the longest value fit on a line, even if every character is escaped")
+
+	key := strings.Repeat(`\u0001`, MaxKey)
+	value := strings.Repeat(`\u0001`, MaxValue)
+	line := `{"id":18446744073709551615,"op":"put","key":"` + key + `","value":"` + value + `"}`
+	require.Less(t, len(line), MaxLine)
+
+	r, err := DecodeRequest([]byte(line))
+	require.Nil(t, err)
+	require.Len(t, *r.Value, MaxValue)
+}
+
 func TestDecode_RejectsWithIDAndReason(t *testing.T) {
+	rule.Is(t, "an invalid request is rejected with the reason, and with its ID if that can be read")
+
 	for _, c := range []struct {
 		name string
 		line string
@@ -138,6 +160,8 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 }
 
 func TestDecode_RejectsUnusedFields(t *testing.T) {
+	rule.Is(t, "a request with a field that its operation doesn't use is rejected, and the error names the field")
+
 	for _, c := range []struct{ op, fields, unused string }{
 		{Delete, `"key":"k","expect":"old"`, "expect"},
 		{Put, `"key":"k","value":"v","expect":""`, "expect"},
@@ -163,17 +187,6 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 	}
 }
 
-// The longest key with the longest value fits a line, even if every character is escaped.
-func TestLimits_LeaveRoomForEscapes(t *testing.T) {
-	key := strings.Repeat(`\u0001`, MaxKey)
-	value := strings.Repeat(`\u0001`, MaxValue)
-	line := `{"id":18446744073709551615,"op":"put","key":"` + key + `","value":"` + value + `"}`
-	require.Less(t, len(line), MaxLine)
-	r, err := DecodeRequest([]byte(line))
-	require.Nil(t, err)
-	require.Len(t, *r.Value, MaxValue)
-}
-
 // No input panics. A request that's accepted stays the same when it's written and read again.
 func FuzzDecodeRequest(f *testing.F) {
 	for _, line := range []string{
@@ -186,17 +199,27 @@ func FuzzDecodeRequest(f *testing.F) {
 	} {
 		f.Add([]byte(line))
 	}
+
 	f.Fuzz(func(t *testing.T, line []byte) {
 		r, err := DecodeRequest(line)
 		if err != nil {
 			require.Empty(t, cmp.Diff(Request{ID: r.ID}, r))
 			return
 		}
+
 		var lenient Request
 		require.NoError(t, json.Unmarshal(line, &lenient))
 		require.Empty(t, cmp.Diff(lenient, r))
+
 		again, err := DecodeRequest(encode(t, r))
 		require.Nil(t, err)
 		require.Empty(t, cmp.Diff(r, again))
 	})
+}
+
+func encode(t *testing.T, v any) []byte {
+	t.Helper()
+	line, err := json.Marshal(v)
+	require.NoError(t, err)
+	return line
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,11 +14,100 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
-func encode(t *testing.T, v any) []byte {
-	t.Helper()
-	line, err := json.Marshal(v)
-	require.NoError(t, err)
-	return line
+// How a stream of bytes becomes lines.
+
+func TestLineReader_SplitsAnyStream(t *testing.T) {
+	rule.Is(t, "a stream gives the same lines, in whatever pieces it arrives")
+
+	long := strings.Repeat("x", 4096) + strings.Repeat("y", 4096) + strings.Repeat("z", 100)
+	for _, c := range []struct {
+		rule  string
+		lines []string
+	}{
+		{"a newline ends a line, and isn't part of it", []string{"a", "", " b "}},
+		{"a long line stays whole, although each read overwrites the buffer of 4096 bytes", []string{"a", long, "b"}},
+	} {
+		stream := strings.Join(c.lines, "\n") + "\n"
+		must := rule.New(t, c.rule).Given("stream", "%s", abridge(stream))
+		for _, arrival := range []struct {
+			name string
+			r    io.Reader
+		}{
+			{"at once", strings.NewReader(stream)},
+			{"byte by byte", iotest.OneByteReader(strings.NewReader(stream))},
+			{"in halves", iotest.HalfReader(strings.NewReader(stream))},
+			{"with the end in the last piece", iotest.DataErrReader(strings.NewReader(stream))},
+		} {
+			requireLines(must.Given("arrives", "%s", arrival.name), arrival.r, c.lines, io.EOF)
+		}
+	}
+}
+
+func TestLineReader_RejectsHalfALine(t *testing.T) {
+	rule.Is(t, "a stream that ends or fails within a line gives an error, and never half of the line")
+
+	for _, half := range []string{"b", strings.Repeat("b", 5000)} {
+		stream := "a\n" + half
+		must := rule.New(t, "half a line is neither a request nor a clean end, so what was read of it matters").
+			Given("stream", "%s", abridge(stream))
+		requireLines(must.Given("then", "it ends"), strings.NewReader(stream), []string{"a"}, io.ErrUnexpectedEOF)
+
+		must = rule.New(must, "the stream's own error is returned as it is").Given("then", "a read times out")
+		failing := io.MultiReader(strings.NewReader(stream), iotest.ErrReader(iotest.ErrTimeout))
+		requireLines(must, failing, []string{"a"}, iotest.ErrTimeout)
+	}
+}
+
+func TestLineReader_EnforcesTheLimit(t *testing.T) {
+	must := rule.New(t, "a line may be as long as the limit, with its newline, and not one byte longer").
+		Given("MaxLine", "%d", MaxLine)
+
+	longest := strings.Repeat("x", MaxLine-1)
+	stream := longest + "\n" + longest + "x\n"
+	must = must.Given("stream", "%s", abridge(stream))
+
+	requireLines(must, strings.NewReader(stream), []string{longest}, ErrLineTooLong)
+}
+
+func TestLineReader_RejectsEndlessLines(t *testing.T) {
+	must := rule.New(t, "a line that never ends can use only a bounded amount of the server's memory").
+		Given("stream", "xxx… without an end or a newline")
+
+	const buffer = 4096 // how much the reader takes from the stream at once
+	var e endless
+	_, err := NewLineReader(&e).Next()
+
+	require.True(must, e.read <= MaxLine+buffer,
+		"the reader collected %d bytes; it must give up as soon as it has more than %d", e.read, MaxLine)
+	require.True(must, errors.Is(err, ErrLineTooLong), "the error is %v; it must be ErrLineTooLong", err)
+}
+
+func FuzzLineReader(f *testing.F) {
+	f.Add([]byte("a\nb\n\n\nc"), 1)
+	f.Add(bytes.Repeat([]byte("x"), 9000), 7)
+
+	f.Fuzz(func(t *testing.T, stream []byte, piece int) {
+		piece = max(1, piece%8192)
+		lines, err := readAll(&pieces{stream, piece})
+
+		whole := stream
+		half := []byte(nil)
+		if end := bytes.LastIndexByte(stream, '\n'); end < len(stream)-1 {
+			whole = stream[:end+1]
+			half = stream[end+1:]
+		}
+		if half == nil {
+			require.Equal(t, io.EOF, err)
+		} else {
+			require.Equal(t, io.ErrUnexpectedEOF, err)
+		}
+
+		joined := strings.Join(lines, "\n")
+		if len(lines) > 0 {
+			joined += "\n"
+		}
+		require.Equal(t, string(whole), joined)
+	})
 }
 
 // readAll reads lines until an error.
@@ -67,53 +155,6 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 	require.True(t, err == end, "at the end, Next returned the error %q; it must return %q itself", err, end)
 }
 
-func TestLineReader_SplitsAnyStream(t *testing.T) {
-	long := strings.Repeat("x", 4096) + strings.Repeat("y", 4096) + strings.Repeat("z", 100)
-	for _, c := range []struct {
-		rule  string
-		lines []string
-	}{
-		{"a newline ends a line, and isn't part of it", []string{"a", "", " b "}},
-		{"a long line stays whole, although each read overwrites the buffer of 4096 bytes", []string{"a", long, "b"}},
-	} {
-		stream := strings.Join(c.lines, "\n") + "\n"
-		must := rule.New(t, c.rule).Given("stream", "%s", abridge(stream))
-		for _, arrival := range []struct {
-			name string
-			r    io.Reader
-		}{
-			{"at once", strings.NewReader(stream)},
-			{"byte by byte", iotest.OneByteReader(strings.NewReader(stream))},
-			{"in halves", iotest.HalfReader(strings.NewReader(stream))},
-			{"with the end in the last piece", iotest.DataErrReader(strings.NewReader(stream))},
-		} {
-			requireLines(must.Given("arrives", "%s", arrival.name), arrival.r, c.lines, io.EOF)
-		}
-	}
-}
-
-func TestLineReader_RejectsHalfALine(t *testing.T) {
-	for _, half := range []string{"b", strings.Repeat("b", 5000)} {
-		stream := "a\n" + half
-		must := rule.New(t, "half a line is neither a request nor a clean end, so what was read of it matters").
-			Given("stream", "%s", abridge(stream))
-		requireLines(must.Given("then", "it ends"), strings.NewReader(stream), []string{"a"}, io.ErrUnexpectedEOF)
-
-		must = rule.New(must, "the stream's own error is returned as it is").Given("then", "a read times out")
-		failing := io.MultiReader(strings.NewReader(stream), iotest.ErrReader(iotest.ErrTimeout))
-		requireLines(must, failing, []string{"a"}, iotest.ErrTimeout)
-	}
-}
-
-func TestLineReader_EnforcesTheLimit(t *testing.T) {
-	longest := strings.Repeat("x", MaxLine-1)
-	stream := longest + "\n" + longest + "x\n"
-	must := rule.New(t, "a line may have MaxLine bytes with its newline, and not one more").
-		Given("MaxLine", "%d", MaxLine).
-		Given("stream", "%s", abridge(stream))
-	requireLines(must, strings.NewReader(stream), []string{longest}, ErrLineTooLong)
-}
-
 // endless is a client that never ends its line. It counts what was read of it, and gives up a reader that does
 // not give up itself, which would take all memory.
 type endless struct{ read int }
@@ -127,42 +168,6 @@ func (e *endless) Read(b []byte) (int, error) {
 	}
 	e.read += len(b)
 	return len(b), nil
-}
-
-func TestLineReader_RejectsEndlessLines(t *testing.T) {
-	must := rule.New(t, "a client can use only a bounded amount of the server's memory").
-		Given("stream", "xxx… without an end or a newline")
-
-	var e endless
-	_, err := NewLineReader(&e).Next()
-	require.True(must, e.read <= MaxLine+4096,
-		"the reader collected %d bytes; it must give up as soon as it has more than %d", e.read, MaxLine)
-	require.True(must, errors.Is(err, ErrLineTooLong), "the error is %v; it must be ErrLineTooLong", err)
-}
-
-func FuzzLineReader(f *testing.F) {
-	f.Add([]byte("a\nb\n\n\nc"), 1)
-	f.Add(bytes.Repeat([]byte("x"), 9000), 7)
-	f.Fuzz(func(t *testing.T, stream []byte, piece int) {
-		piece = max(1, piece%8192)
-		lines, err := readAll(&pieces{stream, piece})
-		whole := stream
-		half := []byte(nil)
-		if end := bytes.LastIndexByte(stream, '\n'); end < len(stream)-1 {
-			whole = stream[:end+1]
-			half = stream[end+1:]
-		}
-		if half == nil {
-			require.Equal(t, io.EOF, err)
-		} else {
-			require.Equal(t, io.ErrUnexpectedEOF, err)
-		}
-		joined := strings.Join(lines, "\n")
-		if len(lines) > 0 {
-			joined += "\n"
-		}
-		require.Equal(t, string(whole), joined)
-	})
 }
 
 // pieces is a stream that comes n bytes at a time.

@@ -18,27 +18,11 @@ import (
 	"raftworkbook/stage1-client/api"
 )
 
-// play sends the requests in a script, which start with ">", and checks the responses between them. A request without a
-// response in the script may return anything.
-func play(t *testing.T, s *Store, script string) {
-	t.Helper()
-	var response string
-	for _, line := range strings.Split(strings.TrimSpace(script), "\n") {
-		line = strings.TrimSpace(line)
-		request, ok := strings.CutPrefix(line, "> ")
-		if !ok {
-			require.Equal(t, line, response)
-			continue
-		}
-		r, rejected := api.DecodeRequest([]byte(request))
-		require.Nil(t, rejected, request)
-		b, err := json.Marshal(s.Do(r))
-		require.NoError(t, err)
-		response = string(b)
-	}
-}
+// Reading and writing keys.
 
 func TestGet_DistinguishesMissingFromEmpty(t *testing.T) {
+	rule.Is(t, "a get tells a missing key from one whose value is empty")
+
 	play(t, New(), `
 		> {"id":1,"op":"get","key":"a"}
 		{"id":1,"ok":true,"found":false}
@@ -49,6 +33,8 @@ func TestGet_DistinguishesMissingFromEmpty(t *testing.T) {
 }
 
 func TestPut_ReplacesValue(t *testing.T) {
+	rule.Is(t, "a put replaces the value that the key had")
+
 	play(t, New(), `
 		> {"id":1,"op":"put","key":"a","value":"one"}
 		> {"id":2,"op":"put","key":"a","value":"two"}
@@ -59,6 +45,7 @@ func TestPut_ReplacesValue(t *testing.T) {
 
 func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 	story := rule.Tell(t, "a cas writes only if the key is as it expects, and a missing key isn't an empty value")
+
 	for _, c := range []struct {
 		rule                  string
 		before, expect, after *string
@@ -98,15 +85,69 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 	}
 }
 
-func quote(value *string) string {
-	if value == nil {
-		return "absent"
-	}
-	return strconv.Quote(*value)
+func TestDelete_ReportsWhetherKeyExisted(t *testing.T) {
+	rule.Is(t, "a delete removes the key, and says whether it existed")
+
+	play(t, New(), `
+		> {"id":1,"op":"delete","key":"a"}
+		{"id":1,"ok":true,"found":false}
+		> {"id":2,"op":"put","key":"a","value":"x"}
+		> {"id":3,"op":"delete","key":"a"}
+		{"id":3,"ok":true,"found":true}
+		> {"id":4,"op":"get","key":"a"}
+		{"id":4,"ok":true,"found":false}`)
 }
 
+func TestAppend_CreatesMissingKey(t *testing.T) {
+	rule.Is(t, "an append creates a missing key, and returns the value's new length in bytes")
+
+	play(t, New(), `
+		> {"id":1,"op":"append","key":"a","value":"x"}
+		{"id":1,"ok":true,"length":1}
+		> {"id":2,"op":"append","key":"a","value":"é"}
+		{"id":2,"ok":true,"length":3}
+		> {"id":3,"op":"append","key":"b","value":""}
+		{"id":3,"ok":true,"length":0}
+		> {"id":4,"op":"get","key":"a"}
+		{"id":4,"ok":true,"found":true,"value":"xé"}
+		> {"id":5,"op":"get","key":"b"}
+		{"id":5,"ok":true,"found":true,"value":""}`)
+}
+
+func TestAppend_BeyondLimitChangesNothing(t *testing.T) {
+	rule.Is(t, "an append that would make the value too large is rejected, and changes nothing")
+
+	s := New()
+	full := strings.Repeat("x", api.MaxValue)
+	s.Do(api.Request{Op: api.Put, Key: "a", Value: &full})
+
+	rejected := s.Do(api.Request{Op: api.Append, Key: "a", Value: new("y")}).Error
+	require.NotNil(t, rejected)
+	require.Equal(t, api.TooLarge, rejected.Code)
+
+	play(t, s, `
+		> {"id":2,"op":"append","key":"a","value":""}
+		{"id":2,"ok":true,"length":131072}`)
+	require.Equal(t, full, *s.Do(api.Request{Op: api.Get, Key: "a"}).Value)
+}
+
+func TestKeys_CanHaveAnyCharacter(t *testing.T) {
+	rule.Is(t, "a key can have any character, even a newline or a zero byte")
+
+	play(t, New(), `
+		> {"id":1,"op":"put","key":"a\nb","value":"1"}
+		> {"id":2,"op":"put","key":"a\u0000","value":"2"}
+		> {"id":3,"op":"put","key":"ключ 🔑","value":"3"}
+		> {"id":4,"op":"get","key":"a\nb"}
+		{"id":4,"ok":true,"found":true,"value":"1"}
+		> {"id":5,"op":"list"}
+		{"id":5,"ok":true,"keys":["a\u0000","a\nb","ключ 🔑"]}`)
+}
+
+// Concurrent requests are atomic.
+
 func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
-	must := rule.New(t, "a request is atomic: no other comes between its read and its write").
+	must := rule.New(t, "a cas doesn't overwrite a value that another client writes just before it gets the lock").
 		Given("client A", "sends a cas that expects no key, while another request holds the read lock")
 
 	s := New()
@@ -126,7 +167,7 @@ func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
 }
 
 func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {
-	must := rule.New(t, "a request is atomic: no other comes between its read and its write").
+	must := rule.New(t, "a cas is atomic: no other request comes between its comparison and its write").
 		Given("client A", "sends a cas that expects no key").
 		Given("client B", "gets the lock as soon as A releases the write lock")
 
@@ -136,6 +177,7 @@ func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {
 	for len(returned) == 0 && s.mu.TryRLock() { // until A waits to write, so that B comes after it
 		s.mu.RUnlock()
 	}
+
 	var seen api.Response
 	read := contend.Start(func() { seen = s.get("k") })
 	s.mu.RUnlock()
@@ -146,10 +188,13 @@ func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {
 }
 
 func TestCAS_UsesTreeOnlyUnderLock(t *testing.T) {
+	rule.Is(t, "a cas looks at the keys only under the lock, so its response shows what it has compared")
+
 	for _, expect := range []string{"x", "y"} {
 		must := rule.New(t, "mu guards the tree, and a response describes the moment of the comparison").
 			Given("key", `"x"`).
 			Given("cas", `expects %q, writes "z"`, expect)
+
 		s := New()
 		hadWriteLock := false
 		s.values = btree.NewG(32, func(a, b entry) bool { // each search calls it
@@ -169,8 +214,11 @@ func TestCAS_UsesTreeOnlyUnderLock(t *testing.T) {
 }
 
 func TestCAS_OnlyOneConcurrentSwapWins(t *testing.T) {
-	for range 1000 {
+	rule.Is(t, "of two clients that create the same key with a cas at the same time, exactly one succeeds")
+
+	for range 1000 { // so that some of the races are close
 		s := New()
+
 		var swapped atomic.Int32
 		var both sync.WaitGroup
 		for _, value := range []string{"a", "b"} {
@@ -181,142 +229,17 @@ func TestCAS_OnlyOneConcurrentSwapWins(t *testing.T) {
 			})
 		}
 		both.Wait()
+
 		require.EqualValues(t, 1, swapped.Load())
 	}
 }
 
-func TestDelete_ReportsWhetherKeyExisted(t *testing.T) {
-	play(t, New(), `
-		> {"id":1,"op":"delete","key":"a"}
-		{"id":1,"ok":true,"found":false}
-		> {"id":2,"op":"put","key":"a","value":"x"}
-		> {"id":3,"op":"delete","key":"a"}
-		{"id":3,"ok":true,"found":true}
-		> {"id":4,"op":"get","key":"a"}
-		{"id":4,"ok":true,"found":false}`)
-}
-
-func TestAppend_CreatesMissingKey(t *testing.T) {
-	play(t, New(), `
-		> {"id":1,"op":"append","key":"a","value":"x"}
-		{"id":1,"ok":true,"length":1}
-		> {"id":2,"op":"append","key":"a","value":"é"}
-		{"id":2,"ok":true,"length":3}
-		> {"id":3,"op":"append","key":"b","value":""}
-		{"id":3,"ok":true,"length":0}
-		> {"id":4,"op":"get","key":"a"}
-		{"id":4,"ok":true,"found":true,"value":"xé"}
-		> {"id":5,"op":"get","key":"b"}
-		{"id":5,"ok":true,"found":true,"value":""}`)
-}
-
-func TestAppend_BeyondLimitChangesNothing(t *testing.T) {
-	s := New()
-	full := strings.Repeat("x", api.MaxValue)
-	s.Do(api.Request{Op: api.Put, Key: "a", Value: &full})
-	rejected := s.Do(api.Request{Op: api.Append, Key: "a", Value: new("y")}).Error
-	require.NotNil(t, rejected)
-	require.Equal(t, api.TooLarge, rejected.Code)
-	play(t, s, `
-		> {"id":2,"op":"append","key":"a","value":""}
-		{"id":2,"ok":true,"length":131072}`)
-	require.Equal(t, full, *s.Do(api.Request{Op: api.Get, Key: "a"}).Value)
-}
-
-func TestKeys_CanHaveAnyCharacter(t *testing.T) {
-	play(t, New(), `
-		> {"id":1,"op":"put","key":"a\nb","value":"1"}
-		> {"id":2,"op":"put","key":"a\u0000","value":"2"}
-		> {"id":3,"op":"put","key":"ключ 🔑","value":"3"}
-		> {"id":4,"op":"get","key":"a\nb"}
-		{"id":4,"ok":true,"found":true,"value":"1"}
-		> {"id":5,"op":"list"}
-		{"id":5,"ok":true,"keys":["a\u0000","a\nb","ключ 🔑"]}`)
-}
-
-func TestList_GroupsKeysByDelimiter(t *testing.T) {
-	s := New()
-	for _, key := range []string{"/b", "/a/b", "/a/b/c", "/a/d/e", "/a/d/f", "/a", "x", "/a/", "/a/g"} {
-		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
-	}
-	play(t, s, `
-		> {"id":1,"op":"list"}
-		{"id":1,"ok":true,"keys":["/a","/a/","/a/b","/a/b/c","/a/d/e","/a/d/f","/a/g","/b","x"]}
-		> {"id":2,"op":"list","prefix":"/a/"}
-		{"id":2,"ok":true,"keys":["/a/","/a/b","/a/b/c","/a/d/e","/a/d/f","/a/g"]}
-		> {"id":3,"op":"list","prefix":"/a/","delimiter":"/"}
-		{"id":3,"ok":true,"keys":["/a/","/a/b","/a/g"],"prefixes":["/a/b/","/a/d/"]}
-		> {"id":4,"op":"list","delimiter":"/"}
-		{"id":4,"ok":true,"keys":["x"],"prefixes":["/"]}
-		> {"id":5,"op":"list","prefix":"/z"}
-		{"id":5,"ok":true,"keys":[]}
-		> {"id":6,"op":"delete","key":"/a/d/e"}
-		> {"id":7,"op":"list","prefix":"/a/d"}
-		{"id":7,"ok":true,"keys":["/a/d/f"]}`)
-}
-
-func TestList_ContinuesAfterLastName(t *testing.T) {
-	s := New()
-	for _, key := range []string{"a", "b/1", "b/2", "c", "d"} {
-		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
-	}
-	play(t, s, `
-		> {"id":1,"op":"list","limit":2}
-		{"id":1,"ok":true,"keys":["a","b/1"],"more":true}
-		> {"id":2,"op":"list","limit":2,"after":"b/1"}
-		{"id":2,"ok":true,"keys":["b/2","c"],"more":true}
-		> {"id":3,"op":"list","limit":2,"after":"c"}
-		{"id":3,"ok":true,"keys":["d"]}
-		> {"id":4,"op":"list","limit":2,"delimiter":"/"}
-		{"id":4,"ok":true,"keys":["a"],"prefixes":["b/"],"more":true}
-		> {"id":5,"op":"list","limit":2,"delimiter":"/","after":"b/"}
-		{"id":5,"ok":true,"keys":["c","d"]}
-		> {"id":6,"op":"list","prefix":"b/","after":"c"}
-		{"id":6,"ok":true,"keys":[]}
-		> {"id":7,"op":"list","prefix":"c","after":"a"}
-		{"id":7,"ok":true,"keys":["c"]}`)
-}
-
-func TestList_ReturnsThousandByDefault(t *testing.T) {
-	s := New()
-	for i := range 1500 {
-		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(10000 + i), Value: new("")})
-	}
-	resp := s.Do(api.Request{Op: api.List})
-	require.Len(t, resp.Keys, 1000)
-	require.True(t, resp.More)
-	resp = s.Do(api.Request{Op: api.List, Limit: 1500})
-	require.Len(t, resp.Keys, 1500)
-	require.False(t, resp.More)
-}
-
-func TestList_FitsOneLine(t *testing.T) {
-	for _, letter := range []string{"k", `"`, "\x01", "<"} {
-		s := New()
-		long := strings.Repeat(letter, api.MaxKey-4)
-		for i := range 1200 {
-			s.Do(api.Request{Op: api.Put, Key: long + strconv.Itoa(1000+i), Value: new("")})
-		}
-		listed := 0
-		after := ""
-		for more := true; more; {
-			resp := s.Do(api.Request{ID: 1<<64 - 1, Op: api.List, Limit: 5000, After: after})
-			line, err := json.Marshal(resp)
-			require.NoError(t, err)
-			require.Less(t, len(line), api.MaxLine)
-			require.NotEmpty(t, resp.Keys)
-
-			listed += len(resp.Keys)
-			after = resp.Keys[len(resp.Keys)-1]
-			more = resp.More
-		}
-		require.Equal(t, 1200, listed)
-	}
-}
-
 func TestStore_IsSafeForConcurrentUse(t *testing.T) {
+	rule.Is(t, "no update is lost when many goroutines count with cas and append at the same time")
+
 	const goroutines, times = 64, 1000
 	s := New()
+
 	var all sync.WaitGroup
 	for range goroutines {
 		all.Go(func() {
@@ -324,6 +247,7 @@ func TestStore_IsSafeForConcurrentUse(t *testing.T) {
 				for !increment(s, "counter") {
 				}
 			}
+
 			s.Do(api.Request{Op: api.Append, Key: "appends", Value: new("x")})
 			s.Do(api.Request{Op: api.Put, Key: "other", Value: new("x")})
 			s.Do(api.Request{Op: api.Delete, Key: "other"})
@@ -332,8 +256,56 @@ func TestStore_IsSafeForConcurrentUse(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	require.Equal(t, strconv.Itoa(goroutines*times), *s.Do(api.Request{Op: api.Get, Key: "counter"}).Value)
 	require.Len(t, *s.Do(api.Request{Op: api.Get, Key: "appends"}).Value, goroutines)
+}
+
+// The store's memory.
+
+func TestStore_FreesOverwrittenValues(t *testing.T) {
+	rule.Is(t, "the memory of a value is freed when the value is overwritten")
+
+	const (
+		keys  = 100
+		slack = 1 << 20 // bytes that the keys and the runtime may take
+	)
+	s := New()
+	before := heap()
+
+	for i := range keys {
+		large := strings.Repeat("x", api.MaxValue)
+		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(i), Value: &large})
+	}
+	require.Greater(t, heap(), before+keys*api.MaxValue*9/10, "the test must be able to see the values")
+
+	for i := range keys {
+		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(i), Value: new("")})
+	}
+	require.Less(t, heap(), before+slack)
+	runtime.KeepAlive(s)
+}
+
+func TestDo_CopiesValues(t *testing.T) {
+	rule.Is(t, "a caller can't change a stored value through the request or the response")
+
+	s := New()
+	value := "a"
+	s.Do(api.Request{Op: api.Put, Key: "k", Value: &value})
+
+	value = "changed by the caller"
+	resp := s.Do(api.Request{Op: api.Get, Key: "k"})
+	require.Empty(t, cmp.Diff("a", *resp.Value))
+
+	*resp.Value = "changed by the caller"
+	require.Equal(t, "a", *s.Do(api.Request{Op: api.Get, Key: "k"}).Value)
+}
+
+func quote(value *string) string {
+	if value == nil {
+		return "absent"
+	}
+	return strconv.Quote(*value)
 }
 
 // increment adds one to a counter with cas. It returns false if the counter changed in between.
@@ -344,39 +316,4 @@ func increment(s *Store, key string) bool {
 		n, _ = strconv.Atoi(*old)
 	}
 	return *s.Do(api.Request{Op: api.CAS, Key: key, Expect: old, Value: new(strconv.Itoa(n + 1))}).Swapped
-}
-
-func TestStore_FreesOverwrittenValues(t *testing.T) {
-	s := New()
-	before := heap()
-	for i := range 100 {
-		large := strings.Repeat("x", api.MaxValue)
-		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(i), Value: &large})
-	}
-	require.Greater(t, heap(), before+100*api.MaxValue*9/10)
-	for i := range 100 {
-		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(i), Value: new("")})
-	}
-	require.Less(t, heap(), before+1<<20)
-	runtime.KeepAlive(s)
-}
-
-// heap returns the number of bytes in use.
-func heap() uint64 {
-	runtime.GC()
-	runtime.GC() // a sync.Pool, such as encoding/json's, survives the first
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
-}
-
-func TestDo_CopiesValues(t *testing.T) {
-	s := New()
-	value := "a"
-	s.Do(api.Request{Op: api.Put, Key: "k", Value: &value})
-	value = "changed by the caller"
-	resp := s.Do(api.Request{Op: api.Get, Key: "k"})
-	require.Empty(t, cmp.Diff("a", *resp.Value))
-	*resp.Value = "changed by the caller"
-	require.Equal(t, "a", *s.Do(api.Request{Op: api.Get, Key: "k"}).Value)
 }

@@ -6,7 +6,11 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
+// What an error promises.
+
 func TestError_IsDefiniteOnlyWhenCertain(t *testing.T) {
+	rule.Is(t, "an error is definite only if the request certainly had no effect, and an unknown code never is")
+
 	for _, c := range []struct {
 		rule     string
 		codes    []string

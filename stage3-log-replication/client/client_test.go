@@ -1,9 +1,7 @@
 package client
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,159 +15,51 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"raftworkbook/common/check/rule"
-	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/limits"
-	"raftworkbook/common/node/members"
 	"raftworkbook/stage3-log-replication/api"
-	"raftworkbook/stage3-log-replication/server"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// Calls that share a connection.
 
-// A testClient runs in virtual time. Its network has one server, n1, whose responses the test writes.
-type testClient struct {
-	*Client
-	network  memnet.Network
-	listener *memnet.Listener
-	t        testing.TB
-}
+func TestClient_ReturnsAllResponseFields(t *testing.T) {
+	rule.Is(t, "each method of the client returns what the server has answered")
 
-func withServer(t *testing.T, test func(t *testing.T, c *testClient)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		c := &testClient{Client: New("n1"), t: t}
-		c.Dial = c.network.DialContext
-		c.listen()
-		t.Cleanup(func() { c.listener.Close() })
-		t.Cleanup(c.Close)
-		test(t, c)
-	})
-}
+	c, _ := newTCPClient(t)
+	ctx := t.Context()
 
-// tell makes the test tell its story: the calls, what the server reads and writes, and the errors.
-func (c *testClient) tell(text string) rule.T {
-	must := rule.Tell(c.t, text)
-	c.t = must
-	return must
-}
+	swapped, current, err := c.CAS(ctx, "k", new("x"), "v")
+	require.NoError(t, err)
+	require.False(t, swapped)
+	require.Nil(t, current)
 
-func (c *testClient) listen() {
-	c.t.Helper()
-	var err error
-	c.listener, err = c.network.Listen("n1")
-	require.NoError(c.t, err)
-}
+	swapped, _, err = c.CAS(ctx, "k", nil, "v")
+	require.NoError(t, err)
+	require.True(t, swapped)
 
-// A serverConn is the server's end of a connection.
-type serverConn struct {
-	net.Conn
-	in *bufio.Reader
-	t  testing.TB
-}
+	swapped, current, err = c.CAS(ctx, "k", nil, "w")
+	require.NoError(t, err)
+	require.False(t, swapped)
+	require.Equal(t, "v", *current)
 
-func (c *testClient) accept() *serverConn {
-	c.t.Helper()
-	conn, err := c.listener.Accept()
-	require.NoError(c.t, err)
-	c.t.Cleanup(func() { conn.Close() })
-	return &serverConn{conn, bufio.NewReader(conn), c.t}
-}
+	length, err := c.Append(ctx, "k", "w")
+	require.NoError(t, err)
+	require.Equal(t, 2, length)
 
-func (s *serverConn) receive() (r api.Request) {
-	s.t.Helper()
-	line, err := s.in.ReadString('\n')
-	require.NoError(s.t, err)
-	require.NoError(s.t, json.Unmarshal([]byte(line), &r))
-	rule.Say(s.t, "server reads\t%s", shorten(strings.TrimSpace(line)))
-	return r
-}
+	found, err := c.Delete(ctx, "k")
+	require.NoError(t, err)
+	require.True(t, found)
 
-func shorten(line string) string {
-	if len(line) > 100 {
-		return fmt.Sprintf("%s… (%d bytes)", line[:50], len(line))
-	}
-	return line
-}
-
-func (s *serverConn) reply(format string, args ...any) {
-	s.t.Helper()
-	rule.Say(s.t, "server writes\t"+format, args...)
-	_, err := fmt.Fprintf(s, format+"\n", args...)
-	require.NoError(s.t, err)
-}
-
-func (s *serverConn) replyValue(id uint64, value string) {
-	s.t.Helper()
-	s.reply(`{"id":%d,"ok":true,"found":true,"value":%q}`, id, value)
-}
-
-// A result says how a call ended, and after what time.
-type result struct {
-	value string
-	err   error
-	after time.Duration
-}
-
-func async(call func() (string, error)) <-chan result {
-	ended := make(chan result, 1)
-	started := time.Now()
-	go func() {
-		value, err := call()
-		ended <- result{value, err, time.Since(started)}
-	}()
-	return ended
-}
-
-func asyncGet(ctx context.Context, c *Client, key string) <-chan result {
-	return async(func() (string, error) {
-		value, _, err := c.Get(ctx, key)
-		return value, err
-	})
-}
-
-// send sends a request without retries. So do get and put.
-func (c *testClient) send(ctx context.Context, r api.Request) (api.Response, error) {
-	return c.Do(ctx, r)
-}
-
-func (c *testClient) get(ctx context.Context, key string) <-chan result {
-	rule.Say(c.t, "client calls\tget %s", key)
-	return async(func() (string, error) {
-		resp, err := c.send(ctx, api.Request{Op: api.Get, Key: key})
-		if resp.Value == nil {
-			return "", err
-		}
-		return *resp.Value, err
-	})
-}
-
-func (c *testClient) put(ctx context.Context, key, value string) error {
-	_, err := c.send(ctx, api.Request{Op: api.Put, Key: key, Value: &value})
-	return err
-}
-
-func (c *testClient) conn() *conn {
-	slot := c.current
-	conn := <-slot
-	slot <- conn
-	return conn
-}
-
-// requireError checks the code. Among the codes used here, only timeout means that the outcome is unknown.
-func requireError(t testing.TB, code string, err error) {
-	t.Helper()
-	e, _ := errors.AsType[*api.Error](err)
-	require.NotNil(t, e, "the error is %v; it must be an *api.Error with the code %s", err, code)
-	require.True(t, e.Code == code, "the error is %q; its code must be %s", e, code)
-	rule.Equal(t, "Definite for "+code, code != api.Timeout, e.Definite())
-	rule.Say(t, "call fails\t%v\n\tDefinite() is %t", e, e.Definite())
+	_, found, err = c.Get(ctx, "k")
+	require.NoError(t, err)
+	require.False(t, found)
 }
 
 func TestClient_MatchesResponsesByID(t *testing.T) {
+	rule.Is(t, "responses may arrive in any order, and each reaches the call with its ID")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		var calls []<-chan result
 		for i := range 10 {
@@ -180,9 +70,11 @@ func TestClient_MatchesResponsesByID(t *testing.T) {
 		for range calls {
 			requests = append(requests, s.receive())
 		}
+
 		for i := len(requests) - 1; i >= 0; i-- {
 			s.replyValue(requests[i].ID, "value of "+requests[i].Key)
 		}
+
 		for i, call := range calls {
 			got := <-call
 			require.NoError(t, got.err)
@@ -191,8 +83,10 @@ func TestClient_MatchesResponsesByID(t *testing.T) {
 	})
 }
 
-// Otherwise the server would begin a call only after it has answered the one before, which may wait for a majority.
+// Without that, the server would begin a call only after it has answered the one before, which may wait for a majority.
 func TestClient_SendsConcurrentRequests(t *testing.T) {
+	rule.Is(t, "a request lets the server work on later ones meanwhile, so a slow call holds up no other")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
 		s := c.accept()
@@ -206,9 +100,10 @@ func TestClient_SendsConcurrentRequests(t *testing.T) {
 
 func TestClient_DropsLateResponse(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		must := c.tell("a response belongs to the call with its ID")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+		must := rule.Tell(t, "a response that comes late or twice is dropped, and never reaches another call")
+		c.t = must // the harness adds to the story
+
+		ctx := within(t, time.Second)
 		first := c.get(ctx, "a")
 		s := c.accept()
 		slow := s.receive()
@@ -228,23 +123,65 @@ func TestClient_DropsLateResponse(t *testing.T) {
 }
 
 func TestClient_NeverReusesIDs(t *testing.T) {
+	rule.Is(t, "a request's ID is never used again, not even on a new connection")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		first := c.get(t.Context(), "a")
 		s := c.accept()
 		old := s.receive()
 		s.Close()
 		requireError(t, api.Timeout, (<-first).err)
+
 		c.get(t.Context(), "b")
 		require.Greater(t, c.accept().receive().ID, old.ID)
 	})
 }
 
-func hangingDial(ctx context.Context, _, _ string) (net.Conn, error) {
-	<-ctx.Done()
-	return nil, ctx.Err()
+func TestClient_ServesManyGoroutines(t *testing.T) {
+	rule.Is(t, "many goroutines can share one client, and each gets its own responses")
+
+	c, _ := newTCPClient(t)
+
+	var all sync.WaitGroup
+	for g := range 32 {
+		all.Go(func() {
+			key := strconv.Itoa(g)
+			for i := range 20 {
+				value := fmt.Sprintf("%d of %d", i, g)
+				require.NoError(t, c.Put(t.Context(), key, value))
+
+				got, found, err := c.Get(t.Context(), key)
+				require.NoError(t, err)
+				require.True(t, found)
+				require.Equal(t, value, got)
+			}
+		})
+	}
+	all.Wait()
 }
 
+func TestClient_ForgetsFinishedRequests(t *testing.T) {
+	rule.Is(t, "a request whose call has given up leaves nothing behind in memory")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		ctx := within(t, time.Millisecond)
+		go func() { io.Copy(io.Discard, c.accept()) }() // reads, but never responds
+
+		var all sync.WaitGroup
+		for range 2_000 { // many more than the queue holds
+			all.Go(func() { c.put(ctx, "k", "v") })
+		}
+		all.Wait()
+
+		require.Empty(t, c.conn().pending)
+	})
+}
+
+// Whether a failed request may have had an effect.
+
 func TestClient_ContextEndsCall(t *testing.T) {
+	rule.Is(t, "a request ends with its context wherever it waits, and its outcome is unknown only if it was sent")
+
 	for _, tc := range []struct {
 		name  string
 		code  string
@@ -262,8 +199,8 @@ func TestClient_ContextEndsCall(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			withServer(t, func(t *testing.T, c *testClient) {
 				tc.block(c)
-				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				defer cancel()
+
+				ctx := within(t, time.Second)
 				got := <-c.get(ctx, "k")
 				requireError(t, tc.code, got.err)
 				require.ErrorIs(t, got.err, context.DeadlineExceeded)
@@ -284,30 +221,26 @@ func TestClient_ContextEndsCall(t *testing.T) {
 	}
 }
 
-// fillQueue sends requests until the connection's buffer and the queue are full, because the server reads nothing.
-func (c *testClient) fillQueue() {
-	go c.put(c.t.Context(), "k", strings.Repeat("x", api.MaxValue))
-	synctest.Wait()
-	for range queueLength + 1 {
-		c.get(c.t.Context(), "k")
-	}
-	synctest.Wait()
-}
-
 func TestClient_DefaultTimeoutEndsCall(t *testing.T) {
+	rule.Is(t, "a call without a deadline still ends after the client's default timeout")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		got := <-asyncGet(t.Context(), c.Client, "k")
+
 		requireError(t, api.Timeout, got.err)
 		require.Equal(t, callTimeout, got.after)
 	})
 }
 
 func TestClient_CanceledContextSendsNothing(t *testing.T) {
+	rule.Is(t, "a call whose context has already ended sends nothing, and definitely fails")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		first := c.get(t.Context(), "first") // opens a connection
 		s := c.accept()
 		s.replyValue(s.receive().ID, "v")
 		require.NoError(t, (<-first).err)
+
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 100 { // a select with several ready cases picks one at random
@@ -315,6 +248,7 @@ func TestClient_CanceledContextSendsNothing(t *testing.T) {
 			requireError(t, api.Unavailable, err)
 			require.ErrorIs(t, err, context.Canceled)
 		}
+
 		c.get(t.Context(), "next")
 		require.Equal(t, "next", s.receive().Key)
 	})
@@ -322,12 +256,14 @@ func TestClient_CanceledContextSendsNothing(t *testing.T) {
 
 func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		must := c.tell("a call that has definitely failed is never sent, not even later")
+		must := rule.Tell(t, "a call that has definitely failed is never sent, not even later")
+		c.t = must // the harness adds to the story
+
 		rule.Say(must, "client calls\tput large, which fills the connection because the server doesn't read yet")
 		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue))
 		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+
+		ctx := within(t, time.Second)
 		requireError(must, api.Unavailable, (<-c.get(ctx, "abandoned")).err)
 
 		c.get(t.Context(), "next")
@@ -339,82 +275,43 @@ func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 
 func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		must := c.tell("a request that's partly written may still be executed, so its outcome is unknown")
+		must := rule.Tell(t, "a request that's partly written may still be executed, so its outcome is unknown")
+		c.t = must // the harness adds to the story
+
+		ctx := within(t, time.Second)
 		rule.Say(must, "client calls\tput large, of which only the start fits into the connection")
 		requireError(must, api.Timeout, c.put(ctx, "large", strings.Repeat("x", api.MaxValue)))
+
 		require.Equal(t, "large", c.accept().receive().Key, "the rest is still sent")
 	})
 }
 
-func TestClient_ValidatesRequests(t *testing.T) {
-	c := New("n1")
-	_, _, err := c.Get(t.Context(), "")
-	requireError(t, api.BadRequest, err)
-	requireError(t, api.TooLarge, c.Put(t.Context(), "k", strings.Repeat("x", api.MaxValue+1)))
-	requireError(t, api.BadRequest, c.Put(t.Context(), "k", "\xff"))
-	_, _, err = c.CAS(t.Context(), "k", new("\xff"), "")
-	require.EqualError(t, err, `bad_request: "\xff" is not valid UTF-8`)
-}
-
-func TestClient_RejectsRequestLongerThanLine(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		other := c.get(t.Context(), "k")
-		s := c.accept()
-		request := s.receive()
-		value := strings.Repeat("\x01", api.MaxValue) // JSON needs six bytes for each
-		_, err := c.send(t.Context(), api.Request{Op: api.CAS, Key: "k", Expect: &value, Value: &value})
-		requireError(t, api.TooLarge, err)
-		c.get(t.Context(), "next")
-		require.Equal(t, "next", s.receive().Key, "no part of the long request was sent")
-		s.replyValue(request.ID, "v")
-		require.NoError(t, (<-other).err)
-	})
-}
-
-func TestClient_DoesNotEscapeHTML(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		value := strings.Repeat("<", api.MaxValue) // escaped, it wouldn't fit on a line
-		go c.send(t.Context(), api.Request{Op: api.CAS, Key: "k", Expect: &value, Value: &value})
-		request := c.accept().receive()
-		require.Equal(t, value, *request.Expect)
-		require.Equal(t, value, *request.Value)
-	})
-}
-
 func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
+	rule.Is(t, "a request definitely fails if the server refuses the connection")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.listener.Close()
+
 		err := c.put(t.Context(), "k", "v")
+
 		requireError(t, api.Unavailable, err)
 		require.ErrorIs(t, err, syscall.ECONNREFUSED)
 		require.EqualError(t, err, "unavailable: no connection to n1: dial mem n1: connection refused")
 	})
 }
 
-func TestClient_ConnectsOnceServerStarts(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		c.listener.Close()
-		for range 3 {
-			requireError(t, api.Unavailable, c.put(t.Context(), "k", "v"))
-		}
-		c.listen()
-		call := c.get(t.Context(), "k")
-		s := c.accept()
-		s.replyValue(s.receive().ID, "v")
-		require.Equal(t, "v", (<-call).value)
-	})
-}
-
 func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
+	rule.Is(t, "when a connection breaks, the requests that were sent end at once, with an unknown outcome")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		first := c.get(t.Context(), "a")
 		second := c.get(t.Context(), "b")
 		s := c.accept()
 		s.receive()
 		s.receive()
+
 		s.Close()
+
 		for _, call := range []<-chan result{first, second} {
 			got := <-call
 			requireError(t, api.Timeout, got.err)
@@ -425,11 +322,15 @@ func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
 }
 
 func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
+	rule.Is(t, "when a connection breaks, a request that still waits to be sent definitely fails, at once")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.fillQueue()
 		call := c.get(t.Context(), "k")
 		synctest.Wait()
+
 		c.accept().Close()
+
 		got := <-call
 		requireError(t, api.Unavailable, got.err)
 		require.Zero(t, got.after)
@@ -437,12 +338,15 @@ func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
 }
 
 func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
+	rule.Is(t, "a response counts even if the server closes the connection right after it")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		for range 100 { // a select with several ready cases picks one at random
 			call := c.get(t.Context(), "k")
 			s := c.accept()
 			s.replyValue(s.receive().ID, "v")
 			s.Close()
+
 			got := <-call
 			require.NoError(t, got.err)
 			require.Equal(t, "v", got.value)
@@ -451,23 +355,161 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 	})
 }
 
-func TestClient_ReportsWhyServerClosed(t *testing.T) {
+func TestClient_ReturnsServerErrors(t *testing.T) {
+	rule.Is(t, "a request that the server rejects fails with the server's code and message")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		call := c.get(t.Context(), "k")
+		s := c.accept()
+
+		s.reply(`{"id":%d,"ok":false,"error":{"code":"unavailable","message":"busy"}}`, s.receive().ID)
+
+		require.EqualError(t, (<-call).err, "unavailable: busy")
+	})
+}
+
+// What the client refuses to send.
+
+func TestClient_ValidatesRequests(t *testing.T) {
+	rule.Is(t, "the client itself rejects an empty key, a value that's too large, and text that isn't UTF-8")
+
+	c := New("n1")
+
+	_, _, err := c.Get(t.Context(), "")
+	requireError(t, api.BadRequest, err)
+	requireError(t, api.TooLarge, c.Put(t.Context(), "k", strings.Repeat("x", api.MaxValue+1)))
+	requireError(t, api.BadRequest, c.Put(t.Context(), "k", "\xff"))
+
+	_, _, err = c.CAS(t.Context(), "k", new("\xff"), "")
+	require.EqualError(t, err, `bad_request: "\xff" is not valid UTF-8`)
+}
+
+func TestClient_RejectsRequestLongerThanLine(t *testing.T) {
+	rule.Is(t, "a request that's too long for a line isn't sent, so the others on its connection go on")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		other := c.get(t.Context(), "k")
+		s := c.accept()
+		request := s.receive()
+
+		value := strings.Repeat("\x01", api.MaxValue) // JSON needs six bytes for each
+		_, err := c.send(t.Context(), api.Request{Op: api.CAS, Key: "k", Expect: &value, Value: &value})
+		requireError(t, api.TooLarge, err)
+
+		c.get(t.Context(), "next")
+		require.Equal(t, "next", s.receive().Key, "no part of the long request was sent")
+		s.replyValue(request.ID, "v")
+		require.NoError(t, (<-other).err)
+	})
+}
+
+func TestClient_DoesNotEscapeHTML(t *testing.T) {
+	rule.Is(t, "a request that's full of < still fits on a line, because the client doesn't escape HTML")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		value := strings.Repeat("<", api.MaxValue) // escaped, it wouldn't fit on a line
+		go c.send(t.Context(), api.Request{Op: api.CAS, Key: "k", Expect: &value, Value: &value})
+
+		request := c.accept().receive()
+		require.Equal(t, value, *request.Expect)
+		require.Equal(t, value, *request.Value)
+	})
+}
+
+// A server that breaks the protocol.
+
+func TestClient_RejectsInvalidResponses(t *testing.T) {
+	rule.Is(t, "a line that's no valid response ends the request at once, with an unknown outcome")
+
+	for _, line := range []string{
+		"", "null", "{}", "[]", "HTTP/1.1 400 Bad Request", "\xff",
+		`{"id":1,"ok":true}`, `{"id":1,"ok":true,"found":true}`, `{"id":1,"ok":true,"value":"v"}`,
+		`{"id":1}`, `{"id":1,"ok":false}`, `{"id":1,"ok":true,"error":{"code":"bad_request"}}`, `{"id":"1","ok":true}`,
+		strings.Repeat("x", api.MaxLine),
+	} {
+		withServer(t, func(t *testing.T, c *testClient) {
+			call := c.get(t.Context(), "k")
+			s := c.accept()
+			s.receive()
+
+			go io.WriteString(s, line+"\n")
+
+			got := <-call
+			requireError(t, api.Timeout, got.err)
+			require.Zero(t, got.after, line)
+		})
+	}
+}
+
+func TestClient_RejectsIncompleteResponses(t *testing.T) {
+	rule.Is(t, "a response that says ok, but lacks the operation's result, leaves the outcome unknown")
+
+	for _, op := range []string{api.Get, api.CAS, api.Append, api.Delete, api.Status} {
+		withServer(t, func(t *testing.T, c *testClient) {
+			call := async(func() (string, error) {
+				_, err := c.send(t.Context(), api.Request{Op: op, Key: "k", Value: new("v")})
+				return "", err
+			})
+			s := c.accept()
+
+			s.reply(`{"id":%d,"ok":true}`, s.receive().ID)
+
+			requireError(t, api.Timeout, (<-call).err)
+		})
+	}
+}
+
+func TestClient_BoundsResponseLength(t *testing.T) {
+	rule.Is(t, "the client stops reading a response that's longer than a line may be")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
 		s := c.accept()
 		s.receive()
-		s.reply(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 has too many clients"}}`)
-		require.ErrorContains(t, (<-call).err, ": unavailable: n1 has too many clients")
+
+		// The server sends a line without an end, until the client hangs up or has taken far too much.
+		sent := 0
+		for chunk := []byte(strings.Repeat("x", 4096)); sent < 8*api.MaxLine; sent += len(chunk) {
+			if _, err := s.Write(chunk); err != nil {
+				break
+			}
+		}
+
+		requireError(t, api.Timeout, (<-call).err)
+		require.Less(t, sent, api.MaxLine+2*memnet.DefaultBuffer) // the connection buffers some more
+	})
+}
+
+// When the client keeps a connection, and when it makes a new one.
+
+func TestClient_ConnectsOnceServerStarts(t *testing.T) {
+	rule.Is(t, "a client that has found no server connects as soon as there is one")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		c.listener.Close()
+		for range 3 {
+			requireError(t, api.Unavailable, c.put(t.Context(), "k", "v"))
+		}
+
+		c.listen()
+		call := c.get(t.Context(), "k")
+		s := c.accept()
+		s.replyValue(s.receive().ID, "v")
+
+		require.Equal(t, "v", (<-call).value)
 	})
 }
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
+	rule.Is(t, "the first call after a server's restart succeeds, on a new connection")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		for range 5 {
 			stop := startServer(t, c.listener)
 			err := c.Put(t.Context(), "k", "v")
 			stop()
 			require.NoError(t, err)
+
 			synctest.Wait() // until the client has noticed the end of the connection
 			c.listen()
 		}
@@ -475,21 +517,41 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 }
 
 func TestClient_ReconnectsAfterIdleTimeout(t *testing.T) {
+	rule.Is(t, "the first call after the server has closed an idle connection succeeds")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		defer startServer(t, c.listener)()
 		for range 2 { // longer than the client's timeouts, shorter than the server's idle timeout
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			time.Sleep(2 * time.Minute)
 		}
-		time.Sleep(6 * time.Minute) // the server has closed the connection
+
+		time.Sleep(limits.IdleTimeout + time.Minute) // the server has closed the connection
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 	})
 }
 
+func TestClient_ReportsWhyServerClosed(t *testing.T) {
+	rule.Is(t, "if the server says why it closes the connection, the caller gets that reason")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		call := c.get(t.Context(), "k")
+		s := c.accept()
+		s.receive()
+
+		s.reply(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 has too many clients"}}`)
+
+		require.ErrorContains(t, (<-call).err, ": unavailable: n1 has too many clients")
+	})
+}
+
 func TestClient_ReplacesSilentConnection(t *testing.T) {
+	rule.Is(t, "a connection on which the server owes responses, but sends none for a long time, is replaced")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.get(t.Context(), "k")
 		go io.Copy(io.Discard, c.accept()) // reads, but never responds
+
 		time.Sleep(callTimeout)
 		c.get(t.Context(), "k") // uses the same connection, because the server may only be slow
 		time.Sleep(readTimeout - callTimeout)
@@ -503,22 +565,28 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 }
 
 func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
+	rule.Is(t, "the client gives up on a server that stops reading, even if the call has plenty of time left")
+
 	withServer(t, func(t *testing.T, c *testClient) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
+		ctx := within(t, time.Hour) // far longer than writeTimeout
 		started := time.Now()
+
 		requireError(t, api.Timeout, c.put(ctx, "k", strings.Repeat("x", api.MaxValue)))
 		require.Equal(t, writeTimeout, time.Since(started))
 	})
 }
 
 func TestClient_KeepsIdleConnection(t *testing.T) {
+	rule.Is(t, "silence is no reason to close a connection on which the server owes no response")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
 		s := c.accept()
 		s.replyValue(s.receive().ID, "v")
 		<-call
+
 		time.Sleep(10 * readTimeout)
+
 		call = c.get(t.Context(), "k")
 		s.replyValue(s.receive().ID, "v")
 		require.NoError(t, (<-call).err)
@@ -526,13 +594,18 @@ func TestClient_KeepsIdleConnection(t *testing.T) {
 }
 
 func TestClient_KeepsBusyConnection(t *testing.T) {
+	rule.Is(t, "a connection that always has a request waiting stays open as long as responses keep coming")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		older := c.get(t.Context(), "k")
 		s := c.accept()
-		for range 10 { // at any time, at least one request waits for its response
+
+		// For more than twice the readTimeout, at least one request waits for its response at any time.
+		for range 10 {
 			id := s.receive().ID
 			newer := c.get(t.Context(), "k")
 			time.Sleep(readTimeout / 4)
+
 			s.replyValue(id, "v")
 			require.NoError(t, (<-older).err)
 			older = newer
@@ -541,96 +614,32 @@ func TestClient_KeepsBusyConnection(t *testing.T) {
 }
 
 func TestConn_UnsentRequestExpectsNoResponse(t *testing.T) {
+	rule.Is(t, "a request that isn't sent yet takes no response, and doesn't start the timeout for one")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
 		s := c.accept()
 		request := s.receive()
 		conn := c.conn()
-		unsent := &pendingRequest{id: 1000, response: make(chan api.Response, 1)}
+		unsent := &pendingRequest{id: 1000, response: make(chan api.Response, 1)} // an ID that no call has
 		conn.add(unsent)
+
 		s.reply(`{"id":1000,"ok":true,"found":false}`)
 		s.replyValue(request.ID, "v")
 		require.NoError(t, (<-call).err)
 		require.Empty(t, unsent.response)
+
 		conn.abandon(unsent, context.Canceled)
 		time.Sleep(2 * readTimeout)
 		require.True(t, conn.alive())
 	})
 }
 
-func TestClient_ForgetsFinishedRequests(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		defer cancel()
-		var all sync.WaitGroup
-		go func() { io.Copy(io.Discard, c.accept()) }()
-		for range 2_000 {
-			all.Go(func() { c.put(ctx, "k", "v") })
-		}
-		all.Wait()
-		require.Empty(t, c.conn().pending)
-	})
-}
-
-func TestClient_ReturnsServerErrors(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		call := c.get(t.Context(), "k")
-		s := c.accept()
-		s.reply(`{"id":%d,"ok":false,"error":{"code":"unavailable","message":"busy"}}`, s.receive().ID)
-		require.EqualError(t, (<-call).err, "unavailable: busy")
-	})
-}
-
-func TestClient_RejectsInvalidResponses(t *testing.T) {
-	for _, line := range []string{
-		"", "null", "{}", "[]", "HTTP/1.1 400 Bad Request", "\xff",
-		`{"id":1,"ok":true}`, `{"id":1,"ok":true,"found":true}`, `{"id":1,"ok":true,"value":"v"}`,
-		`{"id":1}`, `{"id":1,"ok":false}`, `{"id":1,"ok":true,"error":{"code":"bad_request"}}`, `{"id":"1","ok":true}`,
-		strings.Repeat("x", api.MaxLine),
-	} {
-		withServer(t, func(t *testing.T, c *testClient) {
-			call := c.get(t.Context(), "k")
-			s := c.accept()
-			s.receive()
-			go io.WriteString(s, line+"\n")
-			got := <-call
-			requireError(t, api.Timeout, got.err)
-			require.Zero(t, got.after, line)
-		})
-	}
-}
-
-func TestClient_RejectsIncompleteResponses(t *testing.T) {
-	for _, op := range []string{api.Get, api.CAS, api.Append, api.Delete, api.Status} {
-		withServer(t, func(t *testing.T, c *testClient) {
-			call := async(func() (string, error) {
-				_, err := c.send(t.Context(), api.Request{Op: op, Key: "k", Value: new("v")})
-				return "", err
-			})
-			s := c.accept()
-			s.reply(`{"id":%d,"ok":true}`, s.receive().ID)
-			requireError(t, api.Timeout, (<-call).err)
-		})
-	}
-}
-
-func TestClient_BoundsResponseLength(t *testing.T) {
-	withServer(t, func(t *testing.T, c *testClient) {
-		call := c.get(t.Context(), "k")
-		s := c.accept()
-		s.receive()
-		sent := 0
-		for chunk := []byte(strings.Repeat("x", 4096)); sent < 8*api.MaxLine; sent += len(chunk) {
-			if _, err := s.Write(chunk); err != nil {
-				break
-			}
-		}
-		requireError(t, api.Timeout, (<-call).err)
-		require.Less(t, sent, api.MaxLine+2*memnet.DefaultBuffer)
-	})
-}
+// Closing a client.
 
 func TestClose_EndsAllCalls(t *testing.T) {
+	rule.Is(t, "closing the client ends a call at once wherever it waits, and later calls definitely fail")
+
 	for _, tc := range []struct {
 		name  string
 		block func(c *testClient)
@@ -644,6 +653,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 				tc.block(c)
 				call := asyncGet(t.Context(), c.Client, "k")
 				synctest.Wait()
+
 				c.Close()
 				got := <-call
 				require.Error(t, got.err)
@@ -658,18 +668,9 @@ func TestClose_EndsAllCalls(t *testing.T) {
 	}
 }
 
-// A slowConn takes a second to notice that it's closed.
-type slowConn struct{ net.Conn }
-
-func (s slowConn) Read(b []byte) (int, error) {
-	n, err := s.Conn.Read(b)
-	if err != nil {
-		time.Sleep(time.Second)
-	}
-	return n, err
-}
-
 func TestClose_WaitsForGoroutines(t *testing.T) {
+	rule.Is(t, "closing the client returns only once all of its goroutines have ended")
+
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := c.network.DialContext(ctx, network, addr)
@@ -677,73 +678,19 @@ func TestClose_WaitsForGoroutines(t *testing.T) {
 		}
 		c.get(t.Context(), "k")
 		synctest.Wait()
+
 		started := time.Now()
 		c.Close()
+
 		require.Equal(t, time.Second, time.Since(started))
 	})
 }
 
-// The remaining tests use TCP and real time, so that goroutines run in parallel and the race detector sees them.
-
-func newTCPClient(t *testing.T) (c *Client, addr string) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(startServer(t, l))
-	c = New(l.Addr().String())
-	t.Cleanup(c.Close)
-	return c, l.Addr().String()
-}
-
-func TestClient_ServesManyGoroutines(t *testing.T) {
-	c, _ := newTCPClient(t)
-	var all sync.WaitGroup
-	for g := range 32 {
-		all.Go(func() {
-			key := strconv.Itoa(g)
-			for i := range 20 {
-				value := fmt.Sprintf("%d of %d", i, g)
-				require.NoError(t, c.Put(t.Context(), key, value))
-				got, found, err := c.Get(t.Context(), key)
-				require.NoError(t, err)
-				require.True(t, found)
-				require.Equal(t, value, got)
-			}
-		})
-	}
-	all.Wait()
-}
-
-func TestClient_ReturnsAllResponseFields(t *testing.T) {
-	c, _ := newTCPClient(t)
-	ctx := t.Context()
-	swapped, current, err := c.CAS(ctx, "k", new("x"), "v")
-	require.NoError(t, err)
-	require.False(t, swapped)
-	require.Nil(t, current)
-
-	swapped, _, err = c.CAS(ctx, "k", nil, "v")
-	require.NoError(t, err)
-	require.True(t, swapped)
-	swapped, current, err = c.CAS(ctx, "k", nil, "w")
-	require.NoError(t, err)
-	require.False(t, swapped)
-	require.Equal(t, "v", *current)
-
-	length, err := c.Append(ctx, "k", "w")
-	require.NoError(t, err)
-	require.Equal(t, 2, length)
-	found, err := c.Delete(ctx, "k")
-	require.NoError(t, err)
-	require.True(t, found)
-
-	_, found, err = c.Get(ctx, "k")
-	require.NoError(t, err)
-	require.False(t, found)
-}
-
 func TestClose_IsSafeAtAnyTime(t *testing.T) {
+	rule.Is(t, "the client can be closed at any moment, while many goroutines use it")
+
 	_, addr := newTCPClient(t)
+
 	for round := range 100 {
 		c := New(addr)
 		var all sync.WaitGroup
@@ -758,6 +705,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 				}
 			})
 		}
+
 		for range round % 3 { // or Close would always come before the first connection
 			require.NoError(t, c.Put(t.Context(), "other", "v"))
 		}
@@ -766,21 +714,13 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 	}
 }
 
-// startServer serves l until the returned function is called.
-func startServer(t *testing.T, l net.Listener) (stop func()) {
-	n, err := server.NewNode(server.Config{
-		ID:      "n1",
-		Members: []members.Member{{ID: "n1"}},
-		Data:    "data",
-		Files:   memdisk.New(1),
-		Logf:    t.Logf,
-	})
-	require.NoError(t, err)
-	n.Lead()
-	clients := limits.Listen(l)
-	go n.Serve(clients)
-	return func() {
-		require.NoError(t, clients.Close())
-		n.Close()
+// A slowConn takes a second to notice that it's closed.
+type slowConn struct{ net.Conn }
+
+func (s slowConn) Read(b []byte) (int, error) {
+	n, err := s.Conn.Read(b)
+	if err != nil {
+		time.Sleep(time.Second)
 	}
+	return n, err
 }

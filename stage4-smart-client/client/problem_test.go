@@ -1,29 +1,61 @@
 package client
 
 import (
-	"context"
-	"errors"
-	"net"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/api"
 )
 
-// refuseConnection makes the dials of one server fail after a while.
-func (c *fakeCluster) refuseConnection(server string, after time.Duration, why string) {
-	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if addr != server {
-			return c.network.DialContext(ctx, network, addr)
-		}
-		sleep(ctx, after)
-		return nil, errors.New(why)
+// What the error says when the client gives up.
+
+func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
+	rule.Is(t, "the error of a call that gives up says what happened, after how long, and at which servers")
+
+	for _, tc := range []struct {
+		handlers []handler
+		says     string
+	}{
+		{[]handler{nil}, "unavailable: not sent, because no session could be opened: " +
+			"no connection to n1: dial mem n1: connection refused" +
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: connection refused"},
+		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
+		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
+		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")},
+			"timeout: injected error" +
+				" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
+		{[]handler{inSequence(failWith(api.Unavailable))}, "unavailable: injected error" +
+			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: injected error"},
+		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")}, "unavailable: injected error" +
+			" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
+	} {
+		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
+			ctx := within(t, 5*time.Second)
+			require.EqualError(t, c.Put(ctx, "k", "v"), tc.says)
+			require.Equal(t, 5*time.Second, time.Since(c.started))
+		})
 	}
 }
 
+func TestProblems_EveryServerIsNamed(t *testing.T) {
+	rule.Is(t, "the error names every server with its problem, and groups those that have the same")
+
+	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
+		c.makeUnreachable("n5")
+
+		require.ErrorContains(t, c.Put(t.Context(), "k", "v"),
+			"; n2, n3, n4: connection refused; n5: no connection in time; n1: redirects to n2")
+	})
+}
+
 func TestProblems_FirstErrorHidesNoOthers(t *testing.T) {
+	rule.Is(t, "one server's problem doesn't hide another's, even if that shows only after its attempt has ended")
+
 	for name, first := range map[string]handler{"down": nil, "silent": noResponse, "redirects": redirectTo("n2")} {
 		for _, after := range []time.Duration{0, 2 * maxAttempt} {
 			withCluster(t, []handler{first}, func(t *testing.T, c *fakeCluster) {
@@ -35,24 +67,30 @@ func TestProblems_FirstErrorHidesNoOthers(t *testing.T) {
 }
 
 func TestProblems_LatestIsReported(t *testing.T) {
+	rule.Is(t, "if a server's problem changes during a call, the error has the latest one")
+
 	withCluster(t, []handler{failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
 		put := c.asyncPut(t, "k")
+
 		time.Sleep(time.Second)
 		c.set("n3", nil)
+
 		require.ErrorContains(t, (<-put).err, "n3: connection refused")
 	})
 }
 
 func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
+	rule.Is(t, "a write that got no session says why, and doesn't claim that it may have been applied")
+
 	noMajority := func(api.Request) *api.Response {
 		return &api.Response{Error: api.Errorf(api.Timeout, "no majority; the write may or may not be applied")}
 	}
+
 	for says, h := range map[string]handler{"no majority": noMajority, "closed the connection": disconnect} {
 		withCluster(t, []handler{h}, func(t *testing.T, c *fakeCluster) {
 			opening := c.asyncPut(t, "k")
 			time.Sleep(time.Second)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
+			ctx := within(t, time.Second)
 			waiting := c.Put(ctx, "k", "v")
 
 			for _, err := range []error{waiting, (<-opening).err} {
@@ -65,33 +103,25 @@ func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
 }
 
 func TestProblems_ReadWithoutResponseIsDefinite(t *testing.T) {
+	rule.Is(t, "a read that gets no response has definitely failed, because it changes nothing")
+
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")
 		requireError(t, api.Unavailable, err)
 	})
 }
 
-func TestProblems_EveryServerIsNamed(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr == "n5" {
-				return hangingDial(ctx, network, addr)
-			}
-			return c.network.DialContext(ctx, network, addr)
-		}
-		require.ErrorContains(t, c.Put(t.Context(), "k", "v"),
-			"; n2, n3, n4: connection refused; n5: no connection in time; n1: redirects to n2")
-	})
-}
-
 // A server may need another service for its status, and only the server knows why that doesn't respond.
 func TestProblems_StatusLeavesTimeForReason(t *testing.T) {
+	rule.Is(t, "a request for the status leaves the server time to say why it can't answer")
+
 	givesUp := func(r api.Request) *api.Response {
 		if r.TimeoutMS == 0 {
 			return nil
 		}
 		return delayed(time.Duration(r.TimeoutMS)*time.Millisecond, failWith(api.Unavailable))(r)
 	}
+
 	withCluster(t, []handler{givesUp}, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Status})
 		require.EqualError(t, err, "unavailable: injected error")

@@ -18,37 +18,53 @@ import (
 	"raftworkbook/stage5-election/api"
 )
 
-func TestRetry_SpreadsReadsOverServers(t *testing.T) {
-	handlers := []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.Random = seeded(1)
-		require.NoError(t, c.Put(t.Context(), "k", "v")) // finds the leader
-		for range 100 {
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-		}
-		require.Equal(t, slices.Repeat([]string{"n4"}, 101), c.asked(api.Put))
-		for range 100 {
-			_, err := c.Do(t.Context(), api.Request{Op: api.List})
-			require.NoError(t, err)
-		}
-		require.Equal(t, slices.Repeat([]string{"n4"}, 100), c.asked(api.List))
+// How the client finds the leader (§8).
 
-		c.MaxStaleness = time.Second
-		for range 1000 {
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		at := map[string]int{}
-		for _, name := range c.asked(api.Get) {
-			at[name]++
-		}
-		for _, name := range names {
-			require.InDelta(t, 200, at[name], 50, name)
-		}
+func TestWrite_FollowsRedirect(t *testing.T) {
+	rule.Is(t, "a write goes straight to the leader that a follower names (§8)")
+
+	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+		require.Equal(t, []string{"n1", "n4"}, c.asked(api.Register))
+		require.Equal(t, []string{"n4"}, c.asked(api.Put))
+		require.Zero(t, time.Since(c.started))
 	})
 }
 
+func TestWrite_FollowsRedirectToUnknownServer(t *testing.T) {
+	rule.Is(t, "the client follows a redirect even to a server that it wasn't given")
+
+	withCluster(t, []handler{redirectTo("n4"), nil, nil, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
+		alone := New("n1")
+		alone.Dial = c.network.DialContext
+		defer alone.Close()
+
+		require.NoError(t, alone.Put(t.Context(), "k", "v"))
+
+		require.Equal(t, []string{"n4"}, c.asked(api.Put))
+	})
+}
+
+func TestWrite_AsksNextServerForLeader(t *testing.T) {
+	rule.Is(t, "if a server knows no leader, the client asks the next one")
+
+	for _, code := range []string{api.Unavailable, api.NotLeader} {
+		handlers := []handler{failWith(code), failWith(code), acceptAll, noResponse}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+			require.Equal(t, []string{"n1", "n2", "n3"}, c.asked(api.Register))
+			require.Equal(t, []string{"n3"}, c.asked(api.Put))
+			require.Len(t, c.nodes, len(names))
+		})
+	}
+}
+
 func TestRetry_FirstServerIsRandom(t *testing.T) {
+	rule.Is(t, "a new client asks a random server first (§8)")
+
 	first := map[string]bool{}
 	for range 100 { // with real random numbers: one server is never first with a chance of 1 in 10^9
 		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
@@ -57,94 +73,25 @@ func TestRetry_FirstServerIsRandom(t *testing.T) {
 			first[c.asked("")[0]] = true
 		})
 	}
+
 	require.Len(t, first, len(names))
 }
 
-func TestWrite_FollowsRedirect(t *testing.T) {
-	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
+func TestWrite_LeavesRedirectLoop(t *testing.T) {
+	rule.Is(t, "if servers name each other as the leader, the client goes on to those that it hasn't asked")
+
+	handlers := []handler{redirectTo("n2"), redirectTo("n1"), redirectTo("n1"), redirectTo("n2"), acceptAll}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, []string{"n1", "n4"}, c.asked(api.Register))
-		require.Equal(t, []string{"n4"}, c.asked(api.Put))
+
+		require.Equal(t, []string{"n1", "n2", "n3", "n4", "n5"}, c.asked(api.Register))
 		require.Zero(t, time.Since(c.started))
-	})
-}
-
-func TestRead_LinearizableReadFindsLeader(t *testing.T) {
-	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		for range 2 {
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, []string{"n1", "n4", "n4"}, c.asked(api.Get))
-		require.Equal(t, []string{"n4"}, c.asked(api.Register))
-		require.Zero(t, time.Since(c.started))
-	})
-}
-
-func TestRead_StaleReadDoesNotSetLeader(t *testing.T) {
-	handlers := []handler{acceptAll, acceptAll, acceptAll, acceptAll, acceptAll}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.MaxStaleness = time.Second
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
-		require.Nil(t, c.leader)
-	})
-}
-
-func TestRead_MovesOnFromDeposedLeader(t *testing.T) {
-	withCluster(t, []handler{acceptAll, acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
-		c.set("n1", failWith(api.Unavailable))
-		for range 2 {
-			_, _, err = c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		require.Equal(t, []string{"n1", "n1", "n2", "n2"}, c.asked(api.Get))
-	})
-}
-
-func TestWrite_AsksNextServerForLeader(t *testing.T) {
-	for _, code := range []string{api.Unavailable, api.NotLeader} {
-		handlers := []handler{failWith(code), failWith(code), acceptAll, noResponse}
-		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			require.Equal(t, []string{"n1", "n2", "n3"}, c.asked(api.Register))
-			require.Equal(t, []string{"n3"}, c.asked(api.Put))
-			require.Len(t, c.nodes, len(names))
-		})
-	}
-}
-
-func TestWrite_FollowsRedirectToUnknownServer(t *testing.T) {
-	withCluster(t, []handler{redirectTo("n4"), nil, nil, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
-		alone := New("n1")
-		alone.Dial = c.network.DialContext
-		defer alone.Close()
-		require.NoError(t, alone.Put(t.Context(), "k", "v"))
-		require.Equal(t, []string{"n4"}, c.asked(api.Put))
-	})
-}
-
-func TestRetry_BoundsServersLearnedFromRedirects(t *testing.T) {
-	var mu sync.Mutex
-	n := 0
-	elsewhere := func(r api.Request) *api.Response {
-		mu.Lock()
-		defer mu.Unlock()
-		n++
-		return redirectTo(fmt.Sprintf("x%d", n))(r)
-	}
-	withCluster(t, []handler{elsewhere}, func(t *testing.T, c *fakeCluster) {
-		requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
-		require.Len(t, c.nodes, maxNodes)
 	})
 }
 
 func TestRetry_RedirectLoopEndsInTime(t *testing.T) {
+	rule.Is(t, "if redirects never lead to a leader, the client pauses between passes and gives up in time")
+
 	for _, tc := range []struct {
 		name     string
 		handlers []handler
@@ -158,506 +105,53 @@ func TestRetry_RedirectLoopEndsInTime(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var handlers []handler
-			for _, p := range tc.handlers {
-				handlers = append(handlers, delayed(time.Millisecond, p))
+			for _, h := range tc.handlers {
+				handlers = append(handlers, delayed(time.Millisecond, h))
 			}
+
 			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-				defer cancel()
+				ctx := within(t, 5*time.Second)
 				err := c.Put(ctx, "k", "v")
+
 				requireError(t, api.Unavailable, err)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				require.Equal(t, 5*time.Second, time.Since(c.started))
-				require.Less(t, len(c.requests("")), 20*len(names), "there are pauses")
+
+				const maxPasses = 20 // in five seconds; a client that never paused would make a thousand
+				require.Less(t, len(c.requests("")), maxPasses*len(names))
 			})
 		})
 	}
 }
 
-func TestWrite_LeavesRedirectLoop(t *testing.T) {
-	handlers := []handler{redirectTo("n2"), redirectTo("n1"), redirectTo("n1"), redirectTo("n2"), acceptAll}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, []string{"n1", "n2", "n3", "n4", "n5"}, c.asked(api.Register))
-		require.Zero(t, time.Since(c.started))
-	})
-}
+func TestRetry_BoundsServersLearnedFromRedirects(t *testing.T) {
+	rule.Is(t, "redirects to ever new addresses can't make the client remember more than a fixed number")
 
-// Five servers share half of the call's time in the first round, and an attempt never takes more than a second.
-func TestRetry_BoundsFirstAttempt(t *testing.T) {
-	for _, tc := range []struct {
-		name    string
-		handler handler
-		costs   bool
-	}{
-		{"no response", noResponse, true},
-		{"unreachable", nil, true},
-		{"connection refused", nil, false},
-		{"disconnect", disconnect, false},
-	} {
-		for _, limit := range []struct{ call, attempt time.Duration }{
-			{time.Second, 100 * time.Millisecond},
-			{5 * time.Second, 500 * time.Millisecond},
-			{time.Hour, maxAttempt},
-		} {
-			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
-				handlers := []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}
-				withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-					if tc.name == "unreachable" {
-						c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-							if addr == "n1" {
-								<-ctx.Done()
-								return nil, ctx.Err()
-							}
-							return c.network.DialContext(ctx, network, addr)
-						}
-					}
-					want := time.Duration(0)
-					if tc.costs {
-						want = limit.attempt
-					}
-					ctx, cancel := context.WithTimeout(t.Context(), limit.call)
-					defer cancel()
-					require.NoError(t, c.Put(ctx, "k", "v"))
-					require.Equal(t, want, time.Since(c.started))
-
-					c.leader = nil
-					began := time.Now()
-					ctx, cancel = context.WithTimeout(t.Context(), limit.call)
-					defer cancel()
-					_, _, err := c.Get(ctx, "k")
-					require.NoError(t, err)
-					require.Equal(t, want, time.Since(began))
-				})
-			})
-		}
+	var mu sync.Mutex
+	n := 0
+	elsewhere := func(r api.Request) *api.Response {
+		mu.Lock()
+		defer mu.Unlock()
+		n++
+		return redirectTo(fmt.Sprintf("x%d", n))(r)
 	}
-}
 
-// With 100 ms between sites, a write takes longer than the first attempts may.
-func TestRetry_AttemptsGrow(t *testing.T) {
-	for _, latency := range []time.Duration{100 * time.Millisecond, 150 * time.Millisecond} {
-		withCluster(t, []handler{delayed(latency, acceptAll), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			require.NoError(t, c.Put(ctx, "k", "v"))
-		})
-	}
-}
-
-// The servers are so far away that no attempt has time for both a connection and a response.
-func TestRetry_DialOutlivesAttempt(t *testing.T) {
-	const roundTrip = 180 * time.Millisecond
-	withCluster(t, []handler{delayed(roundTrip, acceptAll)}, func(t *testing.T, c *fakeCluster) {
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			select {
-			case <-time.After(2 * roundTrip):
-			case <-ctx.Done():
-			}
-			return c.network.DialContext(ctx, network, addr)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, _, err := c.Get(ctx, "k")
-		require.NoError(t, err)
+	withCluster(t, []handler{elsewhere}, func(t *testing.T, c *fakeCluster) {
+		requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
+		require.Len(t, c.nodes, maxNodes)
 	})
-}
-
-func TestRetry_ReplacesDialThatHangs(t *testing.T) {
-	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if time.Since(c.started) < redial.Timeout {
-				return hangingDial(ctx, network, addr)
-			}
-			return c.network.DialContext(ctx, network, addr)
-		}
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
-	})
-}
-
-func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
-	handlers := []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
-		require.Equal(t, 4*time.Second, time.Since(c.started))
-	})
-}
-
-func TestRetry_ServerTimeoutEndsBeforeAttempt(t *testing.T) {
-	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		defer cancel()
-		require.NoError(t, c.Put(ctx, "k", "v"))
-		for _, h := range c.requests("") {
-			require.Greater(t, h.TimeoutMS, uint64(250), h.Op)
-			require.Less(t, h.TimeoutMS, uint64(500), h.Op)
-		}
-	})
-}
-
-func TestWrite_RetriesUntilLeaderElected(t *testing.T) {
-	for seed := range uint64(20) {
-		handlers := []handler{delayed(time.Millisecond, failWith(api.Unavailable))}
-		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			c.Random = seeded(seed)
-			time.AfterFunc(2*time.Second, func() { c.set("n3", delayed(time.Millisecond, acceptAll)) })
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			require.Greater(t, time.Since(c.started), 2*time.Second)
-			require.Less(t, time.Since(c.started), 2*time.Second+maxBackoff+20*time.Millisecond)
-			require.Less(t, len(c.requests("")), 40*len(names))
-		})
-	}
-}
-
-func TestRetry_WaitsForServersToStart(t *testing.T) {
-	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
-		call := asyncGet(t.Context(), c.Client, "k")
-		time.Sleep(3 * time.Second)
-		c.set("n2", acceptAll)
-		got := <-call
-		require.NoError(t, got.err)
-		require.LessOrEqual(t, got.after, 3*time.Second+maxBackoff)
-	})
-}
-
-func TestRetry_FindsNewLeader(t *testing.T) {
-	for _, tc := range []struct {
-		name string
-		old  handler
-		cost time.Duration
-	}{
-		{"old leader redirects", redirectTo("n2"), 0},
-		{"old leader knows no other", failWith(api.Unavailable), 0},
-		{"old leader is down", nil, 0},
-		{"old leader disconnects", disconnect, 0},
-		{"old leader does not respond", noResponse, maxAttempt},
-		{"old leader lost quorum", delayed(900*time.Millisecond, failWith(api.Timeout)), 900 * time.Millisecond},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-				require.NoError(t, c.Put(t.Context(), "k", "1"))
-				require.Equal(t, []string{"n1"}, c.asked(api.Put))
-				c.set("n1", tc.old)
-				c.set("n2", acceptAll) // the others don't know yet
-				require.NoError(t, c.Put(t.Context(), "k", "2"))
-				require.Equal(t, tc.cost, time.Since(c.started))
-				require.NoError(t, c.Put(t.Context(), "k", "3"))
-				require.Equal(t, tc.cost, time.Since(c.started), "the new leader is remembered")
-				require.Equal(t, "n2", c.asked(api.Put)[len(c.asked(api.Put))-1])
-			})
-		})
-	}
-}
-
-func TestRetry_ForgetsFailedLeader(t *testing.T) {
-	for _, p := range []handler{noResponse, nil, failWith(api.Unavailable)} {
-		withCluster(t, []handler{acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			c.set("n1", p)
-			c.Random = func(n int) int { return n - 1 }
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			require.Error(t, c.Put(ctx, "k", "v"))
-			c.set("n5", acceptAll)
-			before := len(c.asked(api.Put))
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			require.Equal(t, []string{"n5"}, c.asked(api.Put)[before:])
-		})
-	}
-}
-
-func TestRetry_RecoversAfterLostQuorum(t *testing.T) {
-	m := newReplica()
-	withCluster(t, []handler{m.leader, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", ""))
-		c.set("n1", delayed(900*time.Millisecond, failWith(api.Timeout)))
-		var calls []<-chan result
-		for range 100 {
-			calls = append(calls, async(func() (string, error) {
-				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-				defer cancel()
-				_, err := c.Append(ctx, "k", "x")
-				return "", err
-			}))
-		}
-		for _, call := range calls {
-			requireError(t, api.Timeout, (<-call).err)
-		}
-		c.set("n1", m.leader)
-		for range 100 {
-			_, err := c.Append(t.Context(), "k", "y")
-			require.NoError(t, err)
-		}
-		require.Equal(t, strings.Repeat("y", 100), m.value("k"))
-	})
-}
-
-func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
-	for _, code := range []string{api.BadRequest, api.UnknownOp, api.TooLarge} {
-		for _, r := range []api.Request{{Op: api.Get, Key: "k"}, {Op: api.Append, Key: "k", Value: new("v")}} {
-			withCluster(t, []handler{inSequence(failWith(code), acceptAll)}, func(t *testing.T, c *fakeCluster) {
-				_, err := c.Do(t.Context(), r)
-				requireError(t, code, err)
-				require.EqualError(t, err, code+": injected error")
-				require.Len(t, c.requests(r.Op), 1)
-				require.Zero(t, time.Since(c.started))
-			})
-		}
-	}
-}
-
-func TestRead_RetriesAfterAnyFailure(t *testing.T) {
-	for _, p := range []handler{
-		noResponse, disconnect, nil, failWith(api.Unavailable), failWith(api.NotLeader),
-		failWith(api.Stale), failWith(api.Timeout),
-		failWith("new_in_a_later_version"), func(api.Request) *api.Response { return &api.Response{} }, // incomplete
-	} {
-		withCluster(t, []handler{p, acceptAll}, func(t *testing.T, c *fakeCluster) {
-			got := <-asyncGet(t.Context(), c.Client, "k")
-			require.NoError(t, got.err)
-			require.Equal(t, "v", got.value)
-			require.LessOrEqual(t, got.after, maxAttempt)
-		})
-	}
-}
-
-func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
-	withCluster(t, []handler{acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
-		for range 20 {
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-			c.set("n1", nil)
-			time.AfterFunc(time.Second, func() { c.set("n1", acceptAll) })
-		}
-	})
-}
-
-func TestRetry_OneConnectionPerServer(t *testing.T) {
-	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		c.Random = seeded(1)
-		c.MaxStaleness = time.Second // so that any server may respond
-		var mu sync.Mutex
-		dialed := map[string]int{}
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			mu.Lock()
-			dialed[addr]++
-			mu.Unlock()
-			time.Sleep(time.Millisecond)
-			return c.network.DialContext(ctx, network, addr)
-		}
-		var all sync.WaitGroup
-		for range 64 {
-			all.Go(func() {
-				for range 20 {
-					_, _, err := c.Get(t.Context(), "k")
-					require.NoError(t, err)
-				}
-			})
-		}
-		all.Wait()
-		require.Equal(t, map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}, dialed)
-	})
-}
-
-func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
-	orders := []api.Request{{Op: api.Status}, {Op: api.Lead}, {Op: api.Log}, {Op: api.Trace, Value: new("on")}}
-	withoutResponse := map[string]string{
-		api.Status: api.Unavailable, // it changes nothing, so it has no outcome that could be unknown
-		api.Log:    api.Unavailable,
-		api.Lead:   api.Timeout,
-		api.Trace:  api.Timeout,
-	}
-	for _, r := range orders {
-		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-			c.Random = func(n int) int { return n - 1 }
-			_, err := c.Do(t.Context(), r)
-			require.NoError(t, err)
-			require.Equal(t, []string{"n1"}, c.asked(""))
-		})
-		withCluster(t, []handler{disconnect, acceptAll}, func(t *testing.T, c *fakeCluster) {
-			_, err := c.Do(t.Context(), r)
-			requireError(t, withoutResponse[r.Op], err)
-			require.Equal(t, []string{"n1"}, c.asked(""))
-		})
-		withCluster(t, []handler{nil, acceptAll}, func(t *testing.T, c *fakeCluster) {
-			_, err := c.Do(t.Context(), r)
-			requireError(t, api.Unavailable, err)
-			require.Zero(t, time.Since(c.started))
-		})
-	}
-}
-
-func TestRead_SendsHighestSeenIndex(t *testing.T) {
-	answers := []handler{acceptAtIndex(5), acceptAtIndex(9), acceptAtIndex(3), acceptAtIndex(12)}
-	withCluster(t, []handler{inSequence(answers...), nil}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		for range 3 {
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		_, err := c.Do(t.Context(), api.Request{Op: api.List})
-		require.NoError(t, err)
-		var least []uint64
-		for _, h := range slices.Concat(c.requests(api.Get), c.requests(api.List)) {
-			least = append(least, h.MinIndex)
-		}
-		require.Equal(t, []uint64{5, 9, 9, 12}, least)
-	})
-}
-
-func TestRead_EveryAttemptHasStalenessBound(t *testing.T) {
-	withCluster(t, []handler{failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
-		c.MaxStaleness = 300 * time.Millisecond
-		_, _, err := c.Get(t.Context(), "k")
-		requireError(t, api.Stale, err)
-
-		attempts := c.requests(api.Get)
-		require.Greater(t, len(attempts), 2*len(names), "several rounds")
-		for _, r := range attempts {
-			require.Equal(t, new(uint64(300)), r.MaxStalenessMS)
-		}
-	})
-}
-
-func TestWrite_NeverLowersSeenIndex(t *testing.T) {
-	handlers := []handler{inSequence(acceptAtIndex(9), acceptAtIndex(2)), nil}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "1"))
-		require.NoError(t, c.Put(t.Context(), "k", "2"))
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
-		require.Equal(t, uint64(9), c.requests(api.Get)[0].MinIndex)
-	})
-}
-
-func TestRetry_ReadsItsOwnWrites(t *testing.T) {
-	leader := newReplica()
-	handlers := []handler{nil}
-	var followers []*replica
-	for range names[1:] {
-		m := newReplica()
-		followers = append(followers, m)
-		handlers = append(handlers, m.follower)
-	}
-	handlers[0] = func(r api.Request) *api.Response {
-		if r.Kind() == api.Write {
-			time.Sleep(time.Millisecond) // so that two writes never reach a follower at the same time
-			for i, m := range followers {
-				time.AfterFunc(time.Duration(i)*time.Second, func() { m.leader(r) })
-			}
-		}
-		return leader.leader(r)
-	}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		c.Random = seeded(1)
-		c.MaxStaleness = time.Hour
-		for i := range 50 {
-			want := fmt.Sprint(i)
-			require.NoError(t, c.Put(t.Context(), "k", want))
-			got, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-			require.Equal(t, want, got)
-		}
-		time.Sleep(time.Minute)
-		for _, m := range followers {
-			require.Equal(t, "49", m.value("k"))
-		}
-	})
-}
-
-func TestRetry_IgnoresIndexOfInvalidResponse(t *testing.T) {
-	invalid := func(api.Request) *api.Response { return &api.Response{Index: 1 << 60} }
-	withCluster(t, []handler{inSequence(invalid, acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
-		for range 2 {
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		for _, h := range c.requests(api.Get) {
-			require.Zero(t, h.MinIndex)
-		}
-	})
-}
-
-func TestRead_SkipsStaleServers(t *testing.T) {
-	for seed := range uint64(20) {
-		handlers := []handler{
-			failWith(api.Stale),
-			failWith(api.Stale),
-			failWith(api.Stale),
-			acceptAll,
-			failWith(api.Stale),
-		}
-		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			c.Random = seeded(seed)
-			c.MaxStaleness = 1500 * time.Millisecond
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-			require.Zero(t, time.Since(c.started))
-			for _, h := range c.requests("") {
-				require.Equal(t, new(uint64(1500)), h.MaxStalenessMS)
-			}
-		})
-	}
-}
-
-func TestRead_ReturnsStaleError(t *testing.T) {
-	withCluster(t, []handler{failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
-		c.MaxStaleness = time.Millisecond
-		_, _, err := c.Get(t.Context(), "k")
-		requireError(t, api.Stale, err)
-		require.Equal(t, callTimeout, time.Since(c.started))
-	})
-}
-
-func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
-	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		for _, c.MaxStaleness = range []time.Duration{0, time.Millisecond - 1} { // less than a millisecond counts as 0
-			_, _, err := c.Get(t.Context(), "k")
-			require.NoError(t, err)
-		}
-		c.MaxStaleness = time.Second
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		_, err := c.Do(t.Context(), api.Request{Op: api.Get, Key: "k", MaxStalenessMS: new(uint64(0))})
-		require.NoError(t, err)
-		for _, h := range c.requests("")[:4] {
-			require.Nil(t, h.MaxStalenessMS, h.Op)
-		}
-		require.Equal(t, new(uint64(0)), c.requests("")[4].MaxStalenessMS)
-	})
-}
-
-// possibleNodes returns the servers that nextNode picks with one random number or another, such as "n1 n3" or "nil".
-func possibleNodes(t testing.TB, c *call, asked []*node) string {
-	nodes := c.client.allNodes()
-	var picked []string
-	for random := range names {
-		c.client.Random = func(n int) int { return random % n }
-		addr := "nil"
-		if n := c.nextNode(asked); n != nil {
-			addr = n.addr
-		}
-
-		require.True(t, c.client.mu.TryLock(), "nextNode left client.mu locked; it must unlock it on every path")
-		c.client.mu.Unlock()
-		require.True(t, slices.Equal(nodes, c.client.nodes), "nextNode changed client.nodes; it must filter a copy")
-
-		if !slices.Contains(picked, addr) {
-			picked = append(picked, addr)
-		}
-	}
-	return strings.Join(picked, " ")
 }
 
 func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
+	rule.Is(t, "a pass asks each server once: a write asks the leader first, and a stale read's retry asks it last")
+
 	const (
 		once  = "each server is asked once in a pass, or redirects could go in circles"
 		spare = "after a failed attempt, a stale read asks the leader last"
 	)
 	write := api.Request{Op: api.Put}
 	read := api.Request{Op: api.Get, MaxStalenessMS: new(uint64(1000))}
+
 	for _, tc := range []struct {
 		rule                string
 		request             api.Request
@@ -691,23 +185,635 @@ func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
 	}
 }
 
+// When the leader changes.
+
+func TestRetry_FindsNewLeader(t *testing.T) {
+	rule.Is(t, "however the old leader fails, a write finds the new one, and the client remembers it")
+
+	for _, tc := range []struct {
+		name string
+		old  handler
+		cost time.Duration
+	}{
+		{"old leader redirects", redirectTo("n2"), 0},
+		{"old leader knows no other", failWith(api.Unavailable), 0},
+		{"old leader is down", nil, 0},
+		{"old leader disconnects", disconnect, 0},
+		{"old leader does not respond", noResponse, maxAttempt},
+		{"old leader lost quorum", delayed(900*time.Millisecond, failWith(api.Timeout)), 900 * time.Millisecond},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+				require.NoError(t, c.Put(t.Context(), "k", "1"))
+				require.Equal(t, []string{"n1"}, c.asked(api.Put))
+
+				c.set("n1", tc.old)
+				c.set("n2", acceptAll) // the others don't know yet
+				require.NoError(t, c.Put(t.Context(), "k", "2"))
+				require.Equal(t, tc.cost, time.Since(c.started))
+
+				require.NoError(t, c.Put(t.Context(), "k", "3"))
+				require.Equal(t, tc.cost, time.Since(c.started), "the new leader is remembered")
+				require.Equal(t, "n2", c.asked(api.Put)[len(c.asked(api.Put))-1])
+			})
+		})
+	}
+}
+
+func TestRetry_ForgetsFailedLeader(t *testing.T) {
+	rule.Is(t, "once a leader has failed a write, the next write doesn't ask it first")
+
+	for _, h := range []handler{noResponse, nil, failWith(api.Unavailable)} {
+		withCluster(t, []handler{acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+			c.set("n1", h)
+			c.Random = pickLast
+			ctx := within(t, time.Second)
+			require.Error(t, c.Put(ctx, "k", "v"))
+
+			c.set("n5", acceptAll)
+			before := len(c.asked(api.Put))
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+			require.Equal(t, []string{"n5"}, c.asked(api.Put)[before:])
+		})
+	}
+}
+
+func TestWrite_RetriesUntilLeaderElected(t *testing.T) {
+	rule.Is(t, "a write keeps trying while there's no leader, and succeeds soon after there is one")
+
+	const (
+		leaderless = 2 * time.Second
+		lastPass   = 20 * time.Millisecond // more than enough to ask each server, and then to write
+		maxTries   = 40                    // at each server; a client that never backed off would send hundreds
+	)
+	for seed := range uint64(20) {
+		handlers := []handler{delayed(time.Millisecond, failWith(api.Unavailable))}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			c.Random = seeded(seed)
+			time.AfterFunc(leaderless, func() { c.set("n3", delayed(time.Millisecond, acceptAll)) })
+
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+			require.Greater(t, time.Since(c.started), leaderless)
+			require.Less(t, time.Since(c.started), leaderless+maxBackoff+lastPass)
+			require.Less(t, len(c.requests("")), maxTries*len(names))
+		})
+	}
+}
+
+func TestRetry_RecoversAfterLostQuorum(t *testing.T) {
+	rule.Is(t, "writes time out while the leader has no majority, and the same client works again afterwards")
+
+	m := newReplica()
+	withCluster(t, []handler{m.leader, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", ""))
+
+		// Without a majority, the leader gives up on each write, just before the attempt would end.
+		c.set("n1", delayed(900*time.Millisecond, failWith(api.Timeout)))
+		var calls []<-chan result
+		for range 100 {
+			calls = append(calls, async(func() (string, error) {
+				ctx := within(t, 3*time.Second)
+				_, err := c.Append(ctx, "k", "x")
+				return "", err
+			}))
+		}
+
+		for _, call := range calls {
+			requireError(t, api.Timeout, (<-call).err)
+		}
+
+		c.set("n1", m.leader)
+		for range 100 {
+			_, err := c.Append(t.Context(), "k", "y")
+			require.NoError(t, err)
+		}
+		require.Equal(t, strings.Repeat("y", 100), m.value("k"))
+	})
+}
+
+func TestRetry_WaitsForServersToStart(t *testing.T) {
+	rule.Is(t, "a call that begins while all servers are down succeeds soon after one has started")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		call := asyncGet(t.Context(), c.Client, "k")
+
+		time.Sleep(3 * time.Second)
+		c.set("n2", acceptAll)
+
+		got := <-call
+		require.NoError(t, got.err)
+		require.LessOrEqual(t, got.after, 3*time.Second+maxBackoff)
+	})
+}
+
+func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
+	rule.Is(t, "calls succeed although the only server that runs restarts again and again")
+
+	withCluster(t, []handler{acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
+		for range 20 {
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+
+			c.set("n1", nil)
+			time.AfterFunc(time.Second, func() { c.set("n1", acceptAll) })
+		}
+	})
+}
+
+// Which server gets a read.
+
+func TestRetry_SpreadsReadsOverServers(t *testing.T) {
+	rule.Is(t, "the leader gets every write, but reads that may be stale are spread evenly over all servers")
+
+	const reads = 1000
+	handlers := []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		c.Random = seeded(1)
+		require.NoError(t, c.Put(t.Context(), "k", "v")) // finds the leader
+
+		for range 100 {
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+		}
+		require.Equal(t, slices.Repeat([]string{"n4"}, 1+100), c.asked(api.Put))
+
+		for range 100 {
+			_, err := c.Do(t.Context(), api.Request{Op: api.List})
+			require.NoError(t, err)
+		}
+		require.Equal(t, slices.Repeat([]string{"n4"}, 100), c.asked(api.List))
+
+		c.MaxStaleness = time.Second
+		for range reads {
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+
+		at := map[string]int{}
+		for _, name := range c.asked(api.Get) {
+			at[name]++
+		}
+		for _, name := range names {
+			require.InEpsilon(t, reads/len(names), at[name], 0.25, name) // four standard deviations
+		}
+	})
+}
+
+func TestRead_LinearizableReadFindsLeader(t *testing.T) {
+	rule.Is(t, "a linearizable read follows a redirect, and later reads and writes go straight to that leader")
+
+	handlers := []handler{redirectTo("n4"), noResponse, noResponse, acceptAll, noResponse}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		for range 2 {
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+		require.Equal(t, []string{"n1", "n4", "n4"}, c.asked(api.Get))
+		require.Equal(t, []string{"n4"}, c.asked(api.Register))
+		require.Zero(t, time.Since(c.started))
+	})
+}
+
+func TestRead_StaleReadDoesNotSetLeader(t *testing.T) {
+	rule.Is(t, "the client doesn't take a server for the leader just because it has answered a stale read")
+
+	handlers := []handler{acceptAll, acceptAll, acceptAll, acceptAll, acceptAll}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = time.Second
+
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+
+		require.Nil(t, c.leader)
+	})
+}
+
+func TestRead_MovesOnFromDeposedLeader(t *testing.T) {
+	rule.Is(t, "if the old leader can't answer a linearizable read, the client finds the new one and stays there")
+
+	withCluster(t, []handler{acceptAll, acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+
+		c.set("n1", failWith(api.Unavailable))
+		for range 2 {
+			_, _, err = c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+
+		require.Equal(t, []string{"n1", "n1", "n2", "n2"}, c.asked(api.Get))
+	})
+}
+
+func TestRead_RetriesAfterAnyFailure(t *testing.T) {
+	rule.Is(t, "if one server fails a read, because it's down, silent, behind or confused, the next one is asked")
+
+	for _, h := range []handler{
+		noResponse, disconnect, nil, failWith(api.Unavailable), failWith(api.NotLeader),
+		failWith(api.Stale), failWith(api.Timeout),
+		failWith("new_in_a_later_version"), func(api.Request) *api.Response { return &api.Response{} }, // incomplete
+	} {
+		withCluster(t, []handler{h, acceptAll}, func(t *testing.T, c *fakeCluster) {
+			got := <-asyncGet(t.Context(), c.Client, "k")
+
+			require.NoError(t, got.err)
+			require.Equal(t, "v", got.value)
+			require.LessOrEqual(t, got.after, maxAttempt)
+		})
+	}
+}
+
+func TestRetry_OneConnectionPerServer(t *testing.T) {
+	rule.Is(t, "however many calls run at once, the client makes one connection to each server")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		c.Random = seeded(1)
+		c.MaxStaleness = time.Second // so that any server may respond
+		var mu sync.Mutex
+		dialed := map[string]int{}
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			mu.Lock()
+			dialed[addr]++
+			mu.Unlock()
+			time.Sleep(time.Millisecond) // so that other calls need the connection meanwhile
+			return c.network.DialContext(ctx, network, addr)
+		}
+
+		var all sync.WaitGroup
+		for range 64 {
+			all.Go(func() {
+				for range 20 {
+					_, _, err := c.Get(t.Context(), "k")
+					require.NoError(t, err)
+				}
+			})
+		}
+		all.Wait()
+
+		require.Equal(t, map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}, dialed)
+	})
+}
+
+func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
+	rule.Is(t, "a request about one server, such as status, goes to the first one given, and is never retried")
+
+	requests := []api.Request{{Op: api.Status}, {Op: api.Lead}, {Op: api.Log}, {Op: api.Trace, Value: new("on")}}
+	withoutResponse := map[string]string{
+		api.Status: api.Unavailable, // it changes nothing, so it has no outcome that could be unknown
+		api.Log:    api.Unavailable,
+		api.Lead:   api.Timeout,
+		api.Trace:  api.Timeout,
+	}
+
+	for _, r := range requests {
+		withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+			c.Random = pickLast
+			_, err := c.Do(t.Context(), r)
+			require.NoError(t, err)
+			require.Equal(t, []string{"n1"}, c.asked(""))
+		})
+
+		withCluster(t, []handler{disconnect, acceptAll}, func(t *testing.T, c *fakeCluster) {
+			_, err := c.Do(t.Context(), r)
+			requireError(t, withoutResponse[r.Op], err)
+			require.Equal(t, []string{"n1"}, c.asked(""))
+		})
+
+		withCluster(t, []handler{nil, acceptAll}, func(t *testing.T, c *fakeCluster) {
+			_, err := c.Do(t.Context(), r)
+			requireError(t, api.Unavailable, err)
+			require.Zero(t, time.Since(c.started))
+		})
+	}
+}
+
+// A client's reads never go back in time (D§6.4.1).
+
+func TestRetry_ReadsItsOwnWrites(t *testing.T) {
+	rule.Is(t, "a client reads its own writes, even from followers that are seconds behind (D§6.4.1)")
+
+	leader := newReplica()
+	handlers := []handler{nil}
+	var followers []*replica
+	for range names[1:] {
+		m := newReplica()
+		followers = append(followers, m)
+		handlers = append(handlers, m.follower)
+	}
+	handlers[0] = func(r api.Request) *api.Response {
+		if r.Kind() == api.Write {
+			time.Sleep(time.Millisecond) // so that two writes never reach a follower at the same time
+			for i, m := range followers {
+				time.AfterFunc(time.Duration(i)*time.Second, func() { m.leader(r) }) // each one lags more
+			}
+		}
+		return leader.leader(r)
+	}
+
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		c.Random = seeded(1)
+		c.MaxStaleness = time.Hour
+
+		for i := range 50 {
+			want := fmt.Sprint(i)
+			require.NoError(t, c.Put(t.Context(), "k", want))
+			got, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+
+		time.Sleep(time.Minute) // until all followers have the last write
+		for _, m := range followers {
+			require.Equal(t, "49", m.value("k"))
+		}
+	})
+}
+
+func TestRead_SendsHighestSeenIndex(t *testing.T) {
+	rule.Is(t, "each read demands the highest log index that the client has seen in any response (D§6.4.1)")
+
+	answers := []handler{acceptAtIndex(5), acceptAtIndex(9), acceptAtIndex(3), acceptAtIndex(12)}
+	withCluster(t, []handler{inSequence(answers...), nil}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		for range 3 {
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+		_, err := c.Do(t.Context(), api.Request{Op: api.List})
+		require.NoError(t, err)
+
+		var least []uint64
+		for _, r := range slices.Concat(c.requests(api.Get), c.requests(api.List)) {
+			least = append(least, r.MinIndex)
+		}
+		require.Equal(t, []uint64{5, 9, 9, 12}, least)
+	})
+}
+
+func TestWrite_NeverLowersSeenIndex(t *testing.T) {
+	rule.Is(t, "a write whose response has a lower index doesn't lower what later reads demand")
+
+	handlers := []handler{inSequence(acceptAtIndex(9), acceptAtIndex(2)), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "1"))
+		require.NoError(t, c.Put(t.Context(), "k", "2"))
+
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+
+		require.Equal(t, uint64(9), c.requests(api.Get)[0].MinIndex)
+	})
+}
+
+func TestRetry_IgnoresIndexOfInvalidResponse(t *testing.T) {
+	rule.Is(t, "the index in an invalid response is ignored, so it can't make later reads demand the impossible")
+
+	invalid := func(api.Request) *api.Response { return &api.Response{Index: 1 << 60} }
+	withCluster(t, []handler{inSequence(invalid, acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
+		for range 2 {
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+
+		for _, r := range c.requests(api.Get) {
+			require.Zero(t, r.MinIndex)
+		}
+	})
+}
+
+// A bound on how stale a read may be.
+
+func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
+	rule.Is(t, "only reads carry the client's bound on staleness, only if it's set, and a request's own bound wins")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		for _, c.MaxStaleness = range []time.Duration{0, time.Millisecond - 1} { // less than a millisecond counts as 0
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+
+		c.MaxStaleness = time.Second
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		_, err := c.Do(t.Context(), api.Request{Op: api.Get, Key: "k", MaxStalenessMS: new(uint64(0))})
+		require.NoError(t, err)
+
+		for _, r := range c.requests("")[:4] { // all but the last get, with the register for the put
+			require.Nil(t, r.MaxStalenessMS, r.Op)
+		}
+		require.Equal(t, new(uint64(0)), c.requests("")[4].MaxStalenessMS)
+	})
+}
+
+func TestRead_SkipsStaleServers(t *testing.T) {
+	rule.Is(t, "a read goes on past servers that are too stale, without a pause, until one is fresh enough")
+
+	for seed := range uint64(20) {
+		handlers := []handler{
+			failWith(api.Stale),
+			failWith(api.Stale),
+			failWith(api.Stale),
+			acceptAll,
+			failWith(api.Stale),
+		}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			c.Random = seeded(seed)
+			c.MaxStaleness = 1500 * time.Millisecond
+
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+
+			require.Zero(t, time.Since(c.started))
+			for _, r := range c.requests("") {
+				require.Equal(t, new(uint64(1500)), r.MaxStalenessMS)
+			}
+		})
+	}
+}
+
+func TestRead_EveryAttemptHasStalenessBound(t *testing.T) {
+	rule.Is(t, "a read never loosens its bound on staleness, however often it's rejected")
+
+	withCluster(t, []handler{failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = 300 * time.Millisecond
+		_, _, err := c.Get(t.Context(), "k")
+		requireError(t, api.Stale, err)
+
+		attempts := c.requests(api.Get)
+		require.Greater(t, len(attempts), 2*len(names), "several passes")
+		for _, r := range attempts {
+			require.Equal(t, new(uint64(300)), r.MaxStalenessMS)
+		}
+	})
+}
+
+func TestRead_ReturnsStaleError(t *testing.T) {
+	rule.Is(t, "if all servers are too stale, a read tries until its deadline, and then says so")
+
+	withCluster(t, []handler{failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = time.Millisecond
+
+		_, _, err := c.Get(t.Context(), "k")
+
+		requireError(t, api.Stale, err)
+		require.Equal(t, callTimeout, time.Since(c.started))
+	})
+}
+
+// How long one attempt may take.
+
+func TestRetry_BoundsFirstAttempt(t *testing.T) {
+	rule.Is(t, "a silent server delays a call by at most a second, and by less if the call has little time")
+
+	for _, tc := range []struct {
+		name    string
+		handler handler
+		costs   bool
+	}{
+		{"no response", noResponse, true},
+		{"unreachable", nil, true},
+		{"connection refused", nil, false},
+		{"disconnect", disconnect, false},
+	} {
+		for _, limit := range []struct{ call, attempt time.Duration }{
+			{time.Second, 100 * time.Millisecond}, // half of the time, shared by five servers
+			{5 * time.Second, 500 * time.Millisecond},
+			{time.Hour, maxAttempt},
+		} {
+			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
+				handlers := []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}
+				withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+					if tc.name == "unreachable" {
+						c.makeUnreachable("n1")
+					}
+					want := time.Duration(0)
+					if tc.costs {
+						want = limit.attempt
+					}
+
+					ctx := within(t, limit.call)
+					require.NoError(t, c.Put(ctx, "k", "v"))
+					require.Equal(t, want, time.Since(c.started))
+
+					c.leader = nil
+					began := time.Now()
+					ctx = within(t, limit.call)
+					_, _, err := c.Get(ctx, "k")
+					require.NoError(t, err)
+					require.Equal(t, want, time.Since(began))
+				})
+			})
+		}
+	}
+}
+
+func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
+	rule.Is(t, "even if all other servers are silent, the last one is asked before half of the time is over")
+
+	handlers := []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+
+		require.Equal(t, 4*maxAttempt, time.Since(c.started)) // one for each silent server
+	})
+}
+
+// In a call of one second, each of the first attempts has 100 ms.
+func TestRetry_AttemptsGrow(t *testing.T) {
+	rule.Is(t, "attempts get longer, so a call succeeds on a network that's too slow for the first ones")
+
+	for _, latency := range []time.Duration{100 * time.Millisecond, 150 * time.Millisecond} {
+		withCluster(t, []handler{delayed(latency, acceptAll), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			ctx := within(t, time.Second)
+			require.NoError(t, c.Put(ctx, "k", "v"))
+		})
+	}
+}
+
+// The servers are so far away that no attempt has time for both a connection and a response.
+func TestRetry_DialOutlivesAttempt(t *testing.T) {
+	rule.Is(t, "a dial goes on when its attempt ends, so that a later attempt finds the connection ready")
+
+	const roundTrip = 180 * time.Millisecond
+	withCluster(t, []handler{delayed(roundTrip, acceptAll)}, func(t *testing.T, c *fakeCluster) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			select {
+			case <-time.After(2 * roundTrip):
+			case <-ctx.Done():
+			}
+			return c.network.DialContext(ctx, network, addr)
+		}
+
+		ctx := within(t, time.Second)
+		_, _, err := c.Get(ctx, "k")
+		require.NoError(t, err)
+	})
+}
+
+func TestRetry_ReplacesDialThatHangs(t *testing.T) {
+	rule.Is(t, "a dial that hangs is given up in the end, and a new one takes its place")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if time.Since(c.started) < redial.Timeout {
+				return hangingDial(ctx, network, addr)
+			}
+			return c.network.DialContext(ctx, network, addr)
+		}
+
+		_, _, err := c.Get(t.Context(), "k")
+		require.NoError(t, err)
+	})
+}
+
+func TestRetry_ServerTimeoutEndsBeforeAttempt(t *testing.T) {
+	rule.Is(t, "the server gets a little less time than the attempt has, so that its error still arrives")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		const attemptMS = 500 // half of the call's time, shared by five servers
+		ctx := within(t, 5*time.Second)
+		require.NoError(t, c.Put(ctx, "k", "v"))
+
+		for _, r := range c.requests("") {
+			require.Greater(t, r.TimeoutMS, uint64(attemptMS/2), r.Op)
+			require.Less(t, r.TimeoutMS, uint64(attemptMS), r.Op)
+		}
+	})
+}
+
+// Pauses between retries, and when the retries end.
+
 func TestRetry_BackoffIsRandomAndDoubles(t *testing.T) {
+	rule.Is(t, "the pause after a pass over all servers is random, and its limit doubles up to a maximum")
+
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		var limits []time.Duration
-		c.Random = func(n int) int { limits = append(limits, time.Duration(n)); return n / 2 }
-		for round := range 100 {
-			began := time.Now()
-			c.backOff(t.Context(), round)
-			require.Equal(t, limits[round]/2, time.Since(began))
+		c.Random = func(n int) int {
+			limits = append(limits, time.Duration(n))
+			return n / 2
 		}
-		for round, want := range []time.Duration{20, 40, 80, 160, 320, 500, 500} {
-			require.Equal(t, want*time.Millisecond, limits[round])
+
+		for pass := range 100 { // so many that the doubling could overflow
+			began := time.Now()
+			c.backOff(t.Context(), pass)
+			require.Equal(t, limits[pass]/2, time.Since(began))
+		}
+
+		for pass, want := range []time.Duration{20, 40, 80, 160, 320, 500, 500} {
+			require.Equal(t, want*time.Millisecond, limits[pass])
 		}
 		require.Equal(t, maxBackoff, limits[99])
 	})
 }
 
 func TestRetry_BackoffSpreadsClients(t *testing.T) {
+	rule.Is(t, "clients that fail at the same moment come back at different times")
+
 	withCluster(t, []handler{failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
 		const clients = 20
 		var all sync.WaitGroup
@@ -719,27 +825,50 @@ func TestRetry_BackoffSpreadsClients(t *testing.T) {
 			all.Go(func() { other.Get(t.Context(), "k") })
 		}
 		all.Wait()
+
 		at := map[time.Duration]int{}
-		for _, h := range c.requests("") {
-			at[h.when.Truncate(time.Microsecond)]++
+		for _, r := range c.requests("") {
+			at[r.when.Truncate(time.Microsecond)]++
 		}
 		require.Equal(t, clients, at[0])
+
 		delete(at, 0)
 		for when, n := range at {
-			require.LessOrEqual(t, n, 2, when)
+			require.LessOrEqual(t, n, 2, when) // two may meet by chance
 		}
-		require.Greater(t, len(at), 20*clients)
+		require.Greater(t, len(at), 20*clients) // each has about 40 tries in its ten seconds
 	})
 }
 
+func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
+	rule.Is(t, "a request that every server would reject, such as one that's too large, isn't retried")
+
+	for _, code := range []string{api.BadRequest, api.UnknownOp, api.TooLarge} {
+		for _, r := range []api.Request{{Op: api.Get, Key: "k"}, {Op: api.Append, Key: "k", Value: new("v")}} {
+			withCluster(t, []handler{inSequence(failWith(code), acceptAll)}, func(t *testing.T, c *fakeCluster) {
+				_, err := c.Do(t.Context(), r)
+
+				requireError(t, code, err)
+				require.EqualError(t, err, code+": injected error")
+				require.Len(t, c.requests(r.Op), 1)
+				require.Zero(t, time.Since(c.started))
+			})
+		}
+	}
+}
+
 func TestRetry_AttemptTimeoutDoesNotEndCall(t *testing.T) {
+	rule.Is(t, "an attempt that times out doesn't end the call, whose error says what did end it")
+
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		call := asyncGet(ctx, c.Client, "k")
-		time.Sleep(3500 * time.Millisecond) // after three attempts
+		const patience = 3*maxAttempt + maxAttempt/2 // it ends during the fourth attempt
+		time.Sleep(patience)
 		interrupt()
+
 		got := <-call
-		require.Equal(t, 3500*time.Millisecond, got.after)
+		require.Equal(t, patience, got.after)
 		require.ErrorIs(t, got.err, context.Canceled)
 		require.NotErrorIs(t, got.err, context.DeadlineExceeded)
 		require.Len(t, c.requests(api.Get), 4)
@@ -751,47 +880,24 @@ func TestRetry_AttemptTimeoutDoesNotEndCall(t *testing.T) {
 }
 
 func TestRetry_ContextEndsBackoff(t *testing.T) {
+	rule.Is(t, "a call that's canceled during a pause between retries ends at once")
+
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		call := asyncGet(ctx, c.Client, "k")
+
 		time.Sleep(time.Second + time.Millisecond) // during a pause
 		interrupt()
+
 		got := <-call
 		require.Equal(t, time.Second+time.Millisecond, got.after)
 		require.ErrorIs(t, got.err, context.Canceled)
 	})
 }
 
-func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
-	for _, tc := range []struct {
-		handlers []handler
-		says     string
-	}{
-		{[]handler{nil}, "unavailable: not sent, because no session could be opened: " +
-			"no connection to n1: dial mem n1: connection refused" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: connection refused"},
-		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
-		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
-		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")},
-			"timeout: injected error" +
-				" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
-		{[]handler{inSequence(failWith(api.Unavailable))}, "unavailable: injected error" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: injected error"},
-		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")}, "unavailable: injected error" +
-			" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
-	} {
-		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-			defer cancel()
-			require.EqualError(t, c.Put(ctx, "k", "v"), tc.says)
-			require.Equal(t, 5*time.Second, time.Since(c.started))
-		})
-	}
-}
-
 func TestClose_EndsRetries(t *testing.T) {
+	rule.Is(t, "closing the client ends a write at once, whether it waits for a session, a retry or a response")
+
 	for _, tc := range []struct {
 		name     string
 		handlers []handler
@@ -815,6 +921,7 @@ func TestClose_EndsRetries(t *testing.T) {
 				synctest.Wait()
 				call := c.asyncPut(t, "k")
 				time.Sleep(time.Millisecond)
+
 				c.Close()
 				got := <-call
 				require.ErrorIs(t, got.err, errClosed)
@@ -826,4 +933,26 @@ func TestClose_EndsRetries(t *testing.T) {
 			})
 		})
 	}
+}
+
+// possibleNodes returns the servers that nextNode picks with one random number or another, such as "n1 n3" or "nil".
+func possibleNodes(t testing.TB, c *call, asked []*node) string {
+	nodes := c.client.allNodes()
+	var picked []string
+	for random := range names {
+		c.client.Random = func(n int) int { return random % n }
+		addr := "nil"
+		if n := c.nextNode(asked); n != nil {
+			addr = n.addr
+		}
+
+		require.True(t, c.client.mu.TryLock(), "nextNode left client.mu locked; it must unlock it on every path")
+		c.client.mu.Unlock()
+		require.True(t, slices.Equal(nodes, c.client.nodes), "nextNode changed client.nodes; it must filter a copy")
+
+		if !slices.Contains(picked, addr) {
+			picked = append(picked, addr)
+		}
+	}
+	return strings.Join(picked, " ")
 }

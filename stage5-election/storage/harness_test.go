@@ -25,6 +25,11 @@ const logPath = "n1/raft.log"
 // headerLine is the second line of n1's log. Its text is part of the file format.
 const headerLine = `ad0527ca {"version":15,"cluster":"c1","node":"n1"}` + "\n"
 
+const (
+	lost      = ", so acknowledged data may be lost; " + advice
+	badHeader = "n1/raft.log: its header is damaged" + lost
+)
+
 func openState(sys files.System) (*WAL, State, error) {
 	return Open(sys, "n1", "c1", "n1")
 }
@@ -46,6 +51,26 @@ func mustOpen(t testing.TB, sys files.System) (*WAL, contents) {
 	w, c, err := open(sys)
 	require.NoError(t, err)
 	return w, c
+}
+
+// openText starts a node with this log. If that fails, the error must have the advice, and nothing may have changed.
+func openText(t *testing.T, text string) (contents, error) {
+	t.Helper()
+	disk := diskWithLog(t, []byte(text))
+	var changes []memdisk.Op
+	disk.Fault = func(op memdisk.Op, _ string) error {
+		if slices.Contains([]memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Truncate, memdisk.Remove}, op) {
+			changes = append(changes, op)
+		}
+		return nil
+	}
+
+	_, c, err := open(disk)
+	if err != nil {
+		require.ErrorContains(t, err, advice)
+		require.Empty(t, changes)
+	}
+	return c, err
 }
 
 // contents is what a WAL has saved, or should have.
@@ -132,6 +157,23 @@ func logFile(records ...string) []byte {
 	}
 	return file
 }
+
+// smallLog returns the log after some steps, with only a few bytes of its unused part.
+func smallLog(t *testing.T, steps ...step) (string, contents) {
+	disk := memdisk.New(1)
+	saved := runSteps(t, disk, steps...)
+	return readLines(t, disk, logPath) + "\n\n\n", saved
+}
+
+// flip returns text with some bits of one byte inverted.
+func flip(text string, at int, bits byte) string {
+	flipped := []byte(text)
+	flipped[at] ^= bits
+	return string(flipped)
+}
+
+// damageFirstLine returns a log whose first line, which says how much is synced, has a wrong checksum.
+func damageFirstLine(text string) string { return flip(text, 20, 1) }
 
 // diskWithLog returns a disk on which n1's log has this text.
 func diskWithLog(t testing.TB, text []byte) *memdisk.Disk {
@@ -256,15 +298,21 @@ func (c *crashTest) failTwice(first, second int, random *rand.Rand) bool {
 	return true
 }
 
+// failures says how thorough testFailures is.
+type failures struct {
+	afterRestart int // how many of the changes after the first restart fail, each in a run of its own
+	seeds        int // how many runs each pair of failures gets; the seed decides what a crash keeps
+}
+
 // testFailures makes each change of the disk fail, and each of the first few after the restart.
-func testFailures(t *testing.T, steps []step, afterRestart, seeds int) {
+func testFailures(t *testing.T, steps []step, f failures) {
 	t.Helper()
 	for first := 1; ; first++ {
-		for second := 1; second <= afterRestart; second++ {
-			for seed := range seeds {
+		for second := 1; second <= f.afterRestart; second++ {
+			for seed := range f.seeds {
 				random := rand.New(rand.NewPCG(uint64(seed), uint64(1000*first+second)))
 				if !newCrashTest(t, steps, random.Uint64()).failTwice(first, second, random) {
-					require.Greater(t, first, 2*len(steps))
+					require.Greater(t, first, 2*len(steps), "each step has a write and an fsync that can fail")
 					return
 				}
 			}

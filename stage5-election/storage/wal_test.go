@@ -11,18 +11,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage5-election/raft"
 )
 
+// What a node saves on disk (Figure 2, persistent state).
+
 func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
+	rule.Is(t, "after a restart, a node finds exactly what it saved, with entries of any size and replaced ones")
+
 	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
 	requireContents(t, contents{}, c)
+
 	for _, s := range []step{
-		saveTerm(1, 1, 0, 1, 10, 509, 510, 511, 512, 513),
-		saveEntries(1, 9, 4096, files.GrowBy, 70_000),
+		saveTerm(1, 1, 0, 1, 10, 509, 510, 511, 512, 513), // around the size of a sector
+		saveEntries(1, 9, 4096, files.GrowBy, 70_000),     // a block, and more than the file has room for
 		saveEntries(1, 12, 2_000_000),
 		saveTerm(7, 13),
 		saveVote(7, "n2"),
@@ -32,6 +38,7 @@ func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
 	} {
 		require.NoError(t, s.run(w, c))
 		require.NoError(t, w.Close())
+
 		want := s.expect(c)
 		w, c = mustOpen(t, disk)
 		requireContents(t, want, c)
@@ -41,6 +48,8 @@ func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
 // Terms never fall along a log, but an entry may replace one with a higher term. In Figure 8 (e), S1 replaces entry 2
 // of S5, which has term 3, by one with term 2.
 func TestOpen_ReplacementMayHaveLowerTerm(t *testing.T) {
+	rule.Is(t, "a saved entry can be replaced by one with a lower term (Figure 8)")
+
 	disk := memdisk.New(1)
 	want := runSteps(t, disk,
 		saveTerm(1, 1, 10),
@@ -50,24 +59,31 @@ func TestOpen_ReplacementMayHaveLowerTerm(t *testing.T) {
 		saveEntries(4, 3, 50),
 	)
 	require.Len(t, want.entries, 3)
+
 	_, got := mustOpen(t, disk)
 	requireContents(t, want, got)
 }
 
 func TestSave_WritesReadableText(t *testing.T) {
+	rule.Is(t, "the log is a text file, with one line and one checksum for each save")
+
 	disk := memdisk.New(1)
 	runSteps(t, disk, saveTerm(1, 1, 0, 3), saveVote(2, "n3"), saveEntries(2, 2, 1))
+
 	require.Equal(t, `1b71e008             281 synced`+"\n"+headerLine+
 		`a8d0e885 {"term":1,"entries":[{"index":1,"term":1},{"index":2,"term":1,"command":"bbb"}]}`+"\n"+
 		`df91d87c {"term":2,"voted_for":"n3","entries":[]}`+"\n"+
 		`6be0049c {"entries":[{"index":2,"term":2,"command":"a"}]}`+"\n", readLines(t, disk, logPath))
 }
 
-// The size of the file mustn't change with each save, because that makes an fsync slower.
+// An fsync is slower if the size of the file has changed.
 func TestSave_SyncsOnce(t *testing.T) {
+	rule.Is(t, "a save takes one fsync, or none if there's nothing to save, and seldom changes the file's size")
+
 	disk := memdisk.New(1)
 	w, _ := mustOpen(t, disk)
 	once := []memdisk.Op{memdisk.Write, memdisk.Sync, memdisk.Write} // the last one is the first line
+
 	for _, c := range []struct {
 		step
 		ops  []memdisk.Op
@@ -84,45 +100,53 @@ func TestSave_SyncsOnce(t *testing.T) {
 			ops = append(ops, op)
 			return nil
 		}
+
 		require.NoError(t, c.run(w, contents{}))
 		disk.Fault = nil
+
 		require.Equal(t, c.ops, ops)
 		require.Len(t, readFile(t, disk, logPath), c.size*files.GrowBy)
 	}
 }
 
-// saves are records of less and more than a sector, and replaced entries.
-var saves = []step{
-	saveTerm(1, 0),
-	saveEntries(1, 1, 0),
-	saveEntries(1, 2, 1100, 30),
-	saveTerm(2, 3, 700), // replaces 3@1
-	saveEntries(2, 4, slices.Repeat([]int{100}, 20)...),
-	saveVote(4, "n2"),
-	saveEntries(4, 2, 10), // replaces all but the first
-	saveEntries(4, 3, 500),
+func TestSave_LogCanBeCopiedMeanwhile(t *testing.T) {
+	rule.Is(t, "a copy of the log that's made while the node saves has all that was saved before the copy began")
+
+	testCopies(t, saves)
 }
 
-func TestSave_SurvivesAnyTwoFailures(t *testing.T) { testFailures(t, saves, 11, 1) }
+// The log when the power or the disk fails during a save.
+
+func TestSave_SurvivesAnyTwoFailures(t *testing.T) {
+	rule.Is(t, "no finished save is lost, whichever change of the disk fails, even if the restart fails too")
+
+	testFailures(t, saves, failures{afterRestart: 11, seeds: 1})
+}
 
 func TestSoak_SaveSurvivesAnyTwoFailures(t *testing.T) {
+	rule.Is(t, "no finished save is lost in many more pairs of failures, with many ways to tear each write")
+
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; run it with make soak")
 	}
-	testFailures(t, saves, 30, 10)
+
+	testFailures(t, saves, failures{afterRestart: 30, seeds: 10})
 }
 
 func TestSave_SurvivesFailureWhileFileGrows(t *testing.T) {
+	rule.Is(t, "no finished save is lost if the disk fails while the file grows")
+
 	testFailures(t, []step{
 		saveTerm(1, 1, 10),
-		saveEntries(1, 2, files.GrowBy-1500),
-		saveEntries(1, 3, 2000),
+		saveEntries(1, 2, files.GrowBy-1500), // nearly fills the file
+		saveEntries(1, 3, 2000),              // doesn't fit
 		saveEntries(1, 4, 20),
-	}, 1, 2)
+	}, failures{afterRestart: 1, seeds: 2})
 }
 
-// The power or the disk fails six times, at random operations and with records of many sizes.
 func TestSave_SurvivesManyFailures(t *testing.T) {
+	rule.Is(t, "no finished save is lost in six random failures in a row, with records of many sizes")
+
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		steps := []step{saveTerm(1, 0)}
@@ -143,32 +167,26 @@ func TestSave_SurvivesManyFailures(t *testing.T) {
 	}
 }
 
-func TestSave_LogCanBeCopiedMeanwhile(t *testing.T) { testCopies(t, saves) }
-
-// No checksum helps against a drive that says it has synced and hasn't.
-func TestOpen_CannotNoticeLyingDisk(t *testing.T) {
-	disk := memdisk.New(1)
-	before := runSteps(t, disk, saveTerm(1, 1, 0, 10))
-	w, _ := mustOpen(t, disk)
-	disk.Fault = memdisk.Nth(1, memdisk.ErrLie, memdisk.Sync)
-	require.NoError(t, w.Save(nil, entries(1, 3, 10)))
-	disk.Restart(memdisk.Nothing)
-	_, after := mustOpen(t, disk)
-	requireContents(t, before, after)
-}
-
 func TestSave_ErrorIsPermanent(t *testing.T) {
+	rule.Is(t, "after a failed write or fsync, every later save fails too, and doesn't touch the disk")
+
 	for op, failure := range map[memdisk.Op]error{memdisk.Write: syscall.ENOSPC, memdisk.Sync: syscall.EIO} {
 		disk := memdisk.New(1)
 		w, _ := mustOpen(t, disk)
 		require.NoError(t, w.Save(&raft.HardState{Term: 1}, entries(1, 1, 10)))
+
 		disk.Fault = memdisk.Nth(1, failure, op)
 		first := w.Save(nil, entries(1, 2, 10))
 		require.ErrorIs(t, first, failure)
 		require.ErrorContains(t, first, logPath)
-		disk.Fault = func(op memdisk.Op, _ string) error { t.Error(op); return nil }
+
+		disk.Fault = func(op memdisk.Op, _ string) error {
+			t.Errorf("%s after the failure", op)
+			return nil
+		}
 		require.Equal(t, first, w.Save(nil, entries(1, 2, 10)))
 		require.Equal(t, first, w.Save(nil, nil))
+
 		disk.Restart(memdisk.Nothing)
 		_, c := mustOpen(t, disk)
 		require.Len(t, c.entries, 1)
@@ -176,6 +194,8 @@ func TestSave_ErrorIsPermanent(t *testing.T) {
 }
 
 func TestSave_FailsOnceLogIsDeleted(t *testing.T) {
+	rule.Is(t, "a save fails once the log was deleted, moved or replaced, because no restart would find it")
+
 	for name, remove := range map[string]func(*memdisk.Disk) error{
 		"log deleted":     func(disk *memdisk.Disk) error { return disk.Remove(logPath) },
 		"directory moved": func(disk *memdisk.Disk) error { return disk.Rename("n1", "old") },
@@ -186,11 +206,28 @@ func TestSave_FailsOnceLogIsDeleted(t *testing.T) {
 			putFile(t, disk, "n1/backup", logFile())
 			w, _ := mustOpen(t, disk)
 			require.NoError(t, w.Save(&raft.HardState{Term: 1}, nil))
+
 			require.NoError(t, remove(disk))
 			err := w.Save(&raft.HardState{Term: 2}, nil)
+
 			require.ErrorContains(t, err, "stat n1/raft.log: ")
 		})
 	}
+}
+
+func TestOpen_CannotNoticeLyingDisk(t *testing.T) {
+	rule.Is(t, "if the disk lies about an fsync, a power failure loses that save, and the node can't notice")
+
+	disk := memdisk.New(1)
+	before := runSteps(t, disk, saveTerm(1, 1, 0, 10))
+	w, _ := mustOpen(t, disk)
+
+	disk.Fault = memdisk.Nth(1, memdisk.ErrLie, memdisk.Sync)
+	require.NoError(t, w.Save(nil, entries(1, 3, 10)))
+	disk.Restart(memdisk.Nothing)
+
+	_, after := mustOpen(t, disk)
+	requireContents(t, before, after)
 }
 
 // BenchmarkSync is the least that a save can take on this disk: write 100 bytes and sync.
@@ -201,6 +238,7 @@ func BenchmarkSync(b *testing.B) {
 	_, err = f.WriteAt(make([]byte, 16<<20), 0)
 	require.NoError(b, err)
 	require.NoError(b, f.Sync())
+
 	at := int64(0)
 	for b.Loop() {
 		_, err := f.WriteAt(make([]byte, 100), at%(16<<20))
@@ -217,6 +255,7 @@ func BenchmarkSave(b *testing.B) {
 			w, _ := mustOpen(b, files.OS{})
 			require.NoError(b, w.Save(&raft.HardState{Term: 1}, nil))
 			batch := entries(1, 1, slices.Repeat([]int{100}, n)...)
+
 			b.ReportAllocs()
 			for b.Loop() {
 				require.NoError(b, w.Save(nil, batch))
@@ -226,4 +265,16 @@ func BenchmarkSave(b *testing.B) {
 			}
 		})
 	}
+}
+
+// saves are records of less and more than a sector, and replaced entries.
+var saves = []step{
+	saveTerm(1, 0),
+	saveEntries(1, 1, 0),
+	saveEntries(1, 2, 1100, 30),
+	saveTerm(2, 3, 700), // replaces 3@1
+	saveEntries(2, 4, slices.Repeat([]int{100}, 20)...),
+	saveVote(4, "n2"),
+	saveEntries(4, 2, 10), // replaces all but the first
+	saveEntries(4, 3, 500),
 }

@@ -15,76 +15,170 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
-// A tag identifies a write.
-type tag struct{ session, seq, done uint64 }
-
-func tags(all []received) (tags []tag) {
-	for _, h := range all {
-		tags = append(tags, tag{h.Session, h.Seq, h.Done})
-	}
-	return tags
-}
+// How the client numbers its writes (§8).
 
 func TestSession_NumbersWritesFromOne(t *testing.T) {
+	rule.Is(t, "the client opens one session, and numbers its writes from 1, but not its reads (§8)")
+
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		for range 3 {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 		}
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
-		require.Equal(t, []tag{{}, {7, 1, 1}, {7, 2, 2}, {7, 3, 3}, {}}, tags(c.requests("")))
+
+		want := []tag{{}, {sessionID, 1, 1}, {sessionID, 2, 2}, {sessionID, 3, 3}, {}} // register, three puts, get
+		require.Equal(t, want, tags(c.requests("")))
 		require.Len(t, c.requests(api.Register), 1)
 	})
 }
 
 // Servers reject a register that has the fields of a session.
 func TestSession_RegisterIsInNone(t *testing.T) {
+	rule.Is(t, "the request that opens a session belongs to no session itself")
+
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Register})
 		require.NoError(t, err)
+
 		require.Equal(t, []tag{{}}, tags(c.requests(api.Register)))
 	})
 }
 
 func TestSession_ReadsOpenNone(t *testing.T) {
+	rule.Is(t, "a client that only reads opens no session")
+
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
+
 		require.Equal(t, []string{"n1"}, c.asked(""))
 	})
 }
 
 func TestSession_ConcurrentWritesShareOne(t *testing.T) {
+	rule.Is(t, "concurrent writes share one session, and each gets a number of its own")
+
 	withCluster(t, []handler{delayed(time.Second/2, acceptAll)}, func(t *testing.T, c *fakeCluster) {
+		const writes = 64
 		var all sync.WaitGroup
-		for range 64 {
+		for range writes {
 			all.Go(func() { require.NoError(t, c.Put(t.Context(), "k", "v")) })
 		}
 		all.Wait()
+
 		require.Len(t, c.requests(api.Register), 1)
 		seqs := map[uint64]bool{}
-		for _, h := range c.requests(api.Put) {
-			seqs[h.Seq] = true
+		for _, r := range c.requests(api.Put) {
+			seqs[r.Seq] = true
 		}
-		require.Len(t, seqs, 64)
+		require.Len(t, seqs, writes)
 	})
 }
 
+func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
+	rule.Is(t, "each write names the oldest one that still waits, so that servers keep its response (D§6.3)")
+
+	handlers := []handler{inSequence(delayed(900*time.Millisecond, acceptAll), acceptAll), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		first := c.asyncPut(t, "slow")
+		time.Sleep(time.Millisecond) // so that it gets number 1
+
+		for range 2 {
+			require.NoError(t, c.Put(t.Context(), "quick", "v"))
+		}
+
+		require.NoError(t, (<-first).err)
+		require.NoError(t, c.Put(t.Context(), "quick", "v"))
+
+		want := []tag{{sessionID, 1, 1}, {sessionID, 2, 1}, {sessionID, 3, 1}, {sessionID, 4, 4}}
+		require.Equal(t, want, tags(c.requests(api.Put)))
+	})
+}
+
+func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
+	rule.Is(t, "once the client has given up on a write, its next one lets the servers forget that response")
+
+	losesFirstWrite := func(r api.Request) *api.Response {
+		if r.Seq == 1 {
+			return nil
+		}
+		return acceptAll(r)
+	}
+	withCluster(t, []handler{losesFirstWrite, nil}, func(t *testing.T, c *fakeCluster) {
+		ctx := within(t, time.Second)
+		requireError(t, api.Timeout, c.Put(ctx, "k", "v"))
+
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+		puts := tags(c.requests(api.Put))
+		require.Equal(t, tag{sessionID, 2, 2}, puts[len(puts)-1])
+	})
+}
+
+func TestSession_BoundsWindowOfWrites(t *testing.T) {
+	rule.Is(t, "new writes wait while they'd be too far ahead of one that's stuck, and go on when it ends")
+
+	var mu sync.Mutex
+	stuck := true
+	holdsFirstWrite := func(r api.Request) *api.Response {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Seq == 1 && stuck {
+			return nil
+		}
+		return acceptAll(r)
+	}
+
+	withCluster(t, []handler{holdsFirstWrite, nil}, func(t *testing.T, c *fakeCluster) {
+		var calls []<-chan result
+		for range 2 * window {
+			calls = append(calls, c.asyncPut(t, "k"))
+			time.Sleep(time.Microsecond) // so that they begin in order
+		}
+		time.Sleep(time.Second / 2)
+
+		highest := uint64(0)
+		for _, r := range c.requests(api.Put) {
+			highest = max(highest, r.Seq)
+		}
+		require.Equal(t, uint64(window), highest)
+
+		ctx := within(t, time.Second)
+		requireError(t, api.Unavailable, c.Put(ctx, "k", "v"))
+
+		mu.Lock()
+		stuck = false
+		mu.Unlock()
+		for _, call := range calls {
+			require.NoError(t, (<-call).err)
+		}
+		for _, r := range c.requests(api.Put) {
+			require.Less(t, r.Seq-r.Done, uint64(window))
+		}
+	})
+}
+
+// A retried write is applied once (§8).
+
 func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
+	rule.Is(t, "a retry has the session and the number of the first attempt, but a new request ID (§8)")
+
 	for _, lost := range []handler{
-		noResponse, disconnect, delayed(2*time.Second, acceptAll),
+		noResponse, disconnect, delayed(2*maxAttempt, acceptAll),
 		failWith(api.Timeout), failWith("new_in_a_later_version"),
 		func(api.Request) *api.Response { return &api.Response{} }, // incomplete
 	} {
 		withCluster(t, []handler{inSequence(acceptAll, lost), acceptAll}, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
 			length, err := c.Append(t.Context(), "k", "v")
 			require.NoError(t, err)
 			require.Equal(t, 1, length)
 			require.Equal(t, []string{"n1", "n2"}, c.asked(api.Append))
 
 			both := c.requests(api.Append)
-			require.Equal(t, []tag{{7, 2, 2}, {7, 2, 2}}, tags(both))
+			require.Equal(t, []tag{{sessionID, 2, 2}, {sessionID, 2, 2}}, tags(both))
 			require.NotEqual(t, both[0].ID, both[1].ID)
 			require.Equal(t, "v", *both[1].Value)
 		})
@@ -92,6 +186,8 @@ func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 }
 
 func TestSession_RetryGetsOriginalResponse(t *testing.T) {
+	rule.Is(t, "if the leader applies a write and crashes, the retry gets the first result from the next one (§8)")
+
 	m := newReplica()
 	withCluster(t, []handler{nil, redirectTo("n2")}, func(t *testing.T, c *fakeCluster) {
 		c.set("n1", func(r api.Request) *api.Response {
@@ -102,8 +198,10 @@ func TestSession_RetryGetsOriginalResponse(t *testing.T) {
 			}
 			return resp
 		})
+
 		swapped, _, err := c.CAS(t.Context(), "k", nil, "v")
 		require.NoError(t, err)
+
 		require.True(t, swapped)
 		require.Equal(t, []string{"n1", "n2"}, c.asked(api.CAS))
 		require.Equal(t, "v", m.value("k"))
@@ -111,6 +209,8 @@ func TestSession_RetryGetsOriginalResponse(t *testing.T) {
 }
 
 func TestRetry_IgnoresLateResponse(t *testing.T) {
+	rule.Is(t, "the late response to an earlier attempt isn't taken for the response to the current one")
+
 	says := func(d time.Duration, length int) handler {
 		return delayed(d, func(api.Request) *api.Response { return &api.Response{Length: &length} })
 	}
@@ -122,26 +222,30 @@ func TestRetry_IgnoresLateResponse(t *testing.T) {
 	})
 }
 
-// Requests, responses and connections get lost, and the leader changes.
 func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
-	const clients, appends = 32, 10
+	rule.Is(t, "each write is applied once, although messages get lost or repeated, and the leader changes (§8)")
+
+	const clients, appends, keys = 32, 10, 4
 	m := newReplica()
 	var mu sync.Mutex
 	chance := rand.New(rand.NewPCG(1, 0))
 	leader := "n1"
-	drawn := func(name string) handler {
+
+	// Each request draws a number below 100, which decides its delay and its fate.
+	unreliable := func(name string) handler {
 		return func(r api.Request) *api.Response {
 			mu.Lock()
 			n := chance.IntN(100)
-			led := leader
+			current := leader
 			if n == 0 {
 				leader = names[chance.IntN(len(names))]
 			}
 			mu.Unlock()
+
 			time.Sleep(time.Duration(n) * time.Millisecond / 10)
 			switch {
-			case r.Kind() == api.Write && led != name:
-				return redirectTo(led)(r)
+			case r.Kind() == api.Write && current != name:
+				return redirectTo(current)(r)
 			case n < 5:
 				return nil // the request is lost
 			case n < 8:
@@ -160,16 +264,17 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 	}
 	var handlers []handler
 	for _, name := range names {
-		handlers = append(handlers, drawn(name))
+		handlers = append(handlers, unreliable(name))
 	}
+
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.Random = seeded(1)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
+		ctx := within(t, time.Hour)
+
 		var all sync.WaitGroup
 		for i := range clients {
 			all.Go(func() {
-				key := string('a' + rune(i%4))
+				key := string('a' + rune(i%keys))
 				for range appends {
 					before, _, err := c.Get(ctx, key)
 					require.NoError(t, err)
@@ -184,14 +289,19 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		for _, key := range []string{"a", "b", "c", "d"} {
-			require.Equal(t, strings.Repeat("x", clients/4*appends), m.value(key))
+
+		for i := range keys {
+			require.Equal(t, strings.Repeat("x", clients/keys*appends), m.value(string('a'+rune(i))))
 		}
-		require.Greater(t, len(c.requests(api.Append)), clients*appends*11/10, "some must have been retried")
+		require.Greater(t, len(c.requests(api.Append)), clients*appends*11/10, "a tenth must have been retried")
 	})
 }
 
+// Whether a write that was retried may have had an effect.
+
 func TestSession_LostWriteStaysUnknown(t *testing.T) {
+	rule.Is(t, "a write that runs out of time has definitely failed only if every attempt was rejected")
+
 	for _, tc := range []struct {
 		name     string
 		handlers []handler
@@ -207,6 +317,7 @@ func TestSession_LostWriteStaysUnknown(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
 				err := c.Put(t.Context(), "k", "v")
+
 				requireError(t, tc.code, err)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 			})
@@ -214,20 +325,10 @@ func TestSession_LostWriteStaysUnknown(t *testing.T) {
 	}
 }
 
-// requireFailedPut requires that a put fails with this code and the server's message, if attempts get these responses.
-func requireFailedPut(t *testing.T, because, situation, code string, attempts ...handler) {
-	withCluster(t, []handler{inSequence(attempts...), nil}, func(t *testing.T, c *fakeCluster) {
-		must := rule.New(t, because).Given("attempts", "%s", situation)
-
-		err, failed := errors.AsType[*api.Error](c.Put(t.Context(), "k", "v"))
-		require.True(must, failed, "the put succeeded; it must fail with %s", code)
-		rule.Equal(must, "the code of the call's error", code, err.Code)
-		require.Contains(must, err.Message, "injected error", "the call's error must include the server's message")
-	})
-}
-
 // The second server may run another version, or the retry may be a longer line.
 func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
+	rule.Is(t, "after a lost response, a write's outcome stays unknown even if its retry is rejected for good")
+
 	for _, code := range []string{api.BadRequest, api.UnknownOp, api.TooLarge, api.Unavailable} {
 		requireFailedPut(t, "a write that was only ever rejected has definitely failed",
 			code, code, failWith(code))
@@ -239,6 +340,8 @@ func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
 }
 
 func TestOutcome_KeepsOtherErrors(t *testing.T) {
+	rule.Is(t, "an attempt's error reaches the caller unchanged, unless it would falsely promise no effect")
+
 	for _, tc := range []struct {
 		code    string
 		unknown bool
@@ -258,6 +361,8 @@ func TestOutcome_KeepsOtherErrors(t *testing.T) {
 }
 
 func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
+	rule.Is(t, "if no session can be opened, the write isn't sent, and definitely fails")
+
 	failures := []handler{
 		noResponse,
 		disconnect,
@@ -266,8 +371,8 @@ func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 		failWith(api.Unavailable),
 		failWith(api.UnknownOp),
 	}
-	for _, p := range failures {
-		withCluster(t, []handler{p}, func(t *testing.T, c *fakeCluster) {
+	for _, h := range failures {
+		withCluster(t, []handler{h}, func(t *testing.T, c *fakeCluster) {
 			requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
 			require.Empty(t, c.requests(api.Put))
 		})
@@ -275,15 +380,88 @@ func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 }
 
 func TestSession_WaitForSessionIsBounded(t *testing.T) {
+	rule.Is(t, "a write that waits for another to open the session still ends at its own deadline")
+
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		c.asyncPut(t, "k")
 		time.Sleep(time.Second)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
+
+		ctx := within(t, time.Second)
 		err := c.Put(ctx, "k", "v")
+
 		requireError(t, api.Unavailable, err)
 		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet: timed out; n1")
 		require.Equal(t, 2*time.Second, time.Since(c.started))
+	})
+}
+
+// When a client's session has expired (D§6.3).
+
+func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
+	rule.Is(t, "a write whose first attempt finds its session expired is sent again in a new session")
+
+	withCluster(t, []handler{failWith(api.Unavailable), expireSessions(), nil}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		require.Equal(t, []tag{{1, 1, 1}, {2, 1, 1}}, tags(c.requests(api.Put)))
+
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		require.Equal(t, tag{2, 2, 2}, tags(c.requests(api.Put))[2])
+		require.LessOrEqual(t, time.Since(c.started), 2*firstBackoff) // no long pause
+	})
+}
+
+func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
+	rule.Is(t, "if the session expires after a lost response, the write isn't repeated, and its outcome is unknown")
+
+	for _, lost := range []handler{noResponse, disconnect, failWith(api.Timeout)} {
+		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll), nil}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			err := c.Put(t.Context(), "k", "v")
+
+			var e *api.Error
+			require.ErrorAs(t, err, &e)
+			require.Equal(t, api.SessionExpired, e.Code)
+			require.False(t, e.Definite())
+			require.Len(t, c.requests(api.Put), 2)
+
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+			require.Len(t, c.requests(api.Register), 2)
+			require.Equal(t, uint64(1), c.requests(api.Put)[2].Seq)
+		})
+	}
+}
+
+func TestSession_RepeatedExpiryEndsInTime(t *testing.T) {
+	rule.Is(t, "if each new session expires at once, the write pauses between them and gives up in time")
+
+	withCluster(t, []handler{inSequence(failWith(api.SessionExpired))}, func(t *testing.T, c *fakeCluster) {
+		requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
+		require.Equal(t, callTimeout, time.Since(c.started))
+
+		const maxRequests = 100 // a register and a put in each session, between pauses that grow to half a second
+		require.Less(t, len(c.requests("")), maxRequests)
+	})
+}
+
+// A tag identifies a write.
+type tag struct{ session, seq, done uint64 }
+
+func tags(all []received) (tags []tag) {
+	for _, r := range all {
+		tags = append(tags, tag{r.Session, r.Seq, r.Done})
+	}
+	return tags
+}
+
+// requireFailedPut requires that a put fails with this code and the server's message, if attempts get these responses.
+func requireFailedPut(t *testing.T, because, situation, code string, attempts ...handler) {
+	withCluster(t, []handler{inSequence(attempts...), nil}, func(t *testing.T, c *fakeCluster) {
+		must := rule.New(t, because).Given("attempts", "%s", situation)
+
+		err, failed := errors.AsType[*api.Error](c.Put(t.Context(), "k", "v"))
+		require.True(must, failed, "the put succeeded; it must fail with %s", code)
+		rule.Equal(must, "the code of the call's error", code, err.Code)
+		require.Contains(must, err.Message, "injected error", "the call's error must include the server's message")
 	})
 }
 
@@ -303,109 +481,4 @@ func expireSessions() handler {
 		}
 		return acceptAll(r)
 	}
-}
-
-func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
-	withCluster(t, []handler{failWith(api.Unavailable), expireSessions(), nil}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, []tag{{1, 1, 1}, {2, 1, 1}}, tags(c.requests(api.Put)))
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, tag{2, 2, 2}, tags(c.requests(api.Put))[2])
-		require.LessOrEqual(t, time.Since(c.started), 2*firstBackoff)
-	})
-}
-
-func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
-	for _, lost := range []handler{noResponse, disconnect, failWith(api.Timeout)} {
-		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll), nil}
-		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			err := c.Put(t.Context(), "k", "v")
-			var e *api.Error
-			require.ErrorAs(t, err, &e)
-			require.Equal(t, api.SessionExpired, e.Code)
-			require.False(t, e.Definite())
-			require.Len(t, c.requests(api.Put), 2)
-
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			require.Len(t, c.requests(api.Register), 2)
-			require.Equal(t, uint64(1), c.requests(api.Put)[2].Seq)
-		})
-	}
-}
-
-func TestSession_RepeatedExpiryEndsInTime(t *testing.T) {
-	withCluster(t, []handler{inSequence(failWith(api.SessionExpired))}, func(t *testing.T, c *fakeCluster) {
-		requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
-		require.Equal(t, callTimeout, time.Since(c.started))
-		require.Less(t, len(c.requests("")), 100)
-	})
-}
-
-func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
-	handlers := []handler{inSequence(delayed(900*time.Millisecond, acceptAll), acceptAll), nil}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		first := c.asyncPut(t, "slow")
-		time.Sleep(time.Millisecond)
-		for range 2 {
-			require.NoError(t, c.Put(t.Context(), "quick", "v"))
-		}
-		require.NoError(t, (<-first).err)
-		require.NoError(t, c.Put(t.Context(), "quick", "v"))
-		require.Equal(t, []tag{{7, 1, 1}, {7, 2, 1}, {7, 3, 1}, {7, 4, 4}}, tags(c.requests(api.Put)))
-	})
-}
-
-func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
-	withCluster(t, []handler{func(r api.Request) *api.Response {
-		if r.Seq == 1 {
-			return nil
-		}
-		return acceptAll(r)
-	}, nil}, func(t *testing.T, c *fakeCluster) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		requireError(t, api.Timeout, c.Put(ctx, "k", "v"))
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		puts := tags(c.requests(api.Put))
-		require.Equal(t, tag{7, 2, 2}, puts[len(puts)-1])
-	})
-}
-
-func TestSession_BoundsWindowOfWrites(t *testing.T) {
-	var mu sync.Mutex
-	stuck := true
-	withCluster(t, []handler{func(r api.Request) *api.Response {
-		mu.Lock()
-		defer mu.Unlock()
-		if r.Seq == 1 && stuck {
-			return nil
-		}
-		return acceptAll(r)
-	}, nil}, func(t *testing.T, c *fakeCluster) {
-		var calls []<-chan result
-		for range 2 * window {
-			calls = append(calls, c.asyncPut(t, "k"))
-			time.Sleep(time.Microsecond)
-		}
-		time.Sleep(time.Second / 2)
-		highest := uint64(0)
-		for _, h := range c.requests(api.Put) {
-			highest = max(highest, h.Seq)
-		}
-		require.Equal(t, uint64(window), highest)
-
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		requireError(t, api.Unavailable, c.Put(ctx, "k", "v"))
-
-		mu.Lock()
-		stuck = false
-		mu.Unlock()
-		for _, call := range calls {
-			require.NoError(t, (<-call).err)
-		}
-		for _, h := range c.requests(api.Put) {
-			require.Less(t, h.Seq-h.Done, uint64(window))
-		}
-	})
 }

@@ -19,108 +19,11 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
-// A replica is a store and the index of the last log entry that it has applied.
-type replica struct {
-	*Store
-	index uint64
-}
-
-func newReplica() *replica { return &replica{Store: New()} }
-
-// apply applies r as the next log entry.
-func (p *replica) apply(r api.Request) api.Response {
-	p.index++
-	return p.Store.Apply(p.index, r)
-}
-
-func (p *replica) register() uint64 {
-	return p.apply(api.Request{ID: 1, Op: api.Register, Session: p.index + 1}).Session
-}
-
-// append adds one byte to a value, so that its length shows how many appends were applied. Session 0 means none.
-func (p *replica) append(session, seq, done uint64) api.Response {
-	return p.apply(api.Request{
-		ID:      1,
-		Op:      api.Append,
-		Key:     "x",
-		Value:   new("a"),
-		Session: session,
-		Seq:     seq,
-		Done:    done,
-	})
-}
-
-// appends returns how many appends were applied.
-func (p *replica) appends() int {
-	value := p.Do(api.Request{Op: api.Get, Key: "x"}).Value
-	if value == nil {
-		return 0
-	}
-	return len(*value)
-}
-
-// listSessions returns the sessions in the order in which they expire.
-func (p *replica) listSessions() (all []session) {
-	for e := p.sessions.byUse.Back(); e != nil; e = e.Prev() {
-		all = append(all, *e.Value.(*session))
-	}
-	return all
-}
-
-// code returns the error code of a response, or "".
-func code(r api.Response) string {
-	if r.Error == nil {
-		return ""
-	}
-	return r.Error.Code
-}
-
-// length describes the response to an append that succeeds.
-func length(n int) string { return fmt.Sprint("length ", n) }
-
-// requireAppend requires that an append gets this response: a length, or an error code.
-func (p *replica) requireAppend(must rule.T, id, seq, done uint64, want string) {
-	must.Helper()
-	before := p.appends()
-	must = must.Given("value", "length %d", before)
-	if e := p.sessions.byID[id]; e != nil {
-		s := e.Value.(*session)
-		_, known := s.responses[seq]
-		must = must.Given("session", "done %d, has a response for seq %d: %t", s.done, seq, known)
-	}
-	must = must.Given("write", "append one byte; session %d, seq %d, done %d", id, seq, done)
-
-	resp := p.append(id, seq, done)
-	got := code(resp)
-	if resp.Length != nil {
-		got = length(*resp.Length)
-	}
-	rule.Equal(must, "the response", want, got)
-
-	if resp.Error != nil {
-		must = rule.New(must, "a rejected write is neither executed nor recorded")
-		rule.Equal(must, "the value's length", before, p.appends())
-		require.False(must, p.HasResponse(id, seq), "the session has recorded the error; it must not")
-	}
-}
-
-// requireResponse compares two responses as a client would see them.
-func requireResponse(t testing.TB, want, got api.Response) {
-	t.Helper()
-	wantLine, _ := json.Marshal(want)
-	gotLine, _ := json.Marshal(got)
-	require.True(t, cmp.Equal(want, got), "the response is  %.200s\nit must be       %.200s", gotLine, wantLine)
-	rule.Say(t, "  response\t%.200s", gotLine)
-}
-
-// sayValue adds the value of x to the test's story.
-func (p *replica) sayValue(t testing.TB) {
-	x, _ := p.values.Get(entry{key: "x"})
-	rule.Say(t, "  store\tx is %q", x.value)
-}
+// The store applies each write of a session once (§8).
 
 func TestApply_WithoutSessionRepeatsWrite(t *testing.T) {
-	must := rule.New(t, "a write without a session is executed each time")
+	must := rule.New(t, "a write without a session is executed each time that it's in the log")
+
 	p := newReplica()
 	for n := 1; n <= 3; n++ {
 		p.requireAppend(must, 0, 0, 0, length(n))
@@ -134,10 +37,13 @@ func TestRegister_OpensSession(t *testing.T) {
 
 	resp := p.apply(api.Request{ID: 1, Op: api.Register, Session: 9})
 	requireResponse(must, api.Response{ID: 1, OK: true, Session: 9, Index: 1}, resp)
+
 	p.requireAppend(rule.New(must, "the first write of a registered session is executed (D§6.3)"), 9, 1, 1, length(1))
 }
 
 func TestRetry_GetsFirstResponse(t *testing.T) {
+	rule.Is(t, "a retry of any kind of write changes nothing and gets the first response, even an error (§8)")
+
 	full := strings.Repeat("x", api.MaxValue)
 	for _, c := range []struct {
 		name  string
@@ -169,8 +75,10 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			c.write.Seq = 1
 			c.write.Done = 1
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("old")})
+
 			c.write.ID = 8
 			first := p.apply(c.write)
+
 			c.want.ID = 8
 			c.want.OK = c.want.Error == nil
 			c.want.Index = 3
@@ -180,6 +88,7 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			must = must.Given("entry 4", "put x, from another client")
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("from another client")})
 			p.sayValue(must)
+
 			for retry := range uint64(3) {
 				c.write.ID = 9 + retry // each attempt has its own id and index
 				c.want.ID = c.write.ID
@@ -187,6 +96,7 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 				must = must.Given(fmt.Sprint("entry ", c.want.Index), "a retry of entry 3")
 				requireResponse(must, c.want, p.apply(c.write))
 			}
+
 			p.sayValue(must)
 			x, _ := p.values.Get(entry{key: "x"})
 			rule.Equal(must, "x after the retry", "from another client", x.value)
@@ -199,68 +109,18 @@ func TestSession_KeepsResponsesOfConcurrentWrites(t *testing.T) {
 	p := newReplica()
 	s := p.register()
 	order := rand.New(rand.NewPCG(1, 0)).Perm(maxResponses)
+
 	for range 2 { // the second time, they're retries
 		for n, i := range order {
 			p.requireAppend(must, s, uint64(i+1), 1, length(n+1))
 		}
 	}
+
 	rule.Equal(must, "the number of executed appends", maxResponses, p.appends())
 }
 
-func TestSession_ForgetsResponsesBelowDone(t *testing.T) {
-	p := newReplica()
-	s := p.register()
-	for seq := uint64(1); seq <= 3; seq++ {
-		p.append(s, seq, 1)
-	}
-	require.Empty(t, code(p.append(s, 4, 3)))
-	for _, seq := range []uint64{1, 2} {
-		require.Equal(t, api.SessionExpired, code(p.append(s, seq, 1)), "a late retry of write %d", seq)
-	}
-	require.Equal(t, 3, *p.append(s, 3, 1).Length)
-	require.Equal(t, 4, *p.append(s, 4, 1).Length)
-	require.Equal(t, 4, p.appends())
-	require.Equal(t, 2*256, p.sessions.bytes)
-}
-
-func TestApply_RejectsWriteBelowDone(t *testing.T) {
-	p := newReplica()
-	s := p.register()
-	p.append(s, 5, 5)
-
-	must := rule.New(t, "a write below the session's done may be a retry whose response is forgotten (D§6.3)")
-	p.requireAppend(must, s, 4, 4, api.SessionExpired) // its first attempt arrives now, after the client gave up
-	rule.Equal(must, "the number of executed appends", 1, p.appends())
-}
-
-func TestApply_AcceptsWriteWithOldDone(t *testing.T) {
-	must := rule.New(t, "the limit counts from the session's done, because a late request has an old one")
-	p := newReplica()
-	s := p.register()
-	p.append(s, 1000, 1000)
-
-	p.requireAppend(must, s, 1001, 1, length(2))
-}
-
-func TestApply_EachWriteUsesSession(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		seq  uint64
-	}{{"a new write", 6}, {"a retry", 5}, {"a write below its done", 4}, {"a write far above its done", 1000}} {
-		must := rule.New(t, "each write is a use of its session, and puts off its expiry (D§6.3)").
-			Given("by last use", "sessions 1 and 3, the oldest first").
-			Given("then", "session 1 sends %s", c.name)
-		p := newReplica()
-		p.append(p.register(), 5, 5)
-		p.register()
-
-		p.append(1, c.seq, 1)
-		rule.Equal(must, "the session that expires next", 3, p.listSessions()[0].id)
-	}
-}
-
 func TestApply_RejectsUnknownSession(t *testing.T) {
-	must := rule.New(t, "a write of an unknown session may have been applied before the session expired (D§6.3)").
+	must := rule.New(t, "a write of an unknown session is rejected, because it may have been applied before (D§6.3)").
 		Given("sessions", "only 1")
 	p := newReplica()
 	p.register()
@@ -271,8 +131,53 @@ func TestApply_RejectsUnknownSession(t *testing.T) {
 	rule.Equal(must, "the number of executed appends", 0, p.appends())
 }
 
+// Which responses a session remembers (D§6.3).
+
+func TestSession_ForgetsResponsesBelowDone(t *testing.T) {
+	rule.Is(t, "a session forgets the responses that the client no longer waits for, and keeps the others (D§6.3)")
+
+	p := newReplica()
+	s := p.register()
+	for seq := uint64(1); seq <= 3; seq++ {
+		p.append(s, seq, 1)
+	}
+
+	require.Empty(t, code(p.append(s, 4, 3))) // the client is done with writes 1 and 2
+
+	for _, seq := range []uint64{1, 2} {
+		require.Equal(t, api.SessionExpired, code(p.append(s, seq, 1)), "a late retry of write %d", seq)
+	}
+	require.Equal(t, 3, *p.append(s, 3, 1).Length)
+	require.Equal(t, 4, *p.append(s, 4, 1).Length)
+	require.Equal(t, 4, p.appends())
+	require.Equal(t, 2*responseSize, p.sessions.bytes) // for writes 3 and 4
+}
+
+func TestSession_SequentialWritesKeepOneResponse(t *testing.T) {
+	rule.Is(t, "a client that writes one request at a time costs the store only one remembered response")
+
+	p := newReplica()
+	s := p.register()
+
+	for seq := uint64(1); seq <= 1000; seq++ {
+		require.Empty(t, code(p.append(s, seq, seq)))
+		require.LessOrEqual(t, p.sessions.bytes, responseSize)
+	}
+	require.Equal(t, 1000, p.appends())
+}
+
+func TestApply_RejectsWriteBelowDone(t *testing.T) {
+	must := rule.New(t, "a write that the client is done with is rejected, as its response may be forgotten (D§6.3)")
+	p := newReplica()
+	s := p.register()
+	p.append(s, 5, 5)
+
+	p.requireAppend(must, s, 4, 4, api.SessionExpired) // its first attempt arrives now, after the client gave up
+	rule.Equal(must, "the number of executed appends", 1, p.appends())
+}
+
 func TestSession_LimitsWritesInFlight(t *testing.T) {
-	must := rule.New(t, "a session has room for the maxResponses writes from its done on, and for no others").
+	must := rule.New(t, "a session has room for a fixed number of writes from its done on, and for no others").
 		Given("maxResponses", "%d", maxResponses)
 	p := newReplica()
 	s := p.register()
@@ -283,18 +188,30 @@ func TestSession_LimitsWritesInFlight(t *testing.T) {
 	for _, seq := range []uint64{maxResponses + 1, 2 * maxResponses, math.MaxUint64} {
 		p.requireAppend(must, s, seq, 1, api.Unavailable)
 	}
+
 	p.requireAppend(must, s, 1, 1, length(maxResponses))
 	p.requireAppend(must, s, maxResponses+1, 2, length(maxResponses+1))
 
 	must = rule.New(must, "each response goes through sessions.record, which counts its bytes")
-	rule.Equal(must, "sessions.bytes", maxResponses*256, p.sessions.bytes)
+	rule.Equal(must, "sessions.bytes", maxResponses*responseSize, p.sessions.bytes)
+}
+
+func TestApply_AcceptsWriteWithOldDone(t *testing.T) {
+	must := rule.New(t, "a session's room counts from its own done, because a late request has an old one")
+	p := newReplica()
+	s := p.register()
+	p.append(s, 1000, 1000) // far more than maxResponses above 1
+
+	p.requireAppend(must, s, 1001, 1, length(2))
 }
 
 func TestSession_LargeNumbersDontOverflow(t *testing.T) {
+	must := rule.New(t, "a session's limits hold for the largest numbers too, where done plus its room overflows")
+
 	const most = math.MaxUint64
-	must := rule.New(t, "the limits hold for the largest numbers too, where done + maxResponses overflows")
 	p := newReplica()
 	s := p.register()
+
 	for _, c := range []struct {
 		seq, done uint64
 		want      string
@@ -314,34 +231,10 @@ func TestSession_LargeNumbersDontOverflow(t *testing.T) {
 	p.requireAppend(must, p.register(), 1, 1, length(3)) // other sessions still work
 }
 
-func TestDecode_RejectsIncompleteSession(t *testing.T) {
-	for _, fields := range []string{`"session":1`, `"seq":1`, `"done":1`, `"session":1,"seq":0`, `"session":0,"seq":1`,
-		`"session":0,"seq":0,"done":1`, `"session":1,"seq":1,"done":2`,
-		`"session":1,"seq":1,"done":18446744073709551615`} {
-		_, err := api.DecodeRequest([]byte(`{"id":1,"op":"delete","key":"x",` + fields + `}`))
-		require.NotNil(t, err, fields)
-		require.Equal(t, api.BadRequest, err.Code, fields)
-	}
-	_, err := api.DecodeRequest([]byte(`{"id":1,"op":"delete","key":"x","session":0,"seq":0,"done":0}`))
-	require.Nil(t, err)
-}
-
-// requireExpired requires that exactly these of the registered sessions have expired.
-func (p *replica) requireExpired(t testing.TB, registered []uint64, want ...uint64) {
-	t.Helper()
-	rule.Equal(t, "the number of sessions in byUse", len(registered)-len(want), p.sessions.byUse.Len())
-
-	var expired []uint64
-	for _, id := range registered {
-		if p.sessions.byID[id] == nil {
-			expired = append(expired, id)
-		}
-	}
-	rule.Equal(t, "the list of sessions that are gone from byID", want, expired)
-}
+// When the store lets a session expire (D§6.3).
 
 func TestExpire_LeastRecentlyUsedFirst(t *testing.T) {
-	must := rule.New(t, "with more than maxSessions, the least recently used session expires (D§6.3)").
+	must := rule.New(t, "with too many sessions, the least recently used one expires (D§6.3)").
 		Given("registered", "sessions 1 to %d, which is maxSessions", maxSessions)
 	p := newReplica()
 	var all []uint64
@@ -365,19 +258,38 @@ func TestExpire_LeastRecentlyUsedFirst(t *testing.T) {
 	p.requireExpired(must.Given("then registered", "%d more", maxSessions-2), all, all[2:maxSessions]...)
 }
 
+func TestApply_EachWriteUsesSession(t *testing.T) {
+	rule.Is(t, "every write puts off its session's expiry, even a retry or one that's rejected")
+
+	for _, c := range []struct {
+		name string
+		seq  uint64
+	}{{"a new write", 6}, {"a retry", 5}, {"a write below its done", 4}, {"a write far above its done", 1000}} {
+		must := rule.New(t, "each write is a use of its session, and puts off its expiry (D§6.3)").
+			Given("by last use", "sessions 1 and 3, the oldest first").
+			Given("then", "session 1 sends %s", c.name)
+		p := newReplica()
+		p.append(p.register(), 5, 5)
+		p.register()
+
+		p.append(1, c.seq, 1)
+		rule.Equal(must, "the session that expires next", 3, p.listSessions()[0].id)
+	}
+}
+
 // The response to a failed cas has the current value, so a few sessions can need a lot of memory.
 func TestExpire_LimitsBytes(t *testing.T) {
-	const each = api.MaxValue // bytes of a response
-	must := rule.New(t, "the least recently used sessions expire until the responses take at most maxBytes").
+	must := rule.New(t, "the least recently used sessions expire until all responses fit into a fixed number of bytes").
 		Given("by last use", "sessions 1 6 3 4 5 2, the oldest first").
 		Given("responses", "exactly maxBytes, but none in session 1")
 
+	const each = api.MaxValue // bytes of a response
 	p := newReplica()
 	var all []uint64
 	for range 6 {
 		all = append(all, p.register())
 	}
-	p.apply(api.Request{Op: api.Put, Key: "x", Value: new(strings.Repeat("x", each-256))})
+	p.apply(api.Request{Op: api.Put, Key: "x", Value: new(strings.Repeat("x", each-responseSize))})
 	failCAS := func(session, seq uint64) {
 		p.apply(api.Request{Op: api.CAS, Key: "x", Value: new(""), Session: session, Seq: seq, Done: 1})
 	}
@@ -395,6 +307,8 @@ func TestExpire_LimitsBytes(t *testing.T) {
 }
 
 func TestExpire_FreesAllResponses(t *testing.T) {
+	rule.Is(t, "when a session expires, none of its responses counts against the limit any more")
+
 	p := newReplica()
 	large := strings.Repeat("x", api.MaxValue)
 	p.apply(api.Request{Op: api.Put, Key: "x", Value: &large})
@@ -402,9 +316,10 @@ func TestExpire_FreesAllResponses(t *testing.T) {
 	for seq := uint64(1); seq <= 10; seq++ {
 		p.apply(api.Request{Op: api.CAS, Key: "x", Value: new(""), Session: s, Seq: seq})
 	}
+
 	must := rule.New(t, "sessions.bytes is the size of the responses that are still remembered").
-		Given("responses", "10 of %d bytes each, in one session", 256+api.MaxValue)
-	rule.Equal(must, "sessions.bytes", 10*(256+api.MaxValue), p.sessions.bytes)
+		Given("responses", "10 of %d bytes each, in one session", responseSize+api.MaxValue)
+	rule.Equal(must, "sessions.bytes", 10*(responseSize+api.MaxValue), p.sessions.bytes)
 
 	for range maxSessions {
 		p.register()
@@ -412,15 +327,47 @@ func TestExpire_FreesAllResponses(t *testing.T) {
 	rule.Equal(must.Given("then", "that session expires"), "sessions.bytes", 0, p.sessions.bytes)
 }
 
-// Reads differ between the replicas. They must not change what expires.
+func TestSessions_AbandonedOnesTakeBoundedMemory(t *testing.T) {
+	rule.Is(t, "however many clients open a session and go away, the store's memory stays bounded")
+
+	p := newReplica()
+	before := heap()
+	abandon := func() (first uint64) {
+		for i := range 10_000 { // more than twice maxSessions
+			id := p.register()
+			p.append(id, 1, 1)
+			if i == 0 {
+				first = id
+			}
+			p.apply(api.Request{ID: 1, Op: api.Delete, Key: "x"})
+		}
+		return first
+	}
+
+	first := abandon()
+	once := heap() - before
+	require.Less(t, once, uint64(maxSessions*1024), "a session takes less than 1 KiB")
+
+	abandon()
+	require.Less(t, heap()-before, once+once/10, "twice as many take no more, but for noise")
+	require.Len(t, p.sessions.byID, maxSessions)
+	require.Equal(t, maxSessions, p.sessions.byUse.Len())
+	require.Equal(t, maxSessions*responseSize, p.sessions.bytes)
+	require.Equal(t, api.SessionExpired, code(p.append(first, 1, 1)))
+	runtime.KeepAlive(p)
+}
+
 func TestReplicas_ExpireSameSessions(t *testing.T) {
+	rule.Is(t, "replicas with the same log expire the same sessions, whatever reads each of them serves")
+
 	a := newReplica()
 	b := newReplica()
 	r := rand.New(rand.NewPCG(1, 0))
 	large := strings.Repeat("x", api.MaxValue)
 	var sessions []uint64
 	expired := 0
-	for range 30_000 {
+
+	for range 30_000 { // a third of them register, which is more than twice maxSessions
 		w := api.Request{ID: 1, Op: api.Register, Session: 1 + r.Uint64N(1<<53)}
 		if n := len(sessions); n > 0 && r.IntN(3) > 0 {
 			w = api.Request{
@@ -441,6 +388,7 @@ func TestReplicas_ExpireSameSessions(t *testing.T) {
 				w.Key = "large"
 			}
 		}
+
 		respA := a.apply(w)
 		respB := b.apply(w)
 		require.True(t, reflect.DeepEqual(respA, respB), "%v", w)
@@ -450,22 +398,26 @@ func TestReplicas_ExpireSameSessions(t *testing.T) {
 		if code(respA) == api.SessionExpired {
 			expired++
 		}
+
 		for range r.IntN(3) {
 			b.Do(api.Request{Op: api.Get, Key: "large"})
 			b.Len()
 		}
 	}
-	require.Greater(t, expired, 1000)
+
+	require.Greater(t, expired, 1000, "many writes must have found their session expired")
 	require.True(t, reflect.DeepEqual(a.listSessions(), b.listSessions()))
 }
 
-// One replica applies the log as it's written, and the other one a year later.
 func TestReplicas_AgreeWhateverTheTime(t *testing.T) {
+	rule.Is(t, "a replica that applies the log a year later gives the same responses, as no clock is involved")
+
 	synctest.Test(t, func(t *testing.T) {
 		a := newReplica()
 		b := newReplica()
 		s := a.register()
 		first := a.append(s, 1, 1)
+
 		time.Sleep(365 * 24 * time.Hour)
 		retry := a.append(s, 1, 1)
 		next := a.append(s, 2, 2)
@@ -478,53 +430,23 @@ func TestReplicas_AgreeWhateverTheTime(t *testing.T) {
 	})
 }
 
-func TestSessions_AbandonedOnesTakeBoundedMemory(t *testing.T) {
-	p := newReplica()
-	before := heap()
-	abandon := func() (first uint64) {
-		for i := range 10_000 {
-			id := p.register()
-			p.append(id, 1, 1)
-			if i == 0 {
-				first = id
-			}
-			p.apply(api.Request{ID: 1, Op: api.Delete, Key: "x"})
-		}
-		return first
-	}
-	first := abandon()
-	once := heap() - before
-	require.Less(t, once, uint64(4<<20))
-
-	abandon()
-	require.Less(t, heap()-before, once+once/10)
-	require.Len(t, p.sessions.byID, maxSessions)
-	require.Equal(t, maxSessions, p.sessions.byUse.Len())
-	require.Equal(t, maxSessions*256, p.sessions.bytes)
-	require.Equal(t, api.SessionExpired, code(p.append(first, 1, 1)))
-	runtime.KeepAlive(p)
-}
-
-func TestSession_SequentialWritesKeepOneResponse(t *testing.T) {
-	p := newReplica()
-	s := p.register()
-	for seq := uint64(1); seq <= 1000; seq++ {
-		require.Empty(t, code(p.append(s, seq, seq)))
-		require.LessOrEqual(t, p.sessions.bytes, 256)
-	}
-	require.Equal(t, 1000, p.appends())
-}
+// The log index in a response.
 
 // A client asks its next server for at least the index in its last response. If that index were older than the value,
 // the next value could be older too.
 func TestDo_IndexIsNeverOlderThanValue(t *testing.T) {
+	rule.Is(t, "the index in a read's response is never older than its value, even during a write")
+
 	p := newReplica()
 	require.EqualValues(t, 1, p.append(0, 0, 0).Index)
 	require.EqualValues(t, 1, p.Do(api.Request{Op: api.Get, Key: "x"}).Index)
 
 	p.mu.RLock() // a write begins, but can't change the value yet
 	written := make(chan struct{})
-	go func() { p.append(0, 0, 0); close(written) }()
+	go func() {
+		p.append(0, 0, 0)
+		close(written)
+	}()
 	for p.mu.TryRLock() {
 		p.mu.RUnlock()
 		runtime.Gosched()
@@ -538,13 +460,15 @@ func TestDo_IndexIsNeverOlderThanValue(t *testing.T) {
 		p.mu.Lock()
 		read := make(chan api.Response)
 		go func() { read <- p.Do(api.Request{Op: api.Get, Key: "x"}) }()
-		for range 100 {
+		for range 100 { // lets the read get as far as the lock
 			runtime.Gosched()
 		}
+
 		p.index++
 		p.Store.index.Store(p.index)
 		p.values.ReplaceOrInsert(entry{"x", fmt.Sprint(p.index)})
 		p.mu.Unlock()
+
 		resp := <-read
 		require.EqualValues(t, fmt.Sprint(resp.Index), *resp.Value)
 	}
@@ -560,6 +484,7 @@ func BenchmarkApply(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			p := newReplica()
 			s := p.register()
+
 			b.ReportAllocs()
 			for seq := uint64(1); b.Loop(); seq++ {
 				r := api.Request{ID: 1, Op: api.Put, Key: "x", Value: &value}
@@ -574,4 +499,62 @@ func BenchmarkApply(b *testing.B) {
 			}
 		})
 	}
+}
+
+// requireAppend requires that an append gets this response: a length, or an error code.
+func (p *replica) requireAppend(must rule.T, id, seq, done uint64, want string) {
+	must.Helper()
+	before := p.appends()
+	must = must.Given("value", "length %d", before)
+	if e := p.sessions.byID[id]; e != nil {
+		s := e.Value.(*session)
+		_, known := s.responses[seq]
+		must = must.Given("session", "done %d, has a response for seq %d: %t", s.done, seq, known)
+	}
+	must = must.Given("write", "append one byte; session %d, seq %d, done %d", id, seq, done)
+
+	resp := p.append(id, seq, done)
+	got := code(resp)
+	if resp.Length != nil {
+		got = length(*resp.Length)
+	}
+	rule.Equal(must, "the response", want, got)
+
+	if resp.Error != nil {
+		must = rule.New(must, "a rejected write is neither executed nor recorded")
+		rule.Equal(must, "the value's length", before, p.appends())
+		require.False(must, p.HasResponse(id, seq), "the session has recorded the error; it must not")
+	}
+}
+
+// length describes the response to an append that succeeds.
+func length(n int) string { return fmt.Sprint("length ", n) }
+
+// requireExpired requires that exactly these of the registered sessions have expired.
+func (p *replica) requireExpired(t testing.TB, registered []uint64, want ...uint64) {
+	t.Helper()
+	rule.Equal(t, "the number of sessions in byUse", len(registered)-len(want), p.sessions.byUse.Len())
+
+	var expired []uint64
+	for _, id := range registered {
+		if p.sessions.byID[id] == nil {
+			expired = append(expired, id)
+		}
+	}
+	rule.Equal(t, "the list of sessions that are gone from byID", want, expired)
+}
+
+// requireResponse compares two responses as a client would see them.
+func requireResponse(t testing.TB, want, got api.Response) {
+	t.Helper()
+	wantLine, _ := json.Marshal(want)
+	gotLine, _ := json.Marshal(got)
+	require.True(t, cmp.Equal(want, got), "the response is  %.200s\nit must be       %.200s", gotLine, wantLine)
+	rule.Say(t, "  response\t%.200s", gotLine)
+}
+
+// sayValue adds the value of x to the test's story.
+func (p *replica) sayValue(t testing.TB) {
+	x, _ := p.values.Get(entry{key: "x"})
+	rule.Say(t, "  store\tx is %q", x.value)
 }

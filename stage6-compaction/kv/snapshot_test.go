@@ -17,83 +17,11 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
-// restore returns a new replica with an encoded snapshot of p.
-func restore(t *testing.T, p *replica) *replica {
-	t.Helper()
-	q := &replica{Store: New(), index: p.index}
-	require.NoError(t, q.Restore(p.index, p.Freeze().Encode()))
-	return q
-}
-
-func (p *replica) put(key, value string) api.Response {
-	return p.apply(api.Request{ID: 1, Op: api.Put, Key: key, Value: &value})
-}
-
-func (p *replica) delete(key string) api.Response {
-	return p.apply(api.Request{ID: 1, Op: api.Delete, Key: key})
-}
-
-// content returns all keys and values.
-func content(s *Store) map[string]string {
-	found := map[string]string{}
-	for _, key := range s.Do(api.Request{Op: api.List, Limit: 5000}).Keys {
-		found[key] = *s.Do(api.Request{Op: api.Get, Key: key}).Value
-	}
-	return found
-}
-
-func TestEncode_WritesReadableText(t *testing.T) {
-	p := newReplica()
-	s := p.register()
-	p.put("k", "v")
-	p.put("empty", "")
-	p.apply(api.Request{ID: 1, Op: api.CAS, Key: "k", Value: new("w"), Session: s, Seq: 1, Done: 1})
-	p.append(s, 2, 1)
-	p.append(p.register(), 7, 7)
-	require.ElementsMatch(t, []string{
-		`{"key":"empty"}`,
-		`{"key":"k","value":"v"}`,
-		`{"key":"x","value":"aa"}`,
-		`{"session":1,"done":1,"answers":{"1":{"id":0,"ok":false,"found":true,"value":"v","swapped":false},"2":{"id":0,"ok":false,"length":1}}}`,
-		`{"session":6,"done":7,"answers":{"7":{"id":0,"ok":false,"length":2}}}`,
-	}, strings.Split(strings.TrimSpace(string(p.Freeze().Encode())), "\n"))
-}
-
-// requireFrozen requires that a snapshot has these values, and these sessions in this order.
-func requireFrozen(t testing.TB, s *Snapshot, values map[string]string, sessions ...string) {
-	t.Helper()
-	require.True(t, s != nil && s.values != nil, "Freeze must return a snapshot with a tree of values")
-	restored := New()
-	require.NoError(t, restored.Restore(1, s.Encode()), "a store must be able to restore the snapshot")
-	rule.Equal(t, "the snapshot's content", values, content(restored))
-
-	rule.Equal(t, "the number of sessions in the snapshot", len(sessions), len(s.sessions))
-	for i, r := range s.sessions {
-		seqs := slices.Sorted(maps.Keys(r.Responses))
-		got := fmt.Sprintf("session %d, done %d, responses %v", r.Session, r.Done, seqs)
-		rule.Equal(t, fmt.Sprintf("sessions[%d]", i), sessions[i], got)
-	}
-}
-
-func TestFreeze_ClonesUnderWriteLock(t *testing.T) {
-	must := rule.New(t, "Clone changes the tree, so it needs the write lock").
-		Given("s.mu", "another goroutine holds the read lock")
-	s := New()
-	var snapshot *Snapshot
-
-	s.mu.RLock()
-	returned := contend.Start(func() { snapshot = s.Freeze() })
-	require.True(must, len(returned) == 0, "Freeze finished without the write lock; it must wait for mu.Lock")
-
-	s.values.ReplaceOrInsert(entry{"k", "v"}) // only a later Clone has it
-	s.mu.RUnlock()
-	<-returned
-	require.True(must, s.mu.TryLock(), "Freeze returned with mu locked; it must unlock it")
-	require.True(must, snapshot != nil && snapshot.values != nil, "Freeze must return a snapshot with a tree of values")
-	require.True(must, snapshot.values.Len() == 1, "Freeze took the tree before it had the lock; it must lock mu first")
-}
+// A snapshot of the store, while writes go on (D§5.1.1).
 
 func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
+	rule.Is(t, "a snapshot has the keys and sessions of its moment, and no later write changes it (D§5.1.1)")
+
 	p := newReplica()
 	for range 3 {
 		p.register()
@@ -130,27 +58,51 @@ func TestFreeze_LaterWritesDontChangeSnapshot(t *testing.T) {
 }
 
 func TestFreeze_DoesntCopyKeys(t *testing.T) {
+	must := rule.New(t, "freezing the store copies no keys, because the node waits for it (D§5.1.1)")
+
 	const keys = 3000
-	must := rule.New(t, "the node waits for Freeze, so its time must not grow with the keys (D§5.1.1)").
-		Given("store", "%d keys", keys)
+	must = must.Given("store", "%d keys", keys)
 	p := newReplica()
 	for i := range keys {
 		p.put(fmt.Sprint(i), "v")
 	}
 
+	const few = 10 // a copy would allocate at least once for each of the tree's dozens of nodes
 	n := testing.AllocsPerRun(10, func() { p.Freeze() })
-	require.True(must, n < 10, "Freeze allocates memory %v times; it must share the tree, not copy it", n)
+	require.True(must, n < few, "Freeze allocates memory %v times; it must share the tree, not copy it", n)
+}
+
+func TestFreeze_ClonesUnderWriteLock(t *testing.T) {
+	must := rule.New(t, "freezing the store needs the write lock, because Clone changes the tree").
+		Given("s.mu", "another goroutine holds the read lock")
+	s := New()
+	var snapshot *Snapshot
+
+	s.mu.RLock()
+	returned := contend.Start(func() { snapshot = s.Freeze() })
+	require.True(must, len(returned) == 0, "Freeze finished without the write lock; it must wait for mu.Lock")
+
+	s.values.ReplaceOrInsert(entry{"k", "v"}) // only a later Clone has it
+	s.mu.RUnlock()
+	<-returned
+	require.True(must, s.mu.TryLock(), "Freeze returned with mu locked; it must unlock it")
+	require.True(must, snapshot != nil && snapshot.values != nil, "Freeze must return a snapshot with a tree of values")
+	require.True(must, snapshot.values.Len() == 1, "Freeze took the tree before it had the lock; it must lock mu first")
 }
 
 // Run it with -race.
 func TestEncode_RunsConcurrentlyWithRequests(t *testing.T) {
+	rule.Is(t, "a snapshot can be encoded while reads and writes go on, and has none of those writes")
+
 	p := newReplica()
 	for i := range 2000 {
 		p.put(fmt.Sprint(i), "old")
 	}
+
 	for round := range 10 {
 		snapshot := p.Freeze()
 		want := content(p.Store)
+
 		var running sync.WaitGroup
 		var data []byte
 		running.Go(func() { data = snapshot.Encode() })
@@ -163,12 +115,14 @@ func TestEncode_RunsConcurrentlyWithRequests(t *testing.T) {
 				p.Do(api.Request{Op: api.List, Limit: 10})
 			})
 		}
+
 		for i := range 500 {
 			p.put(fmt.Sprint(round*100+i), fmt.Sprint("new ", round))
 			p.delete(fmt.Sprint(round*100 + i + 250))
 			p.register()
 		}
 		running.Wait()
+
 		q := New()
 		require.NoError(t, q.Restore(1, data))
 		require.Equal(t, want, content(q))
@@ -176,16 +130,20 @@ func TestEncode_RunsConcurrentlyWithRequests(t *testing.T) {
 }
 
 func TestStore_BehavesLikeMap(t *testing.T) {
+	rule.Is(t, "under random writes, the store and its snapshots always hold what a plain map would")
+
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		p := newReplica()
 		model := map[string]string{}
 		snapshot := p.Freeze()
 		snapshotModel := map[string]string{}
+
 		for range 1000 {
-			key := fmt.Sprint(r.IntN(12))
+			key := fmt.Sprint(r.IntN(12)) // few keys, so that the writes meet
 			value := fmt.Sprint(r.IntN(1000))
 			old, exists := model[key]
+
 			switch r.IntN(8) {
 			case 0, 1:
 				p.put(key, value)
@@ -226,31 +184,79 @@ func TestStore_BehavesLikeMap(t *testing.T) {
 	}
 }
 
+// What a snapshot of the store holds (§7).
+
+func TestEncode_WritesReadableText(t *testing.T) {
+	rule.Is(t, "a snapshot is text, with one line for each key and each session")
+
+	p := newReplica()
+	s := p.register()
+	p.put("k", "v")
+	p.put("empty", "")
+	p.apply(api.Request{ID: 1, Op: api.CAS, Key: "k", Value: new("w"), Session: s, Seq: 1, Done: 1})
+	p.append(s, 2, 1)
+	p.append(p.register(), 7, 7)
+
+	require.ElementsMatch(t, []string{
+		`{"key":"empty"}`,
+		`{"key":"k","value":"v"}`,
+		`{"key":"x","value":"aa"}`,
+		`{"session":1,"done":1,"answers":{"1":{"id":0,"ok":false,"found":true,"value":"v","swapped":false},` +
+			`"2":{"id":0,"ok":false,"length":1}}}`,
+		`{"session":6,"done":7,"answers":{"7":{"id":0,"ok":false,"length":2}}}`,
+	}, strings.Split(strings.TrimSpace(string(p.Freeze().Encode())), "\n"))
+}
+
 func TestEncode_SameLogGivesSameBytes(t *testing.T) {
+	rule.Is(t, "the same log gives the same snapshot, byte for byte, even on a replica restored along the way")
+
+	const sessions = 11 // the first entries register them
 	r := rand.New(rand.NewPCG(1, 0))
 	a := newReplica()
 	b := newReplica()
+
 	for n := range 2000 {
 		w := api.Request{ID: 1, Op: api.Register, Session: uint64(n + 1)}
-		if n > 10 {
+		if n >= sessions {
 			w = api.Request{
 				ID: 1, Op: []string{api.Put, api.Append, api.CAS, api.Delete}[r.IntN(4)],
 				Key: fmt.Sprint(r.IntN(50)), Value: new("v"),
-				Session: 1 + r.Uint64N(10), Seq: 1 + r.Uint64N(100)}
+				Session: 1 + r.Uint64N(sessions-1), Seq: 1 + r.Uint64N(100)}
 			w.Done = r.Uint64N(w.Seq + 1)
 		}
+
 		a.apply(w)
 		b.apply(w)
 		if n%300 == 0 {
 			b = restore(t, b)
 		}
 	}
+
 	require.Equal(t, string(a.Freeze().Encode()), string(b.Freeze().Encode()))
-	require.Len(t, a.sessions.byID, 11)
+	require.Len(t, a.sessions.byID, sessions)
 }
 
-// A client may retry after the node has restarted from a snapshot (§8).
+func TestEncode_SizeDoesntDependOnHistory(t *testing.T) {
+	rule.Is(t, "a snapshot's size depends on what the store holds now, and not on how many writes led there")
+
+	p := newReplica()
+	s := p.register()
+	for i := range uint64(10_000) {
+		p.put(fmt.Sprint(i%100), "v")
+		p.append(s, i+1, i+1)
+		p.put("x", "")
+	}
+
+	for key := range content(p.Store) {
+		p.delete(key)
+	}
+
+	require.Less(t, len(p.Freeze().Encode()), 200) // one line, for the session and its last response
+}
+
 func TestRetry_GetsFirstResponseAfterRestore(t *testing.T) {
+	rule.Is(t, "a retry gets the first response even from a store that was restored from a snapshot (§8)")
+
 	p := newReplica()
 	s := p.register()
 	p.put("full", strings.Repeat("x", api.MaxValue))
@@ -267,15 +273,17 @@ func TestRetry_GetsFirstResponseAfterRestore(t *testing.T) {
 		{Op: api.CAS, Key: "missing", Expect: new(""), Value: new("z")},   // returns no value
 		{Op: api.CAS, Key: "empty", Expect: new(""), Value: new("<&> z")}, // swaps
 	}
+
 	var first []api.Response
 	for i := range writes {
 		w := &writes[i]
 		w.ID = 1
 		w.Session = s
 		w.Seq = 3 + uint64(i)
-		w.Done = 3
+		w.Done = 3 // not 1, to show that the snapshot has it
 		first = append(first, p.apply(*w))
 	}
+
 	q := restore(t, p)
 	before := content(q.Store)
 	require.Equal(t, api.SessionExpired, code(q.append(s, 2, 0)), "below done")
@@ -286,35 +294,45 @@ func TestRetry_GetsFirstResponseAfterRestore(t *testing.T) {
 		require.Equal(t, first[i], resp)
 	}
 	require.Equal(t, before, content(q.Store))
+
 	require.Equal(t, api.Unavailable, code(q.append(s, 3+maxResponses, 3)))
 	require.Empty(t, code(q.append(s, 3+maxResponses, 4)))
 }
 
 func TestRestore_KeepsOrderOfSessions(t *testing.T) {
+	rule.Is(t, "a restored store has the same sessions, and they expire in the same order")
+
 	p := newReplica()
 	var sessions []uint64
 	for range maxSessions {
 		sessions = append(sessions, p.register())
 	}
+
 	r := rand.New(rand.NewPCG(1, 0))
 	for range maxSessions {
 		seq := 1 + r.Uint64N(20)
 		p.append(sessions[r.IntN(maxSessions)], seq, r.Uint64N(seq+1))
 	}
+
 	q := restore(t, p)
+
 	require.True(t, reflect.DeepEqual(p.listSessions(), q.listSessions()))
 	require.Equal(t, p.sessions.bytes, q.sessions.bytes)
 }
 
 func TestRestore_ReplacesEverything(t *testing.T) {
+	rule.Is(t, "restoring a snapshot replaces all keys and sessions, and leaves none of the old ones")
+
 	p := newReplica()
 	p.register()
 	p.put("x", "1")
+
 	q := newReplica()
 	for range 3 {
 		q.register()
 	}
 	q.put("y", "1")
+
 	require.NoError(t, q.Restore(2, p.Freeze().Encode()))
 	require.Equal(t, map[string]string{"x": "1"}, content(q.Store))
 	require.Equal(t, p.listSessions(), q.listSessions())
@@ -326,11 +344,14 @@ func TestRestore_ReplacesEverything(t *testing.T) {
 }
 
 func TestRestore_InvalidDataChangesNothing(t *testing.T) {
+	rule.Is(t, "a snapshot that can't be decoded is an error, and leaves the store as it was")
+
 	p := newReplica()
 	s := p.register()
 	p.append(s, 1, 1)
 	before := content(p.Store)
 	sessions := p.listSessions()
+
 	valid := string(p.Freeze().Encode())
 	invalid := []string{
 		"x",
@@ -346,23 +367,10 @@ func TestRestore_InvalidDataChangesNothing(t *testing.T) {
 	for _, data := range invalid {
 		require.ErrorContains(t, p.Restore(7, []byte(data)), "decode snapshot at ", data)
 	}
+
 	require.Equal(t, before, content(p.Store))
 	require.Equal(t, sessions, p.listSessions())
-	require.EqualValues(t, 2, p.Do(api.Request{Op: api.Get, Key: "x"}).Index)
-}
-
-func TestEncode_SizeDoesntDependOnHistory(t *testing.T) {
-	p := newReplica()
-	s := p.register()
-	for i := range uint64(10_000) {
-		p.put(fmt.Sprint(i%100), "v")
-		p.append(s, i+1, i+1)
-		p.put("x", "")
-	}
-	for key := range content(p.Store) {
-		p.delete(key)
-	}
-	require.Less(t, len(p.Freeze().Encode()), 200)
+	require.EqualValues(t, 2, p.Do(api.Request{Op: api.Get, Key: "x"}).Index) // and not 7
 }
 
 func BenchmarkFreeze(b *testing.B) {
@@ -386,5 +394,46 @@ func BenchmarkEncode(b *testing.B) {
 	}
 	for b.Loop() {
 		b.SetBytes(int64(len(p.Freeze().Encode())))
+	}
+}
+
+// restore returns a new replica with an encoded snapshot of p.
+func restore(t *testing.T, p *replica) *replica {
+	t.Helper()
+	q := &replica{Store: New(), index: p.index}
+	require.NoError(t, q.Restore(p.index, p.Freeze().Encode()))
+	return q
+}
+
+func (p *replica) put(key, value string) api.Response {
+	return p.apply(api.Request{ID: 1, Op: api.Put, Key: key, Value: &value})
+}
+
+func (p *replica) delete(key string) api.Response {
+	return p.apply(api.Request{ID: 1, Op: api.Delete, Key: key})
+}
+
+// content returns all keys and values.
+func content(s *Store) map[string]string {
+	found := map[string]string{}
+	for _, key := range s.Do(api.Request{Op: api.List, Limit: 5000}).Keys {
+		found[key] = *s.Do(api.Request{Op: api.Get, Key: key}).Value
+	}
+	return found
+}
+
+// requireFrozen requires that a snapshot has these values, and these sessions in this order.
+func requireFrozen(t testing.TB, s *Snapshot, values map[string]string, sessions ...string) {
+	t.Helper()
+	require.True(t, s != nil && s.values != nil, "Freeze must return a snapshot with a tree of values")
+	restored := New()
+	require.NoError(t, restored.Restore(1, s.Encode()), "a store must be able to restore the snapshot")
+	rule.Equal(t, "the snapshot's content", values, content(restored))
+
+	rule.Equal(t, "the number of sessions in the snapshot", len(sessions), len(s.sessions))
+	for i, r := range s.sessions {
+		seqs := slices.Sorted(maps.Keys(r.Responses))
+		got := fmt.Sprintf("session %d, done %d, responses %v", r.Session, r.Done, seqs)
+		rule.Equal(t, fmt.Sprintf("sessions[%d]", i), sessions[i], got)
 	}
 }

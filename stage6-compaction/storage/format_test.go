@@ -5,9 +5,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage6-compaction/raft"
 )
+
+// What a node saves on disk (Figure 2, persistent state).
+
+func TestSave_KeepsBytesOfCommands(t *testing.T) {
+	rule.Is(t, "a command comes back from the disk byte for byte, even JSON that a library would rewrite")
+
+	disk := memdisk.New(1)
+	runSteps(t, disk, save(&raft.HardState{Term: 1}, oddEntries()...))
+
+	_, got := mustOpen(t, disk)
+	require.Equal(t, oddEntries(), got.entries)
+}
 
 // oddEntries have commands that a JSON library changes or rejects.
 func oddEntries() (entries []raft.Entry) {
@@ -26,12 +39,4 @@ func oddEntries() (entries []raft.Entry) {
 		entries = append(entries, raft.Entry{Index: raft.Index(i + 1), Term: 1, Command: []byte(command)})
 	}
 	return entries
-}
-
-func TestSave_KeepsBytesOfCommands(t *testing.T) {
-	disk := memdisk.New(1)
-	runSteps(t, disk, save(&raft.HardState{Term: 1}, oddEntries()...))
-
-	_, got := mustOpen(t, disk)
-	require.Equal(t, oddEntries(), got.entries)
 }

@@ -21,86 +21,11 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
-// manualConn returns a connection without its goroutines, so the test decides what happens in which order.
-func manualConn() *conn {
-	here, _ := memnet.Pipe(0)
-	return &conn{
-		Conn:    here,
-		done:    make(chan struct{}),
-		pending: map[uint64]*pendingRequest{},
-
-		onResponse: func(api.Response) {},
-	}
-}
-
-// queuedGet adds a request that waits to be sent.
-func (c *conn) queuedGet(id uint64) *pendingRequest {
-	p := &pendingRequest{id: id, op: api.Get, response: make(chan api.Response, 1)}
-	c.add(p)
-	return p
-}
-
-// sentGet adds a request that waits for its response.
-func (c *conn) sentGet(id uint64) *pendingRequest {
-	p := c.queuedGet(id)
-	c.markSent(p)
-	return p
-}
-
-func (c *conn) requireUnlocked(t testing.TB, function string) {
-	t.Helper()
-	must := rule.New(t, "a lock is released on every path")
-	require.True(must, c.mu.TryLock(), "%s returned with c.mu locked; it must unlock it", function)
-	c.mu.Unlock()
-}
-
-func TestConn_GuardsRequestsWithOneLock(t *testing.T) {
-	must := rule.New(t, "one lock decides whether a request is sent, abandoned or answered first").
-		Given("c.mu", "is held by another goroutine")
-
-	for _, function := range []struct {
-		name string
-		call func(c *conn, p *pendingRequest)
-	}{
-		{"markSent", func(c *conn, p *pendingRequest) { c.markSent(p) }},
-		{"abandon", func(c *conn, p *pendingRequest) { c.abandon(p, io.EOF) }},
-		{"dispatch", func(c *conn, _ *pendingRequest) { c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)) }},
-	} {
-		c := manualConn()
-		c.sentGet(1)
-		p := c.queuedGet(2)
-		state := func() string { return fmt.Sprint(c.pending, c.unanswered, p.sent) }
-
-		changed := contend.ChangesWithoutLock(&c.mu, state, func() { function.call(c, p) })
-		require.False(must, changed,
-			"%s changes c.pending, c.unanswered or p.sent without the lock; it must hold c.mu", function.name)
-	}
-}
-
-// inBothOrders runs a test twice. Its function gets c.mu just before a rival the first time, and then just after it.
-func inBothOrders(must rule.T, test func(must rule.T, c *conn, compete func(function, rival func()))) {
-	c := manualConn()
-	test(must.Given("when", "as soon as c.mu is released for the first time"), c, func(function, rival func()) {
-		contend.InOrder(&c.mu, function, rival)
-	})
-
-	c = manualConn()
-	test(must.Given("when", "during the wait for c.mu"), c, func(function, rival func()) {
-		contend.InOrder(&c.mu, rival, function)
-	})
-}
-
-// start calls a function on a new goroutine. The channel has a value once it has returned.
-func start(function func()) <-chan struct{} {
-	returned := make(chan struct{}, 1)
-	go func() {
-		function()
-		returned <- struct{}{}
-	}()
-	return returned
-}
+// A request is either sent or given up.
 
 func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
+	rule.Is(t, "a request in the queue is sent only if its call still waits and its connection is open")
+
 	for _, tc := range []struct {
 		rule, event string
 		happen      func(c *conn, p *pendingRequest)
@@ -130,6 +55,8 @@ func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
 }
 
 func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
+	rule.Is(t, "a call can't give up, nor a connection close, between the decision to send and its record")
+
 	for _, tc := range []struct {
 		event  string
 		happen func(c *conn)
@@ -143,6 +70,7 @@ func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
 		must := rule.New(t, "nothing may come between the decision to send a request and its record").
 			Given("markSent", "is asked about a request").
 			Given("meanwhile", "%s", tc.event)
+
 		inBothOrders(must, func(must rule.T, c *conn, compete func(function, rival func())) {
 			p := c.queuedGet(1)
 			var sent, sentBefore bool
@@ -152,6 +80,7 @@ func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
 				tc.happen(c)
 				sentBefore = p.sent
 			})
+
 			require.False(must, sent && !sentBefore,
 				"markSent sets p.sent after that; it must hold c.mu from its first look to its last change")
 		})
@@ -159,6 +88,8 @@ func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
 }
 
 func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
+	rule.Is(t, "a request that's given up has definitely failed only if none of it was sent")
+
 	for _, tc := range []struct {
 		sent bool
 		why  error
@@ -196,25 +127,48 @@ func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
 }
 
 func TestAbandon_DecidesUnderOneLock(t *testing.T) {
-	must := rule.New(t, "after a definite error, the request is never sent").
+	must := rule.New(t, "after a definite error, the request is never sent, even if its turn comes at that moment").
 		Given("abandon", "gives up a request in the queue").
 		Given("meanwhile", "markSent is asked about it")
+
 	inBothOrders(must, func(must rule.T, c *conn, compete func(function, rival func())) {
 		p := c.queuedGet(1)
 		var err *api.Error
 		compete(func() { err = c.abandon(p, context.Canceled) }, func() { c.markSent(p) })
+
 		require.False(must, p.sent && err.Definite(),
 			"the error is %s, but the request is sent; abandon must delete it and read p.sent under one lock", err.Code)
 	})
 }
 
-func requireCause(t testing.TB, want error, err *api.Error) {
-	t.Helper()
-	must := rule.New(t, "an error keeps the reason why the call ended")
-	require.True(must, errors.Is(err, want), "the error's Cause is %v; it must be %v", err.Cause, want)
+func TestConn_GuardsRequestsWithOneLock(t *testing.T) {
+	must := rule.New(t, "one lock decides whether a request is sent, abandoned or answered first").
+		Given("c.mu", "is held by another goroutine")
+
+	for _, function := range []struct {
+		name string
+		call func(c *conn, p *pendingRequest)
+	}{
+		{"markSent", func(c *conn, p *pendingRequest) { c.markSent(p) }},
+		{"abandon", func(c *conn, p *pendingRequest) { c.abandon(p, io.EOF) }},
+		{"dispatch", func(c *conn, _ *pendingRequest) { c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)) }},
+	} {
+		c := manualConn()
+		c.sentGet(1)
+		p := c.queuedGet(2)
+		state := func() string { return fmt.Sprint(c.pending, c.unanswered, p.sent) }
+
+		changed := contend.ChangesWithoutLock(&c.mu, state, func() { function.call(c, p) })
+		require.False(must, changed,
+			"%s changes c.pending, c.unanswered or p.sent without the lock; it must hold c.mu", function.name)
+	}
 }
 
+// How a response reaches its call.
+
 func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
+	rule.Is(t, "a response goes only to the request with its ID, and only if that is sent and still waits")
+
 	for _, tc := range []struct {
 		rule, line        string
 		answered, pending []uint64
@@ -237,6 +191,7 @@ func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
 
 		var err error
 		require.NotPanics(must, func() { err = c.dispatch([]byte(tc.line)) }, "dispatch must survive this line")
+
 		c.requireUnlocked(must, "dispatch")
 		require.True(must, err == nil, "dispatch returned %q, which closes the connection; it must return nil", err)
 		rule.Equal(must, "the list of requests that got the response", tc.answered, withResponse(requests))
@@ -245,16 +200,9 @@ func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
 	}
 }
 
-func withResponse(requests []*pendingRequest) (ids []uint64) {
-	for _, p := range requests {
-		if len(p.response) > 0 {
-			ids = append(ids, p.id)
-		}
-	}
-	return ids
-}
-
 func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
+	rule.Is(t, "an invalid response, or an error without an ID, closes the connection and answers no request")
+
 	for _, tc := range []struct{ rule, line, err string }{
 		{"after a line that isn't a response, the client can't trust the rest",
 			"HTTP/1.1 400 Bad Request", errInvalidResponse.Error()},
@@ -275,23 +223,9 @@ func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
 	}
 }
 
-// startWait calls wait, and lets it block. The returned function requires that it has ended, and returns its results.
-func (c *conn) startWait(t testing.TB, ctx context.Context, p *pendingRequest) func() (api.Response, *api.Error) {
-	var resp api.Response
-	var err *api.Error
-	ended := start(func() { resp, err = c.wait(ctx, p) })
-	t.Cleanup(func() { close(p.response) }) // ends a wait that notices nothing else
-	synctest.Wait()
-
-	return func() (api.Response, *api.Error) {
-		t.Helper()
-		synctest.Wait()
-		require.True(t, len(ended) > 0, "wait is still blocked; it must return at once")
-		return resp, err
-	}
-}
-
 func TestWait_ReturnsResponseAndItsError(t *testing.T) {
+	rule.Is(t, "a request ends as soon as its response arrives, and fails if that has an error")
+
 	synctest.Test(t, func(t *testing.T) {
 		for _, want := range []api.Response{{ID: 1, OK: true}, {ID: 1, Error: api.Errorf(api.Unavailable, "busy")}} {
 			must := rule.New(t, "a call ends with its response, and fails if the server rejected the request").
@@ -309,6 +243,8 @@ func TestWait_ReturnsResponseAndItsError(t *testing.T) {
 }
 
 func TestWait_EndsWithContextOrConnection(t *testing.T) {
+	rule.Is(t, "a request without a response is given up when its context or its connection ends, and says why")
+
 	for _, tc := range []struct {
 		event string
 		end   func(c *conn, cancel context.CancelCauseFunc)
@@ -337,7 +273,7 @@ func TestWait_EndsWithContextOrConnection(t *testing.T) {
 }
 
 func TestConn_PrefersResponseOverErrors(t *testing.T) {
-	must := rule.New(t, "an outcome isn't unknown if the response is there").
+	must := rule.New(t, "a response that has arrived counts, even if the context and the connection have ended too").
 		Given("response", "has arrived").
 		Given("ctx", "has ended").
 		Given("connection", "is closed")
@@ -346,7 +282,7 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	for range 100 {
+	for range 100 { // a select with several ready cases picks one at random
 		p := c.queuedGet(1)
 		p.response <- api.Response{OK: true}
 		_, err := c.wait(ctx, p)
@@ -356,7 +292,96 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 }
 
 func TestDescribe_ClosedConnectionHasOneText(t *testing.T) {
+	rule.Is(t, "a connection that the server has closed is reported in the same words, however that was noticed")
+
 	for _, err := range []error{io.EOF, syscall.EPIPE, syscall.ECONNRESET} {
 		require.Equal(t, "the server closed the connection", describe(&net.OpError{Err: err}))
+	}
+}
+
+// manualConn returns a connection without its goroutines, so the test decides what happens in which order.
+func manualConn() *conn {
+	here, _ := memnet.Pipe(0)
+	return &conn{
+		Conn:    here,
+		done:    make(chan struct{}),
+		pending: map[uint64]*pendingRequest{},
+
+		onResponse: func(api.Response) {},
+	}
+}
+
+// queuedGet adds a request that waits to be sent.
+func (c *conn) queuedGet(id uint64) *pendingRequest {
+	p := &pendingRequest{id: id, op: api.Get, response: make(chan api.Response, 1)}
+	c.add(p)
+	return p
+}
+
+// sentGet adds a request that waits for its response.
+func (c *conn) sentGet(id uint64) *pendingRequest {
+	p := c.queuedGet(id)
+	c.markSent(p)
+	return p
+}
+
+func (c *conn) requireUnlocked(t testing.TB, function string) {
+	t.Helper()
+	must := rule.New(t, "a lock is released on every path")
+	require.True(must, c.mu.TryLock(), "%s returned with c.mu locked; it must unlock it", function)
+	c.mu.Unlock()
+}
+
+// inBothOrders runs a test twice. Its function gets c.mu just before a rival the first time, and then just after it.
+func inBothOrders(must rule.T, test func(must rule.T, c *conn, compete func(function, rival func()))) {
+	c := manualConn()
+	test(must.Given("when", "as soon as c.mu is released for the first time"), c, func(function, rival func()) {
+		contend.InOrder(&c.mu, function, rival)
+	})
+
+	c = manualConn()
+	test(must.Given("when", "during the wait for c.mu"), c, func(function, rival func()) {
+		contend.InOrder(&c.mu, rival, function)
+	})
+}
+
+// start calls a function on a new goroutine. The channel has a value once it has returned.
+func start(function func()) <-chan struct{} {
+	returned := make(chan struct{}, 1)
+	go func() {
+		function()
+		returned <- struct{}{}
+	}()
+	return returned
+}
+
+func requireCause(t testing.TB, want error, err *api.Error) {
+	t.Helper()
+	must := rule.New(t, "an error keeps the reason why the call ended")
+	require.True(must, errors.Is(err, want), "the error's Cause is %v; it must be %v", err.Cause, want)
+}
+
+func withResponse(requests []*pendingRequest) (ids []uint64) {
+	for _, p := range requests {
+		if len(p.response) > 0 {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+// startWait calls wait, and lets it block. The returned function requires that it has ended, and returns its results.
+func (c *conn) startWait(t testing.TB, ctx context.Context, p *pendingRequest) func() (api.Response, *api.Error) {
+	var resp api.Response
+	var err *api.Error
+	ended := start(func() { resp, err = c.wait(ctx, p) })
+	t.Cleanup(func() { close(p.response) }) // ends a wait that notices nothing else
+	synctest.Wait()
+
+	return func() (api.Response, *api.Error) {
+		t.Helper()
+		synctest.Wait()
+		require.True(t, len(ended) > 0, "wait is still blocked; it must return at once")
+		return resp, err
 	}
 }

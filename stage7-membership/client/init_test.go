@@ -1,35 +1,25 @@
 package client
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 )
 
-// neverLed responds like n1 in a cluster, or in none, that never gets a leader.
-func neverLed(cluster string) handler {
-	return func(api.Request) *api.Response {
-		status := &api.NodeStatus{Node: "n1", Cluster: cluster}
-		return &api.Response{Cluster: "c", Status: status, Members: []api.Member{}}
-	}
-}
-
-func (c *fakeCluster) initN1() error {
-	ctx, cancel := context.WithTimeout(c.t.Context(), callTimeout)
-	defer cancel()
-	_, err := c.Init(ctx, []members.Member{{ID: "n1", Client: "n1"}})
-	return err
-}
+// What the client reports when it can't found a cluster.
 
 func TestInit_ErrorAfterFoundingIsNotDefinite(t *testing.T) {
+	rule.Is(t, "if no leader appears, init's outcome is unknown only if that very call has founded the cluster")
+
 	withCluster(t, []handler{neverLed("")}, func(t *testing.T, c *fakeCluster) {
 		requireError(t, api.Timeout, c.initN1())
 	})
+
 	withCluster(t, []handler{neverLed("c")}, func(t *testing.T, c *fakeCluster) {
 		err := c.initN1()
 		require.ErrorContains(t, err, "no leader has reached n1")
@@ -38,6 +28,8 @@ func TestInit_ErrorAfterFoundingIsNotDefinite(t *testing.T) {
 }
 
 func TestInit_ReportsLatestProblem(t *testing.T) {
+	rule.Is(t, "if a founder's problem changes while init waits, the error has the latest one")
+
 	for _, first := range []handler{nil, neverLed("c")} {
 		withCluster(t, []handler{first}, func(t *testing.T, c *fakeCluster) {
 			time.AfterFunc(time.Second, func() { c.set("n1", disconnect) })
@@ -48,16 +40,35 @@ func TestInit_ReportsLatestProblem(t *testing.T) {
 
 // The shell may still have the RAFT_CLUSTER_ID of an earlier cluster.
 func TestInit_SaysThatClusterIDForbidsIt(t *testing.T) {
+	rule.Is(t, "a client that's tied to a cluster's ID founds no new cluster, and says why")
+
 	withCluster(t, []handler{neverLed("")}, func(t *testing.T, c *fakeCluster) {
 		c.Cluster = "earlier"
+
 		require.ErrorContains(t, c.initN1(), "RAFT_CLUSTER_ID allows only cluster earlier")
 		require.Empty(t, c.asked(api.Init))
 	})
 }
 
 func TestInit_RejectedClientIsNoMissingNode(t *testing.T) {
+	rule.Is(t, "if a founder rejects the connection, init gives that reason, and doesn't call the node missing")
+
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		c.refuseConnection("n1", 0, "wrong certificate")
 		require.EqualError(t, c.initN1(), "cannot ask n1 at its address for clients, n1: wrong certificate")
 	})
+}
+
+// neverLed responds like n1 in a cluster, or in none, that never gets a leader.
+func neverLed(cluster string) handler {
+	return func(api.Request) *api.Response {
+		status := &api.NodeStatus{Node: "n1", Cluster: cluster}
+		return &api.Response{Cluster: "c", Status: status, Members: []api.Member{}}
+	}
+}
+
+func (c *fakeCluster) initN1() error {
+	ctx := within(c.t, callTimeout)
+	_, err := c.Init(ctx, []members.Member{{ID: "n1", Client: "n1"}})
+	return err
 }

@@ -1,10 +1,7 @@
 package client
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"net"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -12,57 +9,27 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/api"
 )
 
-// listMembers responds like a leader, and with these members if asked for them.
-func listMembers(members ...string) handler {
-	return func(r api.Request) *api.Response {
-		if r.Op != api.Members {
-			return acceptAll(r)
-		}
-		return withMembers(acceptAll, members...)(r)
-	}
-}
-
-// withMembers adds the members to every response of a handler.
-func withMembers(p handler, members ...string) handler {
-	return func(r api.Request) *api.Response {
-		resp := &api.Response{}
-		if r.Op != api.Members {
-			resp = p(r)
-		}
-		resp.Members = []api.Member{}
-		for _, m := range members {
-			resp.Members = append(resp.Members, api.Member{ID: m, Client: m, State: api.Voter})
-		}
-		return resp
-	}
-}
-
-// servers returns the sorted addresses of the members that the client knows.
-func (c *fakeCluster) servers() (addrs []string) {
-	synctest.Wait()
-	c.Client.mu.Lock()
-	defer c.Client.mu.Unlock()
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.addr)
-	}
-	slices.Sort(addrs)
-	return addrs
-}
+// How a client follows the members (D§6.1).
 
 func TestMembers_ClientFollowsReplacedCluster(t *testing.T) {
+	rule.Is(t, "a client keeps working while every server that it knew is replaced, one by one (D§6.1)")
+
 	withCluster(t, []handler{listMembers("n1", "n2"), nil, nil, nil, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		c.nodes = c.nodes[:1]
 		c.given = c.given[:1]
+
 		for i := range len(names) - 1 { // n2 replaces n1, then n3 replaces n2, and so on
 			here := names[i]
 			next := names[i+1]
 			c.set(here, listMembers(here, next))
 			c.set(next, listMembers(next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
 			c.set(here, withMembers(listMembers(here, next), here, next))
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Subset(t, c.servers(), []string{next})
@@ -75,6 +42,8 @@ func TestMembers_ClientFollowsReplacedCluster(t *testing.T) {
 }
 
 func TestMembers_FetchedOncePerConnection(t *testing.T) {
+	rule.Is(t, "the client asks for the members once on each connection, and learns of changes from responses")
+
 	withCluster(t, []handler{listMembers("n1", "n2", "n3")}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		for range 10 {
@@ -98,17 +67,21 @@ func TestMembers_FetchedOncePerConnection(t *testing.T) {
 }
 
 func TestMembers_OlderConfigurationIsIgnored(t *testing.T) {
-	at := func(index uint64, p handler) handler {
+	rule.Is(t, "the client ignores a list of members that's older than the one it has")
+
+	at := func(index uint64, h handler) handler {
 		return func(r api.Request) *api.Response {
-			resp := p(r)
+			resp := h(r)
 			resp.Index = index
 			return resp
 		}
 	}
+
 	withCluster(t, []handler{at(7, listMembers("n1", "n2", "n3"))}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
+
 		c.set("n1", at(6, withMembers(acceptAll, "n4")))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n1", "n2", "n3"}, c.servers())
@@ -120,43 +93,49 @@ func TestMembers_OlderConfigurationIsIgnored(t *testing.T) {
 }
 
 func TestMembers_EmptyListIsIgnored(t *testing.T) {
+	rule.Is(t, "a server that knows no members doesn't make the client forget its servers")
+
 	withCluster(t, []handler{listMembers()}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
+
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
+
 		require.Equal(t, names, c.servers())
 	})
 }
 
 func TestMembers_RemovedServerIsNotDialed(t *testing.T) {
+	rule.Is(t, "the client stops using a server that was removed, and loses no time on it")
+
 	withCluster(t, []handler{redirectTo("n2"), acceptAll}, func(t *testing.T, c *fakeCluster) {
 		c.given = c.given[:1]
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		removed := c.leader
 		require.Equal(t, "n2", removed.addr)
+
 		c.set("n2", withMembers(acceptAll, "n3"))
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n3"}, c.servers())
+
 		_, err := removed.sendOnce(t.Context(), api.Request{Op: api.Status})
 		require.ErrorIs(t, err, errNoMember)
 		require.EqualError(t, err, "unavailable: no connection to n2: the server was removed from the cluster")
+
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2", "n2", "n3"}, c.asked(api.Put))
 		require.Zero(t, time.Since(c.started))
 	})
 }
 
-// Through a tunnel, only the given address works. The members' own addresses don't respond.
 func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
+	rule.Is(t, "if the members' own addresses don't work, as behind a tunnel, the client uses the one it was given")
+
 	withCluster(t, []handler{listMembers("10.0.0.1")}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		c.nodes = c.nodes[:1]
 		c.given = c.given[:1]
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr != "n1" {
-				return hangingDial(ctx, network, addr)
-			}
-			return c.network.DialContext(ctx, network, addr)
-		}
+		c.makeUnreachable("10.0.0.1")
+
 		for range 5 {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
 			require.Equal(t, []string{"10.0.0.1"}, c.servers())
@@ -170,28 +149,35 @@ func TestMembers_UnreachableMembersDoNotReplaceGivenServers(t *testing.T) {
 }
 
 func TestMembers_AllAddressesChange(t *testing.T) {
+	rule.Is(t, "if all members move at once, the client finds them again through the address that it was given")
+
 	withCluster(t, []handler{listMembers("n2", "n3"), acceptAll, acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		c.onConnect = c.fetchMembers
 		c.nodes = c.nodes[:1]
 		c.given = c.given[:1]
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
+
 		for _, name := range names {
 			c.set(name, nil)
 		}
 		c.set("n1", listMembers("n4")) // the given name leads to the new address
 		c.set("n4", acceptAll)
+
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n4"}, c.servers())
 	})
 }
 
 func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
+	rule.Is(t, "a request about one server goes to the first one given, whether or not that is a member")
+
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		status := func() {
 			_, err := c.Do(t.Context(), api.Request{Op: api.Status})
 			require.NoError(t, err)
 		}
+
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n3", "n2")(api.Request{}))
 		require.Equal(t, []string{"n2", "n3"}, c.servers())
@@ -201,78 +187,29 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 		synctest.Wait()
 		c.set("n1", acceptAll)
 		status()
+
 		c.updateMembers(*withMembers(acceptAll, "n2", "n1")(api.Request{}))
 		status()
 		c.updateMembers(*withMembers(acceptAll, "n2")(api.Request{}))
 		require.Equal(t, []string{"n2"}, c.servers())
 
 		status()
-		require.Equal(t, slices.Repeat([]string{"n1"}, 5), c.asked(api.Status))
+		require.Equal(t, slices.Repeat([]string{"n1"}, 5), c.asked(api.Status)) // once for each call of status
 	})
 }
 
-func TestChange_NotCaughtUpIsFinal(t *testing.T) {
-	handlers := []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
-		var refused *api.Error
-		require.ErrorAs(t, err, &refused)
-		require.Equal(t, api.NotCaughtUp, refused.Code)
-		require.True(t, refused.Definite())
-		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
-	})
-}
-
-func TestChange_LostResponseIsUnknown(t *testing.T) {
-	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
-		for _, first := range []handler{failWith(api.Timeout), noResponse, disconnect} {
-			handlers := []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}
-			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-				_, err := c.Do(t.Context(), r)
-				requireError(t, api.Timeout, err)
-			})
-		}
-	}
-}
-
-func TestChange_RejectedRetryIsUnknown(t *testing.T) {
-	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
-		for _, code := range []string{api.BadRequest, api.TooLarge, api.NotCaughtUp} {
-			handlers := []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}
-			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-				_, err := c.Do(t.Context(), r)
-				requireError(t, api.Timeout, err)
-				require.EqualError(t, err, "timeout: injected error; the outcome of an earlier attempt is unknown")
-			})
-		}
-	}
-}
-
-// The leader waits until the new member has caught up. A shorter attempt would start the change again and again.
-func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
-	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*time.Second, failWith(api.NotCaughtUp))}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
-		requireError(t, api.NotCaughtUp, err)
-		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
-		require.EqualValues(t, 4500, c.log[len(c.log)-1].TimeoutMS)
-	})
-}
-
-func TestChange_RetriesUntilLeaderElected(t *testing.T) {
-	withCluster(t, []handler{failWith(api.Unavailable), listMembers("n1", "n2")}, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
-		require.NoError(t, err)
-	})
-}
+// Asking for the members when there's no leader.
 
 func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {
+	rule.Is(t, "without a leader, any server may list the members after a while, but no change relies on that list")
+
 	follower := func(r api.Request) *api.Response {
 		if r.Linearizable {
 			return failWith(api.Unavailable)(r)
 		}
 		return listMembers("n1", "n2")(r)
 	}
+
 	withCluster(t, []handler{follower}, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
 		require.NoError(t, err)
@@ -285,29 +222,30 @@ func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {
 	})
 }
 
-func TestMembers_EmptyListIsEncoded(t *testing.T) {
-	line, err := json.Marshal(api.Response{ID: 1, OK: true, Members: []api.Member{}})
-	require.NoError(t, err)
-	require.JSONEq(t, `{"id":1,"ok":true,"members":[]}`, string(line))
-}
-
 func TestMembers_FallbackSaysWhy(t *testing.T) {
+	rule.Is(t, "a client that settles for a follower's list of members says why it has reached no leader")
+
 	follower := func(r api.Request) *api.Response {
 		if r.Linearizable {
 			return redirectTo("n2")(r)
 		}
 		return listMembers("n1", "n2")(r)
 	}
+
 	withCluster(t, []handler{follower, nil}, func(t *testing.T, c *fakeCluster) {
 		var logged string
 		c.Logf = func(format string, args ...any) { logged = fmt.Sprintf(format, args...) }
+
 		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
 		require.NoError(t, err)
+
 		require.Contains(t, logged, "n2, n3, n4, n5: connection refused; n1: redirects to n2")
 	})
 }
 
 func TestChange_WithoutListOfMembersIsDefinite(t *testing.T) {
+	rule.Is(t, "a change definitely fails if the client can't even get the list of members")
+
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.ChangeMembers(t.Context(), []string{"n2"}, nil)
 		requireError(t, api.Unavailable, err)
@@ -315,26 +253,97 @@ func TestChange_WithoutListOfMembersIsDefinite(t *testing.T) {
 }
 
 func TestChange_ErrorHasReasonAndNoGuess(t *testing.T) {
+	rule.Is(t, "a change that reaches no leader says why, and doesn't advise to recover or found a cluster")
+
 	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
 		c.refuseConnection("n2", 0, "wrong certificate")
+
 		_, _, err := c.ChangeMembers(t.Context(), []string{"n3"}, nil)
+
 		require.ErrorContains(t, err, "n2: wrong certificate")
 		require.NotRegexp(t, "recover|init", err.Error())
 	})
 }
 
-func TestProblems_GivenServerIsNamedToo(t *testing.T) {
-	withCluster(t, []handler{failWith(api.Unavailable), nil}, func(t *testing.T, c *fakeCluster) {
-		c.updateMembers(*withMembers(acceptAll, "n1")(api.Request{}))
-		require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "n2, n3, n4, n5: connection refused")
+// How the client retries a membership change or a transfer.
+
+func TestTransfer_AsksNextServer(t *testing.T) {
+	rule.Is(t, "a transfer that one server can't take goes on to the next")
+
+	withCluster(t, []handler{failWith(api.Unavailable), listMembers("n1", "n2")}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
+		require.NoError(t, err)
 	})
 }
 
-// Each attempt stops the leader's writes again. It must last until the leader gives up, and be the only one.
+// A shorter attempt would start the change again and again.
+func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
+	rule.Is(t, "one attempt at a change may take half of the call's time, so that a new member can catch up")
+
+	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*maxAttempt, failWith(api.NotCaughtUp))}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
+
+		requireError(t, api.NotCaughtUp, err)
+		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
+		half := (callTimeout / 2).Milliseconds()
+		require.EqualValues(t, half*9/10, c.log[len(c.log)-1].TimeoutMS) // a server gets a little less than the attempt
+	})
+}
+
+func TestChange_NotCaughtUpIsFinal(t *testing.T) {
+	rule.Is(t, "a change whose new member doesn't catch up has definitely failed, and isn't retried")
+
+	handlers := []handler{redirectTo("n3"), noResponse, failWith(api.NotCaughtUp)}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
+
+		var refused *api.Error
+		require.ErrorAs(t, err, &refused)
+		require.Equal(t, api.NotCaughtUp, refused.Code)
+		require.True(t, refused.Definite())
+		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
+	})
+}
+
+func TestChange_LostResponseIsUnknown(t *testing.T) {
+	rule.Is(t, "a change or a transfer whose response is lost has an unknown outcome if no retry gets through")
+
+	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
+		for _, first := range []handler{failWith(api.Timeout), noResponse, disconnect} {
+			handlers := []handler{inSequence(first, failWith(api.Unavailable)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+				_, err := c.Do(t.Context(), r)
+				requireError(t, api.Timeout, err)
+			})
+		}
+	}
+}
+
+func TestChange_RejectedRetryIsUnknown(t *testing.T) {
+	rule.Is(t, "after a lost response, a change's outcome stays unknown even if its retry is rejected for good")
+
+	for _, r := range []api.Request{{Op: api.Change, Remove: []string{"n9#1"}}, {Op: api.Transfer, To: "n2"}} {
+		for _, code := range []string{api.BadRequest, api.TooLarge, api.NotCaughtUp} {
+			handlers := []handler{inSequence(disconnect, failWith(code)), redirectTo("n1")}
+			withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+				_, err := c.Do(t.Context(), r)
+
+				requireError(t, api.Timeout, err)
+				require.EqualError(t, err, "timeout: injected error; the outcome of an earlier attempt is unknown")
+			})
+		}
+	}
+}
+
+// Each attempt would stop the leader's writes again.
 func TestTransfer_AbandonedIsNotRepeated(t *testing.T) {
-	handlers := []handler{delayed(2*time.Second, failWith(api.Canceled)), redirectTo("n1")}
+	rule.Is(t, "the client waits until the leader gives up on a transfer, and doesn't start it again")
+
+	handlers := []handler{delayed(2*maxAttempt, failWith(api.Canceled)), redirectTo("n1")}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
+
 		require.EqualError(t, err, "canceled: injected error")
 		require.Equal(t, []string{"n1"}, c.asked(api.Transfer))
 	})

@@ -5,9 +5,33 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 )
+
+// How a client follows the members (D§6.1).
+
+func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
+	rule.Is(t, "a member's new address can be recorded even if that member already leads from there")
+
+	follower := inCluster("ours", redirectTo("n3"))
+	withCluster(t, []handler{follower, follower, nil, nil, leadsAsN3("ours")}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.moveN3())
+		require.Equal(t, []string{"n5"}, c.asked(api.Change))
+	})
+}
+
+func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
+	rule.Is(t, "a mistyped new address that belongs to another cluster changes nothing there")
+
+	for _, ours := range []handler{inCluster("ours", redirectTo("n3")), nil} {
+		withCluster(t, []handler{ours, ours, nil, nil, leadsAsN3("other")}, func(t *testing.T, c *fakeCluster) {
+			require.Error(t, c.moveN3())
+			require.Empty(t, c.asked(api.Change))
+		})
+	}
+}
 
 // leadsAsN3 responds like the node n3, which leads a cluster that has it at the address n3.
 func leadsAsN3(cluster string) handler {
@@ -25,21 +49,4 @@ func (c *fakeCluster) moveN3() error {
 	c.given = c.given[:3]
 	_, _, err := c.ChangeMembers(c.t.Context(), []string{"n3"}, []members.Member{{ID: "n3", Client: "n5"}})
 	return err
-}
-
-func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
-	follower := inCluster("ours", redirectTo("n3"))
-	withCluster(t, []handler{follower, follower, nil, nil, leadsAsN3("ours")}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.moveN3())
-		require.Equal(t, []string{"n5"}, c.asked(api.Change))
-	})
-}
-
-func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
-	for _, ours := range []handler{inCluster("ours", redirectTo("n3")), nil} {
-		withCluster(t, []handler{ours, ours, nil, nil, leadsAsN3("other")}, func(t *testing.T, c *fakeCluster) {
-			require.Error(t, c.moveN3())
-			require.Empty(t, c.asked(api.Change))
-		})
-	}
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,9 +16,288 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
-	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
+
+// Replacing the log with a snapshot on disk (§7).
+
+func TestSnapshot_WritesReadableText(t *testing.T) {
+	rule.Is(t, "a snapshot is text in the log's own file, after the header and before the entries that follow it")
+
+	disk := memdisk.New(1)
+	runSteps(t, disk, saveTerm(2, 1, 0, 3, 1), takeSnapshot(2), saveEntries(2, 4, 2))
+
+	lines := strings.Split(readLines(t, disk, logPath), "\n")
+	require.Contains(t, lines[1], `"snapshot":{"last_index":2,"last_term":2`)
+	require.Equal(t, []string{
+		`[{"index":1,"term":2},{"index":2,"term":2,"command":"bbb"}]`,
+		`cc7a42df {"term":2,"entries":[{"index":3,"term":2,"command":"c"}]}`,
+		`c1909352 {"entries":[{"index":4,"term":2,"command":"aa"}]}`,
+		``,
+	}, lines[2:])
+}
+
+func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
+	story := rule.Tell(t, "what the node saves while it writes a snapshot is in the next file, exactly once")
+	s := newCompactionTest(story)
+	s.disk.Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.Sync || op == memdisk.Rename || op == memdisk.SyncDir {
+			rule.Say(story, "\t  %-7s %s", op, name)
+		}
+		return nil
+	}
+
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+	snapshot := snapshotOf(s.saved.entries[:5])
+	s.save()
+	s.must = s.must.Given("writes", "a snapshot up to entry 5")
+	require.NoError(s.must, c.Write(snapshot), "the disk works, so Write must succeed")
+
+	s.save()
+	s.must = s.must.Given("switches", "to the next file")
+	require.NoError(s.must, s.w.Switch(c), "the disk works, so Switch must succeed")
+	s.disk.Fault = nil
+
+	text := readLines(t, s.disk, logPath)
+	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
+	synced, _ := decodeSynced([]byte(text[:syncedSize]))
+	rule.Equal(s.must, "the number in the new file's first line", int64(len(text)), synced)
+	rule.Equal(s.must, "w.end", int64(len(text)), s.w.end.Load())
+	rule.Equal(s.must, "w.start", int64(len(text)), s.w.start)
+	rule.Equal(s.must, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
+}
+
+// Other messages wait during Switch, so its work must not grow with what was saved while the snapshot was written.
+func TestCompaction_LeavesSwitchShortTail(t *testing.T) {
+	must := rule.New(t, "most of what's saved during a snapshot is copied in the background, so the switch is short")
+	s := newCompactionTest(must)
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+
+	sizes := []int{2 * shortTail, 100} // of the entries that the node saves during each fsync of the next file
+	s.disk.Fault = func(op memdisk.Op, name string) error {
+		if op == memdisk.Sync && name == takenPath && len(sizes) > 0 {
+			next := saveEntries(1, raft.Index(len(s.saved.entries)+1), sizes[0])
+			sizes = sizes[1:]
+			require.NoError(t, next.run(s.w, s.saved))
+			s.saved = next.expect(s.saved)
+		}
+		return nil
+	}
+	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+
+	written := len(readFile(t, s.disk, takenPath))
+	require.NoError(t, s.w.Switch(c))
+	require.Less(t, len(readLines(t, s.disk, logPath))-written, 1000, "only the small entry may be left for Switch")
+	s.restart(memdisk.Nothing)
+}
+
+func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
+	rule.Is(t, "a snapshot is due once the log has grown by more than the limit and the last snapshot (D§5.1.2)")
+
+	disk := memdisk.New(1)
+	w, c := mustOpen(t, disk)
+	run := func(s step) {
+		t.Helper()
+		require.NoError(t, s.run(w, c))
+		c = s.expect(c)
+	}
+
+	run(saveTerm(1, 1, 1000))
+	require.True(t, w.NeedsSnapshot(1000))
+	require.False(t, w.NeedsSnapshot(2000))
+
+	run(saveTerm(1, 2, 3000))
+	run(takeSnapshot(2))
+	require.False(t, w.NeedsSnapshot(1000), "the 3000 bytes that are left don't count")
+
+	run(saveTerm(1, 3, 2000))
+	require.False(t, w.NeedsSnapshot(1000), "the snapshot has 4000 bytes")
+
+	run(saveTerm(1, 4, 2500))
+	require.True(t, w.NeedsSnapshot(1000))
+	require.NoError(t, w.Close())
+
+	w, c = mustOpen(t, disk)
+	require.True(t, w.NeedsSnapshot(1000))
+
+	run(takeSnapshot(4))
+	require.NoError(t, w.Close())
+	w, c = mustOpen(t, disk)
+	run(saveTerm(1, 5, 2000))
+	require.False(t, w.NeedsSnapshot(1000), "a restarted node knows the size of its snapshot")
+}
+
+func TestSnapshot_LogCanBeCopiedMeanwhile(t *testing.T) {
+	rule.Is(t, "a copy of the log is complete even if a snapshot replaces the file during the copy")
+
+	testCopies(t, snapshots)
+}
+
+// When the power or the disk fails during a snapshot.
+
+// The file shows what a crash leaves at each change that a snapshot makes on disk, and what the next start finds.
+func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
+	must := rule.New(t, "a crash during a snapshot leaves the old file or the new, and each has every entry (§7)")
+
+	var rows []string
+	crashed := true
+	for n := 1; crashed; n++ {
+		s := newCompactionTest(must)
+		crashed = s.takeWithFault(memdisk.Nth(n, memdisk.ErrPowerFailure), memdisk.ErrPowerFailure)
+		rows = append(rows, fmt.Sprintf("%-26s  %s\n", cmp.Or(s.step, "no crash"), s.restart(memdisk.Nothing)))
+	}
+	table := strings.Join(slices.Compact(rows), "") // one row for several writes
+
+	const file = "testdata/crash-during-snapshot.txt"
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(table), 0o644))
+	}
+	want, err := os.ReadFile(file)
+	require.NoError(t, err)
+	must = rule.New(t, "the next file is written and synced twice, in Write and in Switch, and then renamed")
+	rule.Equal(must, "the list of steps", string(want), table)
+}
+
+// Unlike a power failure, an error leaves the changes before it on the disk, and lets the node make more.
+func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
+	must := rule.New(t, "if a snapshot fails, the node goes on with its old log, unless that has been replaced")
+
+	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
+	failed := true
+	for n := 1; failed; n++ {
+		s := newCompactionTest(must)
+		old := sizes(s.w)
+
+		failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
+		_, err := s.disk.Open(takenPath)
+		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s must be gone, because the disk may be full", takenPath)
+
+		renamed := failed && !strings.HasSuffix(s.step, takenPath)
+		rule.Equal(s.must, "whether w.err is set", renamed, s.w.Err() != nil)
+		if failed && !renamed {
+			rule.Equal(s.must, "what w says about the old log", old, sizes(s.w))
+		}
+
+		if !renamed {
+			s.save()
+			require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
+			s.save()
+		}
+		s.restart(memdisk.Nothing)
+	}
+}
+
+func TestSwitch_FailsAfterFailedSave(t *testing.T) {
+	must := rule.New(t, "after a failed write to the log, no snapshot replaces anything")
+	s := newCompactionTest(must)
+	s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
+	err := s.w.Save(nil, entries(1, 7, 3))
+	require.ErrorIs(t, err, syscall.EIO)
+
+	s.must = s.must.Given("w.err", "%v", err)
+	for _, step := range []step{takeSnapshot(5), installSnapshot(1, 10, 20, 30)} {
+		got := step.run(s.w, s.saved)
+		require.True(s.must, errors.Is(got, err), "the result is %v; it must be w.err", got)
+	}
+
+	_, err = s.disk.Open(takenPath)
+	require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s is still there; Switch must call c.Discard", takenPath)
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 2, log from 3 to 6", s.restart(memdisk.Nothing))
+}
+
+func TestInstall_EachErrorIsPermanent(t *testing.T) {
+	rule.Is(t, "if a leader's snapshot can't be saved, every later save fails too, and no half of it stays behind")
+
+	install := installSnapshot(1, 10, 20, 30, 40)
+	for n := 1; ; n++ {
+		disk := memdisk.New(1)
+		before := runSteps(t, disk, saveTerm(1, 1, 10, 20))
+		w, _ := mustOpen(t, disk)
+
+		disk.Fault = memdisk.Nth(n, syscall.ENOSPC)
+		err := install.run(w, before)
+		if err == nil {
+			require.Greater(t, n, 5, "creating, writing, syncing and renaming must each have failed")
+			break
+		}
+
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		require.Equal(t, err, w.Save(nil, entries(1, 5, 50)), "the entry doesn't fit the old log")
+		_, err = disk.Open(receivedPath)
+		require.ErrorIs(t, err, fs.ErrNotExist, "it would take up space")
+	}
+}
+
+func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) {
+	rule.Is(t, "no two failures lose anything that was saved, while snapshots are taken and installed")
+
+	testFailures(t, snapshots, failures{afterRestart: 10, seeds: 1})
+}
+
+func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
+	rule.Is(t, "snapshots lose nothing in many more pairs of failures, with many ways to tear each write")
+
+	if os.Getenv("RAFT_SOAK") == "" {
+		t.Skip("takes a minute; run it with make soak")
+	}
+
+	testFailures(t, snapshots, failures{afterRestart: 60, seeds: 10})
+}
+
+// Starting from a snapshot on disk.
+
+// Not even a torn first line excuses that, because the file got its name when all of it was synced.
+func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
+	rule.Is(t, "a node doesn't start if its snapshot is damaged, or the term that was saved with it")
+
+	text, _ := smallLog(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
+	for _, text := range []string{text, damageFirstLine(text)} {
+		at := strings.Index(text, "bbb")
+		for _, damaged := range []string{flip(text, at, 1), text[:at], text[:at] + "b" + text[at:]} {
+			_, err := openText(t, damaged)
+			require.EqualError(t, err, "n1/raft.log: its snapshot is damaged"+lost)
+		}
+
+		_, err := openText(t, flip(text, strings.Index(text, `"entries"`), 1))
+		require.Error(t, err, "the record with the term")
+	}
+}
+
+func TestOpen_LogMustContinueSnapshot(t *testing.T) {
+	rule.Is(t, "the first entry after a snapshot must have the next index, and no lower term")
+
+	for entry, fits := range map[string]bool{
+		`{"index":6,"term":2}`: true,
+		`{"index":6,"term":3}`: true,
+		`{"index":6,"term":1}`: false,
+		`{"index":7,"term":2}`: false,
+		`{"index":5,"term":2}`: false,
+		`{"index":1,"term":2}`: false,
+	} {
+		_, err := openText(t, string(compactedFile(5, 2, `{"term":3,"entries":[`+entry+`]}`))) // it ends with 5@2
+		require.Equal(t, fits, err == nil, "%s: %v", entry, err)
+	}
+}
+
+func TestOpen_RemovesTemporaryFiles(t *testing.T) {
+	rule.Is(t, "a start removes the files of unfinished snapshots, and uses nothing from them")
+
+	disk := memdisk.New(1)
+	want := runSteps(t, disk, saveTerm(2, 1, 0, 3), takeSnapshot(1))
+	temporary := []string{takenPath, receivedPath}
+	for _, name := range temporary {
+		putFile(t, disk, name, compactedFile(5, 2, `{"term":2}`))
+	}
+
+	w, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+	for _, name := range temporary {
+		require.Contains(t, w.Repairs(), name+": removed this leftover temporary file")
+		_, err := disk.Open(name)
+		require.ErrorIs(t, err, fs.ErrNotExist, name)
+	}
+}
 
 var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.txt")
 
@@ -27,63 +305,6 @@ const (
 	takenPath    = "n1/snapshot.taken"
 	receivedPath = "n1/snapshot.received"
 )
-
-// snapshotOf returns a snapshot with a list of entries as its data, so that flatten can restore them.
-func snapshotOf(entries []raft.Entry) raft.Snapshot {
-	data, err := json.Marshal(entries)
-	if err != nil {
-		panic(err)
-	}
-	last := entries[len(entries)-1]
-	return raft.Snapshot{LastIncludedIndex: last.Index, LastIncludedTerm: last.Term, Data: append(data, '\n')}
-}
-
-// flatten returns what the state would be without compaction. The snapshot must come from snapshotOf.
-func flatten(s State) contents {
-	c := contents{hard: s.HardState}
-	if len(s.Snapshot.Data) > 0 {
-		if err := json.Unmarshal(s.Snapshot.Data, &c.entries); err != nil {
-			panic(err)
-		}
-	}
-	c.entries = append(c.entries, s.Entries...)
-	return c
-}
-
-// takeSnapshot replaces the entries up to last by a snapshot. The node may save once while the file is being written.
-func takeSnapshot(last raft.Index, meanwhile ...step) step {
-	return step{
-		run: func(w *WAL, c contents) error {
-			compaction := w.BeginCompaction(c.entries[last:])
-			if err := compaction.Write(snapshotOf(c.entries[:last])); err != nil {
-				return err
-			}
-			for _, s := range meanwhile {
-				if err := s.run(w, c); err != nil {
-					return err
-				}
-			}
-			return w.Switch(compaction)
-		},
-		expect: func(c contents) contents {
-			for _, s := range meanwhile {
-				c = s.expect(c)
-			}
-			return c
-		},
-	}
-}
-
-// installSnapshot saves a leader's term, and entries of these sizes: the last one as it is, the others as a snapshot.
-func installSnapshot(term raft.Term, sizes ...int) step {
-	hard := raft.HardState{Term: term}
-	entries := entries(term, 1, sizes...)
-	last := len(entries) - 1
-	return step{
-		run:    func(w *WAL, _ contents) error { return w.Install(snapshotOf(entries[:last]), &hard, entries[last:]) },
-		expect: func(contents) contents { return contents{hard, entries} },
-	}
-}
 
 // snapshots replace all of the log or a part, and a log that is too short or conflicts.
 var snapshots = []step{
@@ -104,17 +325,6 @@ var snapshots = []step{
 	saveEntries(5, 15, 7),
 }
 
-func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) { testFailures(t, snapshots, 10, 1) }
-
-func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes a minute; run it with make soak")
-	}
-	testFailures(t, snapshots, 60, 10)
-}
-
-func TestSnapshot_LogCanBeCopiedMeanwhile(t *testing.T) { testCopies(t, snapshots) }
-
 // A compactionTest is a node that's about to take a snapshot. It has one up to entry 2, and the entries 3 to 6.
 type compactionTest struct {
 	must  rule.T // gets a row for each operation on the disk
@@ -124,13 +334,13 @@ type compactionTest struct {
 	step  string // the operation that has failed, if any
 }
 
-func newCompactionTest(t testing.TB, text string) *compactionTest {
+func newCompactionTest(must rule.T) *compactionTest {
 	all := entries(1, 1, 0, 3, 3, 3, 3, 3)
 	first := marshal(record{HardState: &raft.HardState{Term: 1}, Entries: all[2:]})
 
-	s := &compactionTest{disk: diskWithLog(t, fileWithSnapshot(snapshotOf(all[:2]), string(first)))}
-	s.must = rule.New(t, text).Given("before", "snapshot up to entry 2, log from 3 to 6")
-	s.w, s.saved = mustOpen(t, s.disk)
+	s := &compactionTest{disk: diskWithLog(must, fileWithSnapshot(snapshotOf(all[:2]), string(first)))}
+	s.must = must.Given("before", "snapshot up to entry 2, log from 3 to 6")
+	s.w, s.saved = mustOpen(must, s.disk)
 	return s
 }
 
@@ -158,10 +368,6 @@ func (s *compactionTest) takeWithFault(fault func(memdisk.Op, string) error, cau
 	return true
 }
 
-func sizes(w *WAL) string {
-	return fmt.Sprintf("end %d, start %d, snapshotSize %d", w.end.Load(), w.start, w.snapshotSize)
-}
-
 // save saves the next entry.
 func (s *compactionTest) save() {
 	next := saveEntries(1, raft.Index(len(s.saved.entries)+1), 3)
@@ -184,243 +390,6 @@ func (s *compactionTest) restart(keep memdisk.Keep) string {
 	return found
 }
 
-// The file shows what a crash leaves at each change that a snapshot makes on disk, and what the next start finds.
-func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
-	var rows []string
-	crashed := true
-	for n := 1; crashed; n++ {
-		s := newCompactionTest(t, "a crash leaves the old file or the new one, and each has every entry (§7)")
-		crashed = s.takeWithFault(memdisk.Nth(n, memdisk.ErrPowerFailure), memdisk.ErrPowerFailure)
-		rows = append(rows, fmt.Sprintf("%-26s  %s\n", cmp.Or(s.step, "no crash"), s.restart(memdisk.Nothing)))
-	}
-	table := strings.Join(slices.Compact(rows), "") // one row for several writes
-
-	const file = "testdata/crash-during-snapshot.txt"
-	if *update {
-		require.NoError(t, os.WriteFile(file, []byte(table), 0o644))
-	}
-	want, err := os.ReadFile(file)
-	require.NoError(t, err)
-	must := rule.New(t, "the next file is written and synced twice, in Write and in Switch, and then renamed")
-	rule.Equal(must, "the list of steps", string(want), table)
-}
-
-// Unlike a power failure, an error leaves the changes before it on the disk, and lets the node make more.
-func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
-	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
-	failed := true
-	for n := 1; failed; n++ {
-		s := newCompactionTest(t, "after an error the node goes on with its old log, unless that has been replaced")
-		old := sizes(s.w)
-		failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
-		_, err := s.disk.Open(takenPath)
-		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s must be gone, because the disk may be full", takenPath)
-
-		renamed := failed && !strings.HasSuffix(s.step, takenPath)
-		rule.Equal(s.must, "whether w.err is set", renamed, s.w.Err() != nil)
-		if failed && !renamed {
-			rule.Equal(s.must, "what w says about the old log", old, sizes(s.w))
-		}
-		if !renamed {
-			s.save()
-			require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
-			s.save()
-		}
-		s.restart(memdisk.Nothing)
-	}
-}
-
-func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
-	const once = "the next file gets each record that the old one got meanwhile, exactly once"
-	story := rule.Tell(t, once)
-	s := newCompactionTest(story, once)
-	s.disk.Fault = func(op memdisk.Op, name string) error {
-		if op == memdisk.Sync || op == memdisk.Rename || op == memdisk.SyncDir {
-			rule.Say(story, "\t  %-7s %s", op, name)
-		}
-		return nil
-	}
-
-	c := s.w.BeginCompaction(s.saved.entries[5:])
-	snapshot := snapshotOf(s.saved.entries[:5])
-	s.save()
-	s.must = s.must.Given("writes", "a snapshot up to entry 5")
-	require.NoError(s.must, c.Write(snapshot), "the disk works, so Write must succeed")
-	s.save()
-	s.must = s.must.Given("switches", "to the next file")
-	require.NoError(s.must, s.w.Switch(c), "the disk works, so Switch must succeed")
-	s.disk.Fault = nil
-
-	text := readLines(t, s.disk, logPath)
-	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
-	synced, _ := decodeSynced([]byte(text[:syncedSize]))
-	rule.Equal(s.must, "the number in the new file's first line", int64(len(text)), synced)
-	rule.Equal(s.must, "w.end", int64(len(text)), s.w.end.Load())
-	rule.Equal(s.must, "w.start", int64(len(text)), s.w.start)
-	rule.Equal(s.must, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
-	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
-}
-
-func TestSwitch_FailsAfterFailedSave(t *testing.T) {
-	s := newCompactionTest(t, "after a failed write to the log, no snapshot replaces anything")
-	s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
-	err := s.w.Save(nil, entries(1, 7, 3))
-	require.ErrorIs(t, err, syscall.EIO)
-
-	s.must = s.must.Given("w.err", "%v", err)
-	for _, step := range []step{takeSnapshot(5), installSnapshot(1, 10, 20, 30)} {
-		got := step.run(s.w, s.saved)
-		require.True(s.must, errors.Is(got, err), "the result is %v; it must be w.err", got)
-	}
-	_, err = s.disk.Open(takenPath)
-	require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s is still there; Switch must call c.Discard", takenPath)
-	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 2, log from 3 to 6", s.restart(memdisk.Nothing))
-}
-
-// Other messages wait during Switch, so its work must not grow with what was saved while the snapshot was written.
-func TestCompaction_LeavesSwitchShortTail(t *testing.T) {
-	s := newCompactionTest(t, "Write copies the records until few are left")
-	c := s.w.BeginCompaction(s.saved.entries[5:])
-
-	sizes := []int{2 * shortTail, 100} // of the entries that the node saves during each fsync of the next file
-	s.disk.Fault = func(op memdisk.Op, name string) error {
-		if op == memdisk.Sync && name == takenPath && len(sizes) > 0 {
-			next := saveEntries(1, raft.Index(len(s.saved.entries)+1), sizes[0])
-			sizes = sizes[1:]
-			require.NoError(t, next.run(s.w, s.saved))
-			s.saved = next.expect(s.saved)
-		}
-		return nil
-	}
-	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
-
-	written := len(readFile(t, s.disk, takenPath))
-	require.NoError(t, s.w.Switch(c))
-	require.Less(t, len(readLines(t, s.disk, logPath))-written, 1000)
-	s.restart(memdisk.Nothing)
-}
-
-func TestInstall_EachErrorIsPermanent(t *testing.T) {
-	install := installSnapshot(1, 10, 20, 30, 40)
-	for n := 1; ; n++ {
-		disk := memdisk.New(1)
-		before := runSteps(t, disk, saveTerm(1, 1, 10, 20))
-		w, _ := mustOpen(t, disk)
-		disk.Fault = memdisk.Nth(n, syscall.ENOSPC)
-		err := install.run(w, before)
-		if err == nil {
-			require.Greater(t, n, 5)
-			break
-		}
-
-		require.ErrorIs(t, err, syscall.ENOSPC)
-		require.Equal(t, err, w.Save(nil, entries(1, 5, 50)), "the entry doesn't fit the old log")
-		_, err = disk.Open(receivedPath)
-		require.ErrorIs(t, err, fs.ErrNotExist, "it would take up space")
-	}
-}
-
-// fileWithSnapshot returns a log with a snapshot and these records, of which none is known to be synced.
-func fileWithSnapshot(s raft.Snapshot, records ...string) []byte {
-	var h header
-	if err := json.Unmarshal([]byte(headerLine[len(files.NoChecksum):]), &h); err != nil {
-		panic(err)
-	}
-	h.Snapshot = s
-	h.Size = int64(len(s.Data))
-	h.Checksum = files.Checksum(s.Data)
-	return slices.Concat(encodeTop(h), s.Data, logFile(records...)[len(logFile()):])
-}
-
-// compactedFile is fileWithSnapshot for a snapshot without data.
-func compactedFile(index raft.Index, term raft.Term, records ...string) []byte {
-	return fileWithSnapshot(raft.Snapshot{LastIncludedIndex: index, LastIncludedTerm: term}, records...)
-}
-
-func TestSnapshot_WritesReadableText(t *testing.T) {
-	disk := memdisk.New(1)
-	runSteps(t, disk, saveTerm(2, 1, 0, 3, 1), takeSnapshot(2), saveEntries(2, 4, 2))
-	lines := strings.Split(readLines(t, disk, logPath), "\n")
-	require.Contains(t, lines[1], `"snapshot":{"last_index":2,"last_term":2`)
-	require.Equal(t, []string{
-		`[{"index":1,"term":2},{"index":2,"term":2,"command":"bbb"}]`,
-		`cc7a42df {"term":2,"entries":[{"index":3,"term":2,"command":"c"}]}`,
-		`c1909352 {"entries":[{"index":4,"term":2,"command":"aa"}]}`,
-		``,
-	}, lines[2:])
-}
-
-// Not even a torn first line excuses that, because the file got its name when all of it was synced.
-func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
-	text, _ := smallLog(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
-	for _, text := range []string{text, flip(text, 20, 1)} {
-		at := strings.Index(text, "bbb")
-		for _, damaged := range []string{flip(text, at, 1), text[:at], text[:at] + "b" + text[at:]} {
-			_, err := openText(t, damaged)
-			require.EqualError(t, err, "n1/raft.log: its snapshot is damaged"+lost)
-		}
-
-		_, err := openText(t, flip(text, strings.Index(text, `"entries"`), 1))
-		require.Error(t, err, "the record with the term")
-	}
-}
-
-func TestOpen_LogMustContinueSnapshot(t *testing.T) {
-	for entry, fits := range map[string]bool{
-		`{"index":6,"term":2}`: true,
-		`{"index":6,"term":3}`: true,
-		`{"index":6,"term":1}`: false,
-		`{"index":7,"term":2}`: false,
-		`{"index":5,"term":2}`: false,
-		`{"index":1,"term":2}`: false,
-	} {
-		_, err := openText(t, string(compactedFile(5, 2, `{"term":3,"entries":[`+entry+`]}`)))
-		require.Equal(t, fits, err == nil, "%s: %v", entry, err)
-	}
-}
-
-func TestOpen_RemovesTemporaryFiles(t *testing.T) {
-	disk := memdisk.New(1)
-	want := runSteps(t, disk, saveTerm(2, 1, 0, 3), takeSnapshot(1))
-	temporary := []string{takenPath, receivedPath}
-	for _, name := range temporary {
-		putFile(t, disk, name, compactedFile(5, 2, `{"term":2}`))
-	}
-
-	w, got := mustOpen(t, disk)
-	requireContents(t, want, got)
-	for _, name := range temporary {
-		require.Contains(t, w.Repairs(), name+": removed this leftover temporary file")
-		_, err := disk.Open(name)
-		require.ErrorIs(t, err, fs.ErrNotExist, name)
-	}
-}
-
-func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
-	disk := memdisk.New(1)
-	w, c := mustOpen(t, disk)
-	run := func(s step) {
-		t.Helper()
-		require.NoError(t, s.run(w, c))
-		c = s.expect(c)
-	}
-	run(saveTerm(1, 1, 1000))
-	require.True(t, w.NeedsSnapshot(1000))
-	require.False(t, w.NeedsSnapshot(2000))
-	run(saveTerm(1, 2, 3000))
-	run(takeSnapshot(2))
-	require.False(t, w.NeedsSnapshot(1000), "the 3000 bytes that are left don't count")
-	run(saveTerm(1, 3, 2000))
-	require.False(t, w.NeedsSnapshot(1000), "the snapshot has 4000 bytes")
-	run(saveTerm(1, 4, 2500))
-	require.True(t, w.NeedsSnapshot(1000))
-	require.NoError(t, w.Close())
-
-	w, c = mustOpen(t, disk)
-	require.True(t, w.NeedsSnapshot(1000))
-	run(takeSnapshot(4))
-	require.NoError(t, w.Close())
-	w, c = mustOpen(t, disk)
-	run(saveTerm(1, 5, 2000))
-	require.False(t, w.NeedsSnapshot(1000), "a restarted node knows the size of its snapshot")
+func sizes(w *WAL) string {
+	return fmt.Sprintf("end %d, start %d, snapshotSize %d", w.end.Load(), w.start, w.snapshotSize)
 }

@@ -25,6 +25,11 @@ const logPath = "n1/raft.log"
 // headerLine is the second line of n1's log. Its text is part of the file format.
 const headerLine = `07c0fab0 {"version":17,"node":"n1","identity":{"id":"n1#1","cluster":""}}` + "\n"
 
+const (
+	lost      = ", so acknowledged data may be lost; " + advice
+	badHeader = "n1/raft.log: its header is damaged" + lost
+)
+
 func openState(sys files.System) (*WAL, State, error) {
 	return Open(sys, "n1", "n1", "n1#1")
 }
@@ -46,6 +51,26 @@ func mustOpen(t testing.TB, sys files.System) (*WAL, contents) {
 	w, c, err := open(sys)
 	require.NoError(t, err)
 	return w, c
+}
+
+// openText starts a node with this log. If that fails, the error must have the advice, and nothing may have changed.
+func openText(t *testing.T, text string) (contents, error) {
+	t.Helper()
+	disk := diskWithLog(t, []byte(text))
+	var changes []memdisk.Op
+	disk.Fault = func(op memdisk.Op, _ string) error {
+		if slices.Contains([]memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Truncate, memdisk.Remove}, op) {
+			changes = append(changes, op)
+		}
+		return nil
+	}
+
+	_, c, err := open(disk)
+	if err != nil {
+		require.ErrorContains(t, err, advice)
+		require.Empty(t, changes)
+	}
+	return c, err
 }
 
 // contents is what a WAL has saved, or should have.
@@ -112,6 +137,63 @@ func entries(term raft.Term, index raft.Index, sizes ...int) (entries []raft.Ent
 	return entries
 }
 
+// takeSnapshot replaces the entries up to last by a snapshot. The node may save once while the file is being written.
+func takeSnapshot(last raft.Index, meanwhile ...step) step {
+	return step{
+		run: func(w *WAL, c contents) error {
+			compaction := w.BeginCompaction(c.entries[last:])
+			if err := compaction.Write(snapshotOf(c.entries[:last])); err != nil {
+				return err
+			}
+			for _, s := range meanwhile {
+				if err := s.run(w, c); err != nil {
+					return err
+				}
+			}
+			return w.Switch(compaction)
+		},
+		expect: func(c contents) contents {
+			for _, s := range meanwhile {
+				c = s.expect(c)
+			}
+			return c
+		},
+	}
+}
+
+// installSnapshot saves a leader's term, and entries of these sizes: the last one as it is, the others as a snapshot.
+func installSnapshot(term raft.Term, sizes ...int) step {
+	hard := raft.HardState{Term: term}
+	entries := entries(term, 1, sizes...)
+	last := len(entries) - 1
+	return step{
+		run:    func(w *WAL, _ contents) error { return w.Install(snapshotOf(entries[:last]), &hard, entries[last:]) },
+		expect: func(contents) contents { return contents{hard, entries} },
+	}
+}
+
+// snapshotOf returns a snapshot with a list of entries as its data, so that flatten can restore them.
+func snapshotOf(entries []raft.Entry) raft.Snapshot {
+	data, err := json.Marshal(entries)
+	if err != nil {
+		panic(err)
+	}
+	last := entries[len(entries)-1]
+	return raft.Snapshot{LastIncludedIndex: last.Index, LastIncludedTerm: last.Term, Data: append(data, '\n')}
+}
+
+// flatten returns what the state would be without compaction. The snapshot must come from snapshotOf.
+func flatten(s State) contents {
+	c := contents{hard: s.HardState}
+	if len(s.Snapshot.Data) > 0 {
+		if err := json.Unmarshal(s.Snapshot.Data, &c.entries); err != nil {
+			panic(err)
+		}
+	}
+	c.entries = append(c.entries, s.Entries...)
+	return c
+}
+
 // runSteps opens n1's directory, runs the steps, and returns what must be saved then.
 func runSteps(t *testing.T, sys files.System, steps ...step) contents {
 	t.Helper()
@@ -132,6 +214,40 @@ func logFile(records ...string) []byte {
 	}
 	return file
 }
+
+// fileWithSnapshot returns a log with a snapshot and these records, of which none is known to be synced.
+func fileWithSnapshot(s raft.Snapshot, records ...string) []byte {
+	var h header
+	if err := json.Unmarshal([]byte(headerLine[len(files.NoChecksum):]), &h); err != nil {
+		panic(err)
+	}
+	h.Snapshot = s
+	h.Size = int64(len(s.Data))
+	h.Checksum = files.Checksum(s.Data)
+	return slices.Concat(encodeTop(h), s.Data, logFile(records...)[len(logFile()):])
+}
+
+// compactedFile is fileWithSnapshot for a snapshot without data.
+func compactedFile(index raft.Index, term raft.Term, records ...string) []byte {
+	return fileWithSnapshot(raft.Snapshot{LastIncludedIndex: index, LastIncludedTerm: term}, records...)
+}
+
+// smallLog returns the log after some steps, with only a few bytes of its unused part.
+func smallLog(t *testing.T, steps ...step) (string, contents) {
+	disk := memdisk.New(1)
+	saved := runSteps(t, disk, steps...)
+	return readLines(t, disk, logPath) + "\n\n\n", saved
+}
+
+// flip returns text with some bits of one byte inverted.
+func flip(text string, at int, bits byte) string {
+	flipped := []byte(text)
+	flipped[at] ^= bits
+	return string(flipped)
+}
+
+// damageFirstLine returns a log whose first line, which says how much is synced, has a wrong checksum.
+func damageFirstLine(text string) string { return flip(text, 20, 1) }
 
 // diskWithLog returns a disk on which n1's log has this text.
 func diskWithLog(t testing.TB, text []byte) *memdisk.Disk {
@@ -256,15 +372,21 @@ func (c *crashTest) failTwice(first, second int, random *rand.Rand) bool {
 	return true
 }
 
+// failures says how thorough testFailures is.
+type failures struct {
+	afterRestart int // how many of the changes after the first restart fail, each in a run of its own
+	seeds        int // how many runs each pair of failures gets; the seed decides what a crash keeps
+}
+
 // testFailures makes each change of the disk fail, and each of the first few after the restart.
-func testFailures(t *testing.T, steps []step, afterRestart, seeds int) {
+func testFailures(t *testing.T, steps []step, f failures) {
 	t.Helper()
 	for first := 1; ; first++ {
-		for second := 1; second <= afterRestart; second++ {
-			for seed := range seeds {
+		for second := 1; second <= f.afterRestart; second++ {
+			for seed := range f.seeds {
 				random := rand.New(rand.NewPCG(uint64(seed), uint64(1000*first+second)))
 				if !newCrashTest(t, steps, random.Uint64()).failTwice(first, second, random) {
-					require.Greater(t, first, 2*len(steps))
+					require.Greater(t, first, 2*len(steps), "each step has a write and an fsync that can fail")
 					return
 				}
 			}

@@ -9,27 +9,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 
-// founder is n1 once it has founded a cluster, with firstEntry.
-var (
-	founder    = Identity{ID: "n1#1", Cluster: "c1"}
-	firstEntry = []raft.Entry{{Index: 1, Term: 1, Config: &raft.Configuration{Voters: []raft.Member{
-		{ID: "n1#1", Peer: strings.Repeat("p", 600)}, // longer than a sector, so that a crash can tear it
-	}}}}
-)
-
-func saveIdentity(id Identity, term raft.Term, entries []raft.Entry) step {
-	hard := raft.HardState{Term: term}
-	s := save(&hard, entries...)
-	s.run = func(w *WAL, _ contents) error { return w.SaveIdentity(id, hard, entries) }
-	return s
-}
+// A node's identity on disk.
 
 func TestIdentity_IsMadeWithDirectory(t *testing.T) {
+	rule.Is(t, "a node gets its ID when its directory is created, and keeps it at every later start")
+
 	disk := memdisk.New(1)
 	for _, newID := range []string{"n1#1", "n1#2"} {
 		w, _, err := Open(disk, "n1", "n1", newID)
@@ -40,6 +30,8 @@ func TestIdentity_IsMadeWithDirectory(t *testing.T) {
 }
 
 func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
+	rule.Is(t, "a crash while a cluster is founded keeps its ID, term and first entry together, or none of them")
+
 	crashed := true
 	for nth := 1; crashed; nth++ {
 		for seed := range uint64(20) {
@@ -62,11 +54,14 @@ func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
 }
 
 func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
+	rule.Is(t, "the identity that was saved last survives snapshots and restarts")
+
 	recovered := Identity{ID: "n1#2", Cluster: "c2"}
 	steps := []step{
 		saveIdentity(founder, 1, firstEntry), saveIdentity(recovered, 2, entries(2, 2, 0)),
 		takeSnapshot(2), saveEntries(2, 3, 1), takeSnapshot(3), saveEntries(2, 4, 1), takeSnapshot(4),
 	}
+
 	for restart := range steps {
 		disk := memdisk.New(1)
 		runSteps(t, disk, steps[:restart]...)
@@ -80,6 +75,8 @@ func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
 }
 
 func TestIdentity_MayChangeDuringCompaction(t *testing.T) {
+	rule.Is(t, "an identity that's saved while a snapshot is being written isn't lost")
+
 	disk := memdisk.New(1)
 	recovered := Identity{ID: "n1#2", Cluster: "c2"}
 	runSteps(t, disk,
@@ -87,13 +84,19 @@ func TestIdentity_MayChangeDuringCompaction(t *testing.T) {
 		takeSnapshot(1, saveIdentity(recovered, 2, entries(2, 2, 0))),
 		takeSnapshot(2),
 	)
+
 	w, _ := mustOpen(t, disk)
 	require.Equal(t, recovered, w.Identity())
 }
 
+// Opening a directory for a recovery.
+
 func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {
+	rule.Is(t, "a recovery finds all that a directory holds without knowing its node, and locks the directory")
+
 	disk := memdisk.New(1)
 	want := runSteps(t, disk, saveIdentity(founder, 1, firstEntry), takeSnapshot(1))
+
 	w, state, err := OpenExisting(disk, "n1")
 	require.NoError(t, err)
 	require.Equal(t, founder, w.Identity())
@@ -104,11 +107,14 @@ func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {
 }
 
 func TestOpenExisting_CreatesNothing(t *testing.T) {
+	rule.Is(t, "a recovery from a directory without a log fails, and creates nothing")
+
 	empty := t.TempDir()
 	for _, dir := range []string{empty, filepath.Join(empty, "missing")} {
 		_, _, err := OpenExisting(files.OS{}, dir)
 		require.EqualError(t, err, dir+" has no log; name a directory with a raft.log, from a node or a backup")
 	}
+
 	created, err := os.ReadDir(empty)
 	require.NoError(t, err)
 	require.Empty(t, created)
@@ -116,6 +122,8 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 
 // One damaged log says nothing about the other members. And a backup has no node that could be replaced.
 func TestDamage_AdviceIsNoGuess(t *testing.T) {
+	rule.Is(t, "the advice for a damaged log is to replace the node, and for a damaged backup to use another")
+
 	damaged := bytes.Replace(logFile(), []byte("node"), []byte("nose"), 1)
 
 	_, _, err := openState(diskWithLog(t, damaged))
@@ -124,4 +132,19 @@ func TestDamage_AdviceIsNoGuess(t *testing.T) {
 
 	_, _, err = OpenExisting(diskWithLog(t, damaged), "n1")
 	require.ErrorContains(t, err, "use another backup")
+}
+
+// founder is n1 once it has founded a cluster, with firstEntry.
+var (
+	founder    = Identity{ID: "n1#1", Cluster: "c1"}
+	firstEntry = []raft.Entry{{Index: 1, Term: 1, Config: &raft.Configuration{Voters: []raft.Member{
+		{ID: "n1#1", Peer: strings.Repeat("p", 600)}, // longer than a sector, so that a crash can tear it
+	}}}}
+)
+
+func saveIdentity(id Identity, term raft.Term, entries []raft.Entry) step {
+	hard := raft.HardState{Term: term}
+	s := save(&hard, entries...)
+	s.run = func(w *WAL, _ contents) error { return w.SaveIdentity(id, hard, entries) }
+	return s
 }

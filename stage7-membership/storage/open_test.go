@@ -14,62 +14,187 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
 
-const (
-	lost      = ", so acknowledged data may be lost; " + advice
-	badHeader = "n1/raft.log: its header is damaged" + lost
-)
+// What a start repairs after a crash.
 
-// openText starts a node with this log. If that fails, the error must have the advice, and nothing may have changed.
-func openText(t *testing.T, text string) (contents, error) {
-	t.Helper()
-	disk := diskWithLog(t, []byte(text))
-	var changes []memdisk.Op
-	disk.Fault = func(op memdisk.Op, _ string) error {
-		if slices.Contains([]memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Truncate, memdisk.Remove}, op) {
-			changes = append(changes, op)
+func TestOpen_TruncatesTornRecord(t *testing.T) {
+	rule.Is(t, "a start drops a last record that a crash has cut off at any byte, and keeps all before it")
+
+	text, ends, want := threeRecords(t)
+
+	for size := ends[0]; size <= len(text); size++ {
+		lines, _ := slices.BinarySearch(ends, size+1)
+		end := ends[lines-1]
+		disk := diskWithLog(t, []byte(withSynced(text[:size], end)))
+
+		_, got := mustOpen(t, disk)
+		requireContents(t, want[lines-1], got)
+		require.Equal(t, withSynced(text[:end], end), string(readFile(t, disk, logPath)))
+	}
+}
+
+func TestOpen_TruncatesRecordOfZeros(t *testing.T) {
+	rule.Is(t, "a start drops the zeros that a crash leaves if the file has grown, but its data wasn't written")
+
+	file := logFile(`{"term":1,"entries":[]}`)
+	disk := diskWithLog(t, append(bytes.Clone(file), make([]byte, 3*files.GrowBy)...)) // only its size was synced
+
+	_, c := mustOpen(t, disk)
+
+	require.Equal(t, raft.Term(1), c.hard.Term)
+	require.Equal(t, withSynced(string(file), len(file)), string(readFile(t, disk, logPath)))
+}
+
+// Each of a record's three sectors is written or not. The record begins and ends close to a sector's border, where an
+// unwritten part can be a single newline.
+func TestOpen_TornRecordIsNoDamage(t *testing.T) {
+	rule.Is(t, "a node starts whichever sectors of its last, unsynced record have reached the disk")
+
+	const sector = 512
+	sized := func(term, size int) string { // with its checksum and newline
+		return fmt.Sprintf(`{"term":%*d}`, size-len(files.NoChecksum+`{"term":}`+"\n"), term)
+	}
+
+	for _, overhang := range []int{1, 2} {
+		start := sector - overhang
+		whole := logFile(sized(1, start-len(logFile())), sized(2, sector+2*overhang))
+		borders := []int{start, sector, 2 * sector, len(whole)}
+		for _, unwritten := range []string{"\n", "\x00"} {
+			for missing := range 1 << 3 { // a bit for each sector
+				file := bytes.Clone(whole)
+				for i := range 3 {
+					if missing&(1<<i) != 0 {
+						copy(file[borders[i]:borders[i+1]], strings.Repeat(unwritten, sector))
+					}
+				}
+
+				text := withSynced(string(file), start)
+				for _, text := range []string{text, damageFirstLine(text)} {
+					got, err := openText(t, text)
+					require.NoError(t, err)
+					require.NotZero(t, got.hard.Term)
+				}
+			}
 		}
-		return nil
 	}
+}
 
-	_, c, err := open(disk)
-	if err != nil {
-		require.ErrorContains(t, err, advice)
-		require.Empty(t, changes)
+func TestOpen_TornFirstLineExcusesOnlyLastRecord(t *testing.T) {
+	rule.Is(t, "if the line that says how much is synced is torn, a start forgives only a bad last record")
+
+	text, ends, want := threeRecords(t)
+	text = damageFirstLine(text)
+
+	got, err := openText(t, flip(text, ends[3]-6, 1)) // 6 bytes before its end, a record has a command
+	require.NoError(t, err)
+	requireContents(t, want[2], got)
+
+	_, err = openText(t, flip(text, ends[2]-6, 1))
+	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, before the last record", ends[1])+lost)
+
+	_, err = openText(t, flip(text, ends[0]-6, 1)[:ends[0]])
+	require.EqualError(t, err, badHeader)
+}
+
+// The process ends during its fsync, so the record is only in the system's cache. The next start finds it there. The
+// power fails at each step of that start, and after it.
+func TestOpen_MakesLastRecordDurable(t *testing.T) {
+	rule.Is(t, "a record that a start finds only in the system's cache is made durable before the node uses it")
+
+	for _, end := range []error{memdisk.ErrPowerFailure, syscall.EIO} { // with Restart(Memory), the first is a kill
+		for nth := 1; nth <= 10; nth++ { // more changes than a start makes
+			for seed := range uint64(8) {
+				c := newCrashTest(t, []step{saveTerm(1, 1, 10), saveEntries(1, 2, 1500)}, seed)
+				require.ErrorIs(t, c.run(memdisk.Nth(4, end, memdisk.Sync)), end) // the fsync of the second step
+				require.Equal(t, 1, c.done)
+				c.disk.Restart(memdisk.Memory)
+
+				if err := c.run(memdisk.Nth(nth, memdisk.ErrPowerFailure)); err != nil {
+					require.ErrorIs(t, err, memdisk.ErrPowerFailure)
+				}
+				c.disk.Restart(memdisk.Some)
+				require.NoError(t, c.run(nil))
+			}
+		}
 	}
-	return c, err
 }
 
-// smallLog returns the log after some steps, with only a few bytes of its unused part.
-func smallLog(t *testing.T, steps ...step) (string, contents) {
-	disk := memdisk.New(1)
-	saved := runSteps(t, disk, steps...)
-	return readLines(t, disk, logPath) + "\n\n\n", saved
+// The node may acknowledge those records now.
+func TestOpen_RaisesFirstLine(t *testing.T) {
+	rule.Is(t, "a start marks every record that it keeps as synced, so that later damage to it is noticed")
+
+	text, ends, _ := threeRecords(t)
+	for _, before := range []string{withSynced(text, ends[2]), damageFirstLine(text)} {
+		disk := diskWithLog(t, []byte(before))
+		mustOpen(t, disk)
+		require.Equal(t, text, readLines(t, disk, logPath))
+	}
 }
 
-// flip returns text with some bits of one byte inverted.
-func flip(text string, at int, bits byte) string {
-	flipped := []byte(text)
-	flipped[at] ^= bits
-	return string(flipped)
+func TestOpen_ReportsEachRepairOnce(t *testing.T) {
+	rule.Is(t, "a start reports each repair that it makes, and the next start has none to report")
+
+	text, ends, _ := threeRecords(t)
+	disk := diskWithLog(t, []byte(damageFirstLine(text[:len(text)-5]))) // and the last record is cut off
+
+	w, _ := mustOpen(t, disk)
+	const check = "; if the node didn't crash, check its disk"
+	require.Equal(t, []string{
+		"n1/raft.log: rewrote its torn first line" + check,
+		fmt.Sprintf("n1/raft.log: dropped an incomplete last record at byte %d", ends[2]) + check,
+	}, w.Repairs())
+
+	disk.Restart(memdisk.Memory)
+	w, _ = mustOpen(t, disk)
+	require.Empty(t, w.Repairs())
 }
 
-// histories lead to the logs that the tests damage.
-var histories = map[string][]step{
-	"new":               nil,
-	"entries":           {saveTerm(1, 1, 0, 3), saveTerm(2, 2, 1), saveEntries(2, 3, 1)},
-	"vote":              {saveTerm(1, 1, 0), saveVote(2, "n2"), saveEntries(2, 2, 1)},
-	"one snapshot":      {saveTerm(1, 1, 0, 1), saveTerm(2, 2, 2), takeSnapshot(1), saveTerm(3, 0), saveTerm(4, 0)},
-	"two snapshots":     {saveTerm(1, 1, 0), takeSnapshot(1), saveTerm(2, 2, 0, 1), takeSnapshot(2)},
-	"leader's snapshot": {saveTerm(1, 1, 0), installSnapshot(2, 0, 1)},
-	"copied record":     {saveTerm(1, 1, 0), takeSnapshot(1, saveEntries(1, 2, 1))},
+func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
+	rule.Is(t, "a start after a clean stop has nothing to repair")
+
+	for name, steps := range histories {
+		disk := memdisk.New(1)
+		for _, s := range steps {
+			runSteps(t, disk, s)
+			w, _ := mustOpen(t, disk)
+			require.Empty(t, w.Repairs(), name)
+			require.NoError(t, w.Close())
+		}
+	}
+}
+
+// A node doesn't start with a damaged log.
+
+func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
+	rule.Is(t, "damage to a synced record, even the last one, stops the start, and the error says where")
+
+	text, ends, _ := threeRecords(t)
+
+	for i, start := range ends[:3] {
+		_, err := openText(t, flip(text, ends[i+1]-6, 1)) // in a command, so only the checksum shows it
+		require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", start)+lost)
+	}
+}
+
+func TestDamage_SeveralLastRecords(t *testing.T) {
+	rule.Is(t, "damage to the last two records isn't taken for a torn write, even after a power failure")
+
+	text, ends, _ := threeRecords(t)
+	text = withSynced(text, ends[2]) // as after a power failure
+
+	_, err := openText(t, flip(flip(text, ends[1]+12, 1), ends[2]+12, 1)) // just after each checksum
+
+	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", ends[1])+lost)
 }
 
 func TestDamage_EachByteFlipped(t *testing.T) {
+	rule.Is(t, "whichever byte of the log is changed, the node either finds all that it saved or doesn't start")
+
 	for name, steps := range histories {
 		text, all := smallLog(t, steps...)
 		for at := range len(text) {
@@ -83,6 +208,8 @@ func TestDamage_EachByteFlipped(t *testing.T) {
 }
 
 func TestDamage_CutAtEachByte(t *testing.T) {
+	rule.Is(t, "a node doesn't start with a log that has lost its synced end, wherever it was cut")
+
 	for name, steps := range histories {
 		text, _ := smallLog(t, steps...)
 		for size := range len(strings.TrimRight(text, "\n")) {
@@ -90,6 +217,268 @@ func TestDamage_CutAtEachByte(t *testing.T) {
 			require.Error(t, err, "%s, cut at byte %d", name, size)
 		}
 	}
+}
+
+// After a power failure, the first line may not cover the last record.
+func TestDamage_EachBlock(t *testing.T) {
+	rule.Is(t, "no damaged block loses an entry unnoticed, except the last one if the power has failed too")
+
+	steps := []step{saveTerm(1, 0)}
+	for i := range raft.Index(40) {
+		steps = append(steps, saveEntries(1, i+1, 70)) // enough for more than one block of 4096 bytes
+	}
+
+	testBlocks(t, steps)
+	testBlocks(t, slices.Insert(steps, 30, takeSnapshot(20)))
+}
+
+func TestOpen_RejectsInvalidLog(t *testing.T) {
+	rule.Is(t, "a node doesn't start with a log that no node could have saved, such as one with a gap")
+
+	const first = `{"term":2,"entries":[{"index":1,"term":1},{"index":2,"term":2}]}`
+	for _, c := range []struct {
+		name    string
+		records []string
+	}{
+		{"gap between entries", []string{first, `{"entries":[{"index":4,"term":2}]}`}},
+		{"gap within record", []string{first, `{"entries":[{"index":3,"term":2},{"index":5,"term":2}]}`}},
+		{"index 0", []string{first, `{"entries":[{"index":0,"term":2}]}`}},
+		{"term 0", []string{"{}", `{"term":1,"entries":[{"index":1,"term":0}]}`}},
+		{"entry of lower term", []string{first, `{"entries":[{"index":3,"term":1}]}`}},
+		{"entry of future term", []string{first, `{"entries":[{"index":3,"term":3}]}`}},
+		{"lower term", []string{first, `{"term":1,"entries":[]}`}},
+		{"invalid JSON", []string{first, `{"term":`}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			disk := diskWithLog(t, logFile(c.records...))
+			for range 2 { // the first attempt must unlock the directory
+				_, _, err := open(disk)
+				offset := len(logFile(c.records[0]))
+				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", offset))
+			}
+		})
+	}
+}
+
+func TestOpen_RejectsBadHeader(t *testing.T) {
+	rule.Is(t, "a node doesn't start with a log whose header is missing or damaged")
+
+	noNewline := files.AddChecksum([]byte(strings.TrimSuffix(headerLine, "\n")))
+	noHeader := files.EncodeLine([]byte("1"))
+	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader)} {
+		for _, firstLine := range []string{string(encodeSynced(0)), strings.Repeat("x", syncedSize)} {
+			_, err := openText(t, firstLine+text)
+			require.EqualError(t, err, badHeader, "%q", firstLine+text)
+		}
+	}
+
+	_, err := openText(t, "")
+	require.EqualError(t, err, badHeader)
+}
+
+// Which directory a node may use.
+
+func TestOpen_RejectsOtherFormat(t *testing.T) {
+	rule.Is(t, "a log in another format is refused and left as it is, and the error names both formats")
+
+	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))...)
+	disk := diskWithLog(t, other)
+
+	_, _, err := open(disk)
+	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: it has format 99, and this program reads format %d; "+
+		"use the program that wrote it, or another -data directory", logVersion))
+	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
+}
+
+func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
+	rule.Is(t, "a node refuses the directory of another node, which can still use it afterwards")
+
+	disk := diskWithLog(t, logFile())
+
+	_, _, err := Open(disk, "n1", "n2", "n2#1")
+	require.EqualError(t, err, "n1/raft.log: it belongs to node n1, not to n2; use another -data directory")
+
+	mustOpen(t, disk)
+}
+
+func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
+	rule.Is(t, "a node refuses a directory with the log of hashicorp/raft, and doesn't start empty there")
+
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
+
+	_, _, err := open(disk)
+	require.ErrorContains(t, err, "has the log of hashicorp/raft")
+}
+
+func TestOpen_IgnoresStrayFiles(t *testing.T) {
+	rule.Is(t, "files that an editor or the system leaves beside the log are ignored, and stay as they are")
+
+	disk := memdisk.New(1)
+	require.NoError(t, disk.Mkdir("n1"))
+	strays := []string{"n1/.DS_Store", "n1/._raft.log", "n1/raft.log~", "n1/.raft.log.swp"}
+	for _, name := range strays {
+		putFile(t, disk, name, []byte("stray"))
+	}
+
+	want := runSteps(t, disk, saveTerm(1, 1, 10))
+	_, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+	for _, name := range strays {
+		require.Equal(t, "stray", string(readFile(t, disk, name)))
+	}
+}
+
+func TestOpen_OneProcessAtATime(t *testing.T) {
+	rule.Is(t, "only one process at a time can use a directory, and the next one can once it's closed")
+
+	t.Chdir(t.TempDir())
+	for _, sys := range []files.System{files.OS{}, memdisk.New(1)} {
+		w, _ := mustOpen(t, sys)
+		_, _, err := open(sys)
+		require.EqualError(t, err, "lock n1: another process uses this directory; stop that process first")
+
+		require.NoError(t, w.Save(&raft.HardState{Term: 1}, nil))
+		require.NoError(t, w.Close())
+
+		w, c := mustOpen(t, sys)
+		require.Equal(t, raft.Term(1), c.hard.Term)
+		require.NoError(t, w.Close())
+	}
+}
+
+// A start on a disk that's full or fails.
+
+func TestOpen_NeedsNoRoom(t *testing.T) {
+	rule.Is(t, "a node can start on a full disk, because it creates no file and doesn't grow its log")
+
+	text, _, _ := threeRecords(t)
+	disk := diskWithLog(t, []byte(text))
+	disk.Fault = memdisk.Nth(1, syscall.ENOSPC, memdisk.Create)
+
+	mustOpen(t, disk)
+
+	require.Len(t, readFile(t, disk, logPath), len(text))
+}
+
+func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
+	rule.Is(t, "whichever operation fails during the first start, the error names it, and the next start works")
+
+	for _, c := range []struct {
+		op   memdisk.Op
+		err  error
+		want string
+	}{
+		{memdisk.Open, syscall.EACCES, "open n1: permission denied"},
+		{memdisk.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
+		{memdisk.SyncDir, syscall.EIO, "syncdir n1/..: input/output error"},
+		{memdisk.Lock, syscall.ENOLCK, "lock n1: no locks available"},
+		{memdisk.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
+		{memdisk.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
+		{memdisk.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
+		{memdisk.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
+		{memdisk.Remove, syscall.EROFS, "remove n1/snapshot.taken: read-only file system"},
+		{memdisk.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
+	} {
+		disk := memdisk.New(1)
+		disk.Fault = memdisk.Nth(1, c.err, c.op)
+		_, _, err := open(disk)
+		require.EqualError(t, err, c.want)
+
+		_, got := mustOpen(t, disk)
+		requireContents(t, contents{}, got)
+	}
+}
+
+func TestOpen_ReadErrorTruncatesNothing(t *testing.T) {
+	rule.Is(t, "a read error stops the start, and isn't taken for the end of the log")
+
+	disk := memdisk.New(1)
+	long := saveTerm(1, 1, slices.Repeat([]int{3000}, 50)...) // too long for one read
+	want := runSteps(t, disk, long, takeSnapshot(25), saveEntries(1, 51, 10))
+	tearFirstLine(t, disk) // so that it doesn't protect the records
+
+	for n := 1; ; n++ {
+		disk.Fault = memdisk.Nth(n, syscall.EIO, memdisk.Read)
+		w, _, err := open(disk)
+		if err == nil {
+			require.Greater(t, n, 3, "several reads must have failed")
+			require.NoError(t, w.Close())
+			break
+		}
+		require.EqualError(t, err, "read n1/raft.log: input/output error")
+	}
+
+	disk.Fault = nil
+	_, got := mustOpen(t, disk)
+	requireContents(t, want, got)
+}
+
+func FuzzOpen(f *testing.F) {
+	f.Add([]byte(nil))
+	f.Add(logFile())
+	f.Add(logFile(`{"term":1,"entries":[{"index":1,"term":1},{"index":2,"term":1,"command":{"a":[]}}]}`,
+		`{"term":2,"entries":[]}`, `{"entries":[{"index":2,"term":2}]}`))
+	f.Add(append(logFile(`{"entries":null}`), "\n\n\x00\x00\n00000000 {}"...))
+	f.Add(compactedFile(2, 1, `{"term":1,"entries":[{"index":3,"term":1}]}`))
+
+	f.Fuzz(func(t *testing.T, file []byte) {
+		for _, text := range [][]byte{file, fixChecksums(file)} {
+			disk := diskWithLog(t, text)
+			w, want, err := openState(disk)
+			if err != nil {
+				require.NotContains(t, err.Error(), "\n")
+				continue
+			}
+			if want.HardState.Term == math.MaxUint64 || want.last().Index == math.MaxUint64 {
+				continue // there's no next one
+			}
+
+			want.HardState.Term++
+			next := entries(want.HardState.Term, want.last().Index+1, 5)
+			want.Entries = append(want.Entries, next...)
+			require.NoError(t, w.Save(&want.HardState, next))
+			disk.Restart(memdisk.Nothing)
+
+			_, got, err := openState(disk)
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		}
+	})
+}
+
+// BenchmarkOpen reads a million entries.
+func BenchmarkOpen(b *testing.B) {
+	for _, n := range []int{1, 64} {
+		b.Run(fmt.Sprintf("entries_per_record=%d", n), func(b *testing.B) {
+			file := logFile(`{"term":1,"entries":[]}`)
+			for i := 0; i < 1_000_000; i += n {
+				batch := entries(1, raft.Index(i+1), slices.Repeat([]int{100}, n)...)
+				file = append(file, appendRecord(nil, record{Entries: batch})...)
+			}
+			b.Chdir(b.TempDir())
+			require.NoError(b, os.Mkdir("n1", 0o700))
+			require.NoError(b, os.WriteFile(logPath, file, 0o600))
+
+			for b.Loop() {
+				w, c := mustOpen(b, files.OS{})
+				require.Len(b, c.entries, 1_000_000)
+				require.NoError(b, w.Close())
+			}
+		})
+	}
+}
+
+// histories lead to the logs that the tests damage.
+var histories = map[string][]step{
+	"new":               nil,
+	"entries":           {saveTerm(1, 1, 0, 3), saveTerm(2, 2, 1), saveEntries(2, 3, 1)},
+	"vote":              {saveTerm(1, 1, 0), saveVote(2, "n2"), saveEntries(2, 2, 1)},
+	"one snapshot":      {saveTerm(1, 1, 0, 1), saveTerm(2, 2, 2), takeSnapshot(1), saveTerm(3, 0), saveTerm(4, 0)},
+	"two snapshots":     {saveTerm(1, 1, 0), takeSnapshot(1), saveTerm(2, 2, 0, 1), takeSnapshot(2)},
+	"leader's snapshot": {saveTerm(1, 1, 0), installSnapshot(2, 0, 1)},
+	"copied record":     {saveTerm(1, 1, 0), takeSnapshot(1, saveEntries(1, 2, 1))},
 }
 
 // blockFaults are what a disk can do to the block from start to end.
@@ -108,16 +497,7 @@ var blockFaults = map[string]func(text string, start, end int) string{
 	"cut": func(text string, start, _ int) string { return text[:start] },
 }
 
-// Only if the power has failed too may the last record be missing, because then the first line doesn't cover it.
-func TestDamage_EachBlock(t *testing.T) {
-	steps := []step{saveTerm(1, 0)}
-	for i := range raft.Index(40) {
-		steps = append(steps, saveEntries(1, i+1, 70))
-	}
-	testBlocks(t, steps)
-	testBlocks(t, slices.Insert(steps, 30, takeSnapshot(20)))
-}
-
+// testBlocks damages each sector and each block of the log that the steps lead to, in each way.
 func testBlocks(t *testing.T, steps []step) {
 	for keep, mayLose := range map[memdisk.Keep]int{memdisk.Memory: 0, memdisk.Nothing: 1} {
 		disk := memdisk.New(1)
@@ -153,326 +533,6 @@ func threeRecords(t *testing.T) (text string, ends []int, want []contents) {
 // withSynced returns a log with another number in its first line.
 func withSynced(text string, n int) string { return string(encodeSynced(int64(n))) + text[syncedSize:] }
 
-func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
-	text, ends, _ := threeRecords(t)
-	for i, start := range ends[:3] {
-		_, err := openText(t, flip(text, ends[i+1]-6, 1)) // in a command, so only the checksum shows it
-		require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", start)+lost)
-	}
-}
-
-func TestDamage_SeveralLastRecords(t *testing.T) {
-	text, ends, _ := threeRecords(t)
-	text = withSynced(text, ends[2]) // as after a power failure
-	_, err := openText(t, flip(flip(text, ends[1]+12, 1), ends[2]+12, 1))
-	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, which was synced", ends[1])+lost)
-}
-
-func TestOpen_TornFirstLineExcusesOnlyLastRecord(t *testing.T) {
-	text, ends, want := threeRecords(t)
-	text = flip(text, 20, 1)
-
-	got, err := openText(t, flip(text, ends[3]-6, 1))
-	require.NoError(t, err)
-	requireContents(t, want[2], got)
-
-	_, err = openText(t, flip(text, ends[2]-6, 1))
-	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, before the last record", ends[1])+lost)
-
-	_, err = openText(t, flip(text, ends[0]-6, 1)[:ends[0]])
-	require.EqualError(t, err, badHeader)
-}
-
-func TestOpen_TruncatesTornRecord(t *testing.T) {
-	text, ends, want := threeRecords(t)
-	for size := ends[0]; size <= len(text); size++ {
-		lines, _ := slices.BinarySearch(ends, size+1)
-		end := ends[lines-1]
-		disk := diskWithLog(t, []byte(withSynced(text[:size], end)))
-		_, got := mustOpen(t, disk)
-		requireContents(t, want[lines-1], got)
-		require.Equal(t, withSynced(text[:end], end), string(readFile(t, disk, logPath)))
-	}
-}
-
-func TestOpen_TruncatesRecordOfZeros(t *testing.T) {
-	file := logFile(`{"term":1,"entries":[]}`)
-	disk := diskWithLog(t, append(bytes.Clone(file), make([]byte, 3*files.GrowBy)...)) // only its size was synced
-	_, c := mustOpen(t, disk)
-	require.Equal(t, raft.Term(1), c.hard.Term)
-	require.Equal(t, withSynced(string(file), len(file)), string(readFile(t, disk, logPath)))
-}
-
-// Each of a record's three sectors is written or not. The record begins and ends close to a sector's border, where an
-// unwritten part can be a single newline.
-func TestOpen_TornRecordIsNoDamage(t *testing.T) {
-	const sector = 512
-	sized := func(term, size int) string { // with its checksum and newline
-		return fmt.Sprintf(`{"term":%*d}`, size-len(files.NoChecksum+`{"term":}`+"\n"), term)
-	}
-	for _, overhang := range []int{1, 2} {
-		start := sector - overhang
-		whole := logFile(sized(1, start-len(logFile())), sized(2, sector+2*overhang))
-		borders := []int{start, sector, 2 * sector, len(whole)}
-		for _, unwritten := range []string{"\n", "\x00"} {
-			for missing := range 1 << 3 { // a bit for each sector
-				file := bytes.Clone(whole)
-				for i := range 3 {
-					if missing&(1<<i) != 0 {
-						copy(file[borders[i]:borders[i+1]], strings.Repeat(unwritten, sector))
-					}
-				}
-
-				text := withSynced(string(file), start)
-				for _, text := range []string{text, flip(text, 20, 1)} { // the first line may be torn too
-					got, err := openText(t, text)
-					require.NoError(t, err)
-					require.NotZero(t, got.hard.Term)
-				}
-			}
-		}
-	}
-}
-
-// The process ends during its fsync, so the record is only in the system's cache. The next start finds it there. The
-// power fails at each step of that start, and after it.
-func TestOpen_MakesLastRecordDurable(t *testing.T) {
-	for _, end := range []error{memdisk.ErrPowerFailure, syscall.EIO} { // with Restart(Memory), the first is a kill
-		for nth := 1; nth <= 10; nth++ {
-			for seed := range uint64(8) {
-				c := newCrashTest(t, []step{saveTerm(1, 1, 10), saveEntries(1, 2, 1500)}, seed)
-				require.ErrorIs(t, c.run(memdisk.Nth(4, end, memdisk.Sync)), end)
-				require.Equal(t, 1, c.done)
-				c.disk.Restart(memdisk.Memory)
-
-				if err := c.run(memdisk.Nth(nth, memdisk.ErrPowerFailure)); err != nil {
-					require.ErrorIs(t, err, memdisk.ErrPowerFailure)
-				}
-				c.disk.Restart(memdisk.Some)
-				require.NoError(t, c.run(nil))
-			}
-		}
-	}
-}
-
-// The node may acknowledge that record now, so from now on it must notice if the record is damaged.
-func TestOpen_RaisesFirstLine(t *testing.T) {
-	text, ends, _ := threeRecords(t)
-	for _, before := range []string{withSynced(text, ends[2]), flip(text, 20, 1)} {
-		disk := diskWithLog(t, []byte(before))
-		mustOpen(t, disk)
-		require.Equal(t, text, readLines(t, disk, logPath))
-	}
-}
-
-func TestOpen_NeedsNoRoom(t *testing.T) {
-	text, _, _ := threeRecords(t)
-	disk := diskWithLog(t, []byte(text))
-	disk.Fault = memdisk.Nth(1, syscall.ENOSPC, memdisk.Create)
-	mustOpen(t, disk)
-	require.Len(t, readFile(t, disk, logPath), len(text))
-}
-
-func TestOpen_ReportsEachRepairOnce(t *testing.T) {
-	text, ends, _ := threeRecords(t)
-	disk := diskWithLog(t, []byte(flip(text[:len(text)-5], 20, 1)))
-	w, _ := mustOpen(t, disk)
-	const check = "; if the node didn't crash, check its disk"
-	require.Equal(t, []string{
-		"n1/raft.log: rewrote its torn first line" + check,
-		fmt.Sprintf("n1/raft.log: dropped an incomplete last record at byte %d", ends[2]) + check,
-	}, w.Repairs())
-
-	disk.Restart(memdisk.Memory)
-	w, _ = mustOpen(t, disk)
-	require.Empty(t, w.Repairs())
-}
-
-func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
-	for name, steps := range histories {
-		disk := memdisk.New(1)
-		for _, s := range steps {
-			runSteps(t, disk, s)
-			w, _ := mustOpen(t, disk)
-			require.Empty(t, w.Repairs(), name)
-			require.NoError(t, w.Close())
-		}
-	}
-}
-
-func TestOpen_RejectsInvalidLog(t *testing.T) {
-	const first = `{"term":2,"entries":[{"index":1,"term":1},{"index":2,"term":2}]}`
-	for _, c := range []struct {
-		name    string
-		records []string
-	}{
-		{"gap between entries", []string{first, `{"entries":[{"index":4,"term":2}]}`}},
-		{"gap within record", []string{first, `{"entries":[{"index":3,"term":2},{"index":5,"term":2}]}`}},
-		{"index 0", []string{first, `{"entries":[{"index":0,"term":2}]}`}},
-		{"term 0", []string{"{}", `{"term":1,"entries":[{"index":1,"term":0}]}`}},
-		{"entry of lower term", []string{first, `{"entries":[{"index":3,"term":1}]}`}},
-		{"entry of future term", []string{first, `{"entries":[{"index":3,"term":3}]}`}},
-		{"lower term", []string{first, `{"term":1,"entries":[]}`}},
-		{"invalid JSON", []string{first, `{"term":`}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			disk := diskWithLog(t, logFile(c.records...))
-			for range 2 { // the first attempt must unlock the directory
-				_, _, err := open(disk)
-				offset := len(logFile(c.records[0]))
-				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", offset))
-			}
-		})
-	}
-}
-
-func TestOpen_RejectsBadHeader(t *testing.T) {
-	noNewline := files.AddChecksum([]byte(strings.TrimSuffix(headerLine, "\n")))
-	noHeader := files.EncodeLine([]byte("1"))
-	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader)} {
-		for _, firstLine := range []string{string(encodeSynced(0)), strings.Repeat("x", syncedSize)} {
-			_, err := openText(t, firstLine+text)
-			require.EqualError(t, err, badHeader, "%q", firstLine+text)
-		}
-	}
-
-	_, err := openText(t, "")
-	require.EqualError(t, err, badHeader)
-}
-
-func TestOpen_RejectsOtherFormat(t *testing.T) {
-	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))...)
-	disk := diskWithLog(t, other)
-
-	_, _, err := open(disk)
-	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: it has format 99, and this program reads format %d; "+
-		"use the program that wrote it, or another -data directory", logVersion))
-	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
-}
-
-func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
-	disk := diskWithLog(t, logFile())
-	_, _, err := Open(disk, "n1", "n2", "n2#1")
-	require.EqualError(t, err, "n1/raft.log: it belongs to node n1, not to n2; use another -data directory")
-	mustOpen(t, disk)
-}
-
-func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
-	disk := memdisk.New(1)
-	require.NoError(t, disk.Mkdir("n1"))
-	putFile(t, disk, "n1/wal-meta.db", []byte("another log"))
-
-	_, _, err := open(disk)
-	require.ErrorContains(t, err, "has the log of hashicorp/raft")
-}
-
-func TestOpen_IgnoresStrayFiles(t *testing.T) {
-	disk := memdisk.New(1)
-	require.NoError(t, disk.Mkdir("n1"))
-	strays := []string{"n1/.DS_Store", "n1/._raft.log", "n1/raft.log~", "n1/.raft.log.swp"}
-	for _, name := range strays {
-		putFile(t, disk, name, []byte("stray"))
-	}
-
-	want := runSteps(t, disk, saveTerm(1, 1, 10))
-	_, got := mustOpen(t, disk)
-	requireContents(t, want, got)
-	for _, name := range strays {
-		require.Equal(t, "stray", string(readFile(t, disk, name)))
-	}
-}
-
-func TestOpen_OneProcessAtATime(t *testing.T) {
-	t.Chdir(t.TempDir())
-	for _, sys := range []files.System{files.OS{}, memdisk.New(1)} {
-		w, _ := mustOpen(t, sys)
-		_, _, err := open(sys)
-		require.EqualError(t, err, "lock n1: another process uses this directory; stop that process first")
-		require.NoError(t, w.Save(&raft.HardState{Term: 1}, nil))
-		require.NoError(t, w.Close())
-		w, c := mustOpen(t, sys)
-		require.Equal(t, raft.Term(1), c.hard.Term)
-		require.NoError(t, w.Close())
-	}
-}
-
-func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
-	for _, c := range []struct {
-		op   memdisk.Op
-		err  error
-		want string
-	}{
-		{memdisk.Open, syscall.EACCES, "open n1: permission denied"},
-		{memdisk.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
-		{memdisk.SyncDir, syscall.EIO, "syncdir n1/..: input/output error"},
-		{memdisk.Lock, syscall.ENOLCK, "lock n1: no locks available"},
-		{memdisk.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
-		{memdisk.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
-		{memdisk.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
-		{memdisk.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
-		{memdisk.Remove, syscall.EROFS, "remove n1/snapshot.taken: read-only file system"},
-		{memdisk.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
-	} {
-		disk := memdisk.New(1)
-		disk.Fault = memdisk.Nth(1, c.err, c.op)
-		_, _, err := open(disk)
-		require.EqualError(t, err, c.want)
-		_, got := mustOpen(t, disk)
-		requireContents(t, contents{}, got)
-	}
-}
-
-func TestOpen_ReadErrorTruncatesNothing(t *testing.T) {
-	disk := memdisk.New(1)
-	long := saveTerm(1, 1, slices.Repeat([]int{3000}, 50)...)
-	want := runSteps(t, disk, long, takeSnapshot(25), saveEntries(1, 51, 10))
-	tearFirstLine(t, disk) // so that it doesn't protect the records
-	for n := 1; ; n++ {
-		disk.Fault = memdisk.Nth(n, syscall.EIO, memdisk.Read)
-		w, _, err := open(disk)
-		if err == nil {
-			require.Greater(t, n, 3)
-			require.NoError(t, w.Close())
-			break
-		}
-		require.EqualError(t, err, "read n1/raft.log: input/output error")
-	}
-	disk.Fault = nil
-	_, got := mustOpen(t, disk)
-	requireContents(t, want, got)
-}
-
-func FuzzOpen(f *testing.F) {
-	f.Add([]byte(nil))
-	f.Add(logFile())
-	f.Add(logFile(`{"term":1,"entries":[{"index":1,"term":1},{"index":2,"term":1,"command":{"a":[]}}]}`,
-		`{"term":2,"entries":[]}`, `{"entries":[{"index":2,"term":2}]}`))
-	f.Add(append(logFile(`{"entries":null}`), "\n\n\x00\x00\n00000000 {}"...))
-	f.Add(compactedFile(2, 1, `{"term":1,"entries":[{"index":3,"term":1}]}`))
-	f.Fuzz(func(t *testing.T, file []byte) {
-		for _, text := range [][]byte{file, fixChecksums(file)} {
-			disk := diskWithLog(t, text)
-			w, want, err := openState(disk)
-			if err != nil {
-				require.NotContains(t, err.Error(), "\n")
-				continue
-			}
-			if want.HardState.Term == math.MaxUint64 || want.last().Index == math.MaxUint64 {
-				continue // there's no next one
-			}
-
-			want.HardState.Term++
-			next := entries(want.HardState.Term, want.last().Index+1, 5)
-			want.Entries = append(want.Entries, next...)
-			require.NoError(t, w.Save(&want.HardState, next))
-			disk.Restart(memdisk.Nothing)
-			_, got, err := openState(disk)
-			require.NoError(t, err)
-			require.Equal(t, want, got)
-		}
-	})
-}
-
 // fixChecksums gives each line its right checksum, so that the fuzzer gets further.
 func fixChecksums(file []byte) (fixed []byte) {
 	for line := range bytes.Lines(file) {
@@ -480,25 +540,4 @@ func fixChecksums(file []byte) (fixed []byte) {
 		fixed = append(fixed, files.AddChecksum(append([]byte(files.NoChecksum), text...))...)
 	}
 	return fixed
-}
-
-// BenchmarkOpen reads a million entries.
-func BenchmarkOpen(b *testing.B) {
-	for _, n := range []int{1, 64} {
-		b.Run(fmt.Sprintf("entries_per_record=%d", n), func(b *testing.B) {
-			file := logFile(`{"term":1,"entries":[]}`)
-			for i := 0; i < 1_000_000; i += n {
-				batch := entries(1, raft.Index(i+1), slices.Repeat([]int{100}, n)...)
-				file = append(file, appendRecord(nil, record{Entries: batch})...)
-			}
-			b.Chdir(b.TempDir())
-			require.NoError(b, os.Mkdir("n1", 0o700))
-			require.NoError(b, os.WriteFile(logPath, file, 0o600))
-			for b.Loop() {
-				w, c := mustOpen(b, files.OS{})
-				require.Len(b, c.entries, 1_000_000)
-				require.NoError(b, w.Close())
-			}
-		})
-	}
 }

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -12,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
-	"raftworkbook/stage4-smart-client/api"
-	"raftworkbook/stage4-smart-client/kv"
+	"raftworkbook/stage6-compaction/api"
+	"raftworkbook/stage6-compaction/kv"
 )
 
 // A fakeCluster is a client and five servers, n1 to n5, in virtual time. A handler decides how a server responds.
@@ -42,6 +44,9 @@ type handler func(r api.Request) *api.Response
 
 var names = []string{"n1", "n2", "n3", "n4", "n5"}
 
+// sessionID is the session that acceptAll opens.
+const sessionID = 7
+
 // withCluster gives the first handler to n1, and so on. The last one is for all remaining servers.
 func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fakeCluster)) {
 	t.Helper()
@@ -50,6 +55,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 			closers: map[string][]func() error{}}
 		c.Dial = c.network.DialContext
 		c.Random = pickFirst
+
 		t.Cleanup(func() {
 			c.Close()
 			for _, name := range names {
@@ -57,6 +63,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 			}
 			c.running.Wait()
 		})
+
 		for i, name := range names {
 			c.set(name, handlers[min(i, len(handlers)-1)])
 		}
@@ -68,6 +75,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 func (c *fakeCluster) set(name string, h handler) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case c.handlers[name] == nil && h != nil:
 		l, err := c.network.Listen(name)
@@ -81,6 +89,27 @@ func (c *fakeCluster) set(name string, h handler) {
 		delete(c.closers, name)
 	}
 	c.handlers[name] = h
+}
+
+// refuseConnection makes the dials of one server fail after a while.
+func (c *fakeCluster) refuseConnection(server string, after time.Duration, why string) {
+	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != server {
+			return c.network.DialContext(ctx, network, addr)
+		}
+		sleep(ctx, after)
+		return nil, errors.New(why)
+	}
+}
+
+// makeUnreachable makes the dials of one server hang.
+func (c *fakeCluster) makeUnreachable(server string) {
+	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == server {
+			return hangingDial(ctx, network, addr)
+		}
+		return c.network.DialContext(ctx, network, addr)
+	}
 }
 
 func (c *fakeCluster) accept(name string, l net.Listener) {
@@ -109,6 +138,7 @@ func (c *fakeCluster) serve(name string, conn net.Conn) {
 			c.t.Errorf("%s: %v", line, invalid)
 			return
 		}
+
 		c.mu.Lock()
 		c.log = append(c.log, received{r, name, time.Since(c.started)})
 		h := c.handlers[name]
@@ -129,6 +159,7 @@ func respond(conn net.Conn, r api.Request, h handler) {
 		conn.Close()
 		return
 	}
+
 	resp.ID = r.ID
 	resp.OK = resp.Error == nil
 	line, err := json.Marshal(resp)
@@ -150,7 +181,7 @@ func noResponse(api.Request) *api.Response { return nil }
 func acceptAll(r api.Request) *api.Response {
 	switch r.Op {
 	case api.Register:
-		return &api.Response{Session: 7}
+		return &api.Response{Session: sessionID}
 	case api.Get:
 		return &api.Response{Found: new(true), Value: new("v")}
 	case api.List:
@@ -184,10 +215,10 @@ func failWith(code string) handler {
 	}
 }
 
-// redirectTo responds like a follower: it answers reads, and names the leader otherwise.
+// redirectTo responds like a follower: it answers stale reads, and names the leader otherwise.
 func redirectTo(leader string) handler {
 	return func(r api.Request) *api.Response {
-		if r.Kind() != api.Write {
+		if r.Kind() != api.Write && r.MaxStalenessMS != nil {
 			return acceptAll(r)
 		}
 		return &api.Response{Error: &api.Error{Code: api.NotLeader, Message: "ask " + leader, Leader: leader}}
@@ -246,7 +277,7 @@ func (m *replica) loseResponse(r api.Request) *api.Response {
 
 // follower answers a read once it has applied the entry at MinIndex.
 func (m *replica) follower(r api.Request) *api.Response {
-	if r.Kind() == api.Write {
+	if r.Kind() == api.Write || r.MaxStalenessMS == nil {
 		return redirectTo("n1")(r)
 	}
 	for range r.TimeoutMS {
@@ -276,6 +307,9 @@ func pickFirst(n int) int {
 	}
 	return n - 1
 }
+
+// pickLast picks the last server, and the longest pause.
+func pickLast(n int) int { return n - 1 }
 
 func seeded(seed uint64) func(n int) int {
 	var mu sync.Mutex

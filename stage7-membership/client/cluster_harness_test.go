@@ -1,9 +1,12 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
-	"raftworkbook/stage6-compaction/api"
-	"raftworkbook/stage6-compaction/kv"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/kv"
 )
 
 // A fakeCluster is a client and five servers, n1 to n5, in virtual time. A handler decides how a server responds.
@@ -42,6 +45,9 @@ type handler func(r api.Request) *api.Response
 
 var names = []string{"n1", "n2", "n3", "n4", "n5"}
 
+// sessionID is the session that acceptAll opens.
+const sessionID = 7
+
 // withCluster gives the first handler to n1, and so on. The last one is for all remaining servers.
 func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fakeCluster)) {
 	t.Helper()
@@ -50,6 +56,8 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 			closers: map[string][]func() error{}}
 		c.Dial = c.network.DialContext
 		c.Random = pickFirst
+		c.onConnect = func(*node) {}
+
 		t.Cleanup(func() {
 			c.Close()
 			for _, name := range names {
@@ -57,6 +65,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 			}
 			c.running.Wait()
 		})
+
 		for i, name := range names {
 			c.set(name, handlers[min(i, len(handlers)-1)])
 		}
@@ -68,6 +77,7 @@ func withCluster(t *testing.T, handlers []handler, test func(t *testing.T, c *fa
 func (c *fakeCluster) set(name string, h handler) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case c.handlers[name] == nil && h != nil:
 		l, err := c.network.Listen(name)
@@ -81,6 +91,27 @@ func (c *fakeCluster) set(name string, h handler) {
 		delete(c.closers, name)
 	}
 	c.handlers[name] = h
+}
+
+// refuseConnection makes the dials of one server fail after a while.
+func (c *fakeCluster) refuseConnection(server string, after time.Duration, why string) {
+	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != server {
+			return c.network.DialContext(ctx, network, addr)
+		}
+		sleep(ctx, after)
+		return nil, errors.New(why)
+	}
+}
+
+// makeUnreachable makes the dials of one server hang.
+func (c *fakeCluster) makeUnreachable(server string) {
+	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == server {
+			return hangingDial(ctx, network, addr)
+		}
+		return c.network.DialContext(ctx, network, addr)
+	}
 }
 
 func (c *fakeCluster) accept(name string, l net.Listener) {
@@ -109,6 +140,7 @@ func (c *fakeCluster) serve(name string, conn net.Conn) {
 			c.t.Errorf("%s: %v", line, invalid)
 			return
 		}
+
 		c.mu.Lock()
 		c.log = append(c.log, received{r, name, time.Since(c.started)})
 		h := c.handlers[name]
@@ -129,6 +161,7 @@ func respond(conn net.Conn, r api.Request, h handler) {
 		conn.Close()
 		return
 	}
+
 	resp.ID = r.ID
 	resp.OK = resp.Error == nil
 	line, err := json.Marshal(resp)
@@ -150,7 +183,7 @@ func noResponse(api.Request) *api.Response { return nil }
 func acceptAll(r api.Request) *api.Response {
 	switch r.Op {
 	case api.Register:
-		return &api.Response{Session: 7}
+		return &api.Response{Session: sessionID}
 	case api.Get:
 		return &api.Response{Found: new(true), Value: new("v")}
 	case api.List:
@@ -216,6 +249,43 @@ func inSequence(handlers ...handler) handler {
 	}
 }
 
+// listMembers responds like a leader, and with these members if asked for them.
+func listMembers(members ...string) handler {
+	return func(r api.Request) *api.Response {
+		if r.Op != api.Members {
+			return acceptAll(r)
+		}
+		return withMembers(acceptAll, members...)(r)
+	}
+}
+
+// withMembers adds the members to every response of a handler.
+func withMembers(h handler, members ...string) handler {
+	return func(r api.Request) *api.Response {
+		resp := &api.Response{}
+		if r.Op != api.Members {
+			resp = h(r)
+		}
+		resp.Members = []api.Member{}
+		for _, m := range members {
+			resp.Members = append(resp.Members, api.Member{ID: m, Client: m, State: api.Voter})
+		}
+		return resp
+	}
+}
+
+// inCluster makes a server a node of the cluster with this ID.
+func inCluster(id string, h handler) handler {
+	return func(r api.Request) *api.Response {
+		resp := failWith(api.WrongCluster)(r)
+		if r.Cluster == "" || r.Cluster == id {
+			resp = h(r)
+		}
+		resp.Cluster = id
+		return resp
+	}
+}
+
 // A replica is a real store. Servers that share one behave like a cluster in which all entries are applied everywhere.
 type replica struct {
 	mu    sync.Mutex
@@ -277,6 +347,9 @@ func pickFirst(n int) int {
 	return n - 1
 }
 
+// pickLast picks the last server, and the longest pause.
+func pickLast(n int) int { return n - 1 }
+
 func seeded(seed uint64) func(n int) int {
 	var mu sync.Mutex
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -309,4 +382,16 @@ func (c *fakeCluster) asked(op string) (at []string) {
 
 func (c *fakeCluster) asyncPut(t *testing.T, key string) <-chan result {
 	return async(func() (string, error) { return "", c.Put(t.Context(), key, "v") })
+}
+
+// servers returns the sorted addresses of the members that the client knows.
+func (c *fakeCluster) servers() (addrs []string) {
+	synctest.Wait()
+	c.Client.mu.Lock()
+	defer c.Client.mu.Unlock()
+	for _, n := range c.nodes {
+		addrs = append(addrs, n.addr)
+	}
+	slices.Sort(addrs)
+	return addrs
 }

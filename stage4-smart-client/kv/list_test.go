@@ -1,0 +1,110 @@
+package kv
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage4-smart-client/api"
+)
+
+// Listing keys.
+
+func TestList_GroupsKeysByDelimiter(t *testing.T) {
+	rule.Is(t, "a list has the keys with a prefix in byte order, and a delimiter groups them like directories")
+
+	s := New()
+	for _, key := range []string{"/b", "/a/b", "/a/b/c", "/a/d/e", "/a/d/f", "/a", "x", "/a/", "/a/g"} {
+		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
+	}
+
+	play(t, s, `
+		> {"id":1,"op":"list"}
+		{"id":1,"ok":true,"keys":["/a","/a/","/a/b","/a/b/c","/a/d/e","/a/d/f","/a/g","/b","x"]}
+		> {"id":2,"op":"list","prefix":"/a/"}
+		{"id":2,"ok":true,"keys":["/a/","/a/b","/a/b/c","/a/d/e","/a/d/f","/a/g"]}
+		> {"id":3,"op":"list","prefix":"/a/","delimiter":"/"}
+		{"id":3,"ok":true,"keys":["/a/","/a/b","/a/g"],"prefixes":["/a/b/","/a/d/"]}
+		> {"id":4,"op":"list","delimiter":"/"}
+		{"id":4,"ok":true,"keys":["x"],"prefixes":["/"]}
+		> {"id":5,"op":"list","prefix":"/z"}
+		{"id":5,"ok":true,"keys":[]}
+		> {"id":6,"op":"delete","key":"/a/d/e"}
+		> {"id":7,"op":"list","prefix":"/a/d"}
+		{"id":7,"ok":true,"keys":["/a/d/f"]}`)
+}
+
+func TestList_ContinuesAfterLastName(t *testing.T) {
+	rule.Is(t, "a list that's cut off says so, and the next one continues after its last key or group")
+
+	s := New()
+	for _, key := range []string{"a", "b/1", "b/2", "c", "d"} {
+		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
+	}
+
+	play(t, s, `
+		> {"id":1,"op":"list","limit":2}
+		{"id":1,"ok":true,"keys":["a","b/1"],"more":true}
+		> {"id":2,"op":"list","limit":2,"after":"b/1"}
+		{"id":2,"ok":true,"keys":["b/2","c"],"more":true}
+		> {"id":3,"op":"list","limit":2,"after":"c"}
+		{"id":3,"ok":true,"keys":["d"]}
+		> {"id":4,"op":"list","limit":2,"delimiter":"/"}
+		{"id":4,"ok":true,"keys":["a"],"prefixes":["b/"],"more":true}
+		> {"id":5,"op":"list","limit":2,"delimiter":"/","after":"b/"}
+		{"id":5,"ok":true,"keys":["c","d"]}
+		> {"id":6,"op":"list","prefix":"b/","after":"c"}
+		{"id":6,"ok":true,"keys":[]}
+		> {"id":7,"op":"list","prefix":"c","after":"a"}
+		{"id":7,"ok":true,"keys":["c"]}`)
+}
+
+func TestList_ReturnsThousandByDefault(t *testing.T) {
+	rule.Is(t, "a list has at most 1,000 keys, unless the request asks for more")
+
+	const keys = 1500
+	s := New()
+	for i := range keys {
+		s.Do(api.Request{Op: api.Put, Key: strconv.Itoa(i), Value: new("")})
+	}
+
+	resp := s.Do(api.Request{Op: api.List})
+	require.Len(t, resp.Keys, 1000)
+	require.True(t, resp.More)
+
+	resp = s.Do(api.Request{Op: api.List, Limit: keys})
+	require.Len(t, resp.Keys, keys)
+	require.False(t, resp.More)
+}
+
+func TestList_FitsOneLine(t *testing.T) {
+	rule.Is(t, "a list of the longest keys comes in parts that each fit on a line, and no key is lost")
+
+	const keys = 1200                                        // more than fit on a line
+	for _, letter := range []string{"k", `"`, "\x01", "<"} { // JSON may need 1, 2 or 6 bytes for a letter
+		s := New()
+		long := strings.Repeat(letter, api.MaxKey-4) // four digits follow
+		for i := range keys {
+			s.Do(api.Request{Op: api.Put, Key: long + strconv.Itoa(1000+i), Value: new("")})
+		}
+
+		listed := 0
+		after := ""
+		for more := true; more; {
+			resp := s.Do(api.Request{ID: 1<<64 - 1, Op: api.List, Limit: 2 * keys, After: after})
+			line, err := json.Marshal(resp)
+			require.NoError(t, err)
+			require.Less(t, len(line), api.MaxLine)
+			require.NotEmpty(t, resp.Keys)
+
+			listed += len(resp.Keys)
+			after = resp.Keys[len(resp.Keys)-1]
+			more = resp.More
+		}
+		require.Equal(t, keys, listed)
+	}
+}
