@@ -55,7 +55,7 @@ func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
 }
 
 func TestMarkSent_DecidesUnderOneLock(t *testing.T) {
-	rule.Is(t, "a call can't give up, nor a connection close, between the decision to send and its record")
+	rule.Is(t, "deciding to send a request and marking it as sent are one step, even if its call gives up just then")
 
 	for _, tc := range []struct {
 		event  string
