@@ -49,7 +49,7 @@ grade: ## [DIR=folder] ## test all steps of a reader's Raft without a prompt, an
 carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's files into all later stages
 	@go tool workbook carry $(flags)
 
-lint: ## ## find what an edit has broken: bugs, exercises, quotes, names, parts, imports and format; run vet
+lint: ## [UPDATE=1] ## find what an edit has broken: bugs, exercises, quotes, names, parts, imports and format; run vet; UPDATE: write each CHANGES.md
 	@status=0; \
 	go tool workbook check $(flags) || status=1; \
 	"$$(go env GOROOT)/bin/gofmt" -l common $(stages) | sed 's/$$/ needs gofmt -w/' | grep . && status=1; \

@@ -35,8 +35,10 @@ func (c carryCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer)
 	return carry.Run(ctx, w, out, carry.Options{From: from, File: c.File, Base: c.Base})
 }
 
-type checkCommand struct{}
+type checkCommand struct {
+	Update bool `help:"First write each stage's CHANGES.md."`
+}
 
-func (checkCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
-	return lint.Run(ctx, w, out)
+func (c checkCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+	return lint.Run(ctx, w, out, c.Update)
 }

@@ -113,7 +113,7 @@ func readPages(out io.Writer, w stages.Workbook, o Options) ([]*checker, error) 
 	return checkers, nil
 }
 
-// Pages returns the paths of all pages, sorted.
+// Pages returns the paths of all pages that authors write, sorted.
 func Pages(w stages.Workbook) ([]string, error) {
 	files, err := stages.ReadTree(w.Root)
 	if err != nil {
@@ -125,7 +125,7 @@ func Pages(w stages.Workbook) ([]string, error) {
 		return nil, err
 	}
 	for path := range files {
-		if strings.HasSuffix(path, ".md") {
+		if strings.HasSuffix(path, ".md") && filepath.Base(path) != stages.ChangesPage {
 			pages = append(pages, path)
 		}
 	}

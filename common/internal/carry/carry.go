@@ -23,7 +23,7 @@ import (
 // Options say what to carry.
 type Options struct {
 	From stages.Stage // changes to earlier stages don't count
-	File string       // a path inside a stage; "" for all but the chapter
+	File string       // a path inside a stage; "" for all but the chapter and CHANGES.md
 	Base string       // the Git revision before the changes
 }
 
@@ -74,7 +74,7 @@ func (o Options) selects(file string) bool {
 	}
 
 	isLeftover := slices.ContainsFunc(strings.Split(file, "/"), stages.IsLeftover)
-	return file != "README.md" && !isLeftover
+	return file != "README.md" && file != stages.ChangesPage && !isLeftover
 }
 
 // changedFiles returns the files of a stage that have been edited, added or removed since a revision.

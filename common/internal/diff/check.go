@@ -10,8 +10,8 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// Problems checks that every changed line of code is in exactly one part, that the outlines name nothing else, and
-// that each chapter lists its parts.
+// Problems checks that every changed line of code is in exactly one part, that the outlines name nothing else, that
+// the parts to read need no optional one, and that each chapter lists them.
 func Problems(w stages.Workbook) ([]string, error) {
 	var problems []string
 	for i, to := range w.Stages[1:] {
@@ -39,32 +39,39 @@ func stepProblems(w stages.Workbook, from, to stages.Stage) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(o.claimProblems(compare(earlier, later)), o.sectionProblems(string(chapter))), nil
+
+	files, uses := compare(earlier, later), findUses(to, later)
+	problems := slices.Concat(o.claimProblems(files), o.sectionProblems(string(chapter)))
+	o.advanceFields(files, uses)
+	problems = append(problems, o.useProblems(files, uses)...)
+
+	slices.Sort(problems)
+	return slices.Compact(problems), nil
 }
 
-func (o *outline) claimProblems(comparisons []comparison) []string {
+func (o *outline) claimProblems(files []File) []string {
 	var problems []string
 	unused := maps.Clone(o.owner)
 
-	for _, c := range comparisons {
-		for _, line := range c.lines {
-			if line.Kind == Same || !stages.IsCode(c.path) {
-				continue
+	for _, f := range files {
+		for _, piece := range f.Pieces {
+			for _, line := range piece.Lines {
+				if !isChange(line) || !stages.IsCode(f.Path) {
+					continue
+				}
+				if used, ok := o.claimOf(f.Path, line); ok {
+					delete(unused, used)
+					continue
+				}
+				missing := claim{path: f.Path, name: piece.Name}
+				problems = append(problems, missing.String()+" changes, but is in no part; add it, or run make carry")
 			}
-			if used, ok := o.claimOf(c.path, line); ok {
-				delete(unused, used)
-				continue
-			}
-			missing := claim{path: c.path, name: line.Declaration}
-			problems = append(problems, missing.String()+" changes, but is in no part; add it, or run make carry")
 		}
 	}
 	for c := range unused {
 		problems = append(problems, c.String()+" has no changes to show; remove it")
 	}
-
-	slices.Sort(problems)
-	return slices.Compact(problems)
+	return problems
 }
 
 func (o *outline) sectionProblems(chapter string) []string {
@@ -75,8 +82,11 @@ func (o *outline) sectionProblems(chapter string) []string {
 		}
 
 		item := fmt.Sprintf("%d. **%s**", i+1, s.title)
-		if !strings.Contains(chapter, "\n"+item) {
-			problems = append(problems, fmt.Sprintf("the chapter's list of parts lacks %q", item))
+		switch isListed := strings.Contains(chapter, "\n"+item); {
+		case !isListed && !s.optional:
+			problems = append(problems, fmt.Sprintf("the chapter's list of parts to read lacks %q", item))
+		case isListed && s.optional:
+			problems = append(problems, fmt.Sprintf("the chapter's list of parts to read has the optional %q", item))
 		}
 	}
 	return problems

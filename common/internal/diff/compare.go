@@ -1,13 +1,15 @@
 // Package diff shows what changes from one stage to another, in parts that have one idea each.
 //
 // It compares files declaration by declaration, so every changed line belongs to one declaration. An outline in
-// common/course/steps says which files and declarations make up each part.
+// common/course/steps says which files and declarations make up each part. The parts are what "make diff" prints, and
+// what each stage's CHANGES.md has.
 package diff
 
 import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/aymanbagabas/go-udiff/lcs"
 
@@ -31,18 +33,8 @@ type Line struct {
 	// Before and After count the lines above this one, in the earlier file and in the later one.
 	Before, After int
 
-	// Declaration is the top-level declaration that the line is in, such as "Raft.Step". It may be empty.
-	Declaration string
-
 	// names are what an outline may call the line, the most specific one last: "Raft", "Raft.votedFor".
 	names []string
-}
-
-// A comparison has all lines of a file that differs between two stages.
-type comparison struct {
-	path  string // inside the stage
-	kind  Kind   // Same if both stages have the file
-	lines []Line
 }
 
 // readFiles returns the files of two stages, all with the import paths of the later one.
@@ -59,12 +51,12 @@ func readFiles(from, to stages.Stage) (earlier, later map[string][]byte, err err
 	return earlier, later, err
 }
 
-// compare returns the files that differ, sorted by path.
-func compare(earlier, later map[string][]byte) []comparison {
+// compare returns the files that differ, sorted by path. Their pieces have no hunks yet.
+func compare(earlier, later map[string][]byte) []File {
 	both := maps.Clone(earlier)
 	maps.Copy(both, later)
 
-	var comparisons []comparison
+	var files []File
 	for _, path := range slices.Sorted(maps.Keys(both)) {
 		before, existed := earlier[path]
 		after, exists := later[path]
@@ -72,54 +64,67 @@ func compare(earlier, later map[string][]byte) []comparison {
 			continue
 		}
 
-		c := comparison{path: path, kind: Same, lines: compareFile(before, after)}
+		f := File{Path: path, Kind: Same, Pieces: withoutNoise(compareFile(before, after))}
 		if !existed {
-			c.kind = Added
+			f.Kind = Added
 		}
 		if !exists {
-			c.kind = Removed
+			f.Kind = Removed
 		}
-		comparisons = append(comparisons, c)
+		files = append(files, f)
 	}
-	return comparisons
+	return files
 }
 
-// linesOf returns the lines of a file, or nil if it doesn't change.
-func linesOf(comparisons []comparison, path string) []Line {
-	for _, c := range comparisons {
-		if c.path == path {
-			return c.lines
-		}
+// withoutNoise drops what teaches nothing: imports, a package clause without documentation, and the blank lines between
+// declarations.
+func withoutNoise(pieces []Piece) []Piece {
+	for i := range pieces {
+		pieces[i].Lines = trim(pieces[i].Lines)
 	}
-	return nil
+	return slices.DeleteFunc(pieces, func(p Piece) bool {
+		return p.Name == "import" || p.Name == "package" && len(p.Lines) == 1
+	})
+}
+
+// trim drops the blank lines at both ends.
+func trim(lines []Line) []Line {
+	for len(lines) > 0 && lines[0].Text == "" {
+		lines = lines[1:]
+	}
+	for len(lines) > 0 && lines[len(lines)-1].Text == "" {
+		lines = lines[:len(lines)-1]
+	}
+	return lines
 }
 
 // compareFile first pairs the declarations by name, and then their lines. A plain diff would pair the closing braces
 // of unrelated functions.
-func compareFile(before, after []byte) []Line {
+func compareFile(before, after []byte) []Piece {
 	name := func(d declaration) string { return d.name }
 
-	var lines []Line
+	var pieces []Piece
+	var count lineCount
 	for _, d := range align(split(before), split(after), name) {
-		lines = append(lines, compareDeclaration(d.latest().name, d.before.lines, d.after.lines)...)
-	}
+		p := Piece{Name: d.latest().name, Kind: d.kind}
+		for _, l := range align(d.before.lines, d.after.lines, unaligned) {
+			line := l.latest()
+			line.Kind = l.kind
+			if d.kind != Same {
+				line.names = line.names[:slices.Index(line.names, p.Name)+1] // no claim can split it
+			}
+			p.Lines = append(p.Lines, count.number(line))
+		}
 
-	attachBlankLines(lines)
-	number(lines, 0, 0)
-	return lines
+		attachBlankLines(p.Lines)
+		pieces = append(pieces, p)
+	}
+	return pieces
 }
 
-func compareDeclaration(name string, before, after []Line) []Line {
-	text := func(l Line) string { return l.Text }
-
-	var lines []Line
-	for _, p := range align(before, after, text) {
-		line := p.latest()
-		line.Kind = p.kind
-		line.Declaration = name
-		lines = append(lines, line)
-	}
-	return lines
+// unaligned returns a line without the spaces by which gofmt aligns it, because a new neighbor can change those.
+func unaligned(l Line) string {
+	return strings.Join(strings.FieldsFunc(l.Text, func(r rune) bool { return r == ' ' }), " ")
 }
 
 // attachBlankLines gives a blank line at the end of a change to what is above it, so that no part shows it alone.
@@ -132,19 +137,21 @@ func attachBlankLines(lines []Line) {
 	}
 }
 
-// number sets Before and After, given those of the first line.
-func number(lines []Line, before, after int) {
-	for i, line := range lines {
-		lines[i].Before = before
-		lines[i].After = after
+// A lineCount says how many lines of the earlier file and of the later one have been seen.
+type lineCount struct{ before, after int }
 
-		if line.Kind != Added {
-			before++
-		}
-		if line.Kind != Removed {
-			after++
-		}
+// number returns the next line with its numbers.
+func (c *lineCount) number(line Line) Line {
+	line.Before = c.before
+	line.After = c.after
+
+	if line.Kind != Added {
+		c.before++
 	}
+	if line.Kind != Removed {
+		c.after++
+	}
+	return line
 }
 
 // A pair is an element of two sequences. It's the zero value in the sequence that lacks it.

@@ -47,6 +47,11 @@ func split(text []byte) []declaration {
 			label(lines[above:lineOf(m.end)], m.name)
 			above = lineOf(m.end)
 		}
+		for node := range ast.Preorder(decl) {
+			if callee := statementName(node); callee != "" {
+				label(lines[lineOf(node.Pos())-1:lineOf(node.End())], name+"."+callee)
+			}
+		}
 		start = end
 	}
 	return append(declarations, declaration{lines: lines[start:]})
@@ -81,6 +86,22 @@ func nameOf(node ast.Node) string {
 		return node.Name.Name
 	case *ast.ValueSpec:
 		return node.Names[0].Name
+	}
+	return ""
+}
+
+// statementName names a call, an if or a case after the first method that it calls on a variable: "send" for r.send(m).
+// Other nodes have no name.
+func statementName(node ast.Node) string {
+	switch node.(type) {
+	case *ast.ExprStmt, *ast.IfStmt, *ast.CaseClause:
+		for inner := range ast.Preorder(node) {
+			if call, ok := inner.(*ast.CallExpr); ok {
+				if words := strings.Split(types.ExprString(call.Fun), "."); len(words) == 2 {
+					return words[1]
+				}
+			}
+		}
 	}
 	return ""
 }

@@ -1,8 +1,7 @@
 package diff
 
 import (
-	"fmt"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,7 +12,8 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// If we strike the lines that "make diff" prints out of both stages, each line once, the same code must remain.
+// If we take the removed lines that "make diff" prints out of a stage, and put the added ones in, it must have the lines
+// of the next stage.
 func TestShow_PrintsEveryChangedLineOnce(t *testing.T) {
 	w, err := stages.Open(".")
 	require.NoError(t, err)
@@ -23,77 +23,91 @@ func TestShow_PrintsEveryChangedLineOnce(t *testing.T) {
 			var out strings.Builder
 			require.NoError(t, Show(w, &out, Options{Stage: strconv.Itoa(to.Number), Tests: true}))
 
-			before := withoutPrinted(t, goFiles(t, w.Stages[i], to), out.String(), "-")
-			after := withoutPrinted(t, goFiles(t, to, to), out.String(), "+")
-			require.Empty(t, cmp.Diff(before, after))
+			lines := goLines(t, w.Stages[i], to)
+			lines.apply(out.String())
+			require.Empty(t, cmp.Diff(goLines(t, to, to), lines))
 		})
 	}
 }
 
-// goFiles returns the lines of a stage's Go files, with the import paths of stage as.
-func goFiles(t *testing.T, s, as stages.Stage) map[string][]string {
+// A tally counts the lines of each file, by the file's path and the line's words. It leaves out blank lines and package
+// clauses.
+type tally map[string]int
+
+func (c tally) add(path, line string, n int) {
+	words := strings.Fields(line)
+	if len(words) == 0 || words[0] == "package" {
+		return
+	}
+
+	key := path + ": " + strings.Join(words, " ")
+	c[key] += n
+	if c[key] == 0 {
+		delete(c, key)
+	}
+}
+
+var (
+	imports     = regexp.MustCompile(`(?m)^import (\([^)]*\)|.*)`)
+	blockHeader = regexp.MustCompile(`^-- stage[^/]*/(.*): (\w+) code --\n`)
+)
+
+// goLines returns the lines of a stage's Go files without their imports, as stage as would spell them.
+func goLines(t *testing.T, s, as stages.Stage) tally {
 	tree, err := stages.ReadTree(s.Dir)
 	require.NoError(t, err)
 
-	files := map[string][]string{}
+	lines := tally{}
 	for path, text := range tree {
 		if strings.HasSuffix(path, ".go") {
-			files[path] = slices.Collect(strings.Lines(string(stages.Respell(text, s, as))))
+			for line := range strings.Lines(imports.ReplaceAllString(string(stages.Respell(text, s, as)), "")) {
+				lines.add(path, line, +1)
+			}
 		}
 	}
-	return files
+	return lines
 }
 
-// withoutPrinted returns what remains of the files without the lines that have a sign in the output.
-func withoutPrinted(t *testing.T, files map[string][]string, output, sign string) map[string]string {
-	var path string
-	var number int // of the next line; 0 outside of a hunk
-
+// apply makes the changes that "make diff" has printed.
+func (c tally) apply(output string) {
+	var path, kind string // "" outside of the code
 	for line := range strings.Lines(output) {
+		header := blockHeader.FindStringSubmatch(line)
 		switch {
-		case line == "\n":
-			number = 0
-		case number == 0 && strings.HasPrefix(line, sign+sign+sign):
-			_, path, _ = strings.Cut(strings.TrimSpace(line), "/")
-		case strings.HasPrefix(line, "@@"):
-			_, start, _ := strings.Cut(line, sign)
-			_, err := fmt.Sscanf(start, "%d,", &number)
-			require.NoError(t, err)
-		case number > 0 && strings.Contains(" "+sign, line[:1]):
-			require.Equal(t, files[path][number-1], line[1:], "%s:%d", path, number)
-			if line[:1] == sign {
-				files[path][number-1] = ""
-			}
-			number++
+		case header != nil:
+			path, kind = header[1], header[2]
+		case strings.HasPrefix(line, "== Part "), strings.HasPrefix(line, "make test "):
+			path, kind = "", ""
+		case kind == "new":
+			c.add(path, line, +1)
+		case kind != "" && line[0] == '+':
+			c.add(path, line[1:], +1)
+		case kind != "" && line[0] == '-':
+			c.add(path, line[1:], -1)
 		}
 	}
-
-	rest := map[string]string{}
-	for path, lines := range files {
-		if text := strings.Join(lines, ""); text != "" {
-			rest[path] = text
-		}
-	}
-	return rest
 }
 
 func FuzzCompareFile_KeepsBothTexts(f *testing.F) {
 	f.Add("package a\nfunc f() {}\nfunc g() {}", "package a\nfunc g() {}\nfunc f() {}\n// The end.")
-	f.Add("package a; var (); type t struct{ a, b int; *c }", "package a\nfunc (q *q[T]) f() {\n}")
+	f.Add("package a; var (); type t struct{ a, b int; *c }", "package a\nfunc (q *q[T]) f() {\nq.g()\n}")
 	f.Add("package a\n//line x:99\nconst (\na = 1\nb = 2\n)", "package a\nfunc broken(")
 
 	f.Fuzz(func(t *testing.T, before, after string) {
 		var gotBefore, gotAfter string
-		for _, line := range compareFile([]byte(before+"\n"), []byte(after+"\n")) {
-			if line.Kind != Added {
-				gotBefore += line.Text + "\n"
-			}
-			if line.Kind != Removed {
-				gotAfter += line.Text + "\n"
+		for _, piece := range compareFile([]byte(before+"\n"), []byte(after+"\n")) {
+			for _, line := range piece.Lines {
+				if line.Kind != Added {
+					gotBefore += line.Text + "\n"
+				}
+				if line.Kind != Removed {
+					gotAfter += line.Text + "\n"
+				}
 			}
 		}
 
-		require.Equal(t, before+"\n", gotBefore)
+		withoutSpaces := strings.NewReplacer(" ", "").Replace // a line that's only realigned has its later text
+		require.Equal(t, withoutSpaces(before+"\n"), withoutSpaces(gotBefore))
 		require.Equal(t, after+"\n", gotAfter)
 	})
 }

@@ -3,6 +3,7 @@ package diff
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -13,21 +14,25 @@ import (
 // An outline divides a step into parts. Its file has a section like this for each:
 //
 //	== Elections
-//	Two sentences on what to look for.
+//	A few sentences on what to look for.
 //	in raft/election.go
-//	in raft/raft.go Raft.votedFor Raft.Tick
+//	in raft/raft.go Raft.votedFor Raft.Tick Raft.Step.handleRequestVote
 //
-// The most specific claim gets a line: that of a field or method, then that of its type, then that of the file.
-// But a field comes in an earlier part if that part uses it.
+// A part shows its files and declarations in this order. The parts below a line "# Optional" may be skipped.
+//
+// The most specific claim gets a line: that of a statement, then that of a field or method, then that of its type, then
+// that of the file. But a new declaration stays whole, and a field comes in an earlier part if that part uses it.
 type outline struct {
 	sections []section
+	claims   []claim       // in reading order
 	owner    map[claim]int // an index into sections
 }
 
 type section struct {
-	title string
-	note  string
-	paths []string // in reading order
+	title    string
+	note     string
+	optional bool
+	paths    []string // in reading order
 }
 
 // A claim names a declaration of a file. Without a name, it's the rest of the file.
@@ -46,7 +51,7 @@ func readOutline(w stages.Workbook, to stages.Stage) (*outline, error) {
 	o := &outline{owner: map[claim]int{}}
 	_, err := entries.Read(w.Root, outlinePath(to), func(e entries.Entry) (*outline, error) {
 		note, claims := e.Cut("in ")
-		o.sections = append(o.sections, section{title: e.Name, note: note.Text()})
+		o.sections = append(o.sections, section{title: e.Name, note: note.Text(), optional: e.Section == "Optional"})
 		return o, claims.Fields(o.addClaims)
 	})
 	return o, err
@@ -74,6 +79,7 @@ func (o *outline) addClaims(key, value string) error {
 		if other, taken := o.owner[c]; taken {
 			return fmt.Errorf("%s is already in part %d", c, other+1)
 		}
+		o.claims = append(o.claims, c)
 		o.owner[c] = last
 	}
 	return nil
@@ -93,8 +99,8 @@ func (o *outline) claimOf(path string, line Line) (claim, bool) {
 	return c, ok
 }
 
-// unclaimed is the section of a line that the outline doesn't know.
-const unclaimed = -1
+// unclaimed is the section of a line that the outline doesn't know. It comes after all others.
+const unclaimed = math.MaxInt
 
 func (o *outline) sectionOf(path string, line Line) int {
 	if c, ok := o.claimOf(path, line); ok {

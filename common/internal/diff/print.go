@@ -1,16 +1,18 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
 
+	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab/prompt"
 )
 
-// A printer collects the text of "make diff". Changes have the unified format.
+// A printer collects the text of "make diff". New declarations are plain Go, and changed ones are diffs.
 type printer struct {
 	strings.Builder
 	color bool
@@ -53,16 +55,28 @@ func (p *printer) table(steps []Step) {
 
 // contents prints the title and size of each part.
 func (p *printer) contents(step Step) {
-	const row = "%4v  %-50s  %11v  %7v"
+	const row = "%4v  %-60s  %11v  %7v"
 	title := fmt.Sprintf("from stage %d to %d", step.From.Number, step.To.Number)
 	p.line(bold, row, "part", title, "lines added", "removed")
 
 	for i, part := range step.Parts {
 		added, removed := Size(part)
-		p.line(plain, row, i+1, part.Title, added, removed)
+		p.line(plain, row, i+1, part.label(), added, removed)
 	}
 	p.line(plain, "\nAdd PART=1 to see one part alone, or TESTS=1 to see the tests too.")
-	p.line(plain, "A file can be in several parts. § cites the Raft paper, D§ the dissertation.\n")
+	p.line(plain, "%s\n", legend)
+}
+
+// legend says how to read the parts.
+const legend = `New declarations are plain Go, and changed ones are diffs. Imports are left out.
+Each part builds on those before it, so a file can be in several. § cites the Raft paper, D§ the dissertation.`
+
+// label returns the title, and says if the part is optional.
+func (p Part) label() string {
+	if p.Optional {
+		return p.Title + " (optional)"
+	}
+	return p.Title
 }
 
 // parts prints the parts that aren't empty.
@@ -72,7 +86,7 @@ func (p *printer) parts(step Step) {
 			continue
 		}
 
-		p.line(inverse, "== Part %d of %d: %s ==", i+1, len(step.Parts), part.Title)
+		p.line(inverse, "== Part %d of %d: %s ==", i+1, len(step.Parts), part.label())
 		if part.Note != "" {
 			p.line(plain, "%s", part.Note)
 		}
@@ -84,92 +98,66 @@ func (p *printer) parts(step Step) {
 	}
 }
 
-// tests prints the commands that run the new tests, part by part.
-func (p *printer) tests(step Step, withNames bool) {
-	list := &printer{color: p.color}
-	for i, part := range step.Parts {
-		list.testsOf(fmt.Sprintf("Part %d: %s", i+1, part.Title), part.Tests, withNames)
-	}
-	list.testsOf("Several parts together", step.Tests, withNames)
-	if list.Len() == 0 {
-		return
-	}
-
-	p.line(inverse, "== New tests ==")
-	if !withNames {
-		p.line(plain, "A command may run some older ones too. TESTS=1 shows their names and code.")
-	}
-	p.WriteString(list.String())
-}
-
-func (p *printer) testsOf(title string, packages []Tests, withNames bool) {
-	count := 0
-	for _, tests := range packages {
-		count += len(tests.Names)
-	}
-	if count == 0 {
-		return
-	}
-
-	p.line(plain, "")
-	p.line(bold, "%s (%d)", title, count)
-	for _, tests := range packages {
-		p.line(cyan, "  %s", tests.Command())
-		if withNames {
-			p.line(plain, "    %s", strings.Join(tests.Names, "\n    "))
-		}
-	}
-}
+var kindWords = map[Kind]string{Same: "changed", Removed: "removed", Added: "new"}
 
 func (p *printer) file(step Step, file File) {
-	before := step.From.Name + "/" + file.Path
-	after := step.To.Name + "/" + file.Path
-	switch file.Kind {
-	case Added:
-		before = "/dev/null"
-	case Removed:
-		after = "/dev/null"
+	for _, block := range file.blocks() {
+		p.line(bold, "-- %s/%s: %s code --", step.stageOf(file).Name, file.Path, kindWords[block[0].Kind])
+		p.block(block)
+		p.line(plain, "")
 	}
-	p.line(bold, "--- %s", before)
-	p.line(bold, "+++ %s", after)
+}
 
-	for _, hunk := range file.Hunks {
-		p.line(cyan, "%s", hunkHeader(hunk))
+// stageOf returns the last of the two stages that has a file.
+func (s *Step) stageOf(file File) stages.Stage {
+	if file.Kind == Removed {
+		return s.From
+	}
+	return s.To
+}
+
+// blocks groups neighboring pieces of the same kind.
+func (f File) blocks() [][]Piece {
+	var blocks [][]Piece
+	for i, piece := range f.Pieces {
+		if i == 0 || piece.Kind != f.Pieces[i-1].Kind {
+			blocks = append(blocks, nil)
+		}
+		last := len(blocks) - 1
+		blocks[last] = append(blocks[last], piece)
+	}
+	return blocks
+}
+
+func (p *printer) block(pieces []Piece) {
+	for i, piece := range pieces {
+		if i > 0 {
+			p.line(plain, "")
+		}
+		if piece.Kind == Added {
+			p.code(piece)
+		} else {
+			p.diff(piece)
+		}
+	}
+}
+
+func (p *printer) code(piece Piece) {
+	for _, line := range piece.Lines {
+		p.line(plain, "%s", line.Text)
+	}
+}
+
+func (p *printer) diff(piece Piece) {
+	p.line(cyan, "@@ %s @@", cmp.Or(piece.Name, "text"))
+	for i, hunk := range piece.Hunks {
+		if i > 0 {
+			p.line(cyan, " \t...")
+		}
 		for _, line := range hunk {
-			p.line(lineStyles[line.Kind], "%c%s", line.Kind, line.Text)
+			p.line(lineStyles[line.Kind], "%s", strings.TrimRight(string(line.Kind)+line.Text, " "))
 		}
 	}
-	p.line(plain, "")
-}
-
-func hunkHeader(hunk []Line) string {
-	count := map[Kind]int{}
-	for _, line := range hunk {
-		count[line.Kind]++
-	}
-
-	first := hunk[0]
-	before := lineRange(first.Before, count[Same]+count[Removed])
-	after := lineRange(first.After, count[Same]+count[Added])
-	return strings.TrimSpace(fmt.Sprintf("@@ -%s +%s @@ %s", before, after, subject(hunk)))
-}
-
-// subject names the first thing that a hunk changes.
-func subject(hunk []Line) string {
-	for _, line := range hunk {
-		if line.Kind != Same && len(line.names) > 0 {
-			return line.names[len(line.names)-1]
-		}
-	}
-	return ""
-}
-
-// lineRange names the first line of a range, or the line above an empty range.
-func lineRange(above, length int) string {
-	if length == 0 {
-		return fmt.Sprintf("%d,0", above)
-	}
-	return fmt.Sprintf("%d,%d", above+1, length)
 }
 
 func isTerminal(out io.Writer) bool {

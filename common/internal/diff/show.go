@@ -40,7 +40,7 @@ func Show(w stages.Workbook, out io.Writer, o Options) error {
 func showAll(p *printer, w stages.Workbook) error {
 	var steps []Step
 	for i, to := range w.Stages[1:] {
-		step, err := Read(w, w.Stages[i], to, func(string) bool { return false })
+		step, err := Read(w, w.Stages[i], to, noExtras)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 	}
 	p.parts(step)
 	if o.File == "" {
-		p.tests(step, o.Tests)
+		p.line(plain, "make test STAGE=%d runs the tests, and lists the corner cases that are new.", to.Number)
 	}
 	return nil
 }
@@ -97,6 +97,8 @@ func stepTo(w stages.Workbook, number string) (from, to stages.Stage, err error)
 	}
 	return from, to, fmt.Errorf("no step leads to stage %q; choose one of: %s", number, stages.Numbers(w.Stages[1:]))
 }
+
+func noExtras(string) bool { return false }
 
 // wantsExtra reports whether to show a file that isn't code.
 func (o Options) wantsExtra(file string) bool {
@@ -122,10 +124,8 @@ func (s *Step) keepPart(number string) error {
 	for i := range s.Parts {
 		if i+1 != n {
 			s.Parts[i].Files = nil
-			s.Parts[i].Tests = nil
 		}
 	}
-	s.Tests = nil
 	return nil
 }
 

@@ -10,23 +10,29 @@ import (
 type Step struct {
 	From, To stages.Stage
 	Parts    []Part
-	Tests    []Tests // the new ones that belong to no single part
 }
 
 // A Part is the changes that serve one idea.
 type Part struct {
-	Title string
-	Note  string  // what to look for; may have several lines, or none
-	Files []File  // in reading order
-	Tests []Tests // the new ones
+	Title    string
+	Note     string // what to look for; may have several lines, or none, and has names in `backticks`
+	Optional bool   // a reader may skip it
+	Files    []File // in reading order
 }
 
 // A File is the changes that one part makes to one file.
 type File struct {
-	Path  string // inside the stage, such as "raft/log.go"
-	Kind  Kind   // Same if both stages have the file
-	Hunks [][]Line
-	Lines []Line // the whole file, with the changes of all parts
+	Path   string  // inside the stage, such as "raft/log.go"
+	Kind   Kind    // Same if both stages have the file
+	Pieces []Piece // in reading order
+}
+
+// A Piece is the changes that one part makes to one top-level declaration.
+type Piece struct {
+	Name  string   // such as "Raft.Step"; may be empty
+	Kind  Kind     // Same if both stages have the declaration
+	Hunks [][]Line // their context is the code as the earlier parts have left it
+	Lines []Line   // the whole declaration, with the changes of all parts
 }
 
 // Read returns the step from a stage to the next. Files that aren't code follow in a last part, if extra accepts their
@@ -36,27 +42,26 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 	if err != nil {
 		return Step{}, err
 	}
-	comparisons := compare(earlier, later)
+	files := compare(earlier, later)
 
 	o, err := readOutline(w, to)
 	if err != nil {
 		return Step{}, err
 	}
-	o.advanceFields(comparisons, fieldUses(to, later))
+	o.advanceFields(files, findUses(to, later))
 
 	step := Step{From: from, To: to}
 	for i := range o.sections {
-		step.Parts = append(step.Parts, o.part(i, comparisons))
+		step.Parts = append(step.Parts, o.part(i, files))
 	}
-	step.addTests(earlier, later)
 
 	code := Part{Title: "Other changes", Note: "No part expects these changes. Perhaps they're your own."}
 	others := Part{Title: "Tests and other files"}
-	for _, c := range comparisons {
-		if stages.IsCode(c.path) {
-			code.add(c, o.hunks(unclaimed, c))
-		} else if extra(c.path) {
-			others.add(c, o.hunks(unclaimed, c))
+	for _, f := range files {
+		if stages.IsCode(f.Path) {
+			code.add(o.file(unclaimed, f))
+		} else if extra(f.Path) {
+			others.add(o.file(unclaimed, f))
 		}
 	}
 	for _, part := range []Part{code, others} {
@@ -68,75 +73,104 @@ func Read(w stages.Workbook, from, to stages.Stage, extra func(path string) bool
 }
 
 // part returns the changes of a section.
-func (o *outline) part(section int, comparisons []comparison) Part {
+func (o *outline) part(section int, files []File) Part {
 	s := o.sections[section]
-	part := Part{Title: s.title, Note: s.note}
-
+	part := Part{Title: s.title, Note: s.note, Optional: s.optional}
 	for _, path := range s.paths {
-		i := slices.IndexFunc(comparisons, func(c comparison) bool { return c.path == path })
-		if i >= 0 {
-			part.add(comparisons[i], o.hunks(section, comparisons[i]))
-		}
+		part.add(o.file(section, fileAt(files, path)))
 	}
 	return part
 }
 
-func (p *Part) add(c comparison, hunks [][]Line) {
-	if len(hunks) > 0 {
-		p.Files = append(p.Files, File{Path: c.path, Kind: c.kind, Hunks: hunks, Lines: c.lines})
+// fileAt returns the file with a path. It has no pieces if it doesn't change.
+func fileAt(files []File, path string) File {
+	for _, f := range files {
+		if f.Path == path {
+			return f
+		}
+	}
+	return File{}
+}
+
+func (p *Part) add(f File) {
+	if len(f.Pieces) > 0 {
+		p.Files = append(p.Files, f)
 	}
 }
 
-// hunks returns the changes of a section in one file, with their context.
-func (o *outline) hunks(section int, c comparison) [][]Line {
-	shown := make([]bool, len(c.lines))
-	for i, line := range c.lines {
-		if line.Kind != Same && o.sectionOf(c.path, line) == section {
-			shown[i] = true
-			showContext(shown, c.lines, i, -1)
-			showContext(shown, c.lines, i, +1)
+// file returns the changes of a section in one file, in the order of their claims.
+func (o *outline) file(section int, all File) File {
+	f := File{Path: all.Path, Kind: all.Kind}
+	for _, piece := range all.Pieces {
+		piece.Hunks = hunks(o.view(section, f.Path, piece.Lines))
+		if len(piece.Hunks) > 0 {
+			f.Pieces = append(f.Pieces, piece)
 		}
 	}
 
-	var hunks [][]Line
-	for i, line := range c.lines {
-		if !shown[i] {
+	rank := func(p Piece) int {
+		c, _ := o.claimOf(f.Path, p.Hunks[0][slices.IndexFunc(p.Hunks[0], isChange)])
+		return slices.Index(o.claims, c)
+	}
+	slices.SortStableFunc(f.Pieces, func(a, b Piece) int { return rank(a) - rank(b) })
+	return f
+}
+
+// view returns lines as a section sees them: the changes of earlier sections have been made, and those of later ones
+// haven't.
+func (o *outline) view(section int, path string, lines []Line) []Line {
+	var seen []Line
+	for _, line := range lines {
+		owner := o.sectionOf(path, line)
+		isGone := line.Kind == Removed && owner < section
+		isToCome := line.Kind == Added && owner > section
+		if isGone || isToCome {
 			continue
 		}
-		if i == 0 || !shown[i-1] {
-			hunks = append(hunks, nil)
+
+		if owner != section {
+			line.Kind = Same
 		}
-		last := len(hunks) - 1
-		hunks[last] = append(hunks[last], line)
+		seen = append(seen, line)
 	}
-	return hunks
+	return seen
 }
 
 // contextLines is how many unchanged lines are shown on each side of a change.
-const contextLines = 5
+const contextLines = 3
 
-// showContext marks the context on one side of a changed line. It ends with the declaration, or at the next change.
-func showContext(shown []bool, lines []Line, changed, direction int) {
-	for distance := 1; distance <= contextLines; distance++ {
-		i := changed + direction*distance
-		if i < 0 || i == len(lines) {
-			return
-		}
-		if lines[i].Kind != Same || lines[i].Declaration != lines[changed].Declaration {
-			return
-		}
-		shown[i] = true
+// hunks returns the changes among the lines, with their context.
+func hunks(lines []Line) [][]Line {
+	isShown := func(i int) bool {
+		return slices.ContainsFunc(lines[max(0, i-contextLines):min(len(lines), i+contextLines+1)], isChange)
 	}
+
+	var all [][]Line
+	for i := 0; i < len(lines); i++ {
+		start := i
+		for i < len(lines) && isShown(i) {
+			i++
+		}
+		if i > start {
+			all = append(all, trim(lines[start:i]))
+		}
+	}
+	return all
 }
+
+// isChange reports whether a line is added or removed, and isn't blank.
+func isChange(l Line) bool { return l.Kind != Same && l.Text != "" }
 
 // Size returns how many lines the parts add and remove. Comments count, and blank lines don't.
 func Size(parts ...Part) (added, removed int) {
 	count := map[Kind]int{}
 	for _, part := range parts {
 		for _, file := range part.Files {
-			for _, line := range slices.Concat(file.Hunks...) {
-				if line.Text != "" {
-					count[line.Kind]++
+			for _, piece := range file.Pieces {
+				for _, line := range slices.Concat(piece.Hunks...) {
+					if isChange(line) {
+						count[line.Kind]++
+					}
 				}
 			}
 		}

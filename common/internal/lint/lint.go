@@ -20,11 +20,12 @@ import (
 // A check returns the problems that it has found. Its error is a problem after which it couldn't go on.
 type check func(stages.Workbook) ([]string, error)
 
-// Run prints all problems, and fails if there is any.
-func Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
+// Run prints all problems, and fails if there is any. With update, it first writes each stage's CHANGES.md.
+func Run(ctx context.Context, w stages.Workbook, out io.Writer, update bool) error {
+	pageProblems := func(w stages.Workbook) ([]string, error) { return diff.PageProblems(w, update) }
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
 	checks := []check{
-		topLevelProblems, importProblems, diff.Problems, bugProblems,
+		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems,
 		exerciseProblems, nameProblems, projectNameProblems, book.Problems,
 	}
 

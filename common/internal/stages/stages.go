@@ -22,6 +22,9 @@ import (
 // Module starts every import path of the workbook.
 const Module = "raftworkbook"
 
+// ChangesPage is the generated page on which a stage shows how it differs from the one before.
+const ChangesPage = "CHANGES.md"
+
 // EngineStage is the stage whose flags and protocol common/engine has.
 const EngineStage = grammar.FirstElection
 

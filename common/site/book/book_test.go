@@ -23,6 +23,7 @@ func build(t *testing.T, chapter string) (*layout.Site, error) {
 		"notes.md":                  "# Mine\n[dead](nowhere)\n",
 		".github/HELP.md":           "# Help\n## Why?\n## Why?\n",
 		"stage1-a/README.md":        "# Stage 1: A\n\n" + chapter + "\n",
+		"stage1-a/CHANGES.md":       "# Generated\n",
 		"stage1-a/raft/log.go":      "package raft\n\nfunc last() {}\n",
 		"stage1-a/raft/log_test.go": "package raft\n",
 		"common/tool/tool.go":       "package tool\n",
@@ -68,6 +69,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"[x](../.github/HELP.md#why-1)", `<a href="../github/HELP.html#why-1">x</a>`},
 		{"[x](../common/tool)", `<a href="../common/tool/listing.html">x</a>`},
 		{"[x](raft/log.go#L3)", `<a href="../stage1-a/raft/log.go.html#L3">x</a>`},
+		{"[x](CHANGES.md#new-corner-cases)", `<a href="../changes/1/index.html#new-corner-cases">x</a>`},
 		{"[x](https://raft.github.io)", `<a href="https://raft.github.io">x</a>`},
 		{"![x](../common/tool/a.png)", `<img src="../common/tool/a.png" alt="x">`},
 		{"## What's `new`?", `<h2 id="whats-new">`},
@@ -109,6 +111,14 @@ func TestBuild_SaysWhatIsWrong(t *testing.T) {
 		_, err := build(t, markdown)
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+func TestBuild_LeavesOutChangesPage(t *testing.T) {
+	site, err := build(t, "[x](CHANGES.md)")
+	require.NoError(t, err)
+
+	assert.Equal(t, 404, get(site, "/stage1-a/CHANGES.html").Code)
+	assert.NotContains(t, get(site, "/search-index.js").Body.String(), "Generated")
 }
 
 func TestBuild_LeavesOutNotesAndTests(t *testing.T) {

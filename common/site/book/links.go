@@ -26,6 +26,16 @@ func pagePath(file string) string {
 	return sitePath(strings.TrimSuffix(file, ".md")) + ".html"
 }
 
+var changesPage = regexp.MustCompile(`^stage(\d)-[^/]+/` + regexp.QuoteMeta(stages.ChangesPage) + `$`)
+
+// changesPath returns the page that takes the place of a stage's CHANGES.md, or "" for any other file.
+func changesPath(file string) string {
+	if match := changesPage.FindStringSubmatch(file); match != nil {
+		return path.Join("changes", match[1], "index.html")
+	}
+	return ""
+}
+
 // sourcePath returns where the site has the page of any other file.
 func sourcePath(file string) string {
 	return sitePath(file) + ".html"
@@ -65,6 +75,8 @@ func (b *builder) resolve(from *page, destination string) (string, error) {
 
 	address := url.URL{Fragment: anchor}
 	switch {
+	case changesPath(file) != "":
+		address.Path = changesPath(file)
 	case path.Ext(file) == ".md":
 		address.Path = pagePath(file)
 		err = b.checkHeading(file, anchor)

@@ -87,7 +87,7 @@ func (b *builder) readPages() error {
 
 		for l := range nodes[*ast.Link](p.root) {
 			file, _, _ := b.target(p, string(l.Destination)) // convert reports a dead link
-			if path.Ext(file) == ".md" && !slices.Contains(files, file) {
+			if path.Ext(file) == ".md" && changesPath(file) == "" && !slices.Contains(files, file) {
 				files = append(files, file)
 			}
 		}

@@ -3,6 +3,7 @@ package changes
 import (
 	"fmt"
 	"html"
+	"net/url"
 	"os"
 	"path"
 	"regexp"
@@ -31,10 +32,20 @@ func TestBuild(t *testing.T) {
 	require.NoError(t, err)
 
 	t.Run("ShowsEveryChangeOfMakeDiff", func(t *testing.T) { testShowsEveryChange(t, w, files) })
+	t.Run("CornerCasesLinkToTheirTests", func(t *testing.T) {
+		link := regexp.MustCompile(`(changes/5/\d+.html)#([^"]*)">Test`)
+		matches := link.FindAllStringSubmatch(string(files["changes/5/index.html"]), -1)
+		require.NotEmpty(t, matches)
+		for _, match := range matches {
+			id, err := url.PathUnescape(match[2])
+			require.NoError(t, err)
+			require.Contains(t, string(files[match[1]]), `id="`+id+`"`)
+		}
+	})
 	t.Run("PartLinksToChapterAndSource", func(t *testing.T) {
 		page := string(files["changes/5/2.html"])
 		require.Contains(t, page, `stage5-election/index.html#a-leader-that-lost-its-majority">Read why`)
-		require.Contains(t, page, "<li>TestCheckQuorum_LateRepliesCount</li>")
+		require.Contains(t, page, "<code>checkQuorum</code> makes it step down")
 		require.Contains(t, string(files["changes/5/4.html"]), `stage5-election/index.html">Read the chapter`)
 
 		match := regexp.MustCompile(`(stage5-election/raft/raft.go).html#L(\d+)`).FindStringSubmatch(page)
@@ -48,42 +59,30 @@ func TestBuild(t *testing.T) {
 
 // The page of each part shows the changed lines that "make diff" prints for it, no others, and none of them folded.
 func testShowsEveryChange(t *testing.T, w stages.Workbook, files map[string][]byte) {
-	for _, stage := range w.Stages[1:] {
-		var out strings.Builder
-		require.NoError(t, diff.Show(w, &out, diff.Options{Stage: strconv.Itoa(stage.Number), Tests: true}))
+	for i, stage := range w.Stages[1:] {
+		step, err := diff.Read(w, w.Stages[i], stage, diff.IsTestCode)
+		require.NoError(t, err)
 
-		parts := strings.Split(out.String(), "\n== Part ")[1:]
-		require.NotEmpty(t, parts)
-		for i, printed := range parts {
-			name := fmt.Sprintf("changes/%d/%d.html", stage.Number, i+1)
-			require.Empty(t, cmp.Diff(printedChanges(t, printed), shownChanges(string(files[name]))), name)
+		for n, part := range step.Parts {
+			name := fmt.Sprintf("changes/%d/%d.html", stage.Number, n+1)
+			require.Empty(t, cmp.Diff(changesOf(part), shownChanges(string(files[name]))), name)
 		}
 	}
 }
 
-// printedChanges returns the changed lines of a unified diff that aren't blank, as "raft/log.go 12 + text".
-func printedChanges(t *testing.T, printed string) []string {
+// changesOf returns the changed lines of a part that aren't blank, as "raft/log.go 12 + text".
+func changesOf(part diff.Part) []string {
 	var changes []string
-	var file string
-	var before, after, length int // the numbers of the next line; length isn't used
-
-	for line := range strings.SplitSeq(printed, "\n") {
-		switch {
-		case strings.HasPrefix(line, "--- stage"), strings.HasPrefix(line, "+++ stage"):
-			_, file, _ = strings.Cut(line, "/")
-		case strings.HasSuffix(line, " "+os.DevNull):
-		case strings.HasPrefix(line, "@@"):
-			_, err := fmt.Sscanf(line, "@@ -%d,%d +%d,", &before, &length, &after)
-			require.NoError(t, err)
-		case strings.HasPrefix(line, "-"):
-			changes = append(changes, fmt.Sprintf("%s %d − %s", file, before, line[1:]))
-			before++
-		case strings.HasPrefix(line, "+"):
-			changes = append(changes, fmt.Sprintf("%s %d + %s", file, after, line[1:]))
-			after++
-		default:
-			before++
-			after++
+	for _, file := range part.Files {
+		for _, piece := range file.Pieces {
+			for _, l := range slices.Concat(piece.Hunks...) {
+				switch l.Kind {
+				case diff.Removed:
+					changes = append(changes, fmt.Sprintf("%s %d − %s", file.Path, l.Before+1, l.Text))
+				case diff.Added:
+					changes = append(changes, fmt.Sprintf("%s %d + %s", file.Path, l.After+1, l.Text))
+				}
+			}
 		}
 	}
 	return sortedWithoutBlanks(changes)
@@ -96,7 +95,7 @@ var (
 	tag         = regexp.MustCompile(`<[^>]*>`)
 )
 
-// shownChanges is printedChanges for a page.
+// shownChanges is changesOf for a page.
 func shownChanges(page string) []string {
 	var changes []string
 	var file string

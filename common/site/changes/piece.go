@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -34,69 +35,38 @@ type run struct {
 	Blocks     []block
 }
 
-// A position tells a line from all others of its file.
-type position struct{ before, after int }
+// A position tells a line from all others of its file. It has the kind, because a hunk's context shows the changes of
+// other parts as unchanged lines. Here they're folded.
+type position struct {
+	before, after int
+	kind          diff.Kind
+}
 
-func positionOf(l diff.Line) position { return position{before: l.Before, after: l.After} }
+func positionOf(l diff.Line) position { return position{before: l.Before, after: l.After, kind: l.Kind} }
 
 func (p *part) addFile(changes diff.File) {
-	shown := map[position]bool{}
-	for _, l := range slices.Concat(changes.Hunks...) {
-		shown[positionOf(l)] = true
-	}
-	isShown := func(l diff.Line) bool { return shown[positionOf(l)] }
-	isOurChange := func(l diff.Line) bool { return isShown(l) && isChange(l) }
-
 	f := file{Path: changes.Path, Kind: changes.Kind, Size: sizeOf(diff.Part{Files: []diff.File{changes}})}
 
-	for _, lines := range cut(changes.Lines, nameOf) {
-		lines = withoutGap(lines)
-		first := slices.IndexFunc(lines, isOurChange)
-		if first < 0 {
-			continue
+	for _, d := range changes.Pieces {
+		hunks := slices.Concat(d.Hunks...)
+		shown := map[position]bool{}
+		for _, l := range hunks {
+			shown[positionOf(l)] = true
 		}
 
-		kind := kindOf(lines)
 		f.Pieces = append(f.Pieces, &piece{
 			Part: p,
 			File: f.Path,
-			Name: nameOf(lines[0]),
-			Kind: kind,
-			Line: numberIn(kind, lines[first]),
-			Runs: fold(lines, isShown),
+			Name: cmp.Or(d.Name, "outside of declarations"),
+			Kind: d.Kind,
+			Line: numberIn(d.Kind, hunks[slices.IndexFunc(hunks, isChange)]),
+			Runs: fold(d.Lines, func(l diff.Line) bool { return shown[positionOf(l)] }),
 		})
 	}
 	p.Files = append(p.Files, f)
 }
 
-// nameOf returns the title of the piece that a line is in.
-func nameOf(l diff.Line) string {
-	switch l.Declaration {
-	case "package", "import":
-		return "package and imports"
-	case "":
-		return "outside of declarations"
-	}
-	return l.Declaration
-}
-
-// withoutGap drops the blank lines above a declaration, because a heading takes their place.
-func withoutGap(lines []diff.Line) []diff.Line {
-	for len(lines) > 0 && lines[0].Text == "" {
-		lines = lines[1:]
-	}
-	return lines
-}
-
 func isChange(l diff.Line) bool { return l.Kind != diff.Same }
-
-// kindOf returns the kind that all lines have, or Same if they differ.
-func kindOf(lines []diff.Line) diff.Kind {
-	if slices.ContainsFunc(lines, func(l diff.Line) bool { return l.Kind != lines[0].Kind }) {
-		return diff.Same
-	}
-	return lines[0].Kind
-}
 
 // numberIn returns a line's number in the later file, or in the earlier one if it's in something that's removed.
 func numberIn(kind diff.Kind, l diff.Line) int {

@@ -2,12 +2,15 @@ package changes
 
 import (
 	"fmt"
+	"html/template"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/diff"
 	"raftworkbook/common/internal/stages"
 )
@@ -18,6 +21,7 @@ type step struct {
 	Chapter  string  // its title, such as "Leader election"
 	Parts    []*part // the tests come last
 	Size     size    // without the tests
+	Corners  []corners.Group
 }
 
 // A part is the changes that serve one idea. It has a page.
@@ -25,12 +29,12 @@ type part struct {
 	Step    *step
 	Number  int // as for "make diff PART=2"
 	Title   string
-	Note    string
+	Note    template.HTML
+	Optional bool
 	IsTests bool
 	Section string // the anchor of the chapter's section with the same title, if there is one
 	Size    size
 	Files   []file
-	Tests   []diff.Tests // the new ones
 
 	Previous, Next *part // also across steps; nil at the ends
 }
@@ -70,6 +74,9 @@ func readStep(w stages.Workbook, from, to stages.Stage) (*step, error) {
 
 	code := slices.DeleteFunc(slices.Clone(changes.Parts), isTests)
 	s := &step{From: from, To: to, Chapter: titleOf(string(chapter)), Size: sizeOf(code...)}
+	if s.Corners, err = corners.New(from, to); err != nil {
+		return nil, err
+	}
 
 	sections := book.Anchors(readme)
 	for _, p := range changes.Parts {
@@ -94,14 +101,14 @@ func (s *step) addPart(changes diff.Part, sections []string) {
 		Step:    s,
 		Number:  len(s.Parts) + 1,
 		Title:   changes.Title,
-		Note:    changes.Note,
-		Tests:   changes.Tests,
+		Note:    noteHTML(changes.Note),
+		Optional: changes.Optional,
 		IsTests: isTests(changes),
 		Size:    sizeOf(changes),
 	}
 	if p.IsTests {
 		p.Title = "Tests"
-		p.Note = "A test's name says what must hold. Open a file to see its changes."
+		p.Note = "A test begins with the rule that it checks. Open a file to see its changes."
 	}
 	if anchor := book.Anchor(p.Title); slices.Contains(sections, anchor) {
 		p.Section = anchor
@@ -111,6 +118,13 @@ func (s *step) addPart(changes diff.Part, sections []string) {
 		p.addFile(f)
 	}
 	s.Parts = append(s.Parts, p)
+}
+
+var codeSpan = regexp.MustCompile("`([^`]*)`")
+
+// noteHTML marks up the names in a note.
+func noteHTML(note string) template.HTML {
+	return template.HTML(codeSpan.ReplaceAllString(template.HTMLEscapeString(note), "<code>$1</code>"))
 }
 
 // chain sets Previous and Next. They lead on from the tests, but not to them, because tests are shown on request.
@@ -140,6 +154,9 @@ func (s *step) Title() string { return fmt.Sprintf("From stage %d to %d", s.From
 func (s *step) Ideas() []*part {
 	return slices.DeleteFunc(slices.Clone(s.Parts), func(p *part) bool { return p.IsTests })
 }
+
+// Tests returns the part with the tests. There is one if the step has new corner cases.
+func (s *step) Tests() *part { return s.Parts[len(s.Parts)-1] }
 
 func (p *part) Path() string { return fmt.Sprintf("changes/%d/%d.html", p.Step.To.Number, p.Number) }
 

@@ -1,0 +1,122 @@
+package diff
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"raftworkbook/common/internal/book"
+	"raftworkbook/common/internal/corners"
+	"raftworkbook/common/internal/stages"
+)
+
+// PageProblems reports each stage whose CHANGES.md isn't current. With update, it writes that page instead.
+func PageProblems(w stages.Workbook, update bool) ([]string, error) {
+	var problems []string
+	for i, to := range w.Stages[1:] {
+		step, err := Read(w, w.Stages[i], to, noExtras)
+		if err != nil {
+			continue // Problems reports it
+		}
+		groups, err := corners.New(step.From, step.To)
+		if err != nil {
+			return problems, err
+		}
+
+		file := filepath.Join(to.Dir, stages.ChangesPage)
+		found, _ := stages.ReadFile(file) // it needn't exist
+		switch text := markdown(step, groups); {
+		case text == string(found):
+		case update:
+			if err := stages.WriteFile(file, []byte(text)); err != nil {
+				return problems, err
+			}
+		default:
+			problems = append(problems, to.Name+"/"+stages.ChangesPage+" isn't current; run make lint UPDATE=1")
+		}
+	}
+	return problems, nil
+}
+
+// markdown returns a step as a page for a forge: the parts to read in full, the names of the others, and the new corner
+// cases. It has no line numbers, so that it changes only with what it shows.
+func markdown(step Step, groups []corners.Group) string {
+	p := &printer{}
+	p.line(plain, `<!-- "make lint UPDATE=1" writes this page, from the code and %s. -->`, outlinePath(step.To))
+	p.line(plain, "# What changes from stage %d to stage %d\n", step.From.Number, step.To.Number)
+	p.line(plain, "This is the code behind [chapter %d](README.md), one idea at a time, as `make diff STAGE=%[1]d` shows it.",
+		step.To.Number)
+	p.line(plain, "It ends with [the new corner cases](#new-corner-cases) that the tests check.\n")
+
+	p.line(plain, "| Part | | Lines added | Removed |\n|---|---|--:|--:|")
+	for i, part := range step.Parts {
+		added, removed := Size(part)
+		advice := map[bool]string{false: "**read**", true: "optional"}[part.Optional]
+		anchor := book.Anchor(fmt.Sprintf("%d. %s", i+1, part.label()))
+		p.line(plain, "| %d. [%s](#%s) | %s | %d | %d |", i+1, part.Title, anchor, advice, added, removed)
+	}
+	p.line(plain, "\n%s", legend)
+
+	for i, part := range step.Parts {
+		p.line(plain, "\n## %d. %s\n\n%s", i+1, part.label(), part.Note)
+		if part.Optional {
+			p.markdownNames(step, i)
+		} else {
+			p.markdownCode(step, part)
+		}
+	}
+	p.markdownCorners(step, groups)
+	return p.String()
+}
+
+func (p *printer) markdownCode(step Step, part Part) {
+	for _, file := range part.Files {
+		p.line(plain, "\n### %s", step.linkTo(file))
+		for _, block := range file.blocks() {
+			language := "diff"
+			if block[0].Kind == Added {
+				language = "go"
+			}
+			p.line(plain, "\n```%s", language)
+			p.block(block)
+			p.line(plain, "```")
+		}
+	}
+}
+
+func (p *printer) markdownNames(step Step, part int) {
+	var links []string
+	for _, file := range step.Parts[part].Files {
+		links = append(links, step.linkTo(file))
+	}
+	p.line(plain, "\n`make diff STAGE=%d PART=%d` shows this part. It's in %s.",
+		step.To.Number, part+1, strings.Join(links, ", "))
+}
+
+// linkTo returns a link from the later stage's directory, which says if the file is new or removed.
+func (s *Step) linkTo(file File) string {
+	switch file.Kind {
+	case Added:
+		return fmt.Sprintf("[%s](%[1]s) (new)", file.Path)
+	case Removed:
+		return fmt.Sprintf("[%s](../%s/%[1]s) (removed)", file.Path, s.From.Name)
+	}
+	return fmt.Sprintf("[%s](%[1]s)", file.Path)
+}
+
+// escape keeps Markdown from taking a part of a sentence for markup.
+var escape = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "[", `\[`, "&", `\&`).Replace
+
+func (p *printer) markdownCorners(step Step, groups []corners.Group) {
+	p.line(plain, "\n## New corner cases\n")
+	p.line(plain, "Each is a test that stage %d doesn't have. `go test ./%s/...` runs them with the older ones, and",
+		step.From.Number, step.To.Name)
+	p.line(plain, "`make test STAGE=%d` prints this list with the results.", step.To.Number)
+
+	for _, group := range groups {
+		p.line(plain, "\n### %s\n", escape(group.Heading))
+		for _, c := range group.Cases {
+			p.line(plain, "- %s <sub>[%s](%s)</sub>", escape(c.Rule), c.Name, c.File)
+		}
+	}
+}
