@@ -42,7 +42,9 @@ type position struct {
 	kind          diff.Kind
 }
 
-func positionOf(l diff.Line) position { return position{before: l.Before, after: l.After, kind: l.Kind} }
+func positionOf(l diff.Line) position {
+	return position{before: l.Before, after: l.After, kind: l.Kind}
+}
 
 func (p *part) addFile(changes diff.File) {
 	f := file{Path: changes.Path, Kind: changes.Kind, Size: sizeOf(diff.Part{Files: []diff.File{changes}})}

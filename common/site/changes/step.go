@@ -26,15 +26,15 @@ type step struct {
 
 // A part is the changes that serve one idea. It has a page.
 type part struct {
-	Step    *step
-	Number  int // as for "make diff PART=2"
-	Title   string
-	Note    template.HTML
+	Step     *step
+	Number   int // as for "make diff PART=2"
+	Title    string
+	Note     template.HTML
 	Optional bool
-	IsTests bool
-	Section string // the anchor of the chapter's section with the same title, if there is one
-	Size    size
-	Files   []file
+	IsTests  bool
+	Section  string // the anchor of the chapter's section with the same title, if there is one
+	Size     size
+	Files    []file
 
 	Previous, Next *part // also across steps; nil at the ends
 }
@@ -98,13 +98,13 @@ func titleOf(chapter string) string {
 
 func (s *step) addPart(changes diff.Part, sections []string) {
 	p := &part{
-		Step:    s,
-		Number:  len(s.Parts) + 1,
-		Title:   changes.Title,
-		Note:    noteHTML(changes.Note),
+		Step:     s,
+		Number:   len(s.Parts) + 1,
+		Title:    changes.Title,
+		Note:     noteHTML(changes.Note),
 		Optional: changes.Optional,
-		IsTests: isTests(changes),
-		Size:    sizeOf(changes),
+		IsTests:  isTests(changes),
+		Size:     sizeOf(changes),
 	}
 	if p.IsTests {
 		p.Title = "Tests"
