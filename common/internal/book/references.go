@@ -170,9 +170,8 @@ func (k nameKind) isAmong(known []string, name string) bool {
 }
 
 var (
-	link        = regexp.MustCompile(`\]\(([^)\s:]*?)(?:#([^)\s]*))?\)`) // a colon is in "https:"
-	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	punctuation = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
+	link    = regexp.MustCompile(`\]\(([^)\s:]*?)(?:#([^)\s]*))?\)`) // a colon is in "https:"
+	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
 )
 
 // checkLinks looks whether the files and headings exist that the page links to.
@@ -205,13 +204,7 @@ func Anchors(file string) []string {
 
 	var all []string
 	for _, match := range heading.FindAllStringSubmatch(string(text), -1) {
-		all = append(all, Anchor(match[1]))
+		all = append(all, stages.Anchor(match[1]))
 	}
 	return all
-}
-
-// Anchor returns the anchor of a heading, as forges name it.
-func Anchor(heading string) string {
-	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
-	return strings.ReplaceAll(words, " ", "-")
 }

@@ -90,15 +90,15 @@ func nameOf(node ast.Node) string {
 	return ""
 }
 
-// statementName names a call, an if or a case after the first method that it calls on a variable: "send" for r.send(m).
-// Other nodes have no name.
+// statementName names a call, an if or a case after the first method that it calls: "send" for r.send(m). Other nodes
+// have no name.
 func statementName(node ast.Node) string {
 	switch node.(type) {
 	case *ast.ExprStmt, *ast.IfStmt, *ast.CaseClause:
 		for inner := range ast.Preorder(node) {
 			if call, ok := inner.(*ast.CallExpr); ok {
-				if words := strings.Split(types.ExprString(call.Fun), "."); len(words) == 2 {
-					return words[1]
+				if method, ok := call.Fun.(*ast.SelectorExpr); ok {
+					return method.Sel.Name
 				}
 			}
 		}

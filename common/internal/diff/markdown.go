@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/stages"
 )
@@ -52,7 +51,7 @@ func markdown(step Step, groups []corners.Group) string {
 	for i, part := range step.Parts {
 		added, removed := Size(part)
 		advice := map[bool]string{false: "**read**", true: "optional"}[part.Optional]
-		anchor := book.Anchor(fmt.Sprintf("%d. %s", i+1, part.label()))
+		anchor := stages.Anchor(fmt.Sprintf("%d. %s", i+1, part.label()))
 		p.line(plain, "| %d. [%s](#%s) | %s | %d | %d |", i+1, part.Title, anchor, advice, added, removed)
 	}
 	p.line(plain, "\n%s", legend)

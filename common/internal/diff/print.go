@@ -6,9 +6,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
-	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/lab/prompt"
 )
 
@@ -98,29 +98,27 @@ func (p *printer) parts(step Step) {
 	}
 }
 
-var kindWords = map[Kind]string{Same: "changed", Removed: "removed", Added: "new"}
-
 func (p *printer) file(step Step, file File) {
 	for _, block := range file.blocks() {
-		p.line(bold, "-- %s/%s: %s code --", step.stageOf(file).Name, file.Path, kindWords[block[0].Kind])
+		stage, kind := step.To, "changed"
+		switch {
+		case file.Kind == Removed:
+			stage, kind = step.From, "removed"
+		case block[0].Kind == Added:
+			kind = "new"
+		}
+
+		p.line(bold, "-- %s/%s: %s code --", stage.Name, file.Path, kind)
 		p.block(block)
 		p.line(plain, "")
 	}
 }
 
-// stageOf returns the last of the two stages that has a file.
-func (s *Step) stageOf(file File) stages.Stage {
-	if file.Kind == Removed {
-		return s.From
-	}
-	return s.To
-}
-
-// blocks groups neighboring pieces of the same kind.
+// blocks groups neighboring pieces that are all new, or of which none is.
 func (f File) blocks() [][]Piece {
 	var blocks [][]Piece
 	for i, piece := range f.Pieces {
-		if i == 0 || piece.Kind != f.Pieces[i-1].Kind {
+		if i == 0 || (piece.Kind == Added) != (f.Pieces[i-1].Kind == Added) {
 			blocks = append(blocks, nil)
 		}
 		last := len(blocks) - 1
@@ -149,7 +147,12 @@ func (p *printer) code(piece Piece) {
 }
 
 func (p *printer) diff(piece Piece) {
-	p.line(cyan, "@@ %s @@", cmp.Or(piece.Name, "text"))
+	name := cmp.Or(piece.Name, "text")
+	if slices.ContainsFunc(piece.Lines, func(l Line) bool { return l.Text == "const (" }) {
+		name += " and the constants after it"
+	}
+
+	p.line(cyan, "@@ %s @@", name)
 	for i, hunk := range piece.Hunks {
 		if i > 0 {
 			p.line(cyan, " \t...")

@@ -2,6 +2,7 @@ package diff
 
 import (
 	"slices"
+	"strings"
 
 	"raftworkbook/common/internal/stages"
 )
@@ -120,43 +121,69 @@ func (o *outline) file(section int, all File) File {
 // haven't.
 func (o *outline) view(section int, path string, lines []Line) []Line {
 	var seen []Line
+	var doomed []Line // a later section removes them; they stand where their replacement will
 	for _, line := range lines {
-		owner := o.sectionOf(path, line)
-		isGone := line.Kind == Removed && owner < section
-		isToCome := line.Kind == Added && owner > section
-		if isGone || isToCome {
-			continue
-		}
-
+		kind, owner := line.Kind, o.sectionOf(path, line)
 		if owner != section {
 			line.Kind = Same
 		}
-		seen = append(seen, line)
+
+		switch {
+		case kind == Removed && owner < section:
+		case kind == Removed && owner > section:
+			doomed = append(doomed, line)
+		case kind == Added && owner <= section:
+			seen = append(seen, line)
+		default:
+			seen = append(seen, doomed...)
+			doomed = nil
+			if kind != Added {
+				seen = append(seen, line)
+			}
+		}
 	}
-	return seen
+	return append(seen, doomed...)
 }
 
 // contextLines is how many unchanged lines are shown on each side of a change.
 const contextLines = 3
 
-// hunks returns the changes among the lines, with their context.
+// hunks returns the changes among the lines, with their context. That never begins in the middle of a comment, and
+// doesn't end with the comment of something that it lacks.
 func hunks(lines []Line) [][]Line {
-	isShown := func(i int) bool {
-		return slices.ContainsFunc(lines[max(0, i-contextLines):min(len(lines), i+contextLines+1)], isChange)
+	shown := make([]bool, len(lines))
+	for i, line := range lines {
+		if !isChange(line) {
+			continue
+		}
+
+		first, last := max(i-contextLines, 0), min(i+contextLines, len(lines)-1)
+		for first > 0 && isComment(lines[first]) && isComment(lines[first-1]) {
+			first--
+		}
+		for last > i && isComment(lines[last]) {
+			last--
+		}
+		for j := first; j <= last; j++ {
+			shown[j] = true
+		}
 	}
 
 	var all [][]Line
-	for i := 0; i < len(lines); i++ {
-		start := i
-		for i < len(lines) && isShown(i) {
-			i++
+	start := 0
+	for end := range len(lines) + 1 {
+		if end < len(lines) && shown[end] {
+			continue
 		}
-		if i > start {
-			all = append(all, trim(lines[start:i]))
+		if end > start {
+			all = append(all, trim(lines[start:end]))
 		}
+		start = end + 1
 	}
 	return all
 }
+
+func isComment(l Line) bool { return strings.HasPrefix(strings.TrimSpace(l.Text), "//") }
 
 // isChange reports whether a line is added or removed, and isn't blank.
 func isChange(l Line) bool { return l.Kind != Same && l.Text != "" }

@@ -41,8 +41,8 @@ func (o *outline) advanceFields(files []File, uses []use) {
 	}
 }
 
-// traceFile has what package raft needs only for traces.
-const traceFile = "raft/explain.go"
+// traceFiles have what a stage needs only for traces.
+var traceFiles = []string{"raft/explain.go", "server/trace.go"}
 
 // useProblems reports where a part to read needs an optional one. It may use nothing of package raft that only an
 // optional part shows, except for traces. It may call such a function of another package, if its note names that.
@@ -52,10 +52,10 @@ func (o *outline) useProblems(files []File, uses []use) []string {
 		_, code, codeChanges := addedLine(files, u.code)
 		_, declared, isNew := addedLine(files, u.declared)
 		user, owner := o.sectionOf(u.code.Filename, code), o.sectionOf(u.declared.Filename, declared)
-		if !codeChanges || !isNew || max(user, owner) == unclaimed || u.declared.Filename == traceFile {
+		if !codeChanges || !isNew || max(user, owner) == unclaimed {
 			continue
 		}
-		if o.sections[user].optional || !o.sections[owner].optional {
+		if o.sections[user].optional || !o.sections[owner].optional || slices.Contains(traceFiles, u.declared.Filename) {
 			continue
 		}
 

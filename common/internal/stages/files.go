@@ -129,6 +129,14 @@ func IsTest(path string) bool {
 	return strings.HasSuffix(path, "_test.go") || strings.Contains("/"+path, "/testdata/")
 }
 
+var punctuation = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
+
+// Anchor returns the anchor of a heading in a Markdown file, as forges name it.
+func Anchor(heading string) string {
+	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
+}
+
 // RealPath returns the absolute path of an existing file, without symbolic links.
 func RealPath(name string) (string, error) {
 	if !filepath.IsAbs(name) {

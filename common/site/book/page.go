@@ -130,7 +130,7 @@ func (p *page) nameHeadings() {
 	seen := map[string]int{}
 	for n := range nodes[*ast.Heading](p.root) {
 		h := heading{Level: n.Level, Text: p.text(n)}
-		name := checks.Anchor(h.Text)
+		name := stages.Anchor(h.Text)
 
 		h.Anchor = name
 		if seen[name] > 0 {

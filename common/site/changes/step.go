@@ -110,7 +110,7 @@ func (s *step) addPart(changes diff.Part, sections []string) {
 		p.Title = "Tests"
 		p.Note = "A test begins with the rule that it checks. Open a file to see its changes."
 	}
-	if anchor := book.Anchor(p.Title); slices.Contains(sections, anchor) {
+	if anchor := stages.Anchor(p.Title); slices.Contains(sections, anchor) {
 		p.Section = anchor
 	}
 
