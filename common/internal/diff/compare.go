@@ -79,12 +79,14 @@ func compare(earlier, later map[string][]byte) []File {
 // withoutNoise drops what teaches nothing: imports, a package clause without documentation, and the blank lines between
 // declarations.
 func withoutNoise(pieces []Piece) []Piece {
-	for i := range pieces {
-		pieces[i].Lines = trim(pieces[i].Lines)
+	isImport := func(l Line) bool { return !strings.HasPrefix(l.Text, "//") } // a comment above them stays
+	for i, p := range pieces {
+		if p.Name == "import" {
+			p.Lines = slices.DeleteFunc(p.Lines, isImport)
+		}
+		pieces[i].Lines = trim(p.Lines)
 	}
-	return slices.DeleteFunc(pieces, func(p Piece) bool {
-		return p.Name == "import" || p.Name == "package" && len(p.Lines) == 1
-	})
+	return slices.DeleteFunc(pieces, func(p Piece) bool { return p.Name == "package" && len(p.Lines) == 1 })
 }
 
 // trim drops the blank lines at both ends.

@@ -48,8 +48,8 @@ func (c tally) add(path, line string, n int) {
 }
 
 var (
-	imports     = regexp.MustCompile(`(?m)^import (\([^)]*\)|.*)`)
-	blockHeader = regexp.MustCompile(`^-- stage[^/]*/(.*): (\w+) code --\n`)
+	imports     = regexp.MustCompile(`(?m)^import (\((?s:.*?)^\)|.*)`)
+	blockHeader = regexp.MustCompile(`^--- stage[^/]*/(.*): (\w+) code\n`)
 )
 
 // goLines returns the lines of a stage's Go files without their imports, as stage as would spell them.

@@ -23,8 +23,9 @@ func PageProblems(w stages.Workbook, update bool) ([]string, error) {
 		}
 
 		file := filepath.Join(to.Dir, stages.ChangesPage)
-		found, _ := stages.ReadFile(file) // it needn't exist
-		switch text := markdown(step, groups); {
+		found, _ := stages.ReadFile(file)                                 // it needn't exist
+		chapter, _ := stages.ReadFile(filepath.Join(to.Dir, "README.md")) // Problems reports the error
+		switch text := markdown(step, groups, string(chapter)); {
 		case text == string(found):
 		case update:
 			if err := stages.WriteFile(file, []byte(text)); err != nil {
@@ -39,18 +40,21 @@ func PageProblems(w stages.Workbook, update bool) ([]string, error) {
 
 // markdown returns a step as a page for a forge: the parts to read in full, the names of the others, and the new corner
 // cases. It has no line numbers, so that it changes only with what it shows.
-func markdown(step Step, groups []corners.Group) string {
+func markdown(step Step, groups []corners.Group, chapter string) string {
 	p := &printer{}
 	p.line(plain, `<!-- "make lint UPDATE=1" writes this page, from the code and %s. -->`, outlinePath(step.To))
 	p.line(plain, "# What changes from stage %d to stage %d\n", step.From.Number, step.To.Number)
-	p.line(plain, "This is the code behind [chapter %d](README.md), one idea at a time, as `make diff STAGE=%[1]d` shows it.",
-		step.To.Number)
+	p.line(plain, "This is the code behind [chapter %d](README.md), one idea at a time,", step.To.Number)
+	p.line(plain, "as `make diff STAGE=%d` shows it.", step.To.Number)
 	p.line(plain, "It ends with [the new corner cases](#new-corner-cases) that the tests check.\n")
 
-	p.line(plain, "| Part | | Lines added | Removed |\n|---|---|--:|--:|")
+	p.line(plain, "| Part | | Lines added | Removed |\n|:--|:--|--:|--:|")
 	for i, part := range step.Parts {
 		added, removed := Size(part)
-		advice := map[bool]string{false: "**read**", true: "optional"}[part.Optional]
+		advice := "**read**"
+		if part.Optional {
+			advice = "optional"
+		}
 		anchor := stages.Anchor(fmt.Sprintf("%d. %s", i+1, part.label()))
 		p.line(plain, "| %d. [%s](#%s) | %s | %d | %d |", i+1, part.Title, anchor, advice, added, removed)
 	}
@@ -58,6 +62,9 @@ func markdown(step Step, groups []corners.Group) string {
 
 	for i, part := range step.Parts {
 		p.line(plain, "\n## %d. %s\n\n%s", i+1, part.label(), part.Note)
+		if strings.Contains(chapter, "\n## "+part.Title+"\n") {
+			p.line(plain, "[Read why](README.md#%s).", stages.Anchor(part.Title))
+		}
 		if part.Optional {
 			p.markdownNames(step, i)
 		} else {

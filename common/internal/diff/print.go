@@ -108,7 +108,7 @@ func (p *printer) file(step Step, file File) {
 			kind = "new"
 		}
 
-		p.line(bold, "-- %s/%s: %s code --", stage.Name, file.Path, kind)
+		p.line(bold, "--- %s/%s: %s code", stage.Name, file.Path, kind)
 		p.block(block)
 		p.line(plain, "")
 	}
