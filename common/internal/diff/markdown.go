@@ -63,7 +63,7 @@ func markdown(step Step, groups []corners.Group, chapter string) string {
 	for i, part := range step.Parts {
 		p.line(plain, "\n## %d. %s\n\n%s", i+1, part.label(), part.Note)
 		if strings.Contains(chapter, "\n## "+part.Title+"\n") {
-			p.line(plain, "[Read why](README.md#%s).", stages.Anchor(part.Title))
+			p.line(plain, "[The chapter](README.md#%s) explains the idea.", stages.Anchor(part.Title))
 		}
 		if part.Optional {
 			p.markdownNames(step, i)

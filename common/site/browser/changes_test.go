@@ -37,3 +37,13 @@ func TestChanges_ContextUnfolds(t *testing.T) {
 	p.click(".file:last-of-type .piece:last-child summary")
 	require.Contains(t, p.text(), signature)
 }
+
+func TestChanges_CornerCaseLeadsToItsTest(t *testing.T) {
+	p := openSite(t, "changes/5/index.html")
+	name := eval[string](p, `document.querySelector('.corners li a').textContent`)
+
+	p.click(".corners li a")
+
+	p.wait(`document.querySelector('details[open] :target')`)
+	require.Contains(t, p.text(), "func "+name+"(")
+}
