@@ -40,9 +40,10 @@ func TestChanges_ContextUnfolds(t *testing.T) {
 
 func TestChanges_CornerCaseLeadsToItsTest(t *testing.T) {
 	p := openSite(t, "changes/5/index.html")
-	name := eval[string](p, `document.querySelector('.corners li a').textContent`)
+	const link = `document.querySelector('.corners li a')`
+	name := eval[string](p, link+".textContent")
 
-	p.click(".corners li a")
+	p.do(chromedp.Navigate(eval[string](p, link+".href")))
 
 	p.wait(`document.querySelector('details[open] :target')`)
 	require.Contains(t, p.text(), "func "+name+"(")
