@@ -12,8 +12,8 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// If we take the removed lines that "make diff" prints out of a stage, and put the added ones in, it must have the lines
-// of the next stage.
+// If we take the removed lines that "make diff" prints out of a stage, and put the added ones in, it must have the
+// lines of the next stage.
 func TestShow_PrintsEveryChangedLineOnce(t *testing.T) {
 	w, err := stages.Open(".")
 	require.NoError(t, err)

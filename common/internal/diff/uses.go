@@ -55,7 +55,8 @@ func (o *outline) useProblems(files []File, uses []use) []string {
 		if !codeChanges || !isNew || max(user, owner) == unclaimed {
 			continue
 		}
-		if o.sections[user].optional || !o.sections[owner].optional || slices.Contains(traceFiles, u.declared.Filename) {
+		isSkipped := !o.sections[user].optional && o.sections[owner].optional
+		if !isSkipped || slices.Contains(traceFiles, u.declared.Filename) {
 			continue
 		}
 
