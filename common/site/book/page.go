@@ -87,7 +87,7 @@ func (b *builder) readPages() error {
 
 		for l := range nodes[*ast.Link](p.root) {
 			file, _, _ := b.target(p, string(l.Destination)) // convert reports a dead link
-			if path.Ext(file) == ".md" && !slices.Contains(files, file) {
+			if path.Ext(file) == ".md" && changesPath(file) == "" && !slices.Contains(files, file) {
 				files = append(files, file)
 			}
 		}
@@ -130,7 +130,7 @@ func (p *page) nameHeadings() {
 	seen := map[string]int{}
 	for n := range nodes[*ast.Heading](p.root) {
 		h := heading{Level: n.Level, Text: p.text(n)}
-		name := checks.Anchor(h.Text)
+		name := stages.Anchor(h.Text)
 
 		h.Anchor = name
 		if seen[name] > 0 {
