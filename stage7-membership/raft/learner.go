@@ -99,7 +99,6 @@ func (r *Raft) tickLearners() {
 // Another node may still have an earlier leader's joint configuration, in which the learner is a voter. To be elected,
 // that node needs the learner's vote. Suppose that only the learner gets this leader's entry, and the leader fails. The
 // learner would reject that node's log as less up-to-date, and can't be a candidate itself. No node might ever win.
-// itself.
 func (r *Raft) learnerMustWait(id string) bool {
 	return !r.config.isVoter(id) && !r.committedInTerm()
 }
