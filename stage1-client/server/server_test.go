@@ -22,9 +22,14 @@ import (
 	"raftworkbook/stage1-client/api"
 )
 
+// Requests and responses on a connection.
+
 func TestServer_ExecutesEveryOperation(t *testing.T) {
+	rule.Is(t, "a node executes each operation of the store, and responds with one line of JSON")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		for _, test := range []struct{ request, response string }{
 			{`{"id":1,"op":"put","key":"/app/color","value":"red"}`, `{"id":1,"ok":true}`},
 			{`{"id":2,"op":"get","key":"/app/color"}`, `{"id":2,"ok":true,"found":true,"value":"red"}`},
@@ -49,12 +54,16 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 }
 
 func TestConn_JoinsBytesIntoLine(t *testing.T) {
+	rule.Is(t, "a request may arrive one byte at a time")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		for _, b := range []byte(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n") {
 			c.write(string(b))
 			synctest.Wait()
 		}
+
 		c.expect(`{"id":1,"ok":true}`)
 		c.expectWorks()
 	})
@@ -64,10 +73,12 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.Tell(t, "TCP delivers bytes, so a request ends at its newline, and not where a write ends")
 		c := startServer(must, newNode(t)).connect()
+
 		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
 			`{"id":5,"op":"get","key":"other"}` + "\n" +
 			`{"id":6,"op":`)
 		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
+
 		c.write(`"delete","key":"k"}` + "\n")
 		c.expect(`{"id":6,"ok":true,"found":true}`)
 	})
@@ -79,57 +90,57 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 			Given("client", "sends put k 1, get k, put k 2, get k and so on, all at once")
 		c := startServer(must, newNode(t)).connect()
 
+		const pairs = 50 // so many that some would overtake others if they ran at once
 		var requests strings.Builder
-		for i := 1; i <= 50; i++ {
+		for i := 1; i <= pairs; i++ {
 			fmt.Fprintf(&requests, `{"id":1,"op":"put","key":"k","value":"%d"}`+"\n", i)
 			requests.WriteString(`{"id":2,"op":"get","key":"k"}` + "\n")
 		}
 		go io.WriteString(c, requests.String())
 
-		for i := 1; i <= 50; i++ {
+		for i := 1; i <= pairs; i++ {
 			rule.Equal(must, "the response to the put", `{"id":1,"ok":true}`, c.line())
 			rule.Equal(must, "the next one", fmt.Sprintf(`{"id":2,"ok":true,"found":true,"value":"%d"}`, i), c.line())
 		}
 	})
 }
 
-func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const staysOpen = "a bad request gets an error, and the connection stays open"
-		c := startServer(t, newNode(t)).connect()
-		for _, line := range []string{
-			"",
-			"null",
-			"[]",
-			"{}",
-			`"`,
-			`{"id":2,"op":"put","key":[],"value":5}`,
-			`{"id":2,"op":"put","key":"k"}`,
-			"\xff\x00",
-			"get x",
-		} {
-			c.t = rule.New(t, staysOpen).Given("line", "%q", line)
-			c.send(line)
-			response := c.line()
-			require.True(c.t, strings.Contains(response, `"code":"bad_request"`),
-				"the response is %s; it must have the error of DecodeRequest", response)
-			c.expectWorks()
-		}
+func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
+	rule.Is(t, "over real TCP, each client gets its own responses in order, while others reset their connections")
 
-		const noValue = `{"id":3,"op":"put","key":"k"}`
-		c.t = rule.New(t, "an error has the ID of its request, if the line has one").Given("line", "%s", noValue)
-		c.send(noValue)
-		c.expectError(3, api.BadRequest)
-		c.expectWorks()
-	})
+	const clients, pairs = 8, 200 // enough for the requests of different clients to overlap
+	connect := startTCP(t)
+
+	var running sync.WaitGroup
+	for n := range clients {
+		c := connect()
+		c.send(fmt.Sprintf(`{"id":1,"op":"put","key":"%d","value":"of %d"}`, n, n))
+		c.expect(`{"id":1,"ok":true}`)
+
+		var requests strings.Builder
+		var responses []string
+		for i := range pairs {
+			appendID, getID := 2*i+2, 2*i+3
+			fmt.Fprintf(&requests, `{"id":%d,"op":"append","key":"%d-%d","value":"x"}`+"\n", appendID, n, i)
+			fmt.Fprintf(&requests, `{"id":%d,"op":"get","key":"%d"}`+"\n", getID, n)
+			responses = append(responses, fmt.Sprintf(`{"id":%d,"ok":true,"length":1}`, appendID),
+				fmt.Sprintf(`{"id":%d,"ok":true,"found":true,"value":"of %d"}`, getID, n))
+		}
+		running.Go(func() { io.WriteString(c, requests.String()) })
+		running.Go(func() { c.expect(responses...) })
+
+		const unanswered = 20 // so that the node is still responding when the client is gone
+		rude := connect()
+		rude.write(strings.Repeat(`{"id":1,"op":"append","key":"x","value":"x"}`+"\n", unanswered))
+		rude.Conn.(*net.TCPConn).SetLinger(0) // closes with a reset
+		rude.Close()
+	}
+	running.Wait()
 }
 
-// A brokenWriter is the connection to a client that's gone.
-type brokenWriter struct{}
-
-func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
-
 func TestServeRequests_ReturnsWhyItEnds(t *testing.T) {
+	rule.Is(t, "once a connection fails or ends, the node executes no more of its requests, and knows why")
+
 	const put = `{"id":1,"op":"put","key":"k","value":"v"}`
 	for _, test := range []struct {
 		name   string
@@ -152,19 +163,83 @@ func TestServeRequests_ReturnsWhyItEnds(t *testing.T) {
 	}
 }
 
+// Requests that are invalid, incomplete or too long.
+
+func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a bad request gets an error, and the connection stays open")
+		c := startServer(t, newNode(t)).connect()
+
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			"{}",
+			`"`,
+			`{"id":2,"op":"put","key":[],"value":5}`,
+			`{"id":2,"op":"put","key":"k"}`,
+			"\xff\x00",
+			"get x",
+		} {
+			c.t = must.Given("line", "%q", line)
+			c.send(line)
+			response := c.line()
+			require.True(c.t, strings.Contains(response, `"code":"bad_request"`),
+				"the response is %s; it must have the error of DecodeRequest", response)
+			c.expectWorks()
+		}
+	})
+}
+
+func TestConn_ErrorHasIDOfRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "an error has the ID of its request, if the line has one")
+		c := startServer(t, newNode(t)).connect()
+
+		const noValue = `{"id":3,"op":"put","key":"k"}`
+		c.t = must.Given("line", "%s", noValue)
+		c.send(noValue)
+
+		c.expectError(3, api.BadRequest)
+		c.expectWorks()
+	})
+}
+
+func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "a request without its newline may be incomplete, so it isn't executed")
+		s := startServer(must, newNode(t))
+		c := s.connect()
+
+		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
+		c.Conn.(*memnet.Conn).CloseWrite()
+		rule.Say(must, "client closes\tits direction of the connection")
+
+		c.expectError(0, api.BadRequest)
+		c.expectClosed()
+
+		rule.Say(must, "client opens\tanother connection")
+		s.connect().expectWorks()
+	})
+}
+
 func TestConn_AcceptsLargestValueAndLine(t *testing.T) {
+	rule.Is(t, "the longest value and the longest line are accepted, but a value with one more byte isn't")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		value := strings.Repeat("x", api.MaxValue)
 		c.send(`{"id":1,"op":"put","key":"k","value":"` + value + `"}`)
 		c.expect(`{"id":1,"ok":true}`)
 		c.send(`{"id":2,"op":"get","key":"k"}`)
 		c.expect(`{"id":2,"ok":true,"found":true,"value":"` + value + `"}`)
+
 		c.send(`{"id":3,"op":"put","key":"k","value":"x` + value + `"}`)
 		c.expectError(3, api.TooLarge)
 
 		line := `{"id":4,"op":"get","key":"k2"}`
-		c.send(line + strings.Repeat(" ", api.MaxLine-len(line)-1))
+		c.send(line + strings.Repeat(" ", api.MaxLine-len(line)-1)) // the newline counts too
 		c.expect(`{"id":4,"ok":true,"found":false}`)
 	})
 }
@@ -172,12 +247,16 @@ func TestConn_AcceptsLargestValueAndLine(t *testing.T) {
 // If the server closed the connection while it has unread bytes, TCP would reset it, and the reset could overtake the
 // error.
 func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
+	rule.Is(t, "after a line that's too long, the node sends an error, reads on for a moment, and disconnects")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		c.write(strings.Repeat("x", 2*api.MaxLine))
 		c.expectError(0, api.TooLarge)
 		c.expectClosed()
 
+		// A client that never stops writing is cut off in the end.
 		begin := time.Now()
 		var err error
 		for err == nil {
@@ -188,19 +267,97 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 	})
 }
 
-func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
+// Only with TCP can a reset overtake the error.
+func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
+	rule.Is(t, "over real TCP, the error for a line that's too long arrives, although the client is still writing")
+
+	connect := startTCP(t)
+
+	for range 5 { // a reset doesn't win the race each time
+		c := connect()
+		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
+		c.expectError(0, api.TooLarge)
+	}
+}
+
+func TestConn_EndsAfterHTTPRequest(t *testing.T) {
+	rule.Is(t, "an HTTP request ends the connection, so a web page can't make a browser write to the store")
+
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.Tell(t, "a request without its newline may be incomplete, so it isn't executed")
-		s := startServer(must, newNode(t))
+		s := startServer(t, newNode(t))
 		c := s.connect()
-		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
-		c.Conn.(*memnet.Conn).CloseWrite()
-		rule.Say(must, "client closes\tits direction of the connection")
+
+		c.write("POST / HTTP/1.1\r\nHost: 127.0.0.1:7001\r\n\r\n" + `{"id":1,"op":"put","key":"k","value":"v"}` + "\n")
 		c.expectError(0, api.BadRequest)
 		c.expectClosed()
 
-		rule.Say(must, "client opens\tanother connection")
+		other := s.connect()
+		other.send(`{"id":1,"op":"get","key":"k"}`)
+		other.expect(`{"id":1,"ok":true,"found":false}`)
+	})
+}
+
+// Clients that are slow or silent.
+
+func TestConn_ClosesIdleConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a connection is closed once its client has been silent for the idle timeout").
+			Given("client", "connects, and is silent for almost %s", limits.IdleTimeout)
+		s := startServer(t, newNode(t))
+		c := s.connect()
+
+		time.Sleep(limits.IdleTimeout - time.Nanosecond)
+		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
+
+		must = must.Given("then", "sends one request, and nothing more")
+		c.expectWorks()
+		c.expectTimeout(must, limits.IdleTimeout)
+
+		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
+		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
+	})
+}
+
+func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a line must end in time, counted from its first byte, even if more bytes trickle in").
+			Given("client", "begins a line, adds a byte each second, and never ends it")
+		c := startServer(t, newNode(t)).connect()
+		time.Sleep(time.Minute) // the silence before the line doesn't count
+
+		for i := range limits.LineTimeout / time.Second {
+			time.AfterFunc(i*time.Second, func() { io.WriteString(c, " ") })
+		}
+		c.expectTimeout(must, limits.LineTimeout)
+	})
+}
+
+func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
+	rule.Is(t, "a client that never reads its responses delays no other, and is disconnected in the end")
+
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		c.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
+		c.expect(`{"id":1,"ok":true}`)
+
+		begin := time.Now()
+		const request = `{"id":1,"op":"get","key":"k"}` + "\n"
+		var sent atomic.Int64
+		go func() {
+			for err := error(nil); err == nil; sent.Add(1) {
+				_, err = io.WriteString(c, request)
+			}
+		}()
+
 		s.connect().expectWorks()
+		require.Zero(t, time.Since(begin))
+
+		const buffered = 8 << 10 // more bytes than the network and the server's reader hold
+		require.Less(t, int(sent.Load()), buffered/len(request), "the server must stop reading")
+
+		time.Sleep(limits.WriteTimeout)
+		require.Equal(t, 1, s.connections(), "only the other client is left")
 	})
 }
 
@@ -218,75 +375,6 @@ func (c *testClient) expectTimeout(t testing.TB, want time.Duration) {
 	rule.Equal(t, "the time until the server gives up", want, time.Since(begin))
 }
 
-func TestConn_ClosesIdleConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a client may be silent for limits.IdleTimeout before each line").
-			Given("client", "connects, and is silent for almost %s", limits.IdleTimeout)
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		time.Sleep(limits.IdleTimeout - time.Nanosecond)
-		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
-
-		must = must.Given("then", "sends one request, and nothing more")
-		c.expectWorks()
-		c.expectTimeout(must, limits.IdleTimeout)
-
-		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
-		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
-	})
-}
-
-func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a line must end within limits.LineTimeout of its first byte").
-			Given("client", "begins a line, adds a byte each second for 9s, and never ends it")
-		c := startServer(t, newNode(t)).connect()
-		time.Sleep(time.Minute)
-
-		for i := range 10 {
-			time.AfterFunc(time.Duration(i)*time.Second, func() { io.WriteString(c, " ") })
-		}
-		c.expectTimeout(must, limits.LineTimeout)
-	})
-}
-
-func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		c.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
-		c.expect(`{"id":1,"ok":true}`)
-		begin := time.Now()
-		const request = `{"id":1,"op":"get","key":"k"}` + "\n"
-		var sent atomic.Int64
-		go func() {
-			for err := error(nil); err == nil; sent.Add(1) {
-				_, err = io.WriteString(c, request)
-			}
-		}()
-		s.connect().expectWorks()
-		require.Zero(t, time.Since(begin))
-		require.Less(t, int(sent.Load()), 8<<10/len(request), "the server must stop reading when its buffers are full")
-
-		time.Sleep(limits.WriteTimeout)
-		require.Equal(t, 1, s.connections())
-	})
-}
-
-// A web page can make a browser send this, without its user's knowledge.
-func TestConn_EndsAfterHTTPRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		c.write("POST / HTTP/1.1\r\nHost: 127.0.0.1:7001\r\n\r\n" + `{"id":1,"op":"put","key":"k","value":"v"}` + "\n")
-		c.expectError(0, api.BadRequest)
-		c.expectClosed()
-		other := s.connect()
-		other.send(`{"id":1,"op":"get","key":"k"}`)
-		other.expect(`{"id":1,"ok":true,"found":false}`)
-	})
-}
-
 // startTCP starts a server for tests on the real clock. It returns a function that connects clients.
 func startTCP(t *testing.T) (connect func() *testClient) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -300,38 +388,7 @@ func startTCP(t *testing.T) (connect func() *testClient) {
 	}
 }
 
-// Only with TCP can a reset overtake the error.
-func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
-	connect := startTCP(t)
-	for range 5 {
-		c := connect()
-		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
-		c.expectError(0, api.TooLarge)
-	}
-}
+// A brokenWriter is the connection to a client that's gone.
+type brokenWriter struct{}
 
-func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
-	connect := startTCP(t)
-	var clients sync.WaitGroup
-	for n := range 8 {
-		c := connect()
-		c.send(fmt.Sprintf(`{"id":1,"op":"put","key":"%d","value":"of %d"}`, n, n))
-		c.expect(`{"id":1,"ok":true}`)
-		var requests strings.Builder
-		var responses []string
-		for i := range 200 {
-			fmt.Fprintf(&requests, `{"id":%d,"op":"append","key":"%d-%d","value":"x"}`+"\n", 2*i+2, n, i)
-			fmt.Fprintf(&requests, `{"id":%d,"op":"get","key":"%d"}`+"\n", 2*i+3, n)
-			responses = append(responses, fmt.Sprintf(`{"id":%d,"ok":true,"length":1}`, 2*i+2),
-				fmt.Sprintf(`{"id":%d,"ok":true,"found":true,"value":"of %d"}`, 2*i+3, n))
-		}
-		clients.Go(func() { io.WriteString(c, requests.String()) })
-		clients.Go(func() { c.expect(responses...) })
-
-		rude := connect()
-		rude.write(strings.Repeat(`{"id":1,"op":"append","key":"x","value":"x"}`+"\n", 20))
-		rude.Conn.(*net.TCPConn).SetLinger(0) // closes with a reset
-		rude.Close()
-	}
-	clients.Wait()
-}
+func (brokenWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }

@@ -14,6 +14,173 @@ import (
 	"raftworkbook/common/check/rule"
 )
 
+// The naive leader waits for a majority.
+
+func TestPropose_SendsWriteToAllFollowers(t *testing.T) {
+	must := rule.New(t, "the leader numbers its writes from 1, sends each to all followers, and waits for a majority")
+	n := newLeader(3)
+
+	for _, e := range []*Entry{{1, command("a")}, {2, command("b")}} {
+		must = must.Given("leader", "n1, in a cluster of 3, proposes %s", e.Command)
+		number, err := n.Propose(e.Command)
+		require.True(must, err == nil, "Propose returned the error %q; the leader must accept the write", err)
+		rule.Equal(must, "the number that Propose returns", e.Number, number)
+
+		requireReady(must, Ready{Messages: []Message{
+			{From: "n1", To: "n2", Write: e},
+			{From: "n1", To: "n3", Write: e},
+		}}, n)
+		require.NotNil(must, n.pending[number], "entry %d isn't in n.pending; it must wait there", number)
+	}
+}
+
+func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
+	rule.Is(t, "an entry is committed exactly once, as soon as more than half of all nodes have it")
+
+	for _, tt := range []struct{ size, majority int }{{3, 2}, {5, 3}, {4, 3}, {1, 1}, {2, 2}, {6, 4}, {7, 4}} {
+		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
+			must := rule.New(t, "an entry is committed when more than half of all nodes have it, the leader included")
+			n := newLeader(tt.size)
+			ids := nodeIDs(tt.size)
+
+			must = propose(must, n, "a")
+			for _, id := range ids[1:tt.majority] {
+				requireReady(must, Ready{}, n)
+				must = step(must, n, done(id, 1))
+			}
+			requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
+
+			must = rule.New(must, "an entry is committed only once").Given("commits", "entry 1")
+			require.True(must, len(n.pending) == 0, "the entry is still in n.pending; it must be removed")
+			for _, id := range ids[tt.majority:] {
+				must = step(must, n, done(id, 1))
+				requireReady(must, Ready{}, n)
+			}
+		})
+	}
+}
+
+func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
+	must := rule.Tell(t, "each node counts once, however often it says Done, even the leader")
+	n := newLeader(5)
+	must = propose(must, n, "a")
+
+	for _, id := range []string{"n2", "n2", "n1", "n2"} {
+		must = step(must, n, done(id, 1))
+		requireReady(must, Ready{}, n)
+	}
+
+	must = step(must, n, done("n4", 1)) // the third of five
+	requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
+}
+
+func TestStep_LeaderIgnoresUnknownNodes(t *testing.T) {
+	must := rule.New(t, "only nodes of the cluster count towards its majority")
+	n := newLeader(3)
+	must = propose(must, n, "a")
+
+	must = step(must, n, done("stranger", 1))
+	requireReady(must, Ready{}, n)
+}
+
+func TestAbandon_IgnoresLateReplies(t *testing.T) {
+	must := rule.New(t, "a reply for an entry that the leader has given up is ignored")
+	n := newLeader(3)
+	must = propose(must, n, "a")
+	n.Abandon(1)
+
+	must = step(must.Given("abandons", "entry 1"), n, done("n2", 1))
+	requireReady(must, Ready{}, n)
+	rule.Equal(must, "the number of pending entries", 0, len(n.pending))
+}
+
+// A naive follower does what its leader says.
+
+func TestStep_FollowerAppliesAtOnce(t *testing.T) {
+	must := rule.New(t, "a naive follower applies each write at once, in any order, and replies with its number").
+		Given("follower", "n2, whose leader is n1")
+	n := newFollower()
+
+	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{7, command("a")}})
+	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}})
+
+	requireReady(must, Ready{
+		Committed: []Entry{{7, command("a")}, {3, command("b")}},
+		Messages:  []Message{done("n2", 7), done("n2", 3)},
+	}, n)
+}
+
+func TestStep_FollowerAppliesDuplicateAgain(t *testing.T) {
+	must := rule.New(t, "a naive follower doesn't notice that a write comes twice, and applies it again").
+		Given("follower", "n2, whose leader is n1")
+	n := newFollower()
+	write := Entry{3, command("b")}
+
+	for range 2 {
+		must = step(must, n, Message{From: "n1", To: "n2", Write: &write})
+		requireReady(must, Ready{Committed: []Entry{write}, Messages: []Message{done("n2", 3)}}, n)
+	}
+}
+
+func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
+	must := rule.New(t, "only the leader accepts writes (§5.1)").Given("follower", `n2 is asked to propose "a"`)
+	n := newFollower()
+
+	_, err := n.Propose(command("a"))
+
+	require.True(must, errors.Is(err, ErrNotLeader), "Propose returned the error %v; it must return ErrNotLeader", err)
+	requireReady(must, Ready{}, n)
+}
+
+func TestStep_FollowerIgnoresOtherNodes(t *testing.T) {
+	must := rule.New(t, "a follower takes only writes, and only from its leader").
+		Given("follower", "n2, whose leader is n1")
+
+	for _, m := range []Message{
+		{From: "n3", To: "n2", Write: &Entry{1, command("a")}},
+		{From: "n1", To: "n2", Done: 1},
+	} {
+		n := newFollower()
+		requireReady(step(must, n, m), Ready{}, n)
+	}
+}
+
+// Naive replication has no order.
+
+func TestStep_LeaderCommitsOutOfOrder(t *testing.T) {
+	must := rule.New(t, "a naive leader commits each entry when it has its own majority, in any order")
+	n := newLeader(3)
+	must = propose(must, n, "a")
+	must = propose(must, n, "b")
+
+	must = step(must, n, done("n2", 2))
+	must = step(must, n, done("n3", 1))
+	requireReady(must, Ready{Committed: []Entry{{2, command("b")}, {1, command("a")}}}, n)
+}
+
+// This is the stage's main bug: two followers that get the same writes in a different order never agree again.
+func TestFollowers_DivergeWhenWritesAreReordered(t *testing.T) {
+	must := rule.Tell(t, "a naive follower applies writes in the order in which they arrive, so the copies can differ")
+	first := Entry{1, command("x=1")}
+	second := Entry{2, command("x=2")}
+
+	last := func(id string, order ...Entry) string {
+		n := New(id, "n1", nodeIDs(3))
+		for _, e := range order {
+			step(must, n, Message{From: "n1", To: id, Write: &e})
+		}
+
+		rd, _ := n.Ready()
+		for _, e := range rd.Committed {
+			rule.Say(must, "%s applies\t%s", id, e.Command)
+		}
+		return string(rd.Committed[len(rd.Committed)-1].Command)
+	}
+
+	require.Equal(t, `"x=2"`, last("n2", first, second))
+	require.Equal(t, `"x=1"`, last("n3", second, first))
+}
+
 func command(text string) json.RawMessage { return json.RawMessage(`"` + text + `"`) }
 
 // newLeader returns n1, the leader of n nodes.
@@ -82,140 +249,3 @@ func propose(must rule.T, n *Naive, text string) rule.T {
 
 // done is a node's reply to the leader.
 func done(from string, number uint64) Message { return Message{From: from, To: "n1", Done: number} }
-
-func TestPropose_SendsWriteToAllFollowers(t *testing.T) {
-	must := rule.New(t, "the leader numbers its writes from 1, sends each to all followers, and waits for a majority")
-	n := newLeader(3)
-	for _, e := range []*Entry{{1, command("a")}, {2, command("b")}} {
-		must = must.Given("leader", "n1, in a cluster of 3, proposes %s", e.Command)
-		number, err := n.Propose(e.Command)
-		require.True(must, err == nil, "Propose returned the error %q; the leader must accept the write", err)
-		rule.Equal(must, "the number that Propose returns", e.Number, number)
-		requireReady(must, Ready{Messages: []Message{
-			{From: "n1", To: "n2", Write: e},
-			{From: "n1", To: "n3", Write: e},
-		}}, n)
-		require.NotNil(must, n.pending[number], "entry %d isn't in n.pending; it must wait there", number)
-	}
-}
-
-func TestStep_FollowerAppliesAtOnce(t *testing.T) {
-	must := rule.New(t, "a naive follower applies each write at once, in any order, and replies with its number").
-		Given("follower", "n2, whose leader is n1")
-	n := newFollower()
-	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{7, command("a")}})
-	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}})
-	requireReady(must, Ready{
-		Committed: []Entry{{7, command("a")}, {3, command("b")}},
-		Messages:  []Message{done("n2", 7), done("n2", 3)},
-	}, n)
-
-	must = rule.New(must, "a naive follower doesn't notice that a write comes twice")
-	must = step(must, n, Message{From: "n1", To: "n2", Write: &Entry{3, command("b")}})
-	requireReady(must, Ready{Committed: []Entry{{3, command("b")}}, Messages: []Message{done("n2", 3)}}, n)
-}
-
-func TestPropose_FollowerReturnsErrNotLeader(t *testing.T) {
-	must := rule.New(t, "only the leader accepts writes (§5.1)").Given("follower", `n2 is asked to propose "a"`)
-	n := newFollower()
-	_, err := n.Propose(command("a"))
-	require.True(must, errors.Is(err, ErrNotLeader), "Propose returned the error %v; it must return ErrNotLeader", err)
-	requireReady(must, Ready{}, n)
-}
-
-func TestStep_FollowerIgnoresOtherNodes(t *testing.T) {
-	must := rule.New(t, "a follower takes only writes, and only from its leader").
-		Given("follower", "n2, whose leader is n1")
-	for _, m := range []Message{
-		{From: "n3", To: "n2", Write: &Entry{1, command("a")}},
-		{From: "n1", To: "n2", Done: 1},
-	} {
-		n := newFollower()
-		requireReady(step(must, n, m), Ready{}, n)
-	}
-}
-
-func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
-	for _, tt := range []struct{ size, majority int }{{3, 2}, {5, 3}, {4, 3}, {1, 1}, {2, 2}, {6, 4}, {7, 4}} {
-		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
-			must := rule.New(t, "an entry is committed when more than half of all nodes have it, the leader included")
-			n := newLeader(tt.size)
-			ids := nodeIDs(tt.size)
-
-			must = propose(must, n, "a")
-			for _, id := range ids[1:tt.majority] {
-				requireReady(must, Ready{}, n)
-				must = step(must, n, done(id, 1))
-			}
-			requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
-
-			must = rule.New(must, "an entry is committed only once").Given("commits", "entry 1")
-			require.True(must, len(n.pending) == 0, "the entry is still in n.pending; it must be removed")
-			for _, id := range ids[tt.majority:] {
-				must = step(must, n, done(id, 1))
-				requireReady(must, Ready{}, n)
-			}
-		})
-	}
-}
-
-func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
-	n := newLeader(5)
-	must := propose(rule.Tell(t, "each node counts once, however often it says Done, even the leader"), n, "a")
-	for _, id := range []string{"n2", "n2", "n1", "n2"} {
-		must = step(must, n, done(id, 1))
-		requireReady(must, Ready{}, n)
-	}
-
-	must = step(must, n, done("n4", 1))
-	requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
-}
-
-func TestStep_LeaderIgnoresUnknownNodes(t *testing.T) {
-	n := newLeader(3)
-	must := propose(rule.New(t, "only nodes of the cluster count towards its majority"), n, "a")
-	must = step(must, n, done("stranger", 1))
-	requireReady(must, Ready{}, n)
-}
-
-func TestStep_LeaderCommitsOutOfOrder(t *testing.T) {
-	must := rule.New(t, "a naive leader commits each entry when it has its own majority, in any order")
-	n := newLeader(3)
-	must = propose(must, n, "a")
-	must = propose(must, n, "b")
-
-	must = step(must, n, done("n2", 2))
-	must = step(must, n, done("n3", 1))
-	requireReady(must, Ready{Committed: []Entry{{2, command("b")}, {1, command("a")}}}, n)
-}
-
-func TestAbandon_IgnoresLateReplies(t *testing.T) {
-	n := newLeader(3)
-	must := propose(rule.New(t, "a reply for an entry that isn't pending is ignored"), n, "a")
-	n.Abandon(1)
-
-	must = step(must.Given("abandons", "entry 1"), n, done("n2", 1))
-	requireReady(must, Ready{}, n)
-	rule.Equal(must, "the number of pending entries", 0, len(n.pending))
-}
-
-// This is the stage's main bug: two followers that get the same writes in a different order never agree again.
-func TestFollowers_DivergeWhenWritesAreReordered(t *testing.T) {
-	must := rule.Tell(t, "a naive follower applies writes in the order in which they arrive, so the copies can differ")
-	first := Entry{1, command("x=1")}
-	second := Entry{2, command("x=2")}
-	last := func(id string, order ...Entry) string {
-		n := New(id, "n1", nodeIDs(3))
-		for _, e := range order {
-			step(must, n, Message{From: "n1", To: id, Write: &e})
-		}
-
-		rd, _ := n.Ready()
-		for _, e := range rd.Committed {
-			rule.Say(must, "%s applies\t%s", id, e.Command)
-		}
-		return string(rd.Committed[len(rd.Committed)-1].Command)
-	}
-	require.Equal(t, `"x=2"`, last("n2", first, second))
-	require.Equal(t, `"x=1"`, last("n3", second, first))
-}

@@ -16,6 +16,309 @@ import (
 	"raftworkbook/stage2-naive-replication/naive"
 )
 
+// A write needs a majority.
+
+func TestWrite_ReachesAllNodes(t *testing.T) {
+	rule.Is(t, "a write succeeds without delay, reaches every node, and gets one response")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+
+		begin := time.Now()
+		require.True(t, c.do("n1", put("x", "1")).OK)
+		require.Zero(t, time.Since(begin))
+		c.requireValue("x", "1", "n1", "n2", "n3", "n4", "n5")
+
+		responses := c.send("n1", put("x", "2"))
+		time.Sleep(2 * defaultTimeout) // no timeout follows the success
+		require.Len(t, responses, 1)
+	})
+}
+
+func TestWrite_NeedsMajorityOfAllNodes(t *testing.T) {
+	rule.Is(t, "a write succeeds if more than half of all nodes run, and doesn't wait for the others")
+
+	for _, test := range []struct {
+		size, down int
+		ok         bool
+	}{{3, 1, true}, {3, 2, false}, {4, 2, false}, {5, 2, true}, {5, 3, false}} {
+		t.Run(fmt.Sprintf("%d of %d down", test.down, test.size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, test.size)
+				for i := range test.down {
+					c.crash(fmt.Sprintf("n%d", i+2)) // n1 is the leader
+				}
+
+				begin := time.Now()
+				resp := c.do("n1", put("x", "1"))
+
+				require.Equal(t, test.ok, resp.OK)
+				if resp.OK {
+					require.Zero(t, time.Since(begin), "a node that's down must not delay writes")
+				}
+			})
+		})
+	}
+}
+
+func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
+	rule.Is(t, "of two concurrent cas requests that expect the same value, only the first swaps, on every node")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.do("n1", put("x", "old"))
+		swap := func(value string) api.Request {
+			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
+		}
+
+		a := c.send("n1", swap("a"))
+		b := c.send("n1", swap("b"))
+
+		require.True(t, *c.receive(a).Swapped)
+		require.False(t, *c.receive(b).Swapped)
+		c.requireValue("x", "a", "n1", "n2", "n3")
+	})
+}
+
+func TestFollower_RedirectsToLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower rejects a write, and says where the leader is").
+			Given("n2", "follows n1, and gets put x 1")
+		c := newCluster(t, 3)
+
+		err := errorOf(c.do("n2", put("x", "1")))
+
+		rule.Equal(must, "the error's Code", api.NotLeader, err.Code)
+		rule.Equal(must, "the error's Leader", "n1:7000", err.Leader)
+		c.requireValue("x", "absent", "n1", "n2", "n3")
+	})
+}
+
+func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t,
+			"the store's response goes to the client of that write, even if another uses the same request ID").
+			Given("waiting", "writes 1 and 2, each an append log x with the request ID 7").
+			Given("committed", "entry 2")
+		c := newLoneLeader(t)
+		first := c.send("n1", appendX)
+		second := c.send("n1", appendX)
+
+		c.ack(2)
+
+		rule.Equal(must, "the number of responses to write 1", 0, len(first))
+		rule.Equal(must, "the number of responses to write 2", 1, len(second))
+		rule.Equal(must, "the response", api.Response{ID: 7, OK: true, Length: new(1)}, <-second)
+	})
+}
+
+func TestApply_NeedsNoWaitingClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "every node applies a write, although its client waits at only one (§2)").
+			Given("waiting", "no client, as on a follower").
+			Given("committed", "entry 1: append log x")
+		n := newLoneLeader(t).node("n1")
+
+		apply := func() { n.apply(naive.Entry{Number: 1, Command: encodeCommand(appendX)}) }
+		require.NotPanics(must, func() { n.locked(apply) }, "apply must work without a client")
+		require.True(must, n.store.Len() == 1, "the store is still empty; apply must execute the write")
+	})
+}
+
+// A write whose outcome is unknown.
+
+func TestWrite_TimesOutWithoutMajority(t *testing.T) {
+	rule.Is(t, "without a majority, a write times out as its request says, and the leader doesn't apply it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+
+		for ms, want := range map[uint64]time.Duration{
+			0:       defaultTimeout, // the request names none
+			50:      50 * time.Millisecond,
+			1 << 62: maxTimeout, // in nanoseconds, it would overflow
+		} {
+			r := put("x", "1")
+			r.TimeoutMS = ms
+
+			begin := time.Now()
+			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+			requireWaited(t, want, begin)
+		}
+
+		n := c.node("n1")
+		n.locked(func() { require.Empty(t, n.writes) })
+		require.Equal(t, "absent", c.value("n1", "x"))
+	})
+}
+
+func TestWrite_WaitsUntilItsOwnDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "each write waits until its own deadline, and then its outcome is unknown").
+			Given("cluster", "no follower replies").
+			Given("writes 1, 2", "may take 1s and 3s").
+			Given("now", "2s have passed")
+		c := newLoneLeader(t)
+		overdue := c.send("n1", appendX)
+		patient := appendX
+		patient.TimeoutMS = 3000
+		inTime := c.send("n1", patient)
+
+		time.Sleep(2 * time.Second)
+
+		require.True(must, len(inTime) == 0, "write 2 has a response; it must still wait")
+		require.True(must, len(overdue) == 1, "write 1 has no response; it must get one")
+		err := (<-overdue).Error
+		require.True(must, err != nil && err.Code == api.Timeout,
+			"the error is %q; its code must be timeout, because followers may have applied the write", err)
+	})
+}
+
+func TestWrite_IsForgottenAfterItsResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "once a write has its response, the leader forgets it, and a late reply changes nothing").
+			Given("write 1", "has succeeded").
+			Given("write 2", "has timed out, and then a follower's reply to it arrives")
+		c := newLoneLeader(t)
+		c.send("n1", appendX)
+		c.ack(1)
+		c.do("n1", appendX)
+
+		c.ack(2)
+
+		n := c.node("n1")
+		n.locked(func() { rule.Equal(must, "the number of writes in n.writes", 0, len(n.writes)) })
+		require.True(must, c.value("n1", "log") == "x", "the core was still waiting for replies; write must Abandon it")
+	})
+}
+
+func TestWrite_StaysOnSomeNodesAfterTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "a write without a majority stays on the followers that got it, and the leader lacks it")
+		c := newCluster(must, 5)
+		c.crash("n3", "n4", "n5")
+
+		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
+		c.requireValue("x", "absent", "n1")
+		c.requireValue("x", "1", "n2")
+		c.sayNodes("x")
+
+		const reply = `{"from":"n3","to":"n1","done":1}`
+		rule.Say(must, "a third node's reply comes too late: %s", reply)
+		c.node("n1").deliver("n3", []byte(reply))
+		c.requireValue("x", "absent", "n1")
+		c.sayNodes("x")
+	})
+}
+
+func TestClose_FailsWaitingWrites(t *testing.T) {
+	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		n := c.node("n1")
+		waiting := c.send("n1", put("x", "1"))
+		synctest.Wait()
+
+		n.Close()
+		synctest.Wait()
+
+		require.Len(t, waiting, 1)
+		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
+	})
+}
+
+// The command that the nodes replicate.
+
+func TestWrite_CommandIsNotConcurrent(t *testing.T) {
+	rule.Is(t, "a command leaves out the flag concurrent, which is about a connection and not about the store")
+
+	r := put("x", "1")
+	r.Concurrent = true
+
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
+}
+
+func TestWrite_ProposesEncodedCommand(t *testing.T) {
+	must := rule.New(t, "the leader replicates the encoded command, and not the request as it arrived").
+		Given("request", "an append with Concurrent, which encodeCommand leaves out")
+	n := newManualNode("n1", "n1")
+	n.cancel()
+	r := appendX
+	r.Concurrent = true
+
+	n.write(r, time.Now())
+
+	rd, _ := n.core.Ready()
+	rule.Equal(must, "the number of proposed entries", 1, len(rd.Committed))
+	rule.Equal(must, "the command", string(encodeCommand(r)), string(rd.Committed[0].Command))
+}
+
+func TestWrite_CommandIsNotEscaped(t *testing.T) {
+	must := rule.New(t, "a command is no longer than JSON demands, because it must travel to each follower")
+	command := encodeCommand(put("x", "<&>"))
+	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
+}
+
+func TestApply_IgnoresOtherCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "only a valid write may reach the store")
+		n := newLoneLeader(t).node("n1")
+
+		for _, command := range []string{`{"id":1,"op":"put","key":"no value"}`, `{"id":1,"op":"status"}`} {
+			must := must.Given("command", "%s", command)
+			apply := func() { n.apply(naive.Entry{Number: 1, Command: []byte(command)}) }
+			require.NotPanics(must, func() { n.locked(apply) }, "apply must ignore this command")
+			rule.Equal(must, "the number of keys", 0, n.store.Len())
+		}
+	})
+}
+
+// A write shares its node with the event loop.
+
+func TestWrite_HoldsAndReleasesLock(t *testing.T) {
+	must := rule.New(t, "a write changes its node only under the lock, and releases that on every path")
+
+	for _, leader := range []string{"n1", "n2"} {
+		must := must.Given("leader", "%s", leader).
+			Given("n1", "gets a write, and is stopping, so n.await returns at once")
+		n := newManualNode(leader, "n1", "n2", "n3")
+		n.cancel()
+		write := func() { n.write(appendX, time.Now()) }
+
+		write()
+		require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
+		n.mu.Unlock()
+
+		state := func() string { return fmt.Sprint(*n.core, n.writes) }
+		require.False(must, contend.ChangesWithoutLock(&n.mu, state, write),
+			"write changes n.core or n.writes without the lock; it must hold n.mu")
+	}
+}
+
+func TestWrite_WaitsBeforeEntryIsApplied(t *testing.T) {
+	must := rule.New(t, "a write gets its response even if the event loop applies it at the earliest possible moment").
+		Given("cluster", "only n1, so an entry is committed at once").
+		Given("event loop", "takes a turn as soon as write releases n.mu, and then the node stops")
+	n := newManualNode("n1", "n1")
+
+	var resp api.Response
+	contend.InOrder(&n.mu, func() { resp = n.write(appendX, time.Now().Add(time.Hour)) }, func() {
+		n.locked(func() {
+			n.handleReady()
+			n.cancel()
+			n.wake()
+		})
+	})
+
+	require.False(must, n.store.Len() == 1 && !resp.OK,
+		"the write is applied, but its error is %q; n.apply can only complete a write that it finds in n.writes, "+
+			"so write must hold n.mu from Propose until n.await", resp.Error)
+}
+
 var appendX = api.Request{ID: 7, Op: api.Append, Key: "log", Value: new("x")}
 
 // newLoneLeader returns a cluster of three in which only n1, the leader, runs. The test replies for the others.
@@ -43,135 +346,4 @@ func newManualNode(leader string, cluster ...string) *Node {
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
-}
-
-func TestWrite_HoldsAndReleasesLock(t *testing.T) {
-	for _, leader := range []string{"n1", "n2"} {
-		must := rule.New(t, "n.mu guards n.core and n.writes, and is released on every path").
-			Given("leader", "%s", leader).
-			Given("n1", "gets a write, and is stopping, so n.await returns at once")
-		n := newManualNode(leader, "n1", "n2", "n3")
-		n.cancel()
-		write := func() { n.write(appendX, time.Now()) }
-
-		write()
-		require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
-		n.mu.Unlock()
-
-		state := func() string { return fmt.Sprint(*n.core, n.writes) }
-		require.False(must, contend.ChangesWithoutLock(&n.mu, state, write),
-			"write changes n.core or n.writes without the lock; it must hold n.mu")
-	}
-}
-
-func TestWrite_ProposesEncodedCommand(t *testing.T) {
-	must := rule.New(t, "the nodes replicate the command that encodeCommand makes").
-		Given("request", "an append with Concurrent, which is only about its connection")
-	n := newManualNode("n1", "n1")
-	n.cancel()
-	r := appendX
-	r.Concurrent = true
-
-	n.write(r, time.Now())
-	rd, _ := n.core.Ready()
-	rule.Equal(must, "the number of proposed entries", 1, len(rd.Committed))
-	rule.Equal(must, "the command", string(encodeCommand(r)), string(rd.Committed[0].Command))
-}
-
-func TestWrite_WaitsBeforeEntryIsApplied(t *testing.T) {
-	must := rule.New(t, "n.apply can only complete a write that it finds in n.writes").
-		Given("cluster", "only n1, so an entry is committed at once").
-		Given("event loop", "takes a turn as soon as write releases n.mu, and then the node stops")
-	n := newManualNode("n1", "n1")
-
-	var resp api.Response
-	contend.InOrder(&n.mu, func() { resp = n.write(appendX, time.Now().Add(time.Hour)) }, func() {
-		n.locked(func() {
-			n.handleReady()
-			n.cancel()
-			n.wake()
-		})
-	})
-	require.False(must, n.store.Len() == 1 && !resp.OK,
-		"the write is applied, but its error is %q; write must hold n.mu from Propose until n.await", resp.Error)
-}
-
-func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "the client of a committed write gets the store's response").
-			Given("waiting", "writes 1 and 2, each an append log x with the request ID 7").
-			Given("committed", "entry 2")
-		c := newLoneLeader(t)
-		first := c.send("n1", appendX)
-		second := c.send("n1", appendX)
-
-		c.ack(2)
-		rule.Equal(must, "the number of responses to write 1", 0, len(first))
-		rule.Equal(must, "the number of responses to write 2", 1, len(second))
-		rule.Equal(must, "the response", api.Response{ID: 7, OK: true, Length: new(1)}, <-second)
-	})
-}
-
-func TestApply_NeedsNoWaitingClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "every node applies a write, although its client waits at only one (§2)").
-			Given("waiting", "no client, as on a follower").
-			Given("committed", "entry 1: append log x")
-		n := newLoneLeader(t).node("n1")
-
-		apply := func() { n.apply(naive.Entry{Number: 1, Command: encodeCommand(appendX)}) }
-		require.NotPanics(must, func() { n.locked(apply) }, "apply must work without a client")
-		require.True(must, n.store.Len() == 1, "the store is still empty; apply must execute the write")
-	})
-}
-
-func TestApply_IgnoresOtherCommands(t *testing.T) {
-	for _, command := range []string{`{"id":1,"op":"put","key":"no value"}`, `{"id":1,"op":"status"}`} {
-		synctest.Test(t, func(t *testing.T) {
-			must := rule.New(t, "only a valid write may reach the store").Given("command", "%s", command)
-			n := newLoneLeader(t).node("n1")
-
-			apply := func() { n.apply(naive.Entry{Number: 1, Command: []byte(command)}) }
-			require.NotPanics(must, func() { n.locked(apply) }, "apply must ignore this command")
-			rule.Equal(must, "the number of keys", 0, n.store.Len())
-		})
-	}
-}
-
-func TestWrite_WaitsUntilItsOwnDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a write waits until its deadline, and then its outcome is unknown").
-			Given("cluster", "no follower replies").
-			Given("writes 1, 2", "may take 1s and 3s").
-			Given("now", "2s have passed")
-		c := newLoneLeader(t)
-		overdue := c.send("n1", appendX)
-		patient := appendX
-		patient.TimeoutMS = 3000
-		inTime := c.send("n1", patient)
-
-		time.Sleep(2 * time.Second)
-		require.True(must, len(inTime) == 0, "write 2 has a response; it must still wait")
-		require.True(must, len(overdue) == 1, "write 1 has no response; it must get one")
-		err := (<-overdue).Error
-		require.True(must, err != nil && err.Code == api.Timeout,
-			"the error is %q; its code must be timeout, because followers may have applied the write", err)
-	})
-}
-
-func TestWrite_IsForgottenAfterItsResponse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "neither the node nor its core keeps a write forever").
-			Given("write 1", "has succeeded").
-			Given("write 2", "has timed out, and then a follower's reply to it arrives")
-		c := newLoneLeader(t)
-		c.send("n1", appendX)
-		c.ack(1)
-		c.do("n1", appendX)
-
-		c.ack(2)
-		n := c.node("n1")
-		n.locked(func() { rule.Equal(must, "the number of writes in n.writes", 0, len(n.writes)) })
-		require.True(must, c.value("n1", "log") == "x", "the core was still waiting for replies; write must Abandon it")
-	})
 }

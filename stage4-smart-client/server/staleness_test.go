@@ -15,38 +15,21 @@ import (
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-// staleness returns how stale a node says it can be.
-func (c *cluster) staleness(id string) time.Duration {
-	c.t.Helper()
-	resp := c.do(id, staleGet("x"))
-	require.True(c.t, resp.OK, "%s: %+v", id, resp.Error)
-	return time.Duration(*resp.StalenessMS) * time.Millisecond
-}
-
-// requireFresh checks nodes that are connected to the leader.
-func (c *cluster) requireFresh(ids ...string) {
-	c.t.Helper()
-	for _, id := range ids {
-		require.LessOrEqual(c.t, c.staleness(id), 4*heartbeat, id)
-	}
-}
-
-// requireStale checks nodes that were fresh until since.
-func (c *cluster) requireStale(since time.Time, ids ...string) {
-	c.t.Helper()
-	for _, id := range ids {
-		require.GreaterOrEqual(c.t, c.staleness(id), time.Since(since), id)
-		require.LessOrEqual(c.t, c.staleness(id), time.Since(since)+4*heartbeat, id)
-	}
-}
+// How stale a node says it is.
 
 func TestStaleness_IsSmallInIdleCluster(t *testing.T) {
+	rule.Is(t, "in a healthy cluster without writes, no node is more than about three heartbeats stale")
+
 	for _, size := range []int{1, 3, 5} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, size)
-			for range 100 {
-				time.Sleep(7 * time.Millisecond)
+
+			const samples, interval = 100, 7 * time.Millisecond // so they fall on all moments between heartbeats
+			for range samples {
+				time.Sleep(interval)
 				require.LessOrEqual(t, c.staleness("n1"), heartbeat+tick)
+
+				// A follower's bound is the leader's, plus one heartbeat each for its stamp to go there and back.
 				for _, m := range c.members {
 					require.LessOrEqual(t, c.staleness(m.ID), 3*heartbeat+2*tick)
 				}
@@ -56,15 +39,19 @@ func TestStaleness_IsSmallInIdleCluster(t *testing.T) {
 }
 
 func TestStaleness_GrowsWhileNodeIsIsolated(t *testing.T) {
+	rule.Is(t, "the staleness of an isolated leader or follower grows with the time, until it's connected again")
+
 	for _, id := range []string{"n1", "n3"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
+
 			c.isolate(id)
 			cut := time.Now()
-			for range 10 {
+			for range 10 { // seconds, far more than a healthy node's staleness
 				time.Sleep(time.Second)
 				c.requireStale(cut, id)
 			}
+
 			c.heal()
 			time.Sleep(reconnectTime)
 			c.requireFresh("n1", "n2", "n3")
@@ -91,7 +78,7 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 		rule.Say(must, "lead n3, and put x new")
 		c.lead("n3")
 		c.put("n3", "x", "new")
-		for range 5 {
+		for range 5 { // seconds
 			time.Sleep(time.Second)
 			c.requireStale(cut, "n1", "n2")
 			c.requireFresh("n3", "n4", "n5")
@@ -99,7 +86,7 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 			require.Equal(t, "new", *c.do("n4", staleGet("x")).Value)
 			rule.Say(must, "after %v, the staleness of n2 is %v, and that of n4 is %v",
 				time.Since(cut).Truncate(time.Second), c.staleness("n2"), c.staleness("n4"))
-			c.setFault(fault{}, "n1>n4")
+			c.setFault(fault{}, "n1>n4") // from now on, n4 hears from the deposed leader too
 		}
 		c.sayNodes("x")
 
@@ -111,12 +98,16 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 
 // Such a follower has the write, but can't know that it has all: the leader never returns a recent clock of it.
 func TestStaleness_GrowsWhileRepliesAreLost(t *testing.T) {
+	rule.Is(t, "a follower whose replies are lost counts as ever more stale, although it gets the writes")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
+
 		c.setFault(fault{cut: true}, "n3>n1")
 		cut := time.Now()
 		c.put("n1", "x", "1")
-		for range 4 {
+
+		for range 4 { // seconds
 			time.Sleep(time.Second)
 			require.Equal(t, "1", *c.do("n3", staleGet("x")).Value)
 			c.requireStale(cut, "n3")
@@ -125,14 +116,18 @@ func TestStaleness_GrowsWhileRepliesAreLost(t *testing.T) {
 }
 
 func TestStaleness_CountsPause(t *testing.T) {
+	rule.Is(t, "a leader or follower that's paused for a minute counts that minute as staleness")
+
 	for _, id := range []string{"n1", "n2"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3)
+
 			begin := time.Now()
 			go c.node(id).locked(func() { time.Sleep(time.Minute) })
 			time.Sleep(time.Minute - time.Millisecond)
 			require.GreaterOrEqual(t, c.staleness(id), time.Since(begin))
-			time.Sleep(4 * heartbeat)
+
+			time.Sleep(freshEnough)
 			c.requireFresh("n1", "n2", "n3")
 		})
 	}
@@ -140,10 +135,13 @@ func TestStaleness_CountsPause(t *testing.T) {
 
 // The leader still returns clocks that the node sent before it restarted.
 func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
+	rule.Is(t, "a node that restarts doesn't know how stale it is until the leader has heard from it")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		index := c.put("n1", "x", "1").Index
 		c.waitForHeartbeat()
+
 		c.setFault(fault{cut: true}, "n3>n1")
 		c.crash("n3")
 		c.start("n3")
@@ -151,42 +149,31 @@ func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 			time.Sleep(tick)
 			require.False(t, c.do("n3", staleGet("x")).OK)
 		}
+
 		require.EqualValues(t, index, c.status("n3").AppliedIndex)
 		require.Equal(t, api.Stale, errorOf(c.do("n3", staleGet("x"))).Code)
 		resp := c.do("n3", get("x")) // accepts any staleness, known or not
 		require.Equal(t, "1", *resp.Value)
 		require.Nil(t, resp.StalenessMS)
+
 		c.heal()
 		time.Sleep(reconnectTime)
 		c.requireFresh("n3")
 	})
 }
 
-// The other tests need no nodes, only their clocks.
-
-// leading is a leader that has committed and applied everything up to an index; following a follower that has applied
-// it.
-func leading(commit raft.Index) raft.Status {
-	return raft.Status{Role: raft.Leader, Term: 2, CommitTerm: 2, CommitIndex: commit, AppliedIndex: commit}
-}
-
-func following(applied raft.Index) raft.Status {
-	return raft.Status{Role: raft.Follower, Term: 2, AppliedIndex: applied}
-}
-
-func appendMessage(round uint64, commit raft.Index) raft.Message {
-	return raft.Message{From: "n1", To: "n2", AppendEntries: &raft.AppendEntries{Round: round, LeaderCommit: commit}}
-}
-
-var appendReply = raft.Message{From: "n2", To: "n1", AppendEntriesReply: &raft.AppendEntriesReply{}}
+// How a leader bounds its staleness.
 
 func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
+	rule.Is(t, "a leader is fresh as of when it began the latest round of heartbeats that a majority acknowledged")
+
 	s := newStaleness()
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
-	for round := 1; round <= 6; round++ {
+	for round := 1; round <= 6; round++ { // round 1 begins at 100 ms, round 2 at 200 ms, and so on
 		s.wrap(appendMessage(uint64(round), 0), at(100*round))
 		s.wrap(appendMessage(uint64(round), 0), at(100*round+50)) // to another follower
 	}
+
 	notCommitted := leading(3)
 	notCommitted.CommitTerm = 1
 	for _, test := range []struct {
@@ -204,7 +191,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 		{"it's a follower", following(3), 0, 600},
 		{"it's the leader again", notCommitted, 0, 600},
 	} {
-		s.update(test.status, test.acked, at(1000))
+		s.update(test.status, test.acked, at(1000)) // after all rounds
 		want := at(test.want)
 		if test.want == 0 {
 			want = time.Time{}
@@ -214,13 +201,17 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 }
 
 func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
+	rule.Is(t, "a leader doesn't mistake a round of its earlier term for the one with the same number in this term")
+
 	s := newStaleness()
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
-	for round := 1; round <= 10; round++ {
+	for round := 1; round <= 10; round++ { // one each 100 ms
 		s.wrap(appendMessage(uint64(round), 0), at(100*round))
 	}
 	s.update(leading(3), 10, at(1050))
-	for round := 1; round <= 3; round++ { // the leader goes straight to its next term
+
+	// The leader goes straight to its next term, whose round 2 begins at 2200 ms.
+	for round := 1; round <= 3; round++ {
 		s.wrap(appendMessage(uint64(round), 0), at(2000+100*round))
 	}
 	s.update(leading(4), 2, at(2400))
@@ -232,21 +223,249 @@ func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
 }
 
 func TestStaleness_RemembersLimitedRounds(t *testing.T) {
+	rule.Is(t, "a leader remembers only so many rounds, and an acknowledgment of an older one proves nothing")
+
 	s := newStaleness()
 	at := func(round int) time.Time { return s.started.Add(time.Duration(round) * time.Second) }
+
 	const rounds = 2 * maxRounds
 	for round := 1; round <= rounds; round++ {
 		s.wrap(appendMessage(uint64(round), 0), at(round))
 		require.LessOrEqual(t, len(s.sent), maxRounds)
 	}
-	s.update(leading(1), 5, at(rounds))
+
+	const forgotten, oldestKept = 5, rounds - maxRounds + 1
+	s.update(leading(1), forgotten, at(rounds))
 	require.Zero(t, s.freshAt)
-	s.update(leading(1), rounds-maxRounds+1, at(rounds))
-	require.Equal(t, at(rounds-maxRounds+1), s.freshAt)
+
+	s.update(leading(1), oldestKept, at(rounds))
+	require.Equal(t, at(oldestKept), s.freshAt)
 }
 
-// exchange lets a follower send a message and the leader reply. sent and replied are times since the leader's start.
-// The leader is stale by age when it replies.
+func TestStaleness_NeverGoesBack(t *testing.T) {
+	rule.Is(t, "a follower that becomes the leader isn't set back by an older bound that it was still waiting for")
+
+	a, b := newClocks()
+	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
+	b.update(following(8), 0, a.started.Add(time.Second)) // the bound waits for entry 9
+
+	sent := a.started.Add(3 * time.Second) // by now it's the leader, and applies what the bound waits for
+	b.wrap(appendMessage(1, 9), sent)
+	b.update(leading(10), 1, a.started.Add(4*time.Second))
+
+	require.Equal(t, sent, b.freshAt)
+}
+
+// How a follower bounds its staleness.
+
+func TestStaleness_EchoesEveryStamp(t *testing.T) {
+	must := rule.New(t, "a node notes the sender's clock in every message, to echo it in its next one")
+	s := newStaleness()
+	s.next = &bound{commit: 9} // even while a bound waits
+
+	const stamp = 1000
+	for _, m := range []raft.Message{appendMessage(1, 9), appendReply} {
+		must := must.Given("envelope", "from %s, with Stamp %d and no bound", m.From, stamp).Given("message", "%v", m)
+		s.unwrap(envelope{Message: m, Stamp: stamp}, s.started)
+		rule.Equal(must, "heard["+m.From+"]", stamp, s.heard[m.From])
+	}
+}
+
+func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
+	must := rule.New(t, "a follower that has caught up is fresh as of its echoed clock, minus the leader's staleness").
+		Given("at 1s", "the follower sends its Stamp").
+		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
+		Given("at 5s", "that arrives")
+	a, b := newClocks()
+	e := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
+	now := a.started.Add(5 * time.Second)
+
+	b.unwrap(e, now)
+	b.update(following(8), 0, now)
+	requireFreshAt(must.Given("applied", "only up to 8"), a, b, "unknown")
+
+	b.update(following(9), 0, now)
+	requireFreshAt(must.Given("applied", "up to 9"), a, b, "700ms")
+
+	b.unwrap(e, now)
+	b.update(following(9), 0, now)
+	requireFreshAt(must.Given("then", "a second copy arrives"), a, b, "700ms")
+}
+
+// A follower that's behind gets envelope after envelope with a commit index that it hasn't reached. If it kept only the
+// last, it would never know its staleness.
+func TestStaleness_FollowerKeepsFirstBound(t *testing.T) {
+	must := rule.New(t, "a follower that's behind keeps its first bound until it has applied that far").
+		Given("first bound", "fresh at 1s, with LeaderCommit 9").
+		Given("second bound", "fresh at 2s, with LeaderCommit 50").
+		Given("then applied", "up to 10")
+	a, b := newClocks()
+	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
+
+	later := exchange(a, b, 2*time.Second, 2*time.Second, 0)
+	later.AppendEntries.LeaderCommit = 50
+	b.unwrap(later, a.started.Add(2*time.Second))
+
+	b.update(following(10), 0, a.started.Add(2*time.Second))
+	requireFreshAt(must, a, b, "1s")
+}
+
+func TestStaleness_FollowerIgnoresOldBound(t *testing.T) {
+	must := rule.New(t, "a follower drops a bound that's no better than what it knows, so it can't block a better one").
+		Given("follower", "fresh at 1s").
+		Given("first bound", "fresh at 500ms").
+		Given("second bound", "fresh at 2s")
+	a, b := newClocks()
+	b.freshAt = a.started.Add(time.Second)
+	now := a.started.Add(2 * time.Second)
+
+	b.unwrap(exchange(a, b, time.Second/2, time.Second/2, 0), now) // from a deposed leader
+	b.unwrap(exchange(a, b, 2*time.Second, 2*time.Second, 0), now)
+	b.update(following(10), 0, now)
+
+	requireFreshAt(must, a, b, "2s")
+}
+
+func TestStaleness_FollowerIsNeverFresherThanLeader(t *testing.T) {
+	rule.Is(t, "rounding of clocks never makes a follower seem fresher than its leader")
+
+	random := rand.New(rand.NewPCG(1, 0))
+	// In nanoseconds, while envelopes have microseconds.
+	short := func() time.Duration { return time.Duration(random.IntN(5000)) }
+
+	const samples = 3000 // enough to meet each way of rounding
+	for range samples {
+		a, b := newClocks()
+		b.started = b.started.Add(short())
+		sent := time.Second + short()
+		replied := sent + short()
+		age := short() + 1
+
+		b.unwrap(exchange(a, b, sent, replied, age), a.started.Add(replied+short()))
+
+		require.False(t, b.next.freshAt.IsZero())
+		require.False(t, b.next.freshAt.After(a.freshAt))
+		const rounding = 3 * time.Microsecond // at most one for each clock that's read
+		require.WithinDuration(t, a.freshAt.Add(sent-replied), b.next.freshAt, rounding)
+	}
+}
+
+func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
+	must := rule.New(t, "a follower takes no bound from a reply, or from a message whose echo or age is impossible")
+
+	const tenSeconds = 10_000_000 // in microseconds; the follower has run for less
+	for _, test := range []struct {
+		name  string
+		spoil func(e *envelope)
+	}{
+		{"no age", func(e *envelope) { e.Age = 0 }},
+		{"largest age", func(e *envelope) { e.Age = math.MaxUint64 }},
+		{"age that wraps around", func(e *envelope) { e.Age = math.MaxUint64 - 500_000 }},
+		{"age of more than a day", func(e *envelope) { e.Age = micros(maxAge) + 1 }},
+		{"no echo", func(e *envelope) { e.Echo = 0 }},
+		{"echo from before the start", func(e *envelope) { e.Echo -= tenSeconds }},
+		{"echo from the future", func(e *envelope) { e.Echo += tenSeconds }},
+		{"largest echo", func(e *envelope) { e.Echo = math.MaxUint64 }},
+		{"largest of all", func(e *envelope) {
+			e.Echo = math.MaxUint64
+			e.Age = math.MaxUint64
+			e.Stamp = math.MaxUint64
+		}},
+		{"reply", func(e *envelope) { e.Message = appendReply }},
+	} {
+		must := must.Given("envelope", "%s", test.name)
+		a, b := newClocks()
+		valid := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
+		invalid := valid
+		test.spoil(&invalid)
+		now := a.started.Add(3 * time.Second)
+
+		b.unwrap(invalid, now)
+		b.update(following(9), 0, now)
+		requireFreshAt(must, a, b, "unknown")
+
+		b.unwrap(valid, now)
+		b.update(following(9), 0, now)
+		requireFreshAt(must.Given("then", "a valid one"), a, b, "700ms") // 1s minus 300ms
+	}
+}
+
+func TestStaleness_ClockStartsAtRandom(t *testing.T) {
+	rule.Is(t, "a node's clock starts at a random number, so an echo from before a restart can't pass for a new one")
+
+	a := newStaleness()
+	b := newStaleness()
+
+	require.NotEqual(t, a.wrap(appendReply, a.started).Stamp, b.wrap(appendReply, b.started).Stamp)
+}
+
+func TestEnvelope_IsJSON(t *testing.T) {
+	rule.Is(t, "the clocks travel in the same JSON object as the message, and arrive unchanged")
+
+	e := envelope{
+		Message: raft.Message{From: "n1", To: "n2", Term: 3, AppendEntries: &raft.AppendEntries{Round: 4}},
+		Stamp:   5,
+		Echo:    6,
+		Age:     7,
+	}
+
+	line, err := json.Marshal(e)
+	require.NoError(t, err)
+	require.Equal(t,
+		`{"from":"n1","to":"n2","term":3,"append":{"prev_index":0,"prev_term":0,"commit":0,"round":4},`+
+			`"stamp":5,"echo":6,"age":7}`, string(line))
+
+	var decoded envelope
+	require.NoError(t, json.Unmarshal(line, &decoded))
+	require.Equal(t, e, decoded)
+}
+
+// freshEnough is more than the staleness of any node in a healthy cluster.
+const freshEnough = 4 * heartbeat
+
+// staleness returns how stale a node says it can be.
+func (c *cluster) staleness(id string) time.Duration {
+	c.t.Helper()
+	resp := c.do(id, staleGet("x"))
+	require.True(c.t, resp.OK, "%s: %+v", id, resp.Error)
+	return time.Duration(*resp.StalenessMS) * time.Millisecond
+}
+
+// requireFresh checks nodes that are connected to the leader.
+func (c *cluster) requireFresh(ids ...string) {
+	c.t.Helper()
+	for _, id := range ids {
+		require.LessOrEqual(c.t, c.staleness(id), freshEnough, id)
+	}
+}
+
+// requireStale checks nodes that were fresh until since.
+func (c *cluster) requireStale(since time.Time, ids ...string) {
+	c.t.Helper()
+	for _, id := range ids {
+		require.GreaterOrEqual(c.t, c.staleness(id), time.Since(since), id)
+		require.LessOrEqual(c.t, c.staleness(id), time.Since(since)+freshEnough, id)
+	}
+}
+
+// leading is a leader that has committed and applied everything up to an index; following a follower that has applied
+// it.
+func leading(commit raft.Index) raft.Status {
+	return raft.Status{Role: raft.Leader, Term: 2, CommitTerm: 2, CommitIndex: commit, AppliedIndex: commit}
+}
+
+func following(applied raft.Index) raft.Status {
+	return raft.Status{Role: raft.Follower, Term: 2, AppliedIndex: applied}
+}
+
+func appendMessage(round uint64, commit raft.Index) raft.Message {
+	return raft.Message{From: "n1", To: "n2", AppendEntries: &raft.AppendEntries{Round: round, LeaderCommit: commit}}
+}
+
+var appendReply = raft.Message{From: "n2", To: "n1", AppendEntriesReply: &raft.AppendEntriesReply{}}
+
+// exchange lets a follower send a message and the leader reply, with commit index 9. sent and replied are times since
+// the leader's start. The leader is stale by age when it replies.
 func exchange(leader, follower *staleness, sent, replied, age time.Duration) envelope {
 	now := leader.started.Add(replied)
 	leader.unwrap(follower.wrap(appendReply, leader.started.Add(sent)), now)
@@ -270,155 +489,4 @@ func requireFreshAt(t testing.TB, leader, follower *staleness, want string) {
 		got = follower.freshAt.Sub(leader.started).Round(5 * time.Microsecond).String()
 	}
 	rule.Equal(t, "the follower's freshAt", want, got)
-}
-
-func TestStaleness_EchoesEveryStamp(t *testing.T) {
-	s := newStaleness()
-	s.next = &bound{commit: 9}
-	for _, m := range []raft.Message{appendMessage(1, 9), appendReply} {
-		must := rule.New(t, "a node notes the Stamp of every message, to return it as its next Echo").
-			Given("envelope", "from %s, with Stamp 1000 and no bound", m.From).
-			Given("message", "%v", m)
-		s.unwrap(envelope{Message: m, Stamp: 1000}, s.started)
-		rule.Equal(must, "heard["+m.From+"]", 1000, s.heard[m.From])
-	}
-}
-
-func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
-	must := rule.New(t, "with LeaderCommit applied, a follower is fresh as of its echoed time minus the leader's Age").
-		Given("at 1s", "the follower sends its Stamp").
-		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
-		Given("at 5s", "that arrives")
-	a, b := newClocks()
-	e := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
-	now := a.started.Add(5 * time.Second)
-
-	b.unwrap(e, now)
-	b.update(following(8), 0, now)
-	requireFreshAt(must.Given("applied", "only up to 8"), a, b, "unknown")
-	b.update(following(9), 0, now)
-	requireFreshAt(must.Given("applied", "up to 9"), a, b, "700ms")
-
-	b.unwrap(e, now)
-	b.update(following(9), 0, now)
-	requireFreshAt(must.Given("then", "a second copy arrives"), a, b, "700ms")
-}
-
-// A follower that's behind gets envelope after envelope with a commit index that it hasn't reached. If it kept only the
-// last, it would never know its staleness.
-func TestStaleness_FollowerKeepsFirstBound(t *testing.T) {
-	must := rule.New(t, "a bound stays in s.next until the store has reached it").
-		Given("first bound", "fresh at 1s, with LeaderCommit 9").
-		Given("second bound", "fresh at 2s, with LeaderCommit 50").
-		Given("then applied", "up to 10")
-	a, b := newClocks()
-	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
-	later := exchange(a, b, 2*time.Second, 2*time.Second, 0)
-	later.AppendEntries.LeaderCommit = 50
-	b.unwrap(later, a.started.Add(2*time.Second))
-	b.update(following(10), 0, a.started.Add(2*time.Second))
-	requireFreshAt(must, a, b, "1s")
-}
-
-func TestStaleness_FollowerIgnoresOldBound(t *testing.T) {
-	must := rule.New(t, "a bound that's no better than s.freshAt is dropped, or it would block s.next").
-		Given("follower", "fresh at 1s").
-		Given("first bound", "fresh at 500ms").
-		Given("second bound", "fresh at 2s")
-	a, b := newClocks()
-	b.freshAt = a.started.Add(time.Second)
-	now := a.started.Add(2 * time.Second)
-	b.unwrap(exchange(a, b, time.Second/2, time.Second/2, 0), now) // from a deposed leader
-	b.unwrap(exchange(a, b, 2*time.Second, 2*time.Second, 0), now)
-	b.update(following(10), 0, now)
-	requireFreshAt(must, a, b, "2s")
-}
-
-func TestStaleness_NeverGoesBack(t *testing.T) {
-	a, b := newClocks()
-	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
-	b.update(following(8), 0, a.started.Add(time.Second))
-	sent := a.started.Add(3 * time.Second) // by now it's the leader, and applies what the bound waits for
-	b.wrap(appendMessage(1, 9), sent)
-	b.update(leading(10), 1, a.started.Add(4*time.Second))
-	require.Equal(t, sent, b.freshAt)
-}
-
-func TestStaleness_FollowerIsNeverFresherThanLeader(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 0))
-	// In nanoseconds, while envelopes have microseconds.
-	short := func() time.Duration { return time.Duration(random.IntN(5000)) }
-	for range 3000 {
-		a, b := newClocks()
-		b.started = b.started.Add(short())
-		sent := time.Second + short()
-		replied := sent + short()
-		age := short() + 1
-		b.unwrap(exchange(a, b, sent, replied, age), a.started.Add(replied+short()))
-		require.False(t, b.next.freshAt.IsZero())
-		require.False(t, b.next.freshAt.After(a.freshAt))
-		require.WithinDuration(t, a.freshAt.Add(sent-replied), b.next.freshAt, 3*time.Microsecond)
-	}
-}
-
-func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
-	for _, test := range []struct {
-		name  string
-		spoil func(e *envelope)
-	}{
-		{"no age", func(e *envelope) { e.Age = 0 }},
-		{"largest age", func(e *envelope) { e.Age = math.MaxUint64 }},
-		{"age that wraps around", func(e *envelope) { e.Age = math.MaxUint64 - 500_000 }},
-		{"age of more than a day", func(e *envelope) { e.Age = micros(maxAge) + 1 }},
-		{"no echo", func(e *envelope) { e.Echo = 0 }},
-		{"echo from before the start", func(e *envelope) { e.Echo -= 10_000_000 }},
-		{"echo from the future", func(e *envelope) { e.Echo += 10_000_000 }},
-		{"largest echo", func(e *envelope) { e.Echo = math.MaxUint64 }},
-		{"largest of all", func(e *envelope) {
-			e.Echo = math.MaxUint64
-			e.Age = math.MaxUint64
-			e.Stamp = math.MaxUint64
-		}},
-		{"reply", func(e *envelope) { e.Message = appendReply }},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			must := rule.New(t, "a bound needs an AppendEntries, a valid Echo and an Age from 1 to micros(maxAge)").
-				Given("envelope", "%s", test.name)
-			a, b := newClocks()
-			valid := exchange(a, b, time.Second, 2*time.Second, 300*time.Millisecond)
-			invalid := valid
-			test.spoil(&invalid)
-			now := a.started.Add(3 * time.Second)
-			b.unwrap(invalid, now)
-			b.update(following(9), 0, now)
-			requireFreshAt(must, a, b, "unknown")
-
-			b.unwrap(valid, now)
-			b.update(following(9), 0, now)
-			requireFreshAt(must.Given("then", "a valid one"), a, b, "700ms")
-		})
-	}
-}
-
-func TestStaleness_ClockStartsAtRandom(t *testing.T) {
-	a := newStaleness()
-	b := newStaleness()
-	require.NotEqual(t, a.wrap(appendReply, a.started).Stamp, b.wrap(appendReply, b.started).Stamp)
-}
-
-func TestEnvelope_IsJSON(t *testing.T) {
-	e := envelope{
-		Message: raft.Message{From: "n1", To: "n2", Term: 3, AppendEntries: &raft.AppendEntries{Round: 4}},
-		Stamp:   5,
-		Echo:    6,
-		Age:     7,
-	}
-	line, err := json.Marshal(e)
-	require.NoError(t, err)
-	require.Equal(t,
-		`{"from":"n1","to":"n2","term":3,"append":{"prev_index":0,"prev_term":0,"commit":0,"round":4},`+
-			`"stamp":5,"echo":6,"age":7}`, string(line))
-	var decoded envelope
-	require.NoError(t, json.Unmarshal(line, &decoded))
-	require.Equal(t, e, decoded)
 }

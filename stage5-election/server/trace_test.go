@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -9,54 +8,112 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/stage5-election/api"
 )
 
-func TestLog_DescribesLastEntries(t *testing.T) {
+// What a node's trace shows.
+
+func TestTrace_BeginsWithWholeState(t *testing.T) {
+	rule.Is(t, "a trace begins with the node's whole state: its log, its store and what it knows of its followers")
+
 	synctest.Test(t, func(t *testing.T) {
-		c := newFollowers(t, 3)
-		client := c.connect("n1")
-		client.send(`{"id":1,"op":"log"}`)
-		client.expect(`{"id":1,"ok":true,"log":[]}`)
-		c.lead("n1")
-		c.do("n1", put("x", "1"))
-		c.do("n1", api.Request{ID: 1, Op: api.CAS, Key: "a key", Expect: new(""), Value: new(strings.Repeat("é", 100))})
-		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
+		c := newCluster(t, 3)
+		c.put("n1", "x", "1")
 		c.waitForHeartbeat()
 
-		entries, more := c.node("n2").Entries(0)
-		require.Equal(t, []string{
-			"1@1 no-op",
-			"2@1 put x 1",
-			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
-			`4@1 delete "x\n"`,
-		}, entries)
-		require.False(t, more)
+		e := c.events("n1", c.waitForHeartbeat)[0]
 
-		last, more := c.node("n2").Entries(1)
-		require.Equal(t, entries[len(entries)-1:], last)
-		require.True(t, more)
+		last := e.After.LastIndex
+		require.Equal(t, "put x 1", e.Entries[last-1].Text)
+		require.Equal(t, []trace.Pair{{Key: "x", Value: "1"}}, e.Store.Pairs)
+		require.Len(t, e.Detail.Voters, 3)
+		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
+		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
 	})
 }
 
-func TestLog_FitsOneLine(t *testing.T) {
+func TestNode_ShowsReadyToTracer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a trace shows the entries that a leader saves").Given("n1", "gets put x 1")
+		c := newCluster(t, 3)
+
+		text := c.trace("n1", func() { c.put("n1", "x", "1") })
+
+		require.True(must, strings.Contains(text, "persist"),
+			"the trace doesn't show that n1 saves the entry; handleReady must pass each Ready to n.tracer.ready")
+	})
+}
+
+func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
+	rule.Is(t, "a trace shows each message that changes a node, with the reason, and leaves out idle heartbeats")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		require.Empty(t, c.trace("n2", c.waitForHeartbeat))
+
+		require.Equal(t, `n2   recv      n1 t1 append prev=1@1 [2@1] commit=1
+     before    follower t1 leader=n1 last=1@1 commit=1 applied=1
+     after     follower t1 leader=n1 last=2@1 commit=1 applied=1
+     persist   2@1 put x 1
+     send      n1 t1 appended 2
+     log       1..2@1
+n2   recv      n1 t1 append prev=2@1 [] commit=2
+     before    follower t1 leader=n1 last=2@1 commit=1 applied=1
+     after     follower t1 leader=n1 last=2@1 commit=2 applied=2
+     because   commitIndex rises from 1 to 2
+     send      n1 t1 appended 2
+     commit    2@1
+     log       1..2@1
+`, c.trace("n2", func() { c.put("n1", "x", "1"); c.waitForHeartbeat() }))
+	})
+}
+
+func TestTrace_MarksRetry(t *testing.T) {
+	rule.Is(t, "a trace marks the entry of a retry, which the store doesn't apply again")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
-		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each takes 11 bytes: "\\U0010ffff"
-		for range api.MaxLog {
-			c.send("n1", api.Request{ID: 1, Op: api.CAS, Key: long, Expect: &long, Value: &long})
+		write := put("x", "1")
+		write.Session = c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		write.Seq = 1
+
+		var retries []uint64
+		for _, e := range c.events("n1", func() { c.do("n1", write); c.do("n1", write) }) {
+			retries = append(retries, e.Retries...)
 		}
-		c.put("n1", "newest", "1")
-		client := c.connect("n1")
-		client.send(`{"id":1,"op":"log","limit":1000}`)
-		line := client.line()
-		require.Less(t, len(line), api.MaxLine)
-		require.Greater(t, len(line), api.MaxLine-4<<10, "as many entries as fit")
-		var resp api.Response
-		require.NoError(t, json.Unmarshal([]byte(line), &resp))
-		require.Contains(t, resp.Log[len(resp.Log)-1], "put newest 1")
-		require.True(t, resp.More)
+
+		require.Equal(t, []uint64{uint64(c.status("n1").LastIndex)}, retries)
+	})
+}
+
+func TestTrace_ShowsReadThatWaits(t *testing.T) {
+	rule.Is(t, "a trace shows a linearizable read for as long as it waits for its round")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.waitForHeartbeat()
+
+		events := c.events("n1", func() { c.do("n1", api.Request{ID: 1, Op: api.Get, Key: "x"}) })
+
+		waits := func(e trace.Event) bool { return e.Detail.Reads.Round > e.Detail.Progress[1].AckedRound }
+		require.True(t, slices.ContainsFunc(events, waits))
+		require.Zero(t, events[len(events)-1].Detail.Reads)
+	})
+}
+
+func TestTrace_ExplainsElection(t *testing.T) {
+	rule.Is(t, "a trace says why a node starts an election, and shows the vote that it saves")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 1, withElections)
+
+		text := c.trace("n1", func() { c.waitForLeader("") })
+
+		require.Regexp(t, `because +§5\.2: no message from a leader for \d+ ms`, text)
+		require.Regexp(t, `persist +term \d \(votes for n1\) \d@\d no-op`, text)
 	})
 }
 
@@ -78,77 +135,4 @@ func (c *cluster) trace(id string, f func()) string {
 		text.WriteString(e.String())
 	}
 	return text.String()
-}
-
-func TestTrace_BeginsWithWholeState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.put("n1", "x", "1")
-		c.waitForHeartbeat()
-
-		e := c.events("n1", c.waitForHeartbeat)[0]
-		last := e.After.LastIndex
-		require.Equal(t, "put x 1", e.Entries[last-1].Text)
-		require.Equal(t, []trace.Pair{{Key: "x", Value: "1"}}, e.Store.Pairs)
-		require.Len(t, e.Detail.Voters, 3)
-		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
-		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
-	})
-}
-
-func TestTrace_MarksRetry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1)
-		write := put("x", "1")
-		write.Session = c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
-		write.Seq = 1
-
-		var retries []uint64
-		for _, e := range c.events("n1", func() { c.do("n1", write); c.do("n1", write) }) {
-			retries = append(retries, e.Retries...)
-		}
-		require.Equal(t, []uint64{uint64(c.status("n1").LastIndex)}, retries)
-	})
-}
-
-func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		require.Empty(t, c.trace("n2", c.waitForHeartbeat))
-		require.Equal(t, `n2   recv      n1 t1 append prev=1@1 [2@1] commit=1
-     before    follower t1 leader=n1 last=1@1 commit=1 applied=1
-     after     follower t1 leader=n1 last=2@1 commit=1 applied=1
-     persist   2@1 put x 1
-     send      n1 t1 appended 2
-     log       1..2@1
-n2   recv      n1 t1 append prev=2@1 [] commit=2
-     before    follower t1 leader=n1 last=2@1 commit=1 applied=1
-     after     follower t1 leader=n1 last=2@1 commit=2 applied=2
-     because   commitIndex rises from 1 to 2
-     send      n1 t1 appended 2
-     commit    2@1
-     log       1..2@1
-`, c.trace("n2", func() { c.put("n1", "x", "1"); c.waitForHeartbeat() }))
-	})
-}
-
-func TestTrace_ShowsReadThatWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.waitForHeartbeat()
-
-		events := c.events("n1", func() { c.do("n1", api.Request{ID: 1, Op: api.Get, Key: "x"}) })
-		waits := func(e trace.Event) bool { return e.Detail.Reads.Round > e.Detail.Progress[1].AckedRound }
-		require.True(t, slices.ContainsFunc(events, waits))
-		require.Zero(t, events[len(events)-1].Detail.Reads)
-	})
-}
-
-func TestTrace_ExplainsElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newFollowers(t, 1, withElections)
-		text := c.trace("n1", func() { c.waitForLeader("") })
-		require.Regexp(t, `because +§5\.2: no message from a leader for \d+ ms`, text)
-		require.Regexp(t, `persist +term \d \(votes for n1\) \d@\d no-op`, text)
-	})
 }

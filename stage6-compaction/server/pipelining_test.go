@@ -12,21 +12,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/lab/netfault"
 	"raftworkbook/common/node/proxy"
 	"raftworkbook/stage6-compaction/raft"
 )
 
+// Several batches on their way at once (D§10.2.2).
+
 // Time is virtual here, so disks and processors take none. What's left is the wait for the network.
 func TestPipelining_MoreWritesOnSlowLinks(t *testing.T) {
+	rule.Is(t, "on slow links, a leader commits more writes if it doesn't wait for each batch's reply (D§10.2.2)")
+
 	var without, with int
 	synctest.Test(t, func(t *testing.T) { without = writesPerSecond(t, 1) })
 	synctest.Test(t, func(t *testing.T) { with = writesPerSecond(t, maxInflight) })
 
 	t.Logf("window of 1: %d writes a second", without)
 	t.Logf("window of %d: %d writes a second", maxInflight, with)
-	require.Less(t, without, with*4/5, "a write must not wait for the reply to an earlier batch (D§10.2.2)")
+	require.Less(t, without, with*4/5, "waiting for each reply must cost more than a fifth of the writes")
 }
 
 // writesPerSecond lets 64 clients write to three nodes, with a round trip of 50 ms between the nodes. window is how

@@ -8,109 +8,58 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// getAfter reads a store that has applied the entry at index.
-func getAfter(index uint64, timeout time.Duration) api.Request {
-	r := staleGet("x")
-	r.MinIndex = index
-	r.TimeoutMS = uint64(timeout.Milliseconds())
-	return r
-}
+// Reads from any node's store.
 
-func TestRead_WaitsForMinIndex(t *testing.T) {
+func TestRead_NeedsCommitIndex(t *testing.T) {
+	rule.Is(t, "a new leader or a restarted follower answers no read until it knows what's committed (§8)")
+
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		old := c.put("n1", "x", "old").Index
-		c.waitForHeartbeat()
-		c.isolate("n3")
-		index := c.put("n1", "x", "new").Index
-		resp := c.do("n3", staleGet("x"))
-		require.Equal(t, "old", *resp.Value)
-		require.Equal(t, old, resp.Index)
-
-		waiting := c.send("n3", getAfter(index, 5*time.Second))
-		time.Sleep(time.Second)
-		require.Empty(t, waiting)
-		c.heal()
-		c.waitForHeartbeat()
-		require.Len(t, waiting, 1)
-		resp = <-waiting
-		require.Equal(t, "new", *resp.Value)
-		require.Equal(t, index, resp.Index)
-
-		n := c.node("n3")
-		n.locked(func() { require.True(t, n.Do(getAfter(index, 0)).OK, "it must not wait for the lock") })
-	})
-}
-
-func TestRead_ResponseIndexIsAtLeastMinIndex(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.put("n1", "x", "1")
-		c.forceLeader("n2") // appends an empty entry
-		c.waitForHeartbeat()
-		last := c.node("n2").Status().CommitIndex
-		require.Equal(t, last, c.do("n3", getAfter(last, time.Second)).Index)
-	})
-}
-
-func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		for _, id := range []string{"n1", "n3"} {
-			for timeout, want := range map[time.Duration]time.Duration{
-				0:                     defaultTimeout,
-				50 * time.Millisecond: 50 * time.Millisecond,
-				time.Hour:             maxTimeout,
-			} {
-				begin := time.Now()
-				require.Equal(t, api.Stale, errorOf(c.do(id, getAfter(math.MaxUint64, timeout))).Code)
-				require.GreaterOrEqual(t, time.Since(begin), want)
-				require.Less(t, time.Since(begin), want+2*tick)
-			}
-			n := c.node(id)
-			n.locked(func() { require.Empty(t, n.waiters) })
+		c := newFollowers(t, 3)
+		requireUnavailable := func(id string) {
+			t.Helper()
+			require.Equal(t, api.Unavailable, errorOf(c.do(id, staleGet("x"))).Code)
 		}
-	})
-}
 
-func TestRead_DelaysNoOtherRequestWhileItWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		client := c.connect("n3")
-		client.send(`{"id":1,"op":"get","key":"x","min_index":3,"timeout_ms":1000,"max_staleness_ms":5000,` +
-			`"concurrent":true}`)
-		client.send(`{"id":2,"op":"get","key":"x","max_staleness_ms":5000}`)
-		client.send(`{"id":3,"op":"list","min_index":99,"timeout_ms":20,"max_staleness_ms":5000,` +
-			`"concurrent":true}`)
-		client.expect(`{"id":2,"ok":true,"found":false}`)
-		client.expectError(3, api.Stale)
-		c.put("n1", "x", "1")
-		c.put("n1", "x", "1")
-		client.expect(`{"id":1,"ok":true,"found":true,"value":"1"}`)
-	})
-}
+		requireUnavailable("n2")
 
-func TestRead_WaitingOnesDoNotBlockClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		other := c.flood("n1", getAfter(99, 0)).connect()
-		other.expectWorks()
-		other.send(`{"id":1,"op":"put","key":"x","value":"1","concurrent":true}`)
-		other.expect(`{"id":1,"ok":true}`)
+		c.isolate("n1")
+		c.forceLeader("n1")
+		requireUnavailable("n1") // no entry of its term is committed
+
+		c.heal()
+		time.Sleep(reconnectTime)
+		c.put("n1", "x", "1")
+		c.requireFresh("n1", "n2", "n3")
+
+		c.crash("n2")
+		c.start("n2")
+		time.Sleep(2 * tick)     // before it has heard from the leader
+		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
+
+		time.Sleep(reconnectTime)
+		require.Equal(t, "1", *c.do("n2", staleGet("x")).Value)
+
+		c.isolate("n1")
+		c.isolate("n3")
+		c.forceLeader("n2")
+		requireUnavailable("n2") // it could read as a follower, but not yet as a leader
 	})
 }
 
 func TestRead_EnforcesStalenessBound(t *testing.T) {
+	rule.Is(t, "a read says how stale it may be, rounded up, and fails if that's more than the client allows")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		index := c.put("n1", "x", "1").Index
 		c.waitForHeartbeat()
 		c.isolate("n3")
-		time.Sleep(10*time.Second + 137*time.Microsecond)
+		time.Sleep(10*time.Second + 137*time.Microsecond) // not a whole number of milliseconds
 
 		exact := time.Since(c.node("n3").state().freshAt)
 		age := uint64(exact.Milliseconds()) + 1 // rounded up
@@ -130,155 +79,116 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 	})
 }
 
-func TestRead_NeedsCommitIndex(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newFollowers(t, 3)
-		requireUnavailable := func(id string) {
-			t.Helper()
-			require.Equal(t, api.Unavailable, errorOf(c.do(id, staleGet("x"))).Code)
-		}
-		requireUnavailable("n2")
-		c.isolate("n1")
-		c.forceLeader("n1")
-		requireUnavailable("n1") // no entry of its term is committed
-		c.heal()
-		time.Sleep(reconnectTime)
-		c.put("n1", "x", "1")
-		c.requireFresh("n1", "n2", "n3")
+func TestRead_WaitsForMinIndex(t *testing.T) {
+	rule.Is(t, "a read waits until the node has applied the index that its client has already seen (D§6.4.1)")
 
-		c.crash("n2")
-		c.start("n2")
-		time.Sleep(2 * tick)
-		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
-		time.Sleep(reconnectTime)
-		require.Equal(t, "1", *c.do("n2", staleGet("x")).Value)
-		c.isolate("n1")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		old := c.put("n1", "x", "old").Index
+		c.waitForHeartbeat()
 		c.isolate("n3")
-		c.forceLeader("n2")
-		requireUnavailable("n2") // it could read as a follower, but not yet as a leader
+		index := c.put("n1", "x", "new").Index
+
+		resp := c.do("n3", staleGet("x"))
+		require.Equal(t, "old", *resp.Value)
+		require.Equal(t, old, resp.Index)
+
+		waiting := c.send("n3", getAfter(index, 5*time.Second))
+		time.Sleep(time.Second)
+		require.Empty(t, waiting)
+
+		c.heal()
+		c.waitForHeartbeat()
+		require.Len(t, waiting, 1)
+		resp = <-waiting
+		require.Equal(t, "new", *resp.Value)
+		require.Equal(t, index, resp.Index)
+	})
+}
+
+func TestRead_NeedsNoLock(t *testing.T) {
+	rule.Is(t, "a stale read that needn't wait for an entry is answered even while the node is busy")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		index := c.put("n1", "x", "1").Index
+		c.waitForHeartbeat()
+
+		n := c.node("n3")
+		n.locked(func() { require.True(t, n.Do(getAfter(index, 0)).OK, "it must not wait for the lock") })
+	})
+}
+
+func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
+	rule.Is(t, "a read that waits for an index that never comes fails as stale once its timeout has passed")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for _, id := range []string{"n1", "n3"} {
+			for timeout, want := range map[time.Duration]time.Duration{
+				0:                     defaultTimeout, // the request names none
+				50 * time.Millisecond: 50 * time.Millisecond,
+				time.Hour:             maxTimeout,
+			} {
+				begin := time.Now()
+				require.Equal(t, api.Stale, errorOf(c.do(id, getAfter(math.MaxUint64, timeout))).Code)
+				requireWaited(t, want, begin)
+			}
+
+			n := c.node(id)
+			n.locked(func() { require.Empty(t, n.waiters) })
+		}
+	})
+}
+
+func TestRead_ResponseIndexIsAtLeastMinIndex(t *testing.T) {
+	rule.Is(t, "a read's index is at least the one that it waited for, even if that entry wrote nothing")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "1")
+		c.forceLeader("n2") // appends an empty entry
+		c.waitForHeartbeat()
+
+		last := c.node("n2").Status().CommitIndex
+		require.Equal(t, last, c.do("n3", getAfter(last, time.Second)).Index)
 	})
 }
 
 func TestClose_FailsWaitingReads(t *testing.T) {
+	rule.Is(t, "a node that stops fails the reads that wait, and all later ones")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.isolate("n1")
 		n := c.node("n1")
-		waiting := []chan api.Response{c.send("n1", getAfter(99, 0))}
+		waiting := []chan api.Response{c.send("n1", getAfter(farAhead, 0))}
 		for range 2 { // the second waits for the round after that of the first
 			synctest.Wait()
 			waiting = append(waiting, c.send("n1", get("x")))
 		}
 		synctest.Wait()
+
 		n.Close()
 		synctest.Wait()
+
 		for _, responses := range waiting {
 			require.Len(t, responses, 1)
 			require.Contains(t, errorOf(<-responses).Message, "n1 has stopped")
 		}
-		require.Contains(t, errorOf(c.do("n1", getAfter(99, 0))).Message, "n1 has stopped")
+		require.Contains(t, errorOf(c.do("n1", getAfter(farAhead, 0))).Message, "n1 has stopped")
 	})
 }
 
-func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		index := c.put("n1", "x", "1").Index
-		begin := time.Now()
-		require.Equal(t, api.Response{
-			ID:    7,
-			OK:    true,
-			Found: new(true),
-			Value: new("1"),
-			Index: index,
-		}, c.do("n1", get("x")))
-		require.Zero(t, time.Since(begin))
-	})
-}
-
-func TestGet_ManyShareOneRound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		before := c.lastRound("n1")
-		var waiting []chan api.Response
-		c.node("n1").locked(func() { // so that they arrive during one turn
-			for range 100 {
-				waiting = append(waiting, c.send("n1", get("x")))
-			}
-		})
-
-		for _, responses := range waiting {
-			require.True(t, c.receive(responses).OK)
-		}
-		require.Less(t, c.lastRound("n1"), before+10, "rounds without messages count too")
-	})
-}
-
-func TestGet_TimesOutWithoutMajority(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
-		c.isolate("n1", "n2")
-		for timeout, want := range map[uint64]time.Duration{
-			0:              defaultTimeout,
-			50:             50 * time.Millisecond,
-			math.MaxUint64: maxTimeout,
-		} {
-			r := get("x")
-			r.TimeoutMS = timeout
-			begin := time.Now()
-			started := c.send("n1", r)
-			synctest.Wait()
-			queued := c.send("n1", r)
-			require.Equal(t, api.Unavailable, errorOf(c.receive(started)).Code)
-			require.Equal(t, api.Unavailable, errorOf(c.receive(queued)).Code)
-			require.GreaterOrEqual(t, time.Since(begin), want)
-			require.Less(t, time.Since(begin), want+2*tick)
-		}
-		n := c.node("n1")
-		n.locked(func() { require.Empty(t, n.waiters) })
-	})
-}
-
-func TestGet_RejectedWhenTooManyWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.isolate("n1")
-		c.flood("n1", get("x"))
-	})
-}
-
-// The leader has just sent a round when the read arrives. A majority may have acknowledged that one before it voted for
-// another leader.
-func TestGet_NeedsRoundThatBeganAfterIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.isolate("n1")
-		earlier := c.send("n1", get("x"))
-		round := c.lastRound("n1")
-		later := c.send("n1", get("x"))
-
-		s := c.status("n1")
-		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
-			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
-		require.Len(t, earlier, 1)
-		require.Empty(t, later)
-	})
-}
-
-// lastRound returns the latest round that a leader has begun.
-func (c *cluster) lastRound(id string) (round uint64) {
-	n := c.node(id)
-	n.locked(func() {
-		for _, p := range n.core.Inspect().Progress {
-			round = max(round, p.AckedRound) // it acknowledges its own at once
-		}
-	})
-	return round
-}
+// Linearizable reads in a running cluster (§8).
 
 func TestGet_OnlyLeaderAnswers(t *testing.T) {
+	rule.Is(t, "only the leader answers a linearizable read: a follower names it, and a candidate knows none (§8)")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
+
 		err := errorOf(c.do("n2", get("x")))
 		require.Equal(t, api.NotLeader, err.Code)
 		require.Equal(t, "n1:7000", err.Leader)
@@ -292,9 +202,103 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 	})
 }
 
+func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
+	rule.Is(t, "a linearizable read begins its own round of heartbeats, and doesn't wait for the next one")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		index := c.put("n1", "x", "1").Index
+
+		begin := time.Now()
+		require.Equal(t, api.Response{
+			ID:    7,
+			OK:    true,
+			Found: new(true),
+			Value: new("1"),
+			Index: index,
+		}, c.do("n1", get("x")))
+		require.Zero(t, time.Since(begin))
+	})
+}
+
+func TestGet_ManyShareOneRound(t *testing.T) {
+	rule.Is(t, "linearizable reads that arrive together share a round of heartbeats (D§6.4)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		before := c.lastRound("n1")
+
+		const reads = 100
+		var waiting []chan api.Response
+		c.node("n1").locked(func() { // so that they arrive during one turn
+			for range reads {
+				waiting = append(waiting, c.send("n1", get("x")))
+			}
+		})
+
+		for _, responses := range waiting {
+			require.True(t, c.receive(responses).OK)
+		}
+		const fewRounds = reads / 10 // not just one, because rounds without messages count too
+		require.Less(t, c.lastRound("n1"), before+fewRounds)
+	})
+}
+
+// The leader has just sent a round when the read arrives. A majority may have acknowledged that one before it voted for
+// another leader.
+func TestGet_NeedsRoundThatBeganAfterIt(t *testing.T) {
+	rule.Is(t, "only heartbeats that were sent after a read arrived can confirm it (D§6.4)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.isolate("n1")
+		earlier := c.send("n1", get("x"))
+		round := c.lastRound("n1")
+		later := c.send("n1", get("x"))
+
+		s := c.status("n1")
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
+			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
+
+		require.Len(t, earlier, 1)
+		require.Empty(t, later)
+	})
+}
+
+func TestGet_TimesOutWithoutMajority(t *testing.T) {
+	rule.Is(t, "a leader that reaches only a minority answers no linearizable read, and lets it time out (§8)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.isolate("n1", "n2")
+
+		for timeout, want := range map[uint64]time.Duration{
+			0:              defaultTimeout, // the request names none
+			50:             50 * time.Millisecond,
+			math.MaxUint64: maxTimeout,
+		} {
+			r := get("x")
+			r.TimeoutMS = timeout
+			begin := time.Now()
+			started := c.send("n1", r)
+			synctest.Wait()
+			queued := c.send("n1", r)
+
+			require.Equal(t, api.Unavailable, errorOf(c.receive(started)).Code)
+			require.Equal(t, api.Unavailable, errorOf(c.receive(queued)).Code)
+			requireWaited(t, want, begin)
+		}
+
+		n := c.node("n1")
+		n.locked(func() { require.Empty(t, n.waiters) })
+	})
+}
+
 // Replies of a majority are still on their way to the old leader when another is elected. They confirm reads that came
 // before them, but not those that came after.
 func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
+	rule.Is(t, "a deposed leader returns no old value to a read that began after a newer write (§8)")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		c.put("n1", "x", "old")
@@ -325,19 +329,24 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 
 // A new leader has every acknowledged write, but doesn't know that it's committed.
 func TestGet_WaitsForFirstEntryOfTerm(t *testing.T) {
+	rule.Is(t, "a new leader holds a linearizable read until it has committed an entry of its own term (§8)")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.put("n1", "x", "old")
 		c.waitForHeartbeat()
+
 		c.setFault(fault{cut: true}, "n1>n3")
-		c.put("n1", "x", "new")
+		c.put("n1", "x", "new") // n2 has it, but won't learn that it's committed
 		c.isolate("n1")
 		c.isolate("n3")
 		c.forceLeader("n2")
 		require.Equal(t, "old", c.value("n2", "x"))
+
 		responses := c.send("n2", get("x"))
 		synctest.Wait()
 		require.Empty(t, responses)
+
 		c.heal()
 		c.isolate("n1")
 		require.Equal(t, "new", *c.receive(responses).Value)
@@ -346,11 +355,13 @@ func TestGet_WaitsForFirstEntryOfTerm(t *testing.T) {
 
 // The next term numbers its rounds from the start, so it must not confirm reads of the one before.
 func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
+	rule.Is(t, "a leader that steps down sends waiting reads to the new leader, and never answers them later")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.isolate("n1")
 		var waiting []chan api.Response
-		for range 3 {
+		for range 3 { // each in a turn of its own
 			waiting = append(waiting, c.send("n1", get("x")))
 			synctest.Wait()
 		}
@@ -370,4 +381,15 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 			require.Empty(t, responses)
 		}
 	})
+}
+
+// lastRound returns the latest round that a leader has begun.
+func (c *cluster) lastRound(id string) (round uint64) {
+	n := c.node(id)
+	n.locked(func() {
+		for _, p := range n.core.Inspect().Progress {
+			round = max(round, p.AckedRound) // it acknowledges its own at once
+		}
+	})
+	return round
 }

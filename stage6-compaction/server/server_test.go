@@ -23,9 +23,14 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
+// Requests and responses on a connection.
+
 func TestServer_ExecutesEveryOperation(t *testing.T) {
+	rule.Is(t, "a node executes each operation of the store, and responds with one line of JSON")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		for _, test := range []struct{ request, response string }{
 			{`{"id":1,"op":"put","key":"/app/color","value":"red"}`, `{"id":1,"ok":true}`},
 			{`{"id":2,"op":"get","key":"/app/color"}`, `{"id":2,"ok":true,"found":true,"value":"red"}`},
@@ -61,12 +66,16 @@ func TestServer_ExecutesEveryOperation(t *testing.T) {
 }
 
 func TestConn_JoinsBytesIntoLine(t *testing.T) {
+	rule.Is(t, "a request may arrive one byte at a time")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		for _, b := range []byte(`{"id":1,"op":"put","key":"k","value":"v"}` + "\n") {
 			c.write(string(b))
 			synctest.Wait()
 		}
+
 		c.expect(`{"id":1,"ok":true}`)
 		c.expectWorks()
 	})
@@ -76,10 +85,12 @@ func TestConn_SplitsStreamIntoLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.Tell(t, "TCP delivers bytes, so a request ends at its newline, and not where a write ends")
 		c := startServer(must, newNode(t)).connect()
+
 		c.write(`{"id":7,"op":"put","key":"k","value":"v"}` + "\n" +
 			`{"id":5,"op":"get","key":"other"}` + "\n" +
 			`{"id":6,"op":`)
 		c.expect(`{"id":7,"ok":true}`, `{"id":5,"ok":true,"found":false}`)
+
 		c.write(`"delete","key":"k"}` + "\n")
 		c.expect(`{"id":6,"ok":true,"found":true}`)
 	})
@@ -91,24 +102,61 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 			Given("client", "sends put k 1, get k, put k 2, get k and so on, all at once")
 		c := startServer(must, newNode(t)).connect()
 
+		const pairs = 50 // so many that some would overtake others if they ran at once
 		var requests strings.Builder
-		for i := 1; i <= 50; i++ {
+		for i := 1; i <= pairs; i++ {
 			fmt.Fprintf(&requests, `{"id":1,"op":"put","key":"k","value":"%d"}`+"\n", i)
 			requests.WriteString(`{"id":2,"op":"get","key":"k"}` + "\n")
 		}
 		go io.WriteString(c, requests.String())
 
-		for i := 1; i <= 50; i++ {
+		for i := 1; i <= pairs; i++ {
 			rule.Equal(must, "the response to the put", `{"id":1,"ok":true}`, c.line())
 			rule.Equal(must, "the next one", fmt.Sprintf(`{"id":2,"ok":true,"found":true,"value":"%d"}`, i), c.line())
 		}
 	})
 }
 
+func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
+	rule.Is(t, "over real TCP, each client gets its own responses in order, while others reset their connections")
+
+	const clients, pairs = 8, 200 // enough for the requests of different clients to overlap
+	connect := startTCP(t)
+
+	var running sync.WaitGroup
+	for n := range clients {
+		c := connect()
+		c.send(fmt.Sprintf(`{"id":1,"op":"put","key":"%d","value":"of %d"}`, n, n))
+		c.expect(`{"id":1,"ok":true}`)
+
+		var requests strings.Builder
+		var responses []string
+		for i := range pairs {
+			appendID, getID := 2*i+2, 2*i+3
+			fmt.Fprintf(&requests, `{"id":%d,"op":"append","key":"%d-%d","value":"x"}`+"\n", appendID, n, i)
+			fmt.Fprintf(&requests, `{"id":%d,"op":"get","key":"%d"}`+"\n", getID, n)
+			responses = append(responses, fmt.Sprintf(`{"id":%d,"ok":true,"length":1}`, appendID),
+				fmt.Sprintf(`{"id":%d,"ok":true,"found":true,"value":"of %d"}`, getID, n))
+		}
+		running.Go(func() { io.WriteString(c, requests.String()) })
+		running.Go(func() { c.expect(responses...) })
+
+		const unanswered = 20 // so that the node is still responding when the client is gone
+		rude := connect()
+		rude.write(strings.Repeat(`{"id":1,"op":"append","key":"x","value":"x"}`+"\n", unanswered))
+		rude.Conn.(*net.TCPConn).SetLinger(0) // closes with a reset
+		rude.Close()
+	}
+	running.Wait()
+}
+
+// Requests that are invalid, incomplete or too long.
+
 func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const staysOpen = "a bad request gets an error, and the connection stays open"
+		must := rule.New(t, "a bad request gets an error, and the connection stays open")
 		c := startServer(t, newNode(t)).connect()
+
 		for _, line := range []string{
 			"",
 			"null",
@@ -120,35 +168,65 @@ func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 			"\xff\x00",
 			"get x",
 		} {
-			c.t = rule.New(t, staysOpen).Given("line", "%q", line)
+			c.t = must.Given("line", "%q", line)
 			c.send(line)
 			response := c.line()
 			require.True(c.t, strings.Contains(response, `"code":"bad_request"`),
 				"the response is %s; it must have the error of DecodeRequest", response)
 			c.expectWorks()
 		}
+	})
+}
+
+func TestConn_ErrorHasIDOfRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "an error has the ID of its request, if the line has one")
+		c := startServer(t, newNode(t)).connect()
 
 		const noValue = `{"id":3,"op":"put","key":"k"}`
-		c.t = rule.New(t, "an error has the ID of its request, if the line has one").Given("line", "%s", noValue)
+		c.t = must.Given("line", "%s", noValue)
 		c.send(noValue)
+
 		c.expectError(3, api.BadRequest)
 		c.expectWorks()
 	})
 }
 
+func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "a request without its newline may be incomplete, so it isn't executed")
+		s := startServer(must, newNode(t))
+		c := s.connect()
+
+		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
+		c.Conn.(*memnet.Conn).CloseWrite()
+		rule.Say(must, "client closes\tits direction of the connection")
+
+		c.expectError(0, api.BadRequest)
+		c.expectClosed()
+
+		rule.Say(must, "client opens\tanother connection")
+		s.connect().expectWorks()
+	})
+}
+
 func TestConn_AcceptsLargestValueAndLine(t *testing.T) {
+	rule.Is(t, "the longest value and the longest line are accepted, but a value with one more byte isn't")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		value := strings.Repeat("x", api.MaxValue)
 		c.send(`{"id":1,"op":"put","key":"k","value":"` + value + `"}`)
 		c.expect(`{"id":1,"ok":true}`)
 		c.send(`{"id":2,"op":"get","key":"k"}`)
 		c.expect(`{"id":2,"ok":true,"found":true,"value":"` + value + `"}`)
+
 		c.send(`{"id":3,"op":"put","key":"k","value":"x` + value + `"}`)
 		c.expectError(3, api.TooLarge)
 
 		line := `{"id":4,"op":"get","key":"k2"}`
-		c.send(line + strings.Repeat(" ", api.MaxLine-len(line)-1))
+		c.send(line + strings.Repeat(" ", api.MaxLine-len(line)-1)) // the newline counts too
 		c.expect(`{"id":4,"ok":true,"found":false}`)
 	})
 }
@@ -156,12 +234,16 @@ func TestConn_AcceptsLargestValueAndLine(t *testing.T) {
 // If the server closed the connection while it has unread bytes, TCP would reset it, and the reset could overtake the
 // error.
 func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
+	rule.Is(t, "after a line that's too long, the node sends an error, reads on for a moment, and disconnects")
+
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
+
 		c.write(strings.Repeat("x", 2*api.MaxLine))
 		c.expectError(0, api.TooLarge)
 		c.expectClosed()
 
+		// A client that never stops writing is cut off in the end.
 		begin := time.Now()
 		var err error
 		for err == nil {
@@ -172,19 +254,248 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 	})
 }
 
-func TestConn_IgnoresLineWithoutNewline(t *testing.T) {
+// Only with TCP can a reset overtake the error.
+func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
+	rule.Is(t, "over real TCP, the error for a line that's too long arrives, although the client is still writing")
+
+	connect := startTCP(t)
+
+	for range 5 { // a reset doesn't win the race each time
+		c := connect()
+		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
+		c.expectError(0, api.TooLarge)
+	}
+}
+
+func TestConn_EndsAfterHTTPRequest(t *testing.T) {
+	rule.Is(t, "an HTTP request ends the connection, so a web page can't make a browser write to the store")
+
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.Tell(t, "a request without its newline may be incomplete, so it isn't executed")
-		s := startServer(must, newNode(t))
+		s := startServer(t, newNode(t))
 		c := s.connect()
-		c.write(`{"id":1,"op":"put","key":"absent","value":"v"}`)
-		c.Conn.(*memnet.Conn).CloseWrite()
-		rule.Say(must, "client closes\tits direction of the connection")
+
+		c.write("POST / HTTP/1.1\r\nHost: 127.0.0.1:7001\r\n\r\n" + `{"id":1,"op":"put","key":"k","value":"v"}` + "\n")
 		c.expectError(0, api.BadRequest)
 		c.expectClosed()
 
-		rule.Say(must, "client opens\tanother connection")
+		other := s.connect()
+		other.send(`{"id":1,"op":"get","key":"k"}`)
+		other.expect(`{"id":1,"ok":true,"found":false}`)
+	})
+}
+
+// Clients that are slow or silent.
+
+func TestConn_ClosesIdleConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a connection is closed once its client has been silent for the idle timeout").
+			Given("client", "connects, and is silent for almost %s", limits.IdleTimeout)
+		s := startServer(t, newNode(t))
+		c := s.connect()
+
+		time.Sleep(limits.IdleTimeout - time.Nanosecond)
+		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
+
+		must = must.Given("then", "sends one request, and nothing more")
+		c.expectWorks()
+		c.expectTimeout(must, limits.IdleTimeout)
+
+		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
+		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
+	})
+}
+
+func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a line must end in time, counted from its first byte, even if more bytes trickle in").
+			Given("client", "begins a line, adds a byte each second, and never ends it")
+		c := startServer(t, newNode(t)).connect()
+		time.Sleep(time.Minute) // the silence before the line doesn't count
+
+		for i := range limits.LineTimeout / time.Second {
+			time.AfterFunc(i*time.Second, func() { io.WriteString(c, " ") })
+		}
+		c.expectTimeout(must, limits.LineTimeout)
+	})
+}
+
+func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
+	rule.Is(t, "a client that never reads its responses delays no other, and is disconnected in the end")
+
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		c := s.connect()
+		c.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
+		c.expect(`{"id":1,"ok":true}`)
+
+		begin := time.Now()
+		const request = `{"id":1,"op":"get","key":"k"}` + "\n"
+		var sent atomic.Int64
+		go func() {
+			for err := error(nil); err == nil; sent.Add(1) {
+				_, err = io.WriteString(c, request)
+			}
+		}()
+
 		s.connect().expectWorks()
+		require.Zero(t, time.Since(begin))
+
+		const buffered = 8 << 10 // more bytes than the network and the server's reader hold
+		require.Less(t, int(sent.Load()), buffered/len(request), "the server must stop reading")
+
+		time.Sleep(limits.WriteTimeout)
+		require.Equal(t, 1, s.connections(), "only the other client is left")
+	})
+}
+
+func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
+	rule.Is(t, "responses that pile up for a client that doesn't read them delay no writes of others")
+
+	for name, request := range map[string]string{
+		"write": `{"id":1,"op":"cas","key":"large","value":"","concurrent":true}`, // each returns the large value
+		"list":  `{"id":1,"op":"list","concurrent":true}`,
+
+		// It waits for an entry soon after the keys below.
+		"stale read": `{"id":1,"op":"get","key":"large","min_index":1005,"max_staleness_ms":9999,"concurrent":true}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				c.put("n1", "large", strings.Repeat("x", api.MaxValue))
+				for i := range 1000 { // long keys, so that a list is large too
+					c.put("n1", strings.Repeat("k", 100)+strconv.Itoa(i), "")
+				}
+
+				client := c.connect("n1")
+				const requests = 10 * limits.ClientSlots // far more than may run at once
+				go io.WriteString(client, strings.Repeat(request+"\n", requests))
+				synctest.Wait()
+
+				const writes = 10 // enough to pass the index that the stale reads wait for
+				begin := time.Now()
+				for range writes {
+					c.put("n1", "x", "1")
+				}
+				require.Zero(t, time.Since(begin))
+				client.Close()
+			})
+		})
+	}
+}
+
+// Many requests that wait at once.
+
+func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
+	rule.Is(t, "later requests on a connection overtake one that waits only if it's marked as concurrent")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		client := c.connect("n1")
+		begin := time.Now()
+
+		// The puts wait for a majority. The gets lack a key, so they fail as soon as it's their turn.
+		client.send(`{"id":1,"op":"put","key":"x","value":"1","timeout_ms":5000,"concurrent":true}`)
+		client.send(`{"id":2,"op":"get"}`)
+		client.send(`{"id":3,"op":"put","key":"x","value":"2"}`)
+		client.send(`{"id":4,"op":"get"}`)
+
+		client.expectError(2, api.BadRequest)
+		require.Zero(t, time.Since(begin))
+		client.expectError(3, api.Timeout)
+		client.expectError(4, api.BadRequest)
+		client.expectError(1, api.Timeout)
+	})
+}
+
+func TestConn_BoundsWaitingWrites(t *testing.T) {
+	rule.Is(t, "only so many bytes of one client's writes wait at once, and its further writes stay unread")
+
+	for _, length := range []int{1, 15 * limits.SlotBytes, api.MaxValue} {
+		slots := 1 + length/limits.SlotBytes // of one write
+		batch := limits.ClientSlots / slots  // how many writes may wait
+
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.crash("n2", "n3")
+			client := c.connect("n1")
+
+			begin := time.Now()
+			go func() {
+				value := strings.Repeat("v", length)
+				line := `{"id":1,"op":"put","key":"x","value":"` + value + `","concurrent":true}` + "\n"
+				io.WriteString(client, strings.Repeat(line, 2*batch))
+				client.Conn.(*memnet.Conn).CloseWrite() // it still gets every response
+			}()
+
+			// The second batch begins only when the first has timed out.
+			for i := range 2 * batch {
+				client.expectError(1, api.Timeout)
+				require.Equal(t, time.Duration(1+i/batch)*defaultTimeout, time.Since(begin).Truncate(defaultTimeout))
+			}
+			client.expectClosed()
+		})
+	}
+}
+
+func TestWrite_RejectedWhenTooManyWait(t *testing.T) {
+	rule.Is(t, "when too many writes wait at a node, it rejects further ones at once")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+
+		c.flood("n1", put("x", "1"))
+
+		n := c.node("n1")
+		time.Sleep(defaultTimeout + 2*tick) // until the others have timed out
+		n.locked(func() { require.Empty(t, n.waiters) })
+	})
+}
+
+func TestGet_RejectedWhenTooManyWait(t *testing.T) {
+	rule.Is(t, "when too many linearizable reads wait at a node, it rejects further ones at once")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.isolate("n1")
+
+		c.flood("n1", get("x"))
+	})
+}
+
+func TestRead_DelaysNoOtherRequestWhileItWaits(t *testing.T) {
+	rule.Is(t, "a concurrent read that waits for an entry doesn't hold up later requests on its connection")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		client := c.connect("n3")
+
+		// Read 1 waits for the writes below, read 2 for nothing, and read 3 for an index that never comes.
+		client.send(`{"id":1,"op":"get","key":"x","min_index":3,"timeout_ms":1000,"max_staleness_ms":5000,` +
+			`"concurrent":true}`)
+		client.send(`{"id":2,"op":"get","key":"x","max_staleness_ms":5000}`)
+		client.send(`{"id":3,"op":"list","min_index":99,"timeout_ms":20,"max_staleness_ms":5000,` +
+			`"concurrent":true}`)
+		client.expect(`{"id":2,"ok":true,"found":false}`)
+		client.expectError(3, api.Stale)
+
+		c.put("n1", "x", "1") // two writes take the log to index 3
+		c.put("n1", "x", "1")
+		client.expect(`{"id":1,"ok":true,"found":true,"value":"1"}`)
+	})
+}
+
+func TestRead_WaitingOnesDoNotBlockClients(t *testing.T) {
+	rule.Is(t, "a node that's full of waiting reads still serves the reads and writes of another client")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		other := c.flood("n1", getAfter(farAhead, 0)).connect()
+
+		other.expectWorks()
+		other.send(`{"id":1,"op":"put","key":"x","value":"1","concurrent":true}`)
+		other.expect(`{"id":1,"ok":true}`)
 	})
 }
 
@@ -202,106 +513,17 @@ func (c *testClient) expectTimeout(t testing.TB, want time.Duration) {
 	rule.Equal(t, "the time until the server gives up", want, time.Since(begin))
 }
 
-func TestConn_ClosesIdleConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a client may be silent for limits.IdleTimeout before each line").
-			Given("client", "connects, and is silent for almost %s", limits.IdleTimeout)
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		time.Sleep(limits.IdleTimeout - time.Nanosecond)
-		require.True(must, s.connections() == 1, "the server has closed the connection; it must still wait")
-
-		must = must.Given("then", "sends one request, and nothing more")
-		c.expectWorks()
-		c.expectTimeout(must, limits.IdleTimeout)
-
-		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
-		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
-	})
-}
-
-func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a line must end within limits.LineTimeout of its first byte").
-			Given("client", "begins a line, adds a byte each second for 9s, and never ends it")
-		c := startServer(t, newNode(t)).connect()
-		time.Sleep(time.Minute)
-
-		for i := range 10 {
-			time.AfterFunc(time.Duration(i)*time.Second, func() { io.WriteString(c, " ") })
-		}
-		c.expectTimeout(must, limits.LineTimeout)
-	})
-}
-
-func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		c.send(`{"id":1,"op":"put","key":"k","value":"` + strings.Repeat("x", api.MaxValue) + `"}`)
-		c.expect(`{"id":1,"ok":true}`)
-		begin := time.Now()
-		const request = `{"id":1,"op":"get","key":"k"}` + "\n"
-		var sent atomic.Int64
-		go func() {
-			for err := error(nil); err == nil; sent.Add(1) {
-				_, err = io.WriteString(c, request)
-			}
-		}()
-		s.connect().expectWorks()
-		require.Zero(t, time.Since(begin))
-		require.Less(t, int(sent.Load()), 8<<10/len(request), "the server must stop reading when its buffers are full")
-
-		time.Sleep(limits.WriteTimeout)
-		require.Equal(t, 1, s.connections())
-	})
-}
-
-func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
-	for name, request := range map[string]string{
-		"write": `{"id":1,"op":"cas","key":"large","value":"","concurrent":true}`, // each returns the large value
-		"list":  `{"id":1,"op":"list","concurrent":true}`,
-
-		"stale read": `{"id":1,"op":"get","key":"large","min_index":1005,"max_staleness_ms":9999,"concurrent":true}`,
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t, 3)
-				c.put("n1", "large", strings.Repeat("x", api.MaxValue))
-				for i := range 1000 {
-					c.put("n1", strings.Repeat("k", 100)+strconv.Itoa(i), "")
-				}
-				client := c.connect("n1")
-				go io.WriteString(client, strings.Repeat(request+"\n", 10*limits.ClientSlots))
-				synctest.Wait()
-				begin := time.Now()
-				for range 10 { // the stale reads wait for one of these
-					c.put("n1", "x", "1")
-				}
-				require.Zero(t, time.Since(begin))
-				client.Close()
-			})
-		})
+// startTCP starts a server for tests on the real clock. It returns a function that connects clients.
+func startTCP(t *testing.T) (connect func() *testClient) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	serve(t, newNode(t), l)
+	return func() *testClient {
+		conn, err := net.Dial("tcp", l.Addr().String())
+		require.NoError(t, err)
+		conn.SetDeadline(time.Now().Add(30 * time.Second))
+		return newClient(t, conn)
 	}
-}
-
-func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.crash("n2", "n3")
-		client := c.connect("n1")
-		begin := time.Now()
-		client.send(`{"id":1,"op":"put","key":"x","value":"1","timeout_ms":5000,"concurrent":true}`)
-		client.send(`{"id":2,"op":"get"}`)
-		client.send(`{"id":3,"op":"put","key":"x","value":"2"}`)
-		client.send(`{"id":4,"op":"get"}`)
-
-		client.expectError(2, api.BadRequest)
-		require.Zero(t, time.Since(begin))
-		client.expectError(3, api.Timeout)
-		client.expectError(4, api.BadRequest)
-		client.expectError(1, api.Timeout)
-	})
 }
 
 // flood sends a concurrent request from so many clients that the node has to reject some. It checks that, and returns
@@ -324,94 +546,4 @@ func (c *cluster) flood(id string, r api.Request) *testServer {
 	require.Contains(c.t, last.line(), errBusy.Message)
 	require.Zero(c.t, time.Since(begin))
 	return s
-}
-
-func TestConn_BoundsWaitingWrites(t *testing.T) {
-	for length, batch := range map[int]int{
-		1:                     limits.ClientSlots,
-		15 * limits.SlotBytes: limits.ClientSlots / 16,
-		api.MaxValue:          limits.ClientSlots / 33,
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, 3)
-			c.crash("n2", "n3")
-			client := c.connect("n1")
-			begin := time.Now()
-			go func() {
-				value := strings.Repeat("v", length)
-				line := `{"id":1,"op":"put","key":"x","value":"` + value + `","concurrent":true}` + "\n"
-				io.WriteString(client, strings.Repeat(line, 2*batch))
-				client.Conn.(*memnet.Conn).CloseWrite() // it still gets every response
-			}()
-			for i := range 2 * batch {
-				client.expectError(1, api.Timeout)
-				// the second half must wait for responses to the first
-				require.Equal(t, time.Duration(1+i/batch)*defaultTimeout, time.Since(begin).Truncate(defaultTimeout))
-			}
-			client.expectClosed()
-		})
-	}
-}
-
-// A web page can make a browser send this, without its user's knowledge.
-func TestConn_EndsAfterHTTPRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startServer(t, newNode(t))
-		c := s.connect()
-		c.write("POST / HTTP/1.1\r\nHost: 127.0.0.1:7001\r\n\r\n" + `{"id":1,"op":"put","key":"k","value":"v"}` + "\n")
-		c.expectError(0, api.BadRequest)
-		c.expectClosed()
-		other := s.connect()
-		other.send(`{"id":1,"op":"get","key":"k"}`)
-		other.expect(`{"id":1,"ok":true,"found":false}`)
-	})
-}
-
-// startTCP starts a server for tests on the real clock. It returns a function that connects clients.
-func startTCP(t *testing.T) (connect func() *testClient) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	serve(t, newNode(t), l)
-	return func() *testClient {
-		conn, err := net.Dial("tcp", l.Addr().String())
-		require.NoError(t, err)
-		conn.SetDeadline(time.Now().Add(30 * time.Second))
-		return newClient(t, conn)
-	}
-}
-
-// Only with TCP can a reset overtake the error.
-func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
-	connect := startTCP(t)
-	for range 5 {
-		c := connect()
-		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
-		c.expectError(0, api.TooLarge)
-	}
-}
-
-func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
-	connect := startTCP(t)
-	var clients sync.WaitGroup
-	for n := range 8 {
-		c := connect()
-		c.send(fmt.Sprintf(`{"id":1,"op":"put","key":"%d","value":"of %d"}`, n, n))
-		c.expect(`{"id":1,"ok":true}`)
-		var requests strings.Builder
-		var responses []string
-		for i := range 200 {
-			fmt.Fprintf(&requests, `{"id":%d,"op":"append","key":"%d-%d","value":"x"}`+"\n", 2*i+2, n, i)
-			fmt.Fprintf(&requests, `{"id":%d,"op":"get","key":"%d"}`+"\n", 2*i+3, n)
-			responses = append(responses, fmt.Sprintf(`{"id":%d,"ok":true,"length":1}`, 2*i+2),
-				fmt.Sprintf(`{"id":%d,"ok":true,"found":true,"value":"of %d"}`, 2*i+3, n))
-		}
-		clients.Go(func() { io.WriteString(c, requests.String()) })
-		clients.Go(func() { c.expect(responses...) })
-
-		rude := connect()
-		rude.write(strings.Repeat(`{"id":1,"op":"append","key":"x","value":"x"}`+"\n", 20))
-		rude.Conn.(*net.TCPConn).SetLinger(0) // closes with a reset
-		rude.Close()
-	}
-	clients.Wait()
 }

@@ -1,9 +1,9 @@
 package server
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,263 +12,213 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
 )
 
-func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
+// Followers that are down, slow or stuck.
+
+func TestFollower_ReceivesWritesAfterRestart(t *testing.T) {
+	rule.Is(t, "a follower that restarts gets the writes that it has missed, and then the new ones (§5.3)")
+
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "handleReady returns once applying has taken a tick, but never in the middle of a Ready").
-			Given("n1", "has %d committed batches to apply, and each takes %v", replayBatches, batchTime)
-		c := newReplay(t)
-
-		n := c.node("n1")
-		for range 3 {
-			var s *state
-			var x string
-			n.locked(func() { s, x = n.state(), c.value("n1", "x") })
-			require.True(must, s.AppliedIndex < s.CommitIndex, "one turn has applied the whole log")
-			rule.Equal(must, fmt.Sprintf("x after entry %d", s.AppliedIndex), c.valueAt(s.AppliedIndex), x)
-			time.Sleep(batchTime)
-		}
-
-		time.Sleep(replayTime)
-		rule.Equal(must, "x in the end", strings.Repeat("a", replayBatches), c.value("n1", "x"))
-	})
-}
-
-func TestReplay_LeaderRefusesStaleReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a leader answers no stale read until it has applied all that's committed, and says why")
-		c := newReplay(t)
-
-		err := errorOf(c.do("n1", staleGet("x")))
-		rule.Equal(must, "the error's Code", api.Unavailable, err.Code)
-		rule.Equal(must, "the error's Message", "n1 is still applying its log; retry", err.Message)
-
-		time.Sleep(replayTime)
-		rule.Equal(must, "x in the end", new(strings.Repeat("a", replayBatches)), c.do("n1", staleGet("x")).Value)
-	})
-}
-
-func TestReplay_WriteTimesOutWithTrueReason(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a committed write that waits behind a long log doesn't blame the majority")
-		c := newReplay(t)
-
-		r := put("y", "1")
-		r.TimeoutMS = uint64(replayTime.Milliseconds() / 4)
-		err := errorOf(c.do("n1", r))
-		rule.Equal(must, "the error's Code", api.Timeout, err.Code)
-		require.Contains(must, err.Message, "the write is committed")
-
-		time.Sleep(replayTime)
-		c.requireValue("y", "1", "n1")
-	})
-}
-
-func TestReplay_LeaderClaimsNoFreshness(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "an acknowledged round makes a leader's store fresh only if that has all that's committed")
-		c := newReplay(t)
-
-		time.Sleep(replayTime / 2)
-		require.Nil(must, c.node("n1").Status().StalenessMS)
-
-		time.Sleep(replayTime)
-		c.requireFresh("n1")
-	})
-}
-
-func TestReplay_BusyLeaderSendsHeartbeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "while a leader applies a long log, each turn counts a tick, however many requests wait")
-		c := newReplay(t)
-		var heartbeats atomic.Int32
-		c.mu.Lock()
-		c.sent = func(link string, lines []byte) {
-			if link == "n1>n2" {
-				heartbeats.Add(int32(strings.Count(string(lines), `"append"`)))
-			}
-		}
-		c.mu.Unlock()
-
-		const turns = 30 // the replay takes longer
-		for range 2 * turns {
-			c.node("n1").askForTurn()
-			time.Sleep(batchTime / 2)
-		}
-
-		const want = turns/int32(heartbeat/tick) - 1 // the first and the last may be cut off
-		require.GreaterOrEqual(must, heartbeats.Load(), want)
-	})
-}
-
-func TestReplay_KeepsFirstLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a leader that needs more than an election timeout to apply its log isn't deposed for that")
-		c := newReplay(t, withElections)
-
-		time.Sleep(2 * replayTime)
-		for _, m := range c.members {
-			rule.Equal(must, "the term of "+m.ID, c.term, c.status(m.ID).Term)
-		}
-	})
-}
-
-func TestReplay_LinearizableReadWaitsForIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a linearizable read waits until the store has applied the commit index (D§6.4)")
-		c := newReplay(t)
-
-		hasty := get("x")
-		hasty.TimeoutMS = uint64(replayTime.Milliseconds() / 4)
-		rule.Equal(must, "the error", "n1 is still applying its log; retry", errorOf(c.do("n1", hasty)).Message)
-
-		rule.Equal(must, "x", new(strings.Repeat("a", replayBatches)), c.do("n1", get("x")).Value)
-	})
-}
-
-func TestLeader_SurvivesFollowerOnNarrowLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a batch is so small that the heartbeats behind it arrive in time, even at 400 KB/s").
-			Given("n3", "has missed 600 KB")
-		c := newCluster(t, 3, withElections)
-		term := c.status("n1").Term
-		c.crash("n3")
-		for range 60 {
-			c.put("n1", "x", strings.Repeat("a", 10_000))
-		}
-
-		c.setFault(fault{bytesPerSecond: 400_000}, "n1>n3")
-		c.start("n3")
-		time.Sleep(5 * time.Second) // three times what the link needs
-
-		rule.Equal(must, "n1's term", term, c.status("n1").Term)
-		rule.Equal(must, "n3's last index", c.status("n1").LastIndex, c.status("n3").LastIndex)
-	})
-}
-
-func TestLeader_SurvivesLongestValue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "at 10 Mbit/s, the longest value of printable characters arrives within an election timeout")
-		c := newCluster(t, 3, withElections)
-		term := c.status("n1").Term
-		c.setFault(fault{bytesPerSecond: 1_250_000}, "n1>n2", "n1>n3")
-
-		resp := c.do("n1", put("x", strings.Repeat("<", api.MaxValue)))
-
-		require.True(must, resp.OK, "%v", resp.Error)
-		rule.Equal(must, "n2's term", term, c.status("n2").Term)
-	})
-}
-
-func TestReplay_SnapshotHasWhatItCovers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a snapshot in the middle of a long log has exactly the entries up to its index (§7)")
-		c := newReplay(t)
-
-		require.Nil(t, c.node("n1").Snapshot())
-		s := c.status("n1")
-		require.Less(t, s.SnapshotIndex, s.CommitIndex)
-
-		c.restart("n1")
-		rule.Equal(must, "x in the snapshot", c.valueAt(s.SnapshotIndex), c.value("n1", "x"))
-
-		c.lead("n1")
-		c.requireValue("x", strings.Repeat("a", replayBatches), "n1")
-	})
-}
-
-func TestReplay_SnapshotIsWorthIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node that restarts with too long a log applies half of it before it takes a snapshot")
-		c := newReplay(t)
-		n := c.node("n1")
-		n.locked(func() { n.SnapshotBytes = 1000 })
-
-		time.Sleep(replayTime)
-
-		require.GreaterOrEqual(must, int(c.status("n1").SnapshotIndex), replayBatches, "a batch has two entries")
-	})
-}
-
-func TestFollower_AcceptsNoMoreThanItApplies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a follower that can't apply batches as fast as they come leaves them to the leader").
-			Given("n3", "gets committed batches twice as fast as it applies them")
 		c := newCluster(t, 3)
-		s := c.status("n3")
-		c.crash("n1")
-		n := c.node("n3")
-		n.applySlowly()
 
-		for i := range raft.Index(replayBatches) {
-			prev := s.LastIndex + i
-			a := raft.AppendEntries{PrevLogIndex: prev, PrevLogTerm: s.Term, LeaderCommit: prev + 1}
-			a.Entries = []raft.Entry{{Index: prev + 1, Term: s.Term, Command: slowCommand}}
-			c.deliver(raft.Message{From: "n1", To: "n3", Term: s.Term, AppendEntries: &a})
-			time.Sleep(batchTime / 2)
+		for i := range 3 { // the leader must connect again each time
+			c.crash("n2")
+			missed := fmt.Sprint(i)
+			c.put("n1", "x", missed)
+
+			c.start("n2")
+			time.Sleep(reconnectTime)
+			c.requireValue("x", missed, "n2")
+
+			c.put("n1", "y", missed)
+			c.requireValue("y", missed, "n2")
 		}
-
-		s = c.status("n3")
-		require.LessOrEqual(must, int(s.LastIndex-s.AppliedIndex), maxInbox, "the entries that it hasn't applied")
-		time.Sleep(replayTime) // until it's done
 	})
 }
 
-// slowCommand takes more than half of a batch, and isn't a write.
-var slowCommand = fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
+func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
+	rule.Is(t, "a follower that keeps its connection open but reads nothing delays no writes")
 
-// applySlowly makes a node take batchTime for each slowCommand. In virtual time, applying takes no time. But a node
-// logs a command that isn't a write, and the log can wait.
-func (n *Node) applySlowly() {
-	n.locked(func() {
-		n.Logf = func(format string, _ ...any) {
-			if strings.HasPrefix(format, "ignored a command") {
-				time.Sleep(batchTime)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2")
+
+		l, err := c.network.Listen("n2:7100")
+		require.NoError(t, err)
+		defer l.Close()
+		for range 2 { // accepts n1 and n3, and then reads no more
+			conn, err := l.Accept()
+			require.NoError(t, err)
+			defer conn.Close()
+			_, err = conn.Write([]byte("{}\n")) // the reply to the handshake
+			require.NoError(t, err)
+		}
+		synctest.Wait()
+		require.Equal(t, 2, c.node("n1").transport.Connected())
+
+		go func() { // more than the connection and the queue can hold
+			for range 10_000 {
+				c.node("n1").transport.Send(c.id("n2"), []byte("                                \n"))
 			}
-		}
+		}()
+		synctest.Wait()
+
+		begin := time.Now()
+		require.True(t, c.do("n1", put("x", "1")).OK)
+		require.Zero(t, time.Since(begin))
 	})
 }
 
-const (
-	replayBatches = 40
-	batchTime     = 2 * tick // so that each turn applies one
-	replayTime    = replayBatches * batchTime
-)
+// Messages that a node can't trust.
 
-// A replay is a cluster that has restarted with a long log. Its leader n1 has just begun to apply that.
-type replay struct {
-	*cluster
-	before raft.Index // the last entry before the batches
-	term   raft.Term  // in which n1 was elected
+func TestNode_IgnoresInvalidMessages(t *testing.T) {
+	rule.Is(t, "malformed messages, and commands that aren't writes, neither crash a node nor reach its store")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			`{"from":"n3","to":"n1","term":1}`,
+			`{"from":"n2","to":"n9","term":1}`,
+			`{"from":"n2","to":"n1","term":1}`,
+			`{"from":"n2","to":"n1","term":-1,"append":{}}`,
+			`{"from":"n2","to":"n1","term":2,"appended":{"success":true,"index":9}}`,
+		} {
+			line = strings.NewReplacer("n1", c.id("n1"), "n2", c.id("n2")).Replace(line)
+			c.node("n1").deliver(c.id("n2"), []byte(line))
+		}
+
+		for _, command := range []string{
+			`"x"`,
+			`{}`,
+			`{"id":1,"op":"put","key":"x"}`,
+			`{"id":1,"op":"get","key":"x"}`,
+			`{"id":1,"op":"status"}`,
+		} {
+			last := c.deliverCommitted("n2", json.RawMessage(command))
+			require.Equal(t, last, c.status("n2").AppliedIndex)
+		}
+		require.Zero(t, c.node("n2").store.Len())
+	})
 }
 
-// newReplay writes batches of two entries: slowCommand, and an append to x. After the restart, n1 is slow.
-func newReplay(t *testing.T, options ...func(*Config)) *replay {
-	c := &replay{cluster: newCluster(t, 3, options...)}
-	c.before = c.status("n1").LastIndex
-	for range replayBatches {
+func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
+	rule.Is(t, "a node rejects a message that names another sender than the node whose connection it came on")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		c.send("n1", put("x", "1"))
+		synctest.Wait()
+		s := c.status("n1")
+		ack := fmt.Appendf(nil, `{"from":%q,"to":%q,"term":%d,"appended":{"success":true,"index":%d}}`, c.id("n3"),
+			s.ID, s.Term, s.LastIndex)
+
+		require.Error(t, c.node("n1").deliver(c.id("n2"), ack))
+		c.requireValue("x", "absent", "n1")
+
+		require.NoError(t, c.node("n1").deliver(c.id("n3"), ack))
+		c.requireValue("x", "1", "n1")
+	})
+}
+
+// What the event loop does in one turn.
+
+func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node saves an entry, and applies it as soon as it's committed (§5.3)").
+			Given("cluster", "only n1, so the next Ready commits what it has saved").
+			Given("client", "put x 1")
+		c := newCluster(t, 1)
+		syncs, release := c.blockSyncs("n1")
+		release()
+
+		c.send("n1", put("x", "1"))
+		synctest.Wait()
+		atOnce := c.value("n1", "x")
+		c.waitForHeartbeat()
+
+		rule.Equal(must, "the number of fsyncs", 1, syncs.Load())
+		rule.Equal(must, "x in the store", "1", c.value("n1", "x"))
+		require.True(must, atOnce == "1", "the write waited for a tick; handleReady must call Ready until ok is false")
+	})
+}
+
+func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node applies all committed entries at once, even if they fill several batches").
+			Given("n2", "gets more committed entries than fit into one Ready")
+		c := newCluster(t, 3)
+		c.crash("n1")
+
+		long := encodeCommand(put("x", strings.Repeat("a", api.MaxValue))) // fills a batch
+		last := c.deliverCommitted("n2", long, long, long)
+
+		applied := c.status("n2").AppliedIndex
+		require.True(must, applied == last,
+			"the last applied index is %d, not %d; handleReady must call Ready until ok is false", applied, last)
+	})
+}
+
+func TestNode_WritesShareOneSync(t *testing.T) {
+	rule.Is(t, "all writes that arrive during one fsync share the next")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		syncs, release := c.blockSyncs("n1")
+
+		const writes = 100 // any number would do
+		var waiting []chan api.Response
+		for range writes {
+			waiting = append(waiting, c.send("n1", put("x", "1")))
+		}
+		release()
+
+		for _, responses := range waiting {
+			require.True(t, c.receive(responses).OK)
+		}
+		require.EqualValues(t, 2, syncs.Load(), "one for the first write, and one for those that came meanwhile")
+	})
+}
+
+func TestFollower_MessagesShareOneSync(t *testing.T) {
+	rule.Is(t, "all entries that reach a follower during one fsync share the next")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		syncs, release := c.blockSyncs("n2")
+
+		for range maxInflight { // as many as the leader sends without a reply
+			c.put("n1", "x", "1")
+			synctest.Wait()
+		}
+		release()
+		synctest.Wait()
+
+		require.Equal(t, c.status("n1").LastIndex, c.status("n2").LastIndex)
+		require.EqualValues(t, 2, syncs.Load(), "one for the first message, and one for those that came meanwhile")
+	})
+}
+
+// The deadline passes during the leader's fsync, but both followers have replied long before.
+func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
+	rule.Is(t, "a request doesn't time out if the replies came in time, but waited behind the leader's slow fsync")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		_, release := c.blockSyncs("n1")
+		time.AfterFunc(2*time.Second, release) // after the deadline
+
 		n := c.node("n1")
-		n.locked(func() { n.core.Propose(slowCommand) })
-		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
-	}
-	c.waitForHeartbeat()
-
-	c.crash("n1", "n2", "n3")
-	c.start("n2")
-	c.start("n3")
-	n := c.start("n1")
-	n.applySlowly()
-
-	c.waitForHeartbeat() // until it's connected
-	n.Lead()
-	c.term = n.state().Term
-	time.Sleep(2 * batchTime) // its no-op is committed, and the first batch applied
-	return c
-}
-
-// valueAt returns x as it is once the entry at index has been applied.
-func (c *replay) valueAt(index raft.Index) string {
-	return strings.Repeat("a", min(int(index-c.before)/2, replayBatches))
+		n.locked(func() {
+			index, _, err := n.core.Propose(encodeCommand(put("x", "1")))
+			require.NoError(t, err)
+			s := n.await(time.Now().Add(time.Second), func(s *state) bool { return s.AppliedIndex >= index })
+			require.Equal(t, index, s.AppliedIndex)
+		})
+	})
 }

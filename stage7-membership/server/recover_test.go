@@ -1,20 +1,135 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/storage"
 )
+
+// Recovering from the loss of a majority.
+
+func TestRecover_MakesSeparateCluster(t *testing.T) {
+	rule.Is(t, "recover makes one node a new cluster with its data, which old nodes and clients can't reach")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.put("n1", "x", "1")
+		c.requireValue("x", "1", "n3")
+
+		c.crash("n3")
+		wal, saved, err := storage.OpenExisting(c.disks["n3"], "data")
+		require.NoError(t, err)
+		_, err = Recover(wal, saved, nil)
+		require.NoError(t, err)
+		require.NoError(t, wal.Close())
+
+		c.start("n3")
+		time.Sleep(reconnectTime)
+		c.add("n4")
+		c.change("+n4", "n3 n4")
+
+		c.put("n1", "x", "2") // in the old cluster
+		c.requireValue("x", "1", "n3", "n4")
+
+		c.crash("n2") // now only the new cluster could accept a write
+		c.command(func(ctx context.Context, old *client.Client) {
+			old.Cluster = c.node("n1").Cluster()
+			require.Error(t, old.Put(ctx, "x", "3"))
+		})
+	})
+}
+
+func TestRecover_RejectsOtherName(t *testing.T) {
+	rule.Is(t, "recover rejects new addresses that are given for another node than the directory's")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n3")
+		wal, saved, err := storage.OpenExisting(c.disks["n3"], "data")
+		require.NoError(t, err)
+		defer wal.Close()
+
+		_, err = Recover(wal, saved, []members.Member{{ID: "n2"}})
+
+		require.ErrorContains(t, err, "belongs to n3")
+	})
+}
+
+// Before each change of the leader's disk, a backup begins, and all earlier ones copy another piece.
+func TestBackup_OfRunningLeaderHasAcknowledgedWrites(t *testing.T) {
+	rule.Is(t, "a copy of a running leader's log has every write that was acknowledged before the copying began")
+
+	synctest.Test(t, func(t *testing.T) {
+		const writes, size = 30, 200
+		c := newCluster(t, 3, withSnapshots(1<<10)) // so the log is replaced after every few writes
+		disk := c.disks["n1"]
+		value := strings.Repeat("v", size)
+
+		var mu sync.Mutex
+		var backups []*backup
+		acknowledged, compactions := 0, 0
+		disk.SetFault(func(op memdisk.Op, _ string) error {
+			if op != memdisk.Write && op != memdisk.Sync && op != memdisk.Rename {
+				return nil
+			}
+			mu.Lock()
+			defer mu.Unlock()
+
+			if op == memdisk.Rename {
+				compactions++
+			}
+			from, err := disk.Open(backedUp)
+			assert.NoError(t, err)
+			backups = append(backups, &backup{from: from, acknowledged: acknowledged})
+			for i, b := range backups {
+				b.copyPiece(t, 64<<(i%5)) // from 64 bytes to 1 KiB, so that some backups are slow and some fast
+			}
+			return nil
+		})
+
+		for i := range writes {
+			c.put("n1", fmt.Sprint(i), value)
+			mu.Lock()
+			acknowledged++
+			mu.Unlock()
+			synctest.Wait() // for a compaction, so that each run is the same
+		}
+		disk.SetFault(nil)
+		require.GreaterOrEqual(t, compactions, 3, "backups must overlap with several compactions")
+
+		for _, b := range backups {
+			for b.from != nil {
+				b.copyPiece(t, 1<<20) // the rest
+			}
+		}
+
+		c.crash("n1", "n2", "n3")
+		for _, b := range backups {
+			c.recoverFrom("n1", b)
+			c.start("n1")
+			c.lead("n1")
+			for i := range b.acknowledged {
+				require.Equal(t, value, c.value("n1", fmt.Sprint(i)), "write %d of %d", i, b.acknowledged)
+			}
+			c.crash("n1")
+		}
+	})
+}
 
 const backedUp = "data/raft.log"
 
@@ -58,61 +173,4 @@ func (c *cluster) recoverFrom(id string, b *backup) {
 	require.NoError(c.t, err)
 	require.NoError(c.t, wal.Close())
 	c.disks[id] = disk
-}
-
-// Before each change of the leader's disk, a backup begins, and all earlier ones copy another piece.
-func TestBackup_OfRunningLeaderHasAcknowledgedWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, withSnapshots(1<<10))
-		disk := c.disks["n1"]
-		value := strings.Repeat("v", 200)
-
-		var mu sync.Mutex
-		var backups []*backup
-		acknowledged, compactions := 0, 0
-		disk.SetFault(func(op memdisk.Op, _ string) error {
-			if op != memdisk.Write && op != memdisk.Sync && op != memdisk.Rename {
-				return nil
-			}
-			mu.Lock()
-			defer mu.Unlock()
-
-			if op == memdisk.Rename {
-				compactions++
-			}
-			from, err := disk.Open(backedUp)
-			assert.NoError(t, err)
-			backups = append(backups, &backup{from: from, acknowledged: acknowledged})
-			for i, b := range backups {
-				b.copyPiece(t, 64<<(i%5))
-			}
-			return nil
-		})
-
-		for i := range 30 {
-			c.put("n1", fmt.Sprint(i), value)
-			mu.Lock()
-			acknowledged++
-			mu.Unlock()
-			synctest.Wait() // for a compaction, so that each run is the same
-		}
-		disk.SetFault(nil)
-		require.GreaterOrEqual(t, compactions, 3)
-		for _, b := range backups {
-			for b.from != nil {
-				b.copyPiece(t, 1<<20)
-			}
-		}
-
-		c.crash("n1", "n2", "n3")
-		for _, b := range backups {
-			c.recoverFrom("n1", b)
-			c.start("n1")
-			c.lead("n1")
-			for i := range b.acknowledged {
-				require.Equal(t, value, c.value("n1", fmt.Sprint(i)), "write %d of %d", i, b.acknowledged)
-			}
-			c.crash("n1")
-		}
-	})
 }

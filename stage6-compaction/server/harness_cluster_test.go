@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,11 +23,14 @@ import (
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/members"
-	"raftworkbook/stage4-smart-client/api"
-	"raftworkbook/stage4-smart-client/raft"
+	"raftworkbook/stage6-compaction/api"
+	"raftworkbook/stage6-compaction/raft"
 )
 
-const heartbeat = heartbeatTicks * tick
+const (
+	heartbeat       = 50 * time.Millisecond
+	electionTimeout = 300 * time.Millisecond
+)
 
 // reconnectTime is enough for a node to connect again to another after a failure.
 const reconnectTime = 2 * time.Second
@@ -38,6 +42,7 @@ type cluster struct {
 	network memnet.Network
 	members []members.Member
 	disks   map[string]*memdisk.Disk
+	options []func(*Config)
 
 	mu    sync.Mutex
 	nodes map[string]*Node                // those that run
@@ -49,18 +54,40 @@ type cluster struct {
 type fault struct {
 	cut   bool          // everything is lost
 	delay time.Duration // of each write
+
+	bytesPerSecond int // 0 has no limit
 }
 
-// newCluster starts nodes n1, n2 and so on, and makes n1 the leader.
-func newCluster(t testing.TB, size int) *cluster {
-	c := newFollowers(t, size)
+// wait takes the time that some bytes need on the link.
+func (f fault) wait(size int) {
+	time.Sleep(f.delay)
+	if f.bytesPerSecond > 0 {
+		time.Sleep(time.Second * time.Duration(size) / time.Duration(f.bytesPerSecond))
+	}
+}
+
+// newCluster starts nodes n1, n2 and so on, and makes n1 the leader. If it fails, the others start no election, unless
+// withElections is among the options.
+func newCluster(t testing.TB, size int, options ...func(*Config)) *cluster {
+	c := newFollowers(t, size, options...)
 	c.lead("n1")
 	return c
 }
 
+func withElections(c *Config) { c.Election = electionTimeout }
+
+// withSnapshots makes a node take a snapshot whenever the log has grown by some bytes.
+func withSnapshots(bytes int64) func(*Config) { return func(c *Config) { c.SnapshotBytes = bytes } }
+
 // newFollowers starts nodes without a leader.
-func newFollowers(t testing.TB, size int) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}}
+func newFollowers(t testing.TB, size int, options ...func(*Config)) *cluster {
+	c := &cluster{
+		t:       t,
+		nodes:   map[string]*Node{},
+		disks:   map[string]*memdisk.Disk{},
+		links:   map[string]fault{},
+		options: options,
+	}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
@@ -77,17 +104,15 @@ func (c *cluster) start(id string) *Node {
 	c.t.Helper()
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
-	n, err := NewNode(Config{
-		ID:         id,
-		Members:    c.members,
-		Data:       "data",
-		Files:      c.disks[id],
-		Logf:       c.t.Logf,
-		Dial:       c.dialer(id),
-		Random:     rand.IntN,
-		PeerAddr:   id + ":7100",
-		ClientAddr: id + ":7000",
-	})
+	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+		Random: rand.IntN, Tick: time.Tick,
+		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
+	config.PeerAddr = id + ":7100"
+	config.ClientAddr = id + ":7000"
+	for _, option := range c.options {
+		option(&config)
+	}
+	n, err := NewNode(config)
 	require.NoError(c.t, err)
 
 	c.mu.Lock()
@@ -120,6 +145,23 @@ func (c *cluster) restart(id string) *Node {
 	n := c.start(id)
 	time.Sleep(reconnectTime)
 	return n
+}
+
+// blockSyncs makes every fsync of a node wait until release is called. It returns how many there were.
+func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
+	synctest.Wait() // until no goroutine uses the disk
+	syncs = new(atomic.Int32)
+	released := make(chan struct{})
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
+			syncs.Add(1)
+			<-released
+		}
+		return nil
+	}
+	release = sync.OnceFunc(func() { close(released) })
+	c.t.Cleanup(release)
+	return syncs, release
 }
 
 // node returns a node, or nil if it doesn't run.
@@ -164,7 +206,7 @@ func (l *link) Read(b []byte) (int, error) {
 			l.accepted = true // the first line replies to the handshake
 			return n, err
 		}
-		time.Sleep(l.c.fault(l.reverse).delay)
+		l.c.fault(l.reverse).wait(n)
 		if !l.c.fault(l.reverse).cut {
 			return n, nil
 		}
@@ -172,7 +214,7 @@ func (l *link) Read(b []byte) (int, error) {
 }
 
 func (l *link) Write(b []byte) (int, error) {
-	time.Sleep(l.c.fault(l.name).delay)
+	l.c.fault(l.name).wait(len(b))
 	if l.c.fault(l.name).cut {
 		return len(b), nil
 	}
@@ -229,9 +271,57 @@ func (c *cluster) status(id string) (s raft.Status) {
 
 // lead makes a node the leader, and the others follow it.
 func (c *cluster) lead(id string) {
-	synctest.Wait() // until all are connected
-	c.node(id).Lead()
+	c.t.Helper()
+	for range 2 { // the first election may only tell the node the current term
+		if c.status(id).Role != raft.Leader {
+			synctest.Wait()
+			c.node(id).Lead()
+			synctest.Wait()
+		}
+	}
+	require.Equal(c.t, raft.Leader, c.status(id).Role)
 	c.waitForHeartbeat()
+}
+
+// forceLeader makes a node the leader that can't reach the others, with votes that they didn't send.
+func (c *cluster) forceLeader(id string) {
+	c.t.Helper()
+	c.node(id).Lead()
+	term := c.status(id).Term
+	for _, m := range c.members {
+		c.deliver(raft.Message{From: m.ID, To: id, Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
+	}
+	require.Equal(c.t, raft.Leader, c.status(id).Role)
+}
+
+// leader returns the leader of the latest term in which an entry was committed, or "".
+func (c *cluster) leader() (id string) {
+	var latest raft.Term
+	for _, m := range c.members {
+		if c.node(m.ID) == nil {
+			continue
+		}
+		s := c.status(m.ID)
+		hasCommitted := s.Role == raft.Leader && s.CommitTerm == s.Term
+		if hasCommitted && s.Term > latest {
+			id = m.ID
+			latest = s.Term
+		}
+	}
+	return id
+}
+
+// waitForLeader returns the leader once there is one that isn't before, the id of an earlier one.
+func (c *cluster) waitForLeader(before string) string {
+	c.t.Helper()
+	for range 10 * electionTimeout / tick {
+		if id := c.leader(); id != "" && id != before {
+			return id
+		}
+		time.Sleep(tick)
+	}
+	require.FailNow(c.t, "no leader")
+	return ""
 }
 
 // waitForHeartbeat lets followers learn the commit index.
@@ -247,6 +337,24 @@ func (c *cluster) deliver(m raft.Message) {
 	require.NoError(c.t, err)
 	require.NoError(c.t, c.node(m.To).deliver(m.From, line))
 	synctest.Wait()
+}
+
+// deliverCommitted passes a follower new entries that are committed already, as if n1 had sent them. It returns the
+// index of the last.
+func (c *cluster) deliverCommitted(id string, commands ...json.RawMessage) (last raft.Index) {
+	c.t.Helper()
+	s := c.status(id)
+	a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}
+
+	last = s.LastIndex
+	for _, command := range commands {
+		last++
+		a.Entries = append(a.Entries, raft.Entry{Index: last, Term: s.Term, Command: command})
+	}
+	a.LeaderCommit = last
+
+	c.deliver(raft.Message{From: "n1", To: id, Term: s.Term, AppendEntries: &a})
+	return last
 }
 
 // send passes a request to a node, and returns when it has its response or waits for that.
@@ -299,6 +407,13 @@ func (c *cluster) receive(responses chan api.Response) api.Response {
 	}
 }
 
+// requireWaited requires that a timeout has just ended. A node notices that with its next tick.
+func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
+	t.Helper()
+	require.GreaterOrEqual(t, time.Since(since), timeout)
+	require.Less(t, time.Since(since), timeout+2*tick)
+}
+
 // errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.
 func errorOf(resp api.Response) api.Error { return *cmp.Or(resp.Error, &api.Error{}) }
 
@@ -312,6 +427,17 @@ func get(key string) api.Request { return api.Request{ID: 7, Op: api.Get, Key: k
 func staleGet(key string) api.Request {
 	return api.Request{ID: 7, Op: api.Get, Key: key, MaxStalenessMS: new(uint64(math.MaxUint64))}
 }
+
+// getAfter reads a store that has applied the entry at index.
+func getAfter(index uint64, timeout time.Duration) api.Request {
+	r := staleGet("x")
+	r.MinIndex = index
+	r.TimeoutMS = uint64(timeout.Milliseconds())
+	return r
+}
+
+// farAhead is an index that a test's few writes don't reach.
+const farAhead = 99
 
 // put writes a value and requires success.
 func (c *cluster) put(id, key, value string) api.Response {
@@ -355,6 +481,9 @@ func (c *cluster) sayNodes(key string) {
 			}
 		})
 		s := c.status(m.ID)
+		if compacted := int(s.LastIndex) - len(terms); compacted > 0 {
+			terms = slices.Insert(terms, 0, fmt.Sprintf("(snapshot up to %d)", compacted))
+		}
 		rule.Say(c.t, "    %s\tlog %s\t%v, commit index %d, %s is %s",
 			m.ID, strings.Join(terms, " "), s.Role, s.CommitIndex, key, c.value(m.ID, key))
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,8 +22,9 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
-	"raftworkbook/stage7-membership/api"
-	"raftworkbook/stage7-membership/raft"
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/raft"
 )
 
 const (
@@ -38,13 +40,12 @@ const reconnectTime = 2 * time.Second
 type cluster struct {
 	t       testing.TB
 	network memnet.Network
-	members []raft.Member // with names as their IDs
+	members []members.Member
 	disks   map[string]*memdisk.Disk
 	options []func(*Config)
 
 	mu    sync.Mutex
 	nodes map[string]*Node                // those that run
-	ids   map[string]string               // by name, of the node that started last
 	links map[string]fault                // by name, such as "n1>n2"; whole unless they're here
 	sent  func(link string, lines []byte) // is told what nodes send, if it's set
 }
@@ -68,32 +69,15 @@ func (f fault) wait(size int) {
 // newCluster starts nodes n1, n2 and so on, and makes n1 the leader. If it fails, the others start no election, unless
 // withElections is among the options.
 func newCluster(t testing.TB, size int, options ...func(*Config)) *cluster {
-	c := newEmpty(t, size, options...)
-	c.found()
-	c.waitForLeader("")
-	c.waitForHeartbeat()
+	c := newFollowers(t, size, options...)
+	c.lead("n1")
 	return c
 }
 
 func withElections(c *Config) { c.Election = electionTimeout }
 
-// withSnapshots makes a node take a snapshot whenever the log has grown by some bytes.
-func withSnapshots(bytes int64) func(*Config) { return func(c *Config) { c.SnapshotBytes = bytes } }
-
 // newFollowers starts nodes without a leader.
 func newFollowers(t testing.TB, size int, options ...func(*Config)) *cluster {
-	c := newCluster(t, size, options...)
-	for _, m := range c.members {
-		c.crash(m.ID)
-	}
-	for _, m := range c.members {
-		c.start(m.ID)
-	}
-	return c
-}
-
-// newEmpty starts nodes that are in no cluster.
-func newEmpty(t testing.TB, size int, options ...func(*Config)) *cluster {
 	c := &cluster{
 		t:       t,
 		nodes:   map[string]*Node{},
@@ -101,62 +85,27 @@ func newEmpty(t testing.TB, size int, options ...func(*Config)) *cluster {
 		links:   map[string]fault{},
 		options: options,
 	}
-	c.ids = map[string]string{}
 	for i := range size {
-		c.add(fmt.Sprintf("n%d", i+1))
+		id := fmt.Sprintf("n%d", i+1)
+		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.disks[id] = memdisk.New(rand.Uint64())
+	}
+	for _, m := range c.members {
+		c.start(m.ID)
 	}
 	return c
-}
-
-// add starts nodes that aren't members yet, with empty disks.
-func (c *cluster) add(ids ...string) {
-	c.t.Helper()
-	for _, id := range ids {
-		c.members = append(c.members, raft.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = memdisk.New(rand.Uint64())
-		c.start(id)
-	}
-}
-
-// wipe crashes nodes and starts them with empty disks.
-func (c *cluster) wipe(ids ...string) {
-	c.t.Helper()
-	c.crash(ids...)
-	for _, id := range ids {
-		c.disks[id] = memdisk.New(rand.Uint64())
-		c.start(id)
-	}
-}
-
-// found makes n1 found a cluster of all nodes, as the command init does.
-func (c *cluster) found() {
-	c.t.Helper()
-	var list []api.Member
-	for _, m := range c.members {
-		list = append(list, api.Member{ID: c.id(m.ID), Peer: m.Peer, Client: m.Client})
-	}
-	require.Nil(c.t, c.node("n1").Init(list))
-}
-
-// id returns the full ID for a name, also if no such node has ever run.
-func (c *cluster) id(name string) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return cmp.Or(c.ids[name], name+"#0000000000000000")
 }
 
 // start starts a node with what's on its disk.
 func (c *cluster) start(id string) *Node {
 	c.t.Helper()
-	m := c.member(id)
-	l, err := c.network.Listen(m.Peer)
+	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
-
-	config := Config{ID: id, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
 		Random: rand.IntN, Tick: time.Tick,
-		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
-	config.PeerAddr = m.Peer
-	config.ClientAddr = m.Client
+		Heartbeat: heartbeat, Election: time.Hour}
+	config.PeerAddr = id + ":7100"
+	config.ClientAddr = id + ":7000"
 	for _, option := range c.options {
 		option(&config)
 	}
@@ -165,7 +114,6 @@ func (c *cluster) start(id string) *Node {
 
 	c.mu.Lock()
 	c.nodes[id] = n
-	c.ids[id] = n.identity.id
 	c.mu.Unlock()
 
 	served := make(chan struct{})
@@ -196,15 +144,28 @@ func (c *cluster) restart(id string) *Node {
 	return n
 }
 
+// blockSyncs makes every fsync of a node wait until release is called. It returns how many there were.
+func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
+	synctest.Wait() // until no goroutine uses the disk
+	syncs = new(atomic.Int32)
+	released := make(chan struct{})
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
+			syncs.Add(1)
+			<-released
+		}
+		return nil
+	}
+	release = sync.OnceFunc(func() { close(released) })
+	c.t.Cleanup(release)
+	return syncs, release
+}
+
 // node returns a node, or nil if it doesn't run.
 func (c *cluster) node(id string) *Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.nodes[id]
-}
-
-func (c *cluster) member(id string) *raft.Member {
-	return &c.members[slices.IndexFunc(c.members, func(m raft.Member) bool { return m.ID == id })]
 }
 
 // dialer returns how a node connects to others.
@@ -369,13 +330,28 @@ func (c *cluster) waitForHeartbeat() {
 // deliver passes a message to a node as if another had sent it.
 func (c *cluster) deliver(m raft.Message) {
 	c.t.Helper()
-	n := c.node(m.To)
-	m.From = c.id(m.From)
-	m.To = c.id(m.To)
 	line, err := json.Marshal(m)
 	require.NoError(c.t, err)
-	require.NoError(c.t, n.deliver(m.From, line))
+	require.NoError(c.t, c.node(m.To).deliver(m.From, line))
 	synctest.Wait()
+}
+
+// deliverCommitted passes a follower new entries that are committed already, as if n1 had sent them. It returns the
+// index of the last.
+func (c *cluster) deliverCommitted(id string, commands ...json.RawMessage) (last raft.Index) {
+	c.t.Helper()
+	s := c.status(id)
+	a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}
+
+	last = s.LastIndex
+	for _, command := range commands {
+		last++
+		a.Entries = append(a.Entries, raft.Entry{Index: last, Term: s.Term, Command: command})
+	}
+	a.LeaderCommit = last
+
+	c.deliver(raft.Message{From: "n1", To: id, Term: s.Term, AppendEntries: &a})
+	return last
 }
 
 // send passes a request to a node, and returns when it has its response or waits for that.
@@ -428,6 +404,13 @@ func (c *cluster) receive(responses chan api.Response) api.Response {
 	}
 }
 
+// requireWaited requires that a timeout has just ended. A node notices that with its next tick.
+func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
+	t.Helper()
+	require.GreaterOrEqual(t, time.Since(since), timeout)
+	require.Less(t, time.Since(since), timeout+2*tick)
+}
+
 // errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.
 func errorOf(resp api.Response) api.Error { return *cmp.Or(resp.Error, &api.Error{}) }
 
@@ -441,6 +424,17 @@ func get(key string) api.Request { return api.Request{ID: 7, Op: api.Get, Key: k
 func staleGet(key string) api.Request {
 	return api.Request{ID: 7, Op: api.Get, Key: key, MaxStalenessMS: new(uint64(math.MaxUint64))}
 }
+
+// getAfter reads a store that has applied the entry at index.
+func getAfter(index uint64, timeout time.Duration) api.Request {
+	r := staleGet("x")
+	r.MinIndex = index
+	r.TimeoutMS = uint64(timeout.Milliseconds())
+	return r
+}
+
+// farAhead is an index that a test's few writes don't reach.
+const farAhead = 99
 
 // put writes a value and requires success.
 func (c *cluster) put(id, key, value string) api.Response {
@@ -484,9 +478,6 @@ func (c *cluster) sayNodes(key string) {
 			}
 		})
 		s := c.status(m.ID)
-		if compacted := int(s.LastIndex) - len(terms); compacted > 0 {
-			terms = slices.Insert(terms, 0, fmt.Sprintf("(snapshot up to %d)", compacted))
-		}
 		rule.Say(c.t, "    %s\tlog %s\t%v, commit index %d, %s is %s",
 			m.ID, strings.Join(terms, " "), s.Role, s.CommitIndex, key, c.value(m.ID, key))
 	}

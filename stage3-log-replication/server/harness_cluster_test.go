@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -111,6 +112,23 @@ func (c *cluster) restart(id string) *Node {
 	return n
 }
 
+// blockSyncs makes every fsync of a node wait until release is called. It returns how many there were.
+func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
+	synctest.Wait() // until no goroutine uses the disk
+	syncs = new(atomic.Int32)
+	released := make(chan struct{})
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
+			syncs.Add(1)
+			<-released
+		}
+		return nil
+	}
+	release = sync.OnceFunc(func() { close(released) })
+	c.t.Cleanup(release)
+	return syncs, release
+}
+
 // node returns a node, or nil if it doesn't run.
 func (c *cluster) node(id string) *Node {
 	c.mu.Lock()
@@ -156,6 +174,24 @@ func (c *cluster) deliver(m raft.Message) {
 	require.NoError(c.t, err)
 	require.NoError(c.t, c.node(m.To).deliver(m.From, line))
 	synctest.Wait()
+}
+
+// deliverCommitted passes a follower new entries that are committed already, as if n1 had sent them. It returns the
+// index of the last.
+func (c *cluster) deliverCommitted(id string, commands ...json.RawMessage) (last raft.Index) {
+	c.t.Helper()
+	s := c.status(id)
+	a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}
+
+	last = s.LastIndex
+	for _, command := range commands {
+		last++
+		a.Entries = append(a.Entries, raft.Entry{Index: last, Term: s.Term, Command: command})
+	}
+	a.LeaderCommit = last
+
+	c.deliver(raft.Message{From: "n1", To: id, Term: s.Term, AppendEntries: &a})
+	return last
 }
 
 // send passes a request to a node, and returns when it has its response or waits for that.
@@ -206,6 +242,13 @@ func (c *cluster) receive(responses chan api.Response) api.Response {
 		require.FailNow(c.t, "no response")
 		return api.Response{}
 	}
+}
+
+// requireWaited requires that a timeout has just ended. A node notices that with its next tick.
+func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
+	t.Helper()
+	require.GreaterOrEqual(t, time.Since(since), timeout)
+	require.Less(t, time.Since(since), timeout+2*tick)
 }
 
 // errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.

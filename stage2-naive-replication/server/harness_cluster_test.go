@@ -153,6 +153,13 @@ func (c *cluster) receive(responses chan api.Response) api.Response {
 	}
 }
 
+// requireWaited requires that a timeout has just ended. A node notices that with its next tick.
+func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
+	t.Helper()
+	require.GreaterOrEqual(t, time.Since(since), timeout)
+	require.Less(t, time.Since(since), timeout+2*tick)
+}
+
 // errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.
 func errorOf(resp api.Response) api.Error { return *cmp.Or(resp.Error, &api.Error{}) }
 

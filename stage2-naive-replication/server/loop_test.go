@@ -1,0 +1,122 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+)
+
+// Followers that are down, slow or stuck.
+
+func TestFollower_MissesWritesWhileDown(t *testing.T) {
+	rule.Is(t, "a naive follower that restarts gets new writes, but never those that it has missed")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for i := range 3 { // the leader must connect again each time
+			c.crash("n2")
+			missed := fmt.Sprint(i)
+			c.put("n1", "x", missed)
+
+			c.start("n2")
+			time.Sleep(reconnectTime)
+			c.requireValue("x", "absent", "n2")
+
+			c.put("n1", "y", missed)
+			c.requireValue("y", missed, "n2")
+		}
+	})
+}
+
+func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
+	rule.Is(t, "a follower that keeps its connection open but reads nothing delays no writes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2")
+
+		l, err := c.network.Listen("n2:7100")
+		require.NoError(t, err)
+		defer l.Close()
+		for range 2 { // accepts n1 and n3, and then reads no more
+			conn, err := l.Accept()
+			require.NoError(t, err)
+			defer conn.Close()
+			_, err = conn.Write([]byte("{}\n")) // the reply to the handshake
+			require.NoError(t, err)
+		}
+		synctest.Wait()
+		require.Equal(t, 2, c.node("n1").transport.Connected())
+
+		go func() { // more than the connection and the queue can hold
+			for range 10_000 {
+				c.node("n1").transport.Send("n2", []byte("                                \n"))
+			}
+		}()
+		synctest.Wait()
+
+		begin := time.Now()
+		require.True(t, c.do("n1", put("x", "1")).OK)
+		require.Zero(t, time.Since(begin))
+	})
+}
+
+// Messages that a node can't trust.
+
+func TestNode_IgnoresInvalidMessages(t *testing.T) {
+	rule.Is(t, "malformed messages, and commands that aren't writes, neither crash a node nor reach its store")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for _, line := range []string{
+			"",
+			"null",
+			"[]",
+			`{"from":"n3","to":"n1","done":1}`,
+			`{"from":"n2","to":"n9","done":1}`,
+			`{"from":"n2","to":"n1","write":{"number":1,"command":5}}`,
+			`{"from":"n2","to":"n1","done":-1}`,
+		} {
+			c.node("n1").deliver("n2", []byte(line))
+		}
+
+		for _, command := range []string{
+			`"x"`,
+			`{}`,
+			`{"id":1,"op":"put","key":"x"}`,
+			`{"id":1,"op":"get","key":"x"}`,
+			`{"id":1,"op":"status"}`,
+		} {
+			c.node("n2").deliver("n1", []byte(`{"from":"n1","to":"n2","write":{"number":1,"command":`+command+`}}`))
+		}
+		require.Zero(t, c.node("n2").store.Len())
+
+		c.put("n1", "x", "1")
+		c.requireValue("x", "1", "n2")
+	})
+}
+
+func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
+	rule.Is(t, "a node rejects a message that names another sender than the node whose connection it came on")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		c.send("n1", put("x", "1"))
+		synctest.Wait()
+		ack := []byte(`{"from":"n3","to":"n1","done":1}`)
+
+		require.Error(t, c.node("n1").deliver("n2", ack))
+		c.requireValue("x", "absent", "n1")
+
+		require.NoError(t, c.node("n1").deliver("n3", ack))
+		c.requireValue("x", "1", "n1")
+	})
+}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage3-log-replication/api"
+)
+
+// Reads from any node's store.
+
+func TestRead_NeedsCommitIndex(t *testing.T) {
+	rule.Is(t, "a new leader or a restarted follower answers no read until it knows what's committed (§8)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n1", "n2", "n3")
+		c.start("n1")
+		c.start("n2")
+		synctest.Wait()
+
+		require.Equal(t, api.Unavailable, errorOf(c.do("n2", get("x"))).Code)
+
+		c.crash("n2")
+		c.lead("n1")
+		require.Equal(t, api.Unavailable, errorOf(c.do("n1", get("x"))).Code, "no entry of its term is committed")
+
+		c.start("n2")
+		time.Sleep(reconnectTime)
+		require.True(t, c.do("n1", get("x")).OK)
+		require.True(t, c.do("n2", get("x")).OK)
+	})
+}

@@ -1,0 +1,73 @@
+package server
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/trace"
+	"raftworkbook/stage4-smart-client/api"
+)
+
+// The log, as an operator sees it.
+
+func TestLog_DescribesLastEntries(t *testing.T) {
+	rule.Is(t, "a node describes the last entries of its log, with odd keys quoted and long values cut short")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 3)
+		client := c.connect("n1")
+		client.send(`{"id":1,"op":"log"}`)
+		client.expect(`{"id":1,"ok":true,"log":[]}`)
+
+		c.lead("n1")
+		c.do("n1", put("x", "1"))
+		tooLong := strings.Repeat("é", 2*trace.MaxShown)
+		c.do("n1", api.Request{ID: 1, Op: api.CAS, Key: "a key", Expect: new(""), Value: &tooLong})
+		c.do("n1", api.Request{ID: 1, Op: api.Delete, Key: "x\n"})
+		c.waitForHeartbeat()
+
+		entries, more := c.node("n2").Entries(0)
+		require.Equal(t, []string{
+			"1@1 no-op",
+			"2@1 put x 1",
+			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`4@1 delete "x\n"`,
+		}, entries)
+		require.False(t, more)
+
+		last, more := c.node("n2").Entries(1)
+		require.Equal(t, entries[len(entries)-1:], last)
+		require.True(t, more)
+	})
+}
+
+func TestLog_FitsOneLine(t *testing.T) {
+	rule.Is(t, "if the entries that a client asks for don't fit into one line, it gets the newest that do")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each takes 11 bytes: "\\U0010ffff"
+		for range api.MaxLog {
+			c.send("n1", api.Request{ID: 1, Op: api.CAS, Key: long, Expect: &long, Value: &long})
+		}
+		c.put("n1", "newest", "1")
+
+		client := c.connect("n1")
+		client.send(`{"id":1,"op":"log","limit":1000}`)
+		line := client.line()
+
+		const slack = 4 << 10 // for one more entry, and the rest of the response
+		require.Less(t, len(line), api.MaxLine)
+		require.Greater(t, len(line), api.MaxLine-slack, "as many entries as fit")
+
+		var resp api.Response
+		require.NoError(t, json.Unmarshal([]byte(line), &resp))
+		require.Contains(t, resp.Log[len(resp.Log)-1], "put newest 1")
+		require.True(t, resp.More)
+	})
+}

@@ -1,0 +1,202 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/raft"
+)
+
+// Elections among running nodes (§5.2).
+
+func TestElection_KeepsLeaderThatWorks(t *testing.T) {
+	rule.Is(t, "a cluster of any size elects a leader by itself, and keeps it while nothing fails (§5.2)")
+
+	for _, size := range []int{1, 2, 3, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newFollowers(t, size, withElections)
+			id := c.waitForLeader("")
+			term := c.status(id).Term
+
+			for range 10 { // election timeouts, each a chance for a needless election
+				c.put(id, "x", "1")
+				require.True(t, c.do(id, get("x")).OK)
+				time.Sleep(electionTimeout)
+			}
+
+			require.Equal(t, term, c.status(id).Term)
+		})
+	}
+}
+
+func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
+	rule.Is(t, "when the leader crashes, the others elect one that has its last acknowledged write (§5.4)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+
+		old := "n1"
+		for range 3 { // from the second time on, a node that has restarted must vote
+			c.put(old, "x", old)
+
+			c.crash(old)
+			next := c.waitForLeader(old)
+			require.Equal(t, old, *c.do(next, get("x")).Value)
+
+			c.start(old)
+			old = next
+		}
+	})
+}
+
+func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
+	rule.Is(t, "a leader whose disk hangs is replaced, and follows the new one when its disk returns")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.put("n1", "x", "1")
+
+		_, release := c.blockSyncs("n1")
+		responses := c.send("n1", put("x", "2"))
+		synctest.Wait()
+		hanging := c.node("n1")
+		c.mu.Lock()
+		delete(c.nodes, "n1") // status would wait for it
+		c.mu.Unlock()
+
+		next := c.waitForLeader("n1")
+		c.put(next, "x", "3")
+		require.Empty(t, responses)
+
+		release()
+		synctest.Wait()
+		c.mu.Lock()
+		c.nodes["n1"] = hanging
+		c.mu.Unlock()
+		time.Sleep(reconnectTime)
+
+		require.Equal(t, raft.Follower, c.status("n1").Role)
+		c.requireValue("x", "3", "n1", "n2", "n3")
+	})
+}
+
+func TestElection_NeedsMoreThanHalf(t *testing.T) {
+	rule.Is(t, "a cluster that's split into equal halves has no leader until the network heals (§5.2)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, withElections)
+		c.isolate("n1", "n2")
+		time.Sleep(2*electionTimeout + tick) // until the leader has stepped down
+
+		const watched = 50 // heartbeats, which is time for several elections
+		for range watched {
+			time.Sleep(heartbeat)
+			for _, m := range c.members {
+				require.NotEqual(t, raft.Leader, c.status(m.ID).Role)
+			}
+		}
+
+		c.heal()
+		c.waitForLeader("")
+	})
+}
+
+func TestLeader_StepsDownWithoutMajority(t *testing.T) {
+	rule.Is(t, "a leader that's cut off from the majority steps down, and fails the requests that wait (D§6.2)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, withElections)
+		c.isolate("n1")
+		begin := time.Now()
+
+		const patientMS = 5000 // so that no request ends by its own timeout
+		write := put("x", "1")
+		write.TimeoutMS = patientMS
+		read := get("x")
+		read.TimeoutMS = patientMS
+
+		written := c.send("n1", write)
+		started := c.send("n1", read)
+		queued := c.send("n1", read)
+
+		require.Equal(t, api.Timeout, errorOf(c.receive(written)).Code)
+		for _, responses := range []chan api.Response{started, queued} {
+			err := errorOf(c.receive(responses))
+			require.Equal(t, api.Unavailable, err.Code)
+			require.Empty(t, err.Leader)
+		}
+		require.LessOrEqual(t, time.Since(begin), 2*electionTimeout) // the longest election timeout
+		require.NotEqual(t, raft.Leader, c.status("n1").Role)
+	})
+}
+
+func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
+	rule.Is(t, "requests that arrive together with a candidate's deciding vote are served, and not rejected")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 3)
+		c.isolate("n1")
+		n := c.node("n1")
+		n.Lead()
+
+		s := c.status("n1")
+		vote := raft.Message{From: "n2", To: s.ID, Term: s.Term,
+			RequestVoteReply: &raft.RequestVoteReply{Granted: true}}
+		var read, written chan api.Response
+		n.locked(func() {
+			n.core.Step(vote)
+			read = c.send("n1", get("x"))
+			written = c.send("n1", put("x", "1"))
+		})
+		synctest.Wait()
+		require.Equal(t, raft.Leader, c.status("n1").Role)
+
+		c.heal()
+		require.True(t, c.receive(read).OK)
+		require.True(t, c.receive(written).OK)
+	})
+}
+
+// A leader on slow links.
+
+func TestLeader_SurvivesFollowerOnNarrowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t,
+			"a follower that catches up at 400 KB/s still gets heartbeats in time, so the leader stays").
+			Given("n3", "has missed 600 KB")
+		c := newCluster(t, 3, withElections)
+		term := c.status("n1").Term
+		c.crash("n3")
+		const missed, size = 600_000, 10_000 // bytes in all, and of each write
+		for range missed / size {
+			c.put("n1", "x", strings.Repeat("a", size))
+		}
+
+		c.setFault(fault{bytesPerSecond: 400_000}, "n1>n3")
+		c.start("n3")
+		time.Sleep(5 * time.Second) // three times what the link needs
+
+		rule.Equal(must, "n1's term", term, c.status("n1").Term)
+		rule.Equal(must, "n3's last index", c.status("n1").LastIndex, c.status("n3").LastIndex)
+	})
+}
+
+func TestLeader_SurvivesLongestValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "at 10 Mbit/s, writing the longest value of printable characters causes no election")
+		c := newCluster(t, 3, withElections)
+		term := c.status("n1").Term
+		c.setFault(fault{bytesPerSecond: 1_250_000}, "n1>n2", "n1>n3") // 10 Mbit/s
+
+		resp := c.do("n1", put("x", strings.Repeat("<", api.MaxValue))) // JSON may take six bytes for each <
+
+		require.True(must, resp.OK, "%v", resp.Error)
+		rule.Equal(must, "n2's term", term, c.status("n2").Term)
+	})
+}

@@ -1,0 +1,223 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/linear"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/members"
+)
+
+// maxSync is how long an fsync may take. That's long enough for messages, requests and crashes to come in the middle of
+// one. But it's less than half a heartbeat, so a node that does a few in a row doesn't seem to have failed.
+const maxSync = 20 * time.Millisecond
+
+// A chaos is a cluster with slow disks, random faults, and clients that record what they see.
+type chaos struct {
+	*cluster
+	history   *linear.History
+	completed atomic.Int64 // calls that succeeded during the faults
+
+	faulty    context.Context // ends when the faults do
+	endFaults context.CancelFunc
+	isolated  map[string]bool
+	badDisks  map[string]bool // will lose power, or have
+
+	randomMu sync.Mutex
+	random   *rand.Rand
+}
+
+// newChaos starts three or five nodes. It doesn't wait for anything.
+func newChaos(t *testing.T, seed uint64) *chaos {
+	c := &chaos{
+		cluster:  newFollowers(t, 3+2*int(seed%2), withElections),
+		history:  linear.NewHistory(),
+		isolated: map[string]bool{},
+		badDisks: map[string]bool{},
+		random:   rand.New(rand.NewPCG(seed, 0)),
+	}
+	c.faulty, c.endFaults = context.WithCancel(t.Context())
+	c.mu.Lock()
+	c.sent = c.repeat
+	c.mu.Unlock()
+
+	for _, m := range c.members {
+		c.serveClients(m)
+		c.slowDisk(m.ID, 0)
+	}
+	return c
+}
+
+// serveClients runs a server for as long as its node runs.
+func (c *chaos) serveClients(m members.Member) {
+	l, err := c.network.Listen(m.Client)
+	require.NoError(c.t, err)
+	n := c.node(m.ID)
+	clients := serve(c.t, n, l)
+	context.AfterFunc(n.Context(), func() { clients.Close() })
+}
+
+// slowDisk makes each fsync of a node take some time. Until the faults end, the power fails in this percentage of the
+// disk's operations. It also fails once the node is closed, so that a crash interrupts an fsync.
+func (c *chaos) slowDisk(id string, percent int) {
+	n := c.node(id)
+	c.disks[id].SetFault(func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync || op == memdisk.SyncDir {
+			time.Sleep(c.upTo(maxSync))
+		}
+
+		closed := n.Context().Err() != nil
+		unlucky := c.chance(percent)
+		if closed || unlucky && c.faulty.Err() == nil {
+			return memdisk.ErrPowerFailure
+		}
+		return nil
+	})
+}
+
+// crash ends a node. Its disk keeps any part of what wasn't synced.
+func (c *chaos) crash(id string) {
+	keeps := []memdisk.Keep{memdisk.Nothing, memdisk.Some, memdisk.All}
+	c.node(id).Close()
+	c.disks[id].Restart(keeps[c.intN(len(keeps))])
+	c.cluster.crash(id)
+}
+
+func (c *chaos) intN(n int) int {
+	c.randomMu.Lock()
+	defer c.randomMu.Unlock()
+	return c.random.IntN(n)
+}
+
+func (c *chaos) chance(percent int) bool { return c.intN(100) < percent }
+
+func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.intN(int(d))) }
+
+func (c *chaos) anyNode() string { return c.members[c.intN(len(c.members))].ID }
+
+// repeat delivers some messages a second time, and late.
+func (c *chaos) repeat(link string, lines []byte) {
+	if !c.chance(10) {
+		return
+	}
+	from, to, _ := strings.Cut(link, ">")
+	lines = bytes.Clone(lines)
+	time.AfterFunc(c.upTo(2*time.Second), func() {
+		if n := c.node(to); n != nil {
+			for line := range bytes.Lines(lines) {
+				n.deliver(from, bytes.TrimSpace(line))
+			}
+		}
+	})
+}
+
+// connected returns the nodes that run and aren't isolated.
+func (c *chaos) connected() (ids []string) {
+	for _, m := range c.members {
+		if c.node(m.ID) != nil && !c.isolated[m.ID] {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+func (c *chaos) isolate(id string) {
+	c.isolated[id] = true
+	c.cluster.isolate(id)
+}
+
+func (c *chaos) heal() {
+	clear(c.isolated)
+	c.cluster.heal()
+}
+
+// startAll starts the nodes that are down, and first stops those whose disks have failed.
+func (c *chaos) startAll() {
+	for _, m := range c.members {
+		if n := c.node(m.ID); n != nil && n.Context().Err() != nil {
+			c.crash(m.ID)
+		}
+		if c.node(m.ID) == nil {
+			c.start(m.ID)
+			c.serveClients(m)
+			c.slowDisk(m.ID, 0)
+			delete(c.badDisks, m.ID)
+		}
+	}
+}
+
+// injectFaults makes things fail for three seconds. It goes on for a while if the clients haven't got much done yet.
+func (c *chaos) injectFaults() {
+	defer c.endFaults()
+	for begin := time.Now(); time.Since(begin) < 20*time.Second; {
+		c.injectFault()
+		time.Sleep(c.upTo(150 * time.Millisecond))
+		if time.Since(begin) > 3*time.Second && c.completed.Load() >= 80 {
+			return
+		}
+	}
+}
+
+// injectFault makes one thing fail, or repairs some.
+func (c *chaos) injectFault() {
+	id := c.anyNode()
+	if leader := c.leader(); leader != "" && c.chance(50) {
+		id = leader
+	}
+	other := c.anyNode()
+	n := c.node(id)
+	spare := len(c.connected()) > len(c.members)/2+1
+	switch c.intN(7) {
+	case 0, 1:
+		if !c.isolated[id] && !c.isolated[other] {
+			c.setFault(fault{cut: c.chance(50), delay: c.upTo(300 * time.Millisecond)}, id+">"+other)
+		}
+	case 2:
+		if spare {
+			c.isolate(id)
+		}
+	case 3:
+		if n != nil && spare {
+			c.slowDisk(id, 30) // so the power fails in one of the next few operations
+			c.badDisks[id] = true
+		}
+	case 4:
+		if n != nil {
+			go n.locked(func() { time.Sleep(c.upTo(300 * time.Millisecond)) })
+		}
+	case 5:
+		c.startAll()
+	case 6:
+		c.heal()
+	}
+}
+
+// repair ends all faults. It restarts no healthy node, because that could hide one that's stuck.
+func (c *chaos) repair() {
+	for id := range c.badDisks { // a node may not have noticed yet that its disk has failed
+		c.crash(id)
+	}
+	c.startAll()
+	c.heal()
+	time.Sleep(reconnectTime)
+}
+
+// requireDurable restarts each node, and requires that its log still has all that it had applied. Clients rarely notice
+// a log that has lost entries, because the leader sends them again.
+func (c *chaos) requireDurable() {
+	for _, m := range c.members {
+		applied := c.status(m.ID).AppliedIndex
+		c.crash(m.ID)
+		c.start(m.ID)
+		require.GreaterOrEqual(c.t, c.status(m.ID).LastIndex, applied, "%s has lost entries in a crash", m.ID)
+	}
+}

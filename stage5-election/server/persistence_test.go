@@ -1,0 +1,321 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/trace"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/raft"
+)
+
+// A node saves before it acts (Figure 2, persistent state).
+
+func TestFollower_AcknowledgesAfterSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower saves an entry, and then acknowledges it (Figure 2, persistent state)").
+			Given("n1", "the leader, gets put x 1").
+			Given("n2", "has a slow fsync").
+			Given("n3", "is down")
+		c := newCluster(t, 3)
+		c.crash("n3")
+		_, release := c.blockSyncs("n2")
+
+		responses := c.send("n1", put("x", "1"))
+		time.Sleep(defaultTimeout / 2)
+		require.True(must, len(responses) == 0, "the client was answered during n2's fsync; Ready.Messages must wait")
+
+		release()
+		require.True(must, c.receive(responses).OK, "the write failed; Ready.Messages must be sent")
+	})
+}
+
+func TestFollower_AppliesAfterSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower saves an entry before it applies it, even if it's committed already").
+			Given("n2", "gets put x 1, both in Ready.Entries and in Ready.Committed")
+		c := newCluster(t, 3)
+		c.crash("n1")
+		_, release := c.blockSyncs("n2")
+
+		c.deliverCommitted("n2", encodeCommand(put("x", "1")))
+		rule.Equal(must, "during the fsync, x in the store", "absent", c.value("n2", "x"))
+
+		release()
+		synctest.Wait()
+		rule.Equal(must, "after the fsync, x in the store", "1", c.value("n2", "x"))
+	})
+}
+
+func TestFollower_SavesTermWithoutEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node saves a new term, even if no entries come with it (Figure 2, persistent state)")
+		c := newFollowers(t, 3)
+		term := c.status("n2").Term + 1
+		must = must.Given("n2", "gets a heartbeat of term %d, so its Ready has a HardState and no entries", term).
+			Given("then", "its power fails")
+
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: term, AppendEntries: &raft.AppendEntries{}})
+		c.crash("n2")
+		c.start("n2")
+
+		rule.Equal(must, "after a restart, its term", term, c.status("n2").Term)
+	})
+}
+
+func TestLeader_SendsEntriesAfterItsOwnSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader saves an entry before it sends it (Figure 2, persistent state)").
+			Given("n1", "the leader, waits for the fsync of put x 1")
+		c := newCluster(t, 3)
+		before := c.status("n2").LastIndex
+		_, release := c.blockSyncs("n1")
+
+		responses := c.send("n1", put("x", "1"))
+		synctest.Wait()
+		arrived := c.status("n2").LastIndex > before
+		require.False(must, arrived, "n2 has the entry already; Ready.Messages must wait for the fsync")
+
+		release()
+		require.True(must, c.receive(responses).OK, "the write failed; it must succeed after the fsync")
+	})
+}
+
+func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
+	rule.Is(t, "a node that begins a new term saves it before any other node hears of it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		before := c.status("n1").Term
+		_, release := c.blockSyncs("n2")
+
+		done := make(chan struct{})
+		go func() { c.node("n2").Lead(); close(done) }()
+		c.waitForHeartbeat()
+		require.Equal(t, before, c.status("n1").Term)
+		select {
+		case <-done:
+			require.FailNow(t, "Lead returned before the term was on disk")
+		default:
+		}
+
+		release()
+		<-done
+		c.waitForHeartbeat()
+		require.Equal(t, before+1, c.status("n1").Term)
+	})
+}
+
+func TestVote_IsPersistedBeforeItIsSent(t *testing.T) {
+	rule.Is(t, "a candidate gets a vote only once the voter has saved it (Figure 2, persistent state)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n1")
+		_, release := c.blockSyncs("n2")
+
+		c.node("n3").Lead()
+		c.waitForHeartbeat()
+		require.Equal(t, raft.Candidate, c.status("n3").Role)
+
+		release()
+		c.waitForHeartbeat()
+		require.Equal(t, raft.Leader, c.status("n3").Role)
+	})
+}
+
+// A node whose disk fails.
+
+func TestNode_StopsWhenItsDiskFails(t *testing.T) {
+	rule.Is(t, "a leader or follower that can't write to its disk stops, and catches up after a restart")
+
+	for id, other := range map[string]string{"n1": "n2", "n2": "n1"} {
+		t.Run(id, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				c.crash("n3")
+				n := c.node(id)
+				broken := errors.New("no space left")
+				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+					if op == memdisk.Write {
+						return broken
+					}
+					return nil
+				}
+
+				must := rule.New(t, "a node that can't save acknowledges nothing (Figure 2, persistent state)").
+					Given("cluster", "n1 is the leader, n3 is down").
+					Given(id, "can't write put x 1 to its disk")
+				resp := c.do("n1", put("x", "1"))
+
+				require.False(must, resp.OK, "the client got ok; handleReady must return the disk's error at once")
+				require.Error(must, n.Context().Err(), "%s still runs; handleReady must return the disk's error", id)
+				require.ErrorIs(must, n.Close(), broken, "handleReady must return the disk's error, or wrap it")
+				rule.Equal(must, "the client's error", api.Timeout, errorOf(resp).Code) // the outcome is unknown
+				require.False(t, c.do(id, put("x", "2")).OK)
+
+				c.restart(id)
+				c.lead(other) // its log may be longer
+				c.put(other, "x", "3")
+				c.requireValue("x", "3", "n1", "n2")
+			})
+		})
+	}
+}
+
+func TestFollower_AppliesNothingAfterDiskError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node applies nothing that it couldn't save").
+			Given("n2", "gets the entry put x 1, which is committed already, and can't write it to its disk")
+		c := newCluster(t, 3)
+		c.crash("n1")
+		c.disks["n2"].Fault = memdisk.Nth(1, errors.New("no space left"), memdisk.Write)
+
+		c.deliverCommitted("n2", encodeCommand(put("x", "1")))
+
+		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
+	})
+}
+
+func TestVote_IsNotSentWhenDiskFails(t *testing.T) {
+	rule.Is(t, "a node that can't save its vote stops, and doesn't send it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n1")
+		c.disks["n2"].Fault = memdisk.Nth(1, memdisk.ErrPowerFailure, memdisk.Sync)
+
+		c.node("n3").Lead()
+		<-c.node("n2").Context().Done()
+		c.waitForHeartbeat()
+
+		require.Equal(t, raft.Candidate, c.status("n3").Role)
+	})
+}
+
+// A node after a restart.
+
+func TestNode_RestartsAsFollower(t *testing.T) {
+	rule.Is(t, "a leader that restarts is a follower, with the term and the log that it had (§5.2)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "1")
+		before := c.status("n1")
+
+		c.restart("n1")
+		s := c.status("n1")
+		require.Equal(t, raft.Follower, s.Role)
+		require.Equal(t, before.Term, s.Term)
+		require.Equal(t, api.Unavailable, errorOf(c.do("n1", put("x", "2"))).Code)
+
+		c.lead("n1")
+		require.Greater(t, c.status("n1").Term, before.Term)
+		c.requireValue("x", "1", "n1", "n2", "n3")
+	})
+}
+
+func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
+	rule.Is(t, "after all nodes restart, each rebuilds its store from its log, and applies every entry once")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		const want = "aaaaaaaaaa" // one letter for each write, so it shows any that's lost or applied twice
+		for range len(want) {
+			require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+		}
+		c.waitForHeartbeat()
+
+		c.crash("n1", "n2", "n3")
+		for _, m := range c.members {
+			c.start(m.ID)
+		}
+		c.lead("n2")
+
+		c.requireValue("x", want, "n1", "n2", "n3")
+	})
+}
+
+func TestVote_SurvivesPowerFailure(t *testing.T) {
+	rule.Is(t, "a node that has voted, for another or for itself, grants no second vote after a restart (§5.2)")
+
+	const term = 5 // later than any that the cluster has begun with
+	for name, vote := range map[string]func(c *cluster){
+		"for another": func(c *cluster) {
+			// The term is on disk before the vote.
+			c.deliver(raft.Message{From: "n2", To: "n3", Term: term, RequestVoteReply: &raft.RequestVoteReply{}})
+			require.Equal(c.t, []string{"n1 t5 votes for it"}, c.requestVote("n1", "n3", term))
+		},
+		"for itself": func(c *cluster) {
+			for c.status("n3").Term < term {
+				c.node("n3").Lead()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newFollowers(t, 3)
+				c.isolate("n3")
+				vote(c)
+
+				c.crash("n3")
+				c.start("n3")
+
+				require.EqualValues(t, term, c.status("n3").Term)
+				require.Equal(t, []string{"n2 t5 does not vote for it"}, c.requestVote("n2", "n3", term))
+			})
+		})
+	}
+}
+
+func TestNode_ReportsRepairOfItsLog(t *testing.T) {
+	rule.Is(t, "a node that finds half a record at the end of its log drops it, starts, and tells the operator")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		config := c.node("n1").Config
+		c.crash("n1")
+
+		f, err := config.Files.Open("data/raft.log")
+		require.NoError(t, err)
+		const behindLastRecord = 4096
+		_, err = f.WriteAt([]byte("one sector of a long record"), behindLastRecord)
+		require.NoError(t, err)
+
+		var output string
+		config.Logf = func(format string, args ...any) { output += fmt.Sprintf(format, args...) }
+		n, err := NewNode(config)
+		require.NoError(t, err)
+		require.NoError(t, n.Close())
+
+		require.Contains(t, output, "data/raft.log: dropped an incomplete last record")
+	})
+}
+
+// requestVote asks a node for its vote, and returns what it sends.
+func (c *cluster) requestVote(from, to string, term raft.Term) (sent []string) {
+	n := c.node(to)
+	n.tracer.explain = func(e trace.Event) {
+		for _, m := range e.Send {
+			sent = append(sent, m.To+" "+m.Text)
+		}
+	}
+	request := raft.Message{
+		From:        from,
+		To:          to,
+		Term:        term,
+		RequestVote: &raft.RequestVote{LastLogIndex: 9, LastLogTerm: term - 1},
+	}
+
+	n.Trace(true)
+	n.locked(func() { n.core.Step(request); n.awaitTurn() })
+	n.Trace(false)
+	return sent
+}

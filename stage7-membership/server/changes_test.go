@@ -1,0 +1,319 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// Changing the members of a running cluster (§6).
+
+func TestChange_AddsRemovesAndReplacesMembers(t *testing.T) {
+	rule.Is(t, "members can be added, removed and replaced, several at once, and then only the new ones count (§6)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.add("n4", "n5", "n6", "n7")
+
+		c.change("+n4", "n1 n2 n3 n4")
+		c.change("+n5 +n6", "n1 n2 n3 n4 n5 n6")
+		c.change("-n5", "n1 n2 n3 n4 n6")
+		c.change("-n6 +n7", "n1 n2 n3 n4 n7")
+		c.change("-n1 -n2", "n3 n4 n7")
+
+		c.crash("n1", "n2")
+		c.put(c.waitForLeader(""), "x", "2")
+
+		c.crash("n3")
+		c.put(c.waitForLeader(""), "x", "3")
+		c.requireValue("x", "3", "n4", "n7")
+	})
+}
+
+func TestChange_LeaderCanRemoveItself(t *testing.T) {
+	rule.Is(t, "a leader that removes itself is replaced within an election timeout, and disturbs no successor (§6)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+
+		require.True(t, c.do("n1", c.changeOf("-n1")).OK)
+		begin := time.Now()
+		next := c.waitForLeader("n1")
+		require.Less(t, time.Since(begin), electionTimeout)
+
+		term := c.status(next).Term
+		time.Sleep(10 * electionTimeout) // n1 has many chances to start an election
+		require.Equal(t, term, c.status(next).Term, "a removed node must not disturb the others")
+	})
+}
+
+func TestChange_OnlyOneAtATime(t *testing.T) {
+	rule.Is(t, "a second change is rejected while the first waits for a new node, which it gives up in the end")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+
+		adding := c.send("n1", c.changeOf("+n9 -n3"))
+		synctest.Wait()
+		require.Equal(t, "n1 n2 n3(leaving) n9(joining)", names(listMembers(c.node("n1").state().config)))
+
+		require.Equal(t, api.Unavailable, errorOf(c.do("n1", c.changeOf("-n2"))).Code)
+		require.Empty(t, adding)
+
+		require.Equal(t, api.NotCaughtUp, errorOf(c.receive(adding)).Code, "n9 doesn't run")
+		require.Equal(t, "n1 n2 n3", names(listMembers(c.node("n1").state().config)))
+		c.put("n1", "x", "1")
+	})
+}
+
+func TestChange_CanBeWithdrawn(t *testing.T) {
+	rule.Is(t, "removing a node that's still catching up withdraws the change that adds it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		adding := c.send("n1", c.changeOf("+n9")) // n9 doesn't run
+		c.waitForHeartbeat()
+
+		c.change("-n9", "n1 n2 n3")
+
+		require.Equal(t, api.NotCaughtUp, errorOf(c.receive(adding)).Code)
+	})
+}
+
+// Joint consensus with n1 and the lost n3 could never end.
+func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
+	rule.Is(t, "a change is given up if a majority of the new voters doesn't answer, so the cluster can be repaired")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.wipe("n3")
+
+		require.Equal(t, api.NotCaughtUp, errorOf(c.do("n1", c.changeOf("-n2"))).Code)
+
+		require.NoError(t, c.runReplace("n3", "n3"))
+	})
+}
+
+func TestChange_RejectsInvalidMembers(t *testing.T) {
+	rule.Is(t, "the leader rejects invalid, duplicate, unknown or too many members, and appends no entry")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		before := c.status("n1").LastIndex
+
+		for _, words := range []string{
+			"+n1=a:1/b:1",              // n1 has another address
+			"+n4=a:1/b:1 +n5=a:1/c:1",  // the same address for nodes
+			"+n4=a:1/b:1 +n5=c:1/b:1",  // the same address for clients
+			"+n4=a:1/a:1", "+n4=", "n", // not a valid member
+			"+n4=0.0.0.0:1/a:2", "+n4=a:1/a:70000", // no address to dial
+			"+n4=a:1/b:1 +n4=c:1/d:1", "+n4 +n4", // the same name
+			"+n\x1b4=a:1/b:1", "+n4=a\x1b:1/b:1", // not for a terminal
+			"-n1 -n2 -n3", // no voter is left
+		} {
+			require.Equal(t, api.BadRequest, errorOf(c.do("n1", c.changeOf(words))).Code, words)
+			require.Equal(t, api.NotLeader, errorOf(c.do("n3", c.changeOf(words))).Code,
+				"a follower may know only old members")
+		}
+		require.Equal(t, api.BadRequest, errorOf(c.do("n1", transfer("n4"))).Code)
+
+		withState := c.changeOf("+n4")
+		withState.Add[0].State = api.Joining
+		require.Equal(t, api.Errorf(api.BadRequest, `a request can't choose the "state" of n4; leave it out`),
+			c.do("n1", withState).Error)
+
+		var many []string
+		for i := range maxMembers - 2 { // with n1 to n3, that's one too many
+			many = append(many, fmt.Sprintf("+m%d", i))
+		}
+		require.Equal(t, api.TooLarge, errorOf(c.do("n1", c.changeOf(strings.Join(many, " ")))).Code)
+
+		require.Equal(t, before, c.status("n1").LastIndex)
+	})
+}
+
+// A membership change that's repeated or interrupted.
+
+func TestChange_CanBeRepeated(t *testing.T) {
+	rule.Is(t, "a change can be sent again, during or after the first, and a finished one appends no entry")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.add("n4")
+
+		first := c.send("n1", c.changeOf("+n4"))
+		second := c.send("n1", c.changeOf("+n4"))
+		require.True(t, c.receive(first).OK)
+		require.True(t, c.receive(second).OK)
+
+		before := c.status("n1").LastIndex
+		require.True(t, c.do("n1", c.changeOf("+n4")).OK)
+		require.True(t, c.do("n1", c.changeOf("-n9")).OK, "n9 is no member already")
+		require.Equal(t, before, c.status("n1").LastIndex)
+	})
+}
+
+func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
+	rule.Is(t, "a late retry of a removal doesn't remove a new node that has the same name")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		remove := c.changeOf("-n3")
+		require.True(t, c.do("n1", remove).OK)
+
+		c.wipe("n3")
+		c.change("+n3", "n1 n2 n3")
+
+		require.Equal(t, "n1 n2 n3", names(c.do("n1", remove).Members))
+
+		remove.Remove = []string{"n3"} // a name, which could mean either node
+		require.Equal(t, api.BadRequest, errorOf(c.do("n1", remove)).Code)
+	})
+}
+
+func TestChange_ContinuesAfterTimeout(t *testing.T) {
+	rule.Is(t, "a change whose request has timed out can still be completed")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.add("n4")
+		c.crash("n4")
+
+		const timeout = 100 * time.Millisecond // long before the leader gives up on n4
+		r := c.changeOf("+n4")
+		r.TimeoutMS = uint64(timeout.Milliseconds())
+		begin := time.Now()
+		require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+		requireWaited(t, timeout, begin)
+
+		c.start("n4")
+		c.change("+n4", "n1 n2 n3 n4")
+	})
+}
+
+func TestChange_ContinuesUnderNextLeader(t *testing.T) {
+	rule.Is(t, "the next leader completes a change that its predecessor has begun")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.add("n4")
+		c.crash("n4")
+		adding := c.send("n1", c.changeOf("+n4"))
+		c.waitForHeartbeat()
+
+		c.isolate("n1")
+		require.Equal(t, api.Timeout, errorOf(c.receive(adding)).Code)
+		next := c.waitForLeader("n1")
+
+		c.heal()
+		c.start("n4") // a leader gives up a new member after ten election timeouts
+		time.Sleep(reconnectTime)
+		require.Equal(t, "n1 n2 n3 n4", names(listMembers(c.node(next).state().config)))
+	})
+}
+
+// The first message of the next leader removes the change from this log, so the members are as before. But another node
+// may still have the change, and become the leader.
+func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
+	rule.Is(t, "a change that another leader removes from the log has an unknown outcome, since others may have it")
+
+	for _, words := range []string{"+n4", "-n3", "-n3 +n3:7200"} {
+		for _, leadsAgain := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3)
+				c.isolate("n1")
+				responses := c.send("n1", c.changeOf(words))
+				synctest.Wait()
+
+				n := c.node("n1")
+				s := c.status("n1")
+				n.locked(func() {
+					n.core.Step(raft.Message{
+						From: c.id("n2"),
+						To:   s.ID,
+						Term: s.Term + 1,
+						AppendEntries: &raft.AppendEntries{
+							PrevLogIndex: s.LastIndex - 1,
+							PrevLogTerm:  s.Term,
+							Entries:      []raft.Entry{{Index: s.LastIndex, Term: s.Term + 1}},
+						},
+					})
+					if leadsAgain {
+						n.core.Campaign()
+						n.core.Step(raft.Message{
+							From:             c.id("n2"),
+							To:               s.ID,
+							Term:             s.Term + 2,
+							RequestVoteReply: &raft.RequestVoteReply{Granted: true},
+						})
+					}
+					n.awaitTurn()
+				})
+
+				require.Equal(t, leadsAgain, c.status("n1").Role == raft.Leader)
+				require.Equal(t, api.Timeout, errorOf(c.receive(responses)).Code)
+				require.Equal(t, "n1 n2 n3", names(listMembers(n.state().config)))
+			})
+		}
+	}
+}
+
+func TestClose_FailsWaitingChange(t *testing.T) {
+	rule.Is(t, "a node that stops tells the client of a waiting change that its outcome is unknown")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		adding := c.send("n1", c.changeOf("+n4")) // n4 doesn't run
+
+		c.crash("n1")
+
+		require.Len(t, adding, 1)
+		require.Equal(t, api.Timeout, errorOf(<-adding).Code)
+	})
+}
+
+func TestChange_DeposedLeaderConfirmsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a deposed leader doesn't report a change or a transfer as done, or as invalid (§8)").
+			Given("n1", "is isolated, and doesn't know that n2 leads now, and has removed n3")
+		c := newCluster(t, 5)
+		c.isolate("n1")
+		c.lead("n2")
+		require.True(t, c.do("n2", c.changeOf("-n3")).OK)
+
+		rule.Equal(must, "the error of add n3", api.Unavailable, errorOf(c.do("n1", c.changeOf("+n3"))).Code)
+		rule.Equal(must, "the error of transfer n1", api.Unavailable, errorOf(c.do("n1", transfer("n1"))).Code)
+
+		// Nor does it call a request invalid that the real leader may accept.
+		rule.Equal(must, "the error of add n3:7200", api.Unavailable, errorOf(c.do("n1", c.changeOf("+n3:7200"))).Code)
+		rule.Equal(must, "the error of transfer n6", api.Unavailable, errorOf(c.do("n1", transfer("n6"))).Code)
+		require.Equal(t, raft.Leader, c.status("n1").Role, "it has believed that all the time")
+	})
+}
+
+func TestChange_LateRepliesConfirmNoRepeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "replies that were sent before a repeated change arrived don't confirm it (§8)").
+			Given("n1", "gets the same change again, and then only the late replies to the first")
+		c := newCluster(t, 3)
+		c.isolate("n1")
+		move := c.changeOf("-n3 +n3:7200") // a new address takes only one entry
+		first := c.send("n1", move)
+		s := c.status("n1")
+
+		second := c.send("n1", move)
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
+			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex}})
+
+		require.True(t, c.receive(first).OK)
+		rule.Equal(must, "the error of the second", api.Unavailable, errorOf(c.receive(second)).Code)
+	})
+}

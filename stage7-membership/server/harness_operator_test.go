@@ -1,0 +1,221 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
+)
+
+// command runs f like a command line: with a new client of all nodes, and a deadline.
+func (c *cluster) command(f func(context.Context, *client.Client)) {
+	var addrs []string
+	for _, m := range c.members {
+		addrs = append(addrs, m.Client)
+	}
+
+	operator := client.New(addrs...)
+	defer operator.Close()
+	operator.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+		name, _, _ := strings.Cut(addr, ":")
+		n := c.node(name)
+		if n == nil {
+			return nil, errors.New("connection refused")
+		}
+		var network memnet.Network
+		l, err := network.Listen(addr)
+		if err != nil {
+			return nil, err
+		}
+		serve(c.t, n, l)
+		return network.DialContext(ctx, "mem", addr)
+	}
+
+	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
+	defer cancel()
+	f(ctx, operator)
+}
+
+// listed returns nodes as an operator lists them.
+func (c *cluster) listed(names ...string) (all []members.Member) {
+	for _, name := range names {
+		all = append(all, members.Member(*c.member(name)))
+	}
+	return all
+}
+
+// runInit runs the command init.
+func (c *cluster) runInit(names ...string) (cluster string, err error) {
+	c.command(func(ctx context.Context, operator *client.Client) {
+		cluster, err = operator.Init(ctx, c.listed(names...))
+	})
+	return cluster, err
+}
+
+// runReplace runs the command replace.
+func (c *cluster) runReplace(old, name string) (err error) {
+	c.command(func(ctx context.Context, operator *client.Client) {
+		_, _, err = operator.ChangeMembers(ctx, []string{old}, c.listed(name))
+	})
+	return err
+}
+
+// changeOf asks for other members, such as "+n4 -n1", or "+n4:7200" for another port. It adds the IDs and addresses.
+func (c *cluster) changeOf(words string) api.Request {
+	r := api.Request{ID: 7, Op: api.Change, TimeoutMS: 9000}
+	for word := range strings.FieldsSeq(words) {
+		name, addrs, given := strings.Cut(word[1:], "=")
+		name, port, _ := strings.Cut(name, ":")
+		if !given {
+			addrs = fmt.Sprintf("%s:%s/%s:7000", name, cmp.Or(port, "7100"), name)
+		}
+		if word[0] == '-' {
+			r.Remove = append(r.Remove, c.id(name))
+		} else {
+			peer, client, _ := strings.Cut(addrs, "/")
+			r.Add = append(r.Add, api.Member{ID: c.id(name), Peer: peer, Client: client})
+		}
+	}
+	return r
+}
+
+func transfer(to string) api.Request { return api.Request{ID: 7, Op: api.Transfer, To: to} }
+
+// change changes the members and checks that these are all.
+func (c *cluster) change(words, want string) {
+	c.t.Helper()
+	resp := c.do(c.waitForLeader(""), c.changeOf(words))
+	require.True(c.t, resp.OK, "%s: %+v", words, resp.Error)
+	require.Equal(c.t, want, names(resp.Members))
+	c.waitForHeartbeat()
+	for id := range strings.FieldsSeq(want) {
+		require.Equal(c.t, want, names(listMembers(c.node(id).state().config)), id)
+	}
+}
+
+// names lists members, with the state of those that aren't plain voters.
+func names(members []api.Member) string {
+	var all []string
+	for _, m := range members {
+		m.ID = api.Name(m.ID)
+		if m.State != api.Voter {
+			m.ID += "(" + m.State + ")"
+		}
+		all = append(all, m.ID)
+	}
+	return strings.Join(all, " ")
+}
+
+// An operator founds the cluster of a chaos, and replaces each node that loses its disk by a new one of the same name.
+// It makes the same calls as the commands init and replace, and repeats those that fail.
+type operator struct {
+	c       *chaos
+	client  *client.Client
+	working sync.WaitGroup
+	founded bool
+
+	mu     sync.Mutex
+	voters map[string]string // IDs by name, as of the last change that succeeded
+}
+
+// startOperator lets an operator work until the faults end.
+func (c *chaos) startOperator() *operator {
+	o := &operator{c: c, client: c.newClient(), voters: map[string]string{}}
+	for _, m := range c.members {
+		o.voters[m.ID] = c.id(m.ID)
+	}
+	o.working.Go(func() {
+		for c.faulty.Err() == nil {
+			o.work()
+			time.Sleep(c.upTo(200 * time.Millisecond))
+		}
+	})
+	c.t.Cleanup(o.working.Wait)
+	return o
+}
+
+// finish requires that the rest of the work succeeds, now that nothing fails any more.
+func (o *operator) finish() {
+	o.working.Wait()
+	begin := time.Now()
+	for err := o.work(); err != nil; err = o.work() {
+		require.Less(o.c.t, time.Since(begin), progressTimeout, "no progress after the faults: %v", err)
+		time.Sleep(heartbeat)
+	}
+}
+
+// work tries once to make all nodes members. Disks are lost only from a cluster that exists, and init can't succeed
+// until they're replaced.
+func (o *operator) work() error {
+	ctx, cancel := context.WithTimeout(o.c.t.Context(), 2*time.Second)
+	defer cancel()
+	if err := o.replace(ctx); err != nil || o.founded {
+		return err
+	}
+
+	var names []string
+	for _, m := range o.c.members {
+		names = append(names, m.ID)
+	}
+	_, err := o.client.Init(ctx, o.c.listed(names...))
+	o.founded = err == nil
+	return err
+}
+
+func (o *operator) replace(ctx context.Context) error {
+	successors := o.successors()
+	if len(successors) == 0 {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(successors))
+	if _, _, err := o.client.ChangeMembers(ctx, names, o.c.listed(names...)); err != nil {
+		return err
+	}
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.Copy(o.voters, successors)
+	return nil
+}
+
+// successors returns the IDs of the nodes whose predecessors may still be voters, by name.
+func (o *operator) successors() map[string]string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	successors := map[string]string{}
+	for name, voter := range o.voters {
+		if id := o.c.id(name); id != voter {
+			successors[name] = id
+		}
+	}
+	return successors
+}
+
+// survivesLoss reports whether the cluster must make progress without a node's disk. Each configuration that may still
+// count needs a majority of its disks, and another node must have entry 1.
+func (c *chaos) survivesLoss(name string) bool {
+	others := c.operator.successors()
+	delete(others, name)
+	if left := len(c.members) - len(others) - 1; left <= len(c.members)/2 {
+		return false
+	}
+	for _, m := range c.members {
+		if m.ID != name && !c.badDisks[m.ID] && c.status(m.ID).LastIndex > 0 {
+			return true
+		}
+	}
+	return false
+}

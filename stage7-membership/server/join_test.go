@@ -1,0 +1,225 @@
+package server
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/transport"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
+)
+
+// Founding a cluster with init.
+
+func TestEmptyNode_WaitsAndSaysSo(t *testing.T) {
+	rule.Is(t, "a node in no cluster keeps its ID, starts no election, and tells clients what's missing")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 1, withElections)
+		id := c.id("n1")
+
+		status := c.restart("n1").Status()
+		require.Equal(t, id, status.ID)
+		require.Zero(t, status.Term)
+
+		c.command(func(ctx context.Context, operator *client.Client) {
+			require.ErrorContains(t, operator.Put(ctx, "x", "1"), "n1 is in no cluster; check its -data")
+		})
+	})
+}
+
+func TestInit_SeveralAtOnceFoundOneCluster(t *testing.T) {
+	rule.Is(t, "several init commands at once found a single cluster, in whatever order they list the nodes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 3, withElections)
+		c.isolate("n1") // no founder can reach another in time
+		c.isolate("n2")
+
+		var commands sync.WaitGroup
+		for _, list := range []string{"n1 n2 n3", "n2 n3 n1", "n3 n2 n1"} {
+			commands.Go(func() {
+				cluster, err := c.runInit(strings.Fields(list)...)
+				assert.NoError(t, err)
+				assert.Equal(t, c.node("n1").Cluster(), cluster)
+			})
+		}
+
+		time.Sleep(2 * transport.RedialTime) // so that attempts to connect fail meanwhile
+		c.heal()
+		commands.Wait()
+	})
+}
+
+func TestInit_HasNoEffectInCluster(t *testing.T) {
+	rule.Is(t, "init changes nothing in a cluster that exists, and returns its ID")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		before := c.node("n1").Status()
+
+		c.found()
+		cluster, err := c.runInit("n1", "n2", "n3")
+		require.NoError(t, err)
+
+		require.Equal(t, before.Cluster, cluster)
+		synctest.Wait() // until n1 has noticed that the client has left
+		require.Equal(t, before, c.node("n1").Status())
+	})
+}
+
+func TestInit_CanBeRepeatedAfterAnyCrash(t *testing.T) {
+	rule.Is(t, "wherever a node crashes during init, running init again gives a cluster that works")
+
+	for _, victim := range []string{"n1", "n2"} {
+		for step := 1; step <= 6; step++ { // a write and an fsync each for the cluster, the vote and the first entries
+			synctest.Test(t, func(t *testing.T) {
+				c := newEmpty(t, 3, withElections)
+
+				c.disks[victim].SetFault(memdisk.Nth(step, memdisk.ErrPowerFailure, memdisk.Write, memdisk.Sync))
+				c.runInit("n1", "n2", "n3")
+				c.restart(victim)
+
+				_, err := c.runInit("n1", "n2", "n3")
+				require.NoError(t, err)
+
+				c.crash("n3")
+				c.put(c.waitForLeader("n3"), "x", "1")
+			})
+		}
+	}
+}
+
+func TestInit_LateMemberCanVoteAtOnce(t *testing.T) {
+	rule.Is(t, "a founding member that was down during init can vote as soon as it starts")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 3, withElections)
+		c.crash("n3")
+		c.found()
+		c.put(c.waitForLeader(""), "x", "1")
+
+		c.crash("n1")
+		c.start("n3")
+
+		c.waitForLeader("")
+		c.requireValue("x", "1", "n3")
+	})
+}
+
+func TestInit_RejectsInvalidLists(t *testing.T) {
+	rule.Is(t, "init rejects a list without the node itself, or with invalid or duplicate members")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 1)
+		n1 := api.Member{ID: c.id("n1"), Peer: "a:1", Client: "a:2"}
+
+		for mistake, list := range map[string][]api.Member{
+			"no members":       nil,
+			"no addresses":     {{ID: n1.ID}},
+			"only other nodes": {{ID: c.id("n2"), Peer: "a:3", Client: "a:4"}},
+			"a name as an ID":  {n1, {ID: "n2", Peer: "a:3", Client: "a:4"}},
+			"a member twice":   {n1, n1},
+			"a shared address": {n1, {ID: c.id("n2"), Peer: "a:3", Client: n1.Client}},
+		} {
+			resp := c.do("n1", api.Request{ID: 1, Op: api.Init, Members: list})
+			require.Equal(t, api.BadRequest, errorOf(resp).Code, mistake)
+		}
+
+		require.Empty(t, c.node("n1").Cluster())
+	})
+}
+
+func TestInit_FoundsNothingBesideKnownCluster(t *testing.T) {
+	rule.Is(t, "init founds no second cluster if a listed node, or the client, already knows one")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.add("a1")
+
+		_, err := c.runInit("a1", "n1")
+		require.ErrorContains(t, err, "no leader has reached a1")
+
+		c.command(func(ctx context.Context, operator *client.Client) {
+			operator.Cluster = c.node("n1").Cluster()
+			_, err = operator.Init(ctx, c.listed("a1"))
+		})
+		require.ErrorContains(t, err, "none of these nodes is in it")
+
+		require.Empty(t, c.node("a1").Cluster())
+	})
+}
+
+func TestInit_RefusedWhileClusterMissesNode(t *testing.T) {
+	rule.Is(t, "init is refused on a node that has lost its disk while its cluster still looks for it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, withElections)
+		c.add("n2", "n3")
+		c.change("+n2 +n3", "n1 n2 n3")
+		c.wipe("n1")
+
+		for _, list := range []string{"n1", "n1 n2 n3"} {
+			_, err := c.runInit(strings.Fields(list)...)
+			require.ErrorContains(t, err, "n1 has lost its data")
+			require.Empty(t, c.node("n1").Cluster())
+		}
+	})
+}
+
+// Two clusters never mix.
+
+// n2 is a member of n1's cluster, but founds its own before n1 reaches it.
+func TestAdmit_ClustersNeverMix(t *testing.T) {
+	rule.Is(t, "a node that has founded its own cluster takes nothing from another one that lists it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 3)
+		c.isolate("n2")
+		c.found()
+		c.put(c.waitForLeader(""), "x", "1")
+
+		_, err := c.runInit("n2")
+		require.NoError(t, err)
+
+		c.heal()
+		c.restart("n2")
+		c.requireValue("x", "absent", "n2")
+		require.Equal(t, 1, c.node("n1").Status().Peers)
+
+		_, err = c.runInit("n1", "n2", "n3")
+		require.ErrorContains(t, err, "n2 belongs to cluster")
+		require.ErrorContains(t, c.runReplace("n3", "n2"), "n2 belongs to cluster")
+	})
+}
+
+func TestAdmit_SavesClusterBeforeItReplies(t *testing.T) {
+	rule.Is(t, "an empty node enters the cluster of the first valid handshake, and saves that before it replies")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmpty(t, 1)
+		cluster := randomID()
+
+		for _, h := range []transport.Handshake{
+			{Cluster: "", From: c.id("n2"), To: c.id("n1")},
+			{Cluster: cluster, From: "", To: c.id("n1")},
+			{Cluster: cluster, From: c.id("n2"), To: "n1"},
+			{Cluster: cluster, From: c.id("n2"), To: c.id("n3")},
+		} {
+			require.NotNil(t, c.node("n1").admitPeer(h), "%+v", h)
+			require.Empty(t, c.node("n1").Cluster())
+		}
+
+		require.Nil(t, c.node("n1").admitPeer(transport.Handshake{Cluster: cluster, From: c.id("n2"), To: c.id("n1")}))
+		require.Equal(t, cluster, c.restart("n1").Cluster())
+	})
+}

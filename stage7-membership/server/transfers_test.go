@@ -1,0 +1,140 @@
+package server
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
+)
+
+// Handing over the leadership on request (D§3.10).
+
+func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
+	rule.Is(t, "a transfer succeeds within an election timeout, also to the node that leads already (D§3.10)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+
+		for _, id := range []string{"n2", "n3", "n1", "n1"} {
+			begin := time.Now()
+			require.True(t, c.do(c.waitForLeader(""), transfer(id)).OK)
+			require.Less(t, time.Since(begin), electionTimeout)
+			require.Equal(t, id, c.waitForLeader(""))
+		}
+	})
+}
+
+func TestTransfer_StopsWritesUntilItIsGivenUp(t *testing.T) {
+	rule.Is(t, "a leader accepts no writes during a transfer, and gives it up after an election timeout (D§3.10)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.isolate("n3")
+
+		transferring := c.send("n1", transfer("n3"))
+		require.Equal(t, api.Unavailable, errorOf(c.do("n1", put("x", "1"))).Code)
+
+		time.Sleep(electionTimeout + 2*tick)
+		c.put("n1", "x", "1")
+		require.Len(t, transferring, 1, "the request ends when the core gives up")
+		require.Equal(t, api.Canceled, errorOf(c.receive(transferring)).Code)
+	})
+}
+
+func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
+	rule.Is(t, "a client doesn't retry a transfer that has failed, so writes are stopped only once")
+
+	for election, limit := range map[time.Duration]time.Duration{
+		electionTimeout: electionTimeout,
+		2 * time.Second: 2 * time.Second, // longer than a client's usual attempt
+		time.Hour:       5 * time.Second, // longer than the request
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, func(c *Config) { c.Election = election })
+			c.isolate("n3")
+
+			c.command(func(ctx context.Context, operator *client.Client) {
+				began := time.Now()
+				_, err := operator.Do(ctx, transfer("n3"))
+				require.ErrorContains(t, err, "canceled: n3 didn't take over in time")
+				require.LessOrEqual(t, time.Since(began), limit+2*tick)
+			})
+
+			c.put("n1", "x", "1")
+		})
+	}
+}
+
+func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
+	rule.Is(t, "a transfer to a node that's down is rejected, and writes go on")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		leader := c.waitForLeader("")
+
+		for _, id := range []string{"n1", "n2", "n3"} {
+			if id != leader {
+				c.crash(id)
+				require.Equal(t, api.Unavailable, errorOf(c.do(leader, transfer(id))).Code)
+				c.put(leader, "x", "1")
+				break
+			}
+		}
+	})
+}
+
+func TestTransfer_MayTakeEffectAfterItsError(t *testing.T) {
+	rule.Is(t, "a transfer that has timed out may still take effect, so its error says that the outcome is unknown")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.setFault(fault{delay: time.Second}, "n1>n3")
+
+		short := transfer("n3")
+		short.TimeoutMS = 100 // less than the link's delay
+		err := errorOf(c.do("n1", short))
+		require.Equal(t, api.Canceled, err.Code)
+		require.False(t, err.Definite())
+
+		time.Sleep(5 * time.Second) // enough for n1's slow messages to make n3 the leader
+		require.Equal(t, "n3", c.leader())
+	})
+}
+
+func TestTransfer_OutlastsImpatientRequest(t *testing.T) {
+	rule.Is(t, "a transfer goes on as long as any request waits for it, even if another one has timed out")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.setFault(fault{delay: 100 * time.Millisecond}, "n1>n3")
+		patient := c.send("n1", transfer("n3"))
+		impatient := transfer("n3")
+		impatient.TimeoutMS = 20 // less than the link's delay
+
+		require.Equal(t, api.Canceled, errorOf(c.do("n1", impatient)).Code)
+		require.Nil(t, c.receive(patient).Error)
+	})
+}
+
+func TestTransfer_CanceledOneIsNotRetried(t *testing.T) {
+	rule.Is(t, "a transfer that a later one has replaced fails, and its client doesn't begin it again")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.isolate("n3")
+
+		time.AfterFunc(tick, func() { c.send("n1", transfer("n1")) })
+		c.command(func(ctx context.Context, operator *client.Client) {
+			_, err := operator.Do(ctx, transfer("n3"))
+			require.ErrorContains(t, err, "a transfer to n1 has replaced this one")
+		})
+
+		c.put("n1", "x", "1")
+	})
+}

@@ -1,0 +1,349 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// A write needs a majority.
+
+func TestWrite_ReachesAllNodes(t *testing.T) {
+	rule.Is(t, "a write succeeds without delay, reaches every node, and gets one response")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+
+		begin := time.Now()
+		require.True(t, c.do("n1", put("x", "1")).OK)
+		require.Zero(t, time.Since(begin))
+		c.requireValue("x", "1", "n1", "n2", "n3", "n4", "n5")
+
+		responses := c.send("n1", put("x", "2"))
+		time.Sleep(2 * defaultTimeout) // no timeout follows the success
+		require.Len(t, responses, 1)
+	})
+}
+
+func TestWrite_NeedsMajorityOfAllNodes(t *testing.T) {
+	rule.Is(t, "a write succeeds if more than half of all nodes run, and doesn't wait for the others")
+
+	for _, test := range []struct {
+		size, down int
+		ok         bool
+	}{{3, 1, true}, {3, 2, false}, {4, 2, false}, {5, 2, true}, {5, 3, false}} {
+		t.Run(fmt.Sprintf("%d of %d down", test.down, test.size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, test.size)
+				for i := range test.down {
+					c.crash(fmt.Sprintf("n%d", i+2)) // n1 is the leader
+				}
+
+				begin := time.Now()
+				resp := c.do("n1", put("x", "1"))
+
+				require.Equal(t, test.ok, resp.OK)
+				if resp.OK {
+					require.Zero(t, time.Since(begin), "a node that's down must not delay writes")
+				}
+			})
+		})
+	}
+}
+
+func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
+	rule.Is(t, "of two concurrent cas requests that expect the same value, only the first swaps, on every node")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.do("n1", put("x", "old"))
+		swap := func(value string) api.Request {
+			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
+		}
+
+		a := c.send("n1", swap("a"))
+		b := c.send("n1", swap("b"))
+
+		require.True(t, *c.receive(a).Swapped)
+		require.False(t, *c.receive(b).Swapped)
+		c.requireValue("x", "a", "n1", "n2", "n3")
+	})
+}
+
+func TestFollower_RedirectsToLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower rejects a write, and says where the leader is").
+			Given("n2", "follows n1, and gets put x 1")
+		c := newCluster(t, 3)
+
+		err := errorOf(c.do("n2", put("x", "1")))
+
+		rule.Equal(must, "the error's Code", api.NotLeader, err.Code)
+		rule.Equal(must, "the error's Leader", "n1:7000", err.Leader)
+		c.requireValue("x", "absent", "n1", "n2", "n3")
+	})
+}
+
+func TestLeader_DoesNotWaitForHeartbeatToSend(t *testing.T) {
+	rule.Is(t, "a leader sends a write at once, and not with its next heartbeat")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for range 3 * int(heartbeat/tick) { // at each half tick, for longer than from one heartbeat to the next
+			time.Sleep(tick / 2)
+			begin := time.Now()
+			c.put("n1", "x", "1")
+			require.Zero(t, time.Since(begin))
+		}
+	})
+}
+
+// A write whose outcome is unknown.
+
+func TestWrite_TimesOutWithoutMajority(t *testing.T) {
+	rule.Is(t, "without a majority, a write times out as its request says, and the leader doesn't apply it")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+
+		for ms, want := range map[uint64]time.Duration{
+			0:       defaultTimeout, // the request names none
+			50:      50 * time.Millisecond,
+			1 << 62: maxTimeout, // in nanoseconds, it would overflow
+		} {
+			r := put("x", "1")
+			r.TimeoutMS = ms
+
+			begin := time.Now()
+			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+			requireWaited(t, want, begin)
+		}
+
+		n := c.node("n1")
+		n.locked(func() { require.Empty(t, n.writes) })
+		require.Equal(t, "absent", c.value("n1", "x"))
+	})
+}
+
+func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "a write that has timed out stays in the log, and is committed once a majority has it")
+		c := newCluster(must, 5)
+		c.crash("n3", "n4", "n5")
+
+		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
+		c.requireValue("x", "absent", "n1")
+		c.requireValue("x", "absent", "n2")
+		c.sayNodes("x")
+
+		rule.Say(must, "restart n3")
+		c.start("n3")
+		time.Sleep(reconnectTime)
+		c.requireValue("x", "1", "n1", "n2", "n3")
+		c.sayNodes("x")
+	})
+}
+
+func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
+	rule.Is(t, "a leader that steps down tells each waiting client at once that the outcome is unknown")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		s := c.status("n1")
+		responses := c.send("n1", put("x", "mine"))
+		synctest.Wait()
+
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
+			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
+
+		require.Len(t, responses, 1)
+		require.Equal(t, api.Timeout, errorOf(<-responses).Code)
+		require.Equal(t, "n2:7000", errorOf(c.do("n1", put("x", "2"))).Leader)
+	})
+}
+
+// The entry of a new leader takes the index of this write, and is committed in the same step.
+func TestLeader_MatchesResponsesByTermToo(t *testing.T) {
+	rule.Is(t, "a write isn't acknowledged when another leader's entry is committed at its index")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		s := c.status("n1")
+		responses := c.send("n1", put("x", "mine"))
+		synctest.Wait()
+
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1, AppendEntries: &raft.AppendEntries{
+			PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, LeaderCommit: s.LastIndex + 1,
+			Entries: []raft.Entry{{
+				Index:   s.LastIndex + 1,
+				Term:    s.Term + 1,
+				Command: json.RawMessage(`{"id":1,"op":"put","key":"x","value":"other"}`),
+			}}}})
+
+		require.Equal(t, api.Timeout, errorOf(c.receive(responses)).Code)
+		c.requireValue("x", "other", "n1")
+	})
+}
+
+// The entries stay in the log after their clients have given up.
+func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
+	rule.Is(t, "a leader without a majority accepts only so many bytes of writes, and then rejects further ones")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		long := put("x", strings.Repeat("a", api.MaxValue))
+		fill := func() {
+			c.crash("n2", "n3")
+			for range maxUncommitted / len(encodeCommand(long)) {
+				require.Equal(t, api.Timeout, errorOf(c.do("n1", long)).Code)
+			}
+
+			last := c.status("n1").LastIndex
+			require.Equal(t, api.Unavailable, errorOf(c.do("n1", long)).Code)
+			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
+		}
+
+		fill()
+		c.start("n2")
+		c.start("n3")
+		time.Sleep(time.Minute) // until all is committed
+
+		fill() // has all the room again
+
+		// Once it's a follower, it names the leader, and doesn't complain of its full log.
+		const laterTerm = 5
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: laterTerm, AppendEntries: &raft.AppendEntries{}})
+		require.Equal(t, api.NotLeader, errorOf(c.do("n1", long)).Code)
+	})
+}
+
+func TestClose_FailsWaitingWrites(t *testing.T) {
+	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		n := c.node("n1")
+		waiting := c.send("n1", put("x", "1"))
+		synctest.Wait()
+
+		n.Close()
+		synctest.Wait()
+
+		require.Len(t, waiting, 1)
+		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
+	})
+}
+
+// Sessions in a cluster (§8).
+
+func TestWrite_NextLeaderRecognizesRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.Tell(t, "a retry gets a second entry, but every node knows the session and applies it once (§8)")
+		c := newCluster(must, 3)
+
+		session := c.doAloud("n1", api.Request{ID: 1, Op: api.Register}).Session
+		r := api.Request{ID: 2, Op: api.Append, Key: "x", Value: new("1"), Session: session, Seq: 1, Done: 1}
+		require.True(t, c.doAloud("n1", r).OK)
+		c.requireValue("x", "1", "n2", "n3")
+		c.sayNodes("x")
+
+		c.crash("n1")
+		rule.Say(must, "lead n2")
+		c.lead("n2")
+
+		require.Equal(t, new(1), c.doAloud("n2", r).Length)
+		c.requireValue("x", "1", "n2", "n3")
+		c.sayNodes("x")
+	})
+}
+
+func TestRegister_IDsDifferBetweenClusters(t *testing.T) {
+	rule.Is(t, "two clusters give out different session IDs, since a client may outlive its cluster")
+
+	synctest.Test(t, func(t *testing.T) {
+		register := api.Request{ID: 1, Op: api.Register}
+
+		a := newCluster(t, 1).do("n1", register)
+		b := newCluster(t, 1).do("n1", register)
+
+		require.NotZero(t, a.Session)
+		require.NotEqual(t, a.Session, b.Session)
+	})
+}
+
+// The command that the nodes replicate.
+
+func TestWrite_CommandIsNotConcurrent(t *testing.T) {
+	rule.Is(t, "a command leaves out the flag concurrent, which is about a connection and not about the store")
+
+	r := put("x", "1")
+	r.Concurrent = true
+
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
+}
+
+func TestWrite_CommandIsNotEscaped(t *testing.T) {
+	must := rule.New(t, "a command is no longer than JSON demands, because it must travel to each follower")
+	command := encodeCommand(put("x", "<&>"))
+	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
+}
+
+func TestFollower_GetsCommandsByteForByte(t *testing.T) {
+	rule.Is(t, "a follower's log has the leader's commands byte for byte, whatever characters they contain")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		c.put("n1", "x", "<a & b>\u2028") // encoders differ in which of these they escape
+		c.waitForHeartbeat()
+
+		entries := func(id string) (all []raft.Entry) {
+			n := c.node(id)
+			n.locked(func() { all = n.core.Entries(0) })
+			return all
+		}
+		require.Equal(t, entries("n1"), entries("n2"))
+	})
+}
+
+// Six bytes of JSON stand for each control character in a command, and such a command goes alone. In a batch of short
+// entries, even the longest indices and terms take less than twice the overhead that the core counts.
+func TestNode_LongestCommandFitsMessage(t *testing.T) {
+	rule.Is(t, "the longest command that a client can cause, and the largest batch, each fit into one message")
+
+	text := func(n int) string { return strings.Repeat("\x01", n) }
+	r := api.Request{
+		ID:        1,
+		Op:        api.CAS,
+		Key:       text(api.MaxKey),
+		Value:     new(text(api.MaxValue)),
+		Expect:    new(text(api.MaxValue)),
+		Prefix:    text(api.MaxKey),
+		Delimiter: text(api.MaxKey),
+		After:     text(api.MaxKey),
+	}
+	require.Nil(t, r.Check())
+	command := encodeCommand(r)
+
+	const (
+		maxLine  = 2 << 20 // the longest that the transport accepts
+		envelope = 1 << 10 // more than the rest of a message takes
+	)
+	require.Less(t, len(command)+envelope, maxLine)
+	require.Less(t, 2*maxBatch+envelope, maxLine)
+}
