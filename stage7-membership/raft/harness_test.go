@@ -259,6 +259,9 @@ func randomized(seed uint64) option {
 	return func(o *raft.Options) { o.Random = random.IntN }
 }
 
+// longestTimeout is the option that makes each election timeout as long as it can be.
+func longestTimeout(o *raft.Options) { o.Random = func(n int) int { return n - 1 } }
+
 // delays is the option that says what Random returns on each node.
 func delays(ticks map[string]int) option {
 	return func(o *raft.Options) { o.Random = func(n int) int { return ticks[o.ID] % n } }
@@ -339,6 +342,19 @@ func newInRole(t testing.TB, role raft.Role, log string, options ...option) *nod
 func newLeader(t testing.TB, size int, log string, options ...option) *node {
 	n := newNode(t, "n1", size, disk{hard: raft.HardState{Term: 8}, log: logOf(log)}, options...)
 	n.lead()
+	return n
+}
+
+// newNodeWithLeader returns n1 in term 4, which takes this node for the leader. That may be n1 itself, or None.
+func newNodeWithLeader(t testing.TB, leader string) *node {
+	if leader == "n1" {
+		return newInRole(t, raft.Leader, "", timed, longestTimeout)
+	}
+
+	n := newFollower(t, 4, "", timed, longestTimeout)
+	if leader != raft.None {
+		n.step(heartbeat(leader, 4))
+	}
 	return n
 }
 
@@ -1096,6 +1112,9 @@ func (n *node) requireConfig(must rule.T, want raft.Configuration) {
 	must.Helper()
 	rule.Equal(must, n.options.ID+"'s configuration", want.String(), n.config().String())
 }
+
+// maxStalledTicks is how long a change may go without any progress.
+const maxStalledTicks = 10 * electionTicks
 
 // newMember returns n1 in term 1. It knows only the configurations in this log.
 func newMember(t testing.TB, log []raft.Entry) *node {

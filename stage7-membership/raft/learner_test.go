@@ -96,11 +96,6 @@ func TestLearner_CannotBlockElection(t *testing.T) {
 
 // Our design: when a learner has caught up (D§4.2.1).
 
-const (
-	maxPasses       = 10                 // in each, a learner gets what the log had when the pass began
-	maxStalledTicks = 10 * electionTicks // how long a change may go without any progress
-)
-
 func TestLearner_PromotedAfterFastPass(t *testing.T) {
 	must := rule.New(t, "a learner has caught up once it gets the newest entries within an election timeout (D§4.2.1)")
 
@@ -191,6 +186,9 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 		}
 	}
 }
+
+// maxPasses is how many passes a learner may take. In each, it gets what the log had when the pass began.
+const maxPasses = 10
 
 // catchUp lets learners complete a pass after this many ticks, while a client writes.
 func catchUp(leader *node, learners string, ticks int) {

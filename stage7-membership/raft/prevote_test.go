@@ -207,19 +207,3 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 		}
 	}
 }
-
-// longestTimeout is the option that makes each election timeout as long as it can be.
-func longestTimeout(o *raft.Options) { o.Random = func(n int) int { return n - 1 } }
-
-// newNodeWithLeader returns n1 in term 4, which takes this node for the leader. That may be n1 itself, or None.
-func newNodeWithLeader(t testing.TB, leader string) *node {
-	if leader == "n1" {
-		return newInRole(t, raft.Leader, "", timed, longestTimeout)
-	}
-
-	n := newFollower(t, 4, "", timed, longestTimeout)
-	if leader != raft.None {
-		n.step(heartbeat(leader, 4))
-	}
-	return n
-}

@@ -15,6 +15,7 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
 	n.ack(2, "n2 n3")
 	n.requireConfig(must, voters("n2 n3"))
+	n.requireRole(must, raft.Leader, 2)
 	n.propose("a")
 	n.handleReady()
 

@@ -197,9 +197,6 @@ func TestInstallReply_AcknowledgesRound(t *testing.T) {
 
 // Our design: the leader keeps its log for a follower that catches up.
 
-// maxCompactions is how many compactions spare the entries that a follower needs after its snapshot.
-const maxCompactions = 4
-
 func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 	must := rule.New(t, "a follower gets all its chunks from one snapshot, although the leader takes more")
 	must = givenSender(must)
@@ -325,6 +322,9 @@ func TestCompact_CannotKeepWhatIsGone(t *testing.T) {
 	n.Compact(snapshotAt(5, 1), 0)
 	requireCompacted(must, n, 4)
 }
+
+// maxCompactions is how many compactions spare the entries that a follower needs after its snapshot.
+const maxCompactions = 4
 
 // newLeaderWithSnapshot returns n1, the leader of term 9, with the log 1 1 1 1 1 9. A snapshot has replaced the first
 // four entries, and takes three chunks. n2 has all entries, and n3 hasn't replied yet.

@@ -152,6 +152,10 @@ func TestLog_CompactedEntriesMatch(t *testing.T) {
 	} {
 		requireAppend(givenAppend(must, n, m), n, m, accepted)
 	}
+
+	must = rule.New(must, "the snapshot's last entry is checked like any other, because its term is known (§7)")
+	m := appendEntries("n2", 4, 3, 1, "", 0)
+	requireAppend(givenAppend(must, n, m), n, m, rejected)
 }
 
 func TestLog_CompactionKeepsTheRest(t *testing.T) {

@@ -37,3 +37,14 @@ func TestChanges_ContextUnfolds(t *testing.T) {
 	p.click(".file:last-of-type .piece:last-child summary")
 	require.Contains(t, p.text(), signature)
 }
+
+func TestChanges_CornerCaseLeadsToItsTest(t *testing.T) {
+	p := openSite(t, "changes/5/index.html")
+	const link = `document.querySelector('.corners li a')`
+	name := eval[string](p, link+".textContent")
+
+	p.do(chromedp.Navigate(eval[string](p, link+".href")))
+
+	p.wait(`document.querySelector('details[open] :target')`)
+	require.Contains(t, p.text(), "func "+name+"(")
+}

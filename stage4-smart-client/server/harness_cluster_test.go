@@ -1,0 +1,426 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage4-smart-client/api"
+	"raftworkbook/stage4-smart-client/raft"
+)
+
+const heartbeat = heartbeatTicks * tick
+
+// reconnectTime is enough for a node to connect again to another after a failure.
+const reconnectTime = 2 * time.Second
+
+// A cluster has its disks and its network in memory, for tests in virtual time (testing/synctest). Nothing fails unless
+// the test makes it fail.
+type cluster struct {
+	t       testing.TB
+	network memnet.Network
+	members []members.Member
+	disks   map[string]*memdisk.Disk
+
+	mu    sync.Mutex
+	nodes map[string]*Node                // those that run
+	links map[string]fault                // by name, such as "n1>n2"; whole unless they're here
+	sent  func(link string, lines []byte) // is told what nodes send, if it's set
+}
+
+// A fault is what's wrong with a link.
+type fault struct {
+	cut   bool          // everything is lost
+	delay time.Duration // of each write
+}
+
+// newCluster starts nodes n1, n2 and so on, and makes n1 the leader.
+func newCluster(t testing.TB, size int) *cluster {
+	c := newFollowers(t, size)
+	c.lead("n1")
+	return c
+}
+
+// newFollowers starts nodes without a leader.
+func newFollowers(t testing.TB, size int) *cluster {
+	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}}
+	for i := range size {
+		id := fmt.Sprintf("n%d", i+1)
+		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+		c.disks[id] = memdisk.New(rand.Uint64())
+	}
+	for _, m := range c.members {
+		c.start(m.ID)
+	}
+	return c
+}
+
+// start starts a node with what's on its disk.
+func (c *cluster) start(id string) *Node {
+	c.t.Helper()
+	l, err := c.network.Listen(id + ":7100")
+	require.NoError(c.t, err)
+	n, err := NewNode(Config{
+		ID:         id,
+		Members:    c.members,
+		Data:       "data",
+		Files:      c.disks[id],
+		Logf:       c.t.Logf,
+		Dial:       c.dialer(id),
+		Random:     rand.IntN,
+		PeerAddr:   id + ":7100",
+		ClientAddr: id + ":7000",
+	})
+	require.NoError(c.t, err)
+
+	c.mu.Lock()
+	c.nodes[id] = n
+	c.mu.Unlock()
+
+	served := make(chan struct{})
+	go func() { n.ServePeers(l); close(served) }()
+	c.t.Cleanup(func() { n.Close(); <-served })
+	return n
+}
+
+// crash ends nodes by a power failure: their disks lose what wasn't synced.
+func (c *cluster) crash(ids ...string) {
+	rule.Say(c.t, "crash %s", strings.Join(ids, " "))
+	for _, id := range ids {
+		n := c.node(id)
+		c.mu.Lock()
+		delete(c.nodes, id)
+		c.mu.Unlock()
+		n.Close()
+		c.disks[id].Restart(memdisk.Nothing)
+	}
+	synctest.Wait() // until the others have noticed
+}
+
+// restart crashes a node and starts it again.
+func (c *cluster) restart(id string) *Node {
+	c.crash(id)
+	n := c.start(id)
+	time.Sleep(reconnectTime)
+	return n
+}
+
+// blockSyncs makes every fsync of a node wait until release is called. It returns how many there were.
+func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
+	synctest.Wait() // until no goroutine uses the disk
+	syncs = new(atomic.Int32)
+	released := make(chan struct{})
+	c.disks[id].Fault = func(op memdisk.Op, _ string) error {
+		if op == memdisk.Sync {
+			syncs.Add(1)
+			<-released
+		}
+		return nil
+	}
+	release = sync.OnceFunc(func() { close(released) })
+	c.t.Cleanup(release)
+	return syncs, release
+}
+
+// node returns a node, or nil if it doesn't run.
+func (c *cluster) node(id string) *Node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[id]
+}
+
+// dialer returns how a node connects to others.
+func (c *cluster) dialer(id string) func(ctx context.Context, addr string) (net.Conn, error) {
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		to, _, _ := strings.Cut(addr, ":")
+		l := &link{c: c, name: id + ">" + to, reverse: to + ">" + id}
+		if c.fault(l.name).cut {
+			return nil, errors.New("cut")
+		}
+		var err error
+		l.Conn, err = c.network.DialContext(ctx, "mem", addr)
+		return l, err
+	}
+}
+
+// A link is a connection between two nodes, as the one that dialed has it. It carries messages both ways.
+type link struct {
+	net.Conn
+	c             *cluster
+	name, reverse string
+	accepted      bool
+}
+
+func (c *cluster) fault(link string) fault {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.links[link]
+}
+
+func (l *link) Read(b []byte) (int, error) {
+	for {
+		n, err := l.Conn.Read(b)
+		if err != nil || !l.accepted {
+			l.accepted = true // the first line replies to the handshake
+			return n, err
+		}
+		time.Sleep(l.c.fault(l.reverse).delay)
+		if !l.c.fault(l.reverse).cut {
+			return n, nil
+		}
+	}
+}
+
+func (l *link) Write(b []byte) (int, error) {
+	time.Sleep(l.c.fault(l.name).delay)
+	if l.c.fault(l.name).cut {
+		return len(b), nil
+	}
+	l.c.mu.Lock()
+	sent := l.c.sent
+	l.c.mu.Unlock()
+	if sent != nil {
+		sent(l.name, b)
+	}
+	return l.Conn.Write(b)
+}
+
+// setFault changes links, once everything sent so far has arrived.
+func (c *cluster) setFault(f fault, links ...string) {
+	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range links {
+		c.links[name] = f
+	}
+}
+
+// isolate cuts a group of nodes off from all others.
+func (c *cluster) isolate(group ...string) {
+	var links []string
+	for _, a := range c.members {
+		for _, b := range c.members {
+			if slices.Contains(group, a.ID) != slices.Contains(group, b.ID) {
+				links = append(links, a.ID+">"+b.ID)
+			}
+		}
+	}
+	c.setFault(fault{cut: true}, links...)
+}
+
+// heal makes all links whole.
+func (c *cluster) heal() {
+	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.links)
+}
+
+// status returns that of a node's core between two turns. It's empty if the node has stopped.
+func (c *cluster) status(id string) (s raft.Status) {
+	n := c.node(id)
+	n.locked(func() {
+		if !n.stopped() {
+			s = n.state().Status
+		}
+	})
+	return s
+}
+
+// lead makes a node the leader, and the others follow it.
+func (c *cluster) lead(id string) {
+	synctest.Wait() // until all are connected
+	c.node(id).Lead()
+	c.waitForHeartbeat()
+}
+
+// waitForHeartbeat lets followers learn the commit index.
+func (c *cluster) waitForHeartbeat() {
+	time.Sleep(2 * heartbeat)
+	synctest.Wait()
+}
+
+// deliver passes a message to a node as if another had sent it.
+func (c *cluster) deliver(m raft.Message) {
+	c.t.Helper()
+	line, err := json.Marshal(m)
+	require.NoError(c.t, err)
+	require.NoError(c.t, c.node(m.To).deliver(m.From, line))
+	synctest.Wait()
+}
+
+// deliverCommitted passes a follower new entries that are committed already, as if n1 had sent them. It returns the
+// index of the last.
+func (c *cluster) deliverCommitted(id string, commands ...json.RawMessage) (last raft.Index) {
+	c.t.Helper()
+	s := c.status(id)
+	a := raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}
+
+	last = s.LastIndex
+	for _, command := range commands {
+		last++
+		a.Entries = append(a.Entries, raft.Entry{Index: last, Term: s.Term, Command: command})
+	}
+	a.LeaderCommit = last
+
+	c.deliver(raft.Message{From: "n1", To: id, Term: s.Term, AppendEntries: &a})
+	return last
+}
+
+// send passes a request to a node, and returns when it has its response or waits for that.
+func (c *cluster) send(id string, r api.Request) chan api.Response {
+	responses := c.begin(id, r)
+	synctest.Wait()
+	return responses
+}
+
+// begin passes a request to a node, as a connection does. The response comes later.
+func (c *cluster) begin(id string, r api.Request) chan api.Response {
+	n := c.node(id)
+	responses := make(chan api.Response, 1)
+	go func() { responses <- n.Do(r) }()
+	return responses
+}
+
+// locked runs f between two turns of the event loop.
+func (n *Node) locked(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
+}
+
+// do sends a request to a node and returns the response.
+func (c *cluster) do(id string, r api.Request) api.Response {
+	c.t.Helper()
+	return c.receive(c.begin(id, r))
+}
+
+// doAloud is do for a test that tells its story.
+func (c *cluster) doAloud(id string, r api.Request) api.Response {
+	c.t.Helper()
+	resp := c.do(id, r)
+	request, _ := json.Marshal(r)
+	response, _ := json.Marshal(resp)
+	rule.Say(c.t, "client → %s: %s\n%[1]s → client: %[3]s", id, request, response)
+	return resp
+}
+
+// receive returns a response to send. It fails if there's none in the longest time that a request may take.
+func (c *cluster) receive(responses chan api.Response) api.Response {
+	c.t.Helper()
+	select {
+	case resp := <-responses:
+		return resp
+	case <-time.After(maxTimeout + 2*tick):
+		require.FailNow(c.t, "no response")
+		return api.Response{}
+	}
+}
+
+// requireWaited requires that a timeout has just ended. A node notices that with its next tick.
+func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
+	t.Helper()
+	require.GreaterOrEqual(t, time.Since(since), timeout)
+	require.Less(t, time.Since(since), timeout+2*tick)
+}
+
+// errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.
+func errorOf(resp api.Response) api.Error { return *cmp.Or(resp.Error, &api.Error{}) }
+
+func put(key, value string) api.Request {
+	return api.Request{ID: 7, Op: api.Put, Key: key, Value: &value}
+}
+
+func get(key string) api.Request { return api.Request{ID: 7, Op: api.Get, Key: key} }
+
+// staleGet reads from any node that knows how stale it is.
+func staleGet(key string) api.Request {
+	return api.Request{ID: 7, Op: api.Get, Key: key, MaxStalenessMS: new(uint64(math.MaxUint64))}
+}
+
+// getAfter reads a store that has applied the entry at index.
+func getAfter(index uint64, timeout time.Duration) api.Request {
+	r := staleGet("x")
+	r.MinIndex = index
+	r.TimeoutMS = uint64(timeout.Milliseconds())
+	return r
+}
+
+// farAhead is an index that a test's few writes don't reach.
+const farAhead = 99
+
+// put writes a value and requires success.
+func (c *cluster) put(id, key, value string) api.Response {
+	c.t.Helper()
+	resp := c.do(id, put(key, value))
+	require.True(c.t, resp.OK, "%+v", resp.Error)
+	return resp
+}
+
+// value returns what a node's store has, whether it may be read or not.
+func (c *cluster) value(id, key string) string {
+	resp := c.node(id).store.Do(get(key))
+	if resp.Value == nil {
+		return "absent"
+	}
+	return *resp.Value
+}
+
+// requireValue checks the stores of nodes.
+func (c *cluster) requireValue(key, want string, ids ...string) {
+	c.t.Helper()
+	c.waitForHeartbeat()
+	for _, id := range ids {
+		require.Equal(c.t, want, c.value(id, key), id)
+	}
+}
+
+// sayNodes adds each node's log to the test's story, and its value of a key.
+func (c *cluster) sayNodes(key string) {
+	for _, m := range c.members {
+		n := c.node(m.ID)
+		if n == nil {
+			rule.Say(c.t, "    %s\tdown", m.ID)
+			continue
+		}
+
+		var terms []string
+		n.locked(func() {
+			for _, e := range n.core.Entries(0) {
+				terms = append(terms, fmt.Sprint(e.Term))
+			}
+		})
+		s := c.status(m.ID)
+		rule.Say(c.t, "    %s\tlog %s\t%v, commit index %d, %s is %s",
+			m.ID, strings.Join(terms, " "), s.Role, s.CommitIndex, key, c.value(m.ID, key))
+	}
+}
+
+// connect connects a client to a node.
+func (c *cluster) connect(id string) *testClient {
+	c.t.Helper()
+	l, err := c.network.Listen(id + ":7000")
+	require.NoError(c.t, err)
+	serve(c.t, c.node(id), l)
+	conn, err := c.network.DialContext(c.t.Context(), "mem", id+":7000")
+	require.NoError(c.t, err)
+	return newClient(c.t, conn)
+}
