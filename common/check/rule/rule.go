@@ -48,13 +48,10 @@ func New(t testing.TB, rule string) T {
 	return T{TB: t, rule: rule}
 }
 
-// Is names the rule of a test whose assertions use the test's own t. If the test fails, the rule follows their reports.
+// Is names the rule of a test whose assertions use the test's own t. Like all that a test logs, it's printed only if
+// the test fails, or with "go test -v".
 func Is(t testing.TB, rule string) {
-	t.Cleanup(func() {
-		if t.Failed() {
-			fmt.Fprintln(t.Output(), Failure{Rule: rule})
-		}
-	})
+	fmt.Fprintln(t.Output(), "The rule:", rule)
 }
 
 // Given returns t with one more row in its situation. The row is formatted now, so it shows the state before the test

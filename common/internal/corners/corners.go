@@ -19,6 +19,7 @@ import (
 	"go/types"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -30,6 +31,7 @@ import (
 // A Case is a test.
 type Case struct {
 	File    string // inside the stage, such as "raft/election_test.go"
+	Line    int
 	Name    string // such as "TestVote_OnePerTerm"
 	Rule    string // "" if the test doesn't begin with one
 	Heading string // without its full stop; "" if there is none
@@ -40,6 +42,23 @@ type Case struct {
 type Group struct {
 	Heading string
 	Cases   []Case
+}
+
+// Rules is the section with the rules of Raft.
+const Rules = "The rules of Raft"
+
+// Section returns a title for this group and its neighbors.
+func (g Group) Section() string {
+	switch c := g.Cases[0]; {
+	case c.Design:
+		return "Our design of the core"
+	case c.id().dir == "raft":
+		return Rules
+	case c.id().dir == ".":
+		return "The whole program"
+	default:
+		return "Package " + c.id().dir
+	}
 }
 
 // An id names a test in all stages, whichever file it's in.
@@ -81,7 +100,8 @@ func New(earlier, later stages.Stage) ([]Group, error) {
 // packages has the directories of a stage in reading order, from the algorithm to the whole program.
 var packages = []string{"raft", "naive", "storage", "kv", "server", "client", "api", "."}
 
-// Read returns all cases of a stage in reading order: by packages, and in each one the rules before our design.
+// Read returns all cases of a stage in reading order: by packages, with the rules before our design, and then as the
+// stage's outline has the files that they test.
 func Read(s stages.Stage) ([]Case, error) {
 	files, err := stages.ReadTree(s.Dir)
 	if err != nil {
@@ -95,14 +115,23 @@ func Read(s stages.Stage) ([]Case, error) {
 		}
 	}
 
-	place := func(c Case) int {
-		if c.Design {
-			return 2*slices.Index(packages, c.id().dir) + 1
-		}
-		return 2 * slices.Index(packages, c.id().dir)
-	}
-	slices.SortStableFunc(cases, func(a, b Case) int { return cmp.Compare(place(a), place(b)) })
+	outline, _ := stages.ReadFile(filepath.Join(s.Dir, "..", s.Outline())) // the first stage has none
+	slices.SortStableFunc(cases, func(a, b Case) int {
+		return slices.Compare(a.place(string(outline)), b.place(string(outline)))
+	})
 	return cases, nil
+}
+
+// place returns the keys by which Read sorts. raft/snapshot_send_test.go goes with raft/snapshot.go, after
+// raft/snapshot_test.go.
+func (c Case) place(outline string) []int {
+	design := 0
+	if c.Design {
+		design = 1
+	}
+	words := strings.Split(c.File, "_")
+	before, _, _ := strings.Cut(outline, "\nin "+words[0]+".go")
+	return []int{slices.Index(packages, c.id().dir), design, len(before), len(words)}
 }
 
 var heading = regexp.MustCompile(`\n\n// (.*)\.\n\n`)
@@ -117,9 +146,10 @@ func casesIn(name string, text []byte) []Case {
 			continue
 		}
 
-		c := Case{File: name, Name: f.Name.Name, Rule: ruleOf(f.Body)}
-		for _, above := range heading.FindAllSubmatch(text[:f.Pos()-file.FileStart], -1) {
-			c.Heading = string(above[1])
+		above := string(text[:f.Pos()-file.FileStart])
+		c := Case{File: name, Line: strings.Count(above, "\n") + 1, Name: f.Name.Name, Rule: ruleOf(f.Body)}
+		for _, match := range heading.FindAllStringSubmatch(above, -1) {
+			c.Heading = match[1]
 		}
 		c.Design = strings.HasPrefix(c.Heading, "Our design: ")
 		cases = append(cases, c)

@@ -9,7 +9,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
@@ -39,12 +38,11 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, s stages.Stage) 
 	}
 	r := resultsOf(s, events)
 
-	inherited := all
+	inherited := slices.Clone(all)
 	for _, g := range groups {
 		fmt.Fprintf(out, "\n%s, in %s\n", cmp.Or(g.Heading, "Tests"), g.Cases[0].File)
 		for _, c := range g.Cases {
-			mark, remark := r.verdict(c)
-			fmt.Fprintf(out, "  %s %s%s\n", mark, cmp.Or(c.Rule, c.Name), remark)
+			r.printCase(out, c)
 		}
 		inherited = slices.DeleteFunc(inherited, func(c Case) bool { return slices.Contains(g.Cases, c) })
 	}
@@ -53,46 +51,52 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, s stages.Stage) 
 	}
 
 	if testErr != nil {
-		fmt.Fprint(out, "\n", r.failures(events))
+		fmt.Fprintln(out)
+		r.printFailures(out, events)
+		r.printRecap(out, all)
 		return errors.New("the tests have failed")
 	}
 	return nil
 }
 
-// results say how each test, subtest and package has ended: "pass", "fail" or "skip". A package's test has no name.
+// results say how each test, subtest and package has ended: "pass", "fail" or "skip".
 type results struct {
 	stage stages.Stage
-	ends  map[[2]string]string // by the import path and the test's name
+	ends  map[test]string
 }
 
+// A test is what an event is about. Without a name, it's the package with that import path.
+type test struct{ pkg, name string }
+
 func resultsOf(s stages.Stage, events []toolchain.Event) results {
-	r := results{stage: s, ends: map[[2]string]string{}}
+	r := results{stage: s, ends: map[test]string{}}
 	for _, e := range events {
 		switch e.Action {
 		case "run":
-			r.ends[[2]string{e.Package, e.Test}] = "fail" // if the process ends first, no other event follows
+			r.ends[test{pkg: e.Package, name: e.Test}] = "fail" // if the process ends first, no other event follows
 		case "pass", "fail", "skip":
-			r.ends[[2]string{e.Package, e.Test}] = e.Action
+			r.ends[test{pkg: e.Package, name: e.Test}] = e.Action
 		}
 	}
 	return r
 }
 
 func (r results) end(c Case) string {
-	return r.ends[[2]string{path.Join(stages.Module, r.stage.Name, c.id().dir), c.Name}]
+	return r.ends[test{pkg: path.Join(stages.Module, r.stage.Name, c.id().dir), name: c.Name}]
 }
 
-// verdict returns what stands before and after a case's rule.
-func (r results) verdict(c Case) (mark, remark string) {
+func (r results) printCase(out io.Writer, c Case) {
+	rule := cmp.Or(c.Rule, c.Name)
 	switch r.end(c) {
 	case "pass":
-		return "✓", ""
+		fmt.Fprintf(out, "  ✓ %s\n", rule)
 	case "fail":
-		return "✗", " [" + c.Name + " has failed]"
+		fmt.Fprintf(out, "  ✗ %s [%s]\n", rule, c.Name)
 	case "skip":
-		return "-", " [skipped]"
+		fmt.Fprintf(out, "  - %s [skipped]\n", rule)
+	default:
+		fmt.Fprintf(out, "  ? %s [didn't run]\n", rule)
 	}
-	return "?", " [didn't run]"
 }
 
 // count sums up the results, as in "398 passed, 2 failed".
@@ -111,19 +115,44 @@ func (r results) count(cases []Case) string {
 	return text
 }
 
-// failures returns what the compiler, the failed tests and their packages have printed, one package after another.
-func (r results) failures(events []toolchain.Event) string {
-	slices.SortStableFunc(events, func(a, b toolchain.Event) int { return cmp.Compare(a.Package, b.Package) })
-
-	var text strings.Builder
+// printFailures prints all that the compiler, the failed tests and their packages have printed, each under its name.
+func (r results) printFailures(out io.Writer, events []toolchain.Event) {
+	var failed []test
+	output := map[test]string{}
 	for _, e := range events {
-		hasFailed := e.Action == "build-output" || r.ends[[2]string{e.Package, e.Test}] == "fail"
-		if hasFailed && !framing.MatchString(e.Output) {
-			text.WriteString(e.Output)
+		t := test{pkg: e.Package, name: e.Test}
+		if e.Output == "" || (r.ends[t] != "fail" && e.Action != "build-output") {
+			continue
 		}
+		if output[t] == "" {
+			failed = append(failed, t)
+		}
+		output[t] += e.Output // a long line comes in several events
 	}
-	return text.String()
+
+	slices.SortStableFunc(failed, func(a, b test) int { return cmp.Compare(a.pkg, b.pkg) })
+	for _, t := range failed {
+		if t.name != "" {
+			fmt.Fprintln(out, "--- FAIL:", t.name)
+		}
+		fmt.Fprint(out, framing.ReplaceAllString(output[t], ""))
+	}
 }
 
-// framing matches the lines that only "go test -json" makes a test print.
-var framing = regexp.MustCompile(`^=== (RUN|PAUSE|CONT|NAME|ATTR) `)
+// framing matches the lines with which package testing tells "go test -json" where a test's output begins and ends.
+var framing = regexp.MustCompile(`(?m)^\x16?(=== (RUN|PAUSE|CONT|NAME|ATTR) |--- FAIL: ).*\n`)
+
+// printRecap repeats the rules of the failed tests, because by now they have left the screen.
+func (r results) printRecap(out io.Writer, cases []Case) {
+	failed := slices.DeleteFunc(slices.Clone(cases), func(c Case) bool { return r.end(c) != "fail" })
+	if len(failed) == 0 {
+		return
+	}
+
+	fmt.Fprintf(out, "\nFailed: %d of %d.\n", len(failed), len(cases))
+	for _, c := range failed {
+		r.printCase(out, c)
+	}
+	pkg := path.Join(r.stage.Name, failed[0].id().dir)
+	fmt.Fprintf(out, "To run the first alone: go test ./%s -run '^%s$'\n", pkg, failed[0].Name)
+}

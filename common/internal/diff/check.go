@@ -20,7 +20,7 @@ func Problems(w stages.Workbook) ([]string, error) {
 			problems = append(problems, err.Error())
 		}
 		for _, problem := range found {
-			problems = append(problems, outlinePath(to)+": "+problem)
+			problems = append(problems, to.Outline()+": "+problem)
 		}
 	}
 	return problems, nil

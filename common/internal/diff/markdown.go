@@ -2,7 +2,9 @@ package diff
 
 import (
 	"fmt"
+	"html"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"raftworkbook/common/internal/corners"
@@ -39,10 +41,10 @@ func PageProblems(w stages.Workbook, update bool) ([]string, error) {
 }
 
 // markdown returns a step as a page for a forge: the parts to read in full, the names of the others, and the new corner
-// cases. It has no line numbers, so that it changes only with what it shows.
+// cases.
 func markdown(step Step, groups []corners.Group, chapter string) string {
 	p := &printer{}
-	p.line(plain, `<!-- "make lint UPDATE=1" writes this page, from the code and %s. -->`, outlinePath(step.To))
+	p.line(plain, `<!-- "make lint UPDATE=1" writes this page, from the code and %s. -->`, step.To.Outline())
 	p.line(plain, "# What changes from stage %d to stage %d\n", step.From.Number, step.To.Number)
 	p.line(plain, "This is the code behind [chapter %d](README.md), one idea at a time,", step.To.Number)
 	p.line(plain, "as `make diff STAGE=%d` shows it.", step.To.Number)
@@ -68,16 +70,16 @@ func markdown(step Step, groups []corners.Group, chapter string) string {
 		if part.Optional {
 			p.markdownNames(step, i)
 		} else {
-			p.markdownCode(step, part)
+			p.markdownCode(step, i)
 		}
 	}
 	p.markdownCorners(step, groups)
 	return p.String()
 }
 
-func (p *printer) markdownCode(step Step, part Part) {
-	for _, file := range part.Files {
-		p.line(plain, "\n### %s", step.linkTo(file))
+func (p *printer) markdownCode(step Step, part int) {
+	for _, file := range step.Parts[part].Files {
+		p.line(plain, "\n### %s", step.linkTo(part, file))
 		for _, block := range file.blocks() {
 			language := "diff"
 			if block[0].Kind == Added {
@@ -93,18 +95,19 @@ func (p *printer) markdownCode(step Step, part Part) {
 func (p *printer) markdownNames(step Step, part int) {
 	var links []string
 	for _, file := range step.Parts[part].Files {
-		links = append(links, step.linkTo(file))
+		links = append(links, step.linkTo(part, file))
 	}
 	p.line(plain, "\n`make diff STAGE=%d PART=%d` shows this part. It's in %s.",
 		step.To.Number, part+1, strings.Join(links, ", "))
 }
 
-// linkTo returns a link from the later stage's directory, which says if the file is new or removed.
-func (s *Step) linkTo(file File) string {
-	switch file.Kind {
-	case Added:
+// linkTo returns a link from the later stage's directory, which says if the file is removed, or new in this part.
+func (s *Step) linkTo(part int, file File) string {
+	hasFile := func(p Part) bool { return fileAt(p.Files, file.Path).Path != "" }
+	switch {
+	case file.Kind == Added && slices.IndexFunc(s.Parts, hasFile) == part:
 		return fmt.Sprintf("[%s](%[1]s) (new)", file.Path)
-	case Removed:
+	case file.Kind == Removed:
 		return fmt.Sprintf("[%s](../%s/%[1]s) (removed)", file.Path, s.From.Name)
 	}
 	return fmt.Sprintf("[%s](%[1]s)", file.Path)
@@ -119,10 +122,22 @@ func (p *printer) markdownCorners(step Step, groups []corners.Group) {
 		step.From.Number, step.To.Name)
 	p.line(plain, "`make test STAGE=%d` prints this list with the results.", step.To.Number)
 
+	// The rules of Raft are what a reader should see. The other groups are folded, and so serve as an index.
+	section := ""
 	for _, group := range groups {
-		p.line(plain, "\n### %s\n", escape(group.Heading))
-		for _, c := range group.Cases {
-			p.line(plain, "- %s <sub>[%s](%s)</sub>", escape(c.Rule), c.Name, c.File)
+		if group.Section() != section {
+			section = group.Section()
+			p.line(plain, "\n### %s", section)
 		}
+
+		tag := "<details>"
+		if section == corners.Rules {
+			tag = "<details open>"
+		}
+		p.line(plain, "\n%s<summary>%s <sub>(%d)</sub></summary>\n", tag, html.EscapeString(group.Heading), len(group.Cases))
+		for _, c := range group.Cases {
+			p.line(plain, "- %s <sub>[%s](%s#L%d)</sub>", escape(c.Rule), c.Name, c.File, c.Line)
+		}
+		p.line(plain, "\n</details>")
 	}
 }

@@ -42,14 +42,9 @@ func (c claim) String() string {
 	return strings.TrimSpace(c.path + " " + c.name)
 }
 
-// outlinePath returns the file of the step that leads to a stage, as a path from the root.
-func outlinePath(to stages.Stage) string {
-	return "common/course/steps/" + strings.TrimPrefix(to.Name, "stage") + ".txt"
-}
-
 func readOutline(w stages.Workbook, to stages.Stage) (*outline, error) {
 	o := &outline{owner: map[claim]int{}}
-	_, err := entries.Read(w.Root, outlinePath(to), func(e entries.Entry) (*outline, error) {
+	_, err := entries.Read(w.Root, to.Outline(), func(e entries.Entry) (*outline, error) {
 		note, claims := e.Cut("in ")
 		o.sections = append(o.sections, section{title: e.Name, note: note.Text(), optional: e.Section == "Optional"})
 		return o, claims.Fields(o.addClaims)

@@ -41,6 +41,11 @@ type Stage struct {
 	Dir    string // absolute, and without symbolic links
 }
 
+// Outline returns the file that divides the step to this stage into parts, as a path from the root.
+func (s Stage) Outline() string {
+	return "common/course/steps/" + strings.TrimPrefix(s.Name, "stage") + ".txt"
+}
+
 var (
 	stageName  = regexp.MustCompile(`^stage(\d)-[a-z0-9-]+$`)
 	moduleLine = regexp.MustCompile(`(?m)^module ` + Module + `$`)
