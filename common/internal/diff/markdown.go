@@ -134,7 +134,8 @@ func (p *printer) markdownCorners(step Step, groups []corners.Group) {
 		if section == corners.Rules {
 			tag = "<details open>"
 		}
-		p.line(plain, "\n%s<summary>%s <sub>(%d)</sub></summary>\n", tag, html.EscapeString(group.Heading), len(group.Cases))
+		heading := html.EscapeString(group.Heading)
+		p.line(plain, "\n%s<summary>%s <sub>(%d)</sub></summary>\n", tag, heading, len(group.Cases))
 		for _, c := range group.Cases {
 			p.line(plain, "- %s <sub>[%s](%s#L%d)</sub>", escape(c.Rule), c.Name, c.File, c.Line)
 		}
