@@ -32,16 +32,16 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 
 	swapped, current, err := c.CAS(ctx, "k", new("x"), "v")
 	require.NoError(t, err)
-	require.False(t, swapped)
-	require.Nil(t, current)
+	require.False(t, swapped, "the cas must not swap")
+	require.True(t, current == nil, "the cas must return no value for a missing key")
 
 	swapped, _, err = c.CAS(ctx, "k", nil, "v")
 	require.NoError(t, err)
-	require.True(t, swapped)
+	require.True(t, swapped, "the cas must swap")
 
 	swapped, current, err = c.CAS(ctx, "k", nil, "w")
 	require.NoError(t, err)
-	require.False(t, swapped)
+	require.False(t, swapped, "the cas must not swap")
 	require.Equal(t, "v", *current)
 
 	length, err := c.Append(ctx, "k", "w")
@@ -50,11 +50,11 @@ func TestClient_ReturnsAllResponseFields(t *testing.T) {
 
 	found, err := c.Delete(ctx, "k")
 	require.NoError(t, err)
-	require.True(t, found)
+	require.True(t, found, "the key must be found")
 
 	_, found, err = c.Get(ctx, "k")
 	require.NoError(t, err)
-	require.False(t, found)
+	require.False(t, found, "the key must be gone")
 }
 
 func TestClient_MatchesResponsesByID(t *testing.T) {
@@ -152,7 +152,7 @@ func TestClient_ServesManyGoroutines(t *testing.T) {
 
 				got, found, err := c.Get(t.Context(), key)
 				require.NoError(t, err)
-				require.True(t, found)
+				require.True(t, found, "the key must be found")
 				require.Equal(t, value, got)
 			}
 		})
@@ -173,7 +173,7 @@ func TestClient_ForgetsFinishedRequests(t *testing.T) {
 		}
 		all.Wait()
 
-		require.Empty(t, c.conn().pending)
+		require.Zero(t, len(c.conn().pending), "the connection must forget the requests that have ended")
 	})
 }
 
@@ -215,7 +215,7 @@ func TestClient_ContextEndsCall(t *testing.T) {
 				requireError(t, tc.code, got.err)
 				require.ErrorIs(t, got.err, context.Canceled)
 				require.ErrorContains(t, got.err, ": interrupted")
-				require.Zero(t, got.after)
+				require.Zero(t, got.after, "the call must end at once")
 			})
 		})
 	}
@@ -316,7 +316,7 @@ func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
 			got := <-call
 			requireError(t, api.Timeout, got.err)
 			require.ErrorContains(t, got.err, ": the server closed the connection")
-			require.Zero(t, got.after)
+			require.Zero(t, got.after, "the call must end at once")
 		}
 	})
 }
@@ -333,7 +333,7 @@ func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
 
 		got := <-call
 		requireError(t, api.Unavailable, got.err)
-		require.Zero(t, got.after)
+		require.Zero(t, got.after, "the call must end at once")
 	})
 }
 
@@ -436,7 +436,7 @@ func TestClient_RejectsInvalidResponses(t *testing.T) {
 
 			got := <-call
 			requireError(t, api.Timeout, got.err)
-			require.Zero(t, got.after, line)
+			require.Zero(t, got.after, "the call must end at once after the line %s", line)
 		})
 	}
 }
@@ -614,7 +614,8 @@ func TestClient_KeepsBusyConnection(t *testing.T) {
 }
 
 func TestConn_UnsentRequestExpectsNoResponse(t *testing.T) {
-	rule.Is(t, "a request that isn't sent yet takes no response, and doesn't start the timeout for one")
+	rule.Is(t,
+		"a request that isn't sent yet gets no response, and doesn't make the connection time out waiting for one")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
@@ -627,11 +628,11 @@ func TestConn_UnsentRequestExpectsNoResponse(t *testing.T) {
 		s.reply(`{"id":1000,"ok":true,"found":false}`)
 		s.replyValue(request.ID, "v")
 		require.NoError(t, (<-call).err)
-		require.Empty(t, unsent.response)
+		require.Zero(t, len(unsent.response), "a request that isn't sent must get no response")
 
 		conn.abandon(unsent, context.Canceled)
 		time.Sleep(2 * readTimeout)
-		require.True(t, conn.alive())
+		require.True(t, conn.alive(), "the connection must stay open")
 	})
 }
 
@@ -657,7 +658,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 				c.Close()
 				got := <-call
 				require.Error(t, got.err)
-				require.Zero(t, got.after)
+				require.Zero(t, got.after, "the call must end at once")
 
 				_, _, err := c.Get(t.Context(), "k")
 				requireError(t, api.Unavailable, err)

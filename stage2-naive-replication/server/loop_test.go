@@ -62,8 +62,8 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 		synctest.Wait()
 
 		begin := time.Now()
-		require.True(t, c.do("n1", put("x", "1")).OK)
-		require.Zero(t, time.Since(begin))
+		requireOK(t, c.do("n1", put("x", "1")))
+		require.Zero(t, time.Since(begin), "no time may pass")
 	})
 }
 
@@ -96,7 +96,7 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 		} {
 			c.node("n2").deliver("n1", []byte(`{"from":"n1","to":"n2","write":{"number":1,"command":`+command+`}}`))
 		}
-		require.Zero(t, c.node("n2").store.Len())
+		require.Zero(t, c.node("n2").store.Len(), "n2's store must have no keys")
 
 		c.put("n1", "x", "1")
 		c.requireValue("x", "1", "n2")

@@ -331,7 +331,7 @@ func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
 		}()
 
 		s.connect().expectWorks()
-		require.Zero(t, time.Since(begin))
+		require.Zero(t, time.Since(begin), "no time may pass")
 
 		const buffered = 8 << 10 // more bytes than the network and the server's reader hold
 		require.Less(t, int(sent.Load()), buffered/len(request), "the server must stop reading")
@@ -366,7 +366,7 @@ func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
 				for range writes {
 					c.put("n1", "x", "1")
 				}
-				require.Zero(t, time.Since(begin))
+				require.Zero(t, time.Since(begin), "no time may pass")
 				client.Close()
 			})
 		})
@@ -391,7 +391,7 @@ func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
 		client.send(`{"id":4,"op":"get"}`)
 
 		client.expectError(2, api.BadRequest)
-		require.Zero(t, time.Since(begin))
+		require.Zero(t, time.Since(begin), "no time may pass")
 		client.expectError(3, api.Timeout)
 		client.expectError(4, api.BadRequest)
 		client.expectError(1, api.Timeout)
@@ -439,7 +439,7 @@ func TestWrite_RejectedWhenTooManyWait(t *testing.T) {
 
 		n := c.node("n1")
 		time.Sleep(defaultTimeout + 2*tick) // until the others have timed out
-		n.locked(func() { require.Empty(t, n.waiters) })
+		n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget the requests that have ended") })
 	})
 }
 
@@ -488,6 +488,6 @@ func (c *cluster) flood(id string, r api.Request) *testServer {
 	}
 
 	require.Contains(c.t, last.line(), errBusy.Message)
-	require.Zero(c.t, time.Since(begin))
+	require.Zero(c.t, time.Since(begin), "no time may pass")
 	return s
 }

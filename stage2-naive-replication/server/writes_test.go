@@ -25,13 +25,13 @@ func TestWrite_ReachesAllNodes(t *testing.T) {
 		c := newCluster(t, 5)
 
 		begin := time.Now()
-		require.True(t, c.do("n1", put("x", "1")).OK)
-		require.Zero(t, time.Since(begin))
+		requireOK(t, c.do("n1", put("x", "1")))
+		require.Zero(t, time.Since(begin), "no time may pass")
 		c.requireValue("x", "1", "n1", "n2", "n3", "n4", "n5")
 
-		responses := c.send("n1", put("x", "2"))
+		sent := c.send("n1", put("x", "2"))
 		time.Sleep(2 * defaultTimeout) // no timeout follows the success
-		require.Len(t, responses, 1)
+		c.requireAnswered(sent)
 	})
 }
 
@@ -74,8 +74,8 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		a := c.send("n1", swap("a"))
 		b := c.send("n1", swap("b"))
 
-		require.True(t, *c.receive(a).Swapped)
-		require.False(t, *c.receive(b).Swapped)
+		require.True(t, *c.receive(a).Swapped, "the first cas must swap")
+		require.False(t, *c.receive(b).Swapped, "the second cas must not swap")
 		c.requireValue("x", "a", "n1", "n2", "n3")
 	})
 }
@@ -106,9 +106,9 @@ func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {
 
 		c.ack(2)
 
-		rule.Equal(must, "the number of responses to write 1", 0, len(first))
-		rule.Equal(must, "the number of responses to write 2", 1, len(second))
-		rule.Equal(must, "the response", api.Response{ID: 7, OK: true, Length: new(1)}, <-second)
+		rule.Equal(must, "the number of responses to write 1", 0, len(first.response))
+		rule.Equal(must, "the number of responses to write 2", 1, len(second.response))
+		rule.Equal(must, "the response", api.Response{ID: 7, OK: true, Length: new(1)}, c.receive(second))
 	})
 }
 
@@ -143,12 +143,12 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			r.TimeoutMS = ms
 
 			begin := time.Now()
-			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+			requireError(t, api.Timeout, c.do("n1", r))
 			requireWaited(t, want, begin)
 		}
 
 		n := c.node("n1")
-		n.locked(func() { require.Empty(t, n.writes) })
+		n.locked(func() { require.Zero(t, len(n.writes), "the node must forget the writes that have ended") })
 		require.Equal(t, "absent", c.value("n1", "x"))
 	})
 }
@@ -167,9 +167,9 @@ func TestWrite_WaitsUntilItsOwnDeadline(t *testing.T) {
 
 		time.Sleep(2 * time.Second)
 
-		require.True(must, len(inTime) == 0, "write 2 has a response; it must still wait")
-		require.True(must, len(overdue) == 1, "write 1 has no response; it must get one")
-		err := (<-overdue).Error
+		require.True(must, len(inTime.response) == 0, "write 2 has a response; it must still wait")
+		require.True(must, len(overdue.response) == 1, "write 1 has no response; it must get one")
+		err := c.receive(overdue).Error
 		require.True(must, err != nil && err.Code == api.Timeout,
 			"the error is %q; its code must be timeout, because followers may have applied the write", err)
 	})
@@ -199,7 +199,7 @@ func TestWrite_StaysOnSomeNodesAfterTimeout(t *testing.T) {
 		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
 
-		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
+		requireError(t, api.Timeout, c.doAloud("n1", put("x", "1")))
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "1", "n2")
 		c.sayNodes("x")
@@ -225,8 +225,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 
-		require.Len(t, waiting, 1)
-		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		requireError(t, api.Timeout, c.requireAnswered(waiting))
 		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
 	})
 }
@@ -280,7 +279,7 @@ func TestApply_IgnoresOtherCommands(t *testing.T) {
 // A write shares its node with the event loop.
 
 func TestWrite_HoldsAndReleasesLock(t *testing.T) {
-	must := rule.New(t, "a write changes its node only under the lock, and releases that on every path")
+	must := rule.New(t, "a write changes its node only under the lock, and releases the lock on every path")
 
 	for _, leader := range []string{"n1", "n2"} {
 		must := must.Given("leader", "%s", leader).

@@ -167,7 +167,7 @@ func TestConn_GuardsRequestsWithOneLock(t *testing.T) {
 // How a response reaches its call.
 
 func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
-	rule.Is(t, "a response goes only to the request with its ID, and only if that is sent and still waits")
+	rule.Is(t, "a response goes only to the request with its ID, and only if that request was sent and still waits")
 
 	for _, tc := range []struct {
 		rule, line        string
@@ -224,7 +224,7 @@ func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
 }
 
 func TestWait_ReturnsResponseAndItsError(t *testing.T) {
-	rule.Is(t, "a request ends as soon as its response arrives, and fails if that has an error")
+	rule.Is(t, "a request ends as soon as its response arrives, and fails if the response has an error")
 
 	synctest.Test(t, func(t *testing.T) {
 		for _, want := range []api.Response{{ID: 1, OK: true}, {ID: 1, Error: api.Errorf(api.Unavailable, "busy")}} {
@@ -292,7 +292,7 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 }
 
 func TestDescribe_ClosedConnectionHasOneText(t *testing.T) {
-	rule.Is(t, "a connection that the server has closed is reported in the same words, however that was noticed")
+	rule.Is(t, "the error for a connection that the server has closed is the same, however the client noticed the end")
 
 	for _, err := range []error{io.EOF, syscall.EPIPE, syscall.ECONNRESET} {
 		require.Equal(t, "the server closed the connection", describe(&net.OpError{Err: err}))

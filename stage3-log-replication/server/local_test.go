@@ -38,11 +38,11 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
 			`4@1 delete "x\n"`,
 		}, entries)
-		require.False(t, more)
+		require.False(t, more, "no entries may be left out")
 
 		last, more := c.node("n2").Entries(1)
 		require.Equal(t, entries[len(entries)-1:], last)
-		require.True(t, more)
+		require.True(t, more, "the node must say that it has left entries out")
 	})
 }
 
@@ -68,6 +68,6 @@ func TestLog_FitsOneLine(t *testing.T) {
 		var resp api.Response
 		require.NoError(t, json.Unmarshal([]byte(line), &resp))
 		require.Contains(t, resp.Log[len(resp.Log)-1], "put newest 1")
-		require.True(t, resp.More)
+		require.True(t, resp.More, "the response must say that entries are left out")
 	})
 }

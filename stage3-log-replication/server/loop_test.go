@@ -66,8 +66,8 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 		synctest.Wait()
 
 		begin := time.Now()
-		require.True(t, c.do("n1", put("x", "1")).OK)
-		require.Zero(t, time.Since(begin))
+		requireOK(t, c.do("n1", put("x", "1")))
+		require.Zero(t, time.Since(begin), "no time may pass")
 	})
 }
 
@@ -102,7 +102,7 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 			last := c.deliverCommitted("n2", json.RawMessage(command))
 			require.Equal(t, last, c.status("n2").AppliedIndex)
 		}
-		require.Zero(t, c.node("n2").store.Len())
+		require.Zero(t, c.node("n2").store.Len(), "n2's store must have no keys")
 	})
 }
 
@@ -165,28 +165,28 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 }
 
 func TestNode_WritesShareOneSync(t *testing.T) {
-	rule.Is(t, "all writes that arrive during one fsync share the next")
+	rule.Is(t, "all writes that arrive during one fsync share the next fsync")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		syncs, release := c.blockSyncs("n1")
 
 		const writes = 100 // any number would do
-		var waiting []chan api.Response
+		var waiting []sentRequest
 		for range writes {
 			waiting = append(waiting, c.send("n1", put("x", "1")))
 		}
 		release()
 
-		for _, responses := range waiting {
-			require.True(t, c.receive(responses).OK)
+		for _, sent := range waiting {
+			requireOK(t, c.receive(sent))
 		}
 		require.EqualValues(t, 2, syncs.Load(), "one for the first write, and one for those that came meanwhile")
 	})
 }
 
 func TestFollower_MessagesShareOneSync(t *testing.T) {
-	rule.Is(t, "all entries that reach a follower during one fsync share the next")
+	rule.Is(t, "all entries that reach a follower during one fsync share the next fsync")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -27,12 +27,13 @@ func TestFollower_AcknowledgesAfterSync(t *testing.T) {
 		c.crash("n3")
 		_, release := c.blockSyncs("n2")
 
-		responses := c.send("n1", put("x", "1"))
+		sent := c.send("n1", put("x", "1"))
 		time.Sleep(defaultTimeout / 2)
-		require.True(must, len(responses) == 0, "the client was answered during n2's fsync; Ready.Messages must wait")
+		require.True(must, len(sent.response) == 0,
+			"the client was answered during n2's fsync; Ready.Messages must wait")
 
 		release()
-		require.True(must, c.receive(responses).OK, "the write failed; Ready.Messages must be sent")
+		require.True(must, c.receive(sent).OK, "the write failed; Ready.Messages must be sent")
 	})
 }
 
@@ -77,13 +78,13 @@ func TestLeader_SendsEntriesAfterItsOwnSync(t *testing.T) {
 		before := c.status("n2").LastIndex
 		_, release := c.blockSyncs("n1")
 
-		responses := c.send("n1", put("x", "1"))
+		sent := c.send("n1", put("x", "1"))
 		synctest.Wait()
 		arrived := c.status("n2").LastIndex > before
 		require.False(must, arrived, "n2 has the entry already; Ready.Messages must wait for the fsync")
 
 		release()
-		require.True(must, c.receive(responses).OK, "the write failed; it must succeed after the fsync")
+		require.True(must, c.receive(sent).OK, "the write failed; it must succeed after the fsync")
 	})
 }
 
@@ -140,7 +141,7 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				require.Error(must, n.Context().Err(), "%s still runs; handleReady must return the disk's error", id)
 				require.ErrorIs(must, n.Close(), broken, "handleReady must return the disk's error, or wrap it")
 				rule.Equal(must, "the client's error", api.Timeout, errorOf(resp).Code) // the outcome is unknown
-				require.False(t, c.do(id, put("x", "2")).OK)
+				requireFailed(t, c.do(id, put("x", "2")))
 
 				c.restart(id)
 				c.lead(other) // its log may be longer
@@ -179,7 +180,7 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 		s := c.status("n1")
 		require.Equal(t, raft.Follower, s.Role)
 		require.Equal(t, before.Term, s.Term)
-		require.Equal(t, api.Unavailable, errorOf(c.do("n1", put("x", "2"))).Code)
+		requireError(t, api.Unavailable, c.do("n1", put("x", "2")))
 
 		c.lead("n1")
 		require.Greater(t, c.status("n1").Term, before.Term)
@@ -194,7 +195,7 @@ func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
 		c := newCluster(t, 3)
 		const want = "aaaaaaaaaa" // one letter for each write, so it shows any that's lost or applied twice
 		for range len(want) {
-			require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+			requireOK(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}))
 		}
 		c.waitForHeartbeat()
 

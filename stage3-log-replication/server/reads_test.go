@@ -5,8 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage3-log-replication/api"
 )
@@ -23,15 +21,15 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		c.start("n2")
 		synctest.Wait()
 
-		require.Equal(t, api.Unavailable, errorOf(c.do("n2", get("x"))).Code)
+		requireError(t, api.Unavailable, c.do("n2", get("x")))
 
 		c.crash("n2")
 		c.lead("n1")
-		require.Equal(t, api.Unavailable, errorOf(c.do("n1", get("x"))).Code, "no entry of its term is committed")
+		requireError(t, api.Unavailable, c.do("n1", get("x"))) // no entry of its term is committed
 
 		c.start("n2")
 		time.Sleep(reconnectTime)
-		require.True(t, c.do("n1", get("x")).OK)
-		require.True(t, c.do("n2", get("x")).OK)
+		requireOK(t, c.do("n1", get("x")))
+		requireOK(t, c.do("n2", get("x")))
 	})
 }

@@ -18,7 +18,8 @@ import (
 
 func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node pauses between batches once applying has taken a tick, but never within one").
+		must := rule.New(t,
+			"a node that has applied entries for a whole tick pauses between two batches, but never within a batch").
 			Given("n1", "has %d committed batches to apply, and each takes %v", replayBatches, batchTime)
 		c := newReplay(t)
 
@@ -129,7 +130,7 @@ func newReplay(t *testing.T) *replay {
 	for range replayBatches {
 		n := c.node("n1")
 		n.locked(func() { n.core.Propose(slowCommand) })
-		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+		requireOK(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}))
 	}
 	c.waitForHeartbeat()
 

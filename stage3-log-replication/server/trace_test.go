@@ -50,7 +50,7 @@ func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
-		require.Empty(t, c.trace("n2", c.waitForHeartbeat))
+		require.Empty(t, c.trace("n2", c.waitForHeartbeat), "the trace must leave out idle heartbeats")
 
 		require.Equal(t, `n2   recv      n1 t1 append prev=1@1 [2@1] commit=1
      before    follower t1 leader=n1 last=1@1 commit=1 applied=1

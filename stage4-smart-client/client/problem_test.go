@@ -43,7 +43,7 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 }
 
 func TestProblems_EveryServerIsNamed(t *testing.T) {
-	rule.Is(t, "the error names every server with its problem, and groups those that have the same")
+	rule.Is(t, "the error names every server with its problem, and groups the servers that have the same problem")
 
 	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {
 		c.makeUnreachable("n5")
@@ -54,7 +54,7 @@ func TestProblems_EveryServerIsNamed(t *testing.T) {
 }
 
 func TestProblems_FirstErrorHidesNoOthers(t *testing.T) {
-	rule.Is(t, "one server's problem doesn't hide another's, even if that shows only after its attempt has ended")
+	rule.Is(t, "the error has each server's problem, even a problem that shows only after the attempt there has ended")
 
 	for name, first := range map[string]handler{"down": nil, "silent": noResponse, "redirects": redirectTo("n2")} {
 		for _, after := range []time.Duration{0, 2 * maxAttempt} {

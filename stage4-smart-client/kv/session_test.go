@@ -177,7 +177,8 @@ func TestApply_RejectsWriteBelowDone(t *testing.T) {
 }
 
 func TestSession_LimitsWritesInFlight(t *testing.T) {
-	must := rule.New(t, "a session has room for a fixed number of writes from its done on, and for no others").
+	must := rule.New(t,
+		"a session accepts only a fixed range of sequence numbers, from the oldest write that its client awaits").
 		Given("maxResponses", "%d", maxResponses)
 	p := newReplica()
 	s := p.register()
@@ -197,7 +198,8 @@ func TestSession_LimitsWritesInFlight(t *testing.T) {
 }
 
 func TestApply_AcceptsWriteWithOldDone(t *testing.T) {
-	must := rule.New(t, "a session's room counts from its own done, because a late request has an old one")
+	must := rule.New(t,
+		"a late request with an outdated field done doesn't move back the range of numbers that a session accepts")
 	p := newReplica()
 	s := p.register()
 	p.append(s, 1000, 1000) // far more than maxResponses above 1
@@ -206,7 +208,8 @@ func TestApply_AcceptsWriteWithOldDone(t *testing.T) {
 }
 
 func TestSession_LargeNumbersDontOverflow(t *testing.T) {
-	must := rule.New(t, "a session's limits hold for the largest numbers too, where done plus its room overflows")
+	must := rule.New(t,
+		"a session's range of sequence numbers holds for the largest numbers too, where its end overflows")
 
 	const most = math.MaxUint64
 	p := newReplica()

@@ -66,13 +66,14 @@ func TestLead_OnLeaderStartsNewTerm(t *testing.T) {
 	n.requireRole(must, raft.Leader, 4)
 	requireEntries(must, "the log", []raft.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 4}}, n.Entries(0))
 	requireSaved(must, n)
-	requireIgnored(must, n, acknowledgement("n2", 1, 1))
-	requireIgnored(must, n, acknowledgement("n3", 1, 1))
+	requireIgnored(must, n, sentBy("n2", "t1 appended 1"))
+	requireIgnored(must, n, sentBy("n3", "t1 appended 1"))
 }
 
 // n3 has led term 3, but no running node knows that. The next terms of n2 are 2 and 5.
 func TestLead_TermMustExceedDeadLeaders(t *testing.T) {
-	must := rule.New(t, "a write is safe only in a term that's higher than any earlier leader's")
+	must := rule.New(t,
+		"after a manual failover, a write is safe only if the new leader's term is above every earlier leader's")
 
 	for _, tt := range []struct {
 		name string

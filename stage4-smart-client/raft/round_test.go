@@ -28,11 +28,11 @@ func TestAppendReply_RepeatsRound(t *testing.T) {
 		m    raft.Message
 		want uint64
 	}{
-		{"success", repeats, appendEntries("n2", 4, 2, 1, "4", 0), 7},
-		{"heartbeat", repeats, appendEntries("n2", 4, 2, 1, "", 0), 7},
-		{"rejection", repeats, appendEntries("n2", 4, 3, 4, "", 0), 7},
-		{"newer term", repeats, appendEntries("n2", 7, 2, 1, "", 0), 7},
-		{"older term", older, appendEntries("n2", 3, 2, 1, "", 0), 0},
+		{"success", repeats, sentBy("n2", "t4 append prev=2@1 [3@4] commit=0"), 7},
+		{"heartbeat", repeats, sentBy("n2", "t4 append prev=2@1 [] commit=0"), 7},
+		{"rejection", repeats, sentBy("n2", "t4 append prev=3@4 [] commit=0"), 7},
+		{"newer term", repeats, sentBy("n2", "t7 append prev=2@1 [] commit=0"), 7},
+		{"older term", older, sentBy("n2", "t3 append prev=2@1 [] commit=0"), 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newFollower(t, 4, "1 1")
@@ -204,7 +204,8 @@ func TestRound_SameForAllFollowers(t *testing.T) {
 }
 
 func TestAckedRound_IsHighestOnMajority(t *testing.T) {
-	must := rule.New(t, "a reply acknowledges all earlier rounds too, so the highest one that a majority has counts")
+	must := rule.New(t,
+		"a reply acknowledges all earlier rounds too, so what counts is the highest round that a majority has reached")
 
 	for _, tt := range []struct {
 		followers []uint64 // the last round that each has acknowledged
@@ -227,7 +228,7 @@ func TestAckedRound_IsHighestOnMajority(t *testing.T) {
 		n.tick(6) // each has a Ready, which begins a round
 
 		for i, id := range nodeIDs(1 + len(tt.followers))[1:] {
-			n.step(roundReply(id, 1, tt.followers[i]))
+			n.step(sentBy(id, "t1 acknowledges round %d", tt.followers[i]))
 		}
 
 		rule.Equal(must, "AckedRound", tt.want, n.AckedRound())
@@ -246,7 +247,7 @@ func TestAckedRound_CountsCurrentRound(t *testing.T) {
 
 		if size > 1 {
 			must = must.Given("then", "n2 replies to that round")
-			n.Step(roundReply("n2", 1, round))
+			n.Step(sentBy("n2", "t1 acknowledges round %d", round))
 		}
 
 		rule.Equal(must, "AckedRound", round, n.AckedRound())
@@ -256,12 +257,12 @@ func TestAckedRound_CountsCurrentRound(t *testing.T) {
 func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
 	must := rule.New(t, "a reply acknowledges no round if its term is old, or if its round or entry doesn't exist")
 	n := newInRole(t, raft.Leader, "")
-	beyondLog := roundReply("n2", 4, 1)
+	beyondLog := sentBy("n2", "t4 acknowledges round 1")
 	beyondLog.AppendEntriesReply.Index = 9
 
-	requireIgnored(must, n, roundReply("n2", 3, 1))
-	requireIgnored(must, n, roundReply("n2", 4, 0))
-	requireIgnored(must, n, roundReply("n2", 4, math.MaxUint64))
+	requireIgnored(must, n, sentBy("n2", "t3 acknowledges round 1"))
+	requireIgnored(must, n, sentBy("n2", "t4 acknowledges round 0"))
+	requireIgnored(must, n, sentBy("n2", "t4 acknowledges round %d", uint64(math.MaxUint64)))
 	requireIgnored(must, n, beyondLog)
 
 	n.tick(heartbeatTicks)
@@ -283,11 +284,11 @@ func TestAckedRound_StartsAgainInNewTerm(t *testing.T) {
 	must = must.Given("term 4", "n1 leads again, and gets a copy of n2's old reply")
 	rule.Equal(must, "the first round", 1, roundsOf(n.lead())["n2"])
 	n.tick(int(old)) // so the new term has such a round too
-	n.step(roundReply("n2", 1, old))
+	n.step(sentBy("n2", "t1 acknowledges round %d", old))
 	rule.Equal(must, "AckedRound", 0, n.AckedRound())
 
 	must = must.Given("then", "n2 acknowledges the new round 1")
-	n.step(roundReply("n2", 4, 1))
+	n.step(sentBy("n2", "t4 acknowledges round 1"))
 	rule.Equal(must, "AckedRound", 1, n.AckedRound())
 }
 

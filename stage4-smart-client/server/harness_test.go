@@ -125,6 +125,6 @@ func (c *testClient) expectClosed() {
 	c.t.Helper()
 	rest, err := io.ReadAll(c.in)
 	require.NoError(c.t, err)
-	require.Empty(c.t, string(rest))
+	require.Empty(c.t, string(rest), "the server must send nothing more")
 	rule.Say(c.t, "server closes\tthe connection")
 }

@@ -21,7 +21,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		c := newFollowers(t, 3)
 		requireUnavailable := func(id string) {
 			t.Helper()
-			require.Equal(t, api.Unavailable, errorOf(c.do(id, staleGet("x"))).Code)
+			requireError(t, api.Unavailable, c.do(id, staleGet("x")))
 		}
 
 		requireUnavailable("n2")
@@ -41,7 +41,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
 
 		time.Sleep(reconnectTime)
-		require.Equal(t, "1", *c.do("n2", staleGet("x")).Value)
+		requireFound(t, "1", c.do("n2", staleGet("x")))
 
 		c.isolate("n1")
 		c.isolate("n3")
@@ -74,7 +74,7 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		}, c.do("n3", r))
 
 		r.MaxStalenessMS = new(age - 1)
-		require.Equal(t, api.Stale, errorOf(c.do("n3", r)).Code)
+		requireError(t, api.Stale, c.do("n3", r))
 	})
 }
 
@@ -89,18 +89,17 @@ func TestRead_WaitsForMinIndex(t *testing.T) {
 		index := c.put("n1", "x", "new").Index
 
 		resp := c.do("n3", staleGet("x"))
-		require.Equal(t, "old", *resp.Value)
+		requireFound(t, "old", resp)
 		require.Equal(t, old, resp.Index)
 
 		waiting := c.send("n3", getAfter(index, 5*time.Second))
 		time.Sleep(time.Second)
-		require.Empty(t, waiting)
+		c.requireWaiting(waiting)
 
 		c.heal()
 		c.waitForHeartbeat()
-		require.Len(t, waiting, 1)
-		resp = <-waiting
-		require.Equal(t, "new", *resp.Value)
+		resp = c.requireAnswered(waiting)
+		requireFound(t, "new", resp)
 		require.Equal(t, index, resp.Index)
 	})
 }
@@ -131,12 +130,12 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 				time.Hour:             maxTimeout,
 			} {
 				begin := time.Now()
-				require.Equal(t, api.Stale, errorOf(c.do(id, getAfter(math.MaxUint64, timeout))).Code)
+				requireError(t, api.Stale, c.do(id, getAfter(math.MaxUint64, timeout)))
 				requireWaited(t, want, begin)
 			}
 
 			n := c.node(id)
-			n.locked(func() { require.Empty(t, n.waiters) })
+			n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget the requests that have ended") })
 		}
 	})
 }
@@ -148,15 +147,14 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		c := newCluster(t, 3)
 		c.isolate("n1")
 		n := c.node("n1")
-		waiting := []chan api.Response{c.send("n1", getAfter(farAhead, 0))}
+		waiting := []sentRequest{c.send("n1", getAfter(farAhead, 0))}
 		synctest.Wait()
 
 		n.Close()
 		synctest.Wait()
 
-		for _, responses := range waiting {
-			require.Len(t, responses, 1)
-			require.Contains(t, errorOf(<-responses).Message, "n1 has stopped")
+		for _, sent := range waiting {
+			require.Contains(t, errorOf(c.requireAnswered(sent)).Message, "n1 has stopped")
 		}
 		require.Contains(t, errorOf(c.do("n1", getAfter(farAhead, 0))).Message, "n1 has stopped")
 	})

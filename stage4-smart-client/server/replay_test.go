@@ -19,7 +19,8 @@ import (
 
 func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node pauses between batches once applying has taken a tick, but never within one").
+		must := rule.New(t,
+			"a node that has applied entries for a whole tick pauses between two batches, but never within a batch").
 			Given("n1", "has %d committed batches to apply, and each takes %v", replayBatches, batchTime)
 		c := newReplay(t)
 
@@ -78,7 +79,7 @@ func TestReplay_LeaderClaimsNoFreshness(t *testing.T) {
 		c := newReplay(t)
 
 		time.Sleep(replayTime / 2)
-		require.Nil(must, c.node("n1").Status().StalenessMS)
+		require.Nil(must, c.node("n1").Status().StalenessMS, "n1 must give no bound on its staleness")
 
 		time.Sleep(replayTime)
 		c.requireFresh("n1")
@@ -91,13 +92,11 @@ func TestReplay_BusyLeaderSendsHeartbeats(t *testing.T) {
 		c := newReplay(t)
 
 		var heartbeats atomic.Int32
-		c.mu.Lock()
-		c.sent = func(link string, lines []byte) {
+		c.watch(func(link string, lines []byte) {
 			if link == "n1>n2" {
 				heartbeats.Add(int32(strings.Count(string(lines), `"append"`)))
 			}
-		}
-		c.mu.Unlock()
+		})
 
 		const turns = 30 // the replay takes longer
 		for range 2 * turns {
@@ -168,7 +167,7 @@ func newReplay(t *testing.T) *replay {
 	for range replayBatches {
 		n := c.node("n1")
 		n.locked(func() { n.core.Propose(slowCommand) })
-		require.True(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}).OK)
+		requireOK(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}))
 	}
 	c.waitForHeartbeat()
 

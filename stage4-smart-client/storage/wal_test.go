@@ -20,7 +20,7 @@ import (
 // What a node saves on disk (Figure 2, persistent state).
 
 func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
-	rule.Is(t, "after a restart, a node finds exactly what it saved, with entries of any size and replaced ones")
+	rule.Is(t, "after a restart, a node finds exactly what it saved, even if entries were large or were replaced")
 
 	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
@@ -117,13 +117,13 @@ func TestSave_LogCanBeCopiedMeanwhile(t *testing.T) {
 // The log when the power or the disk fails during a save.
 
 func TestSave_SurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "no finished save is lost, whichever change of the disk fails, even if the restart fails too")
+	rule.Is(t, "no finished save is lost, whichever operation on the disk fails, even if the restart fails too")
 
 	testFailures(t, saves, failures{afterRestart: 11, seeds: 1})
 }
 
 func TestSoak_SaveSurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "no finished save is lost in many more pairs of failures, with many ways to tear each write")
+	rule.Is(t, "in a long run, no pair of disk failures loses a finished save, with many ways to tear each write")
 
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; run it with make soak")

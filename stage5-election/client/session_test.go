@@ -77,7 +77,8 @@ func TestSession_ConcurrentWritesShareOne(t *testing.T) {
 }
 
 func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
-	rule.Is(t, "each write names the oldest one that still waits, so that servers keep its response (D§6.3)")
+	rule.Is(t,
+		"each write names the client's oldest unanswered write, so that servers keep the response to that one (D§6.3)")
 
 	handlers := []handler{inSequence(delayed(900*time.Millisecond, acceptAll), acceptAll), nil}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
@@ -97,7 +98,7 @@ func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
 }
 
 func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
-	rule.Is(t, "once the client has given up on a write, its next one lets the servers forget that response")
+	rule.Is(t, "once the client has given up on a write, its next write lets the servers forget the abandoned response")
 
 	losesFirstWrite := func(r api.Request) *api.Response {
 		if r.Seq == 1 {
@@ -117,7 +118,8 @@ func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
 }
 
 func TestSession_BoundsWindowOfWrites(t *testing.T) {
-	rule.Is(t, "new writes wait while they'd be too far ahead of one that's stuck, and go on when it ends")
+	rule.Is(t,
+		"new writes wait while their numbers would be too far ahead of a stuck write, and go on when that one ends")
 
 	var mu sync.Mutex
 	stuck := true
@@ -202,7 +204,7 @@ func TestSession_RetryGetsOriginalResponse(t *testing.T) {
 		swapped, _, err := c.CAS(t.Context(), "k", nil, "v")
 		require.NoError(t, err)
 
-		require.True(t, swapped)
+		require.True(t, swapped, "the cas must swap")
 		require.Equal(t, []string{"n1", "n2"}, c.asked(api.CAS))
 		require.Equal(t, "v", m.value("k"))
 	})
@@ -374,13 +376,13 @@ func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 	for _, h := range failures {
 		withCluster(t, []handler{h}, func(t *testing.T, c *fakeCluster) {
 			requireError(t, api.Unavailable, c.Put(t.Context(), "k", "v"))
-			require.Empty(t, c.requests(api.Put))
+			require.Empty(t, c.requests(api.Put), "the write must not be sent")
 		})
 	}
 }
 
 func TestSession_WaitForSessionIsBounded(t *testing.T) {
-	rule.Is(t, "a write that waits for another to open the session still ends at its own deadline")
+	rule.Is(t, "a write that waits for another write to open the session still ends at its own deadline")
 
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		c.asyncPut(t, "k")
@@ -421,7 +423,7 @@ func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 			var e *api.Error
 			require.ErrorAs(t, err, &e)
 			require.Equal(t, api.SessionExpired, e.Code)
-			require.False(t, e.Definite())
+			require.False(t, e.Definite(), "the outcome must be unknown")
 			require.Len(t, c.requests(api.Put), 2)
 
 			require.NoError(t, c.Put(t.Context(), "k", "v"))

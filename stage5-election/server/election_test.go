@@ -26,7 +26,7 @@ func TestElection_KeepsLeaderThatWorks(t *testing.T) {
 
 			for range 10 { // election timeouts, each a chance for a needless election
 				c.put(id, "x", "1")
-				require.True(t, c.do(id, get("x")).OK)
+				requireOK(t, c.do(id, get("x")))
 				time.Sleep(electionTimeout)
 			}
 
@@ -47,7 +47,7 @@ func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
 
 			c.crash(old)
 			next := c.waitForLeader(old)
-			require.Equal(t, old, *c.do(next, get("x")).Value)
+			requireFound(t, old, c.do(next, get("x")))
 
 			c.start(old)
 			old = next
@@ -63,25 +63,20 @@ func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
 		c.put("n1", "x", "1")
 
 		_, release := c.blockSyncs("n1")
-		responses := c.send("n1", put("x", "2"))
+		sent := c.send("n1", put("x", "2"))
 		synctest.Wait()
-		hanging := c.node("n1")
-		c.mu.Lock()
-		delete(c.nodes, "n1") // status would wait for it
-		c.mu.Unlock()
+		restore := c.overlook("n1")
 
 		next := c.waitForLeader("n1")
 		c.put(next, "x", "3")
-		require.Empty(t, responses)
+		c.requireWaiting(sent)
 
 		release()
 		synctest.Wait()
-		c.mu.Lock()
-		c.nodes["n1"] = hanging
-		c.mu.Unlock()
+		restore()
 		time.Sleep(reconnectTime)
 
-		require.Equal(t, raft.Follower, c.status("n1").Role)
+		rule.Equal(t, "n1's role", raft.Follower, c.status("n1").Role)
 		c.requireValue("x", "3", "n1", "n2", "n3")
 	})
 }
@@ -98,7 +93,7 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 		for range watched {
 			time.Sleep(heartbeat)
 			for _, m := range c.members {
-				require.NotEqual(t, raft.Leader, c.status(m.ID).Role)
+				require.False(t, c.status(m.ID).Role == raft.Leader, "%s leads without a majority", m.ID)
 			}
 		}
 
@@ -125,14 +120,13 @@ func TestLeader_StepsDownWithoutMajority(t *testing.T) {
 		started := c.send("n1", read)
 		queued := c.send("n1", read)
 
-		require.Equal(t, api.Timeout, errorOf(c.receive(written)).Code)
-		for _, responses := range []chan api.Response{started, queued} {
-			err := errorOf(c.receive(responses))
-			require.Equal(t, api.Unavailable, err.Code)
-			require.Empty(t, err.Leader)
+		requireError(t, api.Timeout, c.receive(written))
+		for _, sent := range []sentRequest{started, queued} {
+			err := requireError(t, api.Unavailable, c.receive(sent))
+			require.Empty(t, err.Leader, "the error must name no leader")
 		}
 		require.LessOrEqual(t, time.Since(begin), 2*electionTimeout) // the longest election timeout
-		require.NotEqual(t, raft.Leader, c.status("n1").Role)
+		require.False(t, c.status("n1").Role == raft.Leader, "n1 must have stepped down")
 	})
 }
 
@@ -148,18 +142,18 @@ func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
 		s := c.status("n1")
 		vote := raft.Message{From: "n2", To: s.ID, Term: s.Term,
 			RequestVoteReply: &raft.RequestVoteReply{Granted: true}}
-		var read, written chan api.Response
+		var read, written sentRequest
 		n.locked(func() {
 			n.core.Step(vote)
 			read = c.send("n1", get("x"))
 			written = c.send("n1", put("x", "1"))
 		})
 		synctest.Wait()
-		require.Equal(t, raft.Leader, c.status("n1").Role)
+		rule.Equal(t, "n1's role", raft.Leader, c.status("n1").Role)
 
 		c.heal()
-		require.True(t, c.receive(read).OK)
-		require.True(t, c.receive(written).OK)
+		requireOK(t, c.receive(read))
+		requireOK(t, c.receive(written))
 	})
 }
 
@@ -196,7 +190,7 @@ func TestLeader_SurvivesLongestValue(t *testing.T) {
 
 		resp := c.do("n1", put("x", strings.Repeat("<", api.MaxValue))) // JSON may take six bytes for each <
 
-		require.True(must, resp.OK, "%v", resp.Error)
+		requireOK(must, resp)
 		rule.Equal(must, "n2's term", term, c.status("n2").Term)
 	})
 }

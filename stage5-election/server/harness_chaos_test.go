@@ -46,9 +46,7 @@ func newChaos(t *testing.T, seed uint64) *chaos {
 		random:   rand.New(rand.NewPCG(seed, 0)),
 	}
 	c.faulty, c.endFaults = context.WithCancel(t.Context())
-	c.mu.Lock()
-	c.sent = c.repeat
-	c.mu.Unlock()
+	c.watch(c.repeat)
 
 	for _, m := range c.members {
 		c.serveClients(m)

@@ -22,7 +22,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		c := newFollowers(t, 3)
 		requireUnavailable := func(id string) {
 			t.Helper()
-			require.Equal(t, api.Unavailable, errorOf(c.do(id, staleGet("x"))).Code)
+			requireError(t, api.Unavailable, c.do(id, staleGet("x")))
 		}
 
 		requireUnavailable("n2")
@@ -42,7 +42,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
 
 		time.Sleep(reconnectTime)
-		require.Equal(t, "1", *c.do("n2", staleGet("x")).Value)
+		requireFound(t, "1", c.do("n2", staleGet("x")))
 
 		c.isolate("n1")
 		c.isolate("n3")
@@ -75,7 +75,7 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 		}, c.do("n3", r))
 
 		r.MaxStalenessMS = new(age - 1)
-		require.Equal(t, api.Stale, errorOf(c.do("n3", r)).Code)
+		requireError(t, api.Stale, c.do("n3", r))
 	})
 }
 
@@ -90,18 +90,17 @@ func TestRead_WaitsForMinIndex(t *testing.T) {
 		index := c.put("n1", "x", "new").Index
 
 		resp := c.do("n3", staleGet("x"))
-		require.Equal(t, "old", *resp.Value)
+		requireFound(t, "old", resp)
 		require.Equal(t, old, resp.Index)
 
 		waiting := c.send("n3", getAfter(index, 5*time.Second))
 		time.Sleep(time.Second)
-		require.Empty(t, waiting)
+		c.requireWaiting(waiting)
 
 		c.heal()
 		c.waitForHeartbeat()
-		require.Len(t, waiting, 1)
-		resp = <-waiting
-		require.Equal(t, "new", *resp.Value)
+		resp = c.requireAnswered(waiting)
+		requireFound(t, "new", resp)
 		require.Equal(t, index, resp.Index)
 	})
 }
@@ -132,12 +131,12 @@ func TestRead_TimesOutWaitingForMinIndex(t *testing.T) {
 				time.Hour:             maxTimeout,
 			} {
 				begin := time.Now()
-				require.Equal(t, api.Stale, errorOf(c.do(id, getAfter(math.MaxUint64, timeout))).Code)
+				requireError(t, api.Stale, c.do(id, getAfter(math.MaxUint64, timeout)))
 				requireWaited(t, want, begin)
 			}
 
 			n := c.node(id)
-			n.locked(func() { require.Empty(t, n.waiters) })
+			n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget the requests that have ended") })
 		}
 	})
 }
@@ -149,7 +148,7 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		c := newCluster(t, 3)
 		c.isolate("n1")
 		n := c.node("n1")
-		waiting := []chan api.Response{c.send("n1", getAfter(farAhead, 0))}
+		waiting := []sentRequest{c.send("n1", getAfter(farAhead, 0))}
 		for range 2 { // the second waits for the round after that of the first
 			synctest.Wait()
 			waiting = append(waiting, c.send("n1", get("x")))
@@ -159,9 +158,8 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 
-		for _, responses := range waiting {
-			require.Len(t, responses, 1)
-			require.Contains(t, errorOf(<-responses).Message, "n1 has stopped")
+		for _, sent := range waiting {
+			require.Contains(t, errorOf(c.requireAnswered(sent)).Message, "n1 has stopped")
 		}
 		require.Contains(t, errorOf(c.do("n1", getAfter(farAhead, 0))).Message, "n1 has stopped")
 	})
@@ -175,16 +173,14 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
-		err := errorOf(c.do("n2", get("x")))
-		require.Equal(t, api.NotLeader, err.Code)
+		err := requireError(t, api.NotLeader, c.do("n2", get("x")))
 		require.Equal(t, "n1:7000", err.Leader)
 
 		c.isolate("n2")
 		c.node("n2").Lead()
-		require.Equal(t, raft.Candidate, c.status("n2").Role)
-		err = errorOf(c.do("n2", get("x")))
-		require.Equal(t, api.Unavailable, err.Code)
-		require.Empty(t, err.Leader)
+		rule.Equal(t, "n2's role", raft.Candidate, c.status("n2").Role)
+		err = requireError(t, api.Unavailable, c.do("n2", get("x")))
+		require.Empty(t, err.Leader, "the error must name no leader")
 	})
 }
 
@@ -203,7 +199,7 @@ func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
 			Value: new("1"),
 			Index: index,
 		}, c.do("n1", get("x")))
-		require.Zero(t, time.Since(begin))
+		require.Zero(t, time.Since(begin), "no time may pass")
 	})
 }
 
@@ -215,15 +211,15 @@ func TestGet_ManyShareOneRound(t *testing.T) {
 		before := c.lastRound("n1")
 
 		const reads = 100
-		var waiting []chan api.Response
+		var waiting []sentRequest
 		c.node("n1").locked(func() { // so that they arrive during one turn
 			for range reads {
 				waiting = append(waiting, c.send("n1", get("x")))
 			}
 		})
 
-		for _, responses := range waiting {
-			require.True(t, c.receive(responses).OK)
+		for _, sent := range waiting {
+			requireOK(t, c.receive(sent))
 		}
 		const fewRounds = reads / 10 // not just one, because rounds without messages count too
 		require.Less(t, c.lastRound("n1"), before+fewRounds)
@@ -246,8 +242,8 @@ func TestGet_NeedsRoundThatBeganAfterIt(t *testing.T) {
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
 			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
 
-		require.Len(t, earlier, 1)
-		require.Empty(t, later)
+		c.requireAnswered(earlier)
+		c.requireWaiting(later)
 	})
 }
 
@@ -270,13 +266,13 @@ func TestGet_TimesOutWithoutMajority(t *testing.T) {
 			synctest.Wait()
 			queued := c.send("n1", r)
 
-			require.Equal(t, api.Unavailable, errorOf(c.receive(started)).Code)
-			require.Equal(t, api.Unavailable, errorOf(c.receive(queued)).Code)
+			requireError(t, api.Unavailable, c.receive(started))
+			requireError(t, api.Unavailable, c.receive(queued))
 			requireWaited(t, want, begin)
 		}
 
 		n := c.node("n1")
-		n.locked(func() { require.Empty(t, n.waiters) })
+		n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget the requests that have ended") })
 	})
 }
 
@@ -303,13 +299,12 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 			c.deliver(raft.Message{From: id, To: "n1", Term: s.Term,
 				AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
 		}
-		require.Len(t, before, 1)
-		require.Equal(t, "old", *(<-before).Value)
-		require.Empty(t, after)
+		requireFound(t, "old", c.requireAnswered(before))
+		c.requireWaiting(after)
 
 		c.heal()
-		require.False(t, c.receive(after).OK)
-		require.Equal(t, "new", *c.do("n3", get("x")).Value)
+		requireFailed(t, c.receive(after))
+		requireFound(t, "new", c.do("n3", get("x")))
 	})
 }
 
@@ -329,13 +324,13 @@ func TestGet_WaitsForFirstEntryOfTerm(t *testing.T) {
 		c.forceLeader("n2")
 		require.Equal(t, "old", c.value("n2", "x"))
 
-		responses := c.send("n2", get("x"))
+		sent := c.send("n2", get("x"))
 		synctest.Wait()
-		require.Empty(t, responses)
+		c.requireWaiting(sent)
 
 		c.heal()
 		c.isolate("n1")
-		require.Equal(t, "new", *c.receive(responses).Value)
+		requireFound(t, "new", c.receive(sent))
 	})
 }
 
@@ -346,7 +341,7 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.isolate("n1")
-		var waiting []chan api.Response
+		var waiting []sentRequest
 		for range 3 { // each in a turn of its own
 			waiting = append(waiting, c.send("n1", get("x")))
 			synctest.Wait()
@@ -355,16 +350,15 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 		s := c.status("n1")
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
-		for _, responses := range waiting {
-			require.Len(t, responses, 1)
-			require.Equal(t, "n2:7000", errorOf(<-responses).Leader)
+		for _, sent := range waiting {
+			require.Equal(t, "n2:7000", errorOf(c.requireAnswered(sent)).Leader)
 		}
 
 		c.heal()
 		c.lead("n1")
-		require.True(t, c.do("n1", get("x")).OK)
-		for _, responses := range waiting {
-			require.Empty(t, responses)
+		requireOK(t, c.do("n1", get("x")))
+		for _, sent := range waiting {
+			c.requireWaiting(sent)
 		}
 	})
 }

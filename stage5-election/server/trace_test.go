@@ -52,7 +52,7 @@ func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
-		require.Empty(t, c.trace("n2", c.waitForHeartbeat))
+		require.Empty(t, c.trace("n2", c.waitForHeartbeat), "the trace must leave out idle heartbeats")
 
 		require.Equal(t, `n2   recv      n1 t1 append prev=1@1 [2@1] commit=1
      before    follower t1 leader=n1 last=1@1 commit=1 applied=1
@@ -99,8 +99,8 @@ func TestTrace_ShowsReadThatWaits(t *testing.T) {
 		events := c.events("n1", func() { c.do("n1", api.Request{ID: 1, Op: api.Get, Key: "x"}) })
 
 		waits := func(e trace.Event) bool { return e.Detail.Reads.Round > e.Detail.Progress[1].AckedRound }
-		require.True(t, slices.ContainsFunc(events, waits))
-		require.Zero(t, events[len(events)-1].Detail.Reads)
+		require.True(t, slices.ContainsFunc(events, waits), "an event must show that the read waits for its round")
+		require.Zero(t, events[len(events)-1].Detail.Reads, "the last event must show no read")
 	})
 }
 

@@ -77,7 +77,7 @@ func TestOpen_TornRecordIsNoDamage(t *testing.T) {
 				for _, text := range []string{text, damageFirstLine(text)} {
 					got, err := openText(t, text)
 					require.NoError(t, err)
-					require.NotZero(t, got.hard.Term)
+					require.NotZero(t, got.hard.Term, "the node must find its term")
 				}
 			}
 		}
@@ -151,7 +151,7 @@ func TestOpen_ReportsEachRepairOnce(t *testing.T) {
 
 	disk.Restart(memdisk.Memory)
 	w, _ = mustOpen(t, disk)
-	require.Empty(t, w.Repairs())
+	require.Empty(t, w.Repairs(), "the start must have nothing to repair")
 }
 
 func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
@@ -162,7 +162,7 @@ func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
 		for _, s := range steps {
 			runSteps(t, disk, s)
 			w, _ := mustOpen(t, disk)
-			require.Empty(t, w.Repairs(), name)
+			require.Empty(t, w.Repairs(), "%s: the start must have nothing to repair", name)
 			require.NoError(t, w.Close())
 		}
 	}
@@ -221,7 +221,8 @@ func TestDamage_CutAtEachByte(t *testing.T) {
 
 // After a power failure, the first line may not cover the last record.
 func TestDamage_EachBlock(t *testing.T) {
-	rule.Is(t, "no damaged block loses an entry unnoticed, except the last one if the power has failed too")
+	rule.Is(t,
+		"a damaged disk block loses no entry unnoticed, but after a power failure it may lose the log's last entry")
 
 	steps := []step{saveTerm(1, 0)}
 	for i := range raft.Index(40) {

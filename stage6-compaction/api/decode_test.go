@@ -211,7 +211,8 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 }
 
 func TestDecode_RejectsIncompleteSession(t *testing.T) {
-	rule.Is(t, "a session and a sequence number only come together, and done is never above that number")
+	rule.Is(t,
+		"a request has both a session and a sequence number or neither, and its field done isn't above the number")
 
 	for _, fields := range []string{
 		`"session":1`,

@@ -29,7 +29,7 @@ func TestWrite_FollowsRedirect(t *testing.T) {
 
 		require.Equal(t, []string{"n1", "n4"}, c.asked(api.Register))
 		require.Equal(t, []string{"n4"}, c.asked(api.Put))
-		require.Zero(t, time.Since(c.started))
+		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
 
@@ -85,7 +85,7 @@ func TestWrite_LeavesRedirectLoop(t *testing.T) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 
 		require.Equal(t, []string{"n1", "n2", "n3", "n4", "n5"}, c.asked(api.Register))
-		require.Zero(t, time.Since(c.started))
+		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
 
@@ -143,7 +143,8 @@ func TestRetry_BoundsServersLearnedFromRedirects(t *testing.T) {
 }
 
 func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
-	rule.Is(t, "a pass asks each server once: a write asks the leader first, and a stale read's retry asks it last")
+	rule.Is(t,
+		"one pass over the servers asks each once: the leader first for a write, and last for a stale read's retry")
 
 	const (
 		once  = "each server is asked once in a pass, or redirects could go in circles"
@@ -375,7 +376,7 @@ func TestRead_LinearizableReadFindsLeader(t *testing.T) {
 
 		require.Equal(t, []string{"n1", "n4", "n4"}, c.asked(api.Get))
 		require.Equal(t, []string{"n4"}, c.asked(api.Register))
-		require.Zero(t, time.Since(c.started))
+		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
 
@@ -389,7 +390,7 @@ func TestRead_StaleReadDoesNotSetLeader(t *testing.T) {
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
 
-		require.Nil(t, c.leader)
+		require.True(t, c.leader == nil, "the client must take no server for the leader")
 	})
 }
 
@@ -460,7 +461,7 @@ func TestRetry_OneConnectionPerServer(t *testing.T) {
 }
 
 func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
-	rule.Is(t, "a request about one server, such as status, goes to the first one given, and is never retried")
+	rule.Is(t, "a request about one server, such as status, goes to the first server in the list, and is never retried")
 
 	requests := []api.Request{{Op: api.Status}, {Op: api.Lead}, {Op: api.Log}, {Op: api.Trace, Value: new("on")}}
 	withoutResponse := map[string]string{
@@ -487,7 +488,7 @@ func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
 		withCluster(t, []handler{nil, acceptAll}, func(t *testing.T, c *fakeCluster) {
 			_, err := c.Do(t.Context(), r)
 			requireError(t, api.Unavailable, err)
-			require.Zero(t, time.Since(c.started))
+			require.Zero(t, time.Since(c.started), "the call must take no time")
 		})
 	}
 }
@@ -581,7 +582,7 @@ func TestRetry_IgnoresIndexOfInvalidResponse(t *testing.T) {
 		}
 
 		for _, r := range c.requests(api.Get) {
-			require.Zero(t, r.MinIndex)
+			require.Zero(t, r.MinIndex, "the read must demand no index")
 		}
 	})
 }
@@ -603,7 +604,7 @@ func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
 		require.NoError(t, err)
 
 		for _, r := range c.requests("")[:4] { // all but the last get, with the register for the put
-			require.Nil(t, r.MaxStalenessMS, r.Op)
+			require.True(t, r.MaxStalenessMS == nil, "the %s must carry no bound on staleness", r.Op)
 		}
 		require.Equal(t, new(uint64(0)), c.requests("")[4].MaxStalenessMS)
 	})
@@ -627,7 +628,7 @@ func TestRead_SkipsStaleServers(t *testing.T) {
 			_, _, err := c.Get(t.Context(), "k")
 			require.NoError(t, err)
 
-			require.Zero(t, time.Since(c.started))
+			require.Zero(t, time.Since(c.started), "the call must take no time")
 			for _, r := range c.requests("") {
 				require.Equal(t, new(uint64(1500)), r.MaxStalenessMS)
 			}
@@ -851,7 +852,7 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 				requireError(t, code, err)
 				require.EqualError(t, err, code+": injected error")
 				require.Len(t, c.requests(r.Op), 1)
-				require.Zero(t, time.Since(c.started))
+				require.Zero(t, time.Since(c.started), "the call must take no time")
 			})
 		}
 	}

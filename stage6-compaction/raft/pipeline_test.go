@@ -25,7 +25,7 @@ func TestReady_RepliesStayBehindTheDisk(t *testing.T) {
 	must := rule.New(t, "only the leader may send before it saves, because a follower's reply promises the entries")
 	n := newFollower(t, 1, "")
 
-	n.Step(appendEntries("n2", 1, 0, 0, "1", 0))
+	n.Step(sentBy("n2", "t1 append prev=0@0 [1@1] commit=0"))
 	rd, _ := n.Ready()
 	requireSent(must.Given("when", "before saving"), rd.Appends)
 	requireSent(must.Given("when", "after saving"), rd.Messages, "n2: t1 appended 1")
@@ -39,7 +39,7 @@ func TestReady_LeaderCountsOwnCopyOnceSaved(t *testing.T) {
 		_, n := newClusterWithLeader(t, size)
 		e := n.propose("a")
 		for _, id := range others {
-			n.Step(acknowledgement(id, 1, e.Index))
+			n.Step(sentBy(id, "t1 appended %d", e.Index))
 		}
 
 		rd, _ := n.Ready()
@@ -72,13 +72,13 @@ func TestPipeline_StopsAtMaxInflight(t *testing.T) {
 	requireSent(must, n.tick(heartbeatTicks), "n2: t1 append prev=4@1 [] commit=1")
 
 	must = must.Given("then", "n2 acknowledges two batches, twice, and entries 8 and 9 arrive")
-	requireSent(must, n.step(acknowledgement("n2", 1, 3)), "n2: t1 append prev=4@1 [5@1 6@1 7@1] commit=3")
+	requireSent(must, n.step(sentBy("n2", "t1 appended 3")), "n2: t1 append prev=4@1 [5@1 6@1 7@1] commit=3")
 	requireSent(must, write(n), "n2: t1 append prev=7@1 [8@1] commit=3")
 	requireSent(must, write(n))
-	requireSent(must, n.step(acknowledgement("n2", 1, 3)))
+	requireSent(must, n.step(sentBy("n2", "t1 appended 3")))
 
 	must = must.Given("then", "n2 acknowledges all batches with one reply")
-	requireSent(must, n.step(acknowledgement("n2", 1, 8)), "n2: t1 append prev=8@1 [9@1] commit=8")
+	requireSent(must, n.step(sentBy("n2", "t1 appended 8")), "n2: t1 append prev=8@1 [9@1] commit=8")
 }
 
 func TestProbe_OneMessageAtATime(t *testing.T) {
@@ -88,15 +88,16 @@ func TestProbe_OneMessageAtATime(t *testing.T) {
 	requireSent(must, write(n))
 
 	must = must.Given("then", "n2 rejects that")
-	requireSent(must, n.step(rejection("n2", 9, 1, 0, 0)), "n2: t9 append prev=0@0 [1@1 2@9 3@9] commit=0")
+	requireSent(must, n.step(sentBy("n2", "t9 rejected prev=1, hint 0@0")),
+		"n2: t9 append prev=0@0 [1@1 2@9 3@9] commit=0")
 	requireSent(must, write(n))
 
 	must = must.Given("then", "n2 accepts entries 1 to 3")
-	requireSent(must, n.step(acknowledgement("n2", 9, 3)), "n2: t9 append prev=3@9 [4@9] commit=3")
+	requireSent(must, n.step(sentBy("n2", "t9 appended 3")), "n2: t9 append prev=3@9 [4@9] commit=3")
 	requireSent(must, write(n), "n2: t9 append prev=4@9 [5@9] commit=3")
 
 	must = must.Given("then", "entry 4 gets lost, and n2 rejects entry 5")
-	requireSent(must, n.step(rejection("n2", 9, 4, 3, 9)), "n2: t9 append prev=3@9 [4@9 5@9] commit=3")
+	requireSent(must, n.step(sentBy("n2", "t9 rejected prev=4, hint 3@9")), "n2: t9 append prev=3@9 [4@9 5@9] commit=3")
 	requireSent(must, write(n))
 }
 
@@ -137,14 +138,15 @@ func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
 }
 
 func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
-	must := rule.New(t, "a late rejection still counts if it leads further back than the one that overtook it").
+	must := rule.New(t,
+		"a late rejection still counts if it moves nextIndex further back than the rejection that overtook it").
 		Given("leader", "1 2 2 2 9").
 		Given("n2", "rejects a batch with the hint 1@1, and a heartbeat with the hint 5@3, which arrives first")
 	n := newLeader(t, 3, "1 2 2 2")
-	ofBatch := rejection("n2", 9, 4, 1, 1)
+	ofBatch := sentBy("n2", "t9 rejected prev=4, hint 1@1")
 	ofBatch.AppendEntriesReply.Round = n.rounds["n2"]
 	n.tick(heartbeatTicks)
-	n.step(rejection("n2", 9, 5, 5, 3))
+	n.step(sentBy("n2", "t9 rejected prev=5, hint 5@3"))
 
 	requireSent(must, n.step(ofBatch), "n2: t9 append prev=1@1 [2@2 3@2 4@2 5@9] commit=0")
 }
@@ -152,7 +154,7 @@ func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
 // Our design: batches in flight cause no needless snapshot.
 
 func TestPipeline_OutdatedRejectionStartsNoSnapshot(t *testing.T) {
-	must := rule.New(t, "a rejection doesn't count once the follower has acknowledged more").
+	must := rule.New(t, "a late rejection doesn't count once the follower has acknowledged later entries").
 		Given("n2", "rejects the last batch, which has overtaken the others, and then accepts all four").
 		Given("then", "the leader compacts them")
 
@@ -183,7 +185,7 @@ func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
 	for _, m := range batches[:3] {
 		follower.step(m)
 	}
-	leader.step(acknowledgement("n3", 1, 4))
+	leader.step(sentBy("n3", "t1 appended 4"))
 	leader.Compact(snapshotAt(4, 1), 0)
 
 	sent := leader.step(follower.ask(must, nextHeartbeat(leader)[0]))
@@ -195,13 +197,14 @@ func TestPipeline_HeartbeatFollowsCompactedBatch(t *testing.T) {
 		Given("leader", "has compacted entry 2, which n3 hasn't acknowledged")
 	_, n := newClusterWithLeader(t, 3)
 	write(n)
-	n.step(acknowledgement("n2", 1, 2))
+	n.step(sentBy("n2", "t1 appended 2"))
 	n.Compact(snapshotAt(2, 1), 0)
 
 	requireSent(must, sentTo("n3", n.tick(heartbeatTicks)), "n3: t1 append prev=2@1 [] commit=2")
 
 	must = must.Given("then", "n3 rejects the heartbeat, because the entry got lost")
-	requireSent(must, n.step(rejection("n3", 1, 2, 1, 1)), "n3: t1 snapshot 2@1, 10 bytes from 0, the last")
+	requireSent(must, n.step(sentBy("n3", "t1 rejected prev=2, hint 1@1")),
+		"n3: t1 snapshot 2@1, 10 bytes from 0, the last")
 }
 
 // newPipeline returns the leader of term 1, its follower n2, and four batches that are in flight to n2. Each has one of

@@ -185,7 +185,7 @@ func TestCheckQuorum_StartsWithTerm(t *testing.T) {
 		n.campaign()
 		n.tick(electionTicks - 1)
 		n.step(voteReply("n2", term, grant))
-		n.step(roundReply("n2", term, 1))
+		n.step(sentBy("n2", "t%d acknowledges round 1", term))
 
 		n.tick(2*electionTicks - 1)
 		n.requireRole(must.Given("then", "%d ticks pass", 2*electionTicks-1), raft.Leader, term)
@@ -202,14 +202,14 @@ func TestCheckQuorum_LateRepliesCount(t *testing.T) {
 
 	for round := uint64(1); round <= 2; round++ {
 		must = must.Given("n1", "gets the reply to round %d, and then ElectionTicks pass", round)
-		n.step(roundReply("n2", 4, round))
+		n.step(sentBy("n2", "t4 acknowledges round %d", round))
 		n.tick(electionTicks)
 		n.requireRole(must, raft.Leader, 4)
 	}
 
 	must = must.Given("then", "the reply to round 2 arrives again with each tick")
 	for range electionTicks {
-		n.step(roundReply("n2", 4, 2))
+		n.step(sentBy("n2", "t4 acknowledges round 2"))
 		n.tick(1)
 	}
 	n.requireRole(must, raft.Follower, 4)

@@ -228,8 +228,8 @@ func TestReadIndex_TakesNextRound(t *testing.T) {
 	round, _ := requireReadIndex(must, n)
 	rule.Equal(must, "the read's round", before+1, round)
 
-	n.Step(roundReply("n2", 1, before)) // another leader may have been elected since that was sent
-	n.Step(roundReply("n3", 1, before))
+	n.Step(sentBy("n2", "t1 acknowledges round %d", before)) // another leader may have been elected since that was sent
+	n.Step(sentBy("n3", "t1 acknowledges round %d", before))
 	sent := roundsOf(n.ready().Messages)
 	require.True(must, len(sent) > 0, "the next Ready sent nothing; ReadIndex must make a heartbeat due at once")
 	require.True(must, sent["n2"] <= round, "the next Ready sent round %d; only Ready may raise r.round", sent["n2"])
@@ -254,7 +254,8 @@ func TestReadIndex_SharesRound(t *testing.T) {
 }
 
 func TestReadIndex_WaitsForEarlierRound(t *testing.T) {
-	must := rule.New(t, "reads that arrive while a round is under way wait for its replies, and share the next (D§6.4)")
+	must := rule.New(t,
+		"reads that arrive while a round is under way wait for its replies, and share the next round (D§6.4)")
 	_, n := newClusterWithLeader(t, 3)
 	first, _ := requireReadIndex(must, n)
 	n.handleReady()
@@ -263,7 +264,7 @@ func TestReadIndex_WaitsForEarlierRound(t *testing.T) {
 	requireSent(must, n.handleReady())
 
 	must = must.Given("then", "n2 replies to the first round")
-	sent := n.step(roundReply("n2", 1, first))
+	sent := n.step(sentBy("n2", "t1 acknowledges round %d", first))
 	requireSent(must, sent, toBoth("t1 append prev=1@1 [] commit=1")...)
 	require.GreaterOrEqual(must, sent[0].Round(), second, "the heartbeats' round must confirm the second read")
 }
@@ -277,7 +278,7 @@ func TestReadIndex_ForgetsRoundOfEarlierTerm(t *testing.T) {
 	n.handleReady()
 	n.step(heartbeat("n2", 2))
 	n.lead()
-	n.step(acknowledgement("n2", 3, 2))
+	n.step(sentBy("n2", "t3 appended 2"))
 
 	requireReadIndex(must, n)
 
@@ -306,7 +307,7 @@ func TestReadIndex_IncludesUnappliedEntries(t *testing.T) {
 	n.propose("a")
 	n.propose("b")
 	n.ready()
-	n.Step(acknowledgement("n2", 1, 3))
+	n.Step(sentBy("n2", "t1 appended 3"))
 	n.ready()
 
 	_, index := requireReadIndex(must, n)

@@ -18,7 +18,7 @@ func TestSnapshotMetadata_FollowsCommitted(t *testing.T) {
 		Given("log", "1 1 2 3").
 		Given("node", "term 4, commitIndex 3")
 	n := newFollower(t, 4, "1 1 2 3", maxBatch(1)) // so each Ready returns one entry
-	n.Step(appendEntries("n2", 4, 4, 3, "", 3))
+	n.Step(sentBy("n2", "t4 append prev=4@3 [] commit=3"))
 
 	for applied, want := range []string{"0@0", "1@1", "2@1", "3@2"} {
 		must := must.Given("applied", "%d of these entries", applied)
@@ -70,10 +70,10 @@ func TestCompact_WhileReceivingSnapshot(t *testing.T) {
 	s := snapshotAt(5, 2)
 	n := newFollowerWithCommit(t, "1 1 1", 3)
 
-	n.step(chunk(4, s, 0, 4))
+	n.step(chunk(s, "t4 bytes 0 to 4"))
 	n.Compact(snapshotAt(3, 1), 0)
 	requireCompacted(must, n, 3)
-	n.step(chunk(4, s, 4, 10))
+	n.step(chunk(s, "t4 bytes 4 to 10"))
 	rule.Equal(must, "the installed snapshot", s, n.disk.snapshot)
 
 	must = must.Given("then", "Compact gets the snapshot 4@1")
@@ -109,7 +109,7 @@ func TestNew_StartsFromSnapshot(t *testing.T) {
 			CommitIndex: 3, CommitTerm: 1, AppliedIndex: 3, SnapshotIndex: 3,
 		}, n.Status())
 
-		n.step(appendEntries("n2", 4, 5, 3, "", 4))
+		n.step(sentBy("n2", "t4 append prev=5@3 [] commit=4"))
 		requireEntries(must.Given("then", "entry 4 is committed"), "Ready.Committed", entriesAfter(3, "2"), n.applied)
 	}
 }
@@ -146,15 +146,15 @@ func TestLog_CompactedEntriesMatch(t *testing.T) {
 	n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 2)})
 
 	for _, m := range []raft.Message{
-		appendEntries("n2", 4, 0, 0, "", 0),
-		appendEntries("n2", 4, 2, 1, "", 0),
-		appendEntries("n2", 4, 2, 4, "", 0), // its term isn't known any more
+		sentBy("n2", "t4 append prev=0@0 [] commit=0"),
+		sentBy("n2", "t4 append prev=2@1 [] commit=0"),
+		sentBy("n2", "t4 append prev=2@4 [] commit=0"), // its term isn't known any more
 	} {
 		requireAppend(givenAppend(must, n, m), n, m, accepted)
 	}
 
 	must = rule.New(must, "the snapshot's last entry is checked like any other, because its term is known (§7)")
-	m := appendEntries("n2", 4, 3, 1, "", 0)
+	m := sentBy("n2", "t4 append prev=3@1 [] commit=0")
 	requireAppend(givenAppend(must, n, m), n, m, rejected)
 }
 
@@ -172,15 +172,15 @@ func TestLog_CompactionKeepsTheRest(t *testing.T) {
 
 			for _, prev := range all[last.Index-1:] {
 				requireEntries(must, fmt.Sprint("the log after ", prev), all[prev.Index:], n.Entries(prev.Index))
-				requireAppend(must, n, appendEntries("n2", 4, prev.Index, prev.Term, "", 0), accepted)
-				requireAppend(must, n, appendEntries("n2", 4, prev.Index, 4, "", 0), rejected)
+				requireAppend(must, n, sentBy("n2", "t4 append prev=%v [] commit=0", prev), accepted)
+				requireAppend(must, n, sentBy("n2", "t4 append prev=%d@4 [] commit=0", prev.Index), rejected)
 			}
-			requireAppend(must, n, appendEntries("n2", 4, 7, 3, "", 0), rejected)
+			requireAppend(must, n, sentBy("n2", "t4 append prev=7@3 [] commit=0"), rejected)
 
 			must = must.Given("then", "two entries of term 4 replace the others")
 			var saved []raft.Entry
 			n.onReady = func(rd raft.Ready) { saved = append(saved, rd.Entries...) }
-			n.step(appendEntries("n2", 4, last.Index, last.Term, "4 4", 0))
+			n.step(sentBy("n2", "t4 append prev=%v %v commit=0", last, entriesAfter(last.Index, "4 4")))
 			requireEntries(must, "the log", entriesAfter(last.Index, "4 4"), n.Entries(0))
 			requireEntries(must, "Ready.Entries", entriesAfter(last.Index, "4 4"), saved)
 		}
@@ -215,7 +215,7 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 	} {
 		must := must.Given("Compact", "up to %d, and keep %d bytes", tt.snapshot, tt.keep)
 		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 1), log: log})
-		n.step(appendEntries("n2", 4, 8, 1, "", 8))
+		n.step(sentBy("n2", "t4 append prev=8@1 [] commit=8"))
 
 		n.Compact(snapshotAt(tt.snapshot, 1), tt.keep)
 		requireCompacted(must, n, tt.want)
@@ -227,13 +227,14 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 }
 
 func TestLog_ResultIsNeverOverwritten(t *testing.T) {
-	must := rule.New(t, "the caller of Log gets a copy, so it can save that while the node goes on")
+	must := rule.New(t,
+		"the method Log returns a copy of the entries, so the server can save them while the node goes on")
 	n := newFollowerWithCommit(t, "1 1 1 1", 2)
 	n.Compact(snapshotAt(2, 1), 0)
 	log := append(n.Log(), raft.Entry{Index: 99})
 
 	log[1].Term = 9
-	n.step(appendEntries("n2", 4, 4, 1, "4", 0))
+	n.step(sentBy("n2", "t4 append prev=4@1 [5@4] commit=0"))
 	requireEntries(must, "the node's log", entriesAfter(2, "1 1 4"), n.Entries(0))
 	rule.Equal(must, "the caller's log", "[2@1 3@9 4@1 99@0]", fmt.Sprint(log))
 }
@@ -254,8 +255,8 @@ func followersWithSnapshot(t testing.TB, row string, s raft.Snapshot) map[string
 	twice.Compact(s, 0)
 
 	installed := newFollower(t, 4, "")
-	installed.step(chunk(4, s, 0, len(s.Data)))
-	installed.step(appendEntries("n2", 4, 0, 0, row, 0))
+	installed.step(chunk(s, "t4 bytes 0 to %d", len(s.Data)))
+	installed.step(sentBy("n2", "t4 append prev=0@0 %v commit=0", logOf(row)))
 
 	return map[string]*node{
 		"compacted":                 once,

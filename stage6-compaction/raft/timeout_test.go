@@ -130,8 +130,8 @@ func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
 func TestElectionTimer_ResetWhateverLeadersLog(t *testing.T) {
 	must := rule.New(t, "the leader's message resets a follower's timer, whether or not their logs match (§5.2)")
 
-	requireTimer(must, newFollower(t, 4, "1 1", timed), appendEntries("n2", 4, 2, 1, "4", 0), restarts)
-	requireTimer(must, newFollower(t, 4, "1 1", timed), appendEntries("n2", 4, 9, 4, "", 0), restarts)
+	requireTimer(must, newFollower(t, 4, "1 1", timed), sentBy("n2", "t4 append prev=2@1 [3@4] commit=0"), restarts)
+	requireTimer(must, newFollower(t, 4, "1 1", timed), sentBy("n2", "t4 append prev=9@4 [] commit=0"), restarts)
 }
 
 func TestElectionTimer_NotResetByStaleLog(t *testing.T) {

@@ -104,7 +104,7 @@ func (c *cluster) start(id string) *Node {
 	c.t.Helper()
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
-	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.t.Logf, Dial: c.dialer(id),
+	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.logf(id), Dial: c.dialer(id),
 		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
 	config.PeerAddr = id + ":7100"
@@ -164,11 +164,33 @@ func (c *cluster) blockSyncs(id string) (syncs *atomic.Int32, release func()) {
 	return syncs, release
 }
 
+// overlook makes the cluster's helpers skip a node that hangs, for which they would wait, until restore is called.
+func (c *cluster) overlook(id string) (restore func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.nodes[id]
+	delete(c.nodes, id)
+
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.nodes[id] = n
+	}
+}
+
 // node returns a node, or nil if it doesn't run.
 func (c *cluster) node(id string) *Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.nodes[id]
+}
+
+// logf returns how a node logs, which is with its name.
+func (c *cluster) logf(id string) func(format string, args ...any) {
+	return func(format string, args ...any) {
+		c.t.Helper()
+		c.t.Logf("%s: %s", id, fmt.Sprintf(format, args...))
+	}
 }
 
 // dialer returns how a node connects to others.
@@ -227,6 +249,13 @@ func (l *link) Write(b []byte) (int, error) {
 	return l.Conn.Write(b)
 }
 
+// watch has f told what the nodes send from now on.
+func (c *cluster) watch(f func(link string, lines []byte)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sent = f
+}
+
 // setFault changes links, once everything sent so far has arrived.
 func (c *cluster) setFault(f fault, links ...string) {
 	synctest.Wait()
@@ -279,7 +308,7 @@ func (c *cluster) lead(id string) {
 			synctest.Wait()
 		}
 	}
-	require.Equal(c.t, raft.Leader, c.status(id).Role)
+	rule.Equal(c.t, id+"'s role", raft.Leader, c.status(id).Role)
 	c.waitForHeartbeat()
 }
 
@@ -291,7 +320,7 @@ func (c *cluster) forceLeader(id string) {
 	for _, m := range c.members {
 		c.deliver(raft.Message{From: m.ID, To: id, Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
 	}
-	require.Equal(c.t, raft.Leader, c.status(id).Role)
+	rule.Equal(c.t, id+"'s role", raft.Leader, c.status(id).Role)
 }
 
 // leader returns the leader of the latest term in which an entry was committed, or "".
@@ -320,7 +349,7 @@ func (c *cluster) waitForLeader(before string) string {
 		}
 		time.Sleep(tick)
 	}
-	require.FailNow(c.t, "no leader")
+	c.t.Fatal("no new leader has committed an entry within ten election timeouts")
 	return ""
 }
 
@@ -357,19 +386,26 @@ func (c *cluster) deliverCommitted(id string, commands ...json.RawMessage) (last
 	return last
 }
 
+// A sentRequest is a request that a node has got, and may have answered.
+type sentRequest struct {
+	node     string
+	request  api.Request
+	response chan api.Response
+}
+
 // send passes a request to a node, and returns when it has its response or waits for that.
-func (c *cluster) send(id string, r api.Request) chan api.Response {
-	responses := c.begin(id, r)
+func (c *cluster) send(id string, r api.Request) sentRequest {
+	sent := c.begin(id, r)
 	synctest.Wait()
-	return responses
+	return sent
 }
 
 // begin passes a request to a node, as a connection does. The response comes later.
-func (c *cluster) begin(id string, r api.Request) chan api.Response {
+func (c *cluster) begin(id string, r api.Request) sentRequest {
 	n := c.node(id)
-	responses := make(chan api.Response, 1)
-	go func() { responses <- n.Do(r) }()
-	return responses
+	sent := sentRequest{node: id, request: r, response: make(chan api.Response, 1)}
+	go func() { sent.response <- n.Do(r) }()
+	return sent
 }
 
 // locked runs f between two turns of the event loop.
@@ -389,22 +425,76 @@ func (c *cluster) do(id string, r api.Request) api.Response {
 func (c *cluster) doAloud(id string, r api.Request) api.Response {
 	c.t.Helper()
 	resp := c.do(id, r)
-	request, _ := json.Marshal(r)
-	response, _ := json.Marshal(resp)
-	rule.Say(c.t, "client → %s: %s\n%[1]s → client: %[3]s", id, request, response)
+	rule.Say(c.t, "client → %s: %s\n%[1]s → client: %[3]s", id, show(r), show(resp))
 	return resp
 }
 
-// receive returns a response to send. It fails if there's none in the longest time that a request may take.
-func (c *cluster) receive(responses chan api.Response) api.Response {
+// receive returns the response to a request. It fails if there's none in the longest time that a request may take.
+func (c *cluster) receive(r sentRequest) api.Response {
 	c.t.Helper()
 	select {
-	case resp := <-responses:
+	case resp := <-r.response:
 		return resp
 	case <-time.After(maxTimeout + 2*tick):
-		require.FailNow(c.t, "no response")
+		c.t.Fatalf("%s never answered %s", r.node, show(r.request))
 		return api.Response{}
 	}
+}
+
+// requireAnswered requires that a request has its response by now, and returns that.
+func (c *cluster) requireAnswered(r sentRequest) api.Response {
+	c.t.Helper()
+	if len(r.response) == 0 {
+		c.t.Fatalf("%s must have answered %s by now, but it still waits", r.node, show(r.request))
+	}
+	return <-r.response
+}
+
+// requireWaiting requires that a request has no response yet.
+func (c *cluster) requireWaiting(r sentRequest) {
+	c.t.Helper()
+	if len(r.response) > 0 {
+		c.t.Fatalf("%s answered %s with %s, but it must still wait", r.node, show(r.request), show(<-r.response))
+	}
+}
+
+// requireOK requires that a response is a success.
+func requireOK(t testing.TB, resp api.Response) {
+	t.Helper()
+	if !resp.OK {
+		t.Fatalf("the response is %s; it must be OK", show(resp))
+	}
+}
+
+// requireFound requires that a read has returned this value.
+func requireFound(t testing.TB, value string, resp api.Response) {
+	t.Helper()
+	if resp.Value == nil || *resp.Value != value {
+		t.Fatalf("the response is %s; it must have the value %q", show(resp), value)
+	}
+}
+
+// requireFailed requires that a response is an error, whatever its code.
+func requireFailed(t testing.TB, resp api.Response) {
+	t.Helper()
+	if resp.OK {
+		t.Fatalf("the response is %s; it must be an error", show(resp))
+	}
+}
+
+// requireError requires that a response is an error with this code, and returns that error.
+func requireError(t testing.TB, code string, resp api.Response) api.Error {
+	t.Helper()
+	if errorOf(resp).Code != code {
+		t.Fatalf("the response is %s; it must be an error with the code %q", show(resp), code)
+	}
+	return *resp.Error
+}
+
+// show returns a request or a response as it travels, cut short if it's long.
+func show(message any) string {
+	line, _ := json.Marshal(message)
+	return fmt.Sprintf("%.300s", line)
 }
 
 // requireWaited requires that a timeout has just ended. A node notices that with its next tick.
@@ -443,7 +533,7 @@ const farAhead = 99
 func (c *cluster) put(id, key, value string) api.Response {
 	c.t.Helper()
 	resp := c.do(id, put(key, value))
-	require.True(c.t, resp.OK, "%+v", resp.Error)
+	requireOK(c.t, resp)
 	return resp
 }
 
@@ -461,7 +551,7 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 	c.t.Helper()
 	c.waitForHeartbeat()
 	for _, id := range ids {
-		require.Equal(c.t, want, c.value(id, key), id)
+		require.Equal(c.t, want, c.value(id, key), "the value of %s in %s's store", key, id)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// A node takes a snapshot (§7).
+// When a running node takes a snapshot, and what it does meanwhile (§7).
 
 func TestSnapshot_KeepsLogShort(t *testing.T) {
 	rule.Is(t, "a node takes a snapshot whenever its log has grown enough, so the log stays short (§7)")
@@ -31,7 +31,7 @@ func TestSnapshot_KeepsLogShort(t *testing.T) {
 		c.appendTimes("n1", "a", 50) // too few bytes for a snapshot
 		c.waitForHeartbeat()
 		for _, m := range c.members {
-			require.Zero(t, c.status(m.ID).SnapshotIndex)
+			require.Zero(t, c.status(m.ID).SnapshotIndex, "%s must have no snapshot yet", m.ID)
 		}
 
 		const writes, size = 300, 300 // enough bytes for about ten snapshots
@@ -62,8 +62,8 @@ func TestSnapshot_DoesNotBlockNode(t *testing.T) {
 
 		begin := time.Now()
 		c.appendTimes("n1", "b", manyWrites)
-		require.Zero(t, time.Since(begin))
-		require.Empty(t, done)
+		require.Zero(t, time.Since(begin), "no time may pass")
+		require.Zero(t, len(done), "the request for the snapshot must still wait")
 		require.EqualValues(t, 1, started.Load(), "one at a time")
 
 		time.Sleep(10 * heartbeat) // without heartbeats, the nodes would be stale by now
@@ -71,7 +71,7 @@ func TestSnapshot_DoesNotBlockNode(t *testing.T) {
 
 		release()
 		synctest.Wait()
-		require.Len(t, done, 1)
+		require.Equal(t, 1, len(done), "the request for the snapshot must have ended")
 		require.Equal(t, index, c.status("n1").SnapshotIndex)
 
 		c.appendTimes("n1", "a", 3)
@@ -87,10 +87,10 @@ func TestSnapshot_IsNotWrittenTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.appendTimes("n1", "a", fewWrites)
-		require.Nil(t, <-c.snapshot("n1"))
+		require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 
 		c.disks["n1"].Fault = func(op memdisk.Op, name string) error { t.Error(op, name); return nil }
-		require.Nil(t, <-c.snapshot("n1"))
+		require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 	})
 }
 
@@ -107,7 +107,7 @@ func TestClose_WaitsForSnapshotBeingWritten(t *testing.T) {
 		go func() { c.node("n1").Close(); close(closed) }()
 		synctest.Wait()
 
-		require.Len(t, done, 1, "the client needn't wait")
+		require.Equal(t, 1, len(done), "the request for the snapshot must end at once")
 		select {
 		case <-closed:
 			require.FailNow(t, "another process could now use the directory")
@@ -129,7 +129,7 @@ func TestSnapshot_IsRestoredAtStart(t *testing.T) {
 		c := newCluster(t, 3)
 		c.appendTimes("n1", "a", fewWrites)
 		index := c.status("n1").AppliedIndex
-		require.Nil(t, <-c.snapshot("n1"))
+		require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 
 		c.restart("n1")
 
@@ -157,7 +157,7 @@ func TestSnapshot_OnlyLaterEntriesAreApplied(t *testing.T) {
 			c.requireValue("x", strings.Repeat("a", (i+1)*writes), "n2")
 		}
 
-		require.NotZero(t, c.status("n2").SnapshotIndex)
+		require.NotZero(t, c.status("n2").SnapshotIndex, "n2 must have a snapshot")
 	})
 }
 
@@ -175,7 +175,7 @@ func TestSnapshot_RemembersResponsesToRetries(t *testing.T) {
 		c.sayNodes("x")
 
 		rule.Say(must, "snapshot n1")
-		require.Nil(t, <-c.snapshot("n1"))
+		require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 		c.restart("n1")
 		rule.Say(must, "restart n1, and lead n1")
 		c.lead("n1")
@@ -197,14 +197,14 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 		c.crash("n3")
 		c.appendTimes("n1", "a", manyWrites)
 		synctest.Wait() // until the snapshot is complete
-		require.NotZero(t, c.status("n1").SnapshotIndex)
+		require.NotZero(t, c.status("n1").SnapshotIndex, "n1 must have a snapshot")
 
 		c.start("n3")
 		time.Sleep(reconnectTime)
 		c.requireValue("x", strings.Repeat("a", manyWrites), "n3")
 		c.requireFresh("n3")
 		installed := c.status("n3").SnapshotIndex
-		require.NotZero(t, installed)
+		require.NotZero(t, installed, "n3 must have installed a snapshot")
 
 		c.restart("n3")
 		require.GreaterOrEqual(t, c.status("n3").SnapshotIndex, installed)
@@ -222,7 +222,7 @@ func TestSnapshot_FollowerCatchesUpDuringWrites(t *testing.T) {
 
 		const inFlight = 10 // entries; even a follower that has caught up lacks a few
 		require.Less(must, behind, inFlight, "the entries that n3 lacks")
-		require.Empty(must, warnings)
+		require.Empty(must, warnings, "the leader must not warn")
 	})
 }
 
@@ -232,7 +232,7 @@ func TestSnapshot_LeaderWarnsOfSlowFollower(t *testing.T) {
 			Given("n3", "has a link that's slower than the writes")
 		_, warnings := returnDuringWrites(t, writeRate/2)
 
-		require.NotEmpty(must, warnings)
+		require.NotEmpty(must, warnings, "the leader must warn")
 		require.Contains(must, warnings[0], "n3 is too far behind, and needs a new snapshot")
 	})
 }
@@ -252,13 +252,13 @@ func TestSnapshot_NeverReplacesNewerOne(t *testing.T) {
 
 		c.isolate("n3")
 		c.appendTimes("n1", "a", manyWrites)
-		require.Nil(t, <-c.snapshot("n1"))
+		require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 		c.heal()
 		time.Sleep(reconnectTime)
 
 		installed := c.status("n3").SnapshotIndex
 		require.Greater(t, installed, taken)
-		require.Len(t, done, 1)
+		require.Equal(t, 1, len(done), "the request for the snapshot must have ended")
 
 		release()
 		synctest.Wait()
@@ -295,7 +295,7 @@ func TestInstallSnapshot_InvalidDataLeavesDiskAlone(t *testing.T) {
 
 		c.restart("n2")
 		after := c.status("n2")
-		require.Zero(t, after.SnapshotIndex)
+		require.Zero(t, after.SnapshotIndex, "n2 must not have installed the snapshot")
 		require.Equal(t, before.LastIndex, after.LastIndex)
 		c.requireValue("x", "1", "n2")
 	})
@@ -333,7 +333,7 @@ func TestSnapshot_IsRetriedAfterDiskError(t *testing.T) {
 
 			broken.Store(false)
 			time.Sleep(snapshotRetry + tick)
-			require.NotZero(t, c.status("n1").SnapshotIndex)
+			require.NotZero(t, c.status("n1").SnapshotIndex, "n1 must have a snapshot")
 			c.appendTimes("n1", "a", 1)
 
 			c.restart("n1")
@@ -371,7 +371,7 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 				require.ErrorIs(t, n.Close(), syscall.EIO)
 				stopped++
 			case failed:
-				require.NotNil(t, err)
+				require.NotNil(t, err, "the snapshot must fail")
 				continued++
 			}
 
@@ -381,8 +381,8 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 		})
 	}
 
-	require.NotZero(t, continued)
-	require.NotZero(t, stopped)
+	require.NotZero(t, continued, "the node must go on after some of the failures")
+	require.NotZero(t, stopped, "the node must stop after some of the failures")
 }
 
 func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
@@ -393,7 +393,8 @@ func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 			c := newCluster(t, 3, withSnapshots(tinyLog))
 			c.crash("n3")
 			c.appendTimes("n1", "a", 2*fewWrites)
-			require.Nil(t, <-c.snapshot("n1"))                  // n3 needs entries that are gone
+			// N3 needs entries that are gone.
+			require.Nil(t, <-c.snapshot("n1"), "the snapshot must succeed")
 			c.options = append(c.options, withSnapshots(1<<30)) // n3 takes none of its own
 
 			installing := false
@@ -438,7 +439,7 @@ func (c *cluster) appendTimes(id, letter string, times int) {
 	c.t.Helper()
 	for range times {
 		resp := c.do(id, api.Request{ID: 1, Op: api.Append, Key: "x", Value: &letter})
-		require.True(c.t, resp.OK, "%+v", resp.Error)
+		requireOK(c.t, resp)
 	}
 }
 

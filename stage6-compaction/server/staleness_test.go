@@ -83,8 +83,8 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 			time.Sleep(time.Second)
 			c.requireStale(cut, "n1", "n2")
 			c.requireFresh("n3", "n4", "n5")
-			require.Equal(t, "old", *c.do("n2", staleGet("x")).Value)
-			require.Equal(t, "new", *c.do("n4", staleGet("x")).Value)
+			requireFound(t, "old", c.do("n2", staleGet("x")))
+			requireFound(t, "new", c.do("n4", staleGet("x")))
 			rule.Say(must, "after %v, the staleness of n2 is %v, and that of n4 is %v",
 				time.Since(cut).Truncate(time.Second), c.staleness("n2"), c.staleness("n4"))
 			c.setFault(fault{}, "n1>n4") // from now on, n4 hears from the deposed leader too
@@ -110,7 +110,7 @@ func TestStaleness_GrowsWhileRepliesAreLost(t *testing.T) {
 		for i := range maxInflight { // as many as the leader sends without a reply
 			c.put("n1", "x", fmt.Sprint(i))
 			time.Sleep(time.Second)
-			require.Equal(t, fmt.Sprint(i), *c.do("n3", staleGet("x")).Value)
+			requireFound(t, fmt.Sprint(i), c.do("n3", staleGet("x")))
 			c.requireStale(cut, "n3")
 		}
 	})
@@ -148,11 +148,11 @@ func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 		c.start("n3")
 		for range 500 { // until it has run longer than before the restart
 			time.Sleep(tick)
-			require.False(t, c.do("n3", staleGet("x")).OK)
+			requireFailed(t, c.do("n3", staleGet("x")))
 		}
 
 		require.EqualValues(t, index, c.status("n3").AppliedIndex)
-		require.Equal(t, api.Stale, errorOf(c.do("n3", staleGet("x"))).Code)
+		requireError(t, api.Stale, c.do("n3", staleGet("x")))
 
 		c.heal()
 		time.Sleep(reconnectTime)
@@ -199,7 +199,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 }
 
 func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
-	rule.Is(t, "a leader doesn't mistake a round of its earlier term for the one with the same number in this term")
+	rule.Is(t, "a leader doesn't mistake a round of its earlier term for this term's round with the same number")
 
 	s := newStaleness()
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
@@ -234,7 +234,7 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 
 	const forgotten, oldestKept = 5, rounds - maxRounds + 1
 	s.update(leading(1), forgotten, at(rounds))
-	require.Zero(t, s.freshAt)
+	require.Zero(t, s.freshAt, "a forgotten round must prove nothing")
 
 	s.update(leading(1), oldestKept, at(rounds))
 	require.Equal(t, at(oldestKept), s.freshAt)
@@ -254,7 +254,7 @@ func TestStaleness_SnapshotsCountAsRounds(t *testing.T) {
 }
 
 func TestStaleness_NeverGoesBack(t *testing.T) {
-	rule.Is(t, "a follower that becomes the leader isn't set back by an older bound that it was still waiting for")
+	rule.Is(t, "a new leader doesn't grow staler through an old bound on staleness that it got as a follower")
 
 	a, b := newClocks()
 	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
@@ -270,7 +270,8 @@ func TestStaleness_NeverGoesBack(t *testing.T) {
 // How a follower bounds its staleness.
 
 func TestStaleness_EchoesEveryStamp(t *testing.T) {
-	must := rule.New(t, "a node notes the sender's clock in every message, to echo it in its next one")
+	must := rule.New(t,
+		"a node notes the sender's clock in every message, to echo it in its next message to that sender")
 	s := newStaleness()
 	s.next = &bound{commit: 9} // even while a bound waits
 
@@ -283,7 +284,7 @@ func TestStaleness_EchoesEveryStamp(t *testing.T) {
 }
 
 func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
-	must := rule.New(t, "a follower that has caught up is fresh as of its echoed clock, minus the leader's staleness").
+	must := rule.New(t, "a follower that has caught up is fresh as of its own time that the leader echoes, less the leader's staleness").
 		Given("at 1s", "the follower sends its Stamp").
 		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
 		Given("at 5s", "that arrives")
@@ -306,7 +307,8 @@ func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
 // A follower that's behind gets envelope after envelope with a commit index that it hasn't reached. If it kept only the
 // last, it would never know its staleness.
 func TestStaleness_FollowerKeepsFirstBound(t *testing.T) {
-	must := rule.New(t, "a follower that's behind keeps its first bound until it has applied that far").
+	must := rule.New(t,
+		"a follower that's behind keeps its first bound on staleness until it has applied that bound's entries").
 		Given("first bound", "fresh at 1s, with LeaderCommit 9").
 		Given("second bound", "fresh at 2s, with LeaderCommit 50").
 		Given("then applied", "up to 10")
@@ -322,7 +324,8 @@ func TestStaleness_FollowerKeepsFirstBound(t *testing.T) {
 }
 
 func TestStaleness_FollowerIgnoresOldBound(t *testing.T) {
-	must := rule.New(t, "a follower drops a bound that's no better than what it knows, so it can't block a better one").
+	must := rule.New(t,
+		"a follower drops a bound on staleness that improves nothing, so that it's free to wait for a better one").
 		Given("follower", "fresh at 1s").
 		Given("first bound", "fresh at 500ms").
 		Given("second bound", "fresh at 2s")
@@ -354,8 +357,9 @@ func TestStaleness_FollowerIsNeverFresherThanLeader(t *testing.T) {
 
 		b.unwrap(exchange(a, b, sent, replied, age), a.started.Add(replied+short()))
 
-		require.False(t, b.next.freshAt.IsZero())
-		require.False(t, b.next.freshAt.After(a.freshAt))
+		require.False(t, b.next.freshAt.IsZero(), "the follower must get a bound")
+		require.False(t, b.next.freshAt.After(a.freshAt), "the follower is fresher than its leader by %v",
+			b.next.freshAt.Sub(a.freshAt))
 		const rounding = 3 * time.Microsecond // at most one for each clock that's read
 		require.WithinDuration(t, a.freshAt.Add(sent-replied), b.next.freshAt, rounding)
 	}

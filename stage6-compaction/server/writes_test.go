@@ -24,13 +24,13 @@ func TestWrite_ReachesAllNodes(t *testing.T) {
 		c := newCluster(t, 5)
 
 		begin := time.Now()
-		require.True(t, c.do("n1", put("x", "1")).OK)
-		require.Zero(t, time.Since(begin))
+		requireOK(t, c.do("n1", put("x", "1")))
+		require.Zero(t, time.Since(begin), "no time may pass")
 		c.requireValue("x", "1", "n1", "n2", "n3", "n4", "n5")
 
-		responses := c.send("n1", put("x", "2"))
+		sent := c.send("n1", put("x", "2"))
 		time.Sleep(2 * defaultTimeout) // no timeout follows the success
-		require.Len(t, responses, 1)
+		c.requireAnswered(sent)
 	})
 }
 
@@ -73,8 +73,8 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		a := c.send("n1", swap("a"))
 		b := c.send("n1", swap("b"))
 
-		require.True(t, *c.receive(a).Swapped)
-		require.False(t, *c.receive(b).Swapped)
+		require.True(t, *c.receive(a).Swapped, "the first cas must swap")
+		require.False(t, *c.receive(b).Swapped, "the second cas must not swap")
 		c.requireValue("x", "a", "n1", "n2", "n3")
 	})
 }
@@ -103,7 +103,7 @@ func TestLeader_DoesNotWaitForHeartbeatToSend(t *testing.T) {
 			time.Sleep(tick / 2)
 			begin := time.Now()
 			c.put("n1", "x", "1")
-			require.Zero(t, time.Since(begin))
+			require.Zero(t, time.Since(begin), "no time may pass")
 		}
 	})
 }
@@ -126,12 +126,12 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 			r.TimeoutMS = ms
 
 			begin := time.Now()
-			require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+			requireError(t, api.Timeout, c.do("n1", r))
 			requireWaited(t, want, begin)
 		}
 
 		n := c.node("n1")
-		n.locked(func() { require.Empty(t, n.writes) })
+		n.locked(func() { require.Zero(t, len(n.writes), "the node must forget the writes that have ended") })
 		require.Equal(t, "absent", c.value("n1", "x"))
 	})
 }
@@ -142,7 +142,7 @@ func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
 
-		require.Equal(t, api.Timeout, errorOf(c.doAloud("n1", put("x", "1"))).Code)
+		requireError(t, api.Timeout, c.doAloud("n1", put("x", "1")))
 		c.requireValue("x", "absent", "n1")
 		c.requireValue("x", "absent", "n2")
 		c.sayNodes("x")
@@ -162,14 +162,13 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
 		s := c.status("n1")
-		responses := c.send("n1", put("x", "mine"))
+		sent := c.send("n1", put("x", "mine"))
 		synctest.Wait()
 
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 
-		require.Len(t, responses, 1)
-		require.Equal(t, api.Timeout, errorOf(<-responses).Code)
+		requireError(t, api.Timeout, c.requireAnswered(sent))
 		require.Equal(t, "n2:7000", errorOf(c.do("n1", put("x", "2"))).Leader)
 	})
 }
@@ -182,7 +181,7 @@ func TestLeader_MatchesResponsesByTermToo(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
 		s := c.status("n1")
-		responses := c.send("n1", put("x", "mine"))
+		sent := c.send("n1", put("x", "mine"))
 		synctest.Wait()
 
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1, AppendEntries: &raft.AppendEntries{
@@ -193,7 +192,7 @@ func TestLeader_MatchesResponsesByTermToo(t *testing.T) {
 				Command: json.RawMessage(`{"id":1,"op":"put","key":"x","value":"other"}`),
 			}}}})
 
-		require.Equal(t, api.Timeout, errorOf(c.receive(responses)).Code)
+		requireError(t, api.Timeout, c.receive(sent))
 		c.requireValue("x", "other", "n1")
 	})
 }
@@ -208,11 +207,11 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 		fill := func() {
 			c.crash("n2", "n3")
 			for range maxUncommitted / len(encodeCommand(long)) {
-				require.Equal(t, api.Timeout, errorOf(c.do("n1", long)).Code)
+				requireError(t, api.Timeout, c.do("n1", long))
 			}
 
 			last := c.status("n1").LastIndex
-			require.Equal(t, api.Unavailable, errorOf(c.do("n1", long)).Code)
+			requireError(t, api.Unavailable, c.do("n1", long))
 			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
 		}
 
@@ -226,7 +225,7 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 		// Once it's a follower, it names the leader, and doesn't complain of its full log.
 		const laterTerm = 5
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: laterTerm, AppendEntries: &raft.AppendEntries{}})
-		require.Equal(t, api.NotLeader, errorOf(c.do("n1", long)).Code)
+		requireError(t, api.NotLeader, c.do("n1", long))
 	})
 }
 
@@ -243,8 +242,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 
-		require.Len(t, waiting, 1)
-		require.Equal(t, api.Timeout, errorOf(<-waiting).Code)
+		requireError(t, api.Timeout, c.requireAnswered(waiting))
 		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
 	})
 }
@@ -258,7 +256,7 @@ func TestWrite_NextLeaderRecognizesRetry(t *testing.T) {
 
 		session := c.doAloud("n1", api.Request{ID: 1, Op: api.Register}).Session
 		r := api.Request{ID: 2, Op: api.Append, Key: "x", Value: new("1"), Session: session, Seq: 1, Done: 1}
-		require.True(t, c.doAloud("n1", r).OK)
+		requireOK(t, c.doAloud("n1", r))
 		c.requireValue("x", "1", "n2", "n3")
 		c.sayNodes("x")
 
@@ -281,7 +279,7 @@ func TestRegister_IDsDifferBetweenClusters(t *testing.T) {
 		a := newCluster(t, 1).do("n1", register)
 		b := newCluster(t, 1).do("n1", register)
 
-		require.NotZero(t, a.Session)
+		require.NotZero(t, a.Session, "the response must have a session")
 		require.NotEqual(t, a.Session, b.Session)
 	})
 }
@@ -337,7 +335,7 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 		Delimiter: text(api.MaxKey),
 		After:     text(api.MaxKey),
 	}
-	require.Nil(t, r.Check())
+	require.Nil(t, r.Check(), "the request must be valid")
 	command := encodeCommand(r)
 
 	const (

@@ -68,7 +68,7 @@ func openText(t *testing.T, text string) (contents, error) {
 	_, c, err := open(disk)
 	if err != nil {
 		require.ErrorContains(t, err, advice)
-		require.Empty(t, changes)
+		require.Empty(t, changes, "a start that fails must change nothing on the disk")
 	}
 	return c, err
 }

@@ -202,7 +202,7 @@ func startServer(t *testing.T, l net.Listener, disk *memdisk.Disk) (stop func())
 		Random: rand.IntN, Tick: time.Tick,
 		Heartbeat: 50 * time.Millisecond, Election: time.Hour, SnapshotBytes: 4 << 20})
 	require.NoError(t, err)
-	require.Nil(t, n.Init([]api.Member{{ID: n.Status().ID, Peer: "n1:1", Client: "n1:2"}}))
+	require.Nil(t, n.Init([]api.Member{{ID: n.Status().ID, Peer: "n1:1", Client: "n1:2"}}), "init must succeed")
 	n.Lead()
 	clients := limits.Listen(l)
 	go n.Serve(clients)

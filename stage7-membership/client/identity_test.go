@@ -45,7 +45,7 @@ func TestPin_ForgottenNodeDoesNotCount(t *testing.T) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 
 		require.Equal(t, []string{"n2"}, c.servers())
-		require.Zero(t, c.index)
+		require.Zero(t, c.index, "the client must forget the other cluster's index")
 	})
 }
 

@@ -46,7 +46,7 @@ func TestInit_SaysThatClusterIDForbidsIt(t *testing.T) {
 		c.Cluster = "earlier"
 
 		require.ErrorContains(t, c.initN1(), "RAFT_CLUSTER_ID allows only cluster earlier")
-		require.Empty(t, c.asked(api.Init))
+		require.Empty(t, c.asked(api.Init), "no node may be asked to found a cluster")
 	})
 }
 

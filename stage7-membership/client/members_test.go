@@ -123,7 +123,7 @@ func TestMembers_RemovedServerIsNotDialed(t *testing.T) {
 
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, []string{"n2", "n2", "n3"}, c.asked(api.Put))
-		require.Zero(t, time.Since(c.started))
+		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
 
@@ -170,7 +170,7 @@ func TestMembers_AllAddressesChange(t *testing.T) {
 }
 
 func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
-	rule.Is(t, "a request about one server goes to the first one given, whether or not that is a member")
+	rule.Is(t, "a request about one server goes to the first server that the client was given, even if it's no member")
 
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
 		status := func() {
@@ -214,7 +214,7 @@ func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Members})
 		require.NoError(t, err)
 		require.Equal(t, callTimeout/2, time.Since(c.started))
-		require.Nil(t, c.leader)
+		require.True(t, c.leader == nil, "the client must take no server for the leader")
 
 		_, _, err = c.ChangeMembers(t.Context(), []string{"n2"}, nil)
 		requireError(t, api.Unavailable, err)
@@ -301,7 +301,7 @@ func TestChange_NotCaughtUpIsFinal(t *testing.T) {
 		var refused *api.Error
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, api.NotCaughtUp, refused.Code)
-		require.True(t, refused.Definite())
+		require.True(t, refused.Definite(), "the change must have definitely failed")
 		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
 	})
 }

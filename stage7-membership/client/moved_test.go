@@ -28,7 +28,7 @@ func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
 	for _, ours := range []handler{inCluster("ours", redirectTo("n3")), nil} {
 		withCluster(t, []handler{ours, ours, nil, nil, leadsAsN3("other")}, func(t *testing.T, c *fakeCluster) {
 			require.Error(t, c.moveN3())
-			require.Empty(t, c.asked(api.Change))
+			require.Empty(t, c.asked(api.Change), "no node may be asked for the change")
 		})
 	}
 }

@@ -121,7 +121,8 @@ func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
 }
 
 func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
-	must := rule.New(t, "the leader's log replaces uncommitted entries, even those of a newer term than it has (§5.3)").
+	must := rule.New(t,
+		"a new leader replaces uncommitted entries, even if their term is newer than any that its log had (§5.3)").
 		Given("n3 at first", "1 3 3 3")
 	c := newCluster(t, []string{"1 1", "1 1", "1 3 3 3"})
 	c.makeLeader("n1") // n1 and n2 are a majority
@@ -242,7 +243,7 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 		{"1 1 1 3", 1 << 62, 2, 4, "prev=3@1 [4@3 5@4]"},       // an impossible hint
 	} {
 		n := newInRole(t, raft.Leader, tt.log)
-		m := rejection("n2", 4, 4, tt.hintIndex, tt.hintTerm)
+		m := sentBy("n2", "t4 rejected prev=4, hint %d@%d", tt.hintIndex, tt.hintTerm)
 		must := must.Given("n1", "%v", n).
 			Given("n2", "matchIndex 0, nextIndex 5, sentIndex 5").
 			Given("from n2", "%v", m)
@@ -265,7 +266,8 @@ func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
 }
 
 func TestCluster_FindsConflictInFewRejections(t *testing.T) {
-	must := rule.New(t, "finding a conflict takes at most one rejection for each term in it, however long it is (§5.3)")
+	must := rule.New(t,
+		"repairing a log takes at most one rejection for each term that conflicts, however many entries it has (§5.3)")
 	// All other cases take one.
 	most := map[string]int{"c": 0, "d": 0, "equal logs": 0, "alternating terms": 3}
 

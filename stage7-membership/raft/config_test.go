@@ -24,14 +24,14 @@ func TestConfiguration_UsedBeforeCommit(t *testing.T) {
 		}
 	}
 
-	m := appendEntries("n2", 1, 0, 0, "", 1)
+	m := sentBy("n2", "t1 append prev=0@0 [] commit=1")
 	m.AppendEntries.Entries = configLog(voters("n1 n2"), want)
 	n.step(m)
 	n.requireConfig(must, want)
 	_, committed := n.Configuration()
 	require.False(must, committed, "n1 takes entry 2 for committed; only entry 1 is")
 
-	n.step(appendEntries("n2", 1, 2, 1, "", 2))
+	n.step(sentBy("n2", "t1 append prev=2@1 [] commit=2"))
 	_, committed = n.Configuration()
 	require.True(must, committed, "n1 doesn't know that entry 2 is committed")
 	rule.Equal(must, "what Ready.Config has reported", []raft.Configuration{want}, reported)
@@ -48,14 +48,15 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 		want    raft.Configuration
 	}{
 		{
-			appendEntries("n2", 4, 3, 1, "4 4 4", 0),
+			sentBy("n2", "t4 append prev=3@1 [4@4 5@4 6@4] commit=0"),
 			map[int]raft.Configuration{0: voters("n1 n2"), 2: joint("n1 n2", "n1 n9")},
 			joint("n1 n2", "n1 n9"),
 		},
-		{appendEntries("n2", 5, 5, 4, "5", 0), nil, voters("n1 n2")},
-		{appendEntries("n2", 6, 3, 1, "6 6 6", 0), nil, voters("n1 n2 n3")},
-		{appendEntries("n2", 7, 5, 6, "7 7", 0), map[int]raft.Configuration{1: voters("n1")}, voters("n1")},
-		{appendEntries("n2", 8, 6, 7, "8", 0), nil, voters("n1 n2 n3")},
+		{sentBy("n2", "t5 append prev=5@4 [6@5] commit=0"), nil, voters("n1 n2")},
+		{sentBy("n2", "t6 append prev=3@1 [4@6 5@6 6@6] commit=0"), nil, voters("n1 n2 n3")},
+		{sentBy("n2", "t7 append prev=5@6 [6@7 7@7] commit=0"), map[int]raft.Configuration{1: voters("n1")},
+			voters("n1")},
+		{sentBy("n2", "t8 append prev=6@7 [7@8] commit=0"), nil, voters("n1 n2 n3")},
 	} {
 		entries := step.m.AppendEntries.Entries
 		for i, c := range step.configs {
@@ -71,11 +72,11 @@ func TestConfiguration_RevertsWhenTruncated(t *testing.T) {
 }
 
 func TestConfiguration_StaysWhenLaterEntriesAreTruncated(t *testing.T) {
-	must := rule.New(t, "when only entries after a configuration are overwritten, that stays and isn't reported again")
+	must := rule.New(t, "a configuration stays, and isn't reported again, if only the entries after it are overwritten")
 	n := newMember(t, append(configLog(voters("n1 n2")), entriesAfter(1, "1")...))
 	n.handleReady()
 
-	n.Step(appendEntries("n2", 2, 1, 1, "2", 0))
+	n.Step(sentBy("n2", "t2 append prev=1@1 [2@2] commit=0"))
 
 	n.requireConfig(must, voters("n1 n2"))
 	rule.Equal(must, "Ready.Config", nil, n.ready().Config)
@@ -114,7 +115,8 @@ func TestConfiguration_SurvivesRestart(t *testing.T) {
 }
 
 func TestVote_ForUnknownMember(t *testing.T) {
-	must := rule.New(t, "a voter judges a candidate by its log, even if it doesn't know it as a member (D§4.1)").
+	must := rule.New(t,
+		"a voter judges a candidate by its log, even if the candidate isn't in the voter's configuration (D§4.1)").
 		Given("voter", "1")
 	n := newFollower(t, 4, "1")
 
@@ -146,7 +148,7 @@ func TestSnapshotMetadata_HasConfigurationOfItsIndex(t *testing.T) {
 
 	for applied, want := range []string{"n1 n2 n3", "n1 n2 n3", "n1 n2", "n1 n2", "n1"} {
 		must := must.Given("applied", "up to %d", applied)
-		n.step(appendEntries("n2", 1, 4, 1, "", raft.Index(applied)))
+		n.step(sentBy("n2", "t1 append prev=4@1 [] commit=%d", raft.Index(applied)))
 		rule.Equal(must, "the snapshot's configuration", voters(want), n.SnapshotMetadata().Config)
 
 		if applied == 3 {
@@ -158,7 +160,8 @@ func TestSnapshotMetadata_HasConfigurationOfItsIndex(t *testing.T) {
 }
 
 func TestConfiguration_OfSnapshotHasItsIndex(t *testing.T) {
-	must := rule.New(t, "if no entry has a configuration, that of the snapshot applies, at its last index (§7)").
+	must := rule.New(t,
+		"if no entry has a configuration, the snapshot's applies, as of the snapshot's last index (§7)").
 		Given("snapshot", "up to index 3").
 		Given("log", "still has the entries 2 to 4, none with a configuration")
 
@@ -173,7 +176,7 @@ func TestInstallSnapshot_BringsConfiguration(t *testing.T) {
 	n := newNode(t, "n4", 0, disk{})
 	n.handleReady()
 
-	for _, m := range leader.step(rejection("n4", 2, 2, 0, 0)) {
+	for _, m := range leader.step(sentBy("n4", "t2 rejected prev=2, hint 0@0")) {
 		n.Step(m)
 	}
 
@@ -233,7 +236,7 @@ func TestLog_ConfigurationsCountTowardsLimit(t *testing.T) {
 		must := must.Given("limits", "%d bytes less than two entries take", missing)
 		n := newNode(t, "n1", 0, disk{log: configLog(c, c, c)}, maxBatch(2*(entryOverhead+size)-missing))
 
-		n.Step(appendEntries("n2", 1, 3, 1, "", 3))
+		n.Step(sentBy("n2", "t1 append prev=3@1 [] commit=3"))
 		rd, _ := n.Ready()
 		rule.Equal(must, "the number of entries in Ready.Committed", fit, len(rd.Committed))
 

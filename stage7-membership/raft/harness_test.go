@@ -115,45 +115,69 @@ const goodLog = "4 4 4"
 // The messages are to n1, which is the node under test.
 
 func heartbeat(from string, term raft.Term) raft.Message {
-	return appendEntries(from, term, 0, 0, "", 0)
+	return sentBy(from, "t%d append prev=0@0 [] commit=0", term)
 }
 
-func appendEntries(from string, term raft.Term, prev raft.Index, prevTerm raft.Term, row string,
-	commit raft.Index) raft.Message {
-	return raft.Message{From: from, To: "n1", Term: term, AppendEntries: &raft.AppendEntries{
-		PrevLogIndex: prev,
-		PrevLogTerm:  prevTerm,
-		Entries:      entriesAfter(prev, row),
-		LeaderCommit: commit,
-	}}
+// sentBy returns the message that a trace shows with this text, which is a format for args:
+//
+//	t4 append prev=2@2 [3@4 4@4] commit=3
+//	t4 appended 4
+//	t4 rejected prev=5, hint 3@1
+//	t4 snapshot 5@2, 2 bytes from 8, the last
+//
+// t4 is the sender's term, and 3@4 is the entry at index 3 with term 4.
+// Traces show no rounds, so the reply to a heartbeat of a round has a text of its own: "t4 acknowledges round 7".
+func sentBy(from, format string, args ...any) raft.Message {
+	text := fmt.Sprintf(format, args...)
+	m := raft.Message{From: from, To: "n1"}
+	var kind string
+	scan(text, "t%d %s", &m.Term, &kind)
+
+	switch kind {
+	case "append":
+		head, rest, _ := strings.Cut(text, "[")
+		positions, tail, _ := strings.Cut(rest, "]")
+		a := &raft.AppendEntries{}
+		scan(head, "t%d append prev=%d@%d", &m.Term, &a.PrevLogIndex, &a.PrevLogTerm)
+		for position := range strings.FieldsSeq(positions) {
+			e := raft.Entry{Command: command(position)}
+			scan(position, "%d@%d", &e.Index, &e.Term)
+			a.Entries = append(a.Entries, e)
+		}
+		scan(tail, " commit=%d", &a.LeaderCommit)
+		m.AppendEntries = a
+	case "appended":
+		m.AppendEntriesReply = &raft.AppendEntriesReply{Success: true}
+		scan(text, "t%d appended %d", &m.Term, &m.AppendEntriesReply.Index)
+	case "rejected":
+		reply := &raft.AppendEntriesReply{Round: math.MaxUint64} // after all other rounds, so it's never outdated
+		scan(text, "t%d rejected prev=%d, hint %d@%d", &m.Term, &reply.Index, &reply.HintIndex, &reply.HintTerm)
+		m.AppendEntriesReply = reply
+	case "acknowledges":
+		m.AppendEntriesReply = &raft.AppendEntriesReply{Success: true}
+		scan(text, "t%d acknowledges round %d", &m.Term, &m.AppendEntriesReply.Round)
+	case "snapshot":
+		s := snapshotAt(0, 0)
+		var size, offset int
+		scan(text, "t%d snapshot %d@%d, %d bytes from %d",
+			&m.Term, &s.LastIncludedIndex, &s.LastIncludedTerm, &size, &offset)
+		m.InstallSnapshot = chunk(s, "t%d bytes %d to %d", m.Term, offset, offset+size).InstallSnapshot
+	default:
+		panic("no such message: " + text)
+	}
+	return m
+}
+
+// scan is fmt.Sscanf for a text that a test has written, so that an error is a mistake in that test.
+func scan(text, format string, values ...any) {
+	if _, err := fmt.Sscanf(text, format, values...); err != nil {
+		panic(fmt.Sprintf("%q doesn't have the form %q: %v", text, format, err))
+	}
 }
 
 func appendReply(from string, term raft.Term, success bool) raft.Message {
 	reply := raft.AppendEntriesReply{Success: success}
 	return raft.Message{From: from, To: "n1", Term: term, AppendEntriesReply: &reply}
-}
-
-// acknowledgement returns a follower's success for the entries up to index.
-func acknowledgement(from string, term raft.Term, index raft.Index) raft.Message {
-	m := appendReply(from, term, accepted)
-	m.AppendEntriesReply.Index = index
-	return m
-}
-
-// rejection returns the rejection of a message whose previous entry was at index.
-// It's never outdated, because its round is after all others.
-func rejection(from string, term raft.Term, index, hintIndex raft.Index, hintTerm raft.Term) raft.Message {
-	m := appendReply(from, term, rejected)
-	*m.AppendEntriesReply = raft.AppendEntriesReply{Index: index, HintIndex: hintIndex, HintTerm: hintTerm}
-	m.AppendEntriesReply.Round = math.MaxUint64
-	return m
-}
-
-// roundReply returns the reply to a heartbeat of a round.
-func roundReply(from string, term raft.Term, round uint64) raft.Message {
-	m := appendReply(from, term, accepted)
-	m.AppendEntriesReply.Round = round
-	return m
 }
 
 // requestVote returns the request of a candidate with this log. Voters answer it even if they have a leader.
@@ -1020,8 +1044,12 @@ func positionOf(s raft.Snapshot) raft.Entry {
 	return raft.Entry{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}
 }
 
-// chunk returns a message from n2 with the bytes of a snapshot between two offsets.
-func chunk(term raft.Term, s raft.Snapshot, from, to int) raft.Message {
+// chunk returns a message from n2 with a part of a snapshot: "t4 bytes 0 to 8" has the first eight, and is of term 4.
+func chunk(s raft.Snapshot, format string, args ...any) raft.Message {
+	var term raft.Term
+	var from, to int
+	scan(fmt.Sprintf(format, args...), "t%d bytes %d to %d", &term, &from, &to)
+
 	return raft.Message{From: "n2", To: "n1", Term: term, InstallSnapshot: &raft.InstallSnapshot{
 		LastIncludedIndex: s.LastIncludedIndex,
 		LastIncludedTerm:  s.LastIncludedTerm,
@@ -1036,9 +1064,10 @@ func chunkReply(from string, term raft.Term, reply raft.InstallSnapshotReply) ra
 	return raft.Message{From: from, To: "n1", Term: term, InstallSnapshotReply: &reply}
 }
 
-// hasBytes returns a follower's reply to the last message from this leader: it has so much of the snapshot up to index.
-func (n *node) hasBytes(from string, index raft.Index, bytes int) raft.Message {
-	reply := raft.InstallSnapshotReply{LastIncludedIndex: index, Offset: bytes, Round: n.rounds[from]}
+// replyBy returns a follower's reply to the last message from this leader, such as "has 8 bytes of snapshot 4".
+func (n *node) replyBy(from, format string, args ...any) raft.Message {
+	reply := raft.InstallSnapshotReply{Round: n.rounds[from]}
+	scan(fmt.Sprintf(format, args...), "has %d bytes of snapshot %d", &reply.Offset, &reply.LastIncludedIndex)
 	return chunkReply(from, n.Status().Term, reply)
 }
 
@@ -1046,7 +1075,7 @@ func (n *node) hasBytes(from string, index raft.Index, bytes int) raft.Message {
 func newFollowerWithCommit(t testing.TB, log string, commit raft.Index, options ...option) *node {
 	n := newFollower(t, 4, log, options...)
 	last := lastEntry(logOf(log))
-	n.step(appendEntries("n2", 4, last.Index, last.Term, "", commit))
+	n.step(sentBy("n2", "t4 append prev=%v [] commit=%d", last, commit))
 	return n
 }
 
@@ -1156,7 +1185,7 @@ func (n *node) beginChange(next string) {
 func (n *node) ack(index raft.Index, from string) []raft.Message {
 	n.t.Helper()
 	for _, id := range strings.Fields(from) {
-		m := acknowledgement(id, n.Status().Term, index)
+		m := sentBy(id, "t%d appended %d", n.Status().Term, index)
 		m.AppendEntriesReply.Round = n.rounds[id]
 		n.Step(m)
 	}

@@ -67,7 +67,7 @@ func TestFounding_NeedsFounderUntilSecondNodeHasEntry(t *testing.T) {
 // n5 commits in a later term than n2's, and loses its disk. If its successor could acknowledge in its place, n2 would
 // have a majority for another entry at the same index.
 func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
-	must := rule.New(t, "a node with a new disk doesn't count for a commit in place of the old one")
+	must := rule.New(t, "a node with a new disk doesn't count for a commit in place of the member that it was before")
 	c := foundCluster(t, 5)
 	c.heartbeats(1)
 	c.drop = func(m raft.Message) bool { return m.AppendEntries != nil }
@@ -78,7 +78,7 @@ func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
 	c.loseDisk("n5")
 	c.drop = within("n2", "n3")
 	c.heartbeats(3)
-	success := acknowledgement("n5#new", 3, 3)
+	success := sentBy("n5#new", "t3 appended 3")
 	success.To = "n2"
 	c.deliverAgain([]raft.Message{success})
 
@@ -91,7 +91,7 @@ func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
 }
 
 func TestLostDisk_SuccessorDoesNotVote(t *testing.T) {
-	must := rule.New(t, "a node with a new disk has no vote, because the old one may have voted in this term")
+	must := rule.New(t, "a node with a new disk has no vote, because it may have voted in this term with its old disk")
 	c := foundCluster(t, 3)
 	c.loseDisk("n3")
 
@@ -123,11 +123,12 @@ func TestNameReuse_AllDisksReplacedInTurn(t *testing.T) {
 }
 
 func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
-	must := rule.New(t, "a node follows a leader that has a new disk, although its snapshot still lists the old one").
+	must := rule.New(t,
+		"a node follows a leader that has a new disk, although the node's snapshot lists the leader's old ID").
 		Given("n2#new", "has the snapshot 5@2, with the voters n1 n2 n3").
 		Given("from n1#new", "the committed entry 6@3")
 	n := newNode(t, "n2#new", 3, disk{hard: raft.HardState{Term: 3}, snapshot: snapshotAt(5, 2)})
-	m := appendEntries("n1#new", 3, 5, 2, "3", 6)
+	m := sentBy("n1#new", "t3 append prev=5@2 [6@3] commit=6")
 	m.To = "n2#new"
 
 	n.step(m)
@@ -136,7 +137,8 @@ func TestNameReuse_SnapshotHasLeadersPredecessor(t *testing.T) {
 
 // Only the new n2 can win, and it needs the vote of n5, which knows only the old one.
 func TestNameReuse_VoterThatWasAwayElectsSuccessor(t *testing.T) {
-	must := rule.New(t, "a voter that was away votes for a node with a new disk, knowing only the old one (D§4.1)")
+	must := rule.New(t,
+		"a voter that was away votes for a node with a new disk, although it knows only that node's old ID (D§4.1)")
 	c := foundCluster(t, 5)
 	c.deliverAll()
 	c.stop("n5")
@@ -161,7 +163,7 @@ func TestNameReuse_RemovedNodeIsNotPromoted(t *testing.T) {
 	c.changeMembers("n1", "n1 n2 n3#new")
 
 	leader := c.nodes["n1"]
-	c.deliverAgain([]raft.Message{acknowledgement("n3", 2, leader.Status().LastIndex)})
+	c.deliverAgain([]raft.Message{sentBy("n3", "t2 appended %d", leader.Status().LastIndex)})
 	c.heartbeats(1)
 	leader.requireConfig(must, learners("n1 n2", "n1 n2 n3#new"))
 

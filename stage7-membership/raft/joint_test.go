@@ -123,7 +123,8 @@ func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
 }
 
 func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
-	must := rule.New(t, "joint consensus begins once a majority of the new voters has the change, and still replies")
+	must := rule.New(t,
+		"joint consensus begins once a majority of the new voters has the change's first entry, and is replying")
 	const now, next = "n1 n2 n3 n4 n5", "n1 n4 n5"
 
 	for _, tt := range []struct {

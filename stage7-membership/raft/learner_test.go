@@ -162,7 +162,7 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 }
 
 func TestLearner_AbandonedWithoutProgress(t *testing.T) {
-	must := rule.New(t, "a learner may take long as long as it gets further, in the log or in a snapshot")
+	must := rule.New(t, "a slow learner isn't given up while it makes progress, in the log or in a snapshot")
 
 	for _, inSnapshot := range []bool{false, true} {
 		for step, want := range []raft.Configuration{voters("n1 n2 n3"), learners("n1 n2 n3", "n1 n2 n3 n4")} {
@@ -171,12 +171,12 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 			n.propose("a")
 			n.ack(4, "n2 n3")
 			if inSnapshot {
-				n.step(rejection("n4", 2, 2, 0, 0))
+				n.step(sentBy("n4", "t2 rejected prev=2, hint 0@0"))
 			}
 
 			for i := range 3 {
 				if has := 1 + i*step; inSnapshot {
-					n.step(n.hasBytes("n4", 1, has))
+					n.step(n.replyBy("n4", "has %d bytes of snapshot 1", has))
 				} else {
 					n.ack(raft.Index(has), "n4")
 				}

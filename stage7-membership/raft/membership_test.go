@@ -177,7 +177,8 @@ func TestChange_NewLeaderCommitsBeforeNextStep(t *testing.T) {
 }
 
 func TestChange_StepsWaitForCommit(t *testing.T) {
-	must := rule.New(t, "each step of a change waits until the voters of the step before have committed that (§6)").
+	must := rule.New(t,
+		"each step of a change waits until the step before is committed by that step's own voters (§6)").
 		Given("change", "from n1 n2 n3 to n1 n2 n4, which begins with entry 3")
 	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n4")
 	n.tick(heartbeatTicks) // so that n4 has a round to reply to

@@ -157,7 +157,8 @@ func TestPreVote_VoterLearnsTermButDoesNotVote(t *testing.T) {
 }
 
 func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
-	rule.Is(t, "a node that has just heard from its leader ignores candidates, unless the election is wanted (§6)")
+	rule.Is(t,
+		"a node that has just heard from its leader ignores candidates, unless their election is a forced one (§6)")
 
 	const (
 		live    = "a node with a live leader ignores requests for votes and pre-votes, whatever their term (§6)"

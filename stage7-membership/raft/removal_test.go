@@ -10,7 +10,8 @@ import (
 // Nodes that have been removed (§6, D§4.2.2).
 
 func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
-	must := rule.New(t, "a removed leader leads without counting itself, and steps down once that's committed (§6)").
+	must := rule.New(t,
+		"a removed leader leads without counting itself, and steps down once its removal is committed (§6)").
 		Given("n1", "has appended the voters n2 n3 as entry 3, and then a command")
 	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
 	n.ack(2, "n2 n3")
@@ -56,7 +57,7 @@ func TestRemovedNode_MayLeadUntilCommit(t *testing.T) {
 	for _, commit := range []raft.Index{0, 2} {
 		must := must.Given("commitIndex", "%d", commit)
 		n := newMember(t, configLog(voters("n1 n2"), joint("n1 n2", "n2"), voters("n2")))
-		n.step(appendEntries("n2", 1, 3, 1, "", commit))
+		n.step(sentBy("n2", "t1 append prev=3@1 [] commit=%d", commit))
 
 		n.tick(electionTicks)
 		n.step(preVoteReply("n2", 1, grant))
@@ -121,8 +122,8 @@ func TestLeader_IgnoresNonMembers(t *testing.T) {
 	n.ack(2, "n2")
 
 	for _, m := range []raft.Message{
-		acknowledgement("n3", 2, 3),
-		rejection("n3", 2, 1, 0, 0),
+		sentBy("n3", "t2 appended 3"),
+		sentBy("n3", "t2 rejected prev=1, hint 0@0"),
 		chunkReply("n3", 2, raft.InstallSnapshotReply{Done: true}),
 		chunkReply("n3", 2, raft.InstallSnapshotReply{}),
 		voteReply("n3", 2, grant),

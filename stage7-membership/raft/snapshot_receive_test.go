@@ -17,14 +17,16 @@ func TestInstallSnapshot_RejectsOlderTerm(t *testing.T) {
 	must := rule.New(t, "a chunk from an older term only gets an empty reply (Figure 13, 1)")
 	n := newFollowerWithCommit(t, "1 1", 1)
 
-	requireLogKept(must, n, chunk(3, snapshotAt(5, 2), 0, 10), 1, "n2: t4 has 0 bytes of snapshot 0")
+	requireLogKept(must, n, sentBy("n2", "t3 snapshot 5@2, 10 bytes from 0, the last"), commitIndex(1),
+		"n2: t4 has 0 bytes of snapshot 0")
 }
 
 func TestInstallSnapshot_LeaderRejectsOlderTerm(t *testing.T) {
 	must := rule.New(t, "a leader too replies to a chunk from an older term, so that its sender steps down (§5.1)")
 	n := newInRole(t, raft.Leader, "")
 
-	requireLogKept(must, n, chunk(3, snapshotAt(5, 2), 0, 4), 0, "n2: t4 has 0 bytes of snapshot 0")
+	requireLogKept(must, n, sentBy("n2", "t3 snapshot 5@2, 4 bytes from 0"), commitIndex(0),
+		"n2: t4 has 0 bytes of snapshot 0")
 }
 
 func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
@@ -34,7 +36,7 @@ func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
 		n := newFollowerWithCommit(t, "1", 1)
 
 		reply := fmt.Sprintf("n2: t4 has %d bytes of snapshot 5", size)
-		requireLogKept(must, n, chunk(4, snapshotAt(5, 2), 0, size), 1, reply)
+		requireLogKept(must, n, chunk(snapshotAt(5, 2), "t4 bytes 0 to %d", size), commitIndex(1), reply)
 	}
 }
 
@@ -42,21 +44,28 @@ func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
 	must := rule.New(t, "a chunk counts only if it begins where the received data ends (Figure 13, 3)")
 	s := snapshotAt(5, 2)
 	lastChunkAt := func(offset int) raft.Message {
-		m := chunk(4, s, 8, 10)
+		m := chunk(s, "t4 bytes 8 to 10")
 		m.InstallSnapshot.Offset = offset
 		return m
 	}
 
-	for _, m := range []raft.Message{chunk(4, s, 4, 8), lastChunkAt(8), lastChunkAt(-1), lastChunkAt(math.MaxInt)} {
-		requireLogKept(must, newFollowerWithCommit(t, "1", 1), m, 1, "n2: t4 has 0 bytes of snapshot 5")
+	for _, m := range []raft.Message{
+		chunk(s, "t4 bytes 4 to 8"),
+		lastChunkAt(8),
+		lastChunkAt(-1),
+		lastChunkAt(math.MaxInt),
+	} {
+		requireLogKept(must, newFollowerWithCommit(t, "1", 1), m, commitIndex(1), "n2: t4 has 0 bytes of snapshot 5")
 	}
 }
 
 func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
-	must := rule.New(t, "in whatever order chunks arrive, only the next of the newest snapshot counts (Figure 13)")
+	must := rule.New(t,
+		"in any order of chunks, a follower keeps only those that continue the newest snapshot (Figure 13)")
 	s := snapshotAt(5, 2)
-	older := func(from, to int) raft.Message { return chunk(4, snapshotAt(4, 1), from, to) }
-	newer := func(from, to int) raft.Message { return chunk(4, s, from, to) }
+	// Each of these returns the chunk with the bytes between two offsets, of 10 in all.
+	older := func(from, to int) raft.Message { return chunk(snapshotAt(4, 1), "t4 bytes %d to %d", from, to) }
+	newer := func(from, to int) raft.Message { return chunk(s, "t4 bytes %d to %d", from, to) }
 	const optional = -1 // the leader ignores this reply
 	for _, tt := range []struct {
 		name    string
@@ -111,7 +120,7 @@ func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
 	}{{5, false}, {4, false}, {5, true}} {
 		must := must.Given("term 5", "begins with its own election: %t", tt.campaigns)
 		n := newFollower(t, 4, "1 1")
-		n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+		n.step(sentBy("n2", "t4 snapshot 5@1, 8 bytes from 0"))
 		if tt.campaigns {
 			n.campaign()
 		}
@@ -119,7 +128,7 @@ func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
 		s := snapshotAt(tt.index, 1)
 		s.Data = []byte("0123456789")
 		for _, step := range []struct{ from, to, offset int }{{8, 10, 0}, {0, 8, 8}, {8, 10, 10}} {
-			m := chunk(5, s, step.from, step.to)
+			m := chunk(s, "t5 bytes %d to %d", step.from, step.to)
 			m.From = "n3"
 			must = must.Given("from n3", "%v", m)
 			requireReceived(must, n, m, step.offset)
@@ -133,11 +142,11 @@ func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
 	must := rule.New(t, "a chunk counts as a heartbeat if it's from the current leader, and only then (§5.2)")
 
 	for name, m := range map[string]raft.Message{
-		"chunk":                chunk(4, snapshotAt(5, 2), 0, 4),
-		"heartbeat":            chunk(4, snapshotAt(5, 2), 0, 0),
-		"chunk after gap":      chunk(4, snapshotAt(5, 2), 4, 8),
-		"unneeded snapshot":    chunk(4, snapshotAt(1, 1), 0, 10),
-		"conflicting snapshot": chunk(4, snapshotAt(1, 2), 0, 10),
+		"chunk":                sentBy("n2", "t4 snapshot 5@2, 4 bytes from 0"),
+		"heartbeat":            sentBy("n2", "t4 snapshot 5@2, 0 bytes from 0"),
+		"chunk after gap":      sentBy("n2", "t4 snapshot 5@2, 4 bytes from 4"),
+		"unneeded snapshot":    sentBy("n2", "t4 snapshot 1@1, 10 bytes from 0, the last"),
+		"conflicting snapshot": sentBy("n2", "t4 snapshot 1@2, 10 bytes from 0, the last"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			must := must.In(t)
@@ -157,7 +166,7 @@ func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
 }
 
 func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
-	must := rule.New(t, "a reply repeats the round of its chunk, unless that's from an older term (D§6.4)")
+	must := rule.New(t, "a reply repeats the round of its chunk, unless the chunk is from an older term (D§6.4)")
 	s := snapshotAt(5, 1)
 	n := newFollower(t, 4, "")
 
@@ -165,12 +174,12 @@ func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
 		m    raft.Message
 		want uint64
 	}{
-		{chunk(4, s, 0, 4), 7},
-		{chunk(4, s, 4, 4), 7},  // a heartbeat
-		{chunk(4, s, 8, 10), 7}, // too early
-		{chunk(4, s, 4, 10), 7},
-		{chunk(4, s, 0, 4), 7}, // not needed any more
-		{chunk(3, s, 0, 4), 0}, // the current term may have a round 7 too
+		{chunk(s, "t4 bytes 0 to 4"), 7},
+		{chunk(s, "t4 bytes 4 to 4"), 7},  // a heartbeat
+		{chunk(s, "t4 bytes 8 to 10"), 7}, // too early
+		{chunk(s, "t4 bytes 4 to 10"), 7},
+		{chunk(s, "t4 bytes 0 to 4"), 7}, // not needed any more
+		{chunk(s, "t3 bytes 0 to 4"), 0}, // the current term may have a round 7 too
 	} {
 		tt.m.InstallSnapshot.Round = 7
 		must := givenChunk(must, n, tt.m).Given("Round", "7")
@@ -181,7 +190,8 @@ func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
 // What a snapshot does to a follower's log (Figure 13, 6 to 8).
 
 func TestInstallSnapshot_ReplacesLog(t *testing.T) {
-	must := rule.New(t, "a snapshot replaces the state machine, and a log that's too short or conflicts (Figure 13, 7)")
+	must := rule.New(t,
+		"a snapshot replaces the state machine, and also the log if it's too short or conflicts (Figure 13, 7)")
 
 	for _, tt := range []struct {
 		log    string
@@ -196,7 +206,7 @@ func TestInstallSnapshot_ReplacesLog(t *testing.T) {
 		{"1 3 3 3 3", 1, 4, snapshotAt(3, 2)},
 	} {
 		n := newFollowerWithCommit(t, tt.log, tt.commit)
-		m := chunk(tt.term, tt.s, 0, 10)
+		m := chunk(tt.s, "t%d bytes 0 to 10", tt.term)
 		must := givenChunk(must, n, m)
 		last := positionOf(tt.s)
 
@@ -226,19 +236,21 @@ func TestInstallSnapshot_KeepsLogWithLastEntry(t *testing.T) {
 		for _, size := range []int{10, 0} { // the follower needs none of the data
 			n := newFollowerWithCommit(t, log, 1)
 
-			requireLogKept(must, n, chunk(4, snapshotAt(3, 2), 0, size), 3, "n2: t4 has all that snapshot 3 stands for")
+			requireLogKept(must, n, chunk(snapshotAt(3, 2), "t4 bytes 0 to %d", size), commitIndex(3),
+				"n2: t4 has all that snapshot 3 stands for")
 		}
 	}
 }
 
 func TestInstallSnapshot_LateOneChangesNothing(t *testing.T) {
-	must := rule.New(t, "a late snapshot takes nothing back, and the leader hears that it's done (Figure 13, 6)")
+	must := rule.New(t,
+		"a late snapshot undoes nothing on a follower, which replies that it needs no more chunks (Figure 13, 6)")
 
 	for _, s := range []raft.Snapshot{snapshotAt(2, 1), snapshotAt(4, 2), snapshotAt(0, 0)} {
 		n := newFollowerWithCommit(t, "1 1 2 2", 4)
 
 		reply := fmt.Sprintf("n2: t4 has all that snapshot %d stands for", s.LastIncludedIndex)
-		requireLogKept(must, n, chunk(4, s, 0, 10), 4, reply)
+		requireLogKept(must, n, chunk(s, "t4 bytes 0 to 10"), commitIndex(4), reply)
 	}
 }
 
@@ -246,7 +258,7 @@ func TestInstallSnapshot_EntriesFollow(t *testing.T) {
 	must := rule.New(t, "after a snapshot, a follower saves and applies only the entries that follow it (§7)").
 		Given("n1", "has installed the snapshot 5@2")
 	n := newFollower(t, 0, "")
-	n.step(chunk(4, snapshotAt(5, 2), 0, 10))
+	n.step(sentBy("n2", "t4 snapshot 5@2, 10 bytes from 0, the last"))
 	rule.Equal(must, "Status", raft.Status{
 		ID: "n1", Term: 4, Leader: "n2",
 		LastIndex: 5, LastTerm: 2,
@@ -258,10 +270,11 @@ func TestInstallSnapshot_EntriesFollow(t *testing.T) {
 		m     raft.Message
 		reply string
 	}{
-		{appendEntries("n2", 4, 5, 3, "", 9), "n2: t4 rejected prev=5, hint 5@2"},
-		{appendEntries("n2", 4, 9, 2, "", 9), "n2: t4 rejected prev=9, hint 5@2"},
-		{appendEntries("n2", 4, 5, 2, "2 4", 6), "n2: t4 appended 7"},
-		{appendEntries("n2", 4, 3, 1, "2 2 2 4 4", 6), "n2: t4 appended 8"}, // the snapshot covers the first two
+		{sentBy("n2", "t4 append prev=5@3 [] commit=9"), "n2: t4 rejected prev=5, hint 5@2"},
+		{sentBy("n2", "t4 append prev=9@2 [] commit=9"), "n2: t4 rejected prev=9, hint 5@2"},
+		{sentBy("n2", "t4 append prev=5@2 [6@2 7@4] commit=6"), "n2: t4 appended 7"},
+		// The snapshot covers the first two.
+		{sentBy("n2", "t4 append prev=3@1 [4@2 5@2 6@2 7@4 8@4] commit=6"), "n2: t4 appended 8"},
 	} {
 		requireSent(givenAppend(must, n, tt.m), n.step(tt.m), tt.reply)
 	}
@@ -275,9 +288,9 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 	s := snapshotAt(6, 4)
 	n := newFollowerWithCommit(t, "1 1 1", 1)
 
-	n.Step(appendEntries("n2", 4, 3, 1, "3", 2))
-	n.Step(chunk(4, s, 0, 10))
-	n.Step(appendEntries("n2", 4, 6, 4, "4 4", 7))
+	n.Step(sentBy("n2", "t4 append prev=3@1 [4@3] commit=2"))
+	n.Step(chunk(s, "t4 bytes 0 to 10"))
+	n.Step(sentBy("n2", "t4 append prev=6@4 [7@4 8@4] commit=7"))
 	rd, _ := n.Ready()
 
 	rule.Equal(must, "Ready.Snapshot", &s, rd.Snapshot)
@@ -295,24 +308,25 @@ func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
 	must := rule.New(t, "a follower doesn't reply to a snapshot that ends before the one that it's collecting").
 		Given("n1", "has 4 bytes of the snapshot 9@2")
 	n := newFollowerWithCommit(t, "1 1 1", 1)
-	n.step(chunk(4, snapshotAt(9, 2), 0, 4))
+	n.step(sentBy("n2", "t4 snapshot 9@2, 4 bytes from 0"))
 
-	requireLogKept(must, n, chunk(4, snapshotAt(5, 2), 0, 4), 1)
+	requireLogKept(must, n, sentBy("n2", "t4 snapshot 5@2, 4 bytes from 0"), commitIndex(1))
 
 	must = rule.New(must, "if the log has a snapshot's last entry, the reply is Done at once (Figure 13, 6)")
-	requireLogKept(must, n, chunk(4, snapshotAt(2, 1), 0, 4), 2, "n2: t4 has all that snapshot 2 stands for")
+	requireLogKept(must, n, sentBy("n2", "t4 snapshot 2@1, 4 bytes from 0"), commitIndex(2),
+		"n2: t4 has all that snapshot 2 stands for")
 }
 
 func TestInstallSnapshot_AbandonedWhenLogCatchesUp(t *testing.T) {
 	must := rule.New(t, "a follower drops a partial snapshot once its own log is committed that far").
 		Given("n1", "has 8 bytes of the snapshot 5@1")
 	n := newFollowerWithCommit(t, "1 1", 1)
-	n.step(chunk(4, snapshotAt(5, 1), 0, 8))
+	n.step(sentBy("n2", "t4 snapshot 5@1, 8 bytes from 0"))
 
-	n.step(appendEntries("n2", 4, 2, 1, "1 1 1", 4))
+	n.step(sentBy("n2", "t4 append prev=2@1 [3@1 4@1 5@1] commit=4"))
 	rule.Equal(must, "at commitIndex 4, the size of the pending snapshot", 8, n.Inspect().SnapshotReceived)
 
-	n.step(appendEntries("n2", 4, 5, 1, "", 5))
+	n.step(sentBy("n2", "t4 append prev=5@1 [] commit=5"))
 	rule.Equal(must, "at commitIndex 5, the size of the pending snapshot", 0, n.Inspect().SnapshotReceived)
 }
 
@@ -320,7 +334,7 @@ func TestInstallSnapshot_IgnoresConflictWithCommitted(t *testing.T) {
 	must := rule.New(t, "a snapshot that conflicts with a committed entry is ignored, without a reply (§5.4.3)")
 
 	for _, s := range []raft.Snapshot{snapshotAt(2, 2), snapshotAt(4, 3), snapshotAt(0, 3)} {
-		requireLogKept(must, newFollowerWithCommit(t, "1 1 2 2", 4), chunk(4, s, 0, 10), 4)
+		requireLogKept(must, newFollowerWithCommit(t, "1 1 2 2", 4), chunk(s, "t4 bytes 0 to 10"), commitIndex(4))
 	}
 }
 
@@ -328,14 +342,14 @@ func TestInstallSnapshot_IgnoredByLeaderOfTerm(t *testing.T) {
 	must := rule.New(t, "a term has only one leader, so the leader ignores a chunk of its own term (§5.2)")
 	n := newInRole(t, raft.Leader, "")
 
-	requireLogKept(must, n, chunk(4, snapshotAt(9, 4), 0, 10), 0)
+	requireLogKept(must, n, sentBy("n2", "t4 snapshot 9@4, 10 bytes from 0, the last"), commitIndex(0))
 	n.requireRole(must, raft.Leader, 4)
 }
 
 func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 	must := rule.New(t, "a snapshot is ignored if its last entry has a newer term than its sender")
 
-	requireIgnored(must, newFollower(t, 4, ""), chunk(4, snapshotAt(5, 5), 0, 10))
+	requireIgnored(must, newFollower(t, 4, ""), sentBy("n2", "t4 snapshot 5@5, 10 bytes from 0, the last"))
 }
 
 // givenChunk adds a node and the chunk that it gets to the situation.
@@ -343,9 +357,12 @@ func givenChunk(must rule.T, n *node, m raft.Message) rule.T {
 	return must.Given("n1", "%v", n).Given("from "+m.From, "%v", m)
 }
 
+// commitIndex says at a call what its number is.
+type commitIndex = raft.Index
+
 // requireLogKept delivers a chunk, and requires that the node installs and saves nothing, that it has applied its log
 // up to commit, and that it sends exactly these replies.
-func requireLogKept(must rule.T, n *node, m raft.Message, commit raft.Index, replies ...string) {
+func requireLogKept(must rule.T, n *node, m raft.Message, commit commitIndex, replies ...string) {
 	must.Helper()
 	must = givenChunk(must, n, m)
 	log := n.Entries(0)

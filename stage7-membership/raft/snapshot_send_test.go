@@ -21,12 +21,12 @@ func TestSnapshot_SentOnlyIfEntriesAreGone(t *testing.T) {
 		for has := range raft.Index(6) {
 			must := must.Given("compacted", "up to %d", compacted).Given("n3", "has the entries up to %d", has)
 			n := newLeader(t, 3, "1 1 1 1 1")
-			n.step(acknowledgement("n2", 9, 6))
+			n.step(sentBy("n2", "t9 appended 6"))
 			n.Compact(snapshotAt(4, 1), keep)
 
-			sent := n.step(rejection("n3", 9, 5, has, 1))
+			sent := n.step(sentBy("n3", "t9 rejected prev=5, hint %d@1", has))
 			if has < compacted {
-				requireChunk(must, sent, snapshotAt(4, 1), 0, 10)
+				requireChunk(must, sent, snapshotAt(4, 1), "bytes 0 to 10")
 			} else {
 				requireSent(must, sent, fmt.Sprintf("n3: t9 append prev=%d@1 %v commit=6", has, n.Entries(has)))
 			}
@@ -39,13 +39,13 @@ func TestSnapshot_SentByNewLeader(t *testing.T) {
 	s := snapshotAt(5, 2)
 	restarted := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 8}, snapshot: s})
 	received := newFollower(t, 8, "1")
-	received.step(chunk(8, s, 0, 10))
+	received.step(chunk(s, "t8 bytes 0 to 10"))
 
 	for _, n := range []*node{restarted, received} {
 		n.Compact(raft.Snapshot{LastIncludedIndex: 5, LastIncludedTerm: 2}, 0) // isn't newer, so it changes nothing
 		n.lead()
 
-		requireChunk(must, n.step(rejection("n3", 9, 5, 0, 0)), s, 0, 10)
+		requireChunk(must, n.step(sentBy("n3", "t9 rejected prev=5, hint 0@0")), s, "bytes 0 to 10")
 	}
 }
 
@@ -54,13 +54,15 @@ func TestSnapshot_OneChunkAtATimeThenEntries(t *testing.T) {
 	must = givenSender(must)
 	s := snapshotAt(4, 1)
 	n := newLeaderWithSnapshot(t)
-	requireChunk(must.Given("n3", "has nothing"), n.step(hasNothing), s, 0, 4)
+	requireChunk(must.Given("n3", "has nothing"), n.step(hasNothing), s, "bytes 0 to 4")
 
 	n.propose("a")
 	requireSent(must.Given("n3", "hasn't replied to the first chunk"), sentTo("n3", n.handleReady()))
 
-	requireChunk(must.Given("n3", "has 4 bytes"), n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
-	requireChunk(must.Given("n3", "has 8 bytes"), n.step(n.hasBytes("n3", 4, 8)), s, 8, 10)
+	requireChunk(must.Given("n3", "has 4 bytes"),
+		n.step(n.replyBy("n3", "has 4 bytes of snapshot 4")), s, "bytes 4 to 8")
+	requireChunk(must.Given("n3", "has 8 bytes"),
+		n.step(n.replyBy("n3", "has 8 bytes of snapshot 4")), s, "bytes 8 to 10")
 	rule.Equal(must, "the size of the snapshot that's being sent", 10, n.progressOf("n3").SnapshotSize)
 
 	must = must.Given("n3", "has all of it")
@@ -77,7 +79,7 @@ func TestSnapshot_LastChunkMayBeFull(t *testing.T) {
 		Given("leader", "snapshot 4@1 of 10 bytes, MaxBatch 10")
 	n := newLeaderWithSnapshot(t, maxBatch(10))
 
-	requireChunk(must, n.step(hasNothing), snapshotAt(4, 1), 0, 10)
+	requireChunk(must, n.step(hasNothing), snapshotAt(4, 1), "bytes 0 to 10")
 }
 
 func TestSnapshot_WithoutData(t *testing.T) {
@@ -86,10 +88,10 @@ func TestSnapshot_WithoutData(t *testing.T) {
 	s.Data = nil
 	n := newLeaderWithSnapshot(t)
 	n.Compact(s, 0)
-	requireChunk(must, n.step(hasNothing), s, 0, 0)
+	requireChunk(must, n.step(hasNothing), s, "bytes 0 to 0")
 
 	follower := newFollower(t, 9, "")
-	follower.step(chunk(9, s, 0, 0))
+	follower.step(chunk(s, "t9 bytes 0 to 0"))
 	rule.Equal(must, "the installed snapshot", s, follower.disk.snapshot)
 }
 
@@ -98,7 +100,7 @@ func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
 	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
-	late := n.hasBytes("n3", 4, 4)
+	late := n.replyBy("n3", "has 4 bytes of snapshot 4")
 
 	n.step(heartbeat("n2", 10))
 	requireIgnored(must, n, late)
@@ -113,7 +115,8 @@ func TestSnapshot_AbandonedByDeposedLeader(t *testing.T) {
 // Our design: chunks and replies that get lost.
 
 func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
-	must := rule.New(t, "heartbeats without data find out whether a chunk got lost, and it's sent again")
+	must := rule.New(t,
+		"the leader learns from the reply to a heartbeat that a chunk got lost, and sends the chunk again")
 	must = givenSender(must)
 	s := snapshotAt(4, 1)
 	for _, lost := range []struct{ from, to int }{{0, 4}, {4, 8}, {8, 10}} {
@@ -121,19 +124,20 @@ func TestSnapshot_LostChunkIsSentAgain(t *testing.T) {
 		n := newLeaderWithSnapshot(t)
 		sent := n.step(hasNothing)
 		for has := 4; has <= lost.from; has += 4 {
-			sent = n.step(n.hasBytes("n3", 4, has))
+			sent = n.step(n.replyBy("n3", "has %d bytes of snapshot 4", has))
 		}
-		requireChunk(must, sent, s, lost.from, lost.to)
-		early := n.hasBytes("n3", 4, lost.from)
+		requireChunk(must, sent, s, "bytes %d to %d", lost.from, lost.to)
+		early := n.replyBy("n3", "has %d bytes of snapshot 4", lost.from)
 
 		for range 3 {
-			requireChunk(must.Given("then", "a heartbeat is due"), n.tick(heartbeatTicks), s, lost.from, lost.from)
+			requireChunk(must.Given("then", "a heartbeat is due"), n.tick(heartbeatTicks), s, "bytes %d to %d",
+				lost.from, lost.from)
 		}
 		requireSent(must.Given("n3", "lacked the chunk in its own round, but may still get it"), n.step(early))
 
 		must = must.Given("n3", "replies to the last heartbeat that it has %d bytes", lost.from)
-		reply := n.hasBytes("n3", 4, lost.from)
-		requireChunk(must, n.step(reply), s, lost.from, lost.to)
+		reply := n.replyBy("n3", "has %d bytes of snapshot 4", lost.from)
+		requireChunk(must, n.step(reply), s, "bytes %d to %d", lost.from, lost.to)
 		requireSent(must.Given("then", "a copy of that reply arrives"), n.step(reply))
 	}
 }
@@ -144,11 +148,11 @@ func TestSnapshot_StartsAgainAfterFollowerRestart(t *testing.T) {
 	s := snapshotAt(4, 1)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
-	requireChunk(must, n.step(n.hasBytes("n3", 4, 4)), s, 4, 8)
+	requireChunk(must, n.step(n.replyBy("n3", "has 4 bytes of snapshot 4")), s, "bytes 4 to 8")
 
 	n.tick(heartbeatTicks)
 	must = must.Given("n3", "replies to a heartbeat that it has 0 bytes")
-	requireChunk(must, n.step(n.hasBytes("n3", 4, 0)), s, 0, 4)
+	requireChunk(must, n.step(n.replyBy("n3", "has 0 bytes of snapshot 4")), s, "bytes 0 to 4")
 }
 
 func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
@@ -174,11 +178,11 @@ func TestInstallReply_IgnoredIfInvalid(t *testing.T) {
 		must := must.Given("reply", "%s", name)
 		n := newLeaderWithSnapshot(t)
 		n.step(hasNothing)
-		n.step(n.hasBytes("n3", 4, 4))
+		n.step(n.replyBy("n3", "has 4 bytes of snapshot 4"))
 
 		requireIgnored(must, n, m)
 		rule.Equal(must, "how many bytes the leader thinks n3 has", 4, n.progressOf("n3").SnapshotOffset)
-		requireChunk(must, n.step(n.hasBytes("n3", 4, 8)), snapshotAt(4, 1), 8, 10)
+		requireChunk(must, n.step(n.replyBy("n3", "has 8 bytes of snapshot 4")), snapshotAt(4, 1), "bytes 8 to 10")
 	}
 }
 
@@ -191,14 +195,15 @@ func TestInstallReply_AcknowledgesRound(t *testing.T) {
 	n.handleReady()
 	requireUnconfirmed(must, n, round)
 
-	n.step(n.hasBytes("n3", 4, 4))
+	n.step(n.replyBy("n3", "has 4 bytes of snapshot 4"))
 	rule.Equal(must.Given("n3", "replies to the round of a read"), "AckedRound", round, n.AckedRound())
 }
 
 // Our design: the leader keeps its log for a follower that catches up.
 
 func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
-	must := rule.New(t, "a follower gets all its chunks from one snapshot, although the leader takes more")
+	must := rule.New(t,
+		"a follower gets all its chunks from one snapshot, although the leader takes newer snapshots meanwhile")
 	must = givenSender(must)
 	n := newLeaderWithSnapshot(t)
 	n.step(hasNothing)
@@ -210,7 +215,8 @@ func TestCompact_KeepsEntriesWhileSnapshotAdvances(t *testing.T) {
 		n.Compact(newer, 0)
 
 		requireCompacted(must, n, 4)
-		requireChunk(must, n.step(n.hasBytes("n3", 4, has)), snapshotAt(4, 1), has, min(has+4, 10))
+		requireChunk(must, n.step(n.replyBy("n3", "has %d bytes of snapshot 4", has)), snapshotAt(4, 1),
+			"bytes %d to %d", has, min(has+4, 10))
 	}
 
 	requireSent(must.Given("then", "n3 has all of 4@1"), n.step(hasSnapshot(4)),
@@ -228,13 +234,13 @@ func TestCompact_AbandonsStuckSnapshot(t *testing.T) {
 
 	must = must.Given("then", "n3 replies that it still has 0 bytes, and the leader takes the snapshot 6@9")
 	n.tick(heartbeatTicks)
-	requireChunk(must, n.step(n.hasBytes("n3", 4, 0)), snapshotAt(4, 1), 0, 4)
+	requireChunk(must, n.step(n.replyBy("n3", "has 0 bytes of snapshot 4")), snapshotAt(4, 1), "bytes 0 to 4")
 	n.Compact(snapshotAt(6, 9), 0)
 	requireCompacted(must, n, 5) // entry 6 has no bytes, so it's kept
-	requireChunk(must, n.handleReady(), snapshotAt(6, 9), 0, 4)
+	requireChunk(must, n.handleReady(), snapshotAt(6, 9), "bytes 0 to 4")
 
 	must = must.Given("then", "late replies about 4@1 arrive")
-	requireSent(must, n.step(n.hasBytes("n3", 4, 8)))
+	requireSent(must, n.step(n.replyBy("n3", "has 8 bytes of snapshot 4")))
 	requireSent(must, n.step(hasSnapshot(4)))
 	rule.Equal(must, "n3's matchIndex", 4, n.progressOf("n3").MatchIndex)
 
@@ -255,58 +261,61 @@ func TestCompact_RestartsSlowSnapshot(t *testing.T) {
 
 	for i := range maxCompactions + 1 {
 		requireCompacted(must, n, 4)
-		n.step(n.hasBytes("n3", 4, i+1)) // one byte further
+		n.step(n.replyBy("n3", "has %d bytes of snapshot 4", i+1)) // one byte further
 		writeAndCompact(n)
 	}
 
 	requireCompacted(must, n, n.Status().LastIndex)
-	requireChunk(must, n.handleReady(), n.SnapshotMetadata(), 0, 0)
+	requireChunk(must, n.handleReady(), n.SnapshotMetadata(), "bytes 0 to 0")
 }
 
 func TestCompact_KeepsEntriesUntilFollowerCatchesUp(t *testing.T) {
-	must := rule.New(t, "after its snapshot, the log stays for a follower until that has caught up")
+	must := rule.New(t,
+		"the leader keeps the entries that a follower needs after a snapshot, until the follower has caught up")
 	n := newLeaderAfterSnapshot(t)
 
 	for _, has := range []raft.Index{4, 5, 7} {
 		must := must.Given("n3", "has the entries up to %d", has)
-		n.step(acknowledgement("n3", 9, has))
+		n.step(sentBy("n3", "t9 appended %d", has))
 		rule.Equal(must, "who is left behind", nil, writeAndCompact(n))
 		requireCompacted(must, n, has)
 	}
 }
 
 func TestCompact_KeepsNothingOnceFollowerHasCaughtUp(t *testing.T) {
-	must := rule.New(t, "once a compaction finds that a follower has caught up, the log no longer stays for it").
+	must := rule.New(t,
+		"once a compaction finds that a follower has caught up, the leader keeps no more entries for it").
 		Given("n3", "has all entries at one compaction, and lacks two at the next")
 	n := newLeaderAfterSnapshot(t)
-	n.step(acknowledgement("n3", 9, n.propose("a").Index))
+	n.step(sentBy("n3", "t9 appended %d", n.propose("a").Index))
 	rule.Equal(must, "who is left behind", nil, n.Compact(n.SnapshotMetadata(), 0))
 
-	n.step(acknowledgement("n3", 9, n.propose("b").Index))
+	n.step(sentBy("n3", "t9 appended %d", n.propose("b").Index))
 	writeAndCompact(n)
 
 	requireCompacted(must, n, n.Status().LastIndex)
 }
 
 func TestCompact_LeavesStuckFollowerBehind(t *testing.T) {
-	must := rule.New(t, "the log doesn't stay for a follower that has got nothing new since the last compaction")
+	must := rule.New(t, "the leader keeps no entries for a follower that has got nothing new since the last compaction")
 	n := newLeaderAfterSnapshot(t)
 	rule.Equal(must, "at first, who is left behind", nil, writeAndCompact(n))
 
-	n.step(acknowledgement("n3", 9, 4)) // a reply, but no progress
+	n.step(sentBy("n3", "t9 appended 4")) // a reply, but no progress
 
 	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(n))
 	requireCompacted(must, n, n.Status().LastIndex)
 }
 
 func TestCompact_LeavesSlowFollowerBehind(t *testing.T) {
-	must := rule.New(t, "the log stays for a slow follower through at most four compactions, so it has a bound").
+	must := rule.New(t,
+		"the leader keeps entries for a slow follower through at most four compactions, so its log is bounded").
 		Given("n3", "gets one entry for every two that are written")
 	n := newLeaderAfterSnapshot(t)
 
 	for i := range raft.Index(maxCompactions) {
 		rule.Equal(must, "at first, who is left behind", nil, writeAndCompact(n))
-		n.step(acknowledgement("n3", 9, 5+i))
+		n.step(sentBy("n3", "t9 appended %d", 5+i))
 	}
 
 	rule.Equal(must, "who is left behind", []string{"n3"}, writeAndCompact(n))
@@ -314,7 +323,8 @@ func TestCompact_LeavesSlowFollowerBehind(t *testing.T) {
 }
 
 func TestCompact_CannotKeepWhatIsGone(t *testing.T) {
-	must := rule.New(t, "a compaction keeps what's left of the log for a follower that has lost its snapshot again")
+	must := rule.New(t,
+		"a compaction keeps the leader's remaining entries for a follower that got a snapshot and then lost it")
 	n := newLeaderAfterSnapshot(t)
 	n.Step(hasNothing)
 	require.Zero(must, n.progressOf("n3").MatchIndex, "n3's matchIndex must go back")
@@ -330,7 +340,7 @@ const maxCompactions = 4
 // four entries, and takes three chunks. n2 has all entries, and n3 hasn't replied yet.
 func newLeaderWithSnapshot(t testing.TB, options ...option) *node {
 	n := newLeader(t, 3, "1 1 1 1 1", append([]option{maxBatch(4)}, options...)...)
-	n.step(acknowledgement("n2", 9, 6))
+	n.step(sentBy("n2", "t9 appended 6"))
 	n.Compact(snapshotAt(4, 1), 0)
 	return n
 }
@@ -350,7 +360,7 @@ func newLeaderAfterSnapshot(t testing.TB) *node {
 }
 
 // hasNothing is n3's reply that its log is empty.
-var hasNothing = rejection("n3", 9, 5, 0, 0)
+var hasNothing = sentBy("n3", "t9 rejected prev=5, hint 0@0")
 
 // hasSnapshot returns n3's reply that it has all of the snapshot up to index.
 func hasSnapshot(index raft.Index) raft.Message {
@@ -362,15 +372,15 @@ func writeAndCompact(n *node) (leftBehind []string) {
 	n.propose("a")
 	last := n.propose("b")
 	n.handleReady()
-	n.step(acknowledgement("n2", 9, last.Index))
+	n.step(sentBy("n2", "t9 appended %d", last.Index))
 	return n.Compact(n.SnapshotMetadata(), 0)
 }
 
-// requireChunk requires that n3 gets only one message, with the bytes of a snapshot between two offsets.
-func requireChunk(must rule.T, sent []raft.Message, s raft.Snapshot, from, to int) {
+// requireChunk requires that n3 gets only one message, with a part of a snapshot such as "bytes 0 to 8".
+func requireChunk(must rule.T, sent []raft.Message, s raft.Snapshot, format string, args ...any) {
 	must.Helper()
 	sent = sentTo("n3", sent)
-	want := chunk(9, s, from, to)
+	want := chunk(s, "t9 "+format, args...)
 	requireSent(must, sent, "n3: "+want.String())
 
 	want.InstallSnapshot.Round = sent[0].Round()

@@ -30,7 +30,7 @@ func TestTransfer_ElectsTransfereeAtOnce(t *testing.T) {
 }
 
 func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
-	must := rule.New(t, "the leader tells the transferee to start its election once that has all entries (D§3.10)").
+	must := rule.New(t, "once the transferee has all entries, the leader tells it to start an election (D§3.10)").
 		Given("n1", "has entries 2 and 3, and n2 has acknowledged 2")
 	n := newLeaderOf(t, voters("n1 n2 n3"))
 	n.ack(2, "n2")

@@ -44,7 +44,7 @@ func TestChange_LeaderCanRemoveItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 
-		require.True(t, c.do("n1", c.changeOf("-n1")).OK)
+		requireOK(t, c.do("n1", c.changeOf("-n1")))
 		begin := time.Now()
 		next := c.waitForLeader("n1")
 		require.Less(t, time.Since(begin), electionTimeout)
@@ -56,7 +56,8 @@ func TestChange_LeaderCanRemoveItself(t *testing.T) {
 }
 
 func TestChange_OnlyOneAtATime(t *testing.T) {
-	rule.Is(t, "a second change is rejected while the first waits for a new node, which it gives up in the end")
+	rule.Is(t,
+		"a second change is rejected while the first waits for a new node, until the leader gives up on that node")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -65,10 +66,10 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, "n1 n2 n3(leaving) n9(joining)", names(listMembers(c.node("n1").state().config)))
 
-		require.Equal(t, api.Unavailable, errorOf(c.do("n1", c.changeOf("-n2"))).Code)
-		require.Empty(t, adding)
+		requireError(t, api.Unavailable, c.do("n1", c.changeOf("-n2")))
+		c.requireWaiting(adding)
 
-		require.Equal(t, api.NotCaughtUp, errorOf(c.receive(adding)).Code, "n9 doesn't run")
+		requireError(t, api.NotCaughtUp, c.receive(adding)) // n9 doesn't run
 		require.Equal(t, "n1 n2 n3", names(listMembers(c.node("n1").state().config)))
 		c.put("n1", "x", "1")
 	})
@@ -84,7 +85,7 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 
 		c.change("-n9", "n1 n2 n3")
 
-		require.Equal(t, api.NotCaughtUp, errorOf(c.receive(adding)).Code)
+		requireError(t, api.NotCaughtUp, c.receive(adding))
 	})
 }
 
@@ -96,7 +97,7 @@ func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		c.wipe("n3")
 
-		require.Equal(t, api.NotCaughtUp, errorOf(c.do("n1", c.changeOf("-n2"))).Code)
+		requireError(t, api.NotCaughtUp, c.do("n1", c.changeOf("-n2")))
 
 		require.NoError(t, c.runReplace("n3", "n3"))
 	})
@@ -119,11 +120,11 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 			"+n\x1b4=a:1/b:1", "+n4=a\x1b:1/b:1", // not for a terminal
 			"-n1 -n2 -n3", // no voter is left
 		} {
-			require.Equal(t, api.BadRequest, errorOf(c.do("n1", c.changeOf(words))).Code, words)
-			require.Equal(t, api.NotLeader, errorOf(c.do("n3", c.changeOf(words))).Code,
-				"a follower may know only old members")
+			resp := c.do("n1", c.changeOf(words))
+			require.Equal(t, api.BadRequest, errorOf(resp).Code, "the response to %q is %s", words, show(resp))
+			requireError(t, api.NotLeader, c.do("n3", c.changeOf(words))) // a follower may know only old members
 		}
-		require.Equal(t, api.BadRequest, errorOf(c.do("n1", transfer("n4"))).Code)
+		requireError(t, api.BadRequest, c.do("n1", transfer("n4")))
 
 		withState := c.changeOf("+n4")
 		withState.Add[0].State = api.Joining
@@ -134,7 +135,7 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 		for i := range maxMembers - 2 { // with n1 to n3, that's one too many
 			many = append(many, fmt.Sprintf("+m%d", i))
 		}
-		require.Equal(t, api.TooLarge, errorOf(c.do("n1", c.changeOf(strings.Join(many, " ")))).Code)
+		requireError(t, api.TooLarge, c.do("n1", c.changeOf(strings.Join(many, " "))))
 
 		require.Equal(t, before, c.status("n1").LastIndex)
 	})
@@ -143,7 +144,8 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 // A membership change that's repeated or interrupted.
 
 func TestChange_CanBeRepeated(t *testing.T) {
-	rule.Is(t, "a change can be sent again, during or after the first, and a finished one appends no entry")
+	rule.Is(t,
+		"a change can be requested again while it runs or afterwards, and repeating a finished one appends no entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -151,11 +153,11 @@ func TestChange_CanBeRepeated(t *testing.T) {
 
 		first := c.send("n1", c.changeOf("+n4"))
 		second := c.send("n1", c.changeOf("+n4"))
-		require.True(t, c.receive(first).OK)
-		require.True(t, c.receive(second).OK)
+		requireOK(t, c.receive(first))
+		requireOK(t, c.receive(second))
 
 		before := c.status("n1").LastIndex
-		require.True(t, c.do("n1", c.changeOf("+n4")).OK)
+		requireOK(t, c.do("n1", c.changeOf("+n4")))
 		require.True(t, c.do("n1", c.changeOf("-n9")).OK, "n9 is no member already")
 		require.Equal(t, before, c.status("n1").LastIndex)
 	})
@@ -167,7 +169,7 @@ func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		remove := c.changeOf("-n3")
-		require.True(t, c.do("n1", remove).OK)
+		requireOK(t, c.do("n1", remove))
 
 		c.wipe("n3")
 		c.change("+n3", "n1 n2 n3")
@@ -175,7 +177,7 @@ func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
 		require.Equal(t, "n1 n2 n3", names(c.do("n1", remove).Members))
 
 		remove.Remove = []string{"n3"} // a name, which could mean either node
-		require.Equal(t, api.BadRequest, errorOf(c.do("n1", remove)).Code)
+		requireError(t, api.BadRequest, c.do("n1", remove))
 	})
 }
 
@@ -191,7 +193,7 @@ func TestChange_ContinuesAfterTimeout(t *testing.T) {
 		r := c.changeOf("+n4")
 		r.TimeoutMS = uint64(timeout.Milliseconds())
 		begin := time.Now()
-		require.Equal(t, api.Timeout, errorOf(c.do("n1", r)).Code)
+		requireError(t, api.Timeout, c.do("n1", r))
 		requireWaited(t, timeout, begin)
 
 		c.start("n4")
@@ -210,7 +212,7 @@ func TestChange_ContinuesUnderNextLeader(t *testing.T) {
 		c.waitForHeartbeat()
 
 		c.isolate("n1")
-		require.Equal(t, api.Timeout, errorOf(c.receive(adding)).Code)
+		requireError(t, api.Timeout, c.receive(adding))
 		next := c.waitForLeader("n1")
 
 		c.heal()
@@ -223,14 +225,15 @@ func TestChange_ContinuesUnderNextLeader(t *testing.T) {
 // The first message of the next leader removes the change from this log, so the members are as before. But another node
 // may still have the change, and become the leader.
 func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
-	rule.Is(t, "a change that another leader removes from the log has an unknown outcome, since others may have it")
+	rule.Is(t,
+		"if a new leader overwrites a change's entry, the outcome is unknown, since other nodes may have that entry")
 
 	for _, words := range []string{"+n4", "-n3", "-n3 +n3:7200"} {
 		for _, leadsAgain := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3)
 				c.isolate("n1")
-				responses := c.send("n1", c.changeOf(words))
+				sent := c.send("n1", c.changeOf(words))
 				synctest.Wait()
 
 				n := c.node("n1")
@@ -259,7 +262,7 @@ func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
 				})
 
 				require.Equal(t, leadsAgain, c.status("n1").Role == raft.Leader)
-				require.Equal(t, api.Timeout, errorOf(c.receive(responses)).Code)
+				requireError(t, api.Timeout, c.receive(sent))
 				require.Equal(t, "n1 n2 n3", names(listMembers(n.state().config)))
 			})
 		}
@@ -275,8 +278,7 @@ func TestClose_FailsWaitingChange(t *testing.T) {
 
 		c.crash("n1")
 
-		require.Len(t, adding, 1)
-		require.Equal(t, api.Timeout, errorOf(<-adding).Code)
+		requireError(t, api.Timeout, c.requireAnswered(adding))
 	})
 }
 
@@ -287,7 +289,7 @@ func TestChange_DeposedLeaderConfirmsNothing(t *testing.T) {
 		c := newCluster(t, 5)
 		c.isolate("n1")
 		c.lead("n2")
-		require.True(t, c.do("n2", c.changeOf("-n3")).OK)
+		requireOK(t, c.do("n2", c.changeOf("-n3")))
 
 		rule.Equal(must, "the error of add n3", api.Unavailable, errorOf(c.do("n1", c.changeOf("+n3"))).Code)
 		rule.Equal(must, "the error of transfer n1", api.Unavailable, errorOf(c.do("n1", transfer("n1"))).Code)
@@ -313,7 +315,7 @@ func TestChange_LateRepliesConfirmNoRepeat(t *testing.T) {
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
 			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex}})
 
-		require.True(t, c.receive(first).OK)
+		requireOK(t, c.receive(first))
 		rule.Equal(must, "the error of the second", api.Unavailable, errorOf(c.receive(second)).Code)
 	})
 }

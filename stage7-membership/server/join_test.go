@@ -29,7 +29,7 @@ func TestEmptyNode_WaitsAndSaysSo(t *testing.T) {
 
 		status := c.restart("n1").Status()
 		require.Equal(t, id, status.ID)
-		require.Zero(t, status.Term)
+		require.Zero(t, status.Term, "the node must start no election")
 
 		c.command(func(ctx context.Context, operator *client.Client) {
 			require.ErrorContains(t, operator.Put(ctx, "x", "1"), "n1 is in no cluster; check its -data")
@@ -132,10 +132,10 @@ func TestInit_RejectsInvalidLists(t *testing.T) {
 			"a shared address": {n1, {ID: c.id("n2"), Peer: "a:3", Client: n1.Client}},
 		} {
 			resp := c.do("n1", api.Request{ID: 1, Op: api.Init, Members: list})
-			require.Equal(t, api.BadRequest, errorOf(resp).Code, mistake)
+			require.Equal(t, api.BadRequest, errorOf(resp).Code, "%s: the response is %s", mistake, show(resp))
 		}
 
-		require.Empty(t, c.node("n1").Cluster())
+		require.Empty(t, c.node("n1").Cluster(), "n1 must be in no cluster")
 	})
 }
 
@@ -155,7 +155,7 @@ func TestInit_FoundsNothingBesideKnownCluster(t *testing.T) {
 		})
 		require.ErrorContains(t, err, "none of these nodes is in it")
 
-		require.Empty(t, c.node("a1").Cluster())
+		require.Empty(t, c.node("a1").Cluster(), "a1 must be in no cluster")
 	})
 }
 
@@ -171,7 +171,7 @@ func TestInit_RefusedWhileClusterMissesNode(t *testing.T) {
 		for _, list := range []string{"n1", "n1 n2 n3"} {
 			_, err := c.runInit(strings.Fields(list)...)
 			require.ErrorContains(t, err, "n1 has lost its data")
-			require.Empty(t, c.node("n1").Cluster())
+			require.Empty(t, c.node("n1").Cluster(), "n1 must be in no cluster")
 		}
 	})
 }
@@ -215,11 +215,12 @@ func TestAdmit_SavesClusterBeforeItReplies(t *testing.T) {
 			{Cluster: cluster, From: c.id("n2"), To: "n1"},
 			{Cluster: cluster, From: c.id("n2"), To: c.id("n3")},
 		} {
-			require.NotNil(t, c.node("n1").admitPeer(h), "%+v", h)
-			require.Empty(t, c.node("n1").Cluster())
+			require.NotNil(t, c.node("n1").admitPeer(h), "n1 must reject the handshake %+v", h)
+			require.Empty(t, c.node("n1").Cluster(), "n1 must be in no cluster")
 		}
 
-		require.Nil(t, c.node("n1").admitPeer(transport.Handshake{Cluster: cluster, From: c.id("n2"), To: c.id("n1")}))
+		valid := transport.Handshake{Cluster: cluster, From: c.id("n2"), To: c.id("n1")}
+		require.Nil(t, c.node("n1").admitPeer(valid), "n1 must accept the handshake")
 		require.Equal(t, cluster, c.restart("n1").Cluster())
 	})
 }

@@ -55,7 +55,7 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 }
 
 func TestRecover_RejectsOtherName(t *testing.T) {
-	rule.Is(t, "recover rejects new addresses that are given for another node than the directory's")
+	rule.Is(t, "recover rejects new addresses that are given for a node that doesn't own the directory")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

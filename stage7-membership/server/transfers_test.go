@@ -23,7 +23,7 @@ func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
 
 		for _, id := range []string{"n2", "n3", "n1", "n1"} {
 			begin := time.Now()
-			require.True(t, c.do(c.waitForLeader(""), transfer(id)).OK)
+			requireOK(t, c.do(c.waitForLeader(""), transfer(id)))
 			require.Less(t, time.Since(begin), electionTimeout)
 			require.Equal(t, id, c.waitForLeader(""))
 		}
@@ -38,12 +38,11 @@ func TestTransfer_StopsWritesUntilItIsGivenUp(t *testing.T) {
 		c.isolate("n3")
 
 		transferring := c.send("n1", transfer("n3"))
-		require.Equal(t, api.Unavailable, errorOf(c.do("n1", put("x", "1"))).Code)
+		requireError(t, api.Unavailable, c.do("n1", put("x", "1")))
 
 		time.Sleep(electionTimeout + 2*tick)
 		c.put("n1", "x", "1")
-		require.Len(t, transferring, 1, "the request ends when the core gives up")
-		require.Equal(t, api.Canceled, errorOf(c.receive(transferring)).Code)
+		requireError(t, api.Canceled, c.requireAnswered(transferring)) // it ends when the core gives up
 	})
 }
 
@@ -81,7 +80,7 @@ func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
 		for _, id := range []string{"n1", "n2", "n3"} {
 			if id != leader {
 				c.crash(id)
-				require.Equal(t, api.Unavailable, errorOf(c.do(leader, transfer(id))).Code)
+				requireError(t, api.Unavailable, c.do(leader, transfer(id)))
 				c.put(leader, "x", "1")
 				break
 			}
@@ -98,9 +97,8 @@ func TestTransfer_MayTakeEffectAfterItsError(t *testing.T) {
 
 		short := transfer("n3")
 		short.TimeoutMS = 100 // less than the link's delay
-		err := errorOf(c.do("n1", short))
-		require.Equal(t, api.Canceled, err.Code)
-		require.False(t, err.Definite())
+		err := requireError(t, api.Canceled, c.do("n1", short))
+		require.False(t, err.Definite(), "the outcome must be unknown")
 
 		time.Sleep(5 * time.Second) // enough for n1's slow messages to make n3 the leader
 		require.Equal(t, "n3", c.leader())
@@ -117,13 +115,13 @@ func TestTransfer_OutlastsImpatientRequest(t *testing.T) {
 		impatient := transfer("n3")
 		impatient.TimeoutMS = 20 // less than the link's delay
 
-		require.Equal(t, api.Canceled, errorOf(c.do("n1", impatient)).Code)
-		require.Nil(t, c.receive(patient).Error)
+		requireError(t, api.Canceled, c.do("n1", impatient))
+		requireOK(t, c.receive(patient))
 	})
 }
 
 func TestTransfer_CanceledOneIsNotRetried(t *testing.T) {
-	rule.Is(t, "a transfer that a later one has replaced fails, and its client doesn't begin it again")
+	rule.Is(t, "a transfer fails if a later transfer replaces it, and its client doesn't retry it")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

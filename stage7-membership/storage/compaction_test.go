@@ -93,7 +93,7 @@ func TestCompaction_LeavesSwitchShortTail(t *testing.T) {
 }
 
 func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
-	rule.Is(t, "a snapshot is due once the log has grown by more than the limit and the last snapshot (D§5.1.2)")
+	rule.Is(t, "a snapshot is due once the log's growth exceeds both the limit and the last snapshot's size (D§5.1.2)")
 
 	disk := memdisk.New(1)
 	w, c := mustOpen(t, disk)
@@ -104,8 +104,8 @@ func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
 	}
 
 	run(saveTerm(1, 1, 1000))
-	require.True(t, w.NeedsSnapshot(1000))
-	require.False(t, w.NeedsSnapshot(2000))
+	require.True(t, w.NeedsSnapshot(1000), "a snapshot must be due")
+	require.False(t, w.NeedsSnapshot(2000), "the log has grown by less than the limit")
 
 	run(saveTerm(1, 2, 3000))
 	run(takeSnapshot(2))
@@ -115,11 +115,11 @@ func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
 	require.False(t, w.NeedsSnapshot(1000), "the snapshot has 4000 bytes")
 
 	run(saveTerm(1, 4, 2500))
-	require.True(t, w.NeedsSnapshot(1000))
+	require.True(t, w.NeedsSnapshot(1000), "a snapshot must be due")
 	require.NoError(t, w.Close())
 
 	w, c = mustOpen(t, disk)
-	require.True(t, w.NeedsSnapshot(1000))
+	require.True(t, w.NeedsSnapshot(1000), "a snapshot must be due")
 
 	run(takeSnapshot(4))
 	require.NoError(t, w.Close())
@@ -161,7 +161,8 @@ func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
 
 // Unlike a power failure, an error leaves the changes before it on the disk, and lets the node make more.
 func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
-	must := rule.New(t, "if a snapshot fails, the node goes on with its old log, unless that has been replaced")
+	must := rule.New(t,
+		"if a snapshot fails before its file replaces the log, the node goes on; if it fails later, saving ends")
 
 	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
 	failed := true
@@ -230,13 +231,13 @@ func TestInstall_EachErrorIsPermanent(t *testing.T) {
 }
 
 func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "no two failures lose anything that was saved, while snapshots are taken and installed")
+	rule.Is(t, "while snapshots are taken and installed, no pair of disk failures loses anything that was saved")
 
 	testFailures(t, snapshots, failures{afterRestart: 10, seeds: 1})
 }
 
 func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "snapshots lose nothing in many more pairs of failures, with many ways to tear each write")
+	rule.Is(t, "in a long run, snapshots lose nothing in any pair of disk failures, with many ways to tear each write")
 
 	if os.Getenv("RAFT_SOAK") == "" {
 		t.Skip("takes a minute; run it with make soak")
@@ -249,7 +250,7 @@ func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
 
 // Not even a torn first line excuses that, because the file got its name when all of it was synced.
 func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
-	rule.Is(t, "a node doesn't start if its snapshot is damaged, or the term that was saved with it")
+	rule.Is(t, "a node doesn't start if its snapshot, or the term that was saved with it, is damaged")
 
 	text, _ := smallLog(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
 	for _, text := range []string{text, damageFirstLine(text)} {

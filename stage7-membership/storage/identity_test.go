@@ -44,7 +44,7 @@ func TestIdentity_CrashKeepsAllOrNothing(t *testing.T) {
 			w, state, err := openState(disk)
 			require.NoError(t, err)
 			if crashed && w.Identity() == (Identity{ID: "n1#1"}) {
-				require.Zero(t, state)
+				require.Zero(t, state, "without its cluster, the node must have no term and no entry")
 				continue
 			}
 			require.Equal(t, founder, w.Identity())
@@ -117,12 +117,13 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 
 	created, err := os.ReadDir(empty)
 	require.NoError(t, err)
-	require.Empty(t, created)
+	require.Empty(t, created, "the recovery must create no file")
 }
 
 // One damaged log says nothing about the other members. And a backup has no node that could be replaced.
 func TestDamage_AdviceIsNoGuess(t *testing.T) {
-	rule.Is(t, "the advice for a damaged log is to replace the node, and for a damaged backup to use another")
+	rule.Is(t,
+		"the error for a damaged log advises to replace the node, and that for a damaged backup to use another backup")
 
 	damaged := bytes.Replace(logFile(), []byte("node"), []byte("nose"), 1)
 
