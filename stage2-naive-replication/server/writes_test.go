@@ -226,7 +226,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		synctest.Wait()
 
 		requireError(t, api.Timeout, c.requireAnswered(waiting))
-		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
+		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})
 }
 

@@ -89,7 +89,9 @@ func (c *testClient) write(text string) {
 func (c *testClient) line() string {
 	c.t.Helper()
 	line, err := c.in.ReadString('\n')
-	require.True(c.t, err == nil, "the connection has ended (%v); the server must send a response", err)
+	if err != nil {
+		c.t.Fatalf("the connection has ended (%v); the server must send a response", err)
+	}
 	rule.Say(c.t, "server responds\t%s", strings.TrimSpace(line))
 	return strings.TrimSuffix(line, "\n")
 }
@@ -107,7 +109,9 @@ func (c *testClient) expectError(id int, code string) {
 	c.t.Helper()
 	got := c.line()
 	want := fmt.Sprintf(`{"id":%d,"ok":false,"error":{"code":%q,`, id, code)
-	require.True(c.t, strings.HasPrefix(got, want), "the response is    %s\nit must begin with %s", got, want)
+	if !strings.HasPrefix(got, want) {
+		c.t.Fatalf("\nthe response is    %s\nit must begin with %s", got, want)
+	}
 }
 
 // expectWorks checks that the server executes requests of this client.

@@ -183,7 +183,7 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 		requireError(t, api.Unavailable, c.do("n1", put("x", "2")))
 
 		c.lead("n1")
-		require.Greater(t, c.status("n1").Term, before.Term)
+		require.Greater(t, c.status("n1").Term, before.Term, "n1's term")
 		c.requireValue("x", "1", "n1", "n2", "n3")
 	})
 }

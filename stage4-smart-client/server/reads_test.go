@@ -154,8 +154,8 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		synctest.Wait()
 
 		for _, sent := range waiting {
-			require.Contains(t, errorOf(c.requireAnswered(sent)).Message, "n1 has stopped")
+			requireErrorSays(t, "n1 has stopped", c.requireAnswered(sent))
 		}
-		require.Contains(t, errorOf(c.do("n1", getAfter(farAhead, 0))).Message, "n1 has stopped")
+		requireErrorSays(t, "n1 has stopped", c.do("n1", getAfter(farAhead, 0)))
 	})
 }

@@ -27,11 +27,11 @@ func TestStaleness_IsSmallInIdleCluster(t *testing.T) {
 			const samples, interval = 100, 7 * time.Millisecond // so they fall on all moments between heartbeats
 			for range samples {
 				time.Sleep(interval)
-				require.LessOrEqual(t, c.staleness("n1"), heartbeat+tick)
+				require.LessOrEqual(t, c.staleness("n1"), heartbeat+tick, "n1's staleness")
 
 				// A follower's bound is the leader's, plus one heartbeat each for its stamp to go there and back.
 				for _, m := range c.members {
-					require.LessOrEqual(t, c.staleness(m.ID), 3*heartbeat+2*tick)
+					require.LessOrEqual(t, c.staleness(m.ID), 3*heartbeat+2*tick, "%s's staleness", m.ID)
 				}
 			}
 		})
@@ -125,7 +125,7 @@ func TestStaleness_CountsPause(t *testing.T) {
 			begin := time.Now()
 			go c.node(id).locked(func() { time.Sleep(time.Minute) })
 			time.Sleep(time.Minute - time.Millisecond)
-			require.GreaterOrEqual(t, c.staleness(id), time.Since(begin))
+			require.GreaterOrEqual(t, c.staleness(id), time.Since(begin), "%s's staleness", id)
 
 			time.Sleep(freshEnough)
 			c.requireFresh("n1", "n2", "n3")
@@ -215,7 +215,7 @@ func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
 		s.wrap(appendMessage(uint64(round), 0), at(2000+100*round))
 	}
 	s.update(leading(4), 2, at(2400))
-	require.Equal(t, at(2200), s.freshAt)
+	require.Equal(t, at(2200), s.freshAt, "the time as of which the node is fresh")
 
 	s.update(following(4), 0, at(2500))
 	s.update(leading(5), 1, at(3000))
@@ -231,7 +231,7 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 	const rounds = 2 * maxRounds
 	for round := 1; round <= rounds; round++ {
 		s.wrap(appendMessage(uint64(round), 0), at(round))
-		require.LessOrEqual(t, len(s.sent), maxRounds)
+		require.LessOrEqual(t, len(s.sent), maxRounds, "the rounds that the leader remembers")
 	}
 
 	const forgotten, oldestKept = 5, rounds - maxRounds + 1
@@ -239,7 +239,7 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 	require.Zero(t, s.freshAt, "a forgotten round must prove nothing")
 
 	s.update(leading(1), oldestKept, at(rounds))
-	require.Equal(t, at(oldestKept), s.freshAt)
+	require.Equal(t, at(oldestKept), s.freshAt, "the time as of which the node is fresh")
 }
 
 func TestStaleness_NeverGoesBack(t *testing.T) {
@@ -253,7 +253,7 @@ func TestStaleness_NeverGoesBack(t *testing.T) {
 	b.wrap(appendMessage(1, 9), sent)
 	b.update(leading(10), 1, a.started.Add(4*time.Second))
 
-	require.Equal(t, sent, b.freshAt)
+	require.Equal(t, sent, b.freshAt, "the time as of which the node is fresh")
 }
 
 // How a follower bounds its staleness.
@@ -439,7 +439,7 @@ func (c *cluster) staleness(id string) time.Duration {
 func (c *cluster) requireFresh(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		require.LessOrEqual(c.t, c.staleness(id), freshEnough, id)
+		require.LessOrEqual(c.t, c.staleness(id), freshEnough, "%s's staleness", id)
 	}
 }
 
@@ -447,8 +447,8 @@ func (c *cluster) requireFresh(ids ...string) {
 func (c *cluster) requireStale(since time.Time, ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		require.GreaterOrEqual(c.t, c.staleness(id), time.Since(since), id)
-		require.LessOrEqual(c.t, c.staleness(id), time.Since(since)+freshEnough, id)
+		require.GreaterOrEqual(c.t, c.staleness(id), time.Since(since), "%s's staleness", id)
+		require.LessOrEqual(c.t, c.staleness(id), time.Since(since)+freshEnough, "%s's staleness", id)
 	}
 }
 

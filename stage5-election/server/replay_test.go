@@ -105,7 +105,7 @@ func TestReplay_BusyLeaderSendsHeartbeats(t *testing.T) {
 		}
 
 		const want = turns/int32(heartbeat/tick) - 1 // the first and the last may be cut off
-		require.GreaterOrEqual(must, heartbeats.Load(), want)
+		require.GreaterOrEqual(must, heartbeats.Load(), want, "the heartbeats that n1 has sent")
 	})
 }
 

@@ -62,7 +62,7 @@ func TestLog_FitsOneLine(t *testing.T) {
 		line := client.line()
 
 		const slack = 4 << 10 // for one more entry, and the rest of the response
-		require.Less(t, len(line), api.MaxLine)
+		require.Less(t, len(line), api.MaxLine, "the response's length")
 		require.Greater(t, len(line), api.MaxLine-slack, "as many entries as fit")
 
 		var resp api.Response

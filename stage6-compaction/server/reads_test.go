@@ -174,9 +174,9 @@ func TestClose_FailsWaitingReads(t *testing.T) {
 		synctest.Wait()
 
 		for _, sent := range waiting {
-			require.Contains(t, errorOf(c.requireAnswered(sent)).Message, "n1 has stopped")
+			requireErrorSays(t, "n1 has stopped", c.requireAnswered(sent))
 		}
-		require.Contains(t, errorOf(c.do("n1", getAfter(farAhead, 0))).Message, "n1 has stopped")
+		requireErrorSays(t, "n1 has stopped", c.do("n1", getAfter(farAhead, 0)))
 	})
 }
 
@@ -189,7 +189,7 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 		c := newCluster(t, 3)
 
 		err := requireError(t, api.NotLeader, c.do("n2", get("x")))
-		require.Equal(t, "n1:7000", err.Leader)
+		rule.Equal(t, "the leader that the error names", "n1:7000", err.Leader)
 
 		c.isolate("n2")
 		c.node("n2").Lead()
@@ -237,7 +237,7 @@ func TestGet_ManyShareOneRound(t *testing.T) {
 			requireOK(t, c.receive(sent))
 		}
 		const fewRounds = reads / 10 // not just one, because rounds without messages count too
-		require.Less(t, c.lastRound("n1"), before+fewRounds)
+		require.Less(t, c.lastRound("n1"), before+fewRounds, "n1's last round")
 	})
 }
 
@@ -366,7 +366,7 @@ func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 		for _, sent := range waiting {
-			require.Equal(t, "n2:7000", errorOf(c.requireAnswered(sent)).Leader)
+			requireRedirect(t, "n2:7000", c.requireAnswered(sent))
 		}
 
 		c.heal()

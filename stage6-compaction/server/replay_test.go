@@ -105,7 +105,7 @@ func TestReplay_BusyLeaderSendsHeartbeats(t *testing.T) {
 		}
 
 		const want = turns/int32(heartbeat/tick) - 1 // the first and the last may be cut off
-		require.GreaterOrEqual(must, heartbeats.Load(), want)
+		require.GreaterOrEqual(must, heartbeats.Load(), want, "the heartbeats that n1 has sent")
 	})
 }
 
@@ -141,7 +141,7 @@ func TestReplay_SnapshotHasWhatItCovers(t *testing.T) {
 
 		require.Nil(t, c.node("n1").Snapshot(), "the snapshot must succeed")
 		s := c.status("n1")
-		require.Less(t, s.SnapshotIndex, s.CommitIndex)
+		require.Less(t, s.SnapshotIndex, s.CommitIndex, "the snapshot must be from the middle of the log")
 
 		c.restart("n1")
 		rule.Equal(must, "x in the snapshot", c.valueAt(s.SnapshotIndex), c.value("n1", "x"))

@@ -247,7 +247,7 @@ func TestConn_ReadsRestOfLineTooLong(t *testing.T) {
 		begin := time.Now()
 		var err error
 		for err == nil {
-			require.LessOrEqual(t, time.Since(begin), limits.LingerTimeout)
+			require.LessOrEqual(t, time.Since(begin), limits.LingerTimeout, "the time until the node disconnects")
 			time.Sleep(limits.LingerTimeout / 10)
 			_, err = c.Write([]byte("x"))
 		}

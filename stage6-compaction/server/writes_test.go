@@ -169,7 +169,7 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 
 		requireError(t, api.Timeout, c.requireAnswered(sent))
-		require.Equal(t, "n2:7000", errorOf(c.do("n1", put("x", "2"))).Leader)
+		requireRedirect(t, "n2:7000", c.do("n1", put("x", "2")))
 	})
 }
 
@@ -243,7 +243,7 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		synctest.Wait()
 
 		requireError(t, api.Timeout, c.requireAnswered(waiting))
-		require.Contains(t, errorOf(c.do("n1", put("x", "1"))).Message, "n1 has stopped")
+		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})
 }
 
@@ -342,6 +342,6 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 		maxLine  = 2 << 20 // the longest that the transport accepts
 		envelope = 1 << 10 // more than the rest of a message takes
 	)
-	require.Less(t, len(command)+envelope, maxLine)
-	require.Less(t, 2*maxBatch+envelope, maxLine)
+	require.Less(t, len(command)+envelope, maxLine, "the longest command must fit into a message")
+	require.Less(t, 2*maxBatch+envelope, maxLine, "the largest batch must fit into a message")
 }

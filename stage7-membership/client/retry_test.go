@@ -553,7 +553,7 @@ func TestRead_SendsHighestSeenIndex(t *testing.T) {
 		for _, r := range slices.Concat(c.requests(api.Get), c.requests(api.List)) {
 			least = append(least, r.MinIndex)
 		}
-		require.Equal(t, []uint64{5, 9, 9, 12}, least)
+		rule.Equal(t, "the list of the reads' min_index", []uint64{5, 9, 9, 12}, least)
 	})
 }
 

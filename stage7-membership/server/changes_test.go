@@ -47,7 +47,7 @@ func TestChange_LeaderCanRemoveItself(t *testing.T) {
 		requireOK(t, c.do("n1", c.changeOf("-n1")))
 		begin := time.Now()
 		next := c.waitForLeader("n1")
-		require.Less(t, time.Since(begin), electionTimeout)
+		require.Less(t, time.Since(begin), electionTimeout, "the time until there is a new leader")
 
 		term := c.status(next).Term
 		time.Sleep(10 * electionTimeout) // n1 has many chances to start an election

@@ -548,6 +548,22 @@ func requireError(t testing.TB, code string, resp api.Response) api.Error {
 	return *resp.Error
 }
 
+// requireErrorSays requires that a response is an error whose message has this text.
+func requireErrorSays(t testing.TB, text string, resp api.Response) {
+	t.Helper()
+	if !strings.Contains(errorOf(resp).Message, text) {
+		t.Fatalf("the response is %s; it must be an error that says %q", show(resp), text)
+	}
+}
+
+// requireRedirect requires that a response is an error that has this address of the leader.
+func requireRedirect(t testing.TB, leader string, resp api.Response) {
+	t.Helper()
+	if errorOf(resp).Leader != leader {
+		t.Fatalf("the response is %s; it must send the client to %s", show(resp), leader)
+	}
+}
+
 // show returns a request or a response as it travels, cut short if it's long.
 func show(message any) string {
 	line, _ := json.Marshal(message)
@@ -557,8 +573,8 @@ func show(message any) string {
 // requireWaited requires that a timeout has just ended. A node notices that with its next tick.
 func requireWaited(t testing.TB, timeout time.Duration, since time.Time) {
 	t.Helper()
-	require.GreaterOrEqual(t, time.Since(since), timeout)
-	require.Less(t, time.Since(since), timeout+2*tick)
+	require.GreaterOrEqual(t, time.Since(since), timeout, "the request has ended before its timeout")
+	require.Less(t, time.Since(since), timeout+2*tick, "the request has ended long after its timeout")
 }
 
 // errorOf returns the error of a response. After a success it's empty, so that a test fails instead of panicking.

@@ -29,7 +29,7 @@ func TestTrace_BeginsWithWholeState(t *testing.T) {
 		last := e.After.LastIndex
 		require.Equal(t, "put x 1", e.Entries[last-1].Text)
 		require.Equal(t, []trace.Pair{{Key: "x", Value: "1"}}, e.Store.Pairs)
-		require.Len(t, e.Detail.Voters, 3)
+		require.Len(t, e.Detail.Voters, 3, "the voters in the trace")
 		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
 		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
 	})

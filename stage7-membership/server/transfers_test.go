@@ -24,7 +24,7 @@ func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
 		for _, id := range []string{"n2", "n3", "n1", "n1"} {
 			begin := time.Now()
 			requireOK(t, c.do(c.waitForLeader(""), transfer(id)))
-			require.Less(t, time.Since(begin), electionTimeout)
+			require.Less(t, time.Since(begin), electionTimeout, "the time until there is a new leader")
 			require.Equal(t, id, c.waitForLeader(""))
 		}
 	})
@@ -62,7 +62,7 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 				began := time.Now()
 				_, err := operator.Do(ctx, transfer("n3"))
 				require.ErrorContains(t, err, "canceled: n3 didn't take over in time")
-				require.LessOrEqual(t, time.Since(began), limit+2*tick)
+				require.LessOrEqual(t, time.Since(began), limit+2*tick, "the time that the transfer took")
 			})
 
 			c.put("n1", "x", "1")
