@@ -525,7 +525,7 @@ func TestRetry_ReadsItsOwnWrites(t *testing.T) {
 			require.NoError(t, c.Put(t.Context(), "k", want))
 			got, _, err := c.Get(t.Context(), "k")
 			require.NoError(t, err)
-			require.Equal(t, want, got)
+			rule.Equal(t, "the value that the client reads", want, got)
 		}
 
 		time.Sleep(time.Minute) // until all followers have the last write

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -161,6 +162,26 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 		applied := c.status("n2").AppliedIndex
 		require.True(must, applied == last,
 			"the last applied index is %d, not %d; handleReady must call Ready until ok is false", applied, last)
+	})
+}
+
+func TestClose_WaitsForEndOfTurn(t *testing.T) {
+	rule.Is(t, "closing a node returns only once its turn has ended, so that no save outlasts the node")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		n := c.node("n1")
+		_, release := c.blockSyncs("n1")
+		c.send("n1", put("x", "1"))
+
+		var closed atomic.Bool
+		go func() { n.Close(); closed.Store(true) }()
+		synctest.Wait()
+		require.False(t, closed.Load(), "Close has returned during an fsync; it must still wait")
+
+		release()
+		synctest.Wait()
+		require.True(t, closed.Load(), "Close must return once the fsync has ended")
 	})
 }
 
