@@ -27,7 +27,7 @@ func TestTrace_BeginsWithWholeState(t *testing.T) {
 		last := e.After.LastIndex
 		require.Equal(t, "put x 1", e.Entries[last-1].Text)
 		require.Equal(t, []trace.Pair{{Key: "x", Value: "1"}}, e.Store.Pairs)
-		require.Len(t, e.Detail.Voters, 3)
+		require.Len(t, e.Detail.Voters, 3, "the voters in the trace")
 		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
 		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
 	})
@@ -51,7 +51,7 @@ func TestTrace_ExplainsChangesAndOmitsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
-		require.Empty(t, c.trace("n2", c.waitForHeartbeat))
+		require.Empty(t, c.trace("n2", c.waitForHeartbeat), "the trace must leave out idle heartbeats")
 
 		require.Equal(t, `n2   recv      n1 t1 append prev=1@1 [2@1] commit=1
      before    follower t1 leader=n1 last=1@1 commit=1 applied=1
