@@ -11,7 +11,7 @@ import (
 	"raftworkbook/stage5-election/raft"
 )
 
-// algorithm connects this stage's core to the simulator.
+// algorithm connects this stage's core to the simulator. The site compiles this file too, without the other tests.
 var algorithm = core.Algorithm{
 	Refereed: true,
 	Start: func(o core.Options, disk []any) core.Core {

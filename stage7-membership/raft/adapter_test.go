@@ -11,7 +11,7 @@ import (
 	"raftworkbook/stage7-membership/raft"
 )
 
-// algorithm connects this stage's core to the simulator.
+// algorithm connects this stage's core to the simulator. The site compiles this file too, without the other tests.
 var algorithm = core.Algorithm{
 	Refereed: true,
 	Start: func(o core.Options, disk []any) core.Core {
@@ -364,4 +364,11 @@ func simRPC(m raft.Message) core.RPC {
 		return core.RPC{Kind: core.InstallSnapshotReply, Round: reply.Round}
 	}
 	return core.RPC{Kind: core.Other}
+}
+
+func members(ids ...string) (all []raft.Member) {
+	for _, id := range ids {
+		all = append(all, raft.Member{ID: id})
+	}
+	return all
 }

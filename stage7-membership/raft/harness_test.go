@@ -1087,13 +1087,6 @@ func requireCompacted(must rule.T, n *node, want raft.Index) {
 
 // Configurations. A group of nodes is a row such as "n1 n2 n3".
 
-func members(ids ...string) (all []raft.Member) {
-	for _, id := range ids {
-		all = append(all, raft.Member{ID: id})
-	}
-	return all
-}
-
 func group(row string) []raft.Member { return members(strings.Fields(row)...) }
 
 // voters, learners and joint return the configurations of a change: before and after it, while its new members catch
