@@ -119,7 +119,7 @@ func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
 
 func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
 	must := rule.New(t,
-		"a new leader replaces uncommitted entries, even if their term is newer than any that its log had (§5.3)").
+		"a new leader replaces a follower's uncommitted entries, even if they're newer than its own (§5.3)").
 		Given("n3 at first", "1 3 3 3")
 	c := newCluster(t, []string{"1 1", "1 1", "1 3 3 3"})
 	c.makeLeader("n1") // n1 and n2 are a majority

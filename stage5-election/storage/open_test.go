@@ -85,7 +85,7 @@ func TestOpen_TornRecordIsNoDamage(t *testing.T) {
 }
 
 func TestOpen_TornFirstLineExcusesOnlyLastRecord(t *testing.T) {
-	rule.Is(t, "if the line that says how much is synced is torn, a start forgives only a bad last record")
+	rule.Is(t, "if the file's first line is torn, a node drops a damaged last record, but stops at an earlier one")
 
 	text, ends, want := threeRecords(t)
 	text = damageFirstLine(text)
@@ -222,7 +222,7 @@ func TestDamage_CutAtEachByte(t *testing.T) {
 // After a power failure, the first line may not cover the last record.
 func TestDamage_EachBlock(t *testing.T) {
 	rule.Is(t,
-		"a damaged disk block loses no entry unnoticed, but after a power failure it may lose the log's last entry")
+		"a damaged disk block never loses an entry silently, except the last one saved before a power failure")
 
 	steps := []step{saveTerm(1, 0)}
 	for i := range raft.Index(40) {

@@ -139,7 +139,7 @@ func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
 
 func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
 	must := rule.New(t,
-		"a late rejection still counts if it moves nextIndex further back than the rejection that overtook it").
+		"if two rejections arrive in the wrong order, the late one counts if it moves nextIndex further back").
 		Given("leader", "1 2 2 2 9").
 		Given("n2", "rejects a batch with the hint 1@1, and a heartbeat with the hint 5@3, which arrives first")
 	n := newLeader(t, 3, "1 2 2 2")

@@ -54,7 +54,7 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 }
 
 func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
-	must := rule.New(t, "a leader stays as long as replies keep coming, however old they are (D§6.2)")
+	must := rule.New(t, "a leader stays as long as new replies of its term arrive, however late (D§6.2)")
 	c, leader := newClusterWithLeader(t, 2, timed)
 	must = must.Given("ElectionTicks", "%d", electionTicks).
 		Given("n1", "leads two nodes; the replies of n2 arrive in order, but only one in two heartbeat intervals")

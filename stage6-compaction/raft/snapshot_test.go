@@ -228,7 +228,7 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 
 func TestLog_ResultIsNeverOverwritten(t *testing.T) {
 	must := rule.New(t,
-		"the method Log returns a copy of the entries, so the server can save them while the node goes on")
+		"the method Log returns a copy, so the node's log and the caller's never change each other")
 	n := newFollowerWithCommit(t, "1 1 1 1", 2)
 	n.Compact(snapshotAt(2, 1), 0)
 	log := append(n.Log(), raft.Entry{Index: 99})

@@ -61,7 +61,7 @@ func TestVoteRequest_NamesLastEntry(t *testing.T) {
 }
 
 func TestVoteRequest_RepeatedUntilAnswered(t *testing.T) {
-	must := rule.New(t, "a candidate whose requests get lost asks again, at least once per heartbeat interval (§5.1)").
+	must := rule.New(t, "a candidate whose requests get lost asks again, at least once per heartbeat interval (§5.5)").
 		Given("n1", "candidate in term 4, whose requests get lost")
 	n := newInRole(t, raft.Candidate, "")
 
@@ -194,7 +194,7 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 }
 
 func TestVote_DeposedLeaderCountsItsOwnEntries(t *testing.T) {
-	must := rule.New(t, "a deposed leader's entries make its log more up-to-date than any of an older term (§5.4.1)")
+	must := rule.New(t, "a deposed leader rejects a candidate whose log ends before the leader's own term (§5.4.1)")
 
 	for _, before := range []string{"", "1", "1 2", "1 2 2"} { // the log with which it became the leader
 		for _, candidate := range []string{"", "1", "1 2", "1 2 2", "1 1 1 1", "1 3", "1 2 3"} {

@@ -324,7 +324,7 @@ func TestCompact_LeavesSlowFollowerBehind(t *testing.T) {
 
 func TestCompact_CannotKeepWhatIsGone(t *testing.T) {
 	must := rule.New(t,
-		"a compaction keeps the leader's remaining entries for a follower that got a snapshot and then lost it")
+		"if a follower needs entries that are gone already, a compaction keeps only what's still there")
 	n := newLeaderAfterSnapshot(t)
 	n.Step(hasNothing)
 	require.Zero(must, n.progressOf("n3").MatchIndex, "n3's matchIndex must go back")

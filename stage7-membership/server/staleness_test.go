@@ -241,7 +241,7 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 }
 
 func TestStaleness_SnapshotsCountAsRounds(t *testing.T) {
-	rule.Is(t, "a round counts for the leader's staleness even if it has only sent a piece of a snapshot")
+	rule.Is(t, "a reply to a chunk of a snapshot shows that the leader is fresh, as one to a heartbeat does")
 
 	s := newStaleness()
 	sent := s.started.Add(time.Second)
@@ -284,7 +284,8 @@ func TestStaleness_EchoesEveryStamp(t *testing.T) {
 }
 
 func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
-	must := rule.New(t, "a follower that has caught up is fresh as of its own time that the leader echoes, less the leader's staleness").
+	must := rule.New(t,
+		"a follower that has caught up is fresh as of its own time that the leader echoes, less the leader's staleness").
 		Given("at 1s", "the follower sends its Stamp").
 		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
 		Given("at 5s", "that arrives")

@@ -122,6 +122,10 @@ func (p *printer) markdownCorners(step Step, groups []corners.Group) {
 		step.From.Number, step.To.Name)
 	p.line(plain, "`make test STAGE=%d` prints this list with the results.", step.To.Number)
 
+	if links := newTraces(step); len(links) > 0 {
+		p.line(plain, "\nThese new tests are traces, which you can read without Go: %s.", strings.Join(links, ", "))
+	}
+
 	// The rules of Raft are what a reader should see. The other groups are folded, and so serve as an index.
 	section := ""
 	for _, group := range groups {
@@ -141,4 +145,17 @@ func (p *printer) markdownCorners(step Step, groups []corners.Group) {
 		}
 		p.line(plain, "\n</details>")
 	}
+}
+
+// newTraces returns a link to each golden trace that only the later stage has.
+func newTraces(step Step) (links []string) {
+	const dir = "raft/testdata"
+	files, _ := stages.List(filepath.Join(step.To.Dir, dir), ".trace") // the first stages have none
+	for _, file := range files {
+		name := filepath.Base(file)
+		if _, err := stages.ReadFile(filepath.Join(step.From.Dir, dir, name)); err != nil {
+			links = append(links, fmt.Sprintf("[%s](%s/%s)", strings.TrimSuffix(name, ".trace"), dir, name))
+		}
+	}
+	return links
 }
