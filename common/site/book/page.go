@@ -21,7 +21,7 @@ import (
 
 const (
 	frontPage = "README.md"
-	evening   = "common/course/evening.md" // the front page tells the reader to begin there
+	evening   = "common/course/evening.md" // the short way, in place of the chapters
 )
 
 // markdown is a forge's dialect. It lets HTML through, for <details> and <br>.
@@ -67,14 +67,14 @@ func (p *page) Name() string {
 	return p.Title
 }
 
-// readPages reads the front page, the evening, the chapters, and then the other pages as links name them.
+// readPages reads the front page, the chapters, the evening, and then the other pages as links name them.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
-	if _, ok := b.files[evening]; ok {
-		files = append(files, evening)
-	}
 	for _, stage := range b.site.Workbook.Stages {
 		files = append(files, stage.Name+"/README.md")
+	}
+	if _, ok := b.files[evening]; ok {
+		files = append(files, evening)
 	}
 
 	for i := 0; i < len(files); i++ {
