@@ -166,7 +166,7 @@ func TestBook_PrintsAnswersAndNoControls(t *testing.T) {
 	p := openSite(t, chapter5)
 	p.click(".site-theme")
 	p.pressRun(0)
-	const answer = "A follower accepts the new leader's entries only after its log matches"
+	const answer = "Only a round that begins after the read arrives can prove"
 	require.NotContains(t, p.text(), answer)
 
 	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Media: "print"})
