@@ -17,14 +17,14 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 	rule.Is(t, "a follower appends only after a matching entry, and commits only what a message covers (§5.3)")
 
 	const (
-		check     = "a follower rejects a message unless it has the previous entry (step 2, §5.3)"
-		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
-		missing   = "a follower appends only the entries that it lacks (step 4, §5.3)"
-		late      = "a message may be late, so it neither deletes nor confirms the entries beyond it (step 3, §5.3)"
-		commit    = "a follower learns the commit index from each message that it accepts (step 5, §5.3)"
-		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
-		monotonic = "commitIndex never decreases (step 5, §5.3)"
-		behind    = "a message that ends before commitIndex neither lowers nor raises it (step 5, §5.3)"
+		check     = "a follower that lacks the previous entry rejects a message (Figure 2, AppendEntries, rule 2)"
+		heartbeat = "a heartbeat goes through the consistency check too (Figure 2, AppendEntries, rule 2)"
+		missing   = "a follower appends only the entries that it lacks (Figure 2, AppendEntries, rule 4)"
+		late      = "a late message deletes or confirms no entries beyond it (Figure 2, AppendEntries, rule 3)"
+		commit    = "each accepted message tells a follower what's committed (Figure 2, AppendEntries, rule 5)"
+		covered   = "a follower commits only as far as the message covers (Figure 2, AppendEntries, rule 5)"
+		monotonic = "commitIndex never decreases (Figure 2, AppendEntries, rule 5)"
+		behind    = "a message that ends before commitIndex leaves it as it is (Figure 2, AppendEntries, rule 5)"
 	)
 	for _, tt := range []appendCase{
 		{name: "first entries", rule: missing,
@@ -34,7 +34,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 			log: "", message: sentBy("n2", "t7 append prev=3@1 [4@7] commit=0"),
 			reply: rejected, logAfter: "", commitAfter: 0},
 
-		// Step 5 comes first because the cases below check commitIndex too. A mistake in it fails them all, and the
+		// Rule 5 comes first because the cases below check commitIndex too. A mistake in it fails them all, and the
 		// first failure should name the rule that's broken.
 		{name: "5 commit by heartbeat", rule: commit,
 			log: "1 2 4", message: sentBy("n2", "t4 append prev=3@4 [] commit=3"),
@@ -85,11 +85,11 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 		"a follower lets the current leader replace conflicting entries, but rejects a leader of an older term (§5.3)")
 
 	const (
-		older     = "a message of an older term is rejected, and changes nothing (step 1, §5.1)"
-		check     = "a follower rejects a message unless it has the previous entry, with that term (step 2, §5.3)"
-		heartbeat = "a heartbeat goes through the consistency check too (step 2, §5.3)"
-		conflict  = "new entries replace the first conflicting entry and all that follow it (step 3, §5.3)"
-		covered   = "a follower commits nothing beyond the last entry that the message covers (step 5, §5.3)"
+		older     = "a message of an older term is rejected without any change (Figure 2, AppendEntries, rule 1)"
+		check     = "the previous entry must have the right term too (Figure 2, AppendEntries, rule 2)"
+		heartbeat = "a heartbeat goes through the consistency check too (Figure 2, AppendEntries, rule 2)"
+		conflict  = "new entries replace the first conflict and all that follows (Figure 2, AppendEntries, rule 3)"
+		covered   = "a follower commits only as far as the message covers (Figure 2, AppendEntries, rule 5)"
 	)
 	for _, tt := range []appendCase{
 		{name: "1 older term", rule: older,
@@ -352,9 +352,9 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 	rule.Is(t, "a follower saves only new entries, and its rejection says where the logs may match (§5.3)")
 
 	const (
-		older = "a message of an older term gets a zero AppendEntriesReply (step 1, §5.1)"
+		older = "a message of an older term gets a zero AppendEntriesReply (Figure 2, AppendEntries, rule 1)"
 		hint  = "a rejection has PrevLogIndex, and its hint is the last position where the logs may match (§5.3)"
-		saved = "matching entries stay, so only new ones are saved before the reply (steps 3 and 4)"
+		saved = "only new entries are saved before the reply (Figure 2, AppendEntries, rules 3 and 4)"
 	)
 	for _, tt := range []struct {
 		name     string
@@ -600,7 +600,7 @@ func TestCluster_IdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 
 // An appendCase is a message to a follower in term 4, whose first entry is committed.
 type appendCase struct {
-	name string // begins with the number of the receiver's step in Figure 2, if it's about one
+	name string // begins with the number of the rule for AppendEntries in Figure 2, if it's about one
 	rule string
 
 	log     string // as the row of its terms
@@ -615,7 +615,7 @@ func (tt appendCase) run(t *testing.T) {
 	n := newFollower(t, 4, tt.log)
 	if tt.log != "" {
 		heartbeat := sentBy("n2", "t4 append prev=1@1 [] commit=1")
-		must := givenAppend(rule.New(t, "a message may be late, so it deletes no entries beyond it (step 3, §5.3)"),
+		must := givenAppend(rule.New(t, "late messages delete nothing (Figure 2, AppendEntries, rule 3)"),
 			n, heartbeat)
 		n.step(heartbeat)
 		requireEntries(must, "the follower's log", logOf(tt.log), n.Entries(0))

@@ -342,7 +342,7 @@ func (n *node) step(m raft.Message) []raft.Message {
 	n.Step(copyMessage(m))
 
 	if after := n.Status().CommitIndex; after < before { // Ready might panic over that, far from the cause
-		rule.New(n.t, "commitIndex never decreases, because a message may be late (Figure 2, AppendEntries 5)").
+		rule.New(n.t, "commitIndex never decreases, because a message may be late (Figure 2, AppendEntries, rule 5)").
 			Given(n.options.ID+" gets", "%v", m).
 			Fatalf("its commitIndex went from %d to %d; it must stay %[1]d", before, after)
 	}

@@ -56,7 +56,7 @@ func (r *Raft) requestVotes() {
 	r.countVotes()
 }
 
-// handleRequestVote implements the receiver's steps in the RequestVote box of Figure 2.
+// handleRequestVote implements the receiver's rules in the RequestVote box of Figure 2.
 //
 // A candidate that asks again gets the same vote again, but only the first grant restarts the election timer. Otherwise
 // a candidate that hears no replies would keep its voters from ever starting an election.

@@ -81,7 +81,7 @@ func (r *Raft) sendAppend(to string, prev Index, entries []Entry) {
 	r.send(to, Message{AppendEntries: &a})
 }
 
-// handleAppendEntries implements the receiver's steps in the AppendEntries box of Figure 2.
+// handleAppendEntries implements the receiver's rules in the AppendEntries box of Figure 2.
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 	// 1. Reject a message from an older term (§5.1). The reply's newer term makes the sender step down. The reply is
 	// otherwise empty, because by now the sender may lead the newer term, and mustn't learn anything from it.

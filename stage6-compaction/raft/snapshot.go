@@ -157,9 +157,9 @@ func (r *Raft) nextChunk(to string, p *progress) (m Message, ok bool) {
 	return Message{InstallSnapshot: &s}, true
 }
 
-// handleInstallSnapshot implements the receiver's steps in Figure 13. Chunks may get lost, come late or arrive twice,
+// handleInstallSnapshot implements the receiver's rules in Figure 13. Chunks may get lost, come late or arrive twice,
 // but the node never goes back to an older state, and never drops entries that follow the snapshot's last one.
-// Step 6 comes early here, so that a follower doesn't collect a snapshot that it doesn't need.
+// Rule 6 comes early here, so that a follower doesn't collect a snapshot that it doesn't need.
 func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	// 1. Reply immediately to a message from an older term.
 	if m.Term < r.currentTerm {
@@ -211,7 +211,7 @@ func (r *Raft) handleInstallSnapshot(m Message, s InstallSnapshot) {
 	r.send(m.From, Message{InstallSnapshotReply: &reply})
 }
 
-// install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, steps 7
+// install replaces the whole log and the state machine by a snapshot that ends after commitIndex (Figure 13, rules 7
 // and 8). All that it covers counts as committed and applied. The next Ready returns it, to be saved and loaded.
 func (r *Raft) install(s Snapshot) {
 	r.because("7. 8. (§7) snapshot %v replaces the log and the state machine", s.position())

@@ -11,10 +11,10 @@ import (
 	"raftworkbook/stage7-membership/raft"
 )
 
-// A follower collects the chunks of a snapshot (Figure 13, 1 to 5).
+// A follower collects the chunks of a snapshot (Figure 13, rules 1 to 5).
 
 func TestInstallSnapshot_RejectsOlderTerm(t *testing.T) {
-	must := rule.New(t, "a chunk from an older term only gets an empty reply (Figure 13, 1)")
+	must := rule.New(t, "a chunk from an older term only gets an empty reply (Figure 13, rule 1)")
 	n := newFollowerWithCommit(t, "1 1", 1)
 
 	requireLogKept(must, n, sentBy("n2", "t3 snapshot 5@2, 10 bytes from 0, the last"), commitIndex(1),
@@ -30,7 +30,7 @@ func TestInstallSnapshot_LeaderRejectsOlderTerm(t *testing.T) {
 }
 
 func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
-	must := rule.New(t, "until the last chunk, a follower only replies how many bytes it has (Figure 13, 2 to 4)")
+	must := rule.New(t, "until the last chunk, a follower only replies how many bytes it has (Figure 13, rules 2 to 4)")
 
 	for _, size := range []int{4, 0} {
 		n := newFollowerWithCommit(t, "1", 1)
@@ -41,7 +41,7 @@ func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
 }
 
 func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
-	must := rule.New(t, "a chunk counts only if it begins where the received data ends (Figure 13, 3)")
+	must := rule.New(t, "a chunk counts only if it begins where the received data ends (Figure 13, rule 3)")
 	s := snapshotAt(5, 2)
 	lastChunkAt := func(offset int) raft.Message {
 		m := chunk(s, "t4 bytes 8 to 10")
@@ -187,11 +187,11 @@ func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
 	}
 }
 
-// What a snapshot does to a follower's log (Figure 13, 6 to 8).
+// What a snapshot does to a follower's log (Figure 13, rules 6 to 8).
 
 func TestInstallSnapshot_ReplacesLog(t *testing.T) {
 	must := rule.New(t,
-		"a snapshot replaces the state machine, and also the log if it's too short or conflicts (Figure 13, 7)")
+		"a snapshot replaces the state machine, and also the log if it's too short or conflicts (Figure 13, rule 7)")
 
 	for _, tt := range []struct {
 		log    string
@@ -230,7 +230,7 @@ func TestInstallSnapshot_ReplacesLog(t *testing.T) {
 }
 
 func TestInstallSnapshot_KeepsLogWithLastEntry(t *testing.T) {
-	must := rule.New(t, "a log that has the snapshot's last entry stays, and is committed up to there (Figure 13, 6)")
+	must := rule.New(t, "a log with the snapshot's last entry stays, and is committed up to there (Figure 13, rule 6)")
 
 	for _, log := range []string{"1 1 2 2 3", "1 1 2"} {
 		for _, size := range []int{10, 0} { // the follower needs none of the data
@@ -244,7 +244,7 @@ func TestInstallSnapshot_KeepsLogWithLastEntry(t *testing.T) {
 
 func TestInstallSnapshot_LateOneChangesNothing(t *testing.T) {
 	must := rule.New(t,
-		"a late snapshot undoes nothing on a follower, which replies that it needs no more chunks (Figure 13, 6)")
+		"a late snapshot undoes nothing on a follower, which replies that it needs no more chunks (Figure 13, rule 6)")
 
 	for _, s := range []raft.Snapshot{snapshotAt(2, 1), snapshotAt(4, 2), snapshotAt(0, 0)} {
 		n := newFollowerWithCommit(t, "1 1 2 2", 4)
@@ -312,7 +312,7 @@ func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
 
 	requireLogKept(must, n, sentBy("n2", "t4 snapshot 5@2, 4 bytes from 0"), commitIndex(1))
 
-	must = rule.New(must, "if the log has a snapshot's last entry, the reply is Done at once (Figure 13, 6)")
+	must = rule.New(must, "if the log has a snapshot's last entry, the reply is Done at once (Figure 13, rule 6)")
 	requireLogKept(must, n, sentBy("n2", "t4 snapshot 2@1, 4 bytes from 0"), commitIndex(2),
 		"n2: t4 has all that snapshot 2 stands for")
 }

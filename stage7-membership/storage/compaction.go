@@ -107,7 +107,7 @@ func (w *WAL) Switch(c *Compaction) error {
 // Err returns the log's permanent error. Once there is one, the node must stop.
 func (w *WAL) Err() error { return w.err }
 
-// Install is like Save, but a snapshot from the leader replaces all earlier entries (Figure 13, steps 5 and 7). A crash
+// Install is like Save, but a snapshot from the leader replaces all earlier entries (Figure 13, rules 5 and 7). A crash
 // leaves all of that or nothing. A Compaction that began before can only be discarded.
 func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entry) error {
 	if w.err != nil {

@@ -100,7 +100,7 @@ func (r *Raft) has(index Index, term Term) bool {
 
 // AppendEntries RPC.
 
-// handleAppendEntries implements the receiver's five steps.
+// handleAppendEntries implements the receiver's five rules.
 func (r *Raft) handleAppendEntries(m Message, a AppendEntries) AppendEntriesReply {
 	// 1. Reject a leader of an older term (§5.1). It may lead this term by now, so the reply says nothing else.
 	if m.Term < r.currentTerm {
@@ -149,7 +149,7 @@ func (r *Raft) retryIndex(index Index) Index {
 
 // RequestVote RPC.
 
-// handleRequestVote implements the receiver's two steps.
+// handleRequestVote implements the receiver's two rules.
 func (r *Raft) handleRequestVote(m Message, v RequestVote) RequestVoteReply {
 	// 1. Reject a candidate of an older term (§5.1).
 	if m.Term < r.currentTerm {
