@@ -32,14 +32,14 @@ func (n *node) checkNewerTerm(m core.Message) {
 	}
 
 	if want := max(m.Term, n.was.Term); n.is.Term != want {
-		n.fail("was in term %d and gets a message of term %d, so it must be in term %d, but it's in term %d (§5.1)",
+		n.fail(adoptTerm, "was in term %d and gets a message of term %d, so it must be in term %d, but it's in term %d",
 			n.was.Term, m.Term, want, n.is.Term)
 	}
 	if m.Term > n.was.Term && n.is.Role != core.Follower {
-		n.fail("learns of the newer term %d and is a %s; it must become a follower (§5.1)", m.Term, n.is.Role)
+		n.fail(adoptTerm, "learns of the newer term %d and is a %s; it must become a follower", m.Term, n.is.Role)
 	}
 	if m.Term < n.was.Term && n.is.Role != n.was.Role && m.RPC.Kind != core.RequestVoteReply { // see checkElected
-		n.fail("becomes a %s because of a message of the old term %d (§5.1)", n.is.Role, m.Term)
+		n.fail(adoptTerm, "becomes a %s because of a message of the old term %d", n.is.Role, m.Term)
 	}
 }
 
@@ -53,25 +53,25 @@ func (n *node) receiveVoteRequest(m core.Message) {
 	r := request{from: m.From, reply: core.RequestVoteReply, term: n.is.Term, optional: !n.hasFixedMembers()}
 	switch {
 	case m.Term < n.is.Term:
-		r.why = because("the request is of the old term %d (Figure 2, RequestVote 1)", m.Term)
+		r.why = because(rejectOldCandidate, "the request is of the old term %d", m.Term)
 	case votedFor != "" && votedFor != m.From:
-		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+		r.why = because(voteOnce, "it has voted for %s in term %d", votedFor, m.Term)
 	case !upToDate && votedFor == m.From: // the log has grown since the vote, so repeating it changes nothing
 		r.success = true
 		r.optional = true
-		r.why = because("it has voted for %s in term %d (§5.2)", votedFor, m.Term)
+		r.why = because(voteOnce, "it has voted for %s in term %d", votedFor, m.Term)
 		n.timer.mayHaveRestarted = n.timer.now
 	case !upToDate && !n.referee.demands.UpToDate:
 		r.success = true
 		r.optional = true
-		r.why = because("it has voted for no other node in term %d (§5.2)", m.Term)
+		r.why = because(voteOnce, "it has voted for no other node in term %d", m.Term)
 	case !upToDate:
-		r.why = because("a log that ends at %v is less up-to-date than its own, which ends at %v (§5.4.1)",
+		r.why = because(voteUpToDate, "a log that ends at %v is less up-to-date than its own, which ends at %v",
 			theirs, ours)
 	default:
 		r.success = true
-		r.why = because("it has voted for no other node in term %d, and a log that ends at %v is at least as "+
-			"up-to-date as its own, which ends at %v (Figure 2, RequestVote 2)", m.Term, theirs, ours)
+		r.why = because(voteOnce, "it has voted for no other node in term %d, and a log that ends at %v is at least "+
+			"as up-to-date as its own, which ends at %v", m.Term, theirs, ours)
 	}
 	n.requests = append(n.requests, r)
 
@@ -84,10 +84,16 @@ func (n *node) receiveVoteRequest(m core.Message) {
 	}
 }
 
-// because returns a text that's made only if a violation needs it.
-func because(format string, args ...any) func() string {
-	return func() string { return fmt.Sprintf(format, args...) }
+// A reason says why a request must be accepted or rejected. Its text is made only if a verdict needs it.
+type reason struct {
+	rule   rule
+	format string
+	args   []any
 }
+
+func because(r rule, format string, args ...any) reason { return reason{r, format, args} }
+
+func (r reason) String() string { return fmt.Sprintf(r.format, r.args...) }
 
 func (n *node) receiveVote(m core.Message) {
 	if m.Term == n.is.Term && m.RPC.Success {
@@ -104,11 +110,12 @@ func (n *node) checkTimeout() {
 	elapsed := n.timer.now - n.timer.restarted
 	switch {
 	case n.is.Role == core.Follower:
-		n.fail("goes from term %d to %d as a follower, without a message of that term (§5.1)", n.was.Term, n.is.Term)
+		n.fail(adoptTerm, "goes from term %d to %d as a follower, without a message of that term",
+			n.was.Term, n.is.Term)
 	case n.was.Role == core.Leader:
-		n.fail("starts an election although it's the leader; only followers and candidates time out (Figure 4)")
+		n.fail(timeOut, "starts an election although it's the leader; only followers and candidates time out")
 	case elapsed < n.options.ElectionTicks-1:
-		n.fail("times out at tick %d after it %s; that restarts the timer, and ElectionTicks is %d (§5.2)",
+		n.fail(timeOut, "times out at tick %d after it %s; that restarts the timer, and ElectionTicks is %d",
 			elapsed, n.timer.reason, n.options.ElectionTicks)
 	}
 }
@@ -138,7 +145,7 @@ func (n *node) checkRole() {
 // checkCampaign checks a new candidate (Figure 2, candidates, rule 1).
 func (n *node) checkCampaign() {
 	if n.referee.algorithm.Elects && n.is.Term != n.was.Term+1 {
-		n.fail("was in term %d and is a candidate in term %d; a candidate increments currentTerm (§5.2)",
+		n.fail(campaign, "was in term %d and is a candidate in term %d; a candidate increments currentTerm",
 			n.was.Term, n.is.Term)
 	}
 
@@ -152,11 +159,11 @@ func (n *node) checkElected() {
 	switch {
 	case !n.referee.algorithm.Elects:
 	case !n.term.campaigned:
-		n.fail("leads term %d, in which it was no candidate (§5.2)", n.is.Term)
+		n.fail(winMajority, "leads term %d, in which it was no candidate", n.is.Term)
 	case !n.hasQuorum(n.hasVoted):
-		n.fail("leads term %d, but only %s have voted for it in that term (§5.2)", n.is.Term, n.tally(n.hasVoted))
+		n.fail(winMajority, "leads term %d, but only %s have voted for it in that term", n.is.Term, n.tally(n.hasVoted))
 	case n.term.leader != "":
-		n.fail("becomes the leader of term %d a second time; only a candidate counts votes (§5.2)", n.is.Term)
+		n.fail(winMajority, "becomes the leader of term %d a second time; only a candidate counts votes", n.is.Term)
 	}
 
 	n.term.leader = n.options.ID
@@ -174,11 +181,11 @@ func (n *node) follow(m core.Message) {
 	n.referee.rounds[key] = max(n.referee.rounds[key], m.RPC.Round)
 
 	if n.is.Role != core.Follower {
-		n.fail("hears from %s, the leader of its term, and is a %s; it must become a follower (§5.2)",
+		n.fail(followWinner, "hears from %s, the leader of its term, and is a %s; it must become a follower",
 			m.From, n.is.Role)
 	}
 	if n.is.Leader != m.From {
-		n.fail("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)
+		n.misuse("hears from %s, the leader of its term, but says in Status that the leader is %q", m.From, n.is.Leader)
 	}
 }
 
@@ -188,9 +195,9 @@ func (n *node) checkKnownLeader() {
 	namesItself := n.is.Leader == n.options.ID
 	switch {
 	case leads != namesItself:
-		n.fail("is a %s, but says in Status that the leader is %q", n.is.Role, n.is.Leader)
+		n.misuse("is a %s, but says in Status that the leader is %q", n.is.Role, n.is.Leader)
 	case n.is.Leader != "" && n.is.Leader != n.term.leader:
-		n.fail("says in Status that %s is the leader, but hasn't heard from it as the leader of term %d",
+		n.misuse("says in Status that %s is the leader, but hasn't heard from it as the leader of term %d",
 			n.is.Leader, n.is.Term)
 	}
 }
@@ -199,7 +206,7 @@ func (n *node) checkKnownLeader() {
 func (n *node) checkSave(s *core.Save) {
 	changesVote := s.Term == n.saved.term && n.saved.votedFor != "" && s.VotedFor != n.saved.votedFor
 	if changesVote {
-		n.fail("has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term (§5.2)",
+		n.fail(voteOnce, "has voted for %s in term %d, and now saves the vote %q; a vote lasts as long as its term",
 			n.saved.votedFor, s.Term, s.VotedFor)
 	}
 	if s.Term != 0 {
@@ -207,7 +214,7 @@ func (n *node) checkSave(s *core.Save) {
 	}
 
 	if last := len(s.Entries) - 1; last >= 0 && s.Entries[last].Term > n.saved.term {
-		n.fail("saves the entry %v, but has saved only term %d; currentTerm is persistent too (Figure 2)",
+		n.fail(saveFirst, "saves the entry %v, but has saved only term %d; currentTerm is persistent too",
 			s.Entries[last].Position(), n.saved.term)
 	}
 }
@@ -219,19 +226,24 @@ func (n *node) checkElectionDue() {
 	}
 
 	if elapsed := n.timer.now - n.timer.mayHaveRestarted; elapsed > 2*n.options.ElectionTicks+1 {
-		n.fail("hasn't started a new election for %d ticks, more than twice ElectionTicks; only a message from "+
-			"the current leader, a granted vote or a new election restarts the timer (§5.2)", elapsed)
+		overdue := timeOut
+		if n.is.Role == core.Candidate {
+			overdue = campaignAgain
+		}
+		n.fail(overdue, "hasn't started a new election for %d ticks, more than twice ElectionTicks; "+
+			"only a message from the current leader, a granted vote or a new election restarts the timer", elapsed)
 	}
 	if n.is.Role != core.Candidate {
 		return
 	}
 
 	if n.hasQuorum(n.hasVoted) {
-		n.fail("is still a candidate, although %s have voted for it in term %d (§5.2)", n.tally(n.hasVoted), n.is.Term)
+		n.fail(winMajority, "is still a candidate, although %s have voted for it in term %d",
+			n.tally(n.hasVoted), n.is.Term)
 	}
 	for _, id := range n.options.Nodes {
 		if id != n.options.ID && !n.term.asked[id] {
-			n.fail("is a candidate in term %d, but hasn't asked %s for its vote (§5.2)", n.is.Term, id)
+			n.fail(campaign, "is a candidate in term %d, but hasn't asked %s for its vote", n.is.Term, id)
 		}
 	}
 }
@@ -244,9 +256,10 @@ func (n *node) checkHeartbeats() {
 		switch {
 		case id == n.options.ID:
 		case !f.contacted:
-			n.fail("has become the leader, but sends %s no AppendEntries; the first goes out at once (§5.2)", id)
+			n.fail(sendHeartbeats, "has become the leader, but sends %s no AppendEntries; the first goes out at once",
+				id)
 		case silence > 2*n.options.HeartbeatTicks:
-			n.fail("is the leader, but has sent %s nothing for %d ticks; HeartbeatTicks is %d (§5.2)",
+			n.fail(sendHeartbeats, "is the leader, but has sent %s nothing for %d ticks; HeartbeatTicks is %d",
 				id, silence, n.options.HeartbeatTicks)
 		}
 	}
@@ -259,11 +272,11 @@ func (n *node) checkLeadership() {
 	}
 
 	if n.is.LastTerm != n.is.Term {
-		n.fail("leads term %d, but has no entry of that term; a new leader appends a no-op (§8)", n.is.Term)
+		n.fail(appendNoOp, "leads term %d, but has no entry of that term; a new leader appends a no-op", n.is.Term)
 	}
 
 	needsReplies := n.referee.algorithm.Elects && len(n.options.Nodes) > 1
 	if silence := n.timer.now - n.timer.lastReply; needsReplies && silence > 2*n.options.ElectionTicks+1 {
-		n.fail("is still the leader after %d ticks without a reply, more than twice ElectionTicks (D§6.2)", silence)
+		n.fail(stepDown, "is still the leader after %d ticks without a reply, more than twice ElectionTicks", silence)
 	}
 }

@@ -35,7 +35,7 @@ func (l log) firstOf(term uint64) uint64 {
 	return l.base + 1 + uint64(i)
 }
 
-// merge returns the log with a leader's entries (Figure 2, AppendEntries 3 and 4), and the first that's new to it.
+// merge returns the log with a leader's entries, and the first new one (Figure 2, AppendEntries, rules 3 and 4).
 func (l log) merge(entries []core.Entry) (merged log, firstNew uint64) {
 	i := slices.IndexFunc(entries, func(e core.Entry) bool { return !l.has(e.Position()) })
 	if i < 0 {
@@ -57,7 +57,7 @@ func (n *node) actualLog() log {
 	entries := n.Core.Log()
 	l := log{base: n.is.LastIndex - uint64(len(entries))}
 	if n.referee.algorithm.Snapshot == nil && l.base != 0 {
-		n.fail("says in Status that its log ends at %v, but Entries(0) returns %d entries", last(n.is), len(entries))
+		n.misuse("says in Status that its log ends at %v, but Entries(0) returns %d entries", last(n.is), len(entries))
 	}
 
 	for _, e := range entries {
@@ -76,25 +76,25 @@ func (n *node) receiveEntries(m core.Message) {
 
 	switch {
 	case m.Term < n.is.Term:
-		r.why = because("the request is of the old term %d (Figure 2, AppendEntries 1)", m.Term)
+		r.why = because(rejectOldLeader, "the request is of the old term %d", m.Term)
 		n.checkUnchanged(r.why)
 	case !n.log.has(prev):
-		r.why = because("its log has no entry %v; heartbeats are checked too (Figure 2, AppendEntries 2)", prev)
+		r.why = because(checkPrevious, "its log has no entry %v; heartbeats are checked too", prev)
 		n.checkUnchanged(r.why)
 	default:
 		r.success = true
 		r.index = prev.Index + uint64(len(m.RPC.Entries))
-		r.why = because("the request is from the leader, and its previous entry %v matches (Figure 2)", prev)
+		r.why = because(checkPrevious, "the request is from the leader, and its previous entry %v matches", prev)
 		r.optional = n.accept(m, r.index)
 	}
 	n.requests = append(n.requests, r)
 }
 
 // checkUnchanged checks the log after a message that must be rejected.
-func (n *node) checkUnchanged(why func() string) {
+func (n *node) checkUnchanged(why reason) {
 	if last(n.is) != last(n.was) {
-		n.fail("changes the end of its log from %v to %v, but must reject the message and change nothing, because %s",
-			last(n.was), last(n.is), why())
+		n.fail(why.rule, "changes the end of its log from %v to %v, "+
+			"but must reject the message and change nothing, because %s", last(n.was), last(n.is), why)
 	}
 }
 
@@ -131,16 +131,16 @@ func (n *node) checkMerged(merged log, firstNew uint64) {
 	switch {
 	case firstNew == 0 && last(n.is) == last(n.was), firstNew != 0 && last(n.is) == want:
 	case firstNew == 0 && n.is.LastIndex < n.was.LastIndex:
-		n.fail("deletes the entries after %d, although none conflicts; an old message may arrive after a newer one "+
-			"(Figure 2, AppendEntries 3)", n.is.LastIndex)
+		n.fail(deleteConflicts, "deletes the entries after %d, although none conflicts; "+
+			"an old message may arrive after a newer one", n.is.LastIndex)
 	case firstNew == 0:
-		n.fail("has all entries of the message already, but changes the end of its log from %v to %v "+
-			"(Figure 2, AppendEntries 4)", last(n.was), last(n.is))
+		n.fail(appendMissing, "has all entries of the message already, but changes the end of its log from %v to %v",
+			last(n.was), last(n.is))
 	case firstNew <= n.log.lastIndex():
-		n.fail("must delete %v, which conflicts with %v, and all after it; then its log ends at %v, not at %v "+
-			"(Figure 2, AppendEntries 3 and 4)", n.log.at(firstNew), merged.at(firstNew), want, last(n.is))
+		n.fail(deleteConflicts, "must delete %v, which conflicts with %v, and all after it; "+
+			"then its log ends at %v, not at %v", n.log.at(firstNew), merged.at(firstNew), want, last(n.is))
 	default:
-		n.fail("must append the entries from %v on; then its log ends at %v, not at %v (Figure 2, AppendEntries 4)",
+		n.fail(appendMissing, "must append the entries from %v on; then its log ends at %v, not at %v",
 			merged.at(firstNew), want, last(n.is))
 	}
 }
@@ -155,7 +155,7 @@ func (n *node) checkWholeLog(want log) {
 	}
 
 	if !slices.Equal(is, must) {
-		n.fail("has the log %v, but it must be %v (Figure 2, AppendEntries 3 and 4)", is, must)
+		n.fail(appendMissing, "has the log %v, but it must be %v", is, must)
 	}
 }
 
@@ -191,11 +191,11 @@ func (n *node) checkProposal(result trace.Position, err error) {
 	leads := n.was.Role == core.Leader
 	switch {
 	case !leads && err == nil:
-		n.fail("accepts a command as a %s; only the leader does (§5.1)", n.was.Role)
+		n.fail(appendCommands, "accepts a command as a %s; only the leader does", n.was.Role)
 	case leads && err != nil && n.hasFixedMembers():
-		n.fail("is the leader, but Propose returns the error %q (§5.3)", err)
+		n.fail(appendCommands, "is the leader, but Propose returns the error %q", err)
 	case err == nil && (n.is.LastIndex <= n.was.LastIndex || result != last(n.is)):
-		n.fail("returns the position %v from Propose, but the end of its log has gone from %v to %v (§5.3)",
+		n.fail(appendCommands, "returns the position %v from Propose, but the end of its log has gone from %v to %v",
 			result, last(n.was), last(n.is))
 	}
 }
@@ -220,11 +220,11 @@ func (n *node) checkLog() {
 	switch {
 	case sameEnd:
 	case n.leads():
-		n.fail("leads term %d, and changes the end of its log from %v to %v; a leader only appends entries of its "+
-			"term (§5.3)", n.is.Term, last(n.was), last(n.is))
+		n.fail(appendCommands, "leads term %d, and changes the end of its log from %v to %v; "+
+			"a leader only appends entries of its term", n.is.Term, last(n.was), last(n.is))
 	default:
-		n.fail("is a %s, and changes the end of its log from %v to %v; only the leader's entries do that (§5.3)",
-			n.is.Role, last(n.was), last(n.is))
+		n.fail(deleteConflicts, "is a %s, and changes the end of its log from %v to %v; "+
+			"only the leader's entries do that", n.is.Role, last(n.was), last(n.is))
 	}
 }
 
@@ -237,15 +237,14 @@ func (n *node) checkCommit() {
 	switch {
 	case index <= max(n.was.CommitIndex, n.mayCommit):
 	case index > n.is.LastIndex:
-		n.fail("commits %d, but its log ends at %d (Figure 2, AppendEntries 5)", index, n.is.LastIndex)
+		n.fail(commitCovered, "commits %d, but its log ends at %d", index, n.is.LastIndex)
 	case n.leads():
 		n.checkCounted(index)
 	case index > n.term.leaderCommit && index <= n.term.matched:
-		n.fail("commits %d, but the leader has committed only %d (Figure 2, AppendEntries 5)",
-			index, n.term.leaderCommit)
+		n.fail(commitCovered, "commits %d, but the leader has committed only %d", index, n.term.leaderCommit)
 	default:
-		n.fail("commits %v, but knows only that its log matches the leader's up to %d; commitIndex stops at the last "+
-			"entry that an accepted message covers (Figure 2, AppendEntries 5)", n.log.at(index), n.term.matched)
+		n.fail(commitCovered, "commits %v, but knows only that its log matches the leader's up to %d; "+
+			"commitIndex stops at the last entry that an accepted message covers", n.log.at(index), n.term.matched)
 	}
 }
 
@@ -258,21 +257,21 @@ func (n *node) checkCounted(index uint64) {
 	own := max(index, n.term.firstIndex) // an entry of its term commits all before it
 	switch {
 	case !n.hasQuorum(has(index)):
-		n.fail("commits %v, but only %s have acknowledged it in term %d (§5.3)",
+		n.fail(commitMajority, "commits %v, but only %s have acknowledged it in term %d",
 			n.log.at(index), n.tally(has(index)), n.is.Term)
 	case own > n.is.LastIndex || !n.hasQuorum(has(own)):
-		n.fail("commits %v by counting, in term %d (§5.4.2)", n.log.at(index), n.is.Term)
+		n.fail(commitOwnTerm, "commits %v by counting, in term %d", n.log.at(index), n.is.Term)
 	}
 }
 
 // checkApplied checks that the node has committed what the leader told it to, and has applied what it has committed.
 func (n *node) checkApplied() {
 	if n.is.CommitIndex < n.mustCommit {
-		n.fail("has commitIndex %d, but the leader's messages have committed %d (Figure 2, AppendEntries 5)",
+		n.fail(commitCovered, "has commitIndex %d, but the leader's messages have committed %d",
 			n.is.CommitIndex, n.mustCommit)
 	}
 	if n.applied < n.is.CommitIndex {
-		n.fail("has commitIndex %d, but Ready.Committed has had only the entries up to %d (Figure 2, all servers)",
+		n.fail(applyCommitted, "has commitIndex %d, but Ready.Committed has had only the entries up to %d",
 			n.is.CommitIndex, n.applied)
 	}
 }

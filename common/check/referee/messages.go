@@ -15,7 +15,7 @@ type request struct {
 	term    uint64
 	success bool
 	index   uint64 // that a successful AppendEntries covers
-	why     func() string
+	why     reason
 
 	optional bool // the node may also reject or ignore it
 	answered bool
@@ -34,11 +34,11 @@ func (n *node) checkSent(m *core.Message) {
 	isPeer := m.To != n.options.ID && (slices.Contains(n.options.Nodes, m.To) || !n.hasFixedMembers())
 	switch {
 	case m.RPC.Kind == "":
-		n.fail("sends a message without a body; exactly one of its pointers must be set")
+		n.misuse("sends a message without a body; exactly one of its pointers must be set")
 	case m.From != n.options.ID || !isPeer:
-		n.fail("sends %q with From %q and To %q; a message goes from this node to another", m.Body, m.From, m.To)
+		n.misuse("sends %q with From %q and To %q; a message goes from this node to another", m.Body, m.From, m.To)
 	case m.Term > n.is.Term || m.Term == 0 && n.hasFixedMembers():
-		n.fail("sends %q in term %d; each message has the sender's currentTerm (§5.1)", m.Body, n.is.Term)
+		n.fail(adoptTerm, "sends %q in term %d; each message has the sender's currentTerm", m.Body, n.is.Term)
 	}
 
 	switch m.RPC.Kind {
@@ -57,9 +57,9 @@ func (n *node) checkSent(m *core.Message) {
 	switch {
 	case !n.referee.demands.Saves:
 	case m.Term > n.saved.term:
-		n.fail("sends %q, but has saved only term %d; a restart would forget the term (Figure 2)", m.Body, n.saved.term)
+		n.fail(saveFirst, "sends %q, but has saved only term %d; a restart would forget the term", m.Body, n.saved.term)
 	case m.Vote != "" && !isSaved:
-		n.fail("votes for %s in term %d, but has saved term %d and the vote %q; a restart would forget it (Figure 2)",
+		n.fail(saveFirst, "votes for %s in term %d, but has saved term %d and the vote %q; a restart would forget it",
 			m.Vote, m.Term, n.saved.term, n.saved.votedFor)
 	}
 }
@@ -74,9 +74,9 @@ func (n *node) checkVoteRequest(m *core.Message) {
 	claimed := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
 	switch {
 	case !n.term.campaigned:
-		n.fail("asks for votes in term %d, in which it's no candidate (§5.2)", m.Term)
+		n.fail(campaign, "asks for votes in term %d, in which it's no candidate", m.Term)
 	case n.is.Role == core.Candidate && claimed != last(n.is):
-		n.fail("asks for votes with the last entry %v, but its log ends at %v (§5.4.1)", claimed, last(n.is))
+		n.fail(campaign, "asks for votes with the last entry %v, but its log ends at %v", claimed, last(n.is))
 	}
 }
 
@@ -86,21 +86,21 @@ func (n *node) checkEntries(m *core.Message) {
 	prev := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
 	switch {
 	case !led:
-		n.fail("sends %q as a %s in term %d; only the leader of a term sends AppendEntries (§5.2)",
+		n.fail(sendEntries, "sends %q as a %s in term %d; only the leader of a term sends AppendEntries",
 			m.Body, n.is.Role, n.is.Term)
 	case !log.has(prev):
-		n.fail("sends %q, but its log has no entry %v (§5.3)", m.Body, prev)
+		n.fail(sendEntries, "sends %q, but its log has no entry %v", m.Body, prev)
 	case m.RPC.LeaderCommit > n.is.CommitIndex:
-		n.fail("sends %q, but its commitIndex is %d (§5.3)", m.Body, n.is.CommitIndex)
+		n.fail(sendEntries, "sends %q, but its commitIndex is %d", m.Body, n.is.CommitIndex)
 	}
 
 	for i, e := range m.RPC.Entries {
 		index := prev.Index + 1 + uint64(i)
 		switch {
 		case e.Index != index:
-			n.fail("sends %q; the entries must follow the previous one without a gap (§5.3)", m.Body)
+			n.fail(sendEntries, "sends %q; the entries must follow the previous one without a gap", m.Body)
 		case !log.has(e.Position()):
-			n.fail("sends %q, but its log in that term had %v; has a later change overwritten the message's slice?",
+			n.misuse("sends %q, but its log in that term had %v; has a later change overwritten the message's slice?",
 				m.Body, log.at(index))
 		}
 	}
@@ -134,16 +134,16 @@ func (n *node) checkReply(m *core.Message) {
 	switch {
 	case fits:
 	case latest == nil:
-		n.fail("sends %s the reply %q, but has no such request from it", m.To, m.Body)
+		n.fail(alwaysReply, "sends %s the reply %q, but has no such request from it", m.To, m.Body)
 	case m.RPC.Success && !latest.success:
-		n.fail("replies %q to %s, but must reject the request, because %s", m.Body, m.To, latest.why())
+		n.fail(latest.why.rule, "replies %q to %s, but must reject the request, because %s", m.Body, m.To, latest.why)
 	case !m.RPC.Success && latest.success:
-		n.fail("replies %q to %s, but must accept the request, because %s", m.Body, m.To, latest.why())
+		n.fail(latest.why.rule, "replies %q to %s, but must accept the request, because %s", m.Body, m.To, latest.why)
 	case m.Term != latest.term:
-		n.fail("replies %q to %s; the reply must have its currentTerm, %d (§5.1)", m.Body, m.To, latest.term)
+		n.fail(alwaysReply, "replies %q to %s; the reply must have its currentTerm, %d", m.Body, m.To, latest.term)
 	default:
-		n.fail("replies %q to %s, but the request covered the log up to %d: PrevLogIndex plus the number of entries",
-			m.Body, m.To, latest.index)
+		n.fail(appendMissing, "replies %q to %s, but the request covered the log up to %d: PrevLogIndex plus the "+
+			"number of entries", m.Body, m.To, latest.index)
 	}
 }
 
@@ -153,9 +153,10 @@ func (n *node) checkReplied() {
 		switch {
 		case r.answered || r.optional:
 		case r.success:
-			n.fail("sends %s no %s; it must accept the request, because %s", r.from, r.reply, r.why())
+			n.fail(alwaysReply, "sends %s no %s; it must accept the request, because %s", r.from, r.reply, r.why)
 		default:
-			n.fail("sends %s no %s; it must say that it rejects the request, because %s", r.from, r.reply, r.why())
+			n.fail(alwaysReply, "sends %s no %s; it must say that it rejects the request, because %s",
+				r.from, r.reply, r.why)
 		}
 	}
 	n.requests = n.requests[:0]

@@ -13,18 +13,19 @@ func (n *node) ReadIndex() (round, index uint64, err error) {
 	isAlone := len(n.options.Nodes) == 1
 	switch {
 	case err != nil && n.is.Role == core.Leader && knowsCommit:
-		n.fail("is the leader and has committed an entry of its term, but ReadIndex returns the error %q (§8)", err)
+		n.fail(readAtIndex, "is the leader and has committed an entry of its term, but ReadIndex returns the error %q",
+			err)
 	case err != nil:
 	case n.is.Role != core.Leader:
-		n.fail("starts a read as a %s; only the leader knows what's committed (§8)", n.is.Role)
+		n.fail(readAtIndex, "starts a read as a %s; only the leader knows what's committed", n.is.Role)
 	case !knowsCommit && index+1 < n.term.firstIndex:
-		n.fail("starts a read at index %d before it has committed an entry of its term; entries up to %d may be "+
-			"committed (§8)", index, n.term.firstIndex-1)
+		n.fail(readAtIndex, "starts a read at index %d before it has committed an entry of its term; "+
+			"entries up to %d may be committed", index, n.term.firstIndex-1)
 	case index < n.is.CommitIndex:
-		n.fail("starts a read at index %d, but its commitIndex is %d (D§6.4)", index, n.is.CommitIndex)
+		n.fail(readAtIndex, "starts a read at index %d, but its commitIndex is %d", index, n.is.CommitIndex)
 	case round <= n.term.sentRound && !isAlone:
-		n.fail("lets round %d confirm a read, but had sent round %d before the read; it may have been deposed since "+
-			"(D§6.4)", round, n.term.sentRound)
+		n.fail(confirmRead, "lets round %d confirm a read, but had sent round %d before the read; "+
+			"it may have been deposed since", round, n.term.sentRound)
 	}
 	return round, index, err
 }
@@ -45,7 +46,7 @@ func (n *node) checkAckedRound() {
 
 	hasAcked := func(id string) bool { return n.term.followers[id].round >= acked }
 	if !n.hasQuorum(hasAcked) {
-		n.fail("returns %d from AckedRound, but only %s have received and acknowledged that round of term %d (D§6.4)",
-			acked, n.tally(hasAcked), n.is.Term)
+		n.fail(confirmRead, "returns %d from AckedRound, but only %s have received and acknowledged that "+
+			"round of term %d", acked, n.tally(hasAcked), n.is.Term)
 	}
 }

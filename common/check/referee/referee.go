@@ -1,14 +1,14 @@
 // Package referee checks the rules of the Raft paper after each call of a core, and names the first wrong step, whether
 // or not a disaster follows:
 //
-//	n1 commits 37@9 by counting, in term 12 (§5.4.2)
+//	n1 commits 37@9 by counting, in term 12 (Figure 2, leaders, rule 4; §5.4.2)
 //
 // It sees only what the core's caller sees: the inputs, the status and each Ready. From the inputs it works out what
 // Figure 2 allows and what it demands. So it accepts every legal choice: any way of moving nextIndex, with or without
 // pipelining, and messages made in Step or in Ready. What a core owes is due when Ready has nothing more to do.
 //
 // election.go has the rules for terms, votes and timers, log.go those for entries and commits, messages.go those for
-// what a node sends, and reads.go those of §8.
+// what a node sends, and reads.go those of §8. rules.go lists the names by which verdicts cite them.
 package referee
 
 import (
@@ -113,10 +113,10 @@ func (r *Referee) Watch(c core.Core, o core.Options, votedFor string) core.Core 
 	n.findQuorums()
 
 	if n.is.Role != core.Follower {
-		n.fail("starts as a %s; each node starts as a follower (§5.2)", n.is.Role)
+		n.fail(alwaysReply, "starts as a %s; each node starts as a follower", n.is.Role)
 	}
 	if n.is.Node != o.ID {
-		n.fail("says in Status that its ID is %q", n.is.Node)
+		n.misuse("says in Status that its ID is %q", n.is.Node)
 	}
 	return n
 }
@@ -130,10 +130,17 @@ func newTerm(votedFor string) term {
 	}
 }
 
-// fail reports a wrong step. The text follows the node's name.
-func (n *node) fail(format string, args ...any) {
+// fail reports a step that breaks a rule of Raft. The text follows the node's name.
+func (n *node) fail(broken rule, format string, args ...any) {
+	n.report(fmt.Sprintf(format, args...) + " (" + broken.citation + ")")
+}
+
+// misuse reports a step that's wrong only by our interface, such as a status that isn't true.
+func (n *node) misuse(format string, args ...any) { n.report(fmt.Sprintf(format, args...)) }
+
+func (n *node) report(text string) {
 	if r := n.referee; r.report != nil {
-		r.report(n.options.ID + " " + fmt.Sprintf(format, args...))
+		r.report(n.options.ID + " " + text)
 		r.report = nil
 	}
 }
@@ -159,7 +166,7 @@ func (n *node) Lead(after uint64) {
 		n.log = n.actualLog()
 	}
 	if n.was.Role != core.Leader && n.is.Term == n.was.Term && n.hasFixedMembers() {
-		n.fail("starts an election, but stays in term %d; a candidate increments currentTerm (§5.2)", n.is.Term)
+		n.fail(campaign, "starts an election, but stays in term %d; a candidate increments currentTerm", n.is.Term)
 	}
 	n.checkCall()
 }
@@ -234,7 +241,7 @@ const maxReadies = 100
 func (n *node) checkReady(rd core.Ready, ok bool) {
 	hasWork := rd.Save != nil || len(rd.Appends)+len(rd.Messages)+len(rd.Committed) > 0
 	if hasWork && !ok {
-		n.fail("returns a Ready with something to do, but ok is false, so it's never done")
+		n.misuse("returns a Ready with something to do, but ok is false, so it's never done")
 	}
 
 	n.readies++
@@ -242,7 +249,7 @@ func (n *node) checkReady(rd core.Ready, ok bool) {
 		n.readies = 0
 	}
 	if n.readies > maxReadies {
-		n.fail("has a Ready without end; each thing to do is returned once, and then ok is false")
+		n.misuse("has a Ready without end; each thing to do is returned once, and then ok is false")
 	}
 
 	if rd.Save != nil && rd.Save.Snapshot != nil {
@@ -252,7 +259,7 @@ func (n *node) checkReady(rd core.Ready, ok bool) {
 		n.applied = rd.Committed[len(rd.Committed)-1].Index
 	}
 	if n.is.AppliedIndex != n.applied {
-		n.fail("says in Status that it has applied %d, but Ready.Committed has had the entries up to %d",
+		n.misuse("says in Status that it has applied %d, but Ready.Committed has had the entries up to %d",
 			n.is.AppliedIndex, n.applied)
 	}
 }

@@ -238,6 +238,15 @@ func TestReferee_NamesWrongStepOfRead(t *testing.T) {
 	})
 }
 
+func TestReferee_CitesRule(t *testing.T) {
+	requireViolations(t, []play{
+		{follower, func(p *puppet) { p.state.CommitIndex = 2; p.hear(after(1, 1)) }, "AppendEntries, rule 5;"},
+		{follower, func(p *puppet) { p.get("n2", 2, asks(1, 1)); p.send(granted, "n2") }, "rule 2; §5.4.1)"},
+		{candidate, func(p *puppet) { p.wait(22); p.drain() }, "(Figure 2, candidates, rule 4; §5.2)"},
+		{follower, func(p *puppet) { p.judged.(core.Reader).ReadIndex() }, "(reads, rule 1; §8)"},
+	})
+}
+
 func TestReferee_AcceptsLegalChoices(t *testing.T) {
 	for name, c := range map[string]play{
 		"one reply to several requests": {start: follower, act: func(p *puppet) {
