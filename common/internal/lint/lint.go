@@ -21,12 +21,14 @@ import (
 // A check returns the problems that it has found. Its error is a problem after which it couldn't go on.
 type check func(stages.Workbook) ([]string, error)
 
-// Run prints all problems, and fails if there is any. With update, it first writes each stage's CHANGES.md.
+// Run prints all problems, and fails if there is any. With update, it first writes each stage's CHANGES.md, and the
+// addresses on the page of rules.
 func Run(ctx context.Context, w stages.Workbook, out io.Writer, update bool) error {
 	pageProblems := func(w stages.Workbook) ([]string, error) { return diff.PageProblems(w, update) }
+	rulesPageProblems := func(w stages.Workbook) ([]string, error) { return ruleProblems(w, update) }
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
 	checks := []check{
-		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems,
+		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems, rulesPageProblems,
 		corners.Problems, exerciseProblems, nameProblems, projectNameProblems, book.Problems,
 	}
 

@@ -21,6 +21,7 @@ import (
 
 const (
 	frontPage = "README.md"
+	rules     = "common/course/rules.md"
 	evening   = "common/course/evening.md" // the front page tells the reader to begin there
 )
 
@@ -67,7 +68,7 @@ func (p *page) Name() string {
 	return p.Title
 }
 
-// readPages reads the front page, the evening, the chapters, and then the other pages as links name them.
+// readPages reads the front page, the evening, the chapters, the rules, and then other pages as links name them.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
 	if _, ok := b.files[evening]; ok {
@@ -75,6 +76,9 @@ func (b *builder) readPages() error {
 	}
 	for _, stage := range b.site.Workbook.Stages {
 		files = append(files, stage.Name+"/README.md")
+	}
+	if _, ok := b.files[rules]; ok {
+		files = append(files, rules)
 	}
 
 	for i := 0; i < len(files); i++ {
