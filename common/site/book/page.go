@@ -21,6 +21,7 @@ import (
 
 const (
 	frontPage = "README.md"
+	rules     = "common/course/rules.md"
 	evening   = "common/course/evening.md" // the short way, in place of the chapters
 )
 
@@ -67,14 +68,16 @@ func (p *page) Name() string {
 	return p.Title
 }
 
-// readPages reads the front page, the chapters, the evening, and then the other pages as links name them.
+// readPages reads the front page, the chapters, the rules, the evening, and then other pages as links name them.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
 	for _, stage := range b.site.Workbook.Stages {
 		files = append(files, stage.Name+"/README.md")
 	}
-	if _, ok := b.files[evening]; ok {
-		files = append(files, evening)
+	for _, file := range []string{rules, evening} {
+		if _, ok := b.files[file]; ok {
+			files = append(files, file)
+		}
 	}
 
 	for i := 0; i < len(files); i++ {
