@@ -130,6 +130,8 @@ func TestAppendEntries_KeepsArrayOfDeletedEntries(t *testing.T) {
 
 	r.Step(appendAfter(Entry{Index: 1, Term: 1}, entries(2, 4)))
 
+	conflict := rule.New(must, "a conflicting entry goes, with all that follow it (Figure 2, AppendEntries, rule 3)")
+	rule.Equal(conflict, "the follower's log", "1 4", terms(r.log.after(0, r.log.lastIndex())))
 	require.True(must, terms(sent) == "1 1 1" && r.log.stable == 1,
 		"the old array has %s, and log.stable is %d; entries must be deleted with r.log.truncate",
 		terms(sent), r.log.stable)

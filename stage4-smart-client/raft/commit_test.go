@@ -243,7 +243,8 @@ func TestCommit_OldTermsOnlyWithCurrentTerm(t *testing.T) {
 	n.step(sentBy("n2", "t6 appended %d", noOp))
 	rule.Equal(must, "commitIndex", 0, n.Status().CommitIndex)
 
-	must = must.Given("n3", "has it too")
+	must = rule.New(must, "once a majority has an entry of the leader's term, all up to it are committed (§5.4.2)").
+		Given("n3", "has it too")
 	n.step(sentBy("n3", "t6 appended %d", noOp))
 	rule.Equal(must, "commitIndex", noOp, n.Status().CommitIndex)
 	requireEntries(must, "all of Ready.Committed", n.Entries(0), n.applied)

@@ -101,7 +101,7 @@ func TestOptions_DefaultElectionTicks(t *testing.T) {
 
 // Anything else would let a node that can't win, or a deposed leader, keep others from starting an election.
 func TestElectionTimer_ResetOnlyByLeaderOrVote(t *testing.T) {
-	must := rule.New(t, "a follower's timer is reset only by the current leader, or by granting a vote (§5.2)")
+	must := rule.New(t, "the current leader and a granted vote reset a follower's timer, and nothing else (§5.2)")
 
 	for _, tt := range []struct {
 		name     string
@@ -185,6 +185,9 @@ func TestElectionTimeout_RunsOutOnItsTick(t *testing.T) {
 
 	must = must.Given("waited", "%d ticks", electionTicks)
 	sent := n.tick(1)
+	rule.Equal(must, "n1's role", raft.Candidate, n.Status().Role)
+
+	must = rule.New(must, "a candidate begins a new term, votes for itself, and asks the others (§5.2)")
 	n.requireRole(must, raft.Candidate, 5)
 	rule.Equal(must, "the list of votes that n1 has received", []string{"n1"}, n.Inspect().Votes)
 	rule.Equal(must, "the saved HardState", raft.HardState{Term: 5, VotedFor: "n1"}, n.disk.hard)

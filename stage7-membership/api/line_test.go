@@ -149,6 +149,9 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 		require.True(t, string(line) == want, "line %d is %s; it must be %s", i+1, abridge(string(line)), abridge(want))
 	}
 
+	if end == io.EOF {
+		t = rule.New(t, "a stream that ends after a newline has a clean end")
+	}
 	line, err := l.Next()
 	require.Error(t, err,
 		"at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)

@@ -131,6 +131,8 @@ func TestAppendEntries_KeepsArrayOfDeletedEntries(t *testing.T) {
 
 	r.Step(appendAfter(Entry{Index: 1, Term: 1}, entries(2, 4)))
 
+	conflict := rule.New(must, "a conflicting entry goes, with all that follow it (Figure 2, AppendEntries, rule 3)")
+	rule.Equal(conflict, "the follower's log", "1 4", terms(r.log.after(0, r.log.lastIndex())))
 	require.True(must, terms(sent) == "1 1 1" && r.log.stable == 1,
 		"the old array has %s, and log.stable is %d; entries must be deleted with r.log.truncate",
 		terms(sent), r.log.stable)
@@ -304,7 +306,7 @@ func TestMajority_JointNeedsBoth(t *testing.T) {
 	rule.Is(t, "the next voters count only in joint consensus, where they need a majority of their own (§6)")
 
 	const (
-		plain    = "a quorum is more than half of the voters (§5.2)"
+		plain    = "without a change, more than half of Voters are a quorum (§5.2)"
 		learning = "before joint consensus, the old voters decide alone (§6)"
 		both     = "joint consensus needs a majority of Voters, and separately a majority of Next (§6)"
 	)
@@ -321,12 +323,12 @@ func TestMajority_JointNeedsBoth(t *testing.T) {
 		{learning, "n1 n2 n3", "n1 n2 n3 n4 n5", "n1 n4 n5", false},
 		{both, "n1 n2 n3", "n3 n4 n5", "n1 n2", false},
 		{both, "n1 n2 n3", "n3 n4 n5", "n4 n5", false},
+		{both, "n1 n2 n3", "n3 n4 n5", "n1 n2 n3", false}, // most of all five, but only one of Next
 		{both, "n1 n2 n3", "n3 n4 n5", "n2 n3 n4", true},
 		{both, "n1 n2 n3", "n3 n4 n5", "n1 n2 n4 n5", true},
 		{both, "n1 n2 n3", "n1 n2 n3 n4 n5", "n1 n2", false},
 		{both, "n1 n2 n3", "n1 n2 n3 n4 n5", "n3 n4 n5", false},
 		{both, "n1", "n2", "n1", false},
-		{both, "n1", "", "n1", false},
 	} {
 		c := voters(strings.Fields(tt.now)...)
 		c.Next = voters(strings.Fields(tt.next)...).Voters

@@ -160,6 +160,10 @@ func TestChange_LeaderTakesNextStep(t *testing.T) {
 
 		n.ack(2, "n2 n3")
 		must := givenChange(rule.New(t, step.rule), n, step.committed).Given("then", "n2 and n3 have entry 2")
+		if appended := n.Status().LastIndex - 2; appended > 1 {
+			rule.New(must, "a step of a change must be committed before the next one begins (§6)").
+				Fatalf("n1 appended %d configurations at once; it must append at most one", appended)
+		}
 		requireAppended(must, n, 2, step.next...)
 		n.requireRole(must, raft.Leader, 2)
 	}

@@ -17,6 +17,24 @@ import (
 
 // A node with a long log to apply.
 
+func TestReplay_AppliesOneEntryAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node applies one entry after the other, in the order of its log (§5.3)").
+			Given("n2", "gets two committed entries: one that takes %v to apply, and then put x 1", batchTime)
+		c := newCluster(t, 3)
+		c.crash("n1")
+		c.node("n2").applySlowly()
+
+		c.deliverCommitted("n2", slowCommand, encodeCommand(put("x", "1")))
+		early := c.value("n2", "x")
+		time.Sleep(2 * batchTime)
+
+		require.True(must, early == "absent",
+			"put x 1 overtook the entry before it; handleReady must wait for each call of n.apply")
+		rule.Equal(must, "x in the end", "1", c.value("n2", "x"))
+	})
+}
+
 func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t,

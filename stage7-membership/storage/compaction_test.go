@@ -175,7 +175,11 @@ func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
 		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s must be gone, because the disk may be full", takenPath)
 
 		renamed := failed && !strings.HasSuffix(s.step, takenPath)
-		rule.Equal(s.must, "whether w.err is set", renamed, s.w.Err() != nil)
+		if renamed {
+			require.Error(s.must, s.w.Err(), "w.err is nil; it must be set, because a restart may find either file")
+		} else {
+			require.True(s.must, s.w.Err() == nil, "w.err is set; it must stay nil, because the log is intact")
+		}
 		if failed && !renamed {
 			rule.Equal(s.must, "what w says about the old log", old, sizes(s.w))
 		}

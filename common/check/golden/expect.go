@@ -48,15 +48,19 @@ func row(words []string) string { return cmp.Or(strings.Join(words, " "), "empty
 
 var comments = regexp.MustCompile(`(?m)(^#.*\n)+`)
 
-// unexpected ends the test with the script's last comment, which tells the situation, and with what's wrong.
+// scene returns the situation of a failure: the script's last comment, and the command that runs.
+func (s *script) scene() string {
+	if all := comments.FindAllString(s.played, -1); len(all) > 0 {
+		return all[len(all)-1] + s.line
+	}
+	return s.line
+}
+
+// unexpected ends the test with what's wrong.
 func (s *script) unexpected(format string, args ...any) {
 	s.t.Helper()
-	f := rule.Failure{Rule: "the nodes must do what the script expects", Problem: fmt.Sprintf(format, args...)}
-	if all := comments.FindAllString(s.played, -1); len(all) > 0 {
-		f.Given = all[len(all)-1]
-	}
-	f.Given += s.line
-	rule.Fatal(s.t, f)
+	problem := fmt.Sprintf(format, args...)
+	rule.Fatal(s.t, rule.Failure{Rule: "the nodes must do what the script expects", Given: s.scene(), Problem: problem})
 }
 
 // expectState requires that a trace would show each of the words in the node's state.

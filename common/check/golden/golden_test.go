@@ -77,7 +77,7 @@ func TestGolden_ViolationMustBeDeclared(t *testing.T) {
 	failure := func(bug, file string) string {
 		return failureOf(t, func(t testing.TB) { replay(t, toy.Algorithm(bug), file) })
 	}
-	require.Contains(t, failure("leads a term twice", twoLeaders), "lead n2: Election Safety is violated: n2 is")
+	require.Contains(t, failure("leads a term twice", twoLeaders), "✗ Election Safety is violated: n2 is")
 	require.Empty(t, failure("leads a term twice", declaration+twoLeaders))
 	require.Contains(t, failure("", declaration+twoLeaders), "the script doesn't violate that")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/sim"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/recording"
@@ -83,7 +84,11 @@ func (s *script) run(line string) {
 
 	for _, v := range s.cluster.Violations() {
 		if !slices.Contains(s.declared, v.Property) {
-			s.fail("%s is violated: %s; if that's on purpose, declare it: violates %[1]s", v.Property, v.Text)
+			rule.Fatal(s.t, rule.Failure{
+				Rule:   fmt.Sprintf("%s is violated: %s", v.Property, v.Text),
+				Given:  s.scene(),
+				Advice: "If that's on purpose, declare it: violates " + string(v.Property),
+			})
 		}
 	}
 }

@@ -216,6 +216,7 @@ func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
 	output := term.until("stage0-first/raft/counter_test.go:13")
 	require.Contains(t, output, "in TestAdd_ReturnsSum/2:\n  more is 2\n\n✗ the sum is -4; it must be 2\n")
 
+	term.until("type w to watch")
 	term.enter("w")
 	term.until("open " + addDir + "recording.html")
 	mine, _ := r.files()

@@ -3,10 +3,12 @@ package exercise
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/internal/stages"
@@ -87,19 +89,37 @@ func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
 `, "panic: deadlock\n"))
 }
 
-func TestExplain_ShowsCodeOfBareAssertion(t *testing.T) {
+func TestExplain_GivesBareAssertionRuleAndWords(t *testing.T) {
 	root := t.TempDir()
-	src := []byte("package kv\n\trequire.True(t, sum > 0)\n")
+	src := []byte("package kv\nfunc TestSum(t *testing.T) {\n\trule.Is(t, `sums add up`)\n\tcheck(t, sum)\n}\n")
 	require.NoError(t, stages.WriteTree(root, map[string][]byte{"stage0-a/kv/sum_test.go": src}))
 
-	const want = "✗ TestSum fails at this check\n    require.True(t, sum > 0)\n  Should be true\n\n" +
-		"  TestSum\n  stage0-a/kv/sum_test.go:2"
-	require.Equal(t, want, explainedIn(t, root, "", `    sum_test.go:2:
-        	Error Trace:	sum_test.go:2
-        	Error:      	Should be true
-        	Test:       	TestSum
---- FAIL: TestSum (0.00s)
-`, ""))
+	for want, check := range map[string]func(t assert.TestingT){
+		"the result is 2; it must be 1":                 func(t assert.TestingT) { assert.Equal(t, 1, 2) },
+		"this condition is false; it must be true":      func(t assert.TestingT) { assert.True(t, false) },
+		"there's an error, but there must be none: EOF": func(t assert.TestingT) { assert.NoError(t, io.EOF) },
+		"there's no error; there must be one":           func(t assert.TestingT) { assert.Error(t, nil) },
+		"the result is [1]; it must be empty":           func(t assert.TestingT) { assert.Empty(t, []int{1}) },
+		`the error is ["EOF"]; it must be or wrap "short write"`: func(t assert.TestingT) {
+			assert.ErrorIs(t, io.EOF, io.ErrShortWrite)
+		},
+	} {
+		var log reporter
+		check(&log)
+
+		text := explainedIn(t, root, "", string(log)+"--- FAIL: TestSum/twice (0.00s)\n", "")
+		require.Contains(t, text, "✗ sums add up\n    check(t, sum)\n  "+want+"\n\n  TestSum/twice\n")
+	}
+}
+
+// A reporter is what package testing writes about an assertion that fails in line 4 of sum_test.go.
+type reporter string
+
+func (*reporter) Name() string { return "TestSum/twice" }
+
+func (r *reporter) Errorf(format string, args ...any) {
+	text := strings.TrimSuffix(fmt.Sprintf(format, args...), "\n")
+	*r = reporter("    sum_test.go:4: " + strings.ReplaceAll(text, "\n", "\n        ") + "\n")
 }
 
 func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/internal/corners"
 	"raftworkbook/common/internal/stages"
 )
 
@@ -39,11 +40,11 @@ func (b *Build) explain(pkg string, out *output) string {
 	var text string
 	switch {
 	case asserted: // a crash after it is only its consequence
-		text = b.explainFailure(pkg, test, f, true)
+		text = b.explainFailure(pkg, test, f)
 	case crashed != nil:
 		text = b.explainCrash(test, crashed[1], crashed[2])
 	case f.Place != "" && failed != "": // the test has ended itself with this message
-		text = b.explainFailure(pkg, test, f, false)
+		text = b.explainFailure(pkg, test, f)
 	default:
 		all := b.shortPaths(string(out.prints) + out.crash + strings.ReplaceAll(out.report[len(log):], "\x16", ""))
 		return strings.TrimSpace(fmt.Sprintf("✗ the tests ended with %v\n%s", out.exit, indent(shorten(all))))
@@ -51,7 +52,7 @@ func (b *Build) explain(pkg string, out *output) string {
 	return out.printed(test) + text
 }
 
-func (b *Build) explainFailure(pkg, test string, f rule.Failure, asserted bool) string {
+func (b *Build) explainFailure(pkg, test string, f rule.Failure) string {
 	f.Advice = "" // its commands would run the stage's own code
 
 	// Each step of a run of the simulator matters, and the name of its test says nothing.
@@ -60,15 +61,50 @@ func (b *Build) explainFailure(pkg, test string, f rule.Failure, asserted bool) 
 	}
 
 	place := b.realPlace(pkg, test, f.Place)
-	switch code := b.codeAt(place); {
-	case f.Rule != "":
-	case asserted && code != "":
-		f.Rule = test + " fails at this check"
-		f.Given = code
-	default:
+	f.Problem = inWords(f.Problem)
+	if f.Rule == "" {
+		f.Rule = b.ruleOf(pkg, test)
+		f.Given = b.codeAt(place)
+	}
+	if f.Rule == "" { // the test isn't one of the stage's
 		f.Rule, f.Problem, _ = strings.Cut(f.Problem, "\n")
+		f.Given = ""
 	}
 	return strings.TrimSpace(fmt.Sprintf("%s\n\n  %s\n  %s", harmless(shorten(b.shortPaths(f.String()))), test, place))
+}
+
+// ruleOf returns the rule with which a test or a subtest's parent begins, or "". "make lint" demands one of each test
+// in a stage's files.
+func (b *Build) ruleOf(pkg, test string) string {
+	name, _, _ := strings.Cut(test, "/")
+	cases, _ := corners.Read(b.stage) // the failure is explained without them too
+	for _, c := range cases {
+		if path.Dir(c.File) == pkg && c.Name == name {
+			return c.Rule
+		}
+	}
+	return ""
+}
+
+// complaints has those of testify's complaints that don't say both what happened and what would be right.
+var complaints = []struct{ pattern, sentence string }{
+	{`Not equal: *\nexpected: (.*)\nactual  : (.*)`, "the result is $2; it must be $1"},
+	{`Received unexpected error:\n(.*)`, "there's an error, but there must be none: $1"},
+	{`An error is expected but got nil\.`, "there's no error; there must be one"},
+	{`Should be true`, "this condition is false; it must be true"},
+	{`Should be false`, "this condition is true; it must be false"},
+	{`Expected value not to be nil\.`, "the result is nil; it must have a value"},
+	{`Expected nil, but got: (.*)`, "the result is $1; it must be nil"},
+	{`Should be (empty|zero), but was (.*)`, "the result is $2; it must be $1"},
+	{`Target error should be in err chain:\nexpected: (.*)\nin chain: ?(.*)`, "the error is [$2]; it must be or wrap $1"},
+}
+
+// inWords turns testify's complaint in a problem into a sentence.
+func inWords(problem string) string {
+	for _, c := range complaints {
+		problem = regexp.MustCompile("(?m)^"+c.pattern).ReplaceAllString(problem, c.sentence)
+	}
+	return problem
 }
 
 // realPlace returns the path from the workbook's root for a place in a test, such as "log_test.go:12". For a golden

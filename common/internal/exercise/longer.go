@@ -12,7 +12,7 @@ import (
 // core is the package that has the simulator's tests and the golden traces.
 const core = "raft"
 
-// CanRecord reports whether [Build.Record] can show mistakes in this exercise.
+// CanRecord reports whether [Build.Simulate] can show mistakes in this exercise.
 func (e Exercise) CanRecord() bool {
 	return e.Pkg == core
 }
@@ -46,25 +46,17 @@ func (b *Build) testPackages(ctx context.Context, packages []string, begin func(
 		}
 
 		begin("the simulator, with random crashes, partitions and lost messages")
-		if err := b.simulate(ctx); err != nil {
+		if err := b.Simulate(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *Build) simulate(ctx context.Context) error {
+// Simulate returns the first [Failure] in the simulator's runs of a cluster, or nil.
+func (b *Build) Simulate(ctx context.Context) error {
 	_, err := b.test(ctx, core, longTimeout, runFlag+simulator)
 	return err
-}
-
-// Record returns the first [Failure] in the golden traces, or else in the simulator, or nil.
-func (b *Build) Record(ctx context.Context) error {
-	_, err := b.test(ctx, core, quickTimeout, only("TestGolden"), "-test.artifacts")
-	if err != nil {
-		return err
-	}
-	return b.simulate(ctx)
 }
 
 // newestPage returns the content of the HTML file below dir that was written last, or nil.

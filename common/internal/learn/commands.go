@@ -16,7 +16,7 @@ const help = `  h       show the next hint; the solution comes after the second
   n or s  go to the next exercise, or skip this one; your files stay
   l       list the stage's exercises; type a number to open one
   t       test again
-  w       record how your code goes wrong, to watch in a browser (package raft)
+  w       look for a run in which a cluster goes wrong, to watch in a browser
   r       run a cluster with your code
   reset   start this exercise over, and keep a copy of your files
   q       quit`

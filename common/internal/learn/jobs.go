@@ -21,8 +21,11 @@ func (l *lesson) test(ctx context.Context) error {
 	f := l.step.folder()
 	l.begin("\nTesting %s at %s", f.Name, time.Now().Format(time.TimeOnly))
 	err := l.judge(ctx, f, l.screen)
-	if _, failed := errors.AsType[exercise.Failure](err); failed && f.CanRecord() {
-		l.say("%v\n\nType h for a hint, or w to watch a cluster go wrong with this code.", err)
+	if _, failed := errors.AsType[exercise.Failure](err); failed {
+		l.say("%v\n\nType h for a hint.", err)
+		if f.CanRecord() && l.hasRecording(ctx) {
+			l.say("Or type w to watch a cluster go wrong with this code.")
+		}
 		return nil
 	}
 	if err != nil {
@@ -127,15 +130,29 @@ func (l *lesson) record(ctx context.Context) error {
 	if i < 0 {
 		return errors.New("only code in package raft can be recorded; type r to watch yours in a live cluster")
 	}
-	f := l.tested[i]
+
+	l.begin("\nPlaying random runs of a cluster, until one goes wrong")
+	return l.showRecording(l.tested[i].directory, l.simulate(ctx))
+}
+
+// hasRecording reports whether record would find a run to show. Not every mistake makes a cluster go wrong.
+func (l *lesson) hasRecording(ctx context.Context) bool {
+	const patience = 20 * time.Second // the code may have an endless loop
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	failure, _ := errors.AsType[exercise.Failure](l.simulate(ctx))
+	return failure.Recording != nil
+}
+
+func (l *lesson) simulate(ctx context.Context) error {
 	b, err := l.build()
 	if err != nil {
 		return err
 	}
 	defer b.Close()
 
-	l.begin("\nPlaying scripted and random runs of a cluster, until one goes wrong")
-	return l.showRecording(f.directory, b.Record(ctx))
+	return b.Simulate(ctx)
 }
 
 // showRecording explains the result of some runs, and saves the page that plays the one that went wrong.
