@@ -202,8 +202,8 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 
 		sent := n.step(tt.m)
 		ignored := len(sent) == 0 && n.Status().Term == 4
-		verb := map[bool]string{true: "ignored", false: "handled"}
-		require.True(must, ignored == tt.ignored, "the message is %s; it must be %s", verb[ignored], verb[tt.ignored])
+		fate := map[bool]string{true: "ignored", false: "handled"}
+		rule.Equal(must, "the message", fate[tt.ignored], fate[ignored])
 		if !tt.ignored {
 			rule.Equal(must, "n1's term", tt.m.Term, n.Status().Term)
 		}
