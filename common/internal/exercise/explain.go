@@ -96,7 +96,7 @@ var complaints = []struct{ pattern, sentence string }{
 	{`Expected value not to be nil\.`, "the result is nil; it must have a value"},
 	{`Expected nil, but got: (.*)`, "the result is $1; it must be nil"},
 	{`Should be (empty|zero), but was (.*)`, "the result is $2; it must be $1"},
-	{`Target error should be in err chain:\nexpected: (.*)\nin chain: ?(.*)`, "the error is [$2]; it must be or wrap $1"},
+	{`Target error should be in .*\nexpected: (.*)\nin chain: ?(.*)`, "the error is [$2]; it must be or wrap $1"},
 }
 
 // inWords turns testify's complaint in a problem into a sentence.
