@@ -273,7 +273,7 @@ func TestStaleness_EchoesEveryStamp(t *testing.T) {
 }
 
 func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
-	must := rule.New(t, "a follower that has caught up is fresh as of its own time that the leader echoes, less the leader's staleness").
+	must := rule.New(t, "a follower is fresh as of its stamp that the leader echoes, less the leader's staleness").
 		Given("at 1s", "the follower sends its Stamp").
 		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
 		Given("at 5s", "that arrives")
