@@ -35,7 +35,11 @@ func TestBook_HasEveryPage(t *testing.T) {
 		html := string(site[pageOf(file)])
 
 		require.NotEmpty(t, html, "no page links to %s", file)
-		assert.Equal(t, strings.Count(string(text), "```go\n"), strings.Count(html, ".go.html#L"), "quotes in %s", file)
+
+		// Each quote gets a link to its line, and the page may have such links of its own.
+		quotes := strings.Count(string(text), "```go\n")
+		links := strings.Count(string(text), ".go#L")
+		assert.Equal(t, quotes+links, strings.Count(html, ".go.html#L"), "links to lines of code in %s", file)
 	}
 }
 
