@@ -199,6 +199,8 @@ type Message struct {
 	// Vote, if not empty, is the node that gets the sender's vote in Term.
 	Vote string
 	RPC  RPC `modelcheck:"-"`
+	// Request is the referee's number for a leader's AppendEntries, which it gives the reply too. It's 0 if there's none.
+	Request int `modelcheck:"-"`
 }
 
 // An RPC is what's in a message, in the terms of Figure 2.

@@ -16,6 +16,8 @@ type timer struct {
 	reason                      string
 	// lastReply is when the leader last got a reply of its term, or was elected.
 	lastReply int
+	// idleAt is when Ready last had nothing to do, so no message in a later Ready was made before.
+	idleAt int
 }
 
 func (t *timer) restart(reason string) {
@@ -68,6 +70,11 @@ func (n *node) receiveVoteRequest(m core.Message) {
 	case !upToDate:
 		r.why = because(voteUpToDate, "a log that ends at %v is less up-to-date than its own, which ends at %v",
 			theirs, ours)
+	case n.term.leader != "": // the term has its winner, so the vote decides nothing, and etcd refuses it
+		r.success = true
+		r.optional = true
+		r.why = because(voteOnce, "it has voted for no other node in term %d", m.Term)
+		n.timer.mayHaveRestarted = n.timer.now
 	default:
 		r.success = true
 		r.why = because(voteOnce, "it has voted for no other node in term %d, and a log that ends at %v is at least "+
@@ -96,8 +103,8 @@ func because(r rule, format string, args ...any) reason { return reason{r, forma
 func (r reason) String() string { return fmt.Sprintf(r.format, r.args...) }
 
 func (n *node) receiveVote(m core.Message) {
-	if m.Term == n.is.Term && m.RPC.Success {
-		n.term.votes[m.From] = true
+	if m.Term == n.is.Term {
+		n.term.votes[m.From] = n.term.votes[m.From] || m.RPC.Success
 	}
 }
 
@@ -131,6 +138,9 @@ func (n *node) checkRole() {
 	}
 	if n.was.Role == core.Leader {
 		n.timer.restarted = min(n.timer.restarted, n.timer.now-n.options.ElectionTicks) // it needn't have a timer
+	}
+	if n.was.Role == core.Leader && !newTerm {
+		n.checkSteppedDown()
 	}
 
 	campaigns := n.is.Role == core.Candidate || n.is.Role == core.Leader && newTerm
@@ -167,6 +177,7 @@ func (n *node) checkElected() {
 	}
 
 	n.term.leader = n.options.ID
+	n.term.electedAt = n.timer.now
 	n.term.firstIndex = n.log.firstOf(n.is.Term)
 	n.timer.lastReply = n.timer.now
 }
@@ -241,9 +252,22 @@ func (n *node) checkElectionDue() {
 		n.fail(winMajority, "is still a candidate, although %s have voted for it in term %d",
 			n.tally(n.hasVoted), n.is.Term)
 	}
+	n.checkAsked()
+}
+
+// checkAsked checks that a candidate has asked all other nodes, and goes on asking those that are silent.
+func (n *node) checkAsked() {
 	for _, id := range n.options.Nodes {
-		if id != n.options.ID && !n.term.asked[id] {
+		askedAt, asked := n.term.askedAt[id]
+		_, replied := n.term.votes[id]
+		silence := n.timer.now - askedAt
+		switch {
+		case id == n.options.ID:
+		case !asked:
 			n.fail(campaign, "is a candidate in term %d, but hasn't asked %s for its vote", n.is.Term, id)
+		case !replied && n.referee.demands.AskAgain && silence > 2*n.options.HeartbeatTicks:
+			n.fail(campaign, "has no reply from %s in term %d, but hasn't asked it again for %d ticks; "+
+				"HeartbeatTicks is %d", id, n.is.Term, silence, n.options.HeartbeatTicks)
 		}
 	}
 }

@@ -71,6 +71,7 @@ func (n *node) receiveEntries(m core.Message) {
 	r := request{from: m.From, reply: core.AppendEntriesReply, term: n.is.Term}
 	prev := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
 	if m.Term == n.is.Term {
+		r.number = m.Request
 		n.follow(m)
 	}
 
@@ -183,6 +184,10 @@ func (n *node) receiveAcknowledgement(m core.Message) {
 	f := n.term.followers[m.From]
 	f.acked = max(f.acked, m.Appended)
 	f.round = max(f.round, min(m.RPC.Round, received))
+	if 0 < m.Request && m.Request <= len(n.term.sent) { // after a restart, it has sent none
+		f.answered = max(f.answered, m.Request)
+		n.checkRetry(m, &f)
+	}
 	n.term.followers[m.From] = f
 }
 

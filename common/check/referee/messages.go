@@ -9,8 +9,9 @@ import (
 
 // A request is one that a node has received, with the reply that Figure 2 demands.
 type request struct {
-	from  string
-	reply core.Kind
+	from   string
+	reply  core.Kind
+	number int // see [core.Message.Request]; 0 if the request's term is old
 
 	term    uint64
 	success bool
@@ -27,6 +28,14 @@ func (r request) fits(m *core.Message) bool {
 		return m.Term >= r.term && (!r.success || r.optional)
 	}
 	return r.success && m.Term == r.term && m.Appended == r.index
+}
+
+// numberIn returns the request's number for a reply of this term. Each term has its own numbers.
+func (r request) numberIn(term uint64) int {
+	if term != r.term {
+		return 0
+	}
+	return r.number
 }
 
 // checkSent checks a message in a Ready. It may have been made in an earlier term.
@@ -69,7 +78,7 @@ func (n *node) checkVoteRequest(m *core.Message) {
 	if m.Term != n.is.Term {
 		return // its log may have changed since
 	}
-	n.term.asked[m.To] = true
+	n.term.askedAt[m.To] = n.timer.now
 
 	claimed := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
 	switch {
@@ -115,24 +124,32 @@ func (n *node) noteContact(m *core.Message) {
 	f := n.term.followers[m.To]
 	f.contacted = true
 	f.sentAt = n.timer.now
+	f.gotSnapshot = f.gotSnapshot || m.RPC.Kind == core.InstallSnapshot
 	n.term.followers[m.To] = f
 	n.term.sentRound = max(n.term.sentRound, m.RPC.Round)
+
+	prev := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	n.term.sent = append(n.term.sent, sentRequest{madeAt: n.timer.idleAt, prev: prev})
+	m.Request = len(n.term.sent)
 }
 
 // checkReply checks that a reply is right for one of the requests. It counts for all from the same node.
 func (n *node) checkReply(m *core.Message) {
 	var latest *request
-	fits := false
+	var fitting []int // the numbers of the requests for which it's right
 	for i := range n.requests {
 		if r := &n.requests[i]; r.from == m.To && r.reply == m.RPC.Kind {
 			r.answered = true
-			fits = fits || r.fits(m)
 			latest = r
+			if r.fits(m) {
+				fitting = append(fitting, r.numberIn(m.Term))
+			}
 		}
 	}
 
 	switch {
-	case fits:
+	case len(fitting) > 0:
+		m.Request = slices.Min(fitting) // the oldest demands the least of the leader
 	case latest == nil:
 		n.fail(alwaysReply, "sends %s the reply %q, but has no such request from it", m.To, m.Body)
 	case m.RPC.Success && !latest.success:

@@ -8,7 +8,8 @@
 // pipelining, and messages made in Step or in Ready. What a core owes is due when Ready has nothing more to do.
 //
 // election.go has the rules for terms, votes and timers, log.go those for entries and commits, messages.go those for
-// what a node sends, and reads.go those of §8. rules.go lists the names by which verdicts cite them.
+// what a node sends, replies.go those for what a leader makes of replies, and reads.go those of §8. rules.go lists the
+// names by which verdicts cite them.
 package referee
 
 import (
@@ -23,8 +24,9 @@ import (
 type Demands struct {
 	UpToDate bool // a voter compares logs
 	Saves    bool // the term and the vote are saved before they're sent
-	Quorum   bool // a new leader appends a no-op, and one that gets no replies steps down
+	Quorum   bool // a new leader appends a no-op, and steps down if it gets no replies, and only then
 	Rounds   bool // AckedRound is true
+	AskAgain bool // a candidate repeats its requests
 
 	// WholeLog compares a follower's whole log after each message, and not only the end that Status shows. That's slow.
 	WholeLog bool
@@ -35,6 +37,9 @@ type Referee struct {
 	algorithm core.Algorithm
 	demands   Demands
 	report    func(text string) // nil after the first wrong step
+	stalled   func(text string) // nil until the faults have ended
+
+	nodes map[string]*node // by ID, as each has last started
 
 	// rounds has the latest round that each node has received from the leader of each term.
 	rounds map[nodeInTerm]uint64
@@ -47,8 +52,11 @@ type nodeInTerm struct {
 
 // New returns a referee that calls report once, at the first wrong step.
 func New(a core.Algorithm, d Demands, report func(text string)) *Referee {
-	return &Referee{algorithm: a, demands: d, report: report, rounds: map[nodeInTerm]uint64{}}
+	return &Referee{algorithm: a, demands: d, report: report, nodes: map[string]*node{}, rounds: map[nodeInTerm]uint64{}}
 }
+
+// EndFaults says that no message gets lost from now on. The referee calls stalled if a leader's retries lead nowhere.
+func (r *Referee) EndFaults(stalled func(text string)) { r.stalled = stalled }
 
 // A node is a core whose calls are judged, from its start until it crashes.
 type node struct {
@@ -77,14 +85,17 @@ type node struct {
 type term struct {
 	votedFor, leader string
 	campaigned       bool
-	votes, asked     map[string]bool
+	votes            map[string]bool // has each node that has replied, and whether it has granted its vote
+	askedAt          map[string]int  // in the candidate's ticks
 
 	// On a follower: how far its log is known to match the leader's, and the highest leaderCommit.
 	matched, leaderCommit uint64
 
 	// On the leader.
 	followers             map[string]progress
-	firstIndex            uint64 // of its own entries
+	sent                  []sentRequest // sent[i] has the number i+1
+	electedAt             int           // in its ticks
+	firstIndex            uint64        // of its own entries
 	sentRound, ackedRound uint64
 }
 
@@ -92,7 +103,10 @@ type term struct {
 type progress struct {
 	acked, round uint64 // the highest that it has acknowledged
 	contacted    bool
-	sentAt       int // in the leader's ticks
+	sentAt       int  // in the leader's ticks
+	answered     int  // the number of the latest request to which it has replied
+	gotSnapshot  bool // the leader has sent it one
+	search       search
 }
 
 // A ballot is a term, and the vote in it.
@@ -111,6 +125,7 @@ func (r *Referee) Watch(c core.Core, o core.Options, votedFor string) core.Core 
 	n.applied = n.is.AppliedIndex
 	n.timer.restart("started")
 	n.findQuorums()
+	r.nodes[o.ID] = n
 
 	if n.is.Role != core.Follower {
 		n.fail(alwaysReply, "starts as a %s; each node starts as a follower", n.is.Role)
@@ -125,15 +140,13 @@ func newTerm(votedFor string) term {
 	return term{
 		votedFor:  votedFor,
 		votes:     map[string]bool{},
-		asked:     map[string]bool{},
+		askedAt:   map[string]int{},
 		followers: map[string]progress{},
 	}
 }
 
 // fail reports a step that breaks a rule of Raft. The text follows the node's name.
-func (n *node) fail(broken rule, format string, args ...any) {
-	n.report(fmt.Sprintf(format, args...) + " (" + broken.citation + ")")
-}
+func (n *node) fail(broken rule, format string, args ...any) { n.report(broken.cite(format, args...)) }
 
 // misuse reports a step that's wrong only by our interface, such as a status that isn't true.
 func (n *node) misuse(format string, args ...any) { n.report(fmt.Sprintf(format, args...)) }
@@ -293,6 +306,7 @@ func (n *node) checkDue() {
 	n.checkApplied()
 	n.checkElectionDue()
 
+	n.timer.idleAt = n.timer.now
 	clear(n.led)
 	if n.is.Role == core.Leader {
 		n.led[n.is.Term] = n.log
@@ -317,15 +331,16 @@ func (n *node) findQuorums() {
 
 // hasQuorum reports whether this node and the others that agree are a majority.
 func (n *node) hasQuorum(agrees func(id string) bool) bool {
-	isEnough := func(quorums [][]string) bool {
-		for _, voters := range quorums {
-			if 2*len(n.among(voters, agrees)) <= len(voters) {
-				return false
-			}
+	return n.isMajority(n.quorums, agrees) || n.isMajority(n.earlierQuorums, agrees)
+}
+
+func (n *node) isMajority(quorums [][]string, agrees func(id string) bool) bool {
+	for _, voters := range quorums {
+		if 2*len(n.among(voters, agrees)) <= len(voters) {
+			return false
 		}
-		return true
 	}
-	return isEnough(n.quorums) || isEnough(n.earlierQuorums)
+	return true
 }
 
 // among returns this node if it's a voter, and the other voters that agree.

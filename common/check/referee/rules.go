@@ -44,6 +44,11 @@ var RuleNames []string
 // A rule has the words with which a verdict cites it.
 type rule struct{ citation string }
 
+// cite returns a verdict that ends with the rule.
+func (r rule) cite(format string, args ...any) string {
+	return fmt.Sprintf(format, args...) + " (" + r.citation + ")"
+}
+
 func newRule(group string, number int, section string) rule {
 	RuleNames = append(RuleNames, fmt.Sprint(group, " ", number))
 	return rule{citation: fmt.Sprintf("%s, rule %d; %s", group, number, section)}

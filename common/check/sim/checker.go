@@ -105,6 +105,7 @@ func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 		Saves:    l.has(Restarts),
 		Quorum:   l.has(Quorum),
 		Rounds:   a.Elects && l.has(Reads),
+		AskAgain: l.has(Server),
 		WholeLog: wholeLog,
 	}
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })

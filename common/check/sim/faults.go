@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"raftworkbook/common/check/core"
+)
 
 var faultKinds = []string{
 	"crash", "crash all", "pause", "cut link", "cut inbound", "cut outbound", "isolate", "partition",
@@ -152,6 +156,9 @@ func (s *simulation) heal() {
 	s.note("all", "heal", "")
 
 	s.endFaults()
+	if r := s.checker.referee; r != nil {
+		r.EndFaults(func(text string) { s.checker.violated(core.Liveness, "%s", text) })
+	}
 	s.network = network{}
 	s.operator.unsafe = false
 

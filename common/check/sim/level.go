@@ -26,6 +26,8 @@ const (
 	Quorum
 	// Reads has linearizable reads.
 	Reads
+	// Server demands that a candidate repeats its requests.
+	Server
 )
 
 func (l Level) has(other Level) bool { return l == 0 || l >= other }

@@ -252,6 +252,9 @@ func (s *simulation) ending() string {
 	}
 
 	text := "At the end:\n" + align(rows)
+	if len(s.nodes) == 1 {
+		text = "This is a cluster of one. Its node is a majority by itself, and never gets a reply.\n" + text
+	}
 	if s.checker.failure.isLiveness() {
 		text = s.due() + "\n" + s.instead() + "\n" + text
 	}
