@@ -8,7 +8,7 @@ import "encoding/json"
 type Raft struct{}
 
 // New starts a node as a follower. It continues with the state and log from its disk, which are empty for a new node.
-// The entries have the indices 1, 2, 3 and so on.
+// The entries have the indices 1, 2, 3 and so on. In the last step, they begin right after o.Snapshot.
 func New(o Options, hard HardState, entries []Entry) *Raft {
 	return &Raft{}
 }
@@ -44,7 +44,7 @@ func (r *Raft) Status() Status {
 }
 
 // Entries returns a copy of the log's entries after an index, saved or not. Entries(0) is the whole log. There are
-// none after the last index, or after a higher one.
+// none after the last index, or after a higher one. Those that a snapshot has replaced are left out.
 func (r *Raft) Entries(after Index) []Entry {
 	return nil
 }
@@ -63,4 +63,10 @@ func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 // counts too, and has acknowledged every round that it has begun.
 func (r *Raft) AckedRound() uint64 {
 	return 0
+}
+
+// Compact deletes the entries that a snapshot covers, and keeps the snapshot for followers that need them (§7). The
+// caller has taken it of entries that Ready has returned in Committed, and has saved it. So Ready doesn't return it.
+// Compact ignores a snapshot that's no newer than the one that the node has.
+func (r *Raft) Compact(s Snapshot) {
 }

@@ -1,8 +1,8 @@
 // Package raft is the Raft consensus algorithm without any I/O: no clock, network, disk, goroutine or lock.
 //
 // This file is given. It has the types that the server, the tests and your code share. You write the type Raft and its
-// ten functions. Names are those of the Raft paper. §5.3 is a section of the paper, and D§6.4 one of Ongaro's
-// dissertation.
+// functions. Names are those of the Raft paper. §5.3 is a section of the paper, and D§6.4 one of Ongaro's dissertation.
+// Skip all that's about snapshots until you reach the last step.
 //
 // Each node has one Raft, and calls its methods one at a time. None of them waits for anything. Where the paper sends
 // an RPC, you put a [Message] into the next [Ready], and the reply arrives in a later call of Step, or never. The
@@ -12,10 +12,11 @@
 //	for {
 //		// One or more calls of r.Tick, r.Step, r.Campaign, r.Propose or r.ReadIndex. Then:
 //		for rd, ok := r.Ready(); ok; rd, ok = r.Ready() {
-//			save(rd.HardState, rd.Entries)
+//			save(rd.HardState, rd.Snapshot, rd.Entries)
 //			send(rd.Messages)
-//			apply(rd.Committed)
+//			apply(rd.Snapshot, rd.Committed)
 //		}
+//		// Now and then, once it has saved a snapshot of its state machine: r.Compact(snapshot)
 //	}
 //
 // The same calls must always give the same results, or a failure can't be replayed. So take random numbers only from
@@ -73,6 +74,8 @@ type Options struct {
 	Random func(n int) int
 	// Explain says that the caller reads Ready.Because. You can ignore it.
 	Explain bool
+	// Snapshot is the latest one on the node's disk, or zero. The state machine starts with it.
+	Snapshot Snapshot
 }
 
 // WithDefaults returns the options with the defaults in place of zero values.
@@ -100,6 +103,15 @@ type Entry struct {
 	Command json.RawMessage `json:"command,omitempty"`
 }
 
+// A Snapshot is the state machine as it was once some entry had been applied. It replaces the log up to and including
+// that entry (§7). The zero Snapshot ends at 0@0, and replaces nothing.
+type Snapshot struct {
+	LastIncludedIndex Index `json:"last_index"`
+	LastIncludedTerm  Term  `json:"last_term"`
+	// Data is the encoded state machine, and may be empty. Pass it on unchanged. You needn't copy it.
+	Data []byte `json:"-"`
+}
+
 // A Message is a request or reply between two nodes. Exactly one of the pointers is set. A node sends none to itself.
 // Messages may be lost, duplicated, reordered, or arrive many terms later. But none is forged or damaged.
 type Message struct {
@@ -112,6 +124,9 @@ type Message struct {
 	AppendEntriesReply *AppendEntriesReply `json:"appended,omitzero"`
 	RequestVote        *RequestVote        `json:"request_vote,omitzero"`
 	RequestVoteReply   *RequestVoteReply   `json:"voted,omitzero"`
+
+	InstallSnapshot      *InstallSnapshot      `json:"snapshot,omitzero"`
+	InstallSnapshotReply *InstallSnapshotReply `json:"installed,omitzero"`
 }
 
 // AppendEntries has the RPC's arguments (Figure 2). Without entries it's a heartbeat, which is handled in the same way.
@@ -159,18 +174,38 @@ type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }
 
+// InstallSnapshot has the RPC's arguments (Figure 13). It brings a whole snapshot, so it has no offset and no done.
+type InstallSnapshot struct {
+	Snapshot Snapshot
+	// Round is the same as in AppendEntries.
+	Round uint64
+}
+
+// InstallSnapshotReply is the RPC's result. In the paper it's only the term. As with AppendEntries, reject a request of
+// an older term with InstallSnapshotReply{}.
+type InstallSnapshotReply struct {
+	// Index says that the follower's log matches the leader's up to here. The request's LastIncludedIndex is a good
+	// choice, even if the follower didn't need the snapshot. It may be higher, up to the follower's commitIndex.
+	Index Index
+	// Round is the request's.
+	Round uint64
+}
+
 // A Ready says what the node's event loop must do. It handles the fields in this order, and finishes each before the
 // next. It changes none of them, and is done with them before it calls Raft again.
 type Ready struct {
 	// HardState must be saved, with fsync. Leave it nil if nothing has changed.
 	HardState *HardState
+	// Snapshot is a leader's snapshot that this node has installed, or nil. It replaces the state machine, the saved
+	// snapshot and ALL saved entries. So Entries must have the whole log after it, even what has been saved before.
+	Snapshot *Snapshot
 	// Entries must be saved, with fsync. They replace all saved entries from the first one's index on, so they reach to
 	// the end of the log.
 	Entries []Entry
 	// Messages must be sent, but only after saving, because their receivers rely on that state surviving a crash.
 	Messages []Message
 	// Committed must be applied to the state machine. Each entry comes once and in order, no-ops too. After New, they
-	// begin again at index 1.
+	// begin again at index 1. With a snapshot, they go on after its last entry.
 	Committed []Entry
 	// Because may explain the decisions since the last Ready, in your own words. Traces and the lab's page show it.
 	Because []string
@@ -191,8 +226,12 @@ type Status struct {
 	CommitIndex Index
 	// CommitTerm is the term of the entry at CommitIndex, or 0.
 	CommitTerm Term
-	// AppliedIndex is lastApplied: the index of the last entry that Ready has returned in Committed.
+	// AppliedIndex is lastApplied: the index of the last entry that Ready has returned in Committed, or the end of a
+	// snapshot that has replaced the state machine since.
 	AppliedIndex Index
+	// SnapshotIndex is the LastIncludedIndex of the latest snapshot, from New, Compact or a leader. If no entry follows
+	// it, its position is also LastIndex and LastTerm.
+	SnapshotIndex Index
 }
 
 // An Inspection is what the lab's page shows of a node, besides its status and its log. No step needs it. The page
@@ -264,6 +303,11 @@ func (m Message) String() string {
 		text = "votes for it"
 	case m.RequestVoteReply != nil:
 		text = "does not vote for it"
+	case m.InstallSnapshot != nil:
+		s := m.InstallSnapshot.Snapshot
+		text = fmt.Sprintf("snapshot %d@%d", s.LastIncludedIndex, s.LastIncludedTerm)
+	case m.InstallSnapshotReply != nil:
+		text = fmt.Sprintf("has all up to %d", m.InstallSnapshotReply.Index)
 	}
 	return fmt.Sprintf("t%d %s", m.Term, text)
 }

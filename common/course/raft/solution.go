@@ -1,7 +1,8 @@
 package raft
 
 // This is one solution of the project, in the order of Figure 2: the state, the two RPCs, and the rules for servers.
-// Reads come last. Wherever Raft leaves a choice, it chooses differently from stage 5's core, so compare the two.
+// Reads and snapshots come last. Wherever Raft leaves a choice, it chooses differently from the stages' core, so
+// compare the two.
 
 import (
 	"encoding/json"
@@ -23,7 +24,8 @@ type Raft struct {
 	// Persistent state on all servers.
 	currentTerm Term
 	votedFor    string
-	log         []Entry // log[0] is 0@0, so that log[i] has index i, and every entry has one before it
+	snapshot    Snapshot
+	log         []Entry // log[0] is the snapshot's last position, or 0@0, so that every entry has one before it
 
 	// Volatile state on all servers.
 	commitIndex Index
@@ -48,20 +50,25 @@ type Raft struct {
 
 	// For the next Ready.
 	savedState HardState
-	savedIndex Index // the disk has the log up to here
+	savedIndex Index     // the disk has the log up to here
+	installed  *Snapshot // from a leader
 	messages   []Message
 }
 
-// New starts a node as a follower, with the state and log from its disk.
+// New starts a node as a follower, with the state, snapshot and log from its disk.
 func New(o Options, hard HardState, entries []Entry) *Raft {
+	s := o.Snapshot
 	r := &Raft{
 		options:     o.WithDefaults(),
 		peers:       slices.DeleteFunc(slices.Clone(o.Nodes), func(id string) bool { return id == o.ID }),
 		currentTerm: hard.Term,
 		votedFor:    hard.VotedFor,
-		log:         append([]Entry{{}}, entries...),
+		snapshot:    s,
+		log:         logAfter(s, entries),
+		commitIndex: s.LastIncludedIndex,
+		lastApplied: s.LastIncludedIndex,
 		savedState:  hard,
-		savedIndex:  Index(len(entries)),
+		savedIndex:  s.LastIncludedIndex + Index(len(entries)),
 	}
 	r.resetElectionTimer()
 	return r
@@ -78,24 +85,36 @@ func (r *Raft) Status() Status {
 		LastIndex:    r.last().Index,
 		LastTerm:     r.last().Term,
 		CommitIndex:  r.commitIndex,
-		CommitTerm:   r.log[r.commitIndex].Term,
+		CommitTerm:   r.entry(r.commitIndex).Term,
 		AppliedIndex: r.lastApplied,
+
+		SnapshotIndex: r.snapshot.LastIncludedIndex,
 	}
 }
 
 // Entries returns a copy of the log's entries after an index.
 func (r *Raft) Entries(after Index) []Entry {
+	after = max(after, r.snapshot.LastIncludedIndex)
 	if after >= r.last().Index {
 		return nil
 	}
-	return slices.Clone(r.log[after+1:])
+	return slices.Clone(r.log[r.offset(after+1):])
 }
+
+// offset returns where an index is in r.log. It mustn't be before the snapshot's last one.
+func (r *Raft) offset(index Index) int { return int(index - r.snapshot.LastIncludedIndex) }
+
+func (r *Raft) entry(index Index) Entry { return r.log[r.offset(index)] }
 
 func (r *Raft) last() Entry { return r.log[len(r.log)-1] }
 
-// has reports whether the log has an entry with this index and term.
+// has reports whether the log has a leader's entry with this index and term. Those inside the snapshot are committed,
+// so they're the same as the leader's (§5.4.3).
 func (r *Raft) has(index Index, term Term) bool {
-	return index <= r.last().Index && r.log[index].Term == term
+	if index < r.snapshot.LastIncludedIndex {
+		return true
+	}
+	return index <= r.last().Index && r.entry(index).Term == term
 }
 
 // AppendEntries RPC.
@@ -122,7 +141,7 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) AppendEntriesRepl
 	// Without a conflict nothing is deleted, because this message may be older than the end of the log.
 	for _, e := range a.Entries {
 		if !r.has(e.Index, e.Term) {
-			r.log = append(r.log[:e.Index], e)
+			r.log = append(r.log[:r.offset(e.Index)], e)
 			r.savedIndex = min(r.savedIndex, e.Index-1)
 		}
 	}
@@ -141,7 +160,7 @@ func (r *Raft) retryIndex(index Index) Index {
 		return r.last().Index + 1
 	}
 
-	for index-1 > r.commitIndex && r.log[index-1].Term == r.log[index].Term {
+	for index-1 > r.commitIndex && r.entry(index-1).Term == r.entry(index).Term {
 		index--
 	}
 	return index
@@ -195,12 +214,17 @@ func (r *Raft) Step(m Message) {
 	case m.RequestVote != nil:
 		reply := r.handleRequestVote(m, *m.RequestVote)
 		r.send(m.From, Message{RequestVoteReply: &reply})
+	case m.InstallSnapshot != nil:
+		reply := r.handleInstallSnapshot(m, *m.InstallSnapshot)
+		r.send(m.From, Message{InstallSnapshotReply: &reply})
 	case m.Term < r.currentTerm:
 		// A reply from an earlier term is about another election, or about a log that may have changed since.
 	case m.RequestVoteReply != nil && r.role == Candidate:
 		r.handleRequestVoteReply(m.From, *m.RequestVoteReply)
 	case m.AppendEntriesReply != nil && r.role == Leader:
 		r.handleAppendEntriesReply(m.From, *m.AppendEntriesReply)
+	case m.InstallSnapshotReply != nil && r.role == Leader:
+		r.handleInstallSnapshotReply(m.From, *m.InstallSnapshotReply)
 	}
 }
 
@@ -231,14 +255,17 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 		r.savedState = hard
 	}
 
-	rd.Entries = r.log[r.savedIndex+1:]
+	rd.Snapshot = r.installed // a reply always goes with it, so ok is true
+	r.installed = nil
+
+	rd.Entries = r.log[r.offset(r.savedIndex+1):]
 	r.savedIndex = r.last().Index
 
 	rd.Messages = r.messages
 	r.messages = nil
 	r.sentRound = r.round
 
-	rd.Committed = r.log[r.lastApplied+1 : r.commitIndex+1]
+	rd.Committed = r.log[r.offset(r.lastApplied+1):r.offset(r.commitIndex+1)]
 	r.lastApplied = r.commitIndex
 
 	return rd, rd.HardState != nil || len(rd.Entries) > 0 || len(rd.Messages) > 0 || len(rd.Committed) > 0
@@ -387,7 +414,12 @@ func (r *Raft) hasEntriesFor(id string) bool {
 // sendAppendEntries moves nextIndex past the entries that it sends, without waiting for the reply (D§10.2.2). If they
 // get lost, the follower rejects the next message, and nextIndex moves back.
 func (r *Raft) sendAppendEntries(to string) {
-	prev := r.log[r.nextIndex[to]-1]
+	if r.nextIndex[to] <= r.snapshot.LastIncludedIndex {
+		r.sendSnapshot(to)
+		return
+	}
+
+	prev := r.entry(r.nextIndex[to] - 1)
 	a := AppendEntries{PrevLogIndex: prev.Index, PrevLogTerm: prev.Term, LeaderCommit: r.commitIndex, Round: r.round}
 	if r.hasEntriesFor(to) {
 		a.Entries = r.batch(r.nextIndex[to])
@@ -401,7 +433,7 @@ func (r *Raft) sendAppendEntries(to string) {
 func (r *Raft) batch(first Index) []Entry {
 	var entries []Entry
 	size := 0
-	for _, e := range r.log[first:] {
+	for _, e := range r.log[r.offset(first):] {
 		size += len(e.Command)
 		if size > r.options.MaxBatch && len(entries) > 0 {
 			break
@@ -439,7 +471,7 @@ func (r *Raft) handleAppendEntriesReply(from string, reply AppendEntriesReply) {
 // the event loop saves before it sends or applies anything.
 func (r *Raft) advanceCommitIndex() {
 	n := reachedByMajority(r.last().Index, r.peers, r.matchIndex)
-	if n > r.commitIndex && r.log[n].Term == r.currentTerm {
+	if n > r.commitIndex && r.entry(n).Term == r.currentTerm {
 		r.commitIndex = n
 	}
 }
@@ -463,7 +495,7 @@ func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 	if r.role != Leader {
 		return 0, 0, ErrNotLeader
 	}
-	if r.log[r.commitIndex].Term != r.currentTerm {
+	if r.entry(r.commitIndex).Term != r.currentTerm {
 		return 0, 0, ErrNotReady
 	}
 
@@ -479,6 +511,71 @@ func (r *Raft) AckedRound() uint64 {
 		return 0
 	}
 	return reachedByMajority(r.round, r.peers, r.ackedRound)
+}
+
+// Snapshots (§7).
+
+// Compact deletes the entries that a snapshot of this node covers. A leader's may have overtaken it while it was saved.
+func (r *Raft) Compact(s Snapshot) {
+	if s.LastIncludedIndex <= r.snapshot.LastIncludedIndex {
+		return
+	}
+
+	r.log = logAfter(s, r.Entries(s.LastIncludedIndex))
+	r.snapshot = s
+}
+
+// logAfter returns the log of the entries that follow a snapshot.
+func logAfter(s Snapshot, entries []Entry) []Entry {
+	return append([]Entry{{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}}, entries...)
+}
+
+// sendSnapshot moves nextIndex past the snapshot, as sendAppendEntries does with entries. So it's sent again only if
+// the follower rejects a later message, and not with each heartbeat.
+func (r *Raft) sendSnapshot(to string) {
+	r.send(to, Message{InstallSnapshot: &InstallSnapshot{Snapshot: r.snapshot, Round: r.round}})
+	r.nextIndex[to] = r.snapshot.LastIncludedIndex + 1
+}
+
+// handleInstallSnapshot implements the receiver's rules in Figure 13, without those for chunks.
+func (r *Raft) handleInstallSnapshot(m Message, request InstallSnapshot) InstallSnapshotReply {
+	// 1. Reject a leader of an older term.
+	if m.Term < r.currentTerm {
+		return InstallSnapshotReply{}
+	}
+
+	r.role = Follower
+	r.leader = m.From
+	r.resetElectionTimer()
+
+	// A snapshot may be late or a duplicate, and mustn't take the state machine back.
+	s := request.Snapshot
+	if s.LastIncludedIndex > r.commitIndex {
+		r.install(s)
+	}
+	return InstallSnapshotReply{Index: s.LastIncludedIndex, Round: request.Round}
+}
+
+func (r *Raft) install(s Snapshot) {
+	// 6. If the log has the snapshot's last entry, keep those after it. The leader may have counted them.
+	// 7. Otherwise discard the whole log.
+	var kept []Entry
+	if r.has(s.LastIncludedIndex, s.LastIncludedTerm) {
+		kept = r.Entries(s.LastIncludedIndex)
+	}
+	r.log = logAfter(s, kept)
+	r.snapshot = s
+
+	// 8. Reset the state machine. The snapshot also replaces the log on disk, so the kept entries are saved again.
+	r.installed = &s
+	r.commitIndex = s.LastIncludedIndex
+	r.lastApplied = s.LastIncludedIndex
+	r.savedIndex = s.LastIncludedIndex
+}
+
+// handleInstallSnapshotReply takes a reply of the current term, which says the same as a successful AppendEntries.
+func (r *Raft) handleInstallSnapshotReply(from string, reply InstallSnapshotReply) {
+	r.handleAppendEntriesReply(from, AppendEntriesReply{Success: true, Index: reply.Index, Round: reply.Round})
 }
 
 // Show tells the lab's page about votes and followers.
