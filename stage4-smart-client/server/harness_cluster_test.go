@@ -350,7 +350,8 @@ func (c *cluster) receive(r sentRequest) api.Response {
 	case resp := <-r.response:
 		return resp
 	case <-time.After(maxTimeout + 2*tick):
-		c.t.Fatalf("%s never answered %s", r.node, show(r.request))
+		rule.Needs(c.t, "a node answers each request, if only with an error").
+			Fatalf("%s never answered %s", r.node, show(r.request))
 		return api.Response{}
 	}
 }

@@ -71,6 +71,21 @@ func TestVoteRequest_RepeatedUntilAnswered(t *testing.T) {
 	}
 }
 
+func TestVoteRequest_RepeatedAfterOtherReplies(t *testing.T) {
+	must := rule.New(t, "a candidate goes on asking each silent node, also after others have replied (§5.5)").
+		Given("n1", "candidate in term 1, one of five nodes").
+		Given("replies", "n4 grants its vote, n5 rejects it, and n2 and n3 are silent")
+	n := newNode(t, "n1", 5, disk{})
+	n.campaign()
+	n.step(voteReply("n4", 1, grant))
+	n.step(voteReply("n5", 1, reject))
+
+	for range 3 {
+		must = must.Given("then", "%d ticks pass", heartbeatTicks)
+		requireRequests(must, n.tick(heartbeatTicks), 1)
+	}
+}
+
 // Who gets a vote (Figure 2, RequestVote).
 
 func TestVote_OnePerTerm(t *testing.T) {
@@ -279,7 +294,7 @@ func TestCandidate_NeedsMajority(t *testing.T) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			ids := nodeIDs(size)
 			majority := size/2 + 1
-			must := must.In(t).
+			must := givenSize(must.In(t), size).
 				Given("nodes", "%s", strings.Join(ids, " ")).
 				Given("n1", "becomes a candidate, and votes for itself")
 			n := newNode(t, "n1", size, disk{})
@@ -390,7 +405,9 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 			n.step(tt.m)
 			n.requireRole(must, raft.Follower, 6)
 			n.requireLeader(must, tt.leader)
-			requireVote(must.Given("then", "n3 asks in term 6"), n, requestVote("n3", 6, goodLog), grant)
+			if tt.leader == raft.None { // once a term has its leader, a vote decides nothing, and a node may refuse it
+				requireVote(must.Given("then", "n3 asks in term 6"), n, requestVote("n3", 6, goodLog), grant)
+			}
 		}
 	}
 }

@@ -715,6 +715,8 @@ func (c *cluster) awaitApplied(must rule.T, want string) {
 	for i := 0; i < patience && slices.ContainsFunc(c.running(), lags); i++ {
 		c.heartbeats(1)
 	}
+
+	must = rule.Needs(must, "a leader goes on until each node that it reaches has its log, and has applied it (§5.3)")
 	c.requireApplied(must, want)
 }
 
@@ -737,6 +739,7 @@ func (c *cluster) requireApplied(must rule.T, want string) {
 
 // given adds the grid of all logs to the situation.
 func (c *cluster) given(must rule.T) rule.T {
+	must = givenSize(must, len(c.ids))
 	if limit := c.nodes[c.ids[0]].options.MaxBatch; 0 < limit && limit < len(command("1@1")) {
 		must = must.Given("MaxBatch", "%d, so each command goes alone", limit)
 	}
@@ -797,6 +800,14 @@ func (c *cluster) checkSafety() {
 }
 
 // What the tests require.
+
+// givenSize says so if a cluster has only one node, because code that waits for a reply fails only there.
+func givenSize(must rule.T, size int) rule.T {
+	if size > 1 {
+		return must
+	}
+	return must.Given("cluster of one", "n1 is a majority by itself, and never gets a reply")
+}
 
 // givenAppend adds a node and the AppendEntries message that it gets to the situation.
 func givenAppend(must rule.T, n *node, m raft.Message) rule.T {

@@ -183,7 +183,7 @@ func TestReadIndex_DoesNotWaitForHeartbeat(t *testing.T) {
 	must := rule.New(t, "a read makes the leader begin a round at once, without waiting for a tick (D§6.4)")
 
 	for _, size := range []int{3, 1} {
-		must := must.Given("n1", "leads %d nodes, and gets a read", size).
+		must := givenSize(must, size).Given("n1", "leads %d nodes, and gets a read", size).
 			Given("then", "all messages arrive, but no tick passes")
 		c, leader := newClusterWithLeader(t, size)
 		round, _ := requireReadIndex(must, leader)

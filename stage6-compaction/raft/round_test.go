@@ -62,7 +62,7 @@ func TestAckedRound_RisesWithoutReads(t *testing.T) {
 	must := rule.New(t, "a new leader's first messages are a round already, which a majority can acknowledge")
 
 	for _, size := range []int{3, 1} {
-		must := must.Given("n1", "becomes the leader of %d nodes, and all messages arrive", size)
+		must := givenSize(must, size).Given("n1", "becomes the leader of %d nodes, and all messages arrive", size)
 		leader := newCluster(t, emptyLogs(size)).makeLeader("n1")
 
 		require.True(must, leader.AckedRound() > 0, "AckedRound is 0; it must be at least 1")

@@ -24,7 +24,9 @@ func TestReady_SavesNewerTerm(t *testing.T) {
 				}
 			}
 
-			n.step(m)
+			n.step(m) // if it sends nothing now, it may save the term later
+			must = must.Given("then", "it gets a heartbeat of term 6")
+			n.step(heartbeat("n2", 6))
 			rule.Equal(must, "the saved HardState", want, n.disk.hard)
 		}
 	}

@@ -362,7 +362,9 @@ func (c *cluster) lead(id string) {
 			synctest.Wait()
 		}
 	}
-	rule.Equal(c.t, id+"'s role", raft.Leader, c.status(id).Role)
+
+	must := rule.Needs(c.t, "a candidate wins if it reaches a majority whose logs aren't more up-to-date (§5.2)")
+	rule.Equal(must, id+"'s role", raft.Leader, c.status(id).Role)
 	c.waitForHeartbeat()
 }
 
@@ -403,7 +405,8 @@ func (c *cluster) waitForLeader(before string) string {
 		}
 		time.Sleep(tick)
 	}
-	c.t.Fatal("no new leader has committed an entry within ten election timeouts")
+	rule.Needs(c.t, "a majority elects a leader, which commits an entry of its term (§5.2, §8)").
+		Fatalf("no new leader has committed an entry within ten election timeouts")
 	return ""
 }
 
@@ -493,7 +496,8 @@ func (c *cluster) receive(r sentRequest) api.Response {
 	case resp := <-r.response:
 		return resp
 	case <-time.After(maxTimeout + 2*tick):
-		c.t.Fatalf("%s never answered %s", r.node, show(r.request))
+		rule.Needs(c.t, "a node answers each request, if only with an error").
+			Fatalf("%s never answered %s", r.node, show(r.request))
 		return api.Response{}
 	}
 }

@@ -48,6 +48,16 @@ func New(t testing.TB, rule string) T {
 	return T{TB: t, rule: rule}
 }
 
+// Needs is [New] for a helper that waits for something on which its test relies. If that doesn't happen, the test's own
+// rule may well hold, so it becomes a row of the situation.
+func Needs(t testing.TB, rule string) T {
+	must := New(t, rule)
+	if outer, ok := t.(T); ok {
+		must.given = slices.Concat([]string{"in the test that\t" + outer.rule}, must.given)
+	}
+	return must
+}
+
 // Is names the rule of a test whose assertions use the test's own t. Like all that a test logs, it's printed only if
 // the test fails, or with "go test -v".
 func Is(t testing.TB, rule string) {

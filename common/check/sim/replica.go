@@ -22,6 +22,8 @@ type replica struct {
 	votedFor string        // on disk
 	snapshot core.Snapshot // the latest on disk
 
+	entriesSaved int // counts those that it has saved again too
+
 	traced bool
 	inputs []trace.Input // since the last event
 	before trace.State   // the node's state at the last event
@@ -173,6 +175,7 @@ func (r *replica) takeSnapshot(padding int) core.Snapshot {
 // persist writes what the core wants on disk.
 func (r *replica) persist(s *core.Save) {
 	r.disk = append(r.disk, s.Record)
+	r.entriesSaved += len(s.Entries)
 	if s.Term != 0 {
 		r.votedFor = s.VotedFor
 	}

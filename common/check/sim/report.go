@@ -242,23 +242,27 @@ func cells(log []prefix) string {
 
 // ending shows all nodes at the end. If they were to make progress, it says what they did instead.
 func (s *simulation) ending() string {
-	if s.checker.failure.Property == core.NoPanic {
-		return "" // the core may be in no state to answer
+	if s.checker.failure.isLiveness() {
+		return s.due() + "\n" + s.instead() + "\n" + s.checker.ending(s.nodes)
+	}
+	return s.checker.ending(s.nodes)
+}
+
+// ending shows these nodes after a failure.
+func (c *checker) ending(nodes []*node) string {
+	text := ""
+	if len(nodes) == 1 {
+		text = "This is a cluster of one. Its node is a majority by itself, and never gets a reply.\n"
+	}
+	if c.failure.Property == core.NoPanic {
+		return text // the core may be in no state to answer
 	}
 
 	rows := []string{"\t\tcommit\tlog"}
-	for _, n := range s.nodes {
+	for _, n := range nodes {
 		rows = append(rows, n.id+"\t"+view(n))
 	}
-
-	text := "At the end:\n" + align(rows)
-	if len(s.nodes) == 1 {
-		text = "This is a cluster of one. Its node is a majority by itself, and never gets a reply.\n" + text
-	}
-	if s.checker.failure.isLiveness() {
-		text = s.due() + "\n" + s.instead() + "\n" + text
-	}
-	return text
+	return text + "At the end:\n" + align(rows)
 }
 
 // due says what the healed cluster should have done, and has not.

@@ -3,20 +3,26 @@
 package raft_test
 
 // These tests join those of stage 5's package raft_test in a build of the project. They run the simulator at each
-// step's level. All other tests of the steps are the stage's own.
+// step's level, and without faults. All other tests of the steps are the stage's own.
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"raftworkbook/common/check/sim"
 )
 
-// seeds returns how many seeds a step's simulation runs. RAFT_SEEDS in the environment asks for more.
-func seeds() int {
+// seeds returns how many seeds a step's simulation runs.
+func seeds() int { return seedsOr(100) }
+
+// seedsOr returns the usual number of seeds, unless RAFT_SEEDS in the environment asks for more.
+func seedsOr(usual int) int {
 	asked, _ := strconv.Atoi(os.Getenv("RAFT_SEEDS"))
-	return max(100, asked)
+	return max(usual, asked)
 }
 
 func TestSim_Leader(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Elections, seeds(), *seed) }
@@ -25,3 +31,40 @@ func TestSim_Repair(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Repair, see
 func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, seeds(), *seed) }
 func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seeds(), *seed) }
 func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seeds(), *seed) }
+
+// This level adds only one demand to the one before, so it gets a quarter of the usual seeds.
+func TestSim_Server(t *testing.T) { sim.RunLevel(t, algorithm, sim.Server, seedsOr(25), *seed) }
+
+// Each budget is at least twice what the costliest core of variants.txt spends.
+var (
+	steadyWrites = sim.Load{
+		Writes: 2000, PerTick: 2, MaxBatch: 1 << 20,
+		Budget: sim.Cost{Messages: 300, EntriesSent: 600, EntriesSaved: 7},
+	}
+	// A message has room for few writes here, because a core may repeat all that's in flight with each new one.
+	burst = sim.Load{
+		Writes: 1500, PerTick: 1500, MaxBatch: 16 * sim.CommandSize,
+		Budget: sim.Cost{Messages: 300, EntriesSent: 2000, EntriesSaved: 7},
+	}
+)
+
+func TestCost_SteadyWrites(t *testing.T) { sim.RunLoad(t, algorithm, steadyWrites) }
+func TestCost_Burst(t *testing.T)        { sim.RunLoad(t, algorithm, burst) }
+func TestLongLogs(t *testing.T)          { sim.RunLongLogs(t, algorithm, 5000) }
+
+// TestCost_HalfOfBudgets is in no step. "make mistakes" runs it on each legal variant, and prints what it logs.
+func TestCost_HalfOfBudgets(t *testing.T) {
+	row := ""
+	for _, l := range []sim.Load{steadyWrites, burst} {
+		spent := sim.RunLoad(t, algorithm, l)
+		add := func(what string, spent, budget int) {
+			each := float64(spent) / float64(l.Writes)
+			require.LessOrEqual(t, 2*each, float64(budget), "twice the %s for each write, and the budget", what)
+			row += fmt.Sprintf(" | %5.1f", each)
+		}
+		add("messages", spent.Messages, l.Budget.Messages)
+		add("entries sent", spent.EntriesSent, l.Budget.EntriesSent)
+		add("entries saved", spent.EntriesSaved, l.Budget.EntriesSaved)
+	}
+	t.Log(row)
+}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"raftworkbook/common/check/rule"
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/mutate"
@@ -21,21 +22,25 @@ import (
 
 const (
 	mistakesFile = "mistakes.txt"
+	variantsFile = "variants.txt"
 
 	// allowed is the section of mistakesFile that names bugs of the catalogue which no step may catch.
 	allowed = "allowed"
+	// legal is the section of variantsFile. Its cores must pass all steps, and halfOfBudgets too.
+	legal         = "legal"
+	halfOfBudgets = "TestCost_HalfOfBudgets"
 )
 
 // A trial is a core with a mistake, and what the steps must say about it.
 type trial struct {
 	name  string
 	build func() (*Build, error)
-	want  string // the step of the first test that fails, or allowed; "" if any may fail
+	want  string // the step of the first test that fails, allowed or legal; "" if any may fail
 }
 
 // CheckMistakes proves that the project's steps catch the mistakes of mistakes.txt in the solution, and the bugs of the
-// catalogue in the stage's own core. With a name, it tries only that one, and shows the reader's verdict. It's behind
-// "make mistakes".
+// catalogue in the stage's own core, but pass the designs of variants.txt. With a name, it tries only that one, and
+// shows the reader's verdict. It's behind "make mistakes".
 func CheckMistakes(ctx context.Context, out io.Writer, w stages.Workbook, name string) error {
 	p, err := LoadProject(w)
 	if err != nil {
@@ -49,7 +54,8 @@ func CheckMistakes(ctx context.Context, out io.Writer, w stages.Workbook, name s
 		trials = slices.DeleteFunc(trials, func(t trial) bool { return t.name != name })
 	}
 	if len(trials) == 0 {
-		return fmt.Errorf("%s is neither in %s nor a bug in the stage's raft", name, path.Join(ProjectDir, mistakesFile))
+		return fmt.Errorf("%s is neither in %s or %s of %s, nor a bug in the stage's raft",
+			name, mistakesFile, variantsFile, ProjectDir)
 	}
 
 	var mu sync.Mutex // guards out and wrong
@@ -58,7 +64,7 @@ func CheckMistakes(ctx context.Context, out io.Writer, w stages.Workbook, name s
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, t := range trials {
 		group.Go(func() error {
-			c, err := p.firstCatch(ctx, t)
+			c, spent, err := p.try(ctx, t)
 			if err != nil {
 				return fmt.Errorf("%s: %w", t.name, err)
 			}
@@ -66,7 +72,7 @@ func CheckMistakes(ctx context.Context, out io.Writer, w stages.Workbook, name s
 			mu.Lock()
 			defer mu.Unlock()
 			line, ok := t.judge(c)
-			fmt.Fprintln(out, line)
+			fmt.Fprintln(out, line+spent)
 			if c != nil && (name != "" || !ok) {
 				fmt.Fprintln(out, indent(c.Text))
 			}
@@ -92,17 +98,33 @@ type catch struct {
 	step, test string
 }
 
+// try builds a trial's core, and returns its first failure. For a legal one that passes, spent is its row of the table
+// in variantsFile.
+func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err error) {
+	b, err := t.build()
+	if err != nil {
+		return nil, "", err
+	}
+	defer b.Close()
+
+	c, err = p.firstCatch(ctx, b)
+	if err != nil || c != nil || t.want != legal {
+		return c, "", err
+	}
+
+	out, err := b.test(ctx, core, longTimeout, only(halfOfBudgets))
+	if err != nil {
+		return nil, "", err
+	}
+	logged, _ := rule.Find(out.report)
+	return nil, " " + logged.Problem, nil
+}
+
 // firstCatch runs the steps' tests up to the first failure. It returns nil if all pass.
 //
 // The simulations come last. They're slow, and they use all that a finished core has. For example, its no-op lets the
 // first step's simulation find mistakes in the log.
-func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
-	b, err := t.build()
-	if err != nil {
-		return nil, err
-	}
-	defer b.Close()
-
+func (p Project) firstCatch(ctx context.Context, b *Build) (*catch, error) {
 	var steps, simulations []Step // of one test each
 	for _, s := range p.Steps {
 		for _, test := range s.Tests {
@@ -130,8 +152,8 @@ func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 // judge returns a line about the trial, and whether the steps were right. c is nil if all have passed.
 func (t trial) judge(c *catch) (line string, ok bool) {
 	switch {
-	case c == nil && t.want == allowed:
-		return fmt.Sprintf("✓ %s is allowed", t.name), true
+	case c == nil && (t.want == allowed || t.want == legal):
+		return fmt.Sprintf("✓ %s is %s", t.name, t.want), true
 	case c == nil:
 		return fmt.Sprintf("✗ %s passes all steps", t.name), false
 	case t.want == "" || t.want == c.step:
@@ -140,10 +162,14 @@ func (t trial) judge(c *catch) (line string, ok bool) {
 	return fmt.Sprintf("✗ %s fails step %s: %s, but it's listed under %q", t.name, c.step, c.test, t.want), false
 }
 
-// trials returns the mistakes, and then the bugs. It fails if one doesn't fit the code, and compiles nothing.
+// trials returns the mistakes, the variants and the bugs. It fails if one doesn't fit the code, and compiles nothing.
 func (p Project) trials(w stages.Workbook) ([]trial, error) {
 	parse := func(e entries.Entry) (catalogue.Bug, error) { return catalogue.ParseEntry(e, catalogue.Range{}) }
 	mistakes, err := entries.Read(w.Root, path.Join(ProjectDir, mistakesFile), parse)
+	if err != nil {
+		return nil, err
+	}
+	variants, err := entries.Read(w.Root, path.Join(ProjectDir, variantsFile), parse)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +181,7 @@ func (p Project) trials(w stages.Workbook) ([]trial, error) {
 
 	var all []trial
 	want := map[string]string{} // by the names of bugs
-	for _, m := range mistakes {
+	for _, m := range slices.Concat(mistakes, variants) {
 		if m.Section == allowed && slices.Contains(bugs.Names(), m.Name) {
 			want[m.Name] = allowed
 			continue
@@ -163,7 +189,7 @@ func (p Project) trials(w stages.Workbook) ([]trial, error) {
 
 		c, err := p.solutionWith(m)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", mistakesFile, m.Name, err)
+			return nil, fmt.Errorf("%s in %s: %w", m.Name, ProjectDir, err)
 		}
 		all = append(all, trial{name: m.Name, want: m.Section, build: func() (*Build, error) { return p.NewBuild(c) }})
 	}

@@ -20,6 +20,8 @@ func TestTrial_NeedsFailureOfItsOwnStep(t *testing.T) {
 		{"", nil, false},
 		{allowed, nil, true},
 		{allowed, inLog, false},
+		{legal, nil, true},
+		{legal, inLog, false},
 	} {
 		line, ok := trial{name: "wrong", want: tt.want}.judge(tt.got)
 		require.Equal(t, tt.ok, ok, line)

@@ -1,0 +1,285 @@
+//go:build !js
+
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftworkbook/common/check/core"
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/trace"
+)
+
+// This file has the runs without faults. They show what random faults don't: what a core spends, and what it does with
+// thousands of entries at once.
+
+// A Load is a number of writes for the leader of three nodes.
+type Load struct {
+	Writes, PerTick int
+	MaxBatch        int
+	Budget          Cost // for each write
+}
+
+// A Cost is what all nodes have spent together. Messages counts replies too.
+type Cost struct{ Messages, EntriesSent, EntriesSaved int }
+
+// CommandSize is the length of each command in a run without faults, in bytes.
+const CommandSize = 40
+
+// RunLoad requires that all nodes apply the writes within the budget, and returns what they have spent in all.
+func RunLoad(t testing.TB, a core.Algorithm, l Load) Cost {
+	t.Helper()
+	h := newHealthy(a, 3, l.MaxBatch)
+	h.budget = &Cost{l.Writes * l.Budget.Messages, l.Writes * l.Budget.EntriesSent, l.Writes * l.Budget.EntriesSaved}
+	h.given = fmt.Sprintf("n1 leads 3 nodes, and gets %d writes of %d bytes, %d in each tick. MaxBatch is %d.\n",
+		l.Writes, CommandSize, l.PerTick, l.MaxBatch)
+
+	h.require(t, func() {
+		h.elect()
+		for h.writes < l.Writes && !h.hasFailed() {
+			for range l.PerTick {
+				h.propose(1)
+			}
+			h.tick()
+		}
+		h.awaitApplied(2 * l.Writes) // enough for one entry in each round trip
+	})
+	return h.total
+}
+
+// RunLongLogs requires that a core can append, send, replace, save, commit and apply this many entries at once.
+func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
+	t.Helper()
+	const ticksFor100Entries = 20 // to go back and forth by 25 entries in each round trip, and some more
+	patience := entries / 100 * ticksFor100Entries
+
+	alone := newHealthy(a, 1, largeBatch)
+	alone.given = fmt.Sprintf("n1 leads a cluster of one, and gets %d writes before the next Ready.\n", entries)
+	alone.require(t, func() {
+		alone.elect()
+		alone.propose(entries)
+		alone.awaitApplied(patience)
+	})
+
+	h := newHealthy(a, 3, largeBatch)
+	h.given = fmt.Sprintf("n1 starts with %d entries of term 2, n2 with as many of term 1, and n3 with none.\n"+
+		"n1 is elected, and gets a write. MaxBatch has room for the whole log.\n", entries)
+	h.require(t, func() {
+		h.fillDisk(h.nodes[0], 2, entries)
+		h.fillDisk(h.nodes[1], 1, entries)
+		h.elect()
+		h.propose(1)
+		h.awaitApplied(patience)
+	})
+
+	h.given += "All nodes apply that. Then all restart, and n1 is elected again.\n"
+	h.require(t, func() {
+		for _, m := range h.nodes {
+			m.Crash()
+		}
+		h.elect()
+		h.awaitApplied(patience)
+	})
+}
+
+// A healthy cluster loses nothing, and each message takes one tick. Its first node leads.
+type healthy struct {
+	*Manual
+	options  core.Options
+	nodes    []*ManualNode
+	inFlight []core.Message
+	given    string // what has happened, for the report
+
+	ticks, writes int
+	acked         map[string]uint64 // by each follower
+
+	budget *Cost // nil if there's none
+	total  Cost
+	spent  map[string]Cost // by the input that has led to it
+}
+
+func newHealthy(a core.Algorithm, size, maxBatch int) *healthy {
+	h := &healthy{acked: map[string]uint64{}, spent: map[string]Cost{}}
+	h.Manual = NewManual(a, nil, h)
+	h.checker.callReferee(a, Server, false)
+	h.options = core.Options{
+		Nodes:          core.Names(size),
+		HeartbeatTicks: 5,
+		ElectionTicks:  30,
+		MaxBatch:       maxBatch,
+		Random:         func(int) int { return 0 },
+	}
+
+	for _, id := range h.options.Nodes {
+		m := h.Add(id)
+		m.node.traced = false // a trace has the whole log in each event
+		h.nodes = append(h.nodes, m)
+	}
+	return h
+}
+
+// Send implements [Driver].
+func (h *healthy) Send(m core.Message) (fate string) {
+	h.inFlight = append(h.inFlight, m)
+	return ""
+}
+
+// Record implements [Driver].
+func (h *healthy) Record(trace.Event) {}
+
+func numbered(n int) string { return fmt.Sprintf(`"%0*d"`, CommandSize-len(`""`), n) }
+
+// fillDisk gives a node that's down a log whose entries have one term.
+func (h *healthy) fillDisk(m *ManualNode, term uint64, entries int) {
+	var log []core.Entry
+	for i := range entries {
+		log = append(log, core.Entry{Index: uint64(i) + 1, Term: term, Command: []byte(numbered(i))})
+	}
+	m.node.save(h.checker, &core.Save{Record: h.algorithm.Record(term, log), Term: term, Entries: log})
+}
+
+// elect starts all nodes, and lets the first one win an election.
+func (h *healthy) elect() {
+	h.inFlight = nil
+	for _, m := range h.nodes {
+		m.Start(h.options)
+	}
+
+	h.input(h.nodes[0], "Campaign", func(m *ManualNode) { m.Lead(0) })
+	for range h.options.HeartbeatTicks {
+		h.tick()
+	}
+}
+
+// propose gives the leader writes, and then asks for its Ready.
+func (h *healthy) propose(writes int) {
+	h.input(h.nodes[0], "Propose", func(m *ManualNode) {
+		var commands []string
+		for range writes {
+			h.writes++
+			commands = append(commands, numbered(h.writes))
+		}
+		m.Propose(commands)
+	})
+}
+
+// tick delivers the messages that are in flight, and gives each node a tick.
+func (h *healthy) tick() {
+	arriving := h.inFlight
+	h.inFlight = nil
+	h.ticks++
+
+	for _, message := range arriving {
+		to := h.nodes[slices.Index(h.options.Nodes, message.To)]
+		h.input(to, h.nameOf(message), func(m *ManualNode) { m.Receive(message) })
+		h.acked[message.From] = max(h.acked[message.From], message.Appended)
+	}
+	for _, m := range h.nodes {
+		h.input(m, "Tick", (*ManualNode).Tick)
+	}
+}
+
+// nameOf says what kind of input a message is.
+func (h *healthy) nameOf(m core.Message) string {
+	switch {
+	case m.RPC.Kind != core.AppendEntriesReply:
+		return string(m.RPC.Kind)
+	case !m.RPC.Success:
+		return "a rejection"
+	case m.Appended > h.acked[m.From]:
+		return "a success that moves matchIndex"
+	}
+	return "a success that says nothing new"
+}
+
+// input gives a node an input unless the run has failed, and notes what the node spends on it.
+func (h *healthy) input(m *ManualNode, name string, give func(*ManualNode)) {
+	if h.hasFailed() {
+		return
+	}
+	sent, saved := len(h.inFlight), m.node.entriesSaved
+	give(m)
+
+	c := Cost{Messages: len(h.inFlight) - sent, EntriesSaved: m.node.entriesSaved - saved}
+	for _, message := range h.inFlight[sent:] {
+		c.EntriesSent += len(message.RPC.Entries)
+	}
+	h.spent[name] = h.spent[name].plus(c)
+	h.total = h.total.plus(c)
+}
+
+func (c Cost) plus(d Cost) Cost {
+	return Cost{c.Messages + d.Messages, c.EntriesSent + d.EntriesSent, c.EntriesSaved + d.EntriesSaved}
+}
+
+// awaitApplied lets ticks pass until all nodes have applied the leader's whole log.
+func (h *healthy) awaitApplied(patience int) {
+	lags := func(m *ManualNode) bool { return !m.node.hasCaughtUp(h.nodes[0].node) }
+	for waited := 0; !h.hasFailed(); waited++ {
+		i := slices.IndexFunc(h.nodes, lags)
+		if i < 0 {
+			return
+		}
+		if waited == patience {
+			h.checker.violated(core.Convergence, "%s hasn't saved, committed and applied n1's whole log, %d ticks after "+
+				"the last write", h.nodes[i].ID(), waited)
+		}
+		h.tick()
+	}
+}
+
+func (h *healthy) hasFailed() bool { return h.checker.failed || h.overspent() != "" }
+
+// overspent returns the rule whose budget is used up, or "".
+func (h *healthy) overspent() string {
+	switch {
+	case h.budget == nil:
+	case h.total.Messages > h.budget.Messages:
+		return "a write costs a few messages, so only a success that moves matchIndex sends more"
+	case h.total.EntriesSent > h.budget.EntriesSent:
+		return "a leader sends a follower only the entries that it hasn't acknowledged, and few of them again"
+	case h.total.EntriesSaved > h.budget.EntriesSaved:
+		return "a node saves only the entries that are new, or that replace others"
+	}
+	return ""
+}
+
+// require plays a part of a run, and ends the test if that fails.
+func (h *healthy) require(t testing.TB, play func()) {
+	t.Helper()
+	func() {
+		defer h.checker.catchPanic()
+		play()
+	}()
+
+	given := h.given + "Each message takes one tick, and none gets lost."
+	if c := h.checker; c.failed {
+		rule.Fatal(t, rule.Failure{Rule: c.failure.headline(), Given: given, Problem: c.ending(c.nodes)})
+	}
+	if broken := h.overspent(); broken != "" {
+		rule.Fatal(t, rule.Failure{Rule: broken, Given: given, Problem: h.bill()})
+	}
+}
+
+// bill says what the nodes have spent, and on what.
+func (h *healthy) bill() string {
+	row := func(name string, c Cost) string {
+		return fmt.Sprintf("%s\t%d\t%d\t%d", name, c.Messages, c.EntriesSent, c.EntriesSaved)
+	}
+
+	var rows []string
+	for name, c := range h.spent {
+		if c != (Cost{}) {
+			rows = append(rows, row("after "+name, c))
+		}
+	}
+	slices.Sort(rows)
+	rows = slices.Insert(rows, 0, "\tmessages\tentries sent\tentries saved")
+	rows = append(rows, row("in all", h.total), row("the budget for all writes", *h.budget))
+
+	text := fmt.Sprintf("The budget is used up after %d writes and %d ticks. The nodes have spent:\n", h.writes, h.ticks)
+	return text + strings.TrimRight(align(rows), "\n")
+}
