@@ -39,12 +39,12 @@ func TestSim_Server(t *testing.T) { sim.RunLevel(t, algorithm, sim.Server, seeds
 var (
 	steadyWrites = sim.Load{
 		Writes: 2000, PerTick: 2, MaxBatch: 1 << 20,
-		Budget: sim.Cost{Messages: 300, EntriesSent: 600, EntriesSaved: 7},
+		Budget: sim.Cost{Messages: 25, EntriesSent: 40, EntriesSaved: 7},
 	}
 	// A message has room for few writes here, because a core may repeat all that's in flight with each new one.
 	burst = sim.Load{
 		Writes: 1500, PerTick: 1500, MaxBatch: 16 * sim.CommandSize,
-		Budget: sim.Cost{Messages: 300, EntriesSent: 2000, EntriesSaved: 7},
+		Budget: sim.Cost{Messages: 25, EntriesSent: 200, EntriesSaved: 7},
 	}
 )
 
