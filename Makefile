@@ -73,7 +73,7 @@ bugs: ## [STAGE=n] ## check that the tests catch each bug
 exercises: ## [STAGE=n] ## check that each exercise and the project fail when empty, and that two solutions pass
 	@go tool workbook exercises $(flags)
 
-mistakes: ## [NAME=mistake] ## check that the project's steps catch typical mistakes, and the bugs in stage 5's raft
+mistakes: ## [NAME=mistake] ## check that the project's steps catch typical mistakes and stage 5's bugs, and pass legal designs
 	@go tool workbook mistakes $(flags)
 
 conformance: ## [STAGE=n] [BIN=./mynode] [ENGINE=etcd-raft] ## test the client protocol, from stage 4 on

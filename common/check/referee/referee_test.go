@@ -18,6 +18,9 @@ type puppet struct {
 	next         core.Ready
 	round, acked uint64
 
+	sent core.Message // the latest to n2
+
+	referee   *Referee
 	judged    core.Core
 	violation string
 }
@@ -46,9 +49,13 @@ func follower() *puppet {
 	p := &puppet{state: trace.State{Node: "n1", Role: core.Follower, Term: 2}}
 	p.setLog(1, 1)
 
-	all := Demands{UpToDate: true, Saves: true, Quorum: true, Rounds: true}
-	r := New(core.Algorithm{Elects: true}, all, func(text string) { p.violation = text })
-	p.judged = r.Watch(p, core.Options{ID: "n1", Nodes: core.Names(3), HeartbeatTicks: 2, ElectionTicks: 10}, "")
+	all := Demands{UpToDate: true, Saves: true, Quorum: true, Rounds: true, AskAgain: true}
+	p.referee = New(core.Algorithm{Elects: true}, all, func(text string) { p.violation = text })
+	options := core.Options{ID: "n1", Nodes: core.Names(3), HeartbeatTicks: 2, ElectionTicks: 10}
+	p.judged = p.referee.Watch(p, options, "")
+
+	options.ID = "n2" // a follower whose log stays empty
+	p.referee.Watch(&puppet{state: trace.State{Node: "n2", Role: core.Follower}}, options, "")
 	return p
 }
 
@@ -121,8 +128,51 @@ func (p *puppet) send(rpc core.RPC, to ...string) {
 
 func (p *puppet) drain() {
 	for ok := true; ok; {
-		_, ok = p.judged.Ready()
+		var rd core.Ready
+		rd, ok = p.judged.Ready()
+		for _, m := range rd.Messages {
+			if m.To == "n2" {
+				p.sent = m
+			}
+		}
 	}
+}
+
+// heartbeats lets the leader wait for this many intervals, and send a heartbeat after each.
+func (p *puppet) heartbeats(count int) {
+	for range count {
+		p.wait(2)
+		p.send(after(2, 1), "n2", "n3")
+	}
+}
+
+// rejects gives it n2's rejection of a request.
+func (p *puppet) rejects(request core.Message) {
+	reply := message("n2", "n1", request.Term, rejected)
+	reply.Request = request.Request
+	p.judged.Step(reply)
+}
+
+// stepDown makes it a follower in the same term, with the next tick.
+func (p *puppet) stepDown() {
+	p.state.Role = core.Follower
+	p.state.Leader = ""
+	p.wait(1)
+}
+
+// retries lets n2 reject a request with this previous entry, in each of a number of round trips.
+func (p *puppet) retries(count int, index, term uint64) {
+	for range count {
+		p.send(after(index, term), "n2")
+		p.rejects(p.sent)
+	}
+}
+
+// healed returns the leader, once the faults have ended.
+func healed() *puppet {
+	p := leader()
+	p.referee.EndFaults(func(text string) { p.violation = text })
+	return p
 }
 
 func (p *puppet) wait(ticks int) {
@@ -191,6 +241,9 @@ func TestReferee_NamesWrongStepOfElection(t *testing.T) {
 		{candidate, func(p *puppet) { p.win(); p.get("n2", 2, granted) }, "only 1 of 3 nodes [n1] have voted for it"},
 		{candidate, func(p *puppet) { p.get("n2", 3, granted); p.drain() }, "is still a candidate"},
 		{candidate, func(p *puppet) { p.get("n2", 3, after(2, 1)) }, "it must become a follower"},
+		{candidate, func(p *puppet) { p.get("n2", 3, denied); p.wait(5); p.drain() }, "has no reply from n3"},
+		{leader, func(p *puppet) { p.wait(7); p.stepDown() }, "at tick 8 after its election"},
+		{leader, func(p *puppet) { p.heartbeats(6); p.rejects(p.sent); p.stepDown() }, "[n1 n2] have replied"},
 		{leader, func(p *puppet) { p.wait(5); p.drain() }, "has sent n2 nothing for 5 ticks"},
 		{leader, func(p *puppet) { p.wait(22); p.send(after(2, 1), "n2", "n3") }, "after 22 ticks without a reply"},
 	})
@@ -212,6 +265,7 @@ func TestReferee_NamesWrongStepOfReplication(t *testing.T) {
 		}, "commits 2@1, but knows only that its log matches the leader's up to 1"},
 		{follower, func(p *puppet) { p.send(after(2, 1), "n2") }, "only the leader of a term sends AppendEntries"},
 		{leader, func(p *puppet) { p.send(after(3, 1), "n2") }, "its log has no entry 3@1"},
+		{healed, func(p *puppet) { p.retries(maxRepeats+1, 2, 1) }, "n1 gets prev=2@1 rejected by n2"},
 		{leader, func(p *puppet) { p.setLog(1, 1); p.wait(1) }, "a leader only appends"},
 		{leader, func(p *puppet) { p.state.CommitIndex = 3; p.get("n2", 2, acks(3)) }, "[n1] have acknowledged it"},
 		{leader, func(p *puppet) { p.state.CommitIndex = 2; p.get("n2", 3, acks(2)) }, "n1 commits 2@1 by counting"},
@@ -263,6 +317,41 @@ func TestReferee_AcceptsLegalChoices(t *testing.T) {
 			p.get("n2", 2, asks(2, 1))
 			p.next.Messages = append(p.next.Messages, message("n1", "n2", 2, acks(3)))
 			p.send(granted, "n2")
+		}},
+		"refusing a vote once the leader is known": {start: follower, act: func(p *puppet) {
+			p.hear(after(2, 1))
+			p.send(acks(2), "n2")
+			p.get("n3", 2, asks(2, 1))
+			p.send(denied, "n3")
+		}},
+		"asking only the silent nodes again": {start: candidate, act: func(p *puppet) {
+			p.get("n2", 3, denied)
+			p.wait(5)
+			p.send(asks(2, 1), "n3")
+		}},
+		"stepping down in spite of a late reply": {start: leader, act: func(p *puppet) {
+			first := p.sent
+			p.heartbeats(6)
+			p.rejects(first)
+			p.stepDown()
+		}},
+		"the same rejection while retries can get lost": {start: leader, act: func(p *puppet) {
+			p.retries(maxRepeats+1, 2, 1)
+		}},
+		"the same rejection of requests that were in flight together": {start: healed, act: func(p *puppet) {
+			var inFlight []core.Message
+			for range maxRepeats + 1 {
+				p.send(after(2, 1), "n2")
+				inFlight = append(inFlight, p.sent)
+			}
+			for _, request := range inFlight {
+				p.rejects(request)
+			}
+		}},
+		"the same rejection of heartbeats while the search goes on": {start: healed, act: func(p *puppet) {
+			p.retries(maxRepeats, 3, 3)
+			p.retries(1, 2, 1)
+			p.retries(maxRepeats, 3, 3)
 		}},
 		"counting votes in Ready": {start: candidate, act: func(p *puppet) {
 			p.get("n2", 3, granted)

@@ -35,6 +35,11 @@ func TestFailure_HasRuleSituationAndMessage(t *testing.T) {
 	require.Equal(t, "\n✗ a rule (§5)\n    voter      1 2\n    candidate  1 1\n  it voted;\n  it must not", report)
 }
 
+func TestNeeds_PutsRuleOfTestIntoSituation(t *testing.T) {
+	report := failure(t, func(must T) { Needs(must.Given("n1", "1 2"), "a leader is elected").Fatalf("none is") })
+	require.Equal(t, "\n✗ a leader is elected\n    in the test that  the rule\n    n1                1 2\n  none is", report)
+}
+
 func TestIn_ReportsToSubtest(t *testing.T) {
 	whole := New(t, "the rule of all cases").Given("log", "1 2")
 	report := failure(t, func(subtest T) { whole.In(subtest.TB).Fatalf("it failed") })

@@ -369,7 +369,7 @@ func (c *checker) applying(n *node, entries []core.Entry) {
 			return
 		}
 		if !n.has(e) {
-			c.violated(core.StateMachineSafety, "%s applies %v, which differs from its log", n.id, e.Position())
+			c.violated(core.StateMachineSafety, "%s applies %v, which differs from its log on disk", n.id, e.Position())
 		}
 
 		if int(e.Index) > len(c.applied) {

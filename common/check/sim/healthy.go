@@ -182,6 +182,8 @@ func (h *healthy) tick() {
 	}
 }
 
+const staleSuccess = "a success that says nothing new"
+
 // nameOf says what kind of input a message is.
 func (h *healthy) nameOf(m core.Message) string {
 	switch {
@@ -192,7 +194,7 @@ func (h *healthy) nameOf(m core.Message) string {
 	case m.Appended > h.acked[m.From]:
 		return "a success that moves matchIndex"
 	}
-	return "a success that says nothing new"
+	return staleSuccess
 }
 
 // input gives a node an input unless the run has failed, and notes what the node spends on it.
@@ -233,13 +235,20 @@ func (h *healthy) awaitApplied(patience int) {
 
 func (h *healthy) hasFailed() bool { return h.checker.failed || h.overspent() != "" }
 
-// overspent returns the rule whose budget is used up, or "".
+// overspent returns "" while the budget lasts, and then the rule that the nodes have most likely broken.
 func (h *healthy) overspent() string {
+	if h.budget == nil {
+		return ""
+	}
+
+	tooManyMessages := h.total.Messages > h.budget.Messages
+	tooManySent := h.total.EntriesSent > h.budget.EntriesSent
 	switch {
-	case h.budget == nil:
-	case h.total.Messages > h.budget.Messages:
-		return "a write costs a few messages, so only a success that moves matchIndex sends more"
-	case h.total.EntriesSent > h.budget.EntriesSent:
+	case (tooManyMessages || tooManySent) && h.spent[staleSuccess].Messages > h.writes:
+		return "only a success that moves matchIndex sends more, or else the exchanges of messages pile up"
+	case tooManyMessages:
+		return "a write costs only a few messages"
+	case tooManySent:
 		return "a leader sends a follower only the entries that it hasn't acknowledged, and few of them again"
 	case h.total.EntriesSaved > h.budget.EntriesSaved:
 		return "a node saves only the entries that are new, or that replace others"

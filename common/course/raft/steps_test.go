@@ -48,9 +48,9 @@ var (
 	}
 )
 
-func TestCost_SteadyWrites(t *testing.T) { sim.RunLoad(t, algorithm, steadyWrites) }
-func TestCost_Burst(t *testing.T)        { sim.RunLoad(t, algorithm, burst) }
-func TestLongLogs(t *testing.T)          { sim.RunLongLogs(t, algorithm, 5000) }
+func TestSim_SteadyWrites(t *testing.T) { sim.RunLoad(t, algorithm, steadyWrites) }
+func TestSim_Burst(t *testing.T)        { sim.RunLoad(t, algorithm, burst) }
+func TestSim_LongLogs(t *testing.T)     { sim.RunLongLogs(t, algorithm, 5000) }
 
 // TestCost_HalfOfBudgets is in no step. "make mistakes" runs it on each legal variant, and prints what it logs.
 func TestCost_HalfOfBudgets(t *testing.T) {

@@ -89,16 +89,8 @@ func (p *project) record(ctx context.Context) error {
 	}
 	defer b.Close()
 
-	// The last step has only the real server, so it takes the simulator of the one before.
-	var simulation exercise.Step
-	for _, s := range p.Steps[:p.index+1] {
-		if len(s.Simulation().Tests) > 0 {
-			simulation = s.Simulation()
-		}
-	}
-
 	p.begin("\nPlaying random runs of a cluster, until one goes wrong")
-	return p.showRecording(p.directory, b.TestStep(ctx, simulation))
+	return p.showRecording(p.directory, b.TestStep(ctx, p.Steps[p.index].Simulation()))
 }
 
 func (p *project) runCluster(ctx context.Context) error {
