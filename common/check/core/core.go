@@ -28,6 +28,8 @@ type Algorithm struct {
 	// Bootstrap returns what the founder of a cluster has on its disk. The other members start empty. It's nil if
 	// members never change, else the cores are Changers and Options.Nodes is empty.
 	Bootstrap func(members []string) Save
+	// Remote says that the cores are in another process, where a round trip costs more than a call.
+	Remote bool
 }
 
 // ChangesMembers reports whether the members of a cluster can change.
@@ -64,6 +66,11 @@ type Options struct {
 	Random        func(n int) int
 	// KeepBytes is how much of the log to keep behind a snapshot.
 	KeepBytes int
+	// These let a remote core save round trips, and may be nil. ReadyFollows reports whether the Tick, Step or Ready
+	// that's being called will be followed by Ready, until that has nothing to do. TakeTurns lets other runs go on, so
+	// that their calls can travel together.
+	ReadyFollows func() bool
+	TakeTurns    func()
 }
 
 // A Core is the algorithm on one node. The caller completes each Ready before it calls the core again.

@@ -30,6 +30,8 @@ type volatile struct {
 	event   *trace.Event
 	more    bool
 
+	readyFollows bool // the core has, or is getting, the last of its inputs
+
 	paused bool // by a fault
 	asleep bool // its event loop is late, so that inputs pile up
 	saving bool // the disk is writing the current Ready
@@ -45,6 +47,7 @@ func (s *simulation) start(n *node) {
 	n.incarnation++
 	o := s.Options
 	o.Random = func(limit int) int { return n.recorder.drawn(s.rand.IntN(limit)) }
+	o.ReadyFollows = func() bool { return n.readyFollows }
 	if s.schedule != nil && n.recorder == nil {
 		n.recorder = s.schedule.add(n)
 	}
@@ -133,7 +136,8 @@ func (n *node) isWaiting() bool { return n.saving || n.paused || n.asleep }
 
 // takeInputs gives the core all that's in the inbox, and checks each step.
 func (n *node) takeInputs(c *checker) {
-	for _, call := range n.inbox {
+	for i, call := range n.inbox {
+		n.readyFollows = i == len(n.inbox)-1
 		call()
 		c.stepped(n)
 	}

@@ -59,12 +59,7 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 
 	start := time.Now()
 	events := 0
-	for seed := first; seed <= last; seed++ {
-		s := u.simulate(seed, false)
-		if seed%4 == first%4 && u.simulate(seed, false).checksum != s.checksum {
-			s.checker.violated(core.Determinism, "a second run of the seed differs; a core may use no clock, "+
-				"no global variable and no random numbers but Options.Random, and mustn't depend on the order of a map")
-		}
+	for s := range u.runs(first, last) {
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			r.Advice = fmt.Sprintf("\nTo replay it: go test %s -run %s -seed=%d\n%s",
@@ -74,7 +69,7 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 
 		for _, v := range s.checker.violations {
 			if v.Property == core.WriteOutcome && lost == "" {
-				lost = fmt.Sprintf("seed %d: %s", seed, v.Text)
+				lost = fmt.Sprintf("seed %d: %s", s.seed, v.Text)
 			}
 		}
 		covered.add(s)

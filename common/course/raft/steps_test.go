@@ -10,8 +10,26 @@ import (
 	"strconv"
 	"testing"
 
+	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/sim"
 )
+
+// If the core is the pipe, the simulator helps it to save round trips.
+func init() {
+	type pipe interface {
+		SaveRoundTrips(readyFollows func() bool, takeTurns func())
+	}
+	_, algorithm.Remote = any(adapter{}.raft).(pipe)
+
+	start := algorithm.Start
+	algorithm.Start = func(o core.Options, disk []any) core.Core {
+		c := start(o, disk)
+		if p, ok := any(c.(*adapter).raft).(pipe); ok {
+			p.SaveRoundTrips(o.ReadyFollows, o.TakeTurns)
+		}
+		return c
+	}
+}
 
 // seeds returns how many seeds a step's simulation runs. RAFT_SEEDS in the environment asks for more.
 func seeds() int {

@@ -7,6 +7,19 @@ var (
 	refusals = map[string]error{"not_leader": ErrNotLeader, "not_ready": ErrNotReady}
 )
 
+// state returns the status of an answer. With shortcuts, it's missing if it's the same as before.
+func (o *object) state(before state) state {
+	if o.leavesOut("status") {
+		return before
+	}
+
+	var s state
+	o.object("status", func(status *object) {
+		s = state{Status: status.status(), ackedRound: status.number("acked_round")}
+	})
+	return s
+}
+
 func (o *object) status() Status {
 	return Status{
 		ID:     o.text("id"),
@@ -31,7 +44,7 @@ func (o *object) refusal(allowed ...string) error {
 }
 
 func (o *object) ready() (rd Ready) {
-	if !o.skipNull("hard_state") {
+	if !o.leavesOut("hard_state") && !o.skipNull("hard_state") {
 		o.object("hard_state", func(hard *object) {
 			rd.HardState = &HardState{Term: Term(hard.number("term")), VotedFor: hard.text("voted_for")}
 		})
@@ -40,6 +53,24 @@ func (o *object) ready() (rd Ready) {
 	o.list("messages", func(m *object) { rd.Messages = append(rd.Messages, m.message()) })
 	rd.Committed = o.entries("committed")
 	return rd
+}
+
+// readies returns the answers to the calls of ready that would have followed.
+func (o *object) readies(now state) (all []readyAnswer) {
+	o.list("then_ready", func(answer *object) {
+		answer.sparse = true
+		now = answer.state(now)
+		all = append(all, readyAnswer{ready: answer.ready(), state: now})
+	})
+	return all
+}
+
+// log returns the result of the call "entries". It may begin with all of the one before.
+func (o *object) log(before []Entry) []Entry {
+	if o.has("appended") {
+		return append(before, o.entries("appended")...)
+	}
+	return o.entries("entries")
 }
 
 func (o *object) entries(name string) (entries []Entry) {

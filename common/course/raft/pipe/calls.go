@@ -3,29 +3,57 @@
 package raft
 
 import (
+	"fmt"
+
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
 
 // fields are a JSON object for the program. Unlike a map, they keep their order.
-type fields []struct {
+type fields []field
+
+type field struct {
 	name  string
 	value any
 }
 
-func (f fields) MarshalJSONTo(e *jsontext.Encoder) error {
-	if err := e.WriteToken(jsontext.BeginObject); err != nil {
-		return err
-	}
-	for _, field := range f {
-		if err := e.WriteToken(jsontext.String(field.name)); err != nil {
-			return err
+// appendTo appends the object as JSON. The library's reflection would take longer than all else that a call needs.
+func (f fields) appendTo(line []byte) []byte {
+	line = append(line, '{')
+	for i, field := range f {
+		if i > 0 {
+			line = append(line, ',')
 		}
-		if err := json.MarshalEncode(e, field.value); err != nil {
-			return err
-		}
+		line = append(line, '"')
+		line = append(line, field.name...)
+		line = append(line, '"', ':')
+		line = appendValue(line, field.value)
 	}
-	return e.WriteToken(jsontext.EndObject)
+	return append(line, '}')
+}
+
+func appendValue(line []byte, value any) []byte {
+	switch value := value.(type) {
+	case fields:
+		return value.appendTo(line)
+	case []fields:
+		line = append(line, '[')
+		for i, item := range value {
+			if i > 0 {
+				line = append(line, ',')
+			}
+			line = item.appendTo(line)
+		}
+		return append(line, ']')
+	case string:
+		line, _ = jsontext.AppendQuote(line, value) // commands are JSON, and so they're UTF-8
+		return line
+	case int, uint64, Index, Term, bool:
+		return fmt.Append(line, value)
+	}
+
+	text, _ := json.Marshal(value) // it's a list of names or numbers
+	return append(line, text...)
 }
 
 func newArguments(o Options, hard HardState, entries []Entry, forget []int) fields {

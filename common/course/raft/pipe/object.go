@@ -17,6 +17,7 @@ import (
 type object struct {
 	unread   map[string]any
 	problems []string // each begins with the path of a field
+	sparse   bool     // it's an answer with shortcuts, which may leave out what says nothing new
 }
 
 // readObject lets read take the fields, and returns what's wrong with them.
@@ -35,6 +36,10 @@ func readObject(fields map[string]any, read func(*object)) (problems []string) {
 func (o *object) has(name string) bool {
 	_, ok := o.unread[name]
 	return ok
+}
+
+func (o *object) leavesOut(name string) bool {
+	return o.sparse && !o.has(name)
 }
 
 // skipNull reads a field if it's null, and reports whether it is.
@@ -102,6 +107,10 @@ func (o *object) object(name string, read func(*object)) {
 
 // list reads each object of a list.
 func (o *object) list(name string, read func(*object)) {
+	if o.leavesOut(name) {
+		return
+	}
+
 	items, _ := take[[]any](o, name, "a list")
 	for i, item := range items {
 		fields, ok := item.(map[string]any)

@@ -39,17 +39,36 @@ type Raft struct {
 	node    int // its number there
 	options Options
 
+	shortcuts bool // the program has said that it takes them
+
+	// These are nil outside the simulator.
+	readyFollows func() bool
+	takeTurns    func()
+
 	// These come from the program's answers, and save calls.
-	status     Status
-	ackedRound uint64
-	idle       bool     // the last call was a Ready with nothing to do
-	tail       *logTail // nil if the log may have changed since
+	state state
+	ahead []readyAnswer // the program has given these already, and Ready has yet to return them
+	idle  bool          // the last call was a Ready with nothing to do
+	tail  logTail
 }
 
-// A logTail is the result of Entries.
+// A state is the "status" of an answer.
+type state struct {
+	Status
+	ackedRound uint64
+}
+
+// A readyAnswer is a Ready, and the node's state after it.
+type readyAnswer struct {
+	ready Ready
+	state state
+}
+
+// A logTail is the latest result of Entries.
 type logTail struct {
 	after   Index
 	entries []Entry
+	current bool // the log can't have changed since
 }
 
 // New starts a node. The program may drop it once the result is garbage.
@@ -59,24 +78,33 @@ func New(o Options, hard HardState, entries []Entry) *Raft {
 	r.node, forget = r.program.nodes.add()
 	runtime.AddCleanup(r, r.program.nodes.drop, r.node)
 
-	r.callWithRandom("new", newArguments(r.options, hard, entries, forget))
+	r.call("new", append(r.random(), newArguments(r.options, hard, entries, forget)...), func(answer *object) {
+		r.shortcuts = answer.has("shortcuts") && answer.boolean("shortcuts")
+	})
 	return r
 }
 
-func (r *Raft) Tick()              { r.callWithRandom("tick", nil) }
-func (r *Raft) Campaign()          { r.callWithRandom("campaign", nil) }
-func (r *Raft) Status() Status     { return r.status }
-func (r *Raft) AckedRound() uint64 { return r.ackedRound }
+// SaveRoundTrips takes the two functions that the simulator's core.Options describe. Without them, no Ready is asked
+// for in advance, because the caller may make other calls first.
+func (r *Raft) SaveRoundTrips(readyFollows func() bool, takeTurns func()) {
+	r.readyFollows = readyFollows
+	r.takeTurns = takeTurns
+}
+
+func (r *Raft) Tick()              { r.callBeforeReady("tick", r.random(), nil) }
+func (r *Raft) Campaign()          { r.call("campaign", r.random(), nil) }
+func (r *Raft) Status() Status     { return r.state.Status }
+func (r *Raft) AckedRound() uint64 { return r.state.ackedRound }
 
 func (r *Raft) Step(m Message) {
 	if m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0 {
-		r.tail = nil
+		r.tail.current = false
 	}
-	r.callWithRandom("step", fields{{"message", messageFields(m)}})
+	r.callBeforeReady("step", append(r.random(), field{"message", messageFields(m)}), nil)
 }
 
 func (r *Raft) Propose(command json.RawMessage) (index Index, term Term, err error) {
-	r.tail = nil
+	r.tail.current = false
 	r.call("propose", fields{{"command", string(command)}}, func(answer *object) {
 		if err = answer.refusal("not_leader"); err == nil {
 			index = Index(answer.number("index"))
@@ -101,52 +129,74 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 		return Ready{}, false
 	}
 
-	r.call("ready", nil, func(answer *object) { rd = answer.ready() })
+	if len(r.ahead) == 0 {
+		r.callBeforeReady("ready", nil, func(answer *object) { rd = answer.ready() })
+	} else {
+		rd = r.ahead[0].ready
+		r.setState(r.ahead[0].state)
+		r.ahead = r.ahead[1:]
+	}
 	if len(rd.Entries) > 0 {
-		r.tail = nil
+		r.tail.current = false
 	}
 
 	ok = rd.HardState != nil || len(rd.Entries) > 0 || len(rd.Messages) > 0 || len(rd.Committed) > 0
-	r.idle = !ok
+	if !ok {
+		r.idle = true
+		r.ahead = nil
+	}
 	return rd, ok
 }
 
 // Entries asks the program only if the log may have changed, because tests and traces look at it after most calls.
 func (r *Raft) Entries(after Index) []Entry {
-	if r.tail == nil || r.tail.after != after {
-		tail := &logTail{after: after}
+	if !r.tail.current || r.tail.after != after {
 		call := fields{{"call", "entries"}, {"node", r.node}, {"after", after}}
-		r.program.exchange(call, func(answer *object) { tail.entries = answer.entries("entries") })
-		r.tail = tail
+		r.program.exchange(call, r.takeTurns, func(answer *object) {
+			r.tail = logTail{after: after, entries: answer.log(r.tail.entries), current: true}
+		})
 	}
 	return slices.Clone(r.tail.entries)
 }
 
-// callWithRandom makes a call that may restart the election timer.
-func (r *Raft) callWithRandom(name string, arguments fields) {
-	random := fields{{"random", r.options.Random(r.options.ElectionTicks)}}
-	r.call(name, append(random, arguments...), nil)
+// random returns the first argument of each call that may restart the election timer.
+func (r *Raft) random() fields {
+	return fields{{"random", r.options.Random(r.options.ElectionTicks)}}
+}
+
+// callBeforeReady is call. If Ready is known to follow, it asks for those answers too.
+func (r *Raft) callBeforeReady(name string, arguments fields, result func(answer *object)) {
+	if r.shortcuts && r.readyFollows != nil && r.readyFollows() {
+		arguments = append(arguments, field{"then_ready", true})
+	}
+	r.call(name, arguments, result)
 }
 
 // call makes a call that may change the node. If its answer has more than the status, result reads that.
 func (r *Raft) call(name string, arguments fields, result func(answer *object)) {
-	before := r.status
+	if len(r.ahead) > 0 {
+		panic("the simulator has promised to call Ready, but calls " + name)
+	}
 	r.idle = false
 
 	call := fields{{"call", name}, {"node", r.node}}
-	r.program.exchange(append(call, arguments...), func(answer *object) {
+	r.program.exchange(append(call, arguments...), r.takeTurns, func(answer *object) {
+		answer.sparse = r.shortcuts
 		if result != nil {
 			result(answer)
 		}
-		answer.object("status", func(status *object) {
-			r.status = status.status()
-			r.ackedRound = status.number("acked_round")
-		})
+		r.setState(answer.state(r.state))
+		if slices.Contains(arguments, field{"then_ready", true}) {
+			r.ahead = answer.readies(r.state)
+		}
 	})
+}
 
-	if r.status.LastIndex != before.LastIndex || r.status.LastTerm != before.LastTerm {
-		r.tail = nil
+func (r *Raft) setState(now state) {
+	if now.LastIndex != r.state.LastIndex || now.LastTerm != r.state.LastTerm {
+		r.tail.current = false
 	}
+	r.state = now
 }
 
 // nodeNumbers tells the nodes apart, because many have the same ID.

@@ -97,13 +97,15 @@ func playPage(t *testing.T, r core) string {
 	return strings.ReplaceAll(string(text), "[]", "null")
 }
 
-func TestPage_HasRealLines(t *testing.T) {
+// usePage makes a program of the answers in a section of lines.md, and returns the calls there.
+func usePage(t *testing.T, heading string) (dir string, wantCalls []string) {
 	page, err := os.ReadFile("../lines.md")
 	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## "+heading)
+	section, _, _ = strings.Cut(section, "\n## ")
 
-	var wantCalls []string
 	script := ""
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(section) {
 		if call, ok := strings.CutPrefix(strings.TrimSpace(line), "→ "); ok {
 			wantCalls = append(wantCalls, call)
 		}
@@ -111,11 +113,69 @@ func TestPage_HasRealLines(t *testing.T) {
 			script += answer(text)
 		}
 	}
-	dir := useScript(t, script)
+	return useScript(t, script), wantCalls
+}
 
-	want := playPage(t, given.New(options, HardState{}, nil))
-	require.Equal(t, want, playPage(t, New(options, HardState{}, nil)))
+func always() bool { return true }
+
+func TestPage_HasRealLines(t *testing.T) {
+	dir, wantCalls := usePage(t, "The calls")
+
+	r := New(options, HardState{}, nil)
+	r.SaveRoundTrips(always, nil) // this program takes no shortcuts, so it must get none
+	require.Equal(t, playPage(t, given.New(options, HardState{}, nil)), playPage(t, r))
 	require.Equal(t, wantCalls, calls(t, dir))
+}
+
+func TestPage_HasRealShortcuts(t *testing.T) {
+	dir, wantCalls := usePage(t, "Shortcuts")
+	play := func(r core) string {
+		r.Tick()
+		_, afterTick := r.Ready()
+		r.Step(Message{From: "n2", To: "n1", Term: 1, RequestVote: &RequestVote{}})
+		rd, _ := r.Ready()
+		_, afterVote := r.Ready()
+		return fmt.Sprint(afterTick, rd.HardState, rd.Messages, afterVote, r.Entries(0))
+	}
+
+	r := New(options, HardState{}, nil)
+	r.SaveRoundTrips(always, nil)
+	require.Equal(t, play(given.New(options, HardState{}, nil)), play(r))
+	require.Equal(t, wantCalls, calls(t, dir))
+}
+
+func TestShortcuts_KeepEachCallApart(t *testing.T) {
+	applied := strings.Replace(anyStatus, `"applied_index":0`, `"applied_index":1`, 1)
+	const entry = `[{"index":1,"term":1,"command":""}]`
+	dir := useScript(t, answer(`{"shortcuts":true,"status":{…}}`)+answer(`{}`)+answer(`{"appended":`+entry+`}`)+
+		answer(`{"then_ready":[{"committed":`+entry+`,"status":`+applied+`}]}`)+answer(`{}`)+answer(`{"appended":`+entry+`}`))
+
+	readyFollows := false
+	r := New(options, HardState{}, nil)
+	r.SaveRoundTrips(func() bool { return readyFollows }, nil)
+	r.Tick()
+	require.NotContains(t, calls(t, dir)[1], "then_ready", "another call may come before Ready")
+	require.Len(t, r.Entries(0), 1)
+
+	readyFollows = true
+	r.Step(Message{AppendEntries: &AppendEntries{Entries: []Entry{{}}}})
+	require.Zero(t, r.Status().AppliedIndex)
+	r.Ready()
+	require.EqualValues(t, 1, r.Status().AppliedIndex)
+	r.Ready()
+	require.Contains(t, calls(t, dir)[4], `"ready"`, "the program stopped before an empty Ready")
+	require.Len(t, r.Entries(0), 2)
+}
+
+func TestTakeTurns_CallsTravelTogether(t *testing.T) {
+	inTerm := func(term string) string { return strings.Replace(anyStatus, `"term":0`, `"term":`+term, 1) }
+	useScript(t, `ok; ok; next; next; echo '{"status":`+inTerm("1")+`}'; echo '{"status":`+inTerm("2")+`}'`)
+
+	first, second := New(options, HardState{}, nil), New(options, HardState{}, nil)
+	first.SaveRoundTrips(nil, second.Tick)
+	first.Tick()
+	require.EqualValues(t, 1, first.Status().Term)
+	require.EqualValues(t, 2, second.Status().Term)
 }
 
 func TestMessages_ComeBackUnchanged(t *testing.T) {

@@ -4,6 +4,7 @@ package raft
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -82,24 +83,27 @@ func namelessFile() (*os.File, error) {
 	return os.OpenFile(file.Name(), os.O_RDWR|os.O_APPEND, 0)
 }
 
-// ask writes a line, and reads one. With an error, it returns as much as it has read.
-func (p *process) ask(call []byte) (answer []byte, err error) {
-	unsent := append(call, '\n')
-	err = patiently(p.stdin, func() error {
+func (p *process) write(unsent []byte) error {
+	return patiently(p.stdin, func() error {
 		n, err := p.stdin.Write(unsent)
 		unsent = unsent[n:]
 		return err
 	})
-	if err != nil {
-		return nil, err
+}
+
+// readLine returns the next line. With an error, it returns as much as it has read.
+func (p *process) readLine() (line []byte, err error) {
+	read := func() error {
+		part, err := p.answers.ReadBytes('\n')
+		line = append(line, part...)
+		return err
 	}
 
-	err = patiently(p.stdout, func() error {
-		part, err := p.answers.ReadBytes('\n')
-		answer = append(answer, part...)
-		return err
-	})
-	return answer, err
+	if arrived, _ := p.answers.Peek(p.answers.Buffered()); bytes.IndexByte(arrived, '\n') >= 0 {
+		return p.answers.ReadBytes('\n') // this needs no deadline, which takes longer to set
+	}
+	err = patiently(p.stdout, read)
+	return line, err
 }
 
 // patiently continues an operation on a file until our patience ends. It waits in parts, so that the time for which

@@ -12,14 +12,18 @@ import (
 	"github.com/go-json-experiment/json"
 )
 
-// A program is the reader's. It gets one call at a time.
+// A program is the reader's. It answers calls in their order.
 type program struct {
 	nodes nodeNumbers
 
 	mu      sync.Mutex
 	process *process
-	failure failure // why the process has ended, or ""
+	failure failure    // why the process has ended, or ""
+	unsent  []*request // there are several only if their callers take turns
 }
+
+// A request is the line of a call, and that of its answer once it has one.
+type request struct{ call, answer []byte }
 
 // A failure is the value of a panic that explains what the program did wrong.
 type failure string
@@ -43,22 +47,46 @@ func (p *program) hasFailed() bool {
 	return p.failure != ""
 }
 
-// exchange sends a call, and lets read take the fields of the answer. It panics unless that's as it should be.
-func (p *program) exchange(call fields, read func(answer *object)) {
+// exchange sends a call, and lets read take the fields of the answer. It panics unless that's as it should be. If
+// takeTurns isn't nil, other callers get the chance to add their calls first.
+func (p *program) exchange(call fields, takeTurns func(), read func(answer *object)) {
+	r := &request{call: append(call.appendTo(make([]byte, 0, 256)), '\n')}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.unsent = append(p.unsent, r)
+	if takeTurns != nil {
+		p.mu.Unlock()
+		takeTurns()
+		p.mu.Lock()
+	}
+	for r.answer == nil && p.failure == "" {
+		p.roundTrip(p.nextBatch())
+	}
 	if p.failure != "" {
 		panic(p.failure)
 	}
+	p.readAnswer(r.call, r.answer, read)
+}
 
-	sent, err := json.Marshal(call)
-	if err != nil {
-		panic(err) // commands are JSON, and so they're UTF-8
+// nextBatch takes the first unsent call, and as many more as fit into any system's pipe. So writing them never waits
+// for a program that in turn waits for us to read its answers.
+func (p *program) nextBatch() (batch []*request, lines []byte) {
+	const room = 8 << 10
+	for _, r := range p.unsent {
+		if len(batch) > 0 && len(lines)+len(r.call) > room {
+			break
+		}
+		batch = append(batch, r)
+		lines = append(lines, r.call...)
 	}
-	line := p.roundTrip(sent)
+	p.unsent = p.unsent[len(batch):]
+	return batch, lines
+}
 
+func (p *program) readAnswer(sent, line []byte, read func(answer *object)) {
 	var value any // the library is faster with this than with a map
-	err = json.Unmarshal(line, &value)
+	err := json.Unmarshal(line, &value)
 	answer, isObject := value.(map[string]any)
 	if err != nil || !isObject {
 		why := "It isn't a JSON object on one line. Prints belong on standard error."
@@ -75,22 +103,28 @@ func (p *program) exchange(call fields, read func(answer *object)) {
 	}
 }
 
-// roundTrip returns the line that answers a call, and shows what the program has printed meanwhile.
-func (p *program) roundTrip(call []byte) []byte {
-	line, err := p.process.ask(call)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		p.giveUp(call, line)
-	}
-	if err != nil {
-		// Its last words go into the text, so they appear once, however often the simulator repeats the crash.
-		exit := p.process.end()
-		p.fail(report("Your program ended without an answer ("+exit+").", call, excerpt(p.process.printed())))
+// roundTrip gets the answers to some calls, and shows what the program has printed meanwhile.
+func (p *program) roundTrip(batch []*request, lines []byte) {
+	err := p.process.write(lines)
+	for _, r := range batch {
+		if err == nil {
+			r.answer, err = p.process.readLine()
+		}
+
+		// The simulator repeats a failed batch call by call, which shows whose fault it was.
+		if errors.Is(err, os.ErrDeadlineExceeded) && len(batch) == 1 {
+			p.giveUp(r.call, r.answer)
+		}
+		if err != nil {
+			// Its last words go into the text, so they appear once, however often the simulator repeats the crash.
+			exit := p.process.end()
+			p.fail(report("Your program ended without an answer ("+exit+").", r.call, excerpt(p.process.printed())))
+		}
 	}
 
 	if prints := p.process.printed(); prints != "" {
 		fmt.Fprint(os.Stderr, prints)
 	}
-	return line
 }
 
 // fail ends the program, with all of its nodes.

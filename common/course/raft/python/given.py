@@ -26,7 +26,9 @@ import json
 import os
 import sys
 import traceback
+from copy import copy
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Callable
 
 FOLLOWER = "follower"
@@ -176,58 +178,115 @@ _BODIES = {
 }
 _METHODS = {"tick", "step", "campaign", "propose", "ready", "status", "entries", "read_index", "acked_round"}
 _TYPES = {body: name for name, body in _BODIES.items()}
+_entry_values = attrgetter("index", "term", "command")
+_EMPTY_READY = vars(Ready())
+_NOTHING_NEW = {"then_ready": [{}]}  # the most frequent answer
 
 
 def serve(raft_class):
     """Answers calls until standard input ends."""
     nodes = _Nodes(raft_class)
+    decode = json.JSONDecoder().raw_decode
     encode = json.JSONEncoder(default=_to_json, separators=(",", ":"), check_circular=False).encode
 
-    for line in sys.stdin.buffer:
-        try:
-            answer = encode(nodes.answer(json.loads(line.decode())))
-        except Exception as error:
-            answer = encode({"crash": _describe(error)})
-        except KeyboardInterrupt as error:  # the answer took too long, so show where it is stuck
-            sys.exit(_describe(error))
-        _answers.write(answer.encode() + b"\n")
+    for lines in _waiting_lines():
+        texts = []
+        for line in lines:
+            try:
+                answer = nodes.answer(decode(line)[0])
+                texts.append('{"then_ready":[{}]}' if answer == _NOTHING_NEW else encode(answer))
+            except Exception as error:
+                texts.append(encode({"crash": _describe(error)}))
+            except KeyboardInterrupt as error:  # the answer took too long, so show where it is stuck
+                sys.exit(_describe(error))
+        _answers.write("\n".join(texts).encode() + b"\n")
         _answers.flush()
+
+
+def _waiting_lines():
+    """Yields all lines that have arrived, again and again. It's faster to answer them with one write."""
+    while data := sys.stdin.buffer.read1():
+        if not data.endswith(b"\n"):
+            data += sys.stdin.buffer.readline()
+        yield data.decode().split("\n")[:-1]
 
 
 class _Nodes:
     def __init__(self, raft_class):
         self.raft_class = raft_class
         self.by_number = {}
-        self.random = 0  # of the latest call that had one
 
     def answer(self, call):
-        if call["call"] == "entries":
-            return {"entries": self.by_number[call["node"]].entries(call["after"])}
-
-        self.random = call.get("random", self.random)
         if call["call"] == "new":
             self.start(call)
-        raft = self.by_number[call["node"]]
-
-        try:
-            answer = _result(raft, call)
-        except NotLeader:
-            answer = {"error": "not_leader"}
-        except NotReady:
-            answer = {"error": "not_ready"}
-
-        _check_methods(raft)
-        status = _fields(raft.status(), Status, "status()")
-        status = {**status, "leader": status["leader"] or "", "acked_round": raft.acked_round()}
-        return {**answer, "status": status}
+        return self.by_number[call["node"]].answer(call)
 
     def start(self, call):
         for number in call["forget"]:
             self.by_number.pop(number, None)  # its start may have crashed
 
+        self.by_number[call["node"]] = _Node(self.raft_class, call)
+
+
+class _Node:
+    def __init__(self, raft_class, call):
+        self.random = call["random"]  # of the latest call that had one
+
+        # What the answers so far have said.
+        self.status = None
+        self.acked_round = None
+        self.log = []
+
         options = Options(**call["options"], random=lambda n: self.random % n)
         hard_state = HardState(call["hard_state"]["term"], call["hard_state"]["voted_for"] or None)
-        self.by_number[call["node"]] = self.raft_class(options, hard_state, _entries(call["entries"]))
+        self.raft = raft_class(options, hard_state, _entries(call["entries"]))
+
+    def answer(self, call):
+        if call["call"] == "entries":
+            return self.entries(call["after"])
+
+        self.random = call.get("random", self.random)
+        try:
+            answer = _result(self.raft, call)
+        except NotLeader:
+            answer = {"error": "not_leader"}
+        except NotReady:
+            answer = {"error": "not_ready"}
+
+        _check_methods(self.raft)
+        is_done = call["call"] == "ready" and not answer
+        self.add_status(answer)
+        if "then_ready" in call and not is_done:
+            answer["then_ready"] = self.readies()
+        return answer
+
+    def entries(self, after):
+        entries = self.raft.entries(after)
+        if not isinstance(entries, list):
+            raise TypeError(f"entries() must return a list, but returned {entries!r}")
+
+        before = self.log
+        self.log = list(map(_entry_values, entries))
+        if self.log[: len(before)] == before:
+            return {"appended": entries[len(before) :]}
+        return {"entries": entries[:]}
+
+    def readies(self):
+        """Answers the next calls of ready. It stops after two, because a wrong core may never be done."""
+        first = _ready(self.raft)
+        if not first:
+            return [self.add_status(first)]
+        return [self.add_status(first), self.add_status(_ready(self.raft))]
+
+    def add_status(self, answer):
+        """Adds the status to an answer, if it has changed."""
+        status = _fields(self.raft.status(), Status, "status()")
+        acked_round = self.raft.acked_round()
+        if status != self.status or acked_round != self.acked_round:
+            self.status = dict(status)
+            self.acked_round = acked_round
+            answer["status"] = {**status, "leader": status["leader"] or "", "acked_round": acked_round}
+        return answer
 
 
 def _check_methods(raft):
@@ -237,23 +296,32 @@ def _check_methods(raft):
 
 def _result(raft, call):
     name = call["call"]
-    if name == "ready":
-        ready = _fields(raft.ready(), Ready, "ready()")
-        if not isinstance(ready["hard_state"], (HardState, type(None))):
-            raise TypeError(f"Ready.hard_state must be a HardState or None, but is {ready['hard_state']!r}")
-        return ready
-    if name == "propose":
-        return _pair(raft.propose(call["command"]), "propose()", "index", "term")
-    if name == "read_index":
-        return _pair(raft.read_index(), "read_index()", "round", "index")
-
     if name == "tick":
         raft.tick()
     elif name == "step":
         raft.step(_message(call["message"]))
     elif name == "campaign":
         raft.campaign()
+    elif name == "ready":
+        return _ready(raft)
+    elif name == "propose":
+        return _pair(raft.propose(call["command"]), "propose()", "index", "term")
+    elif name == "read_index":
+        return _pair(raft.read_index(), "read_index()", "round", "index")
+    elif name == "new":
+        return {"shortcuts": True}
     return {}
+
+
+def _ready(raft):
+    """Returns those fields of the next Ready that aren't empty."""
+    ready = _fields(raft.ready(), Ready, "ready()")
+    if ready == _EMPTY_READY:
+        return {}
+    if not isinstance(ready["hard_state"], (HardState, type(None))):
+        raise TypeError(f"Ready.hard_state must be a HardState or None, but is {ready['hard_state']!r}")
+    # The lists are copied, because the core is called again before they're written.
+    return {name: copy(value) for name, value in ready.items() if value != _EMPTY_READY.get(name)}
 
 
 def _fields(result, kind, method):

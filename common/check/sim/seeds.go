@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"iter"
+
+	"raftworkbook/common/check/core"
+)
+
+// runs returns the run of each seed, in their order.
+func (u setup) runs(first, last uint64) iter.Seq[*simulation] {
+	run := func(u setup, seed uint64) *simulation {
+		s := u.simulate(seed, false)
+		if seed%4 == first%4 && u.simulate(seed, false).checksum != s.checksum {
+			s.checker.violated(core.Determinism, "a second run of the seed differs; a core may use no clock, "+
+				"no global variable and no random numbers but Options.Random, and mustn't depend on the order of a map")
+		}
+		return s
+	}
+
+	return func(yield func(*simulation) bool) {
+		const atOnce = 25 // more would save little, and delay the first failure
+		ahead := map[uint64]*simulation{}
+		for seed := first; seed <= last; seed++ {
+			if u.algorithm.Remote && first < last && len(ahead) == 0 {
+				ahead = u.inTurns(seed, min(seed+atOnce-1, last), run)
+			}
+			s := ahead[seed]
+			delete(ahead, seed)
+
+			if s == nil || s.checker.failed { // another seed may have crashed the process that they shared
+				s = run(u, seed)
+			}
+			if !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// inTurns runs seeds as coroutines. Each goes on until its core calls TakeTurns, so the order is always the same.
+func (u setup) inTurns(first, last uint64, run func(setup, uint64) *simulation) map[uint64]*simulation {
+	done := map[uint64]*simulation{}
+	var turns []func() (struct{}, bool)
+	for seed := first; seed <= last; seed++ {
+		turn, stop := iter.Pull(func(yield func(struct{}) bool) {
+			sharing := u
+			sharing.algorithm.Start = func(o core.Options, disk []any) core.Core {
+				o.TakeTurns = func() { yield(struct{}{}) }
+				return u.algorithm.Start(o, disk)
+			}
+			done[seed] = run(sharing, seed)
+		})
+		defer stop()
+		turns = append(turns, turn)
+	}
+
+	for len(turns) > 0 {
+		var unfinished []func() (struct{}, bool)
+		for _, turn := range turns {
+			if _, goesOn := turn(); goesOn {
+				unfinished = append(unfinished, turn)
+			}
+		}
+		turns = unfinished
+	}
+	return done
+}
