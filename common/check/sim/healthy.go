@@ -145,7 +145,9 @@ func (h *healthy) fillDisk(m *ManualNode, term uint64, entries int) {
 func (h *healthy) elect() {
 	h.inFlight = nil
 	for _, m := range h.nodes {
-		m.Start(h.options)
+		o := h.options
+		o.ReadyFollows = func() bool { return m.node.readyFollows }
+		m.Start(o)
 	}
 
 	h.input(h.nodes[0], "Campaign", func(m *ManualNode) { m.Lead(0) })
