@@ -247,7 +247,7 @@ func (n *node) Ready() (core.Ready, bool) {
 	return rd, ok
 }
 
-// maxReadies is how many Readies in a row no correct core has, unless it has entries to apply.
+// maxReadies is how many Readies in a row no correct core has, unless it has entries to apply, or sends one in each.
 const maxReadies = 100
 
 // checkReady checks that a Ready says the truth about itself.
@@ -261,7 +261,7 @@ func (n *node) checkReady(rd core.Ready, ok bool) {
 	if !ok || len(rd.Committed) > 0 {
 		n.readies = 0
 	}
-	if n.readies > maxReadies {
+	if n.readies > maxReadies+len(n.log.terms) {
 		n.misuse("has a Ready without end; each thing to do is returned once, and then ok is false")
 	}
 

@@ -353,6 +353,16 @@ func TestReferee_AcceptsLegalChoices(t *testing.T) {
 			p.retries(1, 2, 1)
 			p.retries(maxRepeats, 3, 3)
 		}},
+		"one entry in each Ready": {start: leader, act: func(p *puppet) {
+			for range 2 * maxReadies {
+				p.state.LastIndex++
+				p.judged.Tick()
+			}
+			for index := uint64(3); index < p.state.LastIndex; index++ {
+				p.next.Messages = []core.Message{message("n1", "n2", 3, after(index, 3, 3))}
+				p.judged.Ready()
+			}
+		}},
 		"counting votes in Ready": {start: candidate, act: func(p *puppet) {
 			p.get("n2", 3, granted)
 			p.win()
