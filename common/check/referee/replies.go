@@ -26,12 +26,13 @@ func (n *node) checkSteppedDown() {
 		number := n.term.followers[id].answered
 		return number > 0 && isRecent(n.term.sent[number-1].madeAt)
 	}
+	countsItself := isRecent(n.timer.idleAt) // a core may acknowledge its own round only in Ready
 	switch {
 	case isRecent(n.term.electedAt):
 		n.fail(stepDown, "steps down in its own term, at tick %d after its election; "+
 			"its followers have ElectionTicks to reply, which is %d",
 			n.timer.now-n.term.electedAt, n.options.ElectionTicks)
-	case n.isMajority(n.quorums, answers):
+	case countsItself && n.isMajority(n.quorums, answers):
 		n.fail(stepDown, "steps down in its own term, although %s have replied to what it sent in the last %d ticks; "+
 			"it counts itself, and rejections too", n.tally(answers), n.options.ElectionTicks)
 	}
