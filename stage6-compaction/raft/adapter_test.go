@@ -318,7 +318,8 @@ func simRPC(m raft.Message) core.RPC {
 		return core.RPC{Kind: core.RequestVoteReply, Success: reply.Granted}
 	}
 	if s := m.InstallSnapshot; s != nil {
-		return core.RPC{Kind: core.InstallSnapshot, Index: uint64(s.LastIncludedIndex), Round: s.Round}
+		index, term := uint64(s.LastIncludedIndex), uint64(s.LastIncludedTerm)
+		return core.RPC{Kind: core.InstallSnapshot, Index: index, Term: term, Round: s.Round}
 	}
 	if reply := m.InstallSnapshotReply; reply != nil {
 		return core.RPC{Kind: core.InstallSnapshotReply, Round: reply.Round}

@@ -52,7 +52,7 @@ func (l log) merge(entries []core.Entry) (merged log, firstNew uint64) {
 	return l, firstNew
 }
 
-// actualLog reads the core's log. That's slow, so it's done only at the start and after a snapshot has arrived.
+// actualLog reads the core's log. That's slow, so it's done only when the referee can't work it out.
 func (n *node) actualLog() log {
 	entries := n.Core.Log()
 	l := log{base: n.is.LastIndex - uint64(len(entries))}
@@ -86,6 +86,9 @@ func (n *node) receiveEntries(m core.Message) {
 		r.index = prev.Index + uint64(len(m.RPC.Entries))
 		r.why = because(checkPrevious, "the request is from the leader, and its previous entry %v matches", prev)
 		r.optional = n.accept(m, r.index)
+		if n.mayBeCompacted(prev.Index) {
+			r.committed = n.was.CommitIndex
+		}
 	}
 	n.requests = append(n.requests, r)
 }
@@ -104,10 +107,9 @@ func (n *node) accept(m core.Message, covered uint64) (optional bool) {
 	merged, firstNew := n.log.merge(m.RPC.Entries)
 	unchanged := last(n.is) == last(n.was)
 
-	// The previous entry may be compacted. And after an unsafe failover, a leader may lack committed entries.
-	mayBeCompacted := n.referee.algorithm.Snapshot != nil && m.RPC.Index < n.was.CommitIndex
+	// After an unsafe failover, a leader may lack committed entries.
 	replacesCommitted := firstNew != 0 && firstNew <= n.was.CommitIndex
-	optional = mayBeCompacted || replacesCommitted
+	optional = n.mayBeCompacted(m.RPC.Index) || replacesCommitted
 
 	n.term.matched = max(n.term.matched, covered)
 	n.term.leaderCommit = max(n.term.leaderCommit, m.RPC.LeaderCommit)
@@ -123,6 +125,11 @@ func (n *node) accept(m core.Message, covered uint64) (optional bool) {
 	}
 	n.log = merged
 	return optional
+}
+
+// mayBeCompacted reports whether the node may have forgotten the term of an entry before the last call.
+func (n *node) mayBeCompacted(index uint64) bool {
+	return n.referee.algorithm.Snapshot != nil && index < n.was.CommitIndex
 }
 
 // checkMerged compares the end of the log with what it must be.
@@ -159,16 +166,28 @@ func (n *node) checkWholeLog(want log) {
 	}
 }
 
-// receiveSnapshot notes what a snapshot allows. The simulator checks its content.
+// receiveSnapshot checks what a snapshot does to the log (Figure 13). The simulator checks its content. The message may
+// have only a chunk, so it needn't change anything.
 func (n *node) receiveSnapshot(m core.Message) {
 	if m.Term != n.is.Term {
+		n.checkUnchanged(because(rejectOldLeader, "the snapshot is from the old term %d", m.Term))
 		return
 	}
 	n.follow(m)
 
-	n.mayCommit = max(n.mayCommit, m.RPC.Index)
-	if last(n.is) != last(n.was) {
-		n.log = n.actualLog()
+	end := trace.Position{Index: m.RPC.Index, Term: m.RPC.Term}
+	n.mayCommit = max(n.mayCommit, end.Index)
+	changed := last(n.is) != last(n.was)
+	switch {
+	case n.log.has(end) && changed:
+		n.fail(installSnapshot, "has all that the snapshot %v covers, but changes the end of its log from %v to %v; "+
+			"the entries after it stay, because the leader may have counted them", end, last(n.was), last(n.is))
+	case n.log.has(end):
+	case last(n.is) == end:
+		n.log = log{base: end.Index}
+	case changed || n.is.CommitIndex >= end.Index:
+		n.fail(installSnapshot, "lacks %v, the last entry of the snapshot, so it must discard its whole log; "+
+			"then that ends at %[1]v, not at %v", end, last(n.is))
 	}
 }
 

@@ -17,6 +17,10 @@ type request struct {
 	index   uint64 // that a successful AppendEntries covers
 	why     reason
 
+	// committed is the node's commitIndex if the request may begin inside its snapshot, or else 0. A success may
+	// then name any index up to there, as in etcd.
+	committed uint64
+
 	optional bool // the node may also reject or ignore it
 	answered bool
 }
@@ -26,7 +30,8 @@ func (r request) fits(m *core.Message) bool {
 	if !m.RPC.Success {
 		return m.Term >= r.term && (!r.success || r.optional)
 	}
-	return r.success && m.Term == r.term && m.Appended == r.index
+	isRight := m.Appended == r.index || r.committed > 0 && m.Appended <= r.committed
+	return r.success && m.Term == r.term && isRight
 }
 
 // checkSent checks a message in a Ready. It may have been made in an earlier term.

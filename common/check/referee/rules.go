@@ -35,6 +35,8 @@ var (
 	stepDown    = newRule("leadership", 3, "D§6.2")
 	readAtIndex = newRule("reads", 1, "§8")
 	confirmRead = newRule("reads", 2, "D§6.4")
+
+	installSnapshot = newRule("snapshots", 3, "§7")
 )
 
 // RuleNames has the name of each rule above, such as "AppendEntries 5". "make lint" checks that

@@ -26,6 +26,8 @@ const (
 	Quorum
 	// Reads has linearizable reads.
 	Reads
+	// Snapshots needs an algorithm that has them. Its nodes compact their logs in every run.
+	Snapshots
 )
 
 func (l Level) has(other Level) bool { return l == 0 || l >= other }
@@ -46,6 +48,10 @@ func (c *conditions) limitTo(l Level, r *rand.Rand) {
 		c.Options.ElectionTicks = never
 	} else if oneOf(r, true, false) {
 		c.churn(r)
+	}
+	if l == Snapshots {
+		c.Snapshots = oneOf(r, 1000, 100+chance(r.IntN(400)))
+		c.SnapshotDisk.max = min(c.SnapshotDisk.max, 50*time.Millisecond)
 	}
 	if !l.has(Restarts) {
 		c.Faults = slices.DeleteFunc(c.Faults, func(kind string) bool { return kind == "crash" || kind == "crash all" })

@@ -218,13 +218,16 @@ func view(n *node) string {
 		return "down\t\t" + cells(n.chain)
 	}
 
-	log := slices.Clone(n.chain[:min(len(n.chain), int(n.snapshot.Index))])
+	var log []prefix
 	for _, e := range n.core.Log() {
-		if e.Index > n.snapshot.Index || n.snapshot.Index == 0 {
-			log = append(log, prefix{term: e.Term})
-		}
+		log = append(log, prefix{term: e.Term})
 	}
-	return fmt.Sprintf("%s t%d\t%d\t%s", n.state.Role, n.state.Term, n.state.CommitIndex, cells(log))
+	text := cells(log)
+	_, compacts := n.core.(core.Snapshotter)
+	if compacted := int(n.state.LastIndex) - len(log); compacts && compacted > 0 {
+		text = strings.TrimSuffix(fmt.Sprintf("(%d compacted) %s", compacted, text), " -")
+	}
+	return fmt.Sprintf("%s t%d\t%d\t%s", n.state.Role, n.state.Term, n.state.CommitIndex, text)
 }
 
 // cells returns the terms at the end of a log.

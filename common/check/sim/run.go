@@ -36,8 +36,7 @@ func RunUnsafe(t testing.TB, a core.Algorithm, count int, single uint64) {
 	}
 }
 
-// RunLevel is Run for a core that's being written. The algorithm elects, and has neither snapshots nor membership
-// changes.
+// RunLevel is Run for a core that's being written. The algorithm elects, and its members never change.
 func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64) {
 	t.Helper()
 	u := setup{algorithm: a, level: l}

@@ -2,8 +2,8 @@
 
 package raft_test
 
-// These tests join those of stage 5's package raft_test in a build of the project. They run the simulator at each
-// step's level. All other tests of the steps are the stage's own.
+// These tests join those of the stages' package raft_test in a build of the project. They run the simulator at each
+// step's level.
 
 import (
 	"os"
@@ -25,3 +25,6 @@ func TestSim_Repair(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Repair, see
 func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, seeds(), *seed) }
 func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seeds(), *seed) }
 func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seeds(), *seed) }
+
+// This one needs stage 6's adapter.
+func TestSim_Snapshots(t *testing.T) { sim.RunLevel(t, algorithm, sim.Snapshots, seeds(), *seed) }

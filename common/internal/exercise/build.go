@@ -27,7 +27,7 @@ type Build struct {
 
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
-	compiled map[string]string // the tests' programs, by package
+	compiled map[string]string // the tests' programs, by their packages' directories
 	printed  string            // by the first test that has passed with prints
 }
 
@@ -165,18 +165,19 @@ func (b *Build) RunLab(ctx context.Context, ready func()) error {
 
 // testProgram compiles the tests of a package, once, and returns their path.
 func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
-	if program, ok := b.compiled[pkg]; ok {
+	dir := path.Join(b.stage.Name, pkg)
+	if program, ok := b.compiled[dir]; ok {
 		return program, nil
 	}
 
 	const exactLines = "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
-	program := toolchain.ProgramFile(b.temp, pkg+".test")
-	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+path.Join(b.stage.Name, pkg))
+	program := toolchain.ProgramFile(b.temp, b.stage.Name+"."+pkg+".test")
+	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+dir)
 	if err != nil {
 		return "", err
 	}
 
-	b.compiled[pkg] = program
+	b.compiled[dir] = program
 	return program, nil
 }
 
@@ -241,7 +242,8 @@ func (b *Build) missingFunctions() string {
 	for _, want := range b.expected {
 		isPresent := slices.ContainsFunc(present, func(f function) bool { return f.shape == want.shape })
 		mayBePresent := strings.Contains(broken, want.name+"(")
-		if !isPresent && !mayBePresent {
+		isCalled := want.name != compactFunction || b.stage.Number > ProjectStage
+		if isCalled && !isPresent && !mayBePresent {
 			text += "\n  " + want.signature
 		}
 	}

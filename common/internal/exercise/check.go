@@ -90,7 +90,7 @@ func otherSolutions(all []Exercise) []Attempt {
 	return others
 }
 
-// compileSolution fails unless the stage's program and the tests of its core compile with the project's solution.
+// compileSolution fails unless the stages' programs and the tests of their cores compile with the project's solution.
 func (p Project) compileSolution(ctx context.Context) error {
 	b, err := p.buildOf(GoSolution)
 	if err != nil {
@@ -99,11 +99,16 @@ func (p Project) compileSolution(ctx context.Context) error {
 	defer b.Close()
 
 	// "go list -export" compiles, but doesn't link.
-	dir := "./" + p.Stage.Name
-	if err := b.compile(ctx, "list", "-export", `-f={{""}}`, dir); err != nil {
-		return err
+	for _, s := range p.stages() {
+		dir := "./" + s.Name
+		if err := b.compile(ctx, "list", "-export", `-f={{""}}`, dir); err != nil {
+			return err
+		}
+		if err := b.compile(ctx, "list", "-export", `-f={{""}}`, "-test", dir+"/"+core); err != nil {
+			return err
+		}
 	}
-	return b.compile(ctx, "list", "-export", `-f={{""}}`, "-test", dir+"/"+core)
+	return nil
 }
 
 // Check proves that the stages' exercises can be done. For each, the files that the reader gets compile, the empty
@@ -261,7 +266,7 @@ func (p Project) buildOf(name string) (*Build, error) {
 	return p.NewBuild(c)
 }
 
-// buildOfStage returns the build that has the project's tests and the stage's own core.
+// buildOfStage returns the build that has the project's tests and the stages' own cores.
 func (p Project) buildOfStage() (*Build, error) {
 	b, err := p.withoutCore()
 	if err != nil {

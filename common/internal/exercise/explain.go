@@ -114,7 +114,7 @@ func (b *Build) realPlace(pkg, test, place string) string {
 	switch {
 	case isGolden:
 		return path.Join(b.stage.Name, pkg, "testdata", script+".trace")
-	case strings.HasPrefix(place, stepTests+":"):
+	case strings.Contains(place, stepTests+":"):
 		return path.Join(ProjectDir, place)
 	case strings.Contains(place, "_test.go:"):
 		return path.Join(b.stage.Name, pkg, place)
@@ -141,7 +141,7 @@ func (b *Build) explainCrash(test, reason, stack string) string {
 	switch {
 	case hangs:
 		return fmt.Sprintf("✗ %s never ends\n%s", test, indent(reason+b.calls(stack)))
-	case b.hasProgram() && strings.Contains(stack, b.stage.Name+"/"+core+"."):
+	case b.hasProgram() && strings.Contains(stack, "/"+core+"."):
 		// Package raft is the pipe. Its panic says it all, and the calls aren't the reader's.
 		return strings.TrimSuffix(fmt.Sprintf("✗ %s\n\n  %s", harmless(reason), test), "\n\n  "+unknownTest)
 	}
@@ -161,7 +161,8 @@ func (b *Build) calls(stack string) string {
 		for _, match := range frame.FindAllStringSubmatch(goroutine, -1) {
 			_, function, _ := strings.Cut(match[1], ".")
 			place := match[2]
-			isShown := b.namesReaderFile(place) || strings.HasPrefix(place, b.stage.Name+"/")
+			isOurs := strings.HasPrefix(place, b.stage.Name+"/") || strings.Contains(place, snapshotTests)
+			isShown := isOurs || b.namesReaderFile(place)
 			if isShown && !strings.Contains(place, guardFile) && strings.Count(text, "\n") < maxCalls {
 				text += fmt.Sprintf("\n  %s, in %s", place, function)
 			}

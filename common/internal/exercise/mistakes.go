@@ -106,7 +106,7 @@ func (p Project) firstCatch(ctx context.Context, t trial) (*catch, error) {
 	var steps, simulations []Step // of one test each
 	for _, s := range p.Steps {
 		for _, test := range s.Tests {
-			single := Step{Name: s.Name, Tests: []Test{test}}
+			single := Step{Name: s.Name, Stage: s.Stage, Tests: []Test{test}}
 			if test.isSimulator() {
 				simulations = append(simulations, single)
 			} else {

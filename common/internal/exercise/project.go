@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	// ProjectStage is the number of the stage whose server and tests the project uses.
+	// ProjectStage is the number of the stage whose server and tests the project uses, unless a step names another.
 	ProjectStage = grammar.FirstElection
 
 	// ProjectDir has the project's files. It starts at the workbook's root.
@@ -26,6 +27,11 @@ const (
 
 	stepsFile = "steps.txt"
 	stepTests = "steps_test.go"
+
+	// A later stage has snapshots. The bridge is its package raft, and only that calls the reader's compactFunction.
+	bridgeFile      = "bridge.go"
+	snapshotTests   = "snapshot_" + stepTests
+	compactFunction = "Compact"
 )
 
 // The Project is all of package raft, which a reader writes in steps. They're in steps.txt:
@@ -33,6 +39,7 @@ const (
 //	== leader
 //	The task, as in an exercise.
 //	minutes 90
+//	stage   6                         optional: the stage with snapshots, which runs the core through bridge.go
 //	test    raft TestA, TestB/sub     a package of the stage, and its tests, the simplest first; may repeat
 //	hint    A nudge.
 //	hint    There are two or more.
@@ -46,6 +53,7 @@ type Step struct {
 	Name    string
 	Task    string
 	Minutes int
+	Stage   stages.Stage // has its tests and its server
 	Tests   []Test
 	Hints   []string
 }
@@ -68,7 +76,7 @@ func LoadProject(w stages.Workbook) (Project, error) {
 	}
 
 	file := path.Join(ProjectDir, stepsFile)
-	steps, err := entries.Read(w.Root, file, parseStep)
+	steps, err := entries.Read(w.Root, file, func(e entries.Entry) (Step, error) { return parseStep(w, s, e) })
 	if err != nil {
 		return Project{}, err
 	}
@@ -78,10 +86,10 @@ func LoadProject(w stages.Workbook) (Project, error) {
 	return Project{Stage: s, Steps: steps}, nil
 }
 
-func parseStep(entry entries.Entry) (Step, error) {
+func parseStep(w stages.Workbook, stage stages.Stage, entry entries.Entry) (Step, error) {
 	task, fields := entry.Cut("minutes ")
-	s := Step{Name: entry.Name, Task: task.Text()}
-	if err := fields.Fields(s.set); err != nil {
+	s := Step{Name: entry.Name, Task: task.Text(), Stage: stage}
+	if err := fields.Fields(func(key, value string) error { return s.set(w, key, value) }); err != nil {
 		return s, err
 	}
 	if len(s.Tests) == 0 || len(s.Hints) < 2 {
@@ -90,10 +98,12 @@ func parseStep(entry entries.Entry) (Step, error) {
 	return s, nil
 }
 
-func (s *Step) set(key, value string) (err error) {
+func (s *Step) set(w stages.Workbook, key, value string) (err error) {
 	switch key {
 	case "minutes":
 		s.Minutes, err = strconv.Atoi(value)
+	case "stage":
+		s.Stage, err = w.Stage(value)
 	case "test":
 		pkg, names, _ := strings.Cut(value, " ")
 		for name := range strings.SplitSeq(names, ",") {
@@ -102,9 +112,20 @@ func (s *Step) set(key, value string) (err error) {
 	case "hint":
 		s.Hints = append(s.Hints, value)
 	default:
-		err = fmt.Errorf("there is no field %q; the fields are minutes, test and hint", key)
+		err = fmt.Errorf("there is no field %q; the fields are minutes, stage, test and hint", key)
 	}
 	return err
+}
+
+// stages returns those of the steps, each once.
+func (p Project) stages() []stages.Stage {
+	all := []stages.Stage{p.Stage}
+	for _, s := range p.Steps {
+		if !slices.Contains(all, s.Stage) {
+			all = append(all, s.Stage)
+		}
+	}
+	return all
 }
 
 // abs returns the absolute path of a name in ProjectDir.
@@ -128,6 +149,12 @@ func (p Project) NewBuild(c Core) (*Build, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, later := range p.stages()[1:] {
+		b.files[path.Join(later.Name, core, bridgeFile)], err = p.ownFile(bridgeFile)
+		if err != nil {
+			return nil, err
+		}
+	}
 
 	if c.IsProgram() {
 		err = p.addPipe(b, c)
@@ -140,12 +167,31 @@ func (p Project) NewBuild(c Core) (*Build, error) {
 	return b.open()
 }
 
-// withoutCore returns a build whose package raft has only the tests that compile with any core: package raft_test.
+// withoutCore returns a build whose packages raft have only the tests that compile with any core: package raft_test.
 func (p Project) withoutCore() (*Build, error) {
 	b := newBuild(p.Stage)
+	for _, s := range p.stages() {
+		b.UseStage(s)
+		if err := p.removeCore(b); err != nil {
+			return nil, err
+		}
+	}
+
+	for _, s := range p.Steps {
+		b.UseStage(s.Stage)
+		for _, t := range s.Tests {
+			b.addGuard(t.Pkg)
+		}
+	}
+	b.UseStage(p.Stage)
+	return b, nil
+}
+
+// removeCore removes the core of the build's stage, and adds the project's tests.
+func (p Project) removeCore(b *Build) error {
 	files, err := b.goFiles(core)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for name, src := range files {
 		if packageOf(src) != core+"_test" {
@@ -153,13 +199,16 @@ func (p Project) withoutCore() (*Build, error) {
 		}
 	}
 
-	for _, s := range p.Steps {
-		for _, t := range s.Tests {
-			b.addGuard(t.Pkg)
-		}
-	}
 	b.files[b.inCore(stepTests)], err = p.ownFile(stepTests)
-	return b, err
+	if err == nil && b.stage != p.Stage {
+		b.files[b.inCore(snapshotTests)], err = p.ownFile(snapshotTests)
+	}
+	return err
+}
+
+// UseStage chooses the stage whose tests and program run from now on. It must be that of a step.
+func (b *Build) UseStage(s stages.Stage) {
+	b.stage = s
 }
 
 // ownFile returns a file of ProjectDir for a build. Errors and stack traces name its real place.
@@ -218,6 +267,8 @@ func (b *Build) TestStep(ctx context.Context, s Step) error {
 
 // TestStepInParts is TestStep. It calls begin with the name of each part: the rules, the simulator or the server.
 func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part string)) error {
+	b.UseStage(s.Stage)
+
 	last := ""
 	for _, t := range s.Tests {
 		part, timeout := "the real server", longTimeout
@@ -251,23 +302,22 @@ func (p Project) checkNames() error {
 	if err != nil {
 		return err
 	}
-	files, err := b.goFiles(core)
-	if err != nil {
-		return err
-	}
-	var rules strings.Builder
-	for _, src := range files {
-		rules.Write(src)
-	}
 
 	var problems []error
 	for _, s := range p.Steps {
+		b.UseStage(s.Stage)
+		files, err := b.goFiles(core)
+		if err != nil {
+			return err
+		}
+		rules := string(slices.Concat(slices.Collect(maps.Values(files))...))
+
 		for _, t := range s.Tests {
 			function, _, isSubtest := strings.Cut(t.Name, "/")
-			if t.Pkg == core && !strings.Contains(rules.String(), "\nfunc "+function+"(") {
+			if t.Pkg == core && !strings.Contains(rules, "\nfunc "+function+"(") {
 				problems = append(problems, fmt.Errorf("package raft_test has no %s", function))
 			} else if t.Pkg != core || isSubtest {
-				problems = append(problems, source.FindTest(p.Stage, t.Pkg, t.Name))
+				problems = append(problems, source.FindTest(s.Stage, t.Pkg, t.Name))
 			}
 		}
 	}
@@ -275,9 +325,11 @@ func (p Project) checkNames() error {
 }
 
 // checkRules fails if a step names a test of our design, which a correct core may fail.
-func (p Project) checkRules() error {
-	cases, err := corners.Read(p.Stage)
+func (p Project) checkRules() (err error) {
 	for _, s := range p.Steps {
+		cases, unread := corners.Read(s.Stage)
+		err = errors.Join(err, unread)
+
 		for _, t := range s.Tests {
 			function, _, _ := strings.Cut(t.Name, "/")
 			isDesign := func(c corners.Case) bool { return c.Design && c.Name == function && path.Dir(c.File) == core }

@@ -110,8 +110,9 @@ func (p *project) runCluster(ctx context.Context) error {
 
 	verdicts := p.progress().Verdicts
 	var missing []string
+	stage := p.Steps[p.index].Stage
 	for _, s := range p.Steps {
-		if !verdicts[s.Name] {
+		if !verdicts[s.Name] && s.Stage.Number <= stage.Number {
 			missing = append(missing, s.Name)
 		}
 	}
@@ -120,5 +121,7 @@ func (p *project) runCluster(ctx context.Context) error {
 			"all of them, so commands may time out, and nodes may stop. With the first step, status and kill show "+
 			"elections."))
 	}
-	return p.runLab(ctx, b, p.Stage)
+
+	b.UseStage(stage)
+	return p.runLab(ctx, b, stage)
 }

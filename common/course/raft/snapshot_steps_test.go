@@ -1,0 +1,562 @@
+//go:build ignore
+
+package raft_test
+
+// These tests join those of stage 6's package raft_test in a build of the project. The stage's own tests of snapshots
+// know its chunks and its replies. These accept each design that the step's task allows, and stage 6's core too.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// A log that begins after a snapshot (§7).
+
+func TestCompact_DeletesCoveredEntries(t *testing.T) {
+	must := rule.New(t, "Compact deletes the entries that a snapshot covers, and the others keep their indices (§7)").
+		Given("n1", "follower with the log 1 1 2 2 3, all of it applied")
+	n := newFollowerWithCommit(t, "1 1 2 2 3", 5)
+	log := logOf("1 1 2 2 3")
+
+	for _, last := range []raft.Entry{log[1], log[2], log[4]} {
+		must = must.Given("then", "Compact gets the snapshot %v", last)
+		n.Compact(snapshotAt(last.Index, last.Term), 0)
+
+		requireIndices(must, n, indices{snapshot: last.Index, commit: log[4], last: log[4]})
+		for after := range raft.Index(7) {
+			want := log[min(max(after, last.Index), 5):]
+			requireEntries(must, fmt.Sprintf("Entries(%d)", after), want, n.Entries(after))
+		}
+		requireNothingNew(must, n)
+	}
+}
+
+func TestCompact_NeverGoesBack(t *testing.T) {
+	must := rule.New(t, "Compact ignores a snapshot that's no newer than the node's; the leader's may overtake it").
+		Given("n1", "follower with the log 1 1 1 1 1, all of it applied, and then compacted up to 4@1")
+	n := newFollowerWithCommit(t, "1 1 1 1 1", 5)
+	n.Compact(snapshotAt(4, 1), 0)
+
+	for _, index := range []raft.Index{4, 2} {
+		must := must.Given("then", "Compact gets the snapshot %d@1", index)
+		n.Compact(snapshotAt(index, 1), 0)
+
+		requireIndices(must, n, indices{snapshot: 4, commit: at(5, 1), last: at(5, 1)})
+		requireEntries(must, "Entries(0)", entriesAfter(4, "1"), n.Entries(0))
+	}
+}
+
+func TestNew_ContinuesAfterSnapshot(t *testing.T) {
+	must := rule.New(t, "after a restart, all that the snapshot covers is saved, committed and applied (§7)")
+
+	for row, last := range map[string]raft.Entry{"": at(3, 2), "2 3": at(5, 3)} {
+		log := entriesAfter(3, row)
+		must := must.Given("New", "gets the snapshot 3@2 in its Options, and the entries %v", log)
+		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 2), log: log})
+
+		requireIndices(must, n, indices{snapshot: 3, commit: at(3, 2), last: last})
+		requireEntries(must, "Entries(0)", log, n.Entries(0))
+		requireNothingNew(must, n)
+
+		m := sentBy("n2", "t4 append prev=%v [] commit=%d", last, last.Index)
+		must = must.Given("from n2", "%v", m)
+		requireAppend(must, n, m, accepted)
+		requireEntries(must, "Ready.Committed", log, n.applied)
+	}
+}
+
+func TestAppendEntries_AfterSnapshot(t *testing.T) {
+	must := rule.New(t, "from the snapshot's last entry on, a compacted log works like a whole one (§7)").
+		Given("n1", "follower with the log 1 1 2 2 3, applied and compacted up to 3@2")
+
+	for _, tt := range []struct {
+		message string
+		want    bool
+		log     string // after the snapshot
+	}{
+		{"prev=5@3 [6@4] commit=3", accepted, "2 3 4"},
+		{"prev=3@2 [] commit=3", accepted, "2 3"},
+		{"prev=3@2 [4@2 5@4] commit=3", accepted, "2 4"},
+		{"prev=3@2 [4@4] commit=3", accepted, "4"},
+		{"prev=4@3 [] commit=3", rejected, "2 3"}, // the search for a hint reaches the snapshot
+		{"prev=6@4 [] commit=3", rejected, "2 3"},
+	} {
+		m := sentBy("n2", "t4 append %s", tt.message)
+		must := must.Given("from n2", "%v", m)
+		n := newCompactedFollower(t, "1 1 2 2 3", at(3, 2))
+
+		requireAppend(must, n, m, tt.want)
+		requireLogAfter(must, n, 3, entriesAfter(3, tt.log))
+	}
+}
+
+func TestAppendEntries_PrevInsideSnapshot(t *testing.T) {
+	must := rule.New(t, "a message may begin inside the snapshot, whose entries are the same as the leader's (§7)").
+		Given("n1", "follower with the log 1 1 2 2, applied and compacted up to 3@2")
+
+	for message, merged := range map[string]string{
+		"prev=0@0 [] commit=3":                "2",
+		"prev=1@1 [2@1] commit=3":             "2",
+		"prev=2@1 [3@2] commit=3":             "2",
+		"prev=1@1 [2@1 3@2 4@2 5@4] commit=3": "2 4",
+		"prev=2@1 [3@2 4@4] commit=3":         "4",
+	} {
+		m := sentBy("n2", "t4 append %s", message)
+		must := must.Given("from n2", "%v", m)
+		n := newCompactedFollower(t, "1 1 2 2", at(3, 2))
+		n.onReady = func(raft.Ready) {
+			if terms(n.Entries(3)) != "2" {
+				requireLogAfter(must, n, 3, entriesAfter(3, merged))
+			}
+		}
+
+		reply := n.ask(must, m).AppendEntriesReply
+
+		// A follower may also take nothing of such a message, if its reply claims nothing beyond the snapshot.
+		if reply.Success && reply.Index > 3 {
+			covered := m.AppendEntries.PrevLogIndex + raft.Index(len(m.AppendEntries.Entries))
+			requireMatch(must, reply.Index, max(covered, 3))
+			must := must.Given("its reply", "a success with the Index %d", reply.Index)
+			requireLogAfter(must, n, 3, entriesAfter(3, merged))
+		}
+	}
+}
+
+func TestCampaign_NamesSnapshot(t *testing.T) {
+	must := rule.New(t, "if a snapshot has replaced the whole log, its last entry is the log's last (§5.4.1, §7)").
+		Given("n1", "has the log 1 1 2, applied and compacted up to 3@2").
+		Given("then", "Campaign is called")
+	n := newCompactedFollower(t, "1 1 2", at(3, 2))
+
+	sent := n.campaign()
+
+	requireRequests(must, sent, 5)
+	request := sent[0].RequestVote
+	rule.Equal(must, "the last entry in its requests", "3@2", at(request.LastLogIndex, request.LastLogTerm).String())
+}
+
+// A follower gets a snapshot (Figure 13).
+
+func TestInstallSnapshot_ReplacesOtherLog(t *testing.T) {
+	must := rule.New(t, "a snapshot replaces the state machine, and a log that lacks its last entry (Figure 13, 7 and 8)")
+
+	for _, log := range []string{"1", "1 1 1", "1 1 1 1 1"} {
+		n := newFollowerWithCommit(t, log, 1)
+		s := snapshotAt(3, 2)
+		must := givenSnapshot(must, n, install(4, s))
+
+		requireInstallReply(must, n, install(4, s), 3)
+
+		requireInstalled(must, n, s)
+		requireLogAfter(must, n, 3, nil)
+		requireIndices(must, n, indices{snapshot: 3, commit: at(3, 2), last: at(3, 2)})
+		requireEntries(must, "all that Ready.Committed has had", logOf("1"), n.applied)
+
+		m := sentBy("n2", "t4 append prev=3@2 [4@4] commit=4")
+		must = rule.New(must, "the entries after a snapshot are saved and applied like any others (§7)").
+			Given("then", "%v", m)
+		n.applied = nil
+		n.onReady = func(rd raft.Ready) { requireNoSnapshot(must, rd, "each snapshot is returned once") }
+		requireAppend(must, n, m, accepted)
+		requireLogAfter(must, n, 3, entriesAfter(3, "4"))
+		requireEntries(must, "Ready.Committed", entriesAfter(3, "4"), n.applied)
+	}
+}
+
+func TestInstallSnapshot_KeepsLaterEntries(t *testing.T) {
+	must := rule.New(t, "if a log has the snapshot's last entry, those after it stay; the leader may have counted them "+
+		"(Figure 13, rule 6)")
+	n := newFollowerWithCommit(t, "1 1 2 2 4", 1)
+	m := install(4, snapshotAt(3, 2))
+	must = givenSnapshot(must, n, m)
+
+	requireInstallReply(must, n, m, 3)
+	requireLogAfter(must, n, 3, entriesAfter(3, "2 4"))
+
+	must = rule.New(must, "the state machine gets each entry once, by itself or in a snapshot (§7)").
+		Given("then", "entry 5 is committed")
+	n.step(sentBy("n2", "t4 append prev=5@4 [] commit=5"))
+	want := logOf("1 1 2 2 4")
+	if n.disk.snapshot.LastIncludedIndex > 0 {
+		must = must.Given("Ready.Snapshot", "was %v", positionOf(n.disk.snapshot))
+		want = slices.Delete(want, 1, 3)
+	}
+	requireEntries(must, "all that Ready.Committed has had", want, n.applied)
+}
+
+func TestInstallSnapshot_NeverGoesBack(t *testing.T) {
+	must := rule.New(t, "a snapshot may be late or a duplicate, and one that ends by commitIndex changes nothing (§7)").
+		Given("n1", "follower with the log 1 1 2 2 4, applied up to 4@2, and compacted up to 2@1")
+
+	for _, last := range logOf("1 1 2 2") {
+		n := newFollowerWithCommit(t, "1 1 2 2 4", 4)
+		n.compact(snapshotAt(2, 1))
+		m := install(4, snapshotAt(last.Index, last.Term))
+		must := must.Given("from n2", "%v", m)
+		n.onReady = func(rd raft.Ready) { requireNoSnapshot(must, rd, "the state machine has all that it covers") }
+
+		n.Step(m)
+
+		requireIndices(must, n, indices{snapshot: 2, commit: at(4, 2), last: at(5, 4)})
+		n.handleReady()
+		requireEntries(must, "all that Ready.Committed has had", logOf("1 1 2 2"), n.applied)
+		requireInstallReply(must, n, m, 4)
+	}
+}
+
+func TestInstallSnapshot_OfOlderTermIsRejected(t *testing.T) {
+	must := rule.New(t, "a snapshot from an older term changes nothing, and gets an empty reply (Figure 13, rule 1)")
+	n := newFollowerWithCommit(t, "1 1", 1)
+	m := install(3, snapshotAt(5, 2))
+	must = givenSnapshot(must, n, m)
+	n.onReady = func(rd raft.Ready) { requireNoSnapshot(must, rd, "its sender's term is over") }
+
+	reply := n.ask(must, m)
+
+	requireIndices(must, n, indices{commit: at(1, 1), last: at(2, 1)})
+	rule.Equal(must, "the reply's term", 4, reply.Term)
+	rule.Equal(must, "the reply's Index", 0, reply.InstallSnapshotReply.LastIncludedIndex)
+	rule.Equal(must, "the reply's Round", 0, reply.InstallSnapshotReply.Round)
+}
+
+func TestInstallSnapshot_CountsAsHeartbeat(t *testing.T) {
+	must := rule.New(t, "a snapshot from the leader counts as a heartbeat, even if it isn't needed (§5.2)")
+
+	for _, s := range []raft.Snapshot{snapshotAt(5, 2), snapshotAt(1, 1)} {
+		m := install(4, s)
+		requireTimer(must, newFollowerWithCommit(t, "1", 1, timed), m, restarts)
+
+		must := must.Given("n1", "candidate in term 4").Given("from n2", "%v", m)
+		n := newInRole(t, raft.Candidate, "1")
+		n.step(m)
+		n.requireRole(must, raft.Follower, 4)
+		n.requireLeader(must, "n2")
+	}
+}
+
+func TestInstallSnapshot_BetweenOtherMessages(t *testing.T) {
+	must := rule.New(t, "a snapshot also replaces what was still to be saved or applied (§7)")
+	n := newFollowerWithCommit(t, "1 1", 1)
+	must = must.Given("n1", "%v", n)
+
+	for _, m := range []raft.Message{
+		sentBy("n2", "t4 append prev=2@1 [3@1] commit=2"),
+		install(4, snapshotAt(5, 2)),
+		install(4, snapshotAt(6, 4)),
+		sentBy("n2", "t4 append prev=6@4 [7@4 8@4] commit=7"),
+		install(4, snapshotAt(5, 2)),
+	} {
+		must = must.Given("from n2", "%v", m)
+		n.Step(m)
+	}
+	must = must.Given("then", "Ready is called for the first time since")
+	n.applied = nil
+	n.handleReady()
+
+	requireInstalled(must, n, snapshotAt(6, 4))
+	requireLogAfter(must, n, 6, entriesAfter(6, "4 4"))
+	requireEntries(must, "Ready.Committed", entriesAfter(6, "4"), n.applied)
+}
+
+// The leader sends a snapshot (§7).
+
+func TestLeader_SendsSnapshotForDeletedEntries(t *testing.T) {
+	must := rule.New(t, "a follower that needs a deleted entry gets the snapshot, and then the entries after it (§7)")
+
+	for _, missed := range []string{"a b c", "a", ""} {
+		c := newLaggingCluster(t, missed)
+		must := must.Given("n3", "was down while n1 committed [%s], compacted its whole log, and committed [z]", missed)
+
+		requireCatchUp(must, c)
+	}
+}
+
+func TestLeader_SendsLostSnapshotAgain(t *testing.T) {
+	must := rule.New(t, "a follower catches up even if a snapshot or its reply gets lost (§7)").
+		Given("n3", "was down while n1 committed [a b], compacted its whole log, and committed [z]")
+
+	for what, isLost := range map[string]func(raft.Message) bool{
+		"InstallSnapshot":      func(m raft.Message) bool { return m.InstallSnapshot != nil },
+		"InstallSnapshotReply": func(m raft.Message) bool { return m.InstallSnapshotReply != nil },
+	} {
+		c := newLaggingCluster(t, "a b")
+		lost := 0
+		c.drop = func(m raft.Message) bool {
+			if isLost(m) {
+				lost++
+			}
+			return isLost(m) && lost == 1
+		}
+
+		requireCatchUp(must.Given("lost", "the first %s", what), c)
+	}
+}
+
+func TestLeader_SendsSnapshotFromAnySource(t *testing.T) {
+	must := rule.New(t, "a node keeps the snapshot from New or from a leader, because it may have to send it (§7)").
+		Given("n3", "is empty")
+	s := raft.Snapshot{LastIncludedIndex: 3, LastIncludedTerm: 2, Data: []byte("a b")}
+
+	for _, source := range []string{"New", "InstallSnapshot"} {
+		c := newCluster(t, emptyLogs(3), timed)
+		n := c.nodes["n1"]
+		n.step(install(2, s))
+		if source == "New" {
+			n.start()
+		}
+		c.stop("n2")
+		n.Campaign()
+
+		requireCatchUp(must.Given("n1", "has the snapshot 3@2 from %s, and starts an election", source), c)
+	}
+}
+
+func TestLeader_GetsPastFollowersSnapshot(t *testing.T) {
+	must := rule.New(t, "a follower catches up even if the leader's messages begin inside its snapshot (§7)")
+
+	for what, isLost := range map[string]func(raft.Message) bool{
+		"from n3": func(m raft.Message) bool { return m.From == "n3" },
+		"to n3":   func(m raft.Message) bool { return m.To == "n3" },
+	} {
+		c, leader := newClusterWithLeader(t, 3, timed)
+		c.drop = isLost
+		c.propose("n1", "a")
+		c.propose("n1", "b")
+		c.heartbeats(2)
+		if what == "to n3" {
+			c.drop = nil
+			c.heartbeats(3)
+		}
+
+		c.nodes["n3"].compactAll()
+		c.drop = nil
+		for _, m := range c.repliesOf("n3") {
+			if !m.AppendEntriesReply.Success {
+				c.deliver(m)
+			}
+		}
+		leader.propose("z")
+
+		requireCatchUp(must.
+			Given("lost", "for a while, the messages %s, as n1 committed [a b]", what).
+			Given("n3", "has compacted all that it has applied").
+			Given("then", "n1 gets late copies of any rejections from n3, and the command z"), c)
+	}
+}
+
+func at(index raft.Index, term raft.Term) raft.Entry { return raft.Entry{Index: index, Term: term} }
+
+// someRound is the round of each message from install.
+const someRound = 7
+
+// install returns a message from n2 with a whole snapshot.
+func install(term raft.Term, s raft.Snapshot) raft.Message {
+	m := chunk(s, "t%d bytes 0 to %d", term, len(s.Data))
+	m.InstallSnapshot.Round = someRound
+	return m
+}
+
+func givenSnapshot(must rule.T, n *node, m raft.Message) rule.T {
+	return must.Given("n1", "%v", n).Given("from n2", "%v", m)
+}
+
+// compact does what the server does with a snapshot that it has taken.
+func (n *node) compact(s raft.Snapshot) {
+	n.disk.snapshot = s
+	n.disk.log = slices.DeleteFunc(n.disk.log, func(e raft.Entry) bool { return e.Index <= s.LastIncludedIndex })
+	n.Compact(s, 0)
+}
+
+// compactAll takes a snapshot of all that the node has applied.
+func (n *node) compactAll() {
+	s := n.SnapshotMetadata()
+	s.Data = []byte(n.stateMachine())
+	n.compact(s)
+}
+
+// stateMachine returns the row of commands that a node has applied, by themselves or in a snapshot.
+func (n *node) stateMachine() string {
+	isCovered := func(e raft.Entry) bool { return e.Index <= n.disk.snapshot.LastIncludedIndex }
+	later := slices.DeleteFunc(slices.Clone(n.applied), isCovered)
+	return strings.TrimSpace(string(n.disk.snapshot.Data) + " " + commands(later))
+}
+
+// newCompactedFollower returns n1 in term 4, which has applied and compacted this log up to an entry.
+func newCompactedFollower(t testing.TB, log string, last raft.Entry) *node {
+	n := newFollowerWithCommit(t, log, last.Index)
+	n.compact(snapshotAt(last.Index, last.Term))
+	return n
+}
+
+// newLaggingCluster returns three nodes, of which n3 has just come back. Meanwhile the leader, n1, has committed a row
+// of commands, has compacted its log, and has got one more command.
+func newLaggingCluster(t testing.TB, missed string) *cluster {
+	c, leader := newClusterWithLeader(t, 3, timed)
+	c.stop("n3")
+	for text := range strings.FieldsSeq(missed) {
+		c.propose("n1", text)
+	}
+	c.heartbeats(1)
+
+	leader.compactAll()
+	leader.propose("z")
+	c.tickCompacted(rule.New(t, "a leader goes on after Compact (§7)"), heartbeatTicks)
+	c.resume("n3")
+	return c
+}
+
+// tickCompacted is tick without checkSafety, which needs whole logs.
+func (c *cluster) tickCompacted(must rule.T, ticks int) {
+	must.Helper()
+	const mostHops = 100
+
+	for range ticks {
+		for _, n := range c.running() {
+			n.Tick()
+		}
+		for hops := 0; c.deliverOnce(); hops++ {
+			if hops == mostHops {
+				c.givenTraffic(rule.New(must, "while no time passes, messages come to an end")).
+					Fatalf("the nodes have replied to each other %d times without a tick; a reply must lead somewhere", hops)
+			}
+		}
+	}
+}
+
+// deliverOnce delivers the messages that the nodes have now, and reports whether there were any.
+func (c *cluster) deliverOnce() bool {
+	var inFlight []raft.Message
+	for _, n := range c.running() {
+		inFlight = append(inFlight, n.handleReady()...)
+	}
+
+	c.sent = append(c.sent, inFlight...)
+	for _, m := range inFlight {
+		if dropped := c.drop != nil && c.drop(m); !dropped {
+			c.deliver(m)
+		}
+	}
+	return len(inFlight) > 0
+}
+
+// givenTraffic adds the nodes to the situation, and the last messages to and from n3.
+func (c *cluster) givenTraffic(must rule.T) rule.T {
+	const shown = 6
+
+	for _, n := range c.running() {
+		s := n.Status()
+		must = must.Given(s.ID+" now", "%v in term %d, SnapshotIndex %d, entries %v, commitIndex %d",
+			s.Role, s.Term, s.SnapshotIndex, n.Entries(0), s.CommitIndex)
+	}
+	traffic := slices.DeleteFunc(slices.Clone(c.sent), func(m raft.Message) bool { return !isolate("n3")(m) })
+	for _, m := range traffic[max(0, len(traffic)-shown):] {
+		must = must.Given(m.From+" to "+m.To, "%v", m)
+	}
+	return must
+}
+
+// requireCatchUp requires that n3 applies n1's whole log under the same leader, and then gets no more snapshots.
+func requireCatchUp(must rule.T, c *cluster) {
+	must.Helper()
+	const patience = 4 * electionTicks
+	leader, follower := c.nodes["n1"], c.nodes["n3"]
+	term := leader.Status().Term
+
+	for range patience {
+		c.tickCompacted(must, 1)
+		if follower.Status().Term > term {
+			c.givenTraffic(rule.New(must, "a follower that waits for a snapshot still needs heartbeats (§5.2)")).
+				Fatalf("n3 has started an election; n1 must send it a message at least every HeartbeatTicks")
+		}
+	}
+	if got, want := follower.Status().AppliedIndex, leader.Status().LastIndex; got != want {
+		c.givenTraffic(must).Fatalf("after %d ticks, n3 has applied up to %d; it must reach %d", patience, got, want)
+	}
+	if got, want := follower.stateMachine(), leader.stateMachine(); got != want {
+		c.givenTraffic(must).Fatalf("n3's state machine has [%s], but n1's has [%s]; a snapshot must keep its Data",
+			got, want)
+	}
+
+	c.sent = nil
+	c.tickCompacted(must, electionTicks)
+	if slices.ContainsFunc(c.sent, func(m raft.Message) bool { return m.InstallSnapshot != nil }) {
+		c.givenTraffic(must).Fatalf("n3 has caught up, but n1 still sends snapshots; its reply must move nextIndex")
+	}
+}
+
+// indices are what Status says about a log, all of whose committed entries have been applied.
+type indices struct {
+	snapshot     raft.Index
+	commit, last raft.Entry
+}
+
+func requireIndices(must rule.T, n *node, want indices) {
+	must.Helper()
+	s := n.Status()
+	rule.Equal(must, "Status.SnapshotIndex", want.snapshot, s.SnapshotIndex)
+	rule.Equal(must, "Status.LastIndex", want.last.Index, s.LastIndex)
+	rule.Equal(must, "Status.LastTerm", want.last.Term, s.LastTerm)
+	rule.Equal(must, "Status.CommitIndex", want.commit.Index, s.CommitIndex)
+	rule.Equal(must, "Status.CommitTerm", want.commit.Term, s.CommitTerm)
+	rule.Equal(must, "Status.AppliedIndex", want.commit.Index, s.AppliedIndex)
+}
+
+// requireLogAfter requires the entries after an index, in memory and on disk.
+func requireLogAfter(must rule.T, n *node, index raft.Index, want []raft.Entry) {
+	must.Helper()
+	requireEntries(must, fmt.Sprintf("Entries(%d)", index), want, n.Entries(index))
+
+	must = rule.New(must, "Ready.Entries has all that the disk lacks, and Ready.Snapshot deletes ALL saved entries (§7)")
+	saved := slices.DeleteFunc(slices.Clone(n.disk.log), func(e raft.Entry) bool { return e.Index <= index })
+	requireEntries(must, fmt.Sprintf("the saved log after index %d", index), want, saved)
+}
+
+// requireNothingNew requires that the node has nothing to save or apply.
+func requireNothingNew(must rule.T, n *node) {
+	must.Helper()
+	rd, _ := n.Ready()
+	requireNoSnapshot(must, rd, "only a leader's snapshot is new to the caller")
+	requireEntries(must, "Ready.Entries", nil, rd.Entries)
+	requireEntries(must, "Ready.Committed", nil, rd.Committed)
+}
+
+func requireNoSnapshot(must rule.T, rd raft.Ready, why string) {
+	must.Helper()
+	if rd.Snapshot != nil {
+		must.Fatalf("Ready.Snapshot is %v; it must be nil, because %s", positionOf(*rd.Snapshot), why)
+	}
+}
+
+// requireInstalled requires which snapshot Ready has returned last.
+func requireInstalled(must rule.T, n *node, want raft.Snapshot) {
+	must.Helper()
+	got := n.disk.snapshot
+	if got.LastIncludedIndex == 0 {
+		must.Fatalf("no Ready has had a Snapshot; one must have %v, to be saved and loaded", positionOf(want))
+	}
+	rule.Equal(must, "Ready.Snapshot", positionOf(want).String(), positionOf(got).String())
+	rule.Equal(must, "the Data of Ready.Snapshot", want.Data, got.Data)
+}
+
+// requireInstallReply delivers a snapshot of term 4, and requires a reply that claims nothing beyond an index.
+func requireInstallReply(must rule.T, n *node, m raft.Message, most raft.Index) {
+	must.Helper()
+	reply := n.ask(must, m)
+
+	must = rule.New(must, "a reply has its sender's term, the request's Round, and only an Index that's known to match")
+	rule.Equal(must, "the reply's term", 4, reply.Term)
+	rule.Equal(must, "the reply's Round", someRound, reply.InstallSnapshotReply.Round)
+	requireMatch(must, reply.InstallSnapshotReply.LastIncludedIndex, most)
+}
+
+func requireMatch(must rule.T, index, most raft.Index) {
+	must.Helper()
+	if index > most {
+		must.Fatalf("the reply's Index is %d, but n1 knows only that the logs match up to %d", index, most)
+	}
+}
