@@ -219,6 +219,15 @@ func TestReferee_NamesWrongStepOfReplication(t *testing.T) {
 	})
 }
 
+func TestReferee_NamesWrongStepOfSnapshot(t *testing.T) {
+	snapshot := func(index, term uint64) core.RPC { return core.RPC{Kind: core.InstallSnapshot, Index: index, Term: term} }
+	requireViolations(t, []play{
+		{follower, func(p *puppet) { p.setLog(1); p.hear(snapshot(1, 1)) }, "the entries after it stay"},
+		{follower, func(p *puppet) { p.state.CommitIndex = 1; p.hear(snapshot(1, 2)) }, "must discard its whole log"},
+		{follower, func(p *puppet) { p.setLog(1, 1, 1); p.get("n2", 1, snapshot(3, 1)) }, "is from the old term 1"},
+	})
+}
+
 func TestReferee_NamesWrongStepOfRead(t *testing.T) {
 	read := func(p *puppet) { p.judged.(core.Reader).ReadIndex() }
 	requireViolations(t, []play{

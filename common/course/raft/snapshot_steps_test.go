@@ -255,12 +255,16 @@ func TestInstallSnapshot_BetweenOtherMessages(t *testing.T) {
 		n.Step(m)
 	}
 	must = must.Given("then", "Ready is called for the first time since")
-	n.applied = nil
+	n.onReady = func(rd raft.Ready) {
+		if rd.Snapshot != nil {
+			n.applied = nil
+		}
+	}
 	n.handleReady()
 
 	requireInstalled(must, n, snapshotAt(6, 4))
 	requireLogAfter(must, n, 6, entriesAfter(6, "4 4"))
-	requireEntries(must, "Ready.Committed", entriesAfter(6, "4"), n.applied)
+	requireEntries(must, "Ready.Committed, from that snapshot on,", entriesAfter(6, "4"), n.applied)
 }
 
 // The leader sends a snapshot (§7).

@@ -2,6 +2,8 @@
 
 package raft
 
+import "encoding/base64"
+
 var (
 	roles    = map[string]Role{"follower": Follower, "candidate": Candidate, "leader": Leader}
 	refusals = map[string]error{"not_leader": ErrNotLeader, "not_ready": ErrNotReady}
@@ -21,7 +23,7 @@ func (o *object) state(before state) state {
 }
 
 func (o *object) status() Status {
-	return Status{
+	s := Status{
 		ID:     o.text("id"),
 		Role:   roles[o.choice("role", "follower", "candidate", "leader")],
 		Term:   Term(o.number("term")),
@@ -33,6 +35,10 @@ func (o *object) status() Status {
 		CommitTerm:   Term(o.number("commit_term")),
 		AppliedIndex: Index(o.number("applied_index")),
 	}
+	if o.has("snapshot_index") {
+		s.SnapshotIndex = Index(o.number("snapshot_index"))
+	}
+	return s
 }
 
 // refusal returns the answer's error, which must be one of these, or nil if it has none.
@@ -48,6 +54,9 @@ func (o *object) ready() (rd Ready) {
 		o.object("hard_state", func(hard *object) {
 			rd.HardState = &HardState{Term: Term(hard.number("term")), VotedFor: hard.text("voted_for")}
 		})
+	}
+	if o.has("snapshot") && !o.skipNull("snapshot") {
+		rd.Snapshot = new(o.snapshot())
 	}
 	rd.Entries = o.entries("entries")
 	o.list("messages", func(m *object) { rd.Messages = append(rd.Messages, m.message()) })
@@ -84,8 +93,23 @@ func (o *object) entries(name string) (entries []Entry) {
 	return entries
 }
 
+func (o *object) snapshot() (s Snapshot) {
+	o.object("snapshot", func(fields *object) {
+		s.LastIncludedIndex = Index(fields.number("last_included_index"))
+		s.LastIncludedTerm = Term(fields.number("last_included_term"))
+
+		var err error
+		text := fields.text("data")
+		if s.Data, err = base64.StdEncoding.DecodeString(text); err != nil {
+			fields.wrong("data", text, "the string that came with the snapshot")
+		}
+	})
+	return s
+}
+
 func (o *object) message() Message {
-	kind := o.choice("type", "request_vote", "request_vote_reply", "append_entries", "append_entries_reply")
+	kind := o.choice("type", "request_vote", "request_vote_reply", "append_entries", "append_entries_reply",
+		"install_snapshot", "install_snapshot_reply")
 	m := Message{From: o.text("from"), To: o.text("to"), Term: Term(o.number("term"))}
 
 	switch kind {
@@ -112,6 +136,10 @@ func (o *object) message() Message {
 			HintTerm:  Term(o.number("hint_term")),
 			Round:     o.number("round"),
 		}
+	case "install_snapshot":
+		m.InstallSnapshot = &InstallSnapshot{Snapshot: o.snapshot(), Round: o.number("round")}
+	case "install_snapshot_reply":
+		m.InstallSnapshotReply = &InstallSnapshotReply{Index: Index(o.number("index")), Round: o.number("round")}
 	}
 	return m
 }

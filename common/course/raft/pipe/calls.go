@@ -3,6 +3,7 @@
 package raft
 
 import (
+	"encoding/base64"
 	"fmt"
 
 	"github.com/go-json-experiment/json"
@@ -57,7 +58,7 @@ func appendValue(line []byte, value any) []byte {
 }
 
 func newArguments(o Options, hard HardState, entries []Entry, forget []int) fields {
-	return fields{
+	arguments := fields{
 		{"options", fields{
 			{"id", o.ID},
 			{"nodes", o.Nodes},
@@ -68,6 +69,19 @@ func newArguments(o Options, hard HardState, entries []Entry, forget []int) fiel
 		{"hard_state", fields{{"term", hard.Term}, {"voted_for", hard.VotedFor}}},
 		{"entries", entryFields(entries)},
 		{"forget", forget},
+	}
+	if o.Snapshot.LastIncludedIndex > 0 { // so a program needn't know snapshots before their step
+		arguments = append(arguments, field{"snapshot", snapshotFields(o.Snapshot)})
+	}
+	return arguments
+}
+
+// snapshotFields has the data in Base64, because it may be any bytes.
+func snapshotFields(s Snapshot) fields {
+	return fields{
+		{"last_included_index", s.LastIncludedIndex},
+		{"last_included_term", s.LastIncludedTerm},
+		{"data", base64.StdEncoding.EncodeToString(s.Data)},
 	}
 }
 
@@ -100,6 +114,16 @@ func messageFields(m Message) fields {
 			{"entries", entryFields(m.AppendEntries.Entries)},
 			{"leader_commit", m.AppendEntries.LeaderCommit},
 			{"round", m.AppendEntries.Round},
+		})
+	case m.InstallSnapshot != nil:
+		return message("install_snapshot", fields{
+			{"snapshot", snapshotFields(m.InstallSnapshot.Snapshot)},
+			{"round", m.InstallSnapshot.Round},
+		})
+	case m.InstallSnapshotReply != nil:
+		return message("install_snapshot_reply", fields{
+			{"index", m.InstallSnapshotReply.Index},
+			{"round", m.InstallSnapshotReply.Round},
 		})
 	default:
 		return message("append_entries_reply", fields{

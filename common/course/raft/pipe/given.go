@@ -20,6 +20,10 @@ type (
 	AppendEntriesReply = given.AppendEntriesReply
 	RequestVote        = given.RequestVote
 	RequestVoteReply   = given.RequestVoteReply
+
+	Snapshot             = given.Snapshot
+	InstallSnapshot      = given.InstallSnapshot
+	InstallSnapshotReply = given.InstallSnapshotReply
 )
 
 const (

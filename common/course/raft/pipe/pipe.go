@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package raft is the pipe: a core whose ten functions pass each call to the reader's program, as a line of JSON. In a
+// Package raft is the pipe: a core whose functions pass each call to the reader's program, as a line of JSON. In a
 // build of the project, it takes the place of the reader's Go files. ../lines.md describes the lines.
 //
 // The environment variable RAFT_CORE names the program's folder, where the file "command" says how to start it. All
@@ -97,7 +97,7 @@ func (r *Raft) Status() Status     { return r.state.Status }
 func (r *Raft) AckedRound() uint64 { return r.state.ackedRound }
 
 func (r *Raft) Step(m Message) {
-	if m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0 {
+	if m.InstallSnapshot != nil || m.AppendEntries != nil && len(m.AppendEntries.Entries) > 0 {
 		r.tail.current = false
 	}
 	r.callBeforeReady("step", append(r.random(), field{"message", messageFields(m)}), nil)
@@ -124,6 +124,11 @@ func (r *Raft) ReadIndex() (round uint64, index Index, err error) {
 	return round, index, err
 }
 
+func (r *Raft) Compact(s Snapshot) {
+	r.tail.current = false
+	r.call("compact", fields{{"snapshot", snapshotFields(s)}}, nil)
+}
+
 func (r *Raft) Ready() (rd Ready, ok bool) {
 	if r.idle {
 		return Ready{}, false
@@ -136,11 +141,12 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 		r.setState(r.ahead[0].state)
 		r.ahead = r.ahead[1:]
 	}
-	if len(rd.Entries) > 0 {
+	savesLog := rd.Snapshot != nil || len(rd.Entries) > 0
+	if savesLog {
 		r.tail.current = false
 	}
 
-	ok = rd.HardState != nil || len(rd.Entries) > 0 || len(rd.Messages) > 0 || len(rd.Committed) > 0
+	ok = rd.HardState != nil || savesLog || len(rd.Messages) > 0 || len(rd.Committed) > 0
 	if !ok {
 		r.idle = true
 		r.ahead = nil

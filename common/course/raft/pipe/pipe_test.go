@@ -73,6 +73,7 @@ type core interface {
 	ReadIndex() (uint64, Index, error)
 	Entries(Index) []Entry
 	Status() Status
+	Compact(Snapshot)
 }
 
 // playPage makes the calls of lines.md, and returns their results as JSON.
@@ -144,6 +145,23 @@ func TestPage_HasRealShortcuts(t *testing.T) {
 	require.Equal(t, wantCalls, calls(t, dir))
 }
 
+func TestPage_HasRealSnapshots(t *testing.T) {
+	dir, wantCalls := usePage(t, "Snapshots")
+	o := options
+	o.Snapshot = Snapshot{LastIncludedIndex: 3, LastIncludedTerm: 1, Data: []byte("x=1")}
+	play := func(r core) []any {
+		s := Snapshot{LastIncludedIndex: 8, LastIncludedTerm: 1, Data: []byte("x=2")}
+		before := r.Status()
+		r.Step(Message{From: "n2", To: "n1", Term: 1, InstallSnapshot: &InstallSnapshot{Snapshot: s, Round: 4}})
+		rd, _ := r.Ready()
+		r.Compact(Snapshot{LastIncludedIndex: 3, LastIncludedTerm: 1, Data: []byte("x=1")})
+		return []any{before, rd.Snapshot, rd.Messages}
+	}
+
+	require.Equal(t, play(given.New(o, HardState{Term: 1}, nil)), play(New(o, HardState{Term: 1}, nil)))
+	require.Equal(t, wantCalls, calls(t, dir))
+}
+
 func TestShortcuts_KeepEachCallApart(t *testing.T) {
 	applied := strings.Replace(anyStatus, `"applied_index":0`, `"applied_index":1`, 1)
 	const entry = `[{"index":1,"term":1,"command":""}]`
@@ -185,6 +203,7 @@ func TestMessages_ComeBackUnchanged(t *testing.T) {
 			"${message%?}" '`+anyStatus+`'
 	done`)
 	entries := []Entry{{Index: 3, Term: 4}, {Index: 4, Term: 5, Command: []byte(`{ "é<🙂":"\u00e9\n", "n":1.0 }`)}}
+	snapshot := Snapshot{LastIncludedIndex: 1, LastIncludedTerm: 2, Data: []byte{0, 255}}
 
 	r := New(options, HardState{}, nil)
 	for _, m := range []Message{
@@ -192,6 +211,8 @@ func TestMessages_ComeBackUnchanged(t *testing.T) {
 		{RequestVoteReply: &RequestVoteReply{Granted: true}},
 		{AppendEntries: &AppendEntries{PrevLogIndex: 2, PrevLogTerm: 1, Entries: entries, LeaderCommit: 6, Round: 7}},
 		{AppendEntriesReply: &AppendEntriesReply{Success: true, Index: 1, HintIndex: 2, HintTerm: 3, Round: 4}},
+		{InstallSnapshot: &InstallSnapshot{Snapshot: snapshot, Round: 3}},
+		{InstallSnapshotReply: &InstallSnapshotReply{Index: 1, Round: 2}},
 	} {
 		m.From, m.To, m.Term = "n2", "n1", 9
 		r.Step(m)
@@ -227,7 +248,8 @@ func TestEntries_AsksOnlyAfterChange(t *testing.T) {
 	log := func(term int) string {
 		return answer(fmt.Sprintf(`{"entries":[{"index":1,"term":%d,"command":""}]}`, term))
 	}
-	useScript(t, "ok;"+log(1)+"ok; ok;"+log(2)+answer(`{"status":`+changed+`}`)+log(3))
+	useScript(t, "ok;"+log(1)+"ok; ok;"+log(2)+answer(`{"status":`+changed+`}`)+log(3)+
+		answer(`{"status":`+changed+`}`)+log(4)+answer(`{"status":`+changed+`}`)+log(5))
 
 	r := New(options, HardState{}, nil)
 	require.EqualValues(t, 1, r.Entries(0)[0].Term)
@@ -238,6 +260,11 @@ func TestEntries_AsksOnlyAfterChange(t *testing.T) {
 	require.EqualValues(t, 2, r.Entries(0)[0].Term, "after entries have arrived, whatever the status says")
 	r.Step(Message{AppendEntries: &AppendEntries{}})
 	require.EqualValues(t, 3, r.Entries(0)[0].Term, "after the status has shown a change")
+
+	r.Compact(Snapshot{})
+	require.EqualValues(t, 4, r.Entries(0)[0].Term, "after a compaction")
+	r.Step(Message{InstallSnapshot: &InstallSnapshot{}})
+	require.EqualValues(t, 5, r.Entries(0)[0].Term, "after a snapshot has arrived")
 }
 
 func TestAnswer_ProblemIsNamed(t *testing.T) {

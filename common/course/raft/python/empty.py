@@ -11,7 +11,7 @@ class Raft:
         """Starts a node as a follower.
 
         It continues with the state and log from its disk, which are empty for a new node. The entries have the indices
-        1, 2, 3 and so on.
+        1, 2, 3 and so on. In the last step, they begin right after options.snapshot.
         """
 
     def tick(self) -> None:
@@ -20,7 +20,7 @@ class Raft:
     def step(self, m: Message) -> None:
         """Handles a message from another node. Each request gets a reply, in Ready.messages.
 
-        To tell the four kinds apart, ask isinstance(m.body, RequestVote) and so on.
+        To tell the kinds apart, ask isinstance(m.body, RequestVote) and so on.
         """
 
     def campaign(self) -> None:
@@ -44,7 +44,7 @@ class Raft:
     def entries(self, after: int) -> list[Entry]:
         """Returns the log's entries after an index, saved or not. entries(0) is the whole log.
 
-        There are none after the last index, or after a higher one.
+        There are none after the last index, or after a higher one. Those that a snapshot has replaced are left out.
         """
         return []
 
@@ -66,6 +66,13 @@ class Raft:
         acknowledged every round that it has begun.
         """
         return 0
+
+    def compact(self, snapshot: Snapshot) -> None:
+        """Deletes the entries that a snapshot covers, and keeps the snapshot for followers that need them (§7).
+
+        The caller has taken it of entries that ready has returned in committed, and has saved it. So ready doesn't
+        return it. compact ignores a snapshot that's no newer than the one that the node has.
+        """
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 This file is given. You write the class Raft. Names are those of the Raft paper. §5.3 is a section of the paper, and
 D§6.4 one of Ongaro's dissertation. Tasks and failures spell the names as Go does: LastIndex is last_index here.
+Skip all that's about snapshots until you reach the last step.
 
 Each node has one Raft, and calls its methods one at a time. None of them waits for anything. Where the paper sends an
 RPC, you put a Message into the next Ready, and the reply arrives in a later call of step, or never. The node's event
@@ -11,9 +12,10 @@ loop is this:
     while True:
         # One or more calls of r.tick, r.step, r.campaign, r.propose or r.read_index. Then, until it's empty:
         ready = r.ready()
-        save(ready.hard_state, ready.entries)
+        save(ready.hard_state, ready.snapshot, ready.entries)
         send(ready.messages)
-        apply(ready.committed)
+        apply(ready.snapshot, ready.committed)
+        # Now and then, once it has saved a snapshot of its state machine: r.compact(snapshot)
 
 The same calls must always give the same results, or a failure can't be replayed. So take random numbers only from
 options.random, and don't send messages in the order of a set. Keep all state in Raft, because the nodes of a test share
@@ -45,6 +47,18 @@ class NotReady(Exception):
 
 
 @dataclass
+class Snapshot:
+    """The state machine as it was once some entry had been applied.
+
+    It replaces the log up to and including that entry (§7). Snapshot() ends at 0@0, and replaces nothing.
+    """
+
+    last_included_index: int = 0
+    last_included_term: int = 0
+    data: str = ""  # the encoded state machine, which may be empty; pass it on unchanged
+
+
+@dataclass
 class Options:
     id: str
     nodes: list[str]  # the IDs of all nodes, including this one
@@ -52,6 +66,7 @@ class Options:
     election_ticks: int  # the minimum election timeout; each timeout is random, up to twice this
     max_batch: int  # limits the commands in one message, in bytes of UTF-8; a longer command goes alone
     random: Callable[[int], int]  # random(election_ticks) is a random number from 0 to election_ticks-1
+    snapshot: Snapshot = field(default_factory=Snapshot)  # the latest on disk; the state machine starts with it
 
 
 @dataclass
@@ -79,7 +94,7 @@ class Message:
     from_: str
     to: str
     term: int  # the sender's currentTerm, in a reply too
-    body: AppendEntries | AppendEntriesReply | RequestVote | RequestVoteReply
+    body: AppendEntries | AppendEntriesReply | RequestVote | RequestVoteReply | InstallSnapshot | InstallSnapshotReply
 
 
 @dataclass
@@ -134,8 +149,26 @@ class RequestVoteReply:
 
 
 @dataclass
+class InstallSnapshot:
+    """The RPC's arguments (Figure 13). It brings a whole snapshot, so it has no offset and no done."""
+
+    snapshot: Snapshot
+    round: int = 0  # as in AppendEntries
+
+
+@dataclass
+class InstallSnapshotReply:
+    """The RPC's result. In the paper it's only the term. Reject an older term with InstallSnapshotReply()."""
+
+    # The follower's log matches the leader's up to here. The request's last_included_index is a good choice, even if
+    # the follower didn't need the snapshot. It may be higher, up to the follower's commitIndex.
+    index: int = 0
+    round: int = 0  # the request's
+
+
+@dataclass
 class Ready:
-    """What the node's event loop must do. It handles the fields in this order, and finishes each before the next."""
+    """What the node's event loop must do. It saves, sends and applies, and finishes each before the next."""
 
     # Must be saved. Leave it None if nothing has changed.
     hard_state: HardState | None = None
@@ -144,7 +177,11 @@ class Ready:
     # Must be sent, but only now: other nodes rely on what has been saved.
     messages: list[Message] = field(default_factory=list)
     # Must be applied. Each entry comes once and in order, no-ops too. After a start, they begin again at index 1.
+    # With a snapshot, they go on after its last entry.
     committed: list[Entry] = field(default_factory=list)
+    # A leader's snapshot that this node has installed. It's handled before entries, and replaces the state machine, the
+    # saved snapshot and ALL saved entries. So entries must have the whole log after it, even what was saved before.
+    snapshot: Snapshot | None = None
 
 
 @dataclass
@@ -161,7 +198,12 @@ class Status:
     last_term: int = 0
     commit_index: int = 0
     commit_term: int = 0  # of the entry at commit_index, or 0
-    applied_index: int = 0  # lastApplied: the index of the last entry that ready has returned in committed
+    # lastApplied: the index of the last entry that ready has returned in committed, or the end of a snapshot that has
+    # replaced the state machine since.
+    applied_index: int = 0
+    # The last_included_index of the latest snapshot, from the options, compact or a leader. If no entry follows it, its
+    # position is also last_index and last_term.
+    snapshot_index: int = 0
 
 
 # You needn't read on. The rest turns lines of JSON into calls, as common/course/raft/lines.md describes.
@@ -175,6 +217,8 @@ _BODIES = {
     "append_entries_reply": AppendEntriesReply,
     "request_vote": RequestVote,
     "request_vote_reply": RequestVoteReply,
+    "install_snapshot": InstallSnapshot,
+    "install_snapshot_reply": InstallSnapshotReply,
 }
 _METHODS = {"tick", "step", "campaign", "propose", "ready", "status", "entries", "read_index", "acked_round"}
 _TYPES = {body: name for name, body in _BODIES.items()}
@@ -237,7 +281,8 @@ class _Node:
         self.acked_round = None
         self.log = []
 
-        options = Options(**call["options"], random=lambda n: self.random % n)
+        snapshot = Snapshot(**call.get("snapshot", {}))
+        options = Options(**call["options"], random=lambda n: self.random % n, snapshot=snapshot)
         hard_state = HardState(call["hard_state"]["term"], call["hard_state"]["voted_for"] or None)
         self.raft = raft_class(options, hard_state, _entries(call["entries"]))
 
@@ -308,6 +353,8 @@ def _result(raft, call):
         return _pair(raft.propose(call["command"]), "propose()", "index", "term")
     elif name == "read_index":
         return _pair(raft.read_index(), "read_index()", "round", "index")
+    elif name == "compact":
+        raft.compact(Snapshot(**call["snapshot"]))
     elif name == "new":
         return {"shortcuts": True}
     return {}
@@ -344,11 +391,13 @@ def _message(fields):
     body = _BODIES[fields.pop("type")]
     if body is AppendEntries:
         fields["entries"] = _entries(fields["entries"])
+    elif body is InstallSnapshot:
+        fields["snapshot"] = Snapshot(**fields["snapshot"])
     return Message(fields.pop("from"), fields.pop("to"), fields.pop("term"), body(**fields))
 
 
 def _to_json(value):
-    if isinstance(value, Entry):
+    if isinstance(value, (Entry, Snapshot)):
         return vars(value)
     if isinstance(value, HardState):
         return {"term": value.term, "voted_for": value.voted_for or ""}

@@ -17,11 +17,11 @@ class Raft:
         # Persistent state on all servers.
         self.current_term = hard_state.term
         self.voted_for = hard_state.voted_for
-        self.log = [Entry(0, 0)] + entries  # so log[i] has index i, and every entry has one before it
+        self.set_log(options.snapshot, entries)
 
         # Volatile state on all servers. become_leader has that on leaders.
-        self.commit_index = 0
-        self.last_applied = 0
+        self.commit_index = self.snapshot.last_included_index
+        self.last_applied = self.snapshot.last_included_index
         self.role = FOLLOWER
         self.leader = None
         self.reset_election_timer()
@@ -31,7 +31,8 @@ class Raft:
 
         # For the next Ready.
         self.saved_state = hard_state
-        self.saved_index = len(entries)  # the disk has the log up to here
+        self.saved_index = self.log[-1].index  # the disk has the log up to here
+        self.installed = None  # a leader's snapshot
         self.messages = []
 
     def status(self):
@@ -43,15 +44,31 @@ class Raft:
             last_index=self.log[-1].index,
             last_term=self.log[-1].term,
             commit_index=self.commit_index,
-            commit_term=self.log[self.commit_index].term,
+            commit_term=self.entry(self.commit_index).term,
             applied_index=self.last_applied,
+            snapshot_index=self.snapshot.last_included_index,
         )
 
+    def set_log(self, snapshot, entries):
+        """log[0] is the snapshot's last position, or 0@0, so that every entry has one before it."""
+        self.snapshot = snapshot
+        self.log = [Entry(snapshot.last_included_index, snapshot.last_included_term)] + entries
+
+    def offset(self, index):
+        """Returns where an index is in self.log. It's negative inside the snapshot."""
+        return index - self.snapshot.last_included_index
+
+    def entry(self, index):
+        return self.log[self.offset(index)]
+
     def entries(self, after):
-        return self.log[after + 1 :]
+        return self.log[max(self.offset(after), 0) + 1 :]
 
     def has(self, index, term):
-        return index < len(self.log) and self.log[index].term == term
+        """The entries inside the snapshot are committed, so they're the same as the leader's (§5.4.3)."""
+        if index < self.snapshot.last_included_index:
+            return True
+        return index <= self.log[-1].index and self.entry(index).term == term
 
     # AppendEntries RPC.
 
@@ -75,7 +92,7 @@ class Raft:
         # Without a conflict nothing is deleted, because this message may be older than the end of the log.
         for entry in request.entries:
             if not self.has(entry.index, entry.term):
-                self.log[entry.index :] = [entry]
+                self.log[self.offset(entry.index) :] = [entry]
                 self.saved_index = min(self.saved_index, entry.index - 1)
 
         # 5. Advance commitIndex, but only over entries that this message has shown to be the leader's.
@@ -89,10 +106,10 @@ class Raft:
 
         It skips all that this log lacks, or else the uncommitted entries of the conflicting term (the end of §5.3).
         """
-        if index >= len(self.log):
-            return len(self.log)
+        if index > self.log[-1].index:
+            return self.log[-1].index + 1
 
-        while index - 1 > self.commit_index and self.log[index - 1].term == self.log[index].term:
+        while index - 1 > self.commit_index and self.entry(index - 1).term == self.entry(index).term:
             index -= 1
         return index
 
@@ -127,12 +144,16 @@ class Raft:
             self.send(m.from_, self.handle_append_entries(m, m.body))
         elif isinstance(m.body, RequestVote):
             self.send(m.from_, self.handle_request_vote(m, m.body))
+        elif isinstance(m.body, InstallSnapshot):
+            self.send(m.from_, self.handle_install_snapshot(m, m.body))
         elif m.term < self.current_term:
             pass  # a reply from an earlier term is about another election, or about a log that may have changed since
         elif isinstance(m.body, RequestVoteReply) and self.role == CANDIDATE and m.body.granted:
             self.count_vote(m.from_)
         elif isinstance(m.body, AppendEntriesReply) and self.role == LEADER:
             self.handle_append_entries_reply(m.from_, m.body)
+        elif isinstance(m.body, InstallSnapshotReply) and self.role == LEADER:
+            self.handle_install_snapshot_reply(m.from_, m.body)
 
     def step_down(self):
         # A follower's timer keeps running, or a candidate that can't win could put off the election of one that can.
@@ -150,15 +171,17 @@ class Raft:
 
     def ready(self):
         ready = Ready(
-            entries=self.log[self.saved_index + 1 :],
+            snapshot=self.installed,
+            entries=self.entries(self.saved_index),
             messages=self.messages,
-            committed=self.log[self.last_applied + 1 : self.commit_index + 1],
+            committed=self.log[self.offset(self.last_applied + 1) : self.offset(self.commit_index + 1)],
         )
         state = HardState(self.current_term, self.voted_for)
         if state != self.saved_state:
             ready.hard_state = state
 
         self.saved_state = state
+        self.installed = None
         self.saved_index = self.log[-1].index
         self.messages = []
         self.sent_round = self.round
@@ -213,7 +236,7 @@ class Raft:
         self.role = LEADER
         self.leader = self.options.id
 
-        self.next_index = {peer: len(self.log) for peer in self.peers}
+        self.next_index = {peer: self.log[-1].index + 1 for peer in self.peers}
         self.match_index = {peer: 0 for peer in self.peers}
         self.acked_rounds = {peer: 0 for peer in self.peers}
         self.replied = set()  # since the last quorum check
@@ -251,7 +274,7 @@ class Raft:
         return self.log[-1].index, self.current_term
 
     def append(self, command):
-        self.log.append(Entry(index=len(self.log), term=self.current_term, command=command))
+        self.log.append(Entry(index=self.log[-1].index + 1, term=self.current_term, command=command))
         self.advance_commit_index()  # in a cluster of one, no reply will do it
 
     def broadcast(self):
@@ -270,7 +293,11 @@ class Raft:
 
         If they get lost, the follower rejects the next message, and nextIndex moves back.
         """
-        prev = self.log[self.next_index[peer] - 1]
+        if self.next_index[peer] <= self.snapshot.last_included_index:
+            self.send_snapshot(peer)
+            return
+
+        prev = self.entry(self.next_index[peer] - 1)
         request = AppendEntries(
             prev_log_index=prev.index, prev_log_term=prev.term, leader_commit=self.commit_index, round=self.round
         )
@@ -283,7 +310,7 @@ class Raft:
         """Returns the entries from first on that fit into a message, and at least one."""
         entries = []
         size = 0
-        for entry in self.log[first:]:
+        for entry in self.entries(first - 1):
             size += len(entry.command.encode())
             if size > self.options.max_batch and entries:
                 break
@@ -314,7 +341,7 @@ class Raft:
         before they're saved, because the event loop saves before it sends or applies anything.
         """
         n = reached_by_majority([self.log[-1].index, *self.match_index.values()])
-        if n > self.commit_index and self.log[n].term == self.current_term:
+        if n > self.commit_index and self.entry(n).term == self.current_term:
             self.commit_index = n
 
     # Reads (§8, D§6.4).
@@ -322,7 +349,7 @@ class Raft:
     def read_index(self):
         if self.role != LEADER:
             raise NotLeader
-        if self.log[self.commit_index].term != self.current_term:
+        if self.entry(self.commit_index).term != self.current_term:
             raise NotReady
 
         if self.round == self.sent_round:  # otherwise a round is still waiting for Ready, and this read shares it
@@ -333,6 +360,47 @@ class Raft:
         if self.role != LEADER:
             return 0
         return reached_by_majority([self.round, *self.acked_rounds.values()])
+
+    # Snapshots (§7).
+
+    def compact(self, snapshot):
+        if snapshot.last_included_index > self.snapshot.last_included_index:  # a leader's may have overtaken it
+            self.set_log(snapshot, self.entries(snapshot.last_included_index))
+
+    def send_snapshot(self, peer):
+        """Moves nextIndex past the snapshot. So it's sent again only if the follower rejects a later message."""
+        self.send(peer, InstallSnapshot(snapshot=self.snapshot, round=self.round))
+        self.next_index[peer] = self.snapshot.last_included_index + 1
+
+    def handle_install_snapshot(self, m, request):
+        # 1. Reject a leader of an older term (Figure 13).
+        if m.term < self.current_term:
+            return InstallSnapshotReply()
+
+        self.role = FOLLOWER
+        self.leader = m.from_
+        self.reset_election_timer()
+
+        # A snapshot may be late or a duplicate, and mustn't take the state machine back.
+        if request.snapshot.last_included_index > self.commit_index:
+            self.install(request.snapshot)
+        return InstallSnapshotReply(index=request.snapshot.last_included_index, round=request.round)
+
+    def install(self, snapshot):
+        # 6. If the log has the snapshot's last entry, keep those after it. The leader may have counted them.
+        # 7. Otherwise discard the whole log.
+        end = snapshot.last_included_index
+        self.set_log(snapshot, self.entries(end) if self.has(end, snapshot.last_included_term) else [])
+
+        # 8. Reset the state machine. The snapshot also replaces the log on disk, so the kept entries are saved again.
+        self.installed = snapshot
+        self.commit_index = end
+        self.last_applied = end
+        self.saved_index = end
+
+    def handle_install_snapshot_reply(self, peer, reply):
+        """It says the same as a successful AppendEntries."""
+        self.handle_append_entries_reply(peer, AppendEntriesReply(success=True, index=reply.index, round=reply.round))
 
 
 def reached_by_majority(numbers):
