@@ -105,6 +105,7 @@ func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 		Saves:    l.has(Restarts),
 		Quorum:   l.has(Quorum),
 		Rounds:   a.Elects && l.has(Reads),
+		AskAgain: l.has(Server),
 		WholeLog: wholeLog,
 	}
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
@@ -368,7 +369,7 @@ func (c *checker) applying(n *node, entries []core.Entry) {
 			return
 		}
 		if !n.has(e) {
-			c.violated(core.StateMachineSafety, "%s applies %v, which differs from its log", n.id, e.Position())
+			c.violated(core.StateMachineSafety, "%s applies %v, which differs from its log on disk", n.id, e.Position())
 		}
 
 		if int(e.Index) > len(c.applied) {

@@ -26,6 +26,8 @@ const (
 	Quorum
 	// Reads has linearizable reads.
 	Reads
+	// Server demands that a candidate repeats its requests.
+	Server
 	// Snapshots needs an algorithm that has them. Its nodes compact their logs in every run.
 	Snapshots
 )

@@ -3,12 +3,15 @@
 package raft_test
 
 // These tests join those of the stages' package raft_test in a build of the project. They run the simulator at each
-// step's level.
+// step's level, and without faults.
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/sim"
@@ -31,10 +34,13 @@ func init() {
 	}
 }
 
-// seeds returns how many seeds a step's simulation runs. RAFT_SEEDS in the environment asks for more.
-func seeds() int {
+// seeds returns how many seeds a step's simulation runs.
+func seeds() int { return seedsOr(100) }
+
+// seedsOr returns the usual number of seeds, unless RAFT_SEEDS in the environment asks for more.
+func seedsOr(usual int) int {
 	asked, _ := strconv.Atoi(os.Getenv("RAFT_SEEDS"))
-	return max(100, asked)
+	return max(usual, asked)
 }
 
 func TestSim_Leader(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Elections, seeds(), *seed) }
@@ -44,5 +50,42 @@ func TestSim_Restarts(t *testing.T) { sim.RunLevel(t, algorithm, sim.Restarts, s
 func TestSim_Quorum(t *testing.T)   { sim.RunLevel(t, algorithm, sim.Quorum, seeds(), *seed) }
 func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seeds(), *seed) }
 
+// This level adds only one demand to the one before, so it gets a quarter of the usual seeds.
+func TestSim_Server(t *testing.T) { sim.RunLevel(t, algorithm, sim.Server, seedsOr(25), *seed) }
+
 // This one needs stage 6's adapter.
 func TestSim_Snapshots(t *testing.T) { sim.RunLevel(t, algorithm, sim.Snapshots, seeds(), *seed) }
+
+// Each budget is at least twice what the costliest core of variants.txt spends.
+var (
+	steadyWrites = sim.Load{
+		Writes: 2000, PerTick: 2, MaxBatch: 1 << 20,
+		Budget: sim.Cost{Messages: 25, EntriesSent: 40, EntriesSaved: 7},
+	}
+	// A message has room for few writes here, because a core may repeat all that's in flight with each new one.
+	burst = sim.Load{
+		Writes: 1500, PerTick: 1500, MaxBatch: 16 * sim.CommandSize,
+		Budget: sim.Cost{Messages: 25, EntriesSent: 200, EntriesSaved: 7},
+	}
+)
+
+func TestSim_SteadyWrites(t *testing.T) { sim.RunLoad(t, algorithm, steadyWrites) }
+func TestSim_Burst(t *testing.T)        { sim.RunLoad(t, algorithm, burst) }
+func TestSim_LongLogs(t *testing.T)     { sim.RunLongLogs(t, algorithm, 5000) }
+
+// TestCost_HalfOfBudgets is in no step. "make mistakes" runs it on each legal variant, and prints what it logs.
+func TestCost_HalfOfBudgets(t *testing.T) {
+	row := ""
+	for _, l := range []sim.Load{steadyWrites, burst} {
+		spent := sim.RunLoad(t, algorithm, l)
+		add := func(what string, spent, budget int) {
+			each := float64(spent) / float64(l.Writes)
+			require.LessOrEqual(t, 2*each, float64(budget), "twice the %s for each write, and the budget", what)
+			row += fmt.Sprintf(" | %5.1f", each)
+		}
+		add("messages", spent.Messages, l.Budget.Messages)
+		add("entries sent", spent.EntriesSent, l.Budget.EntriesSent)
+		add("entries saved", spent.EntriesSaved, l.Budget.EntriesSaved)
+	}
+	t.Log(row)
+}
