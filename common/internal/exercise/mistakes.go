@@ -107,11 +107,12 @@ func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err 
 	}
 	defer b.Close()
 
-	c, err = p.firstCatch(ctx, b)
+	c, err = p.firstCatch(ctx, b, t.want)
 	if err != nil || c != nil || t.want != legal {
 		return c, "", err
 	}
 
+	b.UseStage(p.Stage)
 	out, err := b.test(ctx, core, longTimeout, only(halfOfBudgets))
 	if err != nil {
 		return nil, "", err
@@ -123,12 +124,16 @@ func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err 
 // firstCatch runs the steps' tests up to the first failure. It returns nil if all pass.
 //
 // The simulations come last. They're slow, and they use all that a finished core has. For example, its no-op lets the
-// first step's simulation find mistakes in the log.
-func (p Project) firstCatch(ctx context.Context, b *Build) (*catch, error) {
+// first step's simulation find mistakes in the log. A step of a later stage would come before them, so it runs only
+// for its own mistakes and for legal designs.
+func (p Project) firstCatch(ctx context.Context, b *Build, want string) (*catch, error) {
 	var steps, simulations []Step // of one test each
 	for _, s := range p.Steps {
+		if s.Stage != p.Stage && want != s.Name && want != legal {
+			continue
+		}
 		for _, test := range s.Tests {
-			single := Step{Name: s.Name, Tests: []Test{test}}
+			single := Step{Name: s.Name, Stage: s.Stage, Tests: []Test{test}}
 			if test.isSimulator() {
 				simulations = append(simulations, single)
 			} else {
