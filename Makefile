@@ -43,7 +43,7 @@ modelcheck: ## [STAGE=n] [BUG=name] ## try every order of events in a small clus
 
 ### For authors and teachers
 
-grade: ## [DIR=folder] ## test all steps of a reader's Raft without a prompt, and exit with 0 if they pass
+grade: ## [DIR=folder] [JSON=file] [LIMIT=15m] ## test all steps of a reader's Raft without a prompt, or those of a class
 	@go tool workbook grade $(flags)
 
 carry: ## [FILE=path] [FROM=n] [BASE=revision] ## merge the changes to a stage's files into all later stages

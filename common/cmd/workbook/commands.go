@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"time"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
@@ -48,7 +49,9 @@ func (c learnCommand) Run(out io.Writer, w stages.Workbook) error {
 }
 
 type gradeCommand struct {
-	Dir string `placeholder:"FOLDER" help:"The folder with the core. Without it, the one of make learn."`
+	Dir   string        `placeholder:"FOLDER" help:"A core, or a folder of them. Without it, the one of make learn."`
+	JSON  string        `placeholder:"FILE" help:"Also write the grades to this file."`
+	Limit time.Duration `default:"15m" help:"The time for all steps of one core."`
 }
 
 func (c gradeCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook) error {
@@ -56,7 +59,8 @@ func (c gradeCommand) Run(ctx context.Context, out io.Writer, w stages.Workbook)
 	if err != nil {
 		return err
 	}
-	return p.Grade(ctx, out, cmp.Or(c.Dir, learn.ProjectFolder(w, p.Stage)))
+	c.Dir = cmp.Or(c.Dir, learn.ProjectFolder(w, p.Stage))
+	return p.Grade(ctx, out, exercise.GradeOptions(c))
 }
 
 type exercisesCommand struct {

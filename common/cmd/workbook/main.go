@@ -28,7 +28,7 @@ type commandLine struct {
 	Bug        bugCommand        `cmd:"" help:"Show a bug and the tests that fail with it, or list the bugs."`
 	Bugs       bugsCommand       `cmd:"" help:"Check that the tests catch each bug."`
 	Learn      learnCommand      `cmd:"" help:"Write a stage's functions yourself."`
-	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder."`
+	Grade      gradeCommand      `cmd:"" help:"Test all steps of the project in a folder, or in those of a class."`
 	Exercises  exercisesCommand  `cmd:"" help:"Check that each exercise fails when empty, and that its solutions pass."`
 	Mistakes   mistakesCommand   `cmd:"" help:"Check that the project's steps catch typical mistakes."`
 	Modelcheck modelcheckCommand `cmd:"" help:"Explore every order of events in a small cluster."`

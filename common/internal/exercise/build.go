@@ -28,6 +28,7 @@ type Build struct {
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
 	compiled map[string]string // the tests' programs, by package
+	sums     map[string][sha256.Size]byte // of those programs, by their paths
 	printed  string            // by the first test that has passed with prints
 }
 
@@ -40,7 +41,7 @@ type readerFile struct {
 }
 
 func newBuild(s stages.Stage) *Build {
-	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}}
+	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}, sums: map[string][sha256.Size]byte{}}
 }
 
 func (b *Build) open() (_ *Build, err error) {
@@ -113,8 +114,7 @@ func (b *Build) addReaderFiles() error {
 			}
 
 			mine[f.path] = f.compilable()
-			name := "mine." + filepath.Base(filepath.Dir(f.path)) + "." + filepath.Base(f.path)
-			b.files[path.Join(b.stage.Name, pkg, oddCharacter.ReplaceAllString(name, "-"))] = mine[f.path]
+			b.files[b.nameOf(f)] = mine[f.path]
 		}
 		problems = append(problems, clashes(namesIn(pkg, mine), namesIn(pkg, ours))...)
 	}
@@ -123,6 +123,12 @@ func (b *Build) addReaderFiles() error {
 		return b.compileError(strings.Join(problems, "\n"))
 	}
 	return nil
+}
+
+// nameOf returns the key of a reader's file in the overlay.
+func (b *Build) nameOf(f readerFile) string {
+	name := "mine." + filepath.Base(filepath.Dir(f.path)) + "." + filepath.Base(f.path)
+	return path.Join(b.stage.Name, f.pkg, oddCharacter.ReplaceAllString(name, "-"))
 }
 
 // oddCharacter matches what go may reject in the name of a file.

@@ -1,15 +1,12 @@
 package exercise
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 
 	"raftworkbook/common/internal/stages"
@@ -19,8 +16,9 @@ const (
 	// GivenFile is the workbook's code in a reader's folder. It's a copy for the editor, and no build uses it.
 	GivenFile = "given.go"
 
-	// CommandFile makes a folder a program. It has the line that starts it.
+	// CommandFile makes a folder a program. It has the shell line that starts it. BuildFile may have one that compiles it.
 	CommandFile = "command"
+	BuildFile   = "build"
 
 	// The solutions, in ProjectDir.
 	GoSolution     = "solution.go"
@@ -45,7 +43,7 @@ func (c Core) IsProgram() bool {
 var (
 	ignoreTag = regexp.MustCompile(`(?m)^//go:build ignore\n\n`)
 
-	sourceFile = regexp.MustCompile(`^command$|\.(c|cc|clj|cpp|cr|cs|d|dart|erl|ex|exs|fs|go|h|hpp|hs|java|jl|js|kt|` +
+	sourceFile = regexp.MustCompile(`^(command|build)$|\.(c|cc|clj|cpp|cr|cs|d|dart|erl|ex|exs|fs|go|h|hpp|hs|java|jl|js|kt|` +
 		`lisp|lua|mjs|ml|nim|php|pl|py|rb|rkt|rs|scala|scm|sh|swift|ts|zig)$`)
 
 	// notSources matches the directories of compilers and package managers, and that of "make learn" for old files.
@@ -82,10 +80,7 @@ func ReadCore(dir string) (Core, error) {
 	}
 
 	c := Core{Dir: dir, Files: map[string][]byte{}}
-	if command, err := stages.ReadFile(filepath.Join(dir, CommandFile)); err == nil {
-		c.Files[CommandFile] = command
-	}
-
+	isProgram := isFile(filepath.Join(dir, CommandFile))
 	return c, fs.WalkDir(os.DirFS(dir), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || file == "." {
 			return err
@@ -93,41 +88,69 @@ func ReadCore(dir string) (Core, error) {
 		if entry.IsDir() && IsOutputDir(entry.Name()) {
 			return fs.SkipDir
 		}
-		if entry.IsDir() || !IsSource(file, c.IsProgram()) {
+		if !IsSource(file, isProgram) || !isFile(filepath.Join(dir, file)) {
 			return nil
 		}
 
 		src, err := stages.ReadFile(filepath.Join(dir, file))
-		if !ignoreTag.Match(src) {
+		if isProgram || !ignoreTag.Match(src) {
 			c.Files[file] = src
 		}
 		return err
 	})
 }
 
-// checkCommand fails unless the program that the command starts exists.
-func (c Core) checkCommand() error {
-	if runtime.GOOS == "windows" {
-		return errors.New("✗ on Windows, the core must be in Go\n  For another language, use WSL")
-	}
+// isFile is false for a directory, and also for a pipe or a device, which may never end.
+func isFile(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular()
+}
 
-	words := strings.Fields(string(c.Files[CommandFile]))
-	if len(words) == 0 {
-		return fmt.Errorf("✗ the file %s is empty\n  It needs one line, such as: python3 raft.py", CommandFile)
-	}
-
-	if strings.ContainsAny(words[0], `"'$~\`) { // only the shell knows what that names
+// checkShape says what the folder has if that's no core.
+func (c Core) checkShape() error {
+	if len(c.Files) > 0 {
 		return nil
 	}
 
-	program, advice := words[0], "Install it"
-	if strings.Contains(program, "/") && !filepath.IsAbs(program) {
-		program, advice = filepath.Join(c.Dir, program), "Build it"
+	found := "It's empty."
+	if names := listing(c.Dir); len(names) > 0 {
+		found = "It has: " + strings.Join(names, ", ")
 	}
-	if _, err := exec.LookPath(program); err != nil {
-		return fmt.Errorf("✗ there is no program %q\n  %s, or name another in the file %q", words[0], advice, CommandFile)
+	advice := fmt.Sprintf("A core in Go is files of package raft, besides %s and tests. One in another language needs "+
+		"a\nfile %q with the line that starts it: see %s/lines.md.", GivenFile, CommandFile, ProjectDir)
+	if inner := innerCore(c.Dir); inner != "" {
+		advice = "There seems to be a core in " + inner + "/. Move its files up, or choose that folder."
 	}
-	return nil
+	return fmt.Errorf("✗ the folder has no Go file of a core, and no file %q\n%s", CommandFile, indent(found+"\n"+advice))
+}
+
+// listing returns the names in a directory that aren't hidden. Those of directories end in a slash.
+func listing(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir) // ReadCore reports the error
+	for _, entry := range entries {
+		name := entry.Name()
+		if strings.HasPrefix(name, ".") || name == "__MACOSX" {
+			continue
+		}
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.IsDir() {
+			name += "/"
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+// innerCore returns the path of the first directory below dir that has a core, or "". It looks three levels deep.
+func innerCore(dir string) string {
+	for _, pattern := range []string{"*/*", "*/*/*", "*/*/*/*"} {
+		files, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+		for _, file := range files {
+			if name := path.Base(file); !IsLeftover(file) && (name == CommandFile || IsSource(name, false)) {
+				return path.Dir(file)
+			}
+		}
+	}
+	return ""
 }
 
 // coreOf returns the core that is a file of ProjectDir.

@@ -2,88 +2,252 @@ package exercise
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/web/player"
 )
 
-// gradeRecording is where Grade keeps the run that it tells, from the workbook's root.
-const gradeRecording = ".watch/grade.html"
+// gradeFiles begins the paths of the explanations and recordings that Grade keeps, from the workbook's root.
+const gradeFiles = ".watch/grade"
 
-// Grade tests the core in a directory, prints a line for each step, and explains the first failure. It fails unless
-// all steps pass. It's behind "make grade".
-func (p Project) Grade(ctx context.Context, out io.Writer, dir string) error {
-	c, err := ReadCore(dir)
+// GradeOptions say what to grade.
+type GradeOptions struct {
+	Dir   string        // has a core, or a folder for each student
+	JSON  string        // the file for the grades, or ""
+	Limit time.Duration // for all steps of one core
+}
+
+// A grade is the result of one folder.
+type grade struct {
+	Name    string      `json:"name"`
+	Passed  int         `json:"passed"`
+	Seconds int         `json:"seconds"`
+	Note    string      `json:"note,omitempty"`
+	Steps   []stepGrade `json:"steps"`
+
+	recording []byte // of the first failure, or nil
+}
+
+type stepGrade struct {
+	Step        int    `json:"step"`
+	Name        string `json:"name"`
+	Passed      bool   `json:"passed"`
+	Explanation string `json:"explanation,omitempty"`
+}
+
+func (s stepGrade) mark() string {
+	if s.Passed {
+		return "✓"
+	}
+	return "✗"
+}
+
+func (s stepGrade) String() string { return fmt.Sprintf("Step %d, %s:\n%s", s.Step, s.Name, s.Explanation) }
+
+// failures returns the steps that have failed. Of several in a row with the same explanation, it has the first.
+func (g grade) failures() []stepGrade {
+	failed := slices.DeleteFunc(slices.Clone(g.Steps), func(s stepGrade) bool { return s.Passed })
+	return slices.CompactFunc(failed, func(a, b stepGrade) bool { return a.Explanation == b.Explanation })
+}
+
+// Grade tests the core in a directory, or those of a class. It fails unless all steps pass. It's behind "make grade".
+func (p Project) Grade(ctx context.Context, out io.Writer, o GradeOptions) error {
+	c, err := ReadCore(o.Dir)
 	if errors.Is(err, os.ErrNotExist) && c.Dir == "" {
 		return fmt.Errorf("there is no folder %s; choose another, or begin with: make learn EX=raft",
-			strings.TrimPrefix(dir, root(p.Stage)+string(filepath.Separator)))
+			strings.TrimPrefix(o.Dir, root(p.Stage)+string(filepath.Separator)))
 	}
-	if err != nil {
+	if isFile(o.Dir) {
+		return fmt.Errorf("%s is a file; choose the folder that has the core", o.Dir)
+	}
+	if err := o.writeJSON(); err != nil { // better now than after an hour
 		return err
 	}
 
-	b, broken := p.compile(ctx, c)
+	// One folder in a folder is more likely an archive's wrapping than a class.
+	students := slices.DeleteFunc(listing(c.Dir), func(name string) bool { return !strings.HasSuffix(name, "/") })
+	if len(c.Files) == 0 && len(students) > 1 && innerCore(c.Dir) != "" {
+		return p.gradeClass(ctx, out, o, c.Dir, students)
+	}
+	return p.gradeOne(ctx, out, o, c.Dir)
+}
+
+// gradeOne prints a line for each step, and explains the first failure.
+func (p Project) gradeOne(ctx context.Context, out io.Writer, o GradeOptions, dir string) error {
+	g := p.grade(ctx, dir, o.Limit, func(s stepGrade) { fmt.Fprintln(out, s.mark(), s.Step, s.Name) })
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	fmt.Fprint(out, g.Note)
+	if g.Passed == len(p.Steps) {
+		fmt.Fprintf(out, "All %d steps pass.\n", len(p.Steps))
+		return o.writeJSON(g)
+	}
+
+	fmt.Fprintf(out, "\n%v\n\n", g.failures()[0])
+	err := p.keep(gradeFiles+".html", g.recording)
+	if err == nil && g.recording != nil {
+		fmt.Fprintf(out, "To replay it: grade the folder again.\nTo watch it: %s %s.html\n\n", player.Opener(), gradeFiles)
+	}
+	return errors.Join(err, o.writeJSON(g), fmt.Errorf("%d of %d steps pass", g.Passed, len(p.Steps)))
+}
+
+// gradeClass prints a row for each student, and keeps the explanations. It grades one at a time, so that nobody's time
+// depends on another's code.
+func (p Project) gradeClass(ctx context.Context, out io.Writer, o GradeOptions, dir string, students []string) error {
+	kept := path.Join(gradeFiles, filepath.Base(dir))
+	width := len(slices.MaxFunc(students, func(a, b string) int { return len(a) - len(b) }))
+
+	fmt.Fprintf(out, "%*s", width, "")
+	for i := range p.Steps {
+		fmt.Fprintf(out, " %d", i+1)
+	}
+	fmt.Fprintln(out, "  passed    time  first failure")
+
+	var grades []grade
+	complete := 0
+	for _, student := range students {
+		fmt.Fprintf(out, "%-*s", width, strings.ReplaceAll(harmless(path.Clean(student)), "\n", " "))
+		g := p.grade(ctx, filepath.Join(dir, student), o.Limit, func(s stepGrade) { fmt.Fprint(out, " ", s.mark()) })
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		fmt.Fprintln(out, strings.TrimRight(fmt.Sprintf("  %6d  %4d s  %.70s", g.Passed, g.Seconds, g.headline()), " "))
+
+		grades = append(grades, g)
+		if g.Passed == len(p.Steps) {
+			complete++
+		}
+		file := path.Join(kept, g.Name)
+		err := errors.Join(o.writeJSON(grades...), p.keep(file+".txt", g.letter()), p.keep(file+".html", g.recording))
+		if err != nil {
+			return err
+		}
+	}
+
+	fmt.Fprintf(out, "\nThe explanations and recordings are in %s.\n", kept)
+	loose := slices.DeleteFunc(listing(dir), func(name string) bool { return slices.Contains(students, name) })
+	if len(loose) > 0 {
+		fmt.Fprintf(out, "These aren't folders, so they have no grade: %s\n", harmless(strings.Join(loose, ", ")))
+	}
+	if complete < len(students) {
+		return fmt.Errorf("%d of %d students pass all steps", complete, len(students))
+	}
+	return nil
+}
+
+// headline returns the line that names the first failure, or "". The core's prints may come before it, but indented.
+func (g grade) headline() string {
+	failures := g.failures()
+	if len(failures) == 0 {
+		return ""
+	}
+
+	text := failures[0].Explanation
+	if _, rest, found := strings.Cut("\n"+text, "\n✗ "); found {
+		text = rest
+	}
+	headline, _, _ := strings.Cut(text, "\n")
+	return headline
+}
+
+// letter returns the text for the student, which explains each failure.
+func (g grade) letter() []byte {
+	text := fmt.Appendf(nil, "%s%d of %d steps pass.\n", g.Note, g.Passed, len(g.Steps))
+	for _, s := range g.failures() {
+		text = fmt.Appendf(text, "\n%v\n", s)
+	}
+	return text
+}
+
+// grade tests all steps of the core in a directory, and calls show after each. The result is void if ctx has ended.
+func (p Project) grade(ctx context.Context, dir string, limit time.Duration, show func(stepGrade)) grade {
+	began := time.Now()
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	var b *Build
+	c, broken := ReadCore(dir)
+	if broken == nil {
+		b, broken = p.compile(limited, c)
+	}
 	if broken == nil {
 		defer b.Close()
 	}
 
-	explanation := ""
-	failed := 0
+	g := grade{Name: filepath.Base(dir), Note: c.StaleProgram()}
 	for i, s := range p.Steps {
 		err := broken
-		if err == nil {
-			err = b.TestStep(ctx, s)
+		if err == nil && limited.Err() == nil {
+			err = b.TestStep(limited, s)
 		}
 		if ctx.Err() != nil {
-			return ctx.Err()
+			break
+		}
+		if limited.Err() != nil {
+			err = fmt.Errorf("✗ the time is up: all steps together may take %v\n  This step and the later ones have no "+
+				"verdict, and count as failed. The option LIMIT gives more time.", limit)
+		}
+
+		result := stepGrade{Step: i + 1, Name: s.Name, Passed: err == nil}
+		if failure, _ := errors.AsType[Failure](err); g.Passed == i {
+			g.recording = failure.Recording
 		}
 		if err == nil {
-			fmt.Fprintf(out, "✓ %d %s\n", i+1, s.Name)
-			continue
+			g.Passed++
+		} else {
+			result.Explanation = err.Error()
 		}
-
-		fmt.Fprintf(out, "✗ %d %s\n", i+1, s.Name)
-		failed++
-		if explanation == "" {
-			explanation = fmt.Sprintf("Step %d, %s:\n%v%s", i+1, s.Name, err, p.keepRecording(err))
-		}
+		g.Steps = append(g.Steps, result)
+		show(result)
 	}
 
-	if failed > 0 {
-		fmt.Fprintf(out, "\n%s\n\n", explanation)
-		return fmt.Errorf("%d of %d steps pass", len(p.Steps)-failed, len(p.Steps))
-	}
-	fmt.Fprintf(out, "All %d steps pass.\n", len(p.Steps))
-	return nil
+	g.Seconds = int(time.Since(began).Seconds())
+	return g
 }
 
-// compile is NewBuild, and compiles the core's tests. So a broken core is compiled once, and not for each step.
+// compile is NewBuild, and compiles the core and its tests. So a broken core is compiled once, and not for each step.
 func (p Project) compile(ctx context.Context, c Core) (*Build, error) {
 	b, err := p.NewBuild(c)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := b.testProgram(ctx, core); err != nil {
+
+	_, err = b.testProgram(ctx, core)
+	if err == nil {
+		err = c.RunBuildLine(ctx) // only now, because it could change the tests' files
+	}
+	if err != nil {
 		b.Close()
 		return nil, err
 	}
 	return b, nil
 }
 
-// keepRecording saves the recording of a failure, and returns a paragraph that says where. Without one, it returns "".
-func (p Project) keepRecording(err error) string {
-	failure, _ := errors.AsType[Failure](err)
-	if failure.Recording == nil {
-		return ""
+// keep writes a file below the workbook's root. Without content, it removes what an earlier grade has left there.
+func (p Project) keep(name string, content []byte) error {
+	name = filepath.Join(root(p.Stage), name)
+	if content == nil {
+		return os.RemoveAll(name)
 	}
-	if err := stages.WriteFile(filepath.Join(root(p.Stage), gradeRecording), failure.Recording); err != nil {
-		return "\n\n" + err.Error()
+	return stages.WriteFile(name, content)
+}
+
+func (o GradeOptions) writeJSON(grades ...grade) error {
+	if o.JSON == "" {
+		return nil
 	}
-	return "\n\nTo replay it: grade the folder again.\nTo watch it: " + player.Opener() + " " + gradeRecording
+	text, _ := json.MarshalIndent(append([]grade{}, grades...), "", "  ") // all its types have JSON
+	return os.WriteFile(o.JSON, append(text, '\n'), 0o644)
 }

@@ -120,6 +120,9 @@ func (p Project) read(name string) ([]byte, error) {
 
 // NewBuild returns the stage with a core in place of its own. It compiles nothing yet. The caller closes the result.
 func (p Project) NewBuild(c Core) (*Build, error) {
+	if err := c.checkShape(); err != nil {
+		return nil, err
+	}
 	b, err := p.withoutCore()
 	if err != nil {
 		return nil, err
@@ -183,7 +186,10 @@ func (p Project) addGo(b *Build, c Core) error {
 	for name, src := range c.Files {
 		b.mine = append(b.mine, readerFile{pkg: core, path: filepath.ToSlash(filepath.Join(c.Dir, name)), src: src})
 	}
-	return b.addReaderFiles()
+	if err := b.addReaderFiles(); err != nil {
+		return err
+	}
+	return b.confine()
 }
 
 // addPipe adds the core whose functions call a program.

@@ -29,6 +29,8 @@ type session struct {
 	files scan // as they were when the last save was answered
 	hints int  // how many the reader has seen in this step
 
+	outputs outputs
+
 	cancelJob context.CancelFunc
 	job       sync.WaitGroup
 }
@@ -72,6 +74,8 @@ func Run(out io.Writer, w stages.Workbook, selected []stages.Stage, name string)
 	defer stop()
 
 	s := &session{screen: newScreen(out), workbook: w, cancelJob: func() {}}
+	s.outputs.written = map[string]output{}
+	s.outputs.saved = map[string]bool{}
 	defer s.endWait()
 	go s.showDots(ctx)
 

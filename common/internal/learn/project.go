@@ -139,7 +139,9 @@ func (p *project) ownFiles() (map[string][]byte, error) {
 		return nil, nil
 	}
 
-	maps.DeleteFunc(c.Files, func(name string, _ []byte) bool { return p.isGiven(name) || name == exercise.CommandFile })
+	maps.DeleteFunc(c.Files, func(name string, _ []byte) bool {
+		return p.isGiven(name) || name == exercise.CommandFile || name == exercise.BuildFile
+	})
 	return c.Files, err
 }
 
@@ -157,7 +159,7 @@ func (p *project) isBlank() bool {
 // recoverProgress tests the steps up to the first that fails, and goes on there.
 func (p *project) recoverProgress(ctx context.Context) error {
 	p.begin("Testing what you wrote in %s", p.dir)
-	b, err := p.build()
+	b, err := p.build(ctx)
 	if err != nil {
 		return nil // opening the first step explains it
 	}

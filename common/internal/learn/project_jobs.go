@@ -11,18 +11,33 @@ import (
 )
 
 // build puts the reader's core into the stage. The caller closes the result.
-func (p *project) build() (*exercise.Build, error) {
+func (p *project) build(ctx context.Context) (*exercise.Build, error) {
 	c, err := exercise.ReadCore(p.abs(""))
 	if err != nil {
 		return nil, err
 	}
-	return p.NewBuild(c)
+	b, err := p.NewBuild(c)
+	if err != nil {
+		return nil, err
+	}
+
+	if stale := c.StaleProgram(); stale != "" {
+		p.say("%s", strings.TrimSpace(stale))
+	}
+	if c.HasBuildLine() {
+		p.beginPart("the build line")
+		if err := p.runBuildLine(ctx, c); err != nil {
+			b.Close()
+			return nil, err
+		}
+	}
+	return b, nil
 }
 
 func (p *project) test(ctx context.Context) error {
 	current := p.Steps[p.index]
 	p.begin("\nTesting %s at %s", current.Name, time.Now().Format(time.TimeOnly))
-	b, err := p.build()
+	b, err := p.build(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,7 +98,7 @@ func (p *project) explain(err error) error {
 }
 
 func (p *project) record(ctx context.Context) error {
-	b, err := p.build()
+	b, err := p.build(ctx)
 	if err != nil {
 		return err
 	}
@@ -94,7 +109,7 @@ func (p *project) record(ctx context.Context) error {
 }
 
 func (p *project) runCluster(ctx context.Context) error {
-	b, err := p.build()
+	b, err := p.build(ctx)
 	if err != nil {
 		return err
 	}

@@ -88,10 +88,7 @@ func (now scan) changedSince(before scan) []string {
 
 // answerSaves tests again if a saved file can change the result. For any other file, it says why not.
 func (s *session) answerSaves(ctx context.Context) error {
-	now := s.scanFiles()
-	changed := now.changedSince(s.files)
-	s.files = now
-
+	changed := s.newSaves()
 	s.explainUntested(slices.DeleteFunc(slices.Clone(changed), s.topic.isBuilt))
 	if !slices.ContainsFunc(changed, s.topic.isBuilt) {
 		return nil

@@ -15,8 +15,11 @@ import (
 	"time"
 )
 
-// patience is how long the program may take for a call, in real time. Tests lower it.
-var patience = 5 * time.Second
+// How long the program may take for a call, and for its first one, in real time. Tests lower them.
+var (
+	patience      = 5 * time.Second
+	startPatience = 30 * time.Second
+)
 
 // A process runs the reader's command. It needs no goroutine, timer or channel here, because those would belong to the
 // synctest bubble of the test that happened to start it.
@@ -26,14 +29,16 @@ type process struct {
 	stdout  *os.File
 	answers *bufio.Reader // of stdout
 	stderr  *os.File      // a file, so that the program never waits for a reader
+	started bool          // it has answered a call
 
 	// When this closes, the guard kills the program and all that it has started. So none outlives us, not even in an
 	// endless loop.
 	lifeline *os.File
 }
 
-// guard waits in the background for the end of the lifeline, and then kills its process group.
-const guard = "(read line <&3; kill -s KILL 0) >/dev/null 2>&1 &\nexec 3<&-\n"
+// guard waits in the background for the end of the lifeline, and then kills its process group. It shares its
+// line with the command, so the shell's errors have the right line number.
+const guard = "(trap '' INT; read line <&3; kill -s KILL 0) >/dev/null 2>&1 & exec 3<&-; "
 
 // startProcess starts the command of a folder.
 func startProcess(dir string) (*process, error) {
@@ -53,7 +58,8 @@ func startProcess(dir string) (*process, error) {
 	defer stdout.Close()
 	defer guarded.Close()
 
-	cmd := exec.Command("/bin/sh", "-c", guard+"exec "+strings.TrimSpace(string(command)))
+	line := strings.NewReplacer("\uFEFF", "", "\r\n", "\n").Replace(string(command)) // as editors on Windows write it
+	cmd := exec.Command("/bin/sh", "-c", guard+line, "command")
 	cmd.Dir = dir
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
@@ -84,7 +90,7 @@ func namelessFile() (*os.File, error) {
 }
 
 func (p *process) write(unsent []byte) error {
-	return patiently(p.stdin, func() error {
+	return p.patiently(p.stdin, func() error {
 		n, err := p.stdin.Write(unsent)
 		unsent = unsent[n:]
 		return err
@@ -102,16 +108,24 @@ func (p *process) readLine() (line []byte, err error) {
 	if arrived, _ := p.answers.Peek(p.answers.Buffered()); bytes.IndexByte(arrived, '\n') >= 0 {
 		return p.answers.ReadBytes('\n') // this needs no deadline, which takes longer to set
 	}
-	err = patiently(p.stdout, read)
+	err = p.patiently(p.stdout, read)
+	p.started = p.started || err == nil
 	return line, err
+}
+
+func (p *process) patience() time.Duration {
+	if p.started {
+		return patience
+	}
+	return startPatience
 }
 
 // patiently continues an operation on a file until our patience ends. It waits in parts, so that the time for which
 // this process is paused counts as only one of them.
-func patiently(file *os.File, proceed func() error) (err error) {
+func (p *process) patiently(file *os.File, proceed func() error) (err error) {
 	const parts = 10
 	for range parts {
-		file.SetDeadline(time.Now().Add(patience / parts)) // real time passes for it, even in a bubble
+		file.SetDeadline(time.Now().Add(p.patience() / parts)) // real time passes for it, even in a bubble
 		if err = proceed(); !errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
@@ -134,16 +148,16 @@ func (p *process) printed() string {
 
 // interrupt does what Ctrl-C would, and waits a moment for the program's end. Python then prints where it was.
 func (p *process) interrupt() {
-	p.cmd.Process.Signal(os.Interrupt)
+	syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT)
 	p.stdout.SetDeadline(time.Now().Add(patience / 5))
 	io.Copy(io.Discard, p.stdout)
 }
 
-// end kills the program if it still runs, and says how it has ended.
-func (p *process) end() string {
+// end kills the program if it still runs, and returns how it has ended.
+func (p *process) end() *os.ProcessState {
 	p.lifeline.Close()
 	p.cmd.Wait() // ProcessState has the result
-	return p.cmd.ProcessState.String()
+	return p.cmd.ProcessState
 }
 
 func (p *process) close() {

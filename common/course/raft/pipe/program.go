@@ -116,15 +116,29 @@ func (p *program) roundTrip(batch []*request, lines []byte) {
 			p.giveUp(r.call, r.answer)
 		}
 		if err != nil {
-			// Its last words go into the text, so they appear once, however often the simulator repeats the crash.
-			exit := p.process.end()
-			p.fail(report("Your program ended without an answer ("+exit+").", r.call, excerpt(p.process.printed())))
+			p.fail(p.explainEnd(r.call))
 		}
 	}
 
 	if prints := p.process.printed(); prints != "" {
 		fmt.Fprint(os.Stderr, prints)
 	}
+}
+
+// cannotStart has advice for the exit codes with which the shell says that it can't start a program.
+var cannotStart = map[int]string{
+	126: `The file "command" names a file that isn't executable. Use chmod +x, or put its interpreter before it.`,
+	127: `The file "command" names a program that isn't there. Install it, or compile it with a line in a file "build".`,
+}
+
+// explainEnd has the program's last words. So they appear once, however often the simulator repeats the crash.
+func (p *program) explainEnd(call []byte) failure {
+	exit := p.process.end()
+	lastWords := excerpt(p.process.printed())
+	if advice, ok := cannotStart[exit.ExitCode()]; ok && !p.process.started {
+		return paragraph("Your program can't be started.\n" + lastWords + "\n" + advice)
+	}
+	return report("Your program ended without an answer ("+exit.String()+").", call, lastWords)
 }
 
 // fail ends the program, with all of its nodes.
@@ -137,12 +151,16 @@ func (p *program) fail(text failure) {
 // giveUp explains a hang, and crashes the whole test program.
 func (p *program) giveUp(call, unfinished []byte) {
 	advice := "Is it in an endless loop? If it writes the lines itself, does it flush after each?"
+	if !p.process.started {
+		advice = `That was its first call. If it's slow to start because it compiles, do that in a file "build".` +
+			"\nIf it writes the lines itself, does it flush after each?"
+	}
 	if len(unfinished) > 0 {
 		advice = "Its answer has no newline at the end: " + shorten(unfinished)
 	}
 
 	p.process.interrupt()
-	what := fmt.Sprintf("Your program hasn't answered for %v.", patience)
+	what := fmt.Sprintf("Your program hasn't answered for %v.", p.process.patience())
 	hang := report(what, call, advice+"\n"+excerpt(p.process.printed()))
 
 	// The simulator would recover from a panic in this goroutine, and repeat the hang many times.
@@ -156,8 +174,11 @@ func notUnderstood(call, answer []byte, why string) failure {
 }
 
 func report(what string, call []byte, details string) failure {
-	text := strings.TrimSpace(what + "\nThe call:   " + shorten(call) + "\n" + details)
-	return failure(strings.ReplaceAll(text, "\n", "\n  "))
+	return paragraph(what + "\nThe call:   " + shorten(call) + "\n" + details)
+}
+
+func paragraph(text string) failure {
+	return failure(strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "))
 }
 
 func shorten(line []byte) string {

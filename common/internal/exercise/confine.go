@@ -1,0 +1,74 @@
+package exercise
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A core in Go shares its process with the tests. So it gets nothing with which it could end that process, or change
+// its files, flags or memory. Otherwise a few lines in an init function could fake any verdict.
+
+// harmlessPackage matches the import paths that a core may use freely.
+var harmlessPackage = regexp.MustCompile(`^(bufio|bytes|cmp|context|crypto/rand|errors|fmt|io|iter|log|log/slog|maps|` +
+	`regexp|slices|sort|strconv|strings|text/tabwriter|time|(container|encoding|hash|math|sync|unicode)(/[\w/]+)?)$`)
+
+// harmlessNames has the names that a core may use of other packages, because they help with debugging.
+var harmlessNames = map[string][]string{
+	"os":            {"Getenv", "LookupEnv", "Stderr", "Stdout"},
+	"reflect":       {"DeepEqual"},
+	"runtime":       {"Caller", "Stack"},
+	"runtime/debug": {"PrintStack", "Stack"},
+}
+
+// forbiddenUses returns a paragraph for each import or name in a file that a core mustn't use.
+func forbiddenUses(name string, src []byte) (problems []string) {
+	positions := token.NewFileSet()
+	file, syntaxError := parser.ParseFile(positions, name, src, parser.SkipObjectResolution)
+
+	for _, spec := range importsOf(src) {
+		pkg := importPath(spec)
+		allowed := harmlessNames[pkg]
+		switch {
+		case harmlessPackage.MatchString(pkg):
+			continue
+		case allowed == nil || importName(spec) == ".":
+			problems = append(problems, fmt.Sprintf("%s\n  A core can't import %q.", name, pkg))
+			continue
+		case syntaxError != nil: // what the parser has skipped might use any name
+			return []string{syntaxError.Error()}
+		}
+
+		for node := range ast.Preorder(file) {
+			use, ok := node.(*ast.SelectorExpr)
+			if !ok || slices.Contains(allowed, use.Sel.Name) {
+				continue
+			}
+			if owner, ok := use.X.(*ast.Ident); ok && owner.Name == importName(spec) {
+				problems = append(problems, fmt.Sprintf("%s:%d\n  A core can't use %s.%s. Of that package it has %s.",
+					name, positions.Position(use.Pos()).Line, pkg, use.Sel.Name, strings.Join(allowed, ", ")))
+			}
+		}
+	}
+	return problems
+}
+
+// confine fails if the reader's files use what a core mustn't.
+func (b *Build) confine() error {
+	var problems []string
+	for _, f := range b.mine {
+		problems = append(problems, forbiddenUses(f.path, b.files[b.nameOf(f)])...) // with the imports that were added
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+
+	slices.Sort(problems)
+	problems = append(problems, "It runs in the process of the tests, so it gets only the standard library, without "+
+		"files, flags\nand the like. To print, use fmt.Printf. To stop, use panic.")
+	return b.compileError(strings.Join(problems, "\n"))
+}
