@@ -207,6 +207,27 @@ func TestLearn_IgnoresWhatProgramWrites(t *testing.T) {
 	require.NotContains(t, output, "made.sh")
 }
 
+func TestLearn_TellsBuildFromSave(t *testing.T) {
+	t.Parallel()
+	const dir = "mine/stage5-election/raft-shell/"
+	r := newReader(t, "project")
+	r.save(dir+"command", "sh made.sh")
+	r.save(dir+"build", "echo $$ >log; cp raft.c made.sh; echo : $$ >>made.sh; . ./raft.c")
+	r.save(dir+"raft.c", "true\n")
+	r.save(dir+"progress.json", `{"Step": "add"}`)
+	term := r.learn("raft-shell")
+	output := term.until("add is solved")
+
+	// The reader saves once more while the line runs.
+	r.save(dir+"raft.c", "echo false >next; mv next raft.c")
+	output += term.until(`"build" fails`)
+	r.save(dir+"notes.txt", "")
+	output += term.until("notes.txt has changed")
+
+	require.Equal(t, 3, strings.Count(output, "Testing add"), output)
+	require.NotContains(t, output, "log has changed")
+}
+
 func TestLearn_ShowsPrintsAndRecording(t *testing.T) {
 	t.Parallel()
 	r := newReader(t, "course")

@@ -3,6 +3,8 @@ package exercise
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"go/ast"
 	"os"
@@ -28,7 +30,7 @@ type Build struct {
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
 	compiled map[string]string // the tests' programs, by package
-	sums     map[string][sha256.Size]byte // of those programs, by their paths
+	sums     map[string]string // of those programs, by their paths
 	printed  string            // by the first test that has passed with prints
 }
 
@@ -41,7 +43,7 @@ type readerFile struct {
 }
 
 func newBuild(s stages.Stage) *Build {
-	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}, sums: map[string][sha256.Size]byte{}}
+	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}, sums: map[string]string{}}
 }
 
 func (b *Build) open() (_ *Build, err error) {
@@ -172,10 +174,16 @@ func (b *Build) RunLab(ctx context.Context, ready func()) error {
 // testProgram compiles the tests of a package, once, and returns their path.
 func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	if program, ok := b.compiled[pkg]; ok {
+		if b.checksum(program) != b.sums[program] {
+			return "", errors.New("✗ the compiled tests have been changed")
+		}
 		return program, nil
 	}
 
-	const exactLines = "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
+	exactLines := "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
+	if b.hasProgram() {
+		exactLines = "-gcflags=" // none of the Go code is the reader's
+	}
 	program := toolchain.ProgramFile(b.temp, pkg+".test")
 	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+path.Join(b.stage.Name, pkg))
 	if err != nil {
@@ -183,7 +191,17 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	}
 
 	b.compiled[pkg] = program
+	b.sums[program] = b.checksum(program)
 	return program, nil
+}
+
+// checksum shows whether the reader's program has replaced a file. A core in Go can't, so that saves the time.
+func (b *Build) checksum(file string) string {
+	if !b.hasProgram() {
+		return ""
+	}
+	content, _ := os.ReadFile(file) // a missing file differs too
+	return fmt.Sprint(sha256.Sum256(content))
 }
 
 var (

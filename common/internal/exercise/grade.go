@@ -52,7 +52,9 @@ func (s stepGrade) mark() string {
 	return "✗"
 }
 
-func (s stepGrade) String() string { return fmt.Sprintf("Step %d, %s:\n%s", s.Step, s.Name, s.Explanation) }
+func (s stepGrade) String() string {
+	return fmt.Sprintf("Step %d, %s:\n%s", s.Step, s.Name, s.Explanation)
+}
 
 // failures returns the steps that have failed. Of several in a row with the same explanation, it has the first.
 func (g grade) failures() []stepGrade {

@@ -65,6 +65,10 @@ func (o *output) end(exit error) {
 	o.prints = lastWord.ReplaceAll(o.prints, nil)
 }
 
+func (o *output) hasRun(test string) bool {
+	return strings.Contains(o.report, " "+test+"\n")
+}
+
 // firstFailure returns the first test or subtest that has failed, or "", and the report up to its end.
 func (o *output) firstFailure() (test, log string) {
 	match := failedTest.FindStringSubmatchIndex(o.report)

@@ -225,7 +225,15 @@ func (b *Build) TestStep(ctx context.Context, s Step) error {
 // TestStepInParts is TestStep. It calls begin with the name of each part: the rules, the simulator or the server.
 func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part string)) error {
 	last := ""
-	for _, t := range s.Tests {
+	var passed []Test
+	for i, t := range s.Tests {
+		if i == 1 && b.hasProgram() { // the first test has shown that it starts
+			passed = b.passAtOnce(ctx, s.Tests[1:])
+		}
+		if slices.Contains(passed, t) {
+			continue
+		}
+
 		part, timeout := "the real server", longTimeout
 		switch {
 		case t.isSimulator():
@@ -243,6 +251,25 @@ func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part str
 		}
 	}
 	return nil
+}
+
+// passAtOnce runs those tests that check a rule in one process, because a program may take longer to start than they
+// do. It returns them only if all pass. Otherwise they must run one by one, so that the simplest fails first.
+func (b *Build) passAtOnce(ctx context.Context, tests []Test) []Test {
+	rules := slices.DeleteFunc(slices.Clone(tests), func(t Test) bool { return t.Pkg != core || t.isSimulator() })
+	var names []string
+	for _, t := range rules {
+		names = append(names, t.Name)
+	}
+	if len(names) < 2 {
+		return nil
+	}
+
+	out, err := b.test(ctx, core, longTimeout, only(names...))
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(rules, func(t Test) bool { return !out.hasRun(t.Name) })
 }
 
 // Simulation returns the step with only the tests that run the simulator.

@@ -8,7 +8,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"raftworkbook/common/internal/stages"
@@ -114,7 +113,7 @@ func (b *Build) TestExercise(ctx context.Context, e Exercise) error {
 // testOne runs a test, which must exist.
 func (b *Build) testOne(ctx context.Context, t Test, timeout time.Duration, flags ...string) error {
 	out, err := b.test(ctx, t.Pkg, timeout, append(flags, only(t.Name))...)
-	if err == nil && !strings.Contains(out.report, " "+t.Name+"\n") {
+	if err == nil && !out.hasRun(t.Name) {
 		return fmt.Errorf("%s has no %s", path.Join(b.stage.Name, t.Pkg), t.Name)
 	}
 	return err
@@ -147,8 +146,8 @@ func (b *Build) test(ctx context.Context, pkg string, timeout time.Duration, fla
 // runFlag begins the flag that chooses tests. The guard's test must always run.
 const runFlag = "-test.run=^TestGuard$|"
 
-func only(test string) string {
-	return runFlag + toolchain.Exactly([]string{test})
+func only(tests ...string) string {
+	return runFlag + toolchain.Exactly(tests)
 }
 
 // run runs the tests' program itself. Unlike "go test", that can be stopped at once and buffers no output.

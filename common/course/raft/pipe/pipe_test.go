@@ -273,6 +273,37 @@ func TestAnswer_ProblemIsNamed(t *testing.T) {
 	}
 }
 
+func useCommand(t *testing.T, line string) {
+	dir := useScript(t, "ok")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "command"), []byte(line), 0o666))
+}
+
+func TestCommand_IsShellLine(t *testing.T) {
+	for _, line := range []string{"true && sh core.sh", "cd . && sh core.sh", "A=1 sh core.sh", "\uFEFFsh core.sh\r\n"} {
+		t.Run(line, func(t *testing.T) {
+			useCommand(t, line)
+			require.Equal(t, "n1", New(options, HardState{}, nil).Status().ID)
+		})
+	}
+}
+
+func TestCommand_SaysWhyItCannotStart(t *testing.T) {
+	for line, want := range map[string]string{"./core.sh": "isn't executable", "python0 raft.py": "isn't there"} {
+		t.Run(line, func(t *testing.T) {
+			useCommand(t, line)
+			require.Contains(t, panicOf(func() { New(options, HardState{}, nil) }), want)
+		})
+	}
+}
+
+func TestStart_MayTakeLongerThanCall(t *testing.T) {
+	defer func(old time.Duration) { patience = old }(patience)
+	patience = time.Millisecond
+
+	useCommand(t, "sleep 0.1; sh core.sh")
+	require.Equal(t, "n1", New(options, HardState{}, nil).Status().ID)
+}
+
 func TestCrash_NextNodeGetsNewProcess(t *testing.T) {
 	useScript(t, "ok; next; echo 'line 7: index out of range' >&2; exit 3")
 	want := `Your program ended without an answer (exit status 3).
