@@ -2,8 +2,8 @@
 
 package raft_test
 
-// These tests join those of stage 5's package raft_test in a build of the project. They run the simulator at each
-// step's level, and without faults. All other tests of the steps are the stage's own.
+// These tests join those of the stages' package raft_test in a build of the project. They run the simulator at each
+// step's level, and without faults.
 
 import (
 	"fmt"
@@ -52,6 +52,9 @@ func TestSim_Reads(t *testing.T)    { sim.RunLevel(t, algorithm, sim.Reads, seed
 
 // This level adds only one demand to the one before, so it gets a quarter of the usual seeds.
 func TestSim_Server(t *testing.T) { sim.RunLevel(t, algorithm, sim.Server, seedsOr(25), *seed) }
+
+// This one needs stage 6's adapter.
+func TestSim_Snapshots(t *testing.T) { sim.RunLevel(t, algorithm, sim.Snapshots, seeds(), *seed) }
 
 // Each budget is at least twice what the costliest core of variants.txt spends.
 var (
