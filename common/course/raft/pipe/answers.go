@@ -2,7 +2,10 @@
 
 package raft
 
-import "encoding/base64"
+import (
+	"encoding/base64"
+	"fmt"
+)
 
 var (
 	roles    = map[string]Role{"follower": Follower, "candidate": Candidate, "leader": Leader}
@@ -101,7 +104,7 @@ func (o *object) snapshot() (s Snapshot) {
 		var err error
 		text := fields.text("data")
 		if s.Data, err = base64.StdEncoding.DecodeString(text); err != nil {
-			fields.wrong("data", text, "the string that came with the snapshot")
+			fields.wrong("data", fmt.Appendf(nil, "%q", text), "the string that came with the snapshot")
 		}
 	})
 	return s

@@ -3,39 +3,78 @@
 package raft
 
 import (
+	"bytes"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // An object is a JSON object in an answer. Reading a field removes it, so those that remain are unknown. A field that's
 // missing or wrong reads as zero, and is noted in the reader's words, which the errors of a JSON library aren't.
 type object struct {
-	unread   map[string]any
-	problems []string // each begins with the path of a field
-	sparse   bool     // it's an answer with shortcuts, which may leave out what says nothing new
+	unread   []jsontext.Value // a name, its value, the next name, and so on
+	problems []string         // each begins with the path of a field
+	sparse   bool             // it's an answer with shortcuts, which may leave out what says nothing new
 }
 
-// readObject lets read take the fields, and returns what's wrong with them.
-func readObject(fields map[string]any, read func(*object)) (problems []string) {
-	o := object{unread: fields}
+// readObject lets read take the fields of a valid object, and returns what's wrong with them.
+func readObject(text jsontext.Value, read func(*object)) (problems []string) {
+	o := object{unread: split(text)}
 	read(&o)
 
-	if len(o.unread) > 0 {
-		for _, name := range slices.Sorted(maps.Keys(o.unread)) {
-			o.problems = append(o.problems, name+" is an unknown field")
-		}
+	for field := range slices.Chunk(o.unread, 2) {
+		o.problems = append(o.problems, unquote(field[0])+" is an unknown field")
 	}
 	return o.problems
 }
 
+// split returns the items of a valid list, or the names and values of a valid object. That's several times as fast as
+// decoding them into maps.
+func split(text jsontext.Value) []jsontext.Value {
+	parts := make([]jsontext.Value, 0, min(len(text)/5, 24)) // enough for most
+	start, depth, inString := 1, 0, false
+	for i := 1; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '{' || c == '[':
+			depth++
+		case depth > 0 && (c == '}' || c == ']'):
+			depth--
+		case depth == 0 && (c == ':' || c == ',' || i == len(text)-1):
+			if part := bytes.TrimSpace(text[start:i]); len(part) > 0 {
+				parts = append(parts, part)
+			}
+			start = i + 1
+		}
+	}
+	return parts
+}
+
+func unquote(text jsontext.Value) string {
+	s, _ := jsontext.AppendUnquote(make([]byte, 0, len(text)), text) // anything but a string reads as ""
+	return string(s)
+}
+
+// find returns the index of a field's name in unread, or -1.
+func (o *object) find(name string) int {
+	for i := 0; i < len(o.unread); i += 2 {
+		if quoted := o.unread[i]; string(quoted[1:len(quoted)-1]) == name {
+			return i
+		}
+	}
+	return -1
+}
+
 func (o *object) has(name string) bool {
-	_, ok := o.unread[name]
-	return ok
+	return o.find(name) >= 0
 }
 
 func (o *object) leavesOut(name string) bool {
@@ -44,62 +83,64 @@ func (o *object) leavesOut(name string) bool {
 
 // skipNull reads a field if it's null, and reports whether it is.
 func (o *object) skipNull(name string) bool {
-	if !o.has(name) || o.unread[name] != nil {
+	if !o.has(name) || o.unread[o.find(name)+1].Kind() != 'n' {
 		return false
 	}
-	delete(o.unread, name)
+	o.take(name, "n", "null")
 	return true
 }
 
-// take reads a field of type T, which is called want.
-func take[T any](o *object, name, want string) (value T, ok bool) {
-	found, present := o.unread[name]
-	delete(o.unread, name)
-
-	value, ok = found.(T)
-	if !present {
+// take reads a field of one of these kinds, which are called want. It returns nil if there's no such field.
+func (o *object) take(name, kinds, want string) jsontext.Value {
+	i := o.find(name)
+	if i < 0 {
 		o.problems = append(o.problems, name+" is missing")
-	} else if !ok {
-		o.wrong(name, found, want)
+		return nil
 	}
-	return value, ok
+
+	value := o.unread[i+1]
+	o.unread = slices.Delete(o.unread, i, i+2)
+	if !strings.ContainsRune(kinds, rune(value.Kind())) {
+		o.wrong(name, value, want)
+		return nil
+	}
+	return value
 }
 
-func (o *object) wrong(name string, found any, want string) {
-	text, _ := json.Marshal(found, json.Deterministic(true)) // it came from JSON
-	o.problems = append(o.problems, fmt.Sprintf("%s is %.60s, but must be %s", name, text, want))
+func (o *object) wrong(name string, found jsontext.Value, want string) {
+	o.problems = append(o.problems, fmt.Sprintf("%s is %.60s, but must be %s", name, string(found), want))
 }
 
 func (o *object) text(name string) string {
-	s, _ := take[string](o, name, "a string")
-	return s
+	return unquote(o.take(name, `"`, "a string"))
 }
 
 func (o *object) boolean(name string) bool {
-	b, _ := take[bool](o, name, "true or false")
-	return b
+	return o.take(name, "tf", "true or false").Kind() == 't'
 }
 
 func (o *object) number(name string) uint64 {
 	const want = "a whole number from 0 to 2^53"
-	n, _ := take[float64](o, name, want)
+	value := o.take(name, "0", want)
+	n, _ := strconv.ParseFloat(string(value), 64) // some languages write 1.0
 	if n < 0 || n > 1<<53 || n != math.Trunc(n) {
-		o.wrong(name, n, want)
+		o.wrong(name, value, want)
 	}
 	return uint64(n)
 }
 
 func (o *object) choice(name string, allowed ...string) string {
-	s, ok := take[string](o, name, "a string")
-	if ok && !slices.Contains(allowed, s) {
-		o.wrong(name, s, `"`+strings.Join(allowed, `" or "`)+`"`)
+	value := o.take(name, `"`, "a string")
+	s := unquote(value)
+	if value != nil && !slices.Contains(allowed, s) {
+		o.wrong(name, value, `"`+strings.Join(allowed, `" or "`)+`"`)
 	}
 	return s
 }
 
 func (o *object) object(name string, read func(*object)) {
-	if fields, ok := take[map[string]any](o, name, "an object"); ok {
-		for _, problem := range readObject(fields, read) {
+	if value := o.take(name, "{", "an object"); value != nil {
+		for _, problem := range readObject(value, read) {
 			o.problems = append(o.problems, name+"."+problem)
 		}
 	}
@@ -111,14 +152,12 @@ func (o *object) list(name string, read func(*object)) {
 		return
 	}
 
-	items, _ := take[[]any](o, name, "a list")
-	for i, item := range items {
-		fields, ok := item.(map[string]any)
-		if !ok {
+	for i, item := range split(o.take(name, "[", "a list")) {
+		if item.Kind() != '{' {
 			o.wrong(fmt.Sprintf("%s[%d]", name, i), item, "an object")
 			continue
 		}
-		for _, problem := range readObject(fields, read) {
+		for _, problem := range readObject(item, read) {
 			o.problems = append(o.problems, fmt.Sprintf("%s[%d].%s", name, i, problem))
 		}
 	}

@@ -221,6 +221,13 @@ func TestMessages_ComeBackUnchanged(t *testing.T) {
 	}
 }
 
+func TestAnswer_MayHaveAnyLayout(t *testing.T) {
+	useScript(t, "ok;"+answer(` { "entries" : [ {"command": "\"],:{\\", "term": 2.0, "index": 1e0} ] } `))
+
+	want := []Entry{{Index: 1, Term: 2, Command: []byte(`"],:{\`)}}
+	require.Equal(t, want, New(options, HardState{}, nil).Entries(0))
+}
+
 func TestStatus_NeedsNoCall(t *testing.T) {
 	useScript(t, answer(`{"status":{"id":"n1","role":"candidate","term":1,"leader":"n2","last_index":2,"last_term":3,`+
 		`"commit_index":4,"commit_term":5,"applied_index":6,"acked_round":7}}`))

@@ -3,6 +3,7 @@
 package raft
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // A program is the reader's. It answers calls in their order.
@@ -85,20 +87,22 @@ func (p *program) nextBatch() (batch []*request, lines []byte) {
 }
 
 func (p *program) readAnswer(sent, line []byte, read func(answer *object)) {
-	var value any // the library is faster with this than with a map
-	err := json.Unmarshal(line, &value)
-	answer, isObject := value.(map[string]any)
-	if err != nil || !isObject {
+	text := jsontext.Value(bytes.TrimSpace(line))
+	if text.Kind() != '{' || !text.IsValid() {
 		why := "It isn't a JSON object on one line. Prints belong on standard error."
-		if err != nil {
+		if err := json.Unmarshal(line, new(any)); err != nil {
 			why += "\nThe parser says: " + err.Error()
 		}
 		p.fail(notUnderstood(sent, line, why)) // the real answer may still come, and would be taken for the next one
 	}
-	if trace, crashed := answer["crash"].(string); crashed {
-		panic(report("Your program crashed.", sent, excerpt(trace)))
-	}
-	if problems := readObject(answer, read); len(problems) > 0 {
+
+	problems := readObject(text, func(answer *object) {
+		if answer.has("crash") {
+			panic(report("Your program crashed.", sent, excerpt(answer.text("crash"))))
+		}
+		read(answer)
+	})
+	if len(problems) > 0 {
 		panic(notUnderstood(sent, line, strings.Join(problems[:min(len(problems), 5)], "\n")))
 	}
 }

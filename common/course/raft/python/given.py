@@ -230,14 +230,13 @@ _NOTHING_NEW = {"then_ready": [{}]}  # the most frequent answer
 def serve(raft_class):
     """Answers calls until standard input ends."""
     nodes = _Nodes(raft_class)
-    decode = json.JSONDecoder().raw_decode
     encode = json.JSONEncoder(default=_to_json, separators=(",", ":"), check_circular=False).encode
 
-    for lines in _waiting_lines():
+    for calls in _waiting_calls():
         texts = []
-        for line in lines:
+        for call in calls:
             try:
-                answer = nodes.answer(decode(line)[0])
+                answer = nodes.answer(call)
                 texts.append('{"then_ready":[{}]}' if answer == _NOTHING_NEW else encode(answer))
             except Exception as error:
                 texts.append(encode({"crash": _describe(error)}))
@@ -247,12 +246,12 @@ def serve(raft_class):
         _answers.flush()
 
 
-def _waiting_lines():
-    """Yields all lines that have arrived, again and again. It's faster to answer them with one write."""
+def _waiting_calls():
+    """Yields all calls that have arrived, again and again. It's faster to answer them with one write."""
     while data := sys.stdin.buffer.read1():
         if not data.endswith(b"\n"):
             data += sys.stdin.buffer.readline()
-        yield data.decode().split("\n")[:-1]
+        yield json.loads(b"[" + b",".join(data.splitlines()) + b"]")
 
 
 class _Nodes:
@@ -263,7 +262,13 @@ class _Nodes:
     def answer(self, call):
         if call["call"] == "new":
             self.start(call)
-        return self.by_number[call["node"]].answer(call)
+
+        node = self.by_number[call["node"]]
+        try:
+            return node.answer(call)
+        except TypeError:
+            _check_methods(node.raft)
+            raise
 
     def start(self, call):
         for number in call["forget"]:
@@ -298,7 +303,6 @@ class _Node:
         except NotReady:
             answer = {"error": "not_ready"}
 
-        _check_methods(self.raft)
         is_done = call["call"] == "ready" and not answer
         self.add_status(answer)
         if "then_ready" in call and not is_done:
@@ -325,12 +329,16 @@ class _Node:
 
     def add_status(self, answer):
         """Adds the status to an answer, if it has changed."""
-        status = _fields(self.raft.status(), Status, "status()")
+        status = self.raft.status()
+        if not isinstance(status, Status):
+            raise TypeError(f"status() must return a Status, but returned {status!r}")
+
+        fields = status.__dict__
         acked_round = self.raft.acked_round()
-        if status != self.status or acked_round != self.acked_round:
-            self.status = dict(status)
+        if fields != self.status or acked_round != self.acked_round:
+            self.status = fields.copy()
             self.acked_round = acked_round
-            answer["status"] = {**status, "leader": status["leader"] or "", "acked_round": acked_round}
+            answer["status"] = {**fields, "leader": status.leader or "", "acked_round": acked_round}
         return answer
 
 
@@ -362,19 +370,16 @@ def _result(raft, call):
 
 def _ready(raft):
     """Returns those fields of the next Ready that aren't empty."""
-    ready = _fields(raft.ready(), Ready, "ready()")
-    if ready == _EMPTY_READY:
+    ready = raft.ready()
+    if not isinstance(ready, Ready):
+        raise TypeError(f"ready() must return a Ready, but returned {ready!r}")
+    if ready.__dict__ == _EMPTY_READY:
         return {}
-    if not isinstance(ready["hard_state"], (HardState, type(None))):
-        raise TypeError(f"Ready.hard_state must be a HardState or None, but is {ready['hard_state']!r}")
-    # The lists are copied, because the core is called again before they're written.
-    return {name: copy(value) for name, value in ready.items() if value != _EMPTY_READY.get(name)}
+    if not isinstance(ready.hard_state, (HardState, type(None))):
+        raise TypeError(f"Ready.hard_state must be a HardState or None, but is {ready.hard_state!r}")
 
-
-def _fields(result, kind, method):
-    if not isinstance(result, kind):
-        raise TypeError(f"{method} must return a {kind.__name__}, but returned {result!r}")
-    return vars(result)
+    # The values are copied, because the core is called again before they're written.
+    return {name: copy(value) for name, value in vars(ready).items() if value != _EMPTY_READY.get(name)}
 
 
 def _pair(result, method, first, second):
