@@ -3,6 +3,8 @@ package exercise
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"go/ast"
 	"os"
@@ -28,6 +30,7 @@ type Build struct {
 	files    toolchain.Overlay // from the workbook's root
 	temp     string            // for the compiled programs, and what they leave behind
 	compiled map[string]string // the tests' programs, by their packages' directories
+	sums     map[string]string // of those programs, by their paths
 	printed  string            // by the first test that has passed with prints
 }
 
@@ -40,7 +43,7 @@ type readerFile struct {
 }
 
 func newBuild(s stages.Stage) *Build {
-	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}}
+	return &Build{stage: s, files: toolchain.Overlay{}, compiled: map[string]string{}, sums: map[string]string{}}
 }
 
 func (b *Build) open() (_ *Build, err error) {
@@ -113,8 +116,7 @@ func (b *Build) addReaderFiles() error {
 			}
 
 			mine[f.path] = f.compilable()
-			name := "mine." + filepath.Base(filepath.Dir(f.path)) + "." + filepath.Base(f.path)
-			b.files[path.Join(b.stage.Name, pkg, oddCharacter.ReplaceAllString(name, "-"))] = mine[f.path]
+			b.files[b.nameOf(f)] = mine[f.path]
 		}
 		problems = append(problems, clashes(namesIn(pkg, mine), namesIn(pkg, ours))...)
 	}
@@ -123,6 +125,12 @@ func (b *Build) addReaderFiles() error {
 		return b.compileError(strings.Join(problems, "\n"))
 	}
 	return nil
+}
+
+// nameOf returns the key of a reader's file in the overlay.
+func (b *Build) nameOf(f readerFile) string {
+	name := "mine." + filepath.Base(filepath.Dir(f.path)) + "." + filepath.Base(f.path)
+	return path.Join(b.stage.Name, f.pkg, oddCharacter.ReplaceAllString(name, "-"))
 }
 
 // oddCharacter matches what go may reject in the name of a file.
@@ -167,10 +175,16 @@ func (b *Build) RunLab(ctx context.Context, ready func()) error {
 func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	dir := path.Join(b.stage.Name, pkg)
 	if program, ok := b.compiled[dir]; ok {
+		if b.checksum(program) != b.sums[program] {
+			return "", errors.New("✗ the compiled tests have been changed")
+		}
 		return program, nil
 	}
 
-	const exactLines = "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
+	exactLines := "-gcflags=-N" // without optimizations, the stack of an endless loop has the right lines
+	if b.hasProgram() {
+		exactLines = "-gcflags=" // none of the Go code is the reader's
+	}
 	program := toolchain.ProgramFile(b.temp, b.stage.Name+"."+pkg+".test")
 	err := b.compile(ctx, "test", "-c", "-vet=off", exactLines, "-o", program, "./"+dir)
 	if err != nil {
@@ -178,7 +192,17 @@ func (b *Build) testProgram(ctx context.Context, pkg string) (string, error) {
 	}
 
 	b.compiled[dir] = program
+	b.sums[program] = b.checksum(program)
 	return program, nil
+}
+
+// checksum shows whether the reader's program has replaced a file. A core in Go can't, so that saves the time.
+func (b *Build) checksum(file string) string {
+	if !b.hasProgram() {
+		return ""
+	}
+	content, _ := os.ReadFile(file) // a missing file differs too
+	return fmt.Sprint(sha256.Sum256(content))
 }
 
 var (

@@ -141,6 +141,9 @@ func (p Project) read(name string) ([]byte, error) {
 
 // NewBuild returns the stage with a core in place of its own. It compiles nothing yet. The caller closes the result.
 func (p Project) NewBuild(c Core) (*Build, error) {
+	if err := c.checkShape(); err != nil {
+		return nil, err
+	}
 	b, err := p.withoutCore()
 	if err != nil {
 		return nil, err
@@ -232,7 +235,10 @@ func (p Project) addGo(b *Build, c Core) error {
 	for name, src := range c.Files {
 		b.mine = append(b.mine, readerFile{pkg: core, path: filepath.ToSlash(filepath.Join(c.Dir, name)), src: src})
 	}
-	return b.addReaderFiles()
+	if err := b.addReaderFiles(); err != nil {
+		return err
+	}
+	return b.confine()
 }
 
 // addPipe adds the core whose functions call a program.
@@ -270,7 +276,15 @@ func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part str
 	b.UseStage(s.Stage)
 
 	last := ""
-	for _, t := range s.Tests {
+	var passed []Test
+	for i, t := range s.Tests {
+		if i == 1 && b.hasProgram() { // the first test has shown that it starts
+			passed = b.passAtOnce(ctx, s.Tests[1:])
+		}
+		if slices.Contains(passed, t) {
+			continue
+		}
+
 		part, timeout := "the real server", longTimeout
 		switch {
 		case t.isSimulator():
@@ -288,6 +302,25 @@ func (b *Build) TestStepInParts(ctx context.Context, s Step, begin func(part str
 		}
 	}
 	return nil
+}
+
+// passAtOnce runs those tests that check a rule in one process, because a program may take longer to start than they
+// do. It returns them only if all pass. Otherwise they must run one by one, so that the simplest fails first.
+func (b *Build) passAtOnce(ctx context.Context, tests []Test) []Test {
+	rules := slices.DeleteFunc(slices.Clone(tests), func(t Test) bool { return t.Pkg != core || t.isSimulator() })
+	var names []string
+	for _, t := range rules {
+		names = append(names, t.Name)
+	}
+	if len(names) < 2 {
+		return nil
+	}
+
+	out, err := b.test(ctx, core, longTimeout, only(names...))
+	if err != nil {
+		return nil
+	}
+	return slices.DeleteFunc(rules, func(t Test) bool { return !out.hasRun(t.Name) })
 }
 
 // Simulation returns the step with only the tests that run the simulator.

@@ -221,6 +221,13 @@ func TestMessages_ComeBackUnchanged(t *testing.T) {
 	}
 }
 
+func TestAnswer_MayHaveAnyLayout(t *testing.T) {
+	useScript(t, "ok;"+answer(` { "entries" : [ {"command": "\"],:{\\", "term": 2.0, "index": 1e0} ] } `))
+
+	want := []Entry{{Index: 1, Term: 2, Command: []byte(`"],:{\`)}}
+	require.Equal(t, want, New(options, HardState{}, nil).Entries(0))
+}
+
 func TestStatus_NeedsNoCall(t *testing.T) {
 	useScript(t, answer(`{"status":{"id":"n1","role":"candidate","term":1,"leader":"n2","last_index":2,"last_term":3,`+
 		`"commit_index":4,"commit_term":5,"applied_index":6,"acked_round":7}}`))
@@ -298,6 +305,37 @@ func TestAnswer_ProblemIsNamed(t *testing.T) {
 			require.Contains(t, text, want)
 		})
 	}
+}
+
+func useCommand(t *testing.T, line string) {
+	dir := useScript(t, "ok")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "command"), []byte(line), 0o666))
+}
+
+func TestCommand_IsShellLine(t *testing.T) {
+	for _, line := range []string{"true && sh core.sh", "cd . && sh core.sh", "A=1 sh core.sh", "\uFEFFsh core.sh\r\n"} {
+		t.Run(line, func(t *testing.T) {
+			useCommand(t, line)
+			require.Equal(t, "n1", New(options, HardState{}, nil).Status().ID)
+		})
+	}
+}
+
+func TestCommand_SaysWhyItCannotStart(t *testing.T) {
+	for line, want := range map[string]string{"./core.sh": "isn't executable", "python0 raft.py": "isn't there"} {
+		t.Run(line, func(t *testing.T) {
+			useCommand(t, line)
+			require.Contains(t, panicOf(func() { New(options, HardState{}, nil) }), want)
+		})
+	}
+}
+
+func TestStart_MayTakeLongerThanCall(t *testing.T) {
+	defer func(old time.Duration) { patience = old }(patience)
+	patience = time.Millisecond
+
+	useCommand(t, "sleep 0.1; sh core.sh")
+	require.Equal(t, "n1", New(options, HardState{}, nil).Status().ID)
 }
 
 func TestCrash_NextNodeGetsNewProcess(t *testing.T) {
