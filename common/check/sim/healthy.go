@@ -32,7 +32,7 @@ const CommandSize = 40
 // RunLoad requires that all nodes apply the writes within the budget, and returns what they have spent in all.
 func RunLoad(t testing.TB, a core.Algorithm, l Load) Cost {
 	t.Helper()
-	h := newHealthy(a, 3, l.MaxBatch)
+	h := newHealthyCluster(a, 3, l.MaxBatch)
 	h.budget = &Cost{l.Writes * l.Budget.Messages, l.Writes * l.Budget.EntriesSent, l.Writes * l.Budget.EntriesSaved}
 	h.given = fmt.Sprintf("n1 leads 3 nodes, and gets %d writes of %d bytes, %d in each tick. MaxBatch is %d.\n",
 		l.Writes, CommandSize, l.PerTick, l.MaxBatch)
@@ -56,7 +56,7 @@ func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
 	const ticksFor100Entries = 20 // to go back and forth by 25 entries in each round trip, and some more
 	patience := entries / 100 * ticksFor100Entries
 
-	alone := newHealthy(a, 1, largeBatch)
+	alone := newHealthyCluster(a, 1, largeBatch)
 	alone.given = fmt.Sprintf("n1 leads a cluster of one, and gets %d writes before the next Ready.\n", entries)
 	alone.require(t, func() {
 		alone.elect()
@@ -64,7 +64,7 @@ func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
 		alone.awaitApplied(patience)
 	})
 
-	h := newHealthy(a, 3, largeBatch)
+	h := newHealthyCluster(a, 3, largeBatch)
 	h.given = fmt.Sprintf("n1 starts with %d entries of term 2, n2 with as many of term 1, and n3 with none.\n"+
 		"n1 is elected, and gets a write. MaxBatch has room for the whole log.\n", entries)
 	h.require(t, func() {
@@ -85,8 +85,8 @@ func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
 	})
 }
 
-// A healthy cluster loses nothing, and each message takes one tick. Its first node leads.
-type healthy struct {
+// A healthyCluster loses nothing, and each message takes one tick. Its first node leads.
+type healthyCluster struct {
 	*Manual
 	options  core.Options
 	nodes    []*ManualNode
@@ -101,8 +101,8 @@ type healthy struct {
 	spent  map[string]Cost // by the input that has led to it
 }
 
-func newHealthy(a core.Algorithm, size, maxBatch int) *healthy {
-	h := &healthy{acked: map[string]uint64{}, spent: map[string]Cost{}}
+func newHealthyCluster(a core.Algorithm, size, maxBatch int) *healthyCluster {
+	h := &healthyCluster{acked: map[string]uint64{}, spent: map[string]Cost{}}
 	h.Manual = NewManual(a, nil, h)
 	h.checker.callReferee(a, Server, false)
 	h.options = core.Options{
@@ -122,18 +122,18 @@ func newHealthy(a core.Algorithm, size, maxBatch int) *healthy {
 }
 
 // Send implements [Driver].
-func (h *healthy) Send(m core.Message) (fate string) {
+func (h *healthyCluster) Send(m core.Message) (fate string) {
 	h.inFlight = append(h.inFlight, m)
 	return ""
 }
 
 // Record implements [Driver].
-func (h *healthy) Record(trace.Event) {}
+func (h *healthyCluster) Record(trace.Event) {}
 
 func numbered(n int) string { return fmt.Sprintf(`"%0*d"`, CommandSize-len(`""`), n) }
 
 // fillDisk gives a node that's down a log whose entries have one term.
-func (h *healthy) fillDisk(m *ManualNode, term uint64, entries int) {
+func (h *healthyCluster) fillDisk(m *ManualNode, term uint64, entries int) {
 	var log []core.Entry
 	for i := range entries {
 		log = append(log, core.Entry{Index: uint64(i) + 1, Term: term, Command: []byte(numbered(i))})
@@ -142,7 +142,7 @@ func (h *healthy) fillDisk(m *ManualNode, term uint64, entries int) {
 }
 
 // elect starts all nodes, and lets the first one win an election.
-func (h *healthy) elect() {
+func (h *healthyCluster) elect() {
 	h.inFlight = nil
 	for _, m := range h.nodes {
 		o := h.options
@@ -157,7 +157,7 @@ func (h *healthy) elect() {
 }
 
 // propose gives the leader writes, and then asks for its Ready.
-func (h *healthy) propose(writes int) {
+func (h *healthyCluster) propose(writes int) {
 	h.input(h.nodes[0], "Propose", func(m *ManualNode) {
 		var commands []string
 		for range writes {
@@ -169,7 +169,7 @@ func (h *healthy) propose(writes int) {
 }
 
 // tick delivers the messages that are in flight, and gives each node a tick.
-func (h *healthy) tick() {
+func (h *healthyCluster) tick() {
 	arriving := h.inFlight
 	h.inFlight = nil
 	h.ticks++
@@ -187,7 +187,7 @@ func (h *healthy) tick() {
 const staleSuccess = "a success that says nothing new"
 
 // nameOf says what kind of input a message is.
-func (h *healthy) nameOf(m core.Message) string {
+func (h *healthyCluster) nameOf(m core.Message) string {
 	switch {
 	case m.RPC.Kind != core.AppendEntriesReply:
 		return string(m.RPC.Kind)
@@ -200,7 +200,7 @@ func (h *healthy) nameOf(m core.Message) string {
 }
 
 // input gives a node an input unless the run has failed, and notes what the node spends on it.
-func (h *healthy) input(m *ManualNode, name string, give func(*ManualNode)) {
+func (h *healthyCluster) input(m *ManualNode, name string, give func(*ManualNode)) {
 	if h.hasFailed() {
 		return
 	}
@@ -220,7 +220,7 @@ func (c Cost) plus(d Cost) Cost {
 }
 
 // awaitApplied lets ticks pass until all nodes have applied the leader's whole log.
-func (h *healthy) awaitApplied(patience int) {
+func (h *healthyCluster) awaitApplied(patience int) {
 	lags := func(m *ManualNode) bool { return !m.node.hasCaughtUp(h.nodes[0].node) }
 	for waited := 0; !h.hasFailed(); waited++ {
 		i := slices.IndexFunc(h.nodes, lags)
@@ -235,10 +235,10 @@ func (h *healthy) awaitApplied(patience int) {
 	}
 }
 
-func (h *healthy) hasFailed() bool { return h.checker.failed || h.overspent() != "" }
+func (h *healthyCluster) hasFailed() bool { return h.checker.failed || h.overspent() != "" }
 
 // overspent returns "" while the budget lasts, and then the rule that the nodes have most likely broken.
-func (h *healthy) overspent() string {
+func (h *healthyCluster) overspent() string {
 	if h.budget == nil {
 		return ""
 	}
@@ -259,7 +259,7 @@ func (h *healthy) overspent() string {
 }
 
 // require plays a part of a run, and ends the test if that fails.
-func (h *healthy) require(t testing.TB, play func()) {
+func (h *healthyCluster) require(t testing.TB, play func()) {
 	t.Helper()
 	func() {
 		defer h.checker.catchPanic()
@@ -276,7 +276,7 @@ func (h *healthy) require(t testing.TB, play func()) {
 }
 
 // bill says what the nodes have spent, and on what.
-func (h *healthy) bill() string {
+func (h *healthyCluster) bill() string {
 	row := func(name string, c Cost) string {
 		return fmt.Sprintf("%s\t%d\t%d\t%d", name, c.Messages, c.EntriesSent, c.EntriesSaved)
 	}
