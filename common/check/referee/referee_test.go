@@ -274,7 +274,9 @@ func TestReferee_NamesWrongStepOfReplication(t *testing.T) {
 }
 
 func TestReferee_NamesWrongStepOfSnapshot(t *testing.T) {
-	snapshot := func(index, term uint64) core.RPC { return core.RPC{Kind: core.InstallSnapshot, Index: index, Term: term} }
+	snapshot := func(index, term uint64) core.RPC {
+		return core.RPC{Kind: core.InstallSnapshot, Index: index, Term: term}
+	}
 	requireViolations(t, []play{
 		{follower, func(p *puppet) { p.setLog(1); p.hear(snapshot(1, 1)) }, "the entries after it stay"},
 		{follower, func(p *puppet) { p.state.CommitIndex = 1; p.hear(snapshot(1, 2)) }, "must discard its whole log"},

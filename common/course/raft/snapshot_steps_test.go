@@ -143,7 +143,7 @@ func TestCampaign_NamesSnapshot(t *testing.T) {
 // A follower gets a snapshot (Figure 13).
 
 func TestInstallSnapshot_ReplacesOtherLog(t *testing.T) {
-	must := rule.New(t, "a snapshot replaces the state machine, and a log that lacks its last entry (Figure 13, 7 and 8)")
+	must := rule.New(t, "a snapshot replaces the state machine, and a log that lacks its last entry (Figure 13)")
 
 	for _, log := range []string{"1", "1 1 1", "1 1 1 1 1"} {
 		n := newFollowerWithCommit(t, log, 1)
@@ -169,8 +169,8 @@ func TestInstallSnapshot_ReplacesOtherLog(t *testing.T) {
 }
 
 func TestInstallSnapshot_KeepsLaterEntries(t *testing.T) {
-	must := rule.New(t, "if a log has the snapshot's last entry, those after it stay; the leader may have counted them "+
-		"(Figure 13, rule 6)")
+	must := rule.New(t,
+		"if a log has the snapshot's last entry, those after it stay; the leader may have counted them (Figure 13)")
 	n := newFollowerWithCommit(t, "1 1 2 2 4", 1)
 	m := install(4, snapshotAt(3, 2))
 	must = givenSnapshot(must, n, m)
@@ -426,7 +426,7 @@ func (c *cluster) tickCompacted(must rule.T, ticks int) {
 		for hops := 0; c.deliverOnce(); hops++ {
 			if hops == mostHops {
 				c.givenTraffic(rule.New(must, "while no time passes, messages come to an end")).
-					Fatalf("the nodes have replied to each other %d times without a tick; a reply must lead somewhere", hops)
+					Fatalf("the nodes have replied %d times in a row; a reply must lead somewhere", hops)
 			}
 		}
 	}
@@ -515,7 +515,7 @@ func requireLogAfter(must rule.T, n *node, index raft.Index, want []raft.Entry) 
 	must.Helper()
 	requireEntries(must, fmt.Sprintf("Entries(%d)", index), want, n.Entries(index))
 
-	must = rule.New(must, "Ready.Entries has all that the disk lacks, and Ready.Snapshot deletes ALL saved entries (§7)")
+	must = rule.New(must, "Ready.Entries has all that the disk lacks, and Ready.Snapshot deletes ALL saved entries")
 	saved := slices.DeleteFunc(slices.Clone(n.disk.log), func(e raft.Entry) bool { return e.Index <= index })
 	requireEntries(must, fmt.Sprintf("the saved log after index %d", index), want, saved)
 }
