@@ -5,6 +5,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,7 +28,7 @@ var harmlessNames = map[string][]string{
 }
 
 // forbiddenUses returns a paragraph for each import or name in a file that a core mustn't use.
-func forbiddenUses(name string, src []byte) (problems []string) {
+func forbiddenUses(name string, src []byte) (problems []string, _ error) {
 	positions := token.NewFileSet()
 	file, syntaxError := parser.ParseFile(positions, name, src, parser.SkipObjectResolution)
 
@@ -40,7 +42,7 @@ func forbiddenUses(name string, src []byte) (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s\n  A core can't import %q.", name, pkg))
 			continue
 		case syntaxError != nil: // what the parser has skipped might use any name
-			return []string{syntaxError.Error()}
+			return nil, syntaxError
 		}
 
 		for node := range ast.Preorder(file) {
@@ -54,21 +56,45 @@ func forbiddenUses(name string, src []byte) (problems []string) {
 			}
 		}
 	}
-	return problems
+	return problems, nil
 }
 
 // confine fails if the reader's files use what a core mustn't.
 func (b *Build) confine() error {
 	var problems []string
 	for _, f := range b.mine {
-		problems = append(problems, forbiddenUses(f.path, b.files[b.nameOf(f)])...) // with the imports that were added
+		uses, err := forbiddenUses(f.path, b.files[b.nameOf(f)]) // with the imports that were added
+		if err != nil {
+			return b.compileError(err.Error())
+		}
+		problems = append(problems, uses...)
 	}
 	if len(problems) == 0 {
 		return nil
 	}
 
 	slices.Sort(problems)
-	problems = append(problems, "It runs in the process of the tests, so it gets only the standard library, without "+
-		"files, flags\nand the like. To print, use fmt.Printf. To stop, use panic.")
-	return b.compileError(strings.Join(problems, "\n"))
+	const why = "A core runs in the process of the tests, so it gets only the standard library, without files, flags\n" +
+		"and the like. To print, use fmt.Printf. To stop, use panic."
+	text := shorten(b.shortPaths(strings.Join(slices.Compact(problems), "\n")))
+	return fmt.Errorf("✗ it uses what a core mustn't\n%s", indent(text+"\n"+why))
+}
+
+// fingerprint changes with the workbook's Go files. A program has its own process, but it could edit the tests.
+func (p Project) fingerprint() string {
+	dirs := []string{filepath.Join(root(p.Stage), "common")}
+	for _, s := range p.stages() {
+		dirs = append(dirs, s.Dir)
+	}
+
+	var all strings.Builder
+	for _, dir := range dirs {
+		filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
+			if err == nil && filepath.Ext(name) == ".go" {
+				fmt.Fprintln(&all, name, info.Size(), info.ModTime())
+			}
+			return nil
+		})
+	}
+	return all.String()
 }

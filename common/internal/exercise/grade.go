@@ -125,7 +125,7 @@ func (p Project) gradeClass(ctx context.Context, out io.Writer, o GradeOptions, 
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		fmt.Fprintln(out, strings.TrimRight(fmt.Sprintf("  %6d  %4d s  %.70s", g.Passed, g.Seconds, g.headline()), " "))
+		fmt.Fprintln(out, strings.TrimRight(fmt.Sprintf("  %6d  %4d s  %s", g.Passed, g.Seconds, g.headline()), " "))
 
 		grades = append(grades, g)
 		if g.Passed == len(p.Steps) {
@@ -179,6 +179,7 @@ func (p Project) grade(ctx context.Context, dir string, limit time.Duration, sho
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
+	workbook := p.fingerprint()
 	var b *Build
 	c, broken := ReadCore(dir)
 	if broken == nil {
@@ -200,6 +201,9 @@ func (p Project) grade(ctx context.Context, dir string, limit time.Duration, sho
 		if limited.Err() != nil {
 			err = fmt.Errorf("✗ the time is up: all steps together may take %v\n  This step and the later ones have no "+
 				"verdict, and count as failed. The option LIMIT gives more time.", limit)
+		}
+		if c.IsProgram() && p.fingerprint() != workbook {
+			err = errors.New("✗ the workbook's code has changed during this grade\n  Restore it, and grade again.")
 		}
 
 		result := stepGrade{Step: i + 1, Name: s.Name, Passed: err == nil}
