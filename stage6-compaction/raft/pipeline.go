@@ -42,7 +42,8 @@ func (r *Raft) sendBatches(to string, p *progress) {
 	}
 }
 
-// freeWindow is called after a success. It ends probing, and drops the batches up to matchIndex from inflight.
+// freeWindow is called when matchIndex has risen. It ends probing, and drops the batches up to there from inflight. A
+// late success mustn't do that, or each one between two late rejections would send a whole window again.
 func (p *progress) freeWindow() {
 	p.probing = false
 	for len(p.inflight) > 0 && p.inflight[0] <= p.matchIndex {

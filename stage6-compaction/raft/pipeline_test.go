@@ -101,6 +101,18 @@ func TestProbe_OneMessageAtATime(t *testing.T) {
 	requireSent(must, write(n))
 }
 
+func TestProbe_LateSuccessSendsNothing(t *testing.T) {
+	must := rule.New(t, "only a success that moves matchIndex ends probing, so that late replies set off no flood").
+		Given("n2", "accepts entry 2, and rejects entry 4").
+		Given("then", "a copy of its success arrives")
+	leader, follower, batches := newPipeline(t)
+	success := follower.ask(must, batches[0])
+	leader.step(success)
+	leader.step(follower.ask(must, batches[2]))
+
+	requireSent(must, sentTo("n2", leader.step(success)))
+}
+
 func TestPipeline_LostBatchIsSentAgainOnce(t *testing.T) {
 	must := rule.New(t, "all messages behind a lost batch are rejected, but only one rejection starts a retry")
 

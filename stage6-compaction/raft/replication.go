@@ -24,7 +24,7 @@ type progress struct {
 	// inflight has the last index of each batch in flight, in ascending order. The batches cover exactly the entries
 	// from nextIndex to sentIndex. There are at most Options.MaxInflight, and at most one while probing.
 	inflight []Index
-	// probing is set while nextIndex is only a guess: at first and after each rejection, until the next success.
+	// probing is set while nextIndex is only a guess: at first and after each rejection, until matchIndex rises.
 	probing bool
 	// movedRound is the leader's round when a reply last moved matchIndex up or nextIndex back.
 	movedRound uint64 `modelcheck:"-"`
@@ -168,6 +168,7 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 		p.matchIndex = index
 		p.movedRound = r.round
 		p.advanced = true
+		p.freeWindow()
 	}
 	p.nextIndex = max(p.nextIndex, index+1)
 	p.sentIndex = max(p.sentIndex, index)
@@ -175,7 +176,6 @@ func (r *Raft) updateMatch(from string, p *progress, index Index) {
 	if p.sentIndex >= r.log.base() {
 		p.snapshot = nil // the log has all that the follower still needs
 	}
-	p.freeWindow()
 }
 
 // handleRejection moves nextIndex back to where the logs can match, and gives up on what's in flight. Figure 2 moves it
