@@ -107,12 +107,13 @@ func TestCheckQuorum_StartsAgainInEachTerm(t *testing.T) {
 
 	for ticks := range earliest {
 		must := must.Given("ElectionTicks", "%d", electionTicks).
-			Given("n1", "leads term 4 for %d ticks, follows n2 in term 5, and wins term 6", ticks).
+			Given("n1", "leads term 4 for %d ticks, follows n2 in term 5, and takes as long to win term 6", ticks).
 			Given("then", "%d ticks pass without a reply", earliest-1)
 		n := newInRole(t, raft.Leader, "", timed)
 		n.tick(ticks)
 		n.step(heartbeat("n2", 5))
 		n.campaign()
+		n.tick(ticks)
 		n.step(voteReply("n2", 6, grant))
 
 		n.tick(earliest - 1)

@@ -111,6 +111,13 @@ func (c *checker) callReferee(a core.Algorithm, l Level, wholeLog bool) {
 	c.referee = referee.New(a, demands, func(text string) { c.violated(core.Rules, "%s", text) })
 }
 
+// endFaults lets the referee demand that retries lead somewhere. That's liveness, so a replay must heal the cluster too.
+func (c *checker) endFaults() {
+	if c.referee != nil {
+		c.referee.EndFaults(func(text string) { c.violated(core.Liveness, "%s", text) })
+	}
+}
+
 // brokeRule reports whether the referee has seen a wrong step. The run then stops at once, because all later trouble
 // would only be a consequence.
 func (c *checker) brokeRule() bool { return c.failed && c.failure.Property == core.Rules }

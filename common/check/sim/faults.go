@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"time"
-
-	"raftworkbook/common/check/core"
-)
+import "time"
 
 var faultKinds = []string{
 	"crash", "crash all", "pause", "cut link", "cut inbound", "cut outbound", "isolate", "partition",
@@ -156,9 +152,7 @@ func (s *simulation) heal() {
 	s.note("all", "heal", "")
 
 	s.endFaults()
-	if r := s.checker.referee; r != nil {
-		r.EndFaults(func(text string) { s.checker.violated(core.Liveness, "%s", text) })
-	}
+	s.checker.endFaults()
 	s.network = network{}
 	s.operator.unsafe = false
 

@@ -68,8 +68,8 @@ func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
 	h.given = fmt.Sprintf("n1 starts with %d entries of term 2, n2 with as many of term 1, and n3 with none.\n"+
 		"n1 is elected, and gets a write. MaxBatch has room for the whole log.\n", entries)
 	h.require(t, func() {
-		h.fillDisk(h.nodes[0], 2, entries)
-		h.fillDisk(h.nodes[1], 1, entries)
+		h.fillDisk(h.nodes[0], slices.Repeat([]uint64{2}, entries))
+		h.fillDisk(h.nodes[1], slices.Repeat([]uint64{1}, entries))
 		h.elect()
 		h.propose(1)
 		h.awaitApplied(patience)
@@ -82,6 +82,27 @@ func RunLongLogs(t testing.TB, a core.Algorithm, entries int) {
 		}
 		h.elect()
 		h.awaitApplied(patience)
+	})
+}
+
+// RunLongRepair requires that a leader stays and gets on while it gets only rejections, for several election timeouts.
+func RunLongRepair(t testing.TB, a core.Algorithm) {
+	t.Helper()
+	const entries = 100
+	var odd, even []uint64
+	for i := range uint64(entries) {
+		odd = append(odd, 2*i+1)
+		even = append(even, 2*i+2)
+	}
+
+	h := newHealthyCluster(a, 2, largeBatch)
+	h.given = fmt.Sprintf("n1 starts with %d entries of the terms 2 4 6 ..., and n2 with as many of the terms 1 3 5 ...\n"+
+		"n1 is elected.\n", entries)
+	h.require(t, func() {
+		h.fillDisk(h.nodes[0], even)
+		h.fillDisk(h.nodes[1], odd)
+		h.elect()
+		h.awaitApplied(2 * entries * h.options.HeartbeatTicks) // enough to go back by one entry with each heartbeat
 	})
 }
 
@@ -105,6 +126,7 @@ func newHealthyCluster(a core.Algorithm, size, maxBatch int) *healthyCluster {
 	h := &healthyCluster{acked: map[string]uint64{}, spent: map[string]Cost{}}
 	h.Manual = NewManual(a, nil, h)
 	h.checker.callReferee(a, Server, false)
+	h.checker.endFaults()
 	h.options = core.Options{
 		Nodes:          core.Names(size),
 		HeartbeatTicks: 5,
@@ -132,12 +154,14 @@ func (h *healthyCluster) Record(trace.Event) {}
 
 func numbered(n int) string { return fmt.Sprintf(`"%0*d"`, CommandSize-len(`""`), n) }
 
-// fillDisk gives a node that's down a log whose entries have one term.
-func (h *healthyCluster) fillDisk(m *ManualNode, term uint64, entries int) {
+// fillDisk gives a node that's down a log with entries of these terms.
+func (h *healthyCluster) fillDisk(m *ManualNode, terms []uint64) {
 	var log []core.Entry
-	for i := range entries {
+	for i, term := range terms {
 		log = append(log, core.Entry{Index: uint64(i) + 1, Term: term, Command: []byte(numbered(i))})
 	}
+
+	term := slices.Max(terms)
 	m.node.save(h.checker, &core.Save{Record: h.algorithm.Record(term, log), Term: term, Entries: log})
 }
 

@@ -21,8 +21,8 @@
 //     starts with the same name and address, but with a new ID.
 //   - A level is how much of Raft a reader's unfinished core must have.
 //
-// [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. [RunLoad] and [RunLongLogs] have no faults, but thousands
-// of entries. A script controls a [Manual] cluster.
+// [Run], [RunUnsafe] and [RunLevel] run many seeds as a test. [RunLoad], [RunLongLogs] and [RunLongRepair] have no
+// faults, but many entries. A script controls a [Manual] cluster.
 package sim
 
 import (

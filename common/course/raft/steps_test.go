@@ -72,6 +72,7 @@ var (
 func TestSim_SteadyWrites(t *testing.T) { sim.RunLoad(t, algorithm, steadyWrites) }
 func TestSim_Burst(t *testing.T)        { sim.RunLoad(t, algorithm, burst) }
 func TestSim_LongLogs(t *testing.T)     { sim.RunLongLogs(t, algorithm, 5000) }
+func TestSim_LongRepair(t *testing.T)   { sim.RunLongRepair(t, algorithm) }
 
 // TestCost_HalfOfBudgets is in no step. "make mistakes" runs it on each legal variant, and prints what it logs.
 func TestCost_HalfOfBudgets(t *testing.T) {
