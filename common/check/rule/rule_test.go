@@ -37,7 +37,8 @@ func TestFailure_HasRuleSituationAndMessage(t *testing.T) {
 
 func TestNeeds_PutsRuleOfTestIntoSituation(t *testing.T) {
 	report := failure(t, func(must T) { Needs(must.Given("n1", "1 2"), "a leader is elected").Fatalf("none is") })
-	require.Equal(t, "\n✗ a leader is elected\n    in the test that  the rule\n    n1                1 2\n  none is", report)
+	situation := "    in the test that  the rule\n    n1                1 2\n"
+	require.Equal(t, "\n✗ a leader is elected\n"+situation+"  none is", report)
 }
 
 func TestIn_ReportsToSubtest(t *testing.T) {

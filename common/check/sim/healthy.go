@@ -96,8 +96,8 @@ func RunLongRepair(t testing.TB, a core.Algorithm) {
 	}
 
 	h := newHealthyCluster(a, 2, largeBatch)
-	h.given = fmt.Sprintf("n1 starts with %d entries of the terms 2 4 6 ..., and n2 with as many of the terms 1 3 5 ...\n"+
-		"n1 is elected.\n", entries)
+	h.given = fmt.Sprintf("n1 and n2 have %d entries each, n1 of even terms and n2 of odd ones. n1 is elected.\n",
+		entries)
 	h.require(t, func() {
 		h.fillDisk(h.nodes[0], even)
 		h.fillDisk(h.nodes[1], odd)
