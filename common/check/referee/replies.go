@@ -74,7 +74,7 @@ func (n *node) checkRetry(reply core.Message, f *progress) {
 		s.repeats[prev] = repeat{times: r.times + 1, known: len(n.term.sent)}
 	}
 	if times := s.repeats[prev].times; times > maxRepeats {
-		n.referee.stalled(sendEntries.cite("%s gets prev=%v rejected by %s in %d round trips, and tries no new place; "+
+		n.referee.stalled(sendEntries.cite("%s gets prev=%v rejected by %s %d times in a row, and tries no new place; "+
 			"a rejection moves nextIndex back", n.options.ID, prev, reply.From, times))
 	}
 }
