@@ -9,6 +9,7 @@
 //
 // A block of commands that needs no shell is an experiment, and gets a button that runs it.
 // A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
+// A line "<!-- toy: NAME -->" becomes one of the toys in toys/toys.js. If a block follows, the toy stands in for it.
 package book
 
 import (
@@ -124,6 +125,10 @@ func (b *builder) addPage(p *page) error {
 	if len(p.experiments) > 0 {
 		framed.Scripts = append(framed.Scripts, "site/book/experiment.js")
 		framed.Styles = append(playground.TerminalStyles(), "site/book/experiment.css")
+	}
+	if toyComment.Match(p.source) {
+		framed.Scripts = append(framed.Scripts, "site/book/toys/toys.js")
+		framed.Styles = append(framed.Styles, "web/player/page/style/cells.css", "site/book/toys/toys.css")
 	}
 	return b.add(framed, "page", view)
 }

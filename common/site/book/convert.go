@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -19,7 +20,7 @@ func (b *builder) convert(p *page) (template.HTML, error) {
 		each(p, c.convertCommand),
 		each(p, c.convertBlock),
 		each(p, convertTable),
-		each(p, dropComment),
+		each(p, c.convertComment),
 	)
 	if err != nil {
 		return "", err
@@ -119,8 +120,13 @@ func convertTable(n *gfm.Table) error {
 	return nil
 }
 
-// dropComment drops a comment for "make book".
-func dropComment(n *ast.HTMLBlock) error {
+var toyComment = regexp.MustCompile(`<!-- toy: ([a-z-]+) -->`)
+
+// convertComment makes room for a toy, and drops a comment for "make book".
+func (c converter) convertComment(n *ast.HTMLBlock) error {
+	if toy := toyComment.FindSubmatch(n.Lines().Value(c.page.source)); toy != nil {
+		return replace(n, "toy", string(toy[1]))
+	}
 	if n.HTMLBlockType == ast.HTMLBlockType2 {
 		n.Parent().RemoveChild(n.Parent(), n)
 	}

@@ -78,11 +78,12 @@ func addPage(site *layout.Site, path, title, kind string, data any) error {
 		return err
 	}
 
+	const player = "web/player/page/style/"
 	return site.AddPage(layout.Page{
 		Path:    path,
 		Title:   title,
 		Tab:     layout.Puzzles,
-		Styles:  []string{"site/puzzles/page/puzzles.css"},
+		Styles:  []string{player + "cells.css", player + "rows.css", "site/puzzles/page/puzzles.css"},
 		Scripts: []string{"site/puzzles/page/" + kind + ".js"},
 		Body:    body,
 	})

@@ -9,8 +9,6 @@ export class Game {
   showsHint = false
   /** The step of the correct core that the board shows instead of the reader's. @type {number | undefined} */
   replayed = undefined
-  /** The node whose details a small screen shows, if any. */
-  selected = ''
 
   #play
 

@@ -33,12 +33,8 @@ export const lastBoard = steps => steps[steps.length - 1].board
 export const countMoves = steps => steps.slice(1).filter(step => verbOf(step.move) !== 'drop').length
 
 /**
- * lettersOf names the messages of a game in the order in which they appear: A to Z, and then A2 to Z2.
+ * messageOf returns the message that a step has delivered or dropped, if any.
  * @param {Step[]} steps
+ * @param {number} i
  */
-export function lettersOf(steps) {
-  const ids = new Set(steps.flatMap(step => messagesOf(step.board)).map(message => message.id))
-  const letter = (/** @type {number} */ i) =>
-    String.fromCharCode(65 + (i % 26)) + (i < 26 ? '' : Math.ceil((i + 1) / 26))
-  return new Map([...ids].map((id, i) => [id, letter(i)]))
-}
+export const messageOf = (steps, i) => steps[i - 1]?.board.messages?.find(({ id }) => id === steps[i].move.message)

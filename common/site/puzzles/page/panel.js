@@ -1,12 +1,11 @@
-// What's beside the nodes: the goal, the last move, the messages, the hints, and in the end the correct core's answer.
+// What's beside the nodes: the goal, the messages, the hints, and in the end the correct core's answer.
 /** @import { Game } from './game.js' */
-/** @import { Board, Message, Replay, Step } from './outcome.js' */
+/** @import { Message, Replay, Step } from './outcome.js' */
 import { range } from '../../../web/player/page/model/lists.js'
 import { classes, h } from '../../../web/player/page/view/dom.js'
-import { termClass } from '../../../web/player/page/view/parts.js'
-import { countMoves, lastBoard, lettersOf, messagesOf, verbOf } from './outcome.js'
+import { countMoves, lastBoard, messagesOf, verbOf } from './outcome.js'
 import { bestOf, rate } from './progress.js'
-import { coach, contentOf, detailOf, nameMove, tellCommitted, tellEffect, tellMove } from './words.js'
+import { contentOf, detailOf, nameMove, tellCommitted, tellEffect, tellMove } from './words.js'
 
 /** The puzzles to which "Raft in one evening" sends its reader. */
 const EVENING = { first: 'node_votes_twice', last: 'old_entry_is_committed_by_counting' }
@@ -14,26 +13,19 @@ const EVENING = { first: 'node_votes_twice', last: 'old_entry_is_committed_by_co
 /** @param {Game} game */
 const isOfEvening = game => Object.values(EVENING).includes(game.level.name)
 
-/** @param {Game} game @param {{teaches: boolean}} options */
-export function panelView(game, { teaches }) {
+/** @param {Game} game */
+export function panelView(game) {
   const { steps, problem, replay } = game.outcome
   const last = steps.length - 1
-  const caption = last > 0 && [h('b', {}, `${tellMove(steps, last)}. `), effectView(steps, last)]
 
   return [
     h('section.card.goal', { id: 'goal', tabindex: -1 }, replay ? verdictView(game) : goalView(game)),
-    h(
-      'div.told',
-      { 'aria-live': 'polite' },
-      problem && h('p.card.notice', { role: 'alert' }, problem),
-      !replay && h('p', {}, caption || 'Your move.'),
-      !replay && teaches && h('p.coach', {}, coach(steps)),
-    ),
+    problem && h('p.card.notice', { role: 'alert' }, problem),
     h(
       'div.lists',
       { tabindex: 0, role: 'group', 'aria-label': 'Messages and moves' },
       replay ? replayView(game, replay) : messagesView(game),
-      last > 0 && h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps)),
+      last > 0 && h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps), reasonsView(steps[last])),
     ),
     h('div.hints', { 'aria-live': 'polite' }, replay ? eveningView(game) : game.showsHint && hintView(game)),
     controlsView(game),
@@ -73,16 +65,14 @@ function verdictView({ level, outcome: { steps } }) {
 }
 
 /**
- * effectView has what a node did, and the reasons that its code gives.
- * @param {Step[]} steps
- * @param {number} i
- * @param {Board} [other] as for tellEffect
+ * reasonsView has what a node's code says about a step.
+ * @param {Step} step
  */
-function effectView(steps, i, other) {
-  const explaining = (steps[i].because ?? []).filter(({ text }) => !/^n\d n\d/.test(text)) // not a list of voters
+function reasonsView(step) {
+  const explaining = (step.because ?? []).filter(({ text }) => !/^n\d n\d/.test(text)) // not a list of voters
   const reasons = explaining.map(({ text, section }) => (section ? `${text} (${section})` : text))
   const because = [...new Set(reasons)].join('; ')
-  return [tellEffect(steps, i, other), because && h('small.because', {}, `Its code says: ${because}.`)]
+  return because && h('small.because', {}, `The code of ${step.move.node} says: ${because}.`)
 }
 
 /**
@@ -103,11 +93,10 @@ function messagesView(game) {
 
 /** @param {Game} game @param {Message} message */
 function messageView(game, message) {
-  const letter = lettersOf(game.shown).get(message.id)
   const moves = (lastBoard(game.shown).moves ?? []).filter(move => move.message === message.id)
   const buttons = moves.map(move => {
     const label = verbOf(move) === 'drop' ? 'Drop' : 'Deliver'
-    const name = `${label} ${letter}, from ${message.from} to ${message.to}: ${contentOf(message)}`
+    const name = `${label} from ${message.from} to ${message.to}: ${contentOf(message)}`
     return h(
       'button.button',
       { 'data-move': move.text, 'aria-label': name, onclick: () => game.make(move.text) },
@@ -115,18 +104,9 @@ function messageView(game, message) {
     )
   })
 
-  return h(
-    'div.envelope',
-    {},
-    h('b.letter', {}, letter),
-    h(
-      'p',
-      {},
-      h('span', {}, h('b', {}, `${message.from} → ${message.to} `), h('small.soft', {}, detailOf(message))),
-      h('span', {}, h('i.chip', { class: termClass(message.term ?? 0) }, `t${message.term}`), ' ', contentOf(message)),
-    ),
-    buttons,
-  )
+  const words = [h('b', {}, `${message.from} → ${message.to} `), contentOf(message)]
+  const details = [`term ${message.term}`, detailOf(message)].filter(Boolean).join(', ')
+  return h('div.envelope', {}, h('p', {}, h('span', {}, words), h('small.soft', {}, details)), buttons)
 }
 
 /** @param {Step[]} steps */
@@ -168,7 +148,7 @@ function replayView(game, replay) {
     button('Next ›', at < differs && show(at + 1)),
     button('Close', show(undefined)),
   ]
-  const caption = at ? [`${at}. ${tellMove(replay.steps, at)}. `, tellEffect(replay.steps, at)] : 'The start.'
+  const correct = [tellEffect(replay.steps, differs, steps[differs].board), reasonsView(replay.steps[differs])]
 
   return h(
     'section.card.replay',
@@ -176,10 +156,9 @@ function replayView(game, replay) {
     h('h2.eyebrow', {}, 'Your moves on the correct code'),
     h('p', {}, `The first difference is in step ${differs}: `, h('b', {}, `${tellMove(steps, differs)}.`)),
     h('p', {}, h('b.bad', {}, '✗ With the bug, '), tellEffect(steps, differs)),
-    h('p', {}, h('b.good', {}, '✓ Without it, '), effectView(replay.steps, differs, steps[differs].board)),
+    h('p', {}, h('b.good', {}, '✓ Without it, '), correct),
     h('p.soft', {}, replay.violation ?? 'So your moves break nothing there.'),
     h('div.actions', {}, stepping || button('Step through it', show(0))),
-    at !== undefined && h('p', { 'aria-live': 'polite' }, caption),
   )
 }
 

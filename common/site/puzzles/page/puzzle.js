@@ -2,10 +2,9 @@
 import { fill, h, render } from '../../../web/player/page/view/dom.js'
 import { NoServerError } from '../../cores/server.js'
 import { startProgram } from '../../cores/start.js'
-import { boardView } from './board.js'
+import { boardView, pictureView } from './board.js'
 import { Game } from './game.js'
 import { panelView } from './panel.js'
-import { ringView } from './ring.js'
 
 const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
 const main = element('main')
@@ -30,9 +29,9 @@ function draw(game) {
   const hadFocus = main.contains(document.activeElement)
   const isNewlySolved = isSolved && element('ending').hidden
 
-  render(element('board'), boardView(game))
-  fill(main, '.network', size => ringView(game, size))
-  render(panel, panelView(game, { teaches: main.dataset.number === '1' }))
+  render(element('board'), boardView(game, { teaches: main.dataset.number === '1' }))
+  fill(main, '.picture', ({ width }) => pictureView(game, width))
+  render(panel, panelView(game))
   element('ending').hidden = !isSolved
   element('change').hidden = isSolved
 
@@ -57,13 +56,13 @@ function follow(game) {
 
   // A button changes the game, and then its click arrives here.
   main.addEventListener('click', ({ target }) => {
-    if (!(target instanceof Element) || !target.closest('button, [data-move]')) return
+    if (!(target instanceof Element) || !target.closest('button')) return
     saveLink()
     draw(game)
 
     // In one column, the story makes room for the messages.
     const hasBegun = target.closest('[data-move]') && game.moves.length === 1
-    if (hasBegun && matchMedia('(width < 820px)').matches) element('goal').scrollIntoView()
+    if (hasBegun && matchMedia('(width < 820px)').matches) main.querySelector('.game')?.scrollIntoView()
   })
 }
 

@@ -3,7 +3,7 @@
 import { fieldsOf } from '../../../web/player/page/model/events.js'
 import { isHeartbeat, isRejection, labelOf } from '../../../web/player/page/model/messages.js'
 import { entries, names } from '../../../web/player/page/model/words.js'
-import { lastBoard, memoryOf, messagesOf, verbOf } from './outcome.js'
+import { lastBoard, memoryOf, messageOf, messagesOf, verbOf } from './outcome.js'
 
 /**
  * nameMove returns what the reader did in a step: "Deliver n1’s vote to n2".
@@ -12,7 +12,7 @@ import { lastBoard, memoryOf, messagesOf, verbOf } from './outcome.js'
  */
 export function nameMove(steps, i) {
   const { move } = steps[i]
-  const message = messagesOf(steps[i - 1].board).find(({ id }) => id === move.message)
+  const message = messageOf(steps, i)
   if (message) return `${verbOf(move) === 'drop' ? 'Drop' : 'Deliver'} ${nameMessage(message)} to ${message.to}`
 
   switch (verbOf(move)) {
@@ -100,8 +100,7 @@ export function tellEffect(steps, i, other = steps[i].board) {
   if (deeds.length > 0) return `${move.node} ${new Intl.ListFormat('en').format(deeds)}${omission}.`
 
   if (verbOf(move) === 'change') return `${move.node} refuses.`
-  const message = messagesOf(steps[i - 1].board).find(({ id }) => id === move.message)
-  return `${move.node} does nothing, because ${whyNothing(before, message)}.`
+  return `${move.node} does nothing, because ${whyNothing(before, messageOf(steps, i))}.`
 }
 
 /**

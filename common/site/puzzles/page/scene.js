@@ -1,0 +1,90 @@
+// Turns the steps of a game into what the player's picture draws.
+/** @import { Scene } from '../../../web/player/page/model/scene.js' */
+/** @import { Node } from '../../../web/player/page/model/node.js' */
+/** @import { Knowledge, Step } from './outcome.js' */
+import { fieldsOf } from '../../../web/player/page/model/events.js'
+import { range } from '../../../web/player/page/model/lists.js'
+import { newNode } from '../../../web/player/page/model/node.js'
+import { Checker } from '../../../web/player/page/model/safety.js'
+import { lastBoard, memoryOf, messageOf, messagesOf, verbOf } from './outcome.js'
+
+/** A message that waits for the reader has come this far. */
+const WAITING = 0.6
+
+/** @param {Step[]} steps @returns {Scene} */
+export function sceneOf(steps) {
+  const last = steps.length - 1
+  const board = lastBoard(steps)
+  const nodes = board.nodes.map(({ memory }) => nodeAt(steps, last, memory.node))
+
+  const handled = messageOf(steps, last)
+  const ended = handled ? [{ message: handled, progress: 1, lost: isDrop(steps[last]) }] : []
+  const waiting = board.violation ? [] : messagesOf(board).map(message => ({ message, progress: WAITING }))
+
+  return {
+    nodes,
+    features: ['cluster', 'log', 'elections'],
+    faults: [],
+    flights: [...ended, ...waiting],
+    beat: { turns: last > 0 ? [turnAt(steps, last)] : [] },
+    violations: board.violation ? violationsOf(steps) : {},
+  }
+}
+
+/** @param {Step} step */
+const isDrop = step => verbOf(step.move) === 'drop'
+
+/** @param {Step[]} steps @param {number} i from 1 */
+function turnAt(steps, i) {
+  const { node } = steps[i].move
+  const inputs = [{ kind: 'message', message: receivedAt(steps, i) }]
+  return { step: { node, inputs }, before: nodeAt(steps, i - 1, node), after: nodeAt(steps, i, node) }
+}
+
+/** @param {Step[]} steps @param {number} i from 1 */
+const receivedAt = (steps, i) => (isDrop(steps[i]) ? undefined : messageOf(steps, i))
+
+/**
+ * nodeAt returns a node after a step.
+ * @param {Step[]} steps
+ * @param {number} i
+ * @param {string} name
+ * @returns {Node}
+ */
+function nodeAt(steps, i, name) {
+  const memory = memoryOf(steps[i].board, name)
+  const progress = memory.role === 'leader' ? progressOf(steps.slice(0, i + 1), memory) : []
+  return { ...newNode(name), ...memory, ...memory.config, applied_index: memory.commit_index, progress, traced: true }
+}
+
+/**
+ * progressOf returns how much each node has confirmed to a leader. A leader with a bug may believe more.
+ * @param {Step[]} steps
+ * @param {Knowledge} leader
+ */
+function progressOf(steps, leader) {
+  const replies = range(1, steps.length - 1)
+    .flatMap(i => receivedAt(steps, i) ?? [])
+    .filter(m => m.to === leader.node && m.term === leader.term && fieldsOf(m).success)
+
+  return lastBoard(steps).nodes.map(({ memory: { node } }) => {
+    const confirmed = replies.filter(m => m.from === node).map(m => fieldsOf(m).index)
+    const match_index = node === leader.node ? leader.last_index : Math.max(0, ...confirmed)
+    return { node, match_index, next_index: match_index + 1 }
+  })
+}
+
+/**
+ * violationsOf finds the nodes and entries that break a rule, because the program only has a sentence about them.
+ * @param {Step[]} steps
+ */
+function violationsOf(steps) {
+  const checker = new Checker()
+  for (const { memory } of steps[0].board.nodes) checker.check(newNode(memory.node), nodeAt(steps, 0, memory.node))
+
+  for (const i of range(1, steps.length - 1)) {
+    const { before, after } = turnAt(steps, i)
+    checker.check(before, after)
+  }
+  return checker.violations
+}
