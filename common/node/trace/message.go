@@ -13,7 +13,7 @@ const (
 	TimeoutNow           = "TimeoutNow"
 
 	// These go between a client and a node, and in stage 2 between nodes. Their Text is short enough for a label.
-	ClientRequest  = "Request"  // op session seq
+	ClientRequest  = "Request"  // op key value session seq
 	ClientResponse = "Response" // ok
 )
 
@@ -59,6 +59,8 @@ type Fields struct {
 	Done              bool   `json:"done,omitempty"`
 
 	Op      string `json:"op,omitempty"`
+	Key     string `json:"key,omitempty"`
+	Value   string `json:"value,omitempty"` // that a request writes, or that a response has found
 	Session uint64 `json:"session,omitempty"`
 	Seq     uint64 `json:"seq,omitempty"`
 	OK      bool   `json:"ok,omitempty"`

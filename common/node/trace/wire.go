@@ -97,7 +97,8 @@ func (w wireMessage) message() Message {
 	case !*w.OK:
 		return response(false, name(w.Error.Code))
 	case w.Value != nil:
-		return response(true, quote(*w.Value))
+		found := quote(*w.Value)
+		return Message{Kind: ClientResponse, Fields: Fields{OK: true, Value: found}, Text: found}
 	case w.Found != nil && !*w.Found:
 		return response(true, "absent")
 	default:
@@ -143,7 +144,10 @@ func (b *wireBody) snapshot(kind string) Message {
 }
 
 func (r Request) message() Message {
-	fields := Fields{Op: name(r.Op), Session: r.Session, Seq: r.Seq}
+	fields := Fields{Op: name(r.Op), Key: abridge(r.Key), Session: r.Session, Seq: r.Seq}
+	if r.Value != nil {
+		fields.Value = quote(*r.Value)
+	}
 	return Message{Kind: ClientRequest, Fields: fields, Text: line(r.String())}
 }
 

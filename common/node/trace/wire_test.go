@@ -18,7 +18,7 @@ func TestDecode_KindsAndFields(t *testing.T) {
 		{`{"request_vote":{"pre_vote":true}}`, PreVote, Fields{}},
 		{`{"voted":{"granted":true,"pre_vote":true}}`, PreVoteReply, Fields{VoteGranted: true}},
 		{`{"snapshot":{"last_index":3,"data":"YWI="}}`, InstallSnapshot, Fields{LastIncludedIndex: 3, Bytes: 2}},
-		{`{"id":1,"op":"append","key":"x","seq":2,"done":2}`, ClientRequest, Fields{Op: "append", Seq: 2}},
+		{`{"id":1,"op":"append","key":"x","seq":2,"done":2}`, ClientRequest, Fields{Op: "append", Key: "x", Seq: 2}},
 		{`{"id":1,"ok":false}`, ClientResponse, Fields{}},
 		{`{"write":{"command":{"op":"put"}}}`, ClientRequest, Fields{Op: "put"}},
 		{`{"done":1}`, ClientResponse, Fields{OK: true}},

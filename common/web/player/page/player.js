@@ -4,12 +4,11 @@
 /** @import { Event, Message } from './model/events.js' */
 import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
-import { clusterView } from './view/cluster.js'
 import { fill, render } from './view/dom.js'
 import { figureView } from './view/figure.js'
 import { fullView } from './view/full.js'
 import { lanesView } from './view/lanes.js'
-import { gridView, scrollLogs } from './view/logs.js'
+import { rowsView } from './view/rows.js'
 
 /**
  * @typedef {object} Source what the cluster can do, if there is one
@@ -213,9 +212,7 @@ export class Player {
 
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
     fill(this.root, '.lanes', size => lanesView(this.playback, picture, size))
-    fill(this.root, '.cluster', size => clusterView(this, picture, size))
-    fill(this.root, '.logs', size => gridView(this, picture, size))
-    scrollLogs(this.root)
+    this.#drawRows(picture)
     if (this.playback.isRunning) this.#wake()
   }
 
@@ -258,6 +255,27 @@ export class Player {
     const picture = playback.picture()
     const hasChanged = picture.act !== before.act || !playback.isRunning
     if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw()
-    else fill(this.root, '.cluster', size => clusterView(this, picture, size))
+    else this.#drawRows(picture)
+  }
+
+  /** @param {import('./model/recording.js').Picture} picture */
+  #drawRows(picture) {
+    const flights = picture.flights.map(flight => {
+      return { ...flight, progress: Math.min(1, (picture.shown - flight.start) / (flight.end - flight.start || 1)) }
+    })
+    const scene = { ...picture, flights, beat: { turns: picture.act.turn ? [picture.act.turn] : [] } }
+
+    fill(this.root, '.picture', ({ width, height }) =>
+      rowsView(scene, {
+        width,
+        height: this.compact ? undefined : height,
+        selection: this.selection,
+        select: selection => this.select(selection),
+        run: this.source.run && (line => this.run(line)),
+        coming: this.compact ? this.recording.timeline.captionEnds().flatMap(frame => frame.nodes) : [],
+        showsProgress: /matchIndex|nextIndex/.test(picture.caption?.text ?? ''),
+        isPlain: this.isPlain,
+      }),
+    )
   }
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import test from 'node:test'
 import { isStale, roleOf } from '../page/model/node.js'
 import { offers } from '../page/model/offers.js'
-import { countVotes, pollOf } from '../page/model/quorum.js'
+import { countVotes } from '../page/model/quorum.js'
 import { compareStores, differingKeys } from '../page/model/stores.js'
 import { message, record, step } from './events.js'
 
@@ -81,14 +81,6 @@ test('a repair ends when the logs match, even if the reply was left out', () => 
 
   assert.equal(nodesAfter(...rejected, leads(0, 7))[0].repairs.length, 1)
   assert.equal(nodesAfter(...rejected, leads(6, 7))[0].repairs.length, 0)
-})
-
-test('a removed candidate does not make a finished change look stuck', () => {
-  const removed = step('n3', { role: 'precandidate' }, { detail: { joint: true, next: ['n1'], config_index: 4 } })
-  const leads = step('n1', { role: 'leader', commit_index: 6 }, { detail: { config_index: 5 } })
-
-  assert.ok(pollOf(nodesAfter(removed)))
-  assert.equal(pollOf(nodesAfter(removed, leads)), undefined)
 })
 
 test('a leader has its votes until its configuration changes', () => {

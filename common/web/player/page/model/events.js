@@ -110,6 +110,8 @@ const NO_FIELDS = {
   done: false,
   ok: false,
   op: '',
+  key: '',
+  value: '',
 }
 
 /**

@@ -1,6 +1,6 @@
-// A partition, as the groups of nodes that it leaves.
+// Faults on links. A partition is the groups of nodes that it leaves.
 /** @import { Fault } from './events.js' */
-import { nameOf } from './events.js'
+import { linkOf, nameOf } from './events.js'
 
 /**
  * groupsOf returns the names in each group of nodes, if there are several groups with no way between them.
@@ -32,6 +32,40 @@ export function areApart(groups, a, b) {
 }
 
 /**
+ * describeGroups returns "n1, n2 | n3".
+ * @param {string[][]} groups
+ */
+export const describeGroups = groups => groups.map(group => group.join(', ')).join(' | ')
+
+/**
+ * describeFaults returns "cut" or "+500 ms", for example.
+ * @param {Fault[]} faults
+ * @param {string} link
+ */
+export function describeFaults(faults, link) {
+  return faults
+    .filter(fault => linkOf(fault) === link)
+    .map(({ kind, delay }) => (delay ? `+${delay} ms` : kind))
+    .join(', ')
+}
+
+/**
+ * faultyLinks returns the links with faults, besides those of a partition. If both directions have the same faults,
+ * they are one link that is mutual.
+ * @param {{nodes: {name: string}[], faults: Fault[]}} picture
+ */
+export function faultyLinks({ nodes, faults }) {
+  const groups = groupsOf({ nodes, faults })
+
+  return [...new Set(faults.map(linkOf))].flatMap(link => {
+    const [from, to] = link.split('>')
+    const text = describeFaults(faults, link)
+    const mutual = text === describeFaults(faults, `${to}>${from}`)
+    return areApart(groups, from, to) || (mutual && from > to) ? [] : { from, to, text, mutual }
+  })
+}
+
+/**
  * seat returns the names in an order around a ring in which each group sits together. If they do, none moves.
  * @param {string[]} names
  * @param {string[][]} groups
@@ -40,9 +74,3 @@ export function seat(names, groups) {
   const borders = names.filter((name, i) => areApart(groups, name, names[(i + 1) % names.length]))
   return borders.length > groups.length ? groups.flat() : names
 }
-
-/**
- * describeGroups returns "n1, n2 | n3".
- * @param {string[][]} groups
- */
-export const describeGroups = groups => groups.map(group => group.join(', ')).join(' | ')

@@ -183,3 +183,13 @@ function membershipOf({ id, voters, next, joint }) {
   if (next.includes(id)) return joint ? 'follower' : 'learner'
   return 'non-member'
 }
+
+/**
+ * erasedBy returns the entries that a step has deleted because of a conflict.
+ * @param {Node} before
+ * @param {Node} after
+ */
+export function erasedBy(before, after) {
+  const firstSeen = after.log[0]?.index ?? after.compacted + 1
+  return before.log.filter(entry => entry.index >= firstSeen && entryAt(after, entry.index)?.term !== entry.term)
+}

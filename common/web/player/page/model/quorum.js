@@ -1,26 +1,43 @@
 // Majorities, as one node counts them.
+/** @import { Call } from './calls.js' */
 /** @import { Node } from './node.js' */
-import { entryAt, isCampaigning, leaderOf, progressOf } from './node.js'
+/** @import { Scene } from './scene.js' */
+/** @import { Turn } from './timeline.js' */
+import { isCampaigning, progressOf } from './node.js'
 
-/** @typedef {{name: string, voters: string[], yes: string[], needed: number, reached: boolean}} Tally */
+/**
+ * @typedef {{name: string, voters: string[], yes: string[], needed: number, reached: boolean}} Tally
+ *
+ * @typedef {object} Poll a majority that a node counts
+ * @property {Node} node
+ * @property {string} what it counts
+ * @property {Tally[]} tallies
+ * @property {number} [index] of the entry whose copies it counts
+ * @property {string} [objection] why the majority isn't enough
+ */
+
+/**
+ * tallyOf counts the voters that agree.
+ * @param {string} name
+ * @param {string[]} voters
+ * @param {(id: string) => boolean} agrees
+ * @returns {Tally}
+ */
+export function tallyOf(name, voters, agrees) {
+  const yes = voters.filter(agrees)
+  const needed = Math.floor(voters.length / 2) + 1
+  return { name, voters, yes, needed, reached: yes.length >= needed }
+}
 
 /**
  * tallies counts in each set of voters. A joint configuration has two.
  * @param {Node} node
  * @param {(id: string) => boolean} agrees
- * @returns {Tally[]}
  */
 function tallies(node, agrees) {
-  /** @param {string} name @param {string[]} voters */
-  const tally = (name, voters) => {
-    const yes = voters.filter(agrees)
-    const needed = Math.floor(voters.length / 2) + 1
-    return { name, voters, yes, needed, reached: yes.length >= needed }
-  }
-
-  if (node.joint) return [tally('old voters', node.voters), tally('new voters', node.next)]
+  if (node.joint) return [tallyOf('old voters', node.voters, agrees), tallyOf('new voters', node.next, agrees)]
   if (node.voters.length === 0) return []
-  return [tally(node.config_index ? 'voters' : 'nodes', node.voters)]
+  return [tallyOf(node.config_index ? 'voters' : 'nodes', node.voters, agrees)]
 }
 
 /** @param {Node} node */
@@ -48,36 +65,64 @@ export function heldBack(leader) {
 }
 
 /**
- * isChanging reports whether a membership change is under way, or the last thing in the log.
- * @param {Node} node
+ * pollsOf returns what each node waits for, or has just got, in this beat.
+ * @param {Scene} scene
+ * @returns {Poll[]}
  */
-export function isChanging(node) {
-  if (node.next.length > 0) return true
+export function pollsOf({ nodes, features, beat, calls = [] }) {
+  if (!features.includes('log')) return naivePoll(nodes, calls.at(-1))
 
-  const endsChange = node.config_index > 1 && Boolean(entryAt(node, node.config_index))
-  return endsChange && node.config_index >= node.commit_index
+  return nodes.flatMap(node => {
+    const turns = (beat?.turns ?? []).filter(({ after }) => after.name === node.name && after.term === node.term)
+    const poll = votesPoll(node, turns) ?? readPoll(node, turns) ?? copiesPoll(node, turns)
+    return poll && poll.tallies.length > 0 ? { node, ...poll } : []
+  })
+}
+
+/** @param {Node} node @param {Turn[]} turns */
+function votesPoll(node, turns) {
+  const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
+  const counter = isCampaigning(node) ? node : victory?.after
+  return counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes', tallies: countVotes(counter) }
+}
+
+/** @param {Node} node @param {Turn[]} turns */
+function readPoll(node, turns) {
+  const round = node.reads.round || turns.findLast(({ before }) => before.reads.round)?.before.reads.round
+  if (node.role !== 'leader' || !round) return undefined
+  return { what: 'for a read', tallies: countAcks(node, round) }
+}
+
+/** @param {Node} node @param {Turn[]} turns */
+function copiesPoll(node, turns) {
+  if (node.role !== 'leader') return undefined
+
+  const commit = turns.findLast(
+    ({ before, after }) => before.role === 'leader' && after.commit_index > before.commit_index,
+  )
+  if (commit) {
+    const index = commit.after.commit_index
+    const counter = { ...commit.before, progress: commit.after.progress } // a new configuration counts from the next step on
+    return { what: 'copies', index, tallies: countCopies(counter, index) }
+  }
+  if (node.last_index <= node.commit_index) return undefined
+
+  const held = heldBack(node).at(-1)
+  const index = held?.index ?? node.last_index
+  const objection = held && `but not of term ${node.term}`
+  return { what: 'copies', index, tallies: countCopies(node, index), objection }
 }
 
 /**
- * pollOf returns the question that bands answer, if there is one.
+ * naivePoll is for a leader without a log, which counts the responses to the client's latest write.
  * @param {Node[]} nodes
+ * @param {Call} [call]
  */
-export function pollOf(nodes) {
-  const reader = nodes.find(node => node.reads.round > 0)
-  if (reader) {
-    const question = `A read waits at ${reader.name}. Who has confirmed round ${reader.reads.round}?`
-    return { node: reader, question, tallies: countAcks(reader, reader.reads.round) }
-  }
+function naivePoll(nodes, call) {
+  const node = nodes.find(node => node.name === call?.request.to)
+  if (!node || !call?.copies || nodes.length === 1) return []
 
-  const leader = leaderOf(nodes.filter(node => node.joint)) ?? leaderOf(nodes.filter(isChanging))
-  if (leader) {
-    const question = `${leader.name}’s view: who has confirmed its entry ${leader.config_index}?`
-    return { node: leader, question, tallies: countCopies(leader, leader.config_index) }
-  }
-
-  const latest = leaderOf(nodes)?.config_index ?? 0 // a removed node may never learn that the change is over
-  const candidate = nodes.filter(node => node.config_index >= latest).find(node => node.joint && isCampaigning(node))
-  return (
-    candidate && { node: candidate, question: `Who says yes to ${candidate.name}?`, tallies: countVotes(candidate) }
-  )
+  const { copies } = call
+  const names = nodes.map(node => node.name)
+  return [{ node, what: 'copies', tallies: [tallyOf('nodes', names, name => copies.includes(name))] }]
 }

@@ -2,6 +2,7 @@
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
+import { callsAfter } from './calls.js'
 import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
 import { Highlights } from './highlights.js'
@@ -302,7 +303,8 @@ export class Recording {
     }
 
     const ending = flight ?? this.flights.depart(message, this.timeline.pin(message.sent))
-    const { shown } = this.timeline.add({ act: { message }, hold: STEP }, ending.start + FLIGHT)
+    const calls = callsAfter(this.timeline.last.calls ?? [], message)
+    const { shown } = this.timeline.add({ act: { message }, calls, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
     this.flights.land(ending, shown)
 

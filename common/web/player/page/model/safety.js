@@ -13,7 +13,14 @@ export const PROPERTIES = {
 }
 
 /**
- * @typedef {Partial<Record<string, string>>} Violations what has happened, by property
+ * @typedef {Partial<Record<string, Violation>>} Violations by property
+ *
+ * @typedef {object} Violation
+ * @property {string} text what has happened
+ * @property {string[]} nodes that break the rule
+ * @property {number} [index] at which their logs break it
+ * @property {Entry[]} [lost] committed entries that the node lacks
+ *
  * @typedef {Entry & {node: string, during: number}} Applied during is the first term in which a node applied it
  */
 
@@ -47,16 +54,20 @@ export class Checker {
   #checkNewLeader(node) {
     const first = remember(this.#leaders, node.term, node)
     if (first.name !== node.name) {
-      this.#violated('Election Safety', `${first.name} and ${node.name} are both leaders in term ${node.term}`)
+      const text = `${first.name} and ${node.name} are both leaders in term ${node.term}`
+      this.#violated('Election Safety', { text, nodes: [first.name, node.name] })
     }
 
-    for (const entry of this.#applied.values()) this.#checkCompleteness(node, entry)
+    this.#checkCompleteness(node, [...this.#applied.values()])
   }
 
   /** @param {Node} before @param {Node} after */
   #checkAppendOnly(before, after) {
     const lost = before.log.find(entry => lacks(after, entry))
-    if (lost) this.#violated('Leader Append-Only', `${after.name} has changed entry ${lost.index} as the leader`)
+    if (!lost) return
+
+    const text = `${after.name} has changed entry ${lost.index} as the leader`
+    this.#violated('Leader Append-Only', { text, nodes: [after.name], index: lost.index })
   }
 
   /** @param {Node} node */
@@ -67,7 +78,9 @@ export class Checker {
       if (!differ(known.entry, entry) && !differ(known.previous, previous)) return
 
       const both = `${known.node} and ${name} have an entry ${entry.index} of term ${entry.term}`
-      this.#violated('Log Matching', `${both}, but their logs aren’t the same up to it`)
+      const text = `${both}, but their logs aren’t the same up to it`
+      const index = differ(known.entry, entry) ? entry.index : previous.index
+      this.#violated('Log Matching', { text, nodes: [known.node, name], index })
     })
   }
 
@@ -75,27 +88,27 @@ export class Checker {
   #checkApplied({ name, term }, entry) {
     const known = remember(this.#applied, entry.index, { ...entry, node: name, during: term })
     if (differ(known, entry)) {
-      this.#violated(
-        'State Machine Safety',
-        `${known.node} and ${name} applied different entries at index ${entry.index}`,
-      )
+      const text = `${known.node} and ${name} applied different entries at index ${entry.index}`
+      this.#violated('State Machine Safety', { text, nodes: [known.node, name], index: entry.index })
     }
 
     known.during = Math.min(known.during, term)
-    for (const leader of this.#leaders.values()) this.#checkCompleteness(leader, known)
+    for (const leader of this.#leaders.values()) this.#checkCompleteness(leader, [known])
   }
 
-  /** @param {Node} leader @param {Applied} entry */
-  #checkCompleteness(leader, entry) {
-    if (entry.during < leader.term && lacks(leader, entry)) {
-      const text = `${leader.name} leads term ${leader.term} without entry ${entry.index}`
-      this.#violated('Leader Completeness', `${text}, which was committed in term ${entry.during}`)
-    }
+  /** @param {Node} leader @param {Applied[]} applied */
+  #checkCompleteness(leader, applied) {
+    const lost = applied.filter(entry => entry.during < leader.term && lacks(leader, entry))
+    if (lost.length === 0) return
+
+    const [{ index, during }] = lost
+    const text = `${leader.name} leads term ${leader.term} without entry ${index}, which was committed in term ${during}`
+    this.#violated('Leader Completeness', { text, nodes: [leader.name], index, lost })
   }
 
-  /** @param {keyof PROPERTIES} property @param {string} text */
-  #violated(property, text) {
-    this.violations[property] ??= text
+  /** @param {keyof PROPERTIES} property @param {Violation} violation */
+  #violated(property, violation) {
+    this.violations[property] ??= violation
   }
 }
 

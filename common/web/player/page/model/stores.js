@@ -1,7 +1,9 @@
 // Compares what the nodes store.
 /** @import { Node } from './node.js' */
+/** @import { Scene } from './scene.js' */
 /** @import { Frame } from './timeline.js' */
-import { fieldsOf } from './events.js'
+import { isWrite } from './calls.js'
+import { leaderOf } from './node.js'
 
 /** @param {Node[]} nodes */
 export function keysOf(nodes) {
@@ -34,6 +36,23 @@ export function differingKeys(nodes) {
   return new Set(differing)
 }
 
+/**
+ * divergedKeys returns the keys at which a node without a log differs from its leader for good, because no write is
+ * on its way to either of them. With a log, a node that differs is only behind.
+ * @param {Scene} scene
+ * @param {Node} node
+ */
+export function divergedKeys({ nodes, features, faults, flights, calls = [] }, node) {
+  const leader = leaderOf(nodes) ?? nodes[0]
+  const call = calls.at(-1)
+
+  const isWriting = call?.copies && !call.response
+  const isAwaited = flights.some(({ message, lost, progress }) => message.to === node.name && !lost && progress < 1)
+  const isDelayed = node.state === 'paused' || faults.some(({ to, kind }) => to === node.name && kind !== 'cut')
+  if (features.includes('log') || isWriting || isAwaited || isDelayed) return []
+  return [...differingKeys([leader, node])]
+}
+
 /** @param {Node[]} nodes */
 export function compareStores(nodes) {
   if (differingKeys(nodes).size > 0) return 'The nodes have different data.'
@@ -48,8 +67,6 @@ export function describeStore({ pairs, more }) {
   return texts.join(', ') || 'empty'
 }
 
-const WRITES = ['put', 'append', 'cas', 'delete']
-
 /**
  * sinceOnlyWrite returns the frames from the one write that a node has received since its last report, or else none.
  * A node without a log reports its store only when it's asked, which would show a change after its response.
@@ -60,7 +77,7 @@ export function sinceOnlyWrite(frames, node) {
   const unreported = frames.slice(frames.findLastIndex(frame => !frame.nodes.includes(node)) + 1)
   const writes = unreported.filter(({ isStop, act: { message } }) => {
     if (!isStop || message?.to !== node.name) return false
-    return !message.lost && WRITES.includes(fieldsOf(message).op)
+    return !message.lost && isWrite(message)
   })
   return writes.length === 1 ? unreported.slice(unreported.indexOf(writes[0])) : []
 }

@@ -29,6 +29,7 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
  * @property {Node[]} nodes
  * @property {Fault[]} faults
  * @property {Violations} violations
+ * @property {import('./calls.js').Call[]} [calls]
  * @property {boolean} [hasGaps] whether steps before it were left out, because the cluster was busy
  * @property {Caption} [caption]
  */

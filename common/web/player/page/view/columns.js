@@ -1,57 +1,117 @@
-// How wide the columns of the logs are, in pixels, and which words fit into them.
-import { range } from '../model/lists.js'
+// Which indexes of the logs get a column, how wide it is in pixels, and which words fit into it.
+/** @import { Entry } from '../model/events.js' */
+/** @import { Node } from '../model/node.js' */
+import { nameOf } from '../model/events.js'
+import { clamp, range } from '../model/lists.js'
+import { count, shorten } from '../model/words.js'
 import { textWidth } from './parts.js'
 
-const WIDEST = 104
-const WITH_WORDS = 66
-const WRITE = /^put (\S+) (\S+)$/
+/**
+ * A Column has one index, or is a fold that stands for several.
+ * @typedef {{first: number, last: number, x: number, width: number, isFold: boolean, hasWords: boolean}} Column
+ */
+
+/** Up to this length, a log is drawn whole even if its entries lose their words. A longer one is folded instead. */
+const SHORT_LOG = 12
+const MAX_COLUMNS = 40
+
+/** What a cell needs besides its text: borders, padding and the gap to the next. */
+const FRAME = 11
+const FOLD = 22
+
+/** Spare room makes each column at most this much wider. */
+const MAX_SPARE = 26
 
 /**
- * columnsOf divides a width. Only whole entries show, so if some must scroll, the others fill the room exactly.
- * @param {number} width
- * @param {{count: number, longest: string, compact: boolean}} logs longest is the longest index or term
+ * wordsOf says briefly what an entry holds.
+ * @param {Entry} entry
  */
-export function columnsOf(width, { count, longest, compact }) {
-  const isNarrow = width < 500
-  const hasRoles = compact && !isNarrow
-  const hasStore = !compact
-  const hasCommit = compact || !isNarrow // a phone has room for one of the two, and the hook shows the commit index too
+export function wordsOf({ text = '', config }) {
+  if (!config) return shorten(text.replace(/^put (\S+) /, '$1=').replace(/^append (\S+) /, '$1+='), 14)
 
-  const name = hasRoles ? 156 : 46
-  const end = hasStore && hasCommit ? 136 : hasStore ? 56 : 50
-  const room = width - name - end
+  const { voters = [], next, joint } = config
+  if (joint) return 'joint'
+  if (!next) return count(voters.length, 'voter')
 
-  const least = hasStore && !isNarrow ? WITH_WORDS : textWidth(longest) + 8
-  const visible = Math.max(1, Math.min(count, Math.floor(room / least)))
-  const scrolls = visible < count
-  const cell = scrolls ? room / visible : Math.min(Math.floor(room / visible), WIDEST)
-  return { name, cell, end, scrolls, hasRoles, hasCommit, hasStore }
+  const added = next.filter(id => !voters.includes(id)).map(id => `+${nameOf(id)}`)
+  const removed = voters.filter(id => !next.includes(id)).map(id => `−${nameOf(id)}`)
+  return shorten([...added, ...removed].join(' '), 14)
 }
 
 /**
- * fitting returns the first of some labels that has room, or else nothing.
- * @param {string[]} labels
- * @param {number} width
+ * isChore reports whether an entry only keeps the cluster going, so that its words matter least.
+ * @param {Entry} entry
  */
-export const fitting = (labels, width) => labels.find(label => textWidth(label, '12px') <= width) ?? ''
+const isChore = ({ text = '' }) => ['', 'no-op', 'register'].includes(text)
 
 /**
- * abridger returns a function that fits a command into a width. It says all writes among commands in the same way:
- * "put x old", "x=old" or "old".
- * @param {string[]} commands
- * @param {number} width
+ * columnsOf fits logs into a width. It grants wishes in the order of their importance, for as long as there's room.
+ * @param {Node[]} nodes
+ * @param {{pointed: number[], gone: Entry[], room: number}} more gone are drawn too, although no log has them
  */
-export function abridger(commands, width) {
-  const writes = [...new Set(commands)].filter(command => WRITE.test(command))
-  const fits = (/** @type {string} */ form) => writes.every(write => fitting([write.replace(WRITE, form)], width))
-  const areWords = writes.every(write => /\D$/.test(write)) // a number alone would look like a term or an index
-  const form = ['$&', '$1=$2'].find(fits) ?? (areWords ? '$2' : '$1=$2')
+export function columnsOf(nodes, { pointed, gone, room }) {
+  const last = Math.max(1, ...pointed, ...nodes.map(node => node.last_index))
+  const entries = Map.groupBy([...nodes.flatMap(node => node.log), ...gone], entry => entry.index)
 
-  return (/** @type {string} */ command) => {
-    if (!WRITE.test(command)) return fitting([command, command.split(' ')[0]], width)
+  const newest = range(Math.max(1, last - MAX_COLUMNS), last).reverse()
+  const ends = [...pointed, last, ...nodes.flatMap(node => [node.last_index, node.compacted])].filter(Boolean)
+  const isTelling = (/** @type {number} */ index) => entries.get(index)?.some(entry => !isChore(entry))
 
-    const label = command.replace(WRITE, form)
-    const beginnings = range(3, 12).map(length => `${label.slice(0, length)}…`)
-    return fitting([label, ...beginnings.reverse()], width)
+  /** @param {number} index @param {boolean} hasWords */
+  const wish = (index, hasWords) => {
+    const widths = (entries.get(index) ?? []).map(entry => {
+      const words = hasWords && wordsOf(entry)
+      return textWidth(`t${entry.term}`, '12px') + (words ? textWidth(words, 'bold 12px') + 4 : 0)
+    })
+    return { index, hasWords, width: Math.max(12, textWidth(`${index}`, '12px'), ...widths) + FRAME }
   }
+
+  const isShort = last <= SHORT_LOG
+  const wishes = [
+    ...ends.map(index => wish(index, false)),
+    ...[...pointed, ...newest]
+      .filter(isTelling)
+      .filter((index, i, all) => all.indexOf(index) === i)
+      .slice(0, 2)
+      .map(index => wish(index, true)),
+    ...newest.map(index => wish(index, !isShort && Boolean(isTelling(index)))),
+    ...newest.filter(isTelling).map(index => wish(index, true)),
+    ...newest.map(index => wish(index, true)),
+  ]
+
+  /** @type {Map<number, ReturnType<typeof wish>>} */
+  let granted = new Map()
+  for (const next of wishes.filter(
+    (next, i) => next.hasWords || !wishes.slice(0, i).some(w => w.index === next.index),
+  )) {
+    const more = new Map(granted).set(next.index, next)
+    if (widthOf(arrange(more, last)) > room && granted.size > 0) break
+    granted = more
+  }
+
+  const tight = arrange(granted, last)
+  return arrange(granted, last, clamp(Math.floor((room - widthOf(tight)) / tight.length), 0, MAX_SPARE))
+}
+
+/** @param {Column[]} columns */
+export const widthOf = columns => columns.reduce((sum, column) => sum + column.width, 0)
+
+/**
+ * arrange puts columns side by side, with a fold for each run of indexes that have none.
+ * @param {Map<number, {width: number, hasWords: boolean}>} granted
+ * @param {number} last
+ */
+function arrange(granted, last, spare = 0) {
+  /** @type {Column[]} */
+  const columns = []
+  for (let first = 1, x = 0; first <= last;) {
+    const { width, hasWords } = granted.get(first) ?? { width: FOLD, hasWords: false }
+    const isFold = !granted.has(first)
+    const next = isFold ? Math.min(last + 1, ...[...granted.keys()].filter(index => index > first)) : first + 1
+
+    columns.push({ first, last: next - 1, x, width: width + spare, isFold, hasWords })
+    first = next
+    x += width + spare
+  }
+  return columns
 }

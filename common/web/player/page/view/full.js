@@ -2,24 +2,16 @@
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { summarize } from '../model/explain.js'
-import { bandsView } from './bands.js'
 import { captionView, counterView } from './captions.js'
-import { clusterLegend } from './cluster.js'
 import { controlsView, detailButton, paceView, sliderView } from './controls.js'
 import { h } from './dom.js'
 import { inspectorView } from './inspector.js'
-import { logsView } from './logs.js'
-import { noteView } from './notes.js'
 import { promptView, transcriptView } from './prompt.js'
 import { safetyView, violationsView } from './safety.js'
 import { highlightsView, stepView } from './step.js'
-import { storesView } from './stores.js'
 
 /** @param {Player} player @param {Picture} picture */
 export function fullView(player, picture) {
-  const hasLogs = picture.features.includes('log') && !player.isPlain
-  const data = hasLogs ? logsView(player, picture) : storesView(picture)
-
   return [
     headerView(player, picture),
     storyView(player, picture),
@@ -27,7 +19,7 @@ export function fullView(player, picture) {
     h(
       'div.panes',
       { style: `--rows:${picture.nodes.length}` },
-      h('section.nodes', { 'aria-label': 'Nodes and links' }, h('div.cluster'), clusterLegend(picture)),
+      h('section.nodes', { 'aria-label': 'Nodes and links' }, h('div.picture')),
       h(
         'div.side',
         {},
@@ -35,9 +27,7 @@ export function fullView(player, picture) {
           transcriptView(player, picture) ??
           highlightsView(player, picture) ??
           stepView(player, picture),
-        h('div.data', {}, data, noteView(picture.nodes)),
       ),
-      bandsView(picture),
     ),
     h('footer', {}, sliderView(player, picture), controlsView(player), promptView(player, picture)),
   ]

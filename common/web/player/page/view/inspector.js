@@ -3,9 +3,8 @@
 /** @import { Player } from '../player.js' */
 import { nameOf } from '../model/events.js'
 import { messageFields, nodeFields } from '../model/fields.js'
-import { describeGroups, groupsOf } from '../model/groups.js'
+import { describeFaults, describeGroups, groupsOf } from '../model/groups.js'
 import { h } from './dom.js'
-import { describeFaults } from './links.js'
 import { spellRole } from './parts.js'
 import { offersView } from './prompt.js'
 

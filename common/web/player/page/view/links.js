@@ -1,10 +1,9 @@
 // The links between the nodes. Each can be clicked, but is drawn only if it's faulty or selected. The cuts that
 // make up a partition are drawn as its groups instead.
-/** @import { Fault } from '../model/events.js' */
 /** @import { Canvas } from './cluster.js' */
 /** @import { Line } from './geometry.js' */
 import { linkOf } from '../model/events.js'
-import { areApart } from '../model/groups.js'
+import { areApart, describeFaults } from '../model/groups.js'
 import { classes, h } from './dom.js'
 import { arrowhead } from './flights.js'
 import { pathOf, way } from './geometry.js'
@@ -14,18 +13,6 @@ import { textWidth } from './parts.js'
 export function linksView(canvas) {
   const ends = [...canvas.discs]
   return ends.flatMap(([from, a]) => ends.map(([to, b]) => from !== to && linkView(canvas, { from, to }, way(a, b))))
-}
-
-/**
- * describeFaults returns "cut" or "+500 ms", for example.
- * @param {Fault[]} faults
- * @param {string} link
- */
-export function describeFaults(faults, link) {
-  return faults
-    .filter(fault => linkOf(fault) === link)
-    .map(({ kind, delay }) => (delay ? `+${delay} ms` : kind))
-    .join(', ')
 }
 
 /** @param {Canvas} canvas @param {{from: string, to: string}} ends @param {Line} line */

@@ -23,7 +23,7 @@ export function signedName(node, nodes) {
   return node.role === 'leader' ? `★ ${node.name}` : node.name
 }
 
-/** @param {Node} node @param {import('../model/recording.js').Picture} picture */
+/** @param {Node} node @param {{nodes: Node[], features: string[]}} picture */
 export function spellRole(node, { nodes, features }) {
   const role = roleOf(node, features)
   if (role === 'leader' && isStale(node, nodes)) return 'stale leader'

@@ -24,7 +24,7 @@ export function safetyView({ violations, features, hasGaps }) {
           {},
           verdict(!violations[name], name),
           `: ${meaning}`,
-          violations[name] && h('p.bad', {}, `${violations[name]}.`),
+          violations[name] && h('p.bad', {}, `${violations[name].text}.`),
         ),
       ),
     ),
@@ -36,8 +36,8 @@ export function violationsView({ violations }) {
   return h(
     'div.violations',
     { role: 'alert' },
-    Object.entries(violations).map(([name, text]) =>
-      h('p', { 'data-violated': name }, verdict(false, name), h('span', {}, `: ${text}.`)),
+    Object.entries(violations).map(([name, violation]) =>
+      h('p', { 'data-violated': name }, verdict(false, name), h('span', {}, `: ${violation?.text}.`)),
     ),
   )
 }

@@ -1,0 +1,93 @@
+// What the picture points at in the logs, because it decides a beat.
+/** @import { Entry, Message } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Scene } from './scene.js' */
+import { fieldsOf, nameOf, receivedIn } from './events.js'
+import { isRejection } from './messages.js'
+import { entryAt, erasedBy, isCampaigning } from './node.js'
+import { pollsOf } from './quorum.js'
+
+/**
+ * @typedef {{name: string, index: number, kind: 'counted' | 'compared' | 'broken'}} Mark
+ * @typedef {{name: string, entry: Entry, wasCommitted: boolean, isErased: boolean}} Loss
+ */
+
+/** @param {Scene} scene @returns {Mark[]} */
+export function marksOf(scene) {
+  const broken = Object.values(scene.violations ?? {}).flatMap(({ nodes = [], index = 0 } = { text: '', nodes: [] }) =>
+    nodes.map(name => ({ name, index, kind: /** @type {const} */ ('broken') })),
+  )
+  const compared = comparisonsOf(scene).map(cell => ({ ...cell, kind: /** @type {const} */ ('compared') }))
+  const counted = pollsOf(scene).map(({ node, index = 0 }) => {
+    return { name: node.name, index, kind: /** @type {const} */ ('counted') }
+  })
+  return [...broken, ...compared, ...counted].filter(mark => mark.index > 0)
+}
+
+/**
+ * comparisonsOf returns the entries that a node has compared before it replied.
+ * @param {Scene} scene
+ */
+function comparisonsOf({ nodes, beat, flights }) {
+  const votes = (beat?.turns ?? []).flatMap(({ step, before }) =>
+    receivedIn(step)
+      .filter(m => (m.kind === 'RequestVote' || m.kind === 'PreVote') && mayVote(before, m))
+      .flatMap(m => [
+        { name: before.name, index: before.last_index },
+        { name: nameOf(m.from), index: fieldsOf(m).lastLogIndex },
+      ]),
+  )
+
+  // A rejection may arrive a beat later. The entries stay marked while they are its reason.
+  const rejections = flights.flatMap(({ message: m }) => {
+    const [sender, receiver] = [m.from, m.to].map(id => nodes.find(node => node.name === nameOf(id)))
+    if (!sender || !receiver || !isRejection(m) || sender.term > receiver.term) return []
+
+    if (m.kind === 'AppendEntriesReply') {
+      const { index } = fieldsOf(m)
+      const differs = entryAt(sender, index)?.term !== entryAt(receiver, index)?.term
+      return differs && index > sender.compacted ? [sender, receiver].map(({ name }) => ({ name, index })) : []
+    }
+    const isBehind = isCampaigning(receiver) && leadOf(sender, receiver)
+    return isBehind ? [sender, receiver].map(({ name, last_index: index }) => ({ name, index })) : []
+  })
+  return [...votes, ...rejections]
+}
+
+/**
+ * mayVote reports whether a voter gets as far as comparing the logs.
+ * @param {Node} voter
+ * @param {Message} request
+ */
+function mayVote(voter, { from, term = 0 }) {
+  return term > voter.term || (term === voter.term && ['', from].includes(voter.voted_for))
+}
+
+/**
+ * leadOf says how a voter's log is more up-to-date than a candidate's, if it is (§5.4.1).
+ * @param {Node} voter
+ * @param {Node} candidate
+ */
+export function leadOf(voter, candidate) {
+  if (voter.last_term > candidate.last_term) return `newer: t${voter.last_term} > t${candidate.last_term}`
+
+  const isLonger = voter.last_term === candidate.last_term && voter.last_index > candidate.last_index
+  return isLonger ? `longer: ${voter.last_index} > ${candidate.last_index}` : ''
+}
+
+/**
+ * lossesOf returns the entries that were erased in this beat, and the committed ones that a leader has lacked.
+ * @param {Scene} scene
+ * @returns {Loss[]}
+ */
+export function lossesOf({ beat, violations }) {
+  const { nodes: [leader] = [], lost = [] } = violations?.['Leader Completeness'] ?? {}
+
+  const erased = (beat?.turns ?? []).flatMap(({ before, after }) =>
+    erasedBy(before, after).map(entry => {
+      const isLost = lost.some(({ index, term }) => index === entry.index && term === entry.term)
+      return { name: after.name, entry, wasCommitted: isLost || entry.index <= before.commit_index, isErased: true }
+    }),
+  )
+  return [...erased, ...lost.map(entry => ({ name: leader, entry, wasCommitted: true, isErased: false }))]
+}

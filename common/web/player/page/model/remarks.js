@@ -1,0 +1,91 @@
+// The few words in a node's row: what it says in this beat, or else what it knows.
+/** @import { Message } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Scene } from './scene.js' */
+import { fieldsOf, nameOf } from './events.js'
+import { leadOf } from './marks.js'
+import { isHeartbeat, isRejection, labelOf } from './messages.js'
+import { entryAt, isCampaigning, progressOf } from './node.js'
+
+/** @typedef {Scene['flights']} Flights */
+
+/**
+ * foremost returns the flight that tells the most: a snapshot's, or else the latest one that isn't a heartbeat.
+ * @param {Flights} flights
+ */
+export const foremost = flights =>
+  flights.findLast(({ message }) => message.kind?.startsWith('InstallSnapshot')) ??
+  flights.findLast(({ message, quiet }) => !quiet && !isHeartbeat(message)) ??
+  flights.findLast(({ quiet }) => !quiet) ??
+  flights.at(-1)
+
+/**
+ * speechOf returns the words for a message that a node has sent.
+ * @param {Scene} scene
+ * @param {Node} node
+ * @param {Message} m
+ */
+export function speechOf({ nodes }, node, m) {
+  const receiver = nodes.find(other => other.name === nameOf(m.to))
+  if (receiver && isRejection(m)) return [labelOf(m), reasonOf(node, receiver, m)].filter(Boolean).join(', ')
+
+  const f = fieldsOf(m)
+  switch (m.kind) {
+    case 'AppendEntries':
+      if (!isHeartbeat(m)) return `save ${labelOf(m)}`
+      return f.leaderCommit && node.reads.count === 0 ? `committed up to ${f.leaderCommit}` : 'I still lead'
+    case 'RequestVoteReply':
+      return `✓ my vote for ${nameOf(m.to)}`
+    case 'InstallSnapshot':
+      return `${nameOf(m.to)}, take my snapshot`
+    case 'InstallSnapshotReply':
+      return f.done ? '✓ snapshot installed' : `have ${f.offset} bytes of the snapshot`
+    case 'Response':
+      return `${f.ok ? '✓' : '✗'} ${labelOf(m)}${m.to === 'client' ? ', to the client' : ''}`
+    default:
+      return labelOf(m)
+  }
+}
+
+/**
+ * reasonOf says why a node has rejected a request. A node with a bug may have no reason that holds.
+ * @param {Node} node
+ * @param {Node} asker
+ * @param {Message} reply
+ */
+function reasonOf(node, asker, reply) {
+  if (node.term > asker.term) return `it’s term ${node.term} now`
+
+  if (reply.kind === 'AppendEntriesReply') {
+    const { index } = fieldsOf(reply)
+    if (index > node.last_index) return `I have no entry ${index}`
+    return entryAt(node, index)?.term === entryAt(asker, index)?.term ? '' : `my entry ${index} differs`
+  }
+
+  const hasVoted = reply.kind === 'RequestVoteReply' && node.voted_for && node.voted_for !== asker.id
+  if (hasVoted) return `I voted for ${nameOf(node.voted_for)}`
+  return leadOf(node, asker) && `my log is ${leadOf(node, asker)}`
+}
+
+/**
+ * remarkOn returns what is worth knowing about a silent node.
+ * @param {Scene} scene
+ * @param {Node} node
+ */
+export function remarkOn({ nodes, features }, node) {
+  if (node.snapshot_received) return `has ${node.snapshot_received} bytes of a snapshot`
+
+  const isElection = nodes.some(other => other.role === 'candidate' && other.term === node.term)
+  if (!features.includes('elections') || !isElection || isCampaigning(node) || !node.voted_for) return ''
+  return `voted for ${node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)}`
+}
+
+/**
+ * progressOn returns what a leader knows of a follower's log.
+ * @param {Node | undefined} leader
+ * @param {Node} node
+ */
+export function progressOn(leader, node) {
+  const progress = leader && leader !== node && progressOf(leader, node.id)
+  return progress ? `matchIndex ${progress.match_index}, nextIndex ${progress.next_index}` : ''
+}

@@ -1,0 +1,20 @@
+// What the picture needs to know. A recording's Picture has all of it, and a puzzle makes its own.
+/** @import { Call } from './calls.js' */
+/** @import { Fault, Message } from './events.js' */
+/** @import { Node } from './node.js' */
+/** @import { Violations } from './safety.js' */
+/** @import { Turn } from './timeline.js' */
+
+/**
+ * @typedef {object} Scene
+ * @property {Node[]} nodes
+ * @property {string[]} features
+ * @property {Fault[]} faults
+ * @property {{message: Message, progress: number, lost?: boolean, quiet?: boolean}[]} flights the oldest first
+ * @property {{turns: Turn[]}} [beat]
+ * @property {Map<string, {left: number, timeout: number} | undefined>} [timers]
+ * @property {Violations} [violations]
+ * @property {Call[]} [calls]
+ */
+
+export {}

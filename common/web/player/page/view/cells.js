@@ -1,0 +1,38 @@
+// The two shapes that all pictures share: the cell of a log, and the slots of a majority.
+/** @import { Entry } from '../model/events.js' */
+/** @import { Tally } from '../model/quorum.js' */
+import { nameOf } from '../model/events.js'
+import { range } from '../model/lists.js'
+import { verdictOf } from '../model/quorum.js'
+import { classes, h } from './dom.js'
+import { termClass } from './parts.js'
+
+/**
+ * cellView draws an entry: solid if the node knows that it's committed, and hollow if it's only saved.
+ * @param {Entry} entry
+ * @param {boolean} committed
+ * @param {{words?: string, marks?: string, style?: string}} more marks are classes
+ */
+export function cellView({ index, term, text = '' }, committed, { words = '', marks = '', style } = {}) {
+  const attributes = {
+    class: `${termClass(term)} ${classes({ committed })} ${marks}`,
+    style,
+    'data-index': index,
+    'data-term': term,
+    title: `${text} (index ${index}, term ${term}${committed ? ', committed' : ''})`.trim(),
+  }
+  return h('span.entry', attributes, h('small', {}, `t${term}`), words && h('span.text', {}, words))
+}
+
+/**
+ * slotsView draws a slot for each node that a majority needs. They have the colour of the term around them.
+ * @param {Tally} tally
+ */
+export function slotsView(tally) {
+  const { yes, needed } = tally
+  return h(
+    'span.slots',
+    { role: 'img', 'aria-label': `${yes.map(nameOf).join(', ') || 'none'}: ${verdictOf(tally)}` },
+    range(0, needed - 1).map(i => h('i', { class: classes({ filled: yes[i] }) }, nameOf(yes[i] ?? ''))),
+  )
+}

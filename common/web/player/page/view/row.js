@@ -1,0 +1,149 @@
+// The row of a node, and that of the client.
+/** @import { Call } from '../model/calls.js' */
+/** @import { Node } from '../model/node.js' */
+/** @import { Sheet } from './rows.js' */
+import { hasSucceeded, isUnknown } from '../model/calls.js'
+import { fieldsOf, nameOf } from '../model/events.js'
+import { faultyLinks } from '../model/groups.js'
+import { isRejection, plainLabelOf } from '../model/messages.js'
+import { isDown, leaderOf, roleOf } from '../model/node.js'
+import { foremost, progressOn, remarkOn, speechOf } from '../model/remarks.js'
+import { classes, h } from './dom.js'
+import { logView, lossesView, storeView } from './log.js'
+import { spellRole, termClass } from './parts.js'
+
+/** @param {Sheet} sheet @param {Node} node */
+export function rowView(sheet, node) {
+  const { scene, options, hasLogs, hasStores } = sheet
+  const role = roleOf(node, scene.features)
+  const isBlank = hasLogs && node.last_index === 0 && !sheet.marks.some(mark => mark.name === node.name)
+
+  return h(
+    'div.row',
+    {
+      'data-log': node.name,
+      class: classes({ dead: isDown(node), blank: isBlank }),
+      style: `top:${sheet.ys.get(node.name)}px`,
+    },
+    discView(sheet, node, role),
+    hasLogs && h('span.term', { title: `term ${node.term}` }, `t${node.term}`),
+    h(
+      'div.middle',
+      {},
+      h('div.cells', {}, hasLogs ? logView(sheet, node) : storeView(sheet, node)),
+      h('p.words', {}, lossesView(sheet, node) ?? wordsView(sheet, node, role)),
+    ),
+    hasLogs && hasStores && storeView(sheet, node),
+    options.end && h('div.end', {}, options.end.view(node)),
+    options.run && switchView(options.run, node),
+  )
+}
+
+/** @param {Sheet} sheet @param {Node} node @param {string} role */
+function discView({ scene, options, hasLogs }, node, role) {
+  const { select, selection } = options
+  const isSelected = selection?.node === node.name
+  const sign = { leader: '★', dead: '✕' }[role] ?? ''
+  const broken = scene.violations?.['Election Safety']?.nodes.includes(node.name) && role === 'leader'
+
+  const attributes = {
+    class: `${role} ${termClass(node.term)} ${classes({ broken })}`,
+    'data-node': node.name,
+    'data-role': node.state === 'running' ? node.role : role,
+    'data-term': node.term,
+    'data-commit': node.commit_index,
+    'data-last': node.last_index,
+    'aria-label': `${sign}${node.name}, ${role}${hasLogs ? `, term ${node.term}` : ''}`, // it begins with what one sees
+  }
+  const content = [timerView(scene.timers?.get(node.name)), sign + node.name]
+  if (!select) return h('span.node', { ...attributes, role: 'img' }, content)
+
+  const onclick = () => select(isSelected ? {} : { node: node.name })
+  return h('button.node', { ...attributes, 'aria-pressed': isSelected, onclick }, content)
+}
+
+/** @param {{left: number, timeout: number}} [timer] */
+function timerView(timer) {
+  if (!timer) return undefined
+
+  const left = Math.round((100 * timer.left) / timer.timeout)
+  const circle = { cx: 50, cy: 50, r: 50, pathLength: 100, 'stroke-dasharray': `${left} 100` }
+  return h('svg.timer', { viewBox: '0 0 100 100', 'data-left': left }, h('circle', circle))
+}
+
+/**
+ * wordsView is the line below a log: an unusual role, what the node says, and which messages don't reach it.
+ * @param {Sheet} sheet
+ * @param {Node} node
+ * @param {string} role
+ */
+function wordsView({ scene, options, calls }, node, role) {
+  const selected = scene.nodes.find(other => other.name === options.selection?.node && other.role === 'leader')
+  const progress = progressOn(selected ?? (options.showsProgress ? leaderOf(scene.nodes) : undefined), node)
+
+  // The client's row has the responses, if it's there.
+  const sent = scene.flights.filter(
+    ({ message: m }) => nameOf(m.from) === node.name && !(m.to === 'client' && calls.length > 0),
+  )
+  const message = foremost(sent.filter(flight => !flight.quiet))?.message
+  const speech = message && (options.isPlain ? plainLabelOf(message) : speechOf(scene, node, message))
+  const tone = message && classes({ good: speech?.startsWith('✓'), no: isRejection(message) })
+
+  return [
+    !['follower', 'running'].includes(role) && h('b', {}, spellRole(node, scene)),
+    progress && h('b', {}, progress),
+    speech
+      ? h(tone ? 'span' : 'q', { class: tone }, speech)
+      : remarkOn(scene, node) && h('span', {}, remarkOn(scene, node)),
+    faultsView(scene, node.name),
+  ]
+}
+
+/** @param {Sheet['scene']} scene @param {string} name */
+function faultsView(scene, name) {
+  // The client's row may be missing, so its links are told at the node.
+  const links = faultyLinks(scene).filter(({ from, to }) => (to === 'client' ? from : to) === name)
+  return links.map(({ from, to, text, mutual }) => h('span.bad', {}, `${from} ${mutual ? '↔' : '→'} ${to} ${text}`))
+}
+
+/** @param {(line: string) => void} run @param {Node} node */
+function switchView(run, { name, state }) {
+  const verb = state === 'dead' ? 'restart' : 'kill'
+  const line = `${verb} ${name}`
+  return h('button.switch', { 'data-line': line, 'aria-label': line, onclick: () => run(line) }, h('span', {}, verb))
+}
+
+/** @param {Sheet} sheet */
+export function clientView({ calls, ys }) {
+  return h(
+    'div.row.client',
+    { style: `top:${ys.get('client')}px` },
+    h('b.name', {}, 'client'),
+    h('div.calls', {}, calls.map(callView)),
+  )
+}
+
+/** @param {Call} call @param {number} i */
+function callView(call, i) {
+  const { request, missed } = call
+  return [
+    i > 0 && h('span.soft', {}, 'then'),
+    h(
+      'span.call',
+      { class: classes({ wrong: missed }) },
+      h('span', {}, `${request.text} @${request.to}`),
+      h('b', { class: missed ? 'bad' : classes({ good: hasSucceeded(call) }) }, outcomeOf(call)),
+    ),
+  ]
+}
+
+/** @param {Call} call */
+function outcomeOf(call) {
+  const { request, response, missed } = call
+  if (request.lost) return '? request lost'
+  if (!response) return 'waits…'
+  if (response.lost) return '? response lost'
+  if (isUnknown(call)) return `? ${response.text}`
+  if (missed) return `✗ ${response.text}, not ${fieldsOf(missed.request).value}`
+  return `${isRejection(response) ? '✗' : '✓'} ${response.text}`
+}
