@@ -54,7 +54,7 @@ func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
 		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)
 		require.True(t, eval[bool](p, `document.querySelector('.replay').dataset.survives === 'true'`), name)
 		require.True(t, eval[bool](p, `document.querySelector('#ending [data-sign="+"]').checkVisibility()`), name)
-		require.True(t, eval[bool](p, `document.querySelector('.network .leader').checkVisibility()`), name)
+		require.True(t, eval[bool](p, `document.querySelector('.row .broken').checkVisibility()`), name)
 		next = ".controls a"
 	}
 
@@ -127,8 +127,25 @@ func TestPuzzle_ShowsMessagesAndWhoLacksEntry(t *testing.T) {
 	p.playMoves(eval[[]string](p, solutionOfPage)[:7])
 
 	assert.Contains(t, p.text(), "Committed: entries 1–2. n3 lacks 2@1.")
-	assert.Equal(t, []string{"vote for me?", "entry 3@3", "entry 3@3"},
-		eval[[]string](p, `[...document.querySelectorAll('.network .content')].map(e => e.textContent)`))
+	assert.Equal(t, []string{"n1 → n2 entry 3@3", "n1 → n3 entry 3@3", "n1 → n3 vote for me?"},
+		eval[[]string](p, `[...document.querySelectorAll('.envelope span')].map(e => e.textContent)`))
+	assert.Equal(t, 2, eval[int](p, `document.querySelectorAll('.arcs [data-kind=AppendEntries]').length`))
+}
+
+func TestPuzzle_MarksCellThatBreaksRule(t *testing.T) {
+	p := openPuzzle(t, "old_entry_is_committed_by_counting.html")
+	p.playMoves(eval[[]string](p, solutionOfPage))
+
+	assert.Equal(t, []string{"n3 2"}, eval[[]string](p,
+		`[...document.querySelectorAll('.row .broken')].map(e => e.closest('.row').dataset.log + ' ' + e.dataset.index)`))
+}
+
+func TestPuzzle_ShowsMemoryWhereItDiffersFromDisk(t *testing.T) {
+	const moves = ".html#timeout-n1,deliver-n1-n3"
+	const row = `document.querySelector('[data-log=n3]').innerText`
+
+	assert.Contains(t, eval[string](openPuzzle(t, "vote_is_not_saved"+moves), row), "memory: vote for n1, disk: no vote")
+	assert.NotContains(t, eval[string](openPuzzle(t, "node_votes_twice"+moves), row), "disk")
 }
 
 func TestPuzzle_NewestMessageIsFirst(t *testing.T) {
@@ -208,9 +225,6 @@ func TestPuzzle_IsSolvedOnPhone(t *testing.T) {
 	require.Contains(t, p.text(), "Each change overlaps")
 
 	for i, move := range eval[[]string](p, solutionOfPage) {
-		if words := strings.Fields(move); words[0] == "change" {
-			p.tap("[data-node=" + words[1] + "] .select")
-		}
 		p.tap(moveButton(move))
 		require.False(t, eval[bool](p, `document.documentElement.scrollWidth > innerWidth`), move)
 		if i == 1 {

@@ -2,7 +2,7 @@
 /** @import { Game } from './game.js' */
 /** @import { Move, Node } from './outcome.js' */
 import { h } from '../../../web/player/page/view/dom.js'
-import { rowsView } from '../../../web/player/page/view/rows.js'
+import { rowsView, WIDE_FROM } from '../../../web/player/page/view/rows.js'
 import { lastBoard, verbOf } from './outcome.js'
 import { sceneOf } from './scene.js'
 import { coach, tellEffect, tellMove, votersOf } from './words.js'
@@ -24,7 +24,12 @@ export function boardView(game, { teaches }) {
     h(
       'div.told',
       { 'aria-live': 'polite' },
-      h('p.soft', {}, isReplay && h('span.good', {}, '✓ On the correct code. '), last > 0 && `${tellMove(steps, last)}.`),
+      h(
+        'p.soft',
+        {},
+        isReplay && h('span.good', {}, '✓ On the correct code. '),
+        last > 0 && `${tellMove(steps, last)}.`,
+      ),
       h('p', {}, h('b', {}, last > 0 ? tellEffect(steps, last) : isReplay ? 'The start.' : 'Your move.')),
       teaches && !game.outcome.replay && h('p.coach', {}, coach(steps)),
     ),
@@ -42,13 +47,21 @@ export function pictureView(game, width) {
   const moves = movesOf(game).filter(move => !move.message && verbOf(move) !== 'change')
 
   /** @param {{name: string}} node */
-  const view = ({ name }) => h('p.moves', {}, buttonsView(game, moves.filter(move => move.node === name)))
-  const end = { width: isNarrow(width) ? MOVES_WIDTH.narrow : MOVES_WIDTH.wide, view }
+  const view = ({ name }) =>
+    h(
+      'p.moves',
+      {},
+      buttonsView(
+        game,
+        moves.filter(move => move.node === name),
+      ),
+    )
+  const end = { width: width < WIDE_FROM ? MOVES_WIDTH.narrow : MOVES_WIDTH.wide, view }
 
   return rowsView(sceneOf(game.shown), {
     width,
     end: game.outcome.replay ? undefined : end,
-    remark: ({ name }) => nodes.filter(node => node.memory.node === name).flatMap(remarksOn),
+    remark: ({ name }) => nodes.filter(node => node.memory.node === name).map(remarksOn),
   })
 }
 
@@ -64,7 +77,7 @@ function remarksOn({ memory, disk }) {
   return [
     vote(memory) !== vote(disk) && h('b', {}, `memory: ${vote(memory)}, disk: ${vote(disk)}`),
     memory.log?.some(entry => entry.config) && h('span', {}, `voters ${votersOf(memory)}`),
-  ].filter(Boolean)
+  ]
 }
 
 /** @param {Game} game @param {Move[]} moves */

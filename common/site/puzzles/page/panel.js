@@ -25,7 +25,8 @@ export function panelView(game) {
       'div.lists',
       { tabindex: 0, role: 'group', 'aria-label': 'Messages and moves' },
       replay ? replayView(game, replay) : messagesView(game),
-      last > 0 && h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps), reasonsView(steps[last])),
+      last > 0 &&
+        h('section.history', {}, h('h2.eyebrow', {}, 'Your moves'), movesView(steps), reasonsView(steps[last])),
     ),
     h('div.hints', { 'aria-live': 'polite' }, replay ? eveningView(game) : game.showsHint && hintView(game)),
     controlsView(game),

@@ -92,6 +92,7 @@ function wordsView({ scene, options, calls }, node, role) {
   return [
     !['follower', 'running'].includes(role) && h('b', {}, spellRole(node, scene)),
     progress && h('b', {}, progress),
+    options.remark?.(node),
     speech
       ? h(tone ? 'span' : 'q', { class: tone }, speech)
       : remarkOn(scene, node) && h('span', {}, remarkOn(scene, node)),

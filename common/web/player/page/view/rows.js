@@ -29,6 +29,7 @@ import { clientView, rowView } from './row.js'
  * @property {(selection: Selection) => void} [select]
  * @property {(line: string) => void} [run] gives each row a button that kills or restarts its node
  * @property {{width: number, view: (node: Node) => unknown}} [end] the caller's own content at the end of each row
+ * @property {(node: Node) => unknown} [remark] the caller's own words below each log
  * @property {Node[]} [coming] the nodes of a story's other pictures, for which room is kept
  * @property {boolean} [showsProgress] shows matchIndex and nextIndex, as if the leader were selected
  * @property {boolean} [isPlain] leaves out logs and terms, which the reader hasn't met yet
@@ -39,6 +40,7 @@ import { clientView, rowView } from './row.js'
 // Sizes in pixels. A narrow picture has its majorities below the rows, and a wide one beside the logs.
 const WIDE = { margin: 60, name: 82, poll: 148, store: 84, button: 62, words: 190, pitch: 60, wall: 28, foot: 22 }
 const NARROW = { margin: 30, name: 62, poll: 0, store: 58, button: 46, words: 0, pitch: 46, wall: 16, foot: 48 }
+export const WIDE_FROM = 560
 const MAX_WIDTH = 1040
 const MIN_PITCH = 26
 const HEAD = 18
@@ -103,7 +105,7 @@ export function rowsView(scene, options) {
 function sheetOf(scene, options) {
   const { coming = [], run, end } = options
   const width = Math.min(options.width, MAX_WIDTH)
-  const isNarrow = width < 560
+  const isNarrow = width < WIDE_FROM
   const hasLogs = scene.features.includes('log') && !options.isPlain
   const hasStores = scene.features.includes('store')
   const sizes = isNarrow ? NARROW : { ...WIDE, store: Math.max(WIDE.store, width / 8) }
