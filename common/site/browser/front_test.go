@@ -7,6 +7,7 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -39,23 +40,53 @@ func openFront(t *testing.T) *page {
 	return p
 }
 
-func TestFront_ElectsLeaderInLoop(t *testing.T) {
+// readCircle returns the nodes' roles, and the caption's first words.
+const readCircle = `[...document.querySelectorAll('.front-node small, .front figcaption b')]
+	.map(e => e.textContent).join(' ')`
+
+func TestFront_ClickOnLeaderStartsElection(t *testing.T) {
 	p := openFront(t)
 
+	p.click(".front-node[data-role=leader]")
 	captions := eval[[]string](p, `Array.from({length: 100}, () => {
 		pass(400)
 		return document.querySelector('.front figcaption b').textContent
 	}).filter((caption, i, all) => caption !== all[i - 1])`)
-	assert.Regexp(t, `The leader crashes. n\d times out first. n[2-5] is the new leader, n1 is the leader. The leader`,
+	assert.Regexp(t, `^The leader has crashed. n\d times out first. n[2-5] is the new leader,$`,
 		strings.Join(captions, " "))
+}
+
+func TestFront_AnyThreeNodesCrashInAnyOrder(t *testing.T) {
+	p := openFront(t)
+	p.click(".front [data-do=pause]") // so each click shows its outcome at once
+
+	assert.Empty(t, eval[[]string](p, `{
+		const nodes = [...document.querySelectorAll('.front-node')]
+		const having = role => nodes.flatMap((node, i) => node.dataset.role === role ? i : [])
+		const seats = [...nodes.keys()]
+		const orders = seats.flatMap(a => seats.flatMap(b => seats.map(c => [a, b, c])))
+
+		orders.filter(order => new Set(order).size === 3).filter(order => {
+			document.querySelector('.front [data-do=again]').click()
+			return order.some((seat, i) => {
+				const [before] = having('leader')
+				nodes[seat].click()
+				const [after] = having('leader')
+
+				const rightDead = having('dead').join() === order.slice(0, i + 1).sort().join()
+				const rightLeader = i === 2 ? after === undefined : after >= 0 && (seat === before || after === before)
+				return !rightDead || !rightLeader
+			})
+		}).map(String)
+	}`))
 }
 
 func TestFront_RestsWhenPausedOrScrolledAway(t *testing.T) {
 	p := openFront(t)
 
-	p.click(".front button.button")
+	p.click(".front [data-do=pause]")
 	require.False(t, eval[bool](p, `pass(1000)`), "paused")
-	p.click(".front button.button")
+	p.click(".front [data-do=pause]")
 	require.True(t, eval[bool](p, `pass(1000)`), "playing")
 
 	eval[bool](p, `document.querySelector('#sources').scrollIntoView(), `+observed)
@@ -69,7 +100,11 @@ func TestFront_StandsStillForReducedMotion(t *testing.T) {
 	require.NoError(t, err)
 	p.do(chromedp.Navigate(serveSite(t) + "index.html"))
 
-	assert.Regexp(t, `(?s)times out first.*Play`, eval[string](p, `document.querySelector('.front').innerText`))
+	assert.Equal(t, "Play", eval[string](p, `document.querySelector('.front [data-do=pause]').textContent`))
+
+	eval[bool](p, `document.querySelectorAll('.front-node')[2].focus(), true`)
+	p.do(chromedp.KeyEvent(kb.Enter))
+	assert.Equal(t, "leader follower dead follower follower n1 still leads,", eval[string](p, readCircle))
 }
 
 func TestFront_FitsFirstScreenAndIsLight(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	scene = "common/site/front/election.scene"
+	scene = "common/site/front/crashes.scene"
 
 	// pace slows the cluster down until a reader can follow single heartbeats.
 	pace = "10"
@@ -35,7 +35,7 @@ func Build(ctx context.Context, site *layout.Site) error {
 
 	body, err := layout.Render(screen, template.JS(player.Events(page)))
 	site.FirstScreen = layout.Page{
-		Styles:  []string{"web/player/page/style/cluster.css", "site/front/front.css"},
+		Styles:  []string{"web/player/page/style/cells.css", "site/front/front.css"},
 		Scripts: []string{"site/front/front.js"},
 		Body:    body,
 	}

@@ -1,112 +1,140 @@
-// Plays the first screen's election in a loop, for as long as the reader can see it.
-/** @import { Picture } from '../../web/player/page/model/recording.js' */
+// Draws the first screen's five nodes in a circle, for as long as the reader can see them.
+/** @import { Picture } from './film.js' */
 import { isDown } from '../../web/player/page/model/node.js'
-import { Player } from '../../web/player/page/player.js'
-import { clusterView } from '../../web/player/page/view/cluster.js'
-import { fill, h, render } from '../../web/player/page/view/dom.js'
+import { countVotes, verdictOf } from '../../web/player/page/model/quorum.js'
+import { slotsView } from '../../web/player/page/view/cells.js'
+import { h, render } from '../../web/player/page/view/dom.js'
+import { termClass } from '../../web/player/page/view/parts.js'
+import { Film, TOO_MANY } from './film.js'
 
 /** The pause between two drawings, in milliseconds. */
 const FRAME = 25
 
-/** The speed while votes travel, so that their labels and the caption can be read. */
-const VOTING_SPEED = 0.4
+/** The middle of each seat, in percent of the circle's box. */
+const SEATS = [
+  { x: 50, y: 13 },
+  { x: 87, y: 41 },
+  { x: 73, y: 86 },
+  { x: 27, y: 86 },
+  { x: 13, y: 41 },
+]
 
 const figure = /** @type {HTMLElement} */ (document.querySelector('.front-film'))
 const part = (/** @type {string} */ selector) => /** @type {HTMLElement} */ (figure.querySelector(selector))
 
-/** A Film shows only the ring of a recording, and keeps its own time. */
-class Film extends Player {
-  #isPaused = false
-  #isInView = false
-  #isTicking = false
+const film = new Film(JSON.parse(part('script').textContent))
+let isPaused = matchMedia('(prefers-reduced-motion: reduce)').matches
+let isInView = false
+let isTicking = false
 
-  get isMoving() {
-    return !this.#isPaused
+/** tick goes on until the film is paused, over or out of view. A hidden tab gets no frames, so it waits there too. */
+function tick(since = performance.now()) {
+  const picture = film.picture()
+  render(part('.front-circle'), circleView(picture))
+  render(part('figcaption p'), captionOf(picture))
+  render(part('[data-do=pause]'), isPaused ? 'Play' : 'Pause')
+  part('[data-do=again]').ariaDisabled = String(picture.dead === 0)
+
+  if (isTicking || isPaused || !isInView || picture.isOver) return
+  isTicking = true
+
+  const onFrame = () => {
+    const now = performance.now()
+    isTicking = false
+    if (!isPaused) film.advance(Math.min(now - since, 10 * FRAME))
+    tick(now)
   }
-
-  /** @param {boolean} isPaused */
-  setPaused(isPaused) {
-    this.#isPaused = isPaused
-    part('figcaption button').textContent = isPaused ? 'Play' : 'Pause'
-    this.#tick()
-  }
-
-  /** @param {boolean} isInView */
-  setInView(isInView) {
-    this.#isInView = isInView
-    this.#tick()
-  }
-
-  draw() {
-    const picture = onlyElection(this.playback.picture())
-    fill(this.root, '.cluster', size => clusterView(this, picture, size))
-    render(part('figcaption p'), captionOf(picture))
-  }
-
-  /** #tick goes on until the film is paused or out of view. A hidden tab gets no frames, so it waits there too. */
-  #tick(since = performance.now()) {
-    if (this.#isTicking || this.#isPaused || !this.#isInView) return
-    this.#isTicking = true
-
-    const onFrame = () => {
-      const now = performance.now()
-      this.#isTicking = false
-      if (!this.#isPaused) this.#advance(Math.min(now - since, 10 * FRAME))
-      this.#tick(now)
-    }
-    setTimeout(() => requestAnimationFrame(onFrame), FRAME)
-  }
-
-  /** @param {number} passed */
-  #advance(passed) {
-    const { playback } = this
-    playback.position += passed * (candidateOf(playback.picture()) ? VOTING_SPEED : 1)
-
-    if (playback.position > playback.timeline.end) {
-      playback.position = playback.start
-      this.root.animate({ opacity: [0, 1] }, 600) // or the dead leader would seem to return
-    }
-    this.draw()
-  }
+  setTimeout(() => requestAnimationFrame(onFrame), FRAME)
 }
-
-/** @param {Picture} picture */
-const candidateOf = ({ nodes }) => nodes.find(node => node.role === 'candidate')
 
 /**
- * onlyElection leaves labels only to the votes. Entries look like heartbeats, because the picture has no logs.
- * @param {Picture} picture
- * @returns {Picture}
+ * crash shows the outcome at once to a reader who wants no motion.
+ * @param {number} seat
  */
-function onlyElection(picture) {
-  const flights = picture.flights.map(flight => ({ ...flight, quiet: !flight.message.kind?.startsWith('RequestVote') }))
-  return { ...picture, act: {}, flights: flights.filter(({ message }) => message.kind !== 'AppendEntriesReply') }
+function crash(seat) {
+  film.crash(seat)
+  if (isPaused) film.skip()
+  tick()
+}
+
+/** @param {{x: number, y: number}} point */
+const placed = ({ x, y }) => `left:${x}%;top:${y}%`
+
+/** @param {Picture} picture */
+function circleView(picture) {
+  const { nodes, flights, leader, dead, hitLeader } = picture
+  const candidate = nodes.find(node => node.role === 'candidate') ?? (hitLeader ? leader : undefined)
+  return [
+    h('div', { 'aria-hidden': true }, flights.map(flight => flightView(flight, nodes[flight.from].term)), ''),
+    nodes.map((node, seat) => nodeView(node, seat, picture)),
+    h(
+      'div.front-middle',
+      { class: termClass(candidate?.term ?? 0) },
+      dead === 0 && h('b', {}, 'Pick a node to crash'),
+      candidate && countVotes(candidate).map(tally => [slotsView(tally), h('p', {}, verdictOf(tally))]),
+    ),
+  ]
+}
+
+/** @param {Picture['nodes'][0]} node @param {number} seat @param {Picture} picture */
+function nodeView(node, seat, { mayCrash }) {
+  const role = isDown(node) ? 'dead' : node.role
+  const sign = { dead: '✕ ', leader: '★ ' }[role] ?? ''
+  const left = node.timer ? (100 * node.timer.left) / node.timer.timeout : 0
+  const attributes = {
+    class: termClass(node.term),
+    style: placed(SEATS[seat]),
+    'data-role': role,
+    'aria-label': `${node.name} ${role}${isDown(node) ? '' : ': crash it'}`,
+    'aria-disabled': !mayCrash || isDown(node),
+    onclick: () => crash(seat),
+  }
+  return h(
+    'button.front-node',
+    attributes,
+    h('svg', { viewBox: '0 0 100 100' }, h('circle', { cx: 50, cy: 50, r: 56, pathLength: 100, 'stroke-dasharray': `${left} 100` })),
+    h('b', { 'data-sign': sign }, node.name),
+    ' ',
+    h('small', {}, role),
+  )
+}
+
+/** @param {Picture['flights'][0]} flight @param {number} term */
+function flightView({ from, to, progress, kind, isVoting, fields }, term) {
+  const [a, b] = [SEATS[from], SEATS[to]]
+  const margin = 11 / Math.hypot(b.x - a.x, b.y - a.y) // it travels from edge to edge
+  const way = margin + progress * (1 - 2 * margin)
+  const style = placed({ x: a.x + way * (b.x - a.x), y: a.y + way * (b.y - a.y) })
+
+  if (!isVoting) return h('i.front-beat', { style, class: termClass(term) })
+  const answer = fields?.voteGranted ? '✓ yes' : '✗ no'
+  return h('span.front-vote', { style }, kind === 'RequestVote' ? 'vote?' : answer)
 }
 
 /** @param {Picture} picture */
-function captionOf(picture) {
-  const candidate = candidateOf(picture)
-  const leader = picture.nodes.find(node => node.role === 'leader' && !isDown(node))
-  const hasCrashed = picture.nodes.some(isDown)
+function captionOf({ nodes, leader, dead, hitLeader }) {
+  const candidate = nodes.find(node => node.role === 'candidate')
+  /** @param {string} news @param {string} reason */
+  const say = (news, reason) => [h('b', {}, news), ` ${reason}`]
 
-  if (candidate) return [h('b', {}, `${candidate.name} times out first.`), ' It asks the others for their votes.']
-  if (!leader) return [h('b', {}, 'The leader crashes.'), ' Without heartbeats, the timers run out.']
-  if (hasCrashed) return [h('b', {}, `${leader.name} is the new leader,`), ' because a majority voted for it.']
-  return [h('b', {}, `${leader.name} is the leader.`), ' Its heartbeats reset the others’ timers.']
+  if (dead === TOO_MANY) return say('Two of five aren’t a majority.', 'The cluster waits until a node returns.')
+  if (!leader && candidate) return say(`${candidate.name} times out first.`, 'It asks the others for their votes.')
+  if (!leader) return say('The leader has crashed.', 'Without heartbeats, the timers run out.')
+  if (hitLeader) return say(`${leader.name} is the new leader,`, 'because a majority voted for it. Crash another.')
+  if (dead > 0) return say(`${leader.name} still leads,`, `because ${5 - dead} of 5 are a majority. Try the leader.`)
+  return say(`${leader.name} is the leader.`, 'Its heartbeats reset the others’ timers.')
 }
 
-const film = new Film(part('.player'), {})
-film.receive(JSON.parse(part('script').textContent))
-film.open({ compact: true })
-film.playback.position = film.playback.start
-
-// A reader who wants no motion gets the moment that says the most: the votes are on their way.
-if (matchMedia('(prefers-reduced-motion: reduce)').matches) {
-  const votes = film.recording.flights.all.filter(flight => flight.message.kind === 'RequestVoteReply')
-  film.playback.position = votes[votes.length - 1].start
-  film.setPaused(true)
+part('[data-do=pause]').onclick = () => {
+  isPaused = !isPaused
+  tick()
 }
-
-film.draw()
-part('figcaption button').onclick = () => film.setPaused(film.isMoving)
-new IntersectionObserver(changes => film.setInView(changes[changes.length - 1].isIntersecting)).observe(film.root)
+part('[data-do=again]').onclick = () => {
+  film.begin()
+  tick()
+}
+new IntersectionObserver(changes => {
+  isInView = changes[changes.length - 1].isIntersecting
+  tick()
+}).observe(figure)
+tick()

@@ -1,0 +1,58 @@
+// The diagram's axis of time. An election's messages take a millisecond, and minutes may pass before it, so the axis
+// keeps only the order of events. Its unit is the width that a message needs.
+import { clamp, countUpTo } from './lists.js'
+
+/**
+ * @typedef {{start: number, end: number, width: number}} Claim the width that a stretch of the playback needs
+ * @typedef {{shown: number, at: number, x: number}} Station a moment at which a claim begins or ends
+ */
+
+/** Between two stations, each HEARTBEAT milliseconds of the cluster get one unit, up to MAX_WAIT. */
+const HEARTBEAT = 50
+const MAX_WAIT = 2.5
+
+/** Stations are at least this far apart, so that one sees their order. */
+const MIN_GAP = 0.05
+
+export class Axis {
+  /** @type {Station[]} */
+  stations = []
+
+  /**
+   * @param {Claim[]} claims
+   * @param {(shown: number) => number} clock returns the cluster's time
+   */
+  constructor(claims, clock) {
+    const ending = Map.groupBy(claims, claim => claim.end)
+    const times = new Set(claims.flatMap(claim => [claim.start, claim.end]))
+
+    for (const shown of [...times].sort((a, b) => a - b)) {
+      const at = clock(shown)
+      const last = this.stations.at(-1)
+      const afterWait = last ? last.x + clamp((at - last.at) / HEARTBEAT, MIN_GAP, MAX_WAIT) : 0
+      const claimed = (ending.get(shown) ?? []).map(claim => this.x(claim.start) + claim.width)
+      this.stations.push({ shown, at, x: Math.max(afterWait, ...claimed) })
+    }
+  }
+
+  /** @param {number} shown */
+  x(shown) {
+    return this.#convert(shown, 'shown', 'x')
+  }
+
+  /** @param {number} x */
+  shown(x) {
+    return this.#convert(x, 'x', 'shown')
+  }
+
+  /** @param {number} value @param {'shown' | 'x'} from @param {'shown' | 'x'} to */
+  #convert(value, from, to) {
+    const count = countUpTo(this.stations, from, value)
+    const left = this.stations[count - 1]
+    const right = this.stations[count]
+    if (!left || !right) return (left ?? right)?.[to] ?? 0
+
+    const part = (value - left[from]) / (right[from] - left[from])
+    return left[to] + part * (right[to] - left[to])
+  }
+}

@@ -1,0 +1,226 @@
+// What the diagram of nodes against time shows. Times are those of the playback, and its axis gives them their places.
+/** @import { Flight } from './flights.js' */
+/** @import { Node } from './node.js' */
+/** @import { Recording } from './recording.js' */
+/** @import { Frame, Turn } from './timeline.js' */
+import { Axis } from './axis.js'
+import { fieldsOf, linkOf, nameOf } from './events.js'
+import { areApart, groupsOf } from './groups.js'
+import { isHeartbeat } from './messages.js'
+import { isCampaigning, leaderOf } from './node.js'
+import { pollsOf } from './quorum.js'
+
+/** @typedef {ReturnType<typeof diagramOf>} Diagram */
+
+/** The widths on the axis of a message, of a command with all that follows it, and of a timer that runs out. */
+const MESSAGE = 1
+const COMMAND = 3
+const TIMER = 6
+
+/** A node that sends a message within this many milliseconds of an arrival reacts to that. */
+const REACTION = 5
+
+/**
+ * diagramOf returns the diagram of a recording from a time on.
+ * @param {Recording} recording
+ * @param {number} start
+ */
+export function diagramOf(recording, start) {
+  const { timeline, cluster } = recording
+  const { end } = timeline
+  const frames = timeline.frames.filter(frame => frame.shown >= start)
+  const stops = frames.filter(frame => frame.isStop && !frame.act.command)
+
+  const commands = commandsOf(recording, stops)
+  const messages = messagesIn(stops).filter(message => message.start >= start)
+  const timeouts = cluster.figure ? [] : stops.flatMap(frame => timeoutIn(recording, frame) ?? [])
+
+  const claims = [
+    { start, end, width: COMMAND },
+    ...stops.map(({ shown }) => ({ start: shown, end: shown, width: 0 })),
+    ...messages.map(({ start, end }) => ({ start, end, width: MESSAGE })),
+    ...timeouts.map(({ timer, shown }) => ({ start: Math.max(start, timer.start), end: shown, width: TIMER })),
+    ...commands.map(({ shown }, i) => ({ start: shown, end: commands[i + 1]?.shown ?? end, width: COMMAND })),
+  ]
+  const axis = new Axis(claims, shown => timeline.clusterTime(shown))
+
+  const partitions = periodsOf(frames, frame => frame.faults)
+  const names = timeline.last.nodes.map(node => node.name)
+  const lanes = names.map((name, i) => ({
+    name,
+    periods: periodsOf(frames, frame => lookOf(nodeIn(frame, name))),
+    marks: frames.slice(1).flatMap((frame, j) => markOf(nodeIn(frames[j], name), frame, name) ?? []),
+    walls: partitions.filter(({ first }) => areApart(groupsOf(first), name, names[i + 1])),
+  }))
+
+  return {
+    axis,
+    lanes,
+    commands,
+    timeouts,
+    messages: [...heartbeatsOf(recording, start, axis), ...messages],
+    majorities: stops.flatMap(frame => majoritiesIn(frame, cluster.features)),
+    leaderless: periodsOf(frames, ({ nodes }) => nodes.some(node => node.term > 0) && !leaderOf(nodes)),
+  }
+}
+
+/**
+ * pageAt returns the part of the axis that is drawn for a time. The last page has as many whole commands as fit in
+ * its room, and so has each page before it. A command that needs more is squeezed, but at most to half of its width.
+ * @param {Diagram} diagram
+ * @param {number} shown
+ * @param {number} room
+ */
+export function pageAt({ axis, commands }, shown, room) {
+  const breaks = [0, ...commands.map(command => axis.x(command.shown))]
+
+  let right = axis.x(Infinity)
+  for (;;) {
+    const earlier = breaks.filter(x => x < right)
+    const left = earlier.find(x => x >= right - room) ?? Math.max(...earlier, right - 2 * room)
+    if (left <= axis.x(shown)) return { left, right }
+    right = left
+  }
+}
+
+/** @param {Frame} frame @param {string} name */
+const nodeIn = (frame, name) => frame.nodes.find(node => node.name === name)
+
+/**
+ * commandsOf leaves out the commands during which nothing happens, such as status.
+ * @param {Recording} recording
+ * @param {Frame[]} stops
+ */
+function commandsOf({ commands }, stops) {
+  return commands.filter(({ line, shown, done }, i) => {
+    const end = commands.slice(i).find(other => other.done && other.line === line)?.shown ?? Infinity
+    return !done && stops.some(frame => shown <= frame.shown && frame.shown <= end)
+  })
+}
+
+/**
+ * messagesIn returns the messages that have changed something, or were lost. What a node sends in reaction to a
+ * message leaves when that arrives, even if the playback shows one after the other.
+ * @param {Frame[]} stops
+ */
+function messagesIn(stops) {
+  /** @type {Map<string, Frame>} */
+  const arrivals = new Map()
+
+  return stops.flatMap(frame => {
+    const { received = [], turn, message } = frame.act
+    const cause = message && message.from !== 'client' ? arrivals.get(nameOf(message.from)) : undefined
+    const reacts = message && cause && message.sent - cause.at < REACTION && !message.term
+
+    const flights = received.filter(flight => !turn || !isLate(flight, turn))
+    for (const { message, lost } of flights) if (!lost) arrivals.set(nameOf(message.to), frame)
+    return flights.map(flight => ({ ...flight, start: reacts ? cause.shown : flight.start, end: frame.shown }))
+  })
+}
+
+/**
+ * isLate reports whether a follower acknowledges what its leader has committed already.
+ * @param {Flight} flight
+ * @param {Turn} turn
+ */
+function isLate({ message }, { before }) {
+  const { success, index } = fieldsOf(message)
+  return success && index <= before.commit_index && before.reads.count === 0
+}
+
+/**
+ * markOf says whether a node has saved entries, or else learned that some are committed. Without a log, a change of
+ * its store counts as committed.
+ * @param {Node | undefined} before
+ * @param {Frame} frame
+ * @param {string} name
+ */
+function markOf(before, frame, name) {
+  const after = nodeIn(frame, name)
+  if (!before || !after || before === after) return undefined
+
+  const saves = after.last_index > before.last_index || after.last_term > before.last_term
+  const commits = after.commit_index > before.commit_index
+  const stores = !after.traced && before.store && after.store && !isEqual(before.store, after.store)
+  return saves || commits || stores ? { shown: frame.shown, term: after.term, saves } : undefined
+}
+
+/** @param {unknown} a @param {unknown} b */
+const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b)
+
+/**
+ * majoritiesIn returns the majority with which a node wins an election or commits, if one does.
+ * @param {Frame} frame
+ * @param {Recording['cluster']['features']} features
+ */
+function majoritiesIn({ act: { turn }, shown }, features) {
+  if (turn?.after.role !== 'leader') return []
+
+  const wins = isCampaigning(turn.before)
+  const commits = turn.after.commit_index > turn.before.commit_index
+  const polls = wins || commits ? pollsOf({ nodes: [turn.after], features, beat: { turns: [turn] } }) : []
+  return polls.map(poll => ({ ...poll, shown, wins }))
+}
+
+/**
+ * timeoutIn returns the timer that has run out in a frame, if one has. Its rivals are those that have run for at least
+ * half as long. The others have heard from a leader.
+ * @param {Recording} recording
+ * @param {Frame} frame
+ */
+function timeoutIn({ timeline, timers }, { act: { turn }, nodes, shown, at }) {
+  if (!turn || !isCampaigning(turn.after) || turn.step.inputs?.length) return undefined
+
+  const justBefore = at - 0.001
+  const running = nodes.flatMap(node => {
+    const timer = timers.read(node, justBefore)
+    if (!timer) return []
+
+    const elapsed = timer.timeout - timer.left
+    return { ...timer, name: node.name, elapsed, start: timeline.shownAt(at - elapsed) }
+  })
+
+  const timer = running.find(timer => timer.name === turn.after.name)
+  if (!timer || timer.left > timer.timeout / 10) return undefined
+  return { shown, timer, rivals: running.filter(other => other !== timer && other.elapsed >= timer.elapsed / 2) }
+}
+
+/**
+ * heartbeatsOf returns as many heartbeats as have room on the axis.
+ * @param {Recording} recording
+ * @param {number} start
+ * @param {Axis} axis
+ */
+function heartbeatsOf({ flights }, start, axis) {
+  const heartbeats = flights.all.filter(flight => flight.quiet && isHeartbeat(flight.message) && flight.start >= start)
+  const places = Map.groupBy(heartbeats, flight => `${linkOf(flight.message)} ${Math.floor(axis.x(flight.start))}`)
+  return [...places.values()].map(([first]) => first)
+}
+
+/**
+ * lookOf returns how a node's lane looks: its state, or else its role, and its term.
+ * @param {Node} [node]
+ */
+function lookOf(node) {
+  if (!node || node.state === 'gone') return undefined
+  return node.state === 'running' ? `${node.role} ${node.term}` : node.state
+}
+
+/**
+ * periodsOf joins the frames for which something has the same value. It leaves out those for which that is false.
+ * @param {Frame[]} frames
+ * @param {(frame: Frame) => unknown} valueOf
+ */
+function periodsOf(frames, valueOf) {
+  /** @type {{value: unknown, first: Frame, next?: Frame}[]} */
+  const periods = []
+  for (const frame of frames) {
+    const value = valueOf(frame)
+    const last = periods.at(-1)
+    if (last && last.value === value) continue
+
+    if (last) last.next = frame
+    periods.push({ value, first: frame })
+  }
+  return periods.filter(period => period.value)
+}

@@ -1,0 +1,292 @@
+// The diagram of nodes against time, which is also the slider of the time. Each node has a lane, and what the client
+// does is above them.
+/** @import { Diagram } from '../model/diagram.js' */
+/** @import { Picture } from '../model/recording.js' */
+/** @import { Player } from '../player.js' */
+/** @import { Size } from './dom.js' */
+import { diagramOf, pageAt } from '../model/diagram.js'
+import { nameOf } from '../model/events.js'
+import { clamp } from '../model/lists.js'
+import { isHeartbeat, isRejection, isReply, labelOf } from '../model/messages.js'
+import { seconds, shorten } from '../model/words.js'
+import { slotsView } from './cells.js'
+import { classes, h } from './dom.js'
+import { termClass, textWidth } from './parts.js'
+
+/**
+ * @typedef {object} Sheet turns times and names into pixels
+ * @property {number} width
+ * @property {number} pitch the distance between two lanes
+ * @property {number} foot the line of the remarks below the lanes
+ * @property {(shown?: number) => number} x without a time, it's the end
+ * @property {(id: string) => number} y
+ * @property {(left: number, width: number, y: number) => boolean} take reserves room for words, if it's free
+ */
+
+// In pixels: the column of the names, the row of the commands, the row of the remarks, and a unit of the axis.
+const NAMES = 30
+const HEAD = 20
+const FOOT = 28
+const UNIT = 44
+
+// The widths of a command's character, and of a slot of a majority.
+const CHARACTER = 7.3
+const SLOT = 24
+
+// In units of the axis: what an election and a write need together, and what a page shows of the one before it.
+const MIN_ROOM = 22
+const LEAD_IN = 2
+
+/** @param {Player} player @param {Picture} picture @param {Size} size */
+export function diagramView(player, picture, size) {
+  const diagram = diagramOf(player.recording, player.playback.start)
+  const { axis, lanes } = diagram
+  const width = size.width - NAMES
+  const room = Math.max(MIN_ROOM, width / UNIT)
+  const page = pageAt(diagram, picture.shown, room)
+  const origin = Math.max(0, page.left - LEAD_IN)
+  const scale = width / Math.max(page.right - origin, room / 2)
+
+  const pitch = (size.height - HEAD - FOOT) / lanes.length
+  /** @type {Sheet} */
+  const sheet = {
+    width,
+    pitch,
+    foot: size.height - FOOT + 6,
+    x: (shown = Infinity) => (axis.x(shown) - origin) * scale,
+    y: id => {
+      const lane = lanes.findIndex(lane => lane.name === nameOf(id))
+      return lane < 0 ? HEAD - 4 : HEAD + (lane + 0.7) * pitch
+    },
+    take: reserver(),
+  }
+
+  /** @param {PointerEvent & {currentTarget: Element}} event */
+  const drag = ({ buttons, clientX, currentTarget, pointerId }) => {
+    if (buttons !== 1) return
+    currentTarget.setPointerCapture(pointerId)
+    const x = origin + (clientX - currentTarget.getBoundingClientRect().left - NAMES) / scale
+    const isLastPage = page.right === axis.x(Infinity)
+    player.seek(axis.shown(clamp(x, page.left, isLastPage ? Infinity : page.right - 0.01)))
+  }
+
+  /** @param {KeyboardEvent} event */
+  const onkeydown = event => {
+    const times = axis.stations.map(station => station.shown)
+    if (event.key === 'ArrowLeft') player.seek(times.findLast(time => time < picture.shown) ?? picture.shown)
+    else if (event.key === 'ArrowRight') player.seek(times.find(time => time > picture.shown) ?? picture.shown)
+    else return
+    event.preventDefault()
+    event.stopPropagation()
+  }
+
+  const now = sheet.x(picture.shown)
+  const slider = {
+    role: 'slider',
+    tabindex: 0,
+    'aria-label': 'Time',
+    'aria-valuenow': Math.round((100 * axis.x(picture.shown)) / axis.x(Infinity)),
+    'aria-valuetext': player.recording.cluster.figure ? undefined : seconds(picture.at),
+    onpointerdown: drag,
+    onpointermove: drag,
+    onkeydown,
+  }
+  const leaderless = diagram.leaderless.map(period => leaderlessView(period, sheet))
+  const majorities = diagram.majorities.filter(({ shown }) => shown <= picture.shown)
+  return h(
+    'div',
+    slider,
+    h(
+      'svg',
+      { ...size, viewBox: `${-NAMES} 0 ${size.width} ${size.height}` },
+      h('svg', { ...size, width }, group(leaderless), plotView(diagram, sheet), h('rect.future', { x: now, ...size })),
+      lanes.map(({ name }) => h('text.name', { x: -NAMES, y: sheet.y(name) + 4 }, name)),
+      h('path.present', { d: `M${now} ${HEAD}V${sheet.foot - 6}l-4 6h8l-4-6` }),
+    ),
+    majorities.sort((a, b) => Number(b.wins) - Number(a.wins) || b.shown - a.shown).flatMap(m => majorityView(m, sheet)),
+  )
+}
+
+/** reserver returns a Sheet's take. Words are drawn in the order of their importance, so the least ones give way. */
+function reserver() {
+  /** @type {{left: number, right: number, y: number}[]} */
+  const taken = []
+
+  /** @type {Sheet['take']} */
+  return (left, width, y) => {
+    const right = left + width + 4
+    const isFree = !taken.some(other => Math.abs(other.y - y) < 14 && other.left < right && left < other.right)
+    if (isFree) taken.push({ left, right, y })
+    return isFree
+  }
+}
+
+/**
+ * label draws the first of some texts that fits. A command begins at x, and other words have their middle there.
+ * @param {Sheet} sheet
+ * @param {string} style
+ * @param {string[]} texts
+ * @param {{x: number, y: number, room?: number}} place
+ */
+function label({ width, take }, style, texts, { x, y, room = width }) {
+  if (x < 0 || x > width) return undefined
+
+  for (const text of texts) {
+    const length = style === 'command' ? text.length * CHARACTER : textWidth(text, 'bold 12px')
+    const left = clamp(style === 'command' ? x : x - length / 2, 0, width - length)
+    if (length <= room && take(left, length, y)) return h('text', { class: style, x: left + length / 2, y }, text)
+  }
+  return undefined
+}
+
+/**
+ * group leaves out what isn't drawn, because a long recording has much of that.
+ * @param {unknown[]} parts
+ */
+const group = parts => h('g', {}, parts.flat(Infinity).filter(Boolean))
+
+/** @param {Diagram} diagram @param {Sheet} sheet */
+function plotView(diagram, sheet) {
+  /** @param {number} start @param {number} end */
+  const isOnPage = (start, end) => sheet.x(start) <= sheet.width && sheet.x(end) >= 0
+
+  const commands = diagram.commands.map((command, i) => commandView(command, diagram.commands[i + 1], sheet))
+  const timeouts = diagram.timeouts.filter(({ timer, shown }) => isOnPage(timer.start, shown))
+  const timers = timeouts.map(timeout => timersView(timeout, sheet))
+  const lanes = diagram.lanes.map(lane => laneView(lane, sheet))
+  const messages = diagram.messages.filter(m => isOnPage(m.start, m.end)).map(m => messageView(m, sheet))
+
+  return [timers.map(timer => timer.wedges), messages, lanes, timers.map(timer => timer.words), commands].map(group)
+}
+
+/** @param {Diagram['commands'][0]} command @param {Diagram['commands'][0] | undefined} next @param {Sheet} sheet */
+function commandView({ line, shown }, next, sheet) {
+  const x = sheet.x(shown)
+  const texts = [line, shorten(line, 16), line.split(' ')[0]]
+  return label(sheet, 'command', texts, { x, y: 11, room: next && sheet.x(next.shown) - x - 4 })
+}
+
+/** @param {Diagram['leaderless'][0]} period @param {Sheet} sheet */
+function leaderlessView({ first, next }, sheet) {
+  const { left, right, middle, room } = spanOf({ first, next }, sheet)
+  const texts = next ? [`no leader for ${seconds(next.at - first.at)}`, 'no leader'] : ['no leader']
+  const words = label(sheet, 'soft', texts, { x: middle, y: sheet.foot + 14, room: room - 8 })
+  return words && [h('path.bracket', { d: `M${left} ${sheet.foot - 4}v4H${right}v-4` }), words]
+}
+
+/**
+ * spanOf returns the part of a period that is on the page.
+ * @param {Omit<Diagram['leaderless'][0], 'value'>} period
+ * @param {Sheet} sheet
+ */
+function spanOf({ first, next }, { x, width }) {
+  const left = Math.max(x(first.shown), -8)
+  const right = Math.min(x(next?.shown), width + 8)
+  return { left, right, middle: (left + right) / 2, room: right - left }
+}
+
+/** @param {Diagram['majorities'][0]} majority @param {Sheet} sheet */
+function majorityView({ node, shown, tallies, wins }, { x, width, foot, take }) {
+  const words = wins ? '✓ elected' : '✓ committed'
+  const length = tallies.reduce((sum, tally) => sum + SLOT * tally.needed + 4, textWidth(words))
+  const left = Math.min(x(shown) - (wins ? 0 : SLOT), width - length)
+  if (x(shown) < SLOT || x(shown) > width || !take(left, length, foot + 14)) return []
+
+  const attributes = { class: termClass(node.term), style: `left:${NAMES + left}px` }
+  return h('p.majority', attributes, tallies.map(slotsView), h('b.good', {}, words))
+}
+
+/** @param {Diagram['lanes'][0]} lane @param {Sheet} sheet */
+function laneView({ name, periods, marks, walls }, sheet) {
+  const y = sheet.y(name)
+  const cells = marks.map(mark => ({ ...mark, x: sheet.x(mark.shown) })).filter(({ x }) => x >= 0 && x <= sheet.width)
+
+  const bars = periods.map(period => {
+    const { left, right, room } = spanOf(period, sheet)
+    const node = period.first.nodes.find(node => node.name === name)
+    if (!node || room < 0.1) return undefined
+
+    if (node.state !== 'running') {
+      const texts = node.state === 'dead' ? ['✕ dead', '✕'] : ['paused']
+      const place = { x: left + Math.min(32, room / 2), y: y + 4, room }
+      return [h('path.down', { d: `M${left} ${y}H${right}` }), label(sheet, 'soft', texts, place)]
+    }
+
+    const leads = node.role === 'leader'
+    const height = leads ? Math.min(16, sheet.pitch - 2) : 6
+    const box = { x: left, y: y - height / 2, width: room, height, rx: height / 2 }
+    const gap = widestGap([left, ...cells.map(cell => cell.x).filter(x => left < x && x < right), right])
+    const texts = [`★ leader of term ${node.term}`, '★ leader', '★'].slice(node.term ? 0 : 1)
+    return [
+      h('rect.bar', { ...box, class: `${termClass(node.term)} ${classes({ leads })}` }),
+      leads && label(sheet, 'leads', texts, { x: gap.middle, y: y + 4, room: gap.width - 12 }),
+    ]
+  })
+
+  return [
+    walls.map(({ first, next }) =>
+      h('path.wall', { d: `M${sheet.x(first.shown)} ${y + sheet.pitch / 2}H${sheet.x(next?.shown)}` }),
+    ),
+    bars,
+    cells.map(({ x, term, saves }) =>
+      h('rect.cell', { x: x - 4, y: y - 4, width: 8, height: 8, class: `${termClass(term)} ${classes({ saves })}` }),
+    ),
+  ]
+}
+
+/** @param {number[]} points */
+function widestGap(points) {
+  const gaps = points.slice(1).map((point, i) => ({ width: point - points[i], middle: (point + points[i]) / 2 }))
+  return gaps.reduce((a, b) => (b.width > a.width ? b : a))
+}
+
+/**
+ * timersView draws each timer as a wedge, which ends where it would run out.
+ * @param {Diagram['timeouts'][0]} timeout
+ * @param {Sheet} sheet
+ */
+function timersView({ shown, timer, rivals }, sheet) {
+  const { x, y, pitch } = sheet
+  const end = x(shown)
+  const perMillisecond = (end - x(timer.start)) / timer.timeout
+  const all = [timer, ...rivals]
+
+  const wedges = all.map(({ name, start, left }) => {
+    const tip = end + (name === timer.name ? 0 : left * perMillisecond)
+    return h('path.wedge', { d: `M${x(start)} ${y(name) - 3}v${-Math.min(18, pitch - 10)}L${tip} ${y(name) - 3}z` })
+  })
+  const words = [
+    h('circle', { cx: end, cy: y(timer.name), r: 5 }),
+    label(sheet, 'event', ['times out'], { x: end - 32, y: y(timer.name) - 7 }),
+    all.map(({ name, start, timeout }) => label(sheet, 'timeout', [`timer: ${timeout} ms`], { x: x(start) + 56, y: y(name) - 5 })),
+  ]
+  return { wedges, words }
+}
+
+/**
+ * messageView draws an arrow. One that is lost ends on its way.
+ * @param {Diagram['messages'][0]} flight
+ * @param {Sheet} sheet
+ */
+function messageView({ message, start, end, lost, quiet }, sheet) {
+  const { x, y } = sheet
+  const faint = quiet || isHeartbeat(message)
+  const [left, top] = [x(start), y(message.from)]
+  const [across, down] = [quiet ? 12 : x(end) - left, y(message.to) - top]
+  const length = Math.hypot(across, down)
+  const reach = lost ? 0.6 * length : length - 6
+
+  const answers = isReply(message) || message.kind === 'Response'
+  const verdict = isRejection(message) ? 'no' : 'yes'
+  const head = lost ? 'm-3-3l6 6m0-6l-6 6' : 'l-5-2.5v5z'
+  const responds = message.to === 'client' && !lost
+  const arrow = {
+    class: faint ? `faint ${termClass(message.term ?? 0)}` : classes({ [verdict]: answers }),
+    transform: `translate(${left} ${top}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})`,
+    d: `M0 0H${reach}${faint && !lost ? '' : `m0 0${head}`}`,
+  }
+  return [
+    h('path.flight', arrow),
+    responds && label(sheet, verdict === 'yes' ? 'good' : 'soft', [shorten(labelOf(message), 14)], { x: x(end), y: 11 }),
+  ]
+}

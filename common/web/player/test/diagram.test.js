@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { diagramOf, pageAt } from '../page/model/diagram.js'
+import { range } from '../page/model/lists.js'
+import { election, message, record, step } from './events.js'
+
+const FIVE_MINUTES = 300_000
+const ROOM = 22
+
+/** @param {ReturnType<typeof record>} recording */
+const draw = recording => diagramOf(recording, recording.timeline.first.shown)
+
+/**
+ * idle returns five minutes of heartbeats from n3, each of which resets the timer of n1.
+ * @param {number} from
+ */
+const idle = from =>
+  range(1, FIVE_MINUTES / 50).flatMap(i => {
+    const at = from + 50 * i
+    const heartbeat = { ...message('n3>n1', 'AppendEntries', 1), sent: at, quiet: true }
+    return [{ at, message: heartbeat }, { at, timer: { node: 'n1', elapsed: 0, timeout: 300 } }]
+  })
+
+test('five idle minutes before and after an election leave it half of the diagram', () => {
+  const [n1, n2, , , ...votes] = election
+  const timeout = FIVE_MINUTES + 300
+  const recording = record(n1, n2, ...idle(0), { at: timeout }, ...votes, { at: timeout + FIVE_MINUTES })
+
+  const diagram = draw(recording)
+  const { axis, timeouts, majorities } = diagram
+  const page = pageAt(diagram, recording.timeline.end, ROOM)
+  const begins = axis.x(timeouts[0].timer.start)
+  const ends = axis.x(majorities[0].shown)
+
+  assert.ok(page.left <= begins && ends <= page.right)
+  assert.ok(ends - begins >= (page.right - page.left) / 2, `${begins} to ${ends} of ${page.right}`)
+})
+
+test('a timer that runs out is drawn with those that were still running', () => {
+  const [n1, n2, timer, ...rest] = election
+  const slower = { timer: { node: 'n2', elapsed: 0, timeout: 450 } }
+  const justReset = { at: 290, timer: { node: 'n3', elapsed: 0, timeout: 300 } }
+
+  const [{ timer: first, rivals }] = draw(record(n1, n2, step('n3'), timer, slower, justReset, ...rest)).timeouts
+
+  const timers = [first, ...rivals].map(({ name, timeout }) => `${name} ${timeout}`)
+  assert.deepEqual(timers, ['n1 300', 'n2 450'])
+})
+
+test('an acknowledgment is drawn unless its entry is committed already', () => {
+  /** @param {string} from */
+  const ack = from => message(`${from}>n1`, 'AppendEntriesReply', 1, { success: true, index: 1 })
+  /** @param {string[]} nodes */
+  const having = (...nodes) => ({ progress: nodes.map(node => ({ node, match_index: 1, next_index: 2 })) })
+  const committed = { role: 'leader', log: [1], commit_index: 1 }
+
+  const recording = record(
+    step('n1', { role: 'leader', log: [1] }),
+    step('n1', committed, { recv: ack('n2'), detail: having('n1', 'n2') }),
+    step('n1', committed, { recv: ack('n3'), detail: having('n1', 'n2', 'n3') }),
+  )
+
+  const senders = draw(recording).messages.map(flight => flight.message.from)
+  assert.deepEqual(senders, ['n2'])
+})
+
+test('every moment is on a page, which stays the same while the reader drags across it', () => {
+  const commands = range(1, 20).flatMap(i => [
+    { at: 1000 * i, command: { line: 'restart n1' } },
+    { process: { node: 'n1', state: /** @type {const} */ ('running') } },
+    { command: { line: 'restart n1', done: true } },
+  ])
+  const diagram = draw(record(step('n1'), ...commands))
+
+  for (const { shown, x } of diagram.axis.stations) {
+    const page = pageAt(diagram, shown, ROOM)
+    assert.ok(page.left <= x && x <= page.right && page.right - page.left <= ROOM)
+    assert.deepEqual(pageAt(diagram, diagram.axis.shown((page.left + page.right) / 2), ROOM), page)
+  }
+})
