@@ -197,6 +197,12 @@ func (l *Lab) recordComment(line string) {
 	}
 }
 
+func (l *Lab) recordEndOfScene() {
+	if l.recorder != nil {
+		l.recorder.Add(recording.Event{Command: &recording.Command{EndsScene: true}})
+	}
+}
+
 // recordCommand records that a line begins to run. The result records its answer, and what it has changed.
 func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 	if l.recorder == nil {

@@ -46,7 +46,6 @@ function showFull(player, place) {
     dialog.remove()
 
     player.compact = true
-    player.playback.pause()
     player.draw()
     place.style.height = ''
   }

@@ -73,7 +73,7 @@ const themeScript = "site/layout/theme.js"
 // PlayerStyles returns the styles that a page with a player needs besides.
 func PlayerStyles() []string {
 	var styles []string
-	for _, name := range []string{"cluster", "logs", "panels", "footer", "full", "figure"} {
+	for _, name := range []string{"cluster", "logs", "panels", "prompt", "frame"} {
 		styles = append(styles, "web/player/page/style/"+name+".css")
 	}
 	return styles

@@ -147,7 +147,7 @@ export class Terminal {
       this.#enqueue(async () => {
         this.progress = `Repeating the lines before this experiment: ${i + 1} of ${lines.length}`
         await this.#run(line)
-        this.player.playback.goLive()
+        this.player.playback.skip()
         this.progress = ''
       }),
     )
@@ -176,13 +176,12 @@ export class Terminal {
       await this.#start(lab)
       this.typed = []
     } else {
-      player.playback.stayLive()
       await this.#cluster?.run(line)
     }
     this.typed.push(line)
 
     const isNewCluster = player.recording !== recording
-    if (isNewCluster && !line.startsWith('play')) player.playback.goLive() // how it has started isn't the experiment
+    if (isNewCluster && !line.startsWith('play')) player.playback.skip() // how it has started isn't the experiment
     player.draw()
   }
 

@@ -65,6 +65,8 @@ type Command struct {
 	Line   string `json:"line"`
 	Done   bool   `json:"done,omitempty"`
 	Answer string `json:"answer,omitempty"`
+	// EndsScene stands alone. It says that a scene is over, so that its last caption doesn't explain what follows.
+	EndsScene bool `json:"endsScene,omitempty"`
 }
 
 // A Timer is a node's election timer. It runs down from here, while the node runs and isn't the leader. A Timeout of 0

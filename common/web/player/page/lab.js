@@ -48,7 +48,7 @@ function receive(events) {
   const wanted = clusters > 1 ? events.findIndex(isCommand) : -1
   const old = wanted < 0 ? events : events.slice(0, wanted)
   player.receive(old)
-  if (performance.now() < skipUntil) player.playback.goLive()
+  if (performance.now() < skipUntil) player.playback.skip()
 
   player.receive(events.slice(old.length))
   if (wanted >= 0) skipUntil = 0
@@ -90,8 +90,6 @@ async function digest(text) {
  * @param {string} line
  */
 async function run(line) {
-  player.playback.stayLive()
-
   const response = await fetch('run', { method: 'POST', body: JSON.stringify(line) })
   if (!response.ok) throw new Error(await response.text())
 }

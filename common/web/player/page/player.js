@@ -2,43 +2,49 @@
 //
 // Events become pictures in model/, which knows nothing of the browser. Pictures become elements in view/.
 /** @import { Event, Message } from './model/events.js' */
+/** @import { Picture } from './model/recording.js' */
 import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
-import { clusterView } from './view/cluster.js'
 import { fill, render } from './view/dom.js'
-import { figureView } from './view/figure.js'
-import { fullView } from './view/full.js'
-import { lanesView } from './view/lanes.js'
-import { gridView, scrollLogs } from './view/logs.js'
+import { figureView, fullView } from './view/frame.js'
+import { gridView } from './view/logs.js'
 
 /**
  * @typedef {object} Source what the cluster can do, if there is one
  * @property {(line: string) => Promise<void>} [run]
  * @property {boolean} [virtual] its time stands still between commands, and the page around the player has the prompt
+ * @property {boolean} [waits] each beat waits for Next, as it does without a cluster
  *
  * @typedef {{node?: string, link?: string, partition?: boolean, message?: Message}} Selection at most one of these
+ * @typedef {{label: string, action: () => void}} Offer
  */
 
-// Pauses between two drawings: of messages, of heartbeats, and of everything. They leave the machine to the cluster.
+// Pauses between two drawings: while a beat moves, and while it doesn't. They leave the machine to the cluster.
 const MOVE = 25
-const IDLE = 60
-const REFRESH = 200
+const IDLE = 100
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
 export class Player {
-  playback = new Playback(new Recording())
+  playback = new Playback(new Recording(), { waits: true })
   compact = false
   /** Whether it leaves out logs and rules, which the reader hasn't met yet. */
   isPlain = false
+  /** Whether it shows the checks behind the beat. */
+  showsWhy = false
   /** @type {Selection} */
   selection = {}
-  /** The points of a loop that the reader is drawing. @type {import('./view/geometry.js').Point[]} */
   loop = []
   /** Why there's no cluster any more. */
   notice = ''
 
-  #refreshed = 0
+  /** The page around the player is told of each drawing. */
+  onChange = () => {}
+  /** It can say what Next does once the beats are used up. @type {() => Offer | undefined} */
+  onward = () => undefined
+  /** It can add controls beside "Why?". @type {() => unknown} */
+  extras = () => undefined
+
   #isAwake = false
 
   /** @param {HTMLElement} root @param {Source} source */
@@ -55,13 +61,14 @@ export class Player {
     return this.playback.recording
   }
 
-  get isMoving() {
-    return this.playback.isRunning && !reducedMotion.matches
-  }
-
   /** @param {Event[]} events */
   receive(events) {
-    for (const event of events) this.recording.add(event)
+    const { playback, recording } = this
+    const latest = recording.lines.at(-1)
+    for (const event of events) recording.add(event)
+
+    const line = recording.lines.at(-1)
+    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.first.shown)
     this.#wake()
   }
 
@@ -80,9 +87,7 @@ export class Player {
    * @param {Source} source
    */
   connect(source) {
-    this.playback = new Playback(new Recording(), source.virtual)
-    this.playback.goLive()
-
+    this.playback = new Playback(new Recording(), { waits: source.waits, real: !source.virtual })
     this.source = source
     this.selection = {}
     this.notice = ''
@@ -93,32 +98,28 @@ export class Player {
   disconnect(notice) {
     this.notice = notice
     this.source = {}
-    this.playback.live = false
+    this.playback.real = false
+    this.draw()
+  }
+
+  /** next plays the next beat. Without one, it does what the page around it offers. */
+  next() {
+    const offer = this.playback.nextBeat ? undefined : this.onward()
+    this.playback.moves = !reducedMotion.matches
+    this.playback.next()
+    offer?.action()
     this.draw()
   }
 
   back() {
-    this.playback.pause(this.playback.previousStop)
+    this.playback.back()
+    this.draw()
   }
 
-  next() {
-    this.playback.pause(this.playback.nextStop)
-  }
-
-  playOrPause() {
-    const { playback } = this
-    if (playback.isAtRest) {
-      playback.replay()
-      return
-    }
-    if (playback.playing) {
-      playback.pause()
-      return
-    }
-
-    const isOver = !this.source.run && playback.nextStop === undefined
-    if (isOver) playback.position = playback.start
-    playback.playing = true
+  /** @param {number} position */
+  seek(position) {
+    this.playback.seek(position)
+    this.draw()
   }
 
   /** @param {Selection} selection */
@@ -155,28 +156,25 @@ export class Player {
   #keys = {
     ArrowLeft: () => this.back(),
     ArrowRight: () => this.next(),
-    Home: () => this.playback.pause(this.playback.stops()[0]),
-    End: () => this.playback.pause(this.playback.stops().at(-1)),
+    Home: () => this.playback.open(),
+    End: () => this.playback.skip(),
     Escape: () => {
       this.deselect()
       this.showAnswers(false)
+      this.showsWhy = false
     },
-    ' ': () => this.playOrPause(),
-    l: () => this.source.run && this.playback.goLive(),
   }
 
   /**
-   * press handles a key, unless the element with the focus needs it.
+   * press handles a key, unless a line that is being typed needs it.
    * @param {KeyboardEvent} event
    */
   press(event) {
-    if (event.key === 'Escape' && this.root.querySelector('[type=text]:focus')) this.root.focus({ preventScroll: true })
-
-    const owners = event.key === ' ' ? '[type=text], button, summary, select' : '[type=text]'
-    const isTaken = event.target instanceof Element && event.target.matches(owners)
+    const { target, key } = event
+    const isTyping = target instanceof HTMLInputElement && target.value !== '' && key !== 'Escape'
     const isModified = event.ctrlKey || event.metaKey || event.altKey
-    const action = this.#keys[event.key]
-    if (isTaken || isModified || !action) return
+    const action = this.#keys[key]
+    if (isTyping || isModified || target instanceof HTMLSelectElement || !action) return
 
     event.preventDefault()
     action()
@@ -184,16 +182,12 @@ export class Player {
   }
 
   /**
-   * #clicked takes the focus from a clicked button, or Space would press it again. A click elsewhere folds the
-   * answers, because they cover the picture.
+   * #clicked folds the answers after a click elsewhere, because they cover the picture.
    * @param {MouseEvent} event
    */
-  #clicked(event) {
-    const isOnCommands = event.target instanceof Element && event.target.closest('.commands, .command')
+  #clicked({ target }) {
+    const isOnCommands = target instanceof Element && target.closest('.commands, .command')
     if (!isOnCommands) this.showAnswers(false)
-
-    const byPointer = event.detail > 0
-    if (byPointer && document.activeElement?.matches('button, summary')) this.root.focus({ preventScroll: true })
     this.draw()
   }
 
@@ -204,60 +198,33 @@ export class Player {
   }
 
   draw() {
-    const { byCaption, playing, position } = this.playback
-    const restsAtCaption = byCaption && !playing
-    const picture = this.compact && restsAtCaption ? this.recording.outcome(position) : this.playback.picture()
-
-    this.#refreshed = performance.now()
+    const picture = this.playback.picture()
     this.root.className = this.compact ? 'player figure' : 'player full'
+    this.root.ariaBusy = String(this.playback.isPlaying)
 
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
-    fill(this.root, '.lanes', size => lanesView(this.playback, picture, size))
-    fill(this.root, '.cluster', size => clusterView(this, picture, size))
-    fill(this.root, '.logs', size => gridView(this, picture, size))
-    scrollLogs(this.root)
+    fill(this.root, '.picture', size => gridView(this, picture, size))
+
     if (this.playback.isRunning) this.#wake()
+    this.onChange()
   }
 
   /** #wake draws soon, and again for as long as the playback runs. A player that nobody can see stays asleep. */
-  #wake(since = performance.now()) {
+  #wake() {
     if (this.#isAwake) return
     this.#isAwake = true
 
+    const since = performance.now()
     const onFrame = () => {
       this.#isAwake = false
       if (this.root.getClientRects().length === 0) return
 
-      if (!this.playback.isRunning) {
-        this.draw()
-        return
-      }
-
-      const now = performance.now()
-      this.#wake(now)
-      this.#advance(Math.min(now - since, 500)) // the reader didn't see the rest: the tab was hidden
+      this.playback.moves = !reducedMotion.matches
+      this.playback.advance(Math.min(performance.now() - since, 500)) // the reader didn't see the rest: the tab was hidden
+      this.draw()
     }
-    setTimeout(() => requestAnimationFrame(onFrame), this.#pause)
-  }
 
-  get #pause() {
-    const { playback, source } = this
-    if (this.isMoving) return playback.isBehind ? MOVE : IDLE
-
-    const keepsChanging = playback.isRunning || (source.run && !source.virtual)
-    return keepsChanging ? REFRESH : 0
-  }
-
-  /** @param {number} passed */
-  #advance(passed) {
-    const { playback } = this
-    const before = playback.picture()
-    playback.advance(passed)
-    if (!this.source.run && playback.position >= playback.timeline.end) playback.pause()
-
-    const picture = playback.picture()
-    const hasChanged = picture.act !== before.act || !playback.isRunning
-    if (hasChanged || performance.now() - this.#refreshed >= REFRESH) this.draw()
-    else fill(this.root, '.cluster', size => clusterView(this, picture, size))
+    const { isPlaying, isRunning } = this.playback
+    setTimeout(() => requestAnimationFrame(onFrame), isRunning && !isPlaying ? IDLE : MOVE)
   }
 }

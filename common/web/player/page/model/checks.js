@@ -16,6 +16,7 @@ import { names } from './words.js'
  * @property {string} values
  * @property {string} section
  * @property {string} [objection] why the message must be rejected, unless it's ok
+ * @property {boolean} [decides] the step is about this one
  */
 
 /**
@@ -28,10 +29,27 @@ export function checksOf(turn) {
 
   const messages = receivedIn(turn.step)
   const checks = messages.length === 1 ? receiverChecks(turn.before, messages[0]) : []
-  if (checks.length === 0) return majorityChecks(turn)
-
   const failed = checks.findIndex(check => !check.ok)
-  return failed < 0 ? checks : checks.slice(0, failed + 1)
+  if (checks.length === 0) return stress(majorityChecks(turn), turn)
+  return stress(failed < 0 ? checks : checks.slice(0, failed + 1), turn)
+}
+
+/**
+ * stress marks the checks that fail. If none does, it marks what a reader would doubt: the majority of a commit, and
+ * the entry's term only if that commits entries of earlier terms too.
+ * @param {Check[]} checks
+ * @param {Turn} turn
+ */
+function stress(checks, { before, after }) {
+  const commitsEarlier = after.log.some(entry => entry.index > before.commit_index && entry.term < after.term)
+
+  /** @param {Check} check */
+  const decides = check => {
+    if (checks.some(other => !other.ok)) return !check.ok
+    if (checks.some(other => other.section === '§5.4.2')) return (check.section === '§5.4.2') === commitsEarlier
+    return after.role === 'leader' || check === checks.at(-1)
+  }
+  return checks.map(check => ({ ...check, decides: decides(check) }))
 }
 
 /** @param {Node} node @param {Message} m @returns {Check[]} */

@@ -17,55 +17,6 @@ export function deedsOf(turn) {
   return topics.flatMap(topic => [...topic(turn)])
 }
 
-/**
- * surpriseOf returns the deed in which a node says no, or gives something up. Those are the moments that a rule is for.
- * @param {Turn} turn
- */
-export function surpriseOf(turn) {
-  const { step, before, after } = turn
-  const refuses = step.because?.some(reason => reason.rule === 'refused')
-  const rejects = step.send?.some(m => verdictOf(m) && isRejection(m))
-
-  if (before.role === 'leader' && after.role !== 'leader') return 'steps down'
-  if (deletedIn(turn)) return [...log(turn)][0]
-  return refuses || rejects ? [...verdicts(turn)][0] : undefined
-}
-
-/**
- * milestoneOf returns the deed with which a node changes its role, or commits as the leader.
- * @param {Turn} turn
- * @returns {string | undefined}
- */
-export const milestoneOf = turn => [...roles(turn), ...commitsAsLeader(turn)][0]
-
-/**
- * appendOf returns the deed with which a node's log grows.
- * @param {Turn} turn
- * @returns {string | undefined}
- */
-export const appendOf = turn => [...log(turn)][0]
-
-/**
- * plainDeedOf is for a reader who doesn't know of terms and logs yet.
- * @param {Turn} turn
- */
-export function plainDeedOf({ step, before, after }) {
-  const vote = step.send?.find(m => m.kind === 'RequestVoteReply')
-  const grows = after.last_index > before.last_index
-
-  if (after.role === 'leader') {
-    if (before.role !== 'leader') return 'has enough votes, and is the new leader'
-    if (grows) return 'sends the write to its followers'
-    if (after.reads.count > before.reads.count) return 'makes sure that it still leads'
-    return 'collects the replies'
-  }
-  if (isCampaigning(after))
-    return after.term > before.term ? 'hears from no leader, and asks for votes' : 'counts votes'
-  if (vote) return verdictOf(vote)
-  if (after.leader !== before.leader) return 'hears from the new leader'
-  return grows ? 'saves the write, and replies' : 'catches up with the leader'
-}
-
 /** @param {Turn} turn */
 function* verdicts(turn) {
   if (turn.step.because?.some(reason => reason.rule === 'refused')) yield 'refuses to replace a committed entry'
@@ -130,7 +81,7 @@ function* snapshots({ step, before, after }) {
  * deletedIn returns the first entry that a node has deleted because of a conflict.
  * @param {Turn} turn
  */
-function deletedIn({ before, after }) {
+export function deletedIn({ before, after }) {
   const firstSeen = after.log[0]?.index ?? after.last_index + 1
   return before.log.find(e => e.index >= firstSeen && entryAt(after, e.index)?.term !== e.term)
 }

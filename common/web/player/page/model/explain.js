@@ -1,15 +1,15 @@
-// The words of the step panel, and the sentence about the whole cluster.
+// The words for a single step, and the sentence about the whole cluster.
 /** @import { Check } from './checks.js' */
 /** @import { Delivery, Process, Step } from './events.js' */
 /** @import { Picture } from './recording.js' */
 /** @import { Act, Turn } from './timeline.js' */
 import { checksOf } from './checks.js'
-import { deedsOf, plainDeedOf } from './deeds.js'
+import { deedsOf } from './deeds.js'
 import { nameOf, receivedIn } from './events.js'
 import { labelOf } from './messages.js'
-import { isCampaigning, leaderOf } from './node.js'
-import { compareStores, describeStore } from './stores.js'
-import { names } from './words.js'
+import { leaderOf } from './node.js'
+import { describeStore } from './stores.js'
+import { called, names } from './words.js'
 
 /**
  * @typedef {object} Explanation
@@ -31,28 +31,13 @@ export function actorOf({ turn, process, message, store }) {
 }
 
 /** @param {Act} act @returns {Explanation} */
-export function explain({ turn, process, message, command, store, gap, rest }) {
-  if (rest) return { headline: 'Time stands still until your next command.', effect: 'Back goes through the steps.' }
-  if (gap) return { headline: 'Steps are left out here.', effect: 'Tracing them would slow the busy cluster down.' }
+export function explain({ turn, process, message, command, store, faults }) {
   if (turn) return explainTurn(turn)
   if (process) return explainProcess(process)
   if (message) return explainMessage(message)
   if (store) return { headline: `${nameOf(store.node)} reports what it stores by now.`, output: describeStore(store) }
   if (command) return { cause: 'a command is done', headline: `> ${command.line}`, output: command.answer }
-  return { headline: 'Before the next step', effect: 'Next goes to it. Choose a node to see what it knows.' }
-}
-
-/**
- * explainPlainly is for a reader who doesn't know of terms and logs yet.
- * @param {Act} act
- * @returns {Explanation}
- */
-export function explainPlainly(act) {
-  if (!act.turn) return { ...explain(act), cause: undefined }
-
-  // Without their names, the followers' steps are one sentence, which stays long enough to be read.
-  const { name, role } = act.turn.after
-  return { headline: `${role === 'follower' ? 'A follower' : name} ${plainDeedOf(act.turn)}.` }
+  return { headline: faults ? 'The faults on the links change.' : '' }
 }
 
 /** @param {Turn} turn */
@@ -108,9 +93,6 @@ function explainProcess({ node, state, wiped }) {
   }
 }
 
-/** @param {string} id */
-const called = id => (id === 'client' ? 'the client' : nameOf(id))
-
 /** @param {Delivery} m */
 function explainMessage(m) {
   const cause = `${m.kind ?? 'a message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`
@@ -121,21 +103,16 @@ function explainMessage(m) {
 }
 
 /**
- * summarize returns the state of the cluster, and maybe a remark on it.
+ * summarize returns the sentence for a picture that has no beat.
  * @param {Picture} picture
+ * @param {boolean} isPlain whether the reader hasn't met terms yet
  */
-export function summarize({ nodes, features }) {
-  if (!features.includes('cluster') || nodes.length === 0) return []
-  if (!features.includes('log')) return [compareStores(nodes)]
-
+export function summarize({ nodes, features }, isPlain) {
   const leader = leaderOf(nodes)
-  if (leader) {
-    const rivals = nodes.filter(node => node.role === 'leader' && node !== leader).map(node => node.name)
-    const remark = rivals.length > 0 ? `Also acting as leader: ${names(rivals)}.` : ''
-    return [`${leader.name} leads term ${leader.term}.`, remark]
-  }
+  if (nodes.length === 0) return { sentence: '' }
+  if (!features.includes('cluster')) return { sentence: 'One server waits for requests.' }
+  if (!leader) return { sentence: 'There is no leader.' }
 
-  const candidates = nodes.filter(isCampaigning).map(node => node.name)
-  if (candidates.length === 0) return ['No leader.']
-  return ['No leader.', `${names(candidates)} ${candidates.length === 1 ? 'wants' : 'want'} to be elected.`]
+  const term = leader.term && !isPlain ? ` of term ${leader.term}` : ''
+  return { sentence: `${leader.name} is the leader${term}.`, remark: '' }
 }

@@ -17,6 +17,8 @@ import { isReply } from './messages.js'
 /** FLIGHT is the least time for which a message travels. */
 export const FLIGHT = 600
 
+const HELD_UP = 0.9
+
 export const MAX_FLIGHTS = 10_000
 const MAX_DRAWN = 40
 
@@ -81,12 +83,22 @@ export class Flights {
   }
 
   /**
-   * at returns the flights at a time. Quiet ones give way to the others.
+   * at returns some flights that have begun by a time, even if they have landed. Others that are under way are quiet.
    * @param {number} time
+   * @param {Flight[]} chosen
    */
-  at(time) {
-    const flying = this.all.filter(flight => flight.start <= time && time <= flight.end)
-    const loud = flying.filter(flight => !flight.quiet)
-    return (loud.length > 0 ? loud : flying).slice(-MAX_DRAWN)
+  at(time, chosen) {
+    const others = this.all.filter(flight => flight.start <= time && time < flight.end && !chosen.includes(flight))
+    const begun = chosen.filter(flight => flight.start <= time).map(flight => ({ ...flight, quiet: false }))
+    return [...others.map(flight => ({ ...flight, quiet: true })), ...begun]
+      .slice(-MAX_DRAWN)
+      .map(flight => ({ ...flight, progress: progressOf(flight, time) }))
   }
 }
+
+/**
+ * progressOf is how much of its way a message has made. One that is held up waits shortly before its end.
+ * @param {Flight} flight
+ * @param {number} time
+ */
+const progressOf = ({ start, end }, time) => (time >= end - 1 ? 1 : Math.min((time - start) / FLIGHT, HELD_UP))

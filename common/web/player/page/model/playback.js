@@ -1,203 +1,204 @@
-// Which moment of a recording is shown, and how that moves.
-/** @import { Picture, Recording } from './recording.js' */
+// The one clock: which beat of a recording is shown, and how far it has played.
+/** @import { Beat } from './beats.js' */
+/** @import { Recording } from './recording.js' */
 import { clamp } from './lists.js'
+import { WEIGHTS } from './topics.js'
 
 /** LAG is how far a live page stays behind the events of a real cluster, because they come in batches. */
 const LAG = 400
 
-/** CATCH_UP is the speed while nothing happens, of a playback that has to reach the present. */
-const CATCH_UP = 10
+/** No beat moves for longer than this. */
+const MAX_MOTION = 2000
 
-/** What came before the latest command passes at the speed that would leave none of it after this time. */
-const HURRY = 100
+/** A reader needs this long for each character of a beat. */
+const READING = 30
 
-/** If a real cluster is this far ahead, the page skips to the present. */
-const SKIP = 25_000
-
-/** READING is how long a reader needs for each character of a caption. */
-const READING = 40
+/** Without a command, only elections and faults are still told once they are this old in the cluster's time. */
+const STALE = 5000
 
 export class Playback {
   /** The time of the playback. */
   position = 0
-  playing = false
-  /** Whether it follows a cluster to its present. */
-  live = false
-  speed = 1
-  /** Whether a step is a whole caption. */
-  byCaption = false
-  /** Where the preparation of a complete recording ends. */
-  #prepared = 0
-  /** How long the time still stands, so that a caption can be read. */
-  #reading = 0
+  /** Whether it goes on by itself, up to the cluster's present. */
+  follows = false
+  /** Whether a beat is a single step. */
+  everyMessage = false
+  /** Whether beats move. Otherwise they only show their ends. */
+  moves = true
+
+  /** A time in the beat that is shown. The position may be past that beat. */
+  #anchor = -1
+  #isPlaying = false
+  /** For how long the beat has been shown. */
+  #watched = 0
 
   /**
    * @param {Recording} recording
-   * @param {boolean} virtual whether the cluster's time stands still between commands
+   * @param {{waits?: boolean, real?: boolean}} source whether it waits for Next, and whether its time runs by itself
    */
-  constructor(recording, virtual = false) {
+  constructor(recording, { waits = false, real = false } = {}) {
     this.recording = recording
-    this.virtual = virtual
+    this.waits = waits
+    this.real = real
+    this.follows = !waits
   }
 
   get timeline() {
     return this.recording.timeline
   }
 
+  /** What comes before the first caption is preparation. */
   get start() {
-    return Math.max(this.#prepared, this.timeline.first.shown)
+    return Math.max(this.recording.prepared, this.timeline.first.shown)
   }
 
-  /** As far as a live playback goes. */
-  get present() {
-    return this.virtual ? this.timeline.end : this.timeline.end - LAG
+  get beats() {
+    return this.recording.beats(this.everyMessage)
   }
 
-  /** Whether the picture is the cluster's past. */
-  get isBehind() {
-    if (this.virtual) return this.position < this.present
-    return !this.live || this.position < this.present - LAG
+  get beat() {
+    return this.beats.findLast(beat => beat.start <= this.#anchor)
   }
 
-  /** Whether all has been shown, and nothing will happen before the next command. */
-  get isAtRest() {
-    return this.virtual && !this.isBehind
+  get nextBeat() {
+    return this.beats.find(beat => beat.start > this.#anchor)
   }
 
+  /** A figure begins with its first caption. Other recordings begin before their first beat. */
+  get canGoBack() {
+    const { beat, beats, recording } = this
+    return Boolean(beat) && (beat?.start !== beats[0].start || !recording.cluster.figure)
+  }
+
+  /** Whether the picture changes as the reader's time passes. */
   get isRunning() {
-    return this.playing && !this.isAtRest
+    return this.#isPlaying || (this.follows && (this.real || Boolean(this.nextBeat)))
   }
 
-  get isSlowMotion() {
-    const hurries = this.live && this.position < this.recording.latestCause
-    return this.isRunning && !hurries && isEventful(this.picture())
+  /** Whether there's more to show before the present. */
+  get isBehind() {
+    return this.#isPlaying || Boolean(this.nextBeat) || !this.follows
   }
 
-  /** @returns {Picture} */
+  get isPlaying() {
+    return this.#isPlaying
+  }
+
   picture() {
-    const picture = this.recording.picture(this.position)
-    return this.isAtRest ? { ...picture, act: { rest: true }, flights: [] } : picture
+    const picture = this.recording.picture(this.position, this.beat)
+    const isStill = !this.#isPlaying && !(this.follows && this.real)
+    return isStill ? { ...picture, flights: picture.flights.filter(flight => !flight.quiet) } : picture
   }
 
-  /** stops returns the times at which stepping stops. */
-  stops() {
-    const { start, timeline } = this
-    const frames = this.byCaption ? timeline.captionEnds() : timeline.frames.filter(frame => frame.isStop)
-    const last = this.virtual ? timeline.end : timeline.last.shown
-    const times = [...frames.map(frame => frame.shown), last].filter(time => time >= start)
-
-    const onlyCaptions = this.byCaption && this.recording.cluster.figure
-    return onlyCaptions ? times : [start, ...times]
-  }
-
-  get nextStop() {
-    return this.stops().find(time => time > this.position)
-  }
-
-  get previousStop() {
-    return this.stops().findLast(time => time < this.position)
-  }
-
-  /** open goes to the start of a complete recording. What comes before its first caption is preparation. */
+  /** open goes to the beginning of a complete recording. */
   open() {
-    const { frames } = this.timeline
-    const caption = frames.find(frame => frame.caption)?.caption
-    const opening = frames.filter(frame => frame.caption === caption)
-    const beforeFirstStep = opening.find((_, i) => opening[i + 1]?.isStop ?? true)
-
-    this.byCaption = Boolean(caption)
-    this.#prepared = beforeFirstStep?.shown ?? 0
-    this.pause(this.stops()[0])
+    const [first] = this.beats
+    this.#rest(first?.line.captions.length ? first : undefined)
   }
 
-  pause(position = this.position) {
-    this.position = position
-    this.#reading = 0
-    this.playing = false
-    this.live = false
+  /** next plays the next beat. Without one, it goes to the present. */
+  next() {
+    const { nextBeat } = this
+    if (nextBeat) this.#play(nextBeat)
+    else this.skip()
+
+    this.follows = !this.waits && !this.nextBeat
   }
 
-  goLive() {
-    this.position = Math.max(this.position, this.present)
-    this.playing = true
-    this.live = true
-    this.speed = 1
+  back() {
+    const { beat } = this
+    if (beat && this.canGoBack) this.#rest(this.beats.findLast(other => other.start < beat.start))
   }
 
-  /** stayLive returns to the present, but doesn't skip what a live page has yet to show. */
-  stayLive() {
-    if (!this.live) this.goLive()
+  again() {
+    const { beat } = this
+    if (beat) this.#play(beat)
   }
 
-  /** replay shows the latest command again. */
-  replay() {
-    this.goLive()
-    this.position = this.recording.latestCause
+  /** @param {number} position */
+  seek(position) {
+    this.position = clamp(position, this.start, this.timeline.end)
+    this.#anchor = this.position
+    this.#isPlaying = false
+    this.follows = false
+  }
+
+  /** skip goes to the present. */
+  skip() {
+    this.seek(this.timeline.end)
+    this.#watched = Infinity
+    this.follows = !this.waits
   }
 
   /**
-   * advance lets some of the reader's time pass. At the end of a caption, it waits.
+   * dropBefore leaves out the beats that are left, because a new command has begun.
+   * @param {number} shown
+   */
+  dropBefore(shown) {
+    this.skip()
+    this.position = shown
+    this.#anchor = shown
+  }
+
+  /** toggleEveryMessage goes to the first step of the beat, or to the end of the beat that a step is in. */
+  toggleEveryMessage() {
+    const first = this.beat?.frames[0]?.shown ?? this.#anchor
+    this.everyMessage = !this.everyMessage
+    this.#rest(this.beats.find(beat => beat.end >= first))
+  }
+
+  /**
+   * advance lets some of the reader's time pass.
    * @param {number} passed
    */
   advance(passed) {
-    const { first, end } = this.timeline
-    const target = this.live ? this.#follow(passed) : this.#play(passed * this.speed)
-    const stop = this.byCaption ? this.nextStop : undefined
+    const { beat } = this
+    this.#watched += passed
 
-    if (stop !== undefined && stop <= target) this.pause(stop)
-    else this.position = clamp(target, first.shown, end)
-  }
-
-  /**
-   * #play returns the next position in a recording. Unless the reader steps by captions, it leaves time to read them.
-   * @param {number} passed
-   */
-  #play(passed) {
-    if (this.#reading > 0) {
-      this.#reading -= passed
-      return this.position
+    if (beat && this.#isPlaying) {
+      const speed = Math.max(1, (beat.end - beat.start) / MAX_MOTION)
+      this.position = Math.min(this.position + passed * speed, beat.end)
+      if (this.position === beat.end) this.#arrive(beat)
+    } else if (this.follows) {
+      this.#follow(passed)
     }
-
-    const target = this.virtual ? this.#catchUp(passed) : this.position + passed
-
-    const { caption } = this.timeline.around('shown', target).frame
-    const isNew = caption && caption !== this.picture().caption
-    if (isNew && !this.byCaption) this.#reading = READING * caption.text.length
-    return target
   }
 
   /**
-   * #follow returns the next position of a live playback. Slow motion is only for what the latest command has caused.
+   * #follow goes on once the sentence has been read. Without a beat to play, it stays close to the present.
    * @param {number} passed
    */
   #follow(passed) {
-    const { position, present } = this
-    if (!this.virtual && present - position > SKIP) return present
+    const { beat, timeline } = this
+    const isRead = !beat || this.#watched >= READING * (beat.sentence + beat.remark).length
+    const isWorthTelling = (/** @type {Beat} */ { line, weight, frames }) =>
+      line.text || weight >= WEIGHTS.count || timeline.now - frames[0].at < STALE
+    const next = this.beats.find(other => other.start > this.#anchor && isWorthTelling(other))
 
-    const { latestCause } = this.recording
-    if (position < latestCause) {
-      const speed = Math.max(CATCH_UP, (latestCause - position) / HURRY)
-      return Math.min(position + passed * speed, latestCause)
-    }
+    if (!next) this.position = clamp(this.position + passed, timeline.end - LAG, timeline.end)
+    else if (isRead) this.#play(next)
+  }
 
-    if (position > present) return position + passed / 2
-    return this.isBehind ? Math.min(this.#catchUp(passed), present) : position + passed
+  /** @param {Beat} beat */
+  #play(beat) {
+    this.position = this.#anchor = beat.start
+    this.#watched = 0
+    this.#isPlaying = true
+    if (!this.moves) this.#arrive(beat)
   }
 
   /**
-   * #catchUp returns the next position, and loses no time on moments in which nothing happens.
-   * @param {number} passed
+   * #arrive ends a beat. After the last one, the picture is the present, unless that goes on changing.
+   * @param {Beat} beat
    */
-  #catchUp(passed) {
-    const { position } = this
-    const steady = position + passed
-    if (isEventful(this.picture())) return steady
-    return clamp(position + passed * CATCH_UP, steady, this.recording.quietUntil(position))
+  #arrive(beat) {
+    this.#isPlaying = false
+    this.position = this.nextBeat || this.real ? beat.end : this.timeline.end
+  }
+
+  /** @param {Beat | undefined} beat without one, it goes to the start */
+  #rest(beat) {
+    this.seek(beat?.end ?? this.start)
+    this.#anchor = beat?.start ?? -1
   }
 }
-
-/**
- * isEventful reports whether a moment needs its time.
- * @param {Picture} picture
- */
-const isEventful = picture => picture.stretched || picture.flights.some(flight => !flight.quiet)

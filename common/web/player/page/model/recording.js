@@ -1,28 +1,31 @@
 // Turns events into frames and flights, and gives the picture at any time. Of a long run, it keeps the end.
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
+/** @import { Beat } from './beats.js' */
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
-import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
+import { Line } from './beats.js'
+import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
-import { Highlights } from './highlights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
 import { isHeartbeat, isReply, labelOf } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
 import { sinceOnlyWrite } from './stores.js'
-import { isStretched, Timeline } from './timeline.js'
-import { Timers } from './timers.js'
+import { Timeline } from './timeline.js'
+import { TIMEOUT, Timers } from './timers.js'
 
 /** @typedef {ReturnType<Recording['picture']>} Picture */
 
-// How long the playback takes at least: for a step, a change of a role or a process, and a timer that runs out.
-const STEP = 100
+// How long the playback takes at least: for a step, and for a change of a role or a process.
+const STEP = 20
 const CHANGE = 500
-const TIMEOUT = 2500
 
-/** The first step of its kind since a command takes this long, so that its sentence can be read. */
-const READING = { milestone: 1200, surprise: 2500 }
+/** These commands only look at the cluster, so they have no beats. */
+const LOOKS = ['status', 'log', 'trace', 'members', 'timeout', 'help']
+
+/** What happens this long after a command has ended is no longer part of its line. */
+const AFTERMATH = 2500
 
 /** Of a client's messages with the same words since a command, this many are worth a look. The rest are retries. */
 const MAX_REPEATS = 3
@@ -37,21 +40,27 @@ export class Recording {
   cluster = { title: 'Raft', features: [] }
   timeline = new Timeline()
   flights = new Flights()
-  highlights = new Highlights()
+  /** @type {Line[]} */
+  lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
-  /** When the playback shows the latest command begin, or else the process or link that it has changed. */
-  latestCause = 0
+  /** Where the first caption begins. */
+  prepared = 0
 
   #timers = new Timers()
   #routine = new Routine()
-  #isRegistering = false
+  /** @type {Map<boolean, Beat[]>} */
+  #beats = new Map()
   /** How often a client's message has had these words since the latest command. @type {Map<string, number>} */
   #clientWords = new Map()
   /** One for each cluster ID. @type {Map<string, Checker>} */
   #checkers = new Map()
   /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
   #background = new Map()
+
+  constructor() {
+    this.timeline.onAdd = frame => this.#addToLine(frame)
+  }
 
   /** @param {Event} event */
   add({ at, cluster, process, step, message, command, timer, store, caption, faults }) {
@@ -68,14 +77,23 @@ export class Recording {
     if (faults) this.#addFaults(faults)
   }
 
+  /** @param {boolean} everyMessage whether each step is a beat */
+  beats(everyMessage = false) {
+    const beats = this.#beats.get(everyMessage) ?? this.lines.flatMap(line => (everyMessage ? line.steps : line.beats))
+    this.#beats.set(everyMessage, beats)
+    return beats
+  }
+
   /**
    * picture returns all that is drawn at a time of the playback.
    * @param {number} shown
+   * @param {Beat} [beat]
    */
-  picture(shown) {
+  picture(shown, beat) {
     const { frame, next, part } = this.timeline.around('shown', shown)
     const at = frame.at + part * (next.at - frame.at)
     const nodes = frame.nodes.filter(node => node.state !== 'gone')
+    const turns = beat?.frames.filter(frame => frame.shown <= shown).flatMap(frame => frame.act.turn ?? []) ?? []
 
     return {
       ...frame,
@@ -83,36 +101,33 @@ export class Recording {
       shown,
       nodes,
       features: this.cluster.features,
-      flights: this.flights.at(shown),
+      flights: this.flights.at(shown, beat?.flights ?? []),
       timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
-      stretched: isStretched(frame, next),
+      beat: beat && { sentence: beat.sentence, remark: beat.remark, turns },
+      line: beat?.line.text ?? '',
     }
   }
 
-  /**
-   * outcome is the picture for a whole caption, which isn't about whoever happened to act last. It has the messages
-   * that are still on their way, and those that were lost since the last step.
-   * @param {number} shown
-   * @returns {Picture}
-   */
-  outcome(shown) {
-    const picture = this.picture(shown)
-    const since = this.timeline.frames.findLast(frame => frame.shown <= shown && !frame.act.message?.lost)?.shown ?? 0
-
-    const ended = this.flights.all.filter(flight => since < flight.end && flight.end <= shown)
-    const flying = picture.flights.filter(flight => flight.end > shown)
-    return { ...picture, act: {}, flights: [...flying, ...ended.filter(flight => flight.lost).reverse()] }
+  /** @param {string} text */
+  #beginLine(text, isSilent = false) {
+    const line = new Line(text, this.timeline.last, this.cluster.features, isSilent)
+    const oldest = this.timeline.frames[0].shown
+    this.lines = [...this.lines.filter(line => line.first.shown >= oldest || line.captions.length > 0), line]
+    return line
   }
 
   /**
-   * quietUntil returns when the next thing after a time of the playback begins that is worth a look.
-   * @param {number} shown
+   * #addToLine begins a line without a command if the last one is over. How a lab starts its cluster isn't told.
+   * @param {import('./timeline.js').Frame} frame
    */
-  quietUntil(shown) {
-    const { frames, end } = this.timeline
-    const step = frames.find((f, i) => f.shown > shown && (f.isStop || isStretched(f, frames[i + 1] ?? f)))
-    const flights = this.flights.all.filter(flight => flight.start > shown && !flight.quiet)
-    return Math.min(step?.shown ?? end, ...flights.map(flight => flight.start))
+  #addToLine(frame) {
+    const line = this.lines.at(-1) ?? this.#beginLine('', Boolean(this.cluster.commands))
+    const ended = line.text ? line.answer : line.first
+    const isOver = frame.isStop && !frame.caption && ended && frame.at - ended.at > AFTERMATH
+    const current = isOver ? this.#beginLine('') : line
+
+    current.add(frame)
+    this.#beats.clear()
   }
 
   /** @param {string} id */
@@ -137,31 +152,50 @@ export class Recording {
 
   /** @param {string} text */
   #addCaption(text) {
-    // The last picture of the previous caption mustn't show messages on their way that have arrived.
-    const arriving = this.flights.at(this.timeline.end).filter(flight => flight.arrived)
-    if (arriving.length > 0) this.timeline.add({}, Math.max(...arriving.map(flight => flight.end)) + STEP)
+    this.#endCaption()
+    const isFirst = !this.timeline.last.caption
+    if (isFirst) {
+      this.lines = []
+      this.prepared = this.timeline.end
+    }
 
     this.#routine.reset()
-    this.timeline.add({ caption: { text, shown: this.timeline.end }, act: {}, isStop: false })
+    this.timeline.add({ caption: { text }, act: {}, isStop: false })
+  }
+
+  /** #endCaption lets the messages land that have arrived, or the caption's picture would show them on their way. */
+  #endCaption() {
+    const { end } = this.timeline
+    const arriving = this.flights.all.filter(flight => flight.arrived && flight.end > end)
+    this.timeline.add({}, Math.max(0, ...arriving.map(flight => flight.end)))
   }
 
   /** @param {Command} command */
   #addCommand(command) {
-    if (!command.done) {
-      this.#routine.reset()
-      this.#clientWords.clear()
-      this.highlights.begin(command.line)
+    if (command.endsScene) {
+      this.#endCaption()
+      this.timeline.add({ caption: undefined })
+      return
     }
 
-    const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
-    pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
-    if (!command.done) this.latestCause = shown
+    const frame = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
+    pushBounded(this.commands, { ...command, at: frame.at, shown: frame.shown }, MAX_COMMANDS)
+
+    if (command.done) {
+      const line = this.lines.findLast(line => line.text === command.line)
+      if (line) line.answer ??= frame
+      return
+    }
+
+    this.#routine.reset()
+    this.#clientWords.clear()
+    if (!frame.caption) this.#beginLine(command.line, LOOKS.includes(command.line.split(' ')[0]))
   }
 
   /** @param {Fault[]} faults */
   #addFaults(faults) {
-    this.latestCause = this.timeline.add({ faults }).shown
-    this.highlights.noteChange()
+    const before = this.timeline.last.faults
+    if (JSON.stringify(before) !== JSON.stringify(faults)) this.timeline.add({ faults, act: { faults: before } })
   }
 
   /** @param {Process} process */
@@ -174,11 +208,7 @@ export class Recording {
     if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
     this.#timers.follow(after, this.timeline.now)
-    const { shown } = this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
-    if (process.state !== 'gone') this.latestCause = shown // a node goes only at the end of its removal
-
-    const deed = { running: 'runs', paused: 'is paused', dead: 'dies', gone: 'is gone' }[process.state]
-    if (before) this.highlights.add(after.name, { deed, plain: deed, shown })
+    this.timeline.add(before ? { nodes, act: { process, was: before }, hold: CHANGE } : { nodes })
   }
 
   /** @param {Store} store */
@@ -217,16 +247,13 @@ export class Recording {
       return
     }
 
-    const arriving = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
-    const earliest = Math.max(this.#timeoutShown(turn), ...arriving.map(flight => flight.start + FLIGHT))
-    const usual = before.role === after.role ? STEP : CHANGE
-    const weight = this.highlights.weigh(turn)
-    const hold = weight ? READING[weight] : usual
-    const { shown } = this.timeline.add({ ...changes, act: { turn }, hold }, earliest)
-    this.highlights.addTurn(turn, shown)
+    const received = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
+    const earliest = Math.max(this.#timeoutShown(turn), ...received.map(flight => flight.start + FLIGHT))
+    const hold = before.role === after.role ? STEP : CHANGE
+    const { act, shown } = this.timeline.add({ ...changes, act: { turn, received }, hold }, earliest)
 
-    for (const flight of arriving) this.flights.land(flight, shown)
-    this.#send(turn, shown)
+    for (const flight of received) this.flights.land(flight, shown)
+    act.sent = this.#send(turn, shown)
   }
 
   /**
@@ -262,13 +289,13 @@ export class Recording {
 
   /** @param {Turn} turn @param {number} shown */
   #send({ step, after }, shown) {
-    for (const message of step.send ?? []) {
-      if (isHeartbeat(message) && after.reads.count === 0) continue
-
+    const messages = (step.send ?? []).filter(message => !isHeartbeat(message) || after.reads.count > 0)
+    return messages.map(message => {
       const receiver = this.#node(message.to)
       const flight = this.flights.depart(message, shown, PATIENCE)
       if (!receiver || isDown(receiver)) this.flights.land(flight, shown + FLIGHT)
-    }
+      return flight
+    })
   }
 
   /** @param {Delivery} message */
@@ -302,14 +329,8 @@ export class Recording {
     }
 
     const ending = flight ?? this.flights.depart(message, this.timeline.pin(message.sent))
-    const { shown } = this.timeline.add({ act: { message }, hold: STEP }, ending.start + FLIGHT)
+    const { shown } = this.timeline.add({ act: { message, received: [ending] }, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
     this.flights.land(ending, shown)
-
-    // A client's first write needs a session. That isn't what the reader has asked for, so the playback hurries.
-    if (message.from === 'client') {
-      if (this.#isRegistering) this.latestCause = ending.start
-      this.#isRegistering = fieldsOf(message).op === 'register'
-    }
   }
 }

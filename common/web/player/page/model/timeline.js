@@ -1,22 +1,26 @@
 // The frames of a recording, on two clocks, both in milliseconds. `at` is the cluster's time. `shown` is the time of
 // the playback, in which the moments that are too fast to follow are stretched. Both have the same order.
 /** @import { Command, Delivery, Fault, Process, Step, Store } from './events.js' */
+/** @import { Flight } from './flights.js' */
 /** @import { Node } from './node.js' */
 /** @import { Violations } from './safety.js' */
 import { clamp, countUpTo, pushBounded } from './lists.js'
 
 /**
  * @typedef {{step: Step, before: Node, after: Node}} Turn
- * @typedef {{text: string, shown: number}} Caption
+ * @typedef {{text: string}} Caption
  *
- * @typedef {object} Act has at most one of these
+ * @typedef {object} Act has at most one of these, and what belongs to it
  * @property {Turn} [turn]
  * @property {Process} [process]
+ * @property {Node} [was] the node before its process has changed
+ * @property {Fault[]} [faults] those before the change
  * @property {Delivery} [message]
  * @property {Command} [command]
  * @property {Store} [store]
  * @property {true} [gap] steps are left out
- * @property {true} [rest] the cluster's time stands still
+ * @property {Flight[]} [received]
+ * @property {Flight[]} [sent]
  */
 
 /**
@@ -36,20 +40,15 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
 export const MAX_FRAMES = 10_000
 
 /** INSTANT gives each frame a time of its own in the playback. */
-const INSTANT = 0.001
-
-/**
- * isStretched reports whether the playback takes longer than the cluster from one frame to the next.
- * @param {{at: number, shown: number}} frame
- * @param {{at: number, shown: number}} next
- */
-export const isStretched = (frame, next) => next.shown - frame.shown > next.at - frame.at + 1
+export const INSTANT = 0.001
 
 export class Timeline {
   /** @type {Frame[]} */
   frames = [{ at: 0, shown: 0, hold: INSTANT, isStop: false, act: {}, nodes: [], faults: [], violations: {} }]
   /** The cluster's time of the latest event. */
   now = 0
+  /** @type {(frame: Frame) => void} */
+  onAdd = () => {}
 
   get last() {
     return this.frames[this.frames.length - 1]
@@ -72,6 +71,7 @@ export class Timeline {
   add(changes, earliest = 0) {
     const times = { at: this.now, shown: Math.max(this.end, earliest), hold: INSTANT }
     pushBounded(this.frames, { ...this.last, ...times, isStop: Boolean(changes.act), ...changes }, MAX_FRAMES)
+    this.onAdd(this.last)
     return this.last
   }
 

@@ -5,6 +5,9 @@ import { isDown, isVoter } from './node.js'
 
 /** @typedef {{at: number, elapsed: number, timeout: number, running: boolean}} Reading */
 
+/** TIMEOUT is how long the playback takes at least for a timer that runs out. */
+export const TIMEOUT = 2500
+
 const MAX_READINGS = 20_000 // of each node
 
 /** @param {Reading} reading @param {number} at */

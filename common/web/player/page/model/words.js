@@ -1,5 +1,6 @@
 // Pieces of sentences.
 import { nameOf } from './events.js'
+import { byNumber } from './lists.js'
 
 /**
  * count returns "1 vote" or "2 votes".
@@ -21,7 +22,28 @@ const withAnd = new Intl.ListFormat('en-GB')
  * names returns "n1, n2 and n3".
  * @param {string[]} ids
  */
-export const names = ids => withAnd.format([...new Set(ids)].map(nameOf))
+export const names = ids => withAnd.format([...new Set(ids.map(nameOf))].sort(byNumber))
+
+/** @param {string} id */
+export const called = id => (id === 'client' ? 'the client' : nameOf(id))
+
+/**
+ * subject returns "n1 votes" or "n1 and n2 vote".
+ * @param {string[]} ids
+ * @param {string} verb in the singular
+ */
+export function subject(ids, verb, isPlural = new Set(ids).size > 1) {
+  const plural = { is: 'are', has: 'have', goes: 'go', catches: 'catch' }[verb] ?? verb.slice(0, -1)
+  return `${names(ids)} ${isPlural ? plural : verb}`
+}
+
+/**
+ * capital begins a sentence, unless a node's name does.
+ * @param {string} text
+ */
+export const capital = text => text.trim().replace(/^[a-z](?![\d#])/, letter => letter.toUpperCase())
+
+export const quote = (text = '') => `“${shorten(text, 28)}”`
 
 /** @param {string} text @param {number} length */
 export const shorten = (text, length) => (text.length > length ? text.slice(0, length - 1) + '…' : text)

@@ -90,23 +90,3 @@ function answerView({ line, answer }) {
   const isTable = answer?.includes('\n')
   return h('pre.answer', {}, h('b', {}, `> ${line}`), h('span', { class: classes({ table: isTable }) }, answer))
 }
-
-/**
- * transcriptView takes the place of the step panel, if a step is a whole caption with commands.
- * @param {Player} player
- * @param {Picture} picture
- */
-export function transcriptView({ playback, recording }, { caption, shown }) {
-  if (!playback.byCaption || playback.playing) return undefined
-
-  const since = caption?.shown ?? 0
-  const answers = recording.commands.filter(c => c.done).filter(c => since <= c.shown && c.shown <= shown)
-  if (answers.length === 0) return undefined
-
-  return h(
-    'section.step.card',
-    { 'aria-label': 'This step', tabindex: 0 },
-    h('p.cause', {}, h('span.eyebrow', {}, 'This step')),
-    answers.map(answerView),
-  )
-}

@@ -1,0 +1,171 @@
+// Cuts a recording into beats. A beat is a stretch of it with one sentence. Times are those of the playback.
+/** @import { Flight } from './flights.js' */
+/** @import { Words } from './sentences.js' */
+/** @import { Caption, Frame } from './timeline.js' */
+/** @import { Topic } from './topics.js' */
+import { explain } from './explain.js'
+import { FLIGHT } from './flights.js'
+import { pushBounded } from './lists.js'
+import { tell } from './sentences.js'
+import { INSTANT } from './timeline.js'
+import { TIMEOUT } from './timers.js'
+import { topicsOf, WEIGHTS } from './topics.js'
+
+/**
+ * @typedef {object} Stretch
+ * @property {Line} line
+ * @property {number} start
+ * @property {number} end where it rests
+ * @property {Frame[]} frames those that it's about
+ * @property {Flight[]} flights the messages that matter to it
+ * @property {number} weight
+ * @property {Frame} [reason] the frame that "Why?" explains
+ *
+ * @typedef {Words & Stretch} Beat
+ */
+
+export const MAX_BEATS = 4
+
+const MAX_FRAMES = 2000 // of a line
+
+/** A Line is a command with all that follows it. What happens long after a command is a line without a text. */
+export class Line {
+  /** The frames that are worth a look. @type {Frame[]} */
+  frames = []
+  /** A script's captions take the place of our own sentences. @type {Caption[]} */
+  captions = []
+  /** The frame in which the command ends. @type {Frame | undefined} */
+  answer
+  /** @type {Beat[] | undefined} */
+  #beats
+
+  /**
+   * @param {string} text
+   * @param {Frame} first
+   * @param {string[]} features
+   * @param {boolean} isSilent whether it has no beats
+   */
+  constructor(text, first, features, isSilent) {
+    this.text = text
+    this.first = first
+    this.features = features
+    this.isSilent = isSilent
+  }
+
+  /** @param {Frame} frame */
+  add(frame) {
+    if (frame.caption && frame.caption !== this.captions.at(-1)) this.captions.push(frame.caption)
+    if (frame.isStop || frame.act.gap || frame.caption) pushBounded(this.frames, frame, this.#bound)
+    this.#beats = undefined
+  }
+
+  get #bound() {
+    return this.captions.length > 0 ? Infinity : MAX_FRAMES
+  }
+
+  get beats() {
+    this.#beats ??= this.captions.length > 0 ? this.captions.map(caption => this.#captionBeat(caption)) : this.#tell()
+    return this.#beats
+  }
+
+  /** Each step as a beat of its own. @returns {Beat[]} */
+  get steps() {
+    const stops = this.frames.filter(frame => frame.isStop)
+    return stops.map((frame, i) => {
+      const { headline, effect, output } = explain(frame.act)
+      const remark = effect ?? output?.split('\n')[0]
+      const end = Math.min(frame.shown + FLIGHT, (stops[i + 1]?.shown ?? frame.shown + frame.hold) - INSTANT)
+      const flights = [...(frame.act.received ?? []), ...(frame.act.sent ?? [])]
+      const stretch = { line: this, start: frame.shown, end, frames: [frame], flights, weight: 0, reason: frame }
+      return { label: '', sentence: headline, remark, ...stretch }
+    })
+  }
+
+  /** #tell gives a beat to each of the weightiest topics. The last beat plays on to the end of the line. */
+  #tell() {
+    const topics = this.isSilent ? [] : weightiest(topicsOf(this.frames))
+
+    let previous = this.first.shown - INSTANT
+    return topics.map((topic, i) => {
+      const { frames, kind, request } = topic
+      const flights = flightsOf(topic)
+      const lead = kind === 'campaign' || kind === 'poll' ? TIMEOUT : 0 // the timers run down
+      const earliest = Math.min(frames[0].shown - lead, ...flights.map(flight => flight.start))
+
+      const start = Math.max(previous + INSTANT / 2, earliest)
+      const end = this.#restAfter(topic, flights, topics[i + 1])
+      previous = end
+
+      const reason = frames.findLast(frame => frame.act.turn)
+      const stretch = { line: this, start, end, frames: request ? [request, ...frames] : frames, flights, reason }
+      return { ...tell(topic, this.features), ...stretch, weight: WEIGHTS[kind] }
+    })
+  }
+
+  /**
+   * #restAfter lets a topic's messages arrive and the command end, if no node acts before that.
+   * @param {Topic} topic
+   * @param {Flight[]} flights
+   * @param {Topic | undefined} next
+   */
+  #restAfter({ frames }, flights, next) {
+    const last = (next ? frames : this.frames).at(-1) ?? this.first
+    if (!next) return last.shown + last.hold - INSTANT / 2
+
+    const later = this.frames.filter(frame => frame.shown > last.shown)
+    const limit = later.find(frame => frame.act.turn || next.frames.includes(frame))?.shown ?? Infinity
+    const answered = this.answer && this.answer.shown < limit ? this.answer.shown : 0
+    return Math.min(Math.max(last.shown, answered, ...flights.map(flight => flight.end)), limit - INSTANT)
+  }
+
+  /**
+   * #captionBeat ends with the picture that a caption describes. Its messages are those of its last weighty topic.
+   * @param {Caption} caption
+   * @returns {Beat}
+   */
+  #captionBeat(caption) {
+    const all = this.frames.filter(frame => frame.caption === caption)
+    const frames = all.filter(frame => frame.isStop)
+    const end = all[all.length - 1].shown
+
+    const topics = topicsOf(frames)
+    const topic = topics.findLast(({ kind }) => WEIGHTS[kind] > WEIGHTS.noOp) ?? topics.at(-1)
+    const underway = frames.flatMap(frame => frame.act.sent ?? []).filter(flight => flight.end > end)
+    const flights = [...new Set([...(topic ? flightsOf(topic) : []), ...underway])]
+    const reason = (topic?.frames ?? frames).findLast(frame => frame.act.turn)
+
+    const [sentence, ...rest] = caption.text.split(/(?<=[.?!]) /)
+    const stretch = { line: this, start: all[0].shown, end, frames, flights, reason, weight: WEIGHTS.process }
+    return { label: '', sentence, remark: rest.join(' '), ...stretch }
+  }
+}
+
+/**
+ * weightiest returns the topics that get a beat, in their order. Each ends before the next one does.
+ * @param {Topic[]} topics
+ */
+function weightiest(topics) {
+  const heavy = topics.toReversed().sort((a, b) => WEIGHTS[b.kind] - WEIGHTS[a.kind])
+  const chosen = topics.filter(topic => heavy.indexOf(topic) < MAX_BEATS)
+
+  let limit = Infinity
+  for (const topic of chosen.toReversed()) {
+    topic.frames = topic.frames.filter(frame => frame.shown < limit)
+    limit = topic.frames[topic.frames.length - 1].shown
+  }
+  return chosen
+}
+
+/** In these topics, what a node sends is the point. */
+const SENDING = ['poll', 'campaign', 'deny', 'reject']
+
+/**
+ * flightsOf returns what the nodes of a topic receive, and what they send in vain.
+ * @param {Topic} topic
+ */
+function flightsOf({ kind, frames, request }) {
+  const acts = [request ?? [], frames].flat().map(frame => frame.act)
+  const isSeen = (/** @type {Flight} */ flight) => SENDING.includes(kind) || (kind === 'append' && !flight.arrived)
+  const flights = acts.flatMap(({ received = [], sent = [] }) => [...received, ...sent.filter(isSeen)])
+  return [...new Set(flights)]
+}

@@ -1,0 +1,194 @@
+// Sorts the frames of a line into topics. A topic is what one sentence can tell, such as the votes for a candidate.
+/** @import { Entry, Message } from './events.js' */
+/** @import { Frame, Turn } from './timeline.js' */
+import { deletedIn } from './deeds.js'
+import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
+import { isRejection } from './messages.js'
+import { entryAt, isCampaigning } from './node.js'
+
+/**
+ * @typedef {keyof typeof WEIGHTS} Kind
+ * @typedef {[Kind, ...unknown[]]} Key frames with the same key belong to one topic
+ *
+ * @typedef {object} Topic
+ * @property {Kind} kind
+ * @property {Frame[]} frames
+ * @property {Frame} [request] in which a client's request has arrived, if that has caused it
+ */
+
+/** If a line has too many topics, the lightest are left out. */
+export const WEIGHTS = {
+  process: 9,
+  faults: 9,
+  answer: 9,
+  erase: 9,
+  refuse: 9,
+  count: 8,
+  stepDown: 8,
+  deny: 8,
+  install: 8,
+  commit: 8,
+  change: 8,
+  read: 8,
+  forward: 8,
+  snapshot: 7,
+  catchUp: 7,
+  campaign: 6,
+  append: 5,
+  grant: 5,
+  reject: 4,
+  gap: 3,
+  poll: 3,
+  noOp: 2,
+  learn: 1,
+}
+
+/** @param {Frame[]} frames */
+export function topicsOf(frames) {
+  /** @type {Map<string, Topic>} */
+  const topics = new Map()
+  /** The client's request that has no response yet. @type {Frame | undefined} */
+  let request
+
+  for (const frame of frames) {
+    const { message, command } = frame.act
+    if (message?.from === 'client') request = frame
+
+    const key = keyOf(frame, request, topics)
+    if (key) {
+      const topic = topics.get(key.join()) ?? { kind: key[0], frames: [] }
+      topic.frames.push(frame)
+      if (key[0] === 'answer' || key[0] === 'read' || isCausedByClient(frame)) topic.request ??= request
+      topics.set(key.join(), topic)
+    }
+
+    if (command || (message?.to === 'client' && !message.lost)) request = undefined
+  }
+  return [...topics.values()]
+}
+
+/** @param {Frame} frame */
+const isCausedByClient = ({ act }) => (act.turn ? hasRequest(act.turn.step) : act.message?.kind === 'Request')
+
+/**
+ * keyOf returns nothing for a frame that needs no words.
+ * @param {Frame} frame
+ * @param {Frame | undefined} request
+ * @param {Map<string, Topic>} topics so far
+ * @returns {Key | undefined}
+ */
+function keyOf(frame, request, topics) {
+  const { turn, process, faults, gap, message, command } = frame.act
+  if (turn) return keyOfTurn(turn, Boolean(request), topics)
+  if (process) return process.state === 'gone' ? undefined : ['process', process.state, process.wiped]
+  if (faults) return ['faults', frame.shown]
+  if (gap) return ['gap']
+
+  const asked = request?.act.message
+  if (asked && (command || message?.to === 'client' || asked.lost)) return keyOfOutcome(frame, asked, topics)
+  if (message?.from === 'client') return undefined
+
+  // Without a log, nodes send each other requests and responses.
+  if (message?.kind === 'Request') return ['forward']
+  return message?.kind === 'Response' ? ['answer', asked?.text] : undefined
+}
+
+/**
+ * keyOfOutcome lets the end of a request join the topic that explains it.
+ * @param {Frame} frame has the response, or else the end of the command
+ * @param {Message} request
+ * @param {Map<string, Topic>} topics
+ * @returns {Key | undefined}
+ */
+function keyOfOutcome({ act: { message }, nodes }, request, topics) {
+  const node = nodes.find(node => node.name === nameOf(request.to))
+  const succeeds = message?.to === 'client' && !isRejection(message)
+  if (succeeds && !message.lost && fieldsOf(request).op === 'register') return undefined
+
+  const isLost = message?.lost || topics.get(`answer,${request.text}`)?.frames.at(-1)?.act.message?.lost
+  if (!node || isLost) return ['answer', request.text]
+
+  /** @type {Key} */
+  const read = ['read', node.name]
+  if (topics.has(read.join())) return read
+
+  const index = node.log.findLast(entry => entry.text === request.text)?.index ?? 0
+  /** @type {Key} */
+  const commit = ['commit', node.name, index]
+  const isExplained = succeeds ? topics.has(commit.join()) : node.role === 'leader' && index > node.commit_index
+  return isExplained ? commit : ['answer', request.text]
+}
+
+/**
+ * @param {Turn} turn
+ * @param {boolean} clientWaits
+ * @param {Map<string, Topic>} topics
+ * @returns {Key | undefined}
+ */
+function keyOfTurn(turn, clientWaits, topics) {
+  const { step, before, after } = turn
+  const sent = step.send ?? []
+
+  if (step.because?.some(reason => reason.rule === 'refused')) return ['refuse']
+  if (deletedIn(turn)) return ['erase', after.term]
+  if (before.role === 'leader' && after.role !== 'leader') return ['stepDown', after.name]
+  if (sent.some(m => m.kind?.startsWith('InstallSnapshot'))) return ['install']
+  if (after.snapshot_index > before.snapshot_index) return ['snapshot']
+
+  const election = keyInElection(turn)
+  if (election) return election
+  if (after.role === 'leader') return keyOfLeader(turn, clientWaits)
+
+  const rejection = sent.find(m => m.kind === 'AppendEntriesReply' && isRejection(m))
+  if (rejection) return ['reject', rejection.to]
+
+  const appended = after.log.filter(entry => entry.index > before.last_index)
+  if (appended.length > 0) {
+    /** @type {Key} */
+    const append = ['append', after.last_index, after.last_term]
+    if (appended.length === 1 && topics.has(append.join())) return append
+    return appended.length > 1 || isWrite(appended[0]) ? ['catchUp'] : undefined
+  }
+
+  const learned = after.log.filter(({ index }) => before.commit_index < index && index <= after.commit_index)
+  return learned.some(isWrite) ? ['learn', after.commit_index] : undefined
+}
+
+/** @param {Turn} turn @returns {Key | undefined} */
+function keyInElection({ step, before, after }) {
+  if (after.role === 'leader' && (before.role !== 'leader' || before.term < after.term)) {
+    return ['count', after.name, after.term]
+  }
+  if (after.role === 'candidate' && before.term < after.term) return ['campaign', after.term]
+  if (after.role === 'precandidate' && before.role !== 'precandidate') return ['poll', after.term]
+
+  const vote = step.send?.find(m => m.kind === 'RequestVoteReply' || m.kind === 'PreVoteReply')
+  if (vote && isRejection(vote)) return ['deny', vote.to, vote.term]
+  if (vote?.kind === 'RequestVoteReply') return ['grant', vote.term]
+
+  const counts = isCampaigning(after) && receivedIn(step).some(m => m.kind === 'RequestVoteReply')
+  return counts ? ['count', after.name, after.term] : undefined
+}
+
+/** @param {Turn} turn @param {boolean} clientWaits @returns {Key | undefined} */
+function keyOfLeader({ step, before, after }, clientWaits) {
+  if (clientWaits && (before.reads.count > 0 || after.reads.count > 0)) return ['read', after.name]
+
+  const acknowledged = receivedIn(step).map(m => (fieldsOf(m).success ? fieldsOf(m).index : 0))
+  const index = after.commit_index > before.commit_index ? after.commit_index : Math.max(0, ...acknowledged)
+  const entry = index > before.commit_index ? entryAt(after, index) : undefined
+  if (entry) {
+    if (isWrite(entry)) return ['commit', after.name, index]
+    if (entry.config) return entry.config.next && !entry.config.joint ? undefined : ['change', after.name, index]
+    return entry.session ? undefined : ['noOp', after.name, index]
+  }
+
+  const last = after.last_index > before.last_index ? after.log.at(-1) : undefined
+  return last && (isWrite(last) || last.config) ? ['append', last.index, last.term] : undefined
+}
+
+/**
+ * isWrite is false for the entries that a cluster makes for itself: a no-op, a new session, a configuration.
+ * @param {Entry} entry
+ */
+export const isWrite = ({ text, config, session, seq }) => !config && text !== 'no-op' && (!session || Boolean(seq))
