@@ -1,13 +1,15 @@
 // A player shows a recording in an element, as a full page or as a figure. A document can have several.
 //
 // Events become pictures in model/, which knows nothing of the browser. Pictures become elements in view/.
-/** @import { Event, Message } from './model/events.js' */
+/** @import { Event } from './model/events.js' */
 /** @import { Picture } from './model/recording.js' */
+/** @import { Size } from './view/dom.js' */
+/** @import { Options, Selection } from './view/rows.js' */
 import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
 import { fill, render } from './view/dom.js'
 import { figureView, fullView } from './view/frame.js'
-import { gridView } from './view/logs.js'
+import { rowsView } from './view/rows.js'
 
 /**
  * @typedef {object} Source what the cluster can do, if there is one
@@ -15,13 +17,15 @@ import { gridView } from './view/logs.js'
  * @property {boolean} [virtual] its time stands still between commands, and the page around the player has the prompt
  * @property {boolean} [waits] each beat waits for Next, as it does without a cluster
  *
- * @typedef {{node?: string, link?: string, partition?: boolean, message?: Message}} Selection at most one of these
  * @typedef {{label: string, action: () => void}} Offer
  */
 
 // Pauses between two drawings: while a beat moves, and while it doesn't. They leave the machine to the cluster.
 const MOVE = 25
 const IDLE = 100
+
+/** The rows of a figure leave room for its caption and its controls in the window. */
+const FIGURE_HEIGHT = 340
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
@@ -203,10 +207,24 @@ export class Player {
     this.root.ariaBusy = String(this.playback.isPlaying)
 
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
-    fill(this.root, '.picture', size => gridView(this, picture, size))
+    fill(this.root, '.picture', size => rowsView(picture, this.#optionsFor(picture, size)))
 
     if (this.playback.isRunning) this.#wake()
     this.onChange()
+  }
+
+  /** @param {Picture} picture @param {Size} size @returns {Options} */
+  #optionsFor({ caption }, { width, height }) {
+    return {
+      width,
+      height: this.compact ? FIGURE_HEIGHT : height,
+      selection: this.selection,
+      select: selection => this.select(selection),
+      run: this.source.run && (line => this.run(line)),
+      coming: this.compact ? this.recording.beats().flatMap(beat => beat.frames.at(-1)?.nodes ?? []) : [],
+      showsProgress: /matchIndex|nextIndex/.test(caption?.text ?? ''),
+      isPlain: this.isPlain,
+    }
   }
 
   /** #wake draws soon, and again for as long as the playback runs. A player that nobody can see stays asleep. */

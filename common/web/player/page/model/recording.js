@@ -4,6 +4,7 @@
 /** @import { Node } from './node.js' */
 /** @import { Turn } from './timeline.js' */
 import { Line } from './beats.js'
+import { callsAfter } from './calls.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
@@ -329,7 +330,9 @@ export class Recording {
     }
 
     const ending = flight ?? this.flights.depart(message, this.timeline.pin(message.sent))
-    const { shown } = this.timeline.add({ act: { message, received: [ending] }, hold: STEP }, ending.start + FLIGHT)
+    const calls = callsAfter(this.timeline.last.calls ?? [], message)
+    const act = { message, received: [ending] }
+    const { shown } = this.timeline.add({ act, calls, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
     this.flights.land(ending, shown)
   }

@@ -33,6 +33,7 @@ import { clamp, countUpTo, pushBounded } from './lists.js'
  * @property {Node[]} nodes
  * @property {Fault[]} faults
  * @property {Violations} violations
+ * @property {import('./calls.js').Call[]} [calls]
  * @property {boolean} [hasGaps] whether steps before it were left out, because the cluster was busy
  * @property {Caption} [caption]
  */
@@ -106,10 +107,5 @@ export class Timeline {
   shownAt(at) {
     const { frame, next, part } = this.around('at', at)
     return frame.shown + part * (next.shown - frame.shown)
-  }
-
-  /** captionEnds returns the last frame of each caption, which shows what the caption says. */
-  captionEnds() {
-    return this.frames.filter((frame, i) => frame.caption && frame.caption !== this.frames[i + 1]?.caption)
   }
 }
