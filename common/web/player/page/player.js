@@ -7,6 +7,7 @@
 /** @import { Options, Selection } from './view/rows.js' */
 import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
+import { diagramView } from './view/diagram.js'
 import { fill, render } from './view/dom.js'
 import { figureView, fullView } from './view/frame.js'
 import { rowsView } from './view/rows.js'
@@ -208,6 +209,7 @@ export class Player {
 
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
     fill(this.root, '.picture', size => rowsView(picture, this.#optionsFor(picture, size)))
+    fill(this.root, '.diagram', size => diagramView(this, picture, size))
 
     if (this.playback.isRunning) this.#wake()
     this.onChange()

@@ -158,7 +158,8 @@ function majoritiesIn({ act: { turn }, shown }, features) {
 
   const wins = isCampaigning(turn.before)
   const commits = turn.after.commit_index > turn.before.commit_index
-  const polls = wins || commits ? pollsOf({ nodes: [turn.after], features, beat: { turns: [turn] } }) : []
+  const scene = { nodes: [turn.after], features, faults: [], flights: [], beat: { turns: [turn] } }
+  const polls = wins || commits ? pollsOf(scene) : []
   return polls.map(poll => ({ ...poll, shown, wins }))
 }
 

@@ -41,6 +41,7 @@ export class Recording {
   cluster = { title: 'Raft', features: [] }
   timeline = new Timeline()
   flights = new Flights()
+  timers = new Timers()
   /** @type {Line[]} */
   lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
@@ -48,7 +49,6 @@ export class Recording {
   /** Where the first caption begins. */
   prepared = 0
 
-  #timers = new Timers()
   #routine = new Routine()
   /** @type {Map<boolean, Beat[]>} */
   #beats = new Map()
@@ -91,8 +91,8 @@ export class Recording {
    * @param {Beat} [beat]
    */
   picture(shown, beat) {
-    const { frame, next, part } = this.timeline.around('shown', shown)
-    const at = frame.at + part * (next.at - frame.at)
+    const { frame } = this.timeline.around('shown', shown)
+    const at = this.timeline.clusterTime(shown)
     const nodes = frame.nodes.filter(node => node.state !== 'gone')
     const turns = beat?.frames.filter(frame => frame.shown <= shown).flatMap(frame => frame.act.turn ?? []) ?? []
 
@@ -103,7 +103,7 @@ export class Recording {
       nodes,
       features: this.cluster.features,
       flights: this.flights.at(shown, beat?.flights ?? []),
-      timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
+      timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
       beat: beat && { sentence: beat.sentence, remark: beat.remark, turns },
       line: beat?.line.text ?? '',
     }
@@ -145,7 +145,7 @@ export class Recording {
   /** @param {Timer} timer @param {number} at */
   #addTimer(timer, at) {
     const { figure } = this.cluster
-    this.#timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
+    this.timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
 
     if (figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
     if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true }, isStop: false })
@@ -208,7 +208,7 @@ export class Recording {
     // Once all disks are lost, what follows is a new cluster, even without a new ID.
     if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
-    this.#timers.follow(after, this.timeline.now)
+    this.timers.follow(after, this.timeline.now)
     this.timeline.add(before ? { nodes, act: { process, was: before }, hold: CHANGE } : { nodes })
   }
 
@@ -273,7 +273,7 @@ export class Recording {
    */
   #timeoutShown({ step, after }) {
     const timedOut = isCampaigning(after) && step.because && receivedIn(step).length === 0
-    const reset = this.#timers.lastReset(after.name)
+    const reset = this.timers.lastReset(after.name)
     return timedOut && reset !== undefined ? this.timeline.pin(reset) + TIMEOUT : 0
   }
 

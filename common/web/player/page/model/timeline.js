@@ -101,6 +101,15 @@ export class Timeline {
   }
 
   /**
+   * clusterTime converts the time of the playback to that of the cluster.
+   * @param {number} shown
+   */
+  clusterTime(shown) {
+    const { frame, next, part } = this.around('shown', shown)
+    return frame.at + part * (next.at - frame.at)
+  }
+
+  /**
    * shownAt converts the cluster's time to that of the playback.
    * @param {number} at
    */

@@ -39,7 +39,9 @@ const LEAD_IN = 2
 
 /** @param {Player} player @param {Picture} picture @param {Size} size */
 export function diagramView(player, picture, size) {
-  const diagram = diagramOf(player.recording, player.playback.start)
+  if (size.height === 0 || picture.nodes.length === 0) return undefined
+
+  const diagram = latestDiagram(player)
   const { axis, lanes } = diagram
   const width = size.width - NAMES
   const room = Math.max(MIN_ROOM, width / UNIT)
@@ -105,6 +107,21 @@ export function diagramView(player, picture, size) {
     ),
     majorities.sort((a, b) => Number(b.wins) - Number(a.wins) || b.shown - a.shown).flatMap(m => majorityView(m, sheet)),
   )
+}
+
+/** @type {WeakMap<Player['recording'], {end: number, diagram: Diagram}>} */
+const latest = new WeakMap()
+
+/**
+ * latestDiagram makes a new diagram only if the recording has grown, because a beat is drawn many times.
+ * @param {Player} player
+ */
+function latestDiagram({ recording, playback }) {
+  const { end } = recording.timeline
+  const known = latest.get(recording)
+  const diagram = known?.end === end ? known.diagram : diagramOf(recording, playback.start)
+  latest.set(recording, { end, diagram })
+  return diagram
 }
 
 /** reserver returns a Sheet's take. Words are drawn in the order of their importance, so the least ones give way. */
