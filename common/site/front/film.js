@@ -139,7 +139,15 @@ export class Film {
     const dead = nodes.filter(isDown).length
     const leader = nodes.find(node => node.role === 'leader')
     const mayCrash = Boolean(leader) && dead < TOO_MANY
-    return { nodes, flights, dead, leader, mayCrash, hitLeader: this.#hitLeader, isOver: !mayCrash && time === this.#end }
+    return {
+      nodes,
+      flights,
+      dead,
+      leader,
+      mayCrash,
+      hitLeader: this.#hitLeader,
+      isOver: !mayCrash && time === this.#end,
+    }
   }
 
   /** @param {number} time */

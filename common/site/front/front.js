@@ -65,7 +65,12 @@ function circleView(picture) {
   const { nodes, flights, leader, dead, hitLeader } = picture
   const candidate = nodes.find(node => node.role === 'candidate') ?? (hitLeader ? leader : undefined)
   return [
-    h('div', { 'aria-hidden': true }, flights.map(flight => flightView(flight, nodes[flight.from].term)), ''),
+    h(
+      'div',
+      { 'aria-hidden': true },
+      flights.map(flight => flightView(flight, nodes[flight.from].term)),
+      '',
+    ),
     nodes.map((node, seat) => nodeView(node, seat, picture)),
     h(
       'div.front-middle',
@@ -92,7 +97,11 @@ function nodeView(node, seat, { mayCrash }) {
   return h(
     'button.front-node',
     attributes,
-    h('svg', { viewBox: '0 0 100 100' }, h('circle', { cx: 50, cy: 50, r: 56, pathLength: 100, 'stroke-dasharray': `${left} 100` })),
+    h(
+      'svg',
+      { viewBox: '0 0 100 100' },
+      h('circle', { cx: 50, cy: 50, r: 56, pathLength: 100, 'stroke-dasharray': `${left} 100` }),
+    ),
     h('b', { 'data-sign': sign }, node.name),
     ' ',
     h('small', {}, role),

@@ -18,7 +18,10 @@ const idle = from =>
   range(1, FIVE_MINUTES / 50).flatMap(i => {
     const at = from + 50 * i
     const heartbeat = { ...message('n3>n1', 'AppendEntries', 1), sent: at, quiet: true }
-    return [{ at, message: heartbeat }, { at, timer: { node: 'n1', elapsed: 0, timeout: 300 } }]
+    return [
+      { at, message: heartbeat },
+      { at, timer: { node: 'n1', elapsed: 0, timeout: 300 } },
+    ]
   })
 
 test('five idle minutes before and after an election leave it half of the diagram', () => {

@@ -23,14 +23,15 @@ export class Axis {
    * @param {(shown: number) => number} clock returns the cluster's time
    */
   constructor(claims, clock) {
-    const ending = Map.groupBy(claims, claim => claim.end)
-    const times = new Set(claims.flatMap(claim => [claim.start, claim.end]))
+    /** The claims that end at each station. @type {Map<number, Claim[]>} */
+    const ending = new Map(claims.flatMap(({ start, end }) => [start, end]).map(shown => [shown, []]))
+    for (const claim of claims) ending.get(claim.end)?.push(claim)
 
-    for (const shown of [...times].sort((a, b) => a - b)) {
+    for (const [shown, due] of [...ending].sort(([a], [b]) => a - b)) {
       const at = clock(shown)
       const last = this.stations.at(-1)
       const afterWait = last ? last.x + clamp((at - last.at) / HEARTBEAT, MIN_GAP, MAX_WAIT) : 0
-      const claimed = (ending.get(shown) ?? []).map(claim => this.x(claim.start) + claim.width)
+      const claimed = due.map(claim => this.x(claim.start) + claim.width)
       this.stations.push({ shown, at, x: Math.max(afterWait, ...claimed) })
     }
   }

@@ -58,7 +58,7 @@ export function diagramOf(recording, start) {
     lanes,
     commands,
     timeouts,
-    messages: [...heartbeatsOf(recording, start, axis), ...messages],
+    messages: [...heartbeatsOf(recording, messages, axis), ...messages],
     majorities: stops.flatMap(frame => majoritiesIn(frame, cluster.features)),
     leaderless: periodsOf(frames, ({ nodes }) => nodes.some(node => node.term > 0) && !leaderOf(nodes)),
   }
@@ -187,15 +187,19 @@ function timeoutIn({ timeline, timers }, { act: { turn }, nodes, shown, at }) {
 }
 
 /**
- * heartbeatsOf returns as many heartbeats as have room on the axis.
+ * heartbeatsOf returns as many heartbeats as have room between the other messages.
  * @param {Recording} recording
- * @param {number} start
+ * @param {Flight[]} others
  * @param {Axis} axis
  */
-function heartbeatsOf({ flights }, start, axis) {
-  const heartbeats = flights.all.filter(flight => flight.quiet && isHeartbeat(flight.message) && flight.start >= start)
-  const places = Map.groupBy(heartbeats, flight => `${linkOf(flight.message)} ${Math.floor(axis.x(flight.start))}`)
-  return [...places.values()].map(([first]) => first)
+function heartbeatsOf({ flights }, others, axis) {
+  /** @param {Flight} flight */
+  const placeOf = flight => Math.round(axis.x(flight.start))
+  const taken = new Set(others.map(placeOf))
+
+  const heartbeats = flights.all.filter(flight => flight.quiet && isHeartbeat(flight.message))
+  const free = heartbeats.filter(flight => placeOf(flight) > 0 && !taken.has(placeOf(flight)))
+  return [...new Map(free.map(flight => [`${linkOf(flight.message)} ${placeOf(flight)}`, flight])).values()]
 }
 
 /**

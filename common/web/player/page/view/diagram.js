@@ -1,11 +1,12 @@
 // The diagram of nodes against time, which is also the slider of the time. Each node has a lane, and what the client
 // does is above them.
 /** @import { Diagram } from '../model/diagram.js' */
+/** @import { Flight } from '../model/flights.js' */
 /** @import { Picture } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 /** @import { Size } from './dom.js' */
 import { diagramOf, pageAt } from '../model/diagram.js'
-import { nameOf } from '../model/events.js'
+import { fieldsOf, nameOf } from '../model/events.js'
 import { clamp } from '../model/lists.js'
 import { isHeartbeat, isRejection, isReply, labelOf } from '../model/messages.js'
 import { seconds, shorten } from '../model/words.js'
@@ -16,6 +17,7 @@ import { termClass, textWidth } from './parts.js'
 /**
  * @typedef {object} Sheet turns times and names into pixels
  * @property {number} width
+ * @property {number} now where the picture's moment is
  * @property {number} pitch the distance between two lanes
  * @property {number} foot the line of the remarks below the lanes
  * @property {(shown?: number) => number} x without a time, it's the end
@@ -28,6 +30,12 @@ const NAMES = 30
 const HEAD = 20
 const FOOT = 28
 const UNIT = 44
+
+/** The baseline of the commands and their answers. */
+const WORDS = 11
+
+/** A partition lies this part of the way to the next lane, which leaves room for that lane's timer. */
+const WALL = 0.37
 
 // The widths of a command's character, and of a slot of a majority.
 const CHARACTER = 7.3
@@ -53,6 +61,7 @@ export function diagramView(player, picture, size) {
   /** @type {Sheet} */
   const sheet = {
     width,
+    now: (axis.x(picture.shown) - origin) * scale,
     pitch,
     foot: size.height - FOOT + 6,
     x: (shown = Infinity) => (axis.x(shown) - origin) * scale,
@@ -82,7 +91,7 @@ export function diagramView(player, picture, size) {
     event.stopPropagation()
   }
 
-  const now = sheet.x(picture.shown)
+  const { now } = sheet
   const slider = {
     role: 'slider',
     tabindex: 0,
@@ -105,7 +114,9 @@ export function diagramView(player, picture, size) {
       lanes.map(({ name }) => h('text.name', { x: -NAMES, y: sheet.y(name) + 4 }, name)),
       h('path.present', { d: `M${now} ${HEAD}V${sheet.foot - 6}l-4 6h8l-4-6` }),
     ),
-    majorities.sort((a, b) => Number(b.wins) - Number(a.wins) || b.shown - a.shown).flatMap(m => majorityView(m, sheet)),
+    majorities
+      .sort((a, b) => Number(b.wins) - Number(a.wins) || b.shown - a.shown)
+      .flatMap(m => majorityView(m, sheet)),
   )
 }
 
@@ -132,7 +143,7 @@ function reserver() {
   /** @type {Sheet['take']} */
   return (left, width, y) => {
     const right = left + width + 4
-    const isFree = !taken.some(other => Math.abs(other.y - y) < 14 && other.left < right && left < other.right)
+    const isFree = !taken.some(other => Math.abs(other.y - y) < 13 && other.left < right && left < other.right)
     if (isFree) taken.push({ left, right, y })
     return isFree
   }
@@ -145,13 +156,16 @@ function reserver() {
  * @param {string[]} texts
  * @param {{x: number, y: number, room?: number}} place
  */
-function label({ width, take }, style, texts, { x, y, room = width }) {
-  if (x < 0 || x > width) return undefined
+function label({ width, now, take }, style, texts, { x, y, room = width }) {
+  if (x < 0 || x > width - 1) return undefined
 
   for (const text of texts) {
     const length = style === 'command' ? text.length * CHARACTER : textWidth(text, 'bold 12px')
     const left = clamp(style === 'command' ? x : x - length / 2, 0, width - length)
-    if (length <= room && take(left, length, y)) return h('text', { class: style, x: left + length / 2, y }, text)
+    if (length > room || !take(left, length, y)) continue
+
+    const isAhead = x > now + 1 // it would give away what's coming
+    return isAhead ? undefined : h('text', { class: style, x: left + length / 2, y }, text)
   }
   return undefined
 }
@@ -171,16 +185,20 @@ function plotView(diagram, sheet) {
   const timeouts = diagram.timeouts.filter(({ timer, shown }) => isOnPage(timer.start, shown))
   const timers = timeouts.map(timeout => timersView(timeout, sheet))
   const lanes = diagram.lanes.map(lane => laneView(lane, sheet))
-  const messages = diagram.messages.filter(m => isOnPage(m.start, m.end)).map(m => messageView(m, sheet))
+  const flights = diagram.messages.filter(({ start, end }) => isOnPage(start, end))
+  const messages = flights.map(flight => messageView(flight, diagram, sheet))
+  const answers = flights.map((flight, i) => answerView(flight, flights.slice(0, i), sheet))
 
-  return [timers.map(timer => timer.wedges), messages, lanes, timers.map(timer => timer.words), commands].map(group)
+  return [timers.map(timer => timer.wedges), messages, lanes, timers.map(timer => timer.words), commands, answers].map(
+    group,
+  )
 }
 
 /** @param {Diagram['commands'][0]} command @param {Diagram['commands'][0] | undefined} next @param {Sheet} sheet */
 function commandView({ line, shown }, next, sheet) {
   const x = sheet.x(shown)
   const texts = [line, shorten(line, 16), line.split(' ')[0]]
-  return label(sheet, 'command', texts, { x, y: 11, room: next && sheet.x(next.shown) - x - 4 })
+  return label(sheet, 'command', texts, { x, y: WORDS, room: next && sheet.x(next.shown) - x - 4 })
 }
 
 /** @param {Diagram['leaderless'][0]} period @param {Sheet} sheet */
@@ -241,14 +259,19 @@ function laneView({ name, periods, marks, walls }, sheet) {
   })
 
   return [
-    walls.map(({ first, next }) =>
-      h('path.wall', { d: `M${sheet.x(first.shown)} ${y + sheet.pitch / 2}H${sheet.x(next?.shown)}` }),
-    ),
+    walls.map(wall => wallView(wall, y + WALL * sheet.pitch, sheet)),
     bars,
     cells.map(({ x, term, saves }) =>
       h('rect.cell', { x: x - 4, y: y - 4, width: 8, height: 8, class: `${termClass(term)} ${classes({ saves })}` }),
     ),
   ]
+}
+
+/** @param {Diagram['lanes'][0]['walls'][0]} wall @param {number} y @param {Sheet} sheet */
+function wallView(wall, y, sheet) {
+  const { left, right, room } = spanOf(wall, sheet)
+  const words = label(sheet, 'bad', ['partition'], { x: left + 48, y: y + 7, room: room - 24 })
+  return room > 0 && [h('path.wall', { d: `M${left} ${y}H${right}` }), words]
 }
 
 /** @param {number[]} points */
@@ -275,35 +298,53 @@ function timersView({ shown, timer, rivals }, sheet) {
   const words = [
     h('circle', { cx: end, cy: y(timer.name), r: 5 }),
     label(sheet, 'event', ['times out'], { x: end - 32, y: y(timer.name) - 7 }),
-    all.map(({ name, start, timeout }) => label(sheet, 'timeout', [`timer: ${timeout} ms`], { x: x(start) + 56, y: y(name) - 5 })),
+    pitch >= 20 &&
+      all.map(({ name, start, timeout }) =>
+        label(sheet, 'timeout', [`timer: ${timeout} ms`], { x: x(start) + 56, y: y(name) - 5 }),
+      ),
   ]
   return { wedges, words }
 }
 
 /**
- * messageView draws an arrow. One that is lost ends on its way.
- * @param {Diagram['messages'][0]} flight
+ * messageView draws an arrow. One that is lost ends at a partition, or else shortly before its receiver.
+ * @param {Flight} flight
+ * @param {Diagram} diagram
  * @param {Sheet} sheet
  */
-function messageView({ message, start, end, lost, quiet }, sheet) {
-  const { x, y } = sheet
-  const faint = quiet || isHeartbeat(message)
-  const [left, top] = [x(start), y(message.from)]
-  const [across, down] = [quiet ? 12 : x(end) - left, y(message.to) - top]
+function messageView({ message, start, end, lost, quiet }, { lanes }, { x, y, pitch }) {
+  const top = y(message.from)
+  const down = y(message.to) - top
+  const across = quiet ? SLOT / 2 : x(end) - x(start)
   const length = Math.hypot(across, down)
-  const reach = lost ? 0.6 * length : length - 6
 
-  const answers = isReply(message) || message.kind === 'Response'
-  const verdict = isRejection(message) ? 'no' : 'yes'
-  const head = lost ? 'm-3-3l6 6m0-6l-6 6' : 'l-5-2.5v5z'
-  const responds = message.to === 'client' && !lost
-  const arrow = {
-    class: faint ? `faint ${termClass(message.term ?? 0)}` : classes({ [verdict]: answers }),
-    transform: `translate(${left} ${top}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})`,
-    d: `M0 0H${reach}${faint && !lost ? '' : `m0 0${head}`}`,
-  }
-  return [
-    h('path.flight', arrow),
-    responds && label(sheet, verdict === 'yes' ? 'good' : 'soft', [shorten(labelOf(message), 14)], { x: x(end), y: 11 }),
-  ]
+  const walls = lanes
+    .filter(lane => lane.walls.some(({ first, next }) => first.shown <= end && end < (next?.shown ?? Infinity)))
+    .map(lane => (y(lane.name) + WALL * pitch - top) / down)
+  const way = Math.min(...walls.filter(part => part > 0), 1 - pitch / 2 / Math.max(pitch, Math.abs(down)))
+
+  const isFaint = quiet || isHeartbeat(message)
+  const verdict = isRejection(message) ? 'no' : classes({ yes: isReply(message) || message.kind === 'Response' })
+  const arrived = `M0 0H${length - 6}${isFaint ? '' : 'm0 0l-5-2.5v5z'}`
+  return h('path.flight', {
+    class: isFaint ? `faint ${termClass(message.term ?? 0)}` : verdict,
+    transform: `translate(${x(start)} ${top}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})`,
+    d: lost ? `M0 0H${way * length}m-3-3l6 6m0-6l-6 6` : arrived,
+  })
+}
+
+/**
+ * answerView says what the client gets. Before its first write, it asks for a session.
+ * @param {Flight} flight
+ * @param {Flight[]} earlier
+ * @param {Sheet} sheet
+ */
+function answerView({ message, end, lost }, earlier, sheet) {
+  if (message.to !== 'client' || lost) return undefined
+
+  const request = earlier.findLast(flight => flight.message.from === 'client')?.message
+  const place = { x: sheet.x(end), y: WORDS }
+  if (isRejection(message)) return label(sheet, 'soft', [shorten(labelOf(message), 14)], place)
+  if (request && fieldsOf(request).op === 'register') return label(sheet, 'soft', ['session'], place)
+  return label(sheet, 'good', [shorten(labelOf(message), 14)], place)
 }

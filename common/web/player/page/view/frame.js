@@ -24,7 +24,13 @@ export function fullView(player, picture) {
     ),
     sentenceView(player, picture),
     violationsView(picture),
-    h('div.stage', {}, h('div.picture'), h('div.diagram'), detailsView(player, picture)),
+    h(
+      'div.stage',
+      {},
+      h('div.picture'),
+      h('div.diagram', { style: `--lanes:${recording.timeline.last.nodes.length}` }),
+      detailsView(player, picture),
+    ),
     h('footer', {}, controlsView(player), promptView(player, picture)),
   ]
 }
