@@ -57,11 +57,22 @@ export function* nodeFields(node, { features, timers }) {
   if (node.store) yield ['store', describeStore(node.store)]
 }
 
+/**
+ * describeLog has the terms of the entries for which the picture may have no room.
+ * @param {Node} node
+ */
+function describeLog({ log, last_index, last_term }) {
+  if (log.length === 0) return last_index ? `ends at ${last_index}, in term ${last_term}` : 'empty'
+
+  const runs = [...Map.groupBy(log, entry => entry.term)]
+  return describeRuns(runs.map(([term, run]) => ({ first: run[0].index, last: run[run.length - 1].index, term })))
+}
+
 /** @param {Node} node @param {string[]} features */
 function* persistentFields(node, features) {
   yield ['currentTerm', node.term]
   if (features.includes('elections') && node.traced) yield ['votedFor', nameOf(node.voted_for) || 'none']
-  yield ['log[]', node.last_index ? `ends at ${node.last_index}, in term ${node.last_term}` : 'empty']
+  yield ['log[]', describeLog(node)]
   if (node.snapshot_index) yield ['lastIncludedIndex', node.snapshot_index]
   if (features.includes('members')) yield ['voters', names(node.voters) || 'unknown']
   if (node.next.length > 0) yield [node.joint ? 'new voters' : 'future voters', names(node.next)]

@@ -48,7 +48,7 @@ function comparisonsOf({ nodes, beat, flights }) {
       const differs = entryAt(sender, index)?.term !== entryAt(receiver, index)?.term
       return differs && index > sender.compacted ? [sender, receiver].map(({ name }) => ({ name, index })) : []
     }
-    const isBehind = isCampaigning(receiver) && leadOf(sender, receiver)
+    const isBehind = isCampaigning(receiver) && mayVote(sender, { ...m, from: m.to }) && leadOf(sender, receiver)
     return isBehind ? [sender, receiver].map(({ name, last_index: index }) => ({ name, index })) : []
   })
   return [...votes, ...rejections]
@@ -59,8 +59,9 @@ function comparisonsOf({ nodes, beat, flights }) {
  * @param {Node} voter
  * @param {Message} request
  */
-function mayVote(voter, { from, term = 0 }) {
-  return term > voter.term || (term === voter.term && ['', from].includes(voter.voted_for))
+function mayVote(voter, { kind, from, term = 0 }) {
+  const isFree = kind?.startsWith('PreVote') || ['', from].includes(voter.voted_for)
+  return term > voter.term || (term === voter.term && isFree)
 }
 
 /**

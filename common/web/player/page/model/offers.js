@@ -15,7 +15,7 @@ export function offers(cluster, frame, subject = '') {
   const node = nodes.find(node => node.name === subject)
 
   let lines = clusterLines(cluster, frame)
-  if (node) lines = nodeLines(node, newName(nodes))
+  if (node) lines = nodeLines(node, nodes)
   else if (subject === 'partition') lines = ['heal']
   else if (subject) lines = linkLines(subject)
   return lines.filter(line => commands.includes(line.split(' ')[0]))
@@ -36,15 +36,21 @@ function clusterLines({ features }, { nodes, faults }) {
   return [...lines, `add ${newName(nodes)}`]
 }
 
-/** @param {Node} node @param {string} successor */
-function nodeLines({ name, state }, successor) {
-  if (state === 'dead') return [`restart ${name}`, `wipe ${name}`, `replace ${name} ${successor}`]
+/** @param {Node} node @param {Node[]} nodes */
+function nodeLines(node, nodes) {
+  const { name, state } = node
+  if (state === 'dead') return [`restart ${name}`, `wipe ${name}`, `replace ${name} ${newName(nodes)}`]
   if (state === 'paused') return [`resume ${name}`, `kill ${name}`]
-  return ['kill', 'pause', 'isolate', 'lead', 'transfer', 'snapshot', 'remove'].map(command => `${command} ${name}`)
+
+  // This partition begins below the node's row. At either end, it would only isolate a node.
+  const above = nodes.slice(0, nodes.indexOf(node) + 1).map(node => node.name)
+  const partition = above.length > 1 && above.length < nodes.length - 1 ? [`partition ${above.join()}`] : []
+  const lines = ['kill', 'pause', 'isolate', 'lead', 'transfer', 'snapshot', 'remove'].map(verb => `${verb} ${name}`)
+  return [...lines, ...partition]
 }
 
 /** @param {string} link */
 function linkLines(link) {
-  const both = link.replace('>', ' ')
-  return [`cut ${link}`, `cut ${both}`, `slow ${link} 500ms`, `stall ${link}`, `heal ${both}`]
+  const [a, b] = link.split('>')
+  return [`cut ${a} ${b}`, `cut ${link}`, `cut ${b}>${a}`, `slow ${link} 500ms`, `stall ${link}`, `heal ${a} ${b}`]
 }

@@ -257,7 +257,8 @@ function commit(facts) {
   const told = response ? ` The client gets ${quote(response.text)}.` : ''
 
   if (!isCommitted && isReached(tallies)) {
-    const remark = entry.term < leader.term ? `It’s from an earlier term, so copies alone don’t commit it.${told}` : told
+    const remark =
+      entry.term < leader.term ? `It’s from an earlier term, so copies alone don’t commit it.${told}` : told
     return { label: 'not committed', sentence: `${saved}, but it isn’t committed.`, remark }
   }
   if (!isCommitted) {
@@ -292,12 +293,17 @@ function noOp(facts) {
 function change(facts) {
   const { leader, entry, isCommitted, tallies } = copiesOf(facts)
   const saved = `${tallied(tallies, 'has')} saved it.`
-  if (!isCommitted) return { label: 'change waits', sentence: 'The change isn’t committed yet.', remark: `Only ${saved}` }
+  if (!isCommitted)
+    return { label: 'change waits', sentence: 'The change isn’t committed yet.', remark: `Only ${saved}` }
   if (entry.config?.joint) {
     const sentence = 'The joint entry needs a majority of the old voters, and one of the new.'
     return { label: 'joint', sentence, remark: saved }
   }
-  return { label: 'members', sentence: `The members are ${names(leader.voters)} now.`, remark: 'Their list is committed.' }
+  return {
+    label: 'members',
+    sentence: `The members are ${names(leader.voters)} now.`,
+    remark: 'Their list is committed.',
+  }
 }
 
 /** @param {Facts} facts */
@@ -324,8 +330,13 @@ function read({ first, last, response }) {
     const sentence = isReached(tallies) ? `${confirm}.` : `Only ${confirm}, so the read gets no value.`
     return { label: 'the read waits', sentence, remark }
   }
-  if (!isReached(tallies)) return { label: 'read', sentence: `${name} answers ${quote(response.text)}, although only ${confirm}.` }
-  return { label: `${short(tallies)}: still leader`, sentence: `${confirm}, so it answers ${quote(response.text)}.`, remark }
+  if (!isReached(tallies))
+    return { label: 'read', sentence: `${name} answers ${quote(response.text)}, although only ${confirm}.` }
+  return {
+    label: `${short(tallies)}: still leader`,
+    sentence: `${confirm}, so it answers ${quote(response.text)}.`,
+    remark,
+  }
 }
 
 // Elections
@@ -345,7 +356,8 @@ function campaign({ who, first: { step, before, after } }) {
   }
 
   let cause = ''
-  if (step.because?.some(reason => reason.section === '§5.2') && receivedIn(step).length === 0) cause = '’s timer runs out'
+  if (step.because?.some(reason => reason.section === '§5.2') && receivedIn(step).length === 0)
+    cause = '’s timer runs out'
   if (receivedIn(step).some(m => m.kind === 'TimeoutNow')) cause = ' is told to take over'
   if (before.role === 'precandidate' && receivedIn(step).length > 0) cause = ' has a majority of pre-votes'
   const sentence = cause ? `${after.name}${cause}, so it asks for votes.` : `${after.name} asks for votes.`
@@ -368,7 +380,11 @@ function grant({ turns, who, first }) {
   if (objection) return { label, sentence: `${votes.join(', and ')}, although ${objection}.` }
 
   const fit = candidates.length === 1 ? `, and ${nameOf(candidates[0])}’s log isn’t behind` : ''
-  return { label, sentence: `${votes.join(', and ')}.`, remark: `A node has one vote in term ${first.after.term}${fit}.` }
+  return {
+    label,
+    sentence: `${votes.join(', and ')}.`,
+    remark: `A node has one vote in term ${first.after.term}${fit}.`,
+  }
 }
 
 /** @param {Facts} facts */
@@ -401,7 +417,11 @@ function count({ last: { after }, features }) {
   const tallies = after.votes.length > 0 ? countVotes(after) : []
   const voted = `${tallied(tallies, 'has')} voted for ${name}`
   if (after.role !== 'leader') {
-    return { label: `${short(tallies)}: no leader`, sentence: `Only ${voted}, so it can’t lead.`, remark: `It needs ${needs(tallies)}.` }
+    return {
+      label: `${short(tallies)}: no leader`,
+      sentence: `Only ${voted}, so it can’t lead.`,
+      remark: `It needs ${needs(tallies)}.`,
+    }
   }
 
   const label = `${name} leads`
@@ -434,7 +454,8 @@ function reject({ turns, first }) {
   const rejects = `${subject(who, 'rejects')} ${leader}’s message`
   const label = subject(who, 'rejects')
 
-  if (check?.section !== '§5.3') return { label, sentence: check ? `${rejects}, because ${check.objection}.` : `${rejects}.` }
+  if (check?.section !== '§5.3')
+    return { label, sentence: check ? `${rejects}, because ${check.objection}.` : `${rejects}.` }
 
   const { prevLogIndex: index } = fieldsOf(receivedIn(first.step)[0])
   const reason = index > first.before.last_index ? `entry ${index} is missing` : `the logs differ at entry ${index}`
@@ -494,7 +515,8 @@ function install({ turns, first }) {
   return {
     label: 'snapshot sent',
     sentence: `${leader} has discarded the entries for ${receivers}, so it sends its snapshot.`,
-    remark: installed.length > 0 ? `The snapshot takes the place of ${entries(1, installed[0].after.snapshot_index)}.` : '',
+    remark:
+      installed.length > 0 ? `The snapshot takes the place of ${entries(1, installed[0].after.snapshot_index)}.` : '',
   }
 }
 

@@ -46,7 +46,12 @@ function nextButton(player) {
   const isEnabled = Boolean(nextBeat ?? offer) || (!waits && !follows)
 
   const attributes = { 'data-do': 'next', 'aria-disabled': !isEnabled, class: classes({ filled: !follows }) }
-  return h('button.button', { ...attributes, onclick: () => player.next() }, h('span', {}, offer?.label ?? 'Next'), ' ›')
+  return h(
+    'button.button',
+    { ...attributes, onclick: () => player.next() },
+    h('span', {}, offer?.label ?? 'Next'),
+    ' ›',
+  )
 }
 
 /**

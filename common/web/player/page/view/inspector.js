@@ -19,7 +19,8 @@ export function inspectorView(player, picture) {
     'section.inspector.card',
     { 'aria-label': subject.title },
     h('h2', {}, subject.title),
-    target && h('div.offers', {}, offersView(player, target), node && linkMenu(player, node, picture)),
+    target && h('div.offers', {}, offersView(player, target)),
+    target && node && linksView(player, node, picture),
     h(
       'dl',
       {},
@@ -34,7 +35,11 @@ function inspect({ selection }, picture) {
   const { message: m, link } = selection
   if (m)
     return { title: `${m.kind ?? 'A message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`, fields: messageFields(m) }
-  if (link) return { title: `The link ${link}`, fields: [['faults', describeFaults(picture.faults, link) || 'none']] }
+  if (link) {
+    const ends = link.split('>')
+    const fields = [link, ends.toReversed().join('>')].map(way => [way, describeFaults(picture.faults, way) || 'works'])
+    return { title: `The link between ${ends.join(' and ')}`, fields }
+  }
 
   const groups = groupsOf(picture)
   if (selection.partition && groups.length > 0)
@@ -45,13 +50,11 @@ function inspect({ selection }, picture) {
 }
 
 /** @param {Player} player @param {string} name @param {Picture} picture */
-function linkMenu(player, name, { nodes }) {
+function linksView(player, name, { nodes }) {
   const others = [...nodes.map(node => node.name), 'client'].filter(other => other !== name)
-  const links = others.flatMap(other => [`${name}>${other}`, `${other}>${name}`])
-
-  return h(
-    'select.button',
-    { 'aria-label': 'Select a link', onchange: event => player.select({ link: event.target.value }) },
-    ['link…', ...links].map(link => h('option', {}, link)),
-  )
+  const buttons = others.map(other => {
+    const link = `${name}>${other}`
+    return h('button.button', { 'data-link': link, onclick: () => player.select({ link }) }, other)
+  })
+  return h('div.offers', {}, h('span.soft', {}, 'Cut or slow its link to'), buttons)
 }

@@ -1,0 +1,58 @@
+/** @import { Call } from '../page/model/calls.js' */
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { callsAfter, notableCalls } from '../page/model/calls.js'
+import { divergedKeys } from '../page/model/stores.js'
+import { record } from './events.js'
+
+/** @param {string} text such as "put x 1" */
+function ask(text, from = 'client', to = 'n1') {
+  const [op, key, value] = text.split(' ')
+  return { from, to, kind: 'Request', text, fields: { op, key, value }, sent: 0 }
+}
+
+/** @param {string} [value] */
+const respond = value => ({ from: 'n1', to: 'client', kind: 'Response', fields: { ok: true, value }, sent: 0 })
+const ok = respond()
+const lost = { ...ok, lost: true }
+
+/** @param {Parameters<typeof callsAfter>[1][]} messages */
+const callsOf = (...messages) => messages.reduce(callsAfter, /** @type {Call[]} */ ([]))
+
+/** @param {Call[]} calls */
+const shown = calls =>
+  notableCalls({ nodes: [], features: ['log'], faults: [], flights: [], calls }).map(call => call.request.text)
+
+const twoPuts = [ask('put x old'), ok, ask('put x new'), ok]
+
+test('a write that simply works gives the client no row', () => {
+  assert.deepEqual(shown(callsOf(...twoPuts)), [])
+})
+
+test('a retry is shown with the attempt whose response was lost', () => {
+  assert.deepEqual(shown(callsOf(ask('append x a'), lost, ask('append x a'), ok)), ['append x a', 'append x a'])
+})
+
+test('a stale read is shown with the put that it has missed', () => {
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), respond('old'))), ['put x new', 'get x'])
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), respond())), ['put x new', 'get x'])
+})
+
+test('a read is not called stale if a write can explain it', () => {
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), respond('new'))), [])
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('put x old'), lost, ask('get x'), respond('old'))), [])
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('delete x'), ok, ask('get x'), respond())), [])
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), respond('of another client'))), [])
+})
+
+test('a store has diverged only if nothing will mend it', () => {
+  const stores = ['new', 'old'].map((value, i) => ({ store: { node: `n${i + 1}`, pairs: [{ key: 'x', value }] } }))
+  const { nodes } = record(...stores).timeline.last
+  const scene = { nodes, features: ['store'], faults: [], flights: [] }
+  const diverged = (/** @type {object} */ more) => divergedKeys({ ...scene, ...more }, nodes[1])
+
+  assert.deepEqual(diverged({}), ['x'])
+  assert.deepEqual(diverged({ features: ['store', 'log'] }), [])
+  assert.deepEqual(diverged({ faults: [{ from: 'n1', to: 'n2', kind: 'delay' }] }), [])
+  assert.deepEqual(diverged({ calls: callsOf(ask('put x new'), ask('put x new', 'n1', 'n2')) }), [])
+})

@@ -1,0 +1,90 @@
+// What the picture points at, counts and says, given the turns and the messages of a beat.
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { lossesOf, marksOf } from '../page/model/marks.js'
+import { pollsOf } from '../page/model/quorum.js'
+import { speechOf } from '../page/model/remarks.js'
+import { election, message, record, step } from './events.js'
+
+/**
+ * sceneAfter returns the scene of a beat that has only the last step, with the messages that it has sent.
+ * @param {Parameters<typeof record>} events
+ */
+function sceneAfter(...events) {
+  const { timeline, cluster } = record(...events)
+  const { turn } = timeline.last.act
+  const flights = (turn?.step.send ?? []).map(message => ({ message, progress: 1 }))
+  return { ...timeline.last, features: cluster.features, flights, beat: { turns: turn ? [turn] : [] } }
+}
+
+/** @param {ReturnType<typeof sceneAfter>} scene */
+const marked = scene => [...new Set(marksOf(scene).map(({ name, index, kind }) => `${name} ${index} ${kind}`))].sort()
+
+/** @param {ReturnType<typeof sceneAfter>} scene */
+const counted = scene => pollsOf(scene).flatMap(({ what, tallies }) => tallies.map(({ yes }) => `${what}: ${yes}`))
+
+/** @param {number[]} matches of n1, n2 and so on */
+const progress = (...matches) => matches.map((match, i) => ({ node: `n${i + 1}`, match_index: match, next_index: 9 }))
+
+const request = message('n1>n2', 'RequestVote', 3, { lastLogIndex: 3, lastLogTerm: 1 })
+const refusal = message('n2>n1', 'RequestVoteReply', 3)
+const candidate = step('n1', { role: 'candidate', term: 3, log: [1, 1, 1] })
+
+test('a voter that refuses points at the two last entries, and says why', () => {
+  const scene = sceneAfter(
+    candidate,
+    step('n2', { term: 2, log: [1, 2] }),
+    step('n2', { term: 3, log: [1, 2] }, { recv: request, send: [refusal] }),
+  )
+
+  assert.deepEqual(marked(scene), ['n1 3 compared', 'n2 2 compared'])
+  assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no, my log is newer: t2 > t1')
+})
+
+test('a voter whose vote is gone compares nothing', () => {
+  const detail = { voted_for: 'n3' }
+  const scene = sceneAfter(
+    candidate,
+    step('n2', { term: 3, log: [1, 2] }, { detail }),
+    step('n2', { term: 3, log: [1, 2] }, { detail, recv: request, send: [refusal] }),
+  )
+
+  assert.deepEqual(marked(scene), [])
+  assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no, I voted for n3')
+})
+
+test('a voter with a bug is given no reason that it lacks', () => {
+  const scene = sceneAfter(candidate, step('n2'), step('n2', { term: 3 }, { recv: request, send: [refusal] }))
+  assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no')
+})
+
+test('a slot gets its name when the vote arrives, and no sooner', () => {
+  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes: n1'])
+  assert.deepEqual(counted(sceneAfter(...election)), ['votes: n1,n2'])
+})
+
+test('a joint configuration counts twice', () => {
+  const detail = { joint: true, next: ['n1', 'n4', 'n5'], progress: progress(1, 0, 0, 1, 0) }
+  const scene = sceneAfter(step('n1', { role: 'leader', log: [1] }, { detail }))
+  assert.deepEqual(counted(scene), ['copies: n1', 'copies: n1,n4'])
+})
+
+test('a majority of copies is not enough for an entry of an earlier term', () => {
+  const detail = { progress: progress(2, 1, 0) }
+  const [poll] = pollsOf(sceneAfter(step('n1', { role: 'leader', term: 2, log: [1, 2] }, { detail })))
+  assert.deepEqual([poll.index, poll.objection], [1, 'but not of term 2'])
+})
+
+test('an erased entry is wrong only if it was committed', () => {
+  const lossAfter = (/** @type {number} */ commit_index) =>
+    lossesOf(sceneAfter(step('n2', { log: [1], commit_index }), step('n2', { term: 2, log: [2] })))
+
+  assert.deepEqual(lossAfter(0), [{ name: 'n2', entry: { index: 1, term: 1 }, wasCommitted: false, isErased: true }])
+  assert.ok(lossAfter(1)[0].wasCommitted)
+})
+
+test('a violation marks its cell', () => {
+  const applies = step('n1', { log: [1], commit_index: 1, applied_index: 1 })
+  const scene = sceneAfter(applies, step('n2', { role: 'leader', term: 2 }))
+  assert.deepEqual(marked(scene), ['n2 1 broken'])
+})
