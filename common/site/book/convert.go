@@ -120,7 +120,7 @@ func convertTable(n *gfm.Table) error {
 	return nil
 }
 
-var toyComment = regexp.MustCompile(`<!-- toy: ([a-z-]+) -->`)
+var toyComment = regexp.MustCompile(`(?m)^<!-- toy: ([a-z-]+) -->`)
 
 // convertComment makes room for a toy, and drops a comment for "make book".
 func (c converter) convertComment(n *ast.HTMLBlock) error {

@@ -144,7 +144,7 @@ func TestPuzzle_ShowsMemoryWhereItDiffersFromDisk(t *testing.T) {
 	const moves = ".html#timeout-n1,deliver-n1-n3"
 	const row = `document.querySelector('[data-log=n3]').innerText`
 
-	assert.Contains(t, eval[string](openPuzzle(t, "vote_is_not_saved"+moves), row), "memory: vote for n1, disk: no vote")
+	assert.Contains(t, eval[string](openPuzzle(t, "vote_is_not_saved"+moves), row), "vote for n1 not on disk")
 	assert.NotContains(t, eval[string](openPuzzle(t, "node_votes_twice"+moves), row), "disk")
 }
 

@@ -93,7 +93,7 @@ function groupView(group, shared) {
   }
 
   return h(
-    'div.toy-row.t0',
+    'div.toy-row',
     { role: 'group', 'aria-label': name },
     h('b', {}, name),
     h('span.toy-places', {}, [...voters].map(nodeView)),

@@ -1,7 +1,7 @@
 // The toy "Who can win?". The reader gives nodes a part of n1's log in Figure 8(c), and sees who would vote for whom.
 import { range } from '../../../web/player/page/model/lists.js'
 import { tallyOf } from '../../../web/player/page/model/quorum.js'
-import { count, names } from '../../../web/player/page/model/words.js'
+import { names } from '../../../web/player/page/model/words.js'
 import { cellView, slotsView } from '../../../web/player/page/view/cells.js'
 import { h } from '../../../web/player/page/view/dom.js'
 import { sentenceView } from './sentence.js'
@@ -75,7 +75,7 @@ function judge(logs) {
 
   if (erasers.length > 0) {
     const reason = copies.reached
-      ? `It’s on ${count(copies.yes.length, 'node')}, but n5’s log ends in term 3, which beats term 2.`
+      ? `It’s on ${copies.yes.length} of 5 nodes, but n5’s log ends in term 3, which beats term 2.`
       : 'It isn’t even on a majority.'
     return { ok: false, text: `${names(erasers)} can win, and erase the write.`, remark: reason }
   }

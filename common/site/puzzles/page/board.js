@@ -60,7 +60,7 @@ export function pictureView(game, width) {
 
   return rowsView(sceneOf(game.shown), {
     width,
-    end: game.outcome.replay ? undefined : end,
+    end,
     remark: ({ name }) => nodes.filter(node => node.memory.node === name).map(remarksOn),
   })
 }
@@ -73,9 +73,8 @@ const movesOf = game => (game.outcome.replay ? [] : (lastBoard(game.shown).moves
  * @param {Node} node
  */
 function remarksOn({ memory, disk }) {
-  const vote = (/** @type {Node['disk']} */ { voted_for }) => (voted_for ? `vote for ${voted_for}` : 'no vote')
   return [
-    vote(memory) !== vote(disk) && h('b', {}, `memory: ${vote(memory)}, disk: ${vote(disk)}`),
+    memory.voted_for !== disk.voted_for && h('b', {}, `vote for ${memory.voted_for} not on disk`),
     memory.log?.some(entry => entry.config) && h('span', {}, `voters ${votersOf(memory)}`),
   ]
 }

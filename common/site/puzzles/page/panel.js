@@ -89,6 +89,7 @@ function messagesView(game) {
     {},
     h('h2.eyebrow', {}, messages.length > 0 ? waiting : 'No messages'),
     messages.map(message => messageView(game, message)),
+    messages.some(m => (contentOf(m) + detailOf(m)).includes('@')) && h('small.soft', {}, '2@1 is entry 2, of term 1.'),
   )
 }
 

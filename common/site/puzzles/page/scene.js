@@ -9,7 +9,7 @@ import { Checker } from '../../../web/player/page/model/safety.js'
 import { lastBoard, memoryOf, messageOf, messagesOf, verbOf } from './outcome.js'
 
 /** A message that waits for the reader has come this far. */
-const WAITING = 0.6
+const WAITING = 0.85
 
 /** @param {Step[]} steps @returns {Scene} */
 export function sceneOf(steps) {
@@ -19,7 +19,7 @@ export function sceneOf(steps) {
 
   const handled = messageOf(steps, last)
   const ended = handled ? [{ message: handled, progress: 1, lost: isDrop(steps[last]) }] : []
-  const waiting = board.violation ? [] : messagesOf(board).map(message => ({ message, progress: WAITING }))
+  const waiting = board.violation ? [] : messagesOf(board).map(message => ({ message, progress: WAITING, waits: true }))
 
   return {
     nodes,

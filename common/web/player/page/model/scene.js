@@ -10,7 +10,8 @@
  * @property {Node[]} nodes
  * @property {string[]} features
  * @property {Fault[]} faults
- * @property {{message: Message, progress: number, lost?: boolean, quiet?: boolean}[]} flights the oldest first
+ * @property {{message: Message, progress: number, lost?: boolean, quiet?: boolean, waits?: boolean}[]} flights the
+ *   oldest first; in a puzzle, they wait for the reader
  * @property {{turns: Turn[]}} [beat]
  * @property {Map<string, {left: number, timeout: number} | undefined>} [timers]
  * @property {Violations} [violations]

@@ -21,9 +21,10 @@ export function arcsView(sheet) {
   })
 
   // One message is drawn between two nodes, so a reply takes the place of its request. One is drawn of all that a
-  // node loses at a wall.
-  const pairs = Map.groupBy(scene.flights, ({ message }) => {
+  // node loses at a wall. But none takes the place of one that waits.
+  const pairs = Map.groupBy(scene.flights, ({ message, waits }) => {
     const [from, to] = [message.from, message.to].map(nameOf)
+    if (waits) return `${from}>${to}`
     return areApart(sheet.groups, from, to) ? from : [from, to].sort().join()
   })
   const flights = [...pairs.values()].flatMap(flights => foremost(flights) ?? [])
@@ -41,7 +42,7 @@ export function arcsView(sheet) {
 }
 
 /** @param {Sheet} sheet @param {Sheet['scene']['flights'][number]} flight */
-function flightView(sheet, { message, progress, lost, quiet }) {
+function flightView(sheet, { message, progress, lost, quiet, waits }) {
   const arc = arcOf(sheet, nameOf(message.from), nameOf(message.to), lost)
   if (!arc) return undefined
 
@@ -51,7 +52,7 @@ function flightView(sheet, { message, progress, lost, quiet }) {
   const part = lost ? progress * arc.breach : progress
 
   const attributes = {
-    class: classes({ quiet, lost, heavy, good: good && !quiet && !lost }),
+    class: classes({ quiet, lost, waits, heavy, good: good && !quiet && !lost }),
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // it may have moved on before a click ends
   }

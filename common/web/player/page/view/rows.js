@@ -118,7 +118,8 @@ function sheetOf(scene, options) {
   const taken = (hasLogs && hasStores ? sizes.store : 0) + (run ? sizes.button : 0) + (end?.width ?? 0)
   const room = width - sizes.margin - sizes.name - sizes.poll - taken - 4
   const columns = columnsOf([...scene.nodes, ...coming], { pointed, gone, room })
-  const logs = Math.min(room, Math.max(sizes.words, hasLogs ? widthOf(columns) : keysOf(scene.nodes).length * KEY))
+  const words = options.remark ? room : sizes.words
+  const logs = Math.min(room, Math.max(words, hasLogs ? widthOf(columns) : keysOf(scene.nodes).length * KEY))
 
   const calls = notableCalls(scene)
   const count = new Set([...scene.nodes, ...coming].map(node => node.name)).size
