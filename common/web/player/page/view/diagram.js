@@ -95,6 +95,7 @@ export function diagramView(player, picture, size) {
   const slider = {
     role: 'slider',
     tabindex: 0,
+    title: 'Drag to move the time',
     'aria-label': 'Time',
     'aria-valuenow': Math.round((100 * axis.x(picture.shown)) / axis.x(Infinity)),
     'aria-valuetext': player.recording.cluster.figure ? undefined : seconds(picture.at),
@@ -103,7 +104,7 @@ export function diagramView(player, picture, size) {
     onkeydown,
   }
   const leaderless = diagram.leaderless.map(period => leaderlessView(period, sheet))
-  const majorities = diagram.majorities.filter(({ shown }) => shown <= picture.shown)
+  const majorities = diagram.majorities.filter(({ shown, wins }) => shown <= picture.shown && (wins || !player.isPlain))
   return h(
     'div',
     slider,
