@@ -20,6 +20,9 @@ import (
 // A report leaves out that much of the latest time, because nodes write their steps a little late.
 const reportPause = 200 * time.Millisecond
 
+// idleTime passes for an empty line, which isn't recorded. That's how the playground keeps its cluster running.
+const idleTime = 250 * time.Millisecond
+
 var (
 	// scenes are those of the linked stage.
 	scenes = fstest.MapFS{}
@@ -55,7 +58,13 @@ func runLab(m machine.Machine, stage int, _ []string) int {
 		events.report(0)
 		post("ready", true)
 
-		answer, err := cluster.Run(ctx, <-lines, screen{})
+		line := <-lines
+		if line == "" {
+			time.Sleep(idleTime)
+			continue
+		}
+
+		answer, err := cluster.Run(ctx, line, screen{})
 		synctest.Wait() // what the lab has printed comes first
 		postAnswer(answer, err)
 	}

@@ -8,6 +8,7 @@
 //	make diff STAGE=n [PART=m]    a link to these changes
 //
 // A block of commands that needs no shell is an experiment, and gets a button that runs it.
+// A paragraph that begins with "**Guess.**" gets a button for each choice. guess.go has its format.
 // A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
 package book
 
@@ -137,7 +138,7 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/print.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css", "site/book/print.css")
 	return b.site.AddPage(p)
 }
 

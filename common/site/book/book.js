@@ -1,4 +1,5 @@
-// What a page of the book gains with JavaScript: buttons that copy commands, and a mark on the current section.
+// What a page of the book gains with JavaScript: buttons that copy commands or guess, and a mark on the current section.
+import { offerChoices } from './guess.js'
 
 /** COPIED is how long a button says that it has copied, in milliseconds. */
 const COPIED = 1500
@@ -32,6 +33,7 @@ function markSection() {
 
 // A page from a host without TLS has no clipboard.
 if (navigator.clipboard) document.querySelectorAll('.book-run').forEach(addCopyButton)
+document.querySelectorAll('.book-guess').forEach(offerChoices)
 
 addEventListener('scroll', markSection)
 markSection()

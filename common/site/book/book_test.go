@@ -62,6 +62,11 @@ func get(site *layout.Site, path string) *httptest.ResponseRecorder {
 	return response
 }
 
+// guess returns a guess with this reason.
+func guess(reason string) string {
+	return "**Guess.** Who?\n\n- `n1` wins\n- `n1`\n\n<details><summary>Answer</summary>\n\n" + reason + "\n</details>"
+}
+
 func TestBuild_ConvertsMarkdown(t *testing.T) {
 	for _, c := range []struct{ markdown, html string }{
 		{"[x](../README.md)", `<a href="../index.html">x</a>`},
@@ -87,6 +92,8 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"```\nindex 1\nn1    .\n```", `book-compacted`},
 		{"```go\nfunc last() {}\n```", `<a href="../stage1-a/raft/log.go.html#L3">raft/log.go:3</a>`},
 		{"```\n\ta\n\n\t\tb\n```", ">a\n\n\tb\n</pre>"},
+		{guess("**`n1`.** So."), `<li class="book-right"><code>n1</code></li>`},
+		{guess("**`n1` wins.** So."), `<div class="book-guess"><p><strong>Guess.`},
 		{"```mermaid\n" + drawn + "```", `alt="A leads to B." width="30" height="20"`},
 	} {
 		site, err := build(t, c.markdown)
@@ -105,6 +112,10 @@ func TestBuild_SaysWhatIsWrong(t *testing.T) {
 		"`make watch NAME=gone`":            `there is no figure or scene "gone"`,
 		"```\nindex 1  2\nn1    1 2\n```":   "put each term below its index",
 		"```\nindex 1\n\nn1    1\n```":      "a grid begins with",
+		guess("**`n2`.** So."):              `has no choice "n2"`,
+		guess("`n1` wins."):                 "with the right choice in bold",
+		"**Guess.** Who?":                   "needs a list of choices",
+		"**Guess.** Who?\n\n- a\n- b":       "must follow the choices",
 		"```mermaid\nflowchart TD\n```":     "accDescr",
 		"```mermaid\n" + drawn + "B\n```\n": "make browser UPDATE=1",
 	} {

@@ -14,6 +14,7 @@ import (
 func (b *builder) convert(p *page) (template.HTML, error) {
 	c := converter{builder: b, page: p}
 	err := errors.Join(
+		each(p, c.convertGuess),
 		each(p, c.convertLink),
 		each(p, c.convertImage),
 		each(p, c.convertCommand),

@@ -1,67 +1,75 @@
 // Gives each experiment a button that turns its block into a terminal, with the cluster's picture beside or below it.
 import { h, render } from '../../web/player/page/view/dom.js'
 import { HOME } from '../playground/cluster.js'
-import { labOf, toLink } from '../playground/lines.js'
+import { countSetUp, toLink } from '../playground/lines.js'
 import { Terminal } from '../playground/terminal.js'
 import { outputView } from '../playground/view.js'
+import { reveal } from './guess.js'
+
+/** These begin another subject, or have a picture of their own. */
+const OTHER_SUBJECT = 'h2, h3, figure, .book-grids, .book-turn'
 
 // The page has one lab, which moves to the experiment that runs.
 const lab = Object.assign(document.createElement('div'), { className: 'book-lab' })
-const bar = Object.assign(document.createElement('div'), { className: 'book-bar' })
-const terminal = new Terminal(() => render(bar, barView()))
-lab.append(terminal.element, terminal.picture, bar)
+const terminal = new Terminal({
+  onChange: () => lab.classList.toggle('unanswered', !terminal.isOver),
+  book: { readOn, linksView },
+})
+lab.append(terminal.element, terminal.picture)
 
-// Beside other text, the picture would seem to belong to that.
-new IntersectionObserver(changes => lab.classList.toggle('far', !changes.at(-1)?.isIntersecting), {
-  rootMargin: '50%',
-}).observe(terminal.element)
+const blocks = /** @type {HTMLElement[]} */ ([...document.querySelectorAll('[data-experiment]')])
 
-function barView() {
-  const { typed, pending } = terminal
-  const { stage, bug } = labOf(typed[0] ?? '') ?? {}
-  const link = {
-    href: `${HOME}index.html#${toLink([...typed, ...pending])}`,
-    title: 'A link to this stage and these lines',
-  }
+/** @param {HTMLElement} block */
+const experimentOf = block => JSON.parse(block.dataset.experiment ?? '')
 
+function linksView() {
+  const href = `${HOME}index.html#${toLink([...terminal.typed, ...terminal.pending])}`
   return [
-    h(
-      'b',
-      {},
-      stage && `Stage ${stage}`,
-      bug && ` with BUG=${bug}`,
-      h('span.soft', {}, ', from an experiment elsewhere'),
-    ),
-    stage && h('a', link, 'Open in the playground'),
-    h('button.button', { 'data-do': 'close', onclick: close }, 'Close'),
+    h('a.plain', { href, title: 'Open this stage and these lines there' }, 'Playground'),
+    h('button.plain', { 'data-do': 'close', onclick: close }, 'Close'),
   ]
 }
 
 /** @param {HTMLElement} block */
 function run(block) {
-  const actions = /** @type {HTMLElement} */ (block.querySelector('.actions'))
-  lab.style.setProperty('--printed', `${block.offsetHeight - actions.offsetHeight}px`)
+  const top = () => block.getBoundingClientRect().top
+  keepInPlace(top, () => {
+    block.append(lab)
+    terminal.begin(experimentOf(block))
+  })
 
-  keepInPlace(
-    () => (block.contains(lab) ? terminal.element : block).getBoundingClientRect().bottom,
-    () => {
-      block.append(lab)
-      terminal.begin(JSON.parse(block.dataset.experiment ?? ''))
-    },
-  )
-  terminal.picture.scrollIntoView({ block: 'nearest' })
-  terminal.element.scrollIntoView({ block: 'nearest' })
+  lab.classList.remove('away')
+  lab.scrollIntoView({ block: 'nearest' })
   terminal.focus()
+}
+
+/** readOn brings the text below the experiment into view. */
+function readOn() {
+  const isBeside = getComputedStyle(terminal.picture).position === 'fixed'
+  const room = isBeside ? innerHeight / 3 : 0 // for the last answers
+  const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches
+  scrollBy({ top: Math.max(0, lab.getBoundingClientRect().bottom - room), behavior: isStill ? 'auto' : 'smooth' })
+}
+
+/** followText takes the picture away while the reader is at a text that isn't about its cluster. */
+function followText() {
+  if (!lab.isConnected) return
+
+  const isLater = (/** @type {Element} */ e) => lab.compareDocumentPosition(e) === Node.DOCUMENT_POSITION_FOLLOWING
+  const startsAfresh = (/** @type {HTMLElement} */ block) => countSetUp(experimentOf(block).lines) > 0
+  const ends = [...document.querySelectorAll(OTHER_SUBJECT), ...blocks.filter(startsAfresh)].filter(isLater)
+  const end = Math.min(...ends.filter(e => e.checkVisibility()).map(e => e.getBoundingClientRect().top))
+
+  const { top, bottom } = lab.getBoundingClientRect()
+  const hasLeft = bottom < innerHeight / 8 && end < innerHeight / 2
+  lab.classList.toggle('away', top > innerHeight || hasLeft)
 }
 
 function close() {
   const block = /** @type {HTMLElement} */ (lab.parentElement)
-  const isSeen = (/** @type {Element} */ element) => element.getBoundingClientRect().bottom > 0
-  const firstSeen = [...document.querySelectorAll('.book-text > *')].find(isSeen) ?? block
-
-  remove(firstSeen)
+  remove(block)
   const button = /** @type {HTMLElement} */ (block.querySelector('[data-do=run]'))
-  button.focus({ preventScroll: true })
+  button.focus()
 }
 
 /** @param {Element} anchor stays where it is in the window */
@@ -84,14 +92,36 @@ function keepInPlace(position, change) {
   scrollBy(0, position() - before)
 }
 
+/**
+ * joinGuess lets the reader run a guess's command without a choice. A choice runs it too, if its cluster is there.
+ * @param {Element} guess
+ * @param {HTMLElement} block
+ */
+function joinGuess(guess, block) {
+  const item = Object.assign(document.createElement('li'), { className: 'book-unsure' })
+  const onclick = () => {
+    reveal(guess)
+    run(block)
+  }
+  render(item, h('button.plain', { 'data-do': 'try', onclick }, 'Just run it'))
+  guess.querySelector('ul')?.append(item)
+
+  guess.addEventListener('guessed', () => terminal.continues(experimentOf(block)) && run(block))
+}
+
+addEventListener('scroll', followText)
+
 // An answer that is folded takes its experiment along.
 for (const summary of document.querySelectorAll('.book-text > details > summary')) {
   summary.addEventListener('click', () => summary.parentElement?.contains(lab) && remove(summary))
 }
 
-for (const block of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('[data-experiment]'))) {
+for (const block of blocks) {
   for (const output of block.querySelectorAll('samp')) render(output, outputView(output.textContent))
 
   const actions = block.appendChild(Object.assign(document.createElement('div'), { className: 'actions' }))
-  render(actions, h('button.button.filled', { 'data-do': 'run', onclick: () => run(block) }, '▶ Run'))
+  render(actions, h('button.button', { 'data-do': 'run', onclick: () => run(block) }, '▶ Run'))
+
+  const guess = block.closest('.book-guess')
+  if (guess) joinGuess(guess, block)
 }

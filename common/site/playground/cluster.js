@@ -1,6 +1,8 @@
 // A stage's lab, in a worker. Its time is virtual, and stands still between two lines.
 /** @import { Event } from '../../web/player/page/model/events.js' */
 import { loadProgram } from '../cores/load.js'
+import { requireServer } from '../cores/server.js'
+import { commandOf } from './lines.js'
 
 /**
  * @typedef {object} Report what the worker sends, one field at a time
@@ -27,6 +29,18 @@ export const HOME = /** @type {HTMLScriptElement} */ (document.currentScript).sr
 
 /** The programs that have been loaded, by stage. @type {Map<string, WebAssembly.Module>} */
 const programs = new Map()
+
+/**
+ * isBuilt reports whether a stage's program has a bug. It has only those of the book's experiments.
+ * @param {{stage: string, bug?: string}} lab
+ */
+export async function isBuilt(lab) {
+  if (!lab.bug) return true
+
+  requireServer()
+  const response = await fetch(`${HOME}labs.txt`)
+  return (await response.text()).split('\n').includes(commandOf(lab))
+}
 
 export class Cluster {
   #listener
@@ -60,7 +74,8 @@ export class Cluster {
   }
 
   /**
-   * run runs a line, and returns when the cluster has settled. It must not be called before that.
+   * run runs a line, and returns when the cluster has settled. It must not be called before that. An empty line lets
+   * a moment pass.
    * @param {string} line
    */
   run(line) {

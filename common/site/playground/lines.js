@@ -1,12 +1,34 @@
 // Lines for the terminal, and their forms in a command, a link and a paste.
 
+const LAST_STAGE = '7'
+
 /**
  * labOf returns the lab that a line starts, if it's one like "make run STAGE=5 BUG=name".
  * @param {string} line
  */
 export function labOf(line) {
-  const [, stage, bug] = line.match(/^make run STAGE=([0-7])(?: BUG=(\w+))?$/) ?? []
-  return stage ? { stage, bug } : undefined
+  if (!/^make run( STAGE=[0-7]| BUG=\w+)*$/.test(line)) return undefined
+  return { stage: line.match(/STAGE=(\d)/)?.[1] ?? LAST_STAGE, bug: line.match(/BUG=(\w+)/)?.[1] }
+}
+
+/**
+ * commandOf is the opposite of labOf.
+ * @param {{stage: string | null, bug?: string | null}} lab
+ */
+export const commandOf = ({ stage, bug }) => `make run STAGE=${stage}${bug ? ` BUG=${bug}` : ''}`
+
+/**
+ * countSetUp returns how many of an experiment's first lines only set it up. They start a cluster, and write the data
+ * that a fault will then put at risk.
+ * @param {string[]} lines
+ */
+export function countSetUp(lines) {
+  const countFirst = (/** @type {RegExp} */ kind) => [...lines, ''].findIndex(line => !kind.test(line))
+  const starting = countFirst(/^(make run|reset)\b/)
+  const writing = countFirst(/^(make run|reset|put|append)\b/)
+
+  const faultFollows = /^(kill|restart|cut|stall|isolate|partition|snapshot|add)\b/.test(lines[writing] ?? '')
+  return starting > 0 && faultFollows ? writing : starting
 }
 
 /**
@@ -26,7 +48,7 @@ export function toLink([first = '', ...rest]) {
  */
 export function fromLink(text) {
   const link = new URLSearchParams(text)
-  const first = `make run STAGE=${link.get('stage')}` + (link.has('bug') ? ` BUG=${link.get('bug')}` : '')
+  const first = commandOf({ stage: link.get('stage'), bug: link.get('bug') })
   return labOf(first) && [first, ...link.getAll('line')]
 }
 

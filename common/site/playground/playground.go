@@ -1,7 +1,7 @@
-// Package playground adds the lab in memory as WebAssembly, and the page on which a reader has only its prompt.
+// Package playground adds the lab in memory as WebAssembly, and a page with its prompt and its scenes.
 //
 // Each stage is a program of its own, with the bugs that the book's experiments name. It runs in a worker. The book's
-// pages use the same programs, and the same terminal.
+// pages use the same programs, and the same terminal. labs.txt tells that terminal which bugs there are.
 package playground
 
 import (
@@ -11,7 +11,6 @@ import (
 	"html/template"
 	"maps"
 	"path"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -49,7 +48,20 @@ func Build(ctx context.Context, site *layout.Site) error {
 		return err
 	}
 
-	body, err := layout.Render(page, labs)
+	var commands []string
+	for _, l := range labs {
+		commands = append(commands, l.Command)
+	}
+	site.Add("playground/labs.txt", []byte(strings.Join(commands, "\n")))
+
+	scenes, err := findScenes(site.Workbook)
+	if err != nil {
+		return err
+	}
+	body, err := layout.Render(page, struct {
+		Labs   []lab
+		Scenes [][]scene
+	}{labs, scenes})
 	if err != nil {
 		return err
 	}
@@ -153,7 +165,7 @@ func compile(ctx context.Context, w stages.Workbook, programs []linker.Program) 
 	if err != nil {
 		return nil, err
 	}
-	scenes, err := stages.ReadTree(filepath.Join(programs[0].Stage.Dir, "scenes"))
+	scenes, err := readScenes(programs[0].Stage)
 	if err != nil {
 		return nil, err
 	}

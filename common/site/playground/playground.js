@@ -1,29 +1,48 @@
-// The page that has only a terminal and its picture. Its address holds the stage and the lines.
-import { fromLink, toLink } from './lines.js'
+// The page that has a terminal, its picture and the stage's scenes. Its address holds the stage and the lines.
+import { fromLink, labOf, toLink } from './lines.js'
 import { Terminal } from './terminal.js'
 
 /** The stage that an address without one gets: the first with all of Raft. */
 const USUAL = ['make run STAGE=5']
 
+/** This many milliseconds of the cluster's time pass at once, as in memlab. */
+const IDLE = 250
+
 const menu = /** @type {HTMLSelectElement} */ (document.querySelector('.playground select'))
-const terminal = new Terminal(showLines)
+const sceneLists = /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll('.playground-scenes'))
+const terminal = new Terminal({ onChange: showLines })
 
 function showLines() {
-  const { typed, pending, isBusy } = terminal
+  const { typed, isBusy } = terminal
   if (isBusy || typed.length === 0) return
 
-  menu.value = typed[0]
-  history.replaceState(null, '', `#${toLink([...typed, ...pending])}`)
+  const hash = `#${toLink(typed)}`
+  if (hash !== location.hash) history.replaceState(null, '', hash)
+  showStage(typed[0])
+}
+
+/** @param {string} line starts a lab */
+function showStage(line) {
+  if (menu.value !== line) menu.value = line
+  for (const list of sceneLists) list.hidden = list.dataset.stage !== labOf(line)?.stage
 }
 
 /** @param {string[]} lines */
 function open(lines) {
-  menu.value = lines[0]
+  showStage(lines[0])
   terminal.begin({ lines })
 }
 
-menu.onchange = () => {
-  location.hash = toLink([menu.value])
+async function keepRunning() {
+  const pause = new Promise(resolve => setTimeout(resolve, IDLE))
+  if (!document.hidden) await terminal.idle()
+  pause.then(keepRunning)
+}
+
+menu.onchange = () => open([menu.value])
+
+for (const list of sceneLists) {
+  for (const card of list.querySelectorAll('button')) card.onclick = () => terminal.type(card.value)
 }
 
 // Other anchors, such as #main, leave the cluster alone.
@@ -34,3 +53,4 @@ addEventListener('hashchange', () => {
 
 document.querySelector('.playground')?.append(terminal.element, terminal.picture)
 open(fromLink(location.hash.slice(1)) ?? USUAL)
+keepRunning()

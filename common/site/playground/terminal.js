@@ -1,9 +1,14 @@
 // A terminal runs lines on a cluster in the browser, and has a player that shows it.
+//
+// In an experiment, it waits: the player's Next runs one line after the other, and an answer appears when the picture
+// shows the client get it. Otherwise it runs each line at once, and no answer waits for the picture.
+/** @import { Line } from '../../web/player/page/model/beats.js' */
 /** @import { Event } from '../../web/player/page/model/events.js' */
+/** @import { Recording } from '../../web/player/page/model/recording.js' */
 import { start } from '../../web/player/page/start.js'
 import { render } from '../../web/player/page/view/dom.js'
-import { Cluster } from './cluster.js'
-import { labOf } from './lines.js'
+import { Cluster, isBuilt } from './cluster.js'
+import { commandOf, countSetUp, labOf } from './lines.js'
 import { terminalView } from './view.js'
 
 /**
@@ -12,22 +17,28 @@ import { terminalView } from './view.js'
  * @property {string[]} lines
  * @property {boolean} [plain] whether its picture has no logs and rules
  *
- * @typedef {{line: string, output: {text: string, isError: boolean}[]}} Entry
+ * @typedef {object} Entry a line on the screen
+ * @property {string} line
+ * @property {{text: string, isError: boolean}[]} output
+ * @property {boolean} isSetUp
+ * @property {{recording: Recording, lines: Line[]}} [span] where the player has it, once it has run
+ *
+ * @typedef {object} Book what the page around an experiment adds
+ * @property {() => void} readOn is what Next does after the last line
+ * @property {() => unknown} linksView stands beside the prompt
  */
 
 /** The screen keeps this many commands, and of each one this many pieces of output. */
 const SCROLLBACK = 200
-
-const LAST_STAGE = 'make run STAGE=7'
 
 export class Terminal {
   element = document.createElement('div')
   /** Has the player. The page gives it a place and a size. */
   picture = document.createElement('div')
 
-  /** What the screen shows. @type {Entry[]} */
+  /** @type {Entry[]} */
   entries = []
-  /** The lines that wait for the reader to go on. @type {string[]} */
+  /** The lines that wait for Next. @type {string[]} */
   pending = []
   /** All lines that the cluster has got, from the one that has started it. @type {string[]} */
   typed = []
@@ -45,71 +56,106 @@ export class Terminal {
   /** @type {Set<() => Promise<void>>} */
   #tasks = new Set()
   #onChange
+  /** What the screen has shown when it has last scrolled. */
+  #scrolledFor = ''
 
-  /** @param {() => void} onChange is called when typed or pending may have changed */
-  constructor(onChange) {
+  /** @param {{onChange: () => void, book?: Book}} options onChange is called after each drawing */
+  constructor({ onChange, book }) {
     this.#onChange = onChange
+    this.book = book
+    this.waits = Boolean(book)
+
     this.element.className = 'terminal'
+    this.element.onkeydown = event => this.#press(event)
     this.picture.className = 'player-box'
     this.player = start({}, this.picture.appendChild(document.createElement('div')))
+    this.player.onChange = () => this.draw()
   }
 
   get isBusy() {
     return this.#tasks.size > 0
   }
 
+  /** The entry that the picture shows. */
+  get current() {
+    return this.entries.findLast(entry => this.#isPast(entry, entry.span?.lines[0]?.first.shown))
+  }
+
+  /** Whether the reader has seen all answers. */
+  get isOver() {
+    return !this.isBusy && this.pending.length === 0 && this.entries.every(entry => this.isAnswered(entry))
+  }
+
   /**
-   * begin shows an experiment, and runs it up to its first answer. It keeps the cluster if that is the right one.
+   * isAnswered reports whether the screen may show an entry's answer.
+   * @param {Entry} entry
+   */
+  isAnswered(entry) {
+    if (!this.waits || entry.isSetUp || this.failure) return true
+    return Boolean(entry.span) && this.#isPast(entry, entry.span?.answered)
+  }
+
+  /**
+   * #isPast reports whether the picture has reached a time of an entry's recording.
+   * @param {Entry} entry
+   */
+  #isPast({ span }, time = 0) {
+    return span?.recording !== this.player.recording || time <= this.player.playback.position
+  }
+
+  /**
+   * continues reports whether the cluster is the one that an experiment begins with.
+   * @param {Experiment} experiment
+   */
+  continues({ earlier = [] }) {
+    return !this.isBusy && earlier.length > 0 && earlier.join('\n') === this.typed.join('\n')
+  }
+
+  /**
+   * begin sets up an experiment. If the cluster is the right one already, it goes on with the first line.
    * @param {Experiment} experiment
    */
   begin(experiment = this.#experiment) {
     const { earlier = [], lines, plain = false } = experiment
-    const continues = !this.isBusy && earlier.length > 0 && earlier.join('\n') === this.typed.join('\n')
+    const continues = this.continues(experiment)
     if (!continues) this.stop()
 
     this.#experiment = experiment
-    this.entries = []
-    this.pending = [...lines]
+    this.entries = continues ? this.entries.map(entry => ({ ...entry, isSetUp: true })) : []
     this.failure = ''
     this.player.isPlain = plain
-    this.player.draw()
 
-    if (!continues) this.#replay(earlier)
-    if (labOf(lines[0])) this.next()
-    this.next()
+    const count = this.waits ? countSetUp(lines) : lines.length
+    const atOnce = [...(continues ? [] : earlier), ...lines.slice(0, count)]
+    this.pending = lines.slice(count)
+    for (const line of atOnce) this.#enqueue(() => this.#show(line, this.waits))
+    if (atOnce.length === 0) this.next()
   }
 
   /** next runs the first line that is pending. */
   next() {
-    this.#enqueue(async () => {
-      const line = this.pending.shift()
-      if (line !== undefined) await this.#show(line)
-    })
-  }
-
-  /** all runs all lines that are pending. */
-  all() {
-    const { pending } = this
-    this.#enqueue(async () => {
-      while (pending.length > 0) await this.#show(pending.shift() ?? '')
-    })
+    if (!this.isBusy && this.pending.length > 0) this.type(this.pending.shift() ?? '')
   }
 
   /** @param {string} line */
   type(line) {
-    this.#enqueue(() => this.#show(line))
+    this.#enqueue(() => this.#show(line, false))
   }
 
-  /** @param {string[]} lines */
-  paste(lines) {
-    this.pending = lines
-    this.next()
+  /** idle lets a moment of the cluster's time pass, unless a line runs, or the picture has more to show. */
+  async idle() {
+    const cluster = this.#cluster
+    if (!cluster || this.isBusy || this.player.playback.isBehind) return
+
+    this.#queue = cluster.run('').catch(error => {
+      if (cluster === this.#cluster) this.stop(error.message)
+    })
+    await this.#queue
   }
 
   /** stop ends the cluster, whatever it's doing. To start again means to repeat the lines that have worked. */
   stop(failure = '') {
-    if (this.typed.length > 0)
-      this.#experiment = { lines: [...this.typed, ...this.pending], plain: this.player.isPlain }
+    if (this.typed.length > 0) this.#experiment = { earlier: this.typed, lines: this.pending, plain: this.player.isPlain }
 
     this.#tasks.clear()
     this.#cluster?.stop(failure)
@@ -119,13 +165,12 @@ export class Terminal {
     this.failure = failure
 
     this.player.disconnect(failure && 'The cluster has stopped.')
-    this.draw()
   }
 
   /** @param {() => Promise<void>} task */
   #enqueue(task) {
     this.#tasks.add(task)
-    this.draw()
+    this.player.draw()
 
     this.#queue = this.#queue.then(async () => {
       try {
@@ -134,56 +179,42 @@ export class Terminal {
         if (this.#tasks.has(task)) this.stop(/** @type {Error} */ (error).message)
       }
       this.#tasks.delete(task)
-      this.draw()
+      this.player.draw()
     })
   }
 
-  /**
-   * #replay runs lines without showing them.
-   * @param {string[]} lines
-   */
-  #replay(lines) {
-    lines.forEach((line, i) =>
-      this.#enqueue(async () => {
-        this.progress = `Repeating the lines before this experiment: ${i + 1} of ${lines.length}`
-        await this.#run(line)
-        this.player.playback.goLive()
-        this.progress = ''
-      }),
-    )
-  }
+  /** @param {string} line @param {boolean} isSetUp */
+  async #show(line, isSetUp) {
+    const { player } = this
+    /** @type {Entry} */
+    const entry = { line, output: [], isSetUp }
+    this.entries = [...this.entries.slice(1 - SCROLLBACK), entry]
 
-  /** @param {string} line */
-  async #show(line) {
-    if (line === 'make run') line = LAST_STAGE
-    this.entries = [...this.entries.slice(1 - SCROLLBACK), { line, output: [] }]
-    this.draw()
-
-    if (line.startsWith('make ') && !labOf(line)) {
-      this.#print('only make run STAGE=n works here, with n from 0 to 7; other commands need a shell\n', true)
-      return
-    }
+    const before = player.recording
+    const begins = before.timeline.end
     await this.#run(line)
+
+    const { recording } = player
+    const isNew = recording !== before
+    entry.span = { recording, begins: isNew ? 0 : begins, answered: recording.commands.at(-1)?.shown ?? 0 }
+    if (isSetUp || (isNew && !line.startsWith('play'))) player.playback.goLive() // how it has started isn't the lesson
   }
 
   /** @param {string} line */
   async #run(line) {
-    const { player } = this
     const lab = labOf(line)
-    const { recording } = player
-
-    if (lab) {
+    if (lab && (await isBuilt(lab))) {
       await this.#start(lab)
-      this.typed = []
+      this.typed = [commandOf(lab)]
+    } else if (lab) {
+      this.#print(`BUG=${lab.bug} needs a terminal; a browser has only the bugs that a chapter runs in that stage\n`, true)
+    } else if (line.startsWith('make ')) {
+      this.#print('this needs a terminal; only make run STAGE=n works here, with n from 0 to 7\n', true)
     } else {
-      player.playback.stayLive()
+      this.player.playback.stayLive()
       await this.#cluster?.run(line)
+      this.typed.push(line)
     }
-    this.typed.push(line)
-
-    const isNewCluster = player.recording !== recording
-    if (isNewCluster && !line.startsWith('play')) player.playback.goLive() // how it has started isn't the experiment
-    player.draw()
   }
 
   /** @param {{stage: string, bug?: string}} lab */
@@ -220,36 +251,52 @@ export class Terminal {
     this.player.receive(events)
   }
 
+  /**
+   * #press lets the arrows step through the picture, unless there's a text to edit.
+   * @param {KeyboardEvent} event
+   */
+  #press(event) {
+    const isEditing = event.target instanceof HTMLInputElement && event.target.value !== ''
+    if (isEditing) return
+    if (event.key === 'ArrowLeft') this.player.back()
+    if (event.key === 'ArrowRight') this.player.next()
+  }
+
   draw() {
-    const { element } = this
+    const { element, picture } = this
     const hadFocus = element.contains(document.activeElement)
 
     element.ariaBusy = String(this.isBusy)
-    this.picture.dataset.progress = this.failure ? 'No cluster runs.' : this.progress
-    this.picture.classList.toggle('empty', this.typed.length === 0)
+    picture.dataset.progress = this.failure ? 'No cluster runs.' : this.progress || 'Setting up'
+    picture.classList.toggle('empty', this.typed.length === 0 || this.#isSettingUp)
     render(element, terminalView(this))
 
     if (hadFocus && !element.contains(document.activeElement)) this.focus() // the button was replaced
     this.#scroll()
-    if (hadFocus && this.isBusy) element.lastElementChild?.scrollIntoView({ block: 'nearest' }) // the screen has grown
     this.#onChange()
   }
 
-  /** focus goes to the way on. On a touch screen it avoids the prompt, because the keyboard would cover the picture. */
+  get #isSettingUp() {
+    return this.isBusy && Boolean(this.entries.at(-1)?.isSetUp) && !this.entries.at(-1)?.span
+  }
+
+  /** focus goes to the way on. */
   focus() {
-    const selector = matchMedia('(pointer: coarse)').matches ? '.filled' : '.filled, input'
-    const control = /** @type {HTMLElement | null} */ (this.element.querySelector(selector))
+    const control = this.waits ? this.player.root : this.element.querySelector('input')
     control?.focus({ preventScroll: true })
   }
 
-  /** #scroll shows the end of the latest answer. If that's complete and too long, it shows the beginning. */
+  /** #scroll shows the end of the current entry when that changes. If it's too long, it shows the beginning. */
   #scroll() {
     const screen = /** @type {HTMLElement} */ (this.element.querySelector('.screen'))
-    const past = /** @type {HTMLElement} */ (screen.firstElementChild)
-    const latest = /** @type {HTMLElement | undefined} */ ([...past.querySelectorAll('.exchange')].at(-1))
+    const entry = /** @type {HTMLElement | null} */ (
+      screen.querySelector('[aria-current]') ?? screen.querySelector('[role=log] > :last-child')
+    )
+    const state = `${entry?.offsetTop} ${entry?.offsetHeight} ${this.isBusy}`
+    if (!entry || state === this.#scrolledFor) return
+    this.#scrolledFor = state
 
-    const end = past.offsetHeight - screen.clientHeight
-    const beginning = latest && !this.isBusy && !this.failure ? latest.offsetTop - past.offsetTop : end
-    screen.scrollTo(0, Math.min(beginning, end))
+    const end = entry.offsetTop + entry.offsetHeight - screen.clientHeight
+    screen.scrollTo(0, this.isBusy ? end : Math.min(entry.offsetTop, end))
   }
 }

@@ -1,4 +1,4 @@
-// The terminal's screen, and below it the way on: the next line, or the prompt.
+// The terminal's screen, and below it the prompt.
 /** @import { Entry, Terminal } from './terminal.js' */
 import { classes, h } from '../../web/player/page/view/dom.js'
 import { offersView } from '../../web/player/page/view/prompt.js'
@@ -7,35 +7,94 @@ import { fromPaste, labOf } from './lines.js'
 /** As in the player's tokens.css. */
 const COLOURS = 8
 
-const SHOWN_PENDING = 50
+/** An answer of at most this many characters fits beside its line. */
+const SHORT = 44
 
 /** @param {Terminal} terminal */
 export function terminalView(terminal) {
   const { entries, pending, progress, failure } = terminal
+  const current = terminal.waits ? terminal.current : undefined
+  const shown = entries.filter(entry => !entry.isSetUp)
+
   return [
     h(
       'div.screen',
       { tabindex: 0, role: 'group', 'aria-label': 'Commands and answers' },
+      setUpView(terminal),
       h(
-        'div.past',
+        'div',
         { role: 'log' },
-        entries.map(entryView),
-        progress && h('p.soft', {}, `${progress} …`),
-        failure && h('p.bad', { role: 'alert' }, failure),
+        shown.map(entry => entryView(terminal, entry, entry === current)),
+        progress && h('p.note.soft', {}, `${progress} …`),
+        failure && h('p.note.bad', { role: 'alert' }, failure),
       ),
-      h('div.pending', {}, [pending.slice(0, SHOWN_PENDING).map(commandView)]),
+      h('div', {}, [pending.map(line => h('div.pending', {}, commandView(line)))]),
     ),
-    h('div.actions', {}, actionsView(terminal), terminal.isBusy && stopView(terminal)),
+    h(
+      'div.actions',
+      {},
+      failure
+        ? h('div', {}, h('button.button', { 'data-do': 'restart', onclick: () => terminal.begin() }, 'Start again'))
+        : promptView(terminal),
+      terminal.isBusy && stopView(terminal),
+      terminal.book?.linksView(),
+    ),
   ]
+}
+
+/**
+ * setUpView folds the lines that have only prepared an experiment.
+ * @param {Terminal} terminal
+ */
+function setUpView(terminal) {
+  const entries = terminal.entries.filter(entry => entry.isSetUp)
+  if (entries.length === 0) return undefined
+
+  const [first, ...rest] = entries.map(entry => entry.line)
+  const { stage, bug } = labOf(first) ?? {}
+  const changes = rest.filter(line => !/^(reset$|get |log|status|trace)/.test(line))
+  return h(
+    'details.set-up',
+    {},
+    h(
+      'summary',
+      {},
+      h('span', {}, `Set-up: stage ${stage}`, bug && ` with BUG=${bug}`, changes.map(line => ` · ${line}`)),
+      h('u', {}, entries.length === 1 ? '1 line' : `${entries.length} lines`),
+    ),
+    entries.map(entry => entryView(terminal, entry, false)),
+  )
 }
 
 /** @param {string} line */
 const commandView = line => h('p', {}, h('span.soft', {}, labOf(line) ? '$ ' : '> '), h('kbd', {}, line))
 
-/** @param {Entry} entry */
-function entryView({ line, output }) {
-  const pieces = output.map(({ text, isError }) => h('samp', { class: classes({ bad: isError }) }, outputView(text)))
-  return h('div.exchange', {}, commandView(line), pieces)
+/** @param {Terminal} terminal @param {Entry} entry @param {boolean} isCurrent */
+function entryView(terminal, entry, isCurrent) {
+  const output = terminal.isAnswered(entry) ? entry.output : []
+  const pieces = output.map(({ text, isError }) => {
+    const flags = { bad: isError, good: /^ok\b/.test(text), short: output.length === 1 && isShort(text) }
+    return h('samp', { class: classes(flags) }, outputView(text))
+  })
+  const story = isCurrent && storyView(terminal, entry)
+  return h('div.exchange', { 'aria-current': isCurrent ? 'step' : undefined }, commandView(entry.line), pieces, story)
+}
+
+/** @param {string} text */
+const isShort = text => text.length <= SHORT && !text.trimEnd().includes('\n')
+
+/**
+ * storyView names the beats of a line that the reader has seen, and has a dot for each of the others.
+ * @param {Terminal} terminal
+ * @param {Entry} entry
+ */
+function storyView({ player: { playback } }, { span }) {
+  const beats = playback.beats.filter(beat => span?.lines.includes(beat.line))
+  if (beats.length < 2 || beats.some(beat => !beat.label)) return undefined
+
+  const shown = beats.findIndex(beat => beat === playback.beat)
+  const names = beats.map((beat, i) => h(i === shown ? 'b' : 'span', {}, i <= shown ? beat.label : '…'))
+  return h('p.beats', { 'aria-hidden': true }, names)
 }
 
 /**
@@ -63,25 +122,6 @@ function cellView(text) {
 }
 
 /** @param {Terminal} terminal */
-function actionsView(terminal) {
-  const { pending, failure } = terminal
-  if (failure) return h('div.again', {}, h('button.button.filled', { onclick: () => terminal.begin() }, 'Start again'))
-  if (pending.length === 0) return promptView(terminal)
-
-  return h(
-    'div.steps',
-    {},
-    h(
-      'button.button.filled',
-      { 'data-do': 'line', onclick: () => terminal.next() },
-      '▶ Next line:',
-      h('kbd', {}, pending[0]),
-    ),
-    pending.length > 1 && h('button.button', { 'data-do': 'all', onclick: () => terminal.all() }, 'Run all'),
-  )
-}
-
-/** @param {Terminal} terminal */
 function stopView(terminal) {
   return h('button.button.stop', { 'data-do': 'stop', onclick: () => terminal.stop('You have stopped it.') }, 'Stop')
 }
@@ -101,7 +141,7 @@ function promptView(terminal) {
     const lines = fromPaste(event.clipboardData?.getData('text') ?? '')
     if (lines.length < 2) return
     event.preventDefault()
-    terminal.paste(lines)
+    for (const line of lines) terminal.type(line)
   }
 
   /** @param {KeyboardEvent & {target: HTMLInputElement}} event */
@@ -112,7 +152,6 @@ function promptView(terminal) {
     event.target.value = earlier[earlier.indexOf(event.target.value) + 1] ?? event.target.value
   }
 
-  const sleep = 'sleep 1s'
   return h(
     'div.yours',
     {},
@@ -123,7 +162,7 @@ function promptView(terminal) {
       h('input', {
         type: 'text',
         name: 'line',
-        placeholder: 'Your turn, or help',
+        placeholder: terminal.waits ? 'Type your own' : 'A command, or help',
         'aria-label': 'Command',
         autocomplete: 'off',
         autocapitalize: 'off',
@@ -134,11 +173,6 @@ function promptView(terminal) {
         onkeydown,
       }),
     ),
-    h(
-      'div.offered',
-      {},
-      offersView(terminal.player),
-      h('button.button.command', { title: 'Let time pass', onclick: () => terminal.type(sleep) }, sleep),
-    ),
+    !terminal.waits && h('div.offered', {}, offersView(terminal.player)),
   )
 }

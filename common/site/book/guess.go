@@ -1,0 +1,64 @@
+package book
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+)
+
+// convertGuess puts a guess into one element, and marks its right choice. guess.js turns the choices into buttons.
+//
+// A guess is a paragraph that begins with "**Guess.**", a list of choices, and a fold. The fold's last paragraph is the
+// reason, which begins with the right choice in bold.
+func (c converter) convertGuess(question *ast.Paragraph) error {
+	if c.page.boldOpening(question) != "Guess." {
+		return nil
+	}
+
+	choices, isList := question.NextSibling().(*ast.List)
+	if !isList {
+		return fmt.Errorf("%q needs a list of choices", c.page.text(question))
+	}
+	end, err := c.page.endOfFold(choices.NextSibling())
+	if err != nil {
+		return fmt.Errorf("%q: %w", c.page.text(question), err)
+	}
+
+	answer := strings.TrimSuffix(c.page.boldOpening(end.PreviousSibling()), ".")
+	for choice := range nodes[*ast.ListItem](choices) {
+		if c.page.text(choice) == answer {
+			choice.SetAttributeString("class", "book-right")
+			question.Parent().InsertBefore(question.Parent(), question, raw(`<div class="book-guess">`))
+			question.Parent().InsertAfter(question.Parent(), end, raw(`</div>`))
+			return nil
+		}
+	}
+	return fmt.Errorf("%q has no choice %q; begin its reason with the right choice in bold", c.page.text(question), answer)
+}
+
+// boldOpening returns the bold words with which a paragraph begins, or "".
+func (p *page) boldOpening(paragraph ast.Node) string {
+	if bold, ok := paragraph.FirstChild().(*ast.Emphasis); ok && bold.Level == 2 {
+		return p.text(bold)
+	}
+	return ""
+}
+
+// endOfFold returns the node that closes the answer which another one opens.
+func (p *page) endOfFold(opening ast.Node) (ast.Node, error) {
+	if p.isHTML(opening, "<details><summary>Answer</summary>") {
+		for n := opening; n != nil; n = n.NextSibling() {
+			if p.isHTML(n, "</details>") {
+				return n, nil
+			}
+		}
+	}
+	return nil, errors.New("a fold <details><summary>Answer</summary> must follow the choices")
+}
+
+func (p *page) isHTML(n ast.Node, html string) bool {
+	block, ok := n.(*ast.HTMLBlock)
+	return ok && strings.TrimSpace(string(block.Lines().Value(p.source))) == html
+}

@@ -1,0 +1,41 @@
+// Turns the choices of each guess into buttons. Its answer stays hidden until the reader presses one.
+
+/**
+ * offerChoices gives a guess its buttons. After a choice, the guess gets the event "guessed".
+ * @param {Element} guess
+ */
+export function offerChoices(guess) {
+  for (const choice of guess.querySelectorAll(':scope > ul > li')) {
+    const button = Object.assign(document.createElement('button'), { className: 'button' })
+    button.append(...choice.childNodes)
+    choice.append(button)
+
+    button.onclick = () => {
+      if (button.ariaDisabled) return
+      reveal(guess, button)
+      guess.dispatchEvent(new Event('guessed'))
+    }
+  }
+  guess.ariaLive = 'polite'
+}
+
+/**
+ * reveal opens the answer, and says whether the reader was right.
+ * @param {Element} guess
+ * @param {Element} [chosen] is missing if the reader runs the command without a guess
+ */
+export function reveal(guess, chosen) {
+  for (const button of guess.querySelectorAll(':scope > ul button')) {
+    button.ariaPressed = String(button === chosen)
+    button.ariaDisabled = 'true'
+  }
+
+  const fold = /** @type {HTMLDetailsElement} */ (guess.querySelector('details'))
+  fold.open = true
+  if (!chosen) return
+
+  const verdict = chosen.closest('.book-right')
+    ? { className: 'book-verdict good', textContent: '✓ Right. ' }
+    : { className: 'book-verdict bad', textContent: '✗ No. ' }
+  fold.lastElementChild?.prepend(Object.assign(document.createElement('b'), verdict))
+}
