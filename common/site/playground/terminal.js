@@ -21,7 +21,9 @@ import { terminalView } from './view.js'
  * @property {string} line
  * @property {{text: string, isError: boolean}[]} output
  * @property {boolean} isSetUp
- * @property {{recording: Recording, lines: Line[]}} [span] where the player has it, once it has run
+ * @property {Span} [span] is missing while it runs
+ *
+ * @typedef {{recording: Recording, lines: Line[], answered: number}} Span where the player has an entry
  *
  * @typedef {object} Book what the page around an experiment adds
  * @property {() => void} readOn is what Next does after the last line
@@ -66,10 +68,11 @@ export class Terminal {
     this.waits = Boolean(book)
 
     this.element.className = 'terminal'
-    this.element.onkeydown = event => this.#press(event)
+    this.element.onkeydown = event => this.player.press(event)
     this.picture.className = 'player-box'
     this.player = start({}, this.picture.appendChild(document.createElement('div')))
     this.player.onChange = () => this.draw()
+    this.player.onward = () => this.#onward()
   }
 
   get isBusy() {
@@ -129,12 +132,20 @@ export class Terminal {
     const atOnce = [...(continues ? [] : earlier), ...lines.slice(0, count)]
     this.pending = lines.slice(count)
     for (const line of atOnce) this.#enqueue(() => this.#show(line, this.waits))
-    if (atOnce.length === 0) this.next()
+    if (atOnce.length === 0) this.#next()
   }
 
-  /** next runs the first line that is pending. */
-  next() {
-    if (!this.isBusy && this.pending.length > 0) this.type(this.pending.shift() ?? '')
+  /** #onward says what Next does once the picture has shown all. */
+  #onward() {
+    const [line] = this.pending
+    if (!this.book || this.isBusy || this.failure) return undefined
+    if (line === undefined) return { label: 'Read on', action: this.book.readOn }
+    return { label: `Next: ${line}`, action: () => this.#next() }
+  }
+
+  #next() {
+    const line = this.pending.shift()
+    if (line !== undefined) this.type(line)
   }
 
   /** @param {string} line */
@@ -145,7 +156,7 @@ export class Terminal {
   /** idle lets a moment of the cluster's time pass, unless a line runs, or the picture has more to show. */
   async idle() {
     const cluster = this.#cluster
-    if (!cluster || this.isBusy || this.player.playback.isBehind) return
+    if (!cluster || this.isBusy || this.player.playback.nextBeat) return
 
     this.#queue = cluster.run('').catch(error => {
       if (cluster === this.#cluster) this.stop(error.message)
@@ -190,14 +201,16 @@ export class Terminal {
     const entry = { line, output: [], isSetUp }
     this.entries = [...this.entries.slice(1 - SCROLLBACK), entry]
 
-    const before = player.recording
-    const begins = before.timeline.end
+    const { lines: known } = player.recording
+    if (this.waits) player.playback.skip()
     await this.#run(line)
 
-    const { recording } = player
-    const isNew = recording !== before
-    entry.span = { recording, begins: isNew ? 0 : begins, answered: recording.commands.at(-1)?.shown ?? 0 }
-    if (isSetUp || (isNew && !line.startsWith('play'))) player.playback.goLive() // how it has started isn't the lesson
+    const { recording, playback } = player
+    const lines = recording.lines.filter(line => !known.includes(line))
+    entry.span = { recording, lines, answered: recording.commands.at(-1)?.shown ?? 0 }
+
+    if (isSetUp) playback.skip()
+    else if (this.waits) playback.next()
   }
 
   /** @param {string} line */
@@ -211,7 +224,6 @@ export class Terminal {
     } else if (line.startsWith('make ')) {
       this.#print('this needs a terminal; only make run STAGE=n works here, with n from 0 to 7\n', true)
     } else {
-      this.player.playback.stayLive()
       await this.#cluster?.run(line)
       this.typed.push(line)
     }
@@ -247,19 +259,8 @@ export class Terminal {
   /** @param {Event[]} events */
   #receive(events) {
     const isNewCluster = Boolean(events[0]?.cluster)
-    if (isNewCluster) this.player.connect({ run: async line => this.type(line), virtual: true })
+    if (isNewCluster) this.player.connect({ run: async line => this.type(line), virtual: true, waits: this.waits })
     this.player.receive(events)
-  }
-
-  /**
-   * #press lets the arrows step through the picture, unless there's a text to edit.
-   * @param {KeyboardEvent} event
-   */
-  #press(event) {
-    const isEditing = event.target instanceof HTMLInputElement && event.target.value !== ''
-    if (isEditing) return
-    if (event.key === 'ArrowLeft') this.player.back()
-    if (event.key === 'ArrowRight') this.player.next()
   }
 
   draw() {
@@ -268,7 +269,7 @@ export class Terminal {
 
     element.ariaBusy = String(this.isBusy)
     picture.dataset.progress = this.failure ? 'No cluster runs.' : this.progress || 'Setting up'
-    picture.classList.toggle('empty', this.typed.length === 0 || this.#isSettingUp)
+    picture.classList.toggle('empty', this.typed.length === 0 || (this.isBusy && this.#setsUp))
     render(element, terminalView(this))
 
     if (hadFocus && !element.contains(document.activeElement)) this.focus() // the button was replaced
@@ -276,14 +277,14 @@ export class Terminal {
     this.#onChange()
   }
 
-  get #isSettingUp() {
-    return this.isBusy && Boolean(this.entries.at(-1)?.isSetUp) && !this.entries.at(-1)?.span
+  get #setsUp() {
+    return Boolean(this.entries.at(-1)?.isSetUp)
   }
 
   /** focus goes to the way on. */
   focus() {
-    const control = this.waits ? this.player.root : this.element.querySelector('input')
-    control?.focus({ preventScroll: true })
+    const control = this.waits ? this.picture.querySelector('[data-do=next]') : this.element.querySelector('input')
+    if (control instanceof HTMLElement) control.focus({ preventScroll: true })
   }
 
   /** #scroll shows the end of the current entry when that changes. If it's too long, it shows the beginning. */
