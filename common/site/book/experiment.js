@@ -11,6 +11,7 @@ const OTHER_SUBJECT = 'h2, h3, figure, .book-grids, .book-turn'
 
 // The page has one lab, which moves to the experiment that runs.
 const lab = Object.assign(document.createElement('div'), { className: 'book-lab' })
+/** @type {Terminal} */
 const terminal = new Terminal({
   onChange: () => lab.classList.toggle('unanswered', !terminal.isOver),
   book: { readOn, linksView },

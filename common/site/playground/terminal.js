@@ -166,7 +166,8 @@ export class Terminal {
 
   /** stop ends the cluster, whatever it's doing. To start again means to repeat the lines that have worked. */
   stop(failure = '') {
-    if (this.typed.length > 0) this.#experiment = { earlier: this.typed, lines: this.pending, plain: this.player.isPlain }
+    if (this.typed.length > 0)
+      this.#experiment = { earlier: this.typed, lines: this.pending, plain: this.player.isPlain }
 
     this.#tasks.clear()
     this.#cluster?.stop(failure)
@@ -220,7 +221,10 @@ export class Terminal {
       await this.#start(lab)
       this.typed = [commandOf(lab)]
     } else if (lab) {
-      this.#print(`BUG=${lab.bug} needs a terminal; a browser has only the bugs that a chapter runs in that stage\n`, true)
+      this.#print(
+        `BUG=${lab.bug} needs a terminal; a browser has only the bugs that a chapter runs in that stage\n`,
+        true,
+      )
     } else if (line.startsWith('make ')) {
       this.#print('this needs a terminal; only make run STAGE=n works here, with n from 0 to 7\n', true)
     } else {

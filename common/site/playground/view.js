@@ -59,7 +59,13 @@ function setUpView(terminal) {
     h(
       'summary',
       {},
-      h('span', {}, `Set-up: stage ${stage}`, bug && ` with BUG=${bug}`, changes.map(line => ` · ${line}`)),
+      h(
+        'span',
+        {},
+        `Set-up: stage ${stage}`,
+        bug && ` with BUG=${bug}`,
+        changes.map(line => ` · ${line}`),
+      ),
       h('u', {}, entries.length === 1 ? '1 line' : `${entries.length} lines`),
     ),
     entries.map(entry => entryView(terminal, entry, false)),
