@@ -72,7 +72,7 @@ export class Player {
     for (const event of events) recording.add(event)
 
     const line = recording.lines.at(-1)
-    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.first.shown)
+    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.start)
     this.#wake()
   }
 

@@ -9,7 +9,7 @@ import { pushBounded } from './lists.js'
 import { tell } from './sentences.js'
 import { INSTANT } from './timeline.js'
 import { TIMEOUT } from './timers.js'
-import { topicsOf, WEIGHTS } from './topics.js'
+import { HEAVIEST, topicsOf, weightOf } from './topics.js'
 
 /**
  * @typedef {object} Stretch
@@ -41,13 +41,13 @@ export class Line {
 
   /**
    * @param {string} text
-   * @param {Frame} first
+   * @param {number} start
    * @param {string[]} features
    * @param {boolean} isSilent whether it has no beats
    */
-  constructor(text, first, features, isSilent) {
+  constructor(text, start, features, isSilent) {
     this.text = text
-    this.first = first
+    this.start = start
     this.features = features
     this.isSilent = isSilent
   }
@@ -55,8 +55,13 @@ export class Line {
   /** @param {Frame} frame */
   add(frame) {
     if (frame.caption && frame.caption !== this.captions.at(-1)) this.captions.push(frame.caption)
-    if (frame.isStop || frame.act.gap || frame.caption) pushBounded(this.frames, frame, this.#bound)
+    if (frame.isStop || frame.caption) pushBounded(this.frames, frame, this.#bound)
     this.#beats = undefined
+  }
+
+  get end() {
+    const last = this.frames.at(-1)
+    return last ? last.shown + last.hold - INSTANT / 2 : this.start
   }
 
   get #bound() {
@@ -85,7 +90,7 @@ export class Line {
   #tell() {
     const topics = this.isSilent ? [] : weightiest(topicsOf(this.frames))
 
-    let previous = this.first.shown - INSTANT
+    let previous = this.start
     return topics.map((topic, i) => {
       const { frames, kind, request } = topic
       const flights = flightsOf(topic)
@@ -98,7 +103,7 @@ export class Line {
 
       const reason = frames.findLast(frame => frame.act.turn)
       const stretch = { line: this, start, end, frames: request ? [request, ...frames] : frames, flights, reason }
-      return { ...tell(topic, this.features), ...stretch, weight: WEIGHTS[kind] }
+      return { ...tell(topic, this.features), ...stretch, weight: weightOf(topic) }
     })
   }
 
@@ -109,9 +114,9 @@ export class Line {
    * @param {Topic | undefined} next
    */
   #restAfter({ frames }, flights, next) {
-    const last = (next ? frames : this.frames).at(-1) ?? this.first
-    if (!next) return last.shown + last.hold - INSTANT / 2
+    if (!next) return this.end
 
+    const last = frames[frames.length - 1]
     const later = this.frames.filter(frame => frame.shown > last.shown)
     const limit = later.find(frame => frame.act.turn || next.frames.includes(frame))?.shown ?? Infinity
     const answered = this.answer && this.answer.shown < limit ? this.answer.shown : 0
@@ -129,13 +134,13 @@ export class Line {
     const end = all[all.length - 1].shown
 
     const topics = topicsOf(frames)
-    const topic = topics.findLast(({ kind }) => WEIGHTS[kind] > WEIGHTS.noOp) ?? topics.at(-1)
+    const topic = topics.findLast(({ kind }) => kind !== 'learn' && kind !== 'noOp') ?? topics.at(-1)
     const underway = frames.flatMap(frame => frame.act.sent ?? []).filter(flight => flight.end > end)
     const flights = [...new Set([...(topic ? flightsOf(topic) : []), ...underway])]
     const reason = (topic?.frames ?? frames).findLast(frame => frame.act.turn)
 
     const [sentence, ...rest] = caption.text.split(/(?<=[.?!]) /)
-    const stretch = { line: this, start: all[0].shown, end, frames, flights, reason, weight: WEIGHTS.process }
+    const stretch = { line: this, start: all[0].shown, end, frames, flights, reason, weight: HEAVIEST }
     return { label: '', sentence, remark: rest.join(' '), ...stretch }
   }
 }
@@ -145,7 +150,7 @@ export class Line {
  * @param {Topic[]} topics
  */
 function weightiest(topics) {
-  const heavy = topics.toReversed().sort((a, b) => WEIGHTS[b.kind] - WEIGHTS[a.kind])
+  const heavy = topics.toReversed().sort((a, b) => weightOf(b) - weightOf(a))
   const chosen = topics.filter(topic => heavy.indexOf(topic) < MAX_BEATS)
 
   let limit = Infinity
@@ -157,7 +162,7 @@ function weightiest(topics) {
 }
 
 /** In these topics, what a node sends is the point. */
-const SENDING = ['poll', 'campaign', 'deny', 'reject']
+const SENDING = ['poll', 'campaign', 'deny', 'taken', 'reject']
 
 /**
  * flightsOf returns what the nodes of a topic receive, and what they send in vain.

@@ -34,6 +34,9 @@ export function checksOf(turn) {
   return stress(failed < 0 ? checks : checks.slice(0, failed + 1), turn)
 }
 
+/** @param {Turn} turn */
+export const objectionIn = turn => checksOf(turn).find(check => !check.ok)
+
 /**
  * stress marks the checks that fail. If none does, it marks what a reader would doubt: the majority of a commit, and
  * the entry's term only if that commits entries of earlier terms too.

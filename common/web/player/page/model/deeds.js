@@ -1,7 +1,7 @@
 // What a node did in a step, in sentences. They come from its state before and after, and from what it sent.
 /** @import { Message } from './events.js' */
 /** @import { Turn } from './timeline.js' */
-import { checksOf } from './checks.js'
+import { objectionIn } from './checks.js'
 import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, isCampaigning, progressOf } from './node.js'
@@ -21,7 +21,7 @@ export function deedsOf(turn) {
 function* verdicts(turn) {
   if (turn.step.because?.some(reason => reason.rule === 'refused')) yield 'refuses to replace a committed entry'
 
-  const objection = checksOf(turn).find(check => !check.ok)?.objection
+  const objection = objectionIn(turn)?.objection
 
   for (const reply of turn.step.send ?? []) {
     const verdict = verdictOf(reply)

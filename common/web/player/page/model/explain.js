@@ -31,7 +31,8 @@ export function actorOf({ turn, process, message, store }) {
 }
 
 /** @param {Act} act @returns {Explanation} */
-export function explain({ turn, process, message, command, store, faults }) {
+export function explain({ turn, process, message, command, store, faults, gap }) {
+  if (gap) return { headline: 'Steps are left out here.', effect: 'Tracing them would slow the busy cluster down.' }
   if (turn) return explainTurn(turn)
   if (process) return explainProcess(process)
   if (message) return explainMessage(message)

@@ -2,7 +2,7 @@
 /** @import { Beat } from './beats.js' */
 /** @import { Recording } from './recording.js' */
 import { clamp } from './lists.js'
-import { WEIGHTS } from './topics.js'
+import { HEAVIEST } from './topics.js'
 
 /** LAG is how far a live page stays behind the events of a real cluster, because they come in batches. */
 const LAG = 400
@@ -172,7 +172,7 @@ export class Playback {
     const { beat, timeline } = this
     const isRead = !beat || this.#watched >= READING * (beat.sentence + beat.remark).length
     const isWorthTelling = (/** @type {Beat} */ { line, weight, frames }) =>
-      line.text || weight >= WEIGHTS.count || timeline.now - frames[0].at < STALE
+      line.text || weight === HEAVIEST || timeline.now - frames[0].at < STALE
     const next = this.beats.find(other => other.start > this.#anchor && isWorthTelling(other))
 
     if (!next) this.position = clamp(this.position + passed, timeline.end - LAG, timeline.end)

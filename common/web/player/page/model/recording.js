@@ -2,7 +2,7 @@
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Beat } from './beats.js' */
 /** @import { Node } from './node.js' */
-/** @import { Turn } from './timeline.js' */
+/** @import { Frame, Turn } from './timeline.js' */
 import { Line } from './beats.js'
 import { callsAfter } from './calls.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
@@ -109,23 +109,23 @@ export class Recording {
     }
   }
 
-  /** @param {string} text */
-  #beginLine(text, isSilent = false) {
-    const line = new Line(text, this.timeline.last, this.cluster.features, isSilent)
+  /** @param {string} text @param {number} start */
+  #beginLine(text, start, isSilent = false) {
+    const line = new Line(text, start, this.cluster.features, isSilent)
     const oldest = this.timeline.frames[0].shown
-    this.lines = [...this.lines.filter(line => line.first.shown >= oldest || line.captions.length > 0), line]
+    this.lines = [...this.lines.filter(line => line.end >= oldest), line]
     return line
   }
 
   /**
    * #addToLine begins a line without a command if the last one is over. How a lab starts its cluster isn't told.
-   * @param {import('./timeline.js').Frame} frame
+   * @param {Frame} frame
    */
   #addToLine(frame) {
-    const line = this.lines.at(-1) ?? this.#beginLine('', Boolean(this.cluster.commands))
-    const ended = line.text ? line.answer : line.first
-    const isOver = frame.isStop && !frame.caption && ended && frame.at - ended.at > AFTERMATH
-    const current = isOver ? this.#beginLine('') : line
+    const line = this.lines.at(-1) ?? this.#beginLine('', 0, Boolean(this.cluster.commands))
+    const ended = line.text ? line.answer : line.frames[0]
+    const isOver = ended && frame.at - ended.at > AFTERMATH && !frame.caption && frame.isStop
+    const current = isOver ? this.#beginLine('', line.end) : line
 
     current.add(frame)
     this.#beats.clear()
@@ -148,7 +148,7 @@ export class Recording {
     this.#timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
 
     if (figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
-    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true }, isStop: false })
+    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true } })
   }
 
   /** @param {string} text */
@@ -190,7 +190,7 @@ export class Recording {
 
     this.#routine.reset()
     this.#clientWords.clear()
-    if (!frame.caption) this.#beginLine(command.line, LOOKS.includes(command.line.split(' ')[0]))
+    if (!frame.caption) this.#beginLine(command.line, frame.shown, LOOKS.includes(command.line.split(' ')[0]))
   }
 
   /** @param {Fault[]} faults */

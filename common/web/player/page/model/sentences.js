@@ -3,17 +3,17 @@
 /** @import { Entry, Fault } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Tally } from './quorum.js' */
-/** @import { Frame, Turn } from './timeline.js' */
+/** @import { Frame } from './timeline.js' */
 /** @import { Kind, Topic } from './topics.js' */
-import { checksOf } from './checks.js'
+import { objectionIn } from './checks.js'
 import { deletedIn } from './deeds.js'
 import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
 import { groupsOf } from './groups.js'
 import { isRejection } from './messages.js'
 import { entryAt } from './node.js'
 import { countAcks, countCopies, countVotes } from './quorum.js'
-import { isWrite } from './topics.js'
-import { called, capital, entries, names, quote, subject } from './words.js'
+import { committedIn, isWrite } from './topics.js'
+import { called, capital, conjugate, entries, names, quote, subject } from './words.js'
 
 /**
  * @typedef {object} Words
@@ -52,6 +52,7 @@ function factsOf({ frames, request }, features) {
 /** @type {Record<Kind, (facts: Facts) => Words>} */
 const TELLERS = {
   process,
+  gone,
   faults,
   gap: () => ({ label: 'busy', sentence: 'The cluster is too busy to be traced, so single steps are left out.' }),
   forward,
@@ -64,7 +65,9 @@ const TELLERS = {
   campaign,
   grant,
   deny,
+  taken,
   count,
+  win,
   noOp,
   stepDown,
   reject,
@@ -79,7 +82,7 @@ const TELLERS = {
 // Processes and links
 
 /** @param {Facts} facts */
-function process({ frames, features }) {
+function process({ frames, features, end }) {
   const were = frames.flatMap(frame => frame.act.was ?? [])
   const who = were.map(node => node.name)
   const { state, wiped } = frames[0].act.process ?? {}
@@ -92,16 +95,26 @@ function process({ frames, features }) {
     return { label: subject(who, verb), sentence: `${subject(named, verb)}${rest}.`, remark }
   }
 
-  const silence = leader && features.includes('elections') && 'The heartbeats stop, so nothing resets the timers.'
+  const isMissed = leader && features.includes('elections') && end.nodes.some(node => node.state === 'running')
+  const silence = isMissed && 'Its heartbeats stop, so nothing resets the others’ timers.'
   if (wiped) return words('loses', ' the disk', 'The log, the term and the vote are gone.')
   if (state === 'paused') return words('is', ' paused', silence || 'Nothing is lost, and messages wait.')
   if (state === 'dead') {
-    return words('dies', '', silence || (hasDisk ? 'The disk keeps the log.' : 'All data was only in memory.'))
+    return words('dies', '', silence || (hasDisk ? 'Only what’s on the disk is left.' : 'The data was only in memory.'))
   }
 
   if (were[0].state === 'paused') return words('goes', ' on', 'A node doesn’t know that it was paused.')
-  if (!hasDisk || were.every(node => node.last_index === 0)) return words('starts', ' again, with nothing', '')
+  if (!hasDisk) return words('starts', ' again, with an empty store', '')
+
+  const empty = were.filter(node => node.last_index === 0).map(node => node.name)
+  if (empty.length > 0) return words('starts', ' again', `${subject(empty, 'has')} an empty log.`)
   return words('starts', ' again', 'The log comes from the disk. Only a leader can say how much of it is committed.')
+}
+
+/** @param {Facts} facts */
+function gone({ frames }) {
+  const who = frames.flatMap(frame => frame.act.was?.name ?? [])
+  return { label: 'gone', sentence: `${subject(who, 'is')} gone.`, remark: 'The cluster doesn’t need a former member.' }
 }
 
 /** @param {Facts} facts */
@@ -113,7 +126,7 @@ function faults({ end }) {
   }
 
   const groups = groupsOf(end).sort((a, b) => a.length - b.length)
-  const remark = 'No node is told of that.'
+  const remark = 'The nodes aren’t told of that.'
   if (groups.length === 0 || added.some(fault => fault.kind !== 'cut' || isOnClient(added, fault))) {
     return { label: 'a link fails', sentence: describeFaults(added), remark }
   }
@@ -143,15 +156,16 @@ function forward({ messages }) {
   const [{ from, text }] = messages
   const reached = messages.filter(m => !m.lost).map(m => m.to)
   const missed = messages.filter(m => m.lost).map(m => m.to)
-  const loss = missed.length > 0 ? `, but it doesn’t reach ${names(missed)}` : ''
-  const receivers = loss ? '' : ` to ${names(reached)}`
-  return { label: `${from} passes it on`, sentence: `${from} passes ${quote(text)} on${receivers}${loss}.` }
+  const label = `${from} passes it on`
+  if (missed.length === 0) return { label, sentence: `${from} passes ${quote(text)} on to ${names(reached)}.` }
+
+  const sentence = `${from} passes ${quote(text)} on, but ${subject(missed, 'misses')} it.`
+  return { label, sentence, remark: `The message gets lost, and ${from} never sends it again.` }
 }
 
 /** @param {Facts} facts */
 function answer({ messages, request, response, end, features }) {
   const name = nameOf(response?.from ?? request?.to ?? messages[0].to)
-  const node = end.nodes.find(node => node.name === name)
   const said = quote(response?.text)
   const asked = quote(request?.text)
 
@@ -161,54 +175,66 @@ function answer({ messages, request, response, end, features }) {
   }
   if (response?.lost) {
     const remark = 'The client can’t tell whether its request was executed.'
-    return { label: 'response lost', sentence: `${name} answers ${said}, but the response gets lost.`, remark }
+    return { label: 'response lost', sentence: `${name} answers, but its response gets lost.`, remark }
   }
 
   const confirming = messages.filter(m => m.to !== 'client' && m.from !== 'client' && !m.lost).map(m => m.from)
   const label = response ? `${name} answers` : 'no answer'
   if (confirming.length > 0) {
-    const tally = `${share(new Set([name, ...confirming]).size, end.nodes.length, 'has')} the write`
-    if (!response) return { label, sentence: `${tally}.` }
-    if (!isRejection(response)) return { label, sentence: `${tally}, so ${name} answers ${said}.` }
-    return { label, sentence: `Only ${tally}, so ${name} answers ${said}.`, remark: 'The write isn’t taken back.' }
+    const tally = share(new Set([name, ...confirming]).size, end.nodes.length, 'has')
+    if (!response) return { label, sentence: `${subject(confirming, 'confirms')} the write.` }
+    if (!isRejection(response)) return { label, sentence: `${tally} the write, so ${name} answers the client.` }
+
+    const sentence = `Only ${subject(confirming, 'confirms')} the write, so ${name} answers ${said}.`
+    return { label, sentence, remark: `That’s no majority. But ${subject(confirming, 'keeps')} the write.` }
   }
 
   if (!response) return { label, sentence: `${name} gets ${asked}, and doesn’t answer.` }
-  if (isRejection(response)) return { label, ...refusal(name, node, said, end) }
-  if (!features.includes('cluster')) return { label, sentence: `${name} executes ${asked}, and answers ${said}.` }
+  if (isRejection(response)) return { label, ...refusal(name, response.text ?? '', end) }
 
   const isRead = request && ['get', 'list'].includes(fieldsOf(request).op)
-  if (!isRead) return { label, sentence: `${name} answers ${said} to ${asked}.` }
-
-  const ahead = end.nodes.filter(other => node && other.log.some(entry => isMissedWrite(entry, other, node)))
-  const remark = ahead.length > 0 ? `It doesn’t know of a later write that ${ahead[0].name} has applied.` : ''
-  return { label, sentence: `${name} answers ${said} from its own store, and asks no other node.`, remark }
+  if (!isRead) return { label, sentence: `${name} executes ${asked}, and answers the client.` }
+  if (!features.includes('cluster')) return { label, sentence: `${name} answers ${said} from its store.` }
+  return {
+    label,
+    sentence: `${name} answers ${said} from its own store, and asks no other node.`,
+    remark: staleness(name, end),
+  }
 }
 
-/** @param {Entry} entry @param {Node} other has it @param {Node} node */
-const isMissedWrite = (entry, other, node) =>
-  isWrite(entry) && node.applied_index < entry.index && entry.index <= other.applied_index
+/**
+ * staleness returns a remark on a node's answer to a read, if the node has missed a write.
+ * @param {string} name
+ * @param {Frame} end
+ */
+function staleness(name, { nodes, calls }) {
+  const applied = nodes.find(node => node.name === name)?.applied_index ?? Infinity
+  const later = nodes.flatMap(node => node.log.filter(({ index }) => applied < index && index <= node.applied_index))
+  const missed = calls?.at(-1)?.missed?.request ?? later.findLast(isWrite)
+  return missed && `${name} hasn’t applied ${quote(missed.text)}, as another node has.`
+}
 
-/** @param {string} name @param {Node | undefined} node @param {string} said @param {Frame} end */
-function refusal(name, node, said, { nodes }) {
-  const remark = `The client gets ${said}.`
-  if (!node?.traced) return { sentence: `${name} answers ${said}.` }
+/** What a node means by the code of an error. @type {Record<string, string>} */
+const REFUSALS = {
+  not_leader: 'isn’t the leader',
+  stale: 'can’t be sure that its data is recent enough',
+  session_expired: 'doesn’t know the client’s session',
+}
 
-  const hasLeader = nodes.some(other => other.role === 'leader')
-  if (!hasLeader) return { sentence: `There is no leader, so ${name} can’t serve the request.`, remark }
-  if (node.role === 'leader' && entryAt(node, node.commit_index)?.term !== node.term && node.log.length > 0) {
-    return { sentence: `${name} has committed nothing in its term, so it can’t answer.`, remark }
-  }
-  return { sentence: `${name}${node.role === 'leader' ? '' : ', which isn’t the leader,'} answers ${said}.` }
+/** @param {string} name @param {string} code @param {Frame} end */
+function refusal(name, code, { nodes }) {
+  const remark = nodes.some(node => node.role === 'leader') || nodes.length === 1 ? '' : 'There is no leader.'
+  if (!REFUSALS[code]) return { sentence: `${name} can’t serve the request, and answers ${quote(code)}.`, remark }
+  return { sentence: `${name} ${REFUSALS[code]}, so it refuses.`, remark }
 }
 
 // Replication
 
 /** @param {Facts} facts */
-function append({ first: { after: leader }, who }) {
+function append({ first: { before, after: leader }, who }) {
   const entry = leader.log[leader.log.length - 1]
   const label = `${leader.name} appends`
-  if (entry.config) return { label, ...newConfiguration(leader) }
+  if (entry.config) return { label, ...newConfiguration(before, leader) }
 
   const followers = who.slice(1)
   const copies = followers.length > 0 ? `, and copies it to ${names(followers)}` : ', but no copy reaches a follower'
@@ -219,8 +245,8 @@ function append({ first: { after: leader }, who }) {
   }
 }
 
-/** @param {Node} leader */
-function newConfiguration({ name, voters, next, last_index: index }) {
+/** @param {Node} before @param {Node} leader */
+function newConfiguration(before, { name, voters, next, last_index: index }) {
   const learners = next.filter(id => !voters.includes(id))
   const leaving = next.length > 0 ? voters.filter(id => !next.includes(id)) : []
 
@@ -230,6 +256,7 @@ function newConfiguration({ name, voters, next, last_index: index }) {
   }
   const remark = `The list of members is an entry of the log, at index ${index}.`
   if (leaving.length > 0) return { sentence: `${name} announces that ${names(leaving)} will leave.`, remark }
+  if (before.next.length > 0 && !before.joint) return { sentence: `${name} gives up the change.` }
   return { sentence: `${name} appends a new list of members: ${names(voters)}.`, remark }
 }
 
@@ -252,7 +279,7 @@ function copiesOf({ last, end, request, response }) {
 function commit(facts) {
   const { leader, entry, isCommitted, tallies } = copiesOf(facts)
   const { response, last } = facts
-  const what = entry.text ? quote(entry.text) : `entry ${entry.index}`
+  const what = entry.text && isWrite(entry) ? quote(entry.text) : `entry ${entry.index}`
   const saved = `${tallied(tallies, 'has')} saved ${what}`
   const told = response ? ` The client gets ${quote(response.text)}.` : ''
 
@@ -268,23 +295,28 @@ function commit(facts) {
 
   const label = `${short(tallies)}: committed`
   if (last.step.retries?.includes(entry.index)) {
-    const remark = `The client’s session still has the first response.${told}`
-    return { label: 'a retry', sentence: `${leader.name} has seen this request before, and doesn’t apply it.`, remark }
+    const remark = 'It answers with the first response, which the client’s session has kept.'
+    return {
+      label: 'a retry',
+      sentence: `${leader.name} has seen this request before, so it doesn’t apply it again.`,
+      remark,
+    }
   }
-  const remark = `${leader.name} applies it to its store.${told}`
+  const remark = `${leader.name} applies it${response ? ', and answers the client' : ''}.`
+  if (isAlone(tallies))
+    return { label, sentence: `${leader.name} is the only voter, so it commits ${what} at once.`, remark }
   if (isReached(tallies)) return { label, sentence: `${saved}, so it’s committed.`, remark }
   return { label, sentence: `${leader.name} commits, although only ${saved}.`, remark }
 }
 
 /** @param {Facts} facts */
 function noOp(facts) {
-  const { leader, entry, isCommitted, tallies } = copiesOf(facts)
+  const { leader, isCommitted, tallies } = copiesOf(facts)
   if (!isCommitted) return commit(facts)
 
-  const earlier = leader.log.filter(e => e.index > facts.last.before.commit_index && e.index < entry.index)
   return {
     label: 'no-op committed',
-    sentence: `${leader.name} commits its no-op${earlier.length > 0 ? ', and with it all entries before it' : ''}.`,
+    sentence: `${leader.name} commits its no-op, and with it all entries before it.`,
     remark: `A new leader begins with this empty entry, and ${tallied(tallies, 'has')} saved it.`,
   }
 }
@@ -299,30 +331,29 @@ function change(facts) {
     const sentence = 'The joint entry needs a majority of the old voters, and one of the new.'
     return { label: 'joint', sentence, remark: saved }
   }
-  return {
-    label: 'members',
-    sentence: `The members are ${names(leader.voters)} now.`,
-    remark: 'Their list is committed.',
-  }
+
+  const { name, voters, role } = leader
+  const sentence = `${subject(voters, 'is')} the ${voters.length > 1 ? 'members' : 'only member'} now.`
+  const leaves = role === 'leader' ? '' : ` ${name} isn’t on it, so it steps down.`
+  return { label: 'new members', sentence, remark: `The list is committed.${leaves}` }
 }
 
 /** @param {Facts} facts */
-function learn({ who, turns, last: { step, before, after } }) {
-  const news = entries(before.commit_index + 1, after.commit_index)
-  const isOne = before.commit_index + 1 === after.commit_index
-  const what = isOne ? `${quote(entryAt(after, after.commit_index)?.text)} is` : `${news} are`
-  const applies = turns.every(turn => turn.after.applied_index === after.commit_index) && !step.retries
+function learn({ who, last }) {
+  const committed = committedIn(last)
+  const { index, text } = committed[committed.length - 1]
+  const what = committed.length === 1 && text ? `${quote(text)} is` : `the log up to entry ${index} is`
   return {
-    label: 'followers learn it',
+    label: 'the followers learn it',
     sentence: `${subject(who, 'learns')} that ${what} committed.`,
-    remark: `${after.leader ? nameOf(after.leader) : 'The leader'}’s next message says so.${applies ? ` Only now does a follower apply ${isOne ? 'it' : 'them'}.` : ''}`,
+    remark: 'The leader’s next message says so. Only then does a follower apply an entry.',
   }
 }
 
 /** @param {Facts} facts */
-function read({ first, last, response }) {
+function read({ first, last, response, end }) {
   const { name } = first.after
-  const tallies = countAcks(last.after, first.after.reads.round)
+  const tallies = countAcks(last.after, first.after.reads.round || first.before.reads.round)
   const confirm = `${tallied(tallies, 'confirms')} that ${name} still leads`
   const remark = 'There might be a newer leader, so a read waits for a round of heartbeats.'
 
@@ -330,8 +361,11 @@ function read({ first, last, response }) {
     const sentence = isReached(tallies) ? `${confirm}.` : `Only ${confirm}, so the read gets no value.`
     return { label: 'the read waits', sentence, remark }
   }
-  if (!isReached(tallies))
-    return { label: 'read', sentence: `${name} answers ${quote(response.text)}, although only ${confirm}.` }
+  if (!isReached(tallies)) {
+    const sentence = `${name} answers ${quote(response.text)}, although no majority confirms that it still leads.`
+    return { label: `${name} answers`, sentence, remark: staleness(name, end) }
+  }
+
   return {
     label: `${short(tallies)}: still leader`,
     sentence: `${confirm}, so it answers ${quote(response.text)}.`,
@@ -343,29 +377,27 @@ function read({ first, last, response }) {
 
 /** @param {Facts} facts */
 function poll({ who }) {
-  const sentence = `${subject(who, 'hears')} from no leader, and ${who.length > 1 ? 'ask' : 'asks'} for pre-votes.`
+  const sentence = `${subject(who, 'hears')} from no leader, and ${conjugate('asks', new Set(who).size)} for pre-votes.`
   return { label: 'pre-vote', sentence, remark: 'That only asks who would vote, so no term rises.' }
 }
 
 /** @param {Facts} facts */
-function campaign({ who, first: { step, before, after } }) {
+function campaign({ who, end, first: { step, before, after } }) {
   const label = subject(who, 'asks')
   const begins = `begins term ${after.term}, and votes for itself.`
   if (who.length > 1) {
     return { label, sentence: `${names(who)} ask for votes at the same time.`, remark: `Each ${begins}` }
   }
 
+  const first = end.nodes.some(node => node.role === 'leader') ? '' : ' first'
   let cause = ''
   if (step.because?.some(reason => reason.section === '§5.2') && receivedIn(step).length === 0)
-    cause = '’s timer runs out'
+    cause = `’s timer runs out${first}`
   if (receivedIn(step).some(m => m.kind === 'TimeoutNow')) cause = ' is told to take over'
   if (before.role === 'precandidate' && receivedIn(step).length > 0) cause = ' has a majority of pre-votes'
   const sentence = cause ? `${after.name}${cause}, so it asks for votes.` : `${after.name} asks for votes.`
   return { label, sentence, remark: `It ${begins}` }
 }
-
-/** @param {Turn} turn */
-const objectionIn = turn => checksOf(turn).find(check => !check.ok)
 
 /** @param {Facts} facts */
 function grant({ turns, who, first }) {
@@ -388,46 +420,48 @@ function grant({ turns, who, first }) {
 }
 
 /** @param {Facts} facts */
-function deny({ turns, first }) {
-  const check = objectionIn(first)
-  const alike = turns.filter(turn => objectionIn(turn)?.section === check?.section)
-  const who = alike.map(turn => turn.after.name)
-  const candidate = nameOf(first.step.send?.find(isRejection)?.to ?? '')
-  const rejects = `${subject(who, 'rejects')} ${candidate}`
-  const label = subject(who, 'says') + ' no'
+function deny({ turns, who, first }) {
+  const candidates = [...new Set(turns.flatMap(turn => turn.step.send?.find(isRejection)?.to ?? []))]
+  const label = `${subject(who, 'says')} no`
+  const rejects = `${subject(who, 'rejects')} ${names(candidates)}`
 
-  if (check?.section === '§5.4.1') {
-    const remark = `${candidate} might lack a committed entry. ${first.after.name} compares the last entries: ${check.values}.`
-    return { label, sentence: `${rejects}, because its log is behind.`, remark }
+  const check = objectionIn(first)
+  if (!check) return { label, sentence: `${rejects}.` }
+  return {
+    label,
+    sentence: `${rejects}, whose ${candidates.length > 1 ? 'logs are' : 'log is'} behind.`,
+    remark: 'A voter compares the last entries, because a leader mustn’t lack a committed one.',
   }
-  if (check?.section === '§5.2') {
-    return { label, sentence: `${rejects}, having voted already.`, remark: 'A node has only one vote in each term.' }
-  }
-  return { label, sentence: check ? `${rejects}, because ${check.objection}.` : `${rejects}.` }
 }
 
 /** @param {Facts} facts */
-function count({ last: { after }, features }) {
+function taken({ who }) {
+  const sentence = `${subject(who, 'has')} voted already, and can’t vote again.`
+  return { label: `${subject(who, 'says')} no`, sentence, remark: 'A node has only one vote in each term.' }
+}
+
+/** @param {Facts} facts */
+function count({ last: { after } }) {
+  const tallies = countVotes(after)
+  return {
+    label: `${short(tallies)}: not elected`,
+    sentence: `Only ${tallied(tallies, 'has')} voted for ${after.name}, so it can’t lead.`,
+    remark: `It needs ${needs(tallies)}.`,
+  }
+}
+
+/** @param {Facts} facts */
+function win({ last: { after }, features }) {
   const { name, term } = after
-  const leads = `It leads term ${term}, and begins with a no-op, an empty entry.`
-  if (!features.includes('elections')) {
-    return { label: `${name} leads`, sentence: `${name} becomes the leader, and no node is asked.`, remark: leads }
-  }
-
   const tallies = after.votes.length > 0 ? countVotes(after) : []
-  const voted = `${tallied(tallies, 'has')} voted for ${name}`
-  if (after.role !== 'leader') {
-    return {
-      label: `${short(tallies)}: no leader`,
-      sentence: `Only ${voted}, so it can’t lead.`,
-      remark: `It needs ${needs(tallies)}.`,
-    }
-  }
+  const voted = `${tallied(tallies, 'has')} voted for`
 
-  const label = `${name} leads`
-  if (tallies.length === 0) return { label, sentence: `${name} is the new leader.`, remark: leads }
-  if (isReached(tallies)) return { label, sentence: `${voted}, so it’s the leader.`, remark: leads }
-  return { label, sentence: `${name} takes the lead, although only ${voted}.`, remark: leads }
+  let sentence = `${voted} ${name}, so it’s the leader.`
+  if (!isReached(tallies)) sentence = `${name} takes the lead, although only ${voted} it.`
+  if (isAlone(tallies)) sentence = `${name} is the only voter, so it elects itself.`
+  if (tallies.length === 0) sentence = `${name} is the new leader.`
+  if (!features.includes('elections')) sentence = `${name} becomes the leader, and no other node is asked.`
+  return { label: `${name} leads`, sentence, remark: `It begins term ${term} with a no-op, an empty entry.` }
 }
 
 /** @param {Facts} facts */
@@ -440,8 +474,7 @@ function stepDown({ first: { step, before, after } }) {
   if (step.because?.some(reason => reason.section === 'D§6.2')) {
     return { label, sentence: `${after.name} no longer hears from a majority, so it steps down.` }
   }
-  const hasLeft = after.config_index > 0 && !after.voters.includes(after.id)
-  return { label, sentence: `${after.name} steps down${hasLeft ? ', because it’s no longer a member' : ''}.` }
+  return { label, sentence: `${after.name} steps down.` }
 }
 
 // Repairs
@@ -464,16 +497,19 @@ function reject({ turns, first }) {
 }
 
 /** @param {Facts} facts */
-function erase({ who, first }) {
+function erase({ who, first, end }) {
   const { before, after } = first
   const { index, term } = /** @type {Entry} */ (deletedIn(first))
   const writes = before.log.filter(entry => entry.index >= index && entry.text && isWrite(entry))
   const what = writes.length === 1 ? quote(writes[0].text) : entries(index, before.last_index)
 
   const rival = entryAt(after, index)
+  const lost = end.violations['Leader Completeness']?.lost ?? []
+  const wasCommitted = index <= before.commit_index || lost.some(entry => entry.index >= index && entry.term >= term)
+  const reason = wasCommitted ? 'although that was committed' : 'because the leader’s log wins'
   return {
     label: subject(who, 'erases'),
-    sentence: `${subject(who, 'erases')} ${what}${rival ? ', because the leader’s log wins' : ''}.`,
+    sentence: `${subject(who, 'erases')} ${what}, ${reason}.`,
     remark: rival && `Entry ${index} was from term ${term}, and the leader has one from term ${rival.term} there.`,
   }
 }
@@ -491,7 +527,7 @@ function catchUp({ who, turns, first }) {
   const { text } = entryAt(first.after, last) ?? {}
   return {
     label: `${subject(who, 'catches')} up`,
-    sentence: `${subject(who, 'catches')} up, and ${new Set(who).size > 1 ? 'save' : 'saves'} ${from === last && text ? quote(text) : entries(from, last)}.`,
+    sentence: `${subject(who, 'catches')} up, and ${conjugate('saves', new Set(who).size)} ${from === last && text ? quote(text) : entries(from, last)}.`,
     remark: 'The leader sends each follower what it lacks.',
   }
 }
@@ -530,17 +566,21 @@ const NUMBERS = ['none', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 
  * @param {number} all
  * @param {string} verb in the singular
  */
-function share(some, all, verb, noun = '') {
-  const words = `${NUMBERS[some] ?? some} of ${NUMBERS[all] ?? all}${noun}`
-  return subject([words], verb, some !== 1)
+function share(some, all, verb) {
+  const total = NUMBERS[all] ?? all
+  const words = some === all && all > 2 ? `all ${total}` : `${NUMBERS[some] ?? some} of ${total}`
+  return `${words} ${conjugate(verb, some)}`
 }
 
 /** @param {Tally[]} tallies @param {string} verb */
 function tallied([first, second], verb) {
   if (!first) return `a majority ${verb}`
   if (!second) return share(first.yes.length, first.voters.length, verb)
-  return `${first.yes.length} of ${first.voters.length} old voters and ${second.yes.length} of ${second.voters.length} ${subject(['new ones'], verb, true)}`
+  return `${first.yes.length} of ${first.voters.length} old voters and ${second.yes.length} of ${second.voters.length} new ones ${conjugate(verb, 2)}`
 }
+
+/** @param {Tally[]} tallies */
+const isAlone = tallies => tallies.length === 1 && tallies[0].voters.length === 1
 
 /** @param {Tally[]} tallies */
 const isReached = tallies => tallies.every(tally => tally.reached)

@@ -1,13 +1,14 @@
 // Sorts the frames of a line into topics. A topic is what one sentence can tell, such as the votes for a candidate.
 /** @import { Entry, Message } from './events.js' */
 /** @import { Frame, Turn } from './timeline.js' */
+import { objectionIn } from './checks.js'
 import { deletedIn } from './deeds.js'
 import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, isCampaigning } from './node.js'
 
 /**
- * @typedef {keyof typeof WEIGHTS} Kind
+ * @typedef {typeof BY_WEIGHT[number][number]} Kind
  * @typedef {[Kind, ...unknown[]]} Key frames with the same key belong to one topic
  *
  * @typedef {object} Topic
@@ -17,31 +18,21 @@ import { entryAt, isCampaigning } from './node.js'
  */
 
 /** If a line has too many topics, the lightest are left out. */
-export const WEIGHTS = {
-  process: 9,
-  faults: 9,
-  answer: 9,
-  erase: 9,
-  refuse: 9,
-  count: 8,
-  stepDown: 8,
-  deny: 8,
-  install: 8,
-  commit: 8,
-  change: 8,
-  read: 8,
-  forward: 8,
-  snapshot: 7,
-  catchUp: 7,
-  campaign: 6,
-  append: 5,
-  grant: 5,
-  reject: 4,
-  gap: 3,
-  poll: 3,
-  noOp: 2,
-  learn: 1,
-}
+const BY_WEIGHT = /** @type {const} */ ([
+  ['learn', 'gone'],
+  ['noOp', 'poll', 'gap'],
+  ['reject', 'taken', 'count'],
+  ['append', 'grant'],
+  ['campaign'],
+  ['snapshot', 'catchUp'],
+  ['commit', 'change', 'read', 'forward', 'install', 'deny'],
+  ['process', 'faults', 'answer', 'win', 'stepDown', 'erase', 'refuse'],
+])
+
+export const HEAVIEST = BY_WEIGHT.length - 1
+
+/** @param {Topic} topic */
+export const weightOf = ({ kind }) => BY_WEIGHT.findIndex(kinds => kinds.some(other => other === kind))
 
 /** @param {Frame[]} frames */
 export function topicsOf(frames) {
@@ -64,7 +55,42 @@ export function topicsOf(frames) {
 
     if (command || (message?.to === 'client' && !message.lost)) request = undefined
   }
-  return [...topics.values()]
+  return [...topics.values()].filter(isWorthTelling)
+}
+
+/**
+ * isWorthTelling leaves out what would distract from the other topics.
+ * @param {Topic} topic
+ * @param {number} i
+ * @param {Topic[]} all
+ */
+function isWorthTelling({ kind, frames, request }, i, all) {
+  const has = (/** @type {Kind} */ kind) => all.some(topic => topic.kind === kind)
+  const { turn, message } = frames[frames.length - 1].act
+
+  switch (kind) {
+    case 'answer': {
+      const later = all.slice(i + 1).flatMap(topic => topic.frames)
+      return message?.lost || !later.some(frame => frame.act.message?.to === 'client')
+    }
+    case 'count':
+      return !all.some(topic => topic.kind === 'win' && topic.frames[0].act.turn?.after.name === turn?.after.name)
+    case 'noOp':
+      return !turn || turn.before.commit_index === turn.after.commit_index || committedIn(turn).some(isWrite)
+    case 'learn':
+      return !has('answer') && !turn?.step.retries
+    case 'read':
+      return request || !has('change')
+    case 'gone':
+      return all.length === 1
+    default:
+      return true
+  }
+}
+
+/** @param {Turn} turn */
+export function committedIn({ before, after }) {
+  return after.log.filter(({ index }) => before.commit_index < index && index <= after.commit_index)
 }
 
 /** @param {Frame} frame */
@@ -78,9 +104,10 @@ const isCausedByClient = ({ act }) => (act.turn ? hasRequest(act.turn.step) : ac
  * @returns {Key | undefined}
  */
 function keyOf(frame, request, topics) {
-  const { turn, process, faults, gap, message, command } = frame.act
-  if (turn) return keyOfTurn(turn, Boolean(request), topics)
-  if (process) return process.state === 'gone' ? undefined : ['process', process.state, process.wiped]
+  const { turn, process, was, faults, gap, message, command } = frame.act
+  if (turn) return keyOfTurn(turn, topics)
+  if (process?.state === 'gone') return ['gone']
+  if (process) return process.wiped || process.state !== was?.state ? ['process', process.state] : undefined
   if (faults) return ['faults', frame.shown]
   if (gap) return ['gap']
 
@@ -121,23 +148,25 @@ function keyOfOutcome({ act: { message }, nodes }, request, topics) {
 
 /**
  * @param {Turn} turn
- * @param {boolean} clientWaits
  * @param {Map<string, Topic>} topics
  * @returns {Key | undefined}
  */
-function keyOfTurn(turn, clientWaits, topics) {
+function keyOfTurn(turn, topics) {
   const { step, before, after } = turn
   const sent = step.send ?? []
 
   if (step.because?.some(reason => reason.rule === 'refused')) return ['refuse']
   if (deletedIn(turn)) return ['erase', after.term]
-  if (before.role === 'leader' && after.role !== 'leader') return ['stepDown', after.name]
+  if (before.role === 'leader' && after.role !== 'leader') {
+    const hasLeft = before.term === after.term && after.commit_index > before.commit_index
+    return hasLeft ? ['change', after.name, after.commit_index] : ['stepDown', after.name]
+  }
   if (sent.some(m => m.kind?.startsWith('InstallSnapshot'))) return ['install']
   if (after.snapshot_index > before.snapshot_index) return ['snapshot']
 
   const election = keyInElection(turn)
   if (election) return election
-  if (after.role === 'leader') return keyOfLeader(turn, clientWaits)
+  if (after.role === 'leader') return keyOfLeader(turn)
 
   const rejection = sent.find(m => m.kind === 'AppendEntriesReply' && isRejection(m))
   if (rejection) return ['reject', rejection.to]
@@ -150,30 +179,32 @@ function keyOfTurn(turn, clientWaits, topics) {
     return appended.length > 1 || isWrite(appended[0]) ? ['catchUp'] : undefined
   }
 
-  const learned = after.log.filter(({ index }) => before.commit_index < index && index <= after.commit_index)
-  return learned.some(isWrite) ? ['learn', after.commit_index] : undefined
+  return committedIn(turn).some(isWrite) ? ['learn', after.commit_index] : undefined
 }
 
 /** @param {Turn} turn @returns {Key | undefined} */
-function keyInElection({ step, before, after }) {
+function keyInElection(turn) {
+  const { step, before, after } = turn
   if (after.role === 'leader' && (before.role !== 'leader' || before.term < after.term)) {
-    return ['count', after.name, after.term]
+    return ['win', after.name, after.term]
   }
   if (after.role === 'candidate' && before.term < after.term) return ['campaign', after.term]
   if (after.role === 'precandidate' && before.role !== 'precandidate') return ['poll', after.term]
 
   const vote = step.send?.find(m => m.kind === 'RequestVoteReply' || m.kind === 'PreVoteReply')
-  if (vote && isRejection(vote)) return ['deny', vote.to, vote.term]
+  if (vote && isRejection(vote)) {
+    const { section } = objectionIn(turn) ?? {}
+    if (section === '§5.1') return undefined
+    return section === '§5.2' ? ['taken', vote.term] : ['deny', section]
+  }
   if (vote?.kind === 'RequestVoteReply') return ['grant', vote.term]
 
   const counts = isCampaigning(after) && receivedIn(step).some(m => m.kind === 'RequestVoteReply')
   return counts ? ['count', after.name, after.term] : undefined
 }
 
-/** @param {Turn} turn @param {boolean} clientWaits @returns {Key | undefined} */
-function keyOfLeader({ step, before, after }, clientWaits) {
-  if (clientWaits && (before.reads.count > 0 || after.reads.count > 0)) return ['read', after.name]
-
+/** @param {Turn} turn @returns {Key | undefined} */
+function keyOfLeader({ step, before, after }) {
   const acknowledged = receivedIn(step).map(m => (fieldsOf(m).success ? fieldsOf(m).index : 0))
   const index = after.commit_index > before.commit_index ? after.commit_index : Math.max(0, ...acknowledged)
   const entry = index > before.commit_index ? entryAt(after, index) : undefined
@@ -184,7 +215,8 @@ function keyOfLeader({ step, before, after }, clientWaits) {
   }
 
   const last = after.last_index > before.last_index ? after.log.at(-1) : undefined
-  return last && (isWrite(last) || last.config) ? ['append', last.index, last.term] : undefined
+  if (last && (isWrite(last) || (last.config && !last.config.joint))) return ['append', last.index, last.term]
+  return before.reads.count > 0 || after.reads.count > 0 ? ['read', after.name] : undefined
 }
 
 /**

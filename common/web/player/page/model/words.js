@@ -27,15 +27,22 @@ export const names = ids => withAnd.format([...new Set(ids.map(nameOf))].sort(by
 /** @param {string} id */
 export const called = id => (id === 'client' ? 'the client' : nameOf(id))
 
+/** @type {Record<string, string>} */
+const PLURALS = { is: 'are', has: 'have', goes: 'go', catches: 'catch', misses: 'miss' }
+
+/**
+ * conjugate returns "votes" for one, and "vote" for several.
+ * @param {string} verb in the singular
+ * @param {number} n
+ */
+export const conjugate = (verb, n) => (n === 1 ? verb : (PLURALS[verb] ?? verb.slice(0, -1)))
+
 /**
  * subject returns "n1 votes" or "n1 and n2 vote".
  * @param {string[]} ids
  * @param {string} verb in the singular
  */
-export function subject(ids, verb, isPlural = new Set(ids).size > 1) {
-  const plural = { is: 'are', has: 'have', goes: 'go', catches: 'catch' }[verb] ?? verb.slice(0, -1)
-  return `${names(ids)} ${isPlural ? plural : verb}`
-}
+export const subject = (ids, verb) => `${names(ids)} ${conjugate(verb, new Set(ids.map(nameOf)).size)}`
 
 /**
  * capital begins a sentence, unless a node's name does.
