@@ -190,16 +190,18 @@ func (l *Lab) WriteRecording(name string) error {
 // that names the file, for the report of a failure. It needs Options.Record.
 func (l *Lab) SaveRecording() string { return player.Save(l.completeRecording()) }
 
-// recordComment records a line without a command.
+// recordComment records a line without a command. One that begins with ## is a scene's title.
 func (l *Lab) recordComment(line string) {
-	if l.recorder != nil {
+	if title, isTitle := strings.CutPrefix(line, "## "); isTitle {
+		l.recordScene(wording.Printable(title))
+	} else if l.recorder != nil {
 		l.recorder.addComment(strings.TrimPrefix(line, "#"))
 	}
 }
 
-func (l *Lab) recordEndOfScene() {
+func (l *Lab) recordScene(title string) {
 	if l.recorder != nil {
-		l.recorder.Add(recording.Event{Command: &recording.Command{EndsScene: true}})
+		l.recorder.Add(recording.Event{Scene: &title})
 	}
 }
 

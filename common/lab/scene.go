@@ -119,7 +119,7 @@ func (line numberedLine) echo(stage int) string {
 	case line.text == "":
 		return ""
 	case isComment:
-		return strings.TrimPrefix(comment, " ")
+		return strings.TrimPrefix(strings.TrimPrefix(comment, "#"), " ")
 	case len(line.Words) == 0:
 		return "> " + wording.Printable(line.text)
 	default:

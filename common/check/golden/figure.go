@@ -2,7 +2,6 @@ package golden
 
 import (
 	"flag"
-	"path"
 	"path/filepath"
 	"strings"
 
@@ -59,7 +58,7 @@ func (s *script) writePage() {
 func (s *script) recording() *recording.Recording {
 	s.endCaption()
 
-	cluster := recording.Cluster{Title: s.title(), Features: s.algorithm.Features(), Figure: true}
+	cluster := recording.Cluster{Title: s.title, Features: s.algorithm.Features(), Figure: true}
 	for _, property := range s.declared {
 		cluster.Violates = append(cluster.Violates, string(property))
 	}
@@ -73,10 +72,4 @@ func (s *script) recording() *recording.Recording {
 		}
 	}
 	return t.Recording
-}
-
-// title is the script's name in words: Split vote.
-func (s *script) title() string {
-	words := []rune(strings.ReplaceAll(path.Base(s.t.Name()), "-", " "))
-	return strings.ToUpper(string(words[:1])) + string(words[1:])
 }

@@ -36,6 +36,7 @@ type script struct {
 	shown []string // the nodes whose events are written, or "all"
 	out   strings.Builder
 
+	title   string            // of the figure
 	figure  []recording.Event // has the events of all nodes
 	caption []string          // the words of the comments since the last command
 	story   story
@@ -61,6 +62,10 @@ func newScript(t testing.TB, a core.Algorithm) *script {
 
 // run runs one line.
 func (s *script) run(line string) {
+	if title, isTitle := strings.CutPrefix(line, "## "); isTitle {
+		s.title = strings.TrimSpace(title)
+		return
+	}
 	s.played += strings.TrimSpace(line) + "\n"
 
 	words := strings.Fields(line)

@@ -95,7 +95,7 @@ func (s *simulation) report(traced *simulation) report {
 }
 
 func (s *simulation) newTranscript(seed uint64, figure bool) *recording.Transcript {
-	title := fmt.Sprintf("Seed %d", seed)
+	title := fmt.Sprintf("The run with seed %d goes wrong", seed)
 	return recording.NewTranscript(recording.Cluster{Title: title, Features: s.algorithm.Features(), Figure: figure})
 }
 

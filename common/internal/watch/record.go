@@ -37,7 +37,7 @@ func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stag
 // Play is Record, but returns the page itself.
 func (s Script) Play(ctx context.Context, w stages.Workbook, stage stages.Stage) (html []byte, err error) {
 	if s.Kind == Scene {
-		return PlayScene(ctx, w, stage, s.File(stage), "-label", s.Name)
+		return PlayScene(ctx, w, stage, s.File(stage))
 	}
 
 	return pageOf(func(dir string) (string, error) {

@@ -28,7 +28,7 @@ function showFigure(figure) {
 function showFull(player, place) {
   const dialog = document.body.appendChild(document.createElement('dialog'))
   dialog.className = 'book-full player-box'
-  dialog.ariaLabel = player.recording.cluster.title
+  dialog.ariaLabel = player.recording.title
 
   place.style.height = `${place.offsetHeight}px` // so that the text doesn't move
   dialog.append(

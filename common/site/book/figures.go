@@ -83,6 +83,9 @@ func (f *figure) record(ctx context.Context, w stages.Workbook) error {
 	f.Events = template.JS(array)
 	f.Title = events[0].Cluster.Title
 	for _, e := range events {
+		if e.Scene != nil {
+			f.Title = *e.Scene
+		}
 		if e.Caption != "" {
 			f.Captions = append(f.Captions, e.Caption)
 		}

@@ -19,6 +19,9 @@ type Event struct {
 	// and messages only reports the node's state. Of a node that doesn't trace, it has only Node and After.
 	Step *trace.Event `json:"step,omitempty"`
 
+	// Scene is the title of the scene that begins. It's empty if the scene is over, and with it its last caption.
+	Scene *string `json:"scene,omitempty"`
+
 	// Caption explains the events from here to the next caption.
 	Caption string `json:"caption,omitempty"`
 
@@ -65,8 +68,6 @@ type Command struct {
 	Line   string `json:"line"`
 	Done   bool   `json:"done,omitempty"`
 	Answer string `json:"answer,omitempty"`
-	// EndsScene stands alone. It says that a scene is over, so that its last caption doesn't explain what follows.
-	EndsScene bool `json:"endsScene,omitempty"`
 }
 
 // A Timer is a node's election timer. It runs down from here, while the node runs and isn't the leader. A Timeout of 0

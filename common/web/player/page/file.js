@@ -4,4 +4,4 @@ import { start } from './start.js'
 const player = start({})
 player.receive(JSON.parse(document.getElementById('recording')?.textContent ?? ''))
 player.open({ compact: Boolean(player.recording.cluster.figure) && location.hash !== '#full' })
-document.title = player.recording.cluster.title
+document.title = player.recording.title

@@ -11,6 +11,7 @@
  * @property {Command} [command]
  * @property {Timer} [timer]
  * @property {Store} [store]
+ * @property {string} [scene]
  * @property {string} [caption]
  * @property {Fault[]} [faults]
  *
@@ -18,7 +19,7 @@
  * @typedef {'store' | 'cluster' | 'log' | 'sessions' | 'elections' | 'snapshots' | 'members'} Feature
  * @typedef {{node: string, state: 'running' | 'paused' | 'dead' | 'gone', wiped?: boolean}} Process
  * @typedef {{node: string, elapsed: number, timeout: number}} Timer
- * @typedef {{line: string, done?: boolean, answer?: string, endsScene?: boolean}} Command
+ * @typedef {{line: string, done?: boolean, answer?: string}} Command
  * @typedef {{node: string, pairs: {key: string, value: string}[] | null, more?: boolean}} Store
  * @typedef {{from: string, to: string, kind: string, delay?: number}} Fault
  */

@@ -39,6 +39,8 @@ const MAX_COMMANDS = 400
 export class Recording {
   /** @type {Cluster} */
   cluster = { title: 'Raft', features: [] }
+  /** The title of the scene that plays. */
+  scene = ''
   timeline = new Timeline()
   flights = new Flights()
   timers = new Timers()
@@ -63,8 +65,12 @@ export class Recording {
     this.timeline.onAdd = frame => this.#addToLine(frame)
   }
 
+  get title() {
+    return this.scene || this.cluster.title
+  }
+
   /** @param {Event} event */
-  add({ at, cluster, process, step, message, command, timer, store, caption, faults }) {
+  add({ at, cluster, process, step, message, command, timer, store, scene, caption, faults }) {
     this.timeline.now = Math.max(this.timeline.now, at)
 
     if (cluster) this.cluster = cluster
@@ -74,6 +80,7 @@ export class Recording {
     if (command) this.#addCommand(command)
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
+    if (scene !== undefined) this.#addScene(scene)
     if (caption) this.#addCaption(caption)
     if (faults) this.#addFaults(faults)
   }
@@ -151,6 +158,15 @@ export class Recording {
     if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true } })
   }
 
+  /** @param {string} title is empty at the end of a scene */
+  #addScene(title) {
+    this.scene = title
+    if (title) return
+
+    this.#endCaption()
+    this.timeline.add({ caption: undefined })
+  }
+
   /** @param {string} text */
   #addCaption(text) {
     this.#endCaption()
@@ -173,12 +189,6 @@ export class Recording {
 
   /** @param {Command} command */
   #addCommand(command) {
-    if (command.endsScene) {
-      this.#endCaption()
-      this.timeline.add({ caption: undefined })
-      return
-    }
-
     const frame = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
     pushBounded(this.commands, { ...command, at: frame.at, shown: frame.shown }, MAX_COMMANDS)
 

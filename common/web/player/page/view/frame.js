@@ -17,7 +17,7 @@ export function fullView(player, picture) {
     h(
       'header',
       {},
-      !source.virtual && h('h1', {}, recording.cluster.title),
+      !source.virtual && h('h1', {}, recording.title),
       counterView(player),
       h('b.notice.bad', { role: 'status' }, notice),
       !isPlain && safetyView(picture),
@@ -41,10 +41,10 @@ export function fullView(player, picture) {
  * @param {Picture} picture
  */
 export function figureView(player, picture) {
-  const { cluster, timeline } = player.recording
+  const { title, timeline } = player.recording
   const last = player.recording.picture(timeline.end)
   return [
-    h('header', {}, h('h2', {}, cluster.title), counterView(player)),
+    h('header', {}, h('h2', {}, title), counterView(player)),
     sentenceView(player, picture),
     h('div.picture'),
     h('div.stack', {}, violationsView(picture), h('div', { 'aria-hidden': true }, violationsView(last))),
