@@ -2,7 +2,7 @@
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Beat } from './beats.js' */
 /** @import { Node } from './node.js' */
-/** @import { Turn } from './timeline.js' */
+/** @import { Frame, Turn } from './timeline.js' */
 import { Line } from './beats.js'
 import { callsAfter } from './calls.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
@@ -39,8 +39,11 @@ const MAX_COMMANDS = 400
 export class Recording {
   /** @type {Cluster} */
   cluster = { title: 'Raft', features: [] }
+  /** The title of the scene that plays. */
+  scene = ''
   timeline = new Timeline()
   flights = new Flights()
+  timers = new Timers()
   /** @type {Line[]} */
   lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
@@ -48,7 +51,6 @@ export class Recording {
   /** Where the first caption begins. */
   prepared = 0
 
-  #timers = new Timers()
   #routine = new Routine()
   /** @type {Map<boolean, Beat[]>} */
   #beats = new Map()
@@ -63,8 +65,12 @@ export class Recording {
     this.timeline.onAdd = frame => this.#addToLine(frame)
   }
 
+  get title() {
+    return this.scene || this.cluster.title
+  }
+
   /** @param {Event} event */
-  add({ at, cluster, process, step, message, command, timer, store, caption, faults }) {
+  add({ at, cluster, process, step, message, command, timer, store, scene, caption, faults }) {
     this.timeline.now = Math.max(this.timeline.now, at)
 
     if (cluster) this.cluster = cluster
@@ -74,6 +80,7 @@ export class Recording {
     if (command) this.#addCommand(command)
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
+    if (scene !== undefined) this.#addScene(scene)
     if (caption) this.#addCaption(caption)
     if (faults) this.#addFaults(faults)
   }
@@ -91,8 +98,8 @@ export class Recording {
    * @param {Beat} [beat]
    */
   picture(shown, beat) {
-    const { frame, next, part } = this.timeline.around('shown', shown)
-    const at = frame.at + part * (next.at - frame.at)
+    const { frame } = this.timeline.around('shown', shown)
+    const at = this.timeline.clusterTime(shown)
     const nodes = frame.nodes.filter(node => node.state !== 'gone')
     const turns = beat?.frames.filter(frame => frame.shown <= shown).flatMap(frame => frame.act.turn ?? []) ?? []
 
@@ -103,29 +110,29 @@ export class Recording {
       nodes,
       features: this.cluster.features,
       flights: this.flights.at(shown, beat?.flights ?? []),
-      timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
+      timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
       beat: beat && { sentence: beat.sentence, remark: beat.remark, turns },
       line: beat?.line.text ?? '',
     }
   }
 
-  /** @param {string} text */
-  #beginLine(text, isSilent = false) {
-    const line = new Line(text, this.timeline.last, this.cluster.features, isSilent)
+  /** @param {string} text @param {number} start */
+  #beginLine(text, start, isSilent = false) {
+    const line = new Line(text, start, this.cluster.features, isSilent)
     const oldest = this.timeline.frames[0].shown
-    this.lines = [...this.lines.filter(line => line.first.shown >= oldest || line.captions.length > 0), line]
+    this.lines = [...this.lines.filter(line => line.end >= oldest), line]
     return line
   }
 
   /**
    * #addToLine begins a line without a command if the last one is over. How a lab starts its cluster isn't told.
-   * @param {import('./timeline.js').Frame} frame
+   * @param {Frame} frame
    */
   #addToLine(frame) {
-    const line = this.lines.at(-1) ?? this.#beginLine('', Boolean(this.cluster.commands))
-    const ended = line.text ? line.answer : line.first
-    const isOver = frame.isStop && !frame.caption && ended && frame.at - ended.at > AFTERMATH
-    const current = isOver ? this.#beginLine('') : line
+    const line = this.lines.at(-1) ?? this.#beginLine('', 0, Boolean(this.cluster.commands))
+    const ended = line.text ? line.answer : line.frames[0]
+    const isOver = ended && frame.at - ended.at > AFTERMATH && !frame.caption && frame.isStop
+    const current = isOver ? this.#beginLine('', line.end) : line
 
     current.add(frame)
     this.#beats.clear()
@@ -145,10 +152,19 @@ export class Recording {
   /** @param {Timer} timer @param {number} at */
   #addTimer(timer, at) {
     const { figure } = this.cluster
-    this.#timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
+    this.timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
 
     if (figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
-    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true }, isStop: false })
+    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true } })
+  }
+
+  /** @param {string} title is empty at the end of a scene */
+  #addScene(title) {
+    this.scene = title
+    if (title) return
+
+    this.#endCaption()
+    this.timeline.add({ caption: undefined })
   }
 
   /** @param {string} text */
@@ -173,12 +189,6 @@ export class Recording {
 
   /** @param {Command} command */
   #addCommand(command) {
-    if (command.endsScene) {
-      this.#endCaption()
-      this.timeline.add({ caption: undefined })
-      return
-    }
-
     const frame = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
     pushBounded(this.commands, { ...command, at: frame.at, shown: frame.shown }, MAX_COMMANDS)
 
@@ -190,7 +200,7 @@ export class Recording {
 
     this.#routine.reset()
     this.#clientWords.clear()
-    if (!frame.caption) this.#beginLine(command.line, LOOKS.includes(command.line.split(' ')[0]))
+    if (!frame.caption) this.#beginLine(command.line, frame.shown, LOOKS.includes(command.line.split(' ')[0]))
   }
 
   /** @param {Fault[]} faults */
@@ -208,7 +218,7 @@ export class Recording {
     // Once all disks are lost, what follows is a new cluster, even without a new ID.
     if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
-    this.#timers.follow(after, this.timeline.now)
+    this.timers.follow(after, this.timeline.now)
     this.timeline.add(before ? { nodes, act: { process, was: before }, hold: CHANGE } : { nodes })
   }
 
@@ -273,7 +283,7 @@ export class Recording {
    */
   #timeoutShown({ step, after }) {
     const timedOut = isCampaigning(after) && step.because && receivedIn(step).length === 0
-    const reset = this.#timers.lastReset(after.name)
+    const reset = this.timers.lastReset(after.name)
     return timedOut && reset !== undefined ? this.timeline.pin(reset) + TIMEOUT : 0
   }
 
