@@ -15,8 +15,8 @@ import { rowsView } from './view/rows.js'
 /**
  * @typedef {object} Source what the cluster can do, if there is one
  * @property {(line: string) => Promise<void>} [run]
- * @property {boolean} [virtual] its time stands still between commands, and the page around the player has the prompt
- * @property {boolean} [waits] each beat waits for Next, as it does without a cluster
+ * @property {boolean} [virtual] it runs in the browser, and the page around the player has the prompt
+ * @property {boolean} [waits] its time stands still, and each beat waits for Next, as it does without a cluster
  *
  * @typedef {{label: string, action: () => void}} Offer
  */
@@ -73,7 +73,7 @@ export class Player {
     for (const event of events) recording.add(event)
 
     const line = recording.lines.at(-1)
-    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.first.shown)
+    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.start)
     this.#wake()
   }
 
@@ -92,7 +92,7 @@ export class Player {
    * @param {Source} source
    */
   connect(source) {
-    this.playback = new Playback(new Recording(), { waits: source.waits, real: !source.virtual })
+    this.playback = new Playback(new Recording(), { waits: source.waits, real: !source.waits })
     this.source = source
     this.selection = {}
     this.notice = ''
