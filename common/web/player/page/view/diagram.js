@@ -7,7 +7,7 @@
 /** @import { Size } from './dom.js' */
 import { diagramOf, pageAt } from '../model/diagram.js'
 import { fieldsOf, nameOf } from '../model/events.js'
-import { clamp } from '../model/lists.js'
+import { clamp, countUpTo } from '../model/lists.js'
 import { isHeartbeat, isRejection, isReply, labelOf } from '../model/messages.js'
 import { seconds, shorten } from '../model/words.js'
 import { slotsView } from './cells.js'
@@ -44,6 +44,9 @@ const SLOT = 24
 // In units of the axis: what an election and a write need together, and what a page shows of the one before it.
 const MIN_ROOM = 22
 const LEAD_IN = 2
+
+/** A diagram goes back this many beginnings and ends of commands. That's several pages, and bounds its work. */
+const HISTORY = 100
 
 /** @param {Player} player @param {Picture} picture @param {Size} size */
 export function diagramView(player, picture, size) {
@@ -121,18 +124,22 @@ export function diagramView(player, picture, size) {
   )
 }
 
-/** @type {WeakMap<Player['recording'], {end: number, diagram: Diagram}>} */
+/** @type {WeakMap<Player['recording'], {start: number, end: number, diagram: Diagram}>} */
 const latest = new WeakMap()
 
 /**
- * latestDiagram makes a new diagram only if the recording has grown, because a beat is drawn many times.
+ * latestDiagram makes a new diagram only if it would differ, because a beat is drawn many times.
  * @param {Player} player
  */
 function latestDiagram({ recording, playback }) {
-  const { end } = recording.timeline
+  const { commands, timeline } = recording
+  const oldest = commands[countUpTo(commands, 'shown', playback.position) - HISTORY]
+  const start = Math.max(playback.start, oldest?.shown ?? 0)
+  const { end } = timeline
+
   const known = latest.get(recording)
-  const diagram = known?.end === end ? known.diagram : diagramOf(recording, playback.start)
-  latest.set(recording, { end, diagram })
+  const diagram = known?.start === start && known.end === end ? known.diagram : diagramOf(recording, start)
+  latest.set(recording, { start, end, diagram })
   return diagram
 }
 
