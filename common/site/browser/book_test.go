@@ -17,7 +17,10 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-const chapter5 = "stage5-election/index.html"
+const (
+	chapter5    = "stage5-election/index.html"
+	guessReason = "An equal log is good enough" // of its first guess
+)
 
 // pageOf returns the path of a Markdown file's page on the site.
 var pageOf = strings.NewReplacer(".github", "github", "README.md", "index.html", ".md", ".html").Replace
@@ -75,9 +78,27 @@ func TestBook_ReadsWithoutJavaScript(t *testing.T) {
 	require.Contains(t, p.text(), "The vote is split", "a figure's caption")
 	require.Zero(t, eval[int](p, `[...document.querySelectorAll('button, input')].filter(e => e.offsetWidth).length`))
 
+	p.click(".book-guess summary")
+	require.Contains(t, p.text(), guessReason)
+
 	require.NotContains(t, p.text(), "Naive replication")
 	p.click(".book-contents summary")
 	require.Contains(t, p.text(), "Naive replication")
+}
+
+func TestGuess_HidesItsResultUntilChosen(t *testing.T) {
+	p := openSite(t, chapter5)
+	require.NotContains(t, p.text(), guessReason)
+	require.NotContains(t, p.text(), "n3 leads term 3")
+
+	p.click(".book-guess li:not(.book-right) button")
+	require.Contains(t, p.text(), "✗ No. n3 wins. "+guessReason)
+	require.Contains(t, p.text(), "n3 leads term 3")
+
+	p.click(".book-guess .book-right button")
+	require.NotContains(t, p.text(), "✓ Right", "only the first choice counts")
+	require.NotContains(t, strings.Join(eval[[]string](p, loaded), " "), "wasm")
+	p.audit("a guess with its answer")
 }
 
 func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
@@ -177,6 +198,8 @@ func TestBook_PrintsAnswersAndNoControls(t *testing.T) {
 	require.NoError(t, err)
 
 	assert.Contains(t, p.text(), answer)
+	assert.Contains(t, p.text(), "because n5 has voted for itself", "a choice of a guess")
+	assert.Contains(t, p.text(), guessReason)
 	assert.Contains(t, p.text(), "error unavailable: there is no leader", "the printed answer of what runs")
 	assert.Contains(t, p.text(), "The vote is split", "a later caption of a figure")
 	assert.Equal(t, "rgb(27, 31, 36)", eval[string](p, `getComputedStyle(document.body).color`))

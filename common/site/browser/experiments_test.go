@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -30,34 +31,57 @@ func readExperiments(t *testing.T, file string) []book.Experiment {
 const answers = `[...document.querySelectorAll('.exchange')]
 	.map(exchange => [...exchange.querySelectorAll('samp')].map(output => output.textContent).join('').trimEnd())`
 
+const (
+	next    = ".book-lab [data-do=next]"
+	readsOn = `document.querySelector('` + next + `').innerText.startsWith('Read on')`
+)
+
 func (p *page) waitForTerminal() {
 	p.t.Helper()
 	p.wait(`document.querySelector('.terminal[aria-busy=false]')`)
 }
 
-// pressRun unfolds the page's experiment with a number, from 0 on, and waits for its first answer.
+// pressRun unfolds the page's experiment with a number, from 0 on, and waits until it's set up.
 func (p *page) pressRun(number int) {
 	p.t.Helper()
-	eval[bool](p, fmt.Sprintf(`document.querySelectorAll('[data-experiment]').forEach((block, i) => {
-		block.id = 'experiment' + i
-		if (i === %d && block.closest('details')) block.closest('details').open = true
-	}), true`, number))
+	button := eval[string](p, fmt.Sprintf(`(block => {
+		const fold = block.closest('details')
+		const guess = fold?.open ? null : block.closest('.book-guess')
+		if (fold && !guess) fold.open = true
 
-	p.click(fmt.Sprintf("#experiment%d [data-do=run]", number))
+		const owner = guess ?? block
+		owner.id = 'experiment%d' + (guess ? '-guess' : '')
+		return '#' + owner.id + (guess ? ' [data-do=try]' : ' [data-do=run]')
+	})(document.querySelectorAll('[data-experiment]')[%[1]d])`, number))
+
+	p.click(button)
 	p.waitForTerminal()
 }
 
-// runExperiment runs one line after the other, and compares the answers with the book.
+// pressNextUntil doesn't wait for a beat to end, like an impatient reader.
+func (p *page) pressNextUntil(condition string) {
+	p.t.Helper()
+	for !eval[bool](p, "Boolean("+condition+")") {
+		p.click(next)
+		p.waitForTerminal()
+	}
+}
+
+func (p *page) waitForBeat() {
+	p.t.Helper()
+	p.wait(`document.querySelector('.book-lab .player[aria-busy=false]')`)
+}
+
+// runExperiment presses Next up to the end, and compares the answers with the book.
 func (p *page) runExperiment(number int, e book.Experiment) {
 	p.t.Helper()
 	p.pressRun(number)
-	for eval[bool](p, `Boolean(document.querySelector('[data-do=line]'))`) {
-		p.click("[data-do=line]")
-		p.waitForTerminal()
-	}
+	p.pressNextUntil(readsOn)
+	p.waitForBeat()
 
 	got := eval[[]string](p, answers)
-	require.Len(p.t, got, len(e.Commands), "line %d\n%s", e.Opening+1, p.screen())
+	require.Len(p.t, got, len(e.Earlier)+len(e.Commands), "line %d\n%s", e.Opening+1, p.screen())
+	got = got[len(e.Earlier):]
 	for i, c := range e.Commands {
 		lines := strings.FieldsFunc(got[i], func(r rune) bool { return r == '\n' })
 		assert.True(p.t, c.Allows(lines), "line %d: %s\nprints\n%s", e.Opening+1, c.Typed, got[i])
@@ -81,6 +105,10 @@ func (p *page) typeLine(line string) string {
 	p.click(".terminal input")
 	p.press(line + "\r")
 	p.waitForTerminal()
+	if eval[bool](p, `Boolean(document.querySelector('.book-lab'))`) {
+		p.pressNextUntil(readsOn)
+		p.waitForBeat()
+	}
 	return eval[string](p, answers+`.at(-1)`)
 }
 
@@ -122,12 +150,68 @@ func TestExperiments_OthersSayThatTheyNeedShell(t *testing.T) {
 // shellCommand matches all but "make run".
 var shellCommand = regexp.MustCompile(`\$ </span><kbd>(make [^r]|[^m]|m[^a])`)
 
-// continuing returns the number of the evening's first experiment that depends on a fault in an earlier one.
-func continuing(t *testing.T) (int, book.Experiment) {
+// findExperiment returns the evening's first experiment that has a line, and its number.
+func findExperiment(t *testing.T, line string) (int, book.Experiment) {
 	experiments := readExperiments(t, evening)
-	i := slices.IndexFunc(experiments, func(e book.Experiment) bool { return e.Lines[0] == "heal" })
+	i := slices.IndexFunc(experiments, func(e book.Experiment) bool { return slices.Contains(e.Lines, line) })
 	require.NotEqual(t, -1, i)
 	return i, experiments[i]
+}
+
+// continuing returns the evening's first experiment that depends on a fault in an earlier one.
+func continuing(t *testing.T) (int, book.Experiment) {
+	i, _ := findExperiment(t, "log")
+	return i + 1, readExperiments(t, evening)[i+1]
+}
+
+func TestExperiment_AnswerWaitsForThePicture(t *testing.T) {
+	p := openSite(t, pageOf(evening))
+	number, _ := findExperiment(t, "put x right @n3")
+	p.pressRun(number)
+	require.Contains(t, p.screen(), "Set-up: stage 5")
+	require.NotContains(t, p.screen(), "partitioned into", "the set-up is folded")
+
+	const answer = answers + `.at(-1)`
+	p.pressNextUntil(`document.querySelector('.exchange[aria-current]')`)
+	p.waitForBeat()
+	require.Empty(t, eval[string](p, answer), "the leader has only appended it")
+
+	p.press(kb.ArrowRight)
+	p.waitForBeat()
+	require.Equal(t, "ok", eval[string](p, answer))
+
+	p.click(".terminal input")
+	p.press(kb.ArrowLeft)
+	require.Empty(t, eval[string](p, answer))
+}
+
+func TestExperiment_PictureStaysWithItsText(t *testing.T) {
+	const isShown = `document.querySelector('.book-lab .player').checkVisibility({visibilityProperty: true})`
+	p := openSite(t, pageOf(evening))
+	p.pressRun(0)
+
+	p.load(`document.querySelector('#one-log').scrollIntoView()`)
+	p.wait("!" + isShown)
+
+	p.load(`document.querySelectorAll('[data-experiment]')[1].scrollIntoView({block: 'center'})`)
+	p.wait(isShown) // that one continues the cluster
+}
+
+func TestGuess_ChoiceRunsTheCommandOnItsCluster(t *testing.T) {
+	const reason = "hasn't heard of term 2"
+	p := openSite(t, pageOf(evening))
+	p.runExperiment(findExperiment(t, "status"))
+
+	p.click(".book-guess .book-right button")
+	p.waitForTerminal()
+	p.waitForBeat()
+	require.Contains(t, p.screen(), "put x left @n1")
+	require.NotContains(t, p.text(), reason)
+
+	p.pressNextUntil(readsOn)
+	p.waitForBeat()
+	require.Contains(t, p.screen(), "error timeout")
+	require.Contains(t, p.text(), reason)
 }
 
 func TestExperiment_GetsStateOfEarlierOnes(t *testing.T) {
@@ -146,15 +230,26 @@ func TestExperiment_LinkHoldsStageAndLines(t *testing.T) {
 	p.runExperiment(continuing(t))
 	p.typeLine(`put "a&b" "#1 + 100%"`)
 
-	p.do(chromedp.Navigate(eval[string](p, `document.querySelector('.book-bar a').href`)))
-	p.waitForTerminal()
-	p.click("[data-do=all]")
+	p.do(chromedp.Navigate(eval[string](p, `document.querySelector('.terminal a').href`)))
 	p.waitForTerminal()
 
 	require.Contains(t, p.screen(), "make run STAGE=3")
 	require.Equal(t, "new", p.typeLine("get x"))
 	require.Equal(t, `"#1 + 100%"`, p.typeLine(`get "a&b"`))
 	require.Contains(t, eval[string](p, `location.hash`), "&line=get+x&")
+}
+
+func TestExperiment_PhoneShowsTheLesson(t *testing.T) {
+	p := openSite(t, pageOf(evening))
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+	p.runExperiment(findExperiment(t, "put x left @n1"))
+
+	for _, part := range []string{"[aria-current] samp", ".headline", "[data-node=n5]", ".slots", "[data-do=next]"} {
+		assert.True(t, eval[bool](p, fmt.Sprintf(`(element => {
+			const { left, top, bottom } = element.getBoundingClientRect()
+			return [top + 2, bottom - 2].every(y => element.contains(document.elementFromPoint(left + 16, y)))
+		})(document.querySelector('.book-lab %s'))`, part)), part)
+	}
 }
 
 func TestExperiment_PictureAndLinesFitTheWindow(t *testing.T) {
@@ -166,7 +261,7 @@ func TestExperiment_PictureAndLinesFitTheWindow(t *testing.T) {
 		p.do(chromedp.EmulateViewport(s.width, s.height))
 		p.runExperiment(continuing(t))
 
-		lines := eval[[4]int64](p, fmt.Sprintf(box, ".terminal"))
+		lines := eval[[4]int64](p, fmt.Sprintf(box, ".screen"))
 		picture := eval[[4]int64](p, fmt.Sprintf(box, ".book-lab .player-box"))
 		for _, edges := range [][4]int64{lines, picture} {
 			assert.True(t, edges[0] >= 0 && edges[1] >= 0 && edges[2] <= s.width && edges[3] <= s.height, "%v", edges)

@@ -4,13 +4,19 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/internal/stages"
 )
 
 func openPlayground(t *testing.T, link string) *page {
@@ -30,20 +36,36 @@ func TestPlayground_CommandContinuesFromPresent(t *testing.T) {
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
 }
 
-func TestPlayground_TimeStandsStill(t *testing.T) {
+func TestPlayground_ClusterRunsByItself(t *testing.T) {
 	p := openPlayground(t, "stage=5&line=after+1s+kill+n2")
-	p.click("[data-do=live]")
-	p.wait(`document.body.textContent.includes('Time stands still')`)
+	p.wait(`document.querySelector('[data-node=n2].dead')`)
+	require.Contains(t, p.screen(), "killed n2")
+}
 
-	// The command is due in a second of the cluster's time, so the test must let a real one pass.
-	p.load(`window.work = 0
-		const original = requestAnimationFrame
-		window.requestAnimationFrame = callback => (work++, original(callback))`)
-	work := eval[int](p, `new Promise(resolve => setTimeout(() => resolve(work), 1500))`)
-	require.LessOrEqual(t, work, 1, "the page rests")
-	require.NotContains(t, p.screen(), "killed")
+func TestPlayground_CardPlaysItsScene(t *testing.T) {
+	p := openPlayground(t, "stage=5")
+	const cards = `[...document.querySelectorAll('.playground-scenes button')].filter(card => card.checkVisibility())`
+	require.Contains(t, eval[[]string](p, cards+`.map(card => card.textContent)`), "Is a retry applied twice?")
+	require.NotContains(t, p.text(), "Three nodes become five", "that's a scene of stage 7")
 
-	require.Contains(t, p.typeLine("sleep 1s"), "killed n2")
+	p.click(`[data-stage="5"] [value="play leader-partitioned"]`)
+	p.wait(`document.querySelector('.headline').innerText === 'The leader n1 is in the minority.'`)
+}
+
+var offeredBug = regexp.MustCompile(`make (\w+) (STAGE=\d BUG=\w+)`)
+
+func TestPlayground_BugWorksOrNeedsTerminal(t *testing.T) {
+	w, err := stages.Open(inRoot.Dir)
+	require.NoError(t, err)
+	chapter, err := os.ReadFile(filepath.Join(w.Stages[5].Dir, "README.md"))
+	require.NoError(t, err)
+
+	p := openPlayground(t, "stage=5")
+	for _, match := range offeredBug.FindAllStringSubmatch(string(chapter), -1) {
+		answer := p.typeLine("make run " + match[2])
+		assert.Equal(t, match[1] != "run", strings.Contains(answer, "needs a terminal"), "%s: %s", match[0], answer)
+		assert.Equal(t, "ok", p.typeLine("put x 1"))
+	}
 }
 
 func TestPlayground_RunsPastedExperiment(t *testing.T) {
@@ -55,7 +77,6 @@ func TestPlayground_RunsPastedExperiment(t *testing.T) {
 		const paste = new ClipboardEvent('paste', { clipboardData, bubbles: true })
 		document.querySelector('[name=line]').dispatchEvent(paste)
 	}`)
-	p.click("[data-do=all]")
 	p.waitForTerminal()
 	require.Contains(t, p.screen(), "n1 has a snapshot up to index 3")
 
@@ -68,7 +89,7 @@ func TestPlayground_RunsPastedExperiment(t *testing.T) {
 
 func TestPlayground_SaysWhatNeedsShellOrFiles(t *testing.T) {
 	p := openPlayground(t, "stage=7")
-	require.Contains(t, p.typeLine("make test"), "need a shell")
+	require.Contains(t, p.typeLine("make test"), "needs a terminal")
 	require.Contains(t, p.typeLine("run get x -tls-cert a -tls-key b -tls-ca c"), "a browser has no files")
 	require.Contains(t, p.typeLine("exit"), "reset starts")
 	require.Equal(t, "ok", p.typeLine("put x 1"))
@@ -78,20 +99,25 @@ func TestPlayground_SaysWhatNeedsShellOrFiles(t *testing.T) {
 func (p *page) startAgain(message string) {
 	p.t.Helper()
 	p.wait(fmt.Sprintf(`document.querySelector('.screen [role=alert]')?.innerText.includes(%q)`, message))
-	p.click(".terminal .filled")
+	p.click("[data-do=restart]")
 	p.waitForTerminal()
 	require.Equal(p.t, "ok", p.typeLine("put x 1"))
 }
 
-// noteWorker makes window.worker the one that gets the next line.
+// noteWorker makes window.worker the one that gets the next line. After window.spoil, one gets the name of no program.
 const noteWorker = `const { postMessage } = Worker.prototype
-	Worker.prototype.postMessage = function (message) { window.worker = this; postMessage.call(this, message) }`
+	Worker.prototype.postMessage = function (message) {
+		if (window.spoil && message.name) [message.name, window.spoil] = ['unknown', false]
+		window.worker = this
+		postMessage.call(this, message)
+	}`
 
 func TestPlayground_FailureGetsWayToStartAgain(t *testing.T) {
 	p := openPlayground(t, "stage=0")
 	p.load(noteWorker)
 
-	p.typeLine("make run STAGE=0 BUG=unknown") // the program exits, as after a panic
+	p.load(`window.spoil = true`)
+	p.typeLine("make run STAGE=0") // the program exits, as after a panic
 	p.startAgain("The cluster has ended: this lab has only these stages and bugs")
 
 	p.load(`const original = setInterval

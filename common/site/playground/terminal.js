@@ -81,7 +81,7 @@ export class Terminal {
 
   /** The entry that the picture shows. */
   get current() {
-    return this.entries.findLast(entry => this.#isPast(entry, entry.span?.lines[0]?.first.shown))
+    return this.entries.findLast(entry => this.#isPast(entry, entry.span?.lines[0]?.start))
   }
 
   /** Whether the reader has seen all answers. */
@@ -121,7 +121,8 @@ export class Terminal {
   begin(experiment = this.#experiment) {
     const { earlier = [], lines, plain = false } = experiment
     const continues = this.continues(experiment)
-    if (!continues) this.stop()
+    if (continues) this.#skipSetUp()
+    else this.stop()
 
     this.#experiment = experiment
     this.entries = continues ? this.entries.map(entry => ({ ...entry, isSetUp: true })) : []
@@ -210,8 +211,13 @@ export class Terminal {
     const lines = recording.lines.filter(line => !known.includes(line))
     entry.span = { recording, lines, answered: recording.commands.at(-1)?.shown ?? 0 }
 
-    if (isSetUp) playback.skip()
+    if (isSetUp) this.#skipSetUp()
     else if (this.waits) playback.next()
+  }
+
+  #skipSetUp() {
+    this.player.recording.endPreparation()
+    this.player.playback.skip()
   }
 
   /** @param {string} line */
@@ -303,5 +309,6 @@ export class Terminal {
 
     const end = entry.offsetTop + entry.offsetHeight - screen.clientHeight
     screen.scrollTo(0, this.isBusy ? end : Math.min(entry.offsetTop, end))
+    if (this.waits) this.element.scrollIntoView({ block: 'nearest' })
   }
 }

@@ -48,7 +48,7 @@ export class Recording {
   lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
-  /** Where the first caption begins. */
+  /** Where the first caption begins, or an experiment's set-up ends. */
   prepared = 0
 
   #routine = new Routine()
@@ -83,6 +83,13 @@ export class Recording {
     if (scene !== undefined) this.#addScene(scene)
     if (caption) this.#addCaption(caption)
     if (faults) this.#addFaults(faults)
+  }
+
+  /** endPreparation leaves all that has happened so far untold. */
+  endPreparation() {
+    this.lines = []
+    this.#beats.clear()
+    this.prepared = this.timeline.end
   }
 
   /** @param {boolean} everyMessage whether each step is a beat */
@@ -171,10 +178,7 @@ export class Recording {
   #addCaption(text) {
     this.#endCaption()
     const isFirst = !this.timeline.last.caption
-    if (isFirst) {
-      this.lines = []
-      this.prepared = this.timeline.end
-    }
+    if (isFirst) this.endPreparation()
 
     this.#routine.reset()
     this.timeline.add({ caption: { text }, act: {}, isStop: false })
