@@ -37,6 +37,7 @@ export function diagramOf(recording, start) {
 
   const claims = [
     { start, end, width: COMMAND },
+    { start: stops.at(-1)?.shown ?? start, end, width: MESSAGE / 2 }, // a margin
     ...stops.map(({ shown }) => ({ start: shown, end: shown, width: 0 })),
     ...messages.map(({ start, end }) => ({ start, end, width: MESSAGE })),
     ...timeouts.map(({ timer, shown }) => ({ start: Math.max(start, timer.start), end: shown, width: TIMER })),

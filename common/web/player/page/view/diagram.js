@@ -134,7 +134,7 @@ const latest = new WeakMap()
 function latestDiagram({ recording, playback }) {
   const { commands, timeline } = recording
   const oldest = commands[countUpTo(commands, 'shown', playback.position) - HISTORY]
-  const start = Math.max(playback.start, oldest?.shown ?? 0)
+  const start = Math.max(timeline.first.shown, oldest?.shown ?? 0)
   const { end } = timeline
 
   const known = latest.get(recording)
