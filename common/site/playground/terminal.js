@@ -211,7 +211,8 @@ export class Terminal {
     const lines = recording.lines.filter(line => !known.includes(line))
     entry.span = { recording, lines, answered: recording.commands.at(-1)?.shown ?? 0 }
 
-    if (isSetUp) this.#skipSetUp()
+    const startsCluster = countSetUp([line]) > 0 && lines.length > 0
+    if (isSetUp || startsCluster) this.#skipSetUp()
     else if (this.waits) playback.next()
   }
 
