@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
@@ -161,7 +162,7 @@ func showLab(t *testing.T, options lab.Options) *page {
 
 	_, err = l.Run(t.Context(), "put ready 1")
 	require.NoError(t, err)
-	p.wait(`(document.querySelector('[data-do=live]').click(), document.querySelector('[data-key=ready]'))`)
+	p.see(`document.querySelector('[data-key=ready]')`)
 	return p
 }
 
@@ -218,6 +219,22 @@ func (p *page) wait(condition string) {
 	require.NoError(p.t, err, "%s\nThe page: %s", condition, p.text())
 }
 
+// see is wait for a live page, without the time that a reader needs for each beat.
+func (p *page) see(condition string) {
+	p.t.Helper()
+	const end = `document.body.dispatchEvent(new KeyboardEvent('keydown', { key: 'End', bubbles: true }))`
+	p.wait("(" + end + ", " + condition + ")")
+}
+
+// reduceMotion makes each beat show only its end, so that a test can press Next without waiting.
+func (p *page) reduceMotion() {
+	p.t.Helper()
+	reduce := []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: reduce})
+	require.NoError(p.t, err)
+	p.wait(`matchMedia('(prefers-reduced-motion)').matches`)
+}
+
 // evaluate returns the value of a script. If that's a promise, it waits for it.
 func evaluate[T any](ctx context.Context, p *page, script string) (value T, err error) {
 	if p.other != nil {
@@ -272,22 +289,25 @@ func (p *page) run(line string) {
 func (p *page) elect(node string) {
 	p.t.Helper()
 	p.run("lead " + node)
-	p.wait(fmt.Sprintf(`document.querySelector('[data-node=%s].leader')`, node))
+	p.see(fmt.Sprintf(`document.querySelector('[data-node=%s].leader')`, node))
 }
 
 // waitForLogs waits until this many rows of the logs have an element, and running nodes have committed all.
 func (p *page) waitForLogs(rows int, selector string) {
 	p.t.Helper()
-	p.wait(fmt.Sprintf(`document.querySelectorAll('.row:has(%s)').length === %d &&
-		!document.querySelector('.row:not(.dead) .entry:not(.committed)')`, selector, rows))
+	p.see(fmt.Sprintf(`document.querySelectorAll('.row:has(%s)').length === %d &&
+		!document.querySelector('.row:not(.dead) .entry:not(.committed, .erased)')`, selector, rows))
 }
 
-// replay opens the recording of the page's cluster.
+// replay opens the recording of the page's cluster, without motion.
 func (p *page) replay() *page {
 	p.t.Helper()
 	file := filepath.Join(p.t.TempDir(), "recording.html")
 	require.NoError(p.t, p.lab.WriteRecording(file))
-	return open(p.t, "file://"+file)
+
+	r := open(p.t, "file://"+file)
+	r.reduceMotion()
+	return r
 }
 
 func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
@@ -295,11 +315,11 @@ func TestPage_CommitsWriteOnAllNodes(t *testing.T) {
 	p := show(t, stage5, 5)
 	p.run("put x 1")
 	p.wait(`[...document.querySelectorAll('.entry.committed .text')]
-		.filter(e => e.textContent === 'put x 1').length === 5`)
+		.filter(e => e.textContent === 'x=1').length === 5`)
 	p.run(`put <b>k</b> "<img src=x onerror=alert(1)>"`)
 	p.run(`put <b> 1`) // short enough for its entry
-	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent.includes('<b>'))`)
-	require.Zero(t, eval[int](p, `document.querySelectorAll('.text *, .pair b *, img').length`))
+	p.see(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent.includes('<b>'))`)
+	require.Zero(t, eval[int](p, `document.querySelectorAll('.text *, [data-key] *, .sentence p *, img').length`))
 }
 
 func TestPage_WorksThroughForwardedPort(t *testing.T) {
@@ -313,7 +333,7 @@ func TestPage_WorksThroughForwardedPort(t *testing.T) {
 
 	p.wait(`document.querySelector('.node.leader')`)
 	p.run("put x 1")
-	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent === 'put x 1')`)
+	p.wait(`[...document.querySelectorAll('.entry.committed .text')].some(e => e.textContent === 'x=1')`)
 }
 
 func TestPage_FollowsNextLab(t *testing.T) {
@@ -380,8 +400,7 @@ func TestPage_StaysConnectedDuringReset(t *testing.T) {
 func TestPage_KillsLeaderByMouse(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)
-	p.click("[data-node=n1]")
-	p.click("[data-line='kill n1']")
+	p.click(".row [data-line='kill n1']")
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
 	p.elect("n2")
 }
@@ -404,8 +423,8 @@ func TestPage_MarksCutDirection(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)
 	p.run("cut n1>n2")
-	p.wait(`document.querySelectorAll('.link.faulty').length === 1`)
-	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link.faulty').dataset.link`))
+	p.wait(`document.querySelectorAll('.link').length === 1`)
+	require.Equal(t, "n1>n2", eval[string](p, `document.querySelector('.link').dataset.link`))
 	status, err := p.lab.Run(t.Context(), "status")
 	require.NoError(t, err)
 	require.Contains(t, status, "\nfaults: cut n1>n2")
@@ -417,14 +436,14 @@ func TestPage_UncommittedEntryDisappears(t *testing.T) {
 	p.run("isolate n1")
 	p.run("put lost 1 @n1")
 
-	const lost = `[...document.querySelectorAll('.entry .text')].filter(e => e.textContent === 'put lost 1')`
+	const lost = `[...document.querySelectorAll('.entry:not(.erased) .text')].filter(e => e.textContent === 'lost=1')`
 	p.wait(lost + `.length === 1`)
 	require.True(t, eval[bool](p, lost+`[0].closest('.entry').matches(':not(.committed)')`))
 	require.Equal(t, "n1", eval[string](p, lost+`[0].closest('.row').dataset.log`))
 
 	p.elect("n2")
 	p.run("heal")
-	p.wait(lost + `.length === 0`)
+	p.see(lost + `.length === 0`)
 }
 
 func TestPage_SameTimeIsSamePicture(t *testing.T) {
@@ -435,21 +454,19 @@ func TestPage_SameTimeIsSamePicture(t *testing.T) {
 	p.run("kill n1")
 	p.wait(`document.querySelector('[data-node=n1].dead')`)
 
-	const picture = `document.querySelector('.panes').innerText`
-	p.click("[data-do=play]")
-	first := eval[string](p, picture)
-	for range 10 {
-		p.click("[data-do=back]")
-	}
+	const picture = `document.querySelector('.sentence').innerText + document.querySelector('.rows').innerText`
+	p.reduceMotion()
+	last := eval[string](p, picture)
+	p.click("[data-do=back]")
 	before := eval[string](p, picture)
-	require.NotEqual(t, first, before)
+	require.NotEqual(t, last, before)
 
 	p.click("[data-do=back]")
 	p.click("[data-do=next]")
 	require.Equal(t, before, eval[string](p, picture))
 
-	p.click("[data-do=live]")
-	p.wait(`document.querySelector('[data-do=live]').matches('[aria-pressed=true]')`)
+	p.run("restart n1") // a command returns to the present
+	p.wait(`document.querySelector('.sentence').innerText.includes('n1 starts again')`)
 }
 
 func TestPage_RecordingEndsInSamePicture(t *testing.T) {

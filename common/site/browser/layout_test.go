@@ -31,7 +31,7 @@ func (p *page) inEachLayout(check func(s screen)) {
 	for _, s := range panels {
 		eval[bool](p, fmt.Sprintf(`{
 			Object.assign(document.body.style, { width: '%dpx', height: '%dpx' })
-			for (const e of document.querySelectorAll('h1, .brand, .commands')) e.style.display = 'none'
+			for (const e of document.querySelectorAll('h1, .commands')) e.style.display = 'none'
 			true
 		}`, s.width, s.height))
 		p.redraw()
@@ -49,22 +49,22 @@ func (p *page) resize(s screen) {
 func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click(), true`) }
 
 // hiddenEssentials lists what a reader must see without scrolling, but is missing, covered or cut off.
-const hiddenEssentials = `['.summary b:not(.bad)', '.node', '[data-log] .name b', '.step h2', '.decides .question',
-	'.decides .values', '[data-violated] b', '[data-store]',
-	'[data-do=back]', '[data-do=play]', '[data-do=next]'].flatMap(selector => {
+const hiddenEssentials = `['.headline', '.remark', '.node', '.slots', '.verdict', '[data-violated] b', '[data-store]',
+	'[data-do=back]', '[data-do=why]', '[data-do=next]'].flatMap(selector => {
 	const all = [...document.querySelectorAll(selector)]
 	if (all.length === 0) return selector
 
 	return all.filter(e => {
 		const { left, right, top, bottom, width } = e.getBoundingClientRect()
 		const middle = left + width / 2
-		const isThere = y => document.elementsFromPoint(middle, y).find(other => !other.matches('.message.dot'))
+		const isThere = y => document.elementsFromPoint(middle, y).find(other => other.contains(e) || e.contains(other) ||
+			other.closest('.card, footer, .diagram'))
 		const isOutside = right > document.body.offsetWidth || bottom > document.body.offsetHeight
 		return isOutside || !e.contains(isThere(top + 3) ?? null) || !e.contains(isThere(bottom - 3) ?? null)
 	}).map(e => e.outerHTML)
 })`
 
-// The fullest picture of five nodes has a violation, and a step with checks.
+// The fullest picture of five nodes has a violation, a partition and a majority.
 func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
 	t.Parallel()
 	p := show(t, buildWithBug(t, "one_vote_is_enough"), 5)
@@ -72,10 +72,9 @@ func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
 	p.elect("n2")
 	p.elect("n3")
 	p.run("put x 1 @n3")
-	p.wait(`document.querySelector('[data-log=n3] [data-key=x]')`)
+	p.see(`document.querySelector('[data-log=n4] [data-key=x]')`)
 
-	p.click("[data-do=play]") // pauses
-	p.pressUntil("back", `document.querySelector('.decides')`)
+	p.pressUntil("back", says("so it’s committed"))
 	p.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](p, hiddenEssentials), "%v", s) })
 }
 
@@ -93,20 +92,13 @@ func (p *page) pressUntil(button, condition string) {
 
 // cutOffEntries lists the entries and indexes that show only in part, or whose words don't fit into them.
 const cutOffEntries = `(() => {
-	const boxOf = selector => document.querySelector('.logs ' + selector).getBoundingClientRect()
-	const view = { left: boxOf('.name').right, right: boxOf('.end').left }
 	const holds = (outer, inner) => outer.left - 1 <= inner.left && inner.right <= outer.right + 1
-	const shows = box => box.right > view.left + 1 && box.left < view.right - 1
 
-	return [...document.querySelectorAll('.logs :is(.entry, .index, .missing, .snapshot)')].filter(e => {
+	return [...document.querySelectorAll('.cells > :is(.entry, .index, .missing, .snapshot):not(:empty)')].filter(e => {
 		const box = e.getBoundingClientRect()
 		const words = new Range()
 		words.selectNodeContents(e)
-		if (e.querySelector('.badge')) words.setEndBefore(e.querySelector('.badge'))
-
-		const text = words.getBoundingClientRect()
-		const whole = e.matches('.snapshot') ? text : box // a snapshot may be wider than the view
-		return shows(whole) && !(holds(view, whole) && holds(box, text))
+		return !holds(e.closest('.middle').getBoundingClientRect(), box) || !holds(box, words.getBoundingClientRect())
 	}).map(e => e.outerHTML)
 })()`
 
@@ -128,11 +120,7 @@ func TestLayout_NoEntryIsCutOff(t *testing.T) {
 
 	for _, r := range []*page{short, long} {
 		r.do(chromedp.KeyEvent(kb.End))
-		r.inEachLayout(func(s screen) {
-			require.Empty(t, eval[[]string](r, cutOffEntries), "%v", s)
-			eval[int](r, `document.querySelector('.logs').scrollLeft = 111`)
-			require.Empty(t, eval[[]string](r, cutOffEntries), "%v, scrolled", s)
-		})
+		r.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](r, cutOffEntries), "%v", s) })
 	}
 }
 
@@ -141,7 +129,7 @@ func TestLayout_WritesHaveOneForm(t *testing.T) {
 	p := show(t, stage5, 3)
 	p.run("put x a")
 	p.run("put x longer")
-	p.wait(`document.querySelector('[data-log=n1] [data-key=x]')?.textContent === 'longer'`)
+	p.see(`document.querySelector('[data-log=n1] [data-key=x]')?.textContent === 'longer'`)
 
 	const forms = `new Set([...document.querySelectorAll('.entry[title^="put x"] .text')]
 		.map(e => e.textContent.match(/^(put x |x=|)/)[0])).size`
@@ -156,6 +144,7 @@ func TestLayout_NoEntryIsCutOffInFigures(t *testing.T) {
 
 	for name, file := range files {
 		p := open(t, "file://"+file)
+		p.reduceMotion()
 		for _, s := range []screen{laptop, phone} {
 			p.resize(s)
 			p.do(chromedp.KeyEvent(kb.Home))
@@ -170,9 +159,9 @@ func TestPage_PartitionIsGroups(t *testing.T) {
 	p := show(t, stage5, 5)
 	p.run("partition n1,n3")
 	p.run("cut n2>n4")
-	p.wait(`document.querySelector('.link.faulty')`)
+	p.wait(`document.querySelector('.link')`)
 
-	const drawn = `[...document.querySelectorAll('.group, .link.faulty')].map(e => e.dataset.group ?? e.dataset.link)`
+	const drawn = `[...document.querySelectorAll('.group, .link')].map(e => e.dataset.group ?? e.dataset.link)`
 	require.Equal(t, []string{"n1,n3", "n2,n4,n5", "n2>n4"}, eval[[]string](p, drawn))
 
 	p.click(".partition")
@@ -180,23 +169,14 @@ func TestPage_PartitionIsGroups(t *testing.T) {
 	p.wait(drawn + `.length === 0`)
 }
 
-func TestLayout_MarksOnlyForRepairOrOnRequest(t *testing.T) {
+func TestLayout_ProgressOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 3)
-	p.run("kill n3")
-	p.run("put x 1")
-	p.elect("n2")
-	p.run("restart n3")
-	p.waitForLogs(3, "[data-key=x]")
 
-	const marked = `[...document.querySelectorAll('.row:has(.mark)')].map(e => e.dataset.log)`
-	r := p.replay()
-	r.pressUntil("next", marked+`.length`)
-	require.Equal(t, []string{"n3"}, eval[[]string](r, marked))
+	const marked = `[...document.querySelectorAll('[data-log]')].filter(e => e.innerText.includes('matchIndex'))
+		.map(e => e.dataset.log)`
+	require.Empty(t, eval[[]string](p, marked))
 
-	r.do(chromedp.KeyEvent(kb.Home))
-	r.pressUntil("next", `document.querySelector('[data-node=n2].leader')`)
-	require.Empty(t, eval[[]string](r, marked))
-	r.click("[data-node=n2]")
-	require.Equal(t, []string{"n1", "n3"}, eval[[]string](r, marked))
+	p.click("[data-node=n1]")
+	require.Equal(t, []string{"n2", "n3"}, eval[[]string](p, marked))
 }

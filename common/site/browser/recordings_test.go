@@ -7,8 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/core"
@@ -118,10 +121,16 @@ func (s *sample) check(t *testing.T) {
 	t.Parallel()
 	p := open(t, (&url.URL{Scheme: "file", Path: s.file, Fragment: "full"}).String())
 
+	p.reduceMotion()
+	require.Regexp(t, `^[A-Z]\w* \w.* `, eval[string](p, `document.title`), "its first line is ## and a sentence")
+
+	steps := eval[int](p, stepToEnd)
 	if s.everyStep {
-		eval[bool](p, `document.querySelector('[data-do=detail]')?.click(), true`)
+		eval[bool](p, `document.querySelector('[data-do=every]').click(), true`)
+		p.do(chromedp.KeyEvent(kb.Home))
+		steps = eval[int](p, stepToEnd)
 	}
-	require.Positive(t, eval[int](p, stepToEnd))
+	require.Positive(t, steps)
 	require.Empty(t, eval[string](p, `document.querySelector('.error')?.textContent ?? ''`))
 	require.Zero(t, eval[int](p, `document.images.length`), "a key has become markup")
 
@@ -129,7 +138,10 @@ func (s *sample) check(t *testing.T) {
 	byChance := func(property core.Property) bool { return slices.Contains(chanceViolations[s.name], property) }
 	require.ElementsMatch(t, s.violations, slices.DeleteFunc(violated, byChance))
 
+	columns := eval[[]string](p, `[...document.querySelectorAll('.index')].map(e => e.textContent)`)
+	isFolded := func(position string) bool { return !slices.Contains(columns, strings.Split(position, "@")[0]) }
 	for name, want := range s.nodes {
+		want.Log = slices.DeleteFunc(want.Log, isFolded)
 		want.requireIn(t, eval[nodeView](p, fmt.Sprintf("(%s)(%q)", readNode, name)), name)
 	}
 }
@@ -153,7 +165,7 @@ const readNode = `name => {
 		term: Number(term),
 		commit_index: Number(commit),
 		last_index: Number(last),
-		log: all('log', '.entry[data-term]').map(e => e.dataset.index + '@' + e.dataset.term),
+		log: all('log', '.cells .entry').map(e => e.dataset.index + '@' + e.dataset.term),
 		store: Object.fromEntries(all('store', '[data-key]').map(e => [e.dataset.key, e.textContent])),
 	}
 }`

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -23,24 +24,25 @@ var (
 	phone  = screen{width: 390, height: 664}
 )
 
-// outOfSight lists what should be on the first screen, but is outside it or covered. The dot of a message may
-// touch the node that it has reached.
-const outOfSight = `[...document.querySelectorAll('h1, .node, [data-log] .name, .controls > *, [name=line]')]
+// outOfSight lists what should be on the first screen, but is outside it or covered.
+const outOfSight = `[...document.querySelectorAll('h1, .headline, .node, .controls button, [name=line]')]
+	.filter(e => e.checkVisibility())
 	.filter(e => {
 		const box = e.getBoundingClientRect()
-		const there = document.elementsFromPoint(box.x + box.width / 2, box.bottom - 4)
-		return !e.contains(there.find(other => !other.matches('.message.dot')) ?? null)
+		return !e.contains(document.elementFromPoint(box.x + box.width / 2, box.bottom - 4))
 	}).map(e => e.outerHTML)`
 
 // overlappingLabels steps to the end, and lists the labels that cover each other.
 const overlappingLabels = `{
-	const labels = '.disc > *, .words > *, .message:not(.dot), .client, .link text, .mark > span, .lanes text'
+	const labels = '.node, .cells > *, .words > *, .store, .poll > *, .call, .diagram text'
 	const overlap = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1 &&
 		Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 2
 
 	const found = []
 	const check = region => {
-		const all = [...region.querySelectorAll(labels)].map(e => [e.textContent, e.getBoundingClientRect()])
+		const all = [...region.querySelectorAll(labels)]
+			.filter(e => e.textContent && !e.querySelector(labels) && e.checkVisibility({ visibilityProperty: true }))
+			.map(e => [e.textContent, e.getBoundingClientRect()])
 		all.forEach(([text, box], i) => {
 			for (const [other] of all.slice(0, i).filter(([, b]) => overlap(box, b))) found.push(text + ' / ' + other)
 		})
@@ -49,7 +51,7 @@ const overlappingLabels = `{
 	const next = document.querySelector('[data-do=next]')
 	while (next.ariaDisabled !== 'true') {
 		next.click()
-		document.querySelectorAll('.cluster, .logs, .lanes').forEach(check) // the logs hide what scrolls out of them
+		document.querySelectorAll('.rows, .diagram').forEach(check)
 	}
 	found
 }`
@@ -61,17 +63,18 @@ func TestLayout_SevenNodesFitBothScreens(t *testing.T) {
 	p.run("kill leader")
 	p.elect("n3")
 	p.run("put x 1")
-	p.click("[data-do=play]")
 
 	for _, s := range []screen{laptop, phone} {
-		p.do(chromedp.EmulateViewport(s.width, s.height), chromedp.KeyEvent(kb.End))
+		p.resize(s)
+		p.see(`document.querySelector('[data-key=x]')`)
 		require.Empty(t, eval[[]string](p, outOfSight), "%v", s)
 		require.Equal(t, s.width, eval[int64](p, `document.documentElement.scrollWidth`))
 	}
 
 	r := p.replay()
 	for _, s := range []screen{laptop, phone} {
-		r.do(chromedp.EmulateViewport(s.width, s.height), chromedp.KeyEvent(kb.Home))
+		r.resize(s)
+		r.do(chromedp.KeyEvent(kb.Home))
 		require.Empty(t, eval[[]string](r, overlappingLabels), "%v", s)
 	}
 }
@@ -81,18 +84,44 @@ func TestPage_KeysWorkAfterClick(t *testing.T) {
 	p := show(t, stage5, 5)
 	p.click("[data-node=n2]")
 	require.Contains(t, p.text(), "votedFor")
-	p.click("[data-line='kill n2']")
-	p.wait(`document.querySelector('[data-node=n2].dead')`)
+	p.click(".inspector [data-line='kill n2']")
+	p.wait(says("n2 dies."))
 
-	p.do(chromedp.KeyEvent(" "))
-	require.Contains(t, p.text(), "▶ Play")
+	p.do(chromedp.KeyEvent(kb.ArrowLeft))
+	require.False(t, eval[bool](p, says("n2 dies.")))
 
-	p.do(chromedp.KeyEvent("l"))
-	p.run("status")
-	require.NotContains(t, eval[string](p, `document.querySelector('.answers').textContent`), "restart")
+	p.click("[name=line]") // the arrows also step from an empty prompt
+	p.do(chromedp.KeyEvent(kb.ArrowRight))
+	require.True(t, eval[bool](p, says("n2 dies.")))
 
-	p.do(chromedp.KeyEvent(kb.Escape), chromedp.KeyEvent(" ")) // Escape leaves the command field
-	require.Contains(t, p.text(), "▶ Play")
+	p.do(chromedp.KeyEvent("x"), chromedp.KeyEvent(kb.ArrowLeft))
+	require.True(t, eval[bool](p, says("n2 dies.")), "in a line, they move the cursor")
+}
+
+// says returns an expression that is true if the picture's sentence has some words.
+func says(words string) string {
+	return fmt.Sprintf(`document.querySelector('.headline').textContent.includes(%q)`, words)
+}
+
+func TestPage_TellsElectionWithoutCommand(t *testing.T) {
+	t.Parallel()
+	p := showLab(t, lab.Options{Stage: 5, Program: stage5, Nodes: 3, Page: true})
+	p.run("pause leader")
+	p.wait(says("is paused"))
+	p.wait(says("so it’s the leader"))
+}
+
+func TestPage_WhyStressesMajorityOfCommit(t *testing.T) {
+	t.Parallel()
+	p := show(t, stage5, 3)
+	p.run("put x 1")
+	p.waitForLogs(3, "[data-key=x]")
+
+	p.pressUntil("back", says("so it’s committed"))
+	require.NotContains(t, p.text(), "§")
+
+	p.click("[data-do=why]")
+	require.Contains(t, eval[string](p, `document.querySelector('.decides').innerText`), "Do most nodes confirm")
 }
 
 // virtualClock lets exactly the time pass that the player waits for, so it draws the same pictures on any machine.
@@ -114,29 +143,30 @@ func TestPage_ElectionIsSlowEnoughToSee(t *testing.T) {
 	t.Cleanup(func() { l.Close() })
 	require.NoError(t, l.Scene(t.Context(), strings.NewReader("kill n1\nwait put x 1 => ok\n"), io.Discard))
 
-	p := (&page{t: t, lab: l}).replay()
+	file := filepath.Join(t.TempDir(), "recording.html")
+	require.NoError(t, l.WriteRecording(file))
 	require.NoError(t, l.Close())
-	p.wait(`(document.querySelector('[data-do=next]').click(), document.querySelector('.node.dead'))`)
+	p := open(t, "file://"+file)
 	eval[bool](p, virtualClock)
 	eval[bool](p, `{
 		const sights = ['.node.dead', '.timer:is([data-left^="1"]:not([data-left="100"]), [data-left="0"])',
-			'[data-kind=RequestVote]', '[data-kind=RequestVoteReply]', '.node.leader']
+			'.rows [data-kind=RequestVote]', '.rows [data-kind=RequestVoteReply]', '.node.leader']
 		window.missed = sights
 
 		// Each must be in a later picture than the one before it.
 		new MutationObserver(() => {
-			const slow = document.querySelector('.pace span:not(.unseen)')
-			if (slow && document.querySelector(sights[0])) sights.shift()
+			if (document.querySelector(sights[0])) sights.shift()
 		}).observe(document.body, { subtree: true, attributes: true })
 		true
 	}`)
 
-	p.click("[data-do=play]")
-	p.wait(`document.querySelector('.node.leader')`)
+	for !eval[bool](p, says("so it’s the leader")) {
+		p.click("[data-do=next]:not([aria-disabled=true])")
+		p.wait(`document.querySelector('.player').ariaBusy === 'false'`)
+	}
 	require.Empty(t, eval[[]string](p, `missed`))
 
-	// A paused player sets no timers, so the virtual clock stands still.
-	p.do(chromedp.KeyEvent(kb.End))
+	// A player that waits sets no timers, so the virtual clock stands still.
 	eval[bool](p, `window.readings = [], true`)
 	p.wait(`(readings.push(performance.now()), readings.at(-10) === readings.at(-1))`)
 }

@@ -13,15 +13,11 @@ import (
 // A scene is one that the playground offers as a card.
 type scene struct {
 	Name    string
+	Title   string
 	Opening string // the first sentences of its first caption
 }
 
-// Title returns the scene's name as words.
-func (s scene) Title() string {
-	return strings.ToUpper(s.Name[:1]) + strings.ReplaceAll(s.Name[1:], "-", " ")
-}
-
-var firstCaption = regexp.MustCompile(`(?m)^# (.*[.?])`)
+var opening = regexp.MustCompile(`(?m)^## (.*)\n(?s:.*?)^# (.*[.?])`)
 
 // findScenes returns the scenes of each stage. Those that the stage before doesn't have come first.
 func findScenes(w stages.Workbook) ([][]scene, error) {
@@ -36,8 +32,9 @@ func findScenes(w stages.Workbook) ([][]scene, error) {
 		var added, kept []scene
 		for _, file := range slices.Sorted(maps.Keys(files)) {
 			s := scene{Name: strings.TrimSuffix(file, ".scene")}
-			if caption := firstCaption.FindSubmatch(files[file]); caption != nil {
-				s.Opening = string(caption[1])
+			if match := opening.FindSubmatch(files[file]); match != nil {
+				s.Title = string(match[1])
+				s.Opening = string(match[2])
 			}
 
 			if before[file] == nil {

@@ -44,7 +44,7 @@ export const election = [
   step(
     'n1',
     { role: 'candidate', term: 2 },
-    { because: [{ text: 'silence' }], send: [request], detail: { votes: ['n1'] } },
+    { because: [{ section: '§5.2', text: 'silence' }], send: [request], detail: { votes: ['n1'] } },
   ),
   step('n2', { term: 2 }, { recv: request, send: [vote], detail: { voted_for: 'n1' } }),
   step('n1', { role: 'leader', term: 2 }, { recv: vote, detail: { votes: ['n1', 'n2'] } }),

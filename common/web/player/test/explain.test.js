@@ -22,6 +22,21 @@ test('the checks go up to the one that decides', () => {
   )
 })
 
+test('at an ordinary commit, the majority is stressed, and not the entry’s term', () => {
+  const leader = { role: 'leader', log: [1, 1] }
+  const progress = [2, 2, 1].map((match, i) => ({ node: `n${i + 1}`, match_index: match, next_index: 3 }))
+  const recv = message('n2>n1', 'AppendEntriesReply', 1, { success: true, index: 2 })
+  const { checks } = explainLast(
+    step('n1', { ...leader, commit_index: 1 }),
+    step('n1', { ...leader, commit_index: 2 }, { recv, detail: { progress } }),
+  )
+
+  assert.deepEqual(
+    checks?.map(check => `${check.section} ${check.decides}`),
+    ['§5.3 true', '§5.4.2 false'],
+  )
+})
+
 test('the verdict is what the node did, also with a bug', () => {
   assert.equal(askWithStaleLog(true).headline, 'n3 votes for n1, although n1’s log is behind its own.')
 })

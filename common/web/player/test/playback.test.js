@@ -1,38 +1,120 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { FLIGHT, MAX_FLIGHTS } from '../page/model/flights.js'
+import { MAX_FLIGHTS } from '../page/model/flights.js'
 import { Playback } from '../page/model/playback.js'
 import { MAX_FRAMES } from '../page/model/timeline.js'
 import { election, message, record, step } from './events.js'
 
 const TICK = 10
 
-const begin = { command: { line: 'a line' } }
+/** @param {string} line */
+const begin = line => ({ command: { line } })
 const heartbeat = { recv: message('n1>n2', 'AppendEntries', 1) }
 
 /**
- * watch follows a cluster that is idle from now on.
+ * watch lets the reader's time pass, and returns the pictures on the way.
  * @param {Playback} playback
  * @param {number} duration
  */
 function watch(playback, duration) {
-  playback.live = true
   return Array.from({ length: duration / TICK }, () => {
-    playback.recording.add({ at: playback.timeline.now + TICK })
+    if (playback.real) playback.recording.add({ at: playback.timeline.now + TICK })
     playback.advance(TICK)
     return playback.picture()
   })
 }
 
-test('a live election is stretched, in causal order, and then the page catches up', () => {
-  const playback = new Playback(record(...election))
-  const pictures = watch(playback, 6000)
-  const seen = pictures.map(({ flights, nodes }) => flights[0]?.message.kind ?? nodes[0].role)
+const ELECTION = [
+  'n1’s timer runs out first, so it asks for votes.',
+  'n2 votes for n1.',
+  'Two of three have voted for n1, so it’s the leader.',
+]
+const lineWithElection = [...election.slice(0, 3), begin('sleep 1s'), ...election.slice(3)]
 
-  assert.deepEqual([...new Set(seen)], ['follower', 'RequestVote', 'RequestVoteReply', 'leader'])
-  for (const phase of new Set(seen)) assert.ok(seen.filter(s => s === phase).length >= FLIGHT / TICK - 1, phase)
-  assert.equal(Math.round(pictures[124].timers.get('n1')?.left ?? 0), 150, 'half of the timer takes 1.25 s')
-  assert.equal(playback.isBehind, false)
+test('Next plays one beat, and then the time stands still', () => {
+  const playback = new Playback(record(...lineWithElection), { waits: true })
+  playback.open()
+  assert.equal(watch(playback, 5000).at(-1)?.beat, undefined)
+
+  for (const [i, sentence] of ELECTION.entries()) {
+    playback.next()
+    const pictures = watch(playback, 10_000)
+    assert.deepEqual(new Set(pictures.map(picture => picture.beat?.sentence)), new Set([sentence]))
+    assert.equal(pictures.at(-1)?.nodes[0].role, i < 2 ? 'candidate' : 'leader')
+    assert.equal(playback.isRunning, false)
+  }
+  assert.equal(playback.nextBeat, undefined)
+})
+
+test('Back returns to the picture in which a beat has rested, with its messages', () => {
+  const playback = new Playback(record(...lineWithElection), { waits: true })
+  playback.moves = false
+  playback.next()
+  const rest = playback.picture()
+  assert.deepEqual(
+    rest.flights.map(({ message, progress }) => [message.kind, progress]),
+    [['RequestVote', 1]],
+  )
+
+  playback.next()
+  playback.back()
+  assert.deepEqual(playback.picture(), rest)
+})
+
+test('with every message, a beat is one step', () => {
+  const playback = new Playback(record(...lineWithElection), { waits: true })
+  playback.moves = false
+  playback.next()
+  playback.next()
+
+  playback.toggleEveryMessage()
+  assert.equal(playback.beat?.sentence, 'n2 votes for n1.')
+  playback.next()
+  assert.equal(playback.beat?.sentence, 'n1 becomes the leader of term 2.')
+})
+
+test('a live page plays each beat for long enough to be read, and then catches up', () => {
+  const playback = new Playback(record(...lineWithElection), { real: true })
+  const pictures = watch(playback, 15_000)
+
+  const sentences = pictures.map(picture => picture.beat?.sentence)
+  assert.deepEqual([...new Set(sentences)], ELECTION)
+  for (const sentence of ELECTION) assert.ok(sentences.filter(s => s === sentence).length * TICK > 2000, sentence)
+
+  const halfway = pictures.findIndex(picture => (picture.timers.get('n1')?.left ?? 300) <= 150)
+  assert.ok(halfway * TICK > 500, 'the timer runs down slowly')
+  assert.ok(playback.timeline.now - (pictures.at(-1)?.at ?? 0) < 500)
+})
+
+test('a new command drops the beats that are left', () => {
+  const playback = new Playback(record(...lineWithElection), { real: true })
+  watch(playback, 500)
+
+  const { recording, timeline } = playback
+  recording.add({ at: timeline.now, ...begin('kill n1') })
+  recording.add({ at: timeline.now, process: { node: 'n1', state: 'dead' } })
+  playback.dropBefore(recording.lines[recording.lines.length - 1].start)
+
+  const picture = watch(playback, 100).at(-1)
+  assert.equal(picture?.beat?.sentence, 'n1, the leader, dies.')
+  assert.equal(picture?.nodes[0].state, 'dead')
+})
+
+test('a live page under load doesn’t fall behind, and still tells an election', () => {
+  const playback = new Playback(record(step('n1', { role: 'leader' }), step('n2')), { real: true })
+  const sentences = new Set()
+
+  for (let second = 1; second <= 60; second++) {
+    const log = Array(second).fill(1)
+    const role = second > 30 ? 'leader' : 'follower'
+    const at = playback.timeline.now
+    playback.recording.add({ at, ...step('n1', { role: 'leader', log }) })
+    playback.recording.add({ at, ...step('n2', { role, term: second > 30 ? 2 : 1, log }) })
+    for (const picture of watch(playback, 1000)) sentences.add(picture.beat?.sentence)
+  }
+
+  assert.ok(sentences.has('n2 is the new leader.'))
+  assert.ok(playback.timeline.now - playback.picture().at < 10_000)
 })
 
 test('a reply to a heartbeat leaves after the heartbeat has arrived', () => {
@@ -64,16 +146,14 @@ test('stepping skips heartbeats and repetitions, but not a new commit index', ()
   )
 })
 
-test('a recording opens at its start, and waits at the end of a caption', () => {
-  const playback = new Playback(record(step('n1'), { caption: 'one' }, ...election, { caption: 'two' }, step('n1')))
+test('a recording with captions opens at the end of the first, and each is a beat', () => {
+  const recording = record(step('n1'), { caption: 'One. It has two sentences.' }, ...election, { caption: 'Two.' })
+  const playback = new Playback(recording, { waits: true })
   playback.open()
-  assert.equal(playback.picture().nodes[0].role, 'follower')
 
-  playback.playing = true
-  playback.advance(60_000)
-  assert.equal(playback.playing, false)
-  assert.equal(playback.picture().caption?.text, 'one')
-  assert.equal(playback.picture().nodes[0].role, 'leader')
+  const { beat, nodes } = playback.picture()
+  assert.deepEqual([beat?.sentence, beat?.remark, nodes[0].role], ['One.', 'It has two sentences.', 'leader'])
+  assert.equal(playback.beats.length, 2)
 })
 
 test('of a long run, only the end is kept, with the state of all nodes', () => {
@@ -86,10 +166,11 @@ test('of a long run, only the end is kept, with the state of all nodes', () => {
   assert.ok(recording.flights.all.length <= MAX_FLIGHTS)
   assert.ok(recording.commands.length <= MAX_FRAMES)
 
+  assert.ok(recording.lines.length <= MAX_FRAMES)
+
   const playback = new Playback(recording)
-  const [picture] = watch(playback, TICK)
-  assert.equal(playback.isBehind, false)
-  assert.equal(picture.nodes[1].log.length, 1)
+  playback.skip()
+  assert.equal(playback.picture().nodes[1].log.length, 1)
 })
 
 test('endless elections go on in the background', () => {
@@ -100,31 +181,6 @@ test('endless elections go on in the background', () => {
   assert.equal(timeline.last.nodes[0].term, 5)
 })
 
-test('a playback that runs on leaves time to read a caption', () => {
-  const playback = new Playback(record(step('n1'), { caption: 'This takes more than a second to read.' }, ...election))
-  playback.advance(TICK)
-  playback.advance(1000)
-  assert.equal(playback.position, TICK)
-})
-
-test('the outcome of a caption singles out no node, and no message that has arrived', () => {
-  const recording = record(...election)
-  const { act, flights } = recording.outcome(recording.timeline.last.shown)
-  assert.deepEqual([act, flights], [{}, []])
-})
-
-test('the outcome of a caption has all messages that were lost at its end', () => {
-  const send = ['n1>n2', 'n1>n3'].map(link => message(link, 'RequestVote', 1))
-  const losses = send.map(m => ({ message: { ...m, sent: 0, lost: true } }))
-  const recording = record(step('n2'), step('n3'), step('n1', { role: 'candidate' }, { send }), ...losses)
-
-  const { flights } = recording.outcome(recording.timeline.last.shown)
-  assert.deepEqual(
-    flights.map(flight => flight.message),
-    send.toReversed(),
-  )
-})
-
 test('a repetition is no news because a heartbeat is in the same step', () => {
   const recv = message('n3>n1', 'PreVote', 1)
   const send = [message('n1>n2', 'AppendEntries', 1)]
@@ -132,80 +188,10 @@ test('a repetition is no news because a heartbeat is in the same step', () => {
   assert.equal(timeline.frames.filter(frame => frame.isStop).length, 1)
 })
 
-test('a command returns to the present, but leaves it to the playback to hurry there', () => {
-  const playback = new Playback(record(...election))
-  watch(playback, 1000)
-  playback.stayLive()
-  assert.equal(playback.isBehind, true)
-
-  playback.pause()
-  assert.equal(playback.isBehind, true, 'the cluster goes on')
-  playback.stayLive()
-  assert.equal(playback.isBehind, false)
-})
-
-/**
- * untilRest plays a cluster whose time stands still, and returns the pictures on the way.
- * @param {Playback} playback
- */
-function untilRest(playback) {
-  const pictures = []
-  playback.live = true
-  playback.playing = true
-  while (playback.isRunning) {
-    assert.ok(pictures.length < 60_000 / TICK, 'it comes to rest')
-    playback.advance(TICK)
-    pictures.push(playback.picture())
-  }
-  return pictures
-}
-
-test('a killed leader is dead within half a second, whatever was left to show', () => {
-  const killed = { process: { node: 'n1', state: /** @type {const} */ ('dead') } }
-  const recording = record(begin, ...election.slice(0, 4), begin, ...election.slice(4), killed)
-  const pictures = watch(new Playback(recording), 500)
-  assert.equal(pictures.at(-1)?.nodes[0].state, 'dead')
-})
-
-test('only the latest command is in slow motion', () => {
-  const last = untilRest(new Playback(record(begin, ...election), true))
-  const earlier = untilRest(new Playback(record(begin, ...election, begin), true))
-  assert.ok(last.length > 4000 / TICK)
-  assert.ok(earlier.length < 500 / TICK)
-})
-
-test('the removal of a node is in slow motion, although it ends with its process', () => {
-  const playback = new Playback(record(begin, ...election, { process: { node: 'n2', state: 'gone' } }), true)
-  assert.ok(untilRest(playback).length > 4000 / TICK)
-})
-
-test('a stretch with only heartbeats passes quickly, and nothing after it is missed', () => {
-  const heartbeats = Array.from({ length: 400 }, (_, i) => ({ at: 5 * i, ...step('n2', {}, heartbeat) }))
-  const request = { at: 2000, message: { ...message('client>n2', 'get', 0), sent: 1999 } }
-  const pictures = untilRest(new Playback(record(step('n2'), ...heartbeats, request), true))
-
-  assert.ok(pictures.filter(picture => picture.at < 1999).length < 300 / TICK)
-  assert.ok(pictures.filter(picture => picture.flights.length > 0).length >= FLIGHT / TICK - 1)
-})
-
-test('a cluster whose time stands still rests at its end, without a message in the air', () => {
-  const unanswered = step('n2', { role: 'candidate', term: 3 }, { send: [message('n2>n1', 'RequestVote', 3)] })
-  const playback = new Playback(record(...election, begin, unanswered), true)
-  const { shown, flights, act } = untilRest(playback).at(-1) ?? assert.fail()
-  assert.deepEqual([shown, flights, act], [playback.timeline.end, [], { rest: true }])
-
-  playback.pause(playback.previousStop)
-  assert.equal(playback.picture().flights.length, 1)
-  playback.pause(playback.nextStop)
-  assert.equal(playback.isAtRest, true)
-
-  playback.replay()
-  assert.equal(playback.picture().nodes[1].role, 'follower')
-  assert.equal(playback.picture().nodes[0].role, 'leader')
-})
-
-test('a live page that has half a minute to play skips to the present', () => {
-  const playback = new Playback(record(...election, { at: 30_000 }))
-  watch(playback, TICK)
-  assert.equal(playback.isBehind, false)
+test('a client that retries is shown only a few times', () => {
+  const retries = Array.from({ length: 50 }, (_, i) => ({
+    message: { from: 'client', to: 'n1', kind: 'Request', text: 'put x 1', key: String(i), sent: 0 },
+  }))
+  const { frames } = record(step('n1'), begin('put x 1'), ...retries).timeline
+  assert.equal(frames.filter(frame => frame.isStop && frame.act.message).length, 3)
 })

@@ -5,13 +5,15 @@
 /** @import { Topic } from './topics.js' */
 import { explain } from './explain.js'
 import { FLIGHT } from './flights.js'
-import { pushBounded } from './lists.js'
+import { pushBounded, remember } from './lists.js'
 import { tell } from './sentences.js'
-import { INSTANT } from './timeline.js'
+import { INSTANT, MAX_FRAMES } from './timeline.js'
 import { TIMEOUT } from './timers.js'
 import { HEAVIEST, topicsOf, weightOf } from './topics.js'
 
 /**
+ * @typedef {{start: number, end: number}} Span
+ *
  * @typedef {object} Stretch
  * @property {Line} line
  * @property {number} start
@@ -24,20 +26,20 @@ import { HEAVIEST, topicsOf, weightOf } from './topics.js'
  * @typedef {Words & Stretch} Beat
  */
 
-export const MAX_BEATS = 4
-
-const MAX_FRAMES = 2000 // of a line
+const MAX_BEATS = 4
 
 /** A Line is a command with all that follows it. What happens long after a command is a line without a text. */
 export class Line {
   /** The frames that are worth a look. @type {Frame[]} */
   frames = []
-  /** A script's captions take the place of our own sentences. @type {Caption[]} */
-  captions = []
+  /** A script's captions take the place of our own sentences. @type {Map<Caption, Span>} */
+  captions = new Map()
   /** The frame in which the command ends. @type {Frame | undefined} */
   answer
   /** @type {Beat[] | undefined} */
   #beats
+  /** @type {Beat[] | undefined} */
+  #steps
 
   /**
    * @param {string} text
@@ -54,9 +56,10 @@ export class Line {
 
   /** @param {Frame} frame */
   add(frame) {
-    if (frame.caption && frame.caption !== this.captions.at(-1)) this.captions.push(frame.caption)
-    if (frame.isStop || frame.caption) pushBounded(this.frames, frame, this.#bound)
-    this.#beats = undefined
+    const { caption, isStop, shown } = frame
+    if (caption) remember(this.captions, caption, { start: shown, end: shown }).end = shown
+    if (isStop) pushBounded(this.frames, frame, MAX_FRAMES)
+    if (caption || isStop) this.#beats = this.#steps = undefined
   }
 
   get end() {
@@ -64,26 +67,32 @@ export class Line {
     return last ? last.shown + last.hold - INSTANT / 2 : this.start
   }
 
-  get #bound() {
-    return this.captions.length > 0 ? Infinity : MAX_FRAMES
-  }
-
   get beats() {
-    this.#beats ??= this.captions.length > 0 ? this.captions.map(caption => this.#captionBeat(caption)) : this.#tell()
+    const captions = [...this.captions]
+    this.#beats ??= captions.length > 0 ? captions.map(([caption, span]) => this.#quote(caption, span)) : this.#tell()
     return this.#beats
   }
 
-  /** Each step as a beat of its own. @returns {Beat[]} */
+  /** Each step as a beat of its own. */
   get steps() {
-    const stops = this.frames.filter(frame => frame.isStop)
-    return stops.map((frame, i) => {
+    this.#steps ??= this.frames.map((frame, i) => {
+      const { received = [], sent = [] } = frame.act
       const { headline, effect, output } = explain(frame.act)
-      const remark = effect ?? output?.split('\n')[0]
-      const end = Math.min(frame.shown + FLIGHT, (stops[i + 1]?.shown ?? frame.shown + frame.hold) - INSTANT)
-      const flights = [...(frame.act.received ?? []), ...(frame.act.sent ?? [])]
-      const stretch = { line: this, start: frame.shown, end, frames: [frame], flights, weight: 0, reason: frame }
-      return { label: '', sentence: headline, remark, ...stretch }
+      const words = { label: '', sentence: headline, remark: effect ?? output?.split('\n')[0] }
+
+      const next = this.frames[i + 1]?.shown ?? frame.shown + frame.hold
+      const span = { start: frame.shown, end: Math.max(frame.shown, Math.min(frame.shown + FLIGHT, next - INSTANT)) }
+      return {
+        ...words,
+        ...span,
+        line: this,
+        frames: [frame],
+        flights: [...received, ...sent],
+        weight: 0,
+        reason: frame,
+      }
     })
+    return this.#steps
   }
 
   /** #tell gives a beat to each of the weightiest topics. The last beat plays on to the end of the line. */
@@ -93,7 +102,7 @@ export class Line {
     let previous = this.start
     return topics.map((topic, i) => {
       const { frames, kind, request } = topic
-      const flights = flightsOf(topic)
+      const flights = [...lossesBefore(topic, topics.slice(0, i)), ...flightsOf(topic)]
       const lead = kind === 'campaign' || kind === 'poll' ? TIMEOUT : 0 // the timers run down
       const earliest = Math.min(frames[0].shown - lead, ...flights.map(flight => flight.start))
 
@@ -124,15 +133,13 @@ export class Line {
   }
 
   /**
-   * #captionBeat ends with the picture that a caption describes. Its messages are those of its last weighty topic.
+   * #quote makes a beat of a caption, which describes the picture at its end. Its messages are those of its last topic.
    * @param {Caption} caption
+   * @param {Span} span
    * @returns {Beat}
    */
-  #captionBeat(caption) {
-    const all = this.frames.filter(frame => frame.caption === caption)
-    const frames = all.filter(frame => frame.isStop)
-    const end = all[all.length - 1].shown
-
+  #quote(caption, { start, end }) {
+    const frames = this.frames.filter(frame => frame.caption === caption)
     const topics = topicsOf(frames)
     const topic = topics.findLast(({ kind }) => kind !== 'learn' && kind !== 'noOp') ?? topics.at(-1)
     const underway = frames.flatMap(frame => frame.act.sent ?? []).filter(flight => flight.end > end)
@@ -140,7 +147,7 @@ export class Line {
     const reason = (topic?.frames ?? frames).findLast(frame => frame.act.turn)
 
     const [sentence, ...rest] = caption.text.split(/(?<=[.?!]) /)
-    const stretch = { line: this, start: all[0].shown, end, frames, flights, reason, weight: HEAVIEST }
+    const stretch = { line: this, start, end, frames, flights, reason, weight: HEAVIEST }
     return { label: '', sentence, remark: rest.join(' '), ...stretch }
   }
 }
@@ -161,8 +168,18 @@ function weightiest(topics) {
   return chosen
 }
 
+/**
+ * lossesBefore keeps the lost messages in sight while a node counts its replies, because they explain the empty slots.
+ * @param {Topic} topic
+ * @param {Topic[]} earlier
+ */
+function lossesBefore({ kind }, earlier) {
+  const cause = earlier.findLast(topic => topic.kind === { commit: 'append', count: 'campaign' }[String(kind)])
+  return cause ? flightsOf(cause).filter(flight => flight.lost) : []
+}
+
 /** In these topics, what a node sends is the point. */
-const SENDING = ['poll', 'campaign', 'deny', 'taken', 'reject']
+const SENDING = ['poll', 'campaign', 'grant', 'deny', 'taken', 'reject']
 
 /**
  * flightsOf returns what the nodes of a topic receive, and what they send in vain.

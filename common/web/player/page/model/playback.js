@@ -75,11 +75,6 @@ export class Playback {
     return this.#isPlaying || (this.follows && (this.real || Boolean(this.nextBeat)))
   }
 
-  /** Whether there's more to show before the present. */
-  get isBehind() {
-    return this.#isPlaying || Boolean(this.nextBeat) || !this.follows
-  }
-
   get isPlaying() {
     return this.#isPlaying
   }
@@ -93,7 +88,7 @@ export class Playback {
   /** open goes to the beginning of a complete recording. */
   open() {
     const [first] = this.beats
-    this.#rest(first?.line.captions.length ? first : undefined)
+    this.#rest(first?.line.captions.size ? first : undefined)
   }
 
   /** next plays the next beat. Without one, it goes to the present. */
@@ -170,18 +165,20 @@ export class Playback {
    */
   #follow(passed) {
     const { beat, timeline } = this
-    const isRead = !beat || this.#watched >= READING * (beat.sentence + beat.remark).length
+    if (beat && this.#watched < READING * (beat.sentence + beat.remark).length) return
+
     const isWorthTelling = (/** @type {Beat} */ { line, weight, frames }) =>
       line.text || weight === HEAVIEST || timeline.now - frames[0].at < STALE
     const next = this.beats.find(other => other.start > this.#anchor && isWorthTelling(other))
 
-    if (!next) this.position = clamp(this.position + passed, timeline.end - LAG, timeline.end)
-    else if (isRead) this.#play(next)
+    if (next) this.#play(next)
+    else this.position = clamp(this.position + passed, timeline.end - LAG, timeline.end)
   }
 
   /** @param {Beat} beat */
   #play(beat) {
-    this.position = this.#anchor = beat.start
+    this.position = beat.start
+    this.#anchor = beat.start
     this.#watched = 0
     this.#isPlaying = true
     if (!this.moves) this.#arrive(beat)

@@ -119,8 +119,8 @@ export class Recording {
   /** @param {string} text @param {number} start */
   #beginLine(text, start, isSilent = false) {
     const line = new Line(text, start, this.cluster.features, isSilent)
-    const oldest = this.timeline.frames[0].shown
-    this.lines = [...this.lines.filter(line => line.end >= oldest), line]
+    this.lines.push(line)
+    while (this.lines[0].end < this.timeline.frames[0].shown && this.lines.length > 1) this.lines.shift()
     return line
   }
 
@@ -169,6 +169,9 @@ export class Recording {
 
   /** @param {string} text */
   #addCaption(text) {
+    const isAtPrompt = this.cluster.commands && !this.scene
+    if (isAtPrompt) return
+
     this.#endCaption()
     const isFirst = !this.timeline.last.caption
     if (isFirst) {

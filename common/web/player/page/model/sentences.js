@@ -67,7 +67,6 @@ const TELLERS = {
   deny,
   taken,
   count,
-  win,
   noOp,
   stepDown,
   reject,
@@ -211,7 +210,7 @@ function staleness(name, { nodes, calls }) {
   const applied = nodes.find(node => node.name === name)?.applied_index ?? Infinity
   const later = nodes.flatMap(node => node.log.filter(({ index }) => applied < index && index <= node.applied_index))
   const missed = calls?.at(-1)?.missed?.request ?? later.findLast(isWrite)
-  return missed && `${name} hasn’t applied ${quote(missed.text)}, as another node has.`
+  return missed && `That may be stale: another node has applied ${quote(missed.text)}, but ${name} hasn’t.`
 }
 
 /** What a node means by the code of an error. @type {Record<string, string>} */
@@ -441,7 +440,10 @@ function taken({ who }) {
 }
 
 /** @param {Facts} facts */
-function count({ last: { after } }) {
+function count(facts) {
+  const { after } = facts.last
+  if (after.role === 'leader') return win(facts)
+
   const tallies = countVotes(after)
   return {
     label: `${short(tallies)}: not elected`,

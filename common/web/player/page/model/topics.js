@@ -26,13 +26,16 @@ const BY_WEIGHT = /** @type {const} */ ([
   ['campaign'],
   ['snapshot', 'catchUp'],
   ['commit', 'change', 'read', 'forward', 'install', 'deny'],
-  ['process', 'faults', 'answer', 'win', 'stepDown', 'erase', 'refuse'],
+  ['process', 'faults', 'answer', 'stepDown', 'erase', 'refuse'],
 ])
 
 export const HEAVIEST = BY_WEIGHT.length - 1
 
 /** @param {Topic} topic */
-export const weightOf = ({ kind }) => BY_WEIGHT.findIndex(kinds => kinds.some(other => other === kind))
+export function weightOf({ kind, frames }) {
+  const isVictory = kind === 'count' && frames.at(-1)?.act.turn?.after.role === 'leader'
+  return isVictory ? HEAVIEST : BY_WEIGHT.findIndex(kinds => kinds.some(other => other === kind))
+}
 
 /** @param {Frame[]} frames */
 export function topicsOf(frames) {
@@ -49,7 +52,7 @@ export function topicsOf(frames) {
     if (key) {
       const topic = topics.get(key.join()) ?? { kind: key[0], frames: [] }
       topic.frames.push(frame)
-      if (key[0] === 'answer' || key[0] === 'read' || isCausedByClient(frame)) topic.request ??= request
+      if (key[0] === 'answer' || key[0] === 'read' || command || isCausedByClient(frame)) topic.request ??= request
       topics.set(key.join(), topic)
     }
 
@@ -73,8 +76,6 @@ function isWorthTelling({ kind, frames, request }, i, all) {
       const later = all.slice(i + 1).flatMap(topic => topic.frames)
       return message?.lost || !later.some(frame => frame.act.message?.to === 'client')
     }
-    case 'count':
-      return !all.some(topic => topic.kind === 'win' && topic.frames[0].act.turn?.after.name === turn?.after.name)
     case 'noOp':
       return !turn || turn.before.commit_index === turn.after.commit_index || committedIn(turn).some(isWrite)
     case 'learn':
@@ -186,7 +187,7 @@ function keyOfTurn(turn, topics) {
 function keyInElection(turn) {
   const { step, before, after } = turn
   if (after.role === 'leader' && (before.role !== 'leader' || before.term < after.term)) {
-    return ['win', after.name, after.term]
+    return ['count', after.name, after.term]
   }
   if (after.role === 'candidate' && before.term < after.term) return ['campaign', after.term]
   if (after.role === 'precandidate' && before.role !== 'precandidate') return ['poll', after.term]
@@ -194,7 +195,7 @@ function keyInElection(turn) {
   const vote = step.send?.find(m => m.kind === 'RequestVoteReply' || m.kind === 'PreVoteReply')
   if (vote && isRejection(vote)) {
     const { section } = objectionIn(turn) ?? {}
-    if (section === '§5.1') return undefined
+    if (section === '§5.1' || receivedIn(step).length > 1) return undefined
     return section === '§5.2' ? ['taken', vote.term] : ['deny', section]
   }
   if (vote?.kind === 'RequestVoteReply') return ['grant', vote.term]

@@ -10,6 +10,9 @@ import { promptView } from './prompt.js'
 import { safetyView, violationsView } from './safety.js'
 import { whyView } from './why.js'
 
+/** A plain picture leaves out the remarks with these words. */
+const ADVANCED = /\b(term|log|entry|entries)\b/
+
 /** @param {Player} player @param {Picture} picture */
 export function fullView(player, picture) {
   const { source, recording, notice, isPlain } = player
@@ -63,12 +66,16 @@ const detailsView = (player, picture) => inspectorView(player, picture) ?? (play
  */
 function sentenceView({ recording, isPlain }, picture) {
   const { sentence, remark } = picture.beat ?? summarize(picture, isPlain)
-  const captions = recording.beats().filter(beat => beat.line.captions.length > 0)
+  const captions = recording.beats().filter(beat => beat.line.captions.size > 0)
 
   return h(
     'div.sentence.stack',
     {},
-    h('div', { 'aria-live': 'polite', 'aria-atomic': true }, wordsView({ sentence, remark: isPlain ? '' : remark })),
+    h(
+      'div',
+      { 'aria-live': 'polite', 'aria-atomic': true },
+      wordsView({ sentence, remark: isPlain && ADVANCED.test(remark ?? '') ? '' : remark }),
+    ),
     captions.map(caption => h('div', { 'aria-hidden': true }, wordsView(caption))),
   )
 }

@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict'
+import test from 'node:test'
+import { election, message, record, step } from './events.js'
+
+/** @param {string} line */
+const begin = line => ({ command: { line } })
+
+/** @param {string} line */
+const end = line => ({ command: { line, done: true } })
+
+/** @param {Parameters<typeof record>} events */
+const sentencesOf = (...events) =>
+  record(...events)
+    .beats()
+    .map(beat => beat.sentence)
+
+/** @param {string} node @returns {{process: import('../page/model/events.js').Process}} */
+const dies = node => ({ process: { node, state: 'dead' } })
+
+/** @param {number[]} matches the leader's matchIndex of each node */
+const knowing = (...matches) => ({
+  progress: matches.map((match, i) => ({ node: `n${i + 1}`, match_index: match, next_index: match + 1 })),
+})
+
+const entries = [{ index: 1, term: 1, text: 'put x 1' }]
+const append = message('n1>n2', 'AppendEntries', 1, { entries: [{ first: 1, last: 1, term: 1 }] })
+const saved = message('n2>n1', 'AppendEntriesReply', 1, { success: true, index: 1 })
+
+/** The client asks n1 for a write, which appends it. */
+const write = [
+  step('n1', { role: 'leader' }),
+  step('n2'),
+  begin('put x 1'),
+  { message: { ...message('client>n1', 'Request', 0, { op: 'put' }), text: 'put x 1', sent: 0 } },
+  step('n1', { role: 'leader', log: [1] }, { entries, send: [append], detail: knowing(1, 0, 0) }),
+]
+
+test('a write is saved, committed and learned', () => {
+  const sentences = sentencesOf(
+    ...write,
+    step('n2', { log: [1] }, { entries, recv: append, send: [saved] }),
+    step('n1', { role: 'leader', log: [1], commit_index: 1 }, { recv: saved, detail: knowing(1, 1, 0) }),
+    step('n2', { log: [1], commit_index: 1 }),
+  )
+
+  assert.deepEqual(sentences, [
+    'n1 saves “put x 1”, and copies it to n2.',
+    'Two of three have saved “put x 1”, so it’s committed.',
+    'n2 learns that “put x 1” is committed.',
+  ])
+})
+
+test('a write that times out says how many copies it has', () => {
+  assert.equal(
+    sentencesOf(...write, end('put x 1')).at(-1),
+    'Only one of three has saved “put x 1”, so it isn’t committed.',
+  )
+})
+
+test('a commit without a majority isn’t given one as its reason', () => {
+  const commits = step('n1', { role: 'leader', log: [1], commit_index: 1 }, { detail: knowing(1, 0, 0) })
+  assert.equal(sentencesOf(...write, commits).at(-1), 'n1 commits, although only one of three has saved “put x 1”.')
+})
+
+test('the voters that reject a candidate for the same reason share a beat', () => {
+  const rejections = ['n2', 'n3'].map(voter => {
+    const recv = message(`n1>${voter}`, 'RequestVote', 2, { lastLogIndex: 1, lastLogTerm: 1 })
+    const send = [message(`${voter}>n1`, 'RequestVoteReply', 2, { voteGranted: false })]
+    return step(voter, { term: 2, log: [1, 1] }, { recv, send })
+  })
+
+  const sentences = sentencesOf(step('n2', { log: [1, 1] }), step('n3', { log: [1, 1] }), ...rejections)
+  assert.deepEqual(sentences, ['n2 and n3 reject n1, whose log is behind.'])
+})
+
+test('a line has at most four beats, and keeps the weightiest', () => {
+  const cut = { faults: [{ from: 'n1', to: 'n3', kind: 'cut' }] }
+  const sentences = sentencesOf(step('n3'), begin('a line'), dies('n3'), cut, ...election)
+
+  assert.deepEqual(sentences, [
+    'n3 dies.',
+    'Messages from n1 to n3 get lost from now on.',
+    'n1’s timer runs out first, so it asks for votes.',
+    'Two of three have voted for n1, so it’s the leader.',
+  ])
+})
+
+test('a line that only looks has no beats, whatever happens meanwhile', () => {
+  assert.deepEqual(sentencesOf(begin('status'), ...election, end('status')), [])
+})
+
+test('what happens long after a command is a line of its own', () => {
+  const recording = record(step('n1'), begin('status'), end('status'), { at: 60_000, ...dies('n1') })
+  assert.deepEqual(
+    recording.beats().map(beat => [beat.line.text, beat.sentence]),
+    [['', 'n1 dies.']],
+  )
+})
+
+test('after a scene, lines get sentences again', () => {
+  const scene = [{ scene: 'A title' }, { caption: 'n1 will die.' }, begin('kill n1'), dies('n1'), { scene: '' }]
+  const sentences = sentencesOf(step('n1'), step('n2'), ...scene, begin('kill n2'), dies('n2'))
+  assert.deepEqual(sentences, ['n1 will die.', 'n2 dies.'])
+})
