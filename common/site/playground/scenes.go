@@ -11,13 +11,9 @@ import (
 )
 
 // A scene is one that the playground offers as a card.
-type scene struct {
-	Name    string
-	Title   string
-	Opening string // the first sentences of its first caption
-}
+type scene struct{ Name, Title string }
 
-var opening = regexp.MustCompile(`(?m)^## (.*)\n(?s:.*?)^# (.*[.?])`)
+var title = regexp.MustCompile(`^## (.+)`)
 
 // findScenes returns the scenes of each stage. Those that the stage before doesn't have come first.
 func findScenes(w stages.Workbook) ([][]scene, error) {
@@ -31,10 +27,10 @@ func findScenes(w stages.Workbook) ([][]scene, error) {
 
 		var added, kept []scene
 		for _, file := range slices.Sorted(maps.Keys(files)) {
-			s := scene{Name: strings.TrimSuffix(file, ".scene")}
-			if match := opening.FindSubmatch(files[file]); match != nil {
+			name := strings.TrimSuffix(file, ".scene")
+			s := scene{Name: name, Title: name}
+			if match := title.FindSubmatch(files[file]); match != nil {
 				s.Title = string(match[1])
-				s.Opening = string(match[2])
 			}
 
 			if before[file] == nil {
