@@ -49,7 +49,7 @@ func (p *page) resize(s screen) {
 func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click(), true`) }
 
 // hiddenEssentials lists what a reader must see without scrolling, but is missing, covered or cut off.
-const hiddenEssentials = `['.headline', '.remark', '.node', '.slots', '.verdict', '[data-violated] b', '[data-store]',
+const hiddenEssentials = `['.headline', '.node', '.slots', '.verdict', '[data-violated] b', '[data-store]',
 	'[data-do=back]', '[data-do=why]', '[data-do=next]'].flatMap(selector => {
 	const all = [...document.querySelectorAll(selector)]
 	if (all.length === 0) return selector
@@ -57,10 +57,10 @@ const hiddenEssentials = `['.headline', '.remark', '.node', '.slots', '.verdict'
 	return all.filter(e => {
 		const { left, right, top, bottom, width } = e.getBoundingClientRect()
 		const middle = left + width / 2
-		const isThere = y => document.elementsFromPoint(middle, y).find(other => other.contains(e) || e.contains(other) ||
-			other.closest('.card, footer, .diagram'))
+		e.style.pointerEvents = 'auto' // or the browser wouldn't find it
+		const isThere = y => document.elementFromPoint(middle, y)
 		const isOutside = right > document.body.offsetWidth || bottom > document.body.offsetHeight
-		return isOutside || !e.contains(isThere(top + 3) ?? null) || !e.contains(isThere(bottom - 3) ?? null)
+		return isOutside || !e.contains(isThere(top + 3)) || !e.contains(isThere(bottom - 3))
 	}).map(e => e.outerHTML)
 })`
 

@@ -26,7 +26,10 @@ const MOVE = 25
 const IDLE = 100
 
 /** The rows of a figure leave room for its caption and its controls in the window. */
-const FIGURE_HEIGHT = 340
+const FIGURE_HEIGHT = 380
+
+/** The rows and the diagram need this many pixels together, as in frame.css. */
+const ROOM = { fixed: 170, node: 54 }
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
@@ -208,11 +211,19 @@ export class Player {
     this.root.ariaBusy = String(this.playback.isPlaying)
 
     render(this.root, this.compact ? figureView(this, picture) : fullView(this, picture))
+    this.#makeRoom()
     fill(this.root, '.picture', size => rowsView(picture, this.#optionsFor(picture, size)))
     fill(this.root, '.diagram', size => diagramView(this, picture, size))
 
     if (this.playback.isRunning) this.#wake()
     this.onChange()
+  }
+
+  /** #makeRoom leaves the diagram out if it would squeeze the rows. */
+  #makeRoom() {
+    const stage = this.root.querySelector('.stage')
+    const needed = ROOM.fixed + ROOM.node * this.recording.timeline.last.nodes.length
+    stage?.classList.toggle('cramped', stage.clientHeight < needed)
   }
 
   /** @param {Picture} picture @param {Size} size @returns {Options} */

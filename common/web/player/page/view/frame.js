@@ -16,6 +16,7 @@ const ADVANCED = /\b(term|log|entry|entries)\b/
 /** @param {Player} player @param {Picture} picture */
 export function fullView(player, picture) {
   const { source, recording, notice, isPlain } = player
+  const lanes = recording.timeline.last.nodes.length
   return [
     h(
       'header',
@@ -27,13 +28,7 @@ export function fullView(player, picture) {
     ),
     sentenceView(player, picture),
     violationsView(picture),
-    h(
-      'div.stage',
-      {},
-      h('div.picture'),
-      h('div.diagram', { style: `--lanes:${recording.timeline.last.nodes.length}` }),
-      detailsView(player, picture),
-    ),
+    h('div.stage', { style: `--lanes:${lanes}` }, h('div.picture'), h('div.diagram'), detailsView(player, picture)),
     h('footer', {}, controlsView(player), promptView(player, picture)),
   ]
 }
