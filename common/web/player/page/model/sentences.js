@@ -85,7 +85,7 @@ function process({ frames, features, end }) {
   const were = frames.flatMap(frame => frame.act.was ?? [])
   const who = were.map(node => node.name)
   const { state, wiped } = frames[0].act.process ?? {}
-  const leader = were.find(node => node.role === 'leader')
+  const leader = state !== 'running' && were.find(node => node.role === 'leader')
   const hasDisk = features.includes('log')
 
   /** @param {string} verb @param {string} rest @param {string} remark */
