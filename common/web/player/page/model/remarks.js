@@ -4,7 +4,7 @@
 /** @import { Scene } from './scene.js' */
 import { fieldsOf, nameOf } from './events.js'
 import { leadOf } from './marks.js'
-import { isHeartbeat, isRejection, labelOf } from './messages.js'
+import { isHeartbeat, isRejection, isReply, labelOf } from './messages.js'
 import { entryAt, isCampaigning, progressOf } from './node.js'
 
 /** @typedef {Scene['flights']} Flights */
@@ -18,6 +18,22 @@ export const foremost = flights =>
   flights.findLast(({ message, quiet }) => !quiet && !isHeartbeat(message)) ??
   flights.findLast(({ quiet }) => !quiet) ??
   flights.at(-1)
+
+/**
+ * saidBy returns the message that speaks for a node. A reply is over once the next request has come.
+ * @param {Flights} flights
+ * @param {string} name
+ */
+export function saidBy(flights, name) {
+  const loud = flights.filter(flight => !flight.quiet)
+  const sent = loud.filter(({ message: m }, i) => {
+    const isOver =
+      isReply(m) &&
+      loud.slice(i).some(({ message: later }) => later.from === m.to && later.to === m.from && !isReply(later))
+    return nameOf(m.from) === name && !isOver
+  })
+  return foremost(sent)?.message
+}
 
 /**
  * speechOf returns the words for a message that a node has sent.
@@ -63,7 +79,7 @@ function reasonOf(node, asker, reply) {
   }
 
   const hasVoted = reply.kind === 'RequestVoteReply' && node.voted_for && node.voted_for !== asker.id
-  if (hasVoted) return `I voted for ${nameOf(node.voted_for)}`
+  if (hasVoted) return `I voted for ${node.voted_for === node.id ? 'myself' : nameOf(node.voted_for)}`
   return leadOf(node, asker) && `my log is ${leadOf(node, asker)}`
 }
 
@@ -72,7 +88,12 @@ function reasonOf(node, asker, reply) {
  * @param {Scene} scene
  * @param {Node} node
  */
-export function remarkOn({ nodes, features }, node) {
+export function remarkOn({ nodes, features, beat }, node) {
+  const installs = beat?.turns.find(
+    ({ before, after }) => after.name === node.name && after.compacted > before.last_index,
+  )
+  if (installs)
+    return `installs it: its log ${installs.before.last_index ? `ended at ${installs.before.last_index}` : 'was empty'}`
   if (node.snapshot_received) return `has ${node.snapshot_received} bytes of a snapshot`
 
   const isElection = nodes.some(other => other.role === 'candidate' && other.term === node.term)

@@ -1,8 +1,8 @@
 // The margin of the rows: an arc for each message, and a dashed one for each faulty link.
 /** @import { Sheet } from './rows.js' */
-import { fieldsOf, nameOf } from '../model/events.js'
+import { nameOf } from '../model/events.js'
 import { areApart, faultyLinks } from '../model/groups.js'
-import { isRejection } from '../model/messages.js'
+import { isRejection, isReply } from '../model/messages.js'
 import { foremost } from '../model/remarks.js'
 import { classes, h } from './dom.js'
 
@@ -45,13 +45,14 @@ function flightView(sheet, { message, progress, lost, quiet }) {
   const arc = arcOf(sheet, nameOf(message.from), nameOf(message.to), lost)
   if (!arc) return undefined
 
-  const { success, voteGranted, done, ok } = fieldsOf(message)
-  const good = (success || voteGranted || done || ok) && !isRejection(message)
+  const isAnswer = isReply(message) || message.kind === 'Response'
+  const isStale = sheet.calls.some(call => call.missed && call.response?.key === message.key)
+  const good = isAnswer && !isRejection(message) && !isStale && !quiet && !lost
   const heavy = message.kind === 'InstallSnapshot'
   const part = lost ? progress * arc.breach : progress
 
   const attributes = {
-    class: classes({ quiet, lost, heavy, good: good && !quiet && !lost }),
+    class: classes({ quiet, lost, heavy, good }),
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // it may have moved on before a click ends
   }

@@ -39,10 +39,10 @@ export function wordsOf({ text = '', config }) {
 }
 
 /**
- * isChore reports whether an entry only keeps the cluster going, so that its words matter least.
+ * isTelling is false for an entry that only keeps the cluster going.
  * @param {Entry} entry
  */
-const isChore = ({ text = '' }) => ['', 'no-op', 'register'].includes(text)
+const isTelling = ({ text = '' }) => !['', 'no-op', 'register'].includes(text)
 
 /**
  * columnsOf fits logs into a width. It grants wishes in the order of their importance, for as long as there's room.
@@ -55,42 +55,38 @@ export function columnsOf(nodes, { pointed, gone, room }) {
 
   const newest = range(Math.max(1, last - MAX_COLUMNS), last).reverse()
   const ends = [...pointed, last, ...nodes.flatMap(node => [node.last_index, node.compacted])].filter(Boolean)
-  const isTelling = (/** @type {number} */ index) => entries.get(index)?.some(entry => !isChore(entry))
+  const telling = [...new Set([...pointed, ...newest])].filter(index => entries.get(index)?.some(isTelling))
 
-  /** @param {number} index @param {boolean} hasWords */
-  const wish = (index, hasWords) => {
-    const widths = (entries.get(index) ?? []).map(entry => {
-      const words = hasWords && wordsOf(entry)
-      return textWidth(`t${entry.term}`, '12px') + (words ? textWidth(words, 'bold 12px') + 4 : 0)
-    })
-    return { index, hasWords, width: Math.max(12, textWidth(`${index}`, '12px'), ...widths) + FRAME }
-  }
-
-  const isShort = last <= SHORT_LOG
+  // Each wish is for some indexes, with their words or without.
+  const bare = (/** @type {number} */ index) => ({ indexes: [index], hasWords: false })
+  const worded = (/** @type {number} */ index) => ({ indexes: [index], hasWords: true })
   const wishes = [
-    ...ends.map(index => wish(index, false)),
-    ...[...pointed, ...newest]
-      .filter(isTelling)
-      .filter((index, i, all) => all.indexOf(index) === i)
-      .slice(0, 2)
-      .map(index => wish(index, true)),
-    ...newest.map(index => wish(index, !isShort && Boolean(isTelling(index)))),
-    ...newest.filter(isTelling).map(index => wish(index, true)),
-    ...newest.map(index => wish(index, true)),
+    ...ends.map(bare),
+    ...telling.slice(0, 2).map(worded),
+    ...newest.map(index => (last > SHORT_LOG && telling.includes(index) ? worded(index) : bare(index))),
+    ...telling.map(worded),
+    { indexes: newest, hasWords: true },
   ]
 
-  /** @type {Map<number, ReturnType<typeof wish>>} */
+  /** @type {Map<number, {width: number, hasWords: boolean}>} */
   let granted = new Map()
-  for (const next of wishes.filter(
-    (next, i) => next.hasWords || !wishes.slice(0, i).some(w => w.index === next.index),
-  )) {
-    const more = new Map(granted).set(next.index, next)
-    if (widthOf(arrange(more, last)) > room && granted.size > 0) break
+  for (const { indexes, hasWords } of wishes) {
+    const more = new Map(granted)
+    for (const index of indexes.filter(index => !granted.get(index)?.hasWords)) {
+      more.set(index, { hasWords, width: needOf(index, entries.get(index) ?? [], hasWords) })
+    }
+    if (granted.size > 0 && widthOf(arrange(more, last)) > room) break
     granted = more
   }
 
   const tight = arrange(granted, last)
   return arrange(granted, last, clamp(Math.floor((room - widthOf(tight)) / tight.length), 0, MAX_SPARE))
+}
+
+/** @param {number} index @param {Entry[]} entries @param {boolean} hasWords */
+function needOf(index, entries, hasWords) {
+  const labels = new Set(entries.map(entry => `t${entry.term}${hasWords ? ` ${wordsOf(entry)}` : ''}`))
+  return FRAME + Math.max(...['t1', `${index}`, ...labels].map(label => textWidth(label, 'bold 12px')))
 }
 
 /** @param {Column[]} columns */

@@ -3,11 +3,11 @@
 /** @import { Node } from '../model/node.js' */
 /** @import { Sheet } from './rows.js' */
 import { hasSucceeded, isUnknown } from '../model/calls.js'
-import { fieldsOf, nameOf } from '../model/events.js'
+import { fieldsOf } from '../model/events.js'
 import { faultyLinks } from '../model/groups.js'
 import { isRejection, plainLabelOf } from '../model/messages.js'
 import { isDown, leaderOf, roleOf } from '../model/node.js'
-import { foremost, progressOn, remarkOn, speechOf } from '../model/remarks.js'
+import { progressOn, remarkOn, saidBy, speechOf } from '../model/remarks.js'
 import { classes, h } from './dom.js'
 import { logView, lossesView, storeView } from './log.js'
 import { spellRole, termClass } from './parts.js'
@@ -82,10 +82,8 @@ function wordsView({ scene, options, calls }, node, role) {
   const progress = progressOn(selected ?? (options.showsProgress ? leaderOf(scene.nodes) : undefined), node)
 
   // The client's row has the responses, if it's there.
-  const sent = scene.flights.filter(
-    ({ message: m }) => nameOf(m.from) === node.name && !(m.to === 'client' && calls.length > 0),
-  )
-  const message = foremost(sent.filter(flight => !flight.quiet))?.message
+  const flights = scene.flights.filter(({ message }) => message.to !== 'client' || calls.length === 0)
+  const message = saidBy(flights, node.name)
   const speech = message && (options.isPlain ? plainLabelOf(message) : speechOf(scene, node, message))
   const tone = message && classes({ good: speech?.startsWith('✓'), no: isRejection(message) })
 
@@ -144,6 +142,6 @@ function outcomeOf(call) {
   if (!response) return 'waits…'
   if (response.lost) return '? response lost'
   if (isUnknown(call)) return `? ${response.text}`
-  if (missed) return `✗ ${response.text}, not ${fieldsOf(missed.request).value}`
+  if (missed) return `✗ ${response.text}, should be ${fieldsOf(missed.request).value}`
   return `${isRejection(response) ? '✗' : '✓'} ${response.text}`
 }

@@ -7,10 +7,10 @@
 import { notableCalls } from '../model/calls.js'
 import { nameOf } from '../model/events.js'
 import { describeGroups, groupsOf } from '../model/groups.js'
-import { clamp } from '../model/lists.js'
+import { byNumber, clamp } from '../model/lists.js'
 import { lossesOf, marksOf } from '../model/marks.js'
 import { pollsOf, verdictOf } from '../model/quorum.js'
-import { keysOf } from '../model/stores.js'
+import { divergedKeys, keysOf } from '../model/stores.js'
 import { arcsView } from './arcs.js'
 import { slotsView } from './cells.js'
 import { columnsOf, widthOf } from './columns.js'
@@ -198,7 +198,7 @@ function pollView({ node, what, tallies, objection }) {
     return h(
       'div.poll',
       { class: `${termClass(node.term)} ${classes({ joint: isJoint })}`, 'data-poll': node.name },
-      isJoint && h('span.set', {}, h('b', {}, tally.name.split(' ')[0]), ' ', tally.voters.map(nameOf).join(' ')),
+      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters)),
       slotsView({ ...tally, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
       h('span.what', {}, what),
       h('b.verdict', { class: classes({ good }) }, good && '✓ ', verdict),
@@ -207,10 +207,21 @@ function pollView({ node, what, tallies, objection }) {
 }
 
 /**
+ * spanOf returns "n1 n3 n4", or "n1–n5" if none is missing.
+ * @param {string[]} ids
+ */
+function spanOf(ids) {
+  const names = ids.map(nameOf).sort(byNumber)
+  const isRun = names.length > 2 && names.every((name, i) => name === `n${Number(names[0].slice(1)) + i}`)
+  return isRun ? `${names[0]}–${names.at(-1)}` : names.join(' ')
+}
+
+/**
  * legendView explains the marks that are in the picture. What doesn't fit into its line is left out.
  * @param {Sheet} sheet
  */
-function legendView({ scene: { nodes, timers }, marks, losses, hasLogs }) {
+function legendView({ scene, marks, losses, hasLogs }) {
+  const { nodes, timers } = scene
   const logs = hasLogs ? nodes : []
   const items = [
     ['entry erased bad', 'committed, and lost', losses.some(loss => loss.wasCommitted)],
@@ -219,6 +230,11 @@ function legendView({ scene: { nodes, timers }, marks, losses, hasLogs }) {
     ['entry compared', 'compared', hasLogs && marks.some(mark => mark.kind === 'compared')],
     ['entry broken', 'breaks a rule', hasLogs && marks.some(mark => mark.kind === 'broken')],
     ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
+    [
+      'wrong',
+      'differs from the leader, and nothing will mend it',
+      nodes.some(node => divergedKeys(scene, node).length > 0),
+    ],
     ['ring', 'election timer', [...(timers?.values() ?? [])].some(Boolean)],
     ['none', 't1 is term 1', hasLogs],
   ]
