@@ -83,16 +83,6 @@ test('a repair ends when the logs match, even if the reply was left out', () => 
   assert.equal(nodesAfter(...rejected, leads(6, 7))[0].repairs.length, 0)
 })
 
-test('a leader has its votes until its configuration changes', () => {
-  const votes = ['n1', 'n2']
-  const steps = [1, 1, 4, 4].map(config_index => step('n1', { role: 'leader' }, { detail: { votes, config_index } }))
-  const { frames } = record(...steps).timeline
-  assert.deepEqual(
-    frames.slice(1).map(frame => frame.nodes[0].votes),
-    [votes, votes, [], []],
-  )
-})
-
 test('only dead nodes are offered a restart', () => {
   const cluster = { title: '', features: [], commands: ['restart'] }
   const { timeline } = record(step('n1'), { process: { node: 'n2', state: 'dead' } })

@@ -4,7 +4,7 @@
 import { objectionIn } from './checks.js'
 import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
-import { entryAt, isCampaigning, progressOf } from './node.js'
+import { entryAt, erasedBy, isCampaigning, progressOf } from './node.js'
 import { countAcks } from './quorum.js'
 import { entries, names } from './words.js'
 
@@ -81,10 +81,7 @@ function* snapshots({ step, before, after }) {
  * deletedIn returns the first entry that a node has deleted because of a conflict.
  * @param {Turn} turn
  */
-export function deletedIn({ before, after }) {
-  const firstSeen = after.log[0]?.index ?? after.last_index + 1
-  return before.log.find(e => e.index >= firstSeen && entryAt(after, e.index)?.term !== e.term)
-}
+export const deletedIn = ({ before, after }) => erasedBy(before, after).at(0)
 
 /** @param {Turn} turn */
 function* log(turn) {

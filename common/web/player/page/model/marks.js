@@ -7,21 +7,22 @@ import { isRejection } from './messages.js'
 import { entryAt, erasedBy, isCampaigning } from './node.js'
 import { pollsOf } from './quorum.js'
 
-/**
- * @typedef {{name: string, index: number, kind: 'counted' | 'compared' | 'broken'}} Mark
- * @typedef {{name: string, entry: Entry, wasCommitted: boolean, isErased: boolean}} Loss
- */
+/** @typedef {{name: string, entry: Entry, wasCommitted: boolean, isErased: boolean}} Loss */
 
-/** @param {Scene} scene @returns {Mark[]} */
+/**
+ * marksOf returns the gravest marks first.
+ * @param {Scene} scene
+ */
 export function marksOf(scene) {
-  const broken = Object.values(scene.violations ?? {}).flatMap(({ nodes = [], index = 0 } = { text: '', nodes: [] }) =>
-    nodes.map(name => ({ name, index, kind: /** @type {const} */ ('broken') })),
+  const violations = Object.values(scene.violations ?? {}).flatMap(violation => violation ?? [])
+  const cells = {
+    broken: violations.flatMap(({ nodes, index }) => nodes.map(name => ({ name, index }))),
+    compared: comparisonsOf(scene),
+    counted: pollsOf(scene).map(({ node, index }) => ({ name: node.name, index })),
+  }
+  return Object.entries(cells).flatMap(([kind, all]) =>
+    all.flatMap(({ name, index }) => (index ? { name, index, kind } : [])),
   )
-  const compared = comparisonsOf(scene).map(cell => ({ ...cell, kind: /** @type {const} */ ('compared') }))
-  const counted = pollsOf(scene).map(({ node, index = 0 }) => {
-    return { name: node.name, index, kind: /** @type {const} */ ('counted') }
-  })
-  return [...broken, ...compared, ...counted].filter(mark => mark.index > 0)
 }
 
 /**
@@ -29,14 +30,18 @@ export function marksOf(scene) {
  * @param {Scene} scene
  */
 function comparisonsOf({ nodes, beat, flights }) {
-  const votes = (beat?.turns ?? []).flatMap(({ step, before }) =>
+  const requests = (beat?.turns ?? []).flatMap(({ step, before: voter }) =>
     receivedIn(step)
-      .filter(m => (m.kind === 'RequestVote' || m.kind === 'PreVote') && mayVote(before, m))
-      .flatMap(m => [
-        { name: before.name, index: before.last_index },
-        { name: nameOf(m.from), index: fieldsOf(m).lastLogIndex },
-      ]),
+      .filter(m => m.kind === 'RequestVote' || m.kind === 'PreVote')
+      .map(m => ({ voter, m })),
   )
+  const latestTerm = Math.max(...requests.map(({ m }) => m.term ?? 0)) // a caption may span several elections
+  const votes = requests
+    .filter(({ voter, m }) => m.term === latestTerm && mayVote(voter, m))
+    .flatMap(({ voter, m }) => [
+      { name: voter.name, index: voter.last_index },
+      { name: nameOf(m.from), index: fieldsOf(m).lastLogIndex },
+    ])
 
   // A rejection may arrive a beat later. The entries stay marked while they are its reason.
   const rejections = flights.flatMap(({ message: m }) => {

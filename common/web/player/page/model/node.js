@@ -109,20 +109,8 @@ export function afterStep(node, step) {
     log: logAfter(node, step),
     retries: [...node.retries, ...(step.retries ?? [])].slice(-MAX_LOG),
     repairs: repairsAfter(node, step),
-    votes: votesAfter(node, step),
   }
   return afterProcess(after, { node: node.id, state: node.state })
-}
-
-/**
- * votesAfter forgets a leader's votes once its configuration changes: they were a majority of other voters.
- * @param {Node} node
- * @param {Step} step
- */
-function votesAfter(node, { after, detail }) {
-  const stillLeads = node.role === 'leader' && node.term === after?.term
-  if (!stillLeads) return detail?.votes ?? []
-  return node.config_index === (detail?.config_index ?? 0) ? node.votes : []
 }
 
 /**
@@ -190,6 +178,6 @@ function membershipOf({ id, voters, next, joint }) {
  * @param {Node} after
  */
 export function erasedBy(before, after) {
-  const firstSeen = after.log[0]?.index ?? after.compacted + 1
+  const firstSeen = after.log[0]?.index ?? after.last_index + 1
   return before.log.filter(entry => entry.index >= firstSeen && entryAt(after, entry.index)?.term !== entry.term)
 }

@@ -79,5 +79,10 @@ export function sinceOnlyWrite(frames, node) {
     if (!isStop || message?.to !== node.name) return false
     return !message.lost && isWrite(message)
   })
-  return writes.length === 1 ? unreported.slice(unreported.indexOf(writes[0])) : []
+  if (writes.length !== 1) return []
+
+  // A leader applies a write only once it has passed it on, and can respond.
+  const since = unreported.slice(unreported.indexOf(writes[0]))
+  const response = since.findIndex(({ act: { message } }) => message?.from === node.name && message.to === 'client')
+  return node.role === 'leader' ? since.slice(Math.max(0, response)) : since
 }

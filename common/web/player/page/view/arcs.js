@@ -3,10 +3,14 @@
 import { nameOf } from '../model/events.js'
 import { areApart, faultyLinks } from '../model/groups.js'
 import { isRejection, isReply } from '../model/messages.js'
+import { isDown } from '../model/node.js'
 import { foremost } from '../model/remarks.js'
 import { classes, h } from './dom.js'
 
 /** @typedef {NonNullable<ReturnType<typeof arcOf>>} Arc */
+
+/** A message that has just left is drawn at this part of its way, so that it can be seen. */
+const START = 0.2
 
 /** @param {Sheet} sheet */
 export function arcsView(sheet) {
@@ -41,7 +45,11 @@ export function arcsView(sheet) {
 }
 
 /** @param {Sheet} sheet @param {Sheet['scene']['flights'][number]} flight */
-function flightView(sheet, { message, progress, lost, quiet }) {
+function flightView(sheet, flight) {
+  const { message, progress, quiet } = flight
+  const receiver = sheet.scene.nodes.find(node => node.name === nameOf(message.to))
+  const lost = flight.lost || (receiver && isDown(receiver))
+
   const arc = arcOf(sheet, nameOf(message.from), nameOf(message.to), lost)
   if (!arc) return undefined
 
@@ -49,7 +57,7 @@ function flightView(sheet, { message, progress, lost, quiet }) {
   const isStale = sheet.calls.some(call => call.missed && call.response?.key === message.key)
   const good = isAnswer && !isRejection(message) && !isStale && !quiet && !lost
   const heavy = message.kind === 'InstallSnapshot'
-  const part = lost ? progress * arc.breach : progress
+  const part = (START + (1 - START) * progress) * (lost ? arc.breach : 1)
 
   const attributes = {
     class: classes({ quiet, lost, heavy, good }),
@@ -57,7 +65,13 @@ function flightView(sheet, { message, progress, lost, quiet }) {
     onpointerdown: () => sheet.options.select?.({ message }), // it may have moved on before a click ends
   }
   const tip = lost && progress === 1 ? !quiet && crossView(arc) : headView(arc, part)
-  return h('g.message', attributes, pathView(arc, part), tip)
+  return h(
+    'g.message',
+    attributes,
+    pathView(arc, part),
+    tip,
+    !quiet && progress < 1 && h('g.ahead', {}, pathView(arc, 1)),
+  )
 }
 
 /**

@@ -37,7 +37,7 @@ import { clientView, rowView } from './row.js'
  */
 
 // Sizes in pixels. A narrow picture has its majorities below the rows, and a wide one beside the logs.
-const WIDE = { margin: 60, name: 82, poll: 148, store: 84, button: 62, words: 190, pitch: 60, wall: 28, foot: 22 }
+const WIDE = { margin: 60, name: 82, poll: 148, store: 84, button: 62, words: 220, pitch: 60, wall: 28, foot: 22 }
 const NARROW = { margin: 30, name: 62, poll: 0, store: 58, button: 46, words: 0, pitch: 46, wall: 16, foot: 48 }
 const MAX_WIDTH = 1040
 const MIN_PITCH = 26
