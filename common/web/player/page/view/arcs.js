@@ -25,9 +25,10 @@ export function arcsView(sheet) {
   })
 
   // One message is drawn between two nodes, so a reply takes the place of its request. One is drawn of all that a
-  // node loses at a wall.
-  const pairs = Map.groupBy(scene.flights, ({ message }) => {
+  // node loses at a wall. But none takes the place of one that waits.
+  const pairs = Map.groupBy(scene.flights, ({ message, waits }) => {
     const [from, to] = [message.from, message.to].map(nameOf)
+    if (waits) return `${from}>${to}`
     return areApart(sheet.groups, from, to) ? from : [from, to].sort().join()
   })
   const flights = [...pairs.values()].flatMap(flights => foremost(flights) ?? [])
@@ -46,7 +47,7 @@ export function arcsView(sheet) {
 
 /** @param {Sheet} sheet @param {Sheet['scene']['flights'][number]} flight */
 function flightView(sheet, flight) {
-  const { message, progress, quiet } = flight
+  const { message, progress, quiet, waits } = flight
   const receiver = sheet.scene.nodes.find(node => node.name === nameOf(message.to))
   const lost = flight.lost || (receiver && isDown(receiver))
 
@@ -60,7 +61,7 @@ function flightView(sheet, flight) {
   const part = (START + (1 - START) * progress) * (lost ? arc.breach : 1)
 
   const attributes = {
-    class: classes({ quiet, lost, heavy, good }),
+    class: classes({ quiet, lost, waits, heavy, good }),
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // it may have moved on before a click ends
   }
