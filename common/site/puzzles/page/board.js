@@ -2,7 +2,8 @@
 /** @import { Game } from './game.js' */
 /** @import { Move, Node } from './outcome.js' */
 import { h } from '../../../web/player/page/view/dom.js'
-import { rowsView, WIDE_FROM } from '../../../web/player/page/view/rows.js'
+import { rowsView } from '../../../web/player/page/view/rows.js'
+import { WIDE_FROM } from '../../../web/player/page/view/sheet.js'
 import { lastBoard, verbOf } from './outcome.js'
 import { sceneOf } from './scene.js'
 import { coach, tellEffect, tellMove, votersOf } from './words.js'

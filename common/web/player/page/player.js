@@ -39,7 +39,6 @@ export class Player {
   showsWhy = false
   /** @type {Selection} */
   selection = {}
-  loop = []
   /** Why there's no cluster any more. */
   notice = ''
 

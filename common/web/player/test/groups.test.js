@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { groupsOf, seat } from '../page/model/groups.js'
+import { faultyLinks, groupsOf } from '../page/model/groups.js'
 
 const NAMES = ['n1', 'n2', 'n3', 'n4']
 
 /** @param {string} links such as "n1>n2 n2>n1" */
-function groupsAfter(links, kind = 'cut') {
+function clusterWith(links, kind = 'cut') {
   const faults = links.split(' ').map(link => ({ from: link.slice(0, 2), to: link.slice(3), kind }))
-  return groupsOf({ nodes: NAMES.map(name => ({ name })), faults })
+  return { nodes: NAMES.map(name => ({ name })), faults }
 }
+
+/** @param {string} links @param {string} [kind] */
+const groupsAfter = (links, kind) => groupsOf(clusterWith(links, kind))
 
 const AROUND_N2 = 'n2>n1 n2>n3 n2>n4 n1>n2 n3>n2 n4>n2'
 
@@ -22,8 +25,9 @@ test('there are no groups while any message can pass', () => {
   assert.deepEqual(groupsAfter(AROUND_N2, 'slow'), [])
 })
 
-test('nodes change seats only to join their group', () => {
-  const groups = (/** @type {string} */ text) => text.split(' ').map(group => group.split(','))
-  assert.deepEqual(seat(NAMES, groups('n1,n4 n2,n3')), NAMES)
-  assert.deepEqual(seat(NAMES, groups('n1,n3 n2,n4')), ['n1', 'n3', 'n2', 'n4'])
+test('a faulty link has a direction, unless both have the fault or it belongs to a partition', () => {
+  assert.deepEqual(faultyLinks(clusterWith(`${AROUND_N2} n3>n1 n3>n4 n4>n3`)), [
+    { from: 'n3', to: 'n1', text: 'cut', mutual: false },
+    { from: 'n3', to: 'n4', text: 'cut', mutual: true },
+  ])
 })

@@ -64,13 +64,3 @@ export function faultyLinks({ nodes, faults }) {
     return areApart(groups, from, to) || (mutual && from > to) ? [] : { from, to, text, mutual }
   })
 }
-
-/**
- * seat returns the names in an order around a ring in which each group sits together. If they do, none moves.
- * @param {string[]} names
- * @param {string[][]} groups
- */
-export function seat(names, groups) {
-  const borders = names.filter((name, i) => areApart(groups, name, names[(i + 1) % names.length]))
-  return borders.length > groups.length ? groups.flat() : names
-}

@@ -1,5 +1,5 @@
 // The margin of the rows: an arc for each message, and a dashed one for each faulty link.
-/** @import { Sheet } from './rows.js' */
+/** @import { Sheet } from './sheet.js' */
 import { nameOf } from '../model/events.js'
 import { areApart, faultyLinks } from '../model/groups.js'
 import { isRejection, isReply } from '../model/messages.js'
@@ -82,7 +82,7 @@ function flightView(sheet, flight) {
  * @param {string} to
  * @param {boolean} isBroken
  */
-function arcOf({ ys, walls, margin, pitch }, from, to, isBroken = false) {
+function arcOf({ ys, walls, widths: { margin }, pitch }, from, to, isBroken = false) {
   const [a, b] = [ys.get(from), ys.get(to)]
   if (a === undefined || b === undefined || a === b) return undefined
 

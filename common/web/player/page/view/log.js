@@ -1,7 +1,7 @@
 // The cells in a node's row: its log, the entries that it has lost, and its store.
 /** @import { Node } from '../model/node.js' */
 /** @import { Column } from './columns.js' */
-/** @import { Sheet } from './rows.js' */
+/** @import { Sheet } from './sheet.js' */
 import { fieldsOf } from '../model/events.js'
 import { entryAt } from '../model/node.js'
 import { differingKeys, divergedKeys, keysOf, reports, valueOf } from '../model/stores.js'

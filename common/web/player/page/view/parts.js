@@ -12,32 +12,12 @@ export const termClass = term => (term ? `t${((term - 1) % 8) + 1}` : 't0')
 /** @param {boolean} ok @param {string} text */
 export const verdict = (ok, text) => h('b', { class: ok ? 'good' : 'bad' }, ok ? '✓ ' : '✗ ', text)
 
-/**
- * signedName returns a name with the sign of a leader or a dead node.
- * @param {Node} node
- * @param {Node[]} nodes
- */
-export function signedName(node, nodes) {
-  if (node.state === 'dead') return `✕ ${node.name}`
-  if (isStale(node, nodes)) return `☆ ${node.name}`
-  return node.role === 'leader' ? `★ ${node.name}` : node.name
-}
-
 /** @param {Node} node @param {{nodes: Node[], features: string[]}} picture */
 export function spellRole(node, { nodes, features }) {
   const role = roleOf(node, features)
   if (role === 'leader' && isStale(node, nodes)) return 'stale leader'
   return role === 'precandidate' ? 'pre-candidate' : role
 }
-
-/** @param {Node} node @param {string} role */
-export const nodeData = (node, role) => ({
-  'data-node': node.name,
-  'data-role': node.state === 'running' ? node.role : role,
-  'data-term': node.term,
-  'data-commit': node.commit_index,
-  'data-last': node.last_index,
-})
 
 const ruler = document.createElement('canvas').getContext('2d')
 const { fontFamily } = getComputedStyle(document.body)

@@ -1,7 +1,7 @@
 // The row of a node, and that of the client.
 /** @import { Call } from '../model/calls.js' */
 /** @import { Node } from '../model/node.js' */
-/** @import { Sheet } from './rows.js' */
+/** @import { Sheet } from './sheet.js' */
 import { hasSucceeded, isUnknown } from '../model/calls.js'
 import { fieldsOf } from '../model/events.js'
 import { faultyLinks } from '../model/groups.js'

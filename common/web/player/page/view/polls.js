@@ -1,0 +1,58 @@
+// The majorities that nodes count: slots, what they stand for, and a verdict.
+/** @import { Poll } from '../model/quorum.js' */
+/** @import { Sheet } from './sheet.js' */
+import { nameOf } from '../model/events.js'
+import { byNumber } from '../model/lists.js'
+import { verdictOf } from '../model/quorum.js'
+import { slotsView } from './cells.js'
+import { classes, h } from './dom.js'
+import { termClass } from './parts.js'
+
+/** How high a poll is beside the logs, in pixels. */
+const HEIGHT = { single: 44, joint: 128 }
+
+/**
+ * besideView puts each majority next to the row of the node that counts it. Where two would overlap, one gives way.
+ * @param {Sheet} sheet
+ */
+export function besideView({ polls, ys, top, bottom }) {
+  const yOf = (/** @type {Poll} */ poll) => ys.get(poll.node.name) ?? 0
+
+  let end = top
+  const spaced = polls
+    .toSorted((a, b) => yOf(a) - yOf(b))
+    .map(poll => {
+      const space = Math.max(0, yOf(poll) - HEIGHT.single / 2 - end)
+      end += space + (poll.tallies.length > 1 ? HEIGHT.joint : HEIGHT.single)
+      return [h('div', { style: `height:${space}px` }), pollView(poll)]
+    })
+  return h('div.beside', { style: `top:${top}px;height:${bottom - top}px` }, spaced)
+}
+
+/** @param {Poll} poll */
+export function pollView({ node, what, tallies, objection }) {
+  const isJoint = tallies.length > 1
+
+  return tallies.map(tally => {
+    const good = tally.reached && !objection
+    const verdict = objection ? `${tally.yes.length} of ${tally.voters.length}, ${objection}` : verdictOf(tally)
+    return h(
+      'div.poll',
+      { class: `${termClass(node.term)} ${classes({ joint: isJoint })}`, 'data-poll': node.name },
+      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters)),
+      slotsView({ ...tally, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
+      h('span.what', {}, what),
+      h('b.verdict', { class: classes({ good }) }, good && '✓ ', verdict),
+    )
+  })
+}
+
+/**
+ * spanOf returns "n1 n3 n4", or "n1–n5" if none is missing.
+ * @param {string[]} ids
+ */
+function spanOf(ids) {
+  const names = ids.map(nameOf).sort(byNumber)
+  const isRun = names.length > 2 && names.every((name, i) => name === `n${Number(names[0].slice(1)) + i}`)
+  return isRun ? `${names[0]}–${names.at(-1)}` : names.join(' ')
+}

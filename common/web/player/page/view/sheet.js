@@ -1,0 +1,114 @@
+// Decides what the picture has in it, and where. All sizes are in pixels.
+/** @import { Scene } from '../model/scene.js' */
+/** @import { Options } from './rows.js' */
+import { notableCalls } from '../model/calls.js'
+import { groupsOf } from '../model/groups.js'
+import { clamp } from '../model/lists.js'
+import { lossesOf, marksOf } from '../model/marks.js'
+import { pollsOf } from '../model/quorum.js'
+import { keysOf } from '../model/stores.js'
+import { columnsOf, widthOf } from './columns.js'
+
+/**
+ * @typedef {ReturnType<typeof contentOf>} Content
+ * @typedef {Content & ReturnType<typeof across> & ReturnType<typeof down>} Sheet
+ */
+
+/** A narrow picture has its majorities below the rows, and a wide one beside the logs. */
+export const WIDE_FROM = 560
+const MAX_WIDTH = 1040
+
+const WIDTHS = {
+  wide: { margin: 60, name: 82, words: 220, poll: 148, store: 84, button: 62 },
+  narrow: { margin: 30, name: 62, words: 0, poll: 0, store: 58, button: 46 },
+}
+const KEY = 100 // in a store that has the place of the log
+
+// In a narrow picture, the client's row takes some of its room from the foot.
+const HEIGHTS = {
+  wide: { pitch: 60, wall: 28, client: 40, foot: 22 },
+  narrow: { pitch: 46, wall: 16, client: 16, foot: 48 },
+}
+const HEAD = 18
+const CLIENT = 40
+const MIN_PITCH = 26
+
+/** A row sits this far above the middle of its place, because words hang below it. */
+const LIFT = 4
+
+/** @param {Scene} scene @param {Options} options @returns {Sheet} */
+export function sheetOf(scene, options) {
+  const content = contentOf(scene, options)
+  return { ...content, ...across(content), ...down(content) }
+}
+
+/** @param {Scene} scene @param {Options} options */
+function contentOf(scene, options) {
+  const hasLogs = scene.features.includes('log') && !options.isPlain
+  return {
+    scene,
+    options,
+    hasLogs,
+    hasStores: scene.features.includes('store'),
+    isNarrow: options.width < WIDE_FROM,
+    everyNode: [...scene.nodes, ...(options.coming ?? [])],
+    groups: groupsOf(scene),
+    marks: hasLogs ? marksOf(scene) : [],
+    losses: hasLogs ? lossesOf(scene) : [],
+    polls: pollsOf(scene),
+    calls: notableCalls(scene),
+  }
+}
+
+/**
+ * across divides the width. The logs get what the other parts of a row leave.
+ * @param {Content} content
+ */
+function across({ scene, options, hasLogs, hasStores, isNarrow, everyNode, marks, losses }) {
+  const usual = isNarrow ? WIDTHS.narrow : WIDTHS.wide
+  const { margin, name, poll } = usual
+  const width = Math.min(options.width, MAX_WIDTH)
+  const store = hasLogs && hasStores ? Math.max(usual.store, width / 8) : 0
+  const button = options.run ? usual.button : 0
+  const end = options.end?.width ?? 0
+  const room = width - margin - name - poll - store - end - button - 4
+
+  const gone = losses.map(loss => loss.entry)
+  const pointed = [...gone, ...marks].map(({ index }) => index)
+  const columns = columnsOf(everyNode, { pointed, gone, room })
+
+  const cells = hasLogs ? widthOf(columns) : keysOf(scene.nodes).length * KEY
+  const logs = options.remark ? room : Math.min(room, Math.max(usual.words, cells))
+  return { columns, widths: { width, margin, name, logs, poll, store, end, button } }
+}
+
+/**
+ * down returns the middle of each row, and of each wall between two groups. It keeps room for a partition and the
+ * client even while there's none, and several walls share the room of one.
+ * @param {Content} content
+ */
+function down({ scene, options, hasStores, isNarrow, everyNode, groups, calls }) {
+  const usual = isNarrow ? HEIGHTS.narrow : HEIGHTS.wide
+  const count = new Set(everyNode.map(node => node.name)).size || 1
+  const rest = HEAD + usual.wall + (hasStores ? usual.client : 0) + usual.foot
+  const pitch = clamp(Math.floor(((options.height ?? Infinity) - rest) / count), MIN_PITCH, usual.pitch)
+
+  const seated = groups.length > 0 ? groups : [scene.nodes.map(node => node.name)]
+  const gap = usual.wall / Math.max(1, seated.length - 1)
+
+  /** @type {Map<string, number>} */
+  const ys = new Map()
+  const grounds = []
+  let y = HEAD + 2
+  for (const group of seated) {
+    group.forEach((name, i) => ys.set(name, y + (i + 0.5) * pitch - LIFT))
+    grounds.push({ group, top: y - 2, height: group.length * pitch + 4 })
+    y += group.length * pitch + gap
+  }
+  const walls = grounds.slice(1).map(({ top }) => top + 2 - gap / 2)
+
+  const bottom = HEAD + usual.wall + scene.nodes.length * pitch + 4
+  if (calls.length > 0) ys.set('client', bottom + CLIENT / 2 - 2)
+  const foot = bottom - 4 + (calls.length > 0 ? CLIENT : 0)
+  return { ys, grounds, walls, pitch, top: HEAD, bottom, foot, height: rest + count * pitch }
+}
