@@ -28,8 +28,8 @@ const IDLE = 100
 /** The rows of a figure leave room for its caption and its controls in the window. */
 const FIGURE_HEIGHT = 380
 
-/** The rows and the diagram need this many pixels together, as in frame.css. */
-const ROOM = { fixed: 170, node: 54 }
+/** The rows and the diagram need this many pixels together. */
+const ROOM = { fixed: 240, node: 40 }
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
@@ -42,7 +42,6 @@ export class Player {
   showsWhy = false
   /** @type {Selection} */
   selection = {}
-  loop = []
   /** Why there's no cluster any more. */
   notice = ''
 

@@ -16,7 +16,6 @@ const ADVANCED = /\b(term|log|entry|entries)\b/
 /** @param {Player} player @param {Picture} picture */
 export function fullView(player, picture) {
   const { source, recording, notice, isPlain } = player
-  const lanes = recording.timeline.last.nodes.length
   return [
     h(
       'header',
@@ -27,8 +26,13 @@ export function fullView(player, picture) {
       !isPlain && safetyView(picture),
     ),
     sentenceView(player, picture),
-    violationsView(picture),
-    h('div.stage', { style: `--lanes:${lanes}` }, h('div.picture'), h('div.diagram'), detailsView(player, picture)),
+    h(
+      'div.stage',
+      { style: `--lanes:${recording.timeline.last.nodes.length}` },
+      h('div.picture'),
+      h('div.below', {}, violationsView(picture), h('div.diagram')),
+      detailsView(player, picture),
+    ),
     h('footer', {}, controlsView(player), promptView(player, picture)),
   ]
 }
