@@ -129,7 +129,10 @@ func (b *builder) addPage(p *page) error {
 	}
 	if toyComment.Match(p.source) {
 		framed.Scripts = append(framed.Scripts, "site/book/toys/toys.js")
-		framed.Styles = append(framed.Styles, "web/player/page/style/cells.css", "site/book/toys/toys.css")
+		if framed.Styles == nil {
+			framed.Styles = layout.PlayerStyles() // for its cells and slots
+		}
+		framed.Styles = append(framed.Styles, "site/book/toys/toys.css")
 	}
 	return b.add(framed, "page", view)
 }
