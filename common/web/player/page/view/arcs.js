@@ -1,12 +1,16 @@
 // The margin of the rows: an arc for each message, and a dashed one for each faulty link.
-/** @import { Sheet } from './rows.js' */
-import { fieldsOf, nameOf } from '../model/events.js'
+/** @import { Sheet } from './sheet.js' */
+import { nameOf } from '../model/events.js'
 import { areApart, faultyLinks } from '../model/groups.js'
-import { isRejection } from '../model/messages.js'
+import { isRejection, isReply } from '../model/messages.js'
+import { isDown } from '../model/node.js'
 import { foremost } from '../model/remarks.js'
 import { classes, h } from './dom.js'
 
 /** @typedef {NonNullable<ReturnType<typeof arcOf>>} Arc */
+
+/** A message that has just left is drawn at this part of its way, so that it can be seen. */
+const START = 0.2
 
 /** @param {Sheet} sheet */
 export function arcsView(sheet) {
@@ -42,22 +46,33 @@ export function arcsView(sheet) {
 }
 
 /** @param {Sheet} sheet @param {Sheet['scene']['flights'][number]} flight */
-function flightView(sheet, { message, progress, lost, quiet, waits }) {
+function flightView(sheet, flight) {
+  const { message, progress, quiet, waits } = flight
+  const receiver = sheet.scene.nodes.find(node => node.name === nameOf(message.to))
+  const lost = flight.lost || (receiver && isDown(receiver))
+
   const arc = arcOf(sheet, nameOf(message.from), nameOf(message.to), lost)
   if (!arc) return undefined
 
-  const { success, voteGranted, done, ok } = fieldsOf(message)
-  const good = (success || voteGranted || done || ok) && !isRejection(message)
+  const isAnswer = isReply(message) || message.kind === 'Response'
+  const isStale = sheet.calls.some(call => call.missed && call.response?.key === message.key)
+  const good = isAnswer && !isRejection(message) && !isStale && !quiet && !lost
   const heavy = message.kind === 'InstallSnapshot'
-  const part = lost ? progress * arc.breach : progress
+  const part = (START + (1 - START) * progress) * (lost ? arc.breach : 1)
 
   const attributes = {
-    class: classes({ quiet, lost, waits, heavy, good: good && !quiet && !lost }),
+    class: classes({ quiet, lost, waits, heavy, good }),
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // it may have moved on before a click ends
   }
   const tip = lost && progress === 1 ? !quiet && crossView(arc) : headView(arc, part)
-  return h('g.message', attributes, pathView(arc, part), tip)
+  return h(
+    'g.message',
+    attributes,
+    pathView(arc, part),
+    tip,
+    !quiet && progress < 1 && h('g.ahead', {}, pathView(arc, 1)),
+  )
 }
 
 /**
@@ -67,7 +82,7 @@ function flightView(sheet, { message, progress, lost, quiet, waits }) {
  * @param {string} to
  * @param {boolean} isBroken
  */
-function arcOf({ ys, walls, margin, pitch }, from, to, isBroken = false) {
+function arcOf({ ys, walls, widths: { margin }, pitch }, from, to, isBroken = false) {
   const [a, b] = [ys.get(from), ys.get(to)]
   if (a === undefined || b === undefined || a === b) return undefined
 
