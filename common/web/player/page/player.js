@@ -29,7 +29,7 @@ const IDLE = 100
 const FIGURE_HEIGHT = 380
 
 /** The rows and the diagram need this many pixels together. */
-const ROOM = { fixed: 240, node: 40 }
+const ROOM = { fixed: 270, node: 40 }
 
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)')
 
