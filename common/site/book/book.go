@@ -8,7 +8,9 @@
 //	make diff STAGE=n [PART=m]    a link to these changes
 //
 // A block of commands that needs no shell is an experiment, and gets a button that runs it.
+// A paragraph that begins with "**Guess.**" gets a button for each choice. guess.go has its format.
 // A block that begins with "index  1  2" is a grid of logs, and gets coloured cells. grid.go has its format.
+// A line "<!-- toy: NAME -->" becomes one of the toys in toys/toys.js. If a block follows, the toy stands in for it.
 package book
 
 import (
@@ -125,6 +127,13 @@ func (b *builder) addPage(p *page) error {
 		framed.Scripts = append(framed.Scripts, "site/book/experiment.js")
 		framed.Styles = append(playground.TerminalStyles(), "site/book/experiment.css")
 	}
+	if toyComment.Match(p.source) {
+		framed.Scripts = append(framed.Scripts, "site/book/toys/toys.js")
+		if framed.Styles == nil {
+			framed.Styles = layout.PlayerStyles() // for its cells and slots
+		}
+		framed.Styles = append(framed.Styles, "site/book/toys/toys.css")
+	}
 	return b.add(framed, "page", view)
 }
 
@@ -137,7 +146,7 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/print.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css", "site/book/print.css")
 	return b.site.AddPage(p)
 }
 

@@ -19,6 +19,9 @@ type Event struct {
 	// and messages only reports the node's state. Of a node that doesn't trace, it has only Node and After.
 	Step *trace.Event `json:"step,omitempty"`
 
+	// Scene is the title of the scene that begins. It's empty if the scene is over, and with it its last caption.
+	Scene *string `json:"scene,omitempty"`
+
 	// Caption explains the events from here to the next caption.
 	Caption string `json:"caption,omitempty"`
 

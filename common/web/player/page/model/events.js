@@ -11,6 +11,7 @@
  * @property {Command} [command]
  * @property {Timer} [timer]
  * @property {Store} [store]
+ * @property {string} [scene]
  * @property {string} [caption]
  * @property {Fault[]} [faults]
  *
@@ -110,6 +111,8 @@ const NO_FIELDS = {
   done: false,
   ok: false,
   op: '',
+  key: '',
+  value: '',
 }
 
 /**

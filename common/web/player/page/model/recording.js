@@ -1,28 +1,32 @@
 // Turns events into frames and flights, and gives the picture at any time. Of a long run, it keeps the end.
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
+/** @import { Beat } from './beats.js' */
 /** @import { Node } from './node.js' */
-/** @import { Turn } from './timeline.js' */
-import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
+/** @import { Frame, Turn } from './timeline.js' */
+import { Line } from './beats.js'
+import { callsAfter } from './calls.js'
+import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
-import { Highlights } from './highlights.js'
 import { byNumber, pushBounded, remember } from './lists.js'
 import { isHeartbeat, isReply, labelOf } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
 import { Routine } from './routine.js'
 import { Checker } from './safety.js'
 import { sinceOnlyWrite } from './stores.js'
-import { isStretched, Timeline } from './timeline.js'
-import { Timers } from './timers.js'
+import { Timeline } from './timeline.js'
+import { TIMEOUT, Timers } from './timers.js'
 
 /** @typedef {ReturnType<Recording['picture']>} Picture */
 
-// How long the playback takes at least: for a step, a change of a role or a process, and a timer that runs out.
-const STEP = 100
+// How long the playback takes at least: for a step, and for a change of a role or a process.
+const STEP = 20
 const CHANGE = 500
-const TIMEOUT = 2500
 
-/** The first step of its kind since a command takes this long, so that its sentence can be read. */
-const READING = { milestone: 1200, surprise: 2500 }
+/** These commands only look at the cluster, so they have no beats. */
+const LOOKS = ['status', 'log', 'trace', 'members', 'timeout', 'help']
+
+/** What happens this long after a command has ended is no longer part of its line. */
+const AFTERMATH = 2500
 
 /** Of a client's messages with the same words since a command, this many are worth a look. The rest are retries. */
 const MAX_REPEATS = 3
@@ -35,17 +39,21 @@ const MAX_COMMANDS = 400
 export class Recording {
   /** @type {Cluster} */
   cluster = { title: 'Raft', features: [] }
+  /** The title of the scene that plays. */
+  scene = ''
   timeline = new Timeline()
   flights = new Flights()
-  highlights = new Highlights()
+  timers = new Timers()
+  /** @type {Line[]} */
+  lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
-  /** When the playback shows the latest command begin, or else the process or link that it has changed. */
-  latestCause = 0
+  /** Where the first caption begins, or an experiment's set-up ends. */
+  prepared = 0
 
-  #timers = new Timers()
   #routine = new Routine()
-  #isRegistering = false
+  /** @type {Map<boolean, Beat[]>} */
+  #beats = new Map()
   /** How often a client's message has had these words since the latest command. @type {Map<string, number>} */
   #clientWords = new Map()
   /** One for each cluster ID. @type {Map<string, Checker>} */
@@ -53,8 +61,16 @@ export class Recording {
   /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
   #background = new Map()
 
+  constructor() {
+    this.timeline.onAdd = frame => this.#addToLine(frame)
+  }
+
+  get title() {
+    return this.scene || this.cluster.title
+  }
+
   /** @param {Event} event */
-  add({ at, cluster, process, step, message, command, timer, store, caption, faults }) {
+  add({ at, cluster, process, step, message, command, timer, store, scene, caption, faults }) {
     this.timeline.now = Math.max(this.timeline.now, at)
 
     if (cluster) this.cluster = cluster
@@ -64,18 +80,35 @@ export class Recording {
     if (command) this.#addCommand(command)
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
+    if (scene !== undefined) this.#addScene(scene)
     if (caption) this.#addCaption(caption)
     if (faults) this.#addFaults(faults)
+  }
+
+  /** endPreparation leaves all that has happened so far untold. */
+  endPreparation() {
+    this.lines = []
+    this.#beats.clear()
+    this.prepared = this.timeline.end
+  }
+
+  /** @param {boolean} everyMessage whether each step is a beat */
+  beats(everyMessage = false) {
+    const beats = this.#beats.get(everyMessage) ?? this.lines.flatMap(line => (everyMessage ? line.steps : line.beats))
+    this.#beats.set(everyMessage, beats)
+    return beats
   }
 
   /**
    * picture returns all that is drawn at a time of the playback.
    * @param {number} shown
+   * @param {Beat} [beat]
    */
-  picture(shown) {
-    const { frame, next, part } = this.timeline.around('shown', shown)
-    const at = frame.at + part * (next.at - frame.at)
+  picture(shown, beat) {
+    const { frame } = this.timeline.around('shown', shown)
+    const at = this.timeline.clusterTime(shown)
     const nodes = frame.nodes.filter(node => node.state !== 'gone')
+    const turns = beat?.frames.filter(frame => frame.shown <= shown).flatMap(frame => frame.act.turn ?? []) ?? []
 
     return {
       ...frame,
@@ -83,36 +116,33 @@ export class Recording {
       shown,
       nodes,
       features: this.cluster.features,
-      flights: this.flights.at(shown),
-      timers: new Map(nodes.map(node => [node.name, this.#timers.read(node, at)])),
-      stretched: isStretched(frame, next),
+      flights: this.flights.at(shown, beat?.flights ?? []),
+      timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
+      beat: beat && { sentence: beat.sentence, remark: beat.remark, turns },
+      line: beat?.line.text ?? '',
     }
   }
 
-  /**
-   * outcome is the picture for a whole caption, which isn't about whoever happened to act last. It has the messages
-   * that are still on their way, and those that were lost since the last step.
-   * @param {number} shown
-   * @returns {Picture}
-   */
-  outcome(shown) {
-    const picture = this.picture(shown)
-    const since = this.timeline.frames.findLast(frame => frame.shown <= shown && !frame.act.message?.lost)?.shown ?? 0
-
-    const ended = this.flights.all.filter(flight => since < flight.end && flight.end <= shown)
-    const flying = picture.flights.filter(flight => flight.end > shown)
-    return { ...picture, act: {}, flights: [...flying, ...ended.filter(flight => flight.lost).reverse()] }
+  /** @param {string} text @param {number} start */
+  #beginLine(text, start, isSilent = false) {
+    const line = new Line(text, start, this.cluster.features, isSilent)
+    this.lines.push(line)
+    while (this.lines[0].end < this.timeline.frames[0].shown && this.lines.length > 1) this.lines.shift()
+    return line
   }
 
   /**
-   * quietUntil returns when the next thing after a time of the playback begins that is worth a look.
-   * @param {number} shown
+   * #addToLine begins a line without a command if the last one is over. How a lab starts its cluster isn't told.
+   * @param {Frame} frame
    */
-  quietUntil(shown) {
-    const { frames, end } = this.timeline
-    const step = frames.find((f, i) => f.shown > shown && (f.isStop || isStretched(f, frames[i + 1] ?? f)))
-    const flights = this.flights.all.filter(flight => flight.start > shown && !flight.quiet)
-    return Math.min(step?.shown ?? end, ...flights.map(flight => flight.start))
+  #addToLine(frame) {
+    const line = this.lines.at(-1) ?? this.#beginLine('', 0, Boolean(this.cluster.commands))
+    const ended = line.text ? line.answer : line.frames[0]
+    const isOver = ended && frame.at - ended.at > AFTERMATH && !frame.caption && frame.isStop
+    const current = isOver ? this.#beginLine('', line.end) : line
+
+    current.add(frame)
+    this.#beats.clear()
   }
 
   /** @param {string} id */
@@ -129,39 +159,61 @@ export class Recording {
   /** @param {Timer} timer @param {number} at */
   #addTimer(timer, at) {
     const { figure } = this.cluster
-    this.#timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
+    this.timers.set(nameOf(timer.node), { ...timer, at, running: !figure })
 
     if (figure) this.timeline.pin(at) // in a script, a tick alone makes a picture
-    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true }, isStop: false })
+    if (!timer.timeout) this.timeline.add({ hasGaps: true, act: { gap: true } })
+  }
+
+  /** @param {string} title is empty at the end of a scene */
+  #addScene(title) {
+    this.scene = title
+    if (title) return
+
+    this.#endCaption()
+    this.timeline.add({ caption: undefined })
   }
 
   /** @param {string} text */
   #addCaption(text) {
-    // The last picture of the previous caption mustn't show messages on their way that have arrived.
-    const arriving = this.flights.at(this.timeline.end).filter(flight => flight.arrived)
-    if (arriving.length > 0) this.timeline.add({}, Math.max(...arriving.map(flight => flight.end)) + STEP)
+    const isAtPrompt = this.cluster.commands && !this.scene
+    if (isAtPrompt) return
+
+    this.#endCaption()
+    const isFirst = !this.timeline.last.caption
+    if (isFirst) this.endPreparation()
 
     this.#routine.reset()
-    this.timeline.add({ caption: { text, shown: this.timeline.end }, act: {}, isStop: false })
+    this.timeline.add({ caption: { text }, act: {}, isStop: false })
+  }
+
+  /** #endCaption lets the messages land that have arrived, or the caption's picture would show them on their way. */
+  #endCaption() {
+    const { end } = this.timeline
+    const arriving = this.flights.all.filter(flight => flight.arrived && flight.end > end)
+    this.timeline.add({}, Math.max(0, ...arriving.map(flight => flight.end)))
   }
 
   /** @param {Command} command */
   #addCommand(command) {
-    if (!command.done) {
-      this.#routine.reset()
-      this.#clientWords.clear()
-      this.highlights.begin(command.line)
+    const frame = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
+    pushBounded(this.commands, { ...command, at: frame.at, shown: frame.shown }, MAX_COMMANDS)
+
+    if (command.done) {
+      const line = this.lines.findLast(line => line.text === command.line)
+      if (line) line.answer ??= frame
+      return
     }
 
-    const { at, shown } = this.timeline.add(command.done ? { act: { command }, hold: STEP } : {})
-    pushBounded(this.commands, { ...command, at, shown }, MAX_COMMANDS)
-    if (!command.done) this.latestCause = shown
+    this.#routine.reset()
+    this.#clientWords.clear()
+    if (!frame.caption) this.#beginLine(command.line, frame.shown, LOOKS.includes(command.line.split(' ')[0]))
   }
 
   /** @param {Fault[]} faults */
   #addFaults(faults) {
-    this.latestCause = this.timeline.add({ faults }).shown
-    this.highlights.noteChange()
+    const before = this.timeline.last.faults
+    if (JSON.stringify(before) !== JSON.stringify(faults)) this.timeline.add({ faults, act: { faults: before } })
   }
 
   /** @param {Process} process */
@@ -173,12 +225,8 @@ export class Recording {
     // Once all disks are lost, what follows is a new cluster, even without a new ID.
     if (nodes.every(node => node.term === 0)) this.#checkers.clear()
 
-    this.#timers.follow(after, this.timeline.now)
-    const { shown } = this.timeline.add(before ? { nodes, act: { process }, hold: CHANGE } : { nodes })
-    if (process.state !== 'gone') this.latestCause = shown // a node goes only at the end of its removal
-
-    const deed = { running: 'runs', paused: 'is paused', dead: 'dies', gone: 'is gone' }[process.state]
-    if (before) this.highlights.add(after.name, { deed, plain: deed, shown })
+    this.timers.follow(after, this.timeline.now)
+    this.timeline.add(before ? { nodes, act: { process, was: before }, hold: CHANGE } : { nodes })
   }
 
   /** @param {Store} store */
@@ -217,16 +265,13 @@ export class Recording {
       return
     }
 
-    const arriving = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
-    const earliest = Math.max(this.#timeoutShown(turn), ...arriving.map(flight => flight.start + FLIGHT))
-    const usual = before.role === after.role ? STEP : CHANGE
-    const weight = this.highlights.weigh(turn)
-    const hold = weight ? READING[weight] : usual
-    const { shown } = this.timeline.add({ ...changes, act: { turn }, hold }, earliest)
-    this.highlights.addTurn(turn, shown)
+    const received = receivedIn(step).map(m => this.flights.find(m) ?? this.#bringForward(m))
+    const earliest = Math.max(this.#timeoutShown(turn), ...received.map(flight => flight.start + FLIGHT))
+    const hold = before.role === after.role ? STEP : CHANGE
+    const { act, shown } = this.timeline.add({ ...changes, act: { turn, received }, hold }, earliest)
 
-    for (const flight of arriving) this.flights.land(flight, shown)
-    this.#send(turn, shown)
+    for (const flight of received) this.flights.land(flight, shown)
+    act.sent = this.#send(turn, shown)
   }
 
   /**
@@ -245,7 +290,7 @@ export class Recording {
    */
   #timeoutShown({ step, after }) {
     const timedOut = isCampaigning(after) && step.because && receivedIn(step).length === 0
-    const reset = this.#timers.lastReset(after.name)
+    const reset = this.timers.lastReset(after.name)
     return timedOut && reset !== undefined ? this.timeline.pin(reset) + TIMEOUT : 0
   }
 
@@ -262,13 +307,13 @@ export class Recording {
 
   /** @param {Turn} turn @param {number} shown */
   #send({ step, after }, shown) {
-    for (const message of step.send ?? []) {
-      if (isHeartbeat(message) && after.reads.count === 0) continue
-
+    const messages = (step.send ?? []).filter(message => !isHeartbeat(message) || after.reads.count > 0)
+    return messages.map(message => {
       const receiver = this.#node(message.to)
       const flight = this.flights.depart(message, shown, PATIENCE)
       if (!receiver || isDown(receiver)) this.flights.land(flight, shown + FLIGHT)
-    }
+      return flight
+    })
   }
 
   /** @param {Delivery} message */
@@ -302,14 +347,10 @@ export class Recording {
     }
 
     const ending = flight ?? this.flights.depart(message, this.timeline.pin(message.sent))
-    const { shown } = this.timeline.add({ act: { message }, hold: STEP }, ending.start + FLIGHT)
+    const calls = callsAfter(this.timeline.last.calls ?? [], message)
+    const act = { message, received: [ending] }
+    const { shown } = this.timeline.add({ act, calls, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
     this.flights.land(ending, shown)
-
-    // A client's first write needs a session. That isn't what the reader has asked for, so the playback hurries.
-    if (message.from === 'client') {
-      if (this.#isRegistering) this.latestCause = ending.start
-      this.#isRegistering = fieldsOf(message).op === 'register'
-    }
   }
 }

@@ -1,0 +1,104 @@
+// The picture: a row for each node, with its role, term, log and store. Messages are arcs in the margin, and a
+// partition is groups of rows. Its height doesn't depend on what happens, so that nothing around it moves.
+/** @import { Message } from '../model/events.js' */
+/** @import { Node } from '../model/node.js' */
+/** @import { Scene } from '../model/scene.js' */
+/** @import { Sheet } from './sheet.js' */
+import { describeGroups } from '../model/groups.js'
+import { divergedKeys } from '../model/stores.js'
+import { arcsView } from './arcs.js'
+import { classes, h } from './dom.js'
+import { indexesView } from './log.js'
+import { besideView, pollView } from './polls.js'
+import { clientView, rowView } from './row.js'
+import { sheetOf } from './sheet.js'
+
+/**
+ * @typedef {{node?: string, link?: string, partition?: boolean, message?: Message}} Selection at most one of these
+ *
+ * @typedef {object} Options
+ * @property {number} width in pixels
+ * @property {number} [height] that the rows try to fit into
+ * @property {Selection} [selection]
+ * @property {(selection: Selection) => void} [select]
+ * @property {(line: string) => void} [run] gives each row a button that kills or restarts its node
+ * @property {{width: number, view: (node: Node) => unknown}} [end] the caller's own content at the end of each row
+ * @property {(node: Node) => unknown} [remark] the caller's own words below each log
+ * @property {Node[]} [coming] the nodes of a story's other pictures, for which room is kept
+ * @property {boolean} [showsProgress] shows matchIndex and nextIndex, as if the leader were selected
+ * @property {boolean} [isPlain] leaves out logs and terms, which the reader hasn't met yet
+ */
+
+/** From this many pixels between two rows on, there's room for words below a log. */
+const PITCH_WITH_WORDS = 33
+
+/** @param {Scene} scene @param {Options} options */
+export function rowsView(scene, options) {
+  const sheet = sheetOf(scene, options)
+  const { widths, height, pitch, isNarrow } = sheet
+  const sizes = Object.entries({ ...widths, height, pitch }).map(([name, pixels]) => `--rows-${name}:${pixels}px`)
+  const rows = scene.nodes.map(node => rowView(sheet, node))
+
+  return h(
+    'div.rows',
+    { style: sizes.join(';'), class: classes({ narrow: isNarrow, tight: pitch < PITCH_WITH_WORDS }) },
+    h('div', {}, sheet.groups.length > 0 && partitionView(sheet)),
+    headView(sheet),
+    h('div', { role: 'group', 'aria-label': 'Nodes' }, rows),
+    sheet.calls.length > 0 && clientView(sheet),
+    arcsView(sheet),
+    !isNarrow && besideView(sheet),
+    h('div.foot', { style: `top:${sheet.foot}px` }, isNarrow && sheet.polls.map(pollView), legendView(sheet)),
+  )
+}
+
+/** @param {Sheet} sheet */
+function headView({ hasLogs, hasStores, columns, options }) {
+  return h(
+    'div.row.head',
+    {},
+    h('span.name', {}, hasLogs && 'log'),
+    h('div.middle', {}, h('div.cells', {}, hasLogs ? indexesView(columns) : 'store')),
+    hasLogs && hasStores && h('span.store', {}, 'store'),
+    options.end && h('div.end'),
+    options.run && h('span.switch'),
+  )
+}
+
+/** @param {Sheet} sheet */
+function partitionView({ groups, grounds, walls, options: { select } }) {
+  const label = { 'aria-label': `partition ${describeGroups(groups)}`, onclick: () => select?.({ partition: true }) }
+  const name = select ? h('button.partition', label, 'partition') : h('b.partition', {}, 'partition')
+
+  return [
+    grounds.map(({ group, top, height }) =>
+      h('div.group', { style: `top:${top}px;height:${height}px`, 'data-group': group.join() }),
+    ),
+    walls.map((y, i) => h('div.wall', { style: `top:${y}px` }, i === 0 && name)),
+  ]
+}
+
+/**
+ * legendView explains the marks that are in the picture. What doesn't fit into its line is left out.
+ * @param {Sheet} sheet
+ */
+function legendView({ scene, marks, losses, hasLogs }) {
+  const { nodes, timers } = scene
+  const logs = hasLogs ? nodes : []
+  const items = [
+    ['entry erased bad', 'committed, and lost', losses.some(loss => loss.wasCommitted)],
+    ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
+    ['entry committed', 'known to be committed', logs.some(node => node.log[0]?.index <= node.commit_index)],
+    ['entry compared', 'compared', marks.some(mark => mark.kind === 'compared')],
+    ['entry broken', 'breaks a rule', marks.some(mark => mark.kind === 'broken')],
+    ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
+    ['wrong', 'differs from the leader for good', nodes.some(node => divergedKeys(scene, node).length > 0)],
+    ['ring', 'election timer', [...(timers?.values() ?? [])].some(Boolean)],
+    ['none', 't1 is term 1', hasLogs],
+  ]
+  return h(
+    'p.legend',
+    {},
+    items.map(([kind, text, isThere]) => isThere && h('span', {}, h('i.t0', { class: kind }), text)),
+  )
+}
