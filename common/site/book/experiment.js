@@ -44,12 +44,15 @@ function run(block) {
   terminal.focus()
 }
 
-/** readOn brings the text below the experiment into view. */
+/** readOn scrolls to the text below the experiment. The last answers stay in view if the picture is beside them. */
 function readOn() {
   const isBeside = getComputedStyle(terminal.picture).position === 'fixed'
-  const room = isBeside ? innerHeight / 3 : 0 // for the last answers
+  const top = isBeside
+    ? lab.getBoundingClientRect().bottom - innerHeight / 3
+    : terminal.picture.getBoundingClientRect().bottom
+
   const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches
-  scrollBy({ top: Math.max(0, lab.getBoundingClientRect().bottom - room), behavior: isStill ? 'auto' : 'smooth' })
+  scrollBy({ top: Math.max(top, innerHeight / 8), behavior: isStill ? 'auto' : 'smooth' })
 }
 
 /** followText takes the picture away while the reader is at a text that isn't about its cluster. */

@@ -46,8 +46,8 @@ for (const list of sceneLists) {
 }
 
 // Other anchors, such as #main, leave the cluster alone.
-addEventListener('hashchange', () => {
-  const lines = fromLink(location.hash.slice(1))
+addEventListener('hashchange', ({ newURL }) => {
+  const lines = fromLink(new URL(newURL).hash.slice(1))
   if (lines) open(lines)
 })
 

@@ -165,10 +165,9 @@ export class Terminal {
     await this.#queue
   }
 
-  /** stop ends the cluster, whatever it's doing. To start again means to repeat the lines that have worked. */
+  /** stop ends the cluster, whatever it's doing. The playground starts again with the lines that have worked. */
   stop(failure = '') {
-    if (this.typed.length > 0)
-      this.#experiment = { earlier: this.typed, lines: this.pending, plain: this.player.isPlain }
+    if (!this.waits && this.typed.length > 0) this.#experiment = { lines: this.typed }
 
     this.#tasks.clear()
     this.#cluster?.stop(failure)
@@ -207,13 +206,20 @@ export class Terminal {
     if (this.waits) player.playback.skip()
     await this.#run(line)
 
-    const { recording, playback } = player
+    const { recording } = player
     const lines = recording.lines.filter(line => !known.includes(line))
     entry.span = { recording, lines, answered: recording.commands.at(-1)?.shown ?? 0 }
 
     const startsCluster = countSetUp([line]) > 0 && lines.length > 0
     if (isSetUp || startsCluster) this.#skipSetUp()
-    else if (this.waits) playback.next()
+    else if (this.waits) this.#play()
+  }
+
+  /** #play begins the latest line's first beat, and brings that line into the window. */
+  #play() {
+    this.player.playback.next()
+    this.player.draw()
+    this.element.querySelector('.screen')?.scrollIntoView({ block: 'nearest' })
   }
 
   #skipSetUp() {
@@ -227,13 +233,10 @@ export class Terminal {
     if (lab && (await isBuilt(lab))) {
       await this.#start(lab)
       this.typed = [commandOf(lab)]
-    } else if (lab) {
-      this.#print(
-        `BUG=${lab.bug} needs a terminal; a browser has only the bugs that a chapter runs in that stage\n`,
-        true,
-      )
     } else if (line.startsWith('make ')) {
-      this.#print('this needs a terminal; only make run STAGE=n works here, with n from 0 to 7\n', true)
+      const refusal = `${line} needs a terminal; a browser has only make run, with the bugs that a chapter runs`
+      if (!this.#cluster) throw new Error(refusal)
+      this.#print(`${refusal}\n`, true)
     } else {
       await this.#cluster?.run(line)
       this.typed.push(line)
@@ -310,6 +313,5 @@ export class Terminal {
 
     const end = entry.offsetTop + entry.offsetHeight - screen.clientHeight
     screen.scrollTo(0, this.isBusy ? end : Math.min(entry.offsetTop, end))
-    if (this.waits) this.element.scrollIntoView({ block: 'nearest' })
   }
 }

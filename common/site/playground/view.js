@@ -1,7 +1,7 @@
 // The terminal's screen, and below it the prompt.
 /** @import { Entry, Terminal } from './terminal.js' */
 import { classes, h } from '../../web/player/page/view/dom.js'
-import { offersView } from '../../web/player/page/view/prompt.js'
+import { lineView, offersView } from '../../web/player/page/view/prompt.js'
 import { fromPaste, labOf } from './lines.js'
 
 /** As in the player's tokens.css. */
@@ -43,7 +43,7 @@ export function terminalView(terminal) {
 }
 
 /**
- * setUpView folds the lines that have only prepared an experiment.
+ * setUpView folds the lines that have only prepared an experiment, unless it has no others.
  * @param {Terminal} terminal
  */
 function setUpView(terminal) {
@@ -52,10 +52,11 @@ function setUpView(terminal) {
 
   const [first, ...rest] = entries.map(entry => entry.line)
   const { stage, bug } = labOf(first) ?? {}
+  const isAll = terminal.pending.length === 0 && entries.length === terminal.entries.length && !terminal.isBusy
   const changes = rest.filter(line => !/^(reset$|get |log|status|trace)/.test(line))
   return h(
     'details.set-up',
-    {},
+    { open: isAll ? '' : undefined },
     h(
       'summary',
       {},
@@ -90,7 +91,7 @@ function entryView(terminal, entry, isCurrent) {
 const isShort = text => text.length <= SHORT && !text.trimEnd().includes('\n')
 
 /**
- * storyView names the beats of a line that the reader has seen, and has a dot for each of the others.
+ * storyView names the beats of a line that the reader has seen, and has dots for each of the others.
  * @param {Terminal} terminal
  * @param {Entry} entry
  */
@@ -134,14 +135,6 @@ function stopView(terminal) {
 
 /** @param {Terminal} terminal */
 function promptView(terminal) {
-  /** @param {SubmitEvent & {target: HTMLFormElement}} event */
-  const onsubmit = event => {
-    event.preventDefault()
-    const line = event.target.line.value.trim()
-    event.target.reset()
-    if (line) terminal.type(line)
-  }
-
   /** @param {ClipboardEvent} event */
   const onpaste = event => {
     const lines = fromPaste(event.clipboardData?.getData('text') ?? '')
@@ -158,27 +151,7 @@ function promptView(terminal) {
     event.target.value = earlier[earlier.indexOf(event.target.value) + 1] ?? event.target.value
   }
 
-  return h(
-    'div.yours',
-    {},
-    h(
-      'form',
-      { onsubmit },
-      h('span.soft', {}, '>'),
-      h('input', {
-        type: 'text',
-        name: 'line',
-        placeholder: terminal.waits ? 'Type your own' : 'A command, or help',
-        'aria-label': 'Command',
-        autocomplete: 'off',
-        autocapitalize: 'off',
-        autocorrect: 'off',
-        spellcheck: false,
-        enterkeyhint: 'go',
-        onpaste,
-        onkeydown,
-      }),
-    ),
-    !terminal.waits && h('div.offered', {}, offersView(terminal.player)),
-  )
+  const run = (/** @type {string} */ line) => terminal.type(line)
+  const field = lineView({ run }, { placeholder: 'Type your own, or help', onpaste, onkeydown })
+  return h('div.yours', {}, field, !terminal.waits && h('div.offered', {}, offersView(terminal.player)))
 }

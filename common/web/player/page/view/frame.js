@@ -30,7 +30,7 @@ export function fullView(player, picture) {
       'div.stage',
       { style: `--lanes:${recording.timeline.last.nodes.length}` },
       h('div.picture'),
-      h('div.below', {}, violationsView(picture), h('div.diagram')),
+      !isPlain && h('div.below', {}, violationsView(picture), h('div.diagram')),
       detailsView(player, picture),
     ),
     h('footer', {}, controlsView(player), promptView(player, picture)),

@@ -34,14 +34,15 @@ export function promptView(player, picture) {
 
 /**
  * lineView has no list of suggestions, because in WebKit that would take the first Enter.
- * @param {Player} player
+ * @param {{run: (line: string) => unknown}} cluster
+ * @param {import('./dom.js').Attributes} more for the field
  */
-function lineView(player) {
+export function lineView(cluster, more = {}) {
   /** @param {SubmitEvent & {target: HTMLFormElement}} event */
   const onsubmit = event => {
     event.preventDefault()
     const line = event.target.line.value.trim()
-    if (line) player.run(line)
+    if (line) cluster.run(line)
     event.target.reset()
   }
 
@@ -56,7 +57,10 @@ function lineView(player) {
       'aria-label': 'Command',
       autocomplete: 'off',
       autocapitalize: 'off',
+      autocorrect: 'off',
       spellcheck: false,
+      enterkeyhint: 'go',
+      ...more,
     }),
   )
 }
