@@ -129,7 +129,10 @@ func (b *builder) addPage(p *page) error {
 	}
 	if toyComment.Match(p.source) {
 		framed.Scripts = append(framed.Scripts, "site/book/toys/toys.js")
-		framed.Styles = append(framed.Styles, "web/player/page/style/cells.css", "site/book/toys/toys.css")
+		if framed.Styles == nil {
+			framed.Styles = layout.PlayerStyles() // for its cells and slots
+		}
+		framed.Styles = append(framed.Styles, "site/book/toys/toys.css")
 	}
 	return b.add(framed, "page", view)
 }
@@ -143,7 +146,8 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css", "site/book/print.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css")
+	p.Styles = append(p.Styles, "site/book/print.css") // last, because it overrides the others
 	return b.site.AddPage(p)
 }
 
