@@ -146,7 +146,8 @@ func (b *builder) add(p layout.Page, name string, data any) error {
 
 	p.Body = body
 	p.Tab = layout.Book
-	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css", "site/book/print.css")
+	p.Styles = append(p.Styles, "site/book/book.css", "site/book/grid.css", "site/book/guess.css")
+	p.Styles = append(p.Styles, "site/book/print.css") // last, because it overrides the others
 	return b.site.AddPage(p)
 }
 

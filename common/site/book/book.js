@@ -1,4 +1,4 @@
-// What a page of the book gains with JavaScript: buttons that copy commands or guess, and a mark on the current section.
+// What a page of the book gains with JavaScript: buttons to copy and to guess, and a mark on the current section.
 import { offerChoices } from './guess.js'
 
 /** COPIED is how long a button says that it has copied, in milliseconds. */
