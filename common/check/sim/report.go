@@ -174,9 +174,11 @@ func (r *replay) table() string {
 
 	text := align(rows)
 	if !r.healed {
+		var sent []string
 		for _, m := range r.rows[len(r.rows)-1].sent {
-			text += fmt.Sprintf("          and sends %s: %s\n", m.To, r.show(&m))
+			sent = append(sent, fmt.Sprintf("          and sends %s: %s\n", m.To, r.show(&m)))
 		}
+		text += strings.Join(slices.Compact(sent), "") // a core in a loop sends the same again and again
 	}
 	return text
 }

@@ -353,6 +353,48 @@ func TestLeader_GetsPastFollowersSnapshot(t *testing.T) {
 	}
 }
 
+func TestLeader_CountsOnlyWhatSnapshotReplyCovers(t *testing.T) {
+	must := rule.New(t, "an InstallSnapshotReply moves matchIndex to its Index, not to the leader's latest snapshot (§7)").
+		Given("n3", "was down while n1 committed [a b], compacted its whole log, and committed [z]").
+		Given("then", "n3 installs the snapshot of [a b], and n1 compacts [z] too before the reply arrives")
+	c := newLaggingCluster(t, "a b")
+	c.drop = func(m raft.Message) bool {
+		if m.InstallSnapshotReply != nil {
+			c.nodes["n1"].compactAll()
+		}
+		return false
+	}
+
+	requireCatchUp(must, c)
+}
+
+func TestCheckQuorum_SnapshotRepliesCount(t *testing.T) {
+	must := rule.New(t, "an InstallSnapshotReply keeps the leader from stepping down, like any other reply (D§6.2)").
+		Given("ElectionTicks", "%d", electionTicks)
+	const silence = electionTicks - 2*heartbeatTicks
+
+	for wait := 0; wait < electionTicks; wait += heartbeatTicks { // a core may count its replies in periods
+		c := newLaggingCluster(t, "a b")
+		isReply := func(m raft.Message) bool { return m.InstallSnapshotReply != nil }
+		c.drop = isReply
+		c.tickCompacted(must, 2*electionTicks+wait)
+		first := slices.IndexFunc(c.sent, isReply)
+		if first < 0 {
+			c.givenTraffic(must).Fatalf("n3 needs a snapshot, but has replied to none")
+		}
+
+		c.drop = func(raft.Message) bool { return true }
+		c.tickCompacted(must, silence)
+		c.deliver(c.sent[first])
+		c.tickCompacted(must, electionTicks-1)
+
+		must := must.Given("n1", "leads three nodes, and hears nothing for %d ticks", silence).
+			Given("from n3", "%v", c.sent[first]).
+			Given("then", "it hears nothing for %d ticks", electionTicks-1)
+		c.nodes["n1"].requireRole(must, raft.Leader, 1)
+	}
+}
+
 func at(index raft.Index, term raft.Term) raft.Entry { return raft.Entry{Index: index, Term: term} }
 
 // someRound is the round of each message from install.
