@@ -16,7 +16,8 @@ const (
 	// GivenFile is the workbook's code in a reader's folder. It's a copy for the editor, and no build uses it.
 	GivenFile = "given.go"
 
-	// CommandFile makes a folder a program. It has the shell line that starts it. BuildFile may have one that compiles it.
+	// CommandFile makes a folder a program. It has the shell line that starts it.
+	// BuildFile may have one that compiles it.
 	CommandFile = "command"
 	BuildFile   = "build"
 
