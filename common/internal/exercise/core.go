@@ -44,8 +44,8 @@ func (c Core) IsProgram() bool {
 var (
 	ignoreTag = regexp.MustCompile(`(?m)^//go:build ignore\n\n`)
 
-	sourceFile = regexp.MustCompile(`^(command|build)$|\.(c|cc|clj|cpp|cr|cs|d|dart|erl|ex|exs|fs|go|h|hpp|hs|java|jl|js|kt|` +
-		`lisp|lua|mjs|ml|nim|php|pl|py|rb|rkt|rs|scala|scm|sh|swift|ts|zig)$`)
+	sourceFile = regexp.MustCompile(`^(command|build)$|\.(c|cc|clj|cpp|cr|cs|d|dart|erl|ex|exs|fs|go|h|hpp|hs|java|` +
+		`jl|js|kt|lisp|lua|mjs|ml|nim|php|pl|py|rb|rkt|rs|scala|scm|sh|swift|ts|zig)$`)
 
 	// notSources matches the directories of compilers and package managers, and that of "make learn" for old files.
 	notSources = regexp.MustCompile(`^(build|deps|dist|dist-newstyle|earlier|env|obj|out|target|venv|zig-out)$`)
