@@ -56,5 +56,5 @@ function linksView(player, name, { nodes }) {
     const link = `${name}>${other}`
     return h('button.button', { 'data-link': link, onclick: () => player.select({ link }) }, other)
   })
-  return h('div.offers', {}, h('span.soft', {}, 'Cut or slow its link to'), buttons)
+  return h('div.offers', {}, h('span.soft', {}, 'Its link to'), buttons)
 }

@@ -16,7 +16,7 @@ import { spellRole, termClass } from './parts.js'
 export function rowView(sheet, node) {
   const { scene, options, hasLogs, hasStores } = sheet
   const role = roleOf(node, scene.features)
-  const isBlank = hasLogs && node.last_index === 0 && !sheet.marks.some(mark => mark.name === node.name)
+  const isBlank = hasLogs ? node.last_index === 0 && !sheet.marks.some(mark => mark.name === node.name) : !node.store
 
   return h(
     'div.row',

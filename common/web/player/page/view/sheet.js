@@ -31,6 +31,7 @@ const HEIGHTS = {
 }
 const HEAD = 18
 const CLIENT = 40
+const PADDING = 2 // of a group
 const MIN_PITCH = 26
 
 /** A row sits this far above the middle of its place, because words hang below it. */
@@ -90,7 +91,7 @@ function across({ scene, options, hasLogs, hasStores, isNarrow, everyNode, marks
 function down({ scene, options, hasStores, isNarrow, everyNode, groups, calls }) {
   const usual = isNarrow ? HEIGHTS.narrow : HEIGHTS.wide
   const count = new Set(everyNode.map(node => node.name)).size || 1
-  const rest = HEAD + usual.wall + (hasStores ? usual.client : 0) + usual.foot
+  const rest = HEAD + 2 * PADDING + usual.wall + (hasStores ? usual.client : 0) + usual.foot
   const pitch = clamp(Math.floor(((options.height ?? Infinity) - rest) / count), MIN_PITCH, usual.pitch)
 
   const seated = groups.length > 0 ? groups : [scene.nodes.map(node => node.name)]
@@ -99,16 +100,16 @@ function down({ scene, options, hasStores, isNarrow, everyNode, groups, calls })
   /** @type {Map<string, number>} */
   const ys = new Map()
   const grounds = []
-  let y = HEAD + 2
+  let y = HEAD + PADDING
   for (const group of seated) {
     group.forEach((name, i) => ys.set(name, y + (i + 0.5) * pitch - LIFT))
-    grounds.push({ group, top: y - 2, height: group.length * pitch + 4 })
+    grounds.push({ group, top: y - PADDING, height: group.length * pitch + 2 * PADDING })
     y += group.length * pitch + gap
   }
-  const walls = grounds.slice(1).map(({ top }) => top + 2 - gap / 2)
+  const walls = grounds.slice(1).map(({ top }) => top + PADDING - gap / 2)
 
-  const bottom = HEAD + usual.wall + scene.nodes.length * pitch + 4
-  if (calls.length > 0) ys.set('client', bottom + CLIENT / 2 - 2)
-  const foot = bottom - 4 + (calls.length > 0 ? CLIENT : 0)
+  const bottom = HEAD + 2 * PADDING + usual.wall + scene.nodes.length * pitch
+  if (calls.length > 0) ys.set('client', bottom + CLIENT / 2)
+  const foot = bottom + (calls.length > 0 ? CLIENT : 0)
   return { ys, grounds, walls, pitch, top: HEAD, bottom, foot, height: rest + count * pitch }
 }
