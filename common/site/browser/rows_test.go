@@ -43,7 +43,8 @@ func TestRows_KeepTheirHeightInAllBeats(t *testing.T) {
 	const heights = `{
 		const found = new Set()
 		const next = document.querySelector('[data-do=next]')
-		for (; next.ariaDisabled !== 'true'; next.click()) {
+		while (next.ariaDisabled !== 'true') {
+			next.click()
 			found.add(['.rows', '[data-log]'].map(part => document.querySelector(part).offsetHeight).join())
 		}
 		[...found]
