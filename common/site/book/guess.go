@@ -35,7 +35,8 @@ func (c converter) convertGuess(question *ast.Paragraph) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q has no choice %q; begin its reason with the right choice in bold", c.page.text(question), answer)
+	return fmt.Errorf("%q has no choice %q; begin its reason with the right choice in bold",
+		c.page.text(question), answer)
 }
 
 // boldOpening returns the bold words with which a paragraph begins, or "".
