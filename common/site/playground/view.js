@@ -152,6 +152,6 @@ function promptView(terminal) {
   }
 
   const run = (/** @type {string} */ line) => terminal.type(line)
-  const field = lineView({ run }, { placeholder: 'Type your own, or help', onpaste, onkeydown })
+  const field = lineView({ run }, { placeholder: 'Type your own', onpaste, onkeydown })
   return h('div.yours', {}, field, !terminal.waits && h('div.offered', {}, offersView(terminal.player)))
 }
