@@ -102,7 +102,8 @@ function copiesPoll(node, turns) {
   )
   if (commit) {
     const index = commit.after.commit_index
-    const counter = { ...commit.before, progress: commit.after.progress } // a new configuration counts from the next step on
+    // A new configuration counts only from the next step on.
+    const counter = { ...commit.before, progress: commit.after.progress }
     return { what: 'copies', index, tallies: countCopies(counter, index) }
   }
   if (node.last_index <= node.commit_index) return undefined

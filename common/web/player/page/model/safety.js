@@ -102,7 +102,8 @@ export class Checker {
     if (lost.length === 0) return
 
     const [{ index, during }] = lost
-    const text = `${leader.name} leads term ${leader.term} without entry ${index}, which was committed in term ${during}`
+    const entry = `entry ${index}, which was committed in term ${during}`
+    const text = `${leader.name} leads term ${leader.term} without ${entry}`
     this.#violated('Leader Completeness', { text, nodes: [leader.name], index, lost })
   }
 
