@@ -13,7 +13,7 @@ import (
 	"raftworkbook/stage7-membership/client"
 )
 
-// Handing over the leadership on request (D§3.10).
+// Leadership transfer on request (D§3.10).
 
 func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
 	rule.Is(t, "a transfer succeeds within an election timeout, also to the node that leads already (D§3.10)")

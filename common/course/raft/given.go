@@ -234,7 +234,7 @@ type Status struct {
 	SnapshotIndex Index
 }
 
-// An Inspection is what the lab's page shows of a node, besides its status and its log. No step needs it. The page
+// An Inspection is what the lab's picture shows of a node, besides its status and its log. No step needs it. The page
 // shows no votes, timers or followers' indices unless you give Raft one more method:
 //
 //	func (r *Raft) Show() Inspection

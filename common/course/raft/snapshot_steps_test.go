@@ -385,17 +385,29 @@ func TestCheckQuorum_SnapshotRepliesCount(t *testing.T) {
 
 		c.drop = func(raft.Message) bool { return true }
 		c.tickCompacted(must, silence)
-		c.deliver(c.sent[first])
+		reply := c.sent[first]
+		reply.InstallSnapshotReply.Round = latestRound(c.sent) // a reply to an old request needn't count
+		c.deliver(reply)
 		c.tickCompacted(must, electionTicks-1)
 
 		must := must.Given("n1", "leads three nodes, and hears nothing for %d ticks", silence).
-			Given("from n3", "%v", c.sent[first]).
+			Given("from n3", "%v", reply).
 			Given("then", "it hears nothing for %d ticks", electionTicks-1)
 		c.nodes["n1"].requireRole(must, raft.Leader, 1)
 	}
 }
 
 func at(index raft.Index, term raft.Term) raft.Entry { return raft.Entry{Index: index, Term: term} }
+
+// latestRound returns the highest round that any of these requests has.
+func latestRound(sent []raft.Message) (round uint64) {
+	for _, m := range sent {
+		if m.AppendEntries != nil {
+			round = max(round, m.AppendEntries.Round)
+		}
+	}
+	return round
+}
 
 // someRound is the round of each message from install.
 const someRound = 7

@@ -578,7 +578,7 @@ func (r *Raft) handleInstallSnapshotReply(from string, reply InstallSnapshotRepl
 	r.handleAppendEntriesReply(from, AppendEntriesReply{Success: true, Index: reply.Index, Round: reply.Round})
 }
 
-// Show tells the lab's page about votes and followers.
+// Show tells the lab's picture about votes and followers.
 func (r *Raft) Show() Inspection {
 	i := Inspection{Voters: r.options.Nodes, VotedFor: r.votedFor}
 	switch r.role {
