@@ -49,7 +49,7 @@ func (p *page) resize(s screen) {
 func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click(), true`) }
 
 // hiddenEssentials lists what a reader must see without scrolling, but is missing, covered or cut off.
-const hiddenEssentials = `['.headline', '.node', '.slots', '.verdict', '[data-violated] b', '[data-store]',
+const hiddenEssentials = `['.headline', '.node', '.slots', '.verdict', '[data-violated] b', '.pair:first-child',
 	'[data-do=back]', '[data-do=why]', '[data-do=next]'].flatMap(selector => {
 	const all = [...document.querySelectorAll(selector)]
 	if (all.length === 0) return selector
@@ -61,7 +61,7 @@ const hiddenEssentials = `['.headline', '.node', '.slots', '.verdict', '[data-vi
 		const isThere = y => document.elementFromPoint(middle, y)
 		const isOutside = right > document.body.offsetWidth || bottom > document.body.offsetHeight
 		return isOutside || !e.contains(isThere(top + 3)) || !e.contains(isThere(bottom - 3))
-	}).map(e => e.outerHTML)
+	}).map(e => selector + ': ' + e.textContent)
 })`
 
 // The fullest picture of five nodes has a violation, a partition and a majority.
@@ -74,6 +74,7 @@ func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
 	p.run("put x 1 @n3")
 	p.see(`document.querySelector('[data-log=n4] [data-key=x]')`)
 
+	p.reduceMotion()
 	p.pressUntil("back", says("so it’s committed"))
 	p.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](p, hiddenEssentials), "%v", s) })
 }

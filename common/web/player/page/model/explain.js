@@ -21,15 +21,6 @@ import { called, names } from './words.js'
  * @property {string} [output] of a command
  */
 
-/**
- * actorOf returns the name of the node that acts, if one does.
- * @param {Act} act
- */
-export function actorOf({ turn, process, message, store }) {
-  if (message) return message.lost ? '' : nameOf(message.to)
-  return nameOf(turn?.step.node ?? process?.node ?? store?.node ?? '')
-}
-
 /** @param {Act} act @returns {Explanation} */
 export function explain({ turn, process, message, command, store, faults, gap }) {
   if (gap) return { headline: 'Steps are left out here.', effect: 'Tracing them would slow the busy cluster down.' }

@@ -53,13 +53,6 @@ export function divergedKeys({ nodes, features, faults, flights, calls = [] }, n
   return [...differingKeys([leader, node])]
 }
 
-/** @param {Node[]} nodes */
-export function compareStores(nodes) {
-  if (differingKeys(nodes).size > 0) return 'The nodes have different data.'
-  if (nodes.some(node => node.store?.more)) return 'No difference in the first keys. The rest isn’t compared.'
-  return 'The running nodes have the same data.'
-}
-
 /** @param {import('./events.js').Store} store */
 export function describeStore({ pairs, more }) {
   const texts = (pairs ?? []).map(({ key, value }) => `${key} = ${value}`)

@@ -90,7 +90,8 @@ function across({ scene, options, hasLogs, hasStores, isNarrow, everyNode, marks
 function down({ scene, options, hasStores, isNarrow, everyNode, groups, calls }) {
   const usual = isNarrow ? HEIGHTS.narrow : HEIGHTS.wide
   const count = new Set(everyNode.map(node => node.name)).size || 1
-  const rest = HEAD + usual.wall + (hasStores ? usual.client : 0) + usual.foot
+  const secondMajority = isNarrow && everyNode.some(node => node.joint) ? usual.foot / 2 : 0
+  const rest = HEAD + usual.wall + (hasStores ? usual.client : 0) + usual.foot + secondMajority
   const pitch = clamp(Math.floor(((options.height ?? Infinity) - rest) / count), MIN_PITCH, usual.pitch)
 
   const seated = groups.length > 0 ? groups : [scene.nodes.map(node => node.name)]
