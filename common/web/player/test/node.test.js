@@ -69,9 +69,6 @@ test('a leader is stale once a later term has one', () => {
   )
 })
 
-test('stores that are reported in part are not called the same', () => {
-})
-
 test('a repair ends when the logs match, even if the reply was left out', () => {
   /** @param {number} match_index @param {number} next_index @param {ReturnType<typeof message>} [recv] */
   const leads = (match_index, next_index, recv) =>
