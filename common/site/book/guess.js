@@ -36,6 +36,6 @@ export function reveal(guess, chosen) {
 
   const verdict = chosen.closest('.book-right')
     ? { className: 'book-verdict good', textContent: '✓ Right. ' }
-    : { className: 'book-verdict bad', textContent: '✗ No. ' }
+    : { className: 'book-verdict bad', textContent: '✗ Not quite. The answer: ' }
   fold.lastElementChild?.prepend(Object.assign(document.createElement('b'), verdict))
 }

@@ -92,7 +92,7 @@ func TestGuess_HidesItsResultUntilChosen(t *testing.T) {
 	require.NotContains(t, p.text(), "n3 leads term 3")
 
 	p.click(".book-guess li:not(.book-right) button")
-	require.Contains(t, p.text(), "✗ No. n3 wins. "+guessReason)
+	require.Contains(t, p.text(), "✗ Not quite. The answer: n3 wins. "+guessReason)
 	require.Contains(t, p.text(), "n3 leads term 3")
 
 	p.click(".book-guess .book-right button")

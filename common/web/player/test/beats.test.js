@@ -45,7 +45,7 @@ test('a write is saved, committed and learned', () => {
 
   assert.deepEqual(sentences, [
     'n1 saves “put x 1”, and copies it to n2.',
-    'Two of three have saved “put x 1”, so it’s committed.',
+    'Two of three have confirmed “put x 1”, so it’s committed.',
     'n2 learns that “put x 1” is committed.',
   ])
 })

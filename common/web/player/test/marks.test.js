@@ -59,14 +59,14 @@ test('a voter with a bug is given no reason that it lacks', () => {
 })
 
 test('a slot gets its name when the vote arrives, and no sooner', () => {
-  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes: n1'])
-  assert.deepEqual(counted(sceneAfter(...election)), ['votes: n1,n2'])
+  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes received: n1'])
+  assert.deepEqual(counted(sceneAfter(...election)), ['votes received: n1,n2'])
 })
 
 test('a joint configuration counts twice', () => {
   const detail = { joint: true, next: ['n1', 'n4', 'n5'], progress: progress(1, 0, 0, 1, 0) }
   const scene = sceneAfter(step('n1', { role: 'leader', log: [1] }, { detail }))
-  assert.deepEqual(counted(scene), ['copies: n1', 'copies: n1,n4'])
+  assert.deepEqual(counted(scene), ['confirmed: n1', 'confirmed: n1,n4'])
 })
 
 test('a majority of copies is not enough for an entry of an earlier term', () => {

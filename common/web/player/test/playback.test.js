@@ -195,3 +195,19 @@ test('a client that retries is shown only a few times', () => {
   const { frames } = record(step('n1'), begin('put x 1'), ...retries).timeline
   assert.equal(frames.filter(frame => frame.isStop && frame.act.message).length, 3)
 })
+
+test('a vote that the candidate hasn’t counted yet rests halfway', () => {
+  const playback = new Playback(record(...lineWithElection), { waits: true })
+  playback.moves = false
+  const progress = () => playback.picture().flights.find(f => f.message.kind === 'RequestVoteReply')?.progress
+
+  playback.next()
+  playback.next()
+  assert.equal(progress(), 0.5)
+  playback.next()
+  assert.equal(progress(), 1)
+})
+
+test('a recording opens with all its nodes', () => {
+  assert.equal(record(...election).timeline.first.nodes.length, 2)
+})

@@ -11,6 +11,7 @@ import { isReply } from './messages.js'
  * @property {number} end
  * @property {boolean} [arrived] the network has delivered it
  * @property {boolean} [lost]
+ * @property {boolean} [wrong] it answers a read, and misses an acknowledged write
  * @property {boolean} [quiet] it stays in the background
  */
 
@@ -84,15 +85,19 @@ export class Flights {
 
   /**
    * at returns some flights that have begun by a time, even if they have landed. Others that are under way are quiet.
+   * A reply that arrives only after the picture has come to rest stops halfway, because no node has counted it yet.
    * @param {number} time
    * @param {Flight[]} chosen
    */
-  at(time, chosen) {
+  at(time, chosen, rest = Infinity) {
+    const isUnheard = (/** @type {Flight} */ { message, end, lost, quiet }) =>
+      isReply(message) && !lost && !quiet && end > Math.max(time, rest)
+
     const others = this.all.filter(flight => flight.start <= time && time < flight.end && !chosen.includes(flight))
     const begun = chosen.filter(flight => flight.start <= time).map(flight => ({ ...flight, quiet: false }))
     return [...others.map(flight => ({ ...flight, quiet: true })), ...begun]
       .slice(-MAX_DRAWN)
-      .map(flight => ({ ...flight, progress: progressOf(flight, time) }))
+      .map(flight => ({ ...flight, progress: progressOf(flight, time) * (isUnheard(flight) ? 0.5 : 1) }))
   }
 }
 

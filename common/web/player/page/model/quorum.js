@@ -10,7 +10,7 @@ import { isCampaigning, progressOf } from './node.js'
  *
  * @typedef {object} Poll a majority that a node counts
  * @property {Node} node
- * @property {string} what it counts
+ * @property {string} what the node has heard, which may be less than what has happened
  * @property {Tally[]} tallies
  * @property {number} [index] of the entry whose copies it counts
  * @property {string} [objection] why the majority isn't enough
@@ -83,7 +83,9 @@ export function pollsOf({ nodes, features, beat, calls = [] }) {
 function votesPoll(node, turns) {
   const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
   const counter = isCampaigning(node) ? node : victory?.after
-  return counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes', tallies: countVotes(counter) }
+  return (
+    counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes received', tallies: countVotes(counter) }
+  )
 }
 
 /** @param {Node} node @param {Turn[]} turns */
@@ -104,14 +106,14 @@ function copiesPoll(node, turns) {
     const index = commit.after.commit_index
     // A new configuration counts only from the next step on.
     const counter = { ...commit.before, progress: commit.after.progress }
-    return { what: 'copies', index, tallies: countCopies(counter, index) }
+    return { what: 'confirmed', index, tallies: countCopies(counter, index) }
   }
   if (node.last_index <= node.commit_index) return undefined
 
   const held = heldBack(node).at(-1)
   const index = held?.index ?? node.last_index
   const objection = held && `but not of term ${node.term}`
-  return { what: 'copies', index, tallies: countCopies(node, index), objection }
+  return { what: 'confirmed', index, tallies: countCopies(node, index), objection }
 }
 
 /**
@@ -125,5 +127,5 @@ function naivePoll(nodes, call) {
 
   const { copies } = call
   const names = nodes.map(node => node.name)
-  return [{ node, what: 'copies', tallies: [tallyOf('nodes', names, name => copies.includes(name))] }]
+  return [{ node, what: 'confirmed', tallies: [tallyOf('nodes', names, name => copies.includes(name))] }]
 }

@@ -116,7 +116,7 @@ export class Recording {
       shown,
       nodes,
       features: this.cluster.features,
-      flights: this.flights.at(shown, beat?.flights ?? []),
+      flights: this.flights.at(shown, beat?.flights ?? [], beat?.end),
       timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
       beat: beat && { sentence: beat.sentence, remark: beat.remark, turns },
       line: beat?.line.text ?? '',
@@ -351,6 +351,7 @@ export class Recording {
     const act = { message, received: [ending] }
     const { shown } = this.timeline.add({ act, calls, hold: STEP }, ending.start + FLIGHT)
     ending.lost = message.lost
+    ending.wrong = calls.some(call => call.missed && call.response === message)
     this.flights.land(ending, shown)
   }
 }

@@ -182,7 +182,10 @@ function answer({ messages, request, response, end, features }) {
   if (confirming.length > 0) {
     const tally = share(new Set([name, ...confirming]).size, end.nodes.length, 'has')
     if (!response) return { label, sentence: `${subject(confirming, 'confirms')} the write.` }
-    if (!isRejection(response)) return { label, sentence: `${tally} the write, so ${name} answers the client.` }
+    if (!isRejection(response)) {
+      const remark = `It only waits for a majority, which is ${NUMBERS[Math.floor(end.nodes.length / 2) + 1]}.`
+      return { label, sentence: `${tally} the write, and ${name} answers the client.`, remark }
+    }
 
     const sentence = `Only ${subject(confirming, 'confirms')} the write, so ${name} answers ${said}.`
     return { label, sentence, remark: `That’s no majority. But ${subject(confirming, 'keeps')} the write.` }
@@ -206,10 +209,12 @@ function answer({ messages, request, response, end, features }) {
  * @param {string} name
  * @param {Frame} end
  */
-function staleness(name, { nodes, calls }) {
+function staleness(name, { nodes, calls, violations }) {
   const applied = nodes.find(node => node.name === name)?.applied_index ?? Infinity
   const later = nodes.flatMap(node => node.log.filter(({ index }) => applied < index && index <= node.applied_index))
   const missed = calls?.at(-1)?.missed?.request ?? later.findLast(isWrite)
+  const isLost = missed && violations['Leader Completeness']?.lost?.some(entry => entry.text === missed.text)
+  if (isLost) return `The write is lost: ${quote(missed.text)} was committed, but a later leader didn’t have it.`
   return missed && `That may be stale: another node has applied ${quote(missed.text)}, but ${name} hasn’t.`
 }
 
@@ -280,6 +285,7 @@ function commit(facts) {
   const { response, last } = facts
   const what = entry.text && isWrite(entry) ? quote(entry.text) : `entry ${entry.index}`
   const saved = `${tallied(tallies, 'has')} saved ${what}`
+  const confirmed = `${tallied(tallies, 'has')} confirmed ${what}` // more may have saved it
   const told = response ? ` The client gets ${quote(response.text)}.` : ''
 
   if (!isCommitted && isReached(tallies)) {
@@ -304,7 +310,7 @@ function commit(facts) {
   const remark = `${leader.name} applies it${response ? ', and answers the client' : ''}.`
   if (isAlone(tallies))
     return { label, sentence: `${leader.name} is the only voter, so it commits ${what} at once.`, remark }
-  if (isReached(tallies)) return { label, sentence: `${saved}, so it’s committed.`, remark }
+  if (isReached(tallies)) return { label, sentence: `${confirmed}, so it’s committed.`, remark }
   return { label, sentence: `${leader.name} commits, although only ${saved}.`, remark }
 }
 

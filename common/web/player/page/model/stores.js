@@ -15,6 +15,13 @@ export function keysOf(nodes) {
 export const valueOf = (node, key) => node.store?.pairs?.find(pair => pair.key === key)?.value
 
 /**
+ * savedPuts returns the puts that a running node has in its log, but not yet in its store.
+ * @param {Node} node
+ */
+export const savedPuts = ({ store, log, applied_index: applied }) =>
+  log.flatMap(({ index, text }) => (store && index > applied && text?.startsWith('put ') ? text : []))
+
+/**
  * reports says whether we know a node's value for a key, or that it has none.
  * @param {Node} node
  * @param {string} key

@@ -55,9 +55,10 @@ export class Timeline {
     return this.frames[this.frames.length - 1]
   }
 
-  /** The first frame with something to see. */
+  /** The first frame with all the nodes that are there when something happens. */
   get first() {
-    return this.frames.find(frame => frame.nodes.length > 0) ?? this.last
+    const { nodes } = this.frames.find(frame => frame.isStop && frame.nodes.length > 0) ?? this.last
+    return this.frames.find(frame => frame.nodes.length >= nodes.length) ?? this.last
   }
 
   /** Where the playback ends, so far. */

@@ -320,7 +320,7 @@ function timersView({ shown, timer, rivals }, sheet) {
  * @param {Diagram} diagram
  * @param {Sheet} sheet
  */
-function messageView({ message, start, end, lost, quiet }, { lanes }, { x, y, pitch }) {
+function messageView({ message, start, end, lost, quiet, wrong }, { lanes }, { x, y, pitch }) {
   const top = y(message.from)
   const down = y(message.to) - top
   const across = quiet ? SLOT / 2 : x(end) - x(start)
@@ -332,7 +332,8 @@ function messageView({ message, start, end, lost, quiet }, { lanes }, { x, y, pi
   const way = Math.min(...walls.filter(part => part > 0), 1 - pitch / 2 / Math.max(pitch, Math.abs(down)))
 
   const isFaint = quiet || isHeartbeat(message)
-  const verdict = isRejection(message) ? 'no' : classes({ yes: isReply(message) || message.kind === 'Response' })
+  const isAnswer = isReply(message) || message.kind === 'Response'
+  const verdict = isRejection(message) ? 'no' : classes({ yes: isAnswer && !wrong })
   const arrived = `M0 0H${length - 6}${isFaint ? '' : 'm0 0l-5-2.5v5z'}`
   return h('path.flight', {
     class: isFaint ? `faint ${termClass(message.term ?? 0)}` : verdict,
@@ -347,12 +348,12 @@ function messageView({ message, start, end, lost, quiet }, { lanes }, { x, y, pi
  * @param {Flight[]} earlier
  * @param {Sheet} sheet
  */
-function answerView({ message, end, lost }, earlier, sheet) {
+function answerView({ message, end, lost, wrong }, earlier, sheet) {
   if (message.to !== 'client' || lost) return undefined
 
   const request = earlier.findLast(flight => flight.message.from === 'client')?.message
   const place = { x: sheet.x(end), y: WORDS }
   if (isRejection(message)) return label(sheet, 'soft', [shorten(labelOf(message), 14)], place)
   if (request && fieldsOf(request).op === 'register') return label(sheet, 'soft', ['session'], place)
-  return label(sheet, 'good', [shorten(labelOf(message), 14)], place)
+  return label(sheet, wrong ? 'bad' : 'good', [shorten(labelOf(message), 14)], place)
 }

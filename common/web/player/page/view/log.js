@@ -4,7 +4,7 @@
 /** @import { Sheet } from './sheet.js' */
 import { fieldsOf } from '../model/events.js'
 import { entryAt } from '../model/node.js'
-import { differingKeys, divergedKeys, keysOf, reports, valueOf } from '../model/stores.js'
+import { differingKeys, divergedKeys, keysOf, reports, savedPuts, valueOf } from '../model/stores.js'
 import { cellView } from './cells.js'
 import { widthOf, wordsOf } from './columns.js'
 import { classes, h } from './dom.js'
@@ -15,7 +15,10 @@ const styleOf = ({ x, width }) => `left:${x}px;width:${width - 4}px`
 
 /** @param {Column[]} columns */
 export const indexesView = columns =>
-  columns.map(column => h('span.index', { style: styleOf(column) }, column.isFold ? '' : column.first))
+  columns.map(column => {
+    const titled = column.x === 0 && column.width >= textWidth('log 1') + 8
+    return h('span.index', { style: styleOf(column), class: classes({ titled }) }, column.isFold ? '' : column.first)
+  })
 
 /** @param {Sheet} sheet @param {Node} node */
 export function logView(sheet, node) {
@@ -88,7 +91,7 @@ export function lossesView({ losses, columns }, node) {
  * @param {Sheet} sheet
  * @param {Node} node
  */
-export function storeView({ scene, hasLogs }, node) {
+export function storeView({ scene, options, hasLogs }, node) {
   const all = keysOf(scene.nodes)
   const call = scene.calls?.at(-1)
   const asked = all.filter(key => call && key === fieldsOf(call.request).key)
@@ -109,6 +112,10 @@ export function storeView({ scene, hasLogs }, node) {
     const content = value === undefined ? `no ${key}` : [`${key} = `, h('span', { 'data-key': key }, value)]
     return h('span.pair', { class: classes({ wrong, fresh: isAsked && hasApplied }) }, wrong && '✗ ', content)
   })
+
+  // Without its log, nothing else would show that a node has saved a write.
+  const saved = options.isPlain ? savedPuts(node) : []
+  pairs.push(...saved.map(text => h('span.pair.saved', {}, text.replace(/^put (\S+) /, 'saved: $1 = '))))
 
   const nothing = node.store ? 'empty' : ''
   return h('span.store', { 'data-store': node.name }, pairs.length > 0 ? pairs : nothing, node.store?.more && '…')

@@ -41,7 +41,7 @@ export function pollView({ node, what, tallies, objection }) {
       { class: `${termClass(node.term)} ${classes({ joint: isJoint })}`, 'data-poll': node.name },
       isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters)),
       slotsView({ ...tally, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
-      h('span.what', {}, what),
+      h('span.what', {}, tally.yes.length > tally.needed && `+${tally.yes.length - tally.needed} `, what),
       h('b.verdict', { class: classes({ good }) }, good && '✓ ', verdict),
     )
   })

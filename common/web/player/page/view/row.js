@@ -83,7 +83,8 @@ function wordsView({ scene, options, calls }, node, role) {
 
   // The client's row has the responses, if it's there.
   const flights = scene.flights.filter(({ message }) => message.to !== 'client' || calls.length === 0)
-  const message = saidBy(flights, node.name)
+  const said = saidBy(flights, node.name)
+  const message = said?.kind === 'RequestVote' && node.role === 'leader' ? undefined : said // it has won meanwhile
   const speech = message && (options.isPlain ? plainLabelOf(message) : speechOf(scene, node, message))
   const tone = message && classes({ good: speech?.startsWith('✓'), no: isRejection(message) })
 

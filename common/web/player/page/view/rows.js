@@ -9,6 +9,7 @@ import { divergedKeys } from '../model/stores.js'
 import { arcsView } from './arcs.js'
 import { classes, h } from './dom.js'
 import { indexesView } from './log.js'
+import { termClass } from './parts.js'
 import { besideView, pollView } from './polls.js'
 import { clientView, rowView } from './row.js'
 import { sheetOf } from './sheet.js'
@@ -57,7 +58,7 @@ function headView({ hasLogs, hasStores, columns, options }) {
   return h(
     'div.row.head',
     {},
-    h('span.name', {}, hasLogs && 'log'),
+    h('span.name', {}, hasLogs && 'term'),
     h('div.middle', {}, h('div.cells', {}, hasLogs ? indexesView(columns) : 'store')),
     hasLogs && hasStores && h('span.store', {}, 'store'),
     options.end && h('div.end'),
@@ -85,6 +86,7 @@ function partitionView({ groups, grounds, walls, options: { select } }) {
 function legendView({ scene, marks, losses, hasLogs }) {
   const { nodes, timers } = scene
   const logs = hasLogs ? nodes : []
+  const colour = termClass(Math.max(0, ...logs.map(node => node.last_term)))
   const items = [
     ['entry erased bad', 'committed, and lost', losses.some(loss => loss.wasCommitted)],
     ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
@@ -99,6 +101,6 @@ function legendView({ scene, marks, losses, hasLogs }) {
   return h(
     'p.legend',
     {},
-    items.map(([kind, text, isThere]) => isThere && h('span', {}, h('i.t0', { class: kind }), text)),
+    items.map(([kind, text, isThere]) => isThere && h('span', {}, h('i', { class: `${kind} ${colour}` }), text)),
   )
 }
