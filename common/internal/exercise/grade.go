@@ -200,10 +200,10 @@ func (p Project) grade(ctx context.Context, dir string, limit time.Duration, sho
 		}
 		if limited.Err() != nil {
 			err = fmt.Errorf("✗ the time is up: all steps together may take %v\n  This step and the later ones have no "+
-				"verdict, and count as failed. The option LIMIT gives more time.", limit)
+				"verdict, and count as failed; the option LIMIT gives more time", limit)
 		}
 		if c.IsProgram() && p.fingerprint() != workbook {
-			err = errors.New("✗ the workbook's code has changed during this grade\n  Restore it, and grade again.")
+			err = errors.New("✗ the workbook's code has changed during this grade\n  Restore it, and grade again")
 		}
 
 		result := stepGrade{Step: i + 1, Name: s.Name, Passed: err == nil}
