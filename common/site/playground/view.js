@@ -119,7 +119,7 @@ function logView(row) {
   const [, name, cells, remark] = row.match(/^(n\d+)([\d .|]*)(.*)$/s) ?? []
   if (!name) return row
 
-  return [name, cells.split(/(\d+|\|)/).map(cellView), remark]
+  return h('span', {}, name, cells.split(/(\d+|\|)/).map(cellView), remark)
 }
 
 /** @param {string} text a term, the bar that ends the committed entries, or what is between them */

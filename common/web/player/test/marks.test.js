@@ -41,6 +41,17 @@ test('a voter that refuses points at the two last entries, and says why', () => 
   assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no, my log is newer: t2 > t1')
 })
 
+test('a rejection names the newer term, also after its receiver has stepped down', () => {
+  const rejection = message('n2>n1', 'AppendEntriesReply', 2)
+  const scene = sceneAfter(
+    step('n1', { role: 'leader' }),
+    step('n2', { term: 2 }),
+    step('n1', { term: 2 }, { recv: rejection }),
+  )
+
+  assert.equal(speechOf(scene, scene.nodes[1], rejection), '✗ rejected, it’s term 2 now')
+})
+
 test('a voter whose vote is gone compares nothing', () => {
   const detail = { voted_for: 'n3' }
   const scene = sceneAfter(

@@ -2,7 +2,7 @@
 /** @import { Message } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
-import { fieldsOf, nameOf } from './events.js'
+import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { leadOf } from './marks.js'
 import { isHeartbeat, isRejection, isReply, labelOf } from './messages.js'
 import { entryAt, isCampaigning, progressOf } from './node.js'
@@ -41,8 +41,12 @@ export function saidBy(flights, name) {
  * @param {Node} node
  * @param {Message} m
  */
-export function speechOf({ nodes }, node, m) {
-  const receiver = nodes.find(other => other.name === nameOf(m.to))
+export function speechOf({ nodes, beat }, node, m) {
+  // A rejection is about its receiver as that was before, and may have changed its term since.
+  const arrival = beat?.turns.findLast(
+    ({ step, after }) => after.name === nameOf(m.to) && receivedIn(step).some(got => got.from === m.from),
+  )
+  const receiver = arrival?.before ?? nodes.find(other => other.name === nameOf(m.to))
   if (receiver && isRejection(m)) return [labelOf(m), reasonOf(node, receiver, m)].filter(Boolean).join(', ')
 
   const f = fieldsOf(m)
