@@ -105,8 +105,8 @@ func (p Project) gradeOne(ctx context.Context, out io.Writer, o GradeOptions, di
 	return errors.Join(err, o.writeJSON(g), fmt.Errorf("%d of %d steps pass", g.Passed, len(p.Steps)))
 }
 
-// gradeClass prints a row for each student, and keeps the explanations. It grades one at a time, so that nobody's time
-// depends on another's code.
+// gradeClass prints a row for each student, and keeps the explanations. It grades one at a time, so that no student's
+// time depends on another's code.
 func (p Project) gradeClass(ctx context.Context, out io.Writer, o GradeOptions, dir string, students []string) error {
 	kept := path.Join(gradeFiles, filepath.Base(dir))
 	width := len(slices.MaxFunc(students, func(a, b string) int { return len(a) - len(b) }))

@@ -22,7 +22,8 @@ import (
 const (
 	frontPage = "README.md"
 	rules     = "common/course/rules.md"
-	evening   = "common/course/evening.md" // the short way, in place of the chapters
+	evening   = "common/course/evening.md" // the short way, instead of the chapters
+	project   = "common/course/raft/README.md"
 )
 
 // markdown is a forge's dialect. It lets HTML through, for <details> and <br>.
@@ -68,13 +69,14 @@ func (p *page) Name() string {
 	return p.Title
 }
 
-// readPages reads the front page, the chapters, the rules, the evening, and then other pages as links name them.
+// readPages reads the front page, the chapters, the rules, the evening, the project, and then other pages as links
+// name them.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
 	for _, stage := range b.site.Workbook.Stages {
 		files = append(files, stage.Name+"/README.md")
 	}
-	for _, file := range []string{rules, evening} {
+	for _, file := range []string{rules, evening, project} {
 		if _, ok := b.files[file]; ok {
 			files = append(files, file)
 		}

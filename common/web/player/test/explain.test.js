@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { explain } from '../page/model/explain.js'
+import { explain, summarize } from '../page/model/explain.js'
 import { message, record, step } from './events.js'
 
 /** @param {Parameters<typeof record>} events */
@@ -85,4 +85,14 @@ test('a majority is not enough for an entry of an earlier term', () => {
     checks?.map(check => `${check.section} ${check.ok}`),
     ['§5.3 true', '§5.4.2 false'],
   )
+})
+
+test('without a beat, the sentence says who leads, and who lacks its last entry', () => {
+  /** @param {Parameters<typeof record>} events */
+  const say = (...events) => Object.values(summarize(record(...events).picture(Infinity), false)).join(' ')
+  const leader = step('n1', { role: 'leader', term: 2, log: [1, 2] })
+
+  assert.match(say(leader, step('n2', { log: [1, 2] })), /^n1 is the leader of term 2\. All running nodes have/)
+  assert.match(say(leader, step('n2', { log: [1, 1] }), step('n3', { log: [1] })), /\. n2 and n3 lack the last entry/)
+  assert.match(say(leader, step('n2', { role: 'leader', log: [1] })), /^n1 and n2 each believe that they lead\./)
 })

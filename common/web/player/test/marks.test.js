@@ -70,8 +70,8 @@ test('a voter with a bug is given no reason that it lacks', () => {
 })
 
 test('a slot gets its name when the vote arrives, and no sooner', () => {
-  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes received: n1'])
-  assert.deepEqual(counted(sceneAfter(...election)), ['votes received: n1,n2'])
+  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes so far: n1'])
+  assert.deepEqual(counted(sceneAfter(...election)), ['votes so far: n1,n2'])
 })
 
 test('a joint configuration counts twice', () => {
@@ -83,7 +83,7 @@ test('a joint configuration counts twice', () => {
 test('a majority of copies is not enough for an entry of an earlier term', () => {
   const detail = { progress: progress(2, 1, 0) }
   const [poll] = pollsOf(sceneAfter(step('n1', { role: 'leader', term: 2, log: [1, 2] }, { detail })))
-  assert.deepEqual([poll.index, poll.objection], [1, 'but not of term 2'])
+  assert.deepEqual([poll.index, poll.objection], [1, 'but from an old term'])
 })
 
 test('an erased entry is wrong only if it was committed', () => {

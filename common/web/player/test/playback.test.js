@@ -211,3 +211,12 @@ test('a vote that the candidate hasn’t counted yet rests halfway', () => {
 test('a recording opens with all its nodes', () => {
   assert.equal(record(...election).timeline.first.nodes.length, 2)
 })
+
+test('a line that only looks ends the sentence before it, and Back returns to that', () => {
+  const playback = new Playback(record(...lineWithElection, begin('log')), { waits: true })
+  playback.skip()
+  assert.equal(playback.picture().beat, undefined)
+
+  playback.back()
+  assert.equal(playback.beat?.sentence, ELECTION.at(-1))
+})

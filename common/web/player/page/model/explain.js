@@ -1,15 +1,16 @@
 // The words for a single step, and the sentence about the whole cluster.
 /** @import { Check } from './checks.js' */
 /** @import { Delivery, Process, Step } from './events.js' */
+/** @import { Node } from './node.js' */
 /** @import { Picture } from './recording.js' */
 /** @import { Act, Turn } from './timeline.js' */
 import { checksOf } from './checks.js'
 import { deedsOf } from './deeds.js'
 import { nameOf, receivedIn } from './events.js'
 import { labelOf } from './messages.js'
-import { leaderOf } from './node.js'
+import { entryAt, leaderOf } from './node.js'
 import { describeStore } from './stores.js'
-import { called, names } from './words.js'
+import { called, names, subject } from './words.js'
 
 /**
  * @typedef {object} Explanation
@@ -105,6 +106,22 @@ export function summarize({ nodes, features }, isPlain) {
   if (!features.includes('cluster')) return { sentence: 'One server waits for requests.' }
   if (!leader) return { sentence: 'There is no leader.' }
 
-  const term = leader.term && !isPlain ? ` of term ${leader.term}` : ''
-  return { sentence: `${leader.name} is the leader${term}.`, remark: '' }
+  if (!leader.term || isPlain) return { sentence: `${leader.name} is the leader.` }
+
+  const running = nodes.filter(node => node.state === 'running')
+  const leaders = running.filter(node => node.role === 'leader')
+  if (leaders.length > 1) {
+    const sentence = `${names(leaders.map(node => node.name))} each believe that they lead.`
+    return { sentence, remark: leaders.map(node => `${node.name} is in term ${node.term}.`).join(' ') }
+  }
+  return { sentence: `${leader.name} is the leader of term ${leader.term}.`, remark: compareLogs(leader, running) }
+}
+
+/** @param {Node} leader @param {Node[]} running */
+function compareLogs({ last_index: index, last_term: term }, running) {
+  if (index === 0 || running.length < 2) return ''
+
+  const behind = running.filter(node => node.compacted < index && entryAt(node, index)?.term !== term)
+  const who = behind.map(node => node.name)
+  return `${who.length > 0 ? subject(who, 'lacks') : 'All running nodes have'} the last entry of its log.`
 }

@@ -34,9 +34,11 @@ export function isRejection(m) {
 /**
  * plainLabelOf is labelOf for a reader who doesn't know of logs yet.
  * @param {Message} m
+ * @param {boolean} commits whether a node learns of a commit from it
  */
-export function plainLabelOf(m) {
-  if (m.kind === 'AppendEntries') return isHeartbeat(m) ? 'I still lead' : 'save this'
+export function plainLabelOf(m, commits) {
+  if (isHeartbeat(m)) return commits ? 'it’s committed' : 'I still lead'
+  if (m.kind === 'AppendEntries') return 'save this'
   return fieldsOf(m).success ? '✓ ok' : labelOf(m)
 }
 

@@ -56,7 +56,14 @@ export class Playback {
     return this.recording.beats(this.everyMessage)
   }
 
+  /** A line that only looks has no beats, but it ends the one before it. */
   get beat() {
+    const beat = this.#latest
+    const look = this.recording.lines.findLast(line => line.isSilent && line.start <= this.#anchor)
+    return beat && look && look.start > beat.start ? undefined : beat
+  }
+
+  get #latest() {
     return this.beats.findLast(beat => beat.start <= this.#anchor)
   }
 
@@ -67,7 +74,7 @@ export class Playback {
   /** A figure begins with its first caption. Other recordings begin before their first beat. */
   get canGoBack() {
     const { beat, beats, recording } = this
-    return Boolean(beat) && (beat?.start !== beats[0].start || !recording.cluster.figure)
+    return Boolean(this.#latest) && (beat?.start !== beats[0].start || !recording.cluster.figure)
   }
 
   /** Whether the picture changes as the reader's time passes. */
@@ -101,8 +108,8 @@ export class Playback {
   }
 
   back() {
-    const { beat } = this
-    if (beat && this.canGoBack) this.#rest(this.beats.findLast(other => other.start < beat.start))
+    const start = this.beat?.start ?? this.#anchor
+    if (this.canGoBack) this.#rest(this.beats.findLast(beat => beat.start < start))
   }
 
   again() {

@@ -83,9 +83,7 @@ export function pollsOf({ nodes, features, beat, calls = [] }) {
 function votesPoll(node, turns) {
   const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
   const counter = isCampaigning(node) ? node : victory?.after
-  return (
-    counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes received', tallies: countVotes(counter) }
-  )
+  return counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes so far', tallies: countVotes(counter) }
 }
 
 /** @param {Node} node @param {Turn[]} turns */
@@ -112,7 +110,7 @@ function copiesPoll(node, turns) {
 
   const held = heldBack(node).at(-1)
   const index = held?.index ?? node.last_index
-  const objection = held && `but not of term ${node.term}`
+  const objection = held && 'but from an old term'
   return { what: 'confirmed', index, tallies: countCopies(node, index), objection }
 }
 

@@ -212,10 +212,13 @@ function answer({ messages, request, response, end, features }) {
 function staleness(name, { nodes, calls, violations }) {
   const applied = nodes.find(node => node.name === name)?.applied_index ?? Infinity
   const later = nodes.flatMap(node => node.log.filter(({ index }) => applied < index && index <= node.applied_index))
-  const missed = calls?.at(-1)?.missed?.request ?? later.findLast(isWrite)
+  const overwritten = calls?.at(-1)?.missed?.request
+  const missed = overwritten ?? later.findLast(isWrite)
   const isLost = missed && violations['Leader Completeness']?.lost?.some(entry => entry.text === missed.text)
   if (isLost) return `The write is lost: ${quote(missed.text)} was committed, but a later leader didn’t have it.`
-  return missed && `That may be stale: another node has applied ${quote(missed.text)}, but ${name} hasn’t.`
+
+  const verdict = overwritten ? 'That’s stale' : 'That may be stale'
+  return missed && `${verdict}: another node has applied ${quote(missed.text)}, but ${name} hasn’t.`
 }
 
 /** What a node means by the code of an error. @type {Record<string, string>} */

@@ -115,6 +115,7 @@ export function diagramView(player, picture, size) {
       'svg',
       { ...size, viewBox: `${-NAMES} 0 ${size.width} ${size.height}` },
       h('svg', { ...size, width }, group(leaderless), plotView(diagram, sheet), h('rect.future', { x: now, ...size })),
+      h('text.axis', { x: -NAMES, y: size.height - 4 }, 'time →'),
       lanes.map(({ name }) => h('text.name', { x: -NAMES, y: sheet.y(name) + 4 }, name)),
       h('path.present', { d: `M${now} ${HEAD}V${sheet.foot - 6}l-4 6h8l-4-6` }),
     ),
@@ -354,6 +355,6 @@ function answerView({ message, end, lost, wrong }, earlier, sheet) {
   const request = earlier.findLast(flight => flight.message.from === 'client')?.message
   const place = { x: sheet.x(end), y: WORDS }
   if (isRejection(message)) return label(sheet, 'soft', [shorten(labelOf(message), 14)], place)
-  if (request && fieldsOf(request).op === 'register') return label(sheet, 'soft', ['session'], place)
+  if (request && fieldsOf(request).op === 'register') return label(sheet, 'soft', ['registered'], place)
   return label(sheet, wrong ? 'bad' : 'good', [shorten(labelOf(message), 14)], place)
 }

@@ -85,7 +85,8 @@ function wordsView({ scene, options, calls }, node, role) {
   const flights = scene.flights.filter(({ message }) => message.to !== 'client' || calls.length === 0)
   const said = saidBy(flights, node.name)
   const message = said?.kind === 'RequestVote' && node.role === 'leader' ? undefined : said // it has won meanwhile
-  const speech = message && (options.isPlain ? plainLabelOf(message) : speechOf(scene, node, message))
+  const commits = scene.beat?.turns.some(({ before, after }) => after.commit_index > before.commit_index) ?? false
+  const speech = message && (options.isPlain ? plainLabelOf(message, commits) : speechOf(scene, node, message))
   const tone = message && classes({ good: speech?.startsWith('✓'), no: isRejection(message) })
 
   return [

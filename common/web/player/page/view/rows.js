@@ -92,6 +92,7 @@ function legendView({ scene, marks, losses, hasLogs }) {
     ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
     ['entry committed', 'known to be committed', logs.some(node => node.log[0]?.index <= node.commit_index)],
     ['entry compared', 'compared', marks.some(mark => mark.kind === 'compared')],
+    ['entry counted', 'copies counted', marks.some(mark => mark.kind === 'counted')],
     ['entry broken', 'breaks a rule', marks.some(mark => mark.kind === 'broken')],
     ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
     ['wrong', 'differs from the leader for good', nodes.some(node => divergedKeys(scene, node).length > 0)],

@@ -19,7 +19,7 @@ export const WIDE_FROM = 560
 const MAX_WIDTH = 1040
 
 const WIDTHS = {
-  wide: { margin: 60, name: 82, words: 220, poll: 168, store: 84, button: 62 },
+  wide: { margin: 60, name: 82, words: 220, poll: 164, store: 84, button: 62 },
   narrow: { margin: 30, name: 62, words: 0, poll: 0, store: 58, button: 46 },
 }
 const KEY = 100 // in a store that has the place of the log
