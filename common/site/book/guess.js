@@ -38,4 +38,5 @@ export function reveal(guess, chosen) {
     ? { className: 'book-verdict good', textContent: '✓ Right. ' }
     : { className: 'book-verdict bad', textContent: '✗ Not quite. The answer: ' }
   fold.lastElementChild?.prepend(Object.assign(document.createElement('b'), verdict))
+  fold.lastElementChild?.scrollIntoView({ block: 'nearest' })
 }

@@ -185,6 +185,39 @@ func TestExperiment_AnswerWaitsForThePicture(t *testing.T) {
 	require.Empty(t, eval[string](p, answer))
 }
 
+func TestExperiment_LinesFollowThePicture(t *testing.T) {
+	const current = `document.querySelector('.exchange[aria-current]').innerText`
+	p := openSite(t, pageOf(evening))
+	p.runExperiment(findExperiment(t, "put x right @n3"))
+
+	p.press(kb.ArrowLeft + kb.ArrowLeft)
+	require.Contains(t, eval[string](p, current), "put x right @n3")
+	require.Contains(t, eval[string](p, current), "3 of 5: committed", "it names its beats")
+}
+
+func TestExperiment_DiagramLeadsBackToItsBeginning(t *testing.T) {
+	const labels = `[...document.querySelectorAll('.diagram text')].map(e => e.textContent)`
+	p := openSite(t, pageOf(evening))
+	p.runExperiment(findExperiment(t, "get x @n2"))
+	require.NotContains(t, eval[[]string](p, labels), "put x new")
+	require.Contains(t, eval[[]string](p, labels), "‹ earlier")
+
+	at := eval[[2]float64](p, "("+middleOf+")('‹ earlier')")
+	p.do(chromedp.MouseClickXY(at[0], at[1]))
+	require.Contains(t, eval[[]string](p, labels), "put x new")
+}
+
+func TestExperiment_PhoneShowsFirstWriteAsSaved(t *testing.T) {
+	p := openSite(t, pageOf(evening))
+	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+	p.pressRun(0)
+	p.pressNextUntil(`document.querySelector('.exchange[aria-current]')`)
+	p.waitForBeat()
+
+	require.Equal(t, 5, eval[int](p, `[...document.querySelectorAll('.pair.saved')]
+		.filter(e => e.offsetWidth <= e.parentElement.offsetWidth).length`))
+}
+
 func TestExperiment_PictureStaysWithItsText(t *testing.T) {
 	const isShown = `document.querySelector('.book-lab .player').checkVisibility({visibilityProperty: true})`
 	p := openSite(t, pageOf(evening))

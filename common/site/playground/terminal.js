@@ -202,7 +202,8 @@ export class Terminal {
     const entry = { line, output: [], isSetUp }
     this.entries = [...this.entries.slice(1 - SCROLLBACK), entry]
 
-    const { lines: known } = player.recording
+    const before = player.recording
+    const known = [...before.lines]
     if (this.waits) player.playback.skip()
     await this.#run(line)
 
@@ -210,7 +211,7 @@ export class Terminal {
     const lines = recording.lines.filter(line => !known.includes(line))
     entry.span = { recording, lines, answered: recording.commands.at(-1)?.shown ?? 0 }
 
-    const startsCluster = countSetUp([line]) > 0 && lines.length > 0
+    const startsCluster = countSetUp([line]) > 0 && recording !== before
     if (isSetUp || startsCluster) this.#skipSetUp()
     else if (this.waits) this.#play()
   }

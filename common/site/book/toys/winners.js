@@ -11,7 +11,7 @@ import { sentenceView } from './sentence.js'
 const FULL_LOG = [1, 2, 2, 4]
 const RIVAL = { name: 'n5', log: [1, 3] }
 
-/** The index of the write. Only entry 1 is known to be committed, so it stays. */
+/** The index of the write. All nodes keep entry 1. */
 const WRITE = 3
 
 /** How many entries n1 to n4 have. The toy doesn't start at (c), because a guess above it asks for those votes. */
@@ -116,7 +116,7 @@ function rowView(logs, name) {
 /** @param {Logs} logs @param {string} name @param {number} index */
 function entryView(logs, name, index) {
   const term = logs[name][index - 1]
-  const cell = term ? cellView({ index, term }, index === 1) : h('span.toy-missing', {}, '+')
+  const cell = term ? cellView({ index, term }, false) : h('span.toy-missing', {}, '+')
   if (index === 1 || name === RIVAL.name) return h('span', {}, cell)
 
   const attributes = {

@@ -93,6 +93,6 @@ test('without a beat, the sentence says who leads, and who lacks its last entry'
   const leader = step('n1', { role: 'leader', term: 2, log: [1, 2] })
 
   assert.match(say(leader, step('n2', { log: [1, 2] })), /^n1 is the leader of term 2\. All running nodes have/)
-  assert.match(say(leader, step('n2', { log: [1, 1] }), step('n3', { log: [1] })), /\. n2 and n3 lack the last entry/)
+  assert.match(say(leader, step('n2', { log: [1, 1] }), step('n3', { log: [1] })), /\. n2 and n3 lack n1’s last entry/)
   assert.match(say(leader, step('n2', { role: 'leader', log: [1] })), /^n1 and n2 each believe that they lead\./)
 })

@@ -49,7 +49,7 @@ test('a rejection names the newer term, also after its receiver has stepped down
     step('n1', { term: 2 }, { recv: rejection }),
   )
 
-  assert.equal(speechOf(scene, scene.nodes[1], rejection), '✗ rejected, it’s term 2 now')
+  assert.equal(speechOf(scene, scene.nodes[1], rejection), '✗ rejected, it’s term 2')
 })
 
 test('a voter whose vote is gone compares nothing', () => {
@@ -70,8 +70,8 @@ test('a voter with a bug is given no reason that it lacks', () => {
 })
 
 test('a slot gets its name when the vote arrives, and no sooner', () => {
-  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['votes so far: n1'])
-  assert.deepEqual(counted(sceneAfter(...election)), ['votes so far: n1,n2'])
+  assert.deepEqual(counted(sceneAfter(...election.slice(0, -1))), ['n1’s votes, t2: n1'])
+  assert.deepEqual(counted(sceneAfter(...election)), ['n1’s votes, t2: n1,n2'])
 })
 
 test('a joint configuration counts twice', () => {

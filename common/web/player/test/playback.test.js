@@ -213,7 +213,8 @@ test('a recording opens with all its nodes', () => {
 })
 
 test('a line that only looks ends the sentence before it, and Back returns to that', () => {
-  const playback = new Playback(record(...lineWithElection, begin('log')), { waits: true })
+  const look = [begin('log'), { command: { line: 'log', done: true } }]
+  const playback = new Playback(record(...lineWithElection, ...look), { waits: true })
   playback.skip()
   assert.equal(playback.picture().beat, undefined)
 

@@ -118,10 +118,10 @@ export function summarize({ nodes, features }, isPlain) {
 }
 
 /** @param {Node} leader @param {Node[]} running */
-function compareLogs({ last_index: index, last_term: term }, running) {
+function compareLogs({ name, last_index: index, last_term: term }, running) {
   if (index === 0 || running.length < 2) return ''
 
   const behind = running.filter(node => node.compacted < index && entryAt(node, index)?.term !== term)
   const who = behind.map(node => node.name)
-  return `${who.length > 0 ? subject(who, 'lacks') : 'All running nodes have'} the last entry of its log.`
+  return `${who.length > 0 ? subject(who, 'lacks') : 'All running nodes have'} ${name}’s last entry.`
 }

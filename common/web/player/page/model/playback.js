@@ -56,11 +56,13 @@ export class Playback {
     return this.recording.beats(this.everyMessage)
   }
 
-  /** A line that only looks has no beats, but it ends the one before it. */
+  /** A command without beats, such as one that only looks, ends the beat before it. */
   get beat() {
     const beat = this.#latest
-    const look = this.recording.lines.findLast(line => line.isSilent && line.start <= this.#anchor)
-    return beat && look && look.start > beat.start ? undefined : beat
+    const untold = this.recording.lines.findLast(
+      line => line.start <= this.#anchor && line.answer && line.beats.length === 0,
+    )
+    return beat && untold && untold.start > beat.start ? undefined : beat
   }
 
   get #latest() {

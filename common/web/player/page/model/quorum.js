@@ -83,7 +83,8 @@ export function pollsOf({ nodes, features, beat, calls = [] }) {
 function votesPoll(node, turns) {
   const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
   const counter = isCampaigning(node) ? node : victory?.after
-  return counter && { what: node.role === 'precandidate' ? 'pre-votes' : 'votes so far', tallies: countVotes(counter) }
+  const what = node.role === 'precandidate' ? 'pre-votes' : `${node.name}’s votes, t${node.term}`
+  return counter && { what, tallies: countVotes(counter) }
 }
 
 /** @param {Node} node @param {Turn[]} turns */

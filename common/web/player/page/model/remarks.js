@@ -74,7 +74,7 @@ export function speechOf({ nodes, beat }, node, m) {
  * @param {Message} reply
  */
 function reasonOf(node, asker, reply) {
-  if (node.term > asker.term) return `it’s term ${node.term} now`
+  if (node.term > asker.term) return `it’s term ${node.term}`
 
   if (reply.kind === 'AppendEntriesReply') {
     const { index } = fieldsOf(reply)

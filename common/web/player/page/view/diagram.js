@@ -23,6 +23,8 @@ import { termClass, textWidth } from './parts.js'
  * @property {(shown?: number) => number} x without a time, it's the end
  * @property {(id: string) => number} y
  * @property {(left: number, width: number, y: number) => boolean} take reserves room for words, if it's free
+ *
+ * @typedef {PointerEvent & {currentTarget: Element}} Pointing
  */
 
 // In pixels: the column of the names, the row of the commands, the row of the remarks, and a unit of the axis.
@@ -37,9 +39,10 @@ const WORDS = 11
 /** A partition lies this part of the way to the next lane, which leaves room for that lane's timer. */
 const WALL = 0.37
 
-// The widths of a command's character, and of a slot of a majority.
+// The widths of a command's character, of a slot of a majority, and of the words below the names.
 const CHARACTER = 7.3
 const SLOT = 24
+const CORNER = 50
 
 // In units of the axis: what an election and a write need together, and what a page shows of the one before it.
 const MIN_ROOM = 22
@@ -75,13 +78,24 @@ export function diagramView(player, picture, size) {
     take: reserver(),
   }
 
-  /** @param {PointerEvent & {currentTarget: Element}} event */
-  const drag = ({ buttons, clientX, currentTarget, pointerId }) => {
-    if (buttons !== 1) return
-    currentTarget.setPointerCapture(pointerId)
-    const x = origin + (clientX - currentTarget.getBoundingClientRect().left - NAMES) / scale
+  sheet.take(-NAMES, CORNER, sheet.foot + 14)
+
+  /** @param {Pointing} event */
+  const xOf = ({ clientX, currentTarget }) =>
+    origin + (clientX - currentTarget.getBoundingClientRect().left - NAMES) / scale
+
+  /** @param {Pointing} event */
+  const drag = event => {
+    if (event.buttons !== 1) return
+    event.currentTarget.setPointerCapture(event.pointerId)
     const isLastPage = page.right === axis.x(Infinity)
-    player.seek(axis.shown(clamp(x, page.left, isLastPage ? Infinity : page.right - 0.01)))
+    player.seek(axis.shown(clamp(xOf(event), page.left, isLastPage ? Infinity : page.right - 0.01)))
+  }
+
+  /** The page turns only when a drag ends beyond it, or it would move under the pointer. @param {Pointing} event */
+  const turn = event => {
+    if (!event.currentTarget.hasPointerCapture(event.pointerId)) return
+    player.seek(axis.shown(clamp(xOf(event), Math.max(0, page.left - 0.01), page.right + 0.01)))
   }
 
   /** @param {KeyboardEvent} event */
@@ -104,6 +118,7 @@ export function diagramView(player, picture, size) {
     'aria-valuetext': player.recording.cluster.figure ? undefined : seconds(picture.at),
     onpointerdown: drag,
     onpointermove: drag,
+    onpointerup: turn,
     onkeydown,
   }
   const leaderless = diagram.leaderless.map(period => leaderlessView(period, sheet))
@@ -115,7 +130,7 @@ export function diagramView(player, picture, size) {
       'svg',
       { ...size, viewBox: `${-NAMES} 0 ${size.width} ${size.height}` },
       h('svg', { ...size, width }, group(leaderless), plotView(diagram, sheet), h('rect.future', { x: now, ...size })),
-      h('text.axis', { x: -NAMES, y: size.height - 4 }, 'time →'),
+      h('text.axis', { x: -NAMES, y: size.height - 4 }, page.left > 0 ? '‹ earlier' : 'time →'),
       lanes.map(({ name }) => h('text.name', { x: -NAMES, y: sheet.y(name) + 4 }, name)),
       h('path.present', { d: `M${now} ${HEAD}V${sheet.foot - 6}l-4 6h8l-4-6` }),
     ),

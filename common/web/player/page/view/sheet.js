@@ -20,7 +20,7 @@ const MAX_WIDTH = 1040
 
 const WIDTHS = {
   wide: { margin: 60, name: 82, words: 220, poll: 164, store: 84, button: 62 },
-  narrow: { margin: 30, name: 62, words: 0, poll: 0, store: 58, button: 46 },
+  narrow: { margin: 30, name: 62, words: Infinity, poll: 0, store: 58, button: 46 },
 }
 const KEY = 100 // in a store that has the place of the log
 
