@@ -352,7 +352,7 @@ function messageView({ message, start, end, lost, quiet, wrong }, { lanes }, { x
   const verdict = isRejection(message) ? 'no' : classes({ yes: isAnswer && !wrong })
   const arrived = `M0 0H${length - 6}${isFaint ? '' : 'm0 0l-5-2.5v5z'}`
   return h('path.flight', {
-    class: isFaint ? `faint ${termClass(message.term ?? 0)}` : verdict,
+    class: isFaint ? `faint ${termClass(message.term ?? 0)}` : `${verdict} ${classes({ lost })}`,
     transform: `translate(${x(start)} ${top}) rotate(${(Math.atan2(down, across) * 180) / Math.PI})`,
     d: lost ? `M0 0H${way * length}m-3-3l6 6m0-6l-6 6` : arrived,
   })
