@@ -156,6 +156,12 @@ test('a recording with captions opens at the end of the first, and each is a bea
   assert.equal(playback.beats.length, 2)
 })
 
+test('a verdict after the last step keeps that step’s messages', () => {
+  const [cause, verdict] = record({ caption: 'n2 votes.' }, ...election.slice(0, -1), { caption: 'Wrong.' }).beats()
+  assert.ok(cause.flights.length > 0)
+  assert.deepEqual(verdict.flights, cause.flights)
+})
+
 test('of a long run, only the end is kept, with the state of all nodes', () => {
   const recording = record(step('n2', { log: [1] }))
   for (let term = 1; term < 1.2 * MAX_FRAMES; term++) {

@@ -134,12 +134,15 @@ export class Line {
 
   /**
    * #quote makes a beat of a caption, which describes the picture at its end. Its messages are those of its last topic.
+   * A caption after the last step is a verdict on the one before it, and keeps that picture.
    * @param {Caption} caption
    * @param {Span} span
    * @returns {Beat}
    */
   #quote(caption, { start, end }) {
-    const frames = this.frames.filter(frame => frame.caption === caption)
+    const last = this.frames.at(-1)
+    const about = last?.caption && last.shown < start ? last.caption : caption
+    const frames = this.frames.filter(frame => frame.caption === about)
     const topics = topicsOf(frames)
     const topic = topics.findLast(({ kind }) => kind !== 'learn' && kind !== 'noOp') ?? topics.at(-1)
     const underway = frames.flatMap(frame => frame.act.sent ?? []).filter(flight => flight.end > end)
