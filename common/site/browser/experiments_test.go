@@ -218,6 +218,15 @@ func TestExperiment_PhoneShowsFirstWriteAsSaved(t *testing.T) {
 		.filter(e => e.offsetWidth <= e.parentElement.offsetWidth).length`))
 }
 
+func TestExperiment_LeavesRoomForDiagrams(t *testing.T) {
+	for _, file := range []string{evening, "stage1-client/README.md", "stage2-naive-replication/README.md"} {
+		p := openSite(t, pageOf(file))
+		p.pressRun(0)
+		assert.Empty(t, eval[[]string](p, `[...document.querySelectorAll('.book-diagram')]
+			.filter(e => e.scrollWidth > e.clientWidth).map(e => e.querySelector('img').alt)`), file)
+	}
+}
+
 func TestExperiment_PictureStaysWithItsText(t *testing.T) {
 	const isShown = `document.querySelector('.book-lab .player').checkVisibility({visibilityProperty: true})`
 	p := openSite(t, pageOf(evening))
