@@ -58,7 +58,7 @@ export function verdictOf({ yes, voters, needed, reached }) {
  * heldBack returns the entries of earlier terms that are on a majority, but not committed.
  * @param {Node} leader
  */
-export function heldBack(leader) {
+function heldBack(leader) {
   return leader.log
     .filter(entry => entry.index > leader.commit_index && entry.term < leader.term)
     .filter(entry => countCopies(leader, entry.index).every(tally => tally.reached))
