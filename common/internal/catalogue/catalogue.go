@@ -45,6 +45,7 @@ type Catalogue []Bug
 // A Bug is a deliberate mistake that can be applied to a stage's code.
 type Bug struct {
 	Name    string
+	File    string // the file that defines it, relative to the workbook's root
 	Section string
 	Text    string // what the bug does
 	Rule    string // the rule that it breaks

@@ -56,6 +56,7 @@ func (c *Catalogue) load(w stages.Workbook, file string) error {
 		if slices.Contains(c.Names(), b.Name) {
 			return fmt.Errorf("there is already a bug named %s", b.Name)
 		}
+		b.File = path.Join(dir, filepath.Base(file))
 		*c = append(*c, b)
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 // A Trial pairs a bug with a stage to test it in.
 type Trial struct {
 	name    string
+	file    string // where the bug is defined
 	stage   stages.Stage
 	variant catalogue.Variant
 }
@@ -35,7 +36,7 @@ func Trials(bugs catalogue.Catalogue, selected []stages.Stage) ([]Trial, error) 
 				continue
 			}
 
-			trials = append(trials, Trial{name: b.Name, stage: s, variant: v})
+			trials = append(trials, Trial{name: b.Name, file: b.File, stage: s, variant: v})
 			shared[b.Name] = v.Shared()
 		}
 	}
@@ -52,7 +53,7 @@ func Problems(trials []Trial) []string {
 	var problems []string
 	for _, t := range trials {
 		if err := t.check(); err != nil {
-			problems = append(problems, fmt.Sprintf("stage %d: %s: %v", t.stage.Number, t.name, err))
+			problems = append(problems, fmt.Sprintf("%s: stage %d: %s: %v", t.file, t.stage.Number, t.name, err))
 		}
 	}
 	return problems
