@@ -117,7 +117,7 @@ browser: ## [SAMPLE=1] [UPDATE=1] [IN=firefox,webkit] ## check the JavaScript an
 help: ## [AUTHORS=1] ## list the commands
 	@awk -F ':? *##+ *' '/^###/ { inside = /For $(if $(call on,AUTHORS),authors,readers)/ } \
 		inside && /^[a-z]+: / { print "make", $$1, $$2; for (i = 3; i <= NF; i++) print "   ", $$i }' Makefile
-	@echo "STAGE is 0 to 7. Anything in [] is optional. For authors: make help AUTHORS=1"
+	@echo "STAGE is 0 to 7. Anything in [] is optional.$(if $(call on,AUTHORS),, For authors: make help AUTHORS=1)"
 
 ### Shared settings and helpers
 

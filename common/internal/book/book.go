@@ -87,7 +87,7 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) err
 	}
 
 	if problems > 0 {
-		return fmt.Errorf(`found %d problems; "make book UPDATE=1" replaces output that has changed`, problems)
+		return fmt.Errorf(`problems found: %d; "make book UPDATE=1" replaces output that has changed`, problems)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func Load(s stages.Stage) ([]Exercise, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf(`%s has no "== name" line`, file)
+		return nil, fmt.Errorf(`%s defines no exercises; begin each one with a line such as "== name"`, file)
 	}
 	return all, nil
 }

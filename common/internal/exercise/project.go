@@ -86,7 +86,7 @@ func LoadProject(w stages.Workbook) (Project, error) {
 		return Project{}, err
 	}
 	if len(steps) == 0 {
-		return Project{}, fmt.Errorf(`%s has no "== name" line`, file)
+		return Project{}, fmt.Errorf(`%s defines no steps; begin each one with a line such as "== name"`, file)
 	}
 	return Project{Stage: s, Steps: steps}, nil
 }

@@ -107,7 +107,7 @@ func (l *lesson) testTogether(ctx context.Context) error {
 		return err
 	}
 
-	l.say("✓ The stage works with your code in %d of %d exercises.", len(l.tested), len(l.step.folders))
+	l.say("✓ The stage works with your code, which covers %d of its %d exercises.", len(l.tested), len(l.step.folders))
 	l.say("Type r to run it live, or n to continue.")
 	return nil
 }

@@ -61,7 +61,7 @@ func (p *project) test(ctx context.Context) error {
 	}
 
 	if p.index+1 == len(p.Steps) {
-		p.say("✓ All %d steps are solved. You've written Raft. Type r to run it live.", len(p.Steps))
+		p.say("✓ All %d steps are complete. You've written Raft. Type r to run it live.", len(p.Steps))
 	} else {
 		p.say("✓ %s is solved. Type n to continue.", current.Name)
 	}
