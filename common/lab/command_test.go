@@ -123,6 +123,11 @@ func TestCommand_ExplainsWrongUse(t *testing.T) {
 	require.Contains(t, string(out), "-scene file")
 }
 
+func TestCommand_AcceptsEmptyNodeFlagsAndLabel(t *testing.T) {
+	out, err := stageBinary(t, "0", "-flags", "", "-label", "").CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
 func TestCommand_PlaysScene(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "scene")
 	require.NoError(t, os.WriteFile(file, []byte("put x 1 => ok\nget x => 2\n"), 0o644))

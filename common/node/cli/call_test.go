@@ -24,6 +24,7 @@ func TestParse_UsesInputAsGiven(t *testing.T) {
 		"cas k v -absent":               `"op":"cas","key":"k","value":"v"`,
 		"list -delimiter -- a -limit 2": `"op":"list","prefix":"a","delimiter":"--","limit":2`,
 		"list -after ":                  `"op":"list"`,
+		"list -delimiter ":              `"op":"list"`,
 		"rename a b":                    `"op":"rename","key":"a","to":"b"`,
 	} {
 		var sent string
