@@ -66,5 +66,5 @@ func simulate(t *testing.T, seeds int) {
 	require.Greater(t, runs.ProgressDue, seeds*3/4)
 	require.Greater(t, runs.DueAfterLoss, seeds/4)
 	require.Greater(t, runs.ReusedName, seeds/20)
-	require.Positive(t, runs.LostFounder)
+	require.Positive(t, runs.LostBootstrapNode)
 }

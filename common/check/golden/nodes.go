@@ -79,14 +79,14 @@ func (s *script) setNodes(args []string) {
 // configuration.
 func (s *script) bootstrap(ids []string) {
 	s.reset(nil)
-	founder := s.add(ids[0])
-	founder.SetDisk(s.algorithm.Bootstrap(ids))
-	s.draw(s.launch(founder))
+	first := s.add(ids[0])
+	first.SetDisk(s.algorithm.Bootstrap(ids))
+	s.draw(s.launch(first))
 
 	for _, id := range ids[1:] {
 		s.draw(s.launch(s.add(id)))
 	}
-	founder.Lead(0)
+	first.Lead(0)
 }
 
 // reset replaces the cluster with an empty one. See [sim.NewManual] for the meaning of voters.

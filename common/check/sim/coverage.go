@@ -7,8 +7,8 @@ import "slices"
 type Coverage struct {
 	OneWayLinks int // a link was cut in one direction
 	LostDisk    int
-	// LostFounder counts the runs in which the bootstrap node lost its disk before anything was committed.
-	LostFounder int
+	// LostBootstrapNode counts the runs in which the bootstrap node lost its disk before anything was committed.
+	LostBootstrapNode int
 	// ReusedName counts the runs in which two nodes with the same name were voters in committed configurations.
 	ReusedName int
 	// ProgressDue counts the runs in which enough disks survived that the cluster was required to recover. DueAfterLoss
@@ -32,7 +32,7 @@ func (c *Coverage) add(s *simulation) {
 
 	count(&c.OneWayLinks, s.cutOneWay)
 	count(&c.LostDisk, len(s.checker.nodes) > len(s.nodes))
-	count(&c.LostFounder, s.lostFounder)
+	count(&c.LostBootstrapNode, s.lostBootstrapNode)
 	count(&c.ReusedName, len(names) < len(voters))
 	count(&c.ProgressDue, due)
 	count(&c.DueAfterLoss, due && slices.ContainsFunc(voters, func(n *node) bool { return n.lost }))

@@ -31,23 +31,23 @@ func (s *simulation) startCluster() {
 	}
 }
 
-func (s *simulation) bootstrap(founder *node) {
+func (s *simulation) bootstrap(first *node) {
 	save := s.algorithm.Bootstrap(idsOf(s.nodes[:len(s.Options.Nodes)]))
-	founder.save(&s.checker, &save)
+	first.save(&s.checker, &save)
 
-	s.start(founder)
-	s.input(founder, func() { founder.lead(0) })
-	s.operator.leader = founder
+	s.start(first)
+	s.input(first, func() { first.lead(0) })
+	s.operator.leader = first
 }
 
-// loseDisk stops a node for good. A successor starts with its name and address, an empty disk and a new ID.
+// loseDisk stops a node permanently. A successor starts with its name and address, an empty disk and a new ID.
 func (s *simulation) loseDisk(n *node) {
 	s.kill(n)
 	n.lost = true
 	n.incarnation++ // cancel any pending restart
 	s.note(n.id, "lose", "its disk")
 	if n.number == 0 && len(s.checker.committed) == 0 {
-		s.lostFounder = true
+		s.lostBootstrapNode = true
 	}
 
 	successor := s.newNode(s.newID(nameOf(n.id)), n.number)

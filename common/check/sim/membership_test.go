@@ -91,11 +91,11 @@ func TestProgress_DueWhileMajoritiesHaveDisks(t *testing.T) {
 	const three, joint = "n1 n2 n3", "n1 n2 n3; joint: old members n1 n2 n3, new members n1 n3"
 	for _, c := range []struct {
 		name      string
-		logs      []string // n1 loses its disk
+		logs      []string // each node's log before n1 loses its disk
 		committed int
 		want      bool
 	}{
-		{"only the founder had entry 1", []string{three, "", ""}, 0, false},
+		{"only the bootstrap node had entry 1", []string{three, "", ""}, 0, false},
 		{"a second node has entry 1", []string{three, three, ""}, 0, true},
 		{"half of the voters", []string{"n1 n2", "n1 n2"}, 1, false},
 		{"learners don't count", []string{"", "members n2, learners n1, leaving n2"}, 1, true},
@@ -140,7 +140,7 @@ func TestQuorums_JointConfigurationHasTwo(t *testing.T) {
 
 func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 	for _, c := range []struct {
-		config string // in all logs
+		config string // the configuration in every node's log
 		have   string // whether n1 to n5 have the next entry
 		want   string
 	}{
@@ -252,7 +252,7 @@ func healthy(log string) *simulation {
 
 func TestRecovered_LeaderMustStay(t *testing.T) {
 	s := healthy("n1 n2")
-	s.nodes[2].chain = nil // not a member
+	s.nodes[2].chain = nil // n3 isn't a member
 	s.watchRecovery()
 	require.False(t, s.recovered)
 	s.now += stablePeriod + 1

@@ -67,7 +67,7 @@ type simulation struct {
 	stableTerm  uint64
 	recovered   bool // the healed cluster has met every requirement, so the run can end
 
-	cutOneWay, lostFounder bool // whether these have happened; see Coverage
+	cutOneWay, lostBootstrapNode bool // whether these have happened; see Coverage
 
 	events      int
 	checksum    uint64 // a hash of all events, used to detect nondeterminism
@@ -211,7 +211,8 @@ func (s *simulation) isOverdue() bool {
 
 // isFlooded reports whether too many events have run since the cluster last made progress, or too many are queued.
 func (s *simulation) isFlooded() bool {
-	const eventTime = 250 * time.Microsecond // even the largest idle cluster averages more time between events
+	// Even in the largest idle cluster, the average time between events is longer than this.
+	const eventTime = 250 * time.Microsecond
 
 	idle := int((s.now - s.progressAt) / eventTime)
 	return s.events-s.progressEvent > idle+s.bound.burst || len(s.queue) > s.bound.burst
