@@ -26,7 +26,7 @@ require (
 	golang.org/x/mod v0.44.0 // indirect
 )
 
-// The reader's attempts at the exercises needn't compile.
+// The reader's attempts at the exercises don't have to compile.
 ignore ./mine
 
 tool (

@@ -200,8 +200,10 @@ func TestCommands_TellFailedFromUnknown(t *testing.T) {
 	}{
 		{"status", "get " + strings.Repeat("k", api.MaxKey+1), "the limit is 1024", cli.Usage},
 		{"kill all", "put a b", "connection refused", cli.Failed},
-		{"pause all", "put a b", "timed out", cli.Failed},                        // no session, so nothing is sent
-		{"slow n1>n2 150ms", "put a b -timeout 400ms", "timed out", cli.Unknown}, // only the register finishes in time
+		// The client can't open a session, so it never sends the put.
+		{"pause all", "put a b", "timed out", cli.Failed},
+		// The session is opened in time, but the put times out.
+		{"slow n1>n2 150ms", "put a b -timeout 400ms", "timed out", cli.Unknown},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l, addr := startLab(t)

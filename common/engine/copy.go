@@ -147,7 +147,8 @@ func (c copier) run(ctx context.Context) error {
 		err = c.compare(ctx)
 	}
 	if err != nil && wrote {
-		return api.Errorf(api.Timeout, "the copy may be incomplete: %v", err) // not a definite failure
+		// Use the code for an unknown outcome, because some keys may have been copied.
+		return api.Errorf(api.Timeout, "the copy may be incomplete: %v", err)
 	}
 	return err
 }

@@ -45,7 +45,8 @@ func TestEtcd_WritesToOneKeyTakeOneEntryEach(t *testing.T) {
 	etcd := startMembers(t, 1, nil)
 	e := connect(t, etcd)
 
-	for op, clients := range map[string]int{api.Put: 32, api.Append: 6} { // appends are serialized
+	// Use fewer clients for appends, because appends to the same key run one at a time.
+	for op, clients := range map[string]int{api.Put: 32, api.Append: 6} {
 		before := etcd[0].Server.AppliedIndex()
 		var all errgroup.Group
 		for range clients {

@@ -45,7 +45,8 @@ func (l *Lab) answer(r wire.Request, resp wire.Response, err error) string {
 // such operations.
 func isCustomOp(op string) bool {
 	_, err := grammar.Find(op, grammar.FirstMembers)
-	return err != nil && op != "register" && op != "change" // the lab sends these for sessions, add and remove
+	// "register" and "change" aren't commands, but the lab sends them to open sessions and to add or remove members.
+	return err != nil && op != "register" && op != "change"
 }
 
 func (l *Lab) errorAnswer(err error) string { return "error " + l.explain(err) }

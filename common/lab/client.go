@@ -271,7 +271,7 @@ func (l *Lab) requestAny(ctx context.Context, r wire.Request) (wire.Response, er
 
 			if leader := l.leaderIn(err); leader != "" {
 				l.client.leader.Store(leader)
-			} else { // the other nodes will probably refuse too, which can be slow on a busy machine
+			} else { // allow more time: the other nodes will probably refuse too, and a busy machine is slow
 				limit = max(limit, defaultTimeout)
 			}
 		}

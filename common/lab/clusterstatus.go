@@ -51,7 +51,7 @@ func (l *Lab) clusterStatus(ctx context.Context) clusterStatus {
 // ignores elections that no node can win.
 func (s clusterStatus) checkSettled() error {
 	if slices.ContainsFunc(s.faults, func(f netfault.Fault) bool { return f.Delay > 0 }) {
-		return nil // the user wants to see a node lag behind
+		return nil // don't wait, because the user added a delay to see a node lag behind
 	}
 
 	err := s.checkConnected()

@@ -42,7 +42,7 @@ func (l *Lab) connectClient(ctx context.Context, links []grammar.Link) {
 		requests := grammar.Link{From: grammar.Client, To: n.ID}
 		responses := grammar.Link{From: n.ID, To: grammar.Client}
 		if slices.Contains(links, requests) || slices.Contains(links, responses) {
-			l.connect(ctx, n, nil) // if that fails, the link is as good as cut
+			l.connect(ctx, n, nil) // ignore errors, since a failed connection acts like a cut link
 		}
 	}
 }

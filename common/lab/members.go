@@ -84,7 +84,7 @@ func (l *Lab) stopRemoved(ctx context.Context) error {
 		return nil
 	}
 
-	for _, m := range members { // a member may have lost its data
+	for _, m := range members { // add any member that the lab doesn't know because its data is gone
 		if _, err := l.findOrAdd(trace.Names(m.ID)); err != nil {
 			return err
 		}

@@ -28,7 +28,8 @@ func (l *Lab) refusers(ctx context.Context, leader row, rows []row) (refusers []
 		}
 
 		term, known := l.termAt(ctx, r, index)
-		fromLeader := term == leader.Term.Value // the leader committed it after reporting its status
+		// If the entry is from the leader's term, the leader must have committed it after reporting its status.
+		fromLeader := term == leader.Term.Value
 		if !known || fromLeader {
 			continue
 		}

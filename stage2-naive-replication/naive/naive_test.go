@@ -71,7 +71,7 @@ func TestStep_LeaderCountsEachFollowerOnce(t *testing.T) {
 		requireReady(must, Ready{}, n)
 	}
 
-	must = step(must, n, done("n4", 1)) // the third acknowledgment out of five nodes
+	must = step(must, n, done("n4", 1)) // now three of the five nodes have the entry
 	requireReady(must, Ready{Committed: []Entry{{1, command("a")}}}, n)
 }
 

@@ -78,7 +78,7 @@ func (c *cluster) crash(ids ...string) {
 		c.mu.Unlock()
 		n.Close()
 	}
-	synctest.Wait() // until the others have noticed
+	synctest.Wait() // wait until the other nodes have noticed the crash
 }
 
 // restart crashes a node and starts it again.

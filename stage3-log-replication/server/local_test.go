@@ -51,7 +51,7 @@ func TestLog_FitsOneLine(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
-		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each takes 11 bytes: "\\U0010ffff"
+		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each rune is sent as \\U0010ffff (11 bytes)
 		for range api.MaxLog {
 			c.send("n1", api.Request{ID: 1, Op: api.CAS, Key: long, Expect: &long, Value: &long})
 		}

@@ -194,7 +194,7 @@ func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
 		_, releaseLeader := c.blockSyncs("n1")
 		c.send("n1", put("y", "2"))
 		releaseFollower()
-		time.Sleep(2 * time.Second) // past the deadline
+		time.Sleep(2 * time.Second) // wait until the request's deadline has passed
 
 		releaseLeader()
 		require.Equal(t, index, (<-woken).AppliedIndex)

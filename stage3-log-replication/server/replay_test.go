@@ -91,6 +91,6 @@ func newReplay(t *testing.T) *cluster {
 	// Call the core directly, because n.Lead might not get the lock back until the replay is over.
 	n.locked(func() { n.core.Lead() })
 	n.askForTurn()
-	time.Sleep(2 * batchTime) // until n1 has committed its no-op and applied the first batch
+	time.Sleep(2 * batchTime) // wait until n1 has committed its no-op and applied the first batch
 	return c
 }

@@ -42,7 +42,8 @@ func TestOpen_TruncatesRecordOfZeros(t *testing.T) {
 	rule.Is(t, "Open drops the zeros left by a crash after the file grew but before its data was written")
 
 	file := logFile(`{"term":1,"entries":[]}`)
-	disk := diskWithLog(t, append(bytes.Clone(file), make([]byte, 3*files.GrowBy)...)) // only its size was synced
+	// Only the file's new size reached the disk, so the new part is all zeros.
+	disk := diskWithLog(t, append(bytes.Clone(file), make([]byte, 3*files.GrowBy)...))
 
 	_, c := mustOpen(t, disk)
 
@@ -65,7 +66,7 @@ func TestOpen_TornRecordIsNoDamage(t *testing.T) {
 		whole := logFile(sized(1, start-len(logFile())), sized(2, sector+2*overhang))
 		borders := []int{start, sector, 2 * sector, len(whole)}
 		for _, unwritten := range []string{"\n", "\x00"} {
-			for missing := range 1 << 3 { // a bit for each sector
+			for missing := range 1 << 3 { // try every combination; bit i means that sector i wasn't written
 				file := bytes.Clone(whole)
 				for i := range 3 {
 					if missing&(1<<i) != 0 {
@@ -112,7 +113,7 @@ func TestOpen_MakesLastRecordDurable(t *testing.T) {
 		for nth := 1; nth <= 10; nth++ { // more than the number of times that Open modifies the disk
 			for seed := range uint64(8) {
 				c := newCrashTest(t, []walStep{saveTerm(1, 1, 10), saveEntries(1, 2, 1500)}, seed)
-				require.ErrorIs(t, c.run(memdisk.Nth(4, end, memdisk.Sync)), end) // the fsync of the second step
+				require.ErrorIs(t, c.run(memdisk.Nth(4, end, memdisk.Sync)), end) // fail the second step's fsync
 				require.Equal(t, 1, c.done)
 				c.disk.Restart(memdisk.Memory)
 
@@ -178,7 +179,8 @@ func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
 	text, ends, _ := threeRecords(t)
 
 	for i, start := range ends[:3] {
-		_, err := openText(t, flip(text, ends[i+1]-6, 1)) // inside a command, so only the checksum can detect it
+		// Damage a byte inside a command, where only the checksum can detect it.
+		_, err := openText(t, flip(text, ends[i+1]-6, 1))
 		require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, in data that was already synced",
 			start)+lost)
 	}
@@ -188,9 +190,9 @@ func TestDamage_SeveralLastRecords(t *testing.T) {
 	rule.Is(t, "damage to the last two records isn't mistaken for a torn write, even after a power failure")
 
 	text, ends, _ := threeRecords(t)
-	text = withSynced(text, ends[2]) // as after a power failure
+	text = withSynced(text, ends[2]) // a power failure can lose the last update of the synced length
 
-	_, err := openText(t, flip(flip(text, ends[1]+12, 1), ends[2]+12, 1)) // just after each checksum
+	_, err := openText(t, flip(flip(text, ends[1]+12, 1), ends[2]+12, 1)) // damage each just after its checksum
 
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, in data that was already synced",
 		ends[1])+lost)
@@ -257,7 +259,7 @@ func TestOpen_RejectsInvalidLog(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disk := diskWithLog(t, logFile(c.records...))
-			for range 2 { // the first attempt must unlock the directory
+			for range 2 { // try twice, to check that a failed Open unlocks the directory
 				_, _, err := open(disk)
 				offset := len(logFile(c.records[0]))
 				require.ErrorContains(t, err, fmt.Sprintf("n1/raft.log: record at byte %d: ", offset))

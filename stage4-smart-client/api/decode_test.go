@@ -241,7 +241,7 @@ func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
 
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:    true,
-		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // with a field that DecodeRequest rejects
+		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // DecodeRequest would reject the extra "value"
 		`{"id":1,"op":"register","session":7}`:         true,
 		`{"id":1,"op":"put","key":"k"}`:                false,
 		`{"id":1,"op":"get","key":"k"}`:                false,

@@ -232,13 +232,13 @@ func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 		next      raft.Index
 		retry     string
 	}{
-		{"1 1 1 1", 2, 1, 3, "prev=2@1 [3@1 4@1 5@4]"},         // a shorter log
-		{"1 1 1 1", 0, 0, 1, "prev=0@0 [1@1 2@1 3@1 4@1 5@4]"}, // an empty log
-		{"1 1 3 3", 4, 2, 3, "prev=2@1 [3@3 4@3 5@4]"},         // term 2 where the leader has term 3
-		{"1 2 2 3", 3, 2, 4, "prev=3@2 [4@3 5@4]"},             // both have term 2
-		{"2 2 2 3", 4, 1, 1, "prev=0@0 [1@2 2@2 3@2 4@3 5@4]"}, // the leader has nothing that old
-		{"1 1 1 3", 3, 2, 4, "prev=3@1 [4@3 5@4]"},             // 3@1 may match; the next rejection will tell
-		{"1 1 1 3", 1 << 62, 2, 4, "prev=3@1 [4@3 5@4]"},       // an impossible hint
+		{"1 1 1 1", 2, 1, 3, "prev=2@1 [3@1 4@1 5@4]"},         // n2's log is shorter
+		{"1 1 1 1", 0, 0, 1, "prev=0@0 [1@1 2@1 3@1 4@1 5@4]"}, // n2's log is empty
+		{"1 1 3 3", 4, 2, 3, "prev=2@1 [3@3 4@3 5@4]"},         // n2 has term 2 where the leader has term 3
+		{"1 2 2 3", 3, 2, 4, "prev=3@2 [4@3 5@4]"},             // both logs contain 3@2
+		{"2 2 2 3", 4, 1, 1, "prev=0@0 [1@2 2@2 3@2 4@3 5@4]"}, // all of the leader's terms are above the hint's
+		{"1 1 1 3", 3, 2, 4, "prev=3@1 [4@3 5@4]"},             // 3@1 is tried, as only higher terms are skipped
+		{"1 1 1 3", 1 << 62, 2, 4, "prev=3@1 [4@3 5@4]"},       // the hint's index is impossibly high
 	} {
 		n := newInRole(t, raft.Leader, tt.log)
 		m := sentBy("n2", "t4 rejected prev=4, hint %d@%d", tt.hintIndex, tt.hintTerm)
@@ -283,7 +283,8 @@ func TestCluster_FindsConflictInFewRejections(t *testing.T) {
 			if !isListed {
 				want = 1
 			}
-			rejected := map[raft.Index]bool{} // a heartbeat may be rejected for the same reason as the batch before it
+			// Count each hint once, because a heartbeat may be rejected for the same reason as the batch before it.
+			rejected := map[raft.Index]bool{}
 			for _, m := range c.repliesOf("n2") {
 				if reply := m.AppendEntriesReply; !reply.Success {
 					rejected[reply.HintIndex] = true

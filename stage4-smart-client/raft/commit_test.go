@@ -126,7 +126,7 @@ func TestCommit_CountsNothingFromEarlierTerm(t *testing.T) {
 		Given("then", "n1 leads again, and only n3 gets its new entry")
 	c, _ := newClusterWithLeader(t, 5)
 	c.stop("n3", "n4", "n5")
-	for range 6 { // enough for n2's replies to cover the index that b will get
+	for range 6 { // enough entries that n2 acknowledges the index that b will get later
 		c.propose("n1", "lost")
 		c.heartbeats(1)
 	}

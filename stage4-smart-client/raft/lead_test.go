@@ -44,8 +44,8 @@ func TestLead_TakesNextOwnTerm(t *testing.T) {
 		id        string
 		has, want raft.Term
 	}{
-		{"n1", 0, 1}, {"n2", 0, 2}, {"n3", 0, 3}, // new cluster
-		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // led the last term before a restart
+		{"n1", 0, 1}, {"n2", 0, 2}, {"n3", 0, 3}, // the cluster is new
+		{"n1", 1, 4}, {"n2", 2, 5}, {"n3", 3, 6}, // the node led its current term before it restarted
 		{"n1", 3, 4}, {"n1", 5, 7}, {"n2", 6, 8}, {"n3", 4, 6},
 	} {
 		must := must.Given(tt.id, "starts in term %d", tt.has)

@@ -245,7 +245,7 @@ func (c *chaos) injectFault() {
 		}
 	case 3:
 		if n != nil && spare {
-			c.slowDisk(id, 30) // so the power fails in one of the next few operations
+			c.slowDisk(id, 30) // each disk operation now has a 30% chance of a power failure
 		}
 	case 4:
 		if n != nil {
@@ -268,10 +268,10 @@ func (c *chaos) injectFault() {
 
 // repair ends all faults.
 func (c *chaos) repair() {
-	synctest.Wait() // until a node whose disk has just failed has stopped
+	synctest.Wait() // if a node's disk has just failed, let the node stop
 	for attempts := 0; !c.hasLeader(); attempts++ {
 		require.Less(c.t, attempts, 5)
-		for _, m := range c.members { // stop every leader, so that links can heal
+		for _, m := range c.members { // stop all leaders and isolated nodes before healing the links
 			if c.node(m.ID) != nil && (c.isolated[m.ID] || c.status(m.ID).Role == raft.Leader) {
 				c.crash(m.ID)
 			}

@@ -112,7 +112,7 @@ func (c *cluster) crash(ids ...string) {
 		n.Close()
 		c.disks[id].Restart(memdisk.Nothing)
 	}
-	synctest.Wait() // until the others have noticed
+	synctest.Wait() // wait until the other nodes have noticed the crash
 }
 
 // restart crashes a node and starts it again.

@@ -37,7 +37,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 
 		c.crash("n2")
 		c.start("n2")
-		time.Sleep(2 * tick)     // before it has heard from the leader
+		time.Sleep(2 * tick)     // too short for n2 to hear from the leader
 		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
 
 		time.Sleep(reconnectTime)

@@ -146,7 +146,7 @@ func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 		c.setFault(fault{cut: true}, "n3>n1")
 		c.crash("n3")
 		c.start("n3")
-		for range 500 { // until it has run longer than before the restart
+		for range 500 { // continue until n3 has been up for longer than it was before the restart
 			time.Sleep(tick)
 			requireFailed(t, c.do("n3", staleGet("x")))
 		}
@@ -173,7 +173,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
 	for round := 1; round <= 6; round++ { // round 1 begins at 100 ms, round 2 at 200 ms, and so on
 		s.wrap(appendMessage(uint64(round), 0), at(100*round))
-		s.wrap(appendMessage(uint64(round), 0), at(100*round+50)) // to another follower
+		s.wrap(appendMessage(uint64(round), 0), at(100*round+50)) // the same round goes to another follower 50 ms later
 	}
 
 	notCommitted := leading(3)
@@ -193,7 +193,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 		{"it's a follower", following(3), 0, 600},
 		{"it's the leader again", notCommitted, 0, 600},
 	} {
-		s.update(test.state, test.acked, at(1000)) // after all rounds
+		s.update(test.state, test.acked, at(1000)) // by 1000 ms, all six rounds have been sent
 		want := at(test.want)
 		if test.want == 0 {
 			want = time.Time{}
@@ -250,7 +250,7 @@ func TestStaleness_NeverGoesBack(t *testing.T) {
 
 	a, b := newClocks()
 	b.unwrap(exchange(a, b, time.Second, time.Second, 0), a.started.Add(time.Second))
-	b.update(following(8), 0, a.started.Add(time.Second)) // the bound waits for entry 9
+	b.update(following(8), 0, a.started.Add(time.Second)) // the bound stays pending until entry 9 is applied
 
 	sent := a.started.Add(3 * time.Second) // by this time, b is the leader and applies entry 9
 	b.wrap(appendMessage(1, 9), sent)
@@ -328,7 +328,7 @@ func TestStaleness_FollowerIgnoresOldBound(t *testing.T) {
 	b.freshAt = a.started.Add(time.Second)
 	now := a.started.Add(2 * time.Second)
 
-	b.unwrap(exchange(a, b, time.Second/2, time.Second/2, 0), now) // from a deposed leader
+	b.unwrap(exchange(a, b, time.Second/2, time.Second/2, 0), now) // an old bound, as a deposed leader would send
 	b.unwrap(exchange(a, b, 2*time.Second, 2*time.Second, 0), now)
 	b.update(following(10), 0, now)
 

@@ -78,7 +78,8 @@ func encodeCommand(r api.Request) json.RawMessage {
 // apply executes a replicated write on the store and hands the response to the client, if one is waiting on this node.
 // Any other command is logged and ignored.
 func (n *Node) apply(e raft.Entry) {
-	n.uncommitted = max(0, n.uncommitted-len(e.Command)) // only this leader's own proposals were counted
+	// Only this leader's own proposals were counted, so other entries could take the count below zero.
+	n.uncommitted = max(0, n.uncommitted-len(e.Command))
 	if len(e.Command) == 0 {
 		return // not a write, such as the empty entry that starts a term
 	}

@@ -219,7 +219,7 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 		fill()
 		c.start("n2")
 		c.start("n3")
-		time.Sleep(time.Minute) // until everything is committed
+		time.Sleep(time.Minute) // wait until everything is committed
 
 		fill() // the full limit is available again
 

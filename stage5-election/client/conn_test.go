@@ -286,7 +286,7 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 
-	for range 100 { // a select with several ready cases picks one at random
+	for range 100 { // repeat, because select picks at random among its ready cases
 		p := c.queuedGet(1)
 		p.response <- api.Response{OK: true}
 		_, err := c.wait(ctx, p)

@@ -187,7 +187,7 @@ func (c *chaos) injectFault() {
 		}
 	case 3:
 		if n != nil && spare {
-			c.slowDisk(id, 30) // so the power fails in one of the next few operations
+			c.slowDisk(id, 30) // each disk operation now has a 30% chance of a power failure
 			c.badDisks[id] = true
 		}
 	case 4:

@@ -43,7 +43,7 @@ func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 		c := newReplay(t)
 
 		n := c.node("n1")
-		for range 3 { // the first few turns
+		for range 3 { // check the first few turns
 			var s *state
 			var x string
 			n.locked(func() { s, x = n.state(), c.value("n1", "x") })
@@ -191,7 +191,7 @@ func TestBacklog_StalenessBoundHolds(t *testing.T) {
 			for _, m := range c.members {
 				resp := c.do(m.ID, staleGet("x"))
 				if m.ID == "n3" && !resp.OK {
-					continue // it may refuse, as long as it doesn't report a false bound
+					continue // n3 may refuse the read, as long as it doesn't report a false bound
 				}
 				requireOK(must, resp)
 
@@ -283,7 +283,7 @@ func newReplay(t *testing.T, options ...func(*Config)) *replay {
 	c.waitForHeartbeat() // let n1 connect to the others
 	n.Lead()
 	c.term = n.state().Term
-	time.Sleep(2 * batchTime) // until n1 has committed its no-op and applied the first batch
+	time.Sleep(2 * batchTime) // wait until n1 has committed its no-op and applied the first batch
 	return c
 }
 

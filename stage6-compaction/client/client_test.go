@@ -169,7 +169,7 @@ func TestClient_ForgetsFinishedRequests(t *testing.T) {
 		go func() { io.Copy(io.Discard, c.accept()) }() // reads, but never responds
 
 		var all sync.WaitGroup
-		for range 2_000 { // many more than the queue holds
+		for range 2_000 { // far more requests than the queue can hold
 			all.Go(func() { c.put(ctx, "k", "v") })
 		}
 		all.Wait()
@@ -244,7 +244,7 @@ func TestClient_CanceledContextSendsNothing(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		for range 100 { // a select with several ready cases picks one at random
+		for range 100 { // repeat, because select picks at random among its ready cases
 			_, _, err := c.Get(ctx, "k")
 			requireError(t, api.Unavailable, err)
 			require.ErrorIs(t, err, context.Canceled)
@@ -342,7 +342,7 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 	rule.Is(t, "a response is delivered even if the server closes the connection right after sending it")
 
 	withServer(t, func(t *testing.T, c *testClient) {
-		for range 100 { // a select with several ready cases picks one at random
+		for range 100 { // repeat, because select picks at random among its ready cases
 			call := c.get(t.Context(), "k")
 			s := c.accept()
 			s.replyValue(s.receive().ID, "v")
@@ -700,7 +700,8 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 			all.Go(func() {
 				for {
 					_, err := c.Append(t.Context(), "k", "")
-					if errors.Is(err, errClosed) || errors.Is(err, context.Canceled) { // Canceled if it was dialing
+					// A call that was still dialing fails with context.Canceled.
+					if errors.Is(err, errClosed) || errors.Is(err, context.Canceled) {
 						return
 					}
 					require.NoError(t, err)

@@ -252,7 +252,7 @@ func (c *conn) dispatch(line []byte) error {
 		delete(c.pending, resp.ID)
 		p.response <- resp
 	}
-	c.markAnswered() // even if the request was abandoned
+	c.markAnswered() // a response counts even if its request was abandoned
 	return nil
 }
 

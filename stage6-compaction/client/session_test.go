@@ -169,7 +169,7 @@ func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 	for _, lost := range []handler{
 		noResponse, disconnect, delayed(2*maxAttempt, acceptAll),
 		failWith(api.Timeout), failWith("new_in_a_later_version"),
-		func(api.Request) *api.Response { return &api.Response{} }, // lacks a result
+		func(api.Request) *api.Response { return &api.Response{} }, // a response without a result
 	} {
 		withCluster(t, []handler{inSequence(acceptAll, lost), acceptAll}, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
@@ -412,7 +412,7 @@ func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
 
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		require.Equal(t, tag{2, 2, 2}, tags(c.requests(api.Put))[2])
-		require.LessOrEqual(t, time.Since(c.started), 2*firstBackoff) // only a short backoff
+		require.LessOrEqual(t, time.Since(c.started), 2*firstBackoff) // the client backed off only briefly
 	})
 }
 

@@ -84,7 +84,7 @@ func TestList_ReturnsThousandByDefault(t *testing.T) {
 func TestList_FitsOneLine(t *testing.T) {
 	rule.Is(t, "a list of maximum-length keys is split into pages that each fit on a line, and no key is lost")
 
-	const keys = 1200                                        // more than fit on a line
+	const keys = 1200                                        // more keys than fit on one line
 	for _, letter := range []string{"k", `"`, "\x01", "<"} { // these take 1, 2 or 6 bytes in JSON
 		s := New()
 		long := strings.Repeat(letter, api.MaxKey-4) // leaves room for four digits

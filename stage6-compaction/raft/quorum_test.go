@@ -81,7 +81,7 @@ func TestCheckQuorum_RejectionsCount(t *testing.T) {
 	}
 	leader := c.makeLeader("n1")
 
-	for range 30 { // five election timeouts
+	for range 30 { // run for five election timeouts
 		c.sent = nil
 		c.heartbeats(1)
 		if len(c.repliesOf("n2")) == 0 && leader.Status().Role == raft.Leader {
@@ -184,7 +184,7 @@ func TestCheckQuorum_StartsWithTerm(t *testing.T) {
 		Given("ElectionTicks", "%d", electionTicks)
 	n := newFollower(t, 0, "", timed)
 
-	for term := raft.Term(1); term <= 2; term++ { // the second time, rounds start again at 1
+	for term := raft.Term(1); term <= 2; term++ { // the second term numbers its rounds from 1 again
 		must := must.Given("n1", "wins term %d after %d ticks, and gets one reply", term, electionTicks-1)
 		n.campaign()
 		n.tick(electionTicks - 1)

@@ -71,7 +71,7 @@ func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
 	// These return the chunk between two offsets of a 10-byte snapshot.
 	older := func(from, to int) raft.Message { return chunk(snapshotAt(4, 1), "t4 bytes %d to %d", from, to) }
 	newer := func(from, to int) raft.Message { return chunk(s, "t4 bytes %d to %d", from, to) }
-	const optional = -1 // the leader ignores this reply
+	const optional = -1 // marks a reply that isn't checked, because the leader ignores it
 	for _, tt := range []struct {
 		name    string
 		chunks  []raft.Message
@@ -182,10 +182,10 @@ func TestInstallSnapshot_ReplyRepeatsRound(t *testing.T) {
 	}{
 		{chunk(s, "t4 bytes 0 to 4"), 7},
 		{chunk(s, "t4 bytes 4 to 4"), 7},  // a heartbeat
-		{chunk(s, "t4 bytes 8 to 10"), 7}, // too early
+		{chunk(s, "t4 bytes 8 to 10"), 7}, // this chunk arrives too early
 		{chunk(s, "t4 bytes 4 to 10"), 7},
-		{chunk(s, "t4 bytes 0 to 4"), 7}, // not needed any more
-		{chunk(s, "t3 bytes 0 to 4"), 0}, // the current term may have a round 7 too
+		{chunk(s, "t4 bytes 0 to 4"), 7}, // the snapshot is already installed
+		{chunk(s, "t3 bytes 0 to 4"), 0}, // an echo could be mistaken for round 7 of the current term
 	} {
 		tt.m.InstallSnapshot.Round = 7
 		must := givenChunk(must, n, tt.m).Given("Round", "7")

@@ -149,7 +149,7 @@ func TestLog_CompactedEntriesMatch(t *testing.T) {
 	for _, m := range []raft.Message{
 		sentBy("n2", "t4 append prev=0@0 [] commit=0"),
 		sentBy("n2", "t4 append prev=2@1 [] commit=0"),
-		sentBy("n2", "t4 append prev=2@4 [] commit=0"), // its term isn't known any more
+		sentBy("n2", "t4 append prev=2@4 [] commit=0"), // the term is wrong, but n1 can no longer tell
 	} {
 		requireAppend(givenAppend(must, n, m), n, m, accepted)
 	}

@@ -163,7 +163,7 @@ func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 				requireFailed(t, c.do(id, put("x", "2")))
 
 				c.restart(id)
-				c.lead(other) // its log may be longer
+				c.lead(other) // the node whose disk didn't fail may have the longer log
 				c.put(other, "x", "3")
 				c.requireValue("x", "3", "n1", "n2")
 			})

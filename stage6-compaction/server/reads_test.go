@@ -38,7 +38,7 @@ func TestRead_NeedsCommitIndex(t *testing.T) {
 
 		c.crash("n2")
 		c.start("n2")
-		time.Sleep(2 * tick)     // before it has heard from the leader
+		time.Sleep(2 * tick)     // too short for n2 to hear from the leader
 		requireUnavailable("n2") // it has the entry, but doesn't know that it's committed
 
 		time.Sleep(reconnectTime)
@@ -236,7 +236,7 @@ func TestGet_ManyShareOneRound(t *testing.T) {
 		for _, sent := range waiting {
 			requireOK(t, c.receive(sent))
 		}
-		const fewRounds = reads / 10 // more than one, because rounds that send no messages are numbered too
+		const fewRounds = reads / 10 // allow several rounds, because those that send no messages count too
 		require.Less(t, c.lastRound("n1"), before+fewRounds, "n1's last round")
 	})
 }

@@ -130,7 +130,7 @@ func TestTrace_ShowsInstalledSnapshot(t *testing.T) {
 					LastIncludedIndex: 9, // beyond n2's log
 					LastIncludedTerm:  1,
 					Done:              true,
-					Round:             99, // later than any that the leader has sent
+					Round:             99, // higher than any round that the leader has sent
 				}})
 		})
 

@@ -28,7 +28,7 @@ func TestOpen_ReturnsWhatWasSaved(t *testing.T) {
 
 	for _, s := range []walStep{
 		saveTerm(1, 1, 0, 1, 10, 509, 510, 511, 512, 513), // around the size of a sector
-		saveEntries(1, 9, 4096, files.GrowBy, 70_000),     // a block, and more than the file has room for
+		saveEntries(1, 9, 4096, files.GrowBy, 70_000),     // one disk block, then entries that make the file grow
 		saveEntries(1, 12, 2_000_000),
 		saveTerm(7, 13),
 		saveVote(7, "n2"),
@@ -140,7 +140,7 @@ func TestSave_SurvivesFailureWhileFileGrows(t *testing.T) {
 	testFailures(t, []walStep{
 		saveTerm(1, 1, 10),
 		saveEntries(1, 2, files.GrowBy-1500), // nearly fills the file
-		saveEntries(1, 3, 2000),              // doesn't fit
+		saveEntries(1, 3, 2000),              // doesn't fit, so the file must grow
 		saveEntries(1, 4, 20),
 	}, failures{afterRestart: 1, seeds: 2})
 }
@@ -279,6 +279,6 @@ var saves = []walStep{
 	saveTerm(2, 3, 700), // replaces 3@1
 	saveEntries(2, 4, slices.Repeat([]int{100}, 20)...),
 	saveVote(4, "n2"),
-	saveEntries(4, 2, 10), // replaces all but the first
+	saveEntries(4, 2, 10), // replaces every entry but the first
 	saveEntries(4, 3, 500),
 }

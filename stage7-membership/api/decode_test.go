@@ -286,7 +286,7 @@ func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
 
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:    true,
-		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // with a field that DecodeRequest rejects
+		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // DecodeRequest would reject the extra "value"
 		`{"id":1,"op":"register","session":7}`:         true,
 		`{"id":1,"op":"put","key":"k"}`:                false,
 		`{"id":1,"op":"get","key":"k"}`:                false,
@@ -326,7 +326,7 @@ func FuzzDecodeRequest(f *testing.F) {
 
 		again, err := DecodeRequest(encode(t, r))
 		require.Nil(t, err)
-		require.Empty(t, cmp.Diff(r, again, cmpopts.EquateEmpty())) // an empty array is left out
+		require.Empty(t, cmp.Diff(r, again, cmpopts.EquateEmpty())) // encoding omits empty arrays
 	})
 }
 

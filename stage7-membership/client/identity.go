@@ -42,7 +42,7 @@ func (c *Client) pinCluster(r api.Request, resp api.Response) *api.Error {
 		return nil
 	}
 
-	if resp.Cluster != c.pin.id { // the request was executed there, so the error must not be definite
+	if resp.Cluster != c.pin.id { // another cluster executed the request, so the error must not be definite
 		return api.Errorf(api.Timeout,
 			"cluster %s executed the request, but this client uses %s", resp.Cluster, c.pin.id)
 	}

@@ -212,7 +212,7 @@ func TestRetry_FindsNewLeader(t *testing.T) {
 				require.Equal(t, []string{"n1"}, c.asked(api.Put))
 
 				c.set("n1", tc.old)
-				c.set("n2", acceptAll) // the others don't know yet
+				c.set("n2", acceptAll) // n2 is the new leader, but the others still redirect to n1
 				require.NoError(t, c.Put(t.Context(), "k", "2"))
 				require.Equal(t, tc.cost, time.Since(c.started))
 
@@ -337,7 +337,7 @@ func TestRetry_SpreadsReadsOverServers(t *testing.T) {
 	handlers := []handler{redirectTo("n4"), redirectTo("n4"), redirectTo("n4"), acceptAll, redirectTo("n4")}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		c.Random = seeded(1)
-		require.NoError(t, c.Put(t.Context(), "k", "v")) // finds the leader
+		require.NoError(t, c.Put(t.Context(), "k", "v")) // the first write finds the leader
 
 		for range 100 {
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
@@ -361,7 +361,7 @@ func TestRetry_SpreadsReadsOverServers(t *testing.T) {
 			at[name]++
 		}
 		for _, name := range names {
-			require.InEpsilon(t, reads/len(names), at[name], 0.25, name) // four standard deviations
+			require.InEpsilon(t, reads/len(names), at[name], 0.25, name) // 25% is about four standard deviations
 		}
 	})
 }
@@ -421,7 +421,7 @@ func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 		noResponse, disconnect, nil, failWith(api.Unavailable), failWith(api.NotLeader),
 		failWith(api.Stale), failWith(api.Timeout),
 		failWith("new_in_a_later_version"),
-		func(api.Request) *api.Response { return &api.Response{} }, // lacks a result
+		func(api.Request) *api.Response { return &api.Response{} }, // a response without a result
 	} {
 		withCluster(t, []handler{h, acceptAll}, func(t *testing.T, c *fakeCluster) {
 			got := <-asyncGet(t.Context(), c.Client, "k")
@@ -532,7 +532,7 @@ func TestRetry_ReadsItsOwnWrites(t *testing.T) {
 			rule.Equal(t, "the value that the client reads", want, got)
 		}
 
-		time.Sleep(time.Minute) // until all followers have the last write
+		time.Sleep(time.Minute) // wait until all followers have the last write
 		for _, m := range followers {
 			require.Equal(t, "49", m.value("k"))
 		}
@@ -607,7 +607,7 @@ func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Get, Key: "k", MaxStalenessMS: new(uint64(0))})
 		require.NoError(t, err)
 
-		for _, r := range c.requests("")[:4] { // everything before the last get, including the put's register
+		for _, r := range c.requests("")[:4] { // the first two gets, the register and the put
 			require.True(t, r.MaxStalenessMS == nil, "the %s must not carry a staleness bound", r.Op)
 		}
 		require.Equal(t, new(uint64(0)), c.requests("")[4].MaxStalenessMS)

@@ -461,7 +461,7 @@ func TestElection_NoLeaderWithoutMajority(t *testing.T) {
 		c := newCluster(t, emptyLogs(size), timed, randomized(1))
 		c.stop(c.ids[size/2:]...)
 
-		for range 500 { // about ten election timeouts
+		for range 500 { // run for about ten election timeouts
 			c.tick(1)
 			for _, n := range c.running() {
 				if n.Status().Role == raft.Leader {
@@ -478,7 +478,7 @@ func TestElection_WinnersLogIsUpToDateWithMajority(t *testing.T) {
 			"(§5.4.1)")
 
 	for _, tt := range []struct {
-		logs []string // n1 is down
+		logs []string // the logs of n1 to n5; n1 will be stopped
 		wins string
 	}{
 		{[]string{"1 1 1", "1 1", "1 1", "1 1", "1"}, "n2 n3 n4"},

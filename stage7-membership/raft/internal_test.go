@@ -62,10 +62,10 @@ func TestLog_SliceIsLimitedInBytes(t *testing.T) {
 	}{
 		{1, 5, 1000, []Index{1, 2, 3, 4, 5}},
 		{2, 4, 1000, []Index{2, 3, 4}},
-		{1, 5, 3*entryOverhead + 6, []Index{1, 2, 3}}, // exactly full
+		{1, 5, 3*entryOverhead + 6, []Index{1, 2, 3}}, // three entries fill the limit exactly
 		{1, 5, 3*entryOverhead + 5, []Index{1, 2}},
 		{1, 5, 0, []Index{1}},
-		{5, 5, 3, []Index{5}}, // longer than the limit
+		{5, 5, 3, []Index{5}}, // a single entry may exceed the limit
 		{4, 9, 3, []Index{4}},
 		{4, 9, 1000, []Index{4, 5}},
 		{6, 9, 1000, nil},
@@ -88,7 +88,7 @@ func TestLog_EachEntryIsUnstableOnce(t *testing.T) {
 	require.Equal(must, entries(3, 2, 2), l.takeUnstable())
 	require.Empty(must, l.takeUnstable())
 
-	l.append(entries(5, 2)...) // truncated before it was saved
+	l.append(entries(5, 2)...) // this entry is truncated before it's saved
 	l.truncate(4)
 	l.append(entries(4, 3)...)
 	require.Equal(must, entries(4, 3), l.takeUnstable())
@@ -111,7 +111,7 @@ func TestLog_NeverOverwritesReturnedEntries(t *testing.T) {
 	l.append(entries(4, 2, 2, 2)...)
 	out := [][]Entry{l.slice(1, 4, math.MaxInt), l.slice(2, 6, 1), l.takeUnstable()}
 	before := [][]Entry{slices.Clone(out[0]), slices.Clone(out[1]), slices.Clone(out[2])}
-	for _, o := range out { // appending to them must not change the log either
+	for _, o := range out { // appending to a returned slice must not change the log either
 		_ = append(o, entries(99, 99)...)
 	}
 	require.Equal(must, entries(1, 1, 1, 2, 2, 2, 2), l.entries[1:])
@@ -151,13 +151,13 @@ func TestFindConflict_SkipsNewerTerms(t *testing.T) {
 		wantsTerm Term
 	}{
 		{nil, 7, 3, 0, 0},
-		{[]Term{1, 1, 1}, 7, 3, 3, 1},       // shorter log
-		{[]Term{1, 1, 4, 4}, 4, 3, 2, 1},    // the other log has no entry of term 4
-		{[]Term{1, 1, 4, 4}, 4, 4, 4, 4},    // match
-		{[]Term{1, 1, 4, 4}, 4, 9, 4, 4},    // older log
+		{[]Term{1, 1, 1}, 7, 3, 3, 1},       // this log is shorter than the other
+		{[]Term{1, 1, 4, 4}, 4, 3, 2, 1},    // the other log can't have term 4 at or before 4@3
+		{[]Term{1, 1, 4, 4}, 4, 4, 4, 4},    // both logs contain 4@4
+		{[]Term{1, 1, 4, 4}, 4, 9, 4, 4},    // this log has only older terms, so nothing is skipped
 		{[]Term{1, 1, 4, 4}, 3, 5, 3, 4},    // the result never exceeds index
 		{[]Term{3, 3, 3}, 3, 2, 0, 0},       // only index 0 can match
-		{[]Term{1, 2, 2, 3, 5}, 5, 4, 4, 3}, // no entry of term 4
+		{[]Term{1, 2, 2, 3, 5}, 5, 4, 4, 3}, // this log has no term 4, so the search stops at term 3
 		{[]Term{1, 2, 2, 3, 5}, 1 << 63, 1, 1, 1},
 		{[]Term{1, 2, 2, 3, 5}, 0, 9, 0, 0},
 	} {
@@ -221,7 +221,7 @@ func TestFindConflict_StopsAtCompactedEntries(t *testing.T) {
 		{6, 2, "5@2"},
 		{5, 9, "5@2"},
 		{4, 2, "4@2"}, // the last compacted entry
-		{6, 1, "3@1"}, // all entries are newer: retry at 3 or before
+		{6, 1, "3@1"}, // every known term is above 1, so the search ends in the compacted entries
 		{4, 1, "3@1"},
 		{3, 1, "3@1"},
 		{2, 9, "2@9"},
@@ -496,7 +496,7 @@ func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
 			r.progress["n2"] = &progress{nextIndex: next, sentIndex: next - 1, probing: probing}
 			follower := newFollower("n2", 2, 4, log[:3]...)
 
-			for range 2 { // round trips
+			for range 2 { // two round trips: one may be rejected, and the next repairs the log
 				deliver(r, follower)
 				deliver(follower, r)
 			}

@@ -61,7 +61,7 @@ func TestLearner_VotesButNeverCampaigns(t *testing.T) {
 
 		requireSent(must.Given("then", "its leader sends TimeoutNow"), n.step(timeoutNow("n2", 1)))
 		requireSent(must.Given("then", "Campaign is called"), n.campaign())
-		requireIgnored(must, n, requestPreVote("n3", 1, "")) // because it has a leader
+		requireIgnored(must, n, requestPreVote("n3", 1, "")) // n1 still has a leader, so it ignores the PreVote
 
 		must = must.Given("then", "its leader falls silent")
 		requireSent(must, n.tick(2*latest))

@@ -20,7 +20,7 @@ func TestChange_ReplacesVoters(t *testing.T) {
 	for _, tt := range []struct{ now, next string }{
 		{"n1", "n1 n2"},
 		{"n1 n2", "n1"},
-		{"n1 n2", "n2"}, // n1 is the leader
+		{"n1 n2", "n2"}, // removes the leader, n1
 		{"n1 n2 n3", "n1 n2 n3 n4"},
 		{"n1 n2 n3", "n2 n3"},
 		{"n1 n2 n3", "n1 n2 n3 n4 n5"},
@@ -40,7 +40,7 @@ func TestChange_ReplacesVoters(t *testing.T) {
 		c.propose("n1", "a")
 
 		c.changeMembers("n1", tt.next)
-		c.tick(latest) // a removed leader needs a successor
+		c.tick(latest) // if the leader was removed, allow time to elect another
 
 		c.requireVoters(must, tt.next)
 		want := []raft.Configuration{voters(tt.now), learners(tt.now, tt.next), joint(tt.now, tt.next), voters(tt.next)}
@@ -204,9 +204,9 @@ func TestChange_StepsWaitForCommit(t *testing.T) {
 	}{
 		{"n4", 3, 1, false}, // a learner doesn't count
 		{"n3", 3, 2, false},
-		{"n3", 4, 2, false}, // no majority of the new voters
+		{"n3", 4, 2, false}, // n1 and n3 aren't a majority of the new voters
 		{"n4", 4, 3, false},
-		{"n3", 5, 3, false}, // n3 doesn't count any more
+		{"n3", 5, 3, false}, // n3 is no longer a voter
 		{"n4", 5, 3, true},
 	} {
 		must = must.Given("then", "%s has entry %d", tt.id, tt.has)

@@ -50,7 +50,7 @@ func TestChange_LeaderCanRemoveItself(t *testing.T) {
 		require.Less(t, time.Since(begin), electionTimeout, "the time until there is a new leader")
 
 		term := c.status(next).Term
-		time.Sleep(10 * electionTimeout) // n1 has many chances to start an election
+		time.Sleep(10 * electionTimeout) // give n1 plenty of time to start an election
 		require.Equal(t, term, c.status(next).Term, "a removed node must not disturb the others")
 	})
 }
@@ -178,7 +178,7 @@ func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
 
 		require.Equal(t, "n1 n2 n3", names(c.do("n1", remove).Members))
 
-		remove.Remove = []string{"n3"} // a name, which could mean either node
+		remove.Remove = []string{"n3"} // without the full ID, this could mean the old n3 or the new one
 		requireError(t, api.BadRequest, c.do("n1", remove))
 	})
 }
@@ -191,7 +191,7 @@ func TestChange_ContinuesAfterTimeout(t *testing.T) {
 		c.add("n4")
 		c.crash("n4")
 
-		const timeout = 100 * time.Millisecond // long before the leader gives up on n4
+		const timeout = 100 * time.Millisecond // expires long before the leader gives up on n4
 		r := c.changeOf("+n4")
 		r.TimeoutMS = uint64(timeout.Milliseconds())
 		begin := time.Now()
@@ -218,7 +218,7 @@ func TestChange_ContinuesUnderNextLeader(t *testing.T) {
 		next := c.waitForLeader("n1")
 
 		c.heal()
-		c.start("n4") // before the leader gives up on it, which takes ten election timeouts
+		c.start("n4") // n4 is back in time, since the leader waits ten election timeouts for it
 		time.Sleep(reconnectTime)
 		require.Equal(t, "n1 n2 n3 n4", names(listMembers(c.node(next).state().config)))
 	})
@@ -311,7 +311,7 @@ func TestChange_LateRepliesConfirmNoRepeat(t *testing.T) {
 			Given("n1", "gets the same change again, and then only the late replies to the first")
 		c := newCluster(t, 3)
 		c.isolate("n1")
-		move := c.changeOf("-n3 +n3:7200") // a new address takes only one entry
+		move := c.changeOf("-n3 +n3:7200") // changing an address takes only one log entry
 		first := c.send("n1", move)
 		s := c.status("n1")
 

@@ -87,9 +87,9 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, withElections)
 		c.isolate("n1", "n2")
-		time.Sleep(2*electionTimeout + tick) // until the leader has stepped down
+		time.Sleep(2*electionTimeout + tick) // wait until the leader has stepped down
 
-		const watched = 50 // heartbeat intervals, enough for several elections
+		const watched = 50 // in heartbeat intervals; long enough for several elections
 		for range watched {
 			time.Sleep(heartbeat)
 			for _, m := range c.members {

@@ -42,7 +42,7 @@ func TestInit_SeveralAtOnceFoundOneCluster(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newEmpty(t, 3, withElections)
-		c.isolate("n1") // so that competing bootstrap nodes couldn't discover each other in time
+		c.isolate("n1") // keep competing bootstrap nodes, if any, from discovering each other
 		c.isolate("n2")
 
 		var commands sync.WaitGroup
@@ -72,7 +72,7 @@ func TestInit_HasNoEffectInCluster(t *testing.T) {
 		require.NoError(t, err)
 
 		require.Equal(t, before.Cluster, cluster)
-		synctest.Wait() // until n1 has noticed that the client has left
+		synctest.Wait() // let n1 notice that the client has disconnected
 		require.Equal(t, before, c.node("n1").Status())
 	})
 }
@@ -81,7 +81,8 @@ func TestInit_CanBeRepeatedAfterAnyCrash(t *testing.T) {
 	rule.Is(t, "no matter when a node crashes during init, running init again produces a working cluster")
 
 	for _, victim := range []string{"n1", "n2"} {
-		for step := 1; step <= 6; step++ { // a write and an fsync each for the cluster ID, vote and first entries
+		// There are six steps: the cluster ID, the vote and the first entries each take a write and an fsync.
+		for step := 1; step <= 6; step++ {
 			synctest.Test(t, func(t *testing.T) {
 				c := newEmpty(t, 3, withElections)
 

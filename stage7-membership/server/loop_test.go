@@ -156,7 +156,7 @@ func TestFollower_MessagesShareOneSync(t *testing.T) {
 		c := newCluster(t, 3)
 		syncs, release := c.blockSyncs("n2")
 
-		for range maxInflight { // as many as the leader sends without a reply
+		for range maxInflight { // the leader sends this many batches without waiting for a reply
 			c.put("n1", "x", "1")
 			synctest.Wait()
 		}
@@ -175,7 +175,7 @@ func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		_, release := c.blockSyncs("n1")
-		time.AfterFunc(2*time.Second, release) // after the deadline
+		time.AfterFunc(2*time.Second, release) // the fsync finishes after the request's deadline
 
 		n := c.node("n1")
 		n.locked(func() {

@@ -43,7 +43,7 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 		c.add("n4")
 		c.change("+n4", "n3 n4")
 
-		c.put("n1", "x", "2") // in the old cluster
+		c.put("n1", "x", "2") // this write goes to the old cluster
 		c.requireValue("x", "1", "n3", "n4")
 
 		c.crash("n2") // now only the new cluster could accept a write

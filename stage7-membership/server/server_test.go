@@ -152,7 +152,7 @@ func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
 		const unanswered = 20 // so that the node is still responding when the client is gone
 		rude := connect()
 		rude.write(strings.Repeat(`{"id":1,"op":"append","key":"x","value":"x"}`+"\n", unanswered))
-		rude.Conn.(*net.TCPConn).SetLinger(0) // closes with a reset
+		rude.Conn.(*net.TCPConn).SetLinger(0) // makes Close send a TCP reset
 		rude.Close()
 	}
 	running.Wait()
@@ -268,7 +268,7 @@ func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
 
 	connect := startTCP(t)
 
-	for range 5 { // repeat, because a reset wouldn't win the race every time
+	for range 5 { // repeat, because a TCP reset would only sometimes overtake the error
 		c := connect()
 		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
 		c.expectError(0, api.TooLarge)
@@ -308,7 +308,7 @@ func TestConn_ClosesIdleConnection(t *testing.T) {
 		c.expectWorks()
 		c.expectTimeout(must, limits.IdleTimeout)
 
-		time.Sleep(limits.LingerTimeout) // the client doesn't close its end
+		time.Sleep(limits.LingerTimeout) // the client keeps its end open, so wait for the server to give up
 		rule.Equal(must, "the number of connections afterwards", 0, s.connections())
 	})
 }
@@ -458,7 +458,7 @@ func TestWrite_RejectedWhenTooManyWait(t *testing.T) {
 		c.flood("n1", put("x", "1"))
 
 		n := c.node("n1")
-		time.Sleep(defaultTimeout + 2*tick) // until the accepted writes have timed out
+		time.Sleep(defaultTimeout + 2*tick) // wait until the accepted writes have timed out
 		n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget finished requests") })
 	})
 }
@@ -610,8 +610,8 @@ func (c *cluster) flood(id string, r api.Request) *testServer {
 // A tlsServer serves clients over TLS on an in-memory network.
 type tlsServer struct {
 	clients io.Closer
-	connect func() *testClient                                       // with a certificate
-	dial    func(ctx context.Context, addr string) (net.Conn, error) // without TLS
+	connect func() *testClient                                       // connects with a certificate
+	dial    func(ctx context.Context, addr string) (net.Conn, error) // connects without TLS
 }
 
 func startTLS(t *testing.T) tlsServer {

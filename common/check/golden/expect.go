@@ -66,7 +66,7 @@ func (s *script) unexpected(format string, args ...any) {
 // expectState checks that each word in want appears in the node's state, as formatted in a trace.
 func (s *script) expectState(n *node, want []string) {
 	line := trace.Event{Node: n.ID(), After: n.Core().State()}.String()
-	state := strings.Fields(line)[2:] // without "n1 after"
+	state := strings.Fields(line)[2:] // skip the prefix, such as "n1 after"
 	for _, word := range want {
 		if !slices.Contains(state, word) {
 			s.unexpected("%s's state is %q; it must include %q", n.ID(), row(state), word)

@@ -155,7 +155,7 @@ func scriptNames(dir string) ([]string, error) {
 	var names []string
 	for _, entry := range entries {
 		name, isScript := strings.CutSuffix(entry.Name(), extension)
-		hidden := strings.HasPrefix(entry.Name(), ".") // macOS leaves ._NAME around, and Emacs .#NAME
+		hidden := strings.HasPrefix(entry.Name(), ".") // such as macOS's ._NAME files and Emacs's .#NAME locks
 		if isScript && !hidden {
 			names = append(names, name)
 		}

@@ -33,12 +33,12 @@ func (s *script) take(args []string, do func(core.Message)) {
 	case len(args) == 0:
 		s.takeAll(func(core.Message) bool { return true }, do)
 
-	case len(args) == 2 && !strings.Contains(args[0], ">"): // A B
+	case len(args) == 2 && !strings.Contains(args[0], ">"): // the arguments are two nodes: "A B"
 		ends := []string{s.node(args[0]).ID(), s.node(args[1]).ID()}
 		between := func(m core.Message) bool { return slices.Contains(ends, m.From) && slices.Contains(ends, m.To) }
 		s.takeAll(between, do)
 
-	default: // A>B [TIMES]
+	default: // the arguments are a link and an optional count: "A>B [TIMES]"
 		for range s.optionalNumber(args[1:], 1) {
 			i := s.oldest(s.inFlight, args[0])
 			do(remove(&s.inFlight, i))

@@ -20,7 +20,7 @@ import (
 // it.
 type script struct {
 	t        testing.TB
-	played   string          // the lines so far
+	played   string          // the script lines played so far
 	line     string          // the current command
 	declared []core.Property // the properties that the script violates on purpose
 
@@ -31,13 +31,13 @@ type script struct {
 
 	inFlight []core.Message  // oldest first
 	held     []core.Message  // held back by the "delay" and "duplicate" commands
-	cut      map[string]bool // by link
+	cut      map[string]bool // the set of links that are cut
 
 	shown []string // the nodes whose events are written, or "all"
 	out   strings.Builder
 
 	title   string            // the figure's title
-	figure  []recording.Event // the events of all nodes, regardless of shown
+	figure  []recording.Event // the events of all nodes, even nodes not listed in shown
 	caption []string          // the words of the comments since the last command
 	story   story
 }

@@ -16,7 +16,7 @@ import (
 // commands under that comment.
 type story struct {
 	rule string   // set by the "rule" command; without it, the story isn't printed
-	rows []string // for [rule.Say]
+	rows []string // the rows to pass to [rule.Say]
 	grid []string // the grid of logs most recently added to rows
 
 	hasSteps bool         // whether a command has run since the last comment
@@ -134,7 +134,7 @@ func (n *node) remark() string {
 	}
 
 	changer, canChange := n.Core().(core.Changer)
-	if canChange && len(n.peers) == 0 { // the script hasn't fixed its members
+	if canChange && len(n.peers) == 0 { // the node wasn't started with a fixed list of members
 		if config, _ := changer.Configs(); len(config.Voters) > 0 {
 			remark += ", " + config.String()
 		}

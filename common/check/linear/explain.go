@@ -16,7 +16,7 @@ import (
 func explain(events []event, timeout time.Duration) Result {
 	responses := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.response == nil })
 	slices.SortFunc(responses, func(a, b event) int { return cmp.Compare(a.end, b.end) })
-	step := timeout / 20 // enough for two binary searches
+	step := timeout / 20 // the time limit for each check in the two binary searches below
 
 	// The shortest non-linearizable prefix of the history ends with the impossible response.
 	first := sort.Search(len(responses)-1, func(i int) bool {

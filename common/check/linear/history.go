@@ -36,10 +36,10 @@ type Op struct {
 
 // A Response is the result that a client received. Fields that don't apply to the operation's kind are ignored.
 type Response struct {
-	Found   bool   // get, delete, failed cas: the key had a value
-	Value   string // get, failed cas: that value
-	Swapped bool   // cas: the value was written
-	Length  int    // append: length of the new value in bytes
+	Found   bool   // for a get, delete or failed cas: whether the key had a value
+	Value   string // for a get or failed cas: the key's value
+	Swapped bool   // for a cas: whether the value was written
+	Length  int    // for an append: the length of the new value in bytes
 }
 
 // A History records operations. It's safe for concurrent use.
@@ -121,7 +121,7 @@ func (c *Call) ReturnStale(resp Response, staleness time.Duration) {
 
 	began := h.times[c.event.begin/2-1]
 	earlier := sort.Search(len(h.times), func(i int) bool { return h.times[i] >= began-staleness })
-	c.event.begin = 2*int64(earlier) + 1 // odd, so between two recorded positions
+	c.event.begin = 2*int64(earlier) + 1 // an odd position falls between two recorded ones
 	c.event.staleness = &staleness
 }
 

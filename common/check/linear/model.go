@@ -75,7 +75,7 @@ func (s state) step(e event) (bool, state) {
 
 	next.unseen = true
 	if s.responses == 0 {
-		return true, next // it comes last
+		return true, next // no remaining response can contradict this write
 	}
 	changes := next.register != s.register
 	hidesUnseen := s.unseen && (e.op.Kind == Put || e.op.Kind == Delete)

@@ -88,7 +88,7 @@ func (x *explorer) event(s state, node int, in action) {
 // mayStart reports whether a node may start an election, or be made the leader by manual failover.
 func (x *explorer) mayStart(s *state, node int) bool {
 	if x.algorithm.ChangesMembers() && x.local(s, node).voters == 0 {
-		return false // it knows no members yet
+		return false // the node doesn't know the membership yet
 	}
 	for earlier := range node {
 		if x.interchangeable(s, earlier, node) {
@@ -119,7 +119,7 @@ func (x *explorer) redundant(s *state, place int) bool {
 	m := &x.inputs[s.inFlight[place]]
 	for _, number := range s.inFlight[:place] {
 		if number == s.inFlight[place] {
-			return true // it's in flight twice
+			return true // an older copy of this message is also in flight
 		}
 
 		older := &x.inputs[number]

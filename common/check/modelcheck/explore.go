@@ -86,7 +86,7 @@ type pathStep struct {
 // An explorer holds the state of one search.
 type explorer struct {
 	Bounds
-	limits [kinds]int // for each kind of event
+	limits [kinds]int // how often each kind of event may happen
 	alike  bool       // whether the nodes initially differ only in their names
 
 	cluster

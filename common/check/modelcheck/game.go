@@ -38,7 +38,7 @@ type Move struct {
 	Node    string `json:"node"`
 	Message int    `json:"message,omitempty"`
 
-	input int32 // 0 for a drop
+	input int32 // 0 if the move drops a message
 }
 
 // NewGame returns a game with a freshly started cluster. changes lists the sets of voters that the player may ask a

@@ -83,8 +83,8 @@ type cluster struct {
 	ids       []string
 	locals    []*local
 	inputs    []numberedInput
-	outcomes  map[[2]int32]outcome // by local and input
-	localsBy  map[uint64]int32     // by fingerprint
+	outcomes  map[[2]int32]outcome // keyed by the numbers of the local state and the input
+	localsBy  map[uint64]int32     // indexes into locals, keyed by fingerprint
 	inputsBy  map[uint64]int32
 }
 
@@ -126,7 +126,7 @@ func (c *cluster) step(from, input int32) outcome {
 func (c *cluster) run(from, input int32) outcome {
 	l := c.locals[from]
 	r := l.replica
-	l.replica = nil // it's about to leave this state
+	l.replica = nil // the cached replica is about to leave this state
 	if r == nil {
 		r = c.rebuild(l, false)
 	}

@@ -41,7 +41,8 @@ func (n *node) checkNewerTerm(m core.Message) {
 	if m.Term > n.was.Term && n.is.Role != core.Follower {
 		n.fail(adoptTerm, "learns of the newer term %d but is still a %s; it must become a follower", m.Term, n.is.Role)
 	}
-	if m.Term < n.was.Term && n.is.Role != n.was.Role && m.RPC.Kind != core.RequestVoteReply { // see checkElected
+	// Vote replies are left to checkElected, which catches a candidate that wins by counting old votes.
+	if m.Term < n.was.Term && n.is.Role != n.was.Role && m.RPC.Kind != core.RequestVoteReply {
 		n.fail(adoptTerm, "becomes a %s because of a message from the old term %d; "+
 			"such a message must not change its role", n.is.Role, m.Term)
 	}

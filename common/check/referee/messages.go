@@ -83,7 +83,7 @@ func (n *node) checkSent(m *core.Message) {
 // checkVoteRequest checks the arguments of RequestVote.
 func (n *node) checkVoteRequest(m *core.Message) {
 	if m.Term != n.is.Term {
-		return // its log may have changed since
+		return // the node's log may have changed since it created the request
 	}
 	n.term.askedAt[m.To] = n.timer.now
 

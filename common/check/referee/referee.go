@@ -38,7 +38,7 @@ type Demands struct {
 type Referee struct {
 	algorithm core.Algorithm
 	demands   Demands
-	report    func(text string) // nil after the first wrong step
+	report    func(text string) // set to nil after the first wrong step
 	stalled   func(text string) // nil until the faults have ended
 
 	nodes map[string]*node // the most recently started instance of each node, by ID
@@ -81,7 +81,7 @@ type node struct {
 	applied               uint64 // the last index that a Ready has handed out to be applied
 
 	requests []request      // the requests received since Ready last had nothing to do
-	led      map[uint64]log // the node's log in each term that it has led since then
+	led      map[uint64]log // the node's log in each term that it has led in the same period
 	readies  int            // the number of consecutive Readies with nothing to apply
 }
 

@@ -26,7 +26,9 @@ func (n *node) checkSteppedDown() {
 		number := n.term.followers[id].answered
 		return number > 0 && isRecent(n.term.sent[number-1].madeAt)
 	}
-	countsItself := isRecent(n.timer.idleAt) // a core may acknowledge its own round only in Ready
+	// Some cores acknowledge their own round only in Ready, so the leader might not count itself unless Ready has run
+	// recently.
+	countsItself := isRecent(n.timer.idleAt)
 	switch {
 	case isRecent(n.term.electedAt):
 		n.fail(stepDown, "steps down at tick %d after its election, without seeing a newer term; "+

@@ -37,7 +37,7 @@ func indent(spaces int, text string) (indented string) {
 func Fatal(t testing.TB, f Failure) {
 	t.Helper()
 	if must, ok := t.(T); ok {
-		t = must.TB // the failure has its own rule
+		t = must.TB // unwrap t, because the failure names its own rule
 	}
 	f.record(t)
 	t.Fatalf("\n%v", f)

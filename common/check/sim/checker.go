@@ -47,11 +47,11 @@ type checker struct {
 	referee *referee.Referee // nil if there's none
 
 	seen      map[trace.Position]prefix // the prefix at every position seen in any log
-	committed []commit                  // by index
+	committed []commit                  // the committed entries, in log order
 	decided   int                       // the highest commit index that any leader has reached
 	applied   []core.Entry              // the entries that any node has applied, in order
 	configs   map[prefix]core.Config    // the latest configuration of each prefix that has one
-	leaders   map[uint64]*node          // by term
+	leaders   map[uint64]*node          // the leader of each term
 	votes     map[ballot]string         // the candidate that got each vote
 }
 

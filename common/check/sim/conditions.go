@@ -144,7 +144,7 @@ func drawConditions(r *rand.Rand) conditions {
 	return c
 }
 
-// endFaults resets the conditions to those of a healthy cluster.
+// endFaults resets the conditions to describe a healthy cluster.
 func (c *conditions) endFaults() {
 	c.Faults = nil
 

@@ -144,7 +144,7 @@ func (s *simulation) resume(n *node) {
 	s.work(n)
 }
 
-// heal ends all faults for good. Only lost disks and an unreachable leader remain. From now on, failover is safe.
+// heal permanently ends the faults, except for lost disks and an unreachable leader. From now on, failover is safe.
 func (s *simulation) heal() {
 	s.healed = true
 	s.healedAt = s.now

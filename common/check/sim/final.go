@@ -55,7 +55,7 @@ func (s *simulation) agreeOnLeader() bool {
 // stall.
 type repair struct {
 	backlog uint64            // the length of the longest log when the faults ended
-	tried   map[attempt]bool  // limited to the backlog, so that new attempts eventually run out
+	tried   map[attempt]bool  // attempts made within the backlog; the limit keeps the set finite
 	before  map[*node]history // each node's state when the faults ended
 	sent    map[channel]*traffic
 }
@@ -111,7 +111,8 @@ func (s *simulation) watchStableLeader() {
 		s.checker.violated(core.StableLeadership, "%s is %s in term %d, but all voters were up to date in term %d",
 			n.id, n.state.Role, n.state.Term, s.stableTerm)
 	}
-	if s.now > s.stableSince+stablePeriod && s.laggard() == "" { // the leader may just have abandoned a change
+	// Check for a lagging node again, because the leader may have just abandoned a membership change.
+	if s.now > s.stableSince+stablePeriod && s.laggard() == "" {
 		s.recovered = true
 	}
 }

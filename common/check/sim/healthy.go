@@ -45,7 +45,7 @@ func RunLoad(t testing.TB, a core.Algorithm, l Load) Cost {
 			}
 			h.tick()
 		}
-		h.awaitApplied(2 * l.Writes) // enough for one entry in each round trip
+		h.awaitApplied(2 * l.Writes) // enough time even if each round trip carries only one entry
 	})
 	return h.total
 }
@@ -104,7 +104,8 @@ func RunLongRepair(t testing.TB, a core.Algorithm) {
 		h.fillDisk(h.nodes[0], even)
 		h.fillDisk(h.nodes[1], odd)
 		h.elect()
-		h.awaitApplied(2 * entries * h.options.HeartbeatTicks) // enough to go back by one entry with each heartbeat
+		// Allow enough time for a leader that backs up by only one entry per heartbeat.
+		h.awaitApplied(2 * entries * h.options.HeartbeatTicks)
 	})
 }
 

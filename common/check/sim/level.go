@@ -44,7 +44,8 @@ func (c *conditions) limitTo(l Level, r *rand.Rand) {
 		return
 	}
 	c.FaultyEvents = 1500
-	c.UnreachableLeader = false // it would depose each new leader before a slow but legal repair ends
+	// An unreachable old leader would depose each new leader before a slow but correct log repair could finish.
+	c.UnreachableLeader = false
 	c.RequestEvery = max(c.RequestEvery, 10*time.Millisecond)
 
 	if l == OneLeader {

@@ -13,7 +13,7 @@ type node struct {
 	replica
 	history
 	volatile
-	lost        bool          // it has lost its disk, so it's down for good
+	lost        bool          // the node has lost its disk and will never restart
 	number      int           // its index in the network, which a successor inherits
 	incarnation int           // changes at each start and crash
 	tick        time.Duration // the length of a tick on its clock
@@ -22,7 +22,7 @@ type node struct {
 // volatile holds the state that a node loses in a crash.
 type volatile struct {
 	inbox   []func()
-	waiting map[uint64]waiter // clients, by the index of their command
+	waiting map[uint64]waiter // waiting clients, keyed by their command's log index
 	ordered bool              // the operator's order to lead is still in its inbox
 
 	// The current Ready and its trace event. more is true if another Ready may follow.

@@ -19,7 +19,7 @@ type replay struct {
 	cluster *Manual
 	manual  map[string]*ManualNode
 
-	mail    []letter // all messages so far
+	mail    []letter // every message sent so far
 	origins origins
 	current int                      // the id of the step that's playing
 	draws   []int                    // the random numbers that this step hasn't used yet

@@ -63,7 +63,7 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			replay := fmt.Sprintf("go test %s -run %s -seed=%d", pkg, t.Name(), r.Seed)
-			if single != 0 { // the command may have flags that matter, such as -overlay
+			if single != 0 { // the user's command may have other flags that matter, such as -overlay
 				replay = "run the same command again."
 			}
 			r.Advice = fmt.Sprintf("\nTo replay it: %s\n%s", replay, player.Save(r.recording))

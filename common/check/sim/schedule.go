@@ -48,11 +48,11 @@ const (
 	read
 	change
 	transfer
-	takeSnapshot // with count bytes of padding
+	takeSnapshot // take a snapshot with count bytes of padding
 	saveSnapshot
 	compact
 	crash
-	restart  // a node that's up crashes first
+	restart  // restart the node, crashing it first if it's up
 	loseDisk // nodes[0] is the ID of the successor, which a later step starts
 )
 
@@ -96,7 +96,7 @@ func (u setup) recordSchedule(failed *simulation) schedule {
 	s := u.newSimulation(failed.seed, false)
 	s.schedule = &schedule{options: s.Options, unevenClocks: s.UnevenClocks, origins: map[*core.Message]origin{}}
 	if failed.checker.failure.isLiveness() {
-		s.bound = livenessBound{} // the recording ends when the faults do
+		s.bound = livenessBound{} // stop recording when the faults end
 		s.schedule.heals = true
 		s.schedule.requests = failed.clients.lastFaulty
 		if failed.unreachable != nil {

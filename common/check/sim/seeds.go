@@ -28,7 +28,7 @@ func (u setup) runs(first, last uint64) iter.Seq[*simulation] {
 			s := ahead[seed]
 			delete(ahead, seed)
 
-			if s == nil || s.checker.failed { // another seed may have crashed the process that they shared
+			if s == nil || s.checker.failed { // rerun it alone, since another seed may have crashed a shared process
 				s = run(u, seed)
 			}
 			if !yield(s) {

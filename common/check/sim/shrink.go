@@ -49,7 +49,8 @@ func (k *shrinker) try(t schedule) bool {
 
 	r := k.play(t, false)
 	k.effort -= r.events + len(t.steps)
-	failsAfterSteps := r.healed && !r.checker.failure.isLiveness() // the reported steps wouldn't explain it
+	// Reject a safety violation that occurs only after healing, because the reported steps wouldn't explain it.
+	failsAfterSteps := r.healed && !r.checker.failure.isLiveness()
 	if !r.checker.failed || failsAfterSteps {
 		return false
 	}

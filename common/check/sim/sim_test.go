@@ -246,7 +246,8 @@ func TestRun_ReportsSeeds(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	broken := toy.Algorithm("doesn't persist the term")
 	start := broken.Start
-	broken.Start = func(o core.Options, disk []any) core.Core { return start(o, disk) } // the report names this package
+	// Wrap Start so that the report names this package instead of package toy.
+	broken.Start = func(o core.Options, disk []any) core.Core { return start(o, disk) }
 
 	for _, c := range []struct {
 		name, want string
@@ -331,7 +332,7 @@ func TestSnapshot_IsRestoredOrInvalid(t *testing.T) {
 				{Index: s.Index, Term: s.Term + 1, Data: s.Data},
 			} {
 				if string(bad.Data) == string(s.Data) && bad.Index == s.Index && bad.Term == s.Term {
-					continue // nothing was added
+					continue // this variant is identical to the valid snapshot
 				}
 				_, ok = restore(bad)
 				require.False(t, ok, "padding %d: %q", padding, bad.Data)
@@ -421,11 +422,11 @@ func TestNetwork_InOrderNeverReorders(t *testing.T) {
 
 func TestSafeFailover_PicksMostUpToDateLogOfMajority(t *testing.T) {
 	for _, c := range []struct {
-		logs string // last entry of each node; + is down, - is paused
+		logs string // each node's last entry, followed by + if the node is down or - if it's paused
 		want string
 	}{
 		{"1@1 2@1 1@1", "n2"},
-		{"9@1 2@2 8@1", "n2"}, // terms come first
+		{"9@1 2@2 8@1", "n2"}, // a higher term beats a longer log
 		{"1@1 2@1+ 1@1", "n1 or n3"},
 		{"1@1 2@1- 2@1", "n3"},
 		{"1@1 2@1- 2@1+", "none"},

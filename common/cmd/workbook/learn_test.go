@@ -236,7 +236,7 @@ func TestLearn_GivesCommandThatTestsCurrentCode(t *testing.T) {
 	term.kill()
 
 	for _, tt := range []struct{ body, want string }{
-		{`return len(fmt.Sprint("seven.."))`, "the sum is 7"}, // the import is missing
+		{`return len(fmt.Sprint("seven.."))`, "the sum is 7"}, // uses fmt without importing it
 		{"return more", "ok  "},
 		{"return more }\nfunc Name() {", "reading overlay"}, // go must not fall back on our solution
 	} {
@@ -300,7 +300,7 @@ func TestLearn_InterruptEndsTestsButNotCluster(t *testing.T) {
 	term.until("")
 	term.signal(syscall.SIGINT)
 	require.NoError(t, term.cmd.Wait())
-	left, err := fs.Glob(os.DirFS(r.temp), "*-*") // workbook-…, go-build…
+	left, err := fs.Glob(os.DirFS(r.temp), "*-*") // matches the workbook-… and go-build… directories
 	require.NoError(t, err)
 	require.Empty(t, left)
 }

@@ -82,7 +82,7 @@ func parse(args []string) *kong.Context {
 	}
 
 	command, err := parser.Parse(args)
-	parser.Stdout = os.Stderr // for the usage that accompanies an error
+	parser.Stdout = os.Stderr // if parsing failed, print the usage to standard error
 	parser.FatalIfErrorf(err)
 	return command
 }

@@ -85,7 +85,7 @@ func readStale(ctx context.Context, history *linear.History, client int, addr st
 
 		resp, err := Send(ctx, addr, within(anHour, get(key)))
 		if err != nil || resp.StalenessMS == nil {
-			call.Failed() // a read has no effect
+			call.Failed() // a read has no effect, so it's safe to record it as failed
 			continue
 		}
 		call.ReturnStale(asRead(resp), time.Duration(*resp.StalenessMS)*time.Millisecond)

@@ -161,7 +161,8 @@ func traceIsOnOrOff(c *client) {
 func leadChangesLeader(c *client) {
 	c.needsStage(grammar.FirstSession)
 	written := c.do(put("lead", ""))
-	c.awaitStatus("all nodes apply a write", func(_ lab.Node, s api.NodeStatus) bool { // so any node can lead
+	// Wait until every node has caught up, so that any of them can become the leader.
+	c.awaitStatus("all nodes apply a write", func(_ lab.Node, s api.NodeStatus) bool {
 		return s.AppliedIndex >= written.Index
 	})
 

@@ -60,7 +60,7 @@ func limits(c *client) {
 
 func limitsCountDecodedBytes(c *client) {
 	c.promise = "the size limits for keys and values count decoded bytes, not characters or bytes of JSON"
-	key := strings.Repeat("\x01", api.MaxKey) // each takes six bytes in JSON
+	key := strings.Repeat("\x01", api.MaxKey) // JSON encodes \x01 as six bytes
 	value := strings.Repeat("\x01", api.MaxValue/4)
 	c.expect(put(key, value), ok)
 	c.expect(get(key), found(value))
@@ -129,7 +129,7 @@ func pagingOfLongKeys(c *client) {
 	c.promise = `list returns only as many keys as fit in one line, and sets "more"`
 	var keys []string
 	for i := range 180 {
-		keys = append(keys, fmt.Sprintf("long/%03d", i)+strings.Repeat("\x01", 1000)) // each takes six bytes in JSON
+		keys = append(keys, fmt.Sprintf("long/%03d", i)+strings.Repeat("\x01", 1000)) // JSON encodes \x01 as six bytes
 	}
 	c.putAll(keys)
 

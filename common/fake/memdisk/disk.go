@@ -198,7 +198,8 @@ func (d *Disk) find(name string) (in *dir, base string, err error) {
 func (d *Disk) findDir(name string) (*dir, error) {
 	at := d.root
 	for part := range strings.SplitSeq(filepath.Clean(name), string(filepath.Separator)) {
-		if part == "" || part == "." || part == ".." { // after Clean, only the root can come before ".."
+		// After Clean, ".." can only appear at the start of the path, where we treat it as the root.
+		if part == "" || part == "." || part == ".." {
 			continue
 		}
 		next, ok := at.now[part].(*dir)

@@ -114,7 +114,8 @@ func TestClients_AreConcurrentFromStage2(t *testing.T) {
 		defer conn.Close()
 
 		w := Workload{Op: "put", Dataset: small}
-		_, err := w.runClients(t.Context(), stage, []*wire.Conn{conn}, time.Time{}) // one request
+		// The deadline has already passed, so the client sends only one request.
+		_, err := w.runClients(t.Context(), stage, []*wire.Conn{conn}, time.Time{})
 		require.NoError(t, err)
 		require.Equal(t, want, concurrent.Load(), "stage %d", stage)
 	}

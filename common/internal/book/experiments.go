@@ -71,7 +71,7 @@ func Experiments(w stages.Workbook, file string) ([]Experiment, error) {
 	}
 
 	var experiments []Experiment
-	var typed []string // the commands that recreate the current cluster; nil if an in-memory lab can't
+	var typed []string // the commands that recreate the current cluster; nil if it can't be recreated in memory
 	for _, steps := range p.blocks() {
 		e := Experiment{Opening: steps[0].opening, Plain: steps[0].output.plain}
 		needsShell := false

@@ -91,7 +91,7 @@ var nameKinds = []nameKind{
 		mention:        regexp.MustCompile(`\b((?:Test|Fuzz|Benchmark)[A-Z]\w*)`),
 		suffixes:       []string{"_test.go"},
 		definitions:    firstGroups(`(?m)^func ((?:Test|Fuzz|Benchmark)\w+)\(`),
-		prefixIsEnough: true, // as for "go test -run"
+		prefixIsEnough: true, // "go test -run" accepts a prefix too
 	},
 	{
 		what:     "scene",

@@ -105,7 +105,8 @@ func FuzzCompareFile_KeepsBothTexts(f *testing.F) {
 			}
 		}
 
-		withoutSpaces := strings.NewReplacer(" ", "").Replace // realigned lines only keep their new spacing
+		// Ignore spaces in the old text, because the diff keeps only the new spacing of a realigned line.
+		withoutSpaces := strings.NewReplacer(" ", "").Replace
 		require.Equal(t, withoutSpaces(before+"\n"), withoutSpaces(gotBefore))
 		require.Equal(t, after+"\n", gotAfter)
 	})

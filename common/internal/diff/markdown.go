@@ -20,7 +20,7 @@ func PageProblems(w stages.Workbook, update bool) ([]string, error) {
 	for i, to := range w.Stages[1:] {
 		step, err := Read(w, w.Stages[i], to, noExtras)
 		if err != nil {
-			continue // Problems reports it
+			continue // the Problems function reports this error
 		}
 		groups, err := corners.New(step.From, step.To)
 		if err != nil {
@@ -29,7 +29,7 @@ func PageProblems(w stages.Workbook, update bool) ([]string, error) {
 
 		file := filepath.Join(to.Dir, stages.ChangesPage)
 		found, _ := stages.ReadFile(file)                                 // the page may not exist yet
-		chapter, _ := stages.ReadFile(filepath.Join(to.Dir, "README.md")) // Problems reports the error
+		chapter, _ := stages.ReadFile(filepath.Join(to.Dir, "README.md")) // the Problems function reports any error
 		switch text := markdown(step, groups, string(chapter)); {
 		case len(text) > maxPageSize:
 			problems = append(problems, fmt.Sprintf("%s/%s would be larger than %d KB; make the stage's diff smaller",

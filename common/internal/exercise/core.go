@@ -32,7 +32,7 @@ const (
 
 // A Core is an implementation of the project: either Go files in package raft or an external program in any language.
 type Core struct {
-	Dir   string            // absolute
+	Dir   string            // an absolute path
 	Files map[string][]byte // the source files, keyed by path relative to Dir
 }
 

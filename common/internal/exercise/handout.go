@@ -47,7 +47,7 @@ func (e Exercise) Blank() ([]byte, error) {
 
 var (
 	anySignature = regexp.MustCompile(`(?m)^(func (?:\(.*?\) )?(\w+).*?) \{`)
-	nameInProse  = regexp.MustCompile(`\.\w+|\b[a-z]+[A-Z]\w*`) // r.send or commitTo, but not the word "send"
+	nameInProse  = regexp.MustCompile(`\.\w+|\b[a-z]+[A-Z]\w*`) // matches r.send or commitTo, but not the word "send"
 )
 
 // namedFunctions returns a comment listing the signatures of the functions in code that prose mentions, or "" if there

@@ -36,7 +36,9 @@ const (
 type trial struct {
 	name  string
 	build func() (*Build, error)
-	want  string // the step that should fail first, or allowed, or legal; "" if a failure in any step will do
+	// want is the name of the step that should fail first, or one of the constants allowed and legal. It's empty if any
+	// step may catch the mistake.
+	want string
 }
 
 // CheckMistakes implements "make mistakes". It verifies that the project's steps catch the mistakes in mistakes.txt

@@ -23,8 +23,8 @@ type output struct {
 	dir  string // the directory where the binary writes its files
 	exit error  // nil if the tests passed
 
-	report string // from package testing
-	crash  string // from the runtime, or ""
+	report string // the report written by package testing
+	crash  string // the runtime's crash output, or ""
 	prints []byte // the tail of standard output and standard error
 	cut    int    // the number of lines dropped from the start of prints
 }

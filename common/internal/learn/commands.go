@@ -154,7 +154,8 @@ func advice(f folder) string {
 }
 
 func (l *lesson) openTogether(ctx context.Context, s courseStep) error {
-	if err := l.retest(ctx, []course{s.course}, untested, failing); err != nil { // the stage may have changed
+	// Retest the unsolved attempts, because the stage's code may have changed.
+	if err := l.retest(ctx, []course{s.course}, untested, failing); err != nil {
 		return err
 	}
 

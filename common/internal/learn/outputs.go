@@ -73,7 +73,9 @@ func (s *session) isSave(file string, v version, duringJob bool) bool {
 
 	limit := 1
 	if o.saved[file] {
-		limit = 5 // it's probably the reader's file, unless they have run the compiler by hand
+		// The file has also changed between jobs, so the reader is probably editing it. We still need a limit, because
+		// they may have generated it by running the compiler by hand.
+		limit = 5
 	}
 	o.restarts[file]++
 	if o.restarts[file] <= limit {

@@ -104,7 +104,7 @@ func (r rules) objection(file, imported string) string {
 	case isCore(file) && !slices.Contains(pure, imported):
 		return "the algorithm must not use clocks, the network, files, randomness or locks"
 	case !ours && !foreign.MatchString(imported):
-		return "" // the standard library
+		return "" // standard library imports are allowed
 	}
 
 	for _, name := range r.of(shortName(path.Dir(file))) {

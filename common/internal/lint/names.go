@@ -44,7 +44,7 @@ func nameProblems(w stages.Workbook) ([]string, error) {
 func projectNameProblems(w stages.Workbook) ([]string, error) {
 	p, err := exercise.LoadProject(w)
 	if err != nil {
-		return nil, nil // exercise.Problems reports it, if the workbook has that stage
+		return nil, nil // exercise.Problems reports this error if the workbook includes the project's stage
 	}
 	known, err := identifiers(filepath.Join(w.Root, exercise.ProjectDir))
 

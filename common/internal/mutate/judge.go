@@ -157,7 +157,7 @@ func judge(run toolchain.TestRun, test string, alone bool) finding {
 	case how != "":
 	case f.Place != "":
 		detail = f.Place + ": " + oneLine(f.Problem)
-	default: // go test may report a panic after the test
+	default: // search the whole output, since go test may report a panic after the test has ended
 		how, detail = findCrash(run.Output())
 	}
 	return finding{test: test, verdict: caught, how: how, detail: cmp.Or(detail, firstLine(output.String()))}

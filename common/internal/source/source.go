@@ -175,7 +175,8 @@ func canSpell(code, subtest string) bool {
 	pieces := []string{`\d+(m?s)?`, `[_/]`}
 	for _, literal := range stringLiteral.FindAllString(code, -1) {
 		for _, piece := range formatVerb.Split(strings.Trim(literal, `"`), -1) {
-			pieces = append(pieces, regexp.QuoteMeta(strings.ReplaceAll(piece, " ", "_"))) // as "go test" does
+			// Replace spaces with underscores, as "go test" does in subtest names.
+			pieces = append(pieces, regexp.QuoteMeta(strings.ReplaceAll(piece, " ", "_")))
 		}
 	}
 	for _, match := range constant.FindAllStringSubmatch(code, -1) {

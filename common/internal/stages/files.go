@@ -113,10 +113,10 @@ func IsLeftover(name string) bool {
 
 var leftover = regexp.MustCompile(strings.Join([]string{
 	`^[._]`,                             // Go ignores these too; they include Emacs's locks and macOS's ._ files
-	`^#|~$|___jb_|\.(bak|swo|swp|tmp)$`, // editors
-	`\.(orig|rej)$`,                     // merges and patches
-	`\.(exe|out|prof|test)$`,            // Go's tools
-	`:Zone\.Identifier$|^Thumbs\.db`,    // Windows
+	`^#|~$|___jb_|\.(bak|swo|swp|tmp)$`, // editors' backup and swap files
+	`\.(orig|rej)$`,                     // left behind by merges and patches
+	`\.(exe|out|prof|test)$`,            // binaries and profiles from Go's tools
+	`:Zone\.Identifier$|^Thumbs\.db`,    // Windows metadata
 	`^(mine|node_modules|vendor)$`,      // the reader's code and third-party code
 }, "|"))
 

@@ -54,7 +54,7 @@ func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args
 	cmd.Env = append(cmd.Env, "GOTMPDIR="+temp) // go doesn't clean up when it's interrupted
 	cmd.Env = append(cmd.Env, g.Env...)
 	if slices.Contains(args, "-race") {
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // the race detector needs it
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1") // the race detector needs cgo
 	}
 
 	if len(g.Overlay) > 0 {

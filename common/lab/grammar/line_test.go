@@ -22,7 +22,7 @@ func TestQuote_QuotesAmbiguousValues(t *testing.T) {
 		"#1":            `"#1"`,
 		">":             `">"`,
 		"a\nb\x00":      `"a\nb\x00"`,
-		"\u200b":        `"\u200b"`, // invisible
+		"\u200b":        `"\u200b"`, // a zero-width space
 		"Ünï→":          "Ünï→",
 	} {
 		require.Equal(t, want, Quote(value))

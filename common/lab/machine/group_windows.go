@@ -132,7 +132,7 @@ func (g *group) pids() ([]uintptr, error) {
 		_, count uint32
 		pids     [256]uintptr
 	})
-	var pinner runtime.Pinner // as in newJob
+	var pinner runtime.Pinner // list is passed as a uintptr, so it must not move
 	pinner.Pin(list)
 	defer pinner.Unpin()
 

@@ -34,7 +34,7 @@ func TestStatus_HasEveryFieldOfTheStages(t *testing.T) {
 			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			kind := field.Type
 			if kind.Kind() == reflect.Pointer {
-				kind = kind.Elem() // null would fit any type
+				kind = kind.Elem() // a nil pointer would encode as null, which decodes into any type
 			}
 			text, err := json.Marshal(map[string]any{name: reflect.Zero(kind).Interface()})
 			require.NoError(t, err)

@@ -18,7 +18,7 @@ import (
 type Row struct {
 	Node   string
 	State  string      // the state of its process
-	Status wire.Status // empty if it doesn't respond
+	Status wire.Status // empty if the node doesn't respond
 	Log    []string    // its last entries, as INDEX@TERM COMMAND
 }
 

@@ -124,7 +124,7 @@ func (c *Credentials) config(nodesOnly bool) (*tls.Config, error) {
 	return &tls.Config{
 		Certificates:       []tls.Certificate{id.certificate},
 		MinVersion:         tls.VersionTLS13,
-		ClientAuth:         tls.RequireAnyClientCert, // verify checks it
+		ClientAuth:         tls.RequireAnyClientCert, // the verify function checks the certificate
 		InsecureSkipVerify: true,                     // verify checks everything except the host name
 		VerifyConnection: func(s tls.ConnectionState) error {
 			return verify(s.PeerCertificates, id.authority, nodesOnly)

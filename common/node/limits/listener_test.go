@@ -109,7 +109,7 @@ func TestListener_AcceptsAgainAfterError(t *testing.T) {
 			require.FailNow(t, "the listener stopped accepting connections")
 		}
 		require.Greater(t, time.Since(begin), time.Second, "the listener must back off")
-		time.Sleep(maxAcceptPause) // Accept may return the last error after the connection
+		time.Sleep(maxAcceptPause) // wait out one more backoff, in case the last error came after the connection
 	})
 }
 

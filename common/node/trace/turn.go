@@ -16,7 +16,7 @@ type Turn struct {
 	event     Event
 	savedFrom uint64 // index of the first entry saved in this turn, or 0
 
-	continues bool       // false in the first turn of a trace
+	continues bool       // whether this turn follows an earlier one in the same trace
 	reads     Reads      // the reads pending at the end of the previous turn
 	progress  []Progress // the leader's progress, as of the last event
 }

@@ -579,7 +579,7 @@ func TestClose_EndsHandshakesAndListener(t *testing.T) {
 		begin := time.Now()
 		n1.Close()
 		require.Zero(t, time.Since(begin))
-		n1.Serve(n.listen("n1")) // the address is free, but a closed transport doesn't serve
+		n1.Serve(n.listen("n1")) // a closed transport must close this new listener too
 		_, err := n.Listen("n1")
 		require.NoError(t, err)
 	})

@@ -152,7 +152,8 @@ func (s *sample) check(t *testing.T) {
 		steps = eval[int](p, stepToEnd)
 	}
 	require.Positive(t, steps)
-	p.do(chromedp.KeyEvent(kb.End)) // the last frame stays at the moment that its caption describes
+	// Jump to the very end, because stepping stops at the moment that the last caption describes.
+	p.do(chromedp.KeyEvent(kb.End))
 	require.Empty(t, eval[string](p, `document.querySelector('.error')?.textContent ?? ''`))
 	require.Zero(t, eval[int](p, `document.images.length`), "a key was interpreted as HTML")
 

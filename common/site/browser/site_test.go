@@ -158,7 +158,7 @@ const loaded = `performance.getEntriesByType('resource').map(entry => entry.name
 // TestSite_EveryPageWorks visits every page, reusing a few tabs because opening a tab is slower than loading a page.
 // With -short, it visits only the pages that toAudit returns and audits just a handful.
 func TestSite_EveryPageWorks(t *testing.T) {
-	const tabs = 12 // each has its own timeout
+	const tabs = 12 // each tab has its own timeout
 	site := readSite(t)
 	host := serveSite(t)
 	pages := site.ending(".html")
@@ -255,5 +255,5 @@ func (p *page) audit(name string) {
 	p.load(`document.documentElement.dataset.theme = 'dark'`)
 	assert.Empty(p.t, eval[[]string](p, fmt.Sprintf(seriousFindings, colourRules)), "%s, dark", name)
 
-	p.do(chromedp.EmulateViewport(phone.width, phone.height)) // for the next visit
+	p.do(chromedp.EmulateViewport(phone.width, phone.height)) // reset the viewport for the next page
 }

@@ -27,8 +27,8 @@ import (
 // A still is an image of the live view during one of a page's experiments. It names its frame by what the rows
 // contain, so rewording a caption or a chapter doesn't affect it.
 type still struct {
-	name    string // of its file in book.StillDir
-	dir     string // whose README.md shows it
+	name    string // the image's file name in book.StillDir
+	dir     string // the directory whose README.md shows the image
 	command string // selects the nearest experiment above the image that has this command
 	shows   string // a CSS selector; the still is the command's first frame in which it matches
 }

@@ -69,7 +69,8 @@ func New(c Cluster) *Recording {
 
 // Time converts t to an offset from the start of the recording.
 func (r *Recording) Time(t time.Time) time.Duration {
-	now := time.Now() // t may be a wall-clock time, and that clock may have jumped since the start
+	// Measure t relative to now, because t may be a wall-clock time, and that clock may have jumped since the start.
+	now := time.Now()
 	return now.Sub(r.start) - now.Sub(t)
 }
 

@@ -284,7 +284,7 @@ func (c *Core) appendEntries(from string, a appendMessage) {
 		case e.Index <= c.base:
 		case e.Index <= n && c.log[e.Index-1].Term == e.Term:
 		case e.Index <= n && c.bug == "keeps conflicting entries":
-		case e.Index <= c.Commit: // after an unsafe failover
+		case e.Index <= c.Commit: // an unsafe failover can cause a conflict with a committed entry
 			return
 		default:
 			c.log = append(slices.Clone(c.log[:e.Index-1]), a.entries[i:]...)
