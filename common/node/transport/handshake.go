@@ -2,6 +2,7 @@ package transport
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -66,6 +67,11 @@ func (t *Transport) sendHandshake(l *link, id string) error {
 	line, err := l.readLine()
 	if err != nil {
 		return err
+	}
+	if len(line) == 0 {
+		// Unlike TCP, a cut link in the lab can drop the reply and deliver a later keepalive. The address is correct,
+		// so this isn't a Rejection, and the next attempt can succeed.
+		return errors.New("received an empty line instead of a handshake reply")
 	}
 	if r := checkReply(line, members.Name(id)); r != nil {
 		return r

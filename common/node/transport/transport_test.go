@@ -433,6 +433,20 @@ func TestDial_LogsRejectionOnce(t *testing.T) {
 	}
 }
 
+func TestDial_RetriesQuietlyIfHandshakeReplyIsLost(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.newNode("n1", "n2")
+		l := n.listen("n2")
+
+		n.newConn(l.Accept()).send("\n") // n2's first keepalive, without the reply that came before it
+		n.accept(l)
+		synctest.Wait()
+
+		require.Empty(t, n1.log())
+		require.Equal(t, 1, n1.Connected())
+	})
+}
+
 func TestDial_LogsOneLineIfAllPeersRejectAlike(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n1 := n.newNode("n1", "n2", "n3")
