@@ -477,29 +477,33 @@ func (c *cluster) blockSnapshot(id string) (started *atomic.Int32, release func(
 // writeRate is the rate at which returnDuringWrites writes, in bytes per second.
 const writeRate = 100_000
 
-// returnDuringWrites restarts n3 behind a low-bandwidth link while a client overwrites the whole store every two
+// returnDuringWrites restarts n3 behind a low-bandwidth link while a client overwrites the whole store every six
 // seconds. After eight overwrites, it returns how many entries n3 is behind and the warnings that the leader has
 // logged.
 func returnDuringWrites(t *testing.T, bytesPerSecond int) (behind int, warnings []string) {
-	const keys, size = 20, 10_000
+	// The entries between two snapshots must exceed what the leader can have in flight. Otherwise it would send them
+	// all at once, and it wouldn't matter whether it keeps them.
+	const keys, size = 60, 10_000
 	c := newCluster(t, 3, withSnapshots(keys*size))
 	leader := c.node("n1")
 	leader.locked(func() {
 		leader.Logf = func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
 	})
-	overwrite := func(times int) {
-		for i := range times * keys {
+	write := func(count int) {
+		for i := range count {
 			c.put("n1", fmt.Sprint(i%keys), strings.Repeat("a", size))
 			time.Sleep(time.Second * size / writeRate)
 		}
 	}
 
+	// n3 falls too far behind, but it's down, so the leader must not warn. It returns two thirds of the way to the next
+	// compaction, so that it still has many entries to fetch after its snapshot has arrived.
 	c.crash("n3")
-	overwrite(4) // n3 falls too far behind, but it's down, so the leader must not warn
+	write(2*keys + 2*keys/3)
 
 	c.setFault(fault{bytesPerSecond: bytesPerSecond}, "n1>n3")
 	c.start("n3")
-	overwrite(8)
+	write(8 * keys)
 
 	behind = int(c.status("n1").LastIndex - c.status("n3").LastIndex)
 	c.heal()
