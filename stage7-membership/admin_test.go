@@ -56,6 +56,24 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 	})
 }
 
+func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
+	rule.Is(t, "status shows that a node that has lost its disk isn't the member with its name, until it replaces it")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "kill n2 => ok", "wipe n2 => ok", "restart n2 => ok", "sleep 2s")
+
+		for _, command := range []string{"status", "run status"} {
+			require.Regexp(t, `(?s)n2 +(running +)?non-member .*isn't the member n2.*replace n2 n2`, do(t, l, command))
+		}
+
+		do(t, l, "replace n2 n2 => ok")
+		for _, command := range []string{"status", "run status"} {
+			require.NotContains(t, do(t, l, command), "member")
+		}
+	})
+}
+
 func TestAdmin_ExplainsMistakes(t *testing.T) {
 	rule.Is(t, "an admin command with an invalid argument explains the mistake")
 
@@ -173,7 +191,7 @@ func TestRecover_NamesClusterOfPosition(t *testing.T) {
 
 // Membership changes in the lab.
 
-func TestLab_CanFoundClusterWithCommand(t *testing.T) {
+func TestLab_InitCommandCreatesCluster(t *testing.T) {
 	rule.Is(t, "the program's init command creates a cluster that accepts writes")
 
 	synctest.Test(t, func(t *testing.T) {
@@ -192,7 +210,7 @@ func TestLab_CanFoundClusterWithCommand(t *testing.T) {
 	})
 }
 
-func TestLab_ResumesWithMembersOfItsData(t *testing.T) {
+func TestLab_RestartsWithSavedMembers(t *testing.T) {
 	rule.Is(t, "a cluster whose only node was replaced restarts with the new node and keeps its data")
 	labtest.NeedsProcesses(t)
 	t.Parallel()

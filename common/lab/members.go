@@ -1,15 +1,18 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/trace"
 )
 
@@ -137,6 +140,26 @@ func (n *node) idsAmong(members []wire.Member) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// markNonMembers marks the running nodes that have a member's name but not its ID, because they've lost their disks. It
+// goes by the member list of the node with the highest term and the longest log, so it works without a leader.
+func (l *Lab) markNonMembers(ctx context.Context, table []wording.Row) {
+	best := slices.MaxFunc(table, func(a, b wording.Row) int {
+		return cmp.Or(cmp.Compare(a.Status.Term.Value, b.Status.Term.Value),
+			cmp.Compare(a.Status.LastIndex.Value, b.Status.LastIndex.Value))
+	})
+	resp, err := l.admin(ctx, l.node(best.Node), wire.Request{Op: "members"})
+	if err != nil {
+		return // no running node is in a cluster
+	}
+
+	for i, r := range table {
+		ids := l.node(r.Node).idsAmong(resp.Members)
+		if r.Status.ID.Present && ids != nil && !slices.Contains(ids, r.Status.ID.Value) {
+			table[i].Status.Role.Value = wording.NonMember
+		}
+	}
 }
 
 // runInit runs the stage's own "init" command.

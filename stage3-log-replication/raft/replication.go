@@ -76,6 +76,8 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 		return
 	}
 	if r.role == Leader {
+		// A term has only one leader, so this can't happen unless a rule has been broken. Following the sender could
+		// overwrite entries that this node has committed.
 		r.because("ignored: term %d already has a leader, this node", m.Term)
 		return
 	}
@@ -101,6 +103,8 @@ func (r *Raft) handleAppendEntries(m Message, a AppendEntries) {
 			continue
 		}
 		if e.Index <= r.commitIndex {
+			// A leader must have every committed entry (§5.4), so this takes an unsafe failover or a lost disk. The
+			// entry may already be applied, which can't be undone, so keep it and acknowledge nothing.
 			r.because("refused: %v would replace a committed entry, which the leader lacks", e)
 			return
 		}
@@ -127,7 +131,7 @@ func (r *Raft) handleAppendEntriesReply(m Message, reply AppendEntriesReply) {
 		r.because("ignored: not a reply to the leader of term %d", r.currentTerm)
 		return
 	}
-	if reply.Index > r.log.lastIndex() {
+	if reply.Index > r.log.lastIndex() { // no correct follower sends this, since a leader's log never shrinks
 		r.because("ignored: the log has no index %d", reply.Index)
 		return
 	}

@@ -137,6 +137,38 @@ func TestWrite_TimesOutWithoutMajority(t *testing.T) {
 	})
 }
 
+func TestWrite_WaitsUntilItsOwnDeadline(t *testing.T) {
+	rule.Is(t, "each write times out at its own deadline, with an unknown outcome")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		overdue := c.send("n1", put("x", "1"))
+		patient := put("x", "2")
+		patient.TimeoutMS = uint64(3 * defaultTimeout.Milliseconds())
+		inTime := c.send("n1", patient)
+
+		time.Sleep(2 * defaultTimeout)
+
+		requireError(t, api.Timeout, c.requireAnswered(overdue))
+		require.Empty(t, inTime.response, "the second write must still be waiting")
+	})
+}
+
+func TestWrite_IsForgottenAfterItsResponse(t *testing.T) {
+	rule.Is(t, "once a write has been answered, the leader forgets it, whether it succeeded or timed out")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "1")
+		c.crash("n2", "n3")
+		requireError(t, api.Timeout, c.do("n1", put("x", "2")))
+
+		n := c.node("n1")
+		n.locked(func() { require.Empty(t, n.writes) })
+	})
+}
+
 func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.Tell(t, "a write that has timed out stays in the log and is committed once it reaches a majority")
@@ -264,6 +296,21 @@ func TestWrite_CommandIsNotEscaped(t *testing.T) {
 	must := rule.New(t, "a command avoids unnecessary JSON escapes, because it must be sent to every follower")
 	command := encodeCommand(put("x", "<&>"))
 	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
+}
+
+func TestApply_IgnoresOtherCommands(t *testing.T) {
+	rule.Is(t, "only a valid write may reach the store")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n1")
+
+		last := c.deliverCommitted("n2",
+			[]byte(`{"id":1,"op":"put","key":"no value"}`), []byte(`{"id":1,"op":"status"}`))
+
+		require.Equal(t, last, c.status("n2").AppliedIndex)
+		require.Zero(t, c.node("n2").store.Len())
+	})
 }
 
 func TestFollower_GetsCommandsByteForByte(t *testing.T) {

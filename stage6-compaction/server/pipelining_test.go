@@ -71,28 +71,26 @@ func writesPerSecond(t *testing.T, window int) int {
 // newDistantFollowers starts three nodes with the given one-way latency between them. Unlike fault.delay, this lets
 // many messages be in flight at the same time.
 func newDistantFollowers(t *testing.T, latency time.Duration) *cluster {
-	var c *cluster
-	started := make(chan struct{})
+	var direct func(ctx context.Context, addr string) (net.Conn, error)
 
 	var toProxy memnet.Network
 	l, err := toProxy.Listen("proxy:1")
 	require.NoError(t, err)
 	forwarder := netfault.New(l, netfault.Options{
 		Latency: latency,
-		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			<-started
-			return c.network.DialContext(ctx, network, addr)
-		},
+		Dial:    func(ctx context.Context, _, addr string) (net.Conn, error) { return direct(ctx, addr) },
 	})
 	t.Cleanup(func() { require.NoError(t, forwarder.Close()) })
 
-	c = newFollowers(t, 3, func(config *Config) {
+	c := newFollowers(t, 3, func(config *Config) {
+		if direct == nil { // no node is running yet
+			direct = config.Dial
+		}
 		config.Logf = func(string, ...any) {}
 		config.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			return proxy.Dial(ctx, toProxy.DialContext, "proxy:1", config.ID, addr)
 		}
 	})
-	close(started)
 
 	time.Sleep(reconnectTime)
 	return c

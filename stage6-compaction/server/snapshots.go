@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"time"
 
 	"raftworkbook/stage6-compaction/api"
@@ -14,6 +15,8 @@ const (
 	keepDivisor = 4
 	// snapshotRetry is the delay before retrying a snapshot that couldn't be written.
 	snapshotRetry = 10 * time.Second
+	// warningInterval is the minimum time between two warnings about slow followers.
+	warningInterval = 10 * time.Minute
 )
 
 // never is a deadline so far in the future that it never expires.
@@ -28,6 +31,8 @@ type snapshots struct {
 	wanted  raft.Index // a client has asked for a snapshot that covers this index
 	failure error      // why the last snapshot failed; cleared when a client asks for another
 	retryAt time.Time
+
+	warnedAt time.Time // when the last warning about slow followers was logged
 }
 
 // A writtenSnapshot is the result of writing a snapshot in the background. If err is nil, the snapshot is on disk at
@@ -118,13 +123,20 @@ func (n *Node) compactIfWritten() error {
 		return n.retrySnapshotLater(err)
 	}
 
-	for _, id := range n.core.Compact(written.snapshot, written.keep) {
-		if !n.transport.Disconnected(id) { // a disconnected follower is expected to fall behind
-			n.Logf("%s is too far behind and needs a new snapshot; "+
-				"if this keeps happening, its network or disk can't keep up with the writes", id)
-		}
-	}
+	tooSlow := n.core.Compact(written.snapshot, written.keep)
+	n.warnOfSlowFollowers(tooSlow)
 	return nil
+}
+
+// warnOfSlowFollowers tells the operator about followers that can't keep up, unless it has done so recently.
+func (n *Node) warnOfSlowFollowers(tooSlow []string) {
+	if len(tooSlow) == 0 || time.Since(n.snapshots.warnedAt) < warningInterval {
+		return
+	}
+
+	n.snapshots.warnedAt = time.Now()
+	n.Logf("%s is too far behind and needs a new snapshot; "+
+		"if this keeps happening, its network or disk can't keep up with the writes", strings.Join(tooSlow, " "))
 }
 
 // retrySnapshotLater schedules another attempt after a snapshot has failed, and lets the node continue with its

@@ -295,7 +295,7 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 	}
 }
 
-func TestDescribe_ClosedConnectionHasOneText(t *testing.T) {
+func TestDescribe_ClosedConnectionsLookAlike(t *testing.T) {
 	rule.Is(t, "EOF, a broken pipe and a reset are all reported as the server closing the connection")
 
 	for _, err := range []error{io.EOF, syscall.EPIPE, syscall.ECONNRESET} {

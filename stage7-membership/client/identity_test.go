@@ -100,6 +100,24 @@ func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
 	})
 }
 
+func TestError_OfLeaderComesFirst(t *testing.T) {
+	rule.Is(t, "a call reports the leader's error rather than a later error from a node that doesn't know the leader")
+
+	leader := func(api.Request) *api.Response {
+		return &api.Response{Error: api.Errorf(api.Unavailable, "the leader's reason")}
+	}
+	handlers := []handler{
+		inCluster("ours", redirectTo("n2")),
+		inCluster("ours", leader),
+		inCluster("ours", failWith(api.Unavailable)),
+	}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
+
+		require.Regexp(t, "^unavailable: the leader's reason", err.Error())
+	})
+}
+
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
 	rule.Is(t, "a call reports an error from the client's own cluster rather than a later error from a node outside it")
 

@@ -13,7 +13,7 @@ import (
 
 // What the client reports when it can't create a cluster.
 
-func TestInit_ErrorAfterFoundingIsNotDefinite(t *testing.T) {
+func TestInit_ErrorAfterBootstrapIsNotDefinite(t *testing.T) {
 	rule.Is(t, "if no leader appears, init reports an unknown outcome only if it created the cluster itself")
 
 	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
@@ -39,7 +39,7 @@ func TestInit_ReportsLatestProblem(t *testing.T) {
 }
 
 // RAFT_CLUSTER_ID may still be set in the shell from an earlier cluster.
-func TestInit_SaysThatClusterIDForbidsIt(t *testing.T) {
+func TestInit_RefusedWhenClusterIDIsSet(t *testing.T) {
 	rule.Is(t, "a client configured with a cluster ID refuses to create a new cluster and explains why")
 
 	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
@@ -50,7 +50,7 @@ func TestInit_SaysThatClusterIDForbidsIt(t *testing.T) {
 	})
 }
 
-func TestInit_RejectedClientIsNoMissingNode(t *testing.T) {
+func TestInit_ReportsRejectedConnection(t *testing.T) {
 	rule.Is(t, "if a node rejects the connection, init reports the reason instead of claiming that the node is missing")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {

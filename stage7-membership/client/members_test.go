@@ -255,7 +255,7 @@ func TestChange_WithoutListOfMembersIsDefinite(t *testing.T) {
 	})
 }
 
-func TestChange_ErrorHasReasonAndNoGuess(t *testing.T) {
+func TestChange_ErrorExplainsMissingLeader(t *testing.T) {
 	rule.Is(t, "a membership change that can't reach a leader reports why, without suggesting recover or init")
 
 	withCluster(t, []handler{redirectTo("n2"), nil}, func(t *testing.T, c *fakeCluster) {

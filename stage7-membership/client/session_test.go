@@ -34,7 +34,7 @@ func TestSession_NumbersWritesFromOne(t *testing.T) {
 }
 
 // Servers reject a register request that has its session fields set.
-func TestSession_RegisterIsInNone(t *testing.T) {
+func TestSession_RegisterNeedsNoSession(t *testing.T) {
 	rule.Is(t, "the request that opens a session isn't itself part of a session")
 
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
@@ -45,7 +45,7 @@ func TestSession_RegisterIsInNone(t *testing.T) {
 	})
 }
 
-func TestSession_ReadsOpenNone(t *testing.T) {
+func TestSession_NotOpenedForReads(t *testing.T) {
 	rule.Is(t, "a client that only reads never opens a session")
 
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {

@@ -145,7 +145,7 @@ func TestVote_NotRepeatedForOlderTerm(t *testing.T) {
 	requireVote(must, n, requestVote("n2", 3, ""), reject)
 }
 
-func TestVote_MakesNoLeader(t *testing.T) {
+func TestVote_DoesNotMakeCandidateLeader(t *testing.T) {
 	must := rule.New(t, "a node doesn't treat a candidate as the leader just because it voted for it (§5.2)").
 		Given("n1", "votes for n2 in term 4")
 	n := newFollower(t, 3, "")
@@ -535,7 +535,7 @@ func TestVoteRequest_IntervalStartsWithElection(t *testing.T) {
 	requireSent(must, n.tick(heartbeatTicks-1))
 }
 
-func TestCandidate_TakesOfficeOnce(t *testing.T) {
+func TestCandidate_BecomesLeaderOnce(t *testing.T) {
 	must := rule.New(t, "a candidate becomes the leader only once, no matter how many more votes arrive (§5.2)")
 
 	for _, size := range []int{1, 3} {

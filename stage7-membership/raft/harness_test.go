@@ -1209,9 +1209,7 @@ func (n *node) beginChange(next string) {
 func (n *node) ack(index raft.Index, from string) []raft.Message {
 	n.t.Helper()
 	for _, id := range strings.Fields(from) {
-		m := sentBy(id, "t%d appended %d", n.Status().Term, index)
-		m.AppendEntriesReply.Round = n.rounds[id]
-		n.Step(m)
+		n.Step(n.appendedBy(id, index))
 	}
 	return n.handleReady()
 }

@@ -32,7 +32,7 @@ func TestBootstrap_OnlyVoterElectsItself(t *testing.T) {
 	rule.Equal(must, "what it has applied", "[1@1 2@2]", fmt.Sprint(n.applied))
 }
 
-func TestFounding_NeedsFounderUntilSecondNodeHasEntry(t *testing.T) {
+func TestBootstrap_NodeIsNeededUntilEntryIsCopied(t *testing.T) {
 	must := rule.New(t, "a new cluster can survive losing its bootstrap node once another node has the first entry")
 	const most = 25 // enough messages for the election and the first entries
 

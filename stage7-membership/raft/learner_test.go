@@ -191,6 +191,37 @@ func TestLearner_AbandonedWithoutProgress(t *testing.T) {
 	}
 }
 
+func TestLearner_AbandonedWhenSnapshotKeepsStartingOver(t *testing.T) {
+	must := rule.New(t, "a learner uses up a pass whenever its snapshot starts over, so the change can't last forever")
+
+	for _, cause := range []string{"n4 restarts", "n1 compacts its log"} {
+		must := must.Given("n4", "gets one byte of the snapshot, and then %s", cause)
+		n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+		n.ack(3, "n2 n3")
+		n.step(sentBy("n4", "t2 rejected prev=2, hint 0@0"))
+
+		for range maxPasses {
+			n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4"))
+			snapshot := n.Status().SnapshotIndex
+			n.step(n.replyBy("n4", "has 1 bytes of snapshot %d", snapshot))
+
+			if cause == "n4 restarts" {
+				n.tickWithAcks(heartbeatTicks, 3, "n2 n3")
+				n.step(n.replyBy("n4", "has 0 bytes of snapshot %d", snapshot))
+				continue
+			}
+			for range 2 { // the first compaction keeps the entries that n4 will need
+				n.ack(n.propose("a").Index, "n2 n3")
+				s := n.SnapshotMetadata()
+				s.Data = []byte("state")
+				n.Compact(s, 0)
+			}
+			n.handleReady()
+		}
+		n.requireConfig(must, voters("n1 n2 n3"))
+	}
+}
+
 // maxPasses is the number of passes that a learner may take to catch up. In each pass, it receives the entries that
 // were in the log when the pass began.
 const maxPasses = 10

@@ -254,7 +254,7 @@ func TestChange_RepeatedCallHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestChange_OtherAddressIsNoRepetition(t *testing.T) {
+func TestChange_OtherAddressIsNotARetry(t *testing.T) {
 	must := rule.New(t, "a request only counts as a repeat of the pending change if the addresses match too").
 		Given("new address", "of n4")
 	n := newLeaderInState(t, learners("n1 n2 n3", "n1 n4"), allCommitted)

@@ -26,7 +26,7 @@ func TestPreVote_IsolatedNodeDoesNotDeposeLeader(t *testing.T) {
 	c.nodes["n1"].requireRole(must, raft.Leader, 2)
 }
 
-func TestPreVote_IsNoVote(t *testing.T) {
+func TestPreVote_DoesNotCountAsVote(t *testing.T) {
 	must := rule.New(t, "a pre-vote never counts as a vote, nor a vote as a pre-vote (D§9.6)").
 		Given("n1", "pre-candidate in term 3")
 	n := newFollower(t, 3, "", timed)
@@ -50,7 +50,7 @@ func TestPreVote_IsNoVote(t *testing.T) {
 	}
 }
 
-func TestPreVote_RejectionTellsNewerTerm(t *testing.T) {
+func TestPreVote_RejectionCarriesNewerTerm(t *testing.T) {
 	must := rule.New(t, "a pre-candidate that's behind learns the current term from a rejection (§5.1)").
 		Given("n1", "pre-candidate in term 3").
 		Given("from n2", "a rejection of term 5")

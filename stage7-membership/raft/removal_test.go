@@ -46,7 +46,7 @@ func TestRemovedLeader_PicksSuccessor(t *testing.T) {
 		n.propose("a")
 		n.ack(4, longer)
 
-		requireSent(must, n.ack(3, shorter), longer+": t2 campaign now")
+		requireSent(must, n.ack(3, shorter), longer+": t2 append prev=4@2 [] commit=3", longer+": t2 campaign now")
 	}
 }
 

@@ -13,6 +13,9 @@ type Status struct {
 	Leader string // None if unknown
 	// Transferee is the node to which this leader is transferring its leadership, or None.
 	Transferee string
+	// WhyAbandoned is set if this node appended the current configuration to abandon a membership change. It names the
+	// nodes that were too slow.
+	WhyAbandoned string
 
 	LastIndex   Index
 	LastTerm    Term
@@ -34,7 +37,8 @@ func (r *Raft) Status() Status {
 		Term:   r.currentTerm,
 		Leader: r.leader,
 
-		Transferee: r.transferee,
+		Transferee:   r.transferee,
+		WhyAbandoned: r.config.whyAbandoned,
 
 		LastIndex:    r.log.lastIndex(),
 		LastTerm:     r.log.lastTerm(),

@@ -47,9 +47,16 @@ func (r *Raft) sendTimeoutNow() {
 	}
 
 	if r.progress[r.transferee].matchIndex == r.log.lastIndex() {
-		r.send(r.transferee, Message{TimeoutNow: &TimeoutNow{}})
+		r.handOver(r.transferee)
 		r.timeoutNowSent = true
 	}
+}
+
+// handOver tells a node to start an election. A heartbeat goes first, because a node that has just restarted doesn't
+// know who the leader is, and would ignore the request.
+func (r *Raft) handOver(to string) {
+	r.sendAppend(to, r.progress[to].matchIndex, nil)
+	r.send(to, Message{TimeoutNow: &TimeoutNow{}})
 }
 
 // handleTimeoutNow starts an election, provided that the request comes from this node's current leader.

@@ -44,7 +44,7 @@ func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
 	requireSent(must, timeoutsIn(n.ack(3, "n3")))
 
 	must = must.Given("then", "n2 acknowledges 3")
-	requireSent(must, n.ack(3, "n2"), "n2: t2 campaign now")
+	requireSent(must, n.ack(3, "n2"), "n2: t2 append prev=3@2 [] commit=3", "n2: t2 campaign now")
 
 	must = rule.New(must,
 		"the leader sends TimeoutNow only once, and the leadership transfer remains in progress afterwards (D§3.10)")
@@ -52,7 +52,23 @@ func TestTransfer_WaitsUntilTransfereeHasAllEntries(t *testing.T) {
 	rule.Equal(must, "the transferee", "n2", n.Status().Transferee)
 
 	require.NoError(must, n.TransferLeadership("n3"))
-	requireSent(must.Given("then", "a transfer to n3 begins"), n.handleReady(), "n3: t2 campaign now")
+	requireSent(must.Given("then", "a transfer to n3 begins"), n.handleReady(),
+		"n3: t2 append prev=3@2 [] commit=3",
+		"n3: t2 campaign now")
+}
+
+func TestTransfer_ElectsTransfereeThatJustRestarted(t *testing.T) {
+	must := rule.New(t, "a leadership transfer succeeds even if its target hasn't heard from the leader since it "+
+		"restarted").
+		Given("n2", "has the whole log, restarts, and doesn't know who the leader is")
+	c := bootstrapCluster(t, 3)
+	c.deliverAll()
+	c.nodes["n2"].start()
+
+	require.NoError(must, c.nodes["n1"].TransferLeadership("n2"))
+	c.deliverAll()
+
+	c.nodes["n2"].requireRole(must, raft.Leader, 3)
 }
 
 func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
@@ -159,7 +175,7 @@ func TestTransfer_KeepsRemovedLeader(t *testing.T) {
 	n.ack(2, "n2 n3")
 	require.NoError(must, n.TransferLeadership("n3"))
 
-	requireSent(must, n.ack(3, "n2 n3"), "n3: t2 campaign now")
+	requireSent(must, n.ack(3, "n2 n3"), "n3: t2 append prev=3@2 [] commit=3", "n3: t2 campaign now")
 	n.requireRole(must, raft.Leader, 2)
 }
 

@@ -77,16 +77,72 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 }
 
 func TestChange_CanBeWithdrawn(t *testing.T) {
-	rule.Is(t, "removing a node that is still catching up cancels the change that was adding it")
+	rule.Is(t, "removing a node that is still catching up cancels the whole change, as the error for any other "+
+		"change suggests")
+
+	for _, words := range []string{"+n8", "+n8 +n9", "-n3 +n8"} { // n8 and n9 aren't running
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, withElections)
+			adding := c.send("n1", c.changeOf(words))
+			c.waitForHeartbeat()
+			requireErrorSays(t, `cancel it with "remove n8"`, c.do("n1", c.changeOf("-n2")))
+
+			c.change("-n8", "n1 n2 n3")
+
+			require.Equal(t, "another request canceled the change; the members are still n1 n2 n3",
+				requireError(t, api.NotCaughtUp, c.receive(adding)).Message)
+		})
+	}
+}
+
+func TestChange_AbandonedOneNamesSlowNodes(t *testing.T) {
+	rule.Is(t, "the error for an abandoned change names the nodes that didn't catch up or didn't reply, and no others")
+
+	for words, want := range map[string]string{
+		"+n6 +n8 +n9": "^n8 n9 didn't catch up", // only n6 is running
+		"-n1 -n2":     "but n4 n5 didn't ",
+	} {
+		// The leader may give up at any point between two of its quorum checks.
+		for delay := time.Duration(0); delay < electionTimeout; delay += 2 * tick {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 5, withElections)
+				c.add("n6")
+				c.crash("n4", "n5")
+				time.Sleep(delay)
+
+				require.Regexp(t, want, requireError(t, api.NotCaughtUp, c.do("n1", c.changeOf(words))).Message)
+			})
+		}
+	}
+}
+
+func TestChange_SlowLearnerJoinsDuringWrites(t *testing.T) {
+	rule.Is(t, "a learner on a slow link joins during steady writes, even if its snapshot has to start over")
 
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, withElections)
-		adding := c.send("n1", c.changeOf("+n9")) // n9 isn't running
-		c.waitForHeartbeat()
+		const keys, size = 60, 10_000 // the snapshot takes three seconds to cross n4's link
+		c := newCluster(t, 3, withSnapshots(keys*size), func(c *Config) { c.Election = time.Second })
+		write := func(i int) { c.put("n1", fmt.Sprint(i%keys), strings.Repeat("a", size)) }
+		for i := range 2 * keys {
+			write(i)
+		}
+		c.add("n4")
+		c.setFault(fault{bytesPerSecond: 2 * writeRate}, "n1>n4")
 
-		c.change("-n9", "n1 n2 n3")
+		c.send("n1", c.changeOf("+n4"))
+		for i := 0; !c.node("n1").state().settled; i++ {
+			require.Less(t, i, 10*keys, "the change must end")
+			if i == keys/3 {
+				require.Zero(t, c.status("n4").SnapshotIndex, "n4 must still be receiving its snapshot")
+				c.restart("n4")
+			}
+			write(i)
+			time.Sleep(time.Second * size / writeRate)
+		}
 
-		requireError(t, api.NotCaughtUp, c.receive(adding))
+		require.Equal(t, "n1 n2 n3 n4", names(listMembers(c.node("n1").state().config)))
+		c.heal()
+		time.Sleep(reconnectTime) // let the goroutines that are blocked on the slow link finish
 	})
 }
 
@@ -304,7 +360,7 @@ func TestChange_DeposedLeaderConfirmsNothing(t *testing.T) {
 	})
 }
 
-func TestChange_LateRepliesConfirmNoRepeat(t *testing.T) {
+func TestChange_LateRepliesDoNotConfirmRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "the leader can't confirm a retried membership change with replies that were sent before "+
 			"the retry arrived (§8)").

@@ -153,7 +153,7 @@ func TestReplay_LinearizableReadWaitsForIt(t *testing.T) {
 	})
 }
 
-func TestReplay_SnapshotHasWhatItCovers(t *testing.T) {
+func TestReplay_SnapshotMatchesItsIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a snapshot taken during a replay reflects exactly the entries up to its index (§7)")
 		c := newReplay(t)
@@ -170,7 +170,7 @@ func TestReplay_SnapshotHasWhatItCovers(t *testing.T) {
 	})
 }
 
-func TestReplay_SnapshotIsWorthIt(t *testing.T) {
+func TestReplay_DelaysSnapshotUntilHalfApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a node that restarts with an oversized log applies half of it before taking a snapshot")
 		c := newReplay(t)

@@ -69,7 +69,7 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 }
 
 // Switch blocks the node, so its work must not grow with the amount of data saved while the snapshot was being written.
-func TestCompaction_LeavesSwitchShortTail(t *testing.T) {
+func TestCompaction_CopiesMostInBackground(t *testing.T) {
 	must := rule.New(t, "most data saved while a snapshot is being written is copied in the background, so switching "+
 		"to the new file is quick")
 	s := newCompactionTest(must)

@@ -17,7 +17,7 @@ import (
 
 // A node's identity on disk.
 
-func TestIdentity_IsMadeWithDirectory(t *testing.T) {
+func TestIdentity_IsCreatedWithDirectory(t *testing.T) {
 	rule.Is(t, "a node gets its ID when its directory is created, and keeps it across restarts")
 
 	disk := memdisk.New(1)
@@ -122,7 +122,7 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 
 // One damaged log doesn't mean that the whole cluster needs recovery, so the error must not suggest that. For a damaged
 // backup, on the other hand, there is no node to replace.
-func TestDamage_AdviceIsNoGuess(t *testing.T) {
+func TestDamage_ErrorSuggestsRemedy(t *testing.T) {
 	rule.Is(t,
 		"the error for a damaged log suggests replacing the node, and the error for a damaged backup suggests using "+
 			"another backup")

@@ -53,7 +53,7 @@ func TestOpen_TruncatesRecordOfZeros(t *testing.T) {
 
 // The record spans three sectors, and the test tries every subset of them. It begins and ends close to a sector
 // boundary, so that an unwritten part can be as small as a single newline.
-func TestOpen_TornRecordIsNoDamage(t *testing.T) {
+func TestOpen_ToleratesTornRecord(t *testing.T) {
 	rule.Is(t, "a node starts no matter which sectors of its last, unsynced record reached the disk")
 
 	const sector = 512
@@ -128,7 +128,7 @@ func TestOpen_MakesLastRecordDurable(t *testing.T) {
 }
 
 // Once Open has returned a record, the node may acknowledge it.
-func TestOpen_RaisesFirstLine(t *testing.T) {
+func TestOpen_MarksKeptRecordsAsSynced(t *testing.T) {
 	rule.Is(t, "Open marks every record that it keeps as synced, so that later damage to it is detected")
 
 	text, ends, _ := threeRecords(t)

@@ -103,7 +103,7 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 	return Snapshot{LastIncludedIndex: r.applied.Index, LastIncludedTerm: r.applied.Term}
 }
 
-func (r *Raft) Compact(s Snapshot, keep int) (leftBehind []string) {
+func (r *Raft) Compact(s Snapshot, keep int) (tooSlow []string) {
 	r.Raft.Compact(s)
 	return nil
 }

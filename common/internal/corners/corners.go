@@ -194,14 +194,19 @@ func literal(e ast.Expr) (value string) {
 	return value
 }
 
-// Problems reports tests that have no heading, no rule, or the same rule as another test in their package.
+// Problems reports tests that have no heading, no rule, or the same rule as another test in their package. It also
+// reports tests that vanish from one stage to the next.
 func Problems(w stages.Workbook) ([]string, error) {
 	var problems []string
+	var earlier []Case
 	for _, s := range w.Stages {
 		cases, err := Read(s)
 		if err != nil {
 			return nil, err
 		}
+
+		problems = append(problems, vanished(earlier, cases, s)...)
+		earlier = cases
 
 		for i, c := range cases {
 			report := func(problem string) {
@@ -221,4 +226,39 @@ func Problems(w stages.Workbook) ([]string, error) {
 		}
 	}
 	return problems, nil
+}
+
+// retired lists the tests that each stage drops on purpose.
+var retired = map[int][]string{
+	2: {"TestServeRequests_ReturnsWhyItEnds"}, // only for an exercise; the TestConn tests check the same rules
+	3: {
+		// Only for stage 2's exercises.
+		"TestApply_AnswersOnlyItsOwnClient", "TestApply_NeedsNoWaitingClient", "TestWrite_HoldsAndReleasesLock",
+		"TestWrite_ProposesEncodedCommand", "TestWrite_WaitsBeforeEntryIsApplied",
+		// The log fixes the faults that these show.
+		"TestFollower_MissesWritesWhileDown", "TestRead_IsNotLinearizableAfterRestart",
+		"TestWrite_StaysOnSomeNodesAfterTimeout",
+	},
+	5: { // elections replace manual failover
+		"TestFailover_AdviceKeepsAllWrites", "TestFailover_StallIsExplained", "TestLead_EachTermHasOneOwner",
+		"TestLead_OnLeaderStartsNewTerm", "TestLead_TakesNextOwnTerm", "TestLead_TermMustExceedDeadLeaders",
+		"TestSim_SafeFailoverKeepsAllProperties", "TestSim_UnsafeFailoverLosesWrites", "TestTick_FollowerDoesNothing",
+	},
+	6: { // the leader now sends entries while it saves them
+		"TestLeader_SendsEntriesAfterItsOwnSync", "TestReady_LeaderSavesEntriesBeforeSending",
+	},
+	7: {"TestNew_DoesNotChangeNodes"}, // Options.Nodes is gone
+}
+
+// vanished reports the earlier stage's tests that stage s lacks, unless they're retired or their package is gone.
+func vanished(earlier, later []Case, s stages.Stage) (problems []string) {
+	for _, c := range earlier {
+		hasPackage := slices.ContainsFunc(later, func(o Case) bool { return o.id().dir == c.id().dir })
+		hasTest := slices.ContainsFunc(later, func(o Case) bool { return o.id() == c.id() })
+		if hasPackage && !hasTest && !slices.Contains(retired[s.Number], c.Name) {
+			problems = append(problems, fmt.Sprintf("%s/%s: %s is missing, although the previous stage has it; "+
+				"run make carry, or list it as retired in common/internal/corners/corners.go", s.Name, c.File, c.Name))
+		}
+	}
+	return problems
 }

@@ -89,7 +89,7 @@ type Response struct {
 	Other cli.Fields `json:",embed"` // any fields not listed above
 }
 
-// A Member is a node of the cluster. State is "voter", "joining" or "leaving", and empty in a request.
+// A Member is a node of the cluster. State is "voter", "joining", "leaving" or "moving", and empty in a request.
 type Member struct {
 	ID     string `json:"id"`
 	Peer   string `json:"peer"`

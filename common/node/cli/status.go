@@ -33,13 +33,20 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 			lines = append(lines, plainJSON(responses[i]))
 		}
 	}
+	statuses := readStatuses(lines)
 	if !c.JSON && len(lines) > 0 {
-		lines = statusTable(addrs, lines)
+		lines = statusTable(addrs, statuses)
 	}
 	if err := c.Print(lines...); err != nil {
 		return err
 	}
 
+	for _, s := range statuses {
+		if s.text("missed_by") != "" {
+			c.Notef("The running %s has lost its data directory, so it isn't the member %[1]s; "+
+				"check its -data flag, or run: replace %[1]s %[1]s", s.text("node"))
+		}
+	}
 	for i, err := range errs {
 		if err != nil {
 			c.Notef("%s did not report its status: %v", c.Servers[i], err)
@@ -54,24 +61,33 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 // statusColumns are the fields of a status that the table shows, if the servers report them.
 var statusColumns = []string{"node", "role", "leader", "keys", "term", "last_index", "commit_index", "cluster"}
 
-// statusTable returns a heading, and a row for each server's response.
-func statusTable(addrs, responses []string) []string {
-	statuses := make([]struct {
-		Status Fields `json:"status"`
-	}, len(responses))
-	for i, line := range responses {
-		json.Unmarshal([]byte(line), &statuses[i]) // on error, the row is filled with dashes
+// readStatuses returns the status in each response. A node that isn't in a cluster calls itself a follower, which would
+// make it look like a member, so its role is replaced.
+func readStatuses(responses []string) (statuses []Fields) {
+	for _, line := range responses {
+		var r struct {
+			Status Fields `json:"status"`
+		}
+		json.Unmarshal([]byte(line), &r) // on error, the row is filled with dashes
+		if string(r.Status["cluster"]) == `""` {
+			r.Status["role"] = []byte(`"non-member"`)
+		}
+		statuses = append(statuses, r.Status)
 	}
+	return statuses
+}
 
+// statusTable returns a heading, and a row for each server's status.
+func statusTable(addrs []string, statuses []Fields) []string {
 	heading := "server"
 	rows := slices.Clone(addrs)
 	for _, column := range statusColumns {
-		if statuses[0].Status[column] == nil {
+		if statuses[0][column] == nil {
 			continue
 		}
 		heading += "\t" + strings.TrimSuffix(column, "_index")
 		for i, s := range statuses {
-			rows[i] += "\t" + cmp.Or(s.Status.text(column), "-")
+			rows[i] += "\t" + cmp.Or(s.text(column), "-")
 		}
 	}
 
