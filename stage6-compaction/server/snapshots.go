@@ -78,8 +78,8 @@ func (n *Node) startSnapshotIfDue() {
 	}
 
 	wanted := n.snapshots.wanted > status.SnapshotIndex
-	// Wait until half of the entries committed since the last snapshot are applied. An earlier snapshot would leave
-	// most of the log in place.
+	// A snapshot only covers applied entries. If the node is far behind with applying, as after a restart, it would
+	// free little of the log, so wait until half of the entries committed since the last snapshot are applied.
 	halfApplied := status.AppliedIndex >= (status.SnapshotIndex+status.CommitIndex)/2
 	needed := n.wal.NeedsSnapshot(n.SnapshotBytes) && halfApplied && !time.Now().Before(n.snapshots.retryAt)
 	if !wanted && !needed {

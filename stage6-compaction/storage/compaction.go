@@ -54,6 +54,7 @@ func (c *Compaction) Write(s raft.Snapshot) (err error) {
 		return err
 	}
 
+	// Copy most of the records that have been saved in the meantime, so that Switch has little left to do.
 	for range maxRounds {
 		if err := c.catchUp(); err != nil {
 			return err

@@ -49,7 +49,8 @@ type log struct {
 }
 
 // newLog builds a log from the entries that were read from disk.
-// snapshot holds the index and term of the last entry that the snapshot covers. The entries may overlap the snapshot.
+// snapshot holds the index and term of the last entry that the snapshot covers. The entries may overlap the snapshot,
+// if the caller has saved what Compact kept. The first of them then becomes the placeholder.
 func newLog(snapshot Entry, entries []Entry) log {
 	base := snapshot
 	if len(entries) > 0 && entries[0].Index <= snapshot.Index {

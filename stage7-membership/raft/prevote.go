@@ -15,9 +15,9 @@ func (r *Raft) preCampaign() {
 	r.requestVotes()
 }
 
-// handlePreVote tells the sender whether this node would vote for it in the next term (D§9.6). This node hasn't voted
-// in that term yet, so votedFor is irrelevant. The answer isn't a promise, and changes neither the vote nor the
-// election timer.
+// handlePreVote tells the sender whether this node would vote for it in the next term (D§9.6). The request carries
+// the sender's current term, so the next one hasn't begun for either node, and votedFor is irrelevant. The answer isn't
+// a promise, and changes neither the vote nor the election timer.
 func (r *Raft) handlePreVote(m Message, v RequestVote) {
 	granted := false
 	switch {

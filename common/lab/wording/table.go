@@ -30,7 +30,8 @@ func Status(stage int, rows []Row, faults []netfault.Fault) string {
 	table := statusTable(stage, rows)
 	for _, r := range rows {
 		if r.Status.Role.Value == NonMember {
-			table += fmt.Sprintf("\nthe running %s has a new ID, so it isn't the member %[1]s; type: replace %[1]s %[1]s", r.Node)
+			const note = "\nthe running %s has a new ID, so it isn't the member %[1]s; type: replace %[1]s %[1]s"
+			table += fmt.Sprintf(note, r.Node)
 		}
 	}
 	if len(faults) == 0 {

@@ -73,7 +73,8 @@ func describeChange(before, after []Fields) string {
 			did = append(did, "added "+name)
 		case old.text("state") == "leaving":
 			did = append(did, "kept "+name)
-		case old.text("state") == "moving" || old.text("peer") != m.text("peer") || old.text("client") != m.text("client"):
+		case old.text("state") == "moving",
+			old.text("peer") != m.text("peer") || old.text("client") != m.text("client"):
 			did = append(did, "moved "+name)
 		}
 	}
