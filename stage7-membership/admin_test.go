@@ -63,9 +63,16 @@ func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
 		l, _ := startLab(t)
 		do(t, l, "kill n2 => ok", "wipe n2 => ok", "restart n2 => ok", "sleep 2s")
 
-		for _, command := range []string{"status", "run status"} {
-			require.Regexp(t, `(?s)n2 +(running +)?non-member .*isn't the member n2.*replace n2 n2`, do(t, l, command))
+		requireNonMember := func() {
+			for _, command := range []string{"status", "run status"} {
+				require.Regexp(t, `(?s)n2 +(running +)?non-member .*isn't the member n2`, do(t, l, command))
+			}
 		}
+		requireNonMember()
+
+		// A replacement that is abandoned leaves the new n2 in the cluster, but not among its members.
+		do(t, l, "cut n2 n1", "replace n2 n2 => error not_caught_up", "heal")
+		requireNonMember()
 
 		do(t, l, "replace n2 n2 => ok")
 		for _, command := range []string{"status", "run status"} {

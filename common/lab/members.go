@@ -142,24 +142,32 @@ func (n *node) idsAmong(members []wire.Member) (ids []string) {
 	return ids
 }
 
-// markNonMembers marks the running nodes that have a member's name but not its ID, because they've lost their disks. It
-// goes by the member list of the node with the highest term and the longest log, so it works without a leader.
-func (l *Lab) markNonMembers(ctx context.Context, table []wording.Row) {
+// markNonMembers replaces the role of each running node that isn't in a cluster, or that has a member's name but not
+// its ID because it has lost its disk. It returns a line about each node of the second kind. The member list comes from
+// the node with the highest term and the longest log, so this works without a leader.
+func (l *Lab) markNonMembers(ctx context.Context, table []wording.Row) (notes string) {
+	if l.opt.Stage < grammar.FirstMembers {
+		return ""
+	}
+
 	best := slices.MaxFunc(table, func(a, b wording.Row) int {
 		return cmp.Or(cmp.Compare(a.Status.Term.Value, b.Status.Term.Value),
 			cmp.Compare(a.Status.LastIndex.Value, b.Status.LastIndex.Value))
 	})
-	resp, err := l.admin(ctx, l.node(best.Node), wire.Request{Op: "members"})
-	if err != nil {
-		return // no running node is in a cluster
-	}
+	resp, _ := l.admin(ctx, l.node(best.Node), wire.Request{Op: "members"}) // on error, there are no IDs to compare
 
 	for i, r := range table {
 		ids := l.node(r.Node).idsAmong(resp.Members)
-		if r.Status.ID.Present && ids != nil && !slices.Contains(ids, r.Status.ID.Value) {
-			table[i].Status.Role.Value = wording.NonMember
+		lostDisk := r.Status.ID.Present && ids != nil && !slices.Contains(ids, r.Status.ID.Value)
+		if lostDisk || (status{Status: r.Status}).awaitsCluster() {
+			table[i].Status.Role.Value = "non-member"
+		}
+		if lostDisk {
+			notes += fmt.Sprintf("\nthe running %s has a new ID, so it isn't the member %[1]s; "+
+				"type: replace %[1]s %[1]s", r.Node)
 		}
 	}
+	return notes
 }
 
 // runInit runs the stage's own "init" command.

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"strings"
+	"maps"
 	"time"
 
 	"raftworkbook/stage6-compaction/api"
@@ -15,7 +15,7 @@ const (
 	keepDivisor = 4
 	// snapshotRetry is the delay before retrying a snapshot that couldn't be written.
 	snapshotRetry = 10 * time.Second
-	// warningInterval is the minimum time between two warnings about slow followers.
+	// warningInterval is the minimum time between two warnings about the same slow follower.
 	warningInterval = 10 * time.Minute
 )
 
@@ -32,7 +32,7 @@ type snapshots struct {
 	failure error      // why the last snapshot failed; cleared when a client asks for another
 	retryAt time.Time
 
-	warnedAt time.Time // when the last warning about slow followers was logged
+	warnedAt map[string]time.Time // the recent warnings about slow followers, by ID
 }
 
 // A writtenSnapshot is the result of writing a snapshot in the background. If err is nil, the snapshot is on disk at
@@ -128,15 +128,18 @@ func (n *Node) compactIfWritten() error {
 	return nil
 }
 
-// warnOfSlowFollowers tells the operator about followers that can't keep up, unless it has done so recently.
+// warnOfSlowFollowers tells the operator about each follower that can't keep up, unless it has done so recently.
 func (n *Node) warnOfSlowFollowers(tooSlow []string) {
-	if len(tooSlow) == 0 || time.Since(n.snapshots.warnedAt) < warningInterval {
-		return
-	}
+	warned := n.snapshots.warnedAt
+	maps.DeleteFunc(warned, func(_ string, at time.Time) bool { return time.Since(at) > warningInterval })
 
-	n.snapshots.warnedAt = time.Now()
-	n.Logf("%s is too far behind and needs a new snapshot; "+
-		"if this keeps happening, its network or disk can't keep up with the writes", strings.Join(tooSlow, " "))
+	for _, id := range tooSlow {
+		if warned[id].IsZero() {
+			warned[id] = time.Now()
+			n.Logf("%s is too far behind and needs a new snapshot; "+
+				"if this keeps happening, its network or disk can't keep up with the writes", id)
+		}
+	}
 }
 
 // retrySnapshotLater schedules another attempt after a snapshot has failed, and lets the node continue with its

@@ -118,6 +118,23 @@ func TestError_OfLeaderComesFirst(t *testing.T) {
 	})
 }
 
+func TestError_OfDeadLeaderIsReplaced(t *testing.T) {
+	rule.Is(t, "once the leader is gone, a call reports the other nodes' errors instead of the leader's last one")
+
+	handlers := []handler{
+		inCluster("ours", inSequence(redirectTo("n2"), failWith(api.Stale))),
+		inCluster("ours", failWith(api.Unavailable)),
+		nil,
+	}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		time.AfterFunc(time.Second, func() { c.set("n2", nil) })
+
+		_, _, err := c.Get(t.Context(), "k")
+
+		requireError(t, api.Stale, err)
+	})
+}
+
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
 	rule.Is(t, "a call reports an error from the client's own cluster rather than a later error from a node outside it")
 

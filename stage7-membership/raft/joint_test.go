@@ -168,6 +168,8 @@ func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
 		n := newLeaderOf(t, voters("n1 n2 n3"))
 		n.tickWithAcks(electionTicks, 2, "n2") // the time before the change doesn't count
 		n.beginChange("n1 n3")
+		n.handleReady()
+		n.ack(3, "n2") // the wait begins once the change's first entry is committed
 
 		n.tickWithAcks(maxStalledTicks, 3, "n2")
 		n.requireConfig(must, learners("n1 n2 n3", "n1 n3"))

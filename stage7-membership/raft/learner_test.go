@@ -222,6 +222,20 @@ func TestLearner_AbandonedWhenSnapshotKeepsStartingOver(t *testing.T) {
 	}
 }
 
+func TestChange_NotAbandonedWhileLeaderAwaitsCommit(t *testing.T) {
+	must := rule.New(t, "the time that it takes to commit a change's first entry doesn't count against the new voters")
+
+	for _, next := range []string{"n1 n2 n3 n4", "n1 n3"} {
+		must := must.Given("change", "from n1 n2 n3 to %s", next)
+		n := newLeaderInChange(t, "n1 n2 n3", next)
+		n.tickWithAcks(2*maxStalledTicks, 2, "n2 n3") // both reply, but lack the change's entry
+
+		n.ack(3, "n2")
+
+		n.requireConfig(must, learners("n1 n2 n3", next))
+	}
+}
+
 // maxPasses is the number of passes that a learner may take to catch up. In each pass, it receives the entries that
 // were in the log when the pass began.
 const maxPasses = 10

@@ -85,7 +85,7 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 			c := newCluster(t, 3, withElections)
 			adding := c.send("n1", c.changeOf(words))
 			c.waitForHeartbeat()
-			requireErrorSays(t, `cancel it with "remove n8"`, c.do("n1", c.changeOf("-n2")))
+			requireErrorSays(t, `"remove n8" cancels`, c.do("n1", c.changeOf("-n2")))
 
 			c.change("-n8", "n1 n2 n3")
 

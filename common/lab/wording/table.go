@@ -22,18 +22,9 @@ type Row struct {
 	Log    []string    // its last entries, as INDEX@TERM COMMAND
 }
 
-// NonMember replaces the role of a node that has a member's name, but not its ID.
-const NonMember = "non-member"
-
 // Status formats the answer to the "status" command.
 func Status(stage int, rows []Row, faults []netfault.Fault) string {
 	table := statusTable(stage, rows)
-	for _, r := range rows {
-		if r.Status.Role.Value == NonMember {
-			const note = "\nthe running %s has a new ID, so it isn't the member %[1]s; type: replace %[1]s %[1]s"
-			table += fmt.Sprintf(note, r.Node)
-		}
-	}
 	if len(faults) == 0 {
 		return table
 	}

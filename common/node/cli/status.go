@@ -8,8 +8,11 @@ import (
 	"strings"
 	"sync"
 	"text/tabwriter"
+	"time"
 
 	"github.com/go-json-experiment/json"
+
+	"raftworkbook/common/node/members"
 )
 
 // statusOfAll prints the status of each server that responds and a note about each server that doesn't. The command
@@ -34,6 +37,7 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		}
 	}
 	statuses := readStatuses(lines)
+	lostDisk := markNonMembers(statuses, leadersMembers(ctx, send, addrs, statuses))
 	if !c.JSON && len(lines) > 0 {
 		lines = statusTable(addrs, statuses)
 	}
@@ -41,11 +45,9 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		return err
 	}
 
-	for _, s := range statuses {
-		if s.text("missed_by") != "" {
-			c.Notef("The running %s has lost its data directory, so it isn't the member %[1]s; "+
-				"check its -data flag, or run: replace %[1]s %[1]s", s.text("node"))
-		}
+	for _, name := range lostDisk {
+		c.Notef("The running %s has a new ID, so it isn't the member %[1]s. Check its -data flag, or run: "+
+			"replace %[1]s %[1]s (with =PEER/CLIENT if you chose its addresses)", name)
 	}
 	for i, err := range errs {
 		if err != nil {
@@ -61,20 +63,50 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 // statusColumns are the fields of a status that the table shows, if the servers report them.
 var statusColumns = []string{"node", "role", "leader", "keys", "term", "last_index", "commit_index", "cluster"}
 
-// readStatuses returns the status in each response. A node that isn't in a cluster calls itself a follower, which would
-// make it look like a member, so its role is replaced.
+// readStatuses returns the status in each response.
 func readStatuses(responses []string) (statuses []Fields) {
 	for _, line := range responses {
 		var r struct {
 			Status Fields `json:"status"`
 		}
 		json.Unmarshal([]byte(line), &r) // on error, the row is filled with dashes
-		if string(r.Status["cluster"]) == `""` {
-			r.Status["role"] = []byte(`"non-member"`)
-		}
 		statuses = append(statuses, r.Status)
 	}
 	return statuses
+}
+
+// leadersMembers returns the member list, provided that the servers have IDs and one of them is a leader that can
+// confirm the list within a second.
+func leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) []Fields {
+	i := slices.IndexFunc(statuses, func(s Fields) bool { return s.text("role") == "leader" && s["id"] != nil })
+	if i < 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	line, _ := send(ctx, addrs[i:i+1], []byte(`{"id":1,"op":"members","linearizable":true}`))
+
+	var r response
+	json.Unmarshal(line, &r) // on error, the list is empty
+	return r.Members
+}
+
+// markNonMembers replaces the role of each node that isn't in a cluster, or that has a member's name but not its ID
+// because it has lost its disk. Such a node calls itself a follower, which would make it look like a member. The result
+// lists the names of the second kind.
+func markNonMembers(statuses, listed []Fields) (lostDisk []string) {
+	for _, s := range statuses {
+		hasName := func(m Fields) bool { return members.Name(m.text("id")) == s.text("node") }
+		hasOtherID := slices.ContainsFunc(listed, hasName) && findMember(listed, s.text("id")) == nil
+		if hasOtherID || s.text("missed_by") != "" {
+			lostDisk = append(lostDisk, s.text("node"))
+		}
+		if hasOtherID || string(s["cluster"]) == `""` {
+			s["role"] = []byte(`"non-member"`)
+		}
+	}
+	return lostDisk
 }
 
 // statusTable returns a heading, and a row for each server's status.
