@@ -39,7 +39,6 @@ var stills = []still{
 	{"retry.png", "stage4-smart-client", "retry", ".entry.retry"},
 	{"refused-vote.png", "stage5-election", "lead n5", ".entry.compared"},
 	{"snapshot.png", "stage6-compaction", "restart n5", "[data-log=n5] .snapshot"},
-	{"two-majorities.png", "stage7-membership", "add n4 n5", ".poll.joint .good"},
 }
 
 // demo is the front page's animation, which goes through every frame of its experiment.
