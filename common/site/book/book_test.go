@@ -28,6 +28,7 @@ func build(t *testing.T, chapter string) (*layout.Site, error) {
 		"stage1-a/raft/log_test.go": "package raft\n",
 		"common/tool/tool.go":       "package tool\n",
 		"common/tool/a.png":         "picture",
+		"common/docs/figures/a.svg": "<svg/>",
 		checks.DiagramFile(drawn):   `<svg id="d" width="30" height="20"/>`,
 	}
 
@@ -74,7 +75,8 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"[x](raft/log.go#L3)", `<a href="../stage1-a/raft/log.go.html#L3">x</a>`},
 		{"[x](CHANGES.md#new-corner-cases)", `<a href="../stage1-a/CHANGES.html#new-corner-cases">x</a>`},
 		{"[x](https://raft.github.io)", `<a href="https://raft.github.io">x</a>`},
-		{"![x](../common/tool/a.png)", `<img src="../common/tool/a.png" alt="x">`},
+		{"![x](../common/tool/a.png)", `src="../common/tool/a.png" alt="x">`},
+		{"![x](../common/docs/figures/a.svg)", `src="../common/docs/figures/a.svg" alt="x">`},
 		{"a\n\n![x](../common/docs/stills/a.png)\n\nb", "<p>a</p>\n<p>b</p>"},
 		{"## What's `new`?", `<h2 id="whats-new">`},
 		{"`make read PAGE=puzzles/vote`", `<a href="../puzzles/vote.html">One vote</a>`},
