@@ -131,8 +131,9 @@ func (r *Raft) tickQuorum() {
 }
 
 // checkQuorum makes the leader step down unless a majority has acknowledged a new round since the last check (D§6.2). A
-// leader that is cut off can't commit anything, and would keep its clients waiting while another node may already have
-// taken over. Late replies count too, so the leader can survive on links whose delay grows beyond the election timeout.
+// leader that hears from no majority can't commit anything. It would keep its clients waiting and, if its heartbeats
+// still get through, keep the other nodes from replacing it. Late replies count too, so the leader can survive on links
+// whose delay grows beyond the election timeout.
 func (r *Raft) checkQuorum() {
 	acked := r.AckedRound()
 	if acked <= r.checkedRound {
