@@ -48,7 +48,8 @@ export class Film {
       const node = nodes.get(name) ?? newNode(name)
       if (process) nodes.set(name, afterProcess(node, process))
       if (step) nodes.set(name, afterStep(node, step))
-      if (name) this.#frames.push({ at, nodes: [...nodes.values()] })
+      // The nodes start in a different order in every recording, which must not affect their seats.
+      if (name) this.#frames.push({ at, nodes: [...nodes.values()].sort(byName) })
       if (timer) this.#timers.set(timer.node, { ...timer, at, running: true })
     }
 
@@ -71,7 +72,6 @@ export class Film {
     this.#end = this.#crashes[0].start - 1
     this.#time = this.#end - LOOP
     this.#seats = this.#nodesAt(this.#time).map(node => node.name)
-    this.#seats.sort()
     this.#termShift = 0
     this.#hitLeader = false
   }
@@ -126,7 +126,7 @@ export class Film {
       votes: node.votes.map(rename),
       timer: isDown(node) ? undefined : this.#timers.read(node, time),
     }))
-    nodes.sort((a, b) => a.name.localeCompare(b.name))
+    nodes.sort(byName)
 
     const flights = this.#messages
       .filter(m => m.sent <= time && time < m.at && (m.isVoting || m.from === leaderOf(recorded)?.name))
@@ -156,6 +156,9 @@ export class Film {
     return this.#frames[countUpTo(this.#frames, 'at', time) - 1].nodes
   }
 }
+
+/** @param {Node} a @param {Node} b */
+const byName = (a, b) => a.name.localeCompare(b.name)
 
 /**
  * byPart sorts nodes by the part they play in a crash: the victim, the leader, other live nodes, then dead nodes.

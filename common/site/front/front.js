@@ -78,7 +78,7 @@ function circleView(picture) {
     h(
       'div.front-middle',
       { class: termClass(candidate?.term ?? 0) },
-      dead === 0 && h('b', {}, 'Pick a node to crash'),
+      dead === 0 && h('b.front-hint', {}, 'Pick a node to crash'),
       candidate && countVotes(candidate).map(tally => [slotsView(tally), h('p', {}, verdictOf(tally))]),
     ),
   ]
@@ -127,13 +127,13 @@ function flightView({ from, to, progress, kind, isVoting, fields }, term) {
 function captionOf({ nodes, leader, dead, hitLeader }) {
   const candidate = nodes.find(node => node.role === 'candidate')
   /** @param {string} news @param {string} reason */
-  const say = (news, reason) => [h('b', {}, news), ` ${reason}`]
+  const say = (news, reason, hint = '') => [h('b', {}, news), ` ${reason} `, h('span.front-hint', {}, hint)]
 
   if (dead === TOO_MANY) return say('Two of five aren’t a majority.', 'The cluster waits until a node returns.')
   if (!leader && candidate) return say(`${candidate.name} times out first.`, 'It asks the others for their votes.')
   if (!leader) return say('The leader has crashed.', 'Without heartbeats, the timers run out.')
-  if (hitLeader) return say(`${leader.name} is the new leader,`, 'because a majority voted for it. Crash another.')
-  if (dead > 0) return say(`${leader.name} still leads,`, `because ${5 - dead} of 5 are a majority. Try the leader.`)
+  if (hitLeader) return say(`${leader.name} is the new leader,`, 'because a majority voted for it.', 'Crash another.')
+  if (dead > 0) return say(`${leader.name} still leads,`, `because ${5 - dead} of 5 are a majority.`, 'Try the leader.')
   return say(`${leader.name} is the leader.`, 'Its heartbeats reset the others’ timers.')
 }
 
