@@ -102,7 +102,7 @@ func (w *WAL) Switch(c *Compaction) error {
 		return err
 	}
 
-	w.err = err
+	w.err = err // nil or permanent; if it's permanent, the fields below no longer matter
 	w.end.Store(c.next.Size())
 	w.start = c.next.Size()
 	w.snapshotSize = c.header.Size

@@ -50,7 +50,7 @@ type log struct {
 
 // newLog builds a log from the entries that were read from disk.
 // snapshot holds the index and term of the last entry that the snapshot covers. The entries may overlap the snapshot,
-// if the caller has saved what Compact kept. The first of them then becomes the placeholder.
+// in which case the first becomes the placeholder. Our server never saves such entries, but another caller might.
 func newLog(snapshot Entry, entries []Entry) log {
 	base := snapshot
 	if len(entries) > 0 && entries[0].Index <= snapshot.Index {
@@ -160,7 +160,8 @@ func (l *log) takeUnstable() []Entry {
 // entry at index has the given term. Terms never decrease along a log, so entries with a higher term can't match and
 // are skipped. As a result, a single rejection is usually enough to find where two logs diverge (§5.3).
 //
-// If the search reaches the compacted entries, it returns an index below l.base().
+// If the search reaches the compacted entries, it returns an index below l.base(). On the leader, that makes the
+// follower's next message a snapshot.
 func (l *log) findConflictByTerm(index Index, term Term) (Index, Term) {
 	index = min(index, l.lastIndex())
 	for {
