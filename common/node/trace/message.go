@@ -15,8 +15,8 @@ const (
 
 	// These kinds are exchanged between a client and a node, and also between nodes in stage 2. Their Text is short
 	// enough to use as a label.
-	ClientRequest  = "Request"  // op key value session seq
-	ClientResponse = "Response" // ok
+	ClientRequest  = "Request"  // op key value session seq within
+	ClientResponse = "Response" // ok value notSwapped staleness
 )
 
 // A Message goes from one node to another, or between a client and a node.
@@ -67,4 +67,7 @@ type Fields struct {
 	Seq        uint64 `json:"seq,omitempty"`
 	OK         bool   `json:"ok,omitempty"`
 	NotSwapped bool   `json:"notSwapped,omitempty"` // a cas found a different value
+
+	Within    string `json:"within,omitempty"`    // the staleness that a read accepts, as in "1s"
+	Staleness uint64 `json:"staleness,omitempty"` // how stale the value in a response may be, in milliseconds
 }

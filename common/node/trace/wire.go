@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
+	"strings"
+	"time"
 )
 
 // Describe converts a stage's message type to a Message. It does so via JSON, so stages need no conversion code and the
@@ -23,6 +25,11 @@ func Decode(from, to string, line []byte) Message {
 	if err := json.Unmarshal(line, &w); err == nil {
 		m = w.message()
 		m.Term = w.Term
+		m.Fields.Staleness = w.StalenessMS
+		if w.MaxStalenessMS > 0 {
+			bound := (time.Duration(w.MaxStalenessMS) * time.Millisecond).String()
+			m.Fields.Within = strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(bound)
+		}
 	}
 
 	content := fmt.Appendln(nil, Names(from), Names(to), m.Kind, m.Term, m.Fields)
@@ -52,6 +59,9 @@ type wireMessage struct {
 	Found   *bool
 	Swapped *bool
 	Error   struct{ Code string }
+
+	MaxStalenessMS uint64 `json:"max_staleness_ms"`
+	StalenessMS    uint64 `json:"staleness_ms"`
 }
 
 // A wireBody is the union of the arguments and results of all RPCs.

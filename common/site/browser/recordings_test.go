@@ -86,7 +86,8 @@ func TestRecordings_OfScenes(t *testing.T) {
 
 var keepRecordings = flag.String("recordings", "", "an existing directory in which to keep the checked recordings")
 
-// In every frame of the scenes and of some random runs, the caption, the arrows, the tally and the rows agree.
+// In every frame of the scenes and of some random runs, the caption, the arrows, the tally and the rows agree, both
+// while the frame plays and when it rests.
 func TestRecordings_FramesAreConsistent(t *testing.T) {
 	w := workbook(t)
 	dir := cmp.Or(*keepRecordings, t.TempDir())

@@ -71,6 +71,7 @@ var trickyRuns = []struct {
 	{5, "isolated-follower", "isolate n5; sleep 5s; heal"},
 	{5, "leader-votes", "lead n5; put x 1"},
 	{5, "no-majority", "kill n1 n2 n3; sleep 5s; restart n1"},
+	{5, "read-in-minority", "put x 1; partition n1,n2 n3,n4,n5; get x @n1; get x within 1h @n1"},
 	{5, "paused-leader", "pause n1; sleep 2s; put x 1; resume n1"},
 	{6, "lost-write", "kill n4 n5; put x 1; kill n1 n2 n3; wipe n3; restart n3 n4 n5; get x"},
 	{7, "removed-node", "remove n2; put x 1; status"},

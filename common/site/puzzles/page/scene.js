@@ -21,12 +21,15 @@ export function sceneOf(steps) {
   const ended = handled ? [{ message: handled, progress: 1, lost: isDrop(steps[last]) }] : []
   const waiting = board.violation ? [] : messagesOf(board).map(message => ({ message, progress: WAITING, waits: true }))
 
+  // The bug may have struck long before the last move, so the ending shows what was counted and erased in all of them.
+  const first = board.violation ? 1 : Math.max(1, last)
+
   return {
     nodes,
     features: ['cluster', 'log', 'elections'],
     faults: [],
     flights: [...ended, ...waiting],
-    frame: { turns: last > 0 ? [turnAt(steps, last)] : [] },
+    frame: { turns: range(first, last).map(i => turnAt(steps, i)) },
     violations: board.violation ? violationsOf(steps) : {},
   }
 }

@@ -76,7 +76,8 @@ export class Player {
     for (const event of events) recording.add(event)
 
     const line = recording.lines.at(-1)
-    if (line?.text && line !== latest && !playback.waits) playback.dropBefore(line.start)
+    const isTyped = line?.text && line.comment === undefined
+    if (isTyped && line !== latest && !playback.waits) playback.dropBefore(line.start)
     this.#wake()
   }
 

@@ -5,15 +5,20 @@
 import { isDeepStrictEqual } from 'node:util'
 import { outcomeOf } from '../page/model/calls.js'
 import { fieldsOf, nameOf, receivedIn } from '../page/model/events.js'
+import { areApart, groupsOf } from '../page/model/groups.js'
 import { entryAt } from '../page/model/node.js'
 import { Playback } from '../page/model/playback.js'
 import { pollsOf } from '../page/model/quorum.js'
 import { Recording } from '../page/model/recording.js'
 import { divergedKeys, valueOf } from '../page/model/stores.js'
 
+/** The time between two checks of a frame that is playing, in milliseconds. A message takes three times as long. */
+const TICK = 200
+
 /**
- * checkFrames checks the view at the end of each frame. It also checks the current state just before each command,
- * which a reader would see after leaving the live view alone for a while.
+ * checkFrames checks each frame while it plays and when it has come to rest. It also checks the current state just
+ * before each command, which a reader would see after leaving the live view alone for a while. A scene is checked
+ * twice: as if its commands had been typed, and with its comments, as the reader gets it.
  * @param {Event[]} events
  */
 export function* checkFrames(events) {
@@ -25,32 +30,87 @@ export function* checkFrames(events) {
       live.skip()
       yield inspect(live)
     }
-    recording.add({ ...event, caption: undefined }) // without a script's captions, the player generates its own
+    recording.add({ ...event, scene: undefined, caption: undefined })
   }
+  yield* stepThrough(recording)
 
-  const stepped = new Playback(recording, { waits: true })
-  stepped.moves = false
-  stepped.open()
-  while (stepped.nextFrame) {
-    stepped.next()
-    yield inspect(stepped)
+  if (!events.some(event => event.caption)) return
+  const scene = new Recording()
+  for (const event of events) scene.add(event)
+  yield* stepThrough(
+    scene,
+    events.flatMap(event => event.caption ?? []),
+  )
+}
+
+/** @param {Recording} recording @param {string[]} comments a scene's comments, all of which the reader must see */
+function* stepThrough(recording, comments = []) {
+  const playback = new Playback(recording, { waits: true })
+  const unseen = new Set(comments)
+  /** @type {ReturnType<typeof inspect> | undefined} */
+  let previous
+
+  while (playback.nextFrame) {
+    const early = []
+    for (playback.next(); playback.isPlaying; playback.advance(TICK)) {
+      const view = playback.view()
+      early.push(...checkClaims(view), ...checkPartition(view))
+    }
+
+    const result = inspect(playback)
+    const { headline, detail, claims } = result.caption
+    result.problems.push(...early.map(problem => `while the frame plays, ${problem}`))
+    if (comments.includes(`${headline} ${detail}`.trim())) {
+      result.problems.push('the caption is a comment from the script, so nothing ties it to the moment that is shown')
+    }
+
+    const isCount = (/** @type {Claim} */ claim) => claim.tally !== undefined
+    const learned =
+      previous?.line === result.line && !previous?.caption.claims.some(isCount) && previous?.caption.claims
+    const committed = claims.find(claim => claim.committed)?.committed
+    if (committed && claims.some(isCount) && learned && learned.some(claim => claim.committed === committed)) {
+      result.problems.push('the followers learned of this commit in the frame before')
+    }
+
+    unseen.delete(playback.frame?.line.comment ?? '')
+    if (!playback.nextFrame) result.problems.push(...[...unseen].map(comment => `no frame showed “${comment}”`))
+    yield result
+    previous = result
   }
 }
 
 /** @param {Playback} playback */
 function inspect(playback) {
   const view = playback.view()
-  const falseClaims = view.caption.claims.filter(claim => !isTrue(claim, view))
   const problems = [
-    ...falseClaims.map(claim => `the rows contradict ${JSON.stringify(claim)}`),
+    ...checkClaims(view),
+    ...checkPartition(view),
     ...checkArrows(view),
     ...checkOutcome(view),
     ...checkStores(view),
   ]
   if (playback.waits && !playback.frame) problems.push('the frame comes to rest where its caption no longer holds')
 
-  const command = playback.recording.lines.findLast(line => line.start <= view.shown)?.text ?? ''
-  return { command, isLive: playback.real, caption: view.caption, problems }
+  const line = playback.recording.lines.findLast(line => line.start <= view.shown)
+  return { line, command: line?.text ?? '', isLive: playback.real, caption: view.caption, problems }
+}
+
+/** @param {View} view */
+function checkClaims(view) {
+  const falseClaims = view.caption.claims.filter(claim => !isTrue(claim, view))
+  return falseClaims.map(claim => `the rows contradict ${JSON.stringify(claim)}`)
+}
+
+/**
+ * checkPartition checks that no arrow crosses a partition, unless its message got through before the links were cut.
+ * @param {View} view
+ */
+function* checkPartition(view) {
+  const groups = groupsOf(view)
+  for (const { message, lost, arrived } of view.flights) {
+    const [from, to] = [message.from, message.to].map(nameOf)
+    if (areApart(groups, from, to) && !lost && !arrived) yield `an arrow from ${from} to ${to} crosses the partition`
+  }
 }
 
 /** @param {Claim} claim @param {View} view */

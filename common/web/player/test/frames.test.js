@@ -112,8 +112,31 @@ test('events that happen long after a command start a new line', () => {
   )
 })
 
-test('commands get generated captions again after a scene ends', () => {
-  const scene = [{ scene: 'A title' }, { caption: 'n1 will die.' }, begin('kill n1'), dies('n1'), { scene: '' }]
-  const headlines = headlinesOf(step('n1'), step('n2'), ...scene, begin('kill n2'), dies('n2'))
-  assert.deepEqual(headlines, ['n1 will die.', 'n2 dies.'])
+test('a scene’s commands get the same captions as typed ones, below the comment that introduces them', () => {
+  const lab = { cluster: { title: '', features: [], commands: ['kill'] } }
+  const looks = [{ caption: 'Look.' }, begin('status'), end('status')]
+  const kills = [{ caption: 'n1 will die.' }, begin('kill n1'), dies('n1'), end('kill n1')]
+  const scene = [{ scene: 'A title' }, ...looks, ...kills, { scene: '' }]
+  const frames = record(lab, step('n1'), step('n2'), ...scene, begin('kill n2'), dies('n2')).frames()
+
+  assert.deepEqual(
+    frames.map(frame => [frame.line.comment, frame.caption?.headline]),
+    [
+      ['Look.', 'The server is waiting for requests.'],
+      ['n1 will die.', 'n1 dies.'],
+      [undefined, 'n2 dies.'],
+    ],
+  )
+})
+
+test('the followers don’t learn of a commit in a frame before the one that counts the majority', () => {
+  const headlines = headlinesOf(
+    ...write,
+    step('n2', { log: [1] }, { entries, recv: append, send: [saved] }),
+    step('n1', { role: 'leader', log: [1], commit_index: 1 }, { recv: saved, detail: knowing(1, 1, 0) }),
+    step('n2', { log: [1], commit_index: 1 }),
+    { message: { ...message('n1>client', 'Response', 0, { ok: true }), text: 'ok', sent: 0 } },
+  )
+
+  assert.equal(headlines[1], 'Two of three nodes have confirmed “put x 1”, so it’s committed.')
 })

@@ -39,7 +39,7 @@ test('Next plays one frame and then pauses', () => {
   for (const [i, headline] of ELECTION.entries()) {
     playback.next()
     const views = watch(playback, 10_000)
-    assert.deepEqual(new Set(views.map(view => view.caption.headline)), new Set([headline]))
+    assert.deepEqual([...new Set(views.map(view => view.caption.headline))], ['…', headline])
     assert.equal(views.at(-1)?.nodes[0].role, i < 2 ? 'candidate' : 'leader')
     assert.equal(playback.isRunning, false)
   }
@@ -78,7 +78,7 @@ test('a live page plays each frame for long enough to be read, and then catches 
   const views = watch(playback, 15_000)
 
   const headlines = views.map(view => view.caption.headline)
-  assert.deepEqual([...new Set(headlines)], ELECTION)
+  assert.deepEqual([...new Set(headlines)], ['…', ...ELECTION])
   for (const headline of ELECTION) assert.ok(headlines.filter(s => s === headline).length * TICK > 2000, headline)
 
   const halfway = views.findIndex(view => (view.timers.get('n1')?.left ?? 300) <= 150)

@@ -14,7 +14,7 @@ import { fieldsOf, linkOf, nameOf, receivedIn } from './events.js'
 import { groupsOf } from './groups.js'
 import { lossesOf } from './marks.js'
 import { isRejection } from './messages.js'
-import { entryAt, leaderOf } from './node.js'
+import { entryAt, leaderOf, replacedIn } from './node.js'
 import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { describeCall, serverOf, surpriseIn } from './responses.js'
 import { summarize, whyStuck } from './summary.js'
@@ -67,6 +67,7 @@ const CAPTIONS = {
   grant,
   deny,
   taken: alreadyVoted,
+  split,
   count,
   noOp,
   stepDown,
@@ -122,8 +123,12 @@ function process({ moments, scene }) {
   }
 
   const empty = scene.nodes.filter(node => who.includes(node.name) && node.last_index === 0).map(node => node.name)
-  if (empty.length === who.length)
-    return caption(say`${they(who, 'starts', { is: { state, last_index: 0 } })} with an empty log.`, advice)
+  if (empty.length === who.length) {
+    const identity = scene.features.includes('members')
+      ? 'A node with an empty disk gets a new ID, so it isn’t a member.'
+      : ''
+    return caption(say`${they(who, 'starts', { is: { state, last_index: 0 } })} with an empty log.`, advice ?? identity)
+  }
 
   const restored = scene.nodes.filter(node => who.includes(node.name) && node.snapshot_index > 0).map(node => node.name)
   let detail = say`A node reloads its log from disk, but it has to find out again how much is committed.`
@@ -238,6 +243,11 @@ function newConfiguration(before, { name, voters, next, last_index: index }) {
   const learners = next.filter(id => !voters.includes(id))
   const leaving = next.length > 0 ? voters.filter(id => !next.includes(id)) : []
 
+  const replaced = names(replacedIn({ voters, next }))
+  if (replaced) {
+    const detail = `It has a different ID, so the old ${replaced} remains a voter until the change is complete.`
+    return caption(say`${leader} adds the new ${replaced} as a learner.`, detail)
+  }
   if (learners.length > 0) {
     const headline = say`${leader} adds ${names(learners)} as ${learners.length > 1 ? 'learners' : 'a learner'}.`
     return caption(headline, 'A learner receives the log, but can’t vote yet.')
@@ -423,6 +433,15 @@ function alreadyVoted({ who, first }) {
   return caption(
     say`${they(who, 'has', { is: { term: first.after.term } })} already voted and can’t vote again.`,
     'A node has only one vote in each term.',
+  )
+}
+
+/** @param {Facts} facts */
+function split({ last: { after }, scene }) {
+  const candidates = scene.nodes.filter(node => node.role === 'candidate').map(node => node.name)
+  return caption(
+    say`The vote is split between ${named(candidates, { is: { role: 'candidate', term: after.term } })}, so nobody wins ${termOf(after)}.`,
+    'Every running node has used its one vote. The next timer to run out starts a new term.',
   )
 }
 

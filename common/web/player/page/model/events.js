@@ -115,6 +115,8 @@ const NO_FIELDS = {
   key: '',
   value: '',
   seq: 0,
+  within: '',
+  staleness: 0,
 }
 
 /**

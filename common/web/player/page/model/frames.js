@@ -8,11 +8,11 @@ import { captionFor } from './captions.js'
 import { explain } from './explain.js'
 import { FLIGHT } from './flights.js'
 import { pushBounded, remember } from './lists.js'
-import { lastOf, selectTopics } from './selection.js'
+import { selectTopics } from './selection.js'
 import { summarize } from './summary.js'
 import { INSTANT, MAX_MOMENTS } from './timeline.js'
 import { TIMEOUT } from './timers.js'
-import { TOP_PRIORITY, isAbout, topicsOf, priorityOf } from './topics.js'
+import { TOP_PRIORITY, isAbout, lastOf, topicsOf, priorityOf } from './topics.js'
 
 /**
  * @typedef {{start: number, end: number}} Span
@@ -22,6 +22,7 @@ import { TOP_PRIORITY, isAbout, topicsOf, priorityOf } from './topics.js'
  * @property {number} start
  * @property {number} end the time at which it stops
  * @property {Caption} [caption] is missing if the frame only catches up with the cluster, which is then summarized
+ * @property {number} [since] the time from which the caption is true
  * @property {Phase} [phase] the phase in which the caption is true; a script's caption holds from start to end
  * @property {Moment[]} moments the events that it's about
  * @property {Flight[]} flights the messages that matter to it
@@ -33,8 +34,12 @@ import { TOP_PRIORITY, isAbout, topicsOf, priorityOf } from './topics.js'
 export class Line {
   /** The moments at which something notable happens. @type {Moment[]} */
   moments = []
-  /** A script's captions replace the generated ones. @type {Map<ScriptCaption, Span>} */
+  /** A figure's captions replace the generated ones. @type {Map<ScriptCaption, Span>} */
   captions = new Map()
+  /** The comment above the command, if it's part of a scene. @type {string | undefined} */
+  comment
+  /** Whether it's the first command below its comment. */
+  introduces = false
   /** The moment in which the command ends. @type {Moment | undefined} */
   answer
   /** @type {Frame[] | undefined} */
@@ -108,7 +113,8 @@ export class Line {
    * @returns {Frame[]}
    */
   #narrate() {
-    const topics = this.isSilent ? [] : selectTopics(topicsOf(this.moments), this.text)
+    const isInScene = this.comment !== undefined
+    const topics = this.isSilent ? [] : selectTopics(topicsOf(this.moments), this.text, isInScene)
 
     let previous = this.start
     const frames = topics.map((topic, i) => {
@@ -126,11 +132,19 @@ export class Line {
       const turns = moments.flatMap(moment => moment.act.turn ?? [])
       const caption = captionFor(topic, { ...this.#sceneAt(last), frame: { turns } })
       const events = { moments: request ? [request, ...moments] : moments, flights, reason }
-      return { line: this, start, end, caption, phase: last.phase, priority: priorityOf(topic), ...events }
+      const truth = { caption, since: last.shown, phase: last.phase }
+      return { line: this, start, end, priority: priorityOf(topic), ...truth, ...events }
     })
 
+    // A scene's comment needs a frame to appear in, even if the command below it only looks at the cluster.
+    if (frames.length === 0 && this.introduces && this.answer && this.answer.shown <= this.end) {
+      const { shown, phase } = this.answer
+      const caption = summarize(this.#sceneAt(this.answer))
+      return [{ line: this, start: shown, end: shown, caption, phase, moments: [], flights: [], priority: 0 }]
+    }
+
     const change = this.#lastChange
-    if (frames.length === 0 || !change || change.shown <= previous) return frames
+    if (isInScene || frames.length === 0 || !change || change.shown <= previous) return frames
     if (this.#gistOf(change) === this.#gistOf(lastOf(topics[topics.length - 1]))) return frames
 
     const end = Math.max(this.end, change.shown)

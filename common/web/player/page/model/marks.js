@@ -2,6 +2,7 @@
 /** @import { Entry, Message } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
+import { notableCalls } from './calls.js'
 import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, erasedBy, isCampaigning } from './node.js'
@@ -18,11 +19,26 @@ export function marksOf(scene) {
   const cells = {
     broken: violations.flatMap(({ nodes, index }) => nodes.map(name => ({ name, index }))),
     compared: comparisonsOf(scene),
+    repeated: repeatsOf(scene),
     counted: pollsOf(scene).map(({ node, index }) => ({ name: node.name, index })),
   }
   return Object.entries(cells).flatMap(([kind, all]) =>
     all.flatMap(({ name, index }) => (index ? { name, index, kind } : [])),
   )
+}
+
+/**
+ * repeatsOf returns the entries of both attempts, if the client's request is a retry that is in the log twice.
+ * @param {Scene} scene
+ */
+function repeatsOf(scene) {
+  const [first, second] = notableCalls(scene).map(call => call.request)
+  const node = scene.nodes.find(node => node.name === second?.to)
+  if (!node || first.text !== second.text) return []
+
+  const attempts = node.log.filter(entry => entry.text === second.text && (entry.seq ?? 0) === fieldsOf(second).seq)
+  const isAppended = scene.frame?.turns.some(({ after }) => after.last_index === attempts.at(-1)?.index)
+  return attempts.length > 1 && isAppended ? attempts.slice(-2).map(({ index }) => ({ name: node.name, index })) : []
 }
 
 /**

@@ -1,5 +1,5 @@
 // The state of a single node. A Node is immutable, so each event produces a new one.
-/** @import { Detail, Entry, Process, State, Step, Store } from './events.js' */
+/** @import { Config, Detail, Entry, Process, State, Step, Store } from './events.js' */
 import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { range } from './lists.js'
 
@@ -90,6 +90,24 @@ export const leaderOf = nodes =>
  * @param {Node[]} nodes
  */
 export const isStale = (node, nodes) => node.role === 'leader' && node.term < (leaderOf(nodes)?.term ?? 0)
+
+/**
+ * replacedIn returns the voters that a configuration replaces by new nodes with the same names.
+ * @param {Config} config
+ */
+export const replacedIn = ({ voters = [], next = [] }) =>
+  voters.filter(id => !next.includes(id) && next.some(other => nameOf(other) === nameOf(id)))
+
+/**
+ * namesakeOf returns the ID of the member that had a node's name before the node lost its disk, for as long as the
+ * latest configuration lists it as a voter.
+ * @param {Node} node
+ * @param {Node[]} nodes
+ */
+export function namesakeOf({ id, name, traced }, nodes) {
+  const { voters } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
+  return traced ? voters.find(voter => nameOf(voter) === name && voter !== id) : undefined
+}
 
 /** @param {Node} node @param {Process} process @returns {Node} */
 export function afterProcess(node, { state, wiped }) {

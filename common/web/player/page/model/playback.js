@@ -29,7 +29,7 @@ export class Playback {
   /** A playback time that identifies the current frame. The position may already be past that frame. */
   #anchor = -1
   #isPlaying = false
-  /** How long the frame has been shown. */
+  /** How long the frame's caption has been shown. */
   #watched = 0
 
   /**
@@ -75,9 +75,9 @@ export class Playback {
    * @param {Frame} frame
    * @param {number} time
    */
-  #holdsAt({ caption, phase, end }, time) {
+  #holdsAt({ caption, since = 0, phase, end }, time) {
     const phaseAt = (/** @type {number} */ shown) => this.timeline.around('shown', shown).moment.phase
-    if (phase) return phase === phaseAt(time)
+    if (phase) return since <= time && phase === phaseAt(time)
     return !caption || time <= end || phaseAt(end) === phaseAt(time)
   }
 
@@ -114,7 +114,7 @@ export class Playback {
   /** open goes to the beginning of a complete recording. */
   open() {
     const [first] = this.frames
-    this.#rest(first?.line.captions.size ? first : undefined)
+    this.#rest(first?.line.captions.size || first?.line.comment !== undefined ? first : undefined)
   }
 
   /** next plays the next frame, or skips to the present if there is none. */
@@ -182,7 +182,7 @@ export class Playback {
     else if (hasGrown) this.#arrive(latest)
 
     const { frame } = this
-    this.#watched += passed
+    this.#watched = this.position < (frame?.since ?? 0) ? 0 : this.#watched + passed
 
     if (frame && this.#isPlaying) {
       const speed = Math.max(1, (frame.end - frame.start) / MAX_MOTION)
@@ -201,7 +201,8 @@ export class Playback {
   #follow(passed) {
     const { frame, timeline } = this
     const { headline = '', detail = '' } = frame?.caption ?? {}
-    if (this.#watched < READING * (headline + detail).length) return
+    const comment = frame?.line.introduces && frame === frame.line.frames[0] ? frame.line.comment : ''
+    if (this.#watched < READING * (comment + headline + detail).length) return
 
     const isWorthShowing = (/** @type {Frame} */ { line, priority, moments }) =>
       line.text || priority === TOP_PRIORITY || timeline.now - moments[0].at < STALE

@@ -1,8 +1,10 @@
 // Counts majorities from a single node's point of view.
 /** @import { Call } from './calls.js' */
+/** @import { Message } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
 /** @import { Turn } from './timeline.js' */
+import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { areApart, groupsOf } from './groups.js'
 import { isCampaigning, leaderOf, progressOf } from './node.js'
 
@@ -16,6 +18,7 @@ import { isCampaigning, leaderOf, progressOf } from './node.js'
  * @property {Tally[]} tallies
  * @property {number} [index] the index of the entry whose copies it counts
  * @property {string} [objection] why the majority isn't enough
+ * @property {Message} [late] a vote from an earlier term that it has counted, which takes a bug
  */
 
 /**
@@ -73,6 +76,20 @@ export function canReachMajority(scene, node) {
   return countRunning(scene.nodes, node, reachable).every(tally => tally.reached)
 }
 
+/**
+ * isSplit reports whether every running node has voted in a term, and none of several candidates has enough votes.
+ * @param {Node[]} nodes
+ * @param {number} term
+ */
+export function isSplit(nodes, term) {
+  const running = nodes.filter(node => node.state === 'running')
+  const candidates = running.filter(node => node.role === 'candidate')
+  const canWin = (/** @type {Node} */ candidate) =>
+    tallies(candidate, id => nodes.some(n => n.id === id && n.voted_for === candidate.id)).every(t => t.reached)
+  const haveVoted = running.every(node => node.term === term && node.voted_for && node.role !== 'leader')
+  return haveVoted && candidates.length > 1 && !candidates.some(canWin)
+}
+
 /** @param {Poll} poll */
 export const isReached = poll => poll.tallies.every(tally => tally.reached)
 
@@ -128,7 +145,12 @@ function votesPoll(node, turns) {
   const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
   const counter = isCampaigning(node) ? node : victory?.after
   const what = node.role === 'precandidate' ? 'pre-votes' : `${node.name}’s votes, t${node.term}`
-  return counter && { node, kind: 'votes', what, tallies: countVotes(counter) }
+  const late = turns
+    .filter(({ step, before, after }) => after.votes.length > before.votes.length && receivedIn(step).length === 1)
+    .flatMap(({ step }) => receivedIn(step))
+    .find(m => m.kind === 'RequestVoteReply' && fieldsOf(m).voteGranted && (m.term ?? 0) < node.term)
+  const doubt = late ? { late, objection: `but ${nameOf(late.from)}’s is from t${late.term}` } : {}
+  return counter && { node, kind: 'votes', what, tallies: countVotes(counter), ...doubt }
 }
 
 /** @param {Node} node @param {Turn[]} turns @returns {Poll | undefined} */

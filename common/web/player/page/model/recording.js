@@ -6,8 +6,10 @@
 /** @import { Moment, Turn } from './timeline.js' */
 import { Line } from './frames.js'
 import { callsAfter } from './calls.js'
+import { caption } from './claims.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
+import { areApart, groupsOf } from './groups.js'
 import { byNumber, pushBounded, remember } from './lists.js'
 import { isHeartbeat, isObsolete, isReply, labelOf } from './messages.js'
 import { afterProcess, afterStep, isCampaigning, isDown, newNode } from './node.js'
@@ -39,6 +41,9 @@ const PATIENCE = 3000
 
 const MAX_COMMANDS = 400
 
+/** A frame's caption states an outcome, so this stands in for it until the rows show that outcome. */
+const PENDING = caption('…')
+
 export class Recording {
   /** @type {Cluster} */
   cluster = { title: 'Raft', features: [] }
@@ -51,12 +56,12 @@ export class Recording {
   lines = []
   /** @type {(Command & {at: number, shown: number})[]} */
   commands = []
-  /** The playback time at which the setup ends, either for an experiment or before a script's first caption. */
+  /** The playback time at which the setup ends, either for an experiment or before a figure's first caption. */
   prepared = 0
 
   #routine = new Routine()
-  /** The script's caption under which the latest command started. @type {Moment['caption']} */
-  #commandCaption
+  /** The scene's latest comment, which introduces the commands that follow it. */
+  #comment = ''
   /** @type {Map<boolean, Frame[]>} */
   #frames = new Map()
   /** The number of client messages with each label since the latest command. @type {Map<string, number>} */
@@ -126,22 +131,34 @@ export class Recording {
       return !isObsolete(message, nodes)
     }
 
+    // The network doesn't report every message that it drops, but none gets through a partition.
+    const groups = groupsOf({ nodes, faults: moment.faults })
+    const flights = this.flights.at(shown, frame?.flights.filter(isCurrent) ?? [], frame?.end).map(flight => {
+      const isBlocked = !flight.arrived && areApart(groups, nameOf(flight.message.from), nameOf(flight.message.to))
+      return isBlocked ? { ...flight, lost: true } : flight
+    })
+
     const scene = {
       ...moment,
       at,
       shown,
       nodes,
       features: this.cluster.features,
-      flights: this.flights.at(shown, frame?.flights.filter(isCurrent) ?? [], frame?.end),
+      flights,
       timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
       frame: frame && { turns },
     }
-    return { ...scene, caption: frame?.caption ?? summarize(scene, isPlain) }
+    const caption = shown < (frame?.since ?? 0) ? PENDING : frame?.caption
+    return { ...scene, caption: caption ?? summarize(scene, isPlain) }
   }
 
   /** @param {string} text @param {number} start */
   #beginLine(text, start, isSilent = false) {
     const line = new Line(text, start, this.cluster.features, isSilent)
+    if (this.scene) {
+      line.comment = this.#comment
+      line.introduces = this.#comment !== (this.lines.at(-1)?.comment ?? '')
+    }
     this.lines.push(line)
     while (this.lines[0].end < this.timeline.moments[0].shown && this.lines.length > 1) this.lines.shift()
     return line
@@ -155,7 +172,7 @@ export class Recording {
   #addToLine(moment) {
     const line = this.lines.at(-1) ?? this.#beginLine('', 0, Boolean(this.cluster.commands))
     const ended = line.text ? line.answer : line.moments[0]
-    const isOver = ended && moment.at - ended.at > AFTERMATH && !moment.caption && moment.isStop
+    const isOver = ended && moment.at - ended.at > AFTERMATH && !moment.caption && !this.scene && moment.isStop
     const current = isOver ? this.#beginLine('', line.end) : line
 
     current.add(moment)
@@ -185,16 +202,19 @@ export class Recording {
   /** @param {string} title is empty at the end of a scene */
   #addScene(title) {
     this.scene = title
-    if (title) return
-
-    this.#endCaption()
-    this.timeline.add({ caption: undefined })
+    this.#comment = ''
   }
 
-  /** @param {string} text */
+  /**
+   * #addCaption handles a comment in a script. A figure's script controls every message, so its comment can serve as a
+   * frame's caption. A scene can't know how far the cluster will get, so its commands are narrated like typed ones.
+   * @param {string} text
+   */
   #addCaption(text) {
-    const isAtPrompt = this.cluster.commands && !this.scene
-    if (isAtPrompt) return
+    if (this.cluster.commands) {
+      this.#comment = text
+      return
+    }
 
     this.#endCaption()
     const isFirst = !this.timeline.last.caption
@@ -214,7 +234,6 @@ export class Recording {
   /** @param {Command} command */
   #addCommand(command) {
     const calls = this.#callsAt(command)
-    if (!command.done) this.#commandCaption = this.timeline.last.caption
 
     const moment = this.timeline.add(command.done ? { calls, act: { command }, hold: STEP } : { calls })
     pushBounded(this.commands, { ...command, at: moment.at, shown: moment.shown }, MAX_COMMANDS)
@@ -227,7 +246,12 @@ export class Recording {
 
     this.#routine.reset()
     this.#clientWords.clear()
-    if (!moment.caption) this.#beginLine(command.line, moment.shown, LOOKS.includes(command.line.split(' ')[0]))
+
+    // In a scene, a command that runs in the background is told as part of the one that it overlaps.
+    const current = this.lines.at(-1)
+    const overlaps = current?.comment === this.#comment && !current.answer
+    if (this.scene && (overlaps || command.line.startsWith('after '))) return
+    this.#beginLine(command.line, moment.shown, LOOKS.includes(command.line.replace(/^wait /, '').split(' ')[0]))
   }
 
   /**
@@ -235,14 +259,13 @@ export class Recording {
    * @param {Command} command
    */
   #callsAt({ line, done }) {
-    const { calls = [], caption } = this.timeline.last
+    const { calls = [] } = this.timeline.last
     if (done) return calls.map(call => (call.isDone ? call : { ...call, isDone: true }))
 
     // The requests of "run" aren't recorded, so after such a write we no longer know what a read should find.
     if (/\brun (put|append|cas|delete)\b/.test(line)) return []
 
-    const isSameFrame = caption && caption === this.#commandCaption
-    return calls.map(call => (call.isDone && !call.isPast && !isSameFrame ? { ...call, isPast: true } : call))
+    return calls.map(call => (call.isDone && !call.isPast ? { ...call, isPast: true } : call))
   }
 
   /** @param {Fault[]} faults */

@@ -1,12 +1,13 @@
 // The captions for the end of a client's request. What the client got matters more than how the nodes got there.
 /** @import { Call } from './calls.js' */
 /** @import { Caption, Phrase } from './claims.js' */
+/** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
-import { earlierAttempt, isWrite, outcomeOf } from './calls.js'
+import { earlierAttempt, isWrite, outcomeOf, writesTo } from './calls.js'
 import { alarm, caption, named, say, tallied, they } from './claims.js'
 import { fieldsOf } from './events.js'
-import { leaderOf } from './node.js'
-import { isReached, pollOf } from './quorum.js'
+import { leaderOf, namesakeOf } from './node.js'
+import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { divergedKeys, readsDivergedCopy, reports, valueOf } from './stores.js'
 import { whyStuck } from './summary.js'
 import { quote, spell } from './words.js'
@@ -49,11 +50,13 @@ export function surpriseIn(scene, call) {
   const outcome = outcomeOf(call)
   if (outcome === 'unknown') return undefined
   if (outcome === 'refused') {
-    const isLeaderless = response.text === 'unavailable' && node?.traced && node.role !== 'leader' && !node.leader
-    const reason = isLeaderless ? 'it doesn’t know of a leader' : REFUSALS[response.text ?? '']
-    const headline = say`${server} refuses ${asked}${reason ? `, because ${reason}` : ` with ${quote(response.text)}`}.`
+    const reason = node && reasonToRefuse(scene, node, call)
+    const what = fieldsOf(request).op === 'register' ? 'to open a session' : asked
+    const headline = say`${server} refuses ${what}${reason ? say`, because ${reason}` : ` with ${quote(response.text)}`}.`
     const isLogged = scene.frame?.turns.some(({ before, after }) => after.commit_index > before.commit_index)
-    return caption(headline, isLogged ? 'The entry is committed, but it doesn’t change the store.' : obstacleIn(scene))
+    const isCutOff = node && node.voters.length > 0 && !canReachMajority(scene, node)
+    const obstacle = obstacleIn(scene) || (isCutOff ? `${node.name} can’t reach a majority of the cluster.` : '')
+    return caption(headline, isLogged ? 'The entry is committed, but it doesn’t change the store.' : obstacle)
   }
 
   const entry = node?.log.findLast(entry => entry.text === request.text)
@@ -77,6 +80,21 @@ export function surpriseIn(scene, call) {
 
   const report = fieldsOf(request).op === 'append' ? alarm : caption // repeating a put or a delete is harmless
   return report(say`${server} applies ${asked} a second time.`, 'The first attempt worked, but its response was lost.')
+}
+
+/** @param {Scene} scene @param {Node} node @param {Call} call */
+function reasonToRefuse(scene, node, { request, response }) {
+  const code = response?.text ?? ''
+  const { key } = fieldsOf(request)
+  const write = writesTo(scene.calls ?? [], key).findLast(call => outcomeOf(call) === 'ok')?.request
+  const isBehind = write && fieldsOf(write).op === 'put' && valueOf(node, key) !== fieldsOf(write).value
+  if (code === 'stale' && isBehind && reports(node, key)) return `it hasn’t applied the client’s ${quote(write.text)}`
+
+  const round = pollOf(scene, node.name, 'read')
+  if (round && !isReached(round)) return say`only ${tallied(round, 'confirms')} that it still leads`
+  if (!node.traced || node.role === 'leader') return REFUSALS[code]
+  if (namesakeOf(node, scene.nodes) && node.voters.length === 0) return `the cluster knows only the old ${node.name}`
+  return code === 'unavailable' && !node.leader ? 'it doesn’t know of a leader' : REFUSALS[code]
 }
 
 /**
@@ -164,7 +182,10 @@ export function describeCall(scene, call) {
     return caption(say`${server} executes ${asked} and responds to the client.`)
   }
   if (!scene.features.includes('cluster')) return caption(say`${server} responds with ${result} from its store.`)
-  return caption(say`${server} responds with ${result} without asking any other node.`, compareValues(scene, call))
+  const { within } = fieldsOf(request)
+  const bound = within ? `The client accepts a value that is up to ${within} stale.` : ''
+  const detail = say`${bound} ${compareValues(scene, call)}`
+  return caption(say`${server} responds with ${result} without asking any other node.`, detail)
 }
 
 /** @param {Scene} scene @param {Call} call */

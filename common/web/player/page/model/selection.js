@@ -2,18 +2,15 @@
 /** @import { Moment } from './timeline.js' */
 /** @import { Kind, Topic } from './topics.js' */
 import { canReachMajority } from './quorum.js'
-import { priorityOf } from './topics.js'
+import { lastOf, priorityOf } from './topics.js'
 
 const MAX_TOPICS = 4
 
 /** Topics about a result are ordered by their end, and all others by their start. @type {Kind[]} */
-const RESULTS = ['count', 'commit', 'noOp', 'change', 'read', 'answer', 'learn']
+const RESULTS = ['split', 'count', 'commit', 'noOp', 'change', 'read', 'answer', 'learn']
 
 /** @type {Kind[]} */
-const ELECTION = ['poll', 'campaign', 'grant', 'deny', 'taken', 'count']
-
-/** @param {Topic} topic */
-export const lastOf = ({ moments }) => moments[moments.length - 1]
+const ELECTION = ['poll', 'campaign', 'grant', 'deny', 'taken', 'split', 'count']
 
 /** @param {Topic} topic */
 const timeOf = topic => (RESULTS.includes(topic.kind) ? lastOf(topic) : topic.moments[0]).shown
@@ -22,10 +19,11 @@ const timeOf = topic => (RESULTS.includes(topic.kind) ? lastOf(topic) : topic.mo
  * selectTopics returns the most important topics in chronological order. Each one ends before the next one does.
  * @param {Topic[]} topics
  * @param {string} command the command that caused them, if any
+ * @param {boolean} isBrief whether to leave out the routine steps, because a scene has many commands
  */
-export function selectTopics(topics, command) {
+export function selectTopics(topics, command, isBrief) {
   const candidates = withoutHopelessElections(topics, command)
-    .filter(topic => !isIncidental(topic, command))
+    .filter(topic => !isIncidental(topic, command) && !(isBrief && isRoutine(topic, topics)))
     .sort((a, b) => timeOf(a) - timeOf(b))
   const ranked = candidates.toReversed().sort((a, b) => priorityOf(b) - priorityOf(a))
   const chosen = candidates.filter(topic => ranked.indexOf(topic) < MAX_TOPICS)
@@ -39,6 +37,19 @@ export function selectTopics(topics, command) {
     limit = lastOf(topic).shown
   }
   return chosen
+}
+
+/**
+ * isRoutine reports whether a topic only leads up to a result that gets its own frame, or follows from that result.
+ * @param {Topic} topic
+ * @param {Topic[]} all
+ */
+function isRoutine({ kind, moments }, all) {
+  const has = (/** @type {Kind} */ kind) => all.some(topic => topic.kind === kind)
+  if (kind === 'append') return has('commit') && !moments[0].act.turn?.after.log.at(-1)?.config
+  if (kind === 'forward') return has('answer') && !moments.some(moment => moment.act.message?.lost)
+  if (kind === 'grant') return has('count')
+  return ['learn', 'reject', 'poll', 'taken'].includes(kind)
 }
 
 /**

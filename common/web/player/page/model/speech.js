@@ -7,8 +7,9 @@ import { outcomeOf } from './calls.js'
 import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { advantageOf } from './marks.js'
 import { isHeartbeat, isRejection, isReply, isSuccess, labelOf } from './messages.js'
-import { entryAt, isCampaigning, progressOf } from './node.js'
+import { entryAt, isCampaigning, namesakeOf, progressOf } from './node.js'
 import { readsDivergedCopy } from './stores.js'
+import { seconds, tagOf } from './words.js'
 
 /** @typedef {Scene['flights']} Flights */
 
@@ -58,6 +59,7 @@ export function speechOf({ nodes, frame }, node, m) {
       if (!isHeartbeat(m)) return `save ${labelOf(m)}`
       return f.leaderCommit && node.reads.count === 0 ? `committed up to ${f.leaderCommit}` : 'I’m still the leader'
     case 'RequestVoteReply':
+      if (receiver && (m.term ?? 0) < receiver.term) return `a late vote for ${receiver.name}, from term ${m.term}`
       return `✓ I vote for ${nameOf(m.to)}`
     case 'InstallSnapshot':
       return `${nameOf(m.to)}, here’s my snapshot`
@@ -103,6 +105,9 @@ export function remarkOn({ nodes, features, frame }, node) {
     return `installs the snapshot; its log ${installs.before.last_index ? `ended at ${installs.before.last_index}` : 'was empty'}`
   if (node.snapshot_received) return `has ${node.snapshot_received} bytes of a snapshot`
 
+  const namesake = namesakeOf(node, nodes)
+  if (namesake) return `${tagOf(node.id)} isn’t the member ${tagOf(namesake)}`
+
   const isElection = nodes.some(other => other.role === 'candidate' && other.term === node.term)
   if (!features.includes('elections') || !isElection || isCampaigning(node) || !node.voted_for) return ''
   return `voted for ${node.voted_for === node.id ? 'itself' : nameOf(node.voted_for)}`
@@ -130,6 +135,8 @@ export function describeOutcome(scene, call) {
   if (response.lost) return '? response lost'
   if (outcomeOf(call) === 'unknown') return `? ${response.text}`
   if (!missed && readsDivergedCopy(scene, call)) return `${response.text}, from a diverged copy`
+  const { staleness } = fieldsOf(response)
+  if (!missed && staleness) return `✓ ${response.text}, up to ${seconds(staleness)} stale`
   if (!missed) return `${outcomeOf(call) === 'ok' ? '✓' : '✗'} ${response.text}`
 
   const { op, value } = fieldsOf(missed.request)

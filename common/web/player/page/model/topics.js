@@ -8,6 +8,7 @@ import { deletedIn } from './actions.js'
 import { fieldsOf, hasRequest, nameOf, receivedIn } from './events.js'
 import { isHeartbeat, isRejection } from './messages.js'
 import { entryAt, isCampaigning } from './node.js'
+import { isSplit } from './quorum.js'
 import { quote } from './words.js'
 
 /**
@@ -28,7 +29,7 @@ const BY_PRIORITY = /** @type {const} */ ([
   ['append', 'grant'],
   ['campaign'],
   ['snapshot', 'catchUp'],
-  ['commit', 'change', 'read', 'forward', 'install', 'deny'],
+  ['commit', 'change', 'read', 'forward', 'install', 'deny', 'split'],
   ['process', 'faults', 'answer', 'error', 'stepDown', 'erase', 'refuse'],
 ])
 
@@ -39,6 +40,9 @@ export function priorityOf({ kind, moments }) {
   const isVictory = kind === 'count' && moments.at(-1)?.act.turn?.after.role === 'leader'
   return isVictory ? TOP_PRIORITY : BY_PRIORITY.findIndex(kinds => kinds.some(other => other === kind))
 }
+
+/** @param {{moments: Moment[]}} topic */
+export const lastOf = ({ moments }) => moments[moments.length - 1]
 
 /** @param {Moment[]} moments */
 export function topicsOf(moments) {
@@ -93,7 +97,9 @@ function isWorthShowing({ kind, moments, request }, all) {
         const leader = topic.kind === 'append' && topic.request && topic.moments[0].act.turn?.after
         return leader && turn && leader.last_index > turn.after.commit_index
       })
-      return !has('answer') && !turn?.step.retries && !isSurprise && !isOldNews
+      // A commit's frame waits for the response, and the followers' news mustn't come before it.
+      const isEarly = all.some(topic => topic.kind === 'commit' && lastOf(topic).shown > lastOf({ moments }).shown)
+      return !has('answer') && !turn?.step.retries && !isSurprise && !isOldNews && !isEarly
     }
     case 'read':
       return request || !has('change')
@@ -125,6 +131,7 @@ export function isAbout(kind, { step, before, after }, m) {
     case 'taken':
       return belongsTo('RequestVote')
     case 'count':
+    case 'split':
       return m.kind === 'RequestVoteReply'
     case 'stepDown':
       return (m.term ?? 0) > before.term
@@ -171,7 +178,7 @@ function keyOf(moment, request, topics) {
     [...topics.values()].some(topic => topic.moments.some(({ act }) => act.message && act.message === call?.response))
   const endsCall = command ? !isShown() : message?.to === 'client' || (message === asked && asked?.lost)
   if (asked && endsCall) return keyOfOutcome(asked, call?.response ?? message, moment, topics)
-  if (errorOf(command)) return ['error']
+  if (!asked && errorOf(command)) return ['error']
   if (message?.from === 'client') return undefined
 
   // Without a log, nodes send each other requests and responses.
@@ -179,18 +186,14 @@ function keyOf(moment, request, topics) {
   return message?.kind === 'Response' && request ? ['answer', asked?.text] : undefined
 }
 
-/** The requests of these commands aren't recorded, so only the lab's answer shows how they ended. */
-const ADMIN_COMMANDS = ['lead', 'snapshot', 'init', 'add', 'remove', 'replace', 'transfer']
-
 /**
- * errorOf returns the error with which an administrative command has ended, if any.
+ * errorOf returns the error with which a command has ended, if any. It's all we know of a request that wasn't recorded,
+ * such as an administrative one, or one for a dead node.
  * @param {Command | undefined} command
  */
 export function errorOf(command) {
-  if (!command || !ADMIN_COMMANDS.includes(command.line.split(' ')[0])) return undefined
-
-  const match = command.answer?.match(/^error (\w+): (.+)/)
-  return match ? { line: command.line, code: match[1], reason: match[2] } : undefined
+  const match = command?.answer?.match(/^error (\w+): (.+)/)
+  return command && match ? { line: command.line.split(' => ')[0], code: match[1], reason: match[2] } : undefined
 }
 
 /**
@@ -241,7 +244,7 @@ function keyOfTurn(turn, nodes, topics) {
   if (after.snapshot_index > before.snapshot_index) return ['snapshot']
 
   const election = keyInElection(turn, sent)
-  if (election) return election
+  if (election) return election[0] === 'count' && isSplit(nodes, after.term) ? ['split', after.term] : election
   if (after.role === 'leader') return keyOfLeader(turn)
 
   const rejection = sent.find(m => m.kind === 'AppendEntriesReply' && isRejection(m))

@@ -71,7 +71,8 @@ function flightView(sheet, flight) {
   const isSuspect = sheet.calls.some(
     call => call.response?.key === message.key && (call.missed || readsDivergedCopy(sheet.scene, call)),
   )
-  const good = isSuccess(message) && !isSuspect && !quiet && !lost
+  const isLate = (message.term ?? Infinity) < (receiver?.term ?? 0)
+  const good = isSuccess(message) && !isSuspect && !isLate && !quiet && !lost
   const heavy = message.kind === 'InstallSnapshot'
   const part = (START + (1 - START) * progress) * (lost ? arc.breach : 1)
 
@@ -80,7 +81,7 @@ function flightView(sheet, flight) {
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // the arrow may move before a click completes
   }
-  const tip = lost && progress === 1 ? !quiet && crossView(arc) : headView(arc, part)
+  const tip = lost && progress === 1 ? crossView(arc) : headView(arc, part)
   return h(
     'g.message',
     attributes,

@@ -1,5 +1,5 @@
 // The two shapes that the views share: a log entry's cell, and the slots that count a majority.
-/** @import { Entry } from '../model/events.js' */
+/** @import { Entry, Message } from '../model/events.js' */
 /** @import { Tally } from '../model/quorum.js' */
 import { nameOf } from '../model/events.js'
 import { range } from '../model/lists.js'
@@ -26,13 +26,16 @@ export function cellView({ index, term, text = '' }, committed, { words = '', ma
 
 /**
  * slotsView draws one slot for each node needed for a majority. The slots inherit their term color from an ancestor.
- * @param {Tally} tally
+ * @param {Tally & {late?: Message}} tally a late vote keeps the color of its own term
  */
 export function slotsView(tally) {
-  const { yes, needed } = tally
+  const { yes, needed, late } = tally
+  const colourOf = (/** @type {string} */ id) => (late && id === late.from ? termClass(late.term ?? 0) : '')
   return h(
     'span.slots',
     { role: 'img', 'aria-label': `${yes.map(nameOf).join(', ') || 'none'}: ${verdictOf(tally)}` },
-    range(0, needed - 1).map(i => h('i', { class: classes({ filled: yes[i] }) }, nameOf(yes[i] ?? ''))),
+    range(0, needed - 1).map(i =>
+      h('i', { class: `${classes({ filled: yes[i] })} ${colourOf(yes[i])}` }, nameOf(yes[i] ?? '')),
+    ),
   )
 }

@@ -3,7 +3,8 @@
 /** @import { Node } from '../model/node.js' */
 import { nameOf } from '../model/events.js'
 import { clamp, range } from '../model/lists.js'
-import { count, shorten } from '../model/words.js'
+import { replacedIn } from '../model/node.js'
+import { count, shorten, tagOf } from '../model/words.js'
 import { textWidth } from './parts.js'
 
 /**
@@ -27,14 +28,16 @@ const MAX_SPARE = 26
  * @param {Entry} entry
  */
 export function wordsOf({ text = '', config }) {
-  if (!config) return shorten(text.replace(/^put (\S+) /, '$1=').replace(/^append (\S+) /, '$1+='), 14)
+  const short = text.replace(/^put (\S+) /, '$1=').replace(/^append (\S+) /, '$1+=')
+  if (!config) return shorten(short.length > 14 ? short.replace(/^(cas \S+) .*/, '$1') : short, 14)
 
   const { voters = [], next, joint } = config
   if (joint) return 'joint'
   if (!next) return count(voters.length, 'voter')
 
-  const added = next.filter(id => !voters.includes(id)).map(id => `+${nameOf(id)}`)
-  const removed = voters.filter(id => !next.includes(id)).map(id => `−${nameOf(id)}`)
+  const label = replacedIn(config).length > 0 ? tagOf : nameOf
+  const added = next.filter(id => !voters.includes(id)).map(id => `+${label(id)}`)
+  const removed = voters.filter(id => !next.includes(id)).map(id => `−${label(id)}`)
   return shorten([...added, ...removed].join(' '), 14)
 }
 

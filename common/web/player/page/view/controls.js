@@ -55,13 +55,14 @@ function nextButton(player) {
 }
 
 /**
- * counterView shows the frame's command, and its position among that command's frames.
+ * counterView shows the frame's command, and its position among the frames of that command or of its scene.
  * @param {Player} player
  */
 export function counterView({ playback: { frame, frames } }) {
   if (!frame) return h('p.counter', {}, '')
 
-  const own = frames.filter(other => other.line === frame.line)
+  const isInScene = (/** @type {typeof frame} */ { line }) => line.comment !== undefined
+  const own = frames.filter(other => (isInScene(frame) ? isInScene(other) : other.line === frame.line))
   const number = own.indexOf(frame) + 1
   return h(
     'p.counter',

@@ -24,6 +24,7 @@ export function fullView(player, view) {
       h('b.notice.bad', { role: 'status' }, notice),
       !isPlain && safetyView(view),
     ),
+    commentView(player),
     captionView(player, view),
     h(
       'div.stage',
@@ -46,6 +47,7 @@ export function figureView(player, view) {
   const last = player.recording.view(timeline.end)
   return [
     h('header', {}, h('h2', {}, title), counterView(player)),
+    commentView(player),
     captionView(player, view),
     h('div.cluster'),
     h('div.stack', {}, violationsView(view), h('div', { 'aria-hidden': true }, violationsView(last))),
@@ -58,13 +60,29 @@ export function figureView(player, view) {
 const detailsView = (player, view) => inspectorView(player, view) ?? (player.showsWhy && whyView(player))
 
 /**
- * captionView also lays out all of a script's captions invisibly, so that the rows below never move.
+ * commentView shows the scene's comment on the current command. It lays out the others invisibly, to reserve room.
+ * @param {Player} player
+ */
+function commentView({ recording, playback }) {
+  const all = new Set(recording.lines.flatMap(line => line.comment || []))
+  const current = recording.lines.findLast(line => line.start <= playback.position)?.comment
+  return h(
+    'div.comment.stack',
+    {},
+    [...all].map(comment => h('p', { 'aria-hidden': comment === current ? undefined : true }, comment)),
+  )
+}
+
+/**
+ * captionView also lays out all of a figure's captions invisibly, so that the rows below never move.
  * @param {Player} player
  * @param {View} view
  */
-function captionView({ recording, isPlain }, view) {
+function captionView({ recording, isPlain, compact }, view) {
   const { caption } = view
-  const scripted = recording.frames().flatMap(frame => (frame.line.captions.size > 0 && frame.caption) || [])
+  const scripted = recording
+    .frames()
+    .flatMap(frame => ((compact || frame.line.captions.size > 0) && frame.caption) || [])
 
   return h(
     'div.caption.stack',

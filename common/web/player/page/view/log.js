@@ -115,9 +115,7 @@ export function storeView({ scene, options, hasLogs }, node) {
   const keys = hasLogs || all.length > 3 ? new Set([...asked, ...differingKeys(scene.nodes), ...all]) : all
 
   const diverged = divergedKeys(scene, node)
-  const hasApplied = scene.frame?.turns.some(
-    t => t.after.name === node.name && t.before.applied_index < node.applied_index,
-  )
+  const earlier = scene.frame?.turns.find(({ before }) => before.name === node.name)?.before
   const staleValue = call?.missed && call.response?.from === node.name && fieldsOf(call.response).value
 
   const pairs = [...keys].flatMap(key => {
@@ -126,8 +124,9 @@ export function storeView({ scene, options, hasLogs }, node) {
     const wrong = diverged.includes(key) || (isAsked && (value ?? '') === staleValue)
     if (!reports(node, key) || (value === undefined && !wrong)) return []
 
+    const fresh = earlier && reports(earlier, key) && valueOf(earlier, key) !== value
     const content = value === undefined ? `no ${key}` : [`${key} = `, h('span', { 'data-key': key }, value)]
-    return h('span.pair', { class: classes({ wrong, fresh: isAsked && hasApplied }) }, wrong && '✗ ', content)
+    return h('span.pair', { class: classes({ wrong, fresh }) }, wrong && '✗ ', content)
   })
 
   // The plain view hides the log, so show saved writes here instead.

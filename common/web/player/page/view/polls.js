@@ -3,6 +3,7 @@
 /** @import { Sheet } from './sheet.js' */
 import { nameOf } from '../model/events.js'
 import { byNumber } from '../model/lists.js'
+import { replacedIn } from '../model/node.js'
 import { verdictOf } from '../model/quorum.js'
 import { slotsView } from './cells.js'
 import { classes, h } from './dom.js'
@@ -30,19 +31,22 @@ export function besideView({ polls, ys, top, bottom }) {
 }
 
 /** @param {Poll} poll */
-export function pollView({ node, what, tallies, objection }) {
+export function pollView({ node, what, tallies, objection, late }) {
   const isJoint = tallies.length > 1
 
-  return tallies.map(tally => {
+  const replaced = replacedIn(node).map(nameOf)
+
+  return tallies.map((tally, i) => {
     const good = tally.reached && !objection
     const verdict = objection ? `${tally.yes.length} of ${tally.voters.length}, ${objection}` : verdictOf(tally)
+    const which = replaced.map(name => `, ${i === 0 ? 'old' : 'new'} ${name}`)
     return h(
       'div.poll',
       { class: `${termClass(node.term)} ${classes({ joint: isJoint })}`, 'data-poll': node.name },
-      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters)),
-      slotsView({ ...tally, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
+      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters), which),
+      slotsView({ ...tally, late, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
       h('span.what', {}, tally.yes.length > tally.needed && `+${tally.yes.length - tally.needed} `, what),
-      h('b.verdict', { class: classes({ good }) }, good && '✓ ', verdict),
+      h('b.verdict', { class: classes({ good, bad: late }) }, good && '✓ ', verdict),
     )
   })
 }

@@ -2,6 +2,7 @@
 /** @import { Call } from '../model/calls.js' */
 /** @import { Node } from '../model/node.js' */
 /** @import { Sheet } from './sheet.js' */
+import { fieldsOf } from '../model/events.js'
 import { faultyLinks } from '../model/groups.js'
 import { isRejection, plainLabelOf } from '../model/messages.js'
 import { isDown, leaderOf, roleOf } from '../model/node.js'
@@ -121,21 +122,23 @@ export function clientView({ scene, calls, ys }) {
     h(
       'div.calls',
       {},
-      calls.map((call, i) => callView(scene, call, i)),
+      calls.map((call, i) => callView(scene, call, calls[i - 1])),
     ),
   )
 }
 
-/** @param {Sheet['scene']} scene @param {Call} call @param {number} i */
-function callView(scene, call, i) {
+/** @param {Sheet['scene']} scene @param {Call} call @param {Call} [earlier] */
+function callView(scene, call, earlier) {
   const { request, missed } = call
   const outcome = describeOutcome(scene, call)
+  const { within } = fieldsOf(request)
+  const command = earlier?.request.text === request.text ? 'retry' : `${request.text}${within && ` within ${within}`}`
   return [
-    i > 0 && h('span.soft', {}, 'then'),
+    earlier && h('span.soft', {}, 'then'),
     h(
       'span.call',
       { class: classes({ wrong: missed }) },
-      h('span', {}, `${request.text} @${request.to}`),
+      h('span', {}, `${command} @${request.to}`),
       h('b', { class: missed ? 'bad' : classes({ good: outcome.startsWith('✓') }) }, outcome),
     ),
   ]

@@ -93,6 +93,7 @@ function legendView({ scene, marks, losses, hasLogs }) {
     ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
     ['entry committed', 'known to be committed', logs.some(node => node.log[0]?.index <= node.commit_index)],
     ['entry compared', 'compared', marks.some(mark => mark.kind === 'compared')],
+    ['entry repeated', 'the same request', marks.some(mark => mark.kind === 'repeated')],
     ['entry counted', 'being counted', marks.some(mark => mark.kind === 'counted')],
     ['entry broken', 'breaks a rule', marks.some(mark => mark.kind === 'broken')],
     ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
