@@ -21,17 +21,31 @@ export function sceneOf(steps) {
   const ended = handled ? [{ message: handled, progress: 1, lost: isDrop(steps[last]) }] : []
   const waiting = board.violation ? [] : messagesOf(board).map(message => ({ message, progress: WAITING, waits: true }))
 
-  // The bug may have struck long before the last move, so the ending shows what was counted and erased in all of them.
-  const first = board.violation ? 1 : Math.max(1, last)
+  const violations = board.violation ? violationsOf(steps) : {}
 
   return {
     nodes,
     features: ['cluster', 'log', 'elections'],
     faults: [],
     flights: [...ended, ...waiting],
-    frame: { turns: range(first, last).map(i => turnAt(steps, i)) },
-    violations: board.violation ? violationsOf(steps) : {},
+    frame: { turns: turnsOf(steps, violations) },
+    violations,
   }
+}
+
+/**
+ * turnsOf returns the moves that the picture explains. That's usually the last one, but if the wrong node has become
+ * the leader, the bug may have struck much earlier, so the picture shows what was counted and erased along the way.
+ * @param {MoveResult[]} steps
+ * @param {NonNullable<Scene['violations']>} violations
+ */
+function turnsOf(steps, violations) {
+  const turns = range(1, steps.length - 1).map(i => turnAt(steps, i))
+  if (violations['Election Safety']) return turns
+  if (!violations['Leader Completeness']) return turns.slice(-1)
+
+  // An earlier leader's tally should show how it committed the lost entry, and not how it was elected.
+  return turns.filter((turn, i) => i === turns.length - 1 || turn.before.role !== 'candidate')
 }
 
 /** @param {MoveResult} step */

@@ -6,7 +6,7 @@
 /** @import { Turn } from './timeline.js' */
 import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { areApart, groupsOf } from './groups.js'
-import { isCampaigning, leaderOf, progressOf } from './node.js'
+import { entryAt, isCampaigning, leaderOf, progressOf } from './node.js'
 
 /**
  * @typedef {{name: string, voters: string[], yes: string[], needed: number, reached: boolean}} Tally
@@ -20,6 +20,8 @@ import { isCampaigning, leaderOf, progressOf } from './node.js'
  * @property {string} [objection] why the majority isn't enough
  * @property {Message} [late] a vote from an earlier term that it has counted, which takes a bug
  */
+
+const OLD_TERM = 'but from an old term'
 
 /**
  * tallyOf counts the voters that agree.
@@ -173,13 +175,14 @@ function copiesPoll(node, turns) {
     const index = commit.after.commit_index
     // A new configuration only applies from the next step, but the leader stops tracking removed nodes immediately.
     const counter = { ...commit.before, progress: [...commit.after.progress, ...commit.before.progress] }
-    return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(counter, index) }
+    const objection = (entryAt(node, index)?.term ?? node.term) < node.term ? OLD_TERM : undefined
+    return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(counter, index), objection }
   }
   if (node.last_index <= node.commit_index) return undefined
 
   const held = heldBack(node).at(-1)
   const index = held?.index ?? node.last_index
-  const objection = held && 'but from an old term'
+  const objection = held && OLD_TERM
   return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(node, index), objection }
 }
 

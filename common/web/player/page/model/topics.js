@@ -244,7 +244,7 @@ function keyOfTurn(turn, nodes, topics) {
   if (after.snapshot_index > before.snapshot_index) return ['snapshot']
 
   const election = keyInElection(turn, sent)
-  if (election) return election[0] === 'count' && isSplit(nodes, after.term) ? ['split', after.term] : election
+  if (election) return election[0] === 'count' && isSplit(nodes, after.term) ? ['split'] : election
   if (after.role === 'leader') return keyOfLeader(turn)
 
   const rejection = sent.find(m => m.kind === 'AppendEntriesReply' && isRejection(m))
@@ -299,7 +299,8 @@ function keyOfLeader({ step, before, after }) {
   const acknowledged = receivedIn(step).map(m => (fieldsOf(m).success ? fieldsOf(m).index : 0))
   const index = after.commit_index > before.commit_index ? after.commit_index : Math.max(0, ...acknowledged)
   const entry = index > before.commit_index ? entryAt(after, index) : undefined
-  if (entry) {
+  const onlyConfirms = after.reads.count > 0 && after.commit_index === before.commit_index
+  if (entry && !onlyConfirms) {
     if (isWrite(entry)) return ['commit', after.name, index]
     if (entry.config) return entry.config.next && !entry.config.joint ? undefined : ['change', after.name, index]
     return entry.session ? undefined : ['noOp', after.name, index]

@@ -171,7 +171,7 @@ function reserver() {
   /** @type {Sheet['take']} */
   return (left, width, y) => {
     const right = left + width + 4
-    const isFree = !taken.some(other => Math.abs(other.y - y) < 13 && other.left < right && left < other.right)
+    const isFree = !taken.some(other => Math.abs(other.y - y) < 15 && other.left < right && left < other.right)
     if (isFree) taken.push({ left, right, y })
     return isFree
   }
@@ -211,6 +211,7 @@ function plotView(diagram, sheet) {
 
   const commands = diagram.commands.map((command, i) => commandView(command, diagram.commands[i + 1], sheet))
   const timeouts = diagram.timeouts.filter(({ timer, shown }) => isOnPage(timer.start, shown))
+  for (const { timer, shown } of timeouts) sheet.take(sheet.x(shown) - 5, 6, sheet.y(timer.name) + 4) // its dot
   const timers = timeouts.map(timeout => timersView(timeout, sheet))
   const lanes = diagram.lanes.map(lane => laneView(lane, sheet))
   const flights = diagram.messages.filter(({ start, end }) => isOnPage(start, end))
@@ -325,7 +326,7 @@ function timersView({ shown, timer, rivals }, sheet) {
   })
   const words = [
     h('circle', { cx: end, cy: y(timer.name), r: 5 }),
-    label(sheet, 'event', ['times out'], { x: end - 32, y: y(timer.name) - 7 }),
+    label(sheet, 'event', ['times out'], { x: end - 38, y: y(timer.name) - 7 }),
     pitch >= 20 &&
       all.map(({ name, start, timeout }) =>
         label(sheet, 'timeout', [`timer: ${timeout} ms`], { x: x(start) + 56, y: y(name) - 5 }),

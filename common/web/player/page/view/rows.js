@@ -88,13 +88,14 @@ function legendView({ scene, marks, losses, hasLogs }) {
   const { nodes, timers } = scene
   const logs = hasLogs ? nodes : []
   const colour = termClass(Math.max(0, ...logs.map(node => node.last_term)))
+  const repeats = marks.some(mark => mark.kind === 'repeated') // the same outline can't mean two things
   const items = [
     ['entry erased bad', 'committed but lost', losses.some(loss => loss.wasCommitted)],
     ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
     ['entry committed', 'known to be committed', logs.some(node => node.log[0]?.index <= node.commit_index)],
     ['entry compared', 'compared', marks.some(mark => mark.kind === 'compared')],
-    ['entry repeated', 'the same request', marks.some(mark => mark.kind === 'repeated')],
-    ['entry counted', 'being counted', marks.some(mark => mark.kind === 'counted')],
+    ['entry repeated', 'the same request', repeats],
+    ['entry counted', 'being counted', marks.some(mark => mark.kind === 'counted') && !repeats],
     ['entry broken', 'breaks a rule', marks.some(mark => mark.kind === 'broken')],
     ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
     ['wrong', 'diverged, and won’t be repaired', nodes.some(node => divergedKeys(scene, node).length > 0)],

@@ -19,7 +19,7 @@ export const WIDE_FROM = 560
 const MAX_WIDTH = 1040
 
 const WIDTHS = {
-  wide: { margin: 56, name: 82, words: 220, poll: 164, store: 84, button: 62 },
+  wide: { margin: 56, name: 82, words: 320, poll: 180, store: 84, button: 62 },
   narrow: { margin: 28, name: 62, words: Infinity, poll: 0, store: 58, button: 46 },
 }
 const GUTTER = 10 // for the client's messages, to the left of all others
