@@ -19,6 +19,8 @@ func TestDecode_KindsAndFields(t *testing.T) {
 		{`{"voted":{"granted":true,"pre_vote":true}}`, PreVoteReply, Fields{VoteGranted: true}},
 		{`{"snapshot":{"last_index":3,"data":"YWI="}}`, InstallSnapshot, Fields{LastIncludedIndex: 3, Bytes: 2}},
 		{`{"id":1,"op":"append","key":"x","seq":2,"done":2}`, ClientRequest, Fields{Op: "append", Key: "x", Seq: 2}},
+		{`{"op":"get","max_staleness_ms":3600000}`, ClientRequest, Fields{Op: "get", Within: "1h"}},
+		{`{"id":1,"ok":true,"staleness_ms":40}`, ClientResponse, Fields{OK: true, Staleness: 40}},
 		{`{"id":1,"ok":false}`, ClientResponse, Fields{}},
 		{`{"write":{"command":{"op":"put"}}}`, ClientRequest, Fields{Op: "put"}},
 		{`{"done":1}`, ClientResponse, Fields{OK: true}},

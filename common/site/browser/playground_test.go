@@ -49,7 +49,8 @@ func TestPlayground_CardPlaysItsScene(t *testing.T) {
 	require.NotContains(t, p.text(), "Three nodes become five", "that's a scene of stage 7")
 
 	p.click(`[data-stage="5"] [value="play leader-partitioned"]`)
-	p.wait(`document.querySelector('.headline').innerText === 'The leader n1 is in the minority.'`)
+	p.wait(`document.querySelector('.headline').innerText === 'n1 and n2 are cut off from n3, n4 and n5.'`)
+	require.Contains(t, eval[string](p, `document.querySelector('.comment').innerText`), "n1 is in the minority")
 }
 
 var offeredBug = regexp.MustCompile(`make (\w+) (STAGE=\d BUG=\w+)`)

@@ -22,7 +22,8 @@ type Event struct {
 	// Scene is the title of a scene that is starting. An empty string ends the scene and clears its last caption.
 	Scene *string `json:"scene,omitempty"`
 
-	// Caption explains the events from here to the next caption.
+	// Caption is a script's comment on the events from here to the next one. In a figure, it's the caption of a frame.
+	// In a scene, it appears above the captions that the player generates.
 	Caption string `json:"caption,omitempty"`
 
 	// Faults lists all the link faults now in effect, replacing any earlier list.
