@@ -204,7 +204,7 @@ function answer({ scene, call }) {
 /** @param {Facts} facts */
 function error({ moments }) {
   const { line, code, reason } = errorOf(moments[0].act.command) ?? {}
-  return caption(`${quote(line)} ends with the error ${quote(code)}.`, `${reason}.`)
+  return caption(`${quote(line)} ends with ${code ? `the error ${quote(code)}` : 'an error'}.`, `${reason}.`)
 }
 
 /**

@@ -179,7 +179,12 @@ function timeoutIn({ timeline, timers }, { act: { turn }, nodes, shown, at }) {
     if (!timer) return []
 
     const elapsed = timer.timeout - timer.left
-    return { ...timer, name: node.name, elapsed, start: timeline.shownAt(at - elapsed) }
+    // The playback stretches the instant in which a leader steps down, and its timer only starts after that.
+    const start = timeline.shownAt(at - elapsed)
+    const led = timeline.moments.findLast(
+      moment => moment.shown < start || (moment.shown < shown && nodeIn(moment, node.name)?.role === 'leader'),
+    )
+    return { ...timer, name: node.name, elapsed, start: Math.max(start, led?.shown ?? 0) }
   })
 
   const timer = running.find(timer => timer.name === turn.after.name)

@@ -17,7 +17,9 @@ import { pollsOf } from './quorum.js'
 export function marksOf(scene) {
   const violations = Object.values(scene.violations ?? {}).flatMap(violation => violation ?? [])
   const cells = {
-    broken: violations.flatMap(({ nodes, index }) => nodes.map(name => ({ name, index }))),
+    broken: violations.flatMap(({ nodes, index, lost = [] }) =>
+      nodes.filter(name => !hasRegained(scene, name, lost[0])).map(name => ({ name, index })),
+    ),
     compared: comparisonsOf(scene),
     repeated: repeatsOf(scene),
     counted: pollsOf(scene).map(({ node, index }) => ({ name: node.name, index })),
@@ -26,6 +28,10 @@ export function marksOf(scene) {
     all.flatMap(({ name, index }) => (index ? { name, index, kind } : [])),
   )
 }
+
+/** @param {Scene} scene @param {string} name @param {Entry} [lost] */
+const hasRegained = ({ nodes }, name, lost) =>
+  lost && nodes.some(node => node.name === name && entryAt(node, lost.index)?.term === lost.term)
 
 /**
  * repeatsOf returns the entries of both attempts, if the client's request is a retry that is in the log twice.

@@ -130,13 +130,13 @@ export function pollsOf({ nodes, features, frame, calls = [] }) {
 }
 
 /**
- * isRemoved reports whether a node is missing from the latest configuration, which it may never have received.
+ * isRemoved reports whether a node isn't a voter in the latest configuration, which it may never have received.
  * @param {Node} node
  * @param {Node[]} nodes
  */
 function isRemoved({ id }, nodes) {
-  const { voters, next } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
-  return !voters.includes(id) && !next.includes(id)
+  const { voters } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
+  return !voters.includes(id)
 }
 
 /** @param {Scene} scene @param {string} name @param {Poll['kind']} kind */

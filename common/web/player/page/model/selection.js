@@ -49,7 +49,8 @@ function isRoutine({ kind, moments }, all) {
   if (kind === 'append') return has('commit') && !moments[0].act.turn?.after.log.at(-1)?.config
   if (kind === 'forward') return has('answer') && !moments.some(moment => moment.act.message?.lost)
   if (kind === 'grant') return has('count')
-  return ['learn', 'reject', 'poll', 'taken'].includes(kind)
+  if (kind === 'learn') return !has('process')
+  return ['reject', 'poll', 'taken'].includes(kind)
 }
 
 /**

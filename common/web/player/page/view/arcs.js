@@ -32,7 +32,8 @@ export function arcsView(sheet) {
     const arc = arcOf(sheet, from, to, true)
     const attributes = { 'data-link': `${from}>${to}`, onclick: () => options.select?.({ link: `${from}>${to}` }) }
     return (
-      arc && h('g.link', attributes, pathView(arc, 1), !mutual && headView(arc, 1), text === 'cut' && crossView(arc))
+      arc &&
+      h('g.link', attributes, pathView(arc, 1), !mutual && headView(arc, 1), text.includes('cut') && crossView(arc))
     )
   })
 

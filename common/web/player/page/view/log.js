@@ -102,9 +102,15 @@ export function lossesView({ losses }, node) {
   return h('b.bad', {}, `✗ ${committed[0].isErased ? 'erased' : 'missing'} committed ${which}`)
 }
 
+/** @param {Sheet['scene']} scene @param {Node} node @param {string} key */
+function hasChanged({ frame }, node, key) {
+  const earlier = frame?.turns.find(({ before }) => before.name === node.name)?.before
+  return earlier && reports(earlier, key) && valueOf(earlier, key) !== valueOf(node, key)
+}
+
 /**
- * storeView draws a node's store. If the keys might not all fit, the key that the client asked for comes first,
- * followed by the keys on which the nodes disagree.
+ * storeView draws a node's store. If the keys might not all fit, those that change in this frame come first, followed
+ * by the key that the client asked for and the keys on which the nodes disagree.
  * @param {Sheet} sheet
  * @param {Node} node
  */
@@ -112,10 +118,10 @@ export function storeView({ scene, options, hasLogs }, node) {
   const all = keysOf(scene.nodes)
   const call = scene.calls?.at(-1)
   const asked = all.filter(key => call && key === fieldsOf(call.request).key)
-  const keys = hasLogs || all.length > 3 ? new Set([...asked, ...differingKeys(scene.nodes), ...all]) : all
+  const changed = all.filter(key => scene.nodes.some(other => hasChanged(scene, other, key)))
+  const keys = hasLogs || all.length > 3 ? new Set([...changed, ...asked, ...differingKeys(scene.nodes), ...all]) : all
 
   const diverged = divergedKeys(scene, node)
-  const earlier = scene.frame?.turns.find(({ before }) => before.name === node.name)?.before
   const staleValue = call?.missed && call.response?.from === node.name && fieldsOf(call.response).value
 
   const pairs = [...keys].flatMap(key => {
@@ -124,7 +130,7 @@ export function storeView({ scene, options, hasLogs }, node) {
     const wrong = diverged.includes(key) || (isAsked && (value ?? '') === staleValue)
     if (!reports(node, key) || (value === undefined && !wrong)) return []
 
-    const fresh = earlier && reports(earlier, key) && valueOf(earlier, key) !== value
+    const fresh = hasChanged(scene, node, key)
     const content = value === undefined ? `no ${key}` : [`${key} = `, h('span', { 'data-key': key }, value)]
     return h('span.pair', { class: classes({ wrong, fresh }) }, wrong && '✗ ', content)
   })

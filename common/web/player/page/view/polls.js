@@ -34,7 +34,7 @@ export function besideView({ polls, ys, top, bottom }) {
 export function pollView({ node, what, tallies, objection, late }) {
   const isJoint = tallies.length > 1
 
-  const replaced = replacedIn(node).map(nameOf)
+  const replaced = replacedIn({ voters: tallies[0].voters, next: tallies[1]?.voters }).map(nameOf)
 
   return tallies.map((tally, i) => {
     const good = tally.reached && !objection

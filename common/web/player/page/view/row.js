@@ -132,7 +132,7 @@ function callView(scene, call, earlier) {
   const { request, missed } = call
   const outcome = describeOutcome(scene, call)
   const { within } = fieldsOf(request)
-  const command = earlier?.request.text === request.text ? 'retry' : `${request.text}${within && ` within ${within}`}`
+  const command = earlier?.request.text === request.text ? 'again' : `${request.text}${within && ` within ${within}`}`
   return [
     earlier && h('span.soft', {}, 'then'),
     h(
