@@ -57,7 +57,8 @@ export function pictureView(game, width) {
         moves.filter(move => move.node === name),
       ),
     )
-  const end = { width: width < WIDE_FROM ? MOVES_WIDTH.narrow : MOVES_WIDTH.wide, view }
+  const narrow = game.outcome.replay ? 0 : MOVES_WIDTH.narrow // at the end, the logs get the buttons' room
+  const end = { width: width < WIDE_FROM ? narrow : MOVES_WIDTH.wide, view }
 
   return rowsView(sceneOf(game.shown), {
     width,

@@ -39,8 +39,8 @@ test('Next plays one frame and then pauses', () => {
   for (const [i, headline] of ELECTION.entries()) {
     playback.next()
     const views = watch(playback, 10_000)
-    const isVote = i === 1 // the vote is cast as its frame begins, but the other outcomes take time
-    assert.deepEqual([...new Set(views.map(view => view.caption.headline))], isVote ? [headline] : ['…', headline])
+    const expected = i === 0 ? ['…', headline] : [headline] // the first caption has to wait until the timer runs out
+    assert.deepEqual([...new Set(views.map(view => view.caption.headline))], expected)
     assert.equal(views.at(-1)?.nodes[0].role, i < 2 ? 'candidate' : 'leader')
     assert.equal(playback.isRunning, false)
   }

@@ -439,8 +439,9 @@ function alreadyVoted({ who, first }) {
 /** @param {Facts} facts */
 function split({ last: { after }, scene }) {
   const candidates = scene.nodes.filter(node => node.role === 'candidate').map(node => node.name)
+  const rivals = named(candidates, { is: { role: 'candidate', term: after.term } })
   return caption(
-    say`The vote is split between ${named(candidates, { is: { role: 'candidate', term: after.term } })}, so nobody wins ${termOf(after)}.`,
+    say`The vote is split between ${rivals}, so nobody wins ${termOf(after)}.`,
     'Every running node has used its one vote. The next timer to run out starts a new term.',
   )
 }

@@ -136,7 +136,7 @@ export function describeOutcome(scene, call) {
   if (outcomeOf(call) === 'unknown') return `? ${response.text}`
   if (!missed && readsDivergedCopy(scene, call)) return `${response.text}, from a diverged copy`
   const { staleness } = fieldsOf(response)
-  if (!missed && staleness) return `✓ ${response.text}, up to ${seconds(staleness)} stale`
+  if (!missed && staleness) return `✓ ${response.text}, up to ${seconds(Math.ceil(staleness / 10) * 10)} stale`
   if (!missed) return `${outcomeOf(call) === 'ok' ? '✓' : '✗'} ${response.text}`
 
   const { op, value } = fieldsOf(missed.request)

@@ -192,7 +192,7 @@ function keyOf(moment, request, topics) {
  * @param {Command | undefined} command
  */
 export function errorOf(command) {
-  const match = command?.answer?.match(/^error ?(\w*): (.+)/)
+  const match = command?.answer?.match(/^error (?:(\w+): )?(.+)/)
   return command && match
     ? { line: command.line.split(' => ')[0], code: match[1], reason: match[2].split(' (gave up')[0] }
     : undefined

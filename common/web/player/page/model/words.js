@@ -42,10 +42,10 @@ const withAnd = new Intl.ListFormat('en-GB')
 export const names = ids => withAnd.format([...new Set(ids.map(nameOf))].sort(byNumber))
 
 /**
- * tagOf returns a node's name with the start of its ID, such as n3#5f, which tells it from another node of that name.
+ * tagOf returns a node's name with the start of its ID, such as n3#5f0, which tells it from another node of that name.
  * @param {string} id
  */
-export const tagOf = id => id.replace(/(#..).*/, '$1')
+export const tagOf = id => id.replace(/(#...).*/, '$1')
 
 /** @param {string} id */
 export const called = id => (id === 'client' ? 'the client' : nameOf(id))

@@ -38,7 +38,7 @@ export function wordsOf({ text = '', config }) {
   const label = replacedIn(config).length > 0 ? tagOf : nameOf
   const added = next.filter(id => !voters.includes(id)).map(id => `+${label(id)}`)
   const removed = voters.filter(id => !next.includes(id)).map(id => `−${label(id)}`)
-  return shorten([...added, ...removed].join(' '), 14)
+  return shorten([...added, ...removed].join(' '), 16)
 }
 
 /**

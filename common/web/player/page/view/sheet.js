@@ -19,10 +19,11 @@ export const WIDE_FROM = 560
 const MAX_WIDTH = 1040
 
 const WIDTHS = {
-  wide: { margin: 56, name: 82, words: 320, poll: 180, store: 84, button: 62 },
+  wide: { margin: 56, name: 82, words: 320, poll: 164, store: 84, button: 62 },
   narrow: { margin: 28, name: 62, words: Infinity, poll: 0, store: 58, button: 46 },
 }
 const GUTTER = 10 // for the client's messages, to the left of all others
+const VOTES = 16 // the extra width of a tally of votes, which has the longest label
 const KEY = 100 // the width per key when the store is shown in place of the log
 
 // In a narrow view, the foot has room for two tallies, or for one and the legend.
@@ -67,7 +68,8 @@ function contentOf(scene, options) {
  */
 function across({ scene, options, hasLogs, hasStores, isNarrow, everyNode, marks, losses }) {
   const usual = isNarrow ? WIDTHS.narrow : WIDTHS.wide
-  const { name, poll } = usual
+  const { name } = usual
+  const poll = usual.poll + (!isNarrow && scene.features.includes('elections') ? VOTES : 0)
   const gutter = hasStores ? GUTTER : 0
   const margin = usual.margin + gutter
   const width = Math.min(options.width, MAX_WIDTH)
