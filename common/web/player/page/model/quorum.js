@@ -1,10 +1,12 @@
 // Counts majorities from a single node's point of view.
 /** @import { Call } from './calls.js' */
+/** @import { Message } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
 /** @import { Turn } from './timeline.js' */
+import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { areApart, groupsOf } from './groups.js'
-import { isCampaigning, leaderOf, progressOf } from './node.js'
+import { entryAt, isCampaigning, leaderOf, progressOf } from './node.js'
 
 /**
  * @typedef {{name: string, voters: string[], yes: string[], needed: number, reached: boolean}} Tally
@@ -16,7 +18,10 @@ import { isCampaigning, leaderOf, progressOf } from './node.js'
  * @property {Tally[]} tallies
  * @property {number} [index] the index of the entry whose copies it counts
  * @property {string} [objection] why the majority isn't enough
+ * @property {Message} [late] a vote from an earlier term that it has counted, which takes a bug
  */
+
+const OLD_TERM = 'but from an old term'
 
 /**
  * tallyOf counts the voters that agree.
@@ -73,6 +78,20 @@ export function canReachMajority(scene, node) {
   return countRunning(scene.nodes, node, reachable).every(tally => tally.reached)
 }
 
+/**
+ * isSplit reports whether every running node has voted in a term, and none of several candidates has enough votes.
+ * @param {Node[]} nodes
+ * @param {number} term
+ */
+export function isSplit(nodes, term) {
+  const running = nodes.filter(node => node.state === 'running')
+  const candidates = running.filter(node => node.role === 'candidate')
+  const canWin = (/** @type {Node} */ candidate) =>
+    tallies(candidate, id => nodes.some(n => n.id === id && n.voted_for === candidate.id)).every(t => t.reached)
+  const haveVoted = running.every(node => node.term === term && node.voted_for && node.role !== 'leader')
+  return haveVoted && candidates.length > 1 && !candidates.some(canWin)
+}
+
 /** @param {Poll} poll */
 export const isReached = poll => poll.tallies.every(tally => tally.reached)
 
@@ -111,13 +130,13 @@ export function pollsOf({ nodes, features, frame, calls = [] }) {
 }
 
 /**
- * isRemoved reports whether a node is missing from the latest configuration, which it may never have received.
+ * isRemoved reports whether a node isn't a voter in the latest configuration, which it may never have received.
  * @param {Node} node
  * @param {Node[]} nodes
  */
 function isRemoved({ id }, nodes) {
-  const { voters, next } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
-  return !voters.includes(id) && !next.includes(id)
+  const { voters } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
+  return !voters.includes(id)
 }
 
 /** @param {Scene} scene @param {string} name @param {Poll['kind']} kind */
@@ -128,7 +147,12 @@ function votesPoll(node, turns) {
   const victory = turns.find(({ before, after }) => isCampaigning(before) && after.role === 'leader')
   const counter = isCampaigning(node) ? node : victory?.after
   const what = node.role === 'precandidate' ? 'pre-votes' : `${node.name}’s votes, t${node.term}`
-  return counter && { node, kind: 'votes', what, tallies: countVotes(counter) }
+  const late = turns
+    .filter(({ step, before, after }) => after.votes.length > before.votes.length && receivedIn(step).length === 1)
+    .flatMap(({ step }) => receivedIn(step))
+    .find(m => m.kind === 'RequestVoteReply' && fieldsOf(m).voteGranted && (m.term ?? 0) < node.term)
+  const doubt = late ? { late, objection: `but ${nameOf(late.from)}’s is from t${late.term}` } : {}
+  return counter && { node, kind: 'votes', what, tallies: countVotes(counter), ...doubt }
 }
 
 /** @param {Node} node @param {Turn[]} turns @returns {Poll | undefined} */
@@ -151,13 +175,14 @@ function copiesPoll(node, turns) {
     const index = commit.after.commit_index
     // A new configuration only applies from the next step, but the leader stops tracking removed nodes immediately.
     const counter = { ...commit.before, progress: [...commit.after.progress, ...commit.before.progress] }
-    return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(counter, index) }
+    const objection = (entryAt(node, index)?.term ?? node.term) < node.term ? OLD_TERM : undefined
+    return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(counter, index), objection }
   }
   if (node.last_index <= node.commit_index) return undefined
 
   const held = heldBack(node).at(-1)
   const index = held?.index ?? node.last_index
-  const objection = held && 'but from an old term'
+  const objection = held && OLD_TERM
   return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(node, index), objection }
 }
 

@@ -32,7 +32,8 @@ export function arcsView(sheet) {
     const arc = arcOf(sheet, from, to, true)
     const attributes = { 'data-link': `${from}>${to}`, onclick: () => options.select?.({ link: `${from}>${to}` }) }
     return (
-      arc && h('g.link', attributes, pathView(arc, 1), !mutual && headView(arc, 1), text === 'cut' && crossView(arc))
+      arc &&
+      h('g.link', attributes, pathView(arc, 1), !mutual && headView(arc, 1), text.includes('cut') && crossView(arc))
     )
   })
 
@@ -71,7 +72,8 @@ function flightView(sheet, flight) {
   const isSuspect = sheet.calls.some(
     call => call.response?.key === message.key && (call.missed || readsDivergedCopy(sheet.scene, call)),
   )
-  const good = isSuccess(message) && !isSuspect && !quiet && !lost
+  const isLate = (message.term ?? Infinity) < (receiver?.term ?? 0)
+  const good = isSuccess(message) && !isSuspect && !isLate && !quiet && !lost
   const heavy = message.kind === 'InstallSnapshot'
   const part = (START + (1 - START) * progress) * (lost ? arc.breach : 1)
 
@@ -80,7 +82,7 @@ function flightView(sheet, flight) {
     'data-kind': message.kind,
     onpointerdown: () => sheet.options.select?.({ message }), // the arrow may move before a click completes
   }
-  const tip = lost && progress === 1 ? !quiet && crossView(arc) : headView(arc, part)
+  const tip = lost && progress === 1 ? crossView(arc) : headView(arc, part)
   return h(
     'g.message',
     attributes,
