@@ -12,6 +12,7 @@ import (
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
@@ -46,7 +47,7 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	rule.Is(t, "while one client floods the server with random bytes, 99% of another client's writes take under 50 ms")
-	needsSoak(t)
+	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

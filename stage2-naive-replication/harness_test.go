@@ -29,12 +29,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func needsSoak(t *testing.T) {
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes up to a minute; make soak sets RAFT_SOAK=1")
-	}
-}
-
 // startLab starts three in-memory nodes for a test in virtual time. It also returns the address of the leader, n1.
 func startLab(t *testing.T) (l *lab.Lab, addr string) {
 	m := labtest.Machine(t, run)

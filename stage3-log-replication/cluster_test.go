@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
@@ -66,7 +68,7 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	rule.Is(t, "while one client floods the server with random bytes, 99% of another client's writes take under 50 ms")
-	needsSoak(t)
+	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -90,7 +92,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 
 func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	rule.Is(t, "while a follower catches up on 100,000 entries, write throughput stays above two thirds of normal")
-	needsSoak(t)
+	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
 	do(t, l, "kill n3")
@@ -121,9 +123,12 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 	rule.Is(t, "a hundred runs with random faults are all linearizable")
-	needsSoak(t)
+	soak.Only(t)
 
-	for seed := range uint64(100) {
-		synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+	for i := range uint64(100) {
+		seed := soak.FirstSeed() + i
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+		})
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
@@ -83,7 +85,7 @@ func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 	rule.Is(t, "while one client floods the server with random bytes, 99% of another client's writes take under 50 ms")
-	needsSoak(t)
+	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -107,7 +109,7 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 
 func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	rule.Is(t, "while a follower catches up on 100,000 entries, write throughput stays above two thirds of normal")
-	needsSoak(t)
+	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
 	do(t, l, "kill n3")
@@ -138,23 +140,26 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 	rule.Is(t, "a hundred runs with random faults are all linearizable")
-	needsSoak(t)
+	soak.Only(t)
 
-	for seed := range uint64(100) {
-		synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+	for i := range uint64(100) {
+		seed := soak.FirstSeed() + i
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+		})
 	}
 }
 
 func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
 	rule.Is(t, "across thousands of appends under random faults, none is lost or applied twice (D§6.3)")
-	needsSoak(t)
+	soak.Only(t)
 
-	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 3, 5_000) })
+	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, soak.FirstSeed()+3, 5_000) })
 }
 
 func TestSoak_LeaderIsStableWithoutFaults(t *testing.T) {
 	rule.Is(t, "without faults, the leader and the term stay the same for ten minutes (§5.2)")
-	needsSoak(t)
+	soak.Only(t)
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)

@@ -41,12 +41,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func needsSoak(t *testing.T) {
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes up to a minute; make soak sets RAFT_SOAK=1")
-	}
-}
-
 // startLab starts three in-memory nodes for a test in virtual time. It also returns the address of the leader, n1.
 func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 	m := labtest.Machine(t, run)
@@ -266,8 +260,13 @@ func duringFaults(t *testing.T, seed uint64, work func(l *lab.Lab)) {
 		f.inject()
 	}
 
+	// Check that the run involved snapshots. A node that was cut off until the end has to catch up first.
+	hasSnapshot := regexp.MustCompile(`"snapshot_index":[1-9]`)
 	for _, n := range l.Nodes() {
-		require.Regexp(t, `"snapshot_index":[1-9]`, do(t, l, `send {"id":1,"op":"status"} @`+n.ID))
+		require.Eventually(t, func() bool {
+			status, err := l.Run(t.Context(), `send {"id":1,"op":"status"} @`+n.ID)
+			return err == nil && hasSnapshot.MatchString(status)
+		}, 10*time.Second, 10*time.Millisecond, "%s has no snapshot", n.ID)
 	}
 }
 

@@ -2,12 +2,12 @@ package raft_test
 
 import (
 	"flag"
-	"os"
 	"testing"
 
 	"raftworkbook/common/check/golden"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/soak"
 )
 
 // Random faults in the simulator (Figure 3).
@@ -20,12 +20,9 @@ func TestSim_KeepsAllProperties(t *testing.T) {
 
 func TestSoak_Sim(t *testing.T) {
 	rule.Is(t, "the simulator finds no violations in 20,000 runs with random faults")
+	soak.Only(t)
 
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
-	}
-
-	sim.Run(t, algorithm, 20_000, 0)
+	sim.Run(t, algorithm, 20_000, *seed)
 }
 
 // Our design: the scripts behind the chapters' figures.

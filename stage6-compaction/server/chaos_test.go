@@ -2,15 +2,14 @@ package server
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/linear"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 )
 
 // A cluster under random faults.
@@ -34,15 +33,11 @@ func TestChaos_HistoryIsLinearizable(t *testing.T) {
 }
 
 func TestSoak_Chaos(t *testing.T) {
-	rule.Is(t, "the clients' history stays correct through several minutes of random faults, with a new seed per run")
+	rule.Is(t, "the clients' history stays correct in a thousand runs with random faults")
+	soak.Only(t)
 
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes minutes: make soak sets RAFT_SOAK=1")
-	}
-
-	begin := time.Now()
-	const firstSeed, duration = 100, 4 * time.Minute // avoids the seeds above and fits within go test's timeout
-	for seed := uint64(firstSeed); time.Since(begin) < duration; seed++ {
+	for i := range uint64(1000) {
+		seed := soak.FirstSeed() + i
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) { runChaos(t, seed) })
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/stage6-compaction/raft"
 )
@@ -246,10 +247,7 @@ func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) {
 
 func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
 	rule.Is(t, "snapshots lose nothing under any pair of disk failures, across many patterns of torn writes")
-
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes a minute; run it with make soak")
-	}
+	soak.Only(t)
 
 	testFailures(t, snapshots, failures{afterRestart: 60, seeds: 10})
 }

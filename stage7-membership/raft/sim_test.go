@@ -2,7 +2,6 @@ package raft_test
 
 import (
 	"flag"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +9,7 @@ import (
 	"raftworkbook/common/check/golden"
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/sim"
+	"raftworkbook/common/check/soak"
 )
 
 // Random faults in the simulator (Figure 3).
@@ -22,10 +22,7 @@ func TestSim_KeepsAllProperties(t *testing.T) {
 
 func TestSoak_Sim(t *testing.T) {
 	rule.Is(t, "the simulator finds no violations in 20,000 runs with random faults")
-
-	if os.Getenv("RAFT_SOAK") == "" {
-		t.Skip("takes minutes; set RAFT_SOAK=1 to run it")
-	}
+	soak.Only(t)
 
 	simulate(t, *soakSeeds)
 }

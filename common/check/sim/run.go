@@ -13,11 +13,13 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/web/player"
 )
 
-// Run runs the seeds from 1 to count, and requires that every property holds. If single isn't 0, it runs only that
-// seed. In an algorithm without elections, the operator replaces leaders only in ways that are safe.
+// Run runs the seeds from 1 to count, or the range that package soak selects, and requires that every property holds.
+// If single isn't 0, it runs only that seed. In an algorithm without elections, the operator replaces leaders only in
+// ways that are safe.
 func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
 	covered, _ := setup{algorithm: a}.runSeeds(t, packagePath(a), count, single)
@@ -50,8 +52,8 @@ func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64)
 // failover lost, if any.
 func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
-	first := uint64(1)
-	last := uint64(count)
+	first := soak.FirstSeed() + 1
+	last := soak.FirstSeed() + uint64(count)
 	if single != 0 {
 		first = single
 		last = single
@@ -63,6 +65,9 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			replay := fmt.Sprintf("go test %s -run %s -seed=%d", pkg, t.Name(), r.Seed)
+			if strings.HasPrefix(t.Name(), "TestSoak_") { // it would be skipped otherwise
+				replay = "RAFT_SOAK=1 " + replay
+			}
 			if single != 0 { // the user's command may have other flags that matter, such as -overlay
 				replay = "run the same command again."
 			}

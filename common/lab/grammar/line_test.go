@@ -30,7 +30,7 @@ func TestQuote_QuotesAmbiguousValues(t *testing.T) {
 }
 
 func FuzzQuote_CanBeReadBack(f *testing.F) {
-	for _, s := range []string{"", "a b", `"`, `\`, "=>", " => ", "absent", "\xff", "a\u2028b", "é"} {
+	for _, s := range []string{"", "a b", `"`, `\`, "=>", "=>0", " => ", "absent", "\xff", "a\u2028b", "é"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {

@@ -94,7 +94,7 @@ func Texts(words []Word) (texts []string) {
 }
 
 // reserved lists the words that have a special meaning in answers and outcomes.
-var reserved = []string{"absent", "ok", "error", "swapped", "not", "nothing", "...", "=>", "|"}
+var reserved = []string{"absent", "ok", "error", "swapped", "not", "nothing", "...", "|"}
 
 // Quote formats a key, a value or a path as a single word, adding quotes if it would otherwise be misread.
 func Quote(s string) string {
@@ -102,7 +102,7 @@ func Quote(s string) string {
 		return strconv.Quote(s)
 	}
 
-	beginsWithMark := strings.ContainsAny(s[:1], "#@>'")
+	beginsWithMark := strings.ContainsAny(s[:1], "#@>'") || strings.HasPrefix(s, "=>")
 	if beginsWithMark || strings.ContainsFunc(s, needsQuotes) {
 		return strconv.Quote(s)
 	}
