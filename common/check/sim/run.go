@@ -48,8 +48,8 @@ func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64)
 	u.runSeeds(t, packagePath(a), count, single)
 }
 
-// runSeeds runs the seeds and ends the test at the first failure. lost describes the first write that an unsafe
-// failover lost, if any.
+// runSeeds runs the seeds and ends the test at the first failure. It runs every fourth seed twice to check determinism.
+// lost describes the first write that an unsafe failover lost, if any.
 func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
 	first := soak.FirstSeed() + 1
@@ -61,7 +61,15 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 
 	start := time.Now()
 	events := 0
-	for s := range u.runs(first, last) {
+	for seed := first; seed <= last; seed++ {
+		s := u.simulate(seed, false)
+		runsTwice := seed%4 == first%4
+		if runsTwice && u.simulate(seed, false).checksum != s.checksum {
+			s.checker.violated(core.Determinism, "running the same seed twice gives different results; "+
+				"a core must not depend on clocks, global variables, map iteration order, "+
+				"or any randomness other than Options.Random")
+		}
+
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			replay := fmt.Sprintf("go test %s -run %s -seed=%d", pkg, t.Name(), r.Seed)

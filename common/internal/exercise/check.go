@@ -93,7 +93,7 @@ func otherSolutions(all []Exercise) []Attempt {
 
 // compileSolution checks that the project's stages and their raft tests compile against the project's solution.
 func (p Project) compileSolution(ctx context.Context) error {
-	b, err := p.buildOf(GoSolution)
+	b, err := p.buildOf(SolutionFile)
 	if err != nil {
 		return err
 	}
@@ -242,8 +242,8 @@ func checkProject(ctx context.Context, out io.Writer, w stages.Workbook) error {
 		return fmt.Errorf("the project with %s:\n%w", emptyFile, err)
 	}
 
-	if err := p.checkPass(ctx, p.Steps, func() (*Build, error) { return p.buildOf(GoSolution) }); err != nil {
-		return fmt.Errorf("the project with %s:\n%w", GoSolution, err)
+	if err := p.checkPass(ctx, p.Steps, func() (*Build, error) { return p.buildOf(SolutionFile) }); err != nil {
+		return fmt.Errorf("the project with %s:\n%w", SolutionFile, err)
 	}
 	if err := p.checkPass(ctx, p.Steps, p.buildOfStage); err != nil {
 		return fmt.Errorf("the project with the stage's own core:\n%w", err)

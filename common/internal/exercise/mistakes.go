@@ -220,7 +220,7 @@ func (p Project) isInCore(b catalogue.Bug) bool {
 func (p Project) solutionWith(mistake catalogue.Bug) (Core, error) {
 	course := stages.Stage{Dir: filepath.Dir(p.abs(""))} // like a stage, common/course contains a raft package
 	m, err := mutate.New(course, mistake.In(course))
-	return Core{Dir: p.abs(""), Files: map[string][]byte{GoSolution: m.Files[path.Join(core, GoSolution)]}}, err
+	return Core{Dir: p.abs(""), Files: map[string][]byte{SolutionFile: m.Files[path.Join(core, SolutionFile)]}}, err
 }
 
 // buildOfBug is like buildOfStage, but applies a bug from the catalogue.

@@ -65,7 +65,7 @@ func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string
 		l.say("%s", next.list())
 	}
 	if slices.ContainsFunc(selected, hasProject) {
-		l.say("To write all of Raft from an empty file: make learn STAGE=%d EX=%s", exercise.ProjectStage, goFolder)
+		l.say("To write all of Raft from an empty file: make learn STAGE=%d EX=%s", exercise.ProjectStage, projectName)
 	}
 	return l.open(ctx, next)
 }

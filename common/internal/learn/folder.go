@@ -148,11 +148,7 @@ func (d directory) setAside(names ...string) (string, error) {
 	}
 
 	for _, name := range names {
-		moved := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(moved), 0o755); err != nil {
-			return "", err
-		}
-		if err := os.Rename(d.abs(name), moved); err != nil {
+		if err := os.Rename(d.abs(name), filepath.Join(dir, name)); err != nil {
 			return "", err
 		}
 	}

@@ -22,18 +22,17 @@ func (g Go) Interact(ctx context.Context, args ...string) error {
 	if _, err := g.Output(ctx, "build", "-o", program, "."); err != nil {
 		return err
 	}
-	return HandOver(g.Env, program, args...)
+	return HandOver(program, args...)
 }
 
 // HandOver runs a program in the current directory, attached to this process's standard streams. The program receives
 // Ctrl-C directly from the terminal and handles it itself. If this process gets SIGTERM or SIGHUP, it terminates the
-// program first. env lists extra environment variables, as NAME=value.
-func HandOver(env []string, program string, args ...string) error {
+// program first.
+func HandOver(program string, args ...string) error {
 	untilEnded, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 
 	cmd := Command(untilEnded, "", program, args...)
-	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
