@@ -79,6 +79,18 @@ func TestLead_BypassesFaults(t *testing.T) {
 	})
 }
 
+func TestAll_RepeatsCommandOnEachNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		l := startLab(t, Options{Stage: 6, Nodes: 2})
+		run(t, l, "put x 1 => ok", "wait get x @all => n1: 1 n2: 1", "snapshot all => ok", "kill n2")
+
+		require.Regexp(t, `^n1 has a snapshot up to index \d+\nn2: error .* n2 is dead$`, answer(t, l, "snapshot all"))
+		_, err := l.Run(t.Context(), "snapshot all => ok")
+		require.ErrorContains(t, err, "expected ok")
+	})
+}
+
 func TestSnapshot_BypassesFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Setenv("FAKE_ELECTED", "n1")

@@ -115,12 +115,17 @@ func (r *reader) readAtNode() {
 		return
 	}
 
+	r.words = r.words[:last]
+	if name == "all" {
+		r.repeatOnAll()
+		return
+	}
+
 	node, err := r.cluster.node(name)
 	if err != nil {
 		r.fail(fmt.Errorf("%w; a key or value that starts with @ must be quoted", err))
 	}
 	r.call.Node = node
-	r.words = r.words[:last]
 }
 
 // maxEntries is the maximum number of log entries that a node returns.
@@ -218,6 +223,9 @@ func (r *reader) link(words []Word) []Link {
 func (r *reader) endOfLink(name string) string {
 	if name == Client {
 		return Client
+	}
+	if name == "all" {
+		r.fail(errors.New(`each end of a link is a single node, so it can't be "all"; name one link at a time`))
 	}
 
 	n, err := r.cluster.node(name)

@@ -32,6 +32,7 @@ type Call struct {
 	Fields            map[string]string // the arguments of an [Operation], by field name
 
 	Node   string   // NODE or @NODE
+	Each   []string // if NODE or @NODE is "all", the nodes on which to repeat the call
 	Nodes  []string // NODE..., or the nodes to replace
 	Among  []string
 	Groups [][]string // the sides of a partition
@@ -132,7 +133,23 @@ func (r *reader) takeNames() string {
 }
 
 // takeNode consumes a word that names one node.
-func (r *reader) takeNode() string { return r.node(r.takeNames()) }
+func (r *reader) takeNode() string {
+	name := r.takeNames()
+	if name == "all" {
+		r.repeatOnAll()
+		return ""
+	}
+	return r.node(name)
+}
+
+// repeatOnAll handles the word "all" in place of a single node.
+func (r *reader) repeatOnAll() {
+	if !r.command.repeats {
+		r.fail(fmt.Errorf(`%s takes a single node, so it can't be "all"; choose one of %s`,
+			r.command.Name, strings.Join(r.cluster.Nodes, ", ")))
+	}
+	r.call.Each = slices.Clone(r.cluster.Nodes)
+}
 
 // takeNodes consumes a word such as "n1,n2" or "all" and adds its nodes to list, skipping duplicates.
 func (r *reader) takeNodes(list []string) []string {

@@ -37,6 +37,8 @@ func TestRead_FillsInCall(t *testing.T) {
 		"list a /":             {Name: "list", Prefix: "a", Delimiter: "/"},
 		"run get @n1":          {Name: "run", Texts: []string{"get", "@n1"}},
 		"log n1 5":             {Name: "log", Node: "n1", Count: 5},
+		"log all 5":            {Name: "log", Each: []string{"n1", "n2", "n3"}, Count: 5},
+		"get x @all":           {Name: "get", Key: "x", Each: []string{"n1", "n2", "n3"}},
 		"kill n3,n2 leader":    {Name: "kill", Nodes: []string{"n3", "n2"}},
 		"restart n1 among all": {Name: "restart", Nodes: []string{"n1"}, Among: []string{"n1", "n2", "n3"}},
 		"trace off":            {Name: "trace", Value: "off"},
@@ -90,6 +92,13 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 	} {
 		_, err := read(c.text, threeNodes(2))
 		require.ErrorContains(t, err, c.message, c.text)
+	}
+}
+
+func TestRead_NeverTakesAllForUnknownNode(t *testing.T) {
+	for _, text := range []string{"lead all", "transfer all", "put x 1 @all", "send {} @all", "cut n1 all", "heal all>n1"} {
+		_, err := read(text, threeNodes(7))
+		require.ErrorContains(t, err, `a single node, so it can't be "all"`, text)
 	}
 }
 

@@ -20,6 +20,7 @@ type Command struct {
 	help      string
 	example   string
 	reports   bool // whether it answers with a report such as "killed n1", which matches the outcome "ok"
+	repeats   bool // whether its NODE or @NODE can be "all", which repeats the command on each node
 }
 
 // Names returns the names of a stage's commands.
@@ -95,6 +96,7 @@ var commands = []Command{
 		Name:      "get",
 		arguments: []argument{key, within, atNode},
 		group:     "data",
+		repeats:   true,
 		help:      `Print a key's value, or "absent". From stage 4 on, "within 1s" lets it be up to 1s out of date.`,
 		example:   "get x @n2",
 	},
@@ -123,6 +125,7 @@ var commands = []Command{
 		Name:      "list",
 		arguments: []argument{prefix, atNode},
 		group:     "data",
+		repeats:   true,
 		help:      "List the keys that start with PREFIX. With a DELIMITER, list only one level, like a directory.",
 		example:   "list /app/ /",
 	},
@@ -158,6 +161,7 @@ var commands = []Command{
 		arguments: []argument{nodeAndCount},
 		group:     "nodes",
 		first:     FirstDurable,
+		repeats:   true,
 		help:      "Compare the terms in all logs, or show the last entries of one log.",
 		example:   "log n1 5",
 	},
@@ -225,6 +229,7 @@ var commands = []Command{
 		group:     "nodes",
 		first:     FirstSnapshot,
 		reports:   true,
+		repeats:   true,
 		help:      "Make a node take a snapshot and compact its log.",
 		example:   "snapshot n1",
 	},
@@ -233,6 +238,7 @@ var commands = []Command{
 		arguments: []argument{atNode},
 		group:     "members",
 		first:     FirstMembers,
+		repeats:   true,
 		help:      "List the cluster's members according to the leader, or according to the given node.",
 		example:   "members @n2",
 	},

@@ -81,8 +81,11 @@ func (c Cluster) Candidates(before []string) []string {
 		return c.Scenes
 	}
 
-	if command, _ := Find(before[0], c.Stage); command.group == "links" {
+	switch command, _ := Find(before[0], c.Stage); {
+	case command.group == "links":
 		return append(slices.Clone(c.Nodes), "leader", Client)
+	case strings.HasSuffix(command.usage(), " "+node.usage) && !command.repeats:
+		return append(slices.Clone(c.Nodes), "leader")
 	}
 	return append(slices.Clone(c.Nodes), "leader", "all")
 }

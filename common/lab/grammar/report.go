@@ -2,6 +2,7 @@ package grammar
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -59,11 +60,14 @@ func JoinGroups(groups [][]string) (words []string) {
 	return words
 }
 
+// errorLine matches an error, which follows a node's name if the command was repeated on each node.
+var errorLine = regexp.MustCompile(`(?m)^(\w+: )?error `)
+
 // isOK reports whether an answer to this line matches the outcome "ok", even if the answer is more detailed.
 func (l Line) isOK(answer string) bool {
 	reports := func(c Command) bool { return c.Name == l.Words[0].Text && c.reports }
 	if slices.ContainsFunc(commands, reports) {
-		return !strings.HasPrefix(answer, "error ")
+		return !errorLine.MatchString(answer)
 	}
 	return answer == "ok" || strings.HasPrefix(answer, "ok (")
 }
