@@ -162,3 +162,9 @@ func TestHandout_ListsOnlyNamedFunctions(t *testing.T) {
 	list := namedFunctions("Call commitTo, and reply with r.send.", code)
 	require.True(t, strings.HasSuffix(list, "//\tfunc (r *Raft) send(m Message)\n//\tfunc commitTo()\n\n"), list)
 }
+
+func TestHandout_TellsMethodsOfSameNameApart(t *testing.T) {
+	const code = "func (c config) has(id string) {}\nfunc (l *log) has(index Index) {}\nfunc (c config) Clone() {}\n"
+	list := namedFunctions("Check it with r.log.has, and copy it with slices.Clone.", code)
+	require.True(t, strings.HasSuffix(list, "//\n//\tfunc (l *log) has(index Index)\n\n"), list)
+}

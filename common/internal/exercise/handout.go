@@ -46,22 +46,27 @@ func (e Exercise) Blank() ([]byte, error) {
 }
 
 var (
-	anySignature = regexp.MustCompile(`(?m)^(func (?:\(.*?\) )?(\w+).*?) \{`)
-	nameInProse  = regexp.MustCompile(`\.\w+|\b[a-z]+[A-Z]\w*`) // matches r.send or commitTo, but not the word "send"
+	// anySignature captures a signature, the name and the type of its receiver, and the function's name.
+	anySignature = regexp.MustCompile(`(?m)^(func (?:\((\w+) \*?(\w+).*?\) )?(\w+).*?) \{`)
+	// nameInProse matches r.log.has or commitTo, but not the word "send".
+	nameInProse = regexp.MustCompile(`\w+(?:\.\w+)+|\b[a-z]+[A-Z]\w*`)
 )
 
 // namedFunctions returns a comment listing the signatures of the functions in code that prose mentions, or "" if there
-// are none.
+// are none. Several types can have a method of the same name, so the word before the dot must name the receiver or its
+// type: r.log.has refers to the method of type log.
 func namedFunctions(prose, code string) string {
 	named := map[string]bool{}
 	for _, name := range nameInProse.FindAllString(prose, -1) {
-		named[strings.TrimPrefix(name, ".")] = true
+		words := strings.Split(name, ".")
+		named[strings.Join(words[max(0, len(words)-2):], ".")] = true
 	}
 
 	list := ""
 	for _, match := range anySignature.FindAllStringSubmatch(code, -1) {
-		if named[match[2]] {
-			list += "//\t" + match[1] + "\n"
+		signature, receiver, receiverType, name := match[1], match[2], match[3], match[4]
+		if named[name] || named[receiver+"."+name] || named[receiverType+"."+name] {
+			list += "//\t" + signature + "\n"
 		}
 	}
 

@@ -32,7 +32,12 @@ func (g Go) Test(ctx context.Context, pkg string, names []string, flags ...strin
 	args = append(args, flags...)
 	args = append(args, "./"+pkg)
 
-	output, err := g.Output(ctx, "test", args...)
+	var output []byte
+	var err error
+	RepeatIfSuspended(func() bool {
+		output, err = g.Output(ctx, "test", args...)
+		return err == nil
+	})
 	if ctx.Err() != nil {
 		return TestRun{}, ctx.Err()
 	}
