@@ -109,7 +109,7 @@ func (c conformanceCommand) Run(ctx context.Context, out io.Writer, w stages.Wor
 	if ctx.Err() != nil {
 		os.RemoveAll(temp) // interrupted tests don't clean up
 	}
-	return err
+	return toolchain.ExplainStale(ctx, w.Root, stages.EngineDir, err)
 }
 
 // suite returns the "go test" arguments that select the tests to run.
@@ -136,7 +136,7 @@ func (c conformanceCommand) suite(w stages.Workbook) ([]string, error) {
 func buildEngine(ctx context.Context, w stages.Workbook) (string, error) {
 	dir := filepath.Join(w.Root, ".tools") + string(filepath.Separator)
 	_, err := toolchain.Go{Dir: engineDir(w)}.Output(ctx, "build", "-o", dir, ".")
-	return dir + "engine", err
+	return dir + "engine", toolchain.ExplainStale(ctx, w.Root, stages.EngineDir, err)
 }
 
-func engineDir(w stages.Workbook) string { return filepath.Join(w.Root, "common", "engine") }
+func engineDir(w stages.Workbook) string { return filepath.Join(w.Root, stages.EngineDir) }

@@ -63,15 +63,15 @@ func (r *run) buildRivals(ctx context.Context, stage stages.Stage) ([]server, er
 		return []server{older}, err
 	}
 
-	engine := filepath.Join(r.root, "common", "engine")
+	engine := filepath.Join(r.root, stages.EngineDir)
 	baseline, err := r.build(ctx, "hashicorp/raft", filepath.Join(engine, "baseline"), stages.EngineStage)
 	if err != nil {
-		return nil, err
+		return nil, toolchain.ExplainStale(ctx, r.root, stages.EngineDir, err)
 	}
 
 	etcdRaft, err := r.build(ctx, "etcd's raft", engine, stages.EngineStage)
 	etcdRaft.cluster.Flags = []string{"-engine", "etcd-raft"}
-	return []server{baseline, etcdRaft}, err
+	return []server{baseline, etcdRaft}, toolchain.ExplainStale(ctx, r.root, stages.EngineDir, err)
 }
 
 // buildBase builds a stage as of revision Base. That version must accept the current flags.

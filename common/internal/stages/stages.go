@@ -26,6 +26,9 @@ var Module = strings.TrimSuffix(reflect.TypeFor[Stage]().PkgPath(), "/common/int
 // ChangesPage is the generated page that shows how a stage differs from the previous one.
 const ChangesPage = "CHANGES.md"
 
+// EngineDir is the directory of the module that contains the engines, relative to the workbook's root.
+const EngineDir = "common/engine"
+
 // EngineStage is the stage whose flags and protocol common/engine implements.
 const EngineStage = grammar.FirstElection
 

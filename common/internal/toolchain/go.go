@@ -69,6 +69,23 @@ func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args
 	return cmd.Run()
 }
 
+// ExplainStale explains the error of a go command in a nested module, such as common/engine, if its go.mod has fallen
+// behind the workbook's. The go command advises "go mod tidy", but doesn't say that it has to run in that module. Any
+// other error is returned unchanged.
+func ExplainStale(ctx context.Context, root, module string, err error) error {
+	if err == nil {
+		return nil
+	}
+
+	_, listErr := Go{Dir: filepath.Join(root, module)}.Output(ctx, "list", ".")
+	if listErr == nil || !staleModule.MatchString(listErr.Error()) {
+		return err
+	}
+	return fmt.Errorf("%s has its own go.mod, which is out of date; to update it, run: go mod tidy -C %[1]s", module)
+}
+
+var staleModule = regexp.MustCompile(`updates to go\.mod needed|missing go\.sum entry`)
+
 // copiesDir is the subdirectory in which [Overlay.Write] puts the overlay's files.
 const copiesDir = "workbook-overlay"
 
