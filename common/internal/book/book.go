@@ -1,5 +1,5 @@
 // Package book implements "make book". It checks that the Markdown pages are accurate: their quoted code, command
-// output, links, and references to tests, scenes and so on.
+// output, links, paths, and references to tests, scenes and so on.
 //
 // It runs a page's commands from top to bottom, as a reader would, in a copy of the workbook. The commands must not
 // modify the workbook's files.
@@ -103,9 +103,10 @@ func readPages(out io.Writer, w stages.Workbook, o Options) ([]*checker, error) 
 		return nil, err
 	}
 
+	defined := definedNames(files)
 	var checkers []*checker
 	for _, path := range pages {
-		c := &checker{out: out, options: o, root: w.Root, files: files, path: path}
+		c := &checker{out: out, options: o, root: w.Root, files: files, defined: defined, path: path}
 		if err := c.read(); err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
@@ -152,6 +153,7 @@ type checker struct {
 	options Options
 	root    string
 	files   map[string][]byte // all of the workbook's files
+	defined [][]string        // the result of definedNames
 	path    string            // the page's path, relative to root
 
 	page
@@ -176,7 +178,8 @@ func (c *checker) read() error {
 		return err
 	}
 
-	c.checkNames()
+	c.checkNames(LinesToCheck(text))
+	c.checkPaths(LinesToCheck(text))
 	c.checkLinks()
 	c.checkQuotes()
 	for _, s := range c.sections {

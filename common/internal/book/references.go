@@ -2,6 +2,7 @@ package book
 
 import (
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -13,7 +14,8 @@ import (
 	"raftworkbook/common/internal/stages"
 )
 
-// Problems reports broken quotes, links and names on all pages. It doesn't run any commands.
+// Problems reports broken quotes, links, paths and names on all pages, and broken paths and names in the scripts. It
+// doesn't run any commands.
 func Problems(w stages.Workbook) ([]string, error) {
 	files, err := stages.ReadTree(w.Root)
 	if err != nil {
@@ -24,14 +26,49 @@ func Problems(w stages.Workbook) ([]string, error) {
 		return nil, err
 	}
 
+	defined := definedNames(files)
 	var reports strings.Builder
 	for _, path := range pages {
-		c := checker{out: &reports, root: w.Root, files: files, path: path}
+		c := checker{out: &reports, root: w.Root, files: files, defined: defined, path: path}
 		if err := c.read(); err != nil {
 			fmt.Fprintf(&reports, "%s: %v\n", path, err)
 		}
 	}
+	for _, path := range scripts(w) {
+		text, err := stages.ReadFile(filepath.Join(w.Root, path))
+		if err != nil {
+			return nil, err
+		}
+		c := checker{out: &reports, root: w.Root, files: files, defined: defined, path: path}
+		c.checkNames(LinesToCheck(text))
+		c.checkPaths(LinesToCheck(text))
+	}
 	return strings.FieldsFunc(reports.String(), func(r rune) bool { return r == '\n' }), nil
+}
+
+var exemptLine = regexp.MustCompile(`(#|<!--) lint: .*\n.*`)
+
+// LinesToCheck splits a page or a script into lines. It blanks each line that follows a comment such as
+// "# lint: WHY" or "<!-- lint: WHY -->", which marks names that aren't supposed to exist in the workbook.
+func LinesToCheck(text []byte) []string {
+	return strings.Split(exemptLine.ReplaceAllString(string(text), "\n"), "\n")
+}
+
+// scripts returns the paths of the files that run the workbook's commands: the Makefile, the workflows and .ci.
+func scripts(w stages.Workbook) []string {
+	var paths []string
+	for _, dir := range []string{".ci", ".github/workflows"} {
+		files, _ := stages.List(filepath.Join(w.Root, dir), "") // a copy of the workbook may lack the hidden directories
+		for _, file := range files {
+			if filepath.Ext(file) != ".json" {
+				paths = append(paths, dir+"/"+filepath.Base(file))
+			}
+		}
+	}
+	if _, err := os.Stat(filepath.Join(w.Root, "Makefile")); err == nil {
+		paths = append(paths, "Makefile")
+	}
+	return paths
 }
 
 // FindQuote searches the workbook's files for the code in a ```go block, and returns the file and the 1-based line
@@ -82,7 +119,7 @@ type nameKind struct {
 var nameKinds = []nameKind{
 	{
 		what:        "make target",
-		mention:     regexp.MustCompile("(?:`|^\\$ )make (?:-s )?([a-z]+)"),
+		mention:     regexp.MustCompile("(?:`|^\\$ |^\\s*(?:check|expect|- run:) (?:.* )?)make (?:-s )?([a-z]+)"),
 		suffixes:    []string{"Makefile"},
 		definitions: firstGroups(`(?m)^([a-z]+):`),
 	},
@@ -110,10 +147,22 @@ var nameKinds = []nameKind{
 	},
 	{
 		what:        "bug",
-		mention:     regexp.MustCompile(`\b(?:bug (?:STAGE=\d )?NAME|BUG)=(\w+)`),
+		mention:     nameAfter(`bug (?:STAGE=\d )?NAME=`, `BUG=`, `workbook bug (?:--stage \d )?`),
 		suffixes:    []string{".txt"},
 		definitions: entryNames,
 	},
+	{
+		what:        "exercise",
+		mention:     nameAfter(`EX=`, `workbook learn (?:--stage \d )?`, `overlay \d `, `mine/stage\d[\w-]*/`),
+		suffixes:    []string{".txt"},
+		definitions: exerciseNames,
+	},
+}
+
+// nameAfter returns a pattern that captures the name after any of the prefixes. It skips placeholders in the help, such
+// as [BUG=name].
+func nameAfter(prefixes ...string) *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|[^\w\[])(?:` + strings.Join(prefixes, "|") + `)([a-zA-Z]\w*)`)
 }
 
 // firstGroups returns a function that finds the first group of each match.
@@ -133,18 +182,32 @@ func entryNames(text string) []string {
 	return names
 }
 
-// checkNames checks that every make target, test, scene, figure and bug mentioned on the page exists.
-func (c *checker) checkNames() {
-	for _, kind := range nameKinds {
-		known := kind.definedIn(c.files)
-		for i, line := range c.lines {
+// exerciseNames returns the exercises that a file defines, along with the two other names that "make learn" accepts.
+func exerciseNames(text string) []string {
+	return append(exerciseFunctions(text), "raft", "together")
+}
+
+var exerciseFunctions = firstGroups(`(?m)^write +\S+ (?:\w+\.)?(\w+)$`)
+
+// checkNames checks that every make target, test, scene, figure, bug and exercise that the lines mention exists.
+func (c *checker) checkNames(lines []string) {
+	for k, kind := range nameKinds {
+		for i, line := range lines {
 			for _, match := range kind.mention.FindAllStringSubmatch(line, -1) {
-				if !kind.isAmong(known, match[1]) {
+				if !kind.isAmong(c.defined[k], match[1]) {
 					c.report(i, "there is no %s %s", kind.what, match[1])
 				}
 			}
 		}
 	}
+}
+
+// definedNames returns the names that the files define, with one list for each of the nameKinds.
+func definedNames(files map[string][]byte) (defined [][]string) {
+	for _, kind := range nameKinds {
+		defined = append(defined, kind.definedIn(files))
+	}
+	return defined
 }
 
 func (k nameKind) definedIn(files map[string][]byte) []string {
@@ -168,6 +231,41 @@ func (k nameKind) isAmong(known []string, name string) bool {
 		return slices.ContainsFunc(known, func(whole string) bool { return strings.HasPrefix(whole, name) })
 	}
 	return slices.Contains(known, name)
+}
+
+var (
+	// rootPath matches a path that starts at the workbook's root. It may contain wildcards.
+	rootPath = regexp.MustCompile(`(?:^|[^\w/.-])(?:\./)?((?:stage[0-7]-[a-z*]|common/|\.ci/|\.github/)[\w/.*-]*)`)
+	// goFile matches the end of a Go file's path in backticks, such as `raft/log.go`.
+	goFile = regexp.MustCompile("`([a-z][\\w/]*\\.go)`")
+)
+
+// checkPaths checks that the paths in the commands and in the text exist.
+func (c *checker) checkPaths(lines []string) {
+	for i, line := range lines {
+		for _, match := range rootPath.FindAllStringSubmatch(line, -1) {
+			path := strings.TrimRight(match[1], "./") // as in "./common/...", or at the end of a sentence
+			found, _ := fs.Glob(os.DirFS(c.root), path)
+			if len(found) == 0 && !strings.Contains(path, "node_modules") {
+				c.report(i, "there is no file or directory %s", path)
+			}
+		}
+
+		for _, match := range goFile.FindAllStringSubmatch(line, -1) {
+			if !c.hasFileEndingIn(match[1]) {
+				c.report(i, "there is no file %s", match[1])
+			}
+		}
+	}
+}
+
+func (c *checker) hasFileEndingIn(end string) bool {
+	for path := range c.files {
+		if strings.HasSuffix("/"+path, "/"+end) {
+			return true
+		}
+	}
+	return false
 }
 
 var (

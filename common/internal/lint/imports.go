@@ -18,7 +18,8 @@ import (
 // date.
 const mapPage = "common/README.md"
 
-// importProblems reports packages that mapPage doesn't list, forbidden imports, and go statements in the Raft core.
+// importProblems reports packages that mapPage doesn't list, names in its table that match no package, forbidden
+// imports, and go statements in the Raft core.
 func importProblems(w stages.Workbook) ([]string, error) {
 	files, err := stages.ReadTree(w.Root)
 	if err != nil {
@@ -28,6 +29,7 @@ func importProblems(w stages.Workbook) ([]string, error) {
 	allowed := parseRules(page)
 
 	var problems []string
+	packages := map[string]bool{} // ours, in the form that shortName returns, and the libraries that they import
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !strings.HasSuffix(name, ".go") || strings.Contains(name, "/testdata/") {
 			continue
@@ -41,14 +43,23 @@ func importProblems(w stages.Workbook) ([]string, error) {
 		if inCommon && !strings.Contains(page, "]("+dir+")") {
 			problems = append(problems, fmt.Sprintf("%s has no link to %s; add one, and describe the package", mapPage, dir))
 		}
+		packages[shortName(path.Dir(name))] = true
 		for _, spec := range file.Imports {
-			if why := allowed.objection(name, strings.Trim(spec.Path.Value, `"`)); why != "" {
+			imported := strings.Trim(spec.Path.Value, `"`)
+			if foreign.MatchString(imported) {
+				packages[imported] = true
+			}
+			if why := allowed.objection(name, imported); why != "" {
 				problems = append(problems, fmt.Sprintf("%s imports %s: %s", name, spec.Path.Value, why))
 			}
 		}
 		if isCore(name) && startsGoroutine(file) {
 			problems = append(problems, name+" starts a goroutine, which the algorithm must not do")
 		}
+	}
+
+	for _, name := range allowed.unmatched(slices.Collect(maps.Keys(packages))) {
+		problems = append(problems, fmt.Sprintf("the table in %s lists %s, but there is no such package in use", mapPage, name))
 	}
 
 	slices.Sort(problems)
@@ -111,11 +122,28 @@ func (r rules) objection(file, imported string) string {
 		if name == anyModule && !ours {
 			return ""
 		}
-		if strings.HasPrefix(shortName(target)+"/", name+"/") {
+		if covers(name, shortName(target)) {
 			return ""
 		}
 	}
 	return "the table in " + mapPage + " doesn't allow that"
+}
+
+// unmatched returns the names in the rules that cover none of the packages.
+func (r rules) unmatched(packages []string) (names []string) {
+	for _, row := range r {
+		for _, name := range row {
+			if name != anyModule && !slices.ContainsFunc(packages, func(pkg string) bool { return covers(name, pkg) }) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// covers reports whether pkg is the named package or lies below it.
+func covers(name, pkg string) bool {
+	return strings.HasPrefix(pkg+"/", name+"/")
 }
 
 // of returns the rule for dir, or for its nearest ancestor that has one.

@@ -8,6 +8,9 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/catalogue"
@@ -29,24 +32,33 @@ func Run(ctx context.Context, w stages.Workbook, out io.Writer, update bool) err
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
 	checks := []check{
 		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems, rulesPageProblems,
-		corners.Problems, exerciseProblems, nameProblems, projectNameProblems, book.Problems,
+		corners.Problems, exerciseProblems, nameProblems, pageNameProblems, projectNameProblems, book.Problems,
 	}
 
-	found := 0
-	for _, check := range checks {
-		problems, err := check(w)
-		if err != nil {
-			problems = append(problems, err.Error())
-		}
-
-		for _, problem := range problems {
-			fmt.Fprintln(out, problem)
-		}
-		found += len(problems)
+	// The checks only read files, so they can run concurrently, unless some of them are updating what others read.
+	var group errgroup.Group
+	if update {
+		group.SetLimit(1)
 	}
+	results := make([][]string, len(checks))
+	for i, check := range checks {
+		group.Go(func() error {
+			problems, err := check(w)
+			if err != nil {
+				problems = append(problems, err.Error())
+			}
+			results[i] = problems
+			return nil
+		})
+	}
+	group.Wait()
 
-	if found > 0 {
-		return fmt.Errorf("problems found: %d", found)
+	problems := slices.Concat(results...)
+	for _, problem := range problems {
+		fmt.Fprintln(out, problem)
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("problems found: %d", len(problems))
 	}
 	return nil
 }

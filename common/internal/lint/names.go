@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"go/scanner"
 	"go/token"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
+	"raftworkbook/common/internal/book"
 	"raftworkbook/common/internal/exercise"
 	"raftworkbook/common/internal/stages"
 )
@@ -22,13 +25,10 @@ func nameProblems(w stages.Workbook) ([]string, error) {
 			return problems, err
 		}
 
-		chapter, err := stages.ReadFile(filepath.Join(s.Dir, "README.md"))
+		inChapter, err := known.lacksOnPage(w, s.Name+"/README.md")
+		problems = append(problems, inChapter...)
 		if err != nil {
 			return problems, err
-		}
-		for i, line := range strings.Split(string(chapter), "\n") {
-			spans := codeSpan.FindAllString(line, -1)
-			problems = append(problems, known.lacks(fmt.Sprintf("%s/README.md:%d", s.Name, i+1), spans...)...)
 		}
 
 		exercises, _ := exercise.Load(s) // exercise.Problems reports the error
@@ -39,6 +39,50 @@ func nameProblems(w stages.Workbook) ([]string, error) {
 	}
 	return problems, nil
 }
+
+// pageNameProblems is like nameProblems, but for the pages that aren't chapters. They may mention any code, except that
+// the rules page and the glossary only describe the stages. Otherwise the project's solution or the referee, which use
+// many of the same names, would hide a rename.
+func pageNameProblems(w stages.Workbook) ([]string, error) {
+	inStages := vocabulary{}
+	for _, s := range w.Stages {
+		known, err := identifiers(s.Dir)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(inStages, known)
+	}
+
+	// These pages also mention JavaScript, and names that the tools keep in strings.
+	anywhere := maps.Clone(inStages)
+	files, err := stages.ReadTree(filepath.Join(w.Root, "common"))
+	if err != nil {
+		return nil, err
+	}
+	for name, src := range files {
+		if strings.HasSuffix(name, ".go") || strings.HasSuffix(name, ".js") {
+			anywhere.addWords(src)
+		}
+	}
+
+	pages, err := book.Pages(w)
+	var problems []string
+	for _, page := range slices.DeleteFunc(pages, stageDir.MatchString) {
+		known := anywhere
+		if page == rulesPage || page == glossaryPage {
+			known = inStages
+		}
+
+		onPage, err := known.lacksOnPage(w, page)
+		problems = append(problems, onPage...)
+		if err != nil {
+			return problems, err
+		}
+	}
+	return problems, err
+}
+
+const glossaryPage = "common/docs/glossary.md"
 
 // projectNameProblems is like nameProblems, but checks the project's steps against the project's own code.
 func projectNameProblems(w stages.Workbook) ([]string, error) {
@@ -78,15 +122,37 @@ func identifiers(dir string) (vocabulary, error) {
 	return known, err
 }
 
+// addWords adds every word in src that isn't in a line comment.
+func (v vocabulary) addWords(src []byte) {
+	separates := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	for line := range strings.Lines(string(src)) {
+		code, _, _ := strings.Cut(line, "// ")
+		for word := range strings.FieldsFuncSeq(code, separates) {
+			v[word] = true
+		}
+	}
+}
+
 // codeName matches words that are clearly Go identifiers, and captures the identifier in exactly one of its groups. It
 // skips plain words such as "progress", which could just as well be English or a lab command.
 var codeName = regexp.MustCompile(strings.Join([]string{
-	`[\w/-]+\.(?:go|json|log|md|py|scene|trace|txt)(?:[^.\w]|\.\s|\.?$)`, // a file name, which is skipped
+	`[\w/-]+\.(?:go|json|log|md|py|scene|tla|trace|txt)(?:[^.\w]|\.\s|\.?$)`, // a file name, which is skipped
 	`\b\.([a-zA-Z]\w*)`,          // r.votes
 	`\b([a-zA-Z]*[a-z][A-Z]\w*)`, // sentIndex
 	`\b([a-zA-Z]\w*)\(`,          // because(…)
 	"`([A-Z][a-z]+)`",            // `Ready`
 }, "|"))
+
+// lacksOnPage checks the names that a page shows in backticks. page is relative to the workbook's root.
+func (v vocabulary) lacksOnPage(w stages.Workbook, page string) ([]string, error) {
+	text, err := stages.ReadFile(filepath.Join(w.Root, page))
+
+	var problems []string
+	for i, line := range book.LinesToCheck(text) {
+		problems = append(problems, v.lacks(fmt.Sprintf("%s:%d", page, i+1), codeSpan.FindAllString(line, -1)...)...)
+	}
+	return problems, err
+}
 
 func (v vocabulary) lacks(place string, texts ...string) []string {
 	var problems []string
