@@ -37,6 +37,8 @@ jobs:
           go-version: "1.26.x"
           cache-dependency-path: "**/go.sum"
       - run: make test
+      - run: go test ./common/cmd/... ./common/internal/...
+        if: ${{ !cancelled() }}
       - run: make lint
         if: ${{ !cancelled() }}
 
