@@ -89,7 +89,8 @@ install_packages() {
 	fi
 	[ ${#missing[@]} != 0 ] || return 0
 
-	echo "missing: ${missing[*]}"
+	echo "missing Debian packages: ${missing[*]}"
+	[ -n "${CI-}" ] || [ "$(id -u)" = 0 ] || return 1 # leave a contributor's machine alone
 	as_root apt-get update -qq && as_root apt-get install -qq "${missing[@]}"
 }
 

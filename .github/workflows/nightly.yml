@@ -24,3 +24,29 @@ jobs:
           go-version: "1.26.x"
           cache-dependency-path: "**/go.sum"
       - run: .ci/full
+
+  soak:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26.x"
+          cache-dependency-path: "**/go.sum"
+      - run: .ci/soak 2>&1 | tee soak.out
+        shell: bash # turns on pipefail
+      # The log has the seeds and the commands that repeat a failure. The fuzzers' inputs go into the same directories
+      # of a checkout.
+      - run: cp /tmp/recording-*.html . || true
+        if: ${{ failure() || cancelled() }}
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() || cancelled() }}
+        with:
+          name: soak-failures
+          path: |
+            soak.out
+            recording-*.html
+            **/testdata/fuzz/**
