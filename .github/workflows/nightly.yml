@@ -38,8 +38,7 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: .ci/soak 2>&1 | tee soak.out
         shell: bash # turns on pipefail
-      # The log has the seeds and the commands that repeat a failure. The fuzzers' inputs go into the same directories
-      # of a checkout.
+      # Keep what's needed to repeat a failure: the log with its seeds, the recordings, and the fuzzers' failing inputs.
       - run: cp /tmp/recording-*.html . || true
         if: ${{ failure() || cancelled() }}
       - uses: actions/upload-artifact@v4

@@ -17,9 +17,9 @@ import (
 	"raftworkbook/common/web/player"
 )
 
-// Run runs the seeds from 1 to count, or the range that package soak selects, and requires that every property holds.
-// If single isn't 0, it runs only that seed. In an algorithm without elections, the operator replaces leaders only in
-// ways that are safe.
+// Run runs the seeds from 1 to count, and requires that every property holds. In a long test, package soak shifts that
+// range. If single isn't 0, Run runs only that seed. In an algorithm without elections, the operator replaces leaders
+// only in ways that are safe.
 func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
 	covered, _ := setup{algorithm: a}.runSeeds(t, packagePath(a), count, single)
@@ -52,8 +52,12 @@ func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64)
 // lost describes the first write that an unsafe failover lost, if any.
 func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
-	first := soak.FirstSeed() + 1
-	last := soak.FirstSeed() + uint64(count)
+	isSoak := strings.HasPrefix(t.Name(), "TestSoak_")
+	first := uint64(1)
+	if isSoak {
+		first += soak.FirstSeed()
+	}
+	last := first + uint64(count) - 1
 	if single != 0 {
 		first = single
 		last = single
@@ -73,7 +77,7 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			replay := fmt.Sprintf("go test %s -run %s -seed=%d", pkg, t.Name(), r.Seed)
-			if strings.HasPrefix(t.Name(), "TestSoak_") { // it would be skipped otherwise
+			if isSoak { // the test would be skipped otherwise
 				replay = "RAFT_SOAK=1 " + replay
 			}
 			if single != 0 { // the user's command may have other flags that matter, such as -overlay

@@ -242,6 +242,14 @@ func record(t *testing.T, test func(t testing.TB)) string {
 	return r.output
 }
 
+// The name matters, because only long tests take their seeds from RAFT_SOAK.
+func TestSoak_ReportsSeedOutsideUsualRange(t *testing.T) {
+	t.Setenv("RAFT_SOAK", "3")
+
+	report := record(t, func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) })
+	require.Regexp(t, `To replay it: RAFT_SOAK=1 go test \S+ -run TestSoak_\w+ -seed=2000001\n`, report)
+}
+
 func TestRun_ReportsSeeds(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	broken := toy.Algorithm("doesn't persist the term")

@@ -20,7 +20,7 @@ func Only(t testing.TB) {
 		t.Skip("takes up to a few minutes; set RAFT_SOAK=1 to run it")
 	}
 	if number() == 0 {
-		t.Fatalf("RAFT_SOAK is %q; set it to a number from 1 to 4,000,000,000, which selects the seeds", setting)
+		t.Fatalf("RAFT_SOAK is %q; set it to a positive number with at most nine digits", setting)
 	}
 }
 

@@ -59,7 +59,7 @@ func importProblems(w stages.Workbook) ([]string, error) {
 	}
 
 	for _, name := range allowed.unmatched(slices.Collect(maps.Keys(packages))) {
-		problems = append(problems, fmt.Sprintf("the table in %s lists %s, but there is no such package in use", mapPage, name))
+		problems = append(problems, fmt.Sprintf("the table in %s lists %s, but no package matches it", mapPage, name))
 	}
 
 	slices.Sort(problems)

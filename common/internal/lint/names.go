@@ -53,7 +53,7 @@ func pageNameProblems(w stages.Workbook) ([]string, error) {
 		maps.Copy(inStages, known)
 	}
 
-	// These pages also mention JavaScript, and names that the tools keep in strings.
+	// The other pages also mention names from the JavaScript, and names that the tools keep in strings.
 	anywhere := maps.Clone(inStages)
 	files, err := stages.ReadTree(filepath.Join(w.Root, "common"))
 	if err != nil {
@@ -66,6 +66,10 @@ func pageNameProblems(w stages.Workbook) ([]string, error) {
 	}
 
 	pages, err := book.Pages(w)
+	if err != nil {
+		return nil, err
+	}
+
 	var problems []string
 	for _, page := range slices.DeleteFunc(pages, stageDir.MatchString) {
 		known := anywhere
@@ -79,7 +83,7 @@ func pageNameProblems(w stages.Workbook) ([]string, error) {
 			return problems, err
 		}
 	}
-	return problems, err
+	return problems, nil
 }
 
 const glossaryPage = "common/docs/glossary.md"
