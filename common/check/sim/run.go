@@ -13,11 +13,13 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/check/soak"
 	"raftworkbook/common/web/player"
 )
 
-// Run runs the seeds from 1 to count, and requires that every property holds. If single isn't 0, it runs only that
-// seed. In an algorithm without elections, the operator replaces leaders only in ways that are safe.
+// Run runs the seeds from 1 to count, and requires that every property holds. In a long test, package soak shifts that
+// range. If single isn't 0, Run runs only that seed. In an algorithm without elections, the operator replaces leaders
+// only in ways that are safe.
 func Run(t testing.TB, a core.Algorithm, count int, single uint64) Coverage {
 	t.Helper()
 	covered, _ := setup{algorithm: a}.runSeeds(t, packagePath(a), count, single)
@@ -46,12 +48,16 @@ func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64)
 	u.runSeeds(t, packagePath(a), count, single)
 }
 
-// runSeeds runs the seeds and ends the test at the first failure. lost describes the first write that an unsafe
-// failover lost, if any.
+// runSeeds runs the seeds and ends the test at the first failure. It runs every fourth seed twice to check determinism.
+// lost describes the first write that an unsafe failover lost, if any.
 func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
+	isSoak := strings.HasPrefix(t.Name(), "TestSoak_")
 	first := uint64(1)
-	last := uint64(count)
+	if isSoak {
+		first += soak.FirstSeed()
+	}
+	last := first + uint64(count) - 1
 	if single != 0 {
 		first = single
 		last = single
@@ -59,10 +65,21 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 
 	start := time.Now()
 	events := 0
-	for s := range u.runs(first, last) {
+	for seed := first; seed <= last; seed++ {
+		s := u.simulate(seed, false)
+		runsTwice := seed%4 == first%4
+		if runsTwice && u.simulate(seed, false).checksum != s.checksum {
+			s.checker.violated(core.Determinism, "running the same seed twice gives different results; "+
+				"a core must not depend on clocks, global variables, map iteration order, "+
+				"or any randomness other than Options.Random")
+		}
+
 		if s.checker.failed {
 			r := u.shortestReport(s, last)
 			replay := fmt.Sprintf("go test %s -run %s -seed=%d", pkg, t.Name(), r.Seed)
+			if isSoak { // the test would be skipped otherwise
+				replay = "RAFT_SOAK=1 " + replay
+			}
 			if single != 0 { // the user's command may have other flags that matter, such as -overlay
 				replay = "run the same command again."
 			}
