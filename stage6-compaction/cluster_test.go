@@ -123,7 +123,6 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	for writes.Load() < 100_000 {
 		require.Positive(t, writesPerSecond(time.Second))
 	}
-	alone := writesPerSecond(5 * time.Second)
 
 	missing := writes.Load()
 	do(t, l, "restart n3")
@@ -134,8 +133,11 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 		last, _ := strconv.ParseInt(index, 10, 64)
 		return last >= missing
 	}, time.Minute, 10*time.Millisecond)
-	t.Logf("%.0f writes a second before, %.0f while n3 caught up", alone, during)
-	require.Greater(t, during, alone*2/3)
+
+	// The nodes share one machine, so two of them are faster than three. Only a rate with all three is comparable.
+	normal := writesPerSecond(5 * time.Second)
+	t.Logf("%.0f writes a second while n3 caught up, and %.0f afterwards", during, normal)
+	require.Greater(t, during, normal*2/3)
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
