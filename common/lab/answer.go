@@ -164,7 +164,7 @@ func (l *Lab) leaderIn(err error) string {
 // choose one.
 func (l *Lab) noLeader() *wire.Error {
 	message := "there is no leader"
-	if l.manualFailover() {
+	if l.manualFailover() && len(l.running()) > 0 {
 		message += `; choose one with "lead NODE" (first read "Manual failover" in chapter 3)`
 	}
 	return unavailable("%s", message)

@@ -66,6 +66,7 @@ const CAPTIONS = {
   campaign,
   grant,
   deny,
+  ignore,
   taken: alreadyVoted,
   split,
   count,
@@ -425,6 +426,15 @@ function deny({ turns, who, first }) {
   return caption(
     say`${refuse}, whose ${candidates.length > 1 ? 'logs are' : 'log is'} behind.`,
     'Voters compare the last entries, because a leader must have every committed entry.',
+  )
+}
+
+/** @param {Facts} facts */
+function ignore({ who, turns }) {
+  const asking = turns.flatMap(({ step }) => receivedIn(step)).filter(m => m.kind?.endsWith('Vote'))
+  return caption(
+    say`${they(who, 'ignores')} the request for votes from ${names([...new Set(asking.map(m => m.from))])}.`,
+    'A node that knows of a live leader doesn’t help to replace it.',
   )
 }
 

@@ -17,9 +17,9 @@ import { pollsOf } from './quorum.js'
 export function marksOf(scene) {
   const violations = Object.values(scene.violations ?? {}).flatMap(violation => violation ?? [])
   const cells = {
-    broken: violations.flatMap(({ nodes, index, lost = [] }) =>
-      nodes.filter(name => !hasRegained(scene, name, lost[0])).map(name => ({ name, index })),
-    ),
+    broken: violations
+      .filter(violation => isStillVisible(scene, violation))
+      .flatMap(({ nodes, index }) => nodes.map(name => ({ name, index }))),
     compared: comparisonsOf(scene),
     repeated: repeatsOf(scene),
     counted: pollsOf(scene).map(({ node, index }) => ({ name: node.name, index })),
@@ -29,9 +29,18 @@ export function marksOf(scene) {
   )
 }
 
-/** @param {Scene} scene @param {string} name @param {Entry} [lost] */
-const hasRegained = ({ nodes }, name, lost) =>
-  lost && nodes.some(node => node.name === name && entryAt(node, lost.index)?.term === lost.term)
+/**
+ * isStillVisible reports whether the rows still show a violation. A node may have stepped down or been repaired since.
+ * @param {Scene} scene
+ * @param {import('./safety.js').Violation} violation
+ */
+function isStillVisible(scene, { nodes: names, index = 0, lost }) {
+  const [a, b] = scene.nodes.filter(node => names.includes(node.name))
+  if (lost) return a?.role === 'leader' && entryAt(a, index)?.term !== lost[0].term
+  return (
+    !b || entryAt(a, index)?.term !== entryAt(b, index)?.term || entryAt(a, index)?.text !== entryAt(b, index)?.text
+  )
+}
 
 /**
  * repeatsOf returns the entries of both attempts, if the client's request is a retry that is in the log twice.
@@ -120,6 +129,9 @@ export function lossesOf({ nodes, frame, violations }) {
       return { name: after.name, entry, wasCommitted: isLost || entry.index <= before.commit_index, isErased: true }
     }),
   )
-  const missing = nodes.some(node => node.name === leader && node.role === 'leader') ? lost : []
+  const node = nodes.find(node => node.name === leader && node.role === 'leader')
+  const missing = lost.filter(
+    ({ index, term }) => node && index > node.compacted && entryAt(node, index)?.term !== term,
+  )
   return [...erased, ...missing.map(entry => ({ name: leader, entry, wasCommitted: true, isErased: false }))]
 }

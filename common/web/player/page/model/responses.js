@@ -196,5 +196,5 @@ function compareValues(scene, { request }) {
   if (divergedKeys(scene, server).includes(key)) return `Its copy of ${key} has diverged, and nothing will repair it.`
 
   const others = scene.nodes.filter(node => reports(node, key) && valueOf(node, key) !== valueOf(server, key))
-  return others.length > 0 ? say`${named(others.map(node => node.name))} would give a different answer.` : ''
+  return others.length > 0 ? say`The value is different on ${named(others.map(node => node.name))}.` : ''
 }

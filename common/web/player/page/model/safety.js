@@ -3,6 +3,7 @@
 /** @import { Node } from './node.js' */
 import { remember } from './lists.js'
 import { entryAt } from './node.js'
+import { quote } from './words.js'
 
 export const PROPERTIES = {
   'Election Safety': 'a term has at most one leader',
@@ -57,7 +58,7 @@ export class Checker {
   #checkNewLeader(node) {
     const first = remember(this.#leaders, node.term, node)
     if (first.name !== node.name) {
-      const text = `${first.name} and ${node.name} are both leaders in term ${node.term}`
+      const text = `${first.name} and ${node.name} both became the leader of term ${node.term}`
       this.#violated('Election Safety', { text, nodes: [first.name, node.name] })
     }
 
@@ -91,7 +92,7 @@ export class Checker {
   #checkApplied({ name, term }, entry) {
     const known = remember(this.#applied, entry.index, { ...entry, node: name, during: term })
     if (differ(known, entry)) {
-      const text = `${known.node} and ${name} applied different entries at index ${entry.index}`
+      const text = `${known.node} applied ${labelOf(known)} at index ${entry.index}, but ${name} applied ${labelOf(entry)}`
       this.#violated('State Machine Safety', { text, nodes: [known.node, name], index: entry.index })
     }
 
@@ -106,7 +107,7 @@ export class Checker {
 
     const [{ index, during }] = lost
     const entry = `entry ${index}, which was committed in term ${during}`
-    const text = `${leader.name} leads term ${leader.term} without ${entry}`
+    const text = `${leader.name} became the leader of term ${leader.term} without ${entry}`
     this.#violated('Leader Completeness', { text, nodes: [leader.name], index, lost })
   }
 
@@ -115,6 +116,9 @@ export class Checker {
     this.violations[property] ??= violation
   }
 }
+
+/** @param {Entry} entry */
+const labelOf = ({ text, term }) => `${text ? quote(text) : 'an entry'} from term ${term}`
 
 /**
  * lacks reports whether a node is known not to have an entry.

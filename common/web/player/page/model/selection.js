@@ -55,12 +55,14 @@ function isRoutine({ kind, moments }, all) {
 
 /**
  * isIncidental reports whether a topic only shows how the lab carries out a command. The lab checks on the cluster with
- * its own reads, and it restarts running nodes by killing one after another.
+ * its own reads, and it restarts running nodes by killing one after another. A removed node is ignored again and again,
+ * which is only worth a frame while the reader waits for something to happen.
  * @param {Topic} topic
  * @param {string} command
  */
 function isIncidental({ kind, request, moments }, command) {
   if (kind === 'read') return !request && command !== '' && !/\b(get|list)\b/.test(command)
+  if (kind === 'ignore') return !/^(wait|sleep) /.test(command)
   return command.startsWith('restart ') && moments.length > 1 && moments[0].act.process?.state === 'dead'
 }
 

@@ -9,6 +9,7 @@ import { advantageOf } from './marks.js'
 import { isHeartbeat, isRejection, isReply, isSuccess, labelOf } from './messages.js'
 import { entryAt, isCampaigning, namesakeOf, progressOf } from './node.js'
 import { readsDivergedCopy } from './stores.js'
+import { sticksWithLeader } from './topics.js'
 import { seconds, tagOf } from './words.js'
 
 /** @typedef {Scene['flights']} Flights */
@@ -104,6 +105,10 @@ export function remarkOn({ nodes, features, frame }, node) {
   if (installs)
     return `installs the snapshot; its log ${installs.before.last_index ? `ended at ${installs.before.last_index}` : 'was empty'}`
   if (node.snapshot_received) return `has ${node.snapshot_received} bytes of a snapshot`
+
+  const turns = frame?.turns.filter(({ after }) => after.name === node.name) ?? []
+  if (turns.some(({ step }) => step.because?.some(r => r.rule === 'refused'))) return '✗ keeps its committed entry'
+  if (turns.length > 0 && turns.every(sticksWithLeader)) return `sticks with ${nameOf(node.leader)}`
 
   const namesake = namesakeOf(node, nodes)
   if (namesake) return `${tagOf(node.id)} isn’t the member ${tagOf(namesake)}`

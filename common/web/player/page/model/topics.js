@@ -29,7 +29,7 @@ const BY_PRIORITY = /** @type {const} */ ([
   ['append', 'grant'],
   ['campaign'],
   ['snapshot', 'catchUp'],
-  ['commit', 'change', 'read', 'forward', 'install', 'deny', 'split'],
+  ['commit', 'change', 'read', 'forward', 'install', 'deny', 'ignore', 'split'],
   ['process', 'faults', 'answer', 'error', 'stepDown', 'erase', 'refuse'],
 ])
 
@@ -97,7 +97,7 @@ function isWorthShowing({ kind, moments, request }, all) {
         const leader = topic.kind === 'append' && topic.request && topic.moments[0].act.turn?.after
         return leader && turn && leader.last_index > turn.after.commit_index
       })
-      // A commit's frame waits for the response, and the followers' news mustn't come before it.
+      // A commit's frame waits for the response, and the followers' news must not come before it.
       const isEarly = all.some(topic => topic.kind === 'commit' && lastOf(topic).shown > lastOf({ moments }).shown)
       return !has('answer') && !turn?.step.retries && !isSurprise && !isOldNews && !isEarly
     }
@@ -126,6 +126,7 @@ export function isAbout(kind, { step, before, after }, m) {
     case 'poll':
     case 'campaign':
     case 'deny':
+    case 'ignore':
       return belongsTo('PreVote') || belongsTo('RequestVote') || belongsTo('TimeoutNow')
     case 'grant':
     case 'taken':
@@ -153,6 +154,9 @@ export function committedIn({ before, after }) {
   return after.log.filter(({ index }) => before.commit_index < index && index <= after.commit_index)
 }
 
+/** @param {Turn} turn */
+export const sticksWithLeader = ({ step }) => step.because?.some(r => r.rule === 'ignored' && r.section === 'D§4.2.3')
+
 /** @param {Moment} moment */
 const isCausedByClient = ({ act }) => (act.turn ? hasRequest(act.turn.step) : act.message?.kind === 'Request')
 
@@ -165,7 +169,7 @@ const isCausedByClient = ({ act }) => (act.turn ? hasRequest(act.turn.step) : ac
  */
 function keyOf(moment, request, topics) {
   const { turn, process, was, faults, gap, message, command } = moment.act
-  if (turn) return keyOfTurn(turn, moment.nodes, topics)
+  if (turn) return keyOfTurn(turn, moment.nodes, topics) ?? (sticksWithLeader(turn) ? ['ignore'] : undefined)
   if (process?.state === 'gone') return ['gone']
   if (process) return process.wiped || process.state !== was?.state ? ['process', process.state] : undefined
   if (faults) return ['faults', moment.shown]

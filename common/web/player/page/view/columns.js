@@ -103,7 +103,7 @@ export const LOSS_GAP = 8
  * @param {Entry[]} entries
  */
 export const lossWidth = entries =>
-  entries.length > 0 ? LOSS_GAP + Math.max(needOf(0, entries, true), textWidth('erased')) + CELL_PADDING : 0
+  entries.length > 0 ? LOSS_GAP + Math.max(needOf(0, entries, true), textWidth('missing')) + CELL_PADDING : 0
 
 /** @param {Column[]} columns */
 export const widthOf = columns => columns.reduce((sum, column) => sum + column.width, 0)

@@ -133,7 +133,7 @@ export function diagramView(player, view, size) {
     h(
       'svg',
       { ...size, viewBox: `${-NAMES} 0 ${size.width} ${size.height}` },
-      h('svg', { ...size, width }, group(leaderless), plotView(diagram, sheet), h('rect.future', { x: now, ...size })),
+      h('svg', { ...size, width }, group(leaderless), plotView(diagram, sheet, size)),
       h('text.axis', { x: -NAMES, y: size.height - 4 }, page.left > 0 ? '‹ earlier' : 'time →'),
       lanes.map(({ name }) => h('text.name', { x: -NAMES, y: sheet.y(name) + 4 }, name)),
       h('path.present', { d: `M${now} ${HEAD}V${sheet.foot - 6}l-4 6h8l-4-6` }),
@@ -204,8 +204,8 @@ function label({ width, now, take }, style, texts, { x, y, room = width }) {
  */
 const group = parts => h('g', {}, parts.flat(Infinity).filter(Boolean))
 
-/** @param {Diagram} diagram @param {Sheet} sheet */
-function plotView(diagram, sheet) {
+/** @param {Diagram} diagram @param {Sheet} sheet @param {Size} size */
+function plotView(diagram, sheet, size) {
   /** @param {number} start @param {number} end */
   const isOnPage = (start, end) => sheet.x(start) <= sheet.width && sheet.x(end) >= 0
 
@@ -218,9 +218,8 @@ function plotView(diagram, sheet) {
   const messages = flights.map(flight => messageView(flight, diagram, sheet))
   const answers = flights.map((flight, i) => answerView(flight, flights.slice(0, i), sheet))
 
-  return [timers.map(timer => timer.wedges), messages, lanes, timers.map(timer => timer.words), commands, answers].map(
-    group,
-  )
+  const [wedges, words] = [timers.map(timer => timer.wedges), timers.map(timer => timer.words)]
+  return [wedges, messages, lanes, words, [h('rect.future', { x: sheet.now, ...size })], commands, answers].map(group)
 }
 
 /** @param {Diagram['commands'][0]} command @param {Diagram['commands'][0] | undefined} next @param {Sheet} sheet */

@@ -67,7 +67,7 @@ const lossStyle = ({ columns, widths }) => styleOf({ x: widthOf(columns) + LOSS_
 
 /** @param {Sheet} sheet */
 export function lossHeadView(sheet) {
-  const title = sheet.losses.some(loss => loss.wasCommitted) ? 'lost' : 'erased'
+  const title = sheet.losses.some(loss => loss.wasCommitted) ? 'missing' : 'erased'
   return sheet.losses.length > 0 && h('span', { style: lossStyle(sheet) }, title)
 }
 

@@ -15,6 +15,7 @@ import { spellRole, termClass } from './parts.js'
 export function rowView(sheet, node) {
   const { scene, options, hasLogs, hasStores } = sheet
   const role = roleOf(node, scene.features)
+  const losses = lossesView(sheet, node)
   const isBlank = hasLogs ? node.last_index === 0 && !sheet.marks.some(mark => mark.name === node.name) : !node.store
 
   return h(
@@ -30,7 +31,7 @@ export function rowView(sheet, node) {
       'div.middle',
       {},
       h('div.cells', {}, hasLogs ? logView(sheet, node) : storeView(sheet, node)),
-      h('p.words', {}, lossesView(sheet, node) ?? wordsView(sheet, node, role)),
+      h('p.words', {}, losses ? [losses, options.remark?.(node)] : wordsView(sheet, node, role)),
     ),
     hasLogs && hasStores && storeView(sheet, node),
     options.end && h('div.end', {}, options.end.view(node)),

@@ -90,7 +90,7 @@ function legendView({ scene, marks, losses, hasLogs }) {
   const colour = termClass(Math.max(0, ...logs.map(node => node.last_term)))
   const repeats = marks.some(mark => mark.kind === 'repeated') // the same outline can't mean two things
   const items = [
-    ['entry erased bad', 'committed but lost', losses.some(loss => loss.wasCommitted)],
+    ['entry erased bad', 'committed, but missing here', losses.some(loss => loss.wasCommitted)],
     ['entry', 'saved', logs.some(node => node.last_index > node.commit_index)],
     ['entry committed', 'known to be committed', logs.some(node => node.log[0]?.index <= node.commit_index)],
     ['entry compared', 'compared', marks.some(mark => mark.kind === 'compared')],
