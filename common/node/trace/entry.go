@@ -34,6 +34,8 @@ func (r Request) String() string {
 	}
 	if r.Expect != nil {
 		words = append(words, quote(*r.Expect))
+	} else if r.Op == "cas" {
+		words = append(words, "absent")
 	}
 	if r.Value != nil {
 		words = append(words, quote(*r.Value))

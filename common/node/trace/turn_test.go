@@ -79,6 +79,7 @@ func TestEntry_DescribesItsCommand(t *testing.T) {
 		`7@2 no-op`:          {},
 		`7@2 "{}"`:           {Command: []byte("{}")},
 		`7@2 register`:       {Request: &Request{Op: "register"}},
+		`7@2 cas x absent 5`: {Request: &Request{Op: "cas", Key: "x", Value: new("5")}},
 		`7@2 cas x "" "a b"`: {Request: &Request{Op: "cas", Key: "x", Expect: new(""), Value: new("a b")}},
 	} {
 		e.Position = Position{Index: 7, Term: 2}

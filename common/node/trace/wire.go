@@ -58,6 +58,8 @@ type wireMessage struct {
 	OK      *bool
 	Found   *bool
 	Swapped *bool
+	Length  *int
+	Keys    []string
 	Error   struct{ Code string }
 
 	MaxStalenessMS uint64 `json:"max_staleness_ms"`
@@ -114,6 +116,12 @@ func (w wireMessage) message() Message {
 		return Message{Kind: ClientResponse, Fields: Fields{OK: true, Value: found}, Text: found}
 	case w.Found != nil && !*w.Found:
 		return response(true, "absent")
+	case w.Swapped != nil:
+		return response(true, "swapped")
+	case w.Length != nil:
+		return response(true, strconv.Itoa(*w.Length))
+	case len(w.Keys) > 0:
+		return response(true, strings.Trim(quote(strings.Join(w.Keys, " ")), `"`))
 	default:
 		return response(true, "ok")
 	}

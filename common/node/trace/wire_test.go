@@ -37,6 +37,12 @@ func TestDecode_MissingKeyIsAbsent(t *testing.T) {
 	require.Equal(t, "absent", Decode("n1", "client", []byte(`{"id":1,"ok":true,"found":false}`)).Text)
 }
 
+func TestDecode_ShowsWhatThePromptPrints(t *testing.T) {
+	for result, want := range map[string]string{`"swapped":true`: "swapped", `"length":2`: "2", `"keys":["a","b"]`: "a b"} {
+		require.Equal(t, want, Decode("n1", "client", []byte(`{"id":1,"ok":true,`+result+`}`)).Text)
+	}
+}
+
 func TestDecode_ReportsCasThatDidNotSwap(t *testing.T) {
 	m := Decode("n1", "client", []byte(`{"id":1,"ok":true,"swapped":false,"found":true,"value":"2"}`))
 	require.True(t, m.Fields.NotSwapped)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { diagramOf, pageAt } from '../page/model/diagram.js'
+import { cursorAt, diagramOf, pageAt } from '../page/model/diagram.js'
 import { range } from '../page/model/lists.js'
 import { election, message, record, step } from './events.js'
 
@@ -48,6 +48,14 @@ test('an expired timer is drawn alongside the timers that were still running', (
 
   const timers = [first, ...rivals].map(({ name, timeout }) => `${name} ${timeout}`)
   assert.deepEqual(timers, ['n1 300', 'n2 450'])
+})
+
+test('the cursor keeps clear of an event that hasn’t happened yet', () => {
+  const { axis, majorities } = draw(record(...election))
+  const { shown } = majorities[0]
+
+  assert.ok(cursorAt(axis, shown - 0.001) < axis.x(shown) - 0.2)
+  assert.equal(cursorAt(axis, shown), axis.x(shown))
 })
 
 test('an acknowledgment is drawn unless its entry is already committed', () => {

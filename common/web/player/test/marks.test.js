@@ -100,6 +100,19 @@ test('a safety violation marks the log entry involved', () => {
   assert.deepEqual(marked(scene), ['n2 1 broken'])
 })
 
+test('a violation no longer marks an entry once the leader has stepped down', () => {
+  const applies = step('n1', { log: [1], commit_index: 1, applied_index: 1 })
+  assert.deepEqual(marked(sceneAfter(applies, step('n2', { role: 'leader', term: 2 }), step('n2', { term: 3 }))), [])
+})
+
+test('a request that is ignored because of a live leader doesn’t mark any entries', () => {
+  const because = [{ rule: 'ignored', section: 'D§4.2.3', text: 'there is a live leader' }]
+  const follower = { term: 2, log: [1, 2] }
+  const scene = sceneAfter(candidate, step('n2', follower), step('n2', follower, { recv: request, because }))
+  assert.equal(scene.frame.turns[0].after.name, 'n2')
+  assert.deepEqual(marked(scene), [])
+})
+
 test('a pre-vote that stays in the background doesn’t mark any entries', () => {
   const messages = [{ ...request, kind: 'PreVote' }, message('n3>n2', 'AppendEntries', 2)]
   const inputs = messages.map(message => ({ kind: 'recv', message }))

@@ -19,7 +19,7 @@ import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { describeCall, serverOf, surpriseIn } from './responses.js'
 import { summarize, whyStuck } from './summary.js'
 import { committedIn, describeEntry, errorOf, isWrite } from './topics.js'
-import { called, conjugate, entries, names, quote, spell, subject } from './words.js'
+import { called, conjugate, entries, names, quote, shorten, spell, subject } from './words.js'
 
 /** @typedef {ReturnType<typeof factsOf>} Facts */
 
@@ -205,7 +205,10 @@ function answer({ scene, call }) {
 /** @param {Facts} facts */
 function error({ moments }) {
   const { line, code, reason } = errorOf(moments[0].act.command) ?? {}
-  return caption(`${quote(line)} ends with ${code ? `the error ${quote(code)}` : 'an error'}.`, `${reason}.`)
+  return caption(
+    `“${shorten(line ?? '', 50)}” ends with ${code ? `the error ${quote(code)}` : 'an error'}.`,
+    `${reason}.`,
+  )
 }
 
 /**
@@ -292,7 +295,7 @@ function commit(facts) {
     return caption(say`Only ${confirmed}, so it isn’t committed.`, detail)
   }
 
-  let detail = say`${leader} can now apply it. ${response}`
+  let detail = say`It’s now safe to apply. ${response}`
   if (facts.call && outcomeOf(facts.call) === 'ok') detail = say`${leader} applies it and responds to the client.`
   if (poll.node.retries.includes(entry.index))
     detail = say`It’s a retry, so ${leader} doesn’t apply it again. ${response}`
@@ -377,7 +380,7 @@ function preVote({ who }) {
 function campaign({ who, first: { step, before, after } }) {
   const candidates = named(who, { is: { role: 'candidate', term: after.term } })
   const starts = say`starts an election in ${termOf(after)} and votes for itself.`
-  if (who.length > 1) return caption(say`${candidates} ask for votes at the same time.`, say`Each ${starts}`)
+  if (who.length > 1) return caption(say`${candidates} ask for votes in the same term.`, say`Each ${starts}`)
 
   const received = receivedIn(step)
   let cause = ''
@@ -539,7 +542,9 @@ function erase({ who, first, scene }) {
   const erases = say`${they(who, 'erases', { lacks: deleted })} ${what}`
 
   const rival = entryAt(after, index)
-  const detail = rival && `Entry ${index} was from term ${term}, but the leader’s is from term ${rival.term}.`
+  const detail =
+    rival &&
+    `The conflict begins at entry ${index}, which was from term ${term}, while the leader’s is from term ${rival.term}.`
   const wasCommitted = lossesOf(scene).some(loss => loss.isErased && loss.wasCommitted)
   if (wasCommitted) return alarm(say`${erases}, so a committed entry is lost.`, detail)
   return caption(say`${erases}, because the leader’s log wins.`, detail)

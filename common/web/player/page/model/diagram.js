@@ -50,7 +50,7 @@ export function diagramOf(recording, start) {
   const lanes = names.map((name, i) => ({
     name,
     periods: periodsOf(moments, moment => lookOf(nodeIn(moment, name))),
-    marks: moments.slice(1).flatMap((moment, j) => markOf(nodeIn(moments[j], name), moment, name) ?? []),
+    marks: moments.slice(1).flatMap((moment, j) => markOf(nodeIn(moments[j], name), moment, name, messages) ?? []),
     walls: partitions.filter(({ first }) => areApart(groupsOf(first), name, names[i + 1])),
   }))
 
@@ -84,6 +84,17 @@ export function pageAt({ axis, commands }, shown, room) {
   }
 }
 
+/**
+ * cursorAt returns the cursor's position. It stays clear of the next event, which the rows don't show yet.
+ * @param {Axis} axis
+ * @param {number} shown
+ */
+export function cursorAt(axis, shown) {
+  const next = axis.stations.findIndex(station => station.shown > shown)
+  if (next < 1) return axis.x(shown)
+  return Math.max(axis.stations[next - 1].x, Math.min(axis.x(shown), axis.stations[next].x - MESSAGE / 4))
+}
+
 /** @param {Moment} moment @param {string} name */
 const nodeIn = (moment, name) => moment.nodes.find(node => node.name === name)
 
@@ -111,7 +122,7 @@ function messagesIn(stops) {
   return stops.flatMap(moment => {
     const { received = [], turn, message } = moment.act
     const cause = message && message.from !== 'client' ? arrivals.get(nameOf(message.from)) : undefined
-    const reacts = message && cause && message.sent - cause.at < REACTION && !message.term
+    const reacts = message && cause && cause.at <= message.sent && message.sent < cause.at + REACTION && !message.term
 
     const flights = received.filter(flight => !turn || !isLate(flight, turn))
     for (const { message, lost } of flights) if (!lost) arrivals.set(nameOf(message.to), moment)
@@ -135,15 +146,18 @@ function isLate({ message }, { before }) {
  * @param {Node | undefined} before
  * @param {Moment} moment
  * @param {string} name
+ * @param {Flight[]} messages
  */
-function markOf(before, moment, name) {
+function markOf(before, moment, name, messages) {
   const after = nodeIn(moment, name)
   if (!before || !after || before === after) return undefined
 
   const saves = after.last_index > before.last_index || after.last_term > before.last_term
   const commits = after.commit_index > before.commit_index
   const stores = !after.traced && before.store && after.store && !isEqual(before.store, after.store)
-  return saves || commits || stores ? { shown: moment.shown, term: after.term, saves } : undefined
+  // Such a change is only reported with the node's response, but it happened before the response left.
+  const response = stores ? messages.find(m => m.end === moment.shown && m.message.from === name) : undefined
+  return saves || commits || stores ? { shown: response?.start ?? moment.shown, term: after.term, saves } : undefined
 }
 
 /** @param {unknown} a @param {unknown} b */
@@ -172,6 +186,7 @@ function majoritiesIn({ act: { turn }, shown }, features) {
  */
 function timeoutIn({ timeline, timers }, { act: { turn }, nodes, shown, at }) {
   if (!turn || !isCampaigning(turn.after) || turn.step.inputs?.length) return undefined
+  if (turn.after.role === 'candidate' && turn.before.term === turn.after.term) return undefined // it only asks again
 
   const justBefore = at - 0.001
   const running = nodes.flatMap(node => {

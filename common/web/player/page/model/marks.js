@@ -7,6 +7,7 @@ import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, erasedBy, isCampaigning } from './node.js'
 import { pollsOf } from './quorum.js'
+import { sticksWithLeader } from './topics.js'
 
 /** @typedef {{name: string, entry: Entry, wasCommitted: boolean, isErased: boolean}} Loss */
 
@@ -63,7 +64,8 @@ function repeatsOf(scene) {
 function comparisonsOf({ nodes, frame, flights }) {
   // A removed node's pre-votes can turn up in any frame, so they only count if the frame draws one.
   const showsPreVote = flights.some(({ message, quiet }) => !quiet && message.kind?.startsWith('PreVote'))
-  const requests = (frame?.turns ?? []).flatMap(({ step, before: voter }) =>
+  const listening = (frame?.turns ?? []).filter(turn => !sticksWithLeader(turn))
+  const requests = listening.flatMap(({ step, before: voter }) =>
     receivedIn(step)
       .filter(m => m.kind === 'RequestVote' || (m.kind === 'PreVote' && showsPreVote))
       .map(m => ({ voter, m })),

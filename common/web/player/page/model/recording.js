@@ -19,7 +19,7 @@ import { sinceOnlyWrite } from './stores.js'
 import { summarize } from './summary.js'
 import { Timeline } from './timeline.js'
 import { TIMEOUT, Timers } from './timers.js'
-import { isWrite } from './topics.js'
+import { errorOf, isWrite } from './topics.js'
 
 /** @typedef {ReturnType<Recording['view']>} View */
 
@@ -120,7 +120,7 @@ export class Recording {
     const { moment } = this.timeline.around('shown', shown)
     const at = this.timeline.clusterTime(shown)
     const nodes = moment.nodes.filter(node => node.state !== 'gone')
-    const turns = frame?.moments.filter(moment => moment.shown <= shown).flatMap(moment => moment.act.turn ?? []) ?? []
+    const acts = frame?.moments.filter(moment => moment.shown <= shown).map(moment => moment.act) ?? []
 
     // An arrow stays after its message has arrived, but only until the nodes have moved on.
     const call = moment.calls?.at(-1)
@@ -146,7 +146,7 @@ export class Recording {
       features: this.cluster.features,
       flights,
       timers: new Map(nodes.map(node => [node.name, this.timers.read(node, at)])),
-      frame: frame && { turns },
+      frame: frame && { turns: acts.flatMap(act => act.turn ?? []), error: errorOf(acts.at(-1)?.command) },
     }
     const caption = shown < (frame?.since ?? 0) ? PENDING : frame?.caption
     return { ...scene, caption: caption ?? summarize(scene, isPlain) }

@@ -21,7 +21,7 @@ export const serverOf = call => named(call.request.to, { outcome: outcomeOf(call
 /** The reason for each error code. @type {Record<string, string>} */
 const REFUSALS = {
   not_leader: 'it isn’t the leader',
-  stale: 'its data may be too old',
+  stale: 'its data may be out of date',
   session_expired: 'it doesn’t know the client’s session',
 }
 
@@ -131,7 +131,7 @@ function wrongRead(scene, call, missed) {
   let reason = `it’s missing from ${server.text}’s store`
   if (!features.includes('log')) reason = `${server.text} kept it only in memory`
   if (violations?.['Leader Completeness']) reason = 'a later leader didn’t have it'
-  return alarm(say`${server} has lost a write and responds with ${value}.`, `${acknowledged}, but ${reason}.`)
+  return alarm(say`A write has been lost, so ${server} responds with ${value}.`, `${acknowledged}, but ${reason}.`)
 }
 
 /** @param {Scene} scene @returns {Phrase | string} */

@@ -12,7 +12,7 @@
  * @property {Fault[]} faults
  * @property {{message: Message, progress: number, lost?: boolean, quiet?: boolean, waits?: boolean}[]} flights the
  *   oldest first; in a puzzle, they wait for the reader
- * @property {{turns: Turn[]}} [frame]
+ * @property {{turns: Turn[], error?: {line: string, code?: string}}} [frame]
  * @property {Map<string, {left: number, timeout: number} | undefined>} [timers]
  * @property {Violations} [violations]
  * @property {Call[]} [calls]

@@ -108,7 +108,7 @@ export function remarkOn({ nodes, features, frame }, node) {
 
   const turns = frame?.turns.filter(({ after }) => after.name === node.name) ?? []
   if (turns.some(({ step }) => step.because?.some(r => r.rule === 'refused'))) return '✗ keeps its committed entry'
-  if (turns.length > 0 && turns.every(sticksWithLeader)) return `sticks with ${nameOf(node.leader)}`
+  if (turns.length > 0 && turns.every(sticksWithLeader)) return 'ignores the request'
 
   const namesake = namesakeOf(node, nodes)
   if (namesake) return `${tagOf(node.id)} isn’t the member ${tagOf(namesake)}`

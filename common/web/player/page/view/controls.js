@@ -58,16 +58,20 @@ function nextButton(player) {
  * counterView shows the frame's command, and its position among the frames of that command or of its scene.
  * @param {Player} player
  */
-export function counterView({ playback: { frame, frames } }) {
+export function counterView({ recording, playback: { frame, frames } }) {
   if (!frame) return h('p.counter', {}, '')
 
   const isInScene = (/** @type {typeof frame} */ { line }) => line.comment !== undefined
   const own = frames.filter(other => (isInScene(frame) ? isInScene(other) : other.line === frame.line))
   const number = own.indexOf(frame) + 1
+  // A scene's commands can overlap, and then they share a line.
+  const latest = recording.commands.findLast(
+    ({ done, shown }) => !done && frame.line.start < shown && shown < frame.end,
+  )
   return h(
     'p.counter',
     {},
-    h('kbd', {}, frame.line.text),
+    h('kbd', {}, latest?.line ?? frame.line.text),
     own.length <= MAX_DOTS && own.map((_, i) => h('i', { class: classes({ on: i < number }) })),
     h('span', {}, `${number} of ${own.length}`),
   )

@@ -5,7 +5,7 @@
 /** @import { View } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 /** @import { Size } from './dom.js' */
-import { diagramOf, pageAt } from '../model/diagram.js'
+import { cursorAt, diagramOf, pageAt } from '../model/diagram.js'
 import { fieldsOf, nameOf } from '../model/events.js'
 import { clamp, countUpTo } from '../model/lists.js'
 import { isHeartbeat, isRejection, isSuccess, labelOf } from '../model/messages.js'
@@ -67,7 +67,7 @@ export function diagramView(player, view, size) {
   /** @type {Sheet} */
   const sheet = {
     width,
-    now: (axis.x(view.shown) - origin) * scale,
+    now: (cursorAt(axis, view.shown) - origin) * scale,
     pitch,
     foot: size.height - FOOT + 6,
     x: (shown = Infinity) => (axis.x(shown) - origin) * scale,
@@ -190,9 +190,10 @@ function label({ width, now, take }, style, texts, { x, y, room = width }) {
   for (const text of texts) {
     const length = style === 'command' ? text.length * CHARACTER : textWidth(text, 'bold 12px')
     const left = clamp(style === 'command' ? x : x - length / 2, 0, width - length)
-    if (length > room || !take(left, length, y)) continue
-
     const isAhead = x > now + 1 // it would give away what's coming
+    const isCut = !isAhead && y > WORDS && left + length > now + 1 // the future is faded, except for the top line
+    if (length > room || isCut || !take(left, length, y)) continue
+
     return isAhead ? undefined : h('text', { class: style, x: left + length / 2, y }, text)
   }
   return undefined
@@ -232,7 +233,8 @@ function commandView({ line, shown }, next, sheet) {
 /** @param {Diagram['leaderless'][0]} period @param {Sheet} sheet */
 function leaderlessView({ first, next }, sheet) {
   const { left, right, middle, room } = spanOf({ first, next }, sheet)
-  const texts = next ? [`no leader for ${seconds(next.at - first.at)}`, 'no leader'] : ['no leader']
+  const isOver = next && right <= sheet.now + 1 && next.nodes.some(node => node.role === 'leader')
+  const texts = isOver ? [`no leader for ${seconds(next.at - first.at)}`, 'no leader'] : ['no leader']
   const words = label(sheet, 'soft', texts, { x: middle, y: sheet.foot + 14, room: room - 8 })
   return words && [h('path.bracket', { d: `M${left} ${sheet.foot - 4}v4H${right}v-4` }), words]
 }
@@ -251,12 +253,17 @@ function spanOf({ first, next }, { x, width }) {
 /** @param {Diagram['majorities'][0]} majority @param {Sheet} sheet */
 function majorityView({ node, shown, tallies, wins }, { x, width, foot, take }) {
   const words = wins ? '✓ elected' : '✓ committed'
-  const length = tallies.reduce((sum, tally) => sum + SLOT * tally.needed + 4, textWidth(words))
+  const length = tallies.reduce((sum, tally) => sum + SLOT * tally.needed + 10, textWidth(words))
   const left = Math.min(x(shown) - (wins ? 0 : SLOT), width - length)
   if (x(shown) < SLOT || x(shown) > width || !take(left, length, foot + 14)) return []
 
   const attributes = { class: termClass(node.term), style: `left:${NAMES + left}px` }
-  return h('p.majority', attributes, tallies.map(slotsView), h('b.good', {}, words))
+  return h(
+    'p.majority',
+    attributes,
+    tallies.map((tally, i) => [i > 0 && '+', slotsView(tally)]),
+    h('b.good', {}, words),
+  )
 }
 
 /** @param {Diagram['lanes'][0]} lane @param {Sheet} sheet */
@@ -325,7 +332,7 @@ function timersView({ shown, timer, rivals }, sheet) {
   })
   const words = [
     h('circle', { cx: end, cy: y(timer.name), r: 5 }),
-    label(sheet, 'event', ['times out'], { x: end - 38, y: y(timer.name) - 7 }),
+    end <= sheet.now + 1 && label(sheet, 'event', ['times out'], { x: end - 38, y: y(timer.name) - 7 }),
     pitch >= 20 &&
       all.map(({ name, start, timeout }) =>
         label(sheet, 'timeout', [`timer: ${timeout} ms`], { x: x(start) + 56, y: y(name) - 5 }),

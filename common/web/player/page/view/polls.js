@@ -39,11 +39,12 @@ export function pollView({ node, what, tallies, objection, late }) {
   return tallies.map((tally, i) => {
     const good = tally.reached && !objection
     const verdict = objection ? `${tally.yes.length} of ${tally.voters.length}, ${objection}` : verdictOf(tally)
+    const others = tally.voters.filter(id => !replaced.includes(nameOf(id)))
     const which = replaced.map(name => `, ${i === 0 ? 'old' : 'new'} ${name}`)
     return h(
       'div.poll',
       { class: `${termClass(node.term)} ${classes({ joint: isJoint })}`, 'data-poll': node.name },
-      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(tally.voters), which),
+      isJoint && h('span.set', {}, h('b', {}, tally.name), ' ', spanOf(others), which),
       slotsView({ ...tally, late, yes: tally.yes.toSorted((a, b) => Number(b === node.id) - Number(a === node.id)) }),
       h('span.what', {}, tally.yes.length > tally.needed && `+${tally.yes.length - tally.needed} `, what),
       h('b.verdict', { class: classes({ good, bad: late }) }, good && '✓ ', verdict),

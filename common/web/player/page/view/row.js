@@ -104,6 +104,8 @@ function wordsView({ scene, options, calls }, node, role) {
 function faultsView(scene, name) {
   // The client's row may be hidden, so faults on the client's links are listed in the node's row.
   const links = faultyLinks(scene).filter(({ from, to }) => (to === 'client' ? from : to) === name)
+  if (links.length > 2 && links.every(link => link.mutual && link.text === 'cut'))
+    return h('span.bad', {}, `no link to ${links.map(link => link.from).join(' ')}`)
   return links.map(({ from, to, text, mutual }) => h('span.bad', {}, `${from} ${mutual ? '↔' : '→'} ${to} ${text}`))
 }
 
@@ -116,6 +118,7 @@ function switchView(run, { name, state }) {
 
 /** @param {Sheet} sheet */
 export function clientView({ scene, calls, ys }) {
+  const error = calls.length === 0 ? scene.frame?.error : undefined
   return h(
     'div.row.client',
     { style: `top:${ys.get('client')}px` },
@@ -124,6 +127,13 @@ export function clientView({ scene, calls, ys }) {
       'div.calls',
       {},
       calls.map((call, i) => callView(scene, call, calls[i - 1])),
+      error &&
+        h(
+          'span.call',
+          {},
+          h('span', {}, error.line),
+          h('b', {}, `${error.code === 'timeout' ? '?' : '✗'} ${error.code ?? 'error'}`),
+        ),
     ),
   )
 }

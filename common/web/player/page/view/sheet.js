@@ -58,7 +58,10 @@ function contentOf(scene, options) {
     losses: hasLogs ? lossesOf(scene) : [],
     polls: pollsOf(scene),
     calls,
-    hasClient: calls.length > 0 || scene.flights.some(({ message, quiet }) => !quiet && message.from === 'client'),
+    hasClient:
+      calls.length > 0 ||
+      Boolean(scene.frame?.error) ||
+      scene.flights.some(({ message, quiet }) => !quiet && message.from === 'client'),
   }
 }
 
