@@ -216,6 +216,19 @@ test('only the first few of a client’s retries are shown', () => {
   assert.equal(moments.filter(moment => moment.isStop && moment.act.message).length, 3)
 })
 
+test('the first attempt at each node is shown, together with its response', () => {
+  const names = ['n1', 'n2', 'n3', 'n4', 'n5']
+  const attempts = [...names, ...names].flatMap((name, i) => [
+    { message: { from: 'client', to: name, kind: 'Request', text: 'put x 1', key: `${i}`, sent: 0 } },
+    { message: { from: name, to: 'client', kind: 'Response', text: i % 5 ? 'no' : 'busy', key: `${i}`, sent: 0 } },
+  ])
+  const { moments } = record(...names.map(name => step(name)), begin('put x 1'), ...attempts).timeline
+
+  const shown = moments.flatMap(({ isStop, act: { message: m } }) => (isStop && m ? `${m.from}>${m.to}` : []))
+  const expected = names.flatMap(name => [`client>${name}`, `${name}>client`])
+  assert.deepEqual(shown, expected)
+})
+
 test('a vote’s arrow stops halfway if the candidate hasn’t counted it yet', () => {
   const playback = new Playback(record(...lineWithElection), { waits: true })
   playback.moves = false

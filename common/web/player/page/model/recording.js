@@ -64,8 +64,10 @@ export class Recording {
   #comment = ''
   /** @type {Map<boolean, Frame[]>} */
   #frames = new Map()
-  /** The number of client messages with each label since the latest command. @type {Map<string, number>} */
+  /** The links of the client messages that have been shown for this command, by label. @type {Map<string, string[]>} */
   #clientWords = new Map()
+  /** Whether the client's latest request went into the background. */
+  #hidesRequest = false
   /** The safety checker for each cluster ID. @type {Map<string, Checker>} */
   #checkers = new Map()
   /** The latest background message on each link. @type {Map<string, {sent: number, key?: string}>} */
@@ -389,14 +391,21 @@ export class Recording {
     })
   }
 
-  /** @param {Delivery} message */
-  #countRepeats(message) {
-    if (message.from !== 'client' && message.to !== 'client') return 0
+  /**
+   * #isRepeat reports whether a client message has been shown often enough. The first attempt at each node is always
+   * shown, because the caption may name that node. A response stays with its request, unless it says something new.
+   * @param {Delivery} message
+   */
+  #isRepeat(message) {
+    if (message.from !== 'client' && message.to !== 'client') return false
 
-    const words = labelOf(message)
-    const count = (this.#clientWords.get(words) ?? 0) + 1
-    this.#clientWords.set(words, count)
-    return count
+    const links = remember(this.#clientWords, labelOf(message), [])
+    const isKnown = links.includes(linkOf(message))
+    if (message.from === 'client') this.#hidesRequest = isKnown && links.length >= MAX_REPEATS
+    if (isKnown && this.#hidesRequest) return true
+
+    links.push(linkOf(message))
+    return false
   }
 
   /** @param {Delivery} message */
@@ -412,7 +421,7 @@ export class Recording {
     }
 
     const isInSteps = [message.from, message.to].every(id => id !== 'client') && this.#node(message.from)?.traced
-    const isBackground = message.quiet || isInSteps || this.#countRepeats(message) > MAX_REPEATS
+    const isBackground = message.quiet || isInSteps || this.#isRepeat(message)
     const { calls: earlierCalls = [], nodes, hasGaps } = this.timeline.last
     // A busy cluster's recording misses some writes, so its reads can't be judged by the earlier calls.
     const calls = callsAfter(hasGaps ? earlierCalls.slice(-1) : earlierCalls, message, nodes)
