@@ -50,6 +50,21 @@ test('a cas that didn’t swap isn’t a success', () => {
   assert.equal(outcomeOf(call), 'not swapped')
 })
 
+test('a polled store has changed by the time of the response, even if an earlier write has timed out', () => {
+  const timeout = { ...ok, text: 'timeout', fields: { ok: false } }
+  const store = (/** @type {string} */ value) => ({ store: { node: 'n1', pairs: [{ key: 'x', value }] } })
+  const messages = [ask('put x 1'), timeout, ask('put x 2'), ok].map(message => ({ message }))
+
+  const { moments } = record(
+    { cluster: { title: '', features: ['store'] } },
+    store('0'),
+    ...messages,
+    store('2'),
+  ).timeline
+
+  assert.deepEqual(moments.find(moment => moment.act.message === ok)?.nodes[0].store, store('2').store)
+})
+
 test('a store counts as diverged only if nothing will repair it', () => {
   const stores = ['new', 'old'].map((value, i) => ({ store: { node: `n${i + 1}`, pairs: [{ key: 'x', value }] } }))
   const { nodes } = record(...stores).timeline.last

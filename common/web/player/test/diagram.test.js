@@ -50,6 +50,19 @@ test('an expired timer is drawn alongside the timers that were still running', (
   assert.deepEqual(timers, ['n1 300', 'n2 450'])
 })
 
+test('a deposed leader’s timer isn’t drawn until it has stepped down', () => {
+  const [n1, , timer, ...rest] = election
+  const rejection = message('n3>n2', 'AppendEntriesReply', 2)
+  const deposed = [
+    step('n2', { term: 2 }, { recv: rejection }),
+    { at: 1, timer: { node: 'n2', elapsed: 1, timeout: 450 } },
+  ]
+
+  const { timeouts, lanes } = draw(record(n1, step('n2', { role: 'leader' }), timer, ...deposed, ...rest))
+
+  assert.equal(timeouts[0].rivals[0].start, lanes[1].periods[0].next?.shown)
+})
+
 test('the cursor keeps clear of an event that hasn’t happened yet', () => {
   const { axis, majorities } = draw(record(...election))
   const { shown } = majorities[0]

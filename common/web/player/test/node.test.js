@@ -50,7 +50,7 @@ test('without a log, a store changes with the write, not after the response', ()
     { cluster: { title: '', features: ['store'] } },
     { store: { node: 'n1', pairs: [] } },
     { message: { ...message('client>n1', 'Request', 0, { op: 'put' }), sent: 0 } },
-    { message: { ...message('n1>client', 'Response', 0), sent: 0 } },
+    { message: { ...message('n1>client', 'Response', 0, { ok: true }), sent: 0 } },
     { store: { node: 'n1', pairs: [{ key: 'x', value: '1' }] } },
   )
 

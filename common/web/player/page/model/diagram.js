@@ -196,10 +196,11 @@ function timeoutIn({ timeline, timers }, { act: { turn }, nodes, shown, at }) {
     const elapsed = timer.timeout - timer.left
     // The playback stretches the instant in which a leader steps down, and its timer only starts after that.
     const start = timeline.shownAt(at - elapsed)
-    const led = timeline.moments.findLast(
-      moment => moment.shown < start || (moment.shown < shown && nodeIn(moment, node.name)?.role === 'leader'),
+    const leads = (/** @type {Moment} */ moment) => moment && nodeIn(moment, node.name)?.role === 'leader'
+    const steppedDown = timeline.moments.findLast(
+      (moment, i, all) => moment.shown < start || (moment.shown < shown && leads(all[i - 1])),
     )
-    return { ...timer, name: node.name, elapsed, start: Math.max(start, led?.shown ?? 0) }
+    return { ...timer, name: node.name, elapsed, start: Math.max(start, steppedDown?.shown ?? 0) }
   })
 
   const timer = running.find(timer => timer.name === turn.after.name)

@@ -5,6 +5,7 @@
 /** @import { Moment } from './timeline.js' */
 import { isWrite, writesTo } from './calls.js'
 import { fieldsOf } from './events.js'
+import { isRejection } from './messages.js'
 
 /** @param {Node[]} nodes */
 export function keysOf(nodes) {
@@ -116,7 +117,10 @@ export function describeStore({ pairs, more }) {
  * @param {Node} node
  */
 export function sinceOnlyWrite(moments, node) {
-  const unreported = moments.slice(moments.findLastIndex(moment => !moment.nodes.includes(node)) + 1)
+  // A write that the node has answered with an error didn't change its store, so it doesn't count.
+  const isSettled = (/** @type {Moment} */ { nodes, isStop, act: { message } }) =>
+    !nodes.includes(node) || (isStop && message?.from === node.name && isRejection(message))
+  const unreported = moments.slice(moments.findLastIndex(isSettled) + 1)
   const writes = unreported.filter(({ isStop, act: { message } }) => {
     if (!isStop || message?.to !== node.name) return false
     return !message.lost && isWrite(message)

@@ -64,9 +64,9 @@ export function counterView({ recording, playback: { frame, frames } }) {
   const isInScene = (/** @type {typeof frame} */ { line }) => line.comment !== undefined
   const own = frames.filter(other => (isInScene(frame) ? isInScene(other) : other.line === frame.line))
   const number = own.indexOf(frame) + 1
-  // A scene's commands can overlap, and then they share a line.
+  // A scene's commands can overlap, and then they share a line. One that is merely scheduled hasn't had any effect yet.
   const latest = recording.commands.findLast(
-    ({ done, shown }) => !done && frame.line.start < shown && shown < frame.end,
+    ({ line, done, shown }) => !done && !line.startsWith('after ') && frame.line.start < shown && shown < frame.end,
   )
   return h(
     'p.counter',
