@@ -316,19 +316,20 @@ function widestGap(points) {
 }
 
 /**
- * timersView draws each timer as a wedge whose tip marks the time at which the timer would expire.
+ * timersView draws each timer as a wedge whose height is the time that's left. The wedges end when the first timer
+ * expires, because the election that follows can reset the others.
  * @param {Diagram['timeouts'][0]} timeout
  * @param {Sheet} sheet
  */
 function timersView({ shown, timer, rivals }, sheet) {
   const { x, y, pitch } = sheet
   const end = x(shown)
-  const perMillisecond = (end - x(timer.start)) / timer.timeout
+  const height = Math.min(18, pitch - 10)
   const all = [timer, ...rivals]
 
-  const wedges = all.map(({ name, start, left }) => {
-    const tip = end + (name === timer.name ? 0 : left * perMillisecond)
-    return h('path.wedge', { d: `M${x(start)} ${y(name) - 3}v${-Math.min(18, pitch - 10)}L${tip} ${y(name) - 3}z` })
+  const wedges = all.map(({ name, start, left, timeout }) => {
+    const base = y(name) - 3
+    return h('path.wedge', { d: `M${x(start)} ${base}v${-height}L${end} ${base - (height * left) / timeout}V${base}z` })
   })
   const words = [
     h('circle', { cx: end, cy: y(timer.name), r: 5 }),
