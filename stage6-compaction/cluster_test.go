@@ -112,7 +112,6 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
-	do(t, l, "kill n3")
 	writes := keepWriting(t, l)
 	writesPerSecond := func(d time.Duration) float64 {
 		before := writes.Load()
@@ -120,24 +119,33 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 		time.Sleep(d)
 		return float64(writes.Load()-before) / time.Since(started).Seconds()
 	}
-	for writes.Load() < 100_000 {
-		require.Positive(t, writesPerSecond(time.Second))
+
+	// A shared machine's speed can halve within seconds, so we compare several pairs of rates and take the median.
+	var ratios []float64
+	for range 5 {
+		do(t, l, "kill n3")
+		for target := writes.Load() + 100_000; writes.Load() < target; {
+			require.Positive(t, writesPerSecond(time.Second))
+		}
+
+		do(t, l, "restart n3")
+		during := writesPerSecond(3 * time.Second)
+
+		require.Eventually(t, func() bool {
+			written := writes.Load() // n3 also needs the writes that were made since it restarted
+			index, _, _ := strings.Cut(do(t, l, "log n3 1"), "@")
+			last, _ := strconv.ParseInt(index, 10, 64)
+			return last >= written
+		}, time.Minute, 10*time.Millisecond)
+
+		// The nodes share one machine, so two of them are faster than three. Only a rate with all three is comparable.
+		normal := writesPerSecond(3 * time.Second)
+		t.Logf("%.0f writes a second while n3 caught up, and %.0f afterwards", during, normal)
+		ratios = append(ratios, during/normal)
 	}
 
-	missing := writes.Load()
-	do(t, l, "restart n3")
-	during := writesPerSecond(5 * time.Second)
-
-	require.Eventually(t, func() bool {
-		index, _, _ := strings.Cut(do(t, l, "log n3 1"), "@")
-		last, _ := strconv.ParseInt(index, 10, 64)
-		return last >= missing
-	}, time.Minute, 10*time.Millisecond)
-
-	// The nodes share one machine, so two of them are faster than three. Only a rate with all three is comparable.
-	normal := writesPerSecond(5 * time.Second)
-	t.Logf("%.0f writes a second while n3 caught up, and %.0f afterwards", during, normal)
-	require.Greater(t, during, normal*2/3)
+	slices.Sort(ratios)
+	require.Greater(t, ratios[len(ratios)/2], 2.0/3)
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
