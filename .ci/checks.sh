@@ -9,7 +9,7 @@ export GOTOOLCHAIN=local GOWORK=off GOFLAGS=-trimpath GOGC=400 MAKEFLAGS=--no-pr
 names=$(awk '$1 == "check" || $1 == "check_aside" { print $2 }' "$script" | xargs)
 chosen=${*:-$names}
 failed=
-aside=
+aside=() # the names of the checks that run in the background, indexed by process ID
 
 for name in $chosen; do
 	if [[ " $names " != *" $name "* ]]; then
@@ -33,25 +33,25 @@ check() {
 }
 
 # check_aside runs a CPU-bound check in the background at low priority, using the time that the later checks spend
-# waiting for clusters. A script can only call it once.
+# waiting for clusters.
 check_aside() {
 	set -m # start a process group, so that the trap can kill all of the check's processes
 	(
 		failed=
 		check "$1" nice -n 19 "${@:2}"
 		[ -z "$failed" ]
-	) > "$logs/aside" 2>&1 &
-	aside=$! aside_name=$1
+	) > "$logs/$1" 2>&1 &
+	aside[$!]=$1
 	set +m
 }
 
-# report waits for the background check and prints a summary. It fails if any check failed.
+# report waits for the background checks and prints a summary. It fails if any check failed.
 report() {
-	if [ -n "$aside" ]; then
-		wait "$aside" || failed="$failed $aside_name"
-		aside=
-		cat "$logs/aside"
-	fi
+	for pid in "${!aside[@]}"; do
+		wait "$pid" || failed="$failed ${aside[pid]}"
+		cat "$logs/${aside[pid]}"
+		unset 'aside[pid]'
+	done
 
 	if [ -n "$failed" ]; then
 		echo "== FAILED after $SECONDS s. To repeat the checks that failed: $script$failed"
@@ -109,7 +109,7 @@ as_root() {
 
 logs=$(mktemp -d)
 trap 'exit 130' INT # otherwise Ctrl-C would only stop the current check
-trap '[ -z "$aside" ] || kill -- "-$aside"; rm -rf "$logs"' EXIT
+trap 'for pid in "${!aside[@]}"; do kill -- "-$pid"; done; rm -rf "$logs"' EXIT
 
 install_packages < /dev/null > "$logs/installer" 2>&1 & # slow, but uses little CPU time
 installer=$!
