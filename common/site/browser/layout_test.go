@@ -45,8 +45,14 @@ func (p *page) resize(s screen) {
 	p.redraw()
 }
 
-// redraw clicks the player to force a redraw, instead of waiting for it to notice a new size.
-func (p *page) redraw() { eval[bool](p, `document.querySelector('.player').click(), true`) }
+// redraw makes the players and puzzles redraw now, instead of waiting for them to notice a new size. It also skips the
+// rows to their new places, because a row that is still sliding can cover another one.
+func (p *page) redraw() {
+	p.t.Helper()
+	p.load(`dispatchEvent(new Event('resize'))
+		document.querySelectorAll('.player').forEach(player => player.click())
+		document.getAnimations().forEach(animation => animation.finish())`)
+}
 
 // hiddenEssentials lists the elements that should be visible without scrolling but are missing, covered or cut off.
 const hiddenEssentials = `['.headline', '.node', '.slots', '.verdict', '[data-violated] b', '.pair:first-child',

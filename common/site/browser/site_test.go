@@ -242,18 +242,19 @@ const seriousFindings = `axe.run({ resultTypes: ['violations'], preload: false, 
 const colourRules = `{ runOnly: ['color-contrast', 'link-in-text-block'] }`
 
 // audit runs all accessibility checks in the light theme at phone size, then repeats the color checks in the dark theme
-// at laptop size.
+// at laptop size. It waits until the page is at rest, since contrast depends on what is behind the text.
 func (p *page) audit(name string) {
 	p.t.Helper()
 	p.load(readScript(p.t, ".ci/node_modules/axe-core/axe.min.js"))
-	p.do(chromedp.EmulateViewport(phone.width, phone.height))
+	p.wait(`!document.querySelector('[aria-busy=true]')`)
 
+	p.resize(phone)
 	p.load(`document.documentElement.dataset.theme = 'light'`)
 	assert.Empty(p.t, eval[[]string](p, fmt.Sprintf(seriousFindings, `{}`)), "%s, light", name)
 
-	p.do(chromedp.EmulateViewport(laptop.width, laptop.height))
+	p.resize(laptop)
 	p.load(`document.documentElement.dataset.theme = 'dark'`)
 	assert.Empty(p.t, eval[[]string](p, fmt.Sprintf(seriousFindings, colourRules)), "%s, dark", name)
 
-	p.do(chromedp.EmulateViewport(phone.width, phone.height)) // reset the viewport for the next page
+	p.resize(phone) // reset the viewport for the next page
 }
