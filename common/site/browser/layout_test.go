@@ -80,7 +80,6 @@ func TestLayout_EssentialsNeedNoScrolling(t *testing.T) {
 	p.run("put x 1 @n3")
 	p.see(`document.querySelector('[data-log=n4] [data-key=x]')`)
 
-	p.reduceMotion() // otherwise the rows would still be moving when we measure the next layout
 	p.pressUntil("back", says("so it’s committed"))
 	p.inEachLayout(func(s screen) { require.Empty(t, eval[[]string](p, hiddenEssentials), "%v", s) })
 }
