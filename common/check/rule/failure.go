@@ -2,8 +2,8 @@ package rule
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -43,40 +43,72 @@ func Fatal(t testing.TB, f Failure) {
 	t.Fatalf("\n%v", f)
 }
 
-// record attaches the failure to the test as an attribute. It does so only if a tool is reading the output, because
-// attributes would clutter the output of "go test -v".
+// RecordVariable is the environment variable that a tool sets to 1 if it will pass the tests' output to [Find].
+const RecordVariable = "RAFT_RECORD_FAILURES"
+
+const recordPrefix = "failure record: "
+
+// record logs the failure as one line of JSON. It does so only if a tool has asked for it, because the line would
+// clutter the output for a person. We can't use a test attribute, because "go test -json" doesn't decode long ones.
 func (f Failure) record(t testing.TB) {
-	if flag.Lookup("test.v").Value.String() == "test2json" {
+	t.Helper()
+	if os.Getenv(RecordVariable) == "1" {
 		record, _ := json.Marshal(f) // marshaling strings and numbers can't fail
-		t.Attr("failure", string(record))
+		t.Log(recordPrefix + string(record))
 	}
 }
 
-// logged matches the output of one logging call in a test: an optional failure record, the file and line, and the
-// indented message. Package testing marks its own lines with ^V, which "go test -json" strips unless the line is very
-// long.
-var logged = regexp.MustCompile(`(?m)^(?:\x16?=== ATTR  \S+ failure (.*)\n)?` +
-	`    (\S+\.go:\d+): ?(.*\n(?:        .*\n)*)`)
+// Go doesn't promise how it lays out a test's log, so a record must be found even if these patterns stop matching.
+var (
+	// logged matches the output of one logging call in a test: the file and line, and the indented message.
+	logged = regexp.MustCompile(`(?m)^    (\S+\.go:\d+): ?(.*\n(?:        .*\n)*)`)
 
-// Find returns the first failed assertion in a test's output from "go test -json" or -test.v=test2json. If there is
-// none, asserted is false and f holds the last message that the test logged, if any.
+	// recordPlace matches the file and line at the end of the text that precedes a record.
+	recordPlace = regexp.MustCompile(`(?m)^\s*(.+\.go:\d+): \z`)
+)
+
+// Find returns the first failed assertion in a test's output, which is the text of its "go test -json" events.
+//
+// If Find recognizes no assertion, asserted is false and f holds the last message that the test logged, which is
+// usually from t.Fatal. That's only a guess, so f.Problem goes on to list any earlier messages. If Find recognizes no
+// message either, f is empty and the caller should show the output itself.
 func Find(output string) (f Failure, asserted bool) {
-	for _, match := range logged.FindAllStringSubmatch(output, -1) {
-		record, text := match[1], strings.ReplaceAll(match[3], "\n        ", "\n")
-		f = Failure{Place: match[2]}
+	before, after, hasRecord := strings.Cut(output, recordPrefix)
 
-		if record != "" {
-			if err := json.Unmarshal([]byte(record), &f); err != nil {
-				f.Rule = fmt.Sprintf("the failure record can't be read: %v", err)
-				f.Problem = record
-			}
-			return f, true
-		}
-
-		f.Problem = strings.TrimSpace(plain(text))
+	messages := logged.FindAllStringSubmatch(before, -1)
+	for _, match := range messages {
+		text := strings.ReplaceAll(match[2], "\n        ", "\n")
+		f = Failure{Place: match[1], Problem: strings.TrimSpace(plain(text))}
 		if testifyFields.MatchString(text) {
 			return f, true
 		}
 	}
+
+	if hasRecord {
+		record, _, _ := strings.Cut(after, "\n")
+		f = parseRecord(record)
+		if match := recordPlace.FindStringSubmatch(before); match != nil {
+			f.Place = match[1]
+		}
+		return f, true
+	}
+
+	if f.Problem == "" {
+		return Failure{}, false
+	}
+	var earlier strings.Builder
+	for _, match := range messages[:len(messages)-1] {
+		earlier.WriteString(match[0])
+	}
+	if earlier.Len() > 0 {
+		f.Problem += "\n\nBefore that, the test logged:\n" + earlier.String()
+	}
 	return f, false
+}
+
+func parseRecord(record string) (f Failure) {
+	if err := json.Unmarshal([]byte(record), &f); err != nil {
+		return Failure{Rule: fmt.Sprintf("the failure record can't be read: %v", err), Problem: record}
+	}
+	return f
 }

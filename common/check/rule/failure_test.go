@@ -13,23 +13,35 @@ func TestFind_ReturnsWhatTestHasReported(t *testing.T) {
 		t.Log("a note\n✗ that looks like a failure")
 		require.True(New(t, "the rule").Given("voter", "1 2"), false, "it voted")
 	}
-	run := func(verbose string) string {
-		cmd := exec.Command(os.Args[0], "-test.run="+t.Name(), "-test.v="+verbose)
-		cmd.Env = append(cmd.Environ(), "RULE_FAILS=1")
+	run := func(record string) string {
+		cmd := exec.Command(os.Args[0], "-test.run="+t.Name(), "-test.v")
+		cmd.Env = append(cmd.Environ(), "RULE_FAILS=1", RecordVariable+"="+record)
 		output, _ := cmd.Output() // the subprocess is expected to fail
 		return string(output)
 	}
 
-	f, asserted := Find(run("test2json"))
+	f, asserted := Find(run("1"))
 	require.True(t, asserted)
 	want := Failure{Rule: "the rule", Given: "voter  1 2\n", Problem: "it voted", Place: "failure_test.go:14"}
 	require.Equal(t, want, f)
 
-	require.NotContains(t, run("true"), "ATTR", "a person gets only the text")
+	require.NotContains(t, run(""), recordPrefix, "a person gets only the text")
 }
 
 func TestFind_ShowsRecordThatItCannotRead(t *testing.T) {
-	f, _ := Find("=== ATTR  TestVote failure {half\n    vote_test.go:12: its text\n")
+	f, _ := Find("    vote_test.go:12: failure record: {half\n    vote_test.go:12: its text\n")
 	require.Contains(t, f.String(), "can't be read: invalid character 'h'")
 	require.Contains(t, f.String(), "{half")
+}
+
+func TestFind_ReadsRecordInUnknownLayout(t *testing.T) {
+	f, asserted := Find(`[vote_test.go, line 12] failure record: {"Rule":"the rule"}` + "\n")
+	require.True(t, asserted)
+	require.Equal(t, Failure{Rule: "the rule"}, f)
+}
+
+func TestFind_KeepsMessagesBeforeTheLast(t *testing.T) {
+	f, asserted := Find("    vote_test.go:12: it voted twice\n    harness_test.go:7: n1 stops\n")
+	require.False(t, asserted)
+	require.Equal(t, "n1 stops\n\nBefore that, the test logged:\n    vote_test.go:12: it voted twice\n", f.Problem)
 }

@@ -130,7 +130,7 @@ func show(value any) string {
 
 var (
 	// testify reports a failure as a list of fields with indented continuation lines.
-	testifyFields = regexp.MustCompile(`(?s)\tError: +\t(.*?)\n\tTest: [^\n]*(?:\n\tMessages: +\t(.*))?`)
+	testifyFields = regexp.MustCompile(`(?s)\tError: +\t(.*?)\n\tTest: [^\n]*(?:\n\tMessages: +\t(.*))?\s*$`)
 	testifyIndent = regexp.MustCompile(`\n\t +\t`)
 
 	// testifyPanic captures a panic's value and the first file and line below the panic call in its stack trace.
@@ -140,8 +140,8 @@ var (
 	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but .*|.* not to be nil\.)$`)
 )
 
-// plain returns a failed assertion's message, followed by testify's own message if that adds information. A report that
-// didn't come from testify is returned unchanged.
+// plain returns a failed assertion's message, followed by testify's own message if that adds information. A report in
+// any other format is returned unchanged.
 func plain(report string) string {
 	fields := testifyFields.FindStringSubmatch(report)
 	if fields == nil {

@@ -70,3 +70,8 @@ func TestEqual_ShowsValuesAsPeopleWriteThem(t *testing.T) {
 		require.Contains(t, failure(t, check), want)
 	}
 }
+
+func TestFailure_KeepsUnknownFieldOfTestify(t *testing.T) {
+	report := failure(t, func(must T) { must.Fatalf("\tError: \tShould be true\n\tTest: \tTestVote\n\tNote: \tit voted\n") })
+	require.Contains(t, report, "it voted")
+}

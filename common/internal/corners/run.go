@@ -152,7 +152,8 @@ func (r results) printFailures(out io.Writer, cases []Case) {
 	fmt.Fprintf(out, "\n%s", r.output[test{}])
 	failed := slices.DeleteFunc(slices.Clone(cases), func(c Case) bool { return r.end(c) != "fail" })
 	for _, t := range r.worthShowing(failed) {
-		if text := framing.ReplaceAll(r.output[t], nil); len(text) > 0 {
+		text := failLine.ReplaceAllString(toolchain.WithoutProgress(string(r.output[t])), "")
+		if text != "" {
 			fmt.Fprintf(out, "--- FAIL: %s\n%s\n", cmp.Or(t.name, t.pkg), text)
 		}
 	}
@@ -197,7 +198,7 @@ func (r results) worthShowing(failed []Case) (shown []test) {
 }
 
 var (
-	// framing matches the lines that only mark where the output of a test or a package begins and ends.
-	framing = regexp.MustCompile(`(?m)^\x16?(=== (RUN|PAUSE|CONT|NAME|ATTR) |--- FAIL: |FAIL\t.*\[\w+ failed\]).*\n`)
-	crash   = regexp.MustCompile(`(?m)^(panic|fatal error): `)
+	// failLine matches the lines that only say that a test or a package has failed.
+	failLine = regexp.MustCompile(`(?m)^(--- FAIL: |FAIL\t.*\[\w+ failed\]).*\n`)
+	crash    = regexp.MustCompile(`(?m)^(panic|fatal error): `)
 )

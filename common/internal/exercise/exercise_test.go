@@ -5,13 +5,16 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 )
 
 func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
@@ -36,8 +39,48 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 	}
 }
 
+// This test uses a real stage and the installed toolchain, so it notices when a release of Go changes its output.
+func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
+	w, err := stages.Open(".")
+	require.NoError(t, err)
+	all, err := Load(w.Stages[5])
+	require.NoError(t, err)
+	e := all[Index(all, "handleRequestVote")]
+	solution, err := e.Solution()
+	require.NoError(t, err)
+
+	src := "package raft\n" + signature(solution) + ` {
+	fmt.Println("my print")
+	switch os.Getenv("MISTAKE") {
+	case "panic": panic("my panic")
+	case "loop": for {}
+	}
+}`
+	b, err := NewBuild(e.Stage, Attempt{Exercise: e, Files: map[string][]byte{"mine/vote/vote.go": []byte(src)}})
+	require.NoError(t, err)
+	defer b.Close()
+
+	const test = "TestVote_SavedBeforeReply"
+	for _, tt := range []struct {
+		mistake string
+		timeout time.Duration
+		want    string
+	}{
+		{"no reply", quickTimeout, `(?s)` + regexp.QuoteMeta(b.ruleOf(core, test)) + `\n.*\n\n  ` + test + `\n  stage5`},
+		{"panic", quickTimeout, test + ` panics\n  my panic\n    mine/vote/vote.go:5, in handleRequestVote\n`},
+		{"loop", 2 * time.Second, test + ` never ends\n.*\n    mine/vote/vote.go:6, in handleRequestVote\n`},
+	} {
+		t.Run(tt.mistake, func(t *testing.T) {
+			t.Setenv("MISTAKE", tt.mistake)
+			err := b.testOne(t.Context(), Test{Pkg: core, Name: test}, tt.timeout)
+			require.Regexp(t, `^Your code .* in `+test+`:\n  my print\n\n✗ `+tt.want, fmt.Sprint(err))
+			require.Equal(t, 1, strings.Count(err.Error(), "✗"), "the failure is explained once:\n%v", err)
+		})
+	}
+}
+
 // explained returns the explanation that a reader would see, given a test binary's printed output, report and crash
-// log.
+// log. The report is in the format of "go test -v", which test2json also accepts.
 func explained(t *testing.T, prints, report, crash string) string {
 	return explainedIn(t, "/my book", prints, report, crash)
 }
@@ -47,10 +90,10 @@ func explainedIn(t *testing.T, root, prints, report, crash string) string {
 	b.mine = []readerFile{{path: root + "/mine/stage0-a/add/add.go"}}
 
 	out := &output{dir: t.TempDir()}
-	report = strings.ReplaceAll(report, "--- FAIL", "\x16--- FAIL")
 	require.NoError(t, stages.WriteTree(out.dir, map[string][]byte{"report": []byte(report), "crash": []byte(crash)}))
 	fmt.Fprint(out, prints, crash)
 	out.end(errors.New("exit status 1"))
+	require.NoError(t, out.readReport(t.Context(), toolchain.Go{}))
 	return b.explain("kv", out)
 }
 
@@ -69,7 +112,7 @@ func TestExplain_FindsReasonOfFatalError(t *testing.T) {
 	const stderr = "fatal error: mine\nruntime: goroutine stack exceeds\nruntime: sp=0x1\nfatal error: stack overflow\n"
 	const want = "Your code or the stage printed this in a test:\n  fatal error: mine\n\n" +
 		"✗ a test panics\n  stack overflow"
-	require.Equal(t, want, explained(t, stderr, "", "\nruntime stack:\n"))
+	require.Equal(t, want, explained(t, stderr, "", "\nruntime stack:\nruntime.throw()\n\tpanic.go:1\n"))
 }
 
 func TestExplain_ShowsAllWithoutReport(t *testing.T) {
@@ -77,9 +120,42 @@ func TestExplain_ShowsAllWithoutReport(t *testing.T) {
 	require.Equal(t, want, explained(t, "\x16PASS\ngoleak: Errors\n", "", ""))
 }
 
+func TestExplain_ShowsOutputThatItCannotInterpret(t *testing.T) {
+	const start, end = "=== RUN   TestSum\n", "--- FAIL: TestSum (0.00s)\n"
+	for name, tt := range map[string]struct{ report, crash string }{
+		"unknown log":          {report: start + "[sum_test.go] the cause\n" + end},
+		"unknown continuation": {report: start + "    sum_test.go:4: \n    | the cause\n" + end},
+		"unknown report":       {report: "begin TestSum\nthe cause\nend TestSum\n"},
+		"unknown crash":        {report: start + "    sum_test.go:4: a note\n" + end, crash: "SIGILL: the cause\n"},
+		"unknown stack":        {report: start + end, crash: "panic: no\n\nat the cause\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Contains(t, explained(t, strings.Repeat("a print\n", 1000), tt.report, tt.crash), "the cause")
+		})
+	}
+}
+
+func TestExplain_IgnoresLogsOfOtherTests(t *testing.T) {
+	require.Equal(t, "✗ wrong\n\n  TestSum", explained(t, "", `=== RUN   TestSum
+    sum.go:4: wrong
+=== CONT  TestParallel
+    other.go:9: a note
+--- FAIL: TestSum (0.00s)
+`, ""))
+}
+
+func TestReadReport_ShowsReportThatItCannotDecode(t *testing.T) {
+	out := &output{dir: t.TempDir()}
+	require.NoError(t, stages.WriteFile(filepath.Join(out.dir, "report"), []byte("the cause\n")))
+
+	broken := toolchain.Go{Dir: filepath.Join(out.dir, "missing")}
+	require.ErrorContains(t, out.readReport(t.Context(), broken), "The tests wrote:\n  the cause")
+}
+
 func TestExplain_PrefersAssertionToItsConsequences(t *testing.T) {
 	const want = "✗ after a retry\n\n  TestSum/twice\n  stage0-a/kv/sum_test.go:33"
-	require.Equal(t, want, explained(t, "", `    sum_test.go:30: listening
+	require.Equal(t, want, explained(t, "", `=== RUN   TestSum/twice
+    sum_test.go:30: listening
     sum_test.go:33:
         	Error Trace:	/my book/stage0-a/kv/sum_test.go:33
         	Error:      	Should be true
@@ -109,7 +185,7 @@ func TestExplain_GivesBareAssertionRuleAndWords(t *testing.T) {
 		var log reporter
 		check(&log)
 
-		text := explainedIn(t, root, "", string(log)+"--- FAIL: TestSum/twice (0.00s)\n", "")
+		text := explainedIn(t, root, "", "=== RUN   TestSum/twice\n"+string(log)+"--- FAIL: TestSum/twice (0.00s)\n", "")
 		require.Contains(t, text, "✗ sums add up\n    check(t, sum)\n  "+want+"\n\n  TestSum/twice\n")
 	}
 }
@@ -126,13 +202,14 @@ func (r *reporter) Errorf(format string, args ...any) {
 
 func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {
 	const golden = "✗ wrong\n\n  TestGolden/split\n  stage0-a/kv/testdata/split.trace"
-	require.Equal(t, golden, explained(t, "", `=== ATTR  TestGolden/split failure {"Rule":"wrong","Advice":"-update"}
+	require.Equal(t, golden, explained(t, "", `=== RUN   TestGolden/split
+    golden.go:47: failure record: {"Rule":"wrong","Advice":"-update"}
     golden.go:47: its text
 --- FAIL: TestGolden/split (0.00s)
 `, ""))
 
 	const scene = "✗ wrong\n\n  TestScenes"
-	require.Equal(t, scene, explained(t, "", "    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
+	require.Equal(t, scene, explained(t, "", "=== RUN   TestScenes\n    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
 }
 
 func TestExplain_FindsTheLoopOfAHang(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"raftworkbook/common/internal/entries"
 	"raftworkbook/common/internal/mutate"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/internal/toolchain"
 )
 
 const (
@@ -120,7 +121,7 @@ func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err 
 	if err != nil {
 		return nil, "", err
 	}
-	logged, _ := rule.Find(out.report)
+	logged, _ := rule.Find(toolchain.TestRun{Events: out.report}.Output())
 	return nil, " " + logged.Problem, nil
 }
 

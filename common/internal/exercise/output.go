@@ -2,6 +2,7 @@ package exercise
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"raftworkbook/common/internal/toolchain"
 )
 
 const (
@@ -23,10 +26,10 @@ type output struct {
 	dir  string // the directory where the binary writes its files
 	exit error  // nil if the tests passed
 
-	report string // the report written by package testing
-	crash  string // the runtime's crash output, or ""
-	prints []byte // the tail of standard output and standard error
-	cut    int    // the number of lines dropped from the start of prints
+	report []toolchain.Event // the report written by package testing
+	crash  string            // the runtime's crash output, or ""
+	prints []byte            // the tail of standard output and standard error
+	cut    int               // the number of lines dropped from the start of prints
 }
 
 // Write appends to o.prints, dropping the oldest output to bound memory use.
@@ -43,16 +46,26 @@ func (o *output) Write(data []byte) (int, error) {
 var (
 	// fatalError matches the start of a crash that isn't a panic. The runtime prints it before it uses the crash file.
 	fatalError = regexp.MustCompile(`(?:runtime: goroutine stack .*\n.*\n)?(fatal error: .*\n)$`)
-	// finalResult matches the overall PASS or FAIL line, which package testing prints to standard output.
-	finalResult = regexp.MustCompile(`\x16(PASS|FAIL)\n`)
+	// finalResult matches the overall PASS or FAIL line, which package testing prints to standard output. Control
+	// characters set it apart from the reader's prints. If a release of Go marks it differently, it's shown among them.
+	finalResult = regexp.MustCompile(`[\x0e-\x1f]+(PASS|FAIL)\n`)
 )
 
-// end reads the report and crash files after the binary exits. They may be missing if it exited before the tests began.
-func (o *output) end(exit error) {
+// readReport decodes the report after the binary exits. The file may be missing if it exited before the tests began.
+func (o *output) readReport(ctx context.Context, tool toolchain.Go) (err error) {
 	report, _ := os.ReadFile(filepath.Join(o.dir, "report"))
+	o.report, err = tool.DecodeReport(ctx, report)
+	if err != nil {
+		return fmt.Errorf("can't decode the tests' report: %w\nThe tests wrote:%s", err,
+			excerpts(string(o.prints), string(report), o.crash))
+	}
+	return nil
+}
+
+// end records how the binary exited, and separates its crash, if any, from what the code printed.
+func (o *output) end(exit error) {
 	crash, _ := os.ReadFile(filepath.Join(o.dir, "crash"))
 	o.exit = exit
-	o.report = string(report)
 	o.crash = string(crash)
 
 	o.prints = o.prints[:max(0, len(o.prints)-len(crash))] // the crash is also printed to standard error
@@ -66,16 +79,42 @@ func (o *output) end(exit error) {
 }
 
 func (o *output) hasRun(test string) bool {
-	return strings.Contains(o.report, " "+test+"\n")
+	return slices.ContainsFunc(o.report, func(e toolchain.Event) bool { return e.Test == test })
 }
 
-// firstFailure returns the name of the first failed test or subtest (or ""), and the report up to that failure.
-func (o *output) firstFailure() (test, log string) {
-	match := failedTest.FindStringSubmatchIndex(o.report)
-	if match == nil {
-		return "", o.report
+// firstFailure returns the name of the first failed test or subtest, or "".
+func (o *output) firstFailure() string {
+	for _, e := range o.report {
+		// If a test panics, the report ends before test2json emits its "fail" event.
+		if e.Action == "fail" || strings.HasPrefix(e.Output, "--- FAIL: "+e.Test) {
+			return e.Test
+		}
 	}
-	return o.report[match[2]:match[3]], o.report[:match[0]]
+	return ""
+}
+
+// failureLog returns the output of the first failed test and its parents, up to the failure. If no test has failed, as
+// after a timeout, it returns the output of the tests that didn't finish.
+func (o *output) failureLog() string {
+	finished := map[string]bool{}
+	for _, e := range o.report {
+		if e.Action == "pass" || e.Action == "skip" {
+			finished[e.Test] = true
+		}
+	}
+
+	failed := o.firstFailure()
+	var log strings.Builder
+	for _, e := range o.report {
+		if e.Action == "fail" {
+			break
+		}
+		isSuspect := failed == "" || strings.HasPrefix(failed+"/", e.Test+"/")
+		if isSuspect && !finished[e.Test] {
+			log.WriteString(e.Output)
+		}
+	}
+	return toolchain.WithoutProgress(log.String())
 }
 
 // printed formats the last lines that the code printed. It returns "" if nothing was printed. The reader's
@@ -90,6 +129,17 @@ func (o *output) printed(test string) string {
 		lines = slices.Replace(lines, 0, early, fmt.Sprintf("(%d earlier lines omitted)", o.cut+early))
 	}
 	return fmt.Sprintf("Your code or the stage printed this in %s:\n%s\n\n", test, indent(strings.Join(lines, "\n")))
+}
+
+// excerpts formats output that we can't interpret, starting each part on a new line. The parts are shortened separately,
+// so that a long one can't crowd out the others.
+func excerpts(parts ...string) (text string) {
+	for _, part := range parts {
+		if strings.TrimSpace(part) != "" {
+			text += "\n" + indent(shorten(part))
+		}
+	}
+	return text
 }
 
 // shorten cuts the middle out of text if it's too long to show. It keeps the end, which often holds the conclusion.

@@ -1,11 +1,11 @@
 package mutate
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"raftworkbook/common/check/rule"
@@ -22,7 +22,8 @@ type finding struct {
 	how     string // how the bug was caught, if not by an assertion
 	detail  string // the most informative line of output
 
-	situation []string // if detail is a broken rule, the lines that explain it
+	hasRule   bool     // whether detail is a broken rule
+	situation []string // the lines that explain a broken rule, or the output of a failure that we can't interpret
 }
 
 type verdict string
@@ -90,7 +91,7 @@ func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ..
 	}
 	defer os.RemoveAll(temp)
 
-	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp}}
+	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp, rule.RecordVariable + "=1"}}
 	run, err := build.Test(ctx, catalogue.Dir(pkg), names, flags...)
 	if err == nil && pkg == "raft" {
 		err = m.keepRecording(temp)
@@ -146,21 +147,38 @@ func judge(run toolchain.TestRun, test string, alone bool) finding {
 		return finding{test: test, verdict: gotAway, detail: "the test passes"}
 	}
 
-	f, _ := rule.Find(output.String())
+	f, asserted := rule.Find(output.String())
 	if f.Rule != "" {
 		lines := brokenRule(f)
-		return finding{test: test, verdict: caught, detail: lines[0], situation: lines[1:]}
+		return finding{test: test, verdict: caught, hasRule: true, detail: lines[0], situation: lines[1:]}
 	}
 
 	how, detail := findCrash(output.String())
-	switch {
-	case how != "":
-	case f.Place != "":
-		detail = f.Place + ": " + oneLine(f.Problem)
-	default: // search the whole output, since go test may report a panic after the test has ended
+	if how == "" && f.Place == "" { // search the whole output, since go test may report a panic after the test has ended
 		how, detail = findCrash(run.Output())
 	}
-	return finding{test: test, verdict: caught, how: how, detail: cmp.Or(detail, firstLine(output.String()))}
+
+	var situation []string
+	switch {
+	case how != "":
+	case asserted:
+		detail = f.Place + ": " + oneLine(f.Problem)
+	case f.Place != "":
+		lines := excerpt(f.Place + ": " + f.Problem)
+		detail, situation = lines[0], lines[1:]
+	default:
+		detail, situation = "the test fails", excerpt(toolchain.WithoutProgress(output.String()))
+	}
+	return finding{test: test, verdict: caught, how: how, detail: detail, situation: situation}
+}
+
+// excerpt splits text into lines, and leaves out the middle if there are too many.
+func excerpt(text string) []string {
+	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
+	if len(lines) > 2*maxSituation {
+		return slices.Replace(lines, maxSituation, len(lines)-maxSituation, "    ...")
+	}
+	return lines
 }
 
 // maxSituation limits the number of lines shown below a broken rule. Simulator failures are exempt.

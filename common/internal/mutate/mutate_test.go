@@ -72,7 +72,7 @@ func failedWith(output string) finding {
 
 func TestDescribe_ShowsOneBrokenRuleWhole(t *testing.T) {
 	f := failedWith(`
-=== ATTR  TestVote failure {"Rule":"one vote per term","Given":"voter  n1","Problem":"it voted twice"}
+    vote_test.go:12: failure record: {"Rule":"one vote per term","Given":"voter  n1","Problem":"it voted twice"}
     vote_test.go:12: its text
     cluster_test.go:7: the trace
 panic: deadlock
@@ -88,10 +88,28 @@ TestVote: caught
 }
 
 func TestJudge_CutsLongSituation(t *testing.T) {
-	f := failedWith(`=== ATTR  TestVote failure {"Rule":"a rule","Given":"` + strings.Repeat(`a row\n`, 1000) + `"}
+	f := failedWith(`    vote_test.go:12: failure record: {"Rule":"a rule","Given":"` + strings.Repeat(`a row\n`, 1000) + `"}
     vote_test.go:12: its text
 `)
 	require.Len(t, f.situation, maxSituation+1)
+}
+
+func TestDescribe_ShowsOutputThatItCannotInterpret(t *testing.T) {
+	for _, output := range []string{
+		"=== RUN   TestVote\n[vote_test.go] n1 starts\n[vote_test.go] it voted twice\n",
+		"    vote_test.go:12: it voted twice\n    harness_test.go:7: n1 stops\n",
+		"    vote_test.go:12: " + strings.Repeat("a frame of a stack\n        ", 1000) + "it voted twice\n",
+	} {
+		text := describe([]finding{failedWith(output)})
+		require.Contains(t, text, "it voted twice")
+		require.Less(t, strings.Count(text, "\n"), 3*maxSituation)
+	}
+}
+
+func TestDescribe_PrefersRuleToRawOutput(t *testing.T) {
+	raw := failedWith("something went wrong\n")
+	broken := failedWith(`failure record: {"Rule":"one vote per term","Problem":"it voted twice"}`)
+	require.Contains(t, describe([]finding{raw, broken}), "it voted twice")
 }
 
 func TestNew_ChangesSharedCode(t *testing.T) {

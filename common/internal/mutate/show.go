@@ -96,9 +96,12 @@ func (e Experiment) printChange(out io.Writer) error {
 }
 
 // describe formats the findings. Failures tend to be similar, so only one is shown in full and the rest get one line of
-// detail.
+// detail. A broken rule explains the most, so we prefer it to a test's raw output.
 func describe(findings []finding) string {
-	whole := slices.IndexFunc(findings, func(f finding) bool { return len(f.situation) > 0 })
+	whole := slices.IndexFunc(findings, func(f finding) bool { return f.hasRule && len(f.situation) > 0 })
+	if whole < 0 {
+		whole = slices.IndexFunc(findings, func(f finding) bool { return len(f.situation) > 0 })
+	}
 
 	var text strings.Builder
 	for i, f := range findings {

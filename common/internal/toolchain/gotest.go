@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
+	"os"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // A TestRun is the result of one "go test" invocation.
@@ -76,6 +79,45 @@ func ParseEvents(output []byte) []Event {
 	return events
 }
 
+// DecodeReport converts the report of a test binary that ran with -test.v=test2json into events. The report's format is
+// private and changes between releases of Go, so we let the toolchain's own test2json decode it.
+func (g Go) DecodeReport(ctx context.Context, report []byte) ([]Event, error) {
+	program, err := g.findTest2JSON(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	cmd := Command(ctx, g.Dir, program)
+	cmd.Stdin = bytes.NewReader(report)
+	output, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go tool test2json: %w", err)
+	}
+	return ParseEvents(output), nil
+}
+
+// test2json remembers where that program is, because "go tool" takes longer to find it than most tests take to run.
+var test2json struct {
+	sync.Mutex
+	path string
+}
+
+// findTest2JSON returns the path of test2json. Go builds it on first use and keeps it in the build cache, so we ask
+// again if the cache has been cleaned.
+func (g Go) findTest2JSON(ctx context.Context) (string, error) {
+	test2json.Lock()
+	defer test2json.Unlock()
+
+	if _, err := os.Stat(test2json.path); err != nil {
+		output, err := g.Output(ctx, "tool", "-n", "test2json")
+		if err != nil {
+			return "", err
+		}
+		test2json.path = strings.TrimSpace(string(output))
+	}
+	return test2json.path, nil
+}
+
 // Output returns everything that the compiler and the tests printed.
 func (r TestRun) Output() string {
 	var all strings.Builder
@@ -83,4 +125,11 @@ func (r TestRun) Output() string {
 		all.WriteString(e.Output)
 	}
 	return all.String()
+}
+
+var progress = regexp.MustCompile(`(?m)^=== (RUN|PAUSE|CONT|NAME) .*\n`)
+
+// WithoutProgress removes the lines of a test's output that only say which test is running, such as "=== RUN".
+func WithoutProgress(output string) string {
+	return progress.ReplaceAllString(output, "")
 }
