@@ -48,8 +48,8 @@ const RecordVariable = "RAFT_RECORD_FAILURES"
 
 const recordPrefix = "failure record: "
 
-// record logs the failure as one line of JSON. It does so only if a tool has asked for it, because the line would
-// clutter the output for a person. We can't use a test attribute, because "go test -json" doesn't decode long ones.
+// record logs the failure as one line of JSON. It does so only if a tool has asked for it, because the line would only
+// distract a human reader. We can't use t.Attr, because "go test -json" doesn't decode long attributes.
 func (f Failure) record(t testing.TB) {
 	t.Helper()
 	if os.Getenv(RecordVariable) == "1" {
@@ -58,20 +58,23 @@ func (f Failure) record(t testing.TB) {
 	}
 }
 
-// Go doesn't promise how it lays out a test's log, so a record must be found even if these patterns stop matching.
+// Go doesn't document the layout of a test's log, so Find doesn't rely on these patterns to find a record.
 var (
 	// logged matches the output of one logging call in a test: the file and line, and the indented message.
 	logged = regexp.MustCompile(`(?m)^    (\S+\.go:\d+): ?(.*\n(?:        .*\n)*)`)
 
 	// recordPlace matches the file and line at the end of the text that precedes a record.
 	recordPlace = regexp.MustCompile(`(?m)^\s*(.+\.go:\d+): \z`)
+
+	// routine matches the lines that can't explain a failure: Go's status lines, and the line that [Is] writes.
+	routine = regexp.MustCompile(`(?m)^(=== |--- |PASS|FAIL|exit status | +The rule: ).*\n`)
 )
 
 // Find returns the first failed assertion in a test's output, which is the text of its "go test -json" events.
 //
 // If Find recognizes no assertion, asserted is false and f holds the last message that the test logged, which is
-// usually from t.Fatal. That's only a guess, so f.Problem goes on to list any earlier messages. If Find recognizes no
-// message either, f is empty and the caller should show the output itself.
+// usually from t.Fatal. That message may not be the cause, so f.Problem also includes the rest of the log. If Find
+// recognizes no message either, f is empty and the caller should show the output itself.
 func Find(output string) (f Failure, asserted bool) {
 	before, after, hasRecord := strings.Cut(output, recordPrefix)
 
@@ -96,12 +99,9 @@ func Find(output string) (f Failure, asserted bool) {
 	if f.Problem == "" {
 		return Failure{}, false
 	}
-	var earlier strings.Builder
-	for _, match := range messages[:len(messages)-1] {
-		earlier.WriteString(match[0])
-	}
-	if earlier.Len() > 0 {
-		f.Problem += "\n\nBefore that, the test logged:\n" + earlier.String()
+	last := messages[len(messages)-1][0]
+	if rest := routine.ReplaceAllString(strings.Replace(output, last, "", 1), ""); rest != "" {
+		f.Problem += "\n\nThe test also logged:\n" + rest
 	}
 	return f, false
 }

@@ -40,8 +40,15 @@ func TestFind_ReadsRecordInUnknownLayout(t *testing.T) {
 	require.Equal(t, Failure{Rule: "the rule"}, f)
 }
 
-func TestFind_KeepsMessagesBeforeTheLast(t *testing.T) {
-	f, asserted := Find("    vote_test.go:12: it voted twice\n    harness_test.go:7: n1 stops\n")
+func TestFind_KeepsRestOfLogWhenItGuesses(t *testing.T) {
+	f, asserted := Find(`=== RUN   TestVote
+    The rule: one vote per term
+    vote_test.go:12: it voted twice
+    harness_test.go:7: n1 stops
+    | and exits
+--- FAIL: TestVote (0.00s)
+`)
 	require.False(t, asserted)
-	require.Equal(t, "n1 stops\n\nBefore that, the test logged:\n    vote_test.go:12: it voted twice\n", f.Problem)
+	const want = "n1 stops\n\nThe test also logged:\n    vote_test.go:12: it voted twice\n    | and exits\n"
+	require.Equal(t, want, f.Problem)
 }

@@ -140,8 +140,8 @@ var (
 	saysNothing = regexp.MustCompile(`^(Should be (true|false)|An error is expected but .*|.* not to be nil\.)$`)
 )
 
-// plain returns a failed assertion's message, followed by testify's own message if that adds information. A report in
-// any other format is returned unchanged.
+// plain returns a failed assertion's message, followed by testify's own message if that adds information. A report that
+// isn't in the format we expect from testify is returned unchanged.
 func plain(report string) string {
 	fields := testifyFields.FindStringSubmatch(report)
 	if fields == nil {

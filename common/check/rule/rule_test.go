@@ -71,7 +71,8 @@ func TestEqual_ShowsValuesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestFailure_KeepsUnknownFieldOfTestify(t *testing.T) {
-	report := failure(t, func(must T) { must.Fatalf("\tError: \tShould be true\n\tTest: \tTestVote\n\tNote: \tit voted\n") })
+func TestFailure_KeepsUnknownTestifyField(t *testing.T) {
+	const fields = "\tError: \tShould be true\n\tTest: \tTestVote\n\tNote: \tit voted\n"
+	report := failure(t, func(must T) { must.Fatalf(fields) })
 	require.Contains(t, report, "it voted")
 }

@@ -77,6 +77,12 @@ func TestChecker_FindsEachBug(t *testing.T) {
 	}
 }
 
+func TestChecker_ShowsWhereCorePanics(t *testing.T) {
+	found := violations(toy.Algorithm("panics"), false, "toy panic")
+	require.Regexp(t, `toy panic\n    .*/toy\.go:\d+, in \(\*Core\)\.Tick`, found)
+	require.NotContains(t, found, "/check/sim/")
+}
+
 func TestChecker_DoesNotBlameDiskForSecondVote(t *testing.T) {
 	c := newChecker(nil, false)
 	voter := &node{replica: replica{id: "n1"}}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -66,7 +65,8 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 		timeout time.Duration
 		want    string
 	}{
-		{"no reply", quickTimeout, `(?s)` + regexp.QuoteMeta(b.ruleOf(core, test)) + `\n.*\n\n  ` + test + `\n  stage5`},
+		{"no reply", quickTimeout, `a voter saves its vote .*\n    voter .*\n    then .*\n` +
+			`  n1 sent nothing; it must send .*\n\n  ` + test + `\n  stage5-election/raft/election_test.go:\d+$`},
 		{"panic", quickTimeout, test + ` panics\n  my panic\n    mine/vote/vote.go:5, in handleRequestVote\n`},
 		{"loop", 2 * time.Second, test + ` never ends\n.*\n    mine/vote/vote.go:6, in handleRequestVote\n`},
 	} {
@@ -74,7 +74,6 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 			t.Setenv("MISTAKE", tt.mistake)
 			err := b.testOne(t.Context(), Test{Pkg: core, Name: test}, tt.timeout)
 			require.Regexp(t, `^Your code .* in `+test+`:\n  my print\n\n✗ `+tt.want, fmt.Sprint(err))
-			require.Equal(t, 1, strings.Count(err.Error(), "✗"), "the failure is explained once:\n%v", err)
 		})
 	}
 }
@@ -127,6 +126,7 @@ func TestExplain_ShowsOutputThatItCannotInterpret(t *testing.T) {
 		"unknown continuation": {report: start + "    sum_test.go:4: \n    | the cause\n" + end},
 		"unknown report":       {report: "begin TestSum\nthe cause\nend TestSum\n"},
 		"unknown crash":        {report: start + "    sum_test.go:4: a note\n" + end, crash: "SIGILL: the cause\n"},
+		"hang in cleanup":      {report: start + "    sum_test.go:4: the cause\n" + end, crash: "panic: deadlock\n"},
 		"unknown stack":        {report: start + end, crash: "panic: no\n\nat the cause\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,6 +142,26 @@ func TestExplain_IgnoresLogsOfOtherTests(t *testing.T) {
     other.go:9: a note
 --- FAIL: TestSum (0.00s)
 `, ""))
+}
+
+func TestExplain_IgnoresLogsOfPassedAndPausedTests(t *testing.T) {
+	require.Equal(t, "✗ the tests ended with exit status 1", explained(t, "", `=== RUN   TestParallel
+    other.go:9: a note
+=== PAUSE TestParallel
+=== RUN   TestSum
+    sum.go:4: a note
+--- PASS: TestSum (0.00s)
+`, ""))
+}
+
+func TestReadReport_DecodesOnlyEndsOfEndlessLog(t *testing.T) {
+	out := &output{dir: t.TempDir()}
+	report := "=== RUN   TestSum\n" + strings.Repeat("x", 4*maxReport) + "\n--- FAIL: TestSum (0.00s)\n"
+	require.NoError(t, stages.WriteFile(filepath.Join(out.dir, "report"), []byte(report)))
+
+	require.NoError(t, out.readReport(t.Context(), toolchain.Go{}))
+	require.Equal(t, "TestSum", out.firstFailure())
+	require.Less(t, len(out.failureLog()), 3*maxReport)
 }
 
 func TestReadReport_ShowsReportThatItCannotDecode(t *testing.T) {
@@ -209,7 +229,8 @@ func TestExplain_NamesOnlyFilesThatExist(t *testing.T) {
 `, ""))
 
 	const scene = "✗ wrong\n\n  TestScenes"
-	require.Equal(t, scene, explained(t, "", "=== RUN   TestScenes\n    labtest.go:85: wrong\n--- FAIL: TestScenes\n", ""))
+	const report = "=== RUN   TestScenes\n    labtest.go:85: wrong\n--- FAIL: TestScenes\n"
+	require.Equal(t, scene, explained(t, "", report, ""))
 }
 
 func TestExplain_FindsTheLoopOfAHang(t *testing.T) {

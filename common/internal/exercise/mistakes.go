@@ -121,7 +121,11 @@ func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err 
 	if err != nil {
 		return nil, "", err
 	}
-	logged, _ := rule.Find(toolchain.TestRun{Events: out.report}.Output())
+	log := toolchain.TestRun{Events: out.report}.Output()
+	logged, _ := rule.Find(log)
+	if logged.Problem == "" {
+		return nil, "", fmt.Errorf("can't find the costs in the test's output:%s", excerpts(log))
+	}
 	return nil, " " + logged.Problem, nil
 }
 

@@ -18,6 +18,7 @@ const (
 	maxLines  = 20      // the number of printed lines to show
 	maxWidth  = 300     // the number of characters to show per line
 	maxPrints = 4 << 20 // the number of printed bytes to keep
+	maxReport = 2 << 20 // the number of bytes to decode at each end of a report
 )
 
 // An output holds everything that a test binary wrote. Package testing and the runtime each write to a separate file
@@ -46,14 +47,19 @@ func (o *output) Write(data []byte) (int, error) {
 var (
 	// fatalError matches the start of a crash that isn't a panic. The runtime prints it before it uses the crash file.
 	fatalError = regexp.MustCompile(`(?:runtime: goroutine stack .*\n.*\n)?(fatal error: .*\n)$`)
-	// finalResult matches the overall PASS or FAIL line, which package testing prints to standard output. Control
-	// characters set it apart from the reader's prints. If a release of Go marks it differently, it's shown among them.
+	// finalResult matches the overall PASS or FAIL line, which package testing prints to standard output. It marks
+	// the line with a control character. If a future release marks it differently, the line will just appear among the
+	// reader's prints.
 	finalResult = regexp.MustCompile(`[\x0e-\x1f]+(PASS|FAIL)\n`)
 )
 
 // readReport decodes the report after the binary exits. The file may be missing if it exited before the tests began.
 func (o *output) readReport(ctx context.Context, tool toolchain.Go) (err error) {
 	report, _ := os.ReadFile(filepath.Join(o.dir, "report"))
+	if len(report) > 2*maxReport { // an endless loop can write to the test's log
+		report = slices.Concat(report[:maxReport], []byte("…\n…"), report[len(report)-maxReport:])
+	}
+
 	o.report, err = tool.DecodeReport(ctx, report)
 	if err != nil {
 		return fmt.Errorf("can't decode the tests' report: %w\nThe tests wrote:%s", err,
@@ -82,11 +88,17 @@ func (o *output) hasRun(test string) bool {
 	return slices.ContainsFunc(o.report, func(e toolchain.Event) bool { return e.Test == test })
 }
 
+// reports tells whether e announces the given result of a test: "pass", "fail" or "skip". test2json emits these actions
+// only when it reads the next status line. There may be none after a panic or after the last parallel test, so we also
+// accept the result's own line.
+func reports(e toolchain.Event, result string) bool {
+	return e.Action == result || strings.HasPrefix(e.Output, "--- "+strings.ToUpper(result)+": "+e.Test)
+}
+
 // firstFailure returns the name of the first failed test or subtest, or "".
 func (o *output) firstFailure() string {
 	for _, e := range o.report {
-		// If a test panics, the report ends before test2json emits its "fail" event.
-		if e.Action == "fail" || strings.HasPrefix(e.Output, "--- FAIL: "+e.Test) {
+		if reports(e, "fail") {
 			return e.Test
 		}
 	}
@@ -94,12 +106,14 @@ func (o *output) firstFailure() string {
 }
 
 // failureLog returns the output of the first failed test and its parents, up to the failure. If no test has failed, as
-// after a timeout, it returns the output of the tests that didn't finish.
+// after a timeout, it returns the output of the tests that were running.
 func (o *output) failureLog() string {
-	finished := map[string]bool{}
+	idle := map[string]bool{}
 	for _, e := range o.report {
-		if e.Action == "pass" || e.Action == "skip" {
-			finished[e.Test] = true
+		if reports(e, "pass") || reports(e, "skip") || e.Action == "pause" {
+			idle[e.Test] = true
+		} else if e.Action == "cont" {
+			idle[e.Test] = false
 		}
 	}
 
@@ -110,7 +124,7 @@ func (o *output) failureLog() string {
 			break
 		}
 		isSuspect := failed == "" || strings.HasPrefix(failed+"/", e.Test+"/")
-		if isSuspect && !finished[e.Test] {
+		if isSuspect && !idle[e.Test] {
 			log.WriteString(e.Output)
 		}
 	}
@@ -131,8 +145,8 @@ func (o *output) printed(test string) string {
 	return fmt.Sprintf("Your code or the stage printed this in %s:\n%s\n\n", test, indent(strings.Join(lines, "\n")))
 }
 
-// excerpts formats output that we can't interpret, starting each part on a new line. The parts are shortened separately,
-// so that a long one can't crowd out the others.
+// excerpts formats output that we can't interpret, starting each part on a new line. The parts are shortened
+// separately, so that a long one can't crowd out the others.
 func excerpts(parts ...string) (text string) {
 	for _, part := range parts {
 		if strings.TrimSpace(part) != "" {

@@ -158,16 +158,24 @@ func judge(run toolchain.TestRun, test string, alone bool) finding {
 		how, detail = findCrash(run.Output())
 	}
 
-	var situation []string
+	log := toolchain.WithoutProgress(output.String())
+	message, _, _ := strings.Cut(f.Problem, "\n\n")
 	switch {
 	case how != "":
 	case asserted:
 		detail = f.Place + ": " + oneLine(f.Problem)
 	case f.Place != "":
-		lines := excerpt(f.Place + ": " + f.Problem)
-		detail, situation = lines[0], lines[1:]
+		detail = f.Place + ": " + oneLine(message)
 	default:
-		detail, situation = "the test fails", excerpt(toolchain.WithoutProgress(output.String()))
+		detail = firstLine(log)
+	}
+
+	// Show the log if detail may miss the cause. A test can also hang while it cleans up after a failure.
+	var situation []string
+	loggedOneLine := f.Place != "" && !strings.Contains(f.Problem, "\n")
+	isGuess := how == "" && !asserted && !loggedOneLine
+	if isGuess || how == "hangs" && f.Place != "" {
+		situation = excerpt(log)
 	}
 	return finding{test: test, verdict: caught, how: how, detail: detail, situation: situation}
 }

@@ -88,7 +88,8 @@ TestVote: caught
 }
 
 func TestJudge_CutsLongSituation(t *testing.T) {
-	f := failedWith(`    vote_test.go:12: failure record: {"Rule":"a rule","Given":"` + strings.Repeat(`a row\n`, 1000) + `"}
+	rows := strings.Repeat(`a row\n`, 1000)
+	f := failedWith(`    vote_test.go:12: failure record: {"Rule":"a rule","Given":"` + rows + `"}
     vote_test.go:12: its text
 `)
 	require.Len(t, f.situation, maxSituation+1)
@@ -98,6 +99,7 @@ func TestDescribe_ShowsOutputThatItCannotInterpret(t *testing.T) {
 	for _, output := range []string{
 		"=== RUN   TestVote\n[vote_test.go] n1 starts\n[vote_test.go] it voted twice\n",
 		"    vote_test.go:12: it voted twice\n    harness_test.go:7: n1 stops\n",
+		"    vote_test.go:12: it voted twice\npanic: deadlock: all goroutines in bubble are blocked\n",
 		"    vote_test.go:12: " + strings.Repeat("a frame of a stack\n        ", 1000) + "it voted twice\n",
 	} {
 		text := describe([]finding{failedWith(output)})

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
@@ -82,12 +83,11 @@ func ParseEvents(output []byte) []Event {
 // DecodeReport converts the report of a test binary that ran with -test.v=test2json into events. The report's format is
 // private and changes between releases of Go, so we let the toolchain's own test2json decode it.
 func (g Go) DecodeReport(ctx context.Context, report []byte) ([]Event, error) {
-	program, err := g.findTest2JSON(ctx)
+	cmd, err := g.test2jsonCommand(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	cmd := Command(ctx, g.Dir, program)
 	cmd.Stdin = bytes.NewReader(report)
 	output, err := cmd.Output()
 	if err != nil {
@@ -96,26 +96,30 @@ func (g Go) DecodeReport(ctx context.Context, report []byte) ([]Event, error) {
 	return ParseEvents(output), nil
 }
 
-// test2json remembers where that program is, because "go tool" takes longer to find it than most tests take to run.
+// test2json caches the path of Go's test2json tool, because "go tool" takes longer to find it than most tests take to
+// run.
 var test2json struct {
 	sync.Mutex
 	path string
 }
 
-// findTest2JSON returns the path of test2json. Go builds it on first use and keeps it in the build cache, so we ask
-// again if the cache has been cleaned.
-func (g Go) findTest2JSON(ctx context.Context) (string, error) {
+// test2jsonCommand returns a command that runs test2json. Go builds the tool on first use and keeps it in the build
+// cache, so we ask for its path again if the cache has been cleaned.
+func (g Go) test2jsonCommand(ctx context.Context) (*exec.Cmd, error) {
 	test2json.Lock()
 	defer test2json.Unlock()
 
 	if _, err := os.Stat(test2json.path); err != nil {
 		output, err := g.Output(ctx, "tool", "-n", "test2json")
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		test2json.path = strings.TrimSpace(string(output))
 	}
-	return test2json.path, nil
+	if _, err := os.Stat(test2json.path); err != nil { // with GOCACHEPROG, Go doesn't keep the tool
+		return Command(ctx, g.Dir, "go", "tool", "test2json"), nil
+	}
+	return Command(ctx, g.Dir, test2json.path), nil
 }
 
 // Output returns everything that the compiler and the tests printed.
