@@ -25,6 +25,22 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: .ci/full
 
+  # A new release of Go can break the workbook even if nobody changes it.
+  stable:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache-dependency-path: "**/go.sum"
+      - run: make test
+      - run: go test ./common/cmd/... ./common/internal/...
+        if: ${{ !cancelled() }}
+
   soak:
     runs-on: ubuntu-latest
     timeout-minutes: 120
