@@ -40,6 +40,7 @@ const (
 
 const usage = `usage: baseline node -id NAME -listen ADDRESS -peer ADDRESS -cluster MEMBERS -data DIRECTORY
 This program is normally started by "make bench". -cluster must include this node and contain no spaces.
+-data must not begin with ~.
 Exit codes: 0 success, 1 failure, 2 invalid command line.`
 
 func main() {
@@ -74,7 +75,7 @@ var isMemberList = regexp.MustCompile(`^(,[^\s,=/]+=[^\s,=/]+/[^\s,=/]+)+$`).Mat
 func flagsAreValid() bool {
 	complete := !slices.Contains([]string{*id, *listen, *peer, *data}, "")
 	isMember := strings.Contains(","+*cluster, ","+*id+"=")
-	return complete && isMember && isMemberList(","+*cluster)
+	return complete && isMember && isMemberList(","+*cluster) && !strings.HasPrefix(*data, "~")
 }
 
 // run serves clients until it fails.

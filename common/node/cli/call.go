@@ -99,6 +99,13 @@ func (c *Call) setFlag(word string) error {
 	if value == "" && kind(f) != "text" && kind(f) != "ID" {
 		return needsValue(f)
 	}
+	if isPath(f) && strings.HasPrefix(value, "~") {
+		path, err := expandHome(value)
+		if err != nil {
+			return Usagef("-%s %q: %v; write the full path", name, value, err)
+		}
+		value = path
+	}
 	if err := checkValue(f, value); err != nil {
 		return Usagef("-%s %q: %v", name, value, err)
 	}
@@ -112,6 +119,21 @@ func (c *Call) setFlag(word string) error {
 func kind(f *flag.Flag) string {
 	name, _ := flag.UnquoteUsage(f)
 	return name
+}
+
+func isPath(f *flag.Flag) bool {
+	return kind(f) == "file" || kind(f) == "directory" || kind(f) == "program"
+}
+
+// expandHome replaces the ~ at the start of path with the home directory. A shell does that in "-data ~/raft" but not
+// in "-data=~/raft", which would create a directory named ~ and tempt the user to type "rm -r ~".
+func expandHome(path string) (string, error) {
+	rest := path[1:]
+	if rest != "" && !os.IsPathSeparator(rest[0]) {
+		return "", errors.New("~ can only stand for your own home directory, as in ~/raft")
+	}
+	home, err := os.UserHomeDir()
+	return home + rest, err
 }
 
 func needsValue(f *flag.Flag) error {

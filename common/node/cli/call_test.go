@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"flag"
 	"io"
 	"strings"
 	"testing"
@@ -38,6 +39,26 @@ func TestParse_UsesInputAsGiven(t *testing.T) {
 	}
 }
 
+func TestParse_ExpandsHomeInPaths(t *testing.T) {
+	t.Setenv("HOME", "/home/me")
+	t.Setenv("USERPROFILE", "/home/me") // for Windows
+
+	for _, tc := range []struct{ kind, given, want string }{
+		{"directory", "~/raft", "/home/me/raft"},
+		{"directory", "~", "/home/me"},
+		{"file", "~/a.html", "/home/me/a.html"},
+		{"program", "~/node", "/home/me/node"},
+		{"file", "a/~b", "a/~b"},
+		{"text", "~/raft", "~/raft"},
+	} {
+		call := &Call{Flags: new(flag.FlagSet), words: []string{"-x=" + tc.given}}
+		got := call.Flags.String("x", "", "a `"+tc.kind+"`")
+
+		assert.NoError(t, call.Parse())
+		assert.Equal(t, tc.want, *got)
+	}
+}
+
 func TestParse_RejectsWithAdvice(t *testing.T) {
 	for line, want := range map[string]string{
 		"frob":                 `unknown command "frob"`,
@@ -49,6 +70,7 @@ func TestParse_RejectsWithAdvice(t *testing.T) {
 		"first -frob":          `first has no flag "-frob"; -h lists its flags` + "\n",
 		"first -data":          "-data needs a value; write -data DIRECTORY",
 		"first -data ":         "-data needs a value",
+		"first -data=~bob/x":   "write the full path",
 		"get":                  "usage: get KEY\n",
 		"get a b":              "usage: get KEY\n",
 		"cas a b":              "usage: cas KEY EXPECT? VALUE\n",
