@@ -3,7 +3,6 @@
 package prompt
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,12 +18,6 @@ import (
 
 // maxTyped is the maximum number of characters that the line editor accepts. It drops any further input on that line.
 const maxTyped = 4096
-
-// The line editor treats Ctrl-C as the end of input, so we send it clearKey (Ctrl-G) instead.
-const (
-	ctrlC    = 3
-	clearKey = 7
-)
 
 // A Shell interprets the lines typed at a Prompt.
 type Shell struct {
@@ -62,25 +55,18 @@ func New(text string) (*Prompt, error) {
 		return nil, err
 	}
 
-	screen := struct {
-		io.Reader
-		io.Writer
-	}{keyboard{os.Stdin}, os.Stdout}
 	return &Prompt{
-		terminal: term.NewTerminal(screen, text),
+		terminal: term.NewTerminal(screen{&keyboard{terminal: os.Stdin}, os.Stdout}, text),
 		in:       in,
 		normal:   normal,
 		style:    StyleOf(os.Stdout),
 	}, nil
 }
 
-// A keyboard is a reader that replaces Ctrl-C with clearKey.
-type keyboard struct{ io.Reader }
-
-func (k keyboard) Read(b []byte) (int, error) {
-	n, err := k.Reader.Read(b)
-	copy(b, bytes.ReplaceAll(b[:n], []byte{ctrlC}, []byte{clearKey}))
-	return n, err
+// A screen is the line editor's input and output.
+type screen struct {
+	io.Reader
+	io.Writer
 }
 
 // Write prints b in dim text above the prompt. b must consist of whole lines.
