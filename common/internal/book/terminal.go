@@ -55,7 +55,7 @@ func openTerminal(dir, command string) (*terminal, error) {
 func openProgram(dir string, words []string) (*terminal, error) {
 	process := toolchain.Command(context.Background(), dir, words[0], words[1:]...)
 	process.Env = append(process.Env, "GOFLAGS=-trimpath") // so that all copies of the workbook share one build cache
-	ownGroup(process)
+	toolchain.Detach(process)
 
 	keyboard, err := process.StdinPipe()
 	if err != nil {
@@ -145,12 +145,12 @@ func (t *terminal) close() {
 	}
 
 	t.keyboard.Close()
-	signalGroup(t.process, syscall.SIGINT)
+	toolchain.SignalGroup(t.process, syscall.SIGINT)
 
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	t.readUntil(ctx, func([]string) bool { return false })
 
-	signalGroup(t.process, syscall.SIGKILL)
+	toolchain.SignalGroup(t.process, syscall.SIGKILL)
 	t.process.Wait()
 }

@@ -114,5 +114,13 @@ func Open(page string) {
 		return // don't open a browser when running from a script
 	}
 
-	exec.Command(player.Opener(), page).Start()
+	browser(page).Start()
+}
+
+// browser returns the command that opens a page. If the browser isn't running yet, this command starts it, so it has to
+// survive the Ctrl-C that ends "make read".
+func browser(page string) *exec.Cmd {
+	cmd := exec.Command(player.Opener(), page)
+	toolchain.Detach(cmd)
+	return cmd
 }
