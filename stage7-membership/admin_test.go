@@ -2,8 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -223,8 +221,9 @@ func TestLab_RestartsWithSavedMembers(t *testing.T) {
 	t.Parallel()
 
 	dir := t.TempDir()
-	block := []byte("100\n") // a high port block, since another lab could take a low one between the two runs
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "ports"), block, 0o644))
+	ports, err := lab.ReservePorts(dir) // or another lab could take them between the two runs
+	require.NoError(t, err)
+	defer ports.Close()
 
 	first := []string{"timeout 1m", "put x kept => ok", "replace n1 n2 => ok"}
 	second := []string{"wait get x => kept"}

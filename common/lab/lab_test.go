@@ -448,3 +448,16 @@ func TestHasData_IgnoresHiddenFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, ".DS_Store"), nil, 0o644))
 	require.False(t, machine.OS{}.HasData(dir))
 }
+
+func TestReservePorts_GivesEachDirectoryItsOwnBlock(t *testing.T) {
+	for range 2 {
+		dir := t.TempDir()
+		reservation, err := ReservePorts(dir)
+		require.NoError(t, err)
+		defer reservation.Close()
+
+		p, err := claimPorts(machine.OS{}, dir, 0, 1)
+		require.NoError(t, err)
+		defer p.Close()
+	}
+}
