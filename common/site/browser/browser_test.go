@@ -364,6 +364,33 @@ func TestPage_FollowsNextLab(t *testing.T) {
 	require.Eventually(t, follows, waitTimeout, 50*time.Millisecond)
 }
 
+// setHidden tells the page that its tab was hidden or shown. In these tests, the browser itself shows every tab.
+func (p *page) setHidden(hidden bool) {
+	p.t.Helper()
+	eval[bool](p, fmt.Sprintf(`Object.defineProperty(document, 'hidden', { value: %t, configurable: true })
+		.dispatchEvent(new Event('visibilitychange'))`, hidden))
+}
+
+func TestPage_HiddenTabsFreeTheirConnectionsAndCatchUp(t *testing.T) {
+	t.Parallel()
+	const maxConnections = 6 // a browser's limit for one server
+	oldest := show(t, stage5, 1)
+	oldest.click("[data-node=n1]")
+
+	newest := oldest
+	for range maxConnections - 1 {
+		newest.setHidden(true)
+		newest = open(t, oldest.lab.URL())
+		newest.wait(`document.querySelector('.node')`)
+	}
+	newest.run("put x 1")
+
+	oldest.setHidden(false)
+	oldest.see(`document.querySelector('[data-key=x]')`)
+	require.Equal(t, 2, eval[int](oldest, `document.querySelectorAll('.answers .answer').length`))
+	require.True(t, eval[bool](oldest, `!!document.querySelector('.node[aria-pressed=true]')`), "the page started over")
+}
+
 // A failed connection would log a console error, which fails the test.
 func TestPage_StaysConnectedDuringReset(t *testing.T) {
 	free, err := net.Listen("tcp", "127.0.0.1:0")

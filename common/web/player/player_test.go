@@ -7,10 +7,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -105,25 +108,52 @@ func TestServe_NeedsKey(t *testing.T) {
 	}
 }
 
-func TestServe_StreamsOldAndNewEvents(t *testing.T) {
-	r := recording.New(recording.Cluster{Title: "test"})
-	q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+serve(t, r)+base+"events", nil)
+// stream connects to the server's events, after the batch with the given ID. Each call of next returns another batch,
+// and updates id.
+func stream(t *testing.T, addr string, id *string) (next func() []recording.Event) {
+	address := "http://" + addr + base + "events?after=" + url.QueryEscape(*id)
+	response, err := (&http.Client{Timeout: time.Minute}).Get(address)
 	require.NoError(t, err)
-	response, err := http.DefaultClient.Do(q)
-	require.NoError(t, err)
-	defer response.Body.Close()
+	t.Cleanup(func() { response.Body.Close() })
 
 	lines := bufio.NewScanner(response.Body)
-	next := func() (events []recording.Event) {
+	return func() (events []recording.Event) {
 		for lines.Scan() {
-			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
-				require.NoError(t, json.Unmarshal([]byte(data), &events))
+			switch field, value, _ := strings.Cut(lines.Text(), ": "); field {
+			case "id":
+				*id = value
+			case "data":
+				require.NoError(t, json.Unmarshal([]byte(value), &events))
 				return events
 			}
 		}
 		require.FailNow(t, "the stream has ended", lines.Err())
 		return nil
 	}
+}
+
+func TestServe_ContinuesAfterLastBatch(t *testing.T) {
+	r := recording.New(recording.Cluster{Title: "test"})
+	for i := 1; i <= maxBatch; i++ {
+		r.AddAt(0, recording.Event{Command: &recording.Command{Line: strconv.Itoa(i)}})
+	}
+	addr := serve(t, r)
+
+	var id string
+	require.Len(t, stream(t, addr, &id)(), maxBatch)
+	require.Equal(t, &recording.Command{Line: strconv.Itoa(maxBatch)}, stream(t, addr, &id)()[0].Command)
+
+	missed := &recording.Command{Line: "missed"}
+	r.AddAt(0, recording.Event{Command: missed})
+	require.Equal(t, missed, stream(t, addr, &id)()[0].Command)
+
+	other := serve(t, recording.New(recording.Cluster{Title: "other"}))
+	require.NotNil(t, stream(t, other, &id)()[0].Cluster, "another cluster's events must start at the beginning")
+}
+
+func TestServe_StreamsOldAndNewEvents(t *testing.T) {
+	r := recording.New(recording.Cluster{Title: "test"})
+	next := stream(t, serve(t, r), new(string))
 
 	require.Equal(t, "test", next()[0].Cluster.Title)
 	r.Add(recording.Event{Command: &recording.Command{Line: "new"}})

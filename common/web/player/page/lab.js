@@ -15,18 +15,36 @@ const isCommand = event => Boolean(event.command ?? event.caption)
 
 let clusters = 0
 let skipUntil = 0
+/** @type {EventSource | undefined} */
+let stream
+/** The ID of the last batch of events that the page has received. */
+let lastBatch = ''
 follow(location.pathname)
 
 /**
  * follow streams events from the server at path. When that server stops, it waits for the next one.
+ *
+ * A browser allows only six connections to a server, for all of its tabs together. A hidden tab therefore closes its
+ * stream, and catches up when it's shown again.
  * @param {string} path
  */
 function follow(path) {
-  const stream = new EventSource(`${path}events`)
+  document.onvisibilitychange = () => follow(path)
+  stream?.close()
+  if (document.hidden) return
+
+  stream = new EventSource(`${path}events?after=${encodeURIComponent(lastBatch)}`)
   stream.onopen = () => history.replaceState(null, '', path + location.search)
-  stream.onmessage = ({ data }) => receive(JSON.parse(data))
+  stream.onmessage = ({ data, lastEventId }) => {
+    lastBatch = lastEventId
+    receive(JSON.parse(data))
+  }
   stream.onerror = () => {
-    stream.close() // don't retry this URL, because the next server will have a different key
+    // Don't retry this URL, because the next server will have a different key.
+    document.onvisibilitychange = null
+    stream?.close()
+
+    lastBatch = ''
     player.disconnect('The cluster has stopped.')
     setTimeout(followNext, LOOK_PAUSE)
   }
