@@ -84,7 +84,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"`make diff STAGE=1`", `<a href="../stage1-a/CHANGES.html"><code>make diff STAGE=1</code></a>`},
 		{"```\n$ make diff STAGE=1 PART=2\n```", `/CHANGES.html#2-the-second-part">The second part</a>`},
 		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n<samp>&lt;out&gt;\n</samp></pre>"},
-		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\">n1 1 2\n&gt; 3\n</pre>"},
+		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\" translate=\"no\">n1 1 2\n&gt; 3\n</pre>"},
 		{"```\nindex 1  2\nn1    1  9  leader\n```", `★</i></th><td><span class="book-entry t1">t1</span></td>` +
 			`<td><span class="book-entry t1">t9</span></td><td>leader</td>`},
 		{"```\nindex 1  2\nn1    2|    dead\n```", `✕</i></th><td class="book-committed" ` +

@@ -185,8 +185,8 @@ func TestSite_EveryPageWorks(t *testing.T) {
 	}
 }
 
-// visit loads a page and expands its <details>. It checks that the page doesn't scroll sideways or load from other
-// hosts.
+// visit loads a page and expands its <details>. It checks that the page doesn't scroll sideways, offer its code for
+// translation, or load from other hosts.
 func (p *page) visit(host, name string) {
 	p.t.Helper()
 	p.do(chromedp.Navigate(host + name))
@@ -199,6 +199,10 @@ func (p *page) visit(host, name string) {
 		Math.max(folded, overflow())
 	}`)
 	assert.Zero(p.t, overflow, "%s scrolls sideways", name)
+
+	const translatable = `[...document.querySelectorAll('pre, samp, .book-entry, .row .entry')]
+		.find(e => e.translate)?.outerHTML ?? ''`
+	assert.Empty(p.t, eval[string](p, translatable), "%s lets a browser translate code or logs", name)
 
 	for _, address := range eval[[]string](p, loaded) {
 		assert.True(p.t, strings.HasPrefix(address, host), "%s loads %s", name, address)

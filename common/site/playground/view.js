@@ -19,7 +19,7 @@ export function terminalView(terminal) {
   return [
     h(
       'div.screen',
-      { tabindex: 0, role: 'group', 'aria-label': 'Commands and output' },
+      { tabindex: 0, role: 'group', 'aria-label': 'Commands and output', translate: 'no' },
       setUpView(terminal),
       h(
         'div',

@@ -71,7 +71,7 @@ export function counterView({ recording, playback: { frame, frames } }) {
   return h(
     'p.counter',
     {},
-    h('kbd', {}, latest?.line ?? frame.line.text),
+    h('kbd', { translate: 'no' }, latest?.line ?? frame.line.text),
     own.length <= MAX_DOTS && own.map((_, i) => h('i', { class: classes({ on: i < number }) })),
     h('span', {}, `${number} of ${own.length}`),
   )

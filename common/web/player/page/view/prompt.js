@@ -83,7 +83,7 @@ function answersView(commands) {
     ),
     h(
       'div.popup.card',
-      { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0 },
+      { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0, translate: 'no' },
       h('div', {}, answers.map(answerView)),
     ),
   )

@@ -45,7 +45,7 @@ export function rowsView(scene, options) {
     { style: sizes.join(';'), class: classes({ narrow: isNarrow, tight: pitch < PITCH_WITH_WORDS }) },
     h('div', {}, sheet.groups.length > 0 && partitionView(sheet)),
     headView(sheet),
-    h('div', { role: 'group', 'aria-label': 'Nodes' }, rows),
+    h('div', { role: 'group', 'aria-label': 'Nodes', translate: 'no' }, rows),
     sheet.hasClient && clientView(sheet),
     arcsView(sheet),
     !isNarrow && besideView(sheet),
