@@ -24,7 +24,7 @@ var commands = map[string]command{
 		min:   1, max: many, run: (*script).declare,
 	},
 	"rule": {
-		usage: "TEXT: the rule that the script demonstrates; makes go test -v print a summary",
+		usage: "TEXT: the rule that the script demonstrates; go test -v prints it instead of the title",
 		min:   1, max: many, run: (*script).setRule,
 	},
 	"batch": {

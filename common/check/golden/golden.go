@@ -11,8 +11,7 @@
 // Each script is also an animated figure that "make watch" can show. A comment in the script becomes the caption for
 // the commands that follow it.
 //
-// If a script contains a "rule" command, "go test -v" prints a summary of it, called its story: each comment, followed
-// by the resulting logs.
+// "go test -v" prints a summary of each script, called its story: each comment, followed by the resulting logs.
 package golden
 
 import (
@@ -65,11 +64,12 @@ var reasons = regexp.MustCompile(`(?m)^ +because .*\n`)
 
 func withoutReasons(trace string) string { return reasons.ReplaceAllString(trace, "") }
 
-func compare(t *testing.T, file, want, got string) {
+func compare(t testing.TB, file, want, got string) {
 	t.Helper()
 	if want != got {
 		f := firstDifference(want, got)
-		f.Advice = "This is the first difference from " + file + "."
+		f.Advice = "This is the first difference from " + file + ".\n" +
+			"If the script is new, or you changed it or the nodes on purpose, record the trace by adding -update."
 		rule.Fatal(t, f)
 	}
 }

@@ -72,6 +72,17 @@ func TestGolden_StoryHasCommentsEventsAndLogs(t *testing.T) {
 	}, story.rows)
 }
 
+func TestGolden_StoryWithoutRuleEndsWithTitle(t *testing.T) {
+	_, story := replay(t, toy.Algorithm(""), "## A leader crashes\n"+goldenFile)
+	require.Equal(t, "A leader crashes", story.rule)
+}
+
+func TestGolden_NewScriptsFailureMentionsUpdate(t *testing.T) {
+	const script = "nodes 1\nlead n1\n"
+	got, _ := replay(t, toy.Algorithm(""), script)
+	require.Contains(t, failureOf(t, func(t testing.TB) { compare(t, "new.trace", script, got) }), "-update")
+}
+
 func TestGolden_StoryShowsSavedVote(t *testing.T) {
 	s := story{hasSteps: true, event: &trace.Event{Node: "n3", Persist: "term 1, vote for n1"}}
 	s.event.Because = []trace.Reason{{Text: "it was asked"}}

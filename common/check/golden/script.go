@@ -1,6 +1,7 @@
 package golden
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -103,6 +104,7 @@ func (s *script) declare(words []string) {
 
 // end finishes the story and checks that every declared violation has occurred.
 func (s *script) end() {
+	s.story.rule = cmp.Or(s.story.rule, s.title, "the nodes do what the script expects")
 	s.story.endSteps(s.grid())
 	for _, p := range s.declared {
 		violated := slices.ContainsFunc(s.cluster.Violations(), func(v sim.Violation) bool { return v.Property == p })

@@ -15,7 +15,7 @@ import (
 // A story summarizes a script. Each comment is followed by one representative event and by the nodes' logs after the
 // commands under that comment.
 type story struct {
-	rule string   // set by the "rule" command; without it, the story isn't printed
+	rule string   // the last line: the text of the "rule" command, or else the script's title
 	rows []string // the rows to pass to [rule.Say]
 	grid []string // the grid of logs most recently added to rows
 
@@ -25,12 +25,8 @@ type story struct {
 
 func (s *script) setRule(words []string) { s.story.rule = strings.Join(words, " ") }
 
-// tell adds the story to the test's output if the script has a rule.
+// tell adds the story to the test's output.
 func (s *story) tell(t testing.TB) {
-	if s.rule == "" {
-		return
-	}
-
 	must := rule.Tell(t, s.rule)
 	for _, row := range s.rows {
 		rule.Say(must, "%s", row)
