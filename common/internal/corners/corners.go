@@ -102,8 +102,14 @@ func New(earlier, later stages.Stage) ([]Group, error) {
 // packages lists a stage's directories in reading order, from the algorithm to the whole program.
 var packages = []string{"raft", "naive", "storage", "kv", "server", "client", "api", "."}
 
+// supporting lists the files that mostly test defaults, validation, limits and tools, rather than a stage's own idea.
+var supporting = []string{
+	"raft/sim_test.go", "raft/raft_test.go", "raft/internal_test.go",
+	"server/messages_test.go", "server/server_test.go", "server/local_test.go", "server/trace_test.go", "main_test.go",
+}
+
 // Read returns all of a stage's cases in reading order. They're sorted by package, then with Raft's rules ahead of our
-// design choices, and then by where the file under test appears in the stage's outline.
+// design choices, and then by where the file under test appears in the stage's outline. Supporting files come last.
 func Read(s stages.Stage) ([]Case, error) {
 	files, err := stages.ReadTree(s.Dir)
 	if err != nil {
@@ -133,7 +139,7 @@ func (c Case) place(outline string) []int {
 	}
 	words := strings.Split(c.File, "_")
 	before, _, _ := strings.Cut(outline, "\nin "+words[0]+".go")
-	return []int{slices.Index(packages, c.id().dir), design, len(before), len(words)}
+	return []int{slices.Index(packages, c.id().dir), design, slices.Index(supporting, c.File), len(before), len(words)}
 }
 
 var heading = regexp.MustCompile(`\n\n// (.*)\.\n\n`)
