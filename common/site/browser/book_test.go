@@ -110,6 +110,27 @@ func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
 	require.Equal(t, []string{"make run STAGE=4", "put x 1\nkill leader\nput x 2"}, eval[[]string](p, `copied`))
 }
 
+func TestBook_Figure10LabelsJointEntry(t *testing.T) {
+	p := openSite(t, "stage7-membership/index.html")
+	p.reduceMotion()
+	p.load(`window.figure = [...document.querySelectorAll('.book-figure')]
+		.find(e => e.querySelector('figcaption').textContent.includes('figure-10-one-leader'))
+		figure.scrollIntoView()`)
+	p.wait(`figure.querySelector('.row')`)
+
+	rows := eval[[]string](p, `{
+		const rows = []
+		for (const next = figure.querySelector('[data-do=next]'); next.ariaDisabled !== 'true'; next.click()) {
+			if (figure.querySelector('.joint')) rows.push(figure.querySelector('[data-log=n3]').innerText)
+		}
+		rows
+	}`)
+	require.NotEmpty(t, rows, "no step has two tallies")
+	for _, row := range rows {
+		require.Contains(t, row, "joint")
+	}
+}
+
 func TestBook_FigureTakesKeysOnlyWithFocus(t *testing.T) {
 	p := openSite(t, chapter5)
 	const step = `parseInt(document.querySelector('.counter').innerText)`

@@ -53,6 +53,28 @@ func TestPlayground_CardPlaysItsScene(t *testing.T) {
 	require.Contains(t, eval[string](p, `document.querySelector('.comment').innerText`), "n1 is in the minority")
 }
 
+func TestPlayground_TerminalAndDiagramFollowScene(t *testing.T) {
+	p := openPlayground(t, "stage=5&line=play+isolated-node-deposes-leader")
+	p.reduceMotion()
+	const current = `{
+		const line = document.querySelector('.screen samp[aria-current]')
+		const { x, y } = line.getBoundingClientRect()
+		line.contains(document.elementFromPoint(x + 5, y + 5)) ? line.innerText : 'out of view'
+	}`
+
+	p.pressUntil("next", says("refuse to vote for n5"))
+	require.Contains(t, eval[string](p, current), "> wait put y 1 @n1")
+
+	// Above the lanes, the label would seem to belong to the arrow of a write.
+	require.True(t, eval[bool](p, `{
+		const y = text => [...document.querySelectorAll('.diagram text')].find(e => e.textContent === text).getBBox().y
+		y('heal') > y('n5')
+	}`))
+
+	p.pressUntil("back", `document.querySelector('.counter kbd')?.innerText === 'isolate n5'`)
+	require.Contains(t, eval[string](p, current), "> isolate n5")
+}
+
 var offeredBug = regexp.MustCompile(`make (\w+) (STAGE=\d BUG=\w+)`)
 
 func TestPlayground_BugWorksOrNeedsTerminal(t *testing.T) {

@@ -49,6 +49,9 @@ func TestPuzzles_AllAreSolvedByClicks(t *testing.T) {
 			require.NotContains(t, p.text(), "Solved", name)
 			require.NotRegexp(t, givesUp, eval[string](p, told), name)
 			p.click(moveButton(move))
+			if name == "vote_ignores_the_log" {
+				require.False(t, eval[bool](p, `!!document.querySelector('.compared')`), move)
+			}
 		}
 
 		require.Contains(t, p.text(), fmt.Sprintf("Solved in %d moves", len(solution)), name)

@@ -84,6 +84,18 @@ export class Terminal {
     return this.entries.findLast(entry => this.#isPast(entry, entry.span?.lines[0]?.start))
   }
 
+  /** The line in a scene's output that has the command which the live view shows, if it shows a scene. */
+  get sceneLine() {
+    const { recording, frame, nextFrame, position } = this.player.playback
+    const line = (nextFrame && frame?.line) || recording.lines.findLast(line => line.start <= position)
+    if (this.waits || line?.comment === undefined) return undefined
+
+    const entry = this.entries.find(entry => entry.span?.lines.includes(line))
+    const echoes = entry?.output.filter(({ text }) => text.startsWith(`> ${line.text}\n`))
+    const earlier = recording.commands.filter(c => !c.done && c.line === line.text && c.shown < line.start)
+    return echoes?.[earlier.length]
+  }
+
   /** Whether the reader has seen all answers. */
   get isOver() {
     return !this.isBusy && this.pending.length === 0 && this.entries.every(entry => this.isAnswered(entry))
@@ -311,7 +323,7 @@ export class Terminal {
 
   /**
    * #scroll keeps the current entry in view as it changes. If a finished entry is too tall to fit, it shows the
-   * beginning.
+   * beginning. A scene's current command goes to the top, so that no outdated answer stands beside the live view.
    */
   #scroll() {
     const screen = /** @type {HTMLElement} */ (this.element.querySelector('.screen'))
@@ -323,6 +335,7 @@ export class Terminal {
     this.#scrolledFor = state
 
     const end = entry.offsetTop + entry.offsetHeight - screen.clientHeight
-    screen.scrollTo(0, this.isBusy ? end : Math.min(entry.offsetTop, end))
+    if (entry.matches('samp')) screen.scrollTo(0, entry.offsetTop)
+    else screen.scrollTo(0, this.isBusy ? end : Math.min(entry.offsetTop, end))
   }
 }

@@ -12,7 +12,7 @@ const SHORT = 44
 
 /** @param {Terminal} terminal */
 export function terminalView(terminal) {
-  const { entries, pending, progress, failure } = terminal
+  const { entries, pending, progress, failure, sceneLine } = terminal
   const current = terminal.waits ? terminal.current : undefined
   const shown = entries.filter(entry => !entry.isSetUp)
 
@@ -24,7 +24,7 @@ export function terminalView(terminal) {
       h(
         'div',
         { role: 'log' },
-        shown.map(entry => entryView(terminal, entry, entry === current)),
+        shown.map(entry => entryView(terminal, entry, entry === current, sceneLine)),
         progress && h('p.note.soft', {}, `${progress} …`),
         failure && h('p.note.bad', { role: 'alert' }, failure),
       ),
@@ -76,12 +76,15 @@ function setUpView(terminal) {
 /** @param {string} line */
 const commandView = line => h('p', {}, h('span.soft', {}, labOf(line) ? '$ ' : '> '), h('kbd', {}, line))
 
-/** @param {Terminal} terminal @param {Entry} entry @param {boolean} isCurrent */
-function entryView(terminal, entry, isCurrent) {
+/** @param {Terminal} terminal @param {Entry} entry @param {boolean} isCurrent @param {object} [sceneLine] */
+function entryView(terminal, entry, isCurrent, sceneLine) {
   const output = terminal.isAnswered(entry) ? entry.output : []
-  const pieces = output.map(({ text, isError }) => {
+  const now = output.findIndex(piece => piece === sceneLine)
+  const next = now < 0 ? -1 : output.findIndex(({ text }, i) => i > now && text.startsWith('> '))
+  const pieces = output.map(({ text, isError }, i) => {
     const flags = { bad: isError, good: /^ok\b/.test(text), short: output.length === 1 && isShort(text) }
-    return h('samp', { class: classes(flags) }, outputView(text))
+    const style = next >= 0 && i >= next ? 'soft' : classes(flags) // the live view hasn't got that far yet
+    return h('samp', { class: style, 'aria-current': i === now ? 'step' : undefined }, outputView(text))
   })
   return h('div.exchange', { 'aria-current': isCurrent ? 'step' : undefined }, commandView(entry.line), pieces)
 }

@@ -60,7 +60,8 @@ export function pictureView(game, width) {
   const narrow = game.outcome.replay ? 0 : MOVES_WIDTH.narrow // at the end, the logs get the buttons' room
   const end = { width: width < WIDE_FROM ? narrow : MOVES_WIDTH.wide, view }
 
-  return rowsView(sceneOf(game.shown), {
+  const scene = { ...sceneOf(game.shown), ignoresLogs: game.level.name === 'vote_ignores_the_log' }
+  return rowsView(scene, {
     width,
     end,
     remark: ({ name }) => nodes.filter(node => node.memory.node === name).map(remarksOn),

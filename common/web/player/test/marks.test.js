@@ -64,6 +64,25 @@ test('the logs aren’t compared if the voter has already voted', () => {
   assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no, I voted for n3')
 })
 
+test('the logs aren’t shown as compared if a bug grants the vote to a log that is behind', () => {
+  const vote = message('n2>n1', 'RequestVoteReply', 3, { voteGranted: true })
+  const votesWith = (/** @type {number[]} */ log) =>
+    sceneAfter(candidate, step('n2', { log }), step('n2', { term: 3, log }, { recv: request, send: [vote] }))
+
+  assert.deepEqual(marked(votesWith([1, 1])), ['n1 3 compared', 'n2 2 compared'])
+  assert.deepEqual(marked(votesWith([1, 1, 1, 1])), [])
+})
+
+test('a leader that commits its own removal has a tally without itself', () => {
+  const voters = ['n2', 'n3', 'n4']
+  const recv = message('n4>n1', 'AppendEntriesReply', 1, { success: true, index: 1 })
+  const scene = sceneAfter(
+    step('n1', { role: 'leader', term: 1, log: [1] }, { detail: { voters, progress: progress(1, 1, 0, 0) } }),
+    step('n1', { term: 1, log: [1], commit_index: 1 }, { detail: { voters }, recv }),
+  )
+  assert.deepEqual(counted(scene), ['confirmed: n2,n4'])
+})
+
 test('no reason is invented for a voter that refuses because of a bug', () => {
   const scene = sceneAfter(candidate, step('n2'), step('n2', { term: 3 }, { recv: request, send: [refusal] }))
   assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no')

@@ -8,7 +8,7 @@ import { fieldsOf, linkOf, nameOf } from './events.js'
 import { areApart, groupsOf } from './groups.js'
 import { isHeartbeat } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
-import { pollsOf } from './quorum.js'
+import { commitsOwnRemoval, pollsOf } from './quorum.js'
 
 /** @typedef {ReturnType<typeof diagramOf>} Diagram */
 
@@ -99,14 +99,22 @@ export function cursorAt(axis, shown) {
 const nodeIn = (moment, name) => moment.nodes.find(node => node.name === name)
 
 /**
- * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status.
+ * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status. A
+ * fault that strikes during another command is an aside, because the client's arrows at that time aren't its own.
  * @param {Recording} recording
  * @param {Moment[]} stops
  */
 function commandsOf({ commands }, stops) {
-  return commands.filter(({ line, shown, done }, i) => {
+  const spans = commands.flatMap(({ line, shown, done }, i) => {
     const end = commands.slice(i).find(other => other.done && other.line === line)?.shown ?? Infinity
-    return !done && stops.some(moment => shown <= moment.shown && moment.shown <= end)
+    return done ? [] : { line, shown, end }
+  })
+
+  return spans.flatMap(({ line, shown, end }) => {
+    const during = stops.filter(moment => shown <= moment.shown && moment.shown <= end)
+    const isFault = during.some(({ act }) => act.faults || act.process)
+    const isAside = isFault && spans.some(other => other.shown < shown && shown < other.end)
+    return during.length > 0 ? { line, shown, isAside } : []
   })
 }
 
@@ -169,7 +177,7 @@ const isEqual = (a, b) => JSON.stringify(a) === JSON.stringify(b)
  * @param {Recording['cluster']['features']} features
  */
 function majoritiesIn({ act: { turn }, shown }, features) {
-  if (turn?.after.role !== 'leader') return []
+  if (!turn || (turn.after.role !== 'leader' && !commitsOwnRemoval(turn))) return []
 
   const wins = isCampaigning(turn.before)
   const commits = turn.after.commit_index > turn.before.commit_index

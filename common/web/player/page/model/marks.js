@@ -61,13 +61,14 @@ function repeatsOf(scene) {
  * comparisonsOf returns the entries that the nodes compared to decide on their replies.
  * @param {Scene} scene
  */
-function comparisonsOf({ nodes, frame, flights }) {
+function comparisonsOf({ nodes, frame, flights, ignoresLogs }) {
   // A removed node's pre-votes can turn up in any frame, so they only count if the frame draws one.
   const showsPreVote = flights.some(({ message, quiet }) => !quiet && message.kind?.startsWith('PreVote'))
   const listening = (frame?.turns ?? []).filter(turn => !sticksWithLeader(turn))
   const requests = listening.flatMap(({ step, before: voter }) =>
     receivedIn(step)
       .filter(m => m.kind === 'RequestVote' || (m.kind === 'PreVote' && showsPreVote))
+      .filter(m => !ignoresLogs && !isGrantedBlindly(voter, m, step.send))
       .map(m => ({ voter, m })),
   )
   const latestTerm = Math.max(...requests.map(({ m }) => m.term ?? 0)) // a caption may span several elections
@@ -93,6 +94,18 @@ function comparisonsOf({ nodes, frame, flights }) {
     return isBehind ? [sender, receiver].map(({ name, last_index: index }) => ({ name, index })) : []
   })
   return [...votes, ...rejections]
+}
+
+/**
+ * isGrantedBlindly reports whether a voter granted a request from a log that is both shorter and no newer.
+ * @param {Node} voter
+ * @param {Message} request
+ * @param {Message[]} replies
+ */
+function isGrantedBlindly(voter, request, replies = []) {
+  const { lastLogIndex, lastLogTerm } = fieldsOf(request)
+  const isBehind = lastLogIndex < voter.last_index && lastLogTerm <= voter.last_term
+  return isBehind && replies.some(reply => reply.to === request.from && fieldsOf(reply).voteGranted)
 }
 
 /**

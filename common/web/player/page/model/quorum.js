@@ -166,15 +166,16 @@ function readPoll(node, turns) {
 
 /** @param {Node} node @param {Turn[]} turns @returns {Poll | undefined} */
 function copiesPoll(node, turns) {
-  if (node.role !== 'leader') return undefined
-
   const commit = turns.findLast(
     ({ before, after }) => before.role === 'leader' && after.commit_index > before.commit_index,
   )
+  if (node.role !== 'leader' && !(commit && commitsOwnRemoval(commit))) return undefined
+
   if (commit) {
     const index = commit.after.commit_index
     // A new configuration only applies from the next step, but the leader stops tracking removed nodes immediately.
-    const counter = { ...commit.before, progress: [...commit.after.progress, ...commit.before.progress] }
+    const latest = commitsOwnRemoval(commit) ? confirmedIn(commit) : commit.after.progress
+    const counter = { ...commit.before, progress: [...latest, ...commit.before.progress] }
     const objection = (entryAt(node, index)?.term ?? node.term) < node.term ? OLD_TERM : undefined
     return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(counter, index), objection }
   }
@@ -184,6 +185,28 @@ function copiesPoll(node, turns) {
   const index = held?.index ?? node.last_index
   const objection = held && OLD_TERM
   return { node, kind: 'copies', what: 'confirmed', index, tallies: countCopies(node, index), objection }
+}
+
+/**
+ * commitsOwnRemoval reports whether a leader commits a configuration that it isn't part of, and steps down.
+ * @param {Turn} turn
+ */
+export function commitsOwnRemoval({ before, after }) {
+  const stepsDown = before.role === 'leader' && after.role !== 'leader' && after.term === before.term
+  return stepsDown && after.commit_index > before.commit_index && !after.voters.includes(after.id)
+}
+
+/**
+ * confirmedIn returns the progress that the replies in a turn report, the highest first. A leader that has stepped down
+ * no longer tracks it.
+ * @param {Turn} turn
+ */
+function confirmedIn({ step, before }) {
+  return receivedIn(step)
+    .filter(m => m.kind === 'AppendEntriesReply' && m.term === before.term && fieldsOf(m).success)
+    .map(m => ({ node: m.from, match_index: fieldsOf(m).index, next_index: fieldsOf(m).index + 1 }))
+    .filter(({ node, match_index }) => match_index > (progressOf(before, node)?.match_index ?? 0))
+    .sort((a, b) => b.match_index - a.match_index)
 }
 
 /**

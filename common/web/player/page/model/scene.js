@@ -16,6 +16,7 @@
  * @property {Map<string, {left: number, timeout: number} | undefined>} [timers]
  * @property {Violations} [violations]
  * @property {Call[]} [calls]
+ * @property {boolean} [ignoresLogs] whether the nodes are known to vote without comparing logs
  */
 
 export {}

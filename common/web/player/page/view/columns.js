@@ -61,7 +61,10 @@ export function columnsOf(nodes, { pointed, room }) {
 
   const newest = range(Math.max(1, last - MAX_COLUMNS), last).reverse()
   const ends = [...pointed, last, ...nodes.flatMap(node => [node.last_index, node.compacted])].filter(Boolean)
-  const interesting = [...new Set([...pointed, ...newest])].filter(index => entries.get(index)?.some(isInteresting))
+  const joint = nodes.filter(node => node.joint).map(node => node.config_index) // it explains the two tallies
+  const interesting = [...new Set([...joint, ...pointed, ...newest])].filter(index =>
+    entries.get(index)?.some(isInteresting),
+  )
 
   // Each wish asks for some indexes to be shown, with or without labels.
   const bare = (/** @type {number} */ index) => ({ indexes: [index], hasWords: false })

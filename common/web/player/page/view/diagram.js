@@ -224,10 +224,11 @@ function plotView(diagram, sheet, size) {
 }
 
 /** @param {Diagram['commands'][0]} command @param {Diagram['commands'][0] | undefined} next @param {Sheet} sheet */
-function commandView({ line, shown }, next, sheet) {
+function commandView({ line, shown, isAside }, next, sheet) {
   const x = sheet.x(shown)
   const texts = [line, shorten(line, 16), line.split(' ')[0]]
-  return label(sheet, 'command', texts, { x, y: WORDS, room: next && sheet.x(next.shown) - x - 4 })
+  const y = isAside ? sheet.foot + 14 : WORDS
+  return label(sheet, 'command', texts, { x, y, room: next && sheet.x(next.shown) - x - 4 })
 }
 
 /** @param {Diagram['leaderless'][0]} period @param {Sheet} sheet */
