@@ -16,19 +16,19 @@ type mention struct {
 	section string // the heading above it
 }
 
-// mentions returns the exercises that a stage's chapter assigns, in order of appearance.
-func mentions(s stages.Stage) ([]mention, error) {
+// readChapter returns the exercises that a stage's chapter assigns and its headings, both in order of appearance.
+func readChapter(s stages.Stage) (all []mention, headings []string, err error) {
 	text, err := stages.ReadFile(filepath.Join(s.Dir, "README.md"))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	command := regexp.MustCompile(fmt.Sprintf(`make learn STAGE=%d EX=(\w+)`, s.Number))
 
-	var all []mention
 	section := ""
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, "##") {
 			section = strings.Trim(line, "# \n")
+			headings = append(headings, section)
 		}
 		if !strings.HasPrefix(line, "**Write it yourself.**") {
 			continue
@@ -37,14 +37,19 @@ func mentions(s stages.Stage) ([]mention, error) {
 			all = append(all, mention{name: match[1], section: section})
 		}
 	}
-	return all, nil
+	return all, headings, nil
 }
 
-// Reading returns the background reading for the exercise: its chapter and, if it can be found, the section.
+// Reading returns the background reading for the exercise: its chapter, and the sections that its "read" fields name.
+// Without such fields, it names the section that assigns the exercise, if that can be found.
 func (e Exercise) Reading() string {
 	chapter := e.Stage.Name + "/README.md"
 
-	all, _ := mentions(e.Stage) // the exercise should work even if the chapter is missing
+	if len(e.sections) > 0 {
+		return fmt.Sprintf(`"%s" in %s`, strings.Join(e.sections, `", then "`), chapter)
+	}
+
+	all, _, _ := readChapter(e.Stage) // the exercise should work even if the chapter is missing
 	for _, m := range all {
 		if m.name == e.Name {
 			return fmt.Sprintf(`"%s" in %s`, m.section, chapter)
@@ -53,9 +58,10 @@ func (e Exercise) Reading() string {
 	return chapter
 }
 
-// checkChapter checks that the chapter assigns exactly these exercises, in this order.
+// checkChapter checks that the chapter assigns exactly these exercises, in this order, and contains the sections that
+// they name.
 func checkChapter(s stages.Stage, all []Exercise) error {
-	found, err := mentions(s)
+	found, headings, err := readChapter(s)
 	if err != nil {
 		return err
 	}
@@ -70,6 +76,15 @@ func checkChapter(s stages.Stage, all []Exercise) error {
 
 	if !slices.Equal(want, got) {
 		return fmt.Errorf(`%s/README.md has "Write it yourself" for %v, but the exercises are %v`, s.Name, got, want)
+	}
+
+	for _, e := range all {
+		for _, section := range e.sections {
+			if !slices.Contains(headings, section) {
+				return fmt.Errorf(`%s/README.md has no section %q; update the "read" field of the exercise %s`,
+					s.Name, section, e.Name)
+			}
+		}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@
 //	The task, in a few sentences. An empty line begins a new paragraph.
 //	write   raft Raft.advanceCommit      the package and the function
 //	minutes 15
+//	read    When is an entry committed?  a section of the chapter; optional (see [Exercise.Reading]), may be repeated
 //	test    TestA, TestB                 tests in that package, simplest first; may be repeated
 //	hint    A nudge. A field can continue
 //	        on indented lines.
@@ -42,7 +43,8 @@ type Exercise struct {
 	Tests   []string
 	Hints   []string // always exactly two
 
-	another string // the Go source of the alternative solution
+	sections []string // the headings in the "read" fields
+	another  string   // the Go source of the alternative solution
 }
 
 // Solution reads the stage's own implementation of the function from disk.
@@ -94,12 +96,14 @@ func (e *Exercise) set(key, value string) (err error) {
 		e.Pkg, e.Decl, _ = strings.Cut(value, " ")
 	case "minutes":
 		e.Minutes, err = strconv.Atoi(value)
+	case "read":
+		e.sections = append(e.sections, value)
 	case "test":
 		e.Tests = append(e.Tests, strings.Split(value, ", ")...)
 	case "hint":
 		e.Hints = append(e.Hints, value)
 	default:
-		err = fmt.Errorf(`unknown field %q; the fields are "write", "minutes", "test" and "hint"`, key)
+		err = fmt.Errorf(`unknown field %q; the fields are "write", "minutes", "read", "test" and "hint"`, key)
 	}
 	return err
 }

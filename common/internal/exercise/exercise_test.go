@@ -38,6 +38,23 @@ func TestCourse_FollowsChapterAndHidesSolutions(t *testing.T) {
 	}
 }
 
+func TestReading_NamesSectionsOfChapter(t *testing.T) {
+	w, err := stages.Open(".")
+	require.NoError(t, err)
+	all, err := Load(w.Stages[5])
+	require.NoError(t, err)
+	e := &all[Index(all, "becomeFollower")]
+
+	assert.Equal(t, `"One vote per term", then "When to reset the timer" in stage5-election/README.md`, e.Reading())
+
+	e.sections = nil
+	assert.Equal(t, `"When to reset the timer" in stage5-election/README.md`, e.Reading(),
+		"the default is the section that assigns the exercise")
+
+	e.sections = []string{"Elections", "A renamed section"}
+	assert.ErrorContains(t, checkChapter(e.Stage, all), `has no section "A renamed section"`)
+}
+
 // This test uses a real stage and the installed toolchain, so it notices when a release of Go changes its output.
 func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 	w, err := stages.Open(".")
