@@ -64,6 +64,7 @@ func TestPlayground_TerminalAndDiagramFollowScene(t *testing.T) {
 
 	p.pressUntil("next", says("refuse to vote for n5"))
 	require.Contains(t, eval[string](p, current), "> wait put y 1 @n1")
+	require.NotContains(t, eval[string](p, `document.querySelector('.screen').innerText`), "is the leader now")
 
 	// Above the lanes, the label would seem to belong to the arrow of a write.
 	require.True(t, eval[bool](p, `{

@@ -80,10 +80,11 @@ const commandView = line => h('p', {}, h('span.soft', {}, labOf(line) ? '$ ' : '
 function entryView(terminal, entry, isCurrent, sceneLine) {
   const output = terminal.isAnswered(entry) ? entry.output : []
   const now = output.findIndex(piece => piece === sceneLine)
-  const next = now < 0 ? -1 : output.findIndex(({ text }, i) => i > now && text.startsWith('> '))
+  const isPlaying = now >= 0 && terminal.player.playback.nextFrame
+  const next = isPlaying ? output.findIndex(({ text }, i) => i > now && /^> .*\n$/.test(text)) : -1
   const pieces = output.map(({ text, isError }, i) => {
     const flags = { bad: isError, good: /^ok\b/.test(text), short: output.length === 1 && isShort(text) }
-    const style = next >= 0 && i >= next ? 'soft' : classes(flags) // the live view hasn't got that far yet
+    const style = classes({ ...flags, ahead: next >= 0 && i >= next })
     return h('samp', { class: style, 'aria-current': i === now ? 'step' : undefined }, outputView(text))
   })
   return h('div.exchange', { 'aria-current': isCurrent ? 'step' : undefined }, commandView(entry.line), pieces)
