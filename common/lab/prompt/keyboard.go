@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -69,13 +70,24 @@ func (k *keyboard) Read(b []byte) (int, error) {
 		}
 
 		typed := string(b[:n])
-		if time.Since(began) < maxGap {
+		wasWaiting := time.Since(began) < maxGap
+		if wasWaiting {
 			typed = k.unfinished + typed
 		}
 		k.unfinished = unfinishedKey.FindString(typed)
-		k.translated.WriteString(specialKey.ReplaceAllStringFunc(typed, translate))
+		k.translated.WriteString(translate(typed, wasWaiting))
 	}
 	return k.translated.Read(b)
 }
 
-func translate(key string) string { return editorKeys[key] }
+// translate replaces the special keys in typed. A terminal sends Alt-S as Esc and S together, but keys that were typed
+// while a command ran arrive together too. So if the input was already waiting, the S counts as a key of its own.
+func translate(typed string, wasWaiting bool) string {
+	return specialKey.ReplaceAllStringFunc(typed, func(key string) string {
+		rest := strings.TrimLeft(key, "\x1b")
+		if wasWaiting && editorKeys[key] == "" && !strings.ContainsAny(rest, "[O") {
+			return rest
+		}
+		return editorKeys[key]
+	})
+}

@@ -44,8 +44,12 @@ func TestKeyboard_UnknownKeyTakesNoLaterKey(t *testing.T) {
 		for _, next := range []string{"2", "b", "[", "D", " "} {
 			assert.Equal(t, "x"+next, edit(t, time.Second, "x", key, next, "\r"), name)
 		}
-		assert.Equal(t, "x", edit(t, 0, "x"+key+"\r"), "%s, with Enter right behind it", name)
+		assert.Equal(t, "x", edit(t, time.Second, "x"+key+"\r"), "%s, with Enter right behind it", name)
 	}
+}
+
+func TestKeyboard_KeepsKeysTypedAheadAfterEsc(t *testing.T) {
+	assert.Equal(t, "status", edit(t, 0, "\x1bsta\x1b[5~tus\r"))
 }
 
 func TestKeyboard_EditsLikeShell(t *testing.T) {
