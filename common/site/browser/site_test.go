@@ -200,7 +200,7 @@ func (p *page) visit(host, name string) {
 	}`)
 	assert.Zero(p.t, overflow, "%s scrolls sideways", name)
 
-	const translatable = `[...document.querySelectorAll('pre, samp, .book-entry, .row .entry')]
+	const translatable = `[...document.querySelectorAll('pre, samp, button.command, .book-entry, .row .entry')]
 		.find(e => e.translate)?.outerHTML ?? ''`
 	assert.Empty(p.t, eval[string](p, translatable), "%s lets a browser translate code or logs", name)
 

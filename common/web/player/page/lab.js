@@ -33,8 +33,12 @@ function follow(path) {
   stream?.close()
   if (document.hidden) return
 
+  let hasOpened = false
   stream = new EventSource(`${path}events?after=${encodeURIComponent(lastBatch)}`)
-  stream.onopen = () => history.replaceState(null, '', path + location.search)
+  stream.onopen = () => {
+    hasOpened = true
+    history.replaceState(null, '', path + location.search)
+  }
   stream.onmessage = ({ data, lastEventId }) => {
     lastBatch = lastEventId
     receive(JSON.parse(data))
@@ -44,8 +48,9 @@ function follow(path) {
     document.onvisibilitychange = null
     stream?.close()
 
+    const missed = 'The cluster stopped while this tab was hidden, so its last events are missing.'
+    player.disconnect(lastBatch && !hasOpened ? missed : 'The cluster has stopped.')
     lastBatch = ''
-    player.disconnect('The cluster has stopped.')
     setTimeout(followNext, LOOK_PAUSE)
   }
 }

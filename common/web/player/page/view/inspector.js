@@ -23,7 +23,7 @@ export function inspectorView(player, view) {
     target && node && linksView(player, node, view),
     h(
       'dl',
-      {},
+      { translate: 'no' },
       [...subject.fields].map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))),
     ),
     h('button.close', { 'aria-label': 'Close', onclick: () => player.deselect() }, '✕'),

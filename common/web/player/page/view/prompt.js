@@ -12,7 +12,7 @@ export function suggestionsView(player, subject) {
   // Commands always run against the cluster's current state, even if an earlier moment is shown.
   const { cluster, timeline } = player.recording
   return suggestions(cluster, timeline.last, subject).map(line =>
-    h('button.button.command', { 'data-line': line, onclick: () => player.run(line) }, line),
+    h('button.button.command', { 'data-line': line, translate: 'no', onclick: () => player.run(line) }, line),
   )
 }
 
@@ -75,7 +75,7 @@ function answersView(commands) {
 
   return h(
     'details.answers',
-    {},
+    { translate: 'no' },
     h(
       'summary',
       { 'aria-live': 'polite' },
@@ -83,7 +83,7 @@ function answersView(commands) {
     ),
     h(
       'div.popup.card',
-      { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0, translate: 'no' },
+      { role: 'log', 'aria-label': 'Commands and answers', tabindex: 0 },
       h('div', {}, answers.map(answerView)),
     ),
   )
