@@ -70,6 +70,26 @@ func TestResponse_TerminalNeedsNoNoteOnNewlines(t *testing.T) {
 	assert.Empty(t, stderr.String())
 }
 
+// Replacing n3 again would evict the healthy node that has taken the retired one's place.
+func TestStatus_GivesNoAdviceAboutRetiredNode(t *testing.T) {
+	statuses := map[string]string{
+		"new:1": `{"status":{"node":"n3","id":"n3#new","role":"leader","cluster":"c"}}`,
+		"old:1": `{"status":{"node":"n3","id":"n3#old","role":"follower","cluster":"c"}}`,
+	}
+	send := func(_ context.Context, servers []string, request []byte) ([]byte, error) {
+		if strings.Contains(string(request), `"members"`) {
+			return []byte(`{"members":[{"id":"n3#new","peer":"new:2","client":"new:1"}]}`), nil
+		}
+		return []byte(statuses[servers[0]]), nil
+	}
+
+	const table = "server  node  role        cluster\n" +
+		"old:1   n3    non-member  c\n" +
+		"new:1   n3    leader      c\n"
+	const note = "The n3 at old:1 isn't the member n3, which has a different ID and is listed at new:1.\n"
+	assert.Equal(t, result{table, note, Done}, runWith(send, "status", "-servers=old:1,new:1"))
+}
+
 func TestStatus_AsksAllServers(t *testing.T) {
 	send := func(_ context.Context, servers []string, _ []byte) ([]byte, error) {
 		if servers[0] == "dead:1" {

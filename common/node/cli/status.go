@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +38,8 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		}
 	}
 	statuses := readStatuses(lines)
-	lostDisk := markNonMembers(statuses, leadersMembers(ctx, send, addrs, statuses))
+	notes := markNonMembers(addrs, statuses, leadersMembers(ctx, send, addrs, statuses))
+	notes = append(notes, clusterNotes(statuses, len(c.Servers))...)
 	if !c.JSON && len(lines) > 0 {
 		lines = statusTable(addrs, statuses)
 	}
@@ -45,9 +47,8 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		return err
 	}
 
-	for _, name := range lostDisk {
-		c.Notef("The running %s has a new ID, so it isn't the member %[1]s. Check its -data flag, or run: "+
-			"replace %[1]s %[1]s (with =PEER/CLIENT if you chose its addresses)", name)
+	for _, note := range notes {
+		c.Notef("%s", note)
 	}
 	for i, err := range errs {
 		if err != nil {
@@ -75,38 +76,98 @@ func readStatuses(responses []string) (statuses []Fields) {
 	return statuses
 }
 
-// leadersMembers returns the member list, provided that the servers have IDs and one of them is a leader that can
-// confirm the list within a second.
-func leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) []Fields {
-	i := slices.IndexFunc(statuses, func(s Fields) bool { return s.text("role") == "leader" && s["id"] != nil })
-	if i < 0 {
-		return nil
+// leadersMembers returns the member lists by cluster ID. It includes only the clusters whose leader is among the
+// servers and can confirm its list within a second.
+func leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) map[string][]Fields {
+	lists := map[string][]Fields{}
+	for i, s := range statuses {
+		if s.text("role") != "leader" || s["id"] == nil {
+			continue
+		}
+
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		line, _ := send(ctx, addrs[i:i+1], []byte(`{"id":1,"op":"members","linearizable":true}`))
+		cancel()
+
+		var r response
+		if err := json.Unmarshal(line, &r); err == nil {
+			lists[s.text("cluster")] = r.Members
+		}
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	line, _ := send(ctx, addrs[i:i+1], []byte(`{"id":1,"op":"members","linearizable":true}`))
-
-	var r response
-	json.Unmarshal(line, &r) // on error, the list is empty
-	return r.Members
+	return lists
 }
 
-// markNonMembers replaces the role of each node that isn't in a cluster, or that has a member's name but not its ID
-// because it has lost its disk. Such a node calls itself a follower, which would make it look like a member. The result
-// lists the names of the second kind.
-func markNonMembers(statuses, listed []Fields) (lostDisk []string) {
-	for _, s := range statuses {
-		hasName := func(m Fields) bool { return members.Name(m.text("id")) == s.text("node") }
-		hasOtherID := slices.ContainsFunc(listed, hasName) && findMember(listed, s.text("id")) == nil
-		if hasOtherID || s.text("missed_by") != "" {
-			lostDisk = append(lostDisk, s.text("node"))
+// markNonMembers replaces the role of each node that isn't in a cluster, or that has a member's name but not its ID.
+// Such a node may call itself a follower, which would make it look like a member. The result has a note about each node
+// of the second kind.
+//
+// A note suggests "replace" only if there is a leader to do it and the node has taken over the member's address. A
+// member at another address may well be this node's healthy replacement.
+func markNonMembers(addrs []string, statuses []Fields, lists map[string][]Fields) (notes []string) {
+	for i, s := range statuses {
+		name := s.text("node")
+		member := namesake(s, lists)
+		newID := fmt.Sprintf("The running %s has a new ID, so it isn't the member %[1]s. Check its -data flag", name)
+
+		switch {
+		case member != nil && member.text("client") == addrs[i]:
+			notes = append(notes, fmt.Sprintf("%s, or run: replace %s %[2]s=%s/%s",
+				newID, name, member.text("peer"), member.text("client")))
+		case member != nil:
+			notes = append(notes, fmt.Sprintf("The %s at %s isn't the member %[1]s, which has a different ID and is "+
+				"listed at %[3]s.", name, addrs[i], member.text("client")))
+		case s.text("missed_by") != "":
+			notes = append(notes, newID+".")
 		}
-		if hasOtherID || string(s["cluster"]) == `""` {
+
+		if member != nil || awaitsCluster(s) {
 			s["role"] = []byte(`"non-member"`)
 		}
 	}
-	return lostDisk
+	return notes
+}
+
+// awaitsCluster reports whether a node has yet to join a cluster. It is false in the stages without cluster IDs.
+func awaitsCluster(status Fields) bool { return string(status["cluster"]) == `""` }
+
+// namesake returns the member that has a node's name, or nil if there is none or the node is a member itself. Once a
+// node has joined a cluster, only that cluster's list counts.
+func namesake(status Fields, lists map[string][]Fields) Fields {
+	own := cmp.Or(status.text("cluster"), status.text("missed_by"))
+	listed := lists[own]
+	if own == "" && len(lists) == 1 {
+		listed = slices.Collect(maps.Values(lists))[0]
+	}
+
+	i := slices.IndexFunc(listed, func(m Fields) bool { return members.Name(m.text("id")) == status.text("node") })
+	if i < 0 || findMember(listed, status.text("id")) != nil {
+		return nil
+	}
+	return listed[i]
+}
+
+// clusterNotes returns a note if the servers form more than one cluster, or if all of the servers that were asked are
+// empty and no cluster is looking for them.
+func clusterNotes(statuses []Fields, asked int) []string {
+	clusters := map[string]bool{}
+	unclaimed := 0
+	for _, s := range statuses {
+		if id := s.text("cluster"); id != "" {
+			clusters[id] = true
+		}
+		if awaitsCluster(s) && s.text("missed_by") == "" {
+			unclaimed++
+		}
+	}
+
+	switch {
+	case len(clusters) > 1:
+		return []string{fmt.Sprintf("These servers belong to %d separate clusters, which don't share their writes. "+
+			"A client without -cluster-id may use any of them.", len(clusters))}
+	case unclaimed == asked:
+		return []string{`None of these servers is in a cluster. To create a new, empty one, use "init".`}
+	}
+	return nil
 }
 
 // statusTable returns a heading, and a row for each server's status.
