@@ -85,7 +85,7 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 			c := newCluster(t, 3, withElections)
 			adding := c.send("n1", c.changeOf(words))
 			c.waitForHeartbeat()
-			requireErrorSays(t, `"remove n8" cancels`, c.do("n1", c.changeOf("-n2")))
+			requireErrorSays(t, `"remove n8" cancels that change, but first stop`, c.do("n1", c.changeOf("-n2")))
 
 			c.change("-n8", "n1 n2 n3")
 
@@ -219,6 +219,27 @@ func TestChange_CanBeRepeated(t *testing.T) {
 		require.True(t, c.do("n1", c.changeOf("-n9")).OK, "removing a non-member must succeed")
 		require.Equal(t, before, c.status("n1").LastIndex)
 	})
+}
+
+func TestChange_RetryDoesNotInheritFailure(t *testing.T) {
+	rule.Is(t, "a retry of a finished change succeeds, even if another change is abandoned while the retry waits")
+
+	for words, want := range map[string]string{"-n3": "n1 n2", "+n4": "n1 n2 n3 n4"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3, withElections)
+			c.add("n4")
+			c.change(words, want)
+			adding := c.send("n1", c.changeOf("+n9")) // n9 isn't running
+			c.waitForHeartbeat()
+			c.requireWaiting(adding)
+
+			retried := c.do("n1", c.changeOf(words))
+
+			requireOK(t, retried)
+			require.Equal(t, want, names(retried.Members))
+			requireError(t, api.NotCaughtUp, c.receive(adding))
+		})
+	}
 }
 
 func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
