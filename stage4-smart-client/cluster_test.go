@@ -80,7 +80,8 @@ func TestFailover_StallIsExplained(t *testing.T) {
 
 		const why = "n3 n4 refuse to follow n5, because it lacks a committed entry; " +
 			"choose a leader that has the entry: lead n3"
-		require.Equal(t, "error unavailable: not sent: no session could be opened: timeout: "+why, do(t, l, "put y 2"))
+		require.Equal(t, "error unavailable: not sent: no session could be opened: "+
+			"no majority acknowledged the write in time ("+why+")", do(t, l, "put y 2"))
 		trace := do(t, l, "trace n3")
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
@@ -95,6 +96,7 @@ func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
 	for _, tc := range []struct{ dead, fault, advice string }{
 		{"n1 n3", "cut n5 n4", "lead n4"},
 		{"n1 n3 n4", "heal", "kill n5, restart the dead nodes, and compare the logs"},
+		{"n1 n3", "pause n4", "kill n5, restart the dead nodes, resume n4, and compare the logs"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			// n2 will refuse to follow n5, which lacks x. But n2 lacks y, which is committed too.
@@ -106,6 +108,61 @@ func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
 			require.Contains(t, do(t, l, "put z 3"), tc.advice)
 		})
 	}
+}
+
+func TestFailover_RefusedReadIsExplained(t *testing.T) {
+	rule.Is(t, "if the leader can't serve a read either, the lab says why instead of advising to ask the leader")
+
+	for lines, why := range map[string]string{
+		"restart n3 n4 n5; lead n5":                  "the leader n5 lacks entries that this client has seen",
+		"restart n3; lead n3":                        "the leader n3 has only applied up to index 0",
+		"restart n3":                                 "no leader is running",
+		"restart all; lead n3; isolate n3; sleep 2s": "no majority has confirmed the leader n3",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startFive(t)
+			do(t, l, "kill n5", "put x 1 => ok", "kill all")
+
+			do(t, l, strings.Split(lines, "; ")...)
+
+			answer := do(t, l, "timeout 100ms", "get x within 1s @n3 => error stale")
+			require.Contains(t, answer, why)
+			require.NotContains(t, answer, "ask the leader")
+		})
+	}
+}
+
+// Errors and timeouts at the lab's prompt.
+
+func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
+	rule.Is(t, "if no session can be opened, the error says that the write wasn't sent, and not that it may be applied")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n2 n3")
+
+		for _, line := range []string{"put x 1", "run put x 1 -timeout 1s"} {
+			answer := do(t, l, line+" => error unavailable: not sent")
+			require.Contains(t, answer, "no majority")
+			require.NotRegexp(t, "may or may not|unknown", answer)
+		}
+	})
+}
+
+func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
+	rule.Is(t, "a longer timeout at the prompt gives the leader more time, but it still responds before the prompt "+
+		"gives up")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "put x 1", "kill n3", "slow n1>n2 1500ms", "put x 2 => error timeout: no majority")
+
+		do(t, l, "timeout 3s")
+
+		do(t, l, "retry => ok", "put x 3 => ok")
+		do(t, l, "kill n2", "put x 4 => error timeout: no majority")
+	})
 }
 
 // Long tests that only run under "make soak".

@@ -79,6 +79,44 @@ func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
 	})
 }
 
+func TestStatus_SuggestsReplaceOnlyWithMajority(t *testing.T) {
+	rule.Is(t, "status suggests replacing a wiped node only if there is a majority to commit the change")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n2 n3", "wipe n3", "restart n3", "sleep 2s")
+		for _, command := range []string{"status", "run status"} {
+			answer := do(t, l, command)
+			require.Contains(t, answer, "n3 has a new ID")
+			require.NotContains(t, answer, "replace")
+		}
+
+		do(t, l, "restart n2", "wait put x 1 => ok")
+		require.Contains(t, do(t, l, "status"), "type: replace n3 n3")
+		_, advice, _ := strings.Cut(do(t, l, "run status"), "run: ")
+		require.Contains(t, do(t, l, advice), "replaced n3 with n3")
+	})
+}
+
+func TestStatus_ShowsBothLeadersAfterRecovery(t *testing.T) {
+	rule.Is(t, "if a recovered node leads its own cluster beside the old one, status shows both leaders and warns")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		began := time.Now()
+		do(t, l, "kill n3", "run recover -data "+grammar.Quote(l.Nodes()[2].Dir), "restart n3", "sleep 1s")
+		require.Less(t, time.Since(began), 2*time.Second, "the lab must not wait for the two clusters to connect")
+
+		for _, command := range []string{"status", "run status"} {
+			answer := do(t, l, command)
+			require.Regexp(t, `(?s)n1 +(running +)?leader .*n3 +(running +)?leader .*separate clusters`, answer)
+			require.NotContains(t, answer, "replace")
+		}
+	})
+}
+
 func TestAdmin_ExplainsMistakes(t *testing.T) {
 	rule.Is(t, "an admin command with an invalid argument explains the mistake")
 
@@ -212,6 +250,72 @@ func TestLab_InitCommandCreatesCluster(t *testing.T) {
 
 		require.True(t, ranInit.Load())
 		require.Equal(t, "ok", do(t, l, "put x 1"))
+	})
+}
+
+func TestLab_RemovedNodeCanBeRestartedByName(t *testing.T) {
+	rule.Is(t, `a removed node can be restarted or wiped by name, but while it's dead, "all" and status leave it out`)
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n3", "replace n3 n4 => ok")
+
+		do(t, l, "restart n3", "members @n3 => n1 voter n2 voter n3 voter (may be stale)")
+		do(t, l, "kill n3", "wipe n3 => wiped n3", "restart all => restarted n1 n2 n4")
+		require.NotContains(t, do(t, l, "status"), "n3")
+	})
+}
+
+func TestLab_DoesNotWaitForIgnoredCandidate(t *testing.T) {
+	rule.Is(t, "the lab doesn't expect an election while a majority still hears from the leader (D§4.2.3)")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "cut n1>n3", "sleep 1s", "put x 1 => ok")
+
+		began := time.Now()
+		require.Contains(t, do(t, l, "status"), "precandidate")
+
+		require.Less(t, time.Since(began), time.Second, "the lab gives up waiting after two seconds")
+	})
+}
+
+func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
+	rule.Is(t, "the lab reports what a membership command did, which can be less than it asked for")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		const unchanged = "no membership change was needed; the members are n1 n2 n3"
+
+		do(t, l, "add n2 => "+unchanged)
+		do(t, l, "kill n3", "replace n3 n3 => restarted n3; "+unchanged)
+		do(t, l, "init all => nothing changed, because the cluster already exists")
+		do(t, l, "replace n3 n2 => removed n3; the members are n1 n2")
+		do(t, l, "run remove n1", "lead n1 => n1 didn't start an election, because it isn't a member")
+	})
+}
+
+func TestLab_SuggestsInitWhenAllNodesAreEmpty(t *testing.T) {
+	rule.Is(t, "once every node has been wiped and restarted, status and errors suggest creating a new cluster")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		failedWrite := func() string {
+			var screen strings.Builder
+			require.NoError(t, l.Scene(t.Context(), strings.NewReader("put x 1 @n1 => error"), &screen))
+			return screen.String()
+		}
+
+		do(t, l, "kill all", "wipe all")
+		require.NotContains(t, failedWrite(), "restart", "restarting wiped nodes doesn't bring a majority back")
+
+		do(t, l, "restart all", "snapshot n1 => n1 has no snapshot, because it hasn't applied any entries")
+		require.Contains(t, failedWrite(), "type: init all")
+		require.Contains(t, do(t, l, "status"), "type: init all")
+		require.Contains(t, do(t, l, "run status"), `use "init"`)
+
+		do(t, l, "init all => created a cluster of n1 n2 n3", "put x 1 => ok")
 	})
 }
 

@@ -89,6 +89,39 @@ func TestCluster_ReplacesEveryNode(t *testing.T) {
 	})
 }
 
+// Errors and timeouts at the lab's prompt.
+
+func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
+	rule.Is(t, "if no session can be opened, the error says that the write wasn't sent, and not that it may be applied")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h") // keeps the leader from stepping down
+
+		do(t, l, "kill n2 n3")
+
+		for _, line := range []string{"put x 1", "run put x 1 -timeout 1s"} {
+			answer := do(t, l, line+" => error unavailable: not sent")
+			require.Contains(t, answer, "no majority")
+			require.NotRegexp(t, "may or may not|unknown", answer)
+		}
+	})
+}
+
+func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
+	rule.Is(t, "a longer timeout at the prompt gives the leader more time, but it still responds before the prompt "+
+		"gives up")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h") // keeps the leader from stepping down
+		do(t, l, "put x 1", "kill n3", "slow n1>n2 1500ms", "put x 2 => error timeout: no majority")
+
+		do(t, l, "timeout 3s")
+
+		do(t, l, "retry => ok", "put x 3 => ok", "get x => 3")
+		do(t, l, "kill n2", "put x 4 => error timeout: no majority")
+	})
+}
+
 // Long tests that only run under "make soak".
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {

@@ -147,7 +147,8 @@ func TestMembers_AreAddedAndRemoved(t *testing.T) {
 			answer(t, l, "run servers"))
 
 		run(t, l, "kill n2 => ok")
-		requireErrors(t, l, []wrongLine{{"restart n2", `there is no node "n2"; the nodes are n1, n3, n6, n7`}})
+		requireErrors(t, l, []wrongLine{{"pause n2", "n2 is dead and isn't a member"}})
+		require.NotContains(t, l.banner(), "n2")
 		requireErrors(t, l, []wrongLine{{"replace n3 n2", "n3 isn't a member"},
 			{"restart n1 among n1", `use "init", "add" or "remove"`}})
 		run(t, l, "add n2 => ok", "members => n1 voter n2 voter n6 voter n7 voter", "kill n3 => ok", "kill n6 => ok")

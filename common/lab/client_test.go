@@ -81,9 +81,37 @@ func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 5})
 		run(t, l, "kill n1 n2 n3", "timeout 100ms",
 			"put x 1 => error unavailable: there is no leader")
-		require.Contains(t, l.display(answer(t, l, "put x 1")),
+		require.Contains(t, l.display(t.Context(), answer(t, l, "put x 1")),
 			" (only 2 of 5 nodes are running, but writes need 3; restart some nodes)")
 	})
+}
+
+func TestClient_AdvisesResumingPausedNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 3, Nodes: 3})
+		for _, step := range []struct{ fault, advice string }{
+			{"pause all", "; resume n1 n2 n3)"},
+			{"kill n3", "; resume n1 n2)"},
+			{"kill n2", "; resume n1 and restart some nodes)"},
+		} {
+			var out strings.Builder
+			require.NoError(t, l.Scene(t.Context(), strings.NewReader(step.fault+"\nput x 1 => error"), &out))
+			require.Contains(t, out.String(), step.advice)
+		}
+	})
+}
+
+func TestClient_MovesPastSilentNode(t *testing.T) {
+	for stage := 2; stage <= 4; stage++ {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLab(t, Options{Stage: stage, Nodes: 3})
+			run(t, l, "put x 1", "wait get x @n3 => 1")
+
+			run(t, l, "pause n1", "kill n2") // after n2's refusal, the client must not go back to n1
+
+			run(t, l, "get x => error timeout", "get x => 1", "get x => 1")
+		})
+	}
 }
 
 func TestClient_ShowsMalformedResponse(t *testing.T) {
@@ -170,7 +198,7 @@ func TestSession_MustBeOpenBeforeWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 3})
 		run(t, l, "timeout 500ms", "cut client<n1",
-			"put x 1 => error unavailable: not sent: no session could be opened",
+			"put x 1 => error unavailable: not sent: no session could be opened: no response within 500ms",
 			"heal", "get x => absent", "timeout 5s", "retry => ok", "get x => 1")
 	})
 }

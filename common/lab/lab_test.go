@@ -380,7 +380,7 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 		run(t, l, "pause all", "kill n1,n2")
 		states("dead dead dead paused")
 		requireErrors(t, l, []wrongLine{
-			{"kill n1 n2", `this command requires a node that is running or paused; type "status"`},
+			{"kill n1 n2", "nothing to kill: n1 n2 are dead"},
 			{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
 			{"kill leader", `there is currently no leader; type "status" to see the nodes`},
 		})
@@ -392,12 +392,45 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 	})
 }
 
+func TestCommands_ReportNoEffectThatTheyDidNotHave(t *testing.T) {
+	for lines, want := range map[string]string{
+		"pause n1; lead n2; resume leader": "nothing to resume: n2 is not paused; n1 is paused",
+		"pause n2; resume all":             "resumed n2",
+		"pause n2; pause n2":               "nothing to pause: n2 is not running; n1 n3 are running",
+		"pause n2; pause all":              "paused n1 n3",
+		"heal":                             "nothing to heal: no link has a fault",
+		"cut n1>n2; heal n2>n1":            "nothing to heal on this link",
+		"cut leader n1":                    "n1 is the leader, so it's at both ends",
+		"cut n1 n2; slow n1>n2 1s":         "an earlier fault still blocks messages",
+		"cut n1 n2; stall n1>n2":           "an earlier fault still blocks messages",
+		"isolate n1; partition n1,n2 n3":   "an earlier fault still blocks messages",
+		"kill all; trace on":               "no node is running",
+		"timeout 1m":                       "a node gives up on a request after at most 10s",
+	} {
+		t.Run(lines, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := startLab(t, Options{Stage: 3, Nodes: 3})
+				steps := strings.Split(lines, "; ")
+				run(t, l, steps[:len(steps)-1]...)
+
+				got, err := l.Run(t.Context(), steps[len(steps)-1])
+				if err != nil {
+					got = err.Error()
+				}
+
+				require.Contains(t, got, want)
+			})
+		})
+	}
+}
+
 func TestWipe_DeletesDataOfDeadNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 2})
 		run(t, l, "put x 1 => ok", "wait get x @n2 => 1")
-		requireErrors(t, l, []wrongLine{{"wipe n2", "this command requires a node that is dead"}})
+		requireErrors(t, l, []wrongLine{{"wipe n2", "nothing to wipe: n2 is not dead; no node is dead"}})
 		run(t, l, "kill n2 => ok", "wipe n2 => ok")
+		requireErrors(t, l, []wrongLine{{"wipe n2", "the data is already gone"}})
 		require.False(t, l.opt.Machine.HasData(l.Nodes()[1].Dir))
 		run(t, l, "restart n2 => ok", "get x @n2 => absent", "get x @n1 => 1")
 	})

@@ -14,9 +14,8 @@ func (l *Lab) runFault(ctx context.Context, call grammar.Call) (string, error) {
 	if l.forwarder == nil {
 		return "", errors.New("this lab runs without the forwarder, so it can't inject link faults")
 	}
-	if call.Name == "heal" && len(call.Links) == 0 {
-		l.forwarder.HealAll()
-		return call.Report(), nil
+	if call.Name == "heal" {
+		return l.heal(call), nil
 	}
 
 	l.connectClient(ctx, call.Links)
@@ -28,11 +27,48 @@ func (l *Lab) runFault(ctx context.Context, call grammar.Call) (string, error) {
 			l.forwarder.Stall(link.From, link.To)
 		case "slow":
 			l.forwarder.Delay(link.From, link.To, call.Time)
-		case "heal":
-			l.forwarder.Heal(link.From, link.To)
 		}
 	}
+
+	if slices.ContainsFunc(l.faults(), func(f netfault.Fault) bool { return overrides(f, call) }) {
+		return call.Report() + ` (but an earlier fault still blocks messages; type "status" to see it)`, nil
+	}
 	return call.Report(), nil
+}
+
+// overrides reports whether a fault blocks a link that the user would expect to deliver messages after the call.
+func overrides(f netfault.Fault, call grammar.Call) bool {
+	named := slices.Contains(call.Links, grammar.Link{From: f.From, To: f.To})
+	within := func(group []string) bool { return slices.Contains(group, f.From) && slices.Contains(group, f.To) }
+
+	switch call.Name {
+	case "stall":
+		return named && f.Kind == "cut"
+	case "slow":
+		return named && f.Kind != "delay"
+	case "partition":
+		return slices.ContainsFunc(call.Groups, within) && f.Kind != "delay"
+	}
+	return false
+}
+
+// heal removes the faults from the call's links, or from all links if it names none, and returns the answer.
+func (l *Lab) heal(call grammar.Call) string {
+	before := len(l.faults())
+	if len(call.Links) == 0 {
+		l.forwarder.HealAll()
+	}
+	for _, link := range call.Links {
+		l.forwarder.Heal(link.From, link.To)
+	}
+
+	switch before {
+	case 0:
+		return "nothing to heal: no link has a fault"
+	case len(l.faults()):
+		return `nothing to heal on this link; type "status" to see the faults`
+	}
+	return call.Report()
 }
 
 // connectClient opens the client's connections before a fault is applied to their links. Connecting is impossible once

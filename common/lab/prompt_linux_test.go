@@ -188,7 +188,7 @@ func TestPrompt_ShowsOutputAboveTypedLine(t *testing.T) {
 func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s := startAtTerminal(t, "NO_COLOR=")
 	s.types("timeout 1h\r")
-	s.sees("ok\n> ")
+	s.sees("at most 10s)\n> ")
 	s.types("pause n1\r")
 	s.sees("paused n1\n> ")
 

@@ -100,7 +100,7 @@ func (l *Lab) playLine(ctx context.Context, line numberedLine, out io.Writer, st
 		return ctx.Err() // an interrupted command has no meaningful answer
 	}
 
-	shown := l.display(answer)
+	shown := l.display(ctx, answer)
 	if err := line.failure(answer, err); err != nil {
 		printAnswer(out, strings.TrimSpace(shown+style.Bad(" ✗")))
 		return err

@@ -67,7 +67,7 @@ func (o Options) promptText() string {
 func (l *Lab) banner() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s is running. Clients can connect to:\n\n", l.opt.title())
-	for _, n := range l.initial {
+	for _, n := range l.nodes() {
 		fmt.Fprintf(&b, "  %s  %s\n", n.ID, n.Client)
 	}
 
@@ -84,7 +84,7 @@ func (l *Lab) banner() string {
 
 // exampleRequest returns a shell command that sends a request to the cluster from another terminal.
 func (l *Lab) exampleRequest() string {
-	addr := l.initial[0].Client
+	addr := l.nodes()[0].Client
 	if l.identity == nil {
 		return `printf '{"id":1,"op":"put","key":"x","value":"1"}\n' | nc -w 1 ` + strings.Replace(addr, ":", " ", 1)
 	}

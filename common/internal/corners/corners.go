@@ -249,6 +249,7 @@ var retired = map[int][]string{
 		"TestFailover_AdviceKeepsAllWrites", "TestFailover_StallIsExplained", "TestLead_EachTermHasOneOwner",
 		"TestLead_OnLeaderStartsNewTerm", "TestLead_TakesNextOwnTerm", "TestLead_TermMustExceedDeadLeaders",
 		"TestSim_SafeFailoverKeepsAllProperties", "TestSim_UnsafeFailoverLosesWrites", "TestTick_FollowerDoesNothing",
+		"TestFailover_RefusedReadIsExplained",
 	},
 	6: { // the leader now sends entries while it saves them
 		"TestLeader_SendsEntriesAfterItsOwnSync", "TestReady_LeaderSavesEntriesBeforeSending",

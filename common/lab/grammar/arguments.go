@@ -209,6 +209,10 @@ func (r *reader) link(words []Word) []Link {
 	}
 
 	there := Link{From: r.endOfLink(m[1]), To: r.endOfLink(m[3])}
+	if there.From == there.To {
+		r.fail(fmt.Errorf("%s is the leader, so it's at both ends of this link; name two different nodes", there.From))
+	}
+
 	back := Link{From: there.To, To: there.From}
 	switch m[2] {
 	case ">":

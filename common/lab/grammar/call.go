@@ -15,6 +15,7 @@ const Client = "client"
 type Cluster struct {
 	Stage  int
 	Nodes  []string // node names
+	Gone   []string // dead nodes that aren't members, which "all" leaves out
 	Scenes []string // scene names, used only for completion
 
 	// Leader returns the leader's name, or "" if there is none. It's called only for the word "leader".
@@ -155,7 +156,8 @@ func (r *reader) repeatOnAll() {
 func (r *reader) takeNodes(list []string) []string {
 	for name := range strings.SplitSeq(r.takeNames(), ",") {
 		if name == "all" {
-			list = slices.Clone(r.cluster.Nodes)
+			gone := slices.DeleteFunc(list, func(n string) bool { return slices.Contains(r.cluster.Nodes, n) })
+			list = slices.Concat(r.cluster.Nodes, gone)
 		} else if n := r.node(name); !slices.Contains(list, n) {
 			list = append(list, n)
 		}
@@ -164,6 +166,10 @@ func (r *reader) takeNodes(list []string) []string {
 }
 
 func (r *reader) node(name string) string {
+	if r.command.takesGone && slices.Contains(r.cluster.Gone, name) {
+		return name
+	}
+
 	n, err := r.cluster.node(name)
 	if err != nil {
 		r.fail(err)
@@ -189,6 +195,9 @@ func (c Cluster) node(name string) (string, error) {
 		return leader, nil
 	}
 
+	if slices.Contains(c.Gone, name) {
+		return "", fmt.Errorf("%s is dead and isn't a member; you can only restart, wipe or add it", name)
+	}
 	if !slices.Contains(c.Nodes, name) {
 		return "", fmt.Errorf("there is no node %q; the nodes are %s", Shorten(name), strings.Join(c.Nodes, ", "))
 	}

@@ -21,6 +21,7 @@ type Command struct {
 	example   string
 	reports   bool // whether it answers with a report such as "killed n1", which matches the outcome "ok"
 	repeats   bool // whether its NODE or @NODE can be "all", which repeats the command on each node
+	takesGone bool // whether it also accepts the names in [Cluster.Gone]
 }
 
 // Names returns the names of a stage's commands.
@@ -178,6 +179,7 @@ var commands = []Command{
 		arguments: []argument{nodes, among},
 		group:     "nodes",
 		reports:   true,
+		takesGone: true,
 		help:      `Restart a node, keeping any data on disk. In stages 2-6, "among n1,n2,n3" sets its -cluster flag.`,
 		example:   "restart all",
 	},
@@ -203,6 +205,7 @@ var commands = []Command{
 		group:     "nodes",
 		first:     FirstDurable,
 		reports:   true,
+		takesGone: true,
 		help:      "Delete a dead node's data.",
 		example:   "wipe n3",
 	},
@@ -341,7 +344,7 @@ var commands = []Command{
 		Name:      "timeout",
 		arguments: []argument{duration},
 		group:     "session",
-		help:      "Set how long to wait for a response. The default is 2s.",
+		help:      "Set how long to wait for a response. At the default of 2s, a leader gives up on a write after 1s.",
 		example:   "timeout 300ms",
 	},
 	{

@@ -82,6 +82,8 @@ func (c Cluster) Candidates(before []string) []string {
 	}
 
 	switch command, _ := Find(before[0], c.Stage); {
+	case command.takesGone:
+		return append(slices.Concat(c.Nodes, c.Gone), "leader", "all")
 	case command.group == "links":
 		return append(slices.Clone(c.Nodes), "leader", Client)
 	case strings.HasSuffix(command.usage(), " "+node.usage) && !command.repeats:

@@ -78,6 +78,7 @@ func startLab(t *testing.T) string {
 
 func doEvening(p *page) {
 	p.runExperiments(readExperiments(p.t, evening))
+	assert.Equal(p.t, "isolated n1", p.typeLine("isolate n1"))
 	assert.Equal(p.t, "healed all links", p.typeLine("heal"))
 }
 
