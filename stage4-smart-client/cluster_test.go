@@ -81,7 +81,7 @@ func TestFailover_StallIsExplained(t *testing.T) {
 		const why = "n3 n4 refuse to follow n5, because it lacks a committed entry; " +
 			"choose a leader that has the entry: lead n3"
 		require.Equal(t, "error unavailable: not sent: no session could be opened: "+
-			"no majority acknowledged the write in time ("+why+")", do(t, l, "put y 2"))
+			"no majority acknowledged the new session in time ("+why+")", do(t, l, "put y 2"))
 		trace := do(t, l, "trace n3")
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
@@ -145,7 +145,7 @@ func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
 		for _, line := range []string{"put x 1", "run put x 1 -timeout 1s"} {
 			answer := do(t, l, line+" => error unavailable: not sent")
 			require.Contains(t, answer, "no majority")
-			require.NotRegexp(t, "may or may not|unknown", answer)
+			require.NotRegexp(t, "may or may not|unknown|the write", answer)
 		}
 	})
 }

@@ -53,6 +53,8 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 		return w.response
 	case !s.leads(term):
 		return fail(api.Timeout, "leadership was lost; the write may or may not be applied")
+	case r.Op == api.Register: // a user would take "the write" to mean their own, which hasn't been sent yet
+		return fail(api.Timeout, "no majority acknowledged the new session in time")
 	default:
 		return fail(api.Timeout, "no majority acknowledged the write in time; it may or may not be applied")
 	}
