@@ -94,7 +94,7 @@ func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
 		for _, line := range []string{"put x 1", "run put x 1 -timeout 1s"} {
 			answer := do(t, l, line+" => error unavailable: not sent")
 			require.Contains(t, answer, "no majority")
-			require.NotRegexp(t, "may or may not|unknown", answer)
+			require.NotRegexp(t, "may or may not|unknown|the write", answer)
 		}
 	})
 }
@@ -111,6 +111,20 @@ func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
 
 		do(t, l, "retry => ok", "put x 3 => ok", "get x => 3")
 		do(t, l, "kill n2", "put x 4 => error timeout: no majority")
+	})
+}
+
+func TestLab_LostVoteIsNotRefusal(t *testing.T) {
+	rule.Is(t, "if a vote is lost on its way to the candidate, the lab doesn't claim that it was never cast")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "kill n1", "cut n3>n2")
+
+		answer := do(t, l, "lead n2")
+
+		require.Contains(t, do(t, l, "trace n3"), "granted n2's request for a vote")
+		require.Contains(t, answer, "it has votes only from n2")
 	})
 }
 

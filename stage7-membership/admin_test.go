@@ -293,6 +293,9 @@ func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 		do(t, l, "init all => nothing changed, because the cluster already exists")
 		do(t, l, "replace n3 n2 => removed n3; the members are n1 n2")
 		do(t, l, "run remove n1", "lead n1 => n1 didn't start an election, because it isn't a member")
+		do(t, l, "kill n3", "add n3 n4 => restarted n3; added n3 n4; the members are n2 n3 n4")
+		do(t, l, "put x 1", "remove n2 n3 n4 => error bad_request")
+		require.Contains(t, do(t, l, "retry"), "repeats the last write")
 	})
 }
 

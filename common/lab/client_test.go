@@ -185,6 +185,31 @@ func TestRetry_GoesToSameNode(t *testing.T) {
 	})
 }
 
+func TestRetry_RefusalLeavesOutcomeUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 3})
+		run(t, l, "put x a", "timeout 100ms", "cut client<n1", "put x b => error timeout")
+
+		run(t, l, "kill n1")
+
+		const unknown = "retry => error timeout: outcome unknown: an earlier attempt may have been applied"
+		run(t, l, unknown, unknown, "get x @n2 => b")
+		run(t, l, "put x c => error unavailable", "retry => error unavailable") // no attempt had any effect
+	})
+}
+
+func TestRetry_SaysThatItDoesNotRepeatFailedRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 3})
+		run(t, l, "isolate n2", "put x 1", "get x @n2 => error stale")
+
+		require.Equal(t, "ok"+retryNote, answer(t, l, "retry"))
+
+		run(t, l, "put x 2")
+		require.Equal(t, "ok", answer(t, l, "retry"))
+	})
+}
+
 func TestSession_IsReplacedWhenExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4})

@@ -40,3 +40,10 @@ func TestSettle_SaysWhyItGivesUp(t *testing.T) {
 			out.String())
 	})
 }
+
+func TestSettle_ExpectsNoElectionWithCustomTimeout(t *testing.T) {
+	for _, flags := range [][]string{nil, {"-election", "1h"}, {"-election=1h"}} {
+		l := &Lab{opt: Options{Stage: 5, Pace: 1, Flags: flags}}
+		require.Equal(t, flags == nil, l.clusterStatus(t.Context()).elects, "flags %q", flags)
+	}
+}
