@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -24,9 +25,13 @@ type outcome struct {
 const statusLine = `{"id":9,"op":"status","timeout_ms":10000}` + "\n"
 
 // exchange sends text verbatim to the next node and returns the outcome of each response.
-func (c *client) exchange(text string) (outcomes []outcome) {
+func (c *client) exchange(text string) []outcome {
 	c.t.Helper()
-	for _, resp := range c.exchangeWith(c.next(""), text) {
+	return outcomesOf(c.exchangeWith(c.next(""), text))
+}
+
+func outcomesOf(responses []wire.Response) (outcomes []outcome) {
+	for _, resp := range responses {
 		o := outcome{ID: resp.ID}
 		if resp.Error != nil {
 			o.Code = resp.Error.Code
@@ -37,17 +42,30 @@ func (c *client) exchange(text string) (outcomes []outcome) {
 }
 
 // exchangeWith sends text verbatim to a node, half-closes the connection and returns all responses.
-func (c *client) exchangeWith(addr, text string) (responses []wire.Response) {
+func (c *client) exchangeWith(addr, text string) []wire.Response {
+	c.t.Helper()
+	conn := c.sendText(addr, text)
+	defer conn.Close()
+	conn.CloseWrite()
+	return c.readAll(conn)
+}
+
+// sendText sends text verbatim on a new connection, which the caller must close.
+func (c *client) sendText(addr, text string) *net.TCPConn {
 	c.t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, patience)
 	require.NoError(c.t, err)
-	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(patience))
 
 	c.request = text
-	c.response = ""
 	io.WriteString(conn, text) // ignore errors, because the node may close the connection early
-	conn.(*net.TCPConn).CloseWrite()
+	return conn.(*net.TCPConn)
+}
+
+// readAll returns the responses that arrive until the connection ends or its deadline passes.
+func (c *client) readAll(conn net.Conn) (responses []wire.Response) {
+	c.t.Helper()
+	c.response = ""
 
 	for decoder := json.NewDecoder(conn); decoder.More(); {
 		var resp wire.Response
@@ -64,6 +82,11 @@ func idComesBack(c *client) {
 	for _, id := range []uint64{7, 1, 1 << 53} {
 		line := fmt.Sprintf(`{"id":%d,"op":"status","timeout_ms":10000}`, id)
 		require.Equal(c.t, []outcome{{ID: 9}, {ID: id}}, c.exchange(statusLine+line+"\n"))
+	}
+
+	for _, addr := range c.Addrs { // the leader executes these requests, while a follower may reject them
+		text := `{"id":8,"op":"delete","key":"id"}` + "\n" + `{"id":5,"op":"get","key":"id"}` + "\n"
+		require.Equal(c.t, []uint64{8, 5}, ids(c.exchangeWith(addr, text)))
 	}
 }
 
@@ -105,6 +128,13 @@ func unusedFields(c *client) {
 		`"op":"delete","key":"lock","min_index":1`,
 		`"op":"delete","key":"lock","max_staleness_ms":0`,
 		`"op":"get","key":"lock","limit":1`,
+		`"op":"get","key":"lock","delimiter":"/"`,
+		`"op":"get","key":"lock","after":"a"`,
+		`"op":"get","key":"lock","linearizable":true`,
+		`"op":"get","key":"lock","members":[{"id":"n1"}]`,
+		`"op":"get","key":"lock","add":[{"id":"n1"}]`,
+		`"op":"get","key":"lock","remove":["n1"]`,
+		`"op":"get","key":"lock","to":"n1"`,
 		`"op":"get","key":"lock","session":1,"seq":1`,
 		`"op":"list","key":"lock"`,
 		`"op":"register","session":1`,
@@ -122,7 +152,9 @@ func zeroValuesAreAllowed(c *client) {
 	c.promise = `a field set to its zero value counts as omitted, and "expect":null requires an absent key`
 	for _, fields := range []string{
 		`"op":"put","key":"zero","value":"","session":0,"seq":0,"done":0,"limit":0,"prefix":"","concurrent":false`,
-		`"op":"cas","key":"null","value":"set","expect":null,"timeout_ms":0`,
+		`"op":"register","key":"","delimiter":"","after":"","min_index":0`,
+		`"op":"cas","key":"null","value":"","expect":null,"timeout_ms":0`,
+		`"op":"cas","key":"null","value":"set again","expect":null`,
 	} {
 		await(c.t, "a node executes the request", func() bool {
 			outcomes := c.exchange(`{"id":1,` + fields + "}\n")
@@ -131,7 +163,7 @@ func zeroValuesAreAllowed(c *client) {
 		})
 	}
 	c.do(put("after null", "")) // advance c.index, so that the next read sees the cas
-	c.expect(get("null"), found("set"))
+	c.expect(get("null"), found(""))
 }
 
 func badStreams(c *client) {
@@ -139,11 +171,23 @@ func badStreams(c *client) {
 	longest := strings.Repeat(" ", api.MaxLine-len(statusLine)) + statusLine
 	require.Equal(c.t, []outcome{{ID: 9}}, c.exchange(longest), "a line at the limit")
 	tooLong := " " + longest
-	require.Equal(c.t, []outcome{{0, api.TooLarge}}, c.exchange(tooLong+statusLine), "a line beyond the limit")
+	c.expectHangUp(tooLong+statusLine, api.TooLarge, "a line beyond the limit")
 
 	unfinished := strings.TrimSpace(statusLine)
 	require.Equal(c.t, []outcome{{0, api.BadRequest}}, c.exchange(unfinished), "a line without a newline")
 
 	browser := "POST / HTTP/1.1\r\n\r\n" + statusLine
-	require.Equal(c.t, []outcome{{0, api.BadRequest}}, c.exchange(browser), "a request that a web page could send")
+	c.expectHangUp(browser, api.BadRequest, "a request that a web page could send")
+}
+
+// expectHangUp checks that a node responds to text with one error, and then closes the connection even though the
+// client keeps its end open.
+func (c *client) expectHangUp(text, code, what string) {
+	c.t.Helper()
+	conn := c.sendText(c.next(""), text)
+	defer conn.Close()
+	require.Equal(c.t, []outcome{{0, code}}, outcomesOf(c.readAll(conn)), what)
+
+	_, err := conn.Read(make([]byte, 1))
+	require.NotErrorIs(c.t, err, os.ErrDeadlineExceeded, "the connection is still open after %s", what)
 }

@@ -43,8 +43,16 @@ func nodesKnowTheirCluster(c *client) {
 	r := put("cluster", "")
 	r.Other = map[string]string{"cluster": cluster}
 	c.expect(r, ok)
-	r.Other = map[string]string{"cluster": "0123456789abcdef"}
-	c.expect(r, refusal(api.WrongCluster))
+	for _, r := range []wire.Request{put("cluster", "other"), get("cluster"), {Op: api.Status}} {
+		r.Other = map[string]string{"cluster": "0123456789abcdef"}
+		for _, addr := range c.Addrs {
+			resp := c.send(addr, r)
+			require.NotNil(c.t, resp.Error)
+			require.Equal(c.t, api.WrongCluster, resp.Error.Code)
+			require.Equal(c.t, cluster, resp.Cluster, `even an error response must include the node's "cluster"`)
+		}
+	}
+	c.expect(get("cluster"), found(""))
 
 	c.promise = "init returns the status, and bootstraps a cluster only if the node is empty"
 	first := c.voters()[0]
@@ -79,14 +87,31 @@ func membersAreListed(c *client) {
 	r := confirmedMembers
 	r.TimeoutMS = 50
 	require.False(c.t, c.send(leader.Client, r).OK, "an isolated leader can't confirm anything")
+
+	c.promise = "a node answers a members request with its own list even if it's isolated"
+	require.ElementsMatch(c.t, voters, c.send(leader.Client, ownMembers).Members)
 }
 
+// transferChangesLeader transfers leadership to every node, because a leader that ignores "to" would pick the right
+// follower half of the time.
 func transferChangesLeader(c *client) {
 	c.needsStage(grammar.FirstMembers)
-	c.eventually(`transfer makes the node in "to" the leader`, func() bool {
-		node := findNode(c.t, c.links, "follower")
-		c.retry(wire.Request{Op: api.Transfer, To: node.ID}, api.NotLeader, api.Unavailable, api.Canceled)
-		return c.status(node).Role == "leader"
+	nodes := c.links.Nodes()
+	tookOver := map[string]bool{}
+	attempt := 0
+
+	c.eventually(`transfer makes the node in "to" the leader, and responds with "ok"`, func() bool {
+		attempt++
+		node := nodes[attempt%len(nodes)]
+		if c.status(node).Role != "follower" {
+			return false
+		}
+
+		resp := c.retry(wire.Request{Op: api.Transfer, To: node.ID}, api.NotLeader, api.Unavailable, api.Canceled)
+		if resp.OK && c.status(node).Role == "leader" {
+			tookOver[node.ID] = true
+		}
+		return len(tookOver) == len(nodes)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,6 +38,8 @@ func (c *client) awaitStatus(promise string, kept func(lab.Node, api.NodeStatus)
 
 func statusDescribesNode(c *client) {
 	c.needsStage(grammar.FirstSession)
+	c.do(put("status", "overwritten"))
+	c.do(put("status too", ""))
 	written := c.do(put("status", ""))
 	keys := len(c.do(wire.Request{Op: api.List}).Keys)
 
@@ -77,15 +80,24 @@ func statusCountsConnections(c *client) {
 func statusOfIsolatedFollower(c *client) {
 	c.needsStage(grammar.FirstSession)
 	follower := findNode(c.t, c.links, "follower")
-	c.eventually(`"staleness_ms" in a status is an upper bound on the store's staleness`, func() bool {
-		return c.status(follower).StalenessMS != nil
+	var before *uint64
+	c.eventually(`the status of a follower that hears from its leader includes "staleness_ms"`, func() bool {
+		before = c.status(follower).StalenessMS
+		return before != nil
 	})
 
 	command(c.t, c.links, "isolate "+follower.ID)
 	defer command(c.t, c.links, "heal")
-	c.eventually(`"staleness_ms" in a status grows while the node is isolated`, func() bool {
+	c.do(put("missed", ""))
+	missed := time.Now()
+	c.eventually(`"staleness_ms" in a status is an upper bound, which grows while the node is isolated`, func() bool {
+		age := uint64(time.Since(missed).Milliseconds())
 		staleness := c.status(follower).StalenessMS
-		return staleness != nil && *staleness > 200
+		if staleness == nil {
+			return false
+		}
+		require.GreaterOrEqual(c.t, *staleness, age, "the node lacks a write that was acknowledged %d ms ago", age)
+		return age > 500 && *staleness > *before
 	})
 
 	if c.Stage >= grammar.FirstElection {
@@ -110,22 +122,22 @@ func uncommittedWrite(c *client) {
 
 		resp := c.send(leader.Client, write)
 		require.False(c.t, resp.OK, "an isolated node has acknowledged a write")
-		if resp.Error.Code != api.Timeout {
+		s := c.status(leader)
+		if resp.Error.Code != api.Timeout || s.Role != "leader" {
 			return false // it has stepped down already
 		}
 
 		c.promise = `an uncommitted entry advances "last_index", but not "commit_index" or "applied_index"`
-		s := c.status(leader)
 		require.Greater(c.t, s.LastIndex, max(s.CommitIndex, s.AppliedIndex))
 		return true
 	})
 }
 
-// logHasLastEntries must run after a check that appends more than api.MaxLog entries.
+// logHasLastEntries must run early, while the whole log still fits in one response.
 func logHasLastEntries(c *client) {
 	c.needsStage(grammar.FirstSession)
-	for range api.DefaultLog + 1 {
-		c.do(put("log", ""))
+	for i := range api.DefaultLog + 1 {
+		c.do(put("log", fmt.Sprint(i)))
 	}
 	node := findNode(c.t, c.links, "leader")
 	log := func(limit int) wire.Response { return c.send(node.Client, wire.Request{Op: api.Log, Limit: limit}) }
@@ -139,10 +151,19 @@ func logHasLastEntries(c *client) {
 		before := log(2).Log
 		c.do(put("log", ""))
 		after := log(3).Log
-		return len(before) == 2 && len(after) == 3 && slices.Equal(before, after[:2])
+		return len(after) == 3 && slices.Equal(before, after[:2]) && slices.Equal(log(1).Log, after[2:])
+	})
+	c.eventually(`log returns every entry, without "more", if "limit" allows it`, func() bool {
+		resp := log(api.MaxLog)
+		s := c.status(node)
+		if s.SnapshotIndex > 0 || s.LastIndex >= api.MaxLog {
+			return true // the node can't return its whole log
+		}
+		return uint64(len(resp.Log)) == s.LastIndex && !resp.More
 	})
 
 	c.promise = fmt.Sprintf("log returns at most %d entries", api.MaxLog)
+	c.putAll(slices.Repeat([]string{"log"}, api.MaxLog))
 	require.LessOrEqual(c.t, len(log(2*api.MaxLog).Log), api.MaxLog)
 }
 
@@ -176,7 +197,7 @@ func leadChangesLeader(c *client) {
 		return false
 	})
 	c.awaitStatus("all nodes follow a new leader", func(_ lab.Node, s api.NodeStatus) bool {
-		return s.Term > before && s.Leader != ""
+		return s.Term > before && s.Leader == findNode(c.t, c.links, "leader").ID
 	})
 }
 
@@ -197,6 +218,18 @@ func snapshotCompactsLog(c *client) {
 	require.GreaterOrEqual(c.t, after.SnapshotIndex, before.AppliedIndex)
 	require.LessOrEqual(c.t, after.SnapshotIndex, after.AppliedIndex)
 
-	c.promise = `snapshot compacts the log, and "log_bytes" doesn't count the snapshot`
+	c.promise = `snapshot compacts the log, which reduces "log_bytes"`
 	require.Less(c.t, after.LogBytes, before.LogBytes)
+
+	// A node may keep some of the entries that its snapshot covers, so add keys until the store is larger than those.
+	const batch, size = 16, 4096
+	var stored int64
+	c.eventually(`"log_bytes" doesn't count the snapshot`, func() bool {
+		for range batch {
+			c.do(put(fmt.Sprint("snapshot/", stored), strings.Repeat("s", size)))
+			stored += size
+		}
+		await(c.t, "the follower applies the writes", func() bool { return c.status(node).AppliedIndex >= c.index })
+		return c.statusIn(c.send(node.Client, wire.Request{Op: api.Snapshot})).LogBytes < stored
+	})
 }

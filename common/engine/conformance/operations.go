@@ -31,6 +31,8 @@ func operations(c *client) {
 	c.expect(cas("x", new("b"), "c"), notSwapped(found("a")))
 	c.expect(cas("x", new("a"), "c"), swapped)
 	c.expect(get("x"), found("c"))
+	c.expect(cas("x", new("c"), ""), swapped)
+	c.expect(cas("x", nil, "d"), notSwapped(found(""))) // an empty value isn't the same as an absent key
 
 	c.promise = "append adds to a value, and returns the new length in bytes"
 	c.expect(appendTo("y", "a"), length(1))
@@ -66,8 +68,13 @@ func limitsCountDecodedBytes(c *client) {
 	c.expect(get(key), found(value))
 	c.expect(remove(key), deleted)
 
-	c.expect(put(strings.Repeat("é", api.MaxKey/2+1), ""), refusal(api.TooLarge))
-	c.expect(put("bytes", strings.Repeat("é", api.MaxValue/2+1)), refusal(api.TooLarge))
+	key = strings.Repeat("é", api.MaxKey/2) // é takes two bytes
+	value = strings.Repeat("é", api.MaxValue/2)
+	c.expect(put("bytes", value), ok)
+	c.expect(put(key+"é", ""), refusal(api.TooLarge))
+	c.expect(put("bytes", value+"é"), refusal(api.TooLarge))
+	c.expect(cas("bytes", new(value+"é"), ""), refusal(api.TooLarge))
+	c.expect(appendTo("bytes", "é"), refusal(api.TooLarge))
 }
 
 func paging(c *client) {
@@ -138,6 +145,6 @@ func pagingOfLongKeys(c *client) {
 	require.NotEmpty(c.t, first.Keys)
 
 	n := len(first.Keys)
-	require.True(c.t, n < len(keys) && first.Keys[n-1] == keys[n-1], "the first page must contain the first keys")
+	require.True(c.t, n < len(keys) && slices.Equal(first.Keys, keys[:n]), "the first page must contain the first keys")
 	c.expect(wire.Request{Op: api.List, Prefix: "long/", After: keys[n-1]}, wire.Response{Keys: keys[n:]})
 }

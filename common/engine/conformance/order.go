@@ -2,9 +2,11 @@ package conformance
 
 import (
 	"fmt"
+	"net"
 	"slices"
+	"strings"
+	"time"
 
-	"github.com/go-json-experiment/json"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab/wire"
@@ -14,14 +16,17 @@ import (
 // arrival.
 func (c *client) pipeline(addr string, requests ...wire.Request) []wire.Response {
 	c.t.Helper()
-	var text []byte
+	return c.exchangeWith(addr, numbered(requests))
+}
+
+// numbered returns the requests as lines of JSON, with IDs that count from 1.
+func numbered(requests []wire.Request) string {
+	var text strings.Builder
 	for i, r := range requests {
 		r.ID = uint64(i + 1)
-		line, err := json.Marshal(r)
-		require.NoError(c.t, err)
-		text = fmt.Appendf(text, "%s\n", line)
+		text.WriteString(encode(r) + "\n")
 	}
-	return c.exchangeWith(addr, string(text))
+	return text.String()
 }
 
 func ids(responses []wire.Response) (all []uint64) {
@@ -71,9 +76,31 @@ func manyConcurrentRequests(c *client) {
 	for _, addr := range c.Addrs { // try every node, because requests block only on the leader
 		require.ElementsMatch(c.t, want, ids(c.pipeline(addr, requests...)))
 	}
+
+	// A node may also have a limit for all connections together. To exceed ours, which is 2,048, send reads that have
+	// to wait for the next write. The node is free to reject them, but it must still respond.
+	const connections, each = 24, 128
+	read := concurrent(within(anHour, get("busy")))
+	read.MinIndex = c.do(put("busy", "")).Index + 1
+	read.TimeoutMS = attemptTime.Milliseconds()
+	reads := numbered(slices.Repeat([]wire.Request{read}, each))
+
+	var conns []net.Conn
+	for range connections {
+		conn := c.sendText(c.Addrs[0], reads)
+		defer conn.Close()
+		conn.CloseWrite()
+		conns = append(conns, conn)
+	}
+	time.Sleep(500 * time.Millisecond) // let the reads pile up; the protocol has no way to ask how many are waiting
+	c.do(put("busy", ""))
+
+	for _, conn := range conns {
+		require.ElementsMatch(c.t, want[:each], ids(c.readAll(conn)))
+	}
 }
 
-// concurrentRequestHoldsUpNoOther sends a read that can't finish until the write sent after it has been applied.
+// concurrentRequestHoldsUpNoOther sends a read that can't finish until the two writes sent after it have been applied.
 func concurrentRequestHoldsUpNoOther(c *client) {
 	if c.links == nil {
 		c.t.Skip(`this store's reads don't wait for their "min_index"`)
@@ -82,12 +109,20 @@ func concurrentRequestHoldsUpNoOther(c *client) {
 
 	await(c.t, "a write begins while the concurrent read before it waits", func() bool {
 		read := concurrent(within(anHour, get("overtaken")))
-		read.MinIndex = c.do(put("overtaken", "old")).Index + 1
+		read.MinIndex = c.do(put("overtaken", "old")).Index + 2
 		read.TimeoutMS = attemptTime.Milliseconds()
 
 		leader := findNode(c.t, c.links, "leader")
-		responses := c.pipeline(leader.Client, read, put("overtaken", "new"))
-		require.Len(c.t, responses, 2)
-		return allOK(responses)
+		responses := c.pipeline(leader.Client, read, put("overtaken", "newer"), put("overtaken", "newest"))
+		require.ElementsMatch(c.t, []uint64{1, 2, 3}, ids(responses))
+		if !allOK(responses) {
+			return false
+		}
+
+		responseTo := func(id uint64) wire.Response { return responses[slices.Index(ids(responses), id)] }
+		if responseTo(3).Index <= read.MinIndex { // otherwise another entry, such as a no-op, came in between
+			require.Equal(c.t, new("newest"), responseTo(1).Value, `a read must see the write at its "min_index"`)
+		}
+		return true
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -17,27 +18,38 @@ const window = 128
 // numbers.
 func sessionIDFitsJavaScript(c *client) {
 	c.promise = `register returns a "session" that a float64 can hold`
-	for range 5 {
-		session := c.register()
+	var session uint64
+	for range 12 { // IDs may be random, so one that fits proves little
+		session = c.register()
 		require.LessOrEqual(c.t, session, uint64(1<<53))
-		c.expect(in(uint64(float64(session)), 1, 1, put("js", "")), ok)
 	}
+	c.expect(in(uint64(float64(session)), 1, 1, put("js", "")), ok)
 }
 
 func retryGetsFirstResponse(c *client) {
 	c.promise = "a write in a session is applied only once, and every retry gets the same response"
 	session := c.register()
-	for range 2 {
-		c.expect(in(session, 1, 1, appendTo("retry", "a")), length(1))
-		c.expect(in(session, 2, 1, cas("retry", new("b"), "c")), notSwapped(found("a")))
-		c.expect(in(session, 4, 1, cas("retry", new("a"), "b")), swapped) // writes may arrive out of order
-		c.expect(in(session, 3, 1, remove("retry")), deleted)
-		c.expect(in(session, 5, 1, put("retry", "d")), ok)
-		c.do(put("retry", "b"))
+	writes := []struct {
+		request  wire.Request
+		response wire.Response
+	}{
+		{in(session, 1, 1, appendTo("retry", "a")), length(1)},
+		{in(session, 2, 1, cas("retry", new("b"), "c")), notSwapped(found("a"))},
+		{in(session, 4, 1, cas("retry", new("a"), "b")), swapped}, // writes may arrive out of order
+		{in(session, 3, 1, remove("retry")), deleted},
+		{in(session, 5, 1, put("retry", "d")), ok},
+	}
+	for _, w := range writes {
+		c.expect(w.request, w.response)
 	}
 
-	c.expect(in(session, 5, 1, put("retry", "d")), ok)
-	c.expect(get("retry"), found("b"))
+	for _, value := range []string{"a", "b"} { // each cas would swap one of these if it were applied again
+		c.do(put("retry", value))
+		for _, w := range writes {
+			c.expect(w.request, w.response)
+			c.expect(get("retry"), found(value))
+		}
+	}
 }
 
 // retryGetsFirstRefusal checks that a rejected write is rejected again on retry, because "too_large" promises the

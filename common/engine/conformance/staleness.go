@@ -64,6 +64,24 @@ func timeoutBoundsWait(c *client) {
 		resp := c.send(c.next(""), r)
 		return time.Since(began) < 500*time.Millisecond && resp.Error != nil && resp.Error.Code == api.Stale
 	})
+
+	needMajority := []wire.Request{put("timeout", "")}
+	if !c.StaleGets {
+		needMajority = append(needMajority, get("timeout"))
+	}
+	for _, r := range needMajority {
+		r.TimeoutMS = 20
+		c.eventually(`a request waits for a majority no longer than its "timeout_ms"`, func() bool {
+			leader := findNode(c.t, c.links, "leader")
+			command(c.t, c.links, "isolate "+leader.ID)
+			defer command(c.t, c.links, "heal")
+
+			began := time.Now()
+			resp := c.send(leader.Client, r)
+			prompt := time.Since(began) < 500*time.Millisecond
+			return prompt && !resp.OK && c.status(leader).Role == "leader" // stepping down would also end the wait
+		})
+	}
 }
 
 func followerNamesLeader(c *client) {
@@ -77,14 +95,16 @@ func followerNamesLeader(c *client) {
 	}
 	c.eventually(`a follower responds to a write with "not_leader" and the leader's address`, redirects(put("x", "")))
 
-	if !c.StaleGets {
-		c.eventually(`only the leader answers a read without "max_staleness_ms"`, redirects(get("x")))
-		return
+	for _, read := range []wire.Request{get("x"), {Op: api.List, Prefix: "x"}} {
+		if !c.StaleGets {
+			c.eventually(`only the leader answers a read without "max_staleness_ms"`, redirects(read))
+			continue
+		}
+		c.eventually(`any node answers a read without "max_staleness_ms", and says how stale it is`, func() bool {
+			resp := c.send(findNode(c.t, c.links, "follower").Client, read)
+			return resp.OK && resp.StalenessMS != nil
+		})
 	}
-	c.eventually(`any node answers a read without "max_staleness_ms", and says how stale it is`, func() bool {
-		resp := c.send(findNode(c.t, c.links, "follower").Client, get("x"))
-		return resp.OK && resp.StalenessMS != nil
-	})
 }
 
 func isolatedFollowerIsStale(c *client) {
@@ -95,6 +115,7 @@ func isolatedFollowerIsStale(c *client) {
 	follower := findNode(c.t, c.links, "follower")
 	c.do(put("isolated", "old"))
 	c.awaitValue(follower.Client, "isolated", "old")
+	applied := c.send(follower.Client, within(anHour, get("isolated"))).Index
 
 	command(c.t, c.links, "isolate "+follower.ID)
 	defer command(c.t, c.links, "heal")
@@ -102,24 +123,28 @@ func isolatedFollowerIsStale(c *client) {
 	const age = 300 // in milliseconds; the old value is at least this stale
 	time.Sleep(age * time.Millisecond)
 
-	resp := c.send(follower.Client, within(anHour, get("isolated")))
+	satisfiable := within(anHour, get("isolated"))
+	satisfiable.MinIndex = applied
+	resp := c.send(follower.Client, satisfiable)
 	require.Equal(c.t, new("old"), resp.Value, "an isolated follower must answer a read that allows stale data: %v",
 		resp.Error)
 	require.NotNil(c.t, resp.StalenessMS)
 	require.GreaterOrEqual(c.t, *resp.StalenessMS, uint64(age))
 
-	tooOld := within(age-1, get("isolated"))
-	behind := within(anHour, get("isolated"))
-	behind.MinIndex = c.index
-	for _, r := range []wire.Request{tooOld, behind} {
-		r.TimeoutMS = 100
-		resp := c.send(follower.Client, r)
-		require.NotNil(c.t, resp.Error, describe(r))
-		require.Equal(c.t, api.Stale, resp.Error.Code, describe(r))
+	for _, read := range []wire.Request{get("isolated"), {Op: api.List, Prefix: "isolated"}} {
+		tooOld := within(age-1, read)
+		behind := within(anHour, read)
+		behind.MinIndex = c.index
+		for _, r := range []wire.Request{tooOld, behind} {
+			r.TimeoutMS = 100
+			resp := c.send(follower.Client, r)
+			require.NotNil(c.t, resp.Error, describe(r))
+			require.Equal(c.t, api.Stale, resp.Error.Code, describe(r))
+		}
 	}
 }
 
-// isolatedLeaderAnswersNoRead sends a read immediately after isolating the leader, while the node still believes that
+// isolatedLeaderAnswersNoRead sends reads immediately after isolating the leader, while the node still believes that
 // it is the leader.
 func isolatedLeaderAnswersNoRead(c *client) {
 	if c.links == nil || c.StaleGets {
@@ -131,6 +156,9 @@ func isolatedLeaderAnswersNoRead(c *client) {
 
 	command(c.t, c.links, "isolate "+leader.ID)
 	defer command(c.t, c.links, "heal")
+
+	list := wire.Request{Op: api.List, Prefix: "leader", TimeoutMS: 20} // gives up before the leader steps down
+	require.False(c.t, c.send(leader.Client, list).OK, "a leader without a majority must not answer a list")
 
 	resp := c.send(leader.Client, get("leader"))
 	require.NotNil(c.t, resp.Error, "a leader without a majority must not answer a linearizable read")
