@@ -313,6 +313,8 @@ func TestCommand_CanBeStoppedWhileStarting(t *testing.T) {
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool { return p.nodes(t) > 0 }, 10*time.Second, 5*time.Millisecond)
 	require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
+	limit := time.AfterFunc(20*time.Second, func() { cmd.Process.Kill() }) // before the lab gives up on its nodes
+	defer limit.Stop()
 	require.EqualError(t, cmd.Wait(), "exit status 1")
 	require.Equal(t, "stopped by a signal: terminated\n", errs.String())
 	require.Zero(t, p.nodes(t))

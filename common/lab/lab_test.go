@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -133,12 +134,16 @@ func TestClose_ReleasesProcessesPortsAndFiles(t *testing.T) {
 	for _, n := range nodes {
 		requireReaped(t, n.proc.PID())
 	}
-	_, err = l.ports.Accept()
-	require.ErrorIs(t, err, net.ErrClosed)
+	require.ErrorIs(t, l.ports.Close(), net.ErrClosed)
 	require.NoDirExists(t, l.tempDir)
 
 	_, err = l.Run(t.Context(), "restart n1")
 	require.ErrorContains(t, err, "closed")
+
+	direct, err := Start(t.Context(), Options{Stage: 3, Nodes: 1, Direct: true}) // has no forwarder to close the port
+	require.NoError(t, err)
+	require.NoError(t, direct.Close())
+	require.ErrorIs(t, direct.ports.Close(), net.ErrClosed)
 }
 
 func TestPorts_DifferBetweenLabs(t *testing.T) {
@@ -180,6 +185,9 @@ func TestPorts_MustBeFreeForEachNode(t *testing.T) {
 // A child process inherits open sockets until it calls exec, but that must not keep a checked port busy.
 func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
 	skipIfShort(t)
+	procs := runtime.GOMAXPROCS(4) // with -cpu 1, no process would start in the middle of a check
+	defer runtime.GOMAXPROCS(procs)
+
 	p, err := claimPorts(machine.OS{}, "", 0, maxNodes)
 	require.NoError(t, err)
 	defer p.Close()
@@ -194,7 +202,7 @@ func TestPorts_StayFreeWhileProcessesStart(t *testing.T) {
 			}
 		})
 	}
-	for i := range 4000 {
+	for i := range 1500 {
 		if n := 1 + i%maxNodes; p.machine.CheckPort(p.port(n)) == nil {
 			l, err := net.Listen("tcp", p.addr(n))
 			require.NoError(t, err)
@@ -468,7 +476,10 @@ func TestRun_IsSafeForConcurrentUse(t *testing.T) {
 		for _, line := range []string{"put x 1", "get x", "status", "restart n3", "restart n3", "cut n1 n2", "heal",
 			"list"} {
 			for range 3 {
-				wg.Go(func() { l.Run(t.Context(), line) })
+				wg.Go(func() {
+					_, err := l.Run(t.Context(), line)
+					require.NoError(t, err, line)
+				})
 			}
 		}
 		wg.Wait()

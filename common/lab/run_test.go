@@ -71,6 +71,7 @@ func TestSleep_WaitsAndCanBeInterrupted(t *testing.T) {
 		defer cancel()
 		_, err := l.Run(ctx, "sleep 1h")
 		require.EqualError(t, err, "interrupted")
+		require.Equal(t, 4*time.Second, time.Since(began))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"syscall"
 	"testing"
@@ -58,8 +59,12 @@ func TestConn_ConcurrentWritesDontMix(t *testing.T) {
 		writers.Go(func() { a.Write([]byte(s)) })
 	}
 	go func() { writers.Wait(); a.Close() }()
-	got, err := io.ReadAll(b)
-	require.NoError(t, err)
+	got := make([]byte, 3*len("aaaaaaaa\n"))
+	for i := range got {
+		runtime.Gosched() // let the writers compete for each byte of room
+		_, err := b.Read(got[i : i+1])
+		require.NoError(t, err)
+	}
 	require.ElementsMatch(t, []string{"aaaaaaaa", "bbbbbbbb", "cccccccc", ""}, split(got))
 }
 

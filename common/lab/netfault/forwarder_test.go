@@ -164,6 +164,7 @@ func TestForwarder_CutDropsWhileReceiverIsBlocked(t *testing.T) {
 		for i := range 100 { // fills the buffers on the way to n2
 			a.send(fmt.Sprintf("%02d%s\n", i, strings.Repeat("x", 10_000)))
 		}
+		synctest.Wait() // let the forwarder queue the last of them
 		l.Cut("n1", "n2")
 		for range 10 {
 			a.send(strings.Repeat("lost", 1<<18) + "\n")
