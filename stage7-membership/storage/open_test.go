@@ -374,26 +374,23 @@ func TestOpen_NeedsNoRoom(t *testing.T) {
 func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
 	rule.Is(t, "if any disk operation fails during the first Open, the error names it and a retry succeeds")
 
-	for _, c := range []struct {
-		op   memdisk.Op
-		err  error
-		want string
-	}{
-		{memdisk.Open, syscall.EACCES, "open n1: permission denied"},
-		{memdisk.Mkdir, syscall.EACCES, "mkdir n1: permission denied"},
-		{memdisk.SyncDir, syscall.EIO, "syncdir n1/..: input/output error"},
-		{memdisk.Lock, syscall.ENOLCK, "lock n1: no locks available"},
-		{memdisk.Create, syscall.ENOSPC, "create n1/raft.log.new: no space left on device"},
-		{memdisk.Write, syscall.ENOSPC, "write n1/raft.log.new: no space left on device"},
-		{memdisk.Sync, syscall.EIO, "sync n1/raft.log.new: input/output error"},
-		{memdisk.Rename, syscall.EIO, "rename n1/raft.log.new: input/output error"},
-		{memdisk.Remove, syscall.EROFS, "remove n1/snapshot.taken: read-only file system"},
-		{memdisk.Truncate, syscall.EIO, "truncate n1/raft.log: input/output error"},
-	} {
+	for nth := 1; ; nth++ {
 		disk := memdisk.New(1)
-		disk.Fault = memdisk.Nth(1, c.err, c.op)
+		var ops []string
+		disk.Fault = func(op memdisk.Op, name string) error {
+			ops = append(ops, fmt.Sprint(op, " ", name))
+			if len(ops) == nth {
+				return syscall.EIO
+			}
+			return nil
+		}
+
 		_, _, err := open(disk)
-		require.EqualError(t, err, c.want)
+		if len(ops) < nth { // every operation has had its turn
+			require.NoError(t, err)
+			return
+		}
+		require.EqualError(t, err, ops[nth-1]+": input/output error")
 
 		_, got := mustOpen(t, disk)
 		requireContents(t, contents{}, got)
