@@ -205,13 +205,15 @@ func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
 }
 
 func TestDispatch_FailsIfConnectionMustClose(t *testing.T) {
-	rule.Is(t, "the client closes the connection if it receives an invalid response, or an error without a request ID")
+	rule.Is(t, "an invalid response, or an error without a request ID, is reported as a failure of the connection")
 
 	for _, tc := range []struct{ rule, line, err string }{
 		{"after a line that isn't a valid response, the client can't trust the rest of the stream",
 			"HTTP/1.1 400 Bad Request", errInvalidResponse.Error()},
 		{"a response must include its operation's result, such as the found field for a get",
 			`{"id":1,"ok":true}`, errInvalidResponse.Error()},
+		{"a response must either be ok or have an error",
+			`{"id":1,"ok":false}`, errInvalidResponse.Error()},
 		{"an error with ID 0 applies to the whole connection",
 			`{"id":0,"ok":false,"error":{"code":"unavailable","message":"full"}}`, "unavailable: full"},
 	} {

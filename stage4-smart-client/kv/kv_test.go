@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/google/btree"
@@ -214,42 +213,27 @@ func TestCAS_UsesTreeOnlyUnderLock(t *testing.T) {
 	}
 }
 
-func TestCAS_OnlyOneConcurrentSwapWins(t *testing.T) {
-	rule.Is(t, "when two clients race to create the same key with a cas, exactly one succeeds")
-
-	for range 1000 { // repeat, so that the two calls sometimes overlap
-		s := New()
-
-		var swapped atomic.Int32
-		var both sync.WaitGroup
-		for _, value := range []string{"a", "b"} {
-			both.Go(func() {
-				if *s.Do(api.Request{Op: api.CAS, Key: "k", Value: &value}).Swapped {
-					swapped.Add(1)
-				}
-			})
-		}
-		both.Wait()
-
-		require.EqualValues(t, 1, swapped.Load())
-	}
-}
-
 func TestStore_IsSafeForConcurrentUse(t *testing.T) {
 	rule.Is(t, "no update is lost when many goroutines use cas and append concurrently")
 
-	const goroutines, times = 64, 1000
+	const goroutines, appends, increments = 16, 300, 40
 	s := New()
+	s.values = btree.NewG(32, func(a, b entry) bool {
+		runtime.Gosched() // makes the requests overlap, even on one CPU
+		return a.key < b.key
+	})
 
 	var all sync.WaitGroup
 	for range goroutines {
 		all.Go(func() {
-			for range times {
+			for range appends {
+				s.Do(api.Request{Op: api.Append, Key: "appends", Value: new("x")})
+			}
+			for range increments {
 				for !increment(s, "counter") {
 				}
 			}
 
-			s.Do(api.Request{Op: api.Append, Key: "appends", Value: new("x")})
 			s.Do(api.Request{Op: api.Put, Key: "other", Value: new("x")})
 			s.Do(api.Request{Op: api.Delete, Key: "other"})
 			s.Do(api.Request{Op: api.List, Prefix: "m"})
@@ -258,8 +242,8 @@ func TestStore_IsSafeForConcurrentUse(t *testing.T) {
 	}
 	all.Wait()
 
-	require.Equal(t, strconv.Itoa(goroutines*times), *s.Do(api.Request{Op: api.Get, Key: "counter"}).Value)
-	require.Len(t, *s.Do(api.Request{Op: api.Get, Key: "appends"}).Value, goroutines)
+	require.Equal(t, strconv.Itoa(goroutines*increments), *s.Do(api.Request{Op: api.Get, Key: "counter"}).Value)
+	require.Equal(t, goroutines*appends, len(*s.Do(api.Request{Op: api.Get, Key: "appends"}).Value))
 }
 
 // The store's memory.

@@ -89,13 +89,16 @@ func TestClient_SendsConcurrentRequests(t *testing.T) {
 	rule.Is(t, "the client marks its requests as concurrent, so a slow call doesn't hold up the others")
 
 	withServer(t, func(t *testing.T, c *testClient) {
-		call := c.get(t.Context(), "k")
+		go c.put(within(t, time.Minute), "k", "v")
 		s := c.accept()
+		slow := s.receive() // never gets a response
+
+		call := c.get(within(t, time.Minute), "k")
 		r := s.receive()
 		s.replyValue(r.ID, "v")
 
-		require.NoError(t, (<-call).err)
-		require.True(t, r.Concurrent, `the request must have "concurrent": true`)
+		require.Equal(t, result{value: "v"}, <-call, "the get must succeed without any delay")
+		require.True(t, slow.Concurrent && r.Concurrent, `both requests must have "concurrent": true`)
 	})
 }
 
@@ -343,7 +346,7 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		for range 100 { // repeat, because select picks at random among its ready cases
-			call := c.get(t.Context(), "k")
+			call := c.get(slowContext{within(t, time.Minute)}, "k")
 			s := c.accept()
 			s.replyValue(s.receive().ID, "v")
 			s.Close()
@@ -562,6 +565,15 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 		s := c.accept()
 		s.replyValue(s.receive().ID, "v")
 		require.Equal(t, "v", (<-call).value)
+
+		// A connection can also fall silent after it has delivered some of the outstanding responses.
+		ctx := within(t, time.Hour)
+		c.get(ctx, "answered")
+		answered := s.receive()
+		ignored := c.get(ctx, "ignored")
+		s.receive()
+		s.replyValue(answered.ID, "v")
+		require.Equal(t, readTimeout, (<-ignored).after, "the time until the client gives up on the connection")
 	})
 }
 
@@ -673,19 +685,24 @@ func TestClose_EndsAllCalls(t *testing.T) {
 func TestClose_WaitsForGoroutines(t *testing.T) {
 	rule.Is(t, "Close doesn't return until all of the client's goroutines have exited")
 
-	withServer(t, func(t *testing.T, c *testClient) {
-		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			conn, err := c.network.DialContext(ctx, network, addr)
-			return slowConn{conn}, err
-		}
-		c.get(t.Context(), "k")
-		synctest.Wait()
+	for _, slow := range []string{"dial", "read", "write"} {
+		withServer(t, func(t *testing.T, c *testClient) {
+			c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if slow == "dial" {
+					time.Sleep(time.Second)
+				}
+				conn, err := c.network.DialContext(ctx, network, addr)
+				return slowConn{conn, slow}, err
+			}
+			go c.put(t.Context(), "k", strings.Repeat("x", api.MaxValue)) // blocks, because the server doesn't read
+			synctest.Wait()
 
-		started := time.Now()
-		c.Close()
+			started := time.Now()
+			c.Close()
 
-		require.Equal(t, time.Second, time.Since(started))
-	})
+			require.Equal(t, time.Second, time.Since(started), "the time that Close waits for a slow %s", slow)
+		})
+	}
 }
 
 func TestClose_IsSafeAtAnyTime(t *testing.T) {
@@ -693,8 +710,17 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 
 	_, addr := newTCPClient(t)
 
-	for round := range 100 {
+	for round := 0; round < 100 && !t.Failed(); round++ {
 		c := New(addr)
+		var dialed sync.Map // the keys are the client's connections
+		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			if err == nil {
+				dialed.Store(conn, true)
+			}
+			return conn, err
+		}
+
 		var all sync.WaitGroup
 		for range 8 {
 			all.Go(func() {
@@ -714,16 +740,39 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 		}
 		all.Go(c.Close)
 		all.Wait()
+
+		for conn := range dialed.Range {
+			require.ErrorIs(t, conn.(net.Conn).Close(), net.ErrClosed, "the client must have closed its connection")
+		}
 	}
 }
 
 // A slowConn takes a second to notice that it's closed.
-type slowConn struct{ net.Conn }
+type slowConn struct {
+	net.Conn
+	slow string // the operation that is slow: "read" or "write"
+}
 
 func (s slowConn) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b)
-	if err != nil {
+	if err != nil && s.slow == "read" {
 		time.Sleep(time.Second)
 	}
 	return n, err
+}
+
+func (s slowConn) Write(b []byte) (int, error) {
+	n, err := s.Conn.Write(b)
+	if err != nil && s.slow == "write" {
+		time.Sleep(time.Second)
+	}
+	return n, err
+}
+
+// A slowContext delays a call just before each select, so that several of the cases can become ready in the meantime.
+type slowContext struct{ context.Context }
+
+func (s slowContext) Done() <-chan struct{} {
+	time.Sleep(time.Millisecond)
+	return s.Context.Done()
 }
