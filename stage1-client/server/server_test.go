@@ -275,8 +275,15 @@ func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
 
 	for range 5 { // repeat, because a TCP reset would only sometimes overtake the error
 		c := connect()
-		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
+		begin := time.Now()
+		c.Write(make([]byte, 2*api.MaxLine))
 		c.expectError(0, api.TooLarge)
+
+		// Linux delivers the error even after a reset, but most clients would give up as soon as a write fails.
+		_, err := c.Write(make([]byte, 2*api.MaxLine))
+		if time.Since(begin) < limits.LingerTimeout { // on a busy machine, the server may have stopped waiting
+			require.NoError(t, err, "the server must keep reading instead of resetting the connection")
+		}
 	}
 }
 

@@ -66,18 +66,24 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		"nodes agree")
 
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := newCluster(t, 4)
 		c.do("n1", put("x", "old"))
 		swap := func(value string) api.Request {
 			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
 		}
 
+		// Hold up the third acknowledgment, so that the first cas is still pending when the second arrives.
+		c.crash("n2", "n4")
 		a := c.send("n1", swap("a"))
 		b := c.send("n1", swap("b"))
+		overlapped := len(a.response) == 0
+		c.ack(2)
+		c.ack(3)
+		require.True(t, overlapped, "the first cas must wait for a majority")
 
 		require.True(t, *c.receive(a).Swapped, "the first cas must swap")
 		require.False(t, *c.receive(b).Swapped, "the second cas must not swap")
-		c.requireValue("x", "a", "n1", "n2", "n3")
+		c.requireValue("x", "a", "n1", "n3")
 	})
 }
 
@@ -221,13 +227,15 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
 		n := c.node("n1")
-		waiting := c.send("n1", put("x", "1"))
+		first := c.send("n1", put("x", "1"))
+		second := c.send("n1", put("y", "1"))
 		synctest.Wait()
 
 		n.Close()
 		synctest.Wait()
 
-		requireError(t, api.Timeout, c.requireAnswered(waiting))
+		requireError(t, api.Timeout, c.requireAnswered(first))
+		requireError(t, api.Timeout, c.requireAnswered(second))
 		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})
 }

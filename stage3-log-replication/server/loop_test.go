@@ -41,34 +41,38 @@ func TestFollower_ReceivesWritesAfterRestart(t *testing.T) {
 func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 	rule.Is(t, "a follower that keeps its connection open but stops reading doesn't delay writes")
 
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.crash("n2")
+	for _, size := range []int{32, 4096} { // the send queue limits both the number of lines and their total size
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.crash("n2")
 
-		l, err := c.network.Listen("n2:7100")
-		require.NoError(t, err)
-		defer l.Close()
-		for range 2 { // accept the connections from n1 and n3, but never read from them
-			conn, err := l.Accept()
+			l, err := c.network.Listen("n2:7100")
 			require.NoError(t, err)
-			defer conn.Close()
-			_, err = conn.Write([]byte("{}\n")) // the reply to the handshake
-			require.NoError(t, err)
-		}
-		synctest.Wait()
-		require.Equal(t, 2, c.node("n1").transport.Connected())
-
-		go func() { // send more than the connection and the queue can hold
-			for range 10_000 {
-				c.node("n1").transport.Send("n2", []byte("                                \n"))
+			defer l.Close()
+			for range 2 { // accept the connections from n1 and n3, but never read from them
+				conn, err := l.Accept()
+				require.NoError(t, err)
+				defer conn.Close()
+				_, err = conn.Write([]byte("{}\n")) // the reply to the handshake
+				require.NoError(t, err)
 			}
-		}()
-		synctest.Wait()
+			synctest.Wait()
+			require.Equal(t, 2, c.node("n1").transport.Connected())
 
-		begin := time.Now()
-		requireOK(t, c.do("n1", put("x", "1")))
-		require.Zero(t, time.Since(begin), "no time may pass")
-	})
+			padding := strings.Repeat(" ", size)
+			line := []byte(padding + "\n")
+			go func() { // send more than the connection and the queue can hold
+				for range 10_000 {
+					c.node("n1").transport.Send("n2", line)
+				}
+			}()
+			synctest.Wait()
+
+			begin := time.Now()
+			requireOK(t, c.do("n1", put("x", padding)))
+			require.Zero(t, time.Since(begin), "no time may pass")
+		})
+	}
 }
 
 // What the event loop does in one turn.

@@ -118,15 +118,24 @@ func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
 func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 	rule.Is(t, "a leader or follower that can't write to its disk stops, and catches up after a restart")
 
-	for id, other := range map[string]string{"n1": "n2", "n2": "n1"} {
-		t.Run(id, func(t *testing.T) {
+	for _, tc := range []struct {
+		id, other string
+		failing   memdisk.Op
+	}{
+		{"n1", "n2", memdisk.Write},
+		{"n1", "n2", memdisk.Sync},
+		{"n2", "n1", memdisk.Write},
+		{"n2", "n1", memdisk.Sync},
+	} {
+		id, other := tc.id, tc.other
+		t.Run(fmt.Sprint(id, " ", tc.failing), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3)
 				c.crash("n3")
 				n := c.node(id)
 				broken := errors.New("no space left")
 				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
-					if op == memdisk.Write {
+					if op == tc.failing {
 						return broken
 					}
 					return nil

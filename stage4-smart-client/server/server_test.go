@@ -255,8 +255,15 @@ func TestTCP_ErrorArrivesDespiteUnreadBytes(t *testing.T) {
 
 	for range 5 { // repeat, because a TCP reset would only sometimes overtake the error
 		c := connect()
-		c.Write(make([]byte, 4*api.MaxLine)) // fails if the server closes first
+		begin := time.Now()
+		c.Write(make([]byte, 2*api.MaxLine))
 		c.expectError(0, api.TooLarge)
+
+		// Linux delivers the error even after a reset, but most clients would give up as soon as a write fails.
+		_, err := c.Write(make([]byte, 2*api.MaxLine))
+		if time.Since(begin) < limits.LingerTimeout { // on a busy machine, the server may have stopped waiting
+			require.NoError(t, err, "the server must keep reading instead of resetting the connection")
+		}
 	}
 }
 
@@ -400,6 +407,12 @@ func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
 		client.expectError(3, api.Timeout)
 		client.expectError(4, api.BadRequest)
 		client.expectError(1, api.Timeout)
+
+		// The same goes for a read that has to wait.
+		client.send(`{"id":5,"op":"get","key":"x","min_index":99,"max_staleness_ms":5000}`)
+		client.send(`{"id":6,"op":"get"}`)
+		client.expectError(5, api.Stale)
+		client.expectError(6, api.BadRequest)
 	})
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,15 +138,24 @@ func TestVote_IsPersistedBeforeItIsSent(t *testing.T) {
 func TestNode_StopsWhenItsDiskFails(t *testing.T) {
 	rule.Is(t, "a leader or follower that can't write to its disk stops, and catches up after a restart")
 
-	for id, other := range map[string]string{"n1": "n2", "n2": "n1"} {
-		t.Run(id, func(t *testing.T) {
+	for _, tc := range []struct {
+		id, other string
+		failing   memdisk.Op
+	}{
+		{"n1", "n2", memdisk.Write},
+		{"n1", "n2", memdisk.Sync},
+		{"n2", "n1", memdisk.Write},
+		{"n2", "n1", memdisk.Sync},
+	} {
+		id, other := tc.id, tc.other
+		t.Run(fmt.Sprint(id, " ", tc.failing), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(t, 3)
 				c.crash("n3")
 				n := c.node(id)
 				broken := errors.New("no space left")
 				c.disks[id].Fault = func(op memdisk.Op, _ string) error {
-					if op == memdisk.Write {
+					if op == tc.failing {
 						return broken
 					}
 					return nil
@@ -191,13 +201,13 @@ func TestVote_IsNotSentWhenDiskFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n1")
-		c.disks["n2"].Fault = memdisk.Nth(1, memdisk.ErrPowerFailure, memdisk.Sync)
+		c.disks["n2"].Fault = memdisk.Nth(1, syscall.EIO, memdisk.Sync)
 
 		c.node("n3").Lead()
-		<-c.node("n2").Context().Done()
 		c.waitForHeartbeat()
 
 		rule.Equal(t, "n3's role", raft.Candidate, c.status("n3").Role)
+		require.True(t, c.node("n2").stopped(), "n2 must have stopped")
 	})
 }
 

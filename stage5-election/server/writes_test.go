@@ -71,8 +71,15 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 			return api.Request{ID: 1, Op: api.CAS, Key: "x", Expect: new("old"), Value: &value}
 		}
 
+		// Hold up the followers, so that the first cas is still pending when the second arrives.
+		c.node("n2").mu.Lock()
+		c.node("n3").mu.Lock()
 		a := c.send("n1", swap("a"))
 		b := c.send("n1", swap("b"))
+		overlapped := len(a.response) == 0
+		c.node("n2").mu.Unlock()
+		c.node("n3").mu.Unlock()
+		require.True(t, overlapped, "the first cas must wait for a majority")
 
 		require.True(t, *c.receive(a).Swapped, "the first cas must swap")
 		require.False(t, *c.receive(b).Swapped, "the second cas must not swap")
@@ -269,13 +276,15 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n2", "n3")
 		n := c.node("n1")
-		waiting := c.send("n1", put("x", "1"))
+		first := c.send("n1", put("x", "1"))
+		second := c.send("n1", put("y", "1"))
 		synctest.Wait()
 
 		n.Close()
 		synctest.Wait()
 
-		requireError(t, api.Timeout, c.requireAnswered(waiting))
+		requireError(t, api.Timeout, c.requireAnswered(first))
+		requireError(t, api.Timeout, c.requireAnswered(second))
 		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})
 }

@@ -102,6 +102,18 @@ func TestTrace_ShowsReadThatWaits(t *testing.T) {
 		waits := func(e trace.Event) bool { return e.Detail.Reads.Round > e.Detail.Progress[1].AckedRound }
 		require.True(t, slices.ContainsFunc(events, waits), "an event must show that the read waits for its round")
 		require.Zero(t, events[len(events)-1].Detail.Reads, "the last event must show no read")
+
+		// A read also stops waiting when it times out, or when the leader steps down.
+		shown := func() int { return c.events("n1", func() {})[0].Detail.Reads.Count }
+		c.isolate("n1")
+		c.events("n1", func() { c.do("n1", get("x")) })
+		require.Zero(t, shown(), "the reads after a timeout")
+
+		c.events("n1", func() { c.send("n1", get("x")) })
+		require.Equal(t, 1, shown(), "the reads while one is waiting")
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: c.status("n1").Term + 1,
+			AppendEntries: &raft.AppendEntries{}})
+		require.Zero(t, shown(), "the reads after n1 has stepped down")
 	})
 }
 

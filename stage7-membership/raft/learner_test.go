@@ -222,6 +222,24 @@ func TestLearner_AbandonedWhenSnapshotKeepsStartingOver(t *testing.T) {
 	}
 }
 
+func TestLearner_PassContinuesAfterSnapshot(t *testing.T) {
+	must := rule.New(t, "a completed snapshot doesn't start a new pass, so the time that it took still counts").
+		Given("n4", "takes an election timeout to get the snapshot, and no time for the rest of its pass")
+	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
+	n.ack(3, "n2 n3")
+	n.step(sentBy("n4", "t2 rejected prev=2, hint 0@0"))
+
+	n.step(n.replyBy("n4", "has 1 bytes of snapshot 1"))
+	n.tickWithAcks(electionTicks, 3, "n2 n3")
+	n.step(chunkReply("n4", 2, raft.InstallSnapshotReply{LastIncludedIndex: 1, Done: true}))
+	catchUp(n, "n4", 0)
+	n.tickWithAcks(heartbeatTicks, 3, "n2 n3")
+	n.requireConfig(must, learners("n1 n2 n3", "n1 n2 n3 n4"))
+
+	catchUp(n, "n4", 1)
+	n.requireConfig(must.Given("then", "n4 has a fast pass"), joint("n1 n2 n3", "n1 n2 n3 n4"))
+}
+
 func TestChange_NotAbandonedWhileLeaderAwaitsCommit(t *testing.T) {
 	must := rule.New(t, "the time that it takes to commit a change's first entry doesn't count against the new voters")
 
@@ -234,6 +252,17 @@ func TestChange_NotAbandonedWhileLeaderAwaitsCommit(t *testing.T) {
 
 		n.requireConfig(must, learners("n1 n2 n3", next))
 	}
+}
+
+func TestChange_NotAbandonedWhileNewLeaderAwaitsCommit(t *testing.T) {
+	must := rule.New(t, "the time that a new leader takes to commit its no-op doesn't count against the learners")
+	inherited := learners("n1 n2 n3", "n1 n2 n3 n4")
+	n := newLeaderOf(t, inherited)
+	n.tickWithAcks(2*maxStalledTicks, 1, "n2 n3") // both reply, but lack the no-op
+
+	n.ack(2, "n2")
+
+	n.requireConfig(must, inherited)
 }
 
 // maxPasses is the number of passes that a learner may take to catch up. In each pass, it receives the entries that

@@ -95,6 +95,39 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 	}
 }
 
+func TestChange_CannotBeWithdrawnOnceJoint(t *testing.T) {
+	rule.Is(t, "once joint consensus has begun, removing a new member doesn't cancel the change, and no error "+
+		"suggests it")
+
+	n1 := raft.Member{ID: newNodeID("n1")}
+	n2 := raft.Member{ID: newNodeID("n2")}
+	n3 := raft.Member{ID: newNodeID("n3")}
+	joint := raft.Configuration{Voters: []raft.Member{n1}, Next: []raft.Member{n1, n2, n3}, Joint: true}
+
+	voters, err := votersAfter(joint, []string{n3.ID}, nil)
+
+	require.Nil(t, err)
+	require.Equal(t, []raft.Member{n1, n2}, voters, "the removal must build on the change in progress")
+	require.Empty(t, howToCancel(&joint))
+}
+
+// "remove n3" would apply to both nodes with that name.
+func TestChange_NoAdviceToRemoveSharedName(t *testing.T) {
+	rule.Is(t, "an error doesn't suggest removing a learner that has the same name as the voter that it's replacing")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		replace := c.changeOf("-n3 +n3")
+		replace.Add[0].ID = newNodeID("n3") // this node isn't running, so it never catches up
+		replacing := c.send("n1", replace)
+
+		err := requireError(t, api.Unavailable, c.do("n1", c.changeOf("-n2")))
+
+		require.NotContains(t, err.Message, "remove n3")
+		c.requireWaiting(replacing)
+	})
+}
+
 func TestChange_AbandonedOneNamesSlowNodes(t *testing.T) {
 	rule.Is(t, "the error for an abandoned change names the nodes that didn't catch up or didn't reply, and no others")
 
@@ -209,10 +242,20 @@ func TestChange_CanBeRepeated(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		c.add("n4")
 
-		first := c.send("n1", c.changeOf("+n4"))
-		second := c.send("n1", c.changeOf("+n4"))
-		requireOK(t, c.receive(first))
-		requireOK(t, c.receive(second))
+		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3") // so that every step of the change takes a while
+		attempts := []sentRequest{c.send("n1", c.changeOf("+n4"))}
+		retriedWhileJoint := false
+		for len(attempts[0].response) == 0 { // the first attempt ends at its timeout, if not before
+			retriedWhileJoint = retriedWhileJoint || c.node("n1").state().config.Joint
+			attempts = append(attempts, c.send("n1", c.changeOf("+n4")))
+			time.Sleep(tick / 2)
+		}
+		c.heal()
+		for _, sent := range attempts {
+			requireOK(t, c.receive(sent))
+		}
+		require.True(t, retriedWhileJoint, "this test needs a retry during joint consensus")
+		c.waitForHeartbeat() // let the delayed messages arrive
 
 		before := c.status("n1").LastIndex
 		requireOK(t, c.do("n1", c.changeOf("+n4")))

@@ -205,8 +205,8 @@ func TestBacklog_NodesServeStaleReads(t *testing.T) {
 
 func TestBacklog_StalenessBoundHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "while committed entries are waiting to be applied, no read is staler than the bound "+
-			"reported in its response").
+		must := rule.New(t, "while an established leader or a follower has committed entries left to apply, "+
+			"no read is staler than the bound reported in its response").
 			Given("n1", "leads, and has a backlog").
 			Given("n3", "has restarted, and replays its log while heartbeats keep arriving")
 		c := newBacklog(t)
@@ -237,6 +237,27 @@ func TestBacklog_StalenessBoundHolds(t *testing.T) {
 
 		require.True(t, c.node("n1").state().hasBacklog(), "this test needs n1 to have a backlog")
 		require.True(t, c.node("n3").state().hasBacklog(), "this test needs n3 to be in the middle of its replay")
+	})
+
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a follower's staleness bound covers the committed entries that it has yet to apply").
+			Given("n3", "was up to date, but applies new entries more slowly than the leader")
+		c := newCluster(t, 3)
+		c.waitForHeartbeat()
+		c.node("n3").applySlowly()
+		n := c.node("n1")
+		for range replayBatches / 4 {
+			n.locked(func() { n.core.Propose(slowCommand) })
+		}
+		c.put("n1", "x", "1")
+
+		const age = 5 * batchTime
+		time.Sleep(age)
+		resp := c.do("n3", staleGet("x"))
+
+		requireOK(must, resp)
+		require.Nil(t, resp.Value, "this test needs n3 to lack the write")
+		require.GreaterOrEqual(must, time.Duration(*resp.StalenessMS)*time.Millisecond, age, "n3's bound")
 	})
 }
 
