@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,10 +38,17 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 		sender.Go(func() { sendRandomBytes(t.Context(), l) })
 
 		h := linear.NewHistory()
-		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, to cause contention
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1} // few keys, to cause contention
+		var connections atomic.Int32
+		w.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			connections.Add(1)
+			conn, err := l.Dial(ctx, network, addr)
+			return pacedConn{conn}, err
+		}
 		require.NoError(t, w.Drive(t.Context(), h, addr))
 
 		linear.Require(t, h)
+		require.EqualValues(t, w.Clients+1, connections.Load(), "one for each client, and one for the final reads")
 	})
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -78,6 +79,15 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), self, args...)
 	cmd.Env = append(os.Environ(), "LAB_CHILD=1")
 	return cmd
+}
+
+// A pacedConn pauses before each write. Otherwise its client could finish before any virtual time has passed, and so
+// before sendRandomBytes has sent much.
+type pacedConn struct{ net.Conn }
+
+func (c pacedConn) Write(b []byte) (int, error) {
+	time.Sleep(200 * time.Microsecond)
+	return c.Conn.Write(b)
 }
 
 // sendRandomBytes repeatedly connects and sends random bytes mixed with fragments of requests, until ctx is done.

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,10 +41,17 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 		sender.Go(func() { sendRandomBytes(t.Context(), l) })
 
 		h := linear.NewHistory()
-		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1, Dial: l.Dial} // few keys, to cause contention
+		w := linear.Workload{Clients: 8, Ops: 20, Keys: 5, Seed: 1} // few keys, to cause contention
+		var connections atomic.Int32
+		w.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			connections.Add(1)
+			conn, err := l.Dial(ctx, network, addr)
+			return pacedConn{conn}, err
+		}
 		require.NoError(t, w.Drive(t.Context(), h, addr))
 
 		linear.Require(t, h)
+		require.EqualValues(t, w.Clients+1, connections.Load(), "one for each client, and one for the final reads")
 	})
 }
 
@@ -192,7 +201,8 @@ func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {
 }
 
 func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
-	rule.Is(t, "while a follower catches up on 100,000 entries, write throughput stays above two thirds of normal")
+	rule.Is(t, "a follower catches up on 100,000 entries, and in the three seconds after it returns, write "+
+		"throughput averages more than two thirds of normal")
 	soak.Only(t)
 
 	l := labtest.Start(t, lab.Options{Stage: stage, Nodes: 3, Direct: true})
@@ -224,7 +234,7 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 
 		// The nodes share one machine, so two of them are faster than three. Only a rate with all three is comparable.
 		normal := writesPerSecond(3 * time.Second)
-		t.Logf("%.0f writes a second while n3 caught up, and %.0f afterwards", during, normal)
+		t.Logf("%.0f writes a second after n3 returned, and %.0f later", during, normal)
 		ratios = append(ratios, during/normal)
 	}
 

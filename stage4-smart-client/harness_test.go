@@ -158,6 +158,15 @@ func freeName(t *testing.T) (name, addr string) {
 	return "", ""
 }
 
+// A pacedConn pauses before each write. Otherwise its client could finish before any virtual time has passed, and so
+// before sendRandomBytes has sent much.
+type pacedConn struct{ net.Conn }
+
+func (c pacedConn) Write(b []byte) (int, error) {
+	time.Sleep(200 * time.Microsecond)
+	return c.Conn.Write(b)
+}
+
 // sendRandomBytes repeatedly connects and sends random bytes mixed with fragments of requests, until ctx is done.
 func sendRandomBytes(ctx context.Context, l *lab.Lab) {
 	r := rand.New(rand.NewPCG(1, 0))

@@ -154,6 +154,15 @@ func freeName(t *testing.T) (name, addr string) {
 	return "", ""
 }
 
+// A pacedConn pauses before each write. Otherwise its client could finish before any virtual time has passed, and so
+// before sendRandomBytes has sent much.
+type pacedConn struct{ net.Conn }
+
+func (c pacedConn) Write(b []byte) (int, error) {
+	time.Sleep(200 * time.Microsecond)
+	return c.Conn.Write(b)
+}
+
 // sendRandomBytes repeatedly connects and sends random bytes mixed with fragments of requests, until ctx is done.
 func sendRandomBytes(ctx context.Context, l *lab.Lab) {
 	r := rand.New(rand.NewPCG(1, 0))
@@ -394,6 +403,7 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 
 	h := linear.NewHistory()
 	var clients sync.WaitGroup
+	t.Cleanup(clients.Wait)
 	for n := range 4 {
 		c := newClient(l)
 		clients.Go(func() {
@@ -413,6 +423,11 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 		})
 	}
 
+	// This client is idle during each change, so a leader that is leaving has no chance to redirect it.
+	occasional := newClient(l)
+	defer occasional.Close()
+	require.NoError(t, occasional.Put(t.Context(), "changed", "nothing"))
+
 	for _, command := range changes {
 		require.NotContains(t, do(t, l, command), "error", command)
 
@@ -426,6 +441,7 @@ func requireMembershipChanges(t *testing.T, changes ...string) {
 		for _, id := range removed {
 			do(t, l, "kill "+id)
 		}
+		require.NoError(t, occasional.Put(t.Context(), "changed", command), "after %s", command)
 	}
 
 	cancel()
