@@ -22,6 +22,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/fake/seeded"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/raft"
@@ -36,6 +37,7 @@ const reconnectTime = 2 * time.Second
 // unless the test makes it fail.
 type cluster struct {
 	t       testing.TB
+	random  *seeded.Generators
 	network memnet.Network
 	members []members.Member
 	disks   map[string]*memdisk.Disk
@@ -61,11 +63,22 @@ func newCluster(t testing.TB, size int) *cluster {
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t testing.TB, size int) *cluster {
-	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}, links: map[string]fault{}}
+	return newSeeded(t, rand.Uint64(), size)
+}
+
+// newSeeded is like newFollowers, but the seed determines the random numbers that the nodes and their disks are given.
+func newSeeded(t testing.TB, seed uint64, size int) *cluster {
+	c := &cluster{
+		t:      t,
+		random: seeded.New(seed),
+		nodes:  map[string]*Node{},
+		disks:  map[string]*memdisk.Disk{},
+		links:  map[string]fault{},
+	}
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = memdisk.New(rand.Uint64())
+		c.disks[id] = memdisk.New(c.random.For("disk", id).Uint64())
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -85,7 +98,7 @@ func (c *cluster) start(id string) *Node {
 		Files:      c.disks[id],
 		Logf:       c.logf(id),
 		Dial:       c.dialer(id),
-		Random:     rand.IntN,
+		Random:     c.random.IntNFor(id),
 		PeerAddr:   id + ":7100",
 		ClientAddr: id + ":7000",
 	})

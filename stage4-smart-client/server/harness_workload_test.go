@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"syscall"
@@ -34,13 +35,17 @@ type recorder struct {
 	unknown bool   // whether a write has had an unknown outcome
 }
 
-func (c *chaos) newClient() *client.Client {
+func (c *chaos) newClient(name string) *client.Client {
 	var servers []string
 	for _, m := range c.members {
 		servers = append(servers, m.Client)
 	}
 	lossy := client.New(servers...)
-	lossy.Dial = c.dialLossy
+	lossy.Random = c.random.IntNFor(name)
+	lossy.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := c.network.DialContext(ctx, network, addr)
+		return lossyConn{Conn: conn, c: c, link: name + ">" + addr}, err
+	}
 	c.t.Cleanup(lossy.Close)
 	return lossy
 }
@@ -50,7 +55,7 @@ func (c *chaos) startClients() (wait func() []*recorder) {
 	var recorders []*recorder
 	var working sync.WaitGroup
 	for number := range 8 {
-		r := &recorder{chaos: c, client: c.newClient(), number: number}
+		r := &recorder{chaos: c, client: c.newClient(fmt.Sprint("c", number)), number: number}
 		recorders = append(recorders, r)
 		working.Go(r.work)
 	}
@@ -62,22 +67,23 @@ func (c *chaos) startClients() (wait func() []*recorder) {
 }
 
 func (r *recorder) work() {
+	random := r.random.For("calls", r.number)
 	for r.faulty.Err() == nil {
-		if r.randomCall() == nil && r.faulty.Err() == nil {
+		if r.randomCall(random) == nil && r.faulty.Err() == nil {
 			r.completed.Add(1)
 		}
-		time.Sleep(r.upTo(100 * time.Millisecond))
+		time.Sleep(upTo(random, 100*time.Millisecond))
 	}
 }
 
 // randomCall makes one random call. Some clients only read, so that reads continue while writes are stuck.
-func (r *recorder) randomCall() error {
-	key := chaosKeys[r.intN(len(chaosKeys))]
-	timeout := r.upTo(2 * time.Second)
+func (r *recorder) randomCall(random *rand.Rand) error {
+	key := chaosKeys[random.IntN(len(chaosKeys))]
+	timeout := upTo(random, 2*time.Second)
 	switch {
-	case r.number%4 == 0 || r.chance(20):
-		return r.staleRead(key, uint64(r.intN(500)), timeout)
-	case r.chance(30):
+	case r.number%4 == 0 || chance(random, 20):
+		return r.staleRead(key, uint64(random.IntN(500)), timeout)
+	case chance(random, 30):
 		return r.write(linear.Put, key, timeout)
 	default:
 		return r.write(linear.Append, key, timeout)
@@ -173,19 +179,17 @@ func recorded(resp api.Response) (r linear.Response) {
 // A lossyConn is a client's end of a connection. Until the faults end, it loses responses and delays requests.
 type lossyConn struct {
 	net.Conn
-	c *chaos
+	c    *chaos
+	link string
 }
 
-func (c *chaos) dialLossy(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := c.network.DialContext(ctx, network, addr)
-	return lossyConn{conn, c}, err
+func (l lossyConn) fails(random *rand.Rand) bool {
+	return l.c.faulty.Err() == nil && chance(random, 10)
 }
-
-func (l lossyConn) fails() bool { return l.c.faulty.Err() == nil && l.c.chance(10) }
 
 func (l lossyConn) Read(b []byte) (int, error) {
 	n, err := l.Conn.Read(b)
-	if l.fails() {
+	if l.fails(l.c.random.For("responses", l.link)) {
 		return 0, syscall.ECONNRESET
 	}
 	return n, err
@@ -194,11 +198,12 @@ func (l lossyConn) Read(b []byte) (int, error) {
 // Write sometimes reports a broken connection but delivers the request later anyway, possibly long after the client has
 // retried.
 func (l lossyConn) Write(b []byte) (int, error) {
-	if !l.fails() {
+	random := l.c.random.For("requests", l.link)
+	if !l.fails(random) {
 		return l.Conn.Write(b)
 	}
 	late := bytes.Clone(b)
-	time.AfterFunc(l.c.upTo(2*time.Second), func() {
+	time.AfterFunc(upTo(random, 2*time.Second), func() {
 		if conn, err := l.c.network.DialContext(l.c.t.Context(), "mem", l.RemoteAddr().String()); err == nil {
 			conn.Write(late)
 			conn.Close()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math/rand/v2"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,19 +31,15 @@ type chaos struct {
 	endFaults context.CancelFunc
 	isolated  map[string]bool
 	badDisks  map[string]bool // nodes whose disks have lost power or are about to
-
-	randomMu sync.Mutex
-	random   *rand.Rand
 }
 
 // newChaos starts three or five nodes, depending on the seed. It doesn't wait for the cluster to be ready.
 func newChaos(t *testing.T, seed uint64) *chaos {
 	c := &chaos{
-		cluster:  newFollowers(t, 3+2*int(seed%2), withElections, withSnapshots(2000)),
+		cluster:  newSeeded(t, seed, 3+2*int(seed%2), withElections, withSnapshots(2000)),
 		history:  linear.NewHistory(),
 		isolated: map[string]bool{},
 		badDisks: map[string]bool{},
-		random:   rand.New(rand.NewPCG(seed, 0)),
 	}
 	c.faulty, c.endFaults = context.WithCancel(t.Context())
 	c.watch(c.repeat)
@@ -72,11 +67,11 @@ func (c *chaos) slowDisk(id string, percent int) {
 	n := c.node(id)
 	c.disks[id].SetFault(func(op memdisk.Op, _ string) error {
 		if op == memdisk.Sync || op == memdisk.SyncDir {
-			time.Sleep(c.upTo(maxSync))
+			time.Sleep(upTo(c.random.For("fsync", id), maxSync))
 		}
 
 		closed := n.Context().Err() != nil
-		unlucky := c.chance(percent)
+		unlucky := chance(c.random.For("power", id), percent)
 		if closed || unlucky && c.faulty.Err() == nil {
 			return memdisk.ErrPowerFailure
 		}
@@ -88,30 +83,27 @@ func (c *chaos) slowDisk(id string, percent int) {
 func (c *chaos) crash(id string) {
 	keeps := []memdisk.Keep{memdisk.Nothing, memdisk.Some, memdisk.All}
 	c.node(id).Close()
-	c.disks[id].Restart(keeps[c.intN(len(keeps))])
+	c.disks[id].Restart(keeps[c.random.For("crash", id).IntN(len(keeps))])
 	c.cluster.crash(id)
 }
 
-func (c *chaos) intN(n int) int {
-	c.randomMu.Lock()
-	defer c.randomMu.Unlock()
-	return c.random.IntN(n)
+func chance(random *rand.Rand, percent int) bool { return random.IntN(100) < percent }
+
+func upTo(random *rand.Rand, d time.Duration) time.Duration {
+	return time.Duration(random.Int64N(int64(d)))
 }
 
-func (c *chaos) chance(percent int) bool { return c.intN(100) < percent }
-
-func (c *chaos) upTo(d time.Duration) time.Duration { return time.Duration(c.intN(int(d))) }
-
-func (c *chaos) anyNode() string { return c.members[c.intN(len(c.members))].ID }
+func (c *chaos) anyNode(random *rand.Rand) string { return c.members[random.IntN(len(c.members))].ID }
 
 // repeat delivers a delayed duplicate of some messages.
 func (c *chaos) repeat(link string, lines []byte) {
-	if !c.chance(10) {
+	random := c.random.For("duplicates", link)
+	if !chance(random, 10) {
 		return
 	}
 	from, to, _ := strings.Cut(link, ">")
 	lines = bytes.Clone(lines)
-	time.AfterFunc(c.upTo(2*time.Second), func() {
+	time.AfterFunc(upTo(random, 2*time.Second), func() {
 		if n := c.node(to); n != nil {
 			for line := range bytes.Lines(lines) {
 				n.deliver(from, bytes.TrimSpace(line))
@@ -158,9 +150,11 @@ func (c *chaos) startAll() {
 // injectFaults injects random faults for three seconds, or for up to 20 if the clients have completed too few calls.
 func (c *chaos) injectFaults() {
 	defer c.endFaults()
-	for begin := time.Now(); time.Since(begin) < 20*time.Second; {
-		c.injectFault()
-		time.Sleep(c.upTo(150 * time.Millisecond))
+	begin := time.Now()
+	for step := 0; time.Since(begin) < 20*time.Second; step++ {
+		// How many numbers a fault draws depends on the cluster's state, which must not affect the later faults.
+		c.injectFault(c.random.For("fault", step))
+		time.Sleep(upTo(c.random.For("pause"), 150*time.Millisecond))
 		if time.Since(begin) > 3*time.Second && c.completed.Load() >= 80 {
 			return
 		}
@@ -168,18 +162,19 @@ func (c *chaos) injectFaults() {
 }
 
 // injectFault randomly either injects one fault or repairs existing faults.
-func (c *chaos) injectFault() {
-	id := c.anyNode()
-	if leader := c.leader(); leader != "" && c.chance(50) {
+func (c *chaos) injectFault(random *rand.Rand) {
+	id := c.anyNode(random)
+	hitsLeader := chance(random, 50)
+	if leader := c.leader(); leader != "" && hitsLeader {
 		id = leader
 	}
-	other := c.anyNode()
+	other := c.anyNode(random)
 	n := c.node(id)
 	spare := len(c.connected()) > len(c.members)/2+1
-	switch c.intN(7) {
+	switch random.IntN(7) {
 	case 0, 1:
 		if !c.isolated[id] && !c.isolated[other] {
-			c.setFault(fault{cut: c.chance(50), delay: c.upTo(300 * time.Millisecond)}, id+">"+other)
+			c.setFault(fault{cut: chance(random, 50), delay: upTo(random, 300*time.Millisecond)}, id+">"+other)
 		}
 	case 2:
 		if spare {
@@ -192,7 +187,7 @@ func (c *chaos) injectFault() {
 		}
 	case 4:
 		if n != nil {
-			go n.locked(func() { time.Sleep(c.upTo(300 * time.Millisecond)) })
+			go n.locked(func() { time.Sleep(upTo(random, 300*time.Millisecond)) })
 		}
 	case 5:
 		c.startAll()

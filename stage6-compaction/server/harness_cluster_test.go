@@ -22,6 +22,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/fake/seeded"
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage6-compaction/api"
 	"raftworkbook/stage6-compaction/raft"
@@ -39,6 +40,7 @@ const reconnectTime = 2 * time.Second
 // unless the test makes it fail.
 type cluster struct {
 	t       testing.TB
+	random  *seeded.Generators
 	network memnet.Network
 	members []members.Member
 	disks   map[string]*memdisk.Disk
@@ -81,8 +83,14 @@ func withSnapshots(bytes int64) func(*Config) { return func(c *Config) { c.Snaps
 
 // newFollowers starts nodes without a leader.
 func newFollowers(t testing.TB, size int, options ...func(*Config)) *cluster {
+	return newSeeded(t, rand.Uint64(), size, options...)
+}
+
+// newSeeded is like newFollowers, but the seed determines the random numbers that the nodes and their disks are given.
+func newSeeded(t testing.TB, seed uint64, size int, options ...func(*Config)) *cluster {
 	c := &cluster{
 		t:       t,
+		random:  seeded.New(seed),
 		nodes:   map[string]*Node{},
 		disks:   map[string]*memdisk.Disk{},
 		links:   map[string]fault{},
@@ -91,7 +99,7 @@ func newFollowers(t testing.TB, size int, options ...func(*Config)) *cluster {
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
-		c.disks[id] = memdisk.New(rand.Uint64())
+		c.disks[id] = memdisk.New(c.random.For("disk", id).Uint64())
 	}
 	for _, m := range c.members {
 		c.start(m.ID)
@@ -105,7 +113,7 @@ func (c *cluster) start(id string) *Node {
 	l, err := c.network.Listen(id + ":7100")
 	require.NoError(c.t, err)
 	config := Config{ID: id, Members: c.members, Data: "data", Files: c.disks[id], Logf: c.logf(id), Dial: c.dialer(id),
-		Random: rand.IntN, Tick: time.Tick,
+		Random: c.random.IntNFor(id), Tick: time.Tick,
 		Heartbeat: heartbeat, Election: time.Hour, SnapshotBytes: 1 << 30}
 	config.PeerAddr = id + ":7100"
 	config.ClientAddr = id + ":7000"

@@ -3,13 +3,12 @@ package inmem
 import (
 	"context"
 	"fmt"
-	"hash/fnv"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
 
+	"raftworkbook/common/fake/seeded"
 	"raftworkbook/common/lab/machine"
 	"raftworkbook/common/node/host"
 )
@@ -24,6 +23,7 @@ const minLag = 100 * time.Microsecond
 type process struct {
 	machine *Machine
 	command machine.Command
+	random  func(n int) int
 
 	// lag differs between processes so that two of them rarely act at the same instant, when their order would be
 	// nondeterministic.
@@ -39,16 +39,15 @@ type process struct {
 	exit    machine.Exit
 	open    map[io.Closer]bool // resources to close when the process ends
 	tickers map[*time.Ticker]time.Duration
-	randoms map[int]*rand.Rand
 }
 
 func newProcess(m *Machine, c machine.Command) *process {
 	p := &process{
 		machine: m,
 		command: c,
+		random:  seeded.New(m.seed).IntNFor(c.Name),
 		open:    map[io.Closer]bool{},
 		tickers: map[*time.Ticker]time.Duration{},
-		randoms: map[int]*rand.Rand{},
 	}
 	p.life, p.end = context.WithCancel(context.Background())
 	p.lag = minLag + time.Duration(p.random(int(minLag)))
@@ -87,20 +86,6 @@ func (p *process) getenv(name string) string {
 		}
 	}
 	return ""
-}
-
-// random returns a number in [0, n). It uses a separate generator for each process name and each n, so a node's
-// election timeouts don't depend on which other numbers its goroutines have drawn.
-func (p *process) random(n int) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-
-	if p.randoms[n] == nil {
-		key := fnv.New64a()
-		fmt.Fprintln(key, p.command.Name, n)
-		p.randoms[n] = rand.New(rand.NewPCG(p.machine.seed, key.Sum64()))
-	}
-	return p.randoms[n].IntN(n)
 }
 
 func (p *process) tick(interval time.Duration) <-chan time.Time {
