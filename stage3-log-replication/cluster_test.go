@@ -19,6 +19,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/soak"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/inmem"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 )
@@ -68,9 +69,13 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
-	rule.Is(t, "writes stay linearizable while nodes crash, pause and get isolated at random")
+	rule.Is(t, "writes stay linearizable while nodes fail, messages get lost and the leader changes")
 
-	synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, 1, 30) })
+	for _, f := range faults {
+		t.Run(f.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireLinearizable(t, inmem.Seed(), f) })
+		})
+	}
 }
 
 // Long tests that only run under "make soak".
@@ -148,7 +153,7 @@ func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 	for i := range uint64(100) {
 		seed := soak.FirstSeed() + i
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+			synctest.Test(t, func(t *testing.T) { requireLinearizable(t, seed, manyFaults(seed)...) })
 		})
 	}
 }

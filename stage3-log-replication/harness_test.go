@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,7 +18,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
@@ -201,97 +199,4 @@ func keepWriting(t *testing.T, l *lab.Lab) *atomic.Int64 {
 		})
 	}
 	return &writes
-}
-
-// A faultInjector crashes, pauses and isolates nodes at random.
-type faultInjector struct {
-	*lab.Lab
-	t    *testing.T
-	rand *rand.Rand
-	undo []string // the lab commands that undo the current faults
-}
-
-// inject picks a random set of nodes, possibly all of them, and injects one fault into each.
-func (f *faultInjector) inject() {
-	nodes := f.Nodes()
-	f.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	for _, n := range nodes[:1+f.rand.IntN(len(nodes))] {
-		faults := []struct{ do, undo string }{
-			{"kill ", "restart " + n.ID},
-			{"pause ", "resume " + n.ID},
-			{"isolate ", "heal"},
-		}
-		fault := faults[f.rand.IntN(len(faults))]
-		do(f.t, f.Lab, fault.do+n.ID)
-		f.undo = append(f.undo, fault.undo)
-	}
-}
-
-// heal ends all faults and waits until the cluster accepts a write.
-func (f *faultInjector) heal() {
-	do(f.t, f.Lab, f.undo...)
-	f.undo = nil
-	f.failover()
-
-	require.Eventually(f.t, func() bool {
-		answer, err := f.Run(context.Background(), "put healed yes")
-		return err == nil && answer == "ok"
-	}, 30*time.Second, 10*time.Millisecond)
-}
-
-// failover does what an operator would: if there's no leader, it makes the node with the most up-to-date log the
-// leader.
-func (f *faultInjector) failover() {
-	for line := range strings.Lines(do(f.t, f.Lab, "status")) {
-		if strings.Fields(line)[2] == "leader" {
-			return
-		}
-	}
-
-	var best string
-	var last []int // term and index
-	for _, n := range f.Nodes() {
-		var term, index int
-		fmt.Sscanf(do(f.t, f.Lab, "log "+n.ID+" 1"), "%d@%d", &index, &term)
-		if best == "" || slices.Compare([]int{term, index}, last) > 0 {
-			best = n.ID
-			last = []int{term, index}
-		}
-	}
-	do(f.t, f.Lab, "lead "+best)
-}
-
-// duringFaults runs work on a cluster while faults are injected.
-func duringFaults(t *testing.T, seed uint64, work func(l *lab.Lab)) {
-	l, _ := startLab(t)
-	f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
-	f.inject() // before starting the work, which might otherwise finish without any faults
-
-	var working sync.WaitGroup
-	defer working.Wait()
-	ctx, done := context.WithCancel(t.Context())
-	working.Go(func() {
-		defer done()
-		work(l)
-	})
-	for {
-		time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes longer than the nodes' timeouts
-		f.heal()
-		if ctx.Err() != nil {
-			break
-		}
-		f.inject()
-	}
-}
-
-// requireLinearizableDuringFaults runs six clients with ops operations each while injecting faults, and checks that the
-// history is linearizable.
-func requireLinearizableDuringFaults(t *testing.T, seed uint64, ops int) {
-	h := linear.NewHistory()
-	duringFaults(t, seed, func(l *lab.Lab) {
-		w := linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, CASReads: true, Timeout: 10 * time.Second}
-		w.Dial = l.Dial
-		require.NoError(t, w.Drive(t.Context(), h, l.Servers()...))
-	})
-	linear.Require(t, h)
 }

@@ -3,14 +3,12 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,13 +18,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftworkbook/common/check/linear"
 	"raftworkbook/common/lab"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/host"
-	"raftworkbook/stage4-smart-client/api"
 	"raftworkbook/stage4-smart-client/client"
 )
 
@@ -214,150 +210,10 @@ func keepWriting(t *testing.T, l *lab.Lab) *atomic.Int64 {
 	return &writes
 }
 
-// A faultInjector crashes, pauses and isolates nodes at random.
-type faultInjector struct {
-	*lab.Lab
-	t    *testing.T
-	rand *rand.Rand
-	undo []string // the lab commands that undo the current faults
-}
-
-// inject picks a random set of nodes, possibly all of them, and injects one fault into each.
-func (f *faultInjector) inject() {
-	nodes := f.Nodes()
-	f.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	for _, n := range nodes[:1+f.rand.IntN(len(nodes))] {
-		faults := []struct{ do, undo string }{
-			{"kill ", "restart " + n.ID},
-			{"pause ", "resume " + n.ID},
-			{"isolate ", "heal"},
-		}
-		fault := faults[f.rand.IntN(len(faults))]
-		do(f.t, f.Lab, fault.do+n.ID)
-		f.undo = append(f.undo, fault.undo)
-	}
-}
-
-// heal ends all faults and waits until the cluster accepts a write.
-func (f *faultInjector) heal() {
-	do(f.t, f.Lab, f.undo...)
-	f.undo = nil
-	f.failover()
-
-	require.Eventually(f.t, func() bool {
-		answer, err := f.Run(context.Background(), "put healed yes")
-		return err == nil && answer == "ok"
-	}, 30*time.Second, 10*time.Millisecond)
-}
-
-// failover does what an operator would: if there's no leader, it makes the node with the most up-to-date log the
-// leader.
-func (f *faultInjector) failover() {
-	for line := range strings.Lines(do(f.t, f.Lab, "status")) {
-		if strings.Fields(line)[2] == "leader" {
-			return
-		}
-	}
-
-	var best string
-	var last []int // term and index
-	for _, n := range f.Nodes() {
-		var term, index int
-		fmt.Sscanf(do(f.t, f.Lab, "log "+n.ID+" 1"), "%d@%d", &index, &term)
-		if best == "" || slices.Compare([]int{term, index}, last) > 0 {
-			best = n.ID
-			last = []int{term, index}
-		}
-	}
-	do(f.t, f.Lab, "lead "+best)
-}
-
-// duringFaults runs work on a cluster while faults are injected.
-func duringFaults(t *testing.T, seed uint64, work func(l *lab.Lab)) {
-	l, _ := startLab(t)
-	f := faultInjector{Lab: l, t: t, rand: rand.New(rand.NewPCG(seed, 0))}
-	f.inject() // before starting the work, which might otherwise finish without any faults
-
-	var working sync.WaitGroup
-	defer working.Wait()
-	ctx, done := context.WithCancel(t.Context())
-	working.Go(func() {
-		defer done()
-		work(l)
-	})
-	for {
-		time.Sleep(time.Duration(f.rand.IntN(500)) * time.Millisecond) // sometimes longer than the nodes' timeouts
-		f.heal()
-		if ctx.Err() != nil {
-			break
-		}
-		f.inject()
-	}
-}
-
-// requireLinearizableDuringFaults runs six clients with ops operations each while injecting faults, and checks that the
-// history is linearizable.
-func requireLinearizableDuringFaults(t *testing.T, seed uint64, ops int) {
-	h := linear.NewHistory()
-	duringFaults(t, seed, func(l *lab.Lab) {
-		w := linear.Workload{Clients: 6, Ops: ops, Keys: 40, Seed: seed, CASReads: true, Timeout: 10 * time.Second}
-		w.Dial = l.Dial
-		require.NoError(t, w.Drive(t.Context(), h, l.Servers()...))
-	})
-	linear.Require(t, h)
-}
-
 // newClient returns a client for an in-memory lab.
 func newClient(l *lab.Lab) *client.Client {
 	c := client.New(l.Servers()...)
 	c.Dial = l.Dial
 	c.Random = func(n int) int { return n / 2 } // makes the backoff deterministic
 	return c
-}
-
-// requireExactlyOnce runs clients that each append unique markers to their own key while faults are injected. It then
-// checks how often each marker appears.
-func requireExactlyOnce(t *testing.T, seed uint64, appends int) {
-	duringFaults(t, seed, func(l *lab.Lab) {
-		var clients sync.WaitGroup
-		for n := range 8 {
-			clients.Go(func() {
-				c := newClient(l)
-				defer c.Close()
-				key := fmt.Sprint("marks", n)
-
-				errs := make([]error, appends)
-				for i := range errs {
-					ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-					_, errs[i] = c.Append(ctx, key, fmt.Sprintf("%d,", i))
-					cancel()
-				}
-				require.Contains(t, errs, nil, "no append was acknowledged")
-
-				var marks string
-				require.Eventually(t, func() bool {
-					// After this write, no earlier one can still be applied.
-					_, err := c.Append(t.Context(), key, "end")
-					if err == nil {
-						marks, _, err = c.Get(t.Context(), key)
-					}
-					return err == nil
-				}, time.Minute, time.Millisecond)
-
-				for i, err := range errs {
-					count := strings.Count(","+marks, fmt.Sprintf(",%d,", i))
-					var e *api.Error
-					switch {
-					case err == nil:
-						require.Equal(t, 1, count, "append %d was acknowledged", i)
-					case errors.As(err, &e) && e.Definite():
-						require.Zero(t, count, "append %d: %v", i, err)
-					default:
-						require.LessOrEqual(t, count, 1, "append %d: %v", i, err)
-					}
-				}
-			})
-		}
-		clients.Wait()
-	})
 }

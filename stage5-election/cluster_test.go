@@ -19,6 +19,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/check/soak"
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/inmem"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 )
@@ -68,15 +69,23 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
-	rule.Is(t, "reads and writes stay linearizable while nodes crash, pause and get isolated at random (§8)")
+	rule.Is(t, "reads and writes stay linearizable while nodes fail, messages get lost and the leader changes (§8)")
 
-	synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, 1, 30) })
+	for _, f := range faults {
+		t.Run(f.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireLinearizable(t, inmem.Seed(), f) })
+		})
+	}
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "under random faults, acknowledged appends are applied once, and rejected ones not at all (D§6.3)")
+	rule.Is(t, "during faults, acknowledged appends are applied once, and rejected ones not at all (D§6.3)")
 
-	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, 2, 15) })
+	for _, f := range faults {
+		t.Run(f.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, inmem.Seed(), f) })
+		})
+	}
 }
 
 func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
@@ -212,7 +221,7 @@ func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 	for i := range uint64(100) {
 		seed := soak.FirstSeed() + i
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { requireLinearizableDuringFaults(t, seed, 200) })
+			synctest.Test(t, func(t *testing.T) { requireLinearizable(t, seed, manyFaults(seed)...) })
 		})
 	}
 }
@@ -221,7 +230,12 @@ func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
 	rule.Is(t, "across thousands of appends under random faults, none is lost or applied twice (D§6.3)")
 	soak.Only(t)
 
-	synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, soak.FirstSeed()+3, 5_000) })
+	for i := range uint64(30) {
+		seed := soak.FirstSeed() + i
+		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { requireExactlyOnce(t, seed, manyFaults(seed)...) })
+		})
+	}
 }
 
 func TestSoak_LeaderIsStableWithoutFaults(t *testing.T) {

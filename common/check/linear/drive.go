@@ -17,6 +17,9 @@ import (
 // retryPause is how long a client waits after a rejected request before it tries the next server.
 const retryPause = 5 * time.Millisecond
 
+// readerPause is how long a reader waits before each get.
+const readerPause = 20 * time.Millisecond
+
 // A Workload describes a set of clients that send random operations concurrently.
 type Workload struct {
 	Clients, Ops, Keys int // each client sends Ops operations in sequence, each on a random key
@@ -29,6 +32,10 @@ type Workload struct {
 	Seed uint64
 	// Until, if not nil, keeps the clients running beyond Ops operations until the channel is closed.
 	Until <-chan struct{}
+	// Readers adds a client for each server that sends gets to that server alone, until Until is closed.
+	Readers bool
+	// MaxStalenessMS, if not nil, allows the readers' gets to be stale. Each must be as fresh as its response reports.
+	MaxStalenessMS *uint64
 	// Dial connects to a server. If it's nil, the clients use plain TCP.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -51,6 +58,12 @@ func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error 
 			c.sendOps(ctx, rand.New(rand.NewPCG(w.Seed, uint64(n))))
 			completed.Add(int64(c.completed))
 		})
+	}
+	if w.Readers {
+		for n := range addrs {
+			reader := client{Workload: w, history: h, number: w.Clients + 2 + n, addrs: addrs, server: n}
+			clients.Go(func() { reader.keepReading(ctx) })
+		}
 	}
 	clients.Wait()
 
@@ -84,13 +97,39 @@ type client struct {
 	completed int // attempts that a server executed and responded to
 }
 
-// sendOps sends the client's operations. It stops early if it has to give up on an operation.
+// sendOps sends the client's operations. It stops early if it has to give up on an operation, unless Until is still
+// open: the faults that follow an outage need clients too.
 func (c *client) sendOps(ctx context.Context, random *rand.Rand) {
 	defer c.disconnect()
 	for sent := 0; sent < c.Ops || c.keepGoing(); sent++ {
 		ok := c.do(ctx, c.randomOp(random))
-		if !ok {
+		if ctx.Err() != nil || !ok && !c.keepGoing() {
 			return
+		}
+	}
+}
+
+// keepReading reads one key after another from the client's server, even if that server keeps refusing.
+func (c *client) keepReading(ctx context.Context) {
+	defer c.disconnect()
+	for n := 0; c.keepGoing() && ctx.Err() == nil; n++ {
+		time.Sleep(readerPause)
+		key := keyName(n % c.Keys)
+		call := c.history.Begin(Op{Client: c.number, Kind: Get, Key: key})
+		response, err := c.send(ctx, wire.Request{Op: string(Get), Key: key, MaxStalenessMS: c.MaxStalenessMS})
+
+		switch {
+		case errors.As(err, new(*wire.Error)):
+			call.Failed()
+		case err != nil:
+			call.Failed() // a get has no effect, so it doesn't matter whether the server executed it
+			c.disconnect()
+		case c.MaxStalenessMS == nil:
+			call.Return(recorded(response))
+		case response.StalenessMS == nil:
+			call.Failed() // the response makes no claim that we could check
+		default:
+			call.ReturnStale(recorded(response), time.Duration(*response.StalenessMS)*time.Millisecond)
 		}
 	}
 }
@@ -163,17 +202,17 @@ func (c *client) attempt(ctx context.Context, op Op) (failed bool) {
 		op.Expect = new("no value")
 	}
 
+	request := wire.Request{Op: string(op.Kind), Key: op.Key, Expect: op.Expect}
+	if op.Kind != Get && op.Kind != Delete {
+		request.Value = &op.Value
+	}
+
 	call := c.history.Begin(op)
-	response, err := c.send(ctx, op)
+	response, err := c.send(ctx, request)
 	if err == nil {
 		c.completed++
 		c.lastRead = valueOf(response.Value)
-		call.Return(Response{
-			Found:   valueOf(response.Found),
-			Value:   valueOf(response.Value),
-			Swapped: valueOf(response.Swapped),
-			Length:  valueOf(response.Length),
-		})
+		call.Return(recorded(response))
 		return false
 	}
 
@@ -196,7 +235,7 @@ func (w Workload) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return w.Dial(ctx, "tcp", addr)
 }
 
-func (c *client) send(ctx context.Context, op Op) (wire.Response, error) {
+func (c *client) send(ctx context.Context, request wire.Request) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 
@@ -208,10 +247,6 @@ func (c *client) send(ctx context.Context, op Op) (wire.Response, error) {
 		c.conn = wire.New(conn)
 	}
 
-	request := wire.Request{Op: string(op.Kind), Key: op.Key, Expect: op.Expect}
-	if op.Kind != Get && op.Kind != Delete {
-		request.Value = &op.Value
-	}
 	return c.conn.Do(ctx, request)
 }
 
@@ -232,6 +267,16 @@ func (c *client) disconnect() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
+	}
+}
+
+// recorded converts a response to the form that the history stores.
+func recorded(response wire.Response) Response {
+	return Response{
+		Found:   valueOf(response.Found),
+		Value:   valueOf(response.Value),
+		Swapped: valueOf(response.Swapped),
+		Length:  valueOf(response.Length),
 	}
 }
 

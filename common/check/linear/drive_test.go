@@ -2,6 +2,7 @@ package linear
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -131,6 +132,7 @@ func TestDrive_DoesNotRetryUnknownOutcome(t *testing.T) {
 	require.True(t, c.do(t.Context(), getK))
 	count := outcomes(c.history)
 	require.Equal(t, 1, count.unknown)
+	require.Equal(t, 1, c.history.Unknowns())
 	require.Equal(t, 1, count.returned)
 	require.Empty(t, s.values)
 }
@@ -220,4 +222,57 @@ func TestDrive_GoesOnUntilTold(t *testing.T) {
 
 	c.sendOps(t.Context(), rand.New(rand.NewPCG(1, 1)))
 	require.Equal(t, 5, c.attempts)
+}
+
+func TestDrive_OutlastsOutageUntilTold(t *testing.T) {
+	until := make(chan struct{})
+	dials := 0
+	c := newClient(t, -1, "down") // every operation is given up after one attempt
+	c.Keys = 1
+	c.Until = until
+	c.Dial = func(context.Context, string, string) (net.Conn, error) {
+		dials++
+		if dials == 5 {
+			close(until)
+		}
+		return nil, net.ErrClosed
+	}
+
+	c.sendOps(t.Context(), rand.New(rand.NewPCG(1, 1)))
+	require.Equal(t, 5, c.attempts)
+}
+
+func TestDrive_ReaderStaysWithItsServer(t *testing.T) {
+	const anHour = 3_600_000
+	for _, tt := range []struct {
+		name     string
+		allowed  *uint64
+		reported int
+		want     Verdict
+	}{
+		{"staleness isn't allowed", nil, anHour, Violation},
+		{"staleness is reported", new(uint64(anHour)), anHour, Linearizable},
+		{"staleness is underreported", new(uint64(anHour)), 0, Violation},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			until := make(chan struct{})
+			refused := false
+			stale := serve(t, func(r request) string {
+				if !refused {
+					refused = true
+					return reject(r, "not_leader", "127.0.0.1:1")
+				}
+				close(until)
+				return fmt.Sprintf(`{"id":%d,"ok":true,"found":false,"staleness_ms":%d}`, r.ID, tt.reported)
+			})
+			c := newClient(t, 10*time.Second, stale, "127.0.0.1:1")
+			c.Workload = Workload{Keys: 1, Timeout: c.Timeout, Until: until, MaxStalenessMS: tt.allowed}
+			c.history.Begin(Op{Kind: Put, Key: keyName(0), Value: "v"}).Return(Response{})
+
+			c.keepReading(t.Context())
+
+			require.Equal(t, 1, outcomes(c.history).failed)
+			require.Equal(t, tt.want, c.history.Check(10*time.Second).Verdict)
+		})
+	}
 }

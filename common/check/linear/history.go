@@ -11,6 +11,7 @@ import (
 	"math"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -44,7 +45,8 @@ type Response struct {
 
 // A History records operations. It's safe for concurrent use.
 type History struct {
-	now func() time.Duration
+	now      func() time.Duration
+	unknowns atomic.Int64
 
 	mu     sync.Mutex
 	times  []time.Duration // when each call and response was recorded, in order
@@ -70,6 +72,10 @@ func (h *History) Begin(op Op) *Call {
 	h.events = append(h.events, e)
 	return &Call{history: h, event: e}
 }
+
+// Unknowns returns the number of calls that have ended with [Call.Unknown]. A test can use it to show that its faults
+// interrupted some requests.
+func (h *History) Unknowns() int { return int(h.unknowns.Load()) }
 
 // tick records the current time and returns the next position in the history. Positions are even (2, 4, 6 and so on),
 // which lets ReturnStale insert a call between two of them. The caller must hold mu.
@@ -133,4 +139,4 @@ func (c *Call) Failed() {
 }
 
 // Unknown records that the operation may or may not take effect, now or later.
-func (c *Call) Unknown() {}
+func (c *Call) Unknown() { c.history.unknowns.Add(1) }
