@@ -96,8 +96,8 @@ func (all etcdMembers) addrs() string {
 	return strings.Join(addrs, ",")
 }
 
-// stopLeader is a conformance.Fault that stops etcd's leader permanently.
-func (all etcdMembers) stopLeader(t *testing.T) (repair func()) {
+// stopLeader stops etcd's leader permanently.
+func (all etcdMembers) stopLeader(t *testing.T) {
 	leads := func(m member) bool { return m.Server.Leader() == m.Server.MemberID() }
 	leader := -1
 	require.Eventually(t, func() bool {
@@ -106,7 +106,6 @@ func (all etcdMembers) stopLeader(t *testing.T) (repair func()) {
 	}, patience, 10*time.Millisecond)
 
 	all[leader].stop()
-	return func() {}
 }
 
 // A front is a node started with -engine etcd, running in its own lab.

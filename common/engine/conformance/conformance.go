@@ -37,7 +37,7 @@ type Cluster struct {
 	Stage int
 	// StaleGets is true if even a get without "max_staleness_ms" may be stale, as in stage 4.
 	StaleGets bool
-	// Faults are injected one at a time. The cluster must accept writes during each of them.
+	// Faults are injected one at a time, and may be repeated. The cluster must accept writes during each of them.
 	Faults []Fault
 
 	links *lab.Lab // nil for etcd, whose members the lab doesn't run

@@ -4,14 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/check/linear"
-	"raftworkbook/common/lab/wire"
 )
 
 // keys is the number of keys that the clients use during faults. With fewer keys, the linearizability check is slow.
@@ -19,10 +16,9 @@ const keys = 40
 
 // linearizableDuringFaults runs three kinds of clients while injecting faults. The workload's clients use no sessions,
 // so their history exposes any write that was reported as failed but was applied. One reader per node performs stale
-// reads, to catch nodes that underreport their staleness. Finally, stage 7's client must have each of its writes
-// applied exactly once despite the faults.
+// reads, to catch nodes that underreport their staleness. Finally, clients with sessions must have each of their
+// writes applied exactly once despite the faults.
 func linearizableDuringFaults(c *client) {
-	c.promise = "during faults, operations are linearizable, and no read is staler than it reports"
 	history := linear.NewHistory()
 	faults, endFaults := context.WithCancel(c.t.Context())
 	workload := linear.Workload{
@@ -32,69 +28,64 @@ func linearizableDuringFaults(c *client) {
 		Timeout:  patience,
 		CASReads: c.StaleGets,
 		Until:    faults.Done(),
+
+		Readers:        true,
+		MaxStalenessMS: new(uint64(anHour)),
 	}
 
 	var clients errgroup.Group
 	clients.Go(func() error { return workload.Drive(c.t.Context(), history, c.Addrs...) })
-	var readers sync.WaitGroup
-	for i, addr := range c.Addrs {
-		readers.Go(func() { readStale(faults, history, 100+i, addr) })
-	}
 	defer endFaults()
 
-	c.appendDuringFaults()
+	c.promise = "a write in a session is applied once, even if it's retried after a fault"
+	const maxRounds = 5 // the first round almost always interrupts a request
+	for round := range maxRounds {
+		c.appendDuringFaults(fmt.Sprint("faults", round))
+		if history.Unknowns() > 0 {
+			break
+		}
+	}
 	endFaults()
-	readers.Wait()
+
+	c.promise = "during faults, operations are linearizable, and no read is staler than it reports"
 	require.NoError(c.t, clients.Wait())
 	linear.Require(c.t, history)
+	require.Positive(c.t, history.Unknowns(), "the faults didn't interrupt any request, so this run proves nothing")
 }
 
-// appendDuringFaults appends before, during and after each fault.
-func (c *client) appendDuringFaults() {
+// appendDuringFaults appends to key before, during and after each fault. If a fault takes the leader away, the appends
+// during it show that another node has taken over.
+func (c *client) appendDuringFaults(key string) {
 	ctx, app := newStage7Client(c.t, c.Addrs)
 	total := 0
 	appendSome := func() {
+		c.request = "" // a failure here has nothing to do with the last request that c itself sent
 		for range 10 {
 			total++
-			length, err := app.Append(ctx, "faults", "x")
+			got, err := app.Append(ctx, key, "x")
 			require.NoError(c.t, err)
-			require.Equal(c.t, total, length, "each acknowledged append must be applied once")
+			require.Equal(c.t, total, got, "each acknowledged append must be applied once")
 		}
 	}
 
 	appendSome()
 	for _, fault := range c.Faults {
+		// On a real clock, a fault rarely strikes between applying a write and responding to it. We therefore act as if
+		// this write's response had been lost, and send it again after the fault.
+		total++
+		write := c.complete(appendTo(key, "x"))
+		response := length(total)
+		c.expect(write, response)
+
 		repair := fault(c.t)
 		appendSome()
 		repair()
+
+		c.expect(write, response)
 		appendSome()
 	}
 
-	value, _, err := app.Get(ctx, "faults")
+	value, _, err := app.Get(ctx, key)
 	require.NoError(c.t, err)
 	require.Equal(c.t, strings.Repeat("x", total), value)
-}
-
-// readStale reads the workload's keys from one node until ctx is done, recording each response and its reported
-// staleness.
-func readStale(ctx context.Context, history *linear.History, client int, addr string) {
-	for i := 0; ctx.Err() == nil; i++ {
-		time.Sleep(2 * pause)
-		key := fmt.Sprint("k", i%keys)
-		call := history.Begin(linear.Op{Client: client, Kind: linear.Get, Key: key})
-
-		resp, err := Send(ctx, addr, within(anHour, get(key)))
-		if err != nil || resp.StalenessMS == nil {
-			call.Failed() // a read has no effect, so it's safe to record it as failed
-			continue
-		}
-		call.ReturnStale(asRead(resp), time.Duration(*resp.StalenessMS)*time.Millisecond)
-	}
-}
-
-func asRead(resp wire.Response) linear.Response {
-	if resp.Value == nil {
-		return linear.Response{}
-	}
-	return linear.Response{Found: true, Value: *resp.Value}
 }
