@@ -1,6 +1,6 @@
 // Package soak controls the long tests, whose names begin with TestSoak_. They only run if the environment variable
 // RAFT_SOAK is set to a positive number. Each number selects a different range of seeds, so a new number explores new
-// runs, and the same number repeats the same seeds.
+// runs, and the same number repeats the same seeds. A test with several goroutines may still take a different course.
 package soak
 
 import (
