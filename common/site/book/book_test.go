@@ -86,9 +86,10 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n<samp>&lt;out&gt;\n</samp></pre>"},
 		{"```\nn1 1 2\n> 3\n```", "<pre tabindex=\"0\" translate=\"no\">n1 1 2\n&gt; 3\n</pre>"},
 		{"```\nindex 1  2\nn1    1  9  leader\n```", `★</i></th><td><span class="book-entry t1">t1</span></td>` +
-			`<td><span class="book-entry t1">t9</span></td><td>leader</td>`},
+			`<td><span class="book-entry t1">t9</span></td><td translate="yes">leader</td>`},
 		{"```\nindex 1  2\nn1    2|    dead\n```", `✕</i></th><td class="book-committed" ` +
-			`title="committed up to here"><span class="book-entry t2">t2</span></td><td></td><td>dead</td>`},
+			`title="committed up to here"><span class="book-entry t2">t2</span></td><td></td>` +
+			`<td translate="yes">dead</td>`},
 		{"```\nindex 1\nn1    .\n\nthen index  1\nn1 sends   (3)\n```", `book-named t3">(t3)</span>`},
 		{"```\nindex 1\nn1    .\n```", `book-compacted`},
 		{"```\nindex 1\nn1    2*\n```", `book-write t2">t2* <small>write</small>`},
