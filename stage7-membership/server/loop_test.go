@@ -74,6 +74,31 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 	}
 }
 
+func TestFollower_ThatCatchesUpDelaysNoWrites(t *testing.T) {
+	rule.Is(t, "a follower that is still catching up doesn't delay writes (§5.3)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n3")
+		for range 200 { // more than fits into one message
+			c.put("n1", "x", strings.Repeat("a", maxBatch/100))
+		}
+
+		c.start("n3")
+		syncs, release := c.blockSyncs("n3")
+		time.Sleep(reconnectTime)
+		require.NotZero(t, syncs.Load(), "n3 must have started to catch up")
+
+		begin := time.Now()
+		c.put("n1", "x", "b")
+		require.Zero(t, time.Since(begin), "no time may pass")
+
+		release()
+		c.waitForHeartbeat()
+		c.requireValue("x", "b", "n3")
+	})
+}
+
 // What the event loop does in one turn.
 
 func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
