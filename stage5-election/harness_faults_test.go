@@ -88,7 +88,7 @@ func requireLinearizable(t *testing.T, seed uint64, faults ...fault) {
 		Clients: 4,
 		Keys:    4 * len(faults), // each fault leaves unknown outcomes, and too many on one key slow down the check
 		Timeout: 500 * time.Millisecond,
-		Readers: true, // the other clients leave a node just when its store becomes stale
+		Readers: true, // the other clients switch nodes after an error, so only these keep asking a deposed leader
 		Seed:    seed,
 		Until:   c.faulty.Done(),
 		Dial:    c.DialAsClient,

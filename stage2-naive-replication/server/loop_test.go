@@ -47,6 +47,8 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 			l, err := c.network.Listen("n2:7100")
 			require.NoError(t, err)
 			defer l.Close()
+			time.AfterFunc(time.Minute, func() { l.Close() }) // ends the wait if a node never reconnects
+
 			for range 2 { // accept the connections from n1 and n3, but never read from them
 				conn, err := l.Accept()
 				require.NoError(t, err)

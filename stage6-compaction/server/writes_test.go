@@ -81,8 +81,8 @@ func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
 		c.node("n3").mu.Unlock()
 		require.True(t, overlapped, "the first cas must wait for a majority")
 
-		require.True(t, *c.receive(a).Swapped, "the first cas must swap")
-		require.False(t, *c.receive(b).Swapped, "the second cas must not swap")
+		require.Equal(t, new(true), c.receive(a).Swapped, "the first cas must swap")
+		require.Equal(t, new(false), c.receive(b).Swapped, "the second cas must not swap")
 		c.requireValue("x", "a", "n1", "n2", "n3")
 	})
 }

@@ -245,7 +245,7 @@ func TestChange_CanBeRepeated(t *testing.T) {
 		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3") // so that every step of the change takes a while
 		attempts := []sentRequest{c.send("n1", c.changeOf("+n4"))}
 		retriedWhileJoint := false
-		for len(attempts[0].response) == 0 { // the first attempt ends at its timeout, if not before
+		for begin := time.Now(); len(attempts[0].response) == 0 && time.Since(begin) < maxTimeout; {
 			retriedWhileJoint = retriedWhileJoint || c.node("n1").state().config.Joint
 			attempts = append(attempts, c.send("n1", c.changeOf("+n4")))
 			time.Sleep(tick / 2)

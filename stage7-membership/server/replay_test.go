@@ -257,6 +257,7 @@ func TestBacklog_StalenessBoundHolds(t *testing.T) {
 
 		requireOK(must, resp)
 		require.Nil(t, resp.Value, "this test needs n3 to lack the write")
+		require.NotNil(must, resp.StalenessMS, "n3's bound")
 		require.GreaterOrEqual(must, time.Duration(*resp.StalenessMS)*time.Millisecond, age, "n3's bound")
 	})
 }

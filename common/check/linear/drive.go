@@ -32,7 +32,8 @@ type Workload struct {
 	Seed uint64
 	// Until, if not nil, keeps the clients running beyond Ops operations until the channel is closed.
 	Until <-chan struct{}
-	// Readers adds a client for each server that sends gets to that server alone, until Until is closed.
+	// Readers adds a client for each server that sends gets to that server alone, until Until is closed. It also makes
+	// the first client use CASReads, so that a fault always finds a write to interrupt.
 	Readers bool
 	// MaxStalenessMS, if not nil, allows the readers' gets to be stale. Each must be as fresh as its response reports.
 	MaxStalenessMS *uint64
@@ -44,17 +45,19 @@ type Workload struct {
 // After an error, it switches to the leader named in the error, or otherwise to the next server. Finally, an extra
 // client reads every key. Drive returns when all clients have finished or given up, or soon after ctx ends.
 //
-// It returns an error unless at least half of the operations and all of the final reads completed.
+// It returns an error unless at least half of the operations and all of the final reads completed. If there are
+// readers, one of their reads must have completed too.
 func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error {
 	if w.Timeout == 0 {
 		w.Timeout = 2 * time.Second
 	}
 
-	var completed atomic.Int64
+	var completed, read atomic.Int64
 	var clients sync.WaitGroup
 	for n := range w.Clients {
 		clients.Go(func() {
 			c := client{Workload: w, history: h, number: n + 1, addrs: addrs}
+			c.CASReads = w.CASReads || w.Readers && n == 0
 			c.sendOps(ctx, rand.New(rand.NewPCG(w.Seed, uint64(n))))
 			completed.Add(int64(c.completed))
 		})
@@ -62,7 +65,10 @@ func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error 
 	if w.Readers {
 		for n := range addrs {
 			reader := client{Workload: w, history: h, number: w.Clients + 2 + n, addrs: addrs, server: n}
-			clients.Go(func() { reader.keepReading(ctx) })
+			clients.Go(func() {
+				reader.keepReading(ctx)
+				read.Add(int64(reader.completed))
+			})
 		}
 	}
 	clients.Wait()
@@ -70,6 +76,9 @@ func (w Workload) Drive(ctx context.Context, h *History, addrs ...string) error 
 	all := w.Clients * w.Ops
 	if 2*int(completed.Load()) < all {
 		return fmt.Errorf("only %d of %d operations were completed", completed.Load(), all)
+	}
+	if w.Readers && read.Load() == 0 {
+		return errors.New("no reader got a response that could be checked")
 	}
 
 	last := client{Workload: w, history: h, number: w.Clients + 1, addrs: addrs}
@@ -125,10 +134,12 @@ func (c *client) keepReading(ctx context.Context) {
 			call.Failed() // a get has no effect, so it doesn't matter whether the server executed it
 			c.disconnect()
 		case c.MaxStalenessMS == nil:
+			c.completed++
 			call.Return(recorded(response))
 		case response.StalenessMS == nil:
 			call.Failed() // the response makes no claim that we could check
 		default:
+			c.completed++
 			call.ReturnStale(recorded(response), time.Duration(*response.StalenessMS)*time.Millisecond)
 		}
 	}

@@ -276,3 +276,33 @@ func TestDrive_ReaderStaysWithItsServer(t *testing.T) {
 		})
 	}
 }
+
+func TestDrive_ReadersMustGetResponses(t *testing.T) {
+	until := make(chan struct{})
+	stop := sync.OnceFunc(func() { close(until) })
+	s := server{values: map[string]string{}}
+	addr := serve(t, func(r request) string {
+		stop()
+		return s.do(r) // has no "staleness_ms"
+	})
+	w := Workload{Keys: 1, Until: until, Readers: true, MaxStalenessMS: new(uint64(1))}
+
+	require.EqualError(t, w.Drive(t.Context(), NewHistory(), addr), "no reader got a response that could be checked")
+}
+
+func TestDrive_FirstClientOnlyWritesBesideReaders(t *testing.T) {
+	s := server{values: map[string]string{}}
+	h := NewHistory()
+	w := Workload{Clients: 2, Ops: 20, Keys: 1, Seed: 1, Readers: true}
+
+	w.Drive(t.Context(), h, serve(t, s.do))
+
+	gets := map[int]int{} // by client
+	for _, e := range h.events {
+		if e.op.Kind == Get {
+			gets[e.op.Client]++
+		}
+	}
+	require.Zero(t, gets[1])
+	require.Positive(t, gets[2])
+}

@@ -54,7 +54,7 @@ func linearizableDuringFaults(c *client) {
 }
 
 // appendDuringFaults appends to key before, during and after each fault. If a fault takes the leader away, the appends
-// during it show that another node has taken over.
+// during it show that the cluster has a leader again.
 func (c *client) appendDuringFaults(key string) {
 	ctx, app := newStage7Client(c.t, c.Addrs)
 	total := 0
