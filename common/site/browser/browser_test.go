@@ -55,6 +55,10 @@ func runTests(m *testing.M) error {
 	// chromedp finds the browser by itself. We disable Chromium's sandbox, which doesn't work as root or in most
 	// containers. That's safe because we open only our own pages.
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox)
+	// Every test opens a window, and Chromium would spend time rendering the address bar's popups for each one. This
+	// flag replaces chromedp's own list of disabled features, so it begins with those two.
+	options = append(options,
+		chromedp.Flag("disable-features", "Translate,BlinkGenPropertyTrees,WebUIOmniboxPopup,WebUIOmniboxAimPopup"))
 	allocator, cancel := chromedp.NewExecAllocator(context.Background(), options...)
 	defer cancel()
 
