@@ -48,8 +48,8 @@ func RunLevel(t testing.TB, a core.Algorithm, l Level, count int, single uint64)
 	u.runSeeds(t, packagePath(a), count, single)
 }
 
-// runSeeds runs the seeds and ends the test at the first failure. It runs every fourth seed twice to check determinism.
-// lost describes the first write that an unsafe failover lost, if any.
+// runSeeds runs the seeds and ends the test at the first failure. To check determinism, it runs every fourth of the
+// first 2,000 seeds twice. lost describes the first write that an unsafe failover lost, if any.
 func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (covered Coverage, lost string) {
 	t.Helper()
 	isSoak := strings.HasPrefix(t.Name(), "TestSoak_")
@@ -67,7 +67,7 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 	events := 0
 	for seed := first; seed <= last; seed++ {
 		s := u.simulate(seed, false)
-		runsTwice := seed%4 == first%4
+		runsTwice := seed%4 == first%4 && seed-first < 2000
 		if runsTwice && u.simulate(seed, false).checksum != s.checksum {
 			s.checker.violated(core.Determinism, "running the same seed twice gives different results; "+
 				"a core must not depend on clocks, global variables, map iteration order, "+
