@@ -118,9 +118,10 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 		return float64(writes.Load()-before) / time.Since(started).Seconds()
 	}
 
-	// A shared machine's speed can halve within seconds, so we compare several pairs of rates and take the median.
-	var ratios []float64
-	for range 5 {
+	// A shared machine's speed can halve within seconds, so we compare up to five pairs of rates, and stop as soon as
+	// three of them agree.
+	var fast, slow int
+	for fast < 3 && slow < 3 {
 		do(t, l, "kill n3")
 		for target := writes.Load() + 100_000; writes.Load() < target; {
 			require.Positive(t, writesPerSecond(time.Second))
@@ -139,11 +140,14 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 		// The nodes share one machine, so two of them are faster than three. Only a rate with all three is comparable.
 		normal := writesPerSecond(3 * time.Second)
 		t.Logf("%.0f writes a second after n3 returned, and %.0f later", during, normal)
-		ratios = append(ratios, during/normal)
+		if during > normal*2/3 {
+			fast++
+		} else {
+			slow++
+		}
 	}
 
-	slices.Sort(ratios)
-	require.Greater(t, ratios[len(ratios)/2], 2.0/3)
+	require.Greater(t, fast, slow, "writes were too slow in most of the measurements")
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
