@@ -203,7 +203,7 @@ type faultyCluster struct {
 
 // startFaultyCluster starts a cluster. The seed determines the nodes' random numbers and the random faults.
 func startFaultyCluster(t *testing.T, seed uint64) *faultyCluster {
-	m := inmem.New(run, seed)
+	m := inmem.New(withoutViolations(t), seed)
 	t.Cleanup(m.Wait)
 	c := &faultyCluster{
 		Lab:    labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3, Record: true}),

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/inmem"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/cli"
@@ -39,7 +41,7 @@ func TestMain(m *testing.M) {
 
 // startLab starts three in-memory nodes for a test in virtual time. It also returns the address of the leader, n1.
 func startLab(t *testing.T) (l *lab.Lab, addr string) {
-	m := labtest.Machine(t, run)
+	m := labtest.Machine(t, withoutViolations(t))
 	l = labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3, Record: true})
 	return l, l.Nodes()[0].Client
 }
@@ -47,6 +49,35 @@ func startLab(t *testing.T) (l *lab.Lab, addr string) {
 // startFive is startLab with five nodes.
 func startFive(t *testing.T) *lab.Lab {
 	return labtest.Start(t, lab.Options{Stage: stage, Machine: labtest.Machine(t, run), Nodes: 5, Record: true})
+}
+
+// withoutViolations returns the program, and makes the test fail in the end if a node has reported a safety violation.
+func withoutViolations(t *testing.T) inmem.Program {
+	var first atomic.Pointer[string]
+	t.Cleanup(func() {
+		if line := first.Load(); line != nil && !t.Failed() { // an earlier failure says more
+			t.Errorf("no node may report a safety violation, but one did: %s", *line)
+		}
+	})
+
+	return func(h *host.Host, args []string) int {
+		newLog := h.Log
+		h.Log = func() host.Log { return watchedLog{Log: newLog(), violation: &first} }
+		return run(h, args)
+	}
+}
+
+// A watchedLog keeps the first warning of a safety violation.
+type watchedLog struct {
+	host.Log
+	violation *atomic.Pointer[string]
+}
+
+func (l watchedLog) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("safety violation")) {
+		l.violation.CompareAndSwap(nil, new(string(line)))
+	}
+	return l.Log.Write(line)
 }
 
 // do runs lines at the lab's prompt and returns the output of the last one. A line can end with "=>" and its expected

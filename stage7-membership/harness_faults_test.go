@@ -208,7 +208,7 @@ type faultyCluster struct {
 
 // startFaultyCluster starts a cluster. The seed determines the nodes' random numbers and the random faults.
 func startFaultyCluster(t *testing.T, seed uint64) *faultyCluster {
-	m := inmem.New(run, seed)
+	m := inmem.New(withoutViolations(t), seed)
 	t.Cleanup(m.Wait)
 	flags := []string{"-snapshot-bytes", "4000"} // a snapshot about every 40 writes
 	c := &faultyCluster{

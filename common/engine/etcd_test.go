@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	etcdtls "go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -121,6 +122,16 @@ func TestEtcd_SessionForgetsResponsesBelowDone(t *testing.T) {
 	require.NoError(t, err)
 	retry := ask(e, api.Request{Op: api.Delete, Key: "x", Session: session, Seq: 5, Done: 5})
 	require.ErrorContains(t, retry.Error, api.SessionExpired)
+}
+
+func TestEtcd_RefusesResponseFromNewerVersion(t *testing.T) {
+	session := &mvccpb.KeyValue{Value: []byte(digits(0))}
+	saved := []*mvccpb.KeyValue{{Value: []byte(`{"id":1,"ok":true,"count":3}`)}}
+
+	err := new(transaction).executeOnce(api.Request{Op: api.Delete, Key: "x", Session: 1, Seq: 1}, nil, session, saved)
+
+	require.ErrorContains(t, err, "upgrade this node")
+	require.ErrorIs(t, err, errUnknown)
 }
 
 // A delayingKV runs a function before the next transaction that has conditions.

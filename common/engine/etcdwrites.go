@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 
+	jsonv2 "github.com/go-json-experiment/json"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -182,7 +183,10 @@ func (t *transaction) executeOnce(
 
 	switch {
 	case len(earlier) > 0:
-		return json.Unmarshal(earlier[0].Value, &t.response)
+		if jsonv2.Unmarshal(earlier[0].Value, &t.response, jsonv2.RejectUnknownMembers(true)) != nil {
+			return fmt.Errorf("a newer version saved this write's response, so upgrade this node; %w", errUnknown)
+		}
+		return nil
 	case r.Seq < done:
 		t.response.Error = api.Errorf(api.SessionExpired,
 			"the client is no longer waiting for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)

@@ -39,6 +39,8 @@ type cluster struct {
 
 	mu    sync.Mutex
 	nodes map[string]*Node // the running nodes
+
+	violations []string // the nodes' warnings of safety violations, until a test takes them
 }
 
 // newCluster starts nodes n1, n2 and so on, and makes n1 the leader.
@@ -51,6 +53,7 @@ func newCluster(t testing.TB, size int) *cluster {
 // newFollowers starts nodes without a leader.
 func newFollowers(t testing.TB, size int) *cluster {
 	c := &cluster{t: t, nodes: map[string]*Node{}, disks: map[string]*memdisk.Disk{}}
+	t.Cleanup(c.requireNoViolations)
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
@@ -140,7 +143,30 @@ func (c *cluster) node(id string) *Node {
 func (c *cluster) logf(id string) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		c.t.Helper()
-		c.t.Logf("%s: %s", id, fmt.Sprintf(format, args...))
+		line := id + ": " + fmt.Sprintf(format, args...)
+		c.t.Log(line)
+
+		if strings.Contains(line, "safety violation") {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.violations = append(c.violations, strings.TrimSuffix(line, seeGuide))
+		}
+	}
+}
+
+// takeViolations returns the warnings of safety violations since the last call. A test that breaks a rule on purpose
+// has to take them, or it fails in the end.
+func (c *cluster) takeViolations() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	taken := c.violations
+	c.violations = nil
+	return taken
+}
+
+func (c *cluster) requireNoViolations() {
+	if !c.t.Failed() { // an earlier failure is closer to the cause
+		require.Empty(c.t, c.takeViolations(), "no node may report a safety violation")
 	}
 }
 

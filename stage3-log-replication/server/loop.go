@@ -66,12 +66,13 @@ func (n *Node) turn() error {
 // step passes a message to the core.
 func (n *Node) step(m raft.Message) {
 	n.tracer.receive(m)
+	n.warnIfUnsafe(m)
 	n.core.Step(m)
 }
 
 // handleReady saves, sends and applies each Ready. Saving comes first, so that a crash can't take back anything that
 // the node has promised to a peer or a client. If saving fails, handleReady returns the error before it sends or
-// applies anything that depends on the write.
+// applies anything that depends on the write. It also gives up at the first entry that can't be applied.
 func (n *Node) handleReady() error {
 	for {
 		rd, ok := n.core.Ready()
@@ -86,7 +87,9 @@ func (n *Node) handleReady() error {
 		n.send(rd.Messages)
 
 		for _, e := range rd.Committed {
-			n.apply(e)
+			if err := n.apply(e); err != nil {
+				return err
+			}
 		}
 	}
 }

@@ -11,4 +11,5 @@
 //	await.go       how a request waits
 //	loop.go        the event loop
 //	messages.go    encodes and decodes the messages between nodes
+//	safety.go      warns if a message proves that a safety property is broken
 package server

@@ -97,6 +97,34 @@ func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 	})
 }
 
+// The new leader's commit index is lower than the follower's, but it refers to other entries.
+func TestStaleness_GrowsOnDivergedFollower(t *testing.T) {
+	rule.Is(t, "a follower whose committed entries differ from the leader's takes no staleness bound from that leader")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.isolate("n3")
+		for range 5 { // more entries than n3 will append
+			c.put("n1", "x", "old")
+		}
+		c.waitForHeartbeat()
+
+		c.crash("n1")
+		c.lead("n3") // although it lacks the writes
+		c.heal()
+		c.start("n1") // it has forgotten its commit index, so it lets n3 overwrite them
+		time.Sleep(reconnectTime)
+		c.put("n3", "x", "new")
+		written := time.Now()
+		time.Sleep(time.Second)
+
+		requireFound(t, "old", c.do("n2", staleGet("x")))
+		require.GreaterOrEqual(t, c.staleness("n2"), time.Since(written), "n2's staleness")
+		require.Len(t, c.takeViolations(), 1, "n2 must have heard from n3, and warned of it")
+		c.requireFresh("n1", "n3")
+	})
+}
+
 // The follower isn't missing any writes, but it can't know that, because the leader never echoes a recent stamp.
 func TestStaleness_GrowsWhileRepliesAreLost(t *testing.T) {
 	rule.Is(t, "a follower whose replies are lost reports growing staleness, even though it receives the writes")

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"fmt"
+	"bytes"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -262,15 +262,14 @@ const (
 	replayTime    = replayBatches * batchTime
 )
 
-// slowCommand is a command that fills more than half of a batch and isn't a valid write.
-var slowCommand = fmt.Appendf(nil, "%q", strings.Repeat("x", maxBatch/2))
+// slowCommand is a write that fills more than half of a batch.
+var slowCommand = encodeCommand(put("slow", strings.Repeat("x", maxBatch/2)))
 
-// applySlowly makes a node spend batchTime on each slowCommand. Applying takes no virtual time, but a node logs every
-// command that isn't a write, so we can sleep in its log function.
+// applySlowly makes a node spend batchTime on each slowCommand, which would otherwise take no virtual time.
 func (n *Node) applySlowly() {
 	n.locked(func() {
-		n.Logf = func(format string, _ ...any) {
-			if strings.HasPrefix(format, "ignored a command") {
+		n.beforeApply = func(e raft.Entry) {
+			if bytes.Equal(e.Command, slowCommand) {
 				time.Sleep(batchTime)
 			}
 		}

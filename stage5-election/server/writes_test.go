@@ -12,6 +12,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/kv"
 	"raftworkbook/stage5-election/raft"
 )
 
@@ -345,18 +346,65 @@ func TestWrite_CommandIsNotEscaped(t *testing.T) {
 	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
 }
 
-func TestApply_IgnoresOtherCommands(t *testing.T) {
-	rule.Is(t, "only a valid write may reach the store")
+func TestNode_StopsAtEntryThatItCannotApply(t *testing.T) {
+	for _, command := range []string{
+		`{"id":1,"op":"incr","key":"x"}`,
+		`{"id":1,"op":"put","key":"x","value":"2","ttl":60}`,
+		`{"id":1,"op":"delete","key":"x","expect":"2"}`,
+		`{"id":1,"op":"put","key":"x"}`,
+		`{"id":1,"op":"get","key":"x"}`,
+		`{"id":1,"op":"status"}`,
+		`{}`,
+		`"x"`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			must := rule.New(t, "a node that can't apply a committed entry stops, and applies nothing after it").
+				Given("n2", "gets three committed entries: put x 1, then %s, and then put x 3", command)
+			c := newCluster(t, 3)
+			c.crash("n1")
+			n := c.node("n2")
+			term := c.status("n2").Term
 
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		c.crash("n1")
+			last := c.deliverCommitted("n2", encodeCommand(put("x", "1")), []byte(command), encodeCommand(put("x", "3")))
 
-		last := c.deliverCommitted("n2",
-			[]byte(`{"id":1,"op":"put","key":"no value"}`), []byte(`{"id":1,"op":"status"}`))
+			require.True(must, n.stopped(), "n2 is still running; handleReady must return the error of n.apply")
+			rule.Equal(must, "x", "1", c.value("n2", "x"))
+			require.ErrorContains(must, n.Close(), fmt.Sprintf("entry %d@%d, `%s`", last-1, term, command))
+			require.ErrorContains(must, n.Close(), "upgrade this node")
 
-		require.Equal(t, last, c.status("n2").AppliedIndex)
-		require.Zero(t, c.node("n2").store.Len())
+			c.restart("n2")
+			rule.Equal(must, "the last index after a restart", last, c.status("n2").LastIndex)
+		})
+	}
+}
+
+// FuzzWrite checks that a node can apply every write that it accepts. A committed write that it couldn't apply would
+// stop every node, and would stop them again after each restart.
+func FuzzWrite(f *testing.F) {
+	for _, line := range []string{
+		`{"id":1,"op":"put","key":"k","value":"null","concurrent":true,"timeout_ms":18446744073709551615}`,
+		`{"id":2,"op":"cas","key":"k","expect":null,"value":"\u0000\u2028\ud83d\ude00<"}`,
+		`{"id":3,"op":"cas","key":"k","expect":"","value":""}`,
+		`{"id":4,"op":"append","key":"\ufffd","value":"\\"}`,
+		`{"id":5,"op":"delete","key":"k","value":null,"prefix":"","limit":0}`,
+		`{"id":6,"op":"register"}`,
+		`{"id":7,"op":"cas","key":"k","value":"v","session":1,"seq":2,"done":1}`,
+		`{"id":8,"op":"append","key":"k","value":"v","session":1,"seq":18446744073709551615,"done":9}`,
+	} {
+		f.Add([]byte(line))
+	}
+
+	f.Fuzz(func(t *testing.T, line []byte) {
+		r, invalid := api.DecodeRequest(line)
+		if invalid != nil || r.Kind() != api.Write {
+			return
+		}
+
+		n := &Node{store: kv.New()}
+		n.store.Apply(1, api.Request{Op: api.Register, Session: r.Session})
+		for range 2 { // the second time, the store contains the result of the first
+			require.NoError(t, n.apply(raft.Entry{Index: 2, Term: 1, Command: encodeCommand(r)}))
+		}
 	})
 }
 

@@ -11,5 +11,6 @@
 //	await.go       how a request waits
 //	loop.go        the event loop
 //	messages.go    encodes and decodes the messages between nodes
+//	safety.go      warns if a message proves that a safety property is broken
 //	snapshots.go   snapshots, which are written in the background
 package server

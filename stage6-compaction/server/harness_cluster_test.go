@@ -50,6 +50,8 @@ type cluster struct {
 	nodes map[string]*Node                // the running nodes
 	links map[string]fault                // faulty links, keyed like "n1>n2"; all others are healthy
 	sent  func(link string, lines []byte) // if set, called with the messages that nodes send
+
+	violations []string // the nodes' warnings of safety violations, until a test takes them
 }
 
 // A fault describes how a link misbehaves.
@@ -96,6 +98,7 @@ func newSeeded(t testing.TB, seed uint64, size int, options ...func(*Config)) *c
 		links:   map[string]fault{},
 		options: options,
 	}
+	t.Cleanup(c.requireNoViolations)
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
 		c.members = append(c.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
@@ -197,7 +200,30 @@ func (c *cluster) node(id string) *Node {
 func (c *cluster) logf(id string) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		c.t.Helper()
-		c.t.Logf("%s: %s", id, fmt.Sprintf(format, args...))
+		line := id + ": " + fmt.Sprintf(format, args...)
+		c.t.Log(line)
+
+		if strings.Contains(line, "safety violation") {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.violations = append(c.violations, strings.TrimSuffix(line, seeGuide))
+		}
+	}
+}
+
+// takeViolations returns the warnings of safety violations since the last call. A test that breaks a rule on purpose
+// has to take them, or it fails in the end.
+func (c *cluster) takeViolations() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	taken := c.violations
+	c.violations = nil
+	return taken
+}
+
+func (c *cluster) requireNoViolations() {
+	if !c.t.Failed() { // an earlier failure is closer to the cause
+		require.Empty(c.t, c.takeViolations(), "no node may report a safety violation")
 	}
 }
 

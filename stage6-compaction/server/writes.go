@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -80,19 +81,24 @@ func encodeCommand(r api.Request) json.RawMessage {
 }
 
 // apply executes a replicated write on the store and hands the response to the client, if one is waiting on this node.
-// Any other command is logged and ignored.
-func (n *Node) apply(e raft.Entry) {
+// It returns an error for a command that this version doesn't understand. The node must then stop, because if it
+// skipped the entry, its store would silently differ from the others.
+func (n *Node) apply(e raft.Entry) error {
+	if n.beforeApply != nil {
+		n.beforeApply(e)
+	}
+
 	n.appliedTerm = e.Term
 	// Only this leader's own proposals were counted, so other entries could take the count below zero.
 	n.uncommitted = max(0, n.uncommitted-len(e.Command))
 	if len(e.Command) == 0 {
-		return // not a write, such as the empty entry that starts a term
+		return nil // not a write, such as the empty entry that starts a term
 	}
 
 	r, isWrite := api.DecodeCommand(e.Command)
 	if !isWrite {
-		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
-		return
+		return fmt.Errorf("can't apply the committed entry %v, %#.100q, which a newer version may have written; "+
+			"upgrade this node, and start it with the same data", e, e.Command)
 	}
 	resp := n.store.Apply(uint64(e.Index), r)
 
@@ -100,4 +106,5 @@ func (n *Node) apply(e raft.Entry) {
 		w.applied = true
 		w.response = resp
 	}
+	return nil
 }

@@ -282,16 +282,18 @@ func TestDecode_RejectsIncompleteSession(t *testing.T) {
 }
 
 func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
-	rule.Is(t, "a node accepts a command from the leader if and only if it's a valid write")
+	rule.Is(t, "a node accepts a command from the leader if and only if it's a write that it fully understands")
 
 	for command, want := range map[string]bool{
-		`{"id":1,"op":"put","key":"k","value":"v"}`:    true,
-		`{"id":1,"op":"delete","key":"k","value":"v"}`: true, // DecodeRequest would reject the extra "value"
-		`{"id":1,"op":"register","session":7}`:         true,
-		`{"id":1,"op":"put","key":"k"}`:                false,
-		`{"id":1,"op":"get","key":"k"}`:                false,
-		`"put"`:                                        false,
-		``:                                             false,
+		`{"id":1,"op":"put","key":"k","value":"v"}`:     true,
+		`{"id":1,"op":"delete","key":"k","expect":"v"}`: false, // a newer version's delete may have a condition
+		`{"id":1,"op":"delete","key":"k","ttl":1}`:      false,
+		`{"id":1,"op":"incr","key":"k"}`:                false,
+		`{"id":1,"op":"register","session":7}`:          true,
+		`{"id":1,"op":"put","key":"k"}`:                 false,
+		`{"id":1,"op":"get","key":"k"}`:                 false,
+		`"put"`:                                         false,
+		``:                                              false,
 	} {
 		_, isWrite := DecodeCommand([]byte(command))
 		require.Equal(t, want, isWrite, command)

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ import (
 // Messages that a node can't trust.
 
 func TestNode_IgnoresInvalidMessages(t *testing.T) {
-	rule.Is(t, "malformed messages, and commands that aren't writes, neither crash a node nor reach its store")
+	rule.Is(t, "malformed messages neither crash a node nor reach its store")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -34,17 +33,9 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 			c.node("n1").deliver(c.id("n2"), []byte(line))
 		}
 
-		for _, command := range []string{
-			`"x"`,
-			`{}`,
-			`{"id":1,"op":"put","key":"x"}`,
-			`{"id":1,"op":"get","key":"x"}`,
-			`{"id":1,"op":"status"}`,
-		} {
-			last := c.deliverCommitted("n2", json.RawMessage(command))
-			require.Equal(t, last, c.status("n2").AppliedIndex)
-		}
-		require.Zero(t, c.node("n2").store.Len(), "n2's store must have no keys")
+		synctest.Wait()
+		require.False(t, c.node("n1").stopped(), "n1 must still be running")
+		require.Zero(t, c.node("n1").store.Len(), "n1's store must have no keys")
 	})
 }
 

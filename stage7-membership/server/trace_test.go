@@ -140,13 +140,13 @@ func TestTrace_ShowsInstalledSnapshot(t *testing.T) {
 			c.deliver(raft.Message{From: "n1", To: "n2", Term: c.status("n1").Term,
 				InstallSnapshot: &raft.InstallSnapshot{
 					LastIncludedIndex: 9, // beyond n2's log
-					LastIncludedTerm:  1,
+					LastIncludedTerm:  2,
 					Done:              true,
 					Round:             99, // higher than any round that the leader has sent
 				}})
 		})
 
-		require.Contains(t, text, "persist   snapshot up to 9@1")
+		require.Contains(t, text, "persist   snapshot up to 9@2")
 	})
 }
 

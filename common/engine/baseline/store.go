@@ -25,8 +25,8 @@ func (s *store) get(key string) (value string, found bool) {
 // Apply executes a put.
 func (s *store) Apply(entry *raft.Log) any {
 	var r request
-	if err := json.Unmarshal(entry.Data, &r); err != nil {
-		panic(err) // unreachable: the leader decoded this request before proposing it
+	if err := json.Unmarshal(entry.Data, &r); err != nil || r.Op != "put" {
+		panic("can't apply a committed entry, which a newer version may have written; upgrade this node")
 	}
 
 	s.mu.Lock()

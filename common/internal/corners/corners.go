@@ -243,7 +243,7 @@ var retired = map[int][]string{
 		"TestWrite_ProposesEncodedCommand", "TestWrite_WaitsBeforeEntryIsApplied",
 		// The log fixes the faults that these show.
 		"TestFollower_MissesWritesWhileDown", "TestRead_IsNotLinearizableAfterRestart",
-		"TestWrite_StaysOnSomeNodesAfterTimeout",
+		"TestWrite_StaysOnSomeNodesAfterTimeout", "TestApply_IgnoresOtherCommands",
 	},
 	5: { // elections replace manual failover
 		"TestFailover_AdviceKeepsAllWrites", "TestFailover_StallIsExplained", "TestLead_EachTermHasOneOwner",
