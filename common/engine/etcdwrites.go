@@ -184,7 +184,7 @@ func (t *transaction) executeOnce(
 	switch {
 	case len(earlier) > 0:
 		if jsonv2.Unmarshal(earlier[0].Value, &t.response, jsonv2.RejectUnknownMembers(true)) != nil {
-			return fmt.Errorf("a newer version saved this write's response, so upgrade this node; %w", errUnknown)
+			return fmt.Errorf("a newer version may have saved the response, so upgrade this node; %w", errUnknown)
 		}
 		return nil
 	case r.Seq < done:

@@ -104,6 +104,9 @@ func (n *Node) updateState() {
 	if !after.leads(before.Term) {
 		n.uncommitted = 0
 	}
+	if after.Leader == after.ID {
+		n.lastLeader = leadership{after.Term, after.ID}
+	}
 
 	n.traceTurn(before, after)
 	if after.Role != before.Role || after.Leader != before.Leader {

@@ -289,7 +289,7 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 func TestOpen_RejectsOtherFormat(t *testing.T) {
 	rule.Is(t, "a log in another format is rejected and left untouched, and the error names both formats")
 
-	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99,"node":"n1","more":[]}`))...)
+	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99,"node":{"name":"n1"},"more":[]}`))...)
 	disk := diskWithLog(t, other)
 
 	_, _, err := open(disk)

@@ -150,8 +150,8 @@ type Response struct {
 
 	// Session is the ID of the session that register opened.
 	Session uint64 `json:"session,omitempty"`
-	// Index is a log index. The response reflects no entry after that index, so a read that passes it as MinIndex sees
-	// a state that is at least as new. For a read it's only an upper bound, and may be later than the state that it saw.
+	// Index is a log index. The response reflects no entry after that index, so a later read that passes it as MinIndex
+	// sees a state that is at least as new. It's only an upper bound, because a read may have seen an earlier state.
 	Index uint64 `json:"index,omitempty"`
 	// StalenessMS is an upper bound on the staleness of a read, in milliseconds; nil if the node doesn't know.
 	StalenessMS *uint64 `json:"staleness_ms,omitempty"`

@@ -12,17 +12,12 @@ type leadership struct {
 	id   string
 }
 
-// warnIfUnsafe logs a warning, once per term, if m proves that Election Safety or Leader Completeness has been violated
-// (Figure 3). That takes a bug, an unsafe failover, or a node that has forgotten what it had saved.
+// warnIfUnsafe logs a warning, once per term, if m proves that a term has had two leaders or that a leader lacks a
+// committed entry (Election Safety and Leader Completeness in Figure 3).
 //
 // The node keeps running. It may be the only one that knows that an entry is committed, and since the commit index
 // isn't saved, it would let the leader overwrite that entry after a restart.
 func (n *Node) warnIfUnsafe(m raft.Message) {
-	s := n.core.Status()
-	if s.Role == raft.Leader {
-		n.lastLeader = leadership{s.Term, s.ID}
-	}
-
 	a := m.AppendEntries
 	if a == nil || m.Term <= n.warnedTerm {
 		return
@@ -31,8 +26,9 @@ func (n *Node) warnIfUnsafe(m raft.Message) {
 		n.lastLeader = leadership{m.Term, m.From}
 	}
 
-	// Terms never decrease along a log. A log that contains our last committed entry therefore has no later term
-	// before that entry, and no earlier term after it.
+	// Terms never decrease along a log. If the sender's log contains our last committed entry, no entry before it can
+	// have a higher term, and no entry after it can have a lower one.
+	s := n.core.Status()
 	conflicts := func(e raft.Entry) bool {
 		return e.Index <= s.CommitIndex && e.Term > s.CommitTerm || e.Index >= s.CommitIndex && e.Term < s.CommitTerm
 	}

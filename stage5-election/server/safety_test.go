@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,12 +36,16 @@ func TestSafety_WarnsOfSecondLeader(t *testing.T) {
 }
 
 func TestSafety_RemembersLeaderThatSteppedDown(t *testing.T) {
-	rule.Is(t, "a node recognizes a second leader even after the first one has stepped down")
+	rule.Is(t, "a node recognizes a second leader even if the first one stepped down before it got any replies")
 
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := newFollowers(t, 3, withElections)
+		c.crash("n2", "n3")
+		c.node("n1").Lead()
 		term := c.status("n1").Term
-		c.deliver(raft.Message{From: "n2", To: "n1", Term: term + 1, AppendEntriesReply: &raft.AppendEntriesReply{}})
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
+		require.Equal(t, raft.Leader, c.status("n1").Role, "this test needs n1 to have won")
+		time.Sleep(3 * electionTimeout)
 		require.Equal(t, raft.None, c.status("n1").Leader, "this test needs n1 to have stepped down")
 
 		c.deliver(heartbeatAfter(raft.Entry{}, "n3", "n1", term))
@@ -77,6 +82,7 @@ func TestSafety_WarnsOfLeaderThatLacksCommittedEntry(t *testing.T) {
 				m := heartbeatAfter(test.prev, "n3", "n2", test.term)
 				m.AppendEntries.Entries = test.entries
 
+				c.deliver(heartbeatAfter(raft.Entry{}, "n3", "n2", test.term)) // proves nothing, but n2 adopts its term
 				c.deliver(m)
 				c.deliver(m)
 

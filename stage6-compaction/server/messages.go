@@ -10,8 +10,8 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// protocol is the version of the protocol between nodes. A node ignores fields that it doesn't know, so a new field
-// that matters needs a new number.
+// protocol is the version of the protocol between nodes. A node ignores fields that it doesn't know, so raise the
+// version if you add a field that older nodes must not ignore.
 const protocol = 1
 
 // deliver decodes a message from another node and puts it into the inbox for the next turn. If it waited for the lock

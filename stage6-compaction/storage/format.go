@@ -11,7 +11,7 @@ import (
 )
 
 // logVersion is the version of the file format. Each stage stores something new, so it's the stage's number.
-// A node ignores fields that it doesn't know, so a new field that matters needs a new number.
+// A node ignores fields that it doesn't know, so raise the version if you add a field that older nodes must not ignore.
 const logVersion = 6
 
 // A header identifies the node that owns a log file, and describes the snapshot at the start of the file.

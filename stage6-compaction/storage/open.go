@@ -93,7 +93,7 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 	err := json.Unmarshal(text, &h)
 
 	switch {
-	case !intact || err != nil:
+	case !intact || err != nil && h.Version <= logVersion: // a newer version may have changed the other fields
 		return r.Damaged("its header is damaged")
 	case h.Version != logVersion:
 		return files.FormatError(w.file.Path(), h.Version, logVersion)
