@@ -57,17 +57,15 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 // An attempt runs a line's command once.
 type attempt func(context.Context) (answer string, err error)
 
-// runNow runs a command and compares the answer with the outcome that the line expects in this stage.
-func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (string, error) {
+// runNow runs a command and compares the answer with the outcome that the line expects in this stage. It adds the lab's
+// notes and advice afterwards, so they are never part of an outcome.
+func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (answer string, err error) {
 	if line.Wait {
-		return l.repeat(ctx, line, try)
+		answer, err = l.repeat(ctx, line, try)
+	} else if answer, err = try(ctx); err == nil {
+		err = line.Check(l.opt.Stage, answer)
 	}
-
-	answer, err := try(ctx)
-	if err != nil {
-		return "", err
-	}
-	return answer, line.Check(l.opt.Stage, answer)
+	return l.annotate(ctx, line.Words[0].Text, answer), err
 }
 
 // repeat runs a command until its answer is the expected one, for up to waitTimeout.

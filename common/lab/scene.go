@@ -100,17 +100,16 @@ func (l *Lab) playLine(ctx context.Context, line numberedLine, out io.Writer, st
 		return ctx.Err() // an interrupted command has no meaningful answer
 	}
 
-	shown := l.display(ctx, answer)
 	if err := line.failure(answer, err); err != nil {
-		printAnswer(out, strings.TrimSpace(shown+style.Bad(" ✗")))
+		printAnswer(out, strings.TrimSpace(answer+style.Bad(" ✗")))
 		return err
 	}
 
 	checked := line.Outcome != "" && line.After == 0
 	if checked {
-		shown += style.Good(" ✓")
+		answer += style.Good(" ✓")
 	}
-	return printAnswer(out, shown)
+	return printAnswer(out, answer)
 }
 
 // echo formats a line for a scene's output. Comments appear as plain text, and commands appear as if they had been

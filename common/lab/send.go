@@ -37,7 +37,7 @@ func (l *Lab) runSend(ctx context.Context, call grammar.Call) (string, error) {
 		conn.Close()
 	case ctx.Err() != nil:
 		n.setUnanswered(&conn)
-		lines = append(lines, l.errorAnswer(ctx.Err()))
+		lines = append(lines, l.errorAnswer(n.blame(ctx.Err())))
 	default:
 		conn.Close()
 		lines = append(lines, l.errorAnswer(io.EOF))

@@ -73,7 +73,7 @@ func (l *Lab) banner() string {
 
 	fmt.Fprintf(&b, "\nLive view: %s\n", l.URL())
 	if l.manualFailover() && l.hadData {
-		fmt.Fprintf(&b, "\nThe data is from an earlier run, so %s.\n", l.noLeader().Message)
+		fmt.Fprintf(&b, "\nThe data is from an earlier run, so %s; %s.\n", noLeader, leadAdvice)
 	}
 
 	fmt.Fprintf(&b, "\nTry \"put x 1\", then \"get x\". Type help for more commands, or exit to leave.\n")

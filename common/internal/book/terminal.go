@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftworkbook/common/internal/toolchain"
+	"raftworkbook/common/lab"
 )
 
 const (
@@ -55,6 +56,7 @@ func openTerminal(dir, command string) (*terminal, error) {
 func openProgram(dir string, words []string) (*terminal, error) {
 	process := toolchain.Command(context.Background(), dir, words[0], words[1:]...)
 	process.Env = append(process.Env, "GOFLAGS=-trimpath") // so that all copies of the workbook share one build cache
+	process.Env = append(process.Env, lab.StrictEnv+"=1")
 	toolchain.Detach(process)
 
 	keyboard, err := process.StdinPipe()

@@ -25,7 +25,8 @@ type Cluster struct {
 // A Call is a command with its parsed arguments. Fields that the command doesn't use are zero. "leader" and "all" have
 // already been resolved to names from [Cluster.Nodes].
 type Call struct {
-	Name string
+	Name  string
+	Typed string // the name and the arguments, without @NODE
 
 	Key, Value        string  // for trace, Value is "on", "off" or empty
 	Expect            *string // the value that cas expects; nil means absent
@@ -56,6 +57,7 @@ func (c Command) Read(words []Word, cluster Cluster) (Call, error) {
 	if strings.HasSuffix(c.usage(), atNode.usage) {
 		r.readAtNode()
 	}
+	r.call.Typed = strings.TrimSpace(c.Name + " " + Join(r.words))
 
 	for _, a := range c.arguments {
 		omitted := a.optional() && len(r.words) == 0
