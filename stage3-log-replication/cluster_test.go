@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +75,40 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { requireLinearizable(t, inmem.Seed(), f) })
+		})
+	}
+}
+
+func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
+	rule.Is(t, "after a wrong choice of leader, the error gives one piece of advice, and following it loses no write")
+
+	for name, lines := range map[string]string{
+		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",
+
+		// n2 will refuse to follow n5, which lacks x. But n2 lacks y, which is committed too.
+		"refuser lacks a write": "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3 n4; heal",
+		"best log is cut off":   "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3; heal; cut n5 n4",
+		"best log is paused":    "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3; heal; pause n4",
+
+		// n4 will follow n5, so its log will end in the highest term although it lacks both writes.
+		"wrong leader has a follower": "cut n1>n4; cut n1>n5; put x 1; put y 2; sleep 1s; kill n1 n3; heal",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := startFive(t)
+				do(t, l, strings.Split(lines, "; ")...)
+
+				answer := do(t, l, "sleep 1s", "lead n5", "put z 3")
+
+				advice := regexp.MustCompile(`lacks the committed entry (\d+@1), so [^;]*\); ` +
+					`kill n5, restart all nodes, and choose the most up-to-date log that has that entry$`)
+				require.Regexp(t, advice, answer)
+
+				do(t, l, "kill n5", "restart all", "heal")
+				best := longestLogWith(t, l, advice.FindStringSubmatch(answer)[1])
+				do(t, l, "lead "+best, "lead "+best) // the second term is higher than n5's
+				do(t, l, "wait get x @n5 => 1", "wait get y @n5 => 2")
+			})
 		})
 	}
 }

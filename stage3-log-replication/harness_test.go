@@ -40,6 +40,24 @@ func startLab(t *testing.T) (l *lab.Lab, addr string) {
 	return l, l.Nodes()[0].Client
 }
 
+// startFive is startLab with five nodes.
+func startFive(t *testing.T) *lab.Lab {
+	return labtest.Start(t, lab.Options{Stage: stage, Machine: labtest.Machine(t, run), Nodes: 5, Record: true})
+}
+
+// longestLogWith returns the node with the longest log among those that have an entry such as "2@1".
+func longestLogWith(t *testing.T, l *lab.Lab, entry string) (best string) {
+	longest := 0
+	for _, n := range l.Nodes() {
+		log := do(t, l, "log "+n.ID)
+		if length := strings.Count(log, "\n"); strings.Contains(log, "\n"+entry+" ") && length > longest {
+			best = n.ID
+			longest = length
+		}
+	}
+	return best
+}
+
 // do runs lines at the lab's prompt and returns the output of the last one. A line can end with "=>" and its expected
 // output.
 func do(t *testing.T, l *lab.Lab, lines ...string) (answer string) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,44 +89,59 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 	}
 }
 
+func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
+	rule.Is(t, "after a wrong choice of leader, the error gives one piece of advice, and following it loses no write")
+
+	for name, lines := range map[string]string{
+		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",
+
+		// n2 will refuse to follow n5, which lacks x. But n2 lacks y, which is committed too.
+		"refuser lacks a write": "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3 n4; heal",
+		"best log is cut off":   "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3; heal; cut n5 n4",
+		"best log is paused":    "cut n1>n5; put x 1; sleep 1s; cut n1>n2; put y 2; kill n1 n3; heal; pause n4",
+
+		// n4 will follow n5, so its log will end in the highest term although it lacks both writes.
+		"wrong leader has a follower": "cut n1>n4; cut n1>n5; put x 1; put y 2; sleep 1s; kill n1 n3; heal",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := startFive(t)
+				do(t, l, strings.Split(lines, "; ")...)
+
+				answer := do(t, l, "sleep 1s", "lead n5", "put z 3")
+
+				advice := regexp.MustCompile(`lacks the committed entry (\d+@1), so [^;]*\); ` +
+					`kill n5, restart all nodes, and choose the most up-to-date log that has that entry$`)
+				require.Regexp(t, advice, answer)
+
+				do(t, l, "kill n5", "restart all", "heal")
+				best := longestLogWith(t, l, advice.FindStringSubmatch(answer)[1])
+				do(t, l, "lead "+best, "lead "+best) // the second term is higher than n5's
+				do(t, l, "wait get x @n5 => 1", "wait get y @n5 => 2")
+			})
+		})
+	}
+}
+
 func TestFailover_StallIsExplained(t *testing.T) {
-	rule.Is(t, "if the operator chooses a leader that lacks a committed entry, the error suggests a better choice")
+	rule.Is(t, "if the operator chooses a leader that lacks a committed entry, the error names that entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		// n2 and n5 lack the committed write. With n1 dead, n5 needs n3 or n4, and both refuse.
 		l := startFive(t)
 		do(t, l, "cut n1>n2", "cut n1>n5", "run put x 1", "sleep 1s", "kill n1", "heal", "lead n5")
 
-		const why = "n3 n4 refuse to follow n5, because it lacks a committed entry; " +
-			"choose a leader that has the entry: lead n3"
-		require.Equal(t, "error unavailable: not sent: no session could be opened: "+
-			"no majority acknowledged the new session in time ("+why+")", do(t, l, "put y 2"))
+		const why = " (the leader n5 lacks the committed entry 3@1, so n3 n4 won't follow it); kill n5"
+		require.Contains(t, do(t, l, "put y 2"), "error unavailable: not sent: no session could be opened: "+
+			"no majority acknowledged the new session in time"+why)
 		trace := do(t, l, "trace n3")
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
+		require.Regexp(t, `^error [^;]*`+regexp.QuoteMeta(why), do(t, l, "get x within 1s @n5"),
+			"the lab's advice must replace the node's")
 
 		do(t, l, "lead n3", "wait get x @n5 => 1")
 	})
-}
-
-func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "after a wrong choice of leader, the error never suggests another node that lacks a committed entry")
-
-	for _, tc := range []struct{ dead, fault, advice string }{
-		{"n1 n3", "cut n5 n4", "lead n4"},
-		{"n1 n3 n4", "heal", "kill n5, restart the dead nodes, and compare the logs"},
-		{"n1 n3", "pause n4", "kill n5, restart the dead nodes, resume n4, and compare the logs"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			// n2 will refuse to follow n5, which lacks x. But n2 lacks y, which is committed too.
-			l := startFive(t)
-			do(t, l, "cut n1>n5", "put x 1", "sleep 1s", "cut n1>n2", "put y 2")
-
-			do(t, l, "kill "+tc.dead, "heal", tc.fault, "lead n5")
-
-			require.Contains(t, do(t, l, "put z 3"), tc.advice)
-		})
-	}
 }
 
 func TestFailover_RefusedReadIsExplained(t *testing.T) {

@@ -146,6 +146,29 @@ func TestLab_LostVoteIsNotRefusal(t *testing.T) {
 	})
 }
 
+func TestLab_TimeoutNamesPausedLeader(t *testing.T) {
+	rule.Is(t, "if the old leader is paused, the timeout names it, so it doesn't look as if failover had failed")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "put x 1", "pause n1", "sleep 2s")
+
+		do(t, l, "put x 2 => error timeout: outcome unknown: no response from n1 within 2s", "put x 3 => ok")
+	})
+}
+
+func TestLab_LeaderDoesNotWinAgain(t *testing.T) {
+	rule.Is(t, "if the leader is told to lead, the lab doesn't answer as if it had won an election")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+
+		require.Regexp(t, `^n2 leads term \d$`, do(t, l, "lead n2"))
+		require.Regexp(t, `^n2 leads term \d \(it was already the leader\)$`, do(t, l, "kill n1 n3", "lead n2"))
+	})
+}
+
 // Long tests that only run under "make soak".
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {

@@ -93,9 +93,24 @@ func TestStatus_SuggestsReplaceOnlyWithMajority(t *testing.T) {
 		}
 
 		do(t, l, "restart n2", "wait put x 1 => ok")
-		require.Contains(t, do(t, l, "status"), "type: replace n3 n3")
+		require.Regexp(t, `isn't the member n3$`, do(t, l, "status"), "at the prompt, the node prints its own advice")
 		_, advice, _ := strings.Cut(do(t, l, "run status"), "run: ")
 		require.Contains(t, do(t, l, advice), "replaced n3 with n3")
+	})
+}
+
+func TestStatus_MarksRemovedNode(t *testing.T) {
+	rule.Is(t, "status says that a node has been removed, and still shows the role that the node believes it has")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		const marked = `\nn3 +running +(follower|precandidate) .*\nn3 has been removed from the cluster$`
+
+		require.Regexp(t, marked, do(t, l, "remove n3", "status"))
+		require.Regexp(t, marked, do(t, l, "kill n1", "status"), "without a leader")
+
+		do(t, l, "restart n1", "wait put x 1 => ok", "add n3 => ok")
+		require.NotContains(t, do(t, l, "status"), "removed")
 	})
 }
 
@@ -281,6 +296,20 @@ func TestLab_DoesNotWaitForIgnoredCandidate(t *testing.T) {
 	})
 }
 
+func TestLab_SaysThatLostElectionDeposedLeader(t *testing.T) {
+	rule.Is(t, "if a candidate deposes the leader without winning, the lab says so")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "remove n3")
+		do(t, l, "lead n3 => n3 lost the election for term 3, but its higher term deposed the leader n1")
+
+		do(t, l, "wait put x 1 => ok", "isolate n3")
+		require.NotContains(t, do(t, l, "lead n3"), "deposed")
+	})
+}
+
 func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 	rule.Is(t, "the lab reports what a membership command did, which can be less than it asked for")
 
@@ -295,7 +324,7 @@ func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 		do(t, l, "run remove n1", "lead n1 => n1 didn't start an election, because it isn't a member")
 		do(t, l, "kill n3", "add n3 n4 => restarted n3; added n3 n4; the members are n2 n3 n4")
 		do(t, l, "put x 1", "remove n2 n3 n4 => error bad_request")
-		require.Contains(t, do(t, l, "retry"), "repeats the last write")
+		require.Contains(t, do(t, l, "retry"), `this was a retry of "put x 1"`)
 	})
 }
 

@@ -42,7 +42,7 @@ func TestStatus_DoesNotWaitForHungNode(t *testing.T) {
 		began := time.Now()
 		require.Equal(t, "node  process\nn1    running", answer(t, l, "status"))
 		require.Less(t, time.Since(began), statusTimeout+time.Second)
-		run(t, l, "timeout 500ms", "lead n1 => error timeout: outcome unknown: no response within 500ms")
+		run(t, l, "timeout 500ms", "lead n1 => error timeout: outcome unknown: no response from n1 within 500ms")
 	})
 }
 

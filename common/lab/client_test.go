@@ -62,7 +62,7 @@ func TestClient_FollowsRedirects(t *testing.T) {
 		l.client.leader.Store("n3") // n3 isn't the leader
 		run(t, l, "put x 1 => ok")
 		require.Equal(t, "n1", l.client.leader.Load())
-		run(t, l, "put x 2 @n2 => error not_leader: n2 only follows (the leader is n1)", "wait get x @n3 => 1",
+		run(t, l, "put x 2 @n2 => error not_leader: n2 only follows", "wait get x @n3 => 1",
 			"wait get x @n2 => 1", "kill n1 => ok", "get x => 1",
 			"put x 3 => error unavailable: no node accepted the request; n1 reported: "+
 				"unavailable: not sent: connection refused")
@@ -77,27 +77,25 @@ func TestClient_RetriesUntilThereIsLeader(t *testing.T) {
 }
 
 func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := startLab(t, Options{Stage: 3, Nodes: 5})
-		run(t, l, "kill n1 n2 n3", "timeout 100ms",
-			"put x 1 => error unavailable: there is no leader")
-		require.Contains(t, l.display(t.Context(), answer(t, l, "put x 1")),
-			" (only 2 of 5 nodes are running, but writes need 3; restart some nodes)")
-	})
+	for _, fault := range []string{"kill n1 n2 n3", "pause n1 n2 n3"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLab(t, Options{Stage: 3, Nodes: 5})
+			run(t, l, fault, "timeout 100ms")
+
+			require.Regexp(t, `^error [^;]* \(only 2 of 5 nodes are running, but writes need 3\)$`,
+				answer(t, l, "put x 1"), "a minority gets no advice, because its logs can't show which leader is safe")
+		})
+	}
 }
 
-func TestClient_AdvisesResumingPausedNodes(t *testing.T) {
+func TestClient_NamesSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := startLab(t, Options{Stage: 3, Nodes: 3})
-		for _, step := range []struct{ fault, advice string }{
-			{"pause all", "; resume n1 n2 n3)"},
-			{"kill n3", "; resume n1 n2)"},
-			{"kill n2", "; resume n1 and restart some nodes)"},
-		} {
-			var out strings.Builder
-			require.NoError(t, l.Scene(t.Context(), strings.NewReader(step.fault+"\nput x 1 => error"), &out))
-			require.Contains(t, out.String(), step.advice)
-		}
+		l := startLab(t, Options{Stage: 3, Nodes: 5})
+
+		run(t, l, "pause n1 n3")
+
+		const silent = " => error timeout: outcome unknown: no response from "
+		run(t, l, "put x 1"+silent+"n1 within 2s", "get x @n3"+silent+"n3 within 2s", "send {} @n3"+silent+"n3 within 2s")
 	})
 }
 
@@ -139,7 +137,7 @@ func TestClient_NeverRepeatsRequestWithUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 3})
 		run(t, l, "append x a => 1", "timeout 100ms",
-			"cut client<n1", "append x b => error timeout: outcome unknown: no response within 100ms", // applied
+			"cut client<n1", "append x b => error timeout: outcome unknown: no response from n1 within 100ms", // applied
 			"heal", "timeout 2s", "append x c => 3", "get x @n1 => abc",
 			"timeout 100ms", "cut client>n1", "append x d => error timeout: outcome unknown", // not applied
 			"heal", "timeout 2s", "append x e => 4", "get x @n1 => abce",
@@ -198,15 +196,19 @@ func TestRetry_RefusalLeavesOutcomeUnknown(t *testing.T) {
 	})
 }
 
-func TestRetry_SaysThatItDoesNotRepeatFailedRead(t *testing.T) {
+func TestRetry_SaysWhichWriteItResends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 3})
+
+		run(t, l, "append word a", "cut client<n1", "append word x => error timeout", "heal", "append word y @n1")
+		require.Equal(t, `3 (this was a retry of "append word y")`, answer(t, l, "retry => 3"))
+
 		run(t, l, "isolate n2", "put x 1", "get x @n2 => error stale")
+		require.Equal(t, `ok (this was a retry of "put x 1")`, answer(t, l, "retry"))
 
-		require.Equal(t, "ok"+retryNote, answer(t, l, "retry"))
-
-		run(t, l, "put x 2")
-		require.Equal(t, "ok", answer(t, l, "retry"))
+		run(t, l, "kill n1")
+		require.Equal(t, `error unavailable: there is no leader (this was a retry of "put x 1"); `+leadAdvice,
+			answer(t, l, "retry"))
 	})
 }
 
@@ -223,7 +225,7 @@ func TestSession_MustBeOpenBeforeWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 3})
 		run(t, l, "timeout 500ms", "cut client<n1",
-			"put x 1 => error unavailable: not sent: no session could be opened: no response within 500ms",
+			"put x 1 => error unavailable: not sent: no session could be opened: no response from n1 within 500ms",
 			"heal", "get x => absent", "timeout 5s", "retry => ok", "get x => 1")
 	})
 }

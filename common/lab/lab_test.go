@@ -335,8 +335,9 @@ func TestStart_LeavesExistingDataToOperator(t *testing.T) {
 	l = startProcesses(t, Options{Stage: 3, Nodes: 4, Dir: dir})
 	const advice = `there is no leader; choose one with "lead NODE" (first read "Manual failover" in chapter 3)`
 	require.Contains(t, l.banner(), "The data is from an earlier run, so "+advice)
-	run(t, l, "timeout 1s", "put x 2 => error unavailable: "+advice, "log n1 => nothing", "lead n3 => ok",
-		"timeout 5s", "put x 2 => ok", "get x @n3 => 2")
+	run(t, l, "timeout 1s")
+	require.Equal(t, "error unavailable: "+advice, answer(t, l, "put x 2"))
+	run(t, l, "log n1 => nothing", "lead n3 => ok", "timeout 5s", "put x 2 => ok", "get x @n3 => 2")
 }
 
 func TestStart_AcceptsLeaderOfOtherProgram(t *testing.T) {

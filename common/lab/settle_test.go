@@ -41,6 +41,20 @@ func TestSettle_SaysWhyItGivesUp(t *testing.T) {
 	})
 }
 
+func TestSettle_ComplainsDuringLinkFaultsOnlyIfStrict(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			t.Setenv("FAKE_ELECTED", "n1")
+			var out lockedBuffer
+			l := startLab(t, Options{Stage: 5, Nodes: 3, Strict: strict, Out: &out})
+
+			run(t, l, "cut n2>n1", "cut n3>n1", "status") // a fake leader never steps down
+
+			require.Equal(t, strict, strings.Contains(out.String(), GaveUp), out.String())
+		})
+	}
+}
+
 func TestSettle_ExpectsNoElectionWithCustomTimeout(t *testing.T) {
 	for _, flags := range [][]string{nil, {"-election", "1h"}, {"-election=1h"}} {
 		l := &Lab{opt: Options{Stage: 5, Pace: 1, Flags: flags}}

@@ -54,6 +54,7 @@ func TestRead_FillsInCall(t *testing.T) {
 	} {
 		got, err := read(text, threeNodes(6))
 		require.NoError(t, err, text)
+		got.Typed = "" // the lab's tests of "retry" check it
 		require.Equal(t, want, got, text)
 	}
 }
