@@ -76,7 +76,8 @@ func TestCAS_SwapsOnlyExpectedValue(t *testing.T) {
 		require.NoError(t, err)
 		require.True(must, string(response) == c.response,
 			"the response is %s\nbut it must be  %s", response, c.response)
-		require.True(must, s.mu.TryLock(), "cas returned with mu locked; it must unlock it")
+		unlocks := rule.New(must, "a function that locks the store's mutex unlocks it on every return path")
+		require.True(unlocks, s.mu.TryLock(), "cas returned with mu locked; it must unlock it")
 
 		after := quote(s.lookup("k").Value)
 		require.True(must, after == quote(c.after), "the key is now %s; it must be %s", after, quote(c.after))

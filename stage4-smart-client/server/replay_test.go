@@ -18,17 +18,22 @@ import (
 func TestReplay_AppliesOneEntryAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a node applies entries one at a time, in log order (§5.3)").
-			Given("n2", "gets two committed entries: one that takes %v to apply, and then put x 1", batchTime)
+			Given("n2", "gets three committed entries: one that takes %v to apply, put x 1, and put y", batchTime).
+			Given("put y", "is so large that it has to wait for the next Ready")
 		c := newCluster(t, 3)
 		c.crash("n1")
 		c.node("n2").applySlowly()
 
-		c.deliverCommitted("n2", slowCommand, encodeCommand(put("x", "1")))
-		early := c.value("n2", "x")
+		large := put("y", strings.Repeat("a", api.MaxValue))
+		c.deliverCommitted("n2", slowCommand, encodeCommand(put("x", "1")), encodeCommand(large))
+		earlyX := c.value("n2", "x")
+		earlyY := c.value("n2", "y")
 		time.Sleep(2 * batchTime)
 
-		require.True(must, early == "absent",
+		require.True(must, earlyX == "absent",
 			"put x 1 overtook the entry before it; handleReady must wait for each call of n.apply")
+		require.True(must, earlyY == "absent",
+			"put y overtook the entries before it; handleReady must apply one Ready's entries before it takes the next")
 		rule.Equal(must, "x in the end", "1", c.value("n2", "x"))
 	})
 }

@@ -51,7 +51,11 @@ func TestMarkSent_OnlyIfCallStillWaits(t *testing.T) {
 		c.requireUnlocked(must, "markSent")
 		rule.Equal(must, "the result of markSent", tc.sent, wanted)
 		rule.Equal(must, "p.sent", tc.sent, p.sent)
+
+		must = rule.New(must, "the server owes a response for each request that is sent, and for no other")
 		rule.Equal(must, "the number of responses that the server owes (markUnanswered)", tc.unanswered, c.unanswered)
+
+		must = rule.New(must, "a request stays pending until it gets its response or its call gives up")
 		rule.Equal(must, "the number of requests in c.pending", pending, len(c.pending))
 	}
 }

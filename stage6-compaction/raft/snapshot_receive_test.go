@@ -219,10 +219,14 @@ func TestInstallSnapshot_ReplacesLog(t *testing.T) {
 
 		n.Step(m)
 		rule.Equal(must, "the log, with the position before its first entry,", []raft.Entry{last}, n.Log())
-		rule.Equal(must, "commitIndex", last.Index, n.Status().CommitIndex)
-		rule.Equal(must, "lastApplied, before Ready,", last.Index, n.Status().AppliedIndex)
-		rule.Equal(must, "the index of the node's latest snapshot", last.Index, n.Status().SnapshotIndex)
-		rule.Equal(must, "the size of the pending snapshot", 0, n.Inspect().SnapshotReceived)
+
+		covered := rule.New(must, "the entries that an installed snapshot covers count as committed and applied (§7)")
+		rule.Equal(covered, "commitIndex", last.Index, n.Status().CommitIndex)
+		rule.Equal(covered, "lastApplied, before Ready,", last.Index, n.Status().AppliedIndex)
+
+		complete := rule.New(must, "an installed snapshot becomes the node's latest one, and is no longer pending")
+		rule.Equal(complete, "the index of the node's latest snapshot", last.Index, n.Status().SnapshotIndex)
+		rule.Equal(complete, "the size of the pending snapshot", 0, n.Inspect().SnapshotReceived)
 
 		n.onReady = func(rd raft.Ready) {
 			require.NotNil(must, rd.Snapshot, "Ready.Snapshot is nil; it must have the snapshot, to be saved")

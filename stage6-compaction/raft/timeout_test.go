@@ -246,7 +246,7 @@ func TestElectionTimeout_RandomizedEachTime(t *testing.T) {
 
 			tt.play()
 
-			requireTimerAt(must, n, 0)
+			requireTimerAt(rule.New(must, "a node resets its election timer when it "+tt.event+" (§5.2)"), n, 0)
 			_, timeout := n.ElectionTimer()
 			rule.Equal(must, "the timeout, which resetElectionTimer picks,", electionTicks+random, timeout/tickMillis)
 		}

@@ -1,6 +1,7 @@
 package raft_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,28 +18,31 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 	rule.Is(t, "a follower appends entries only if the previous entry matches, and never commits beyond the end of "+
 		"the leader's message (§5.3)")
 
-	const (
-		check = "a follower rejects an AppendEntries if it has no entry at PrevLogIndex " +
-			"(Figure 2, AppendEntries, rule 2)"
-		heartbeat = "a heartbeat goes through the consistency check too (Figure 2, AppendEntries, rule 2)"
-		missing   = "a follower appends only the entries that it lacks (Figure 2, AppendEntries, rule 4)"
-		late      = "a follower neither deletes nor acknowledges entries beyond the end of a delayed message " +
-			"(Figure 2, AppendEntries, rule 3)"
-		commit = "a follower learns the leader's commit index from every message that it accepts " +
-			"(Figure 2, AppendEntries, rule 5)"
-		covered = "a follower doesn't advance commitIndex past the last index that the leader's message covers " +
-			"(Figure 2, AppendEntries, rule 5)"
-		monotonic = "commitIndex never decreases (Figure 2, AppendEntries, rule 5)"
-		behind    = "a follower's commitIndex doesn't change if the leader's message ends at an earlier index " +
-			"(Figure 2, AppendEntries, rule 5)"
+	var (
+		check = appendRules{reply: "a follower rejects an AppendEntries if it has no entry at PrevLogIndex " +
+			"(Figure 2, AppendEntries, rule 2)"}
+		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
+			"(Figure 2, AppendEntries, rule 2)"}
+		missing = appendRules{log: "a follower appends only the entries that it lacks " +
+			"(Figure 2, AppendEntries, rule 4)"}
+		late = appendRules{log: "a follower neither deletes nor acknowledges entries beyond the end of a " +
+			"delayed message (Figure 2, AppendEntries, rule 3)"}
+		commit = appendRules{commit: "a follower learns the leader's commit index from every message that it " +
+			"accepts (Figure 2, AppendEntries, rule 5)"}
+		covered = appendRules{commit: "a follower doesn't advance commitIndex past the last index that the " +
+			"leader's message covers (Figure 2, AppendEntries, rule 5)"}
+		monotonic = appendRules{commit: "commitIndex never decreases (Figure 2, AppendEntries, rule 5)"}
+		behind    = appendRules{commit: "a follower's commitIndex doesn't change if the leader's message ends at an " +
+			"earlier index (Figure 2, AppendEntries, rule 5)"}
 	)
 	for _, tt := range []appendCase{
+		// A follower that commits too early would refuse the entries in later cases, which would hide its mistake.
+		{name: "empty log", rule: check,
+			log: "", message: sentBy("n2", "t7 append prev=3@1 [4@7] commit=3"),
+			reply: rejected, logAfter: "", commitAfter: 0},
 		{name: "first entries", rule: missing,
 			log: "", message: sentBy("n2", "t7 append prev=0@0 [1@1 2@7] commit=1"),
 			reply: accepted, logAfter: "1 7", commitAfter: 1},
-		{name: "empty log", rule: check,
-			log: "", message: sentBy("n2", "t7 append prev=3@1 [4@7] commit=0"),
-			reply: rejected, logAfter: "", commitAfter: 0},
 
 		// Rule 5 comes first because the later cases check commitIndex too. A mistake in rule 5 would fail them all,
 		// and the first failure should name the rule that is actually broken.
@@ -93,16 +97,17 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 	rule.Is(t,
 		"a follower lets the current leader replace conflicting entries, but rejects a leader of an older term (§5.3)")
 
-	const (
-		older = "a follower rejects a message from an older term without changing its own state " +
-			"(Figure 2, AppendEntries, rule 1)"
-		check = "a follower rejects an AppendEntries unless its entry at PrevLogIndex has the term PrevLogTerm " +
-			"(Figure 2, AppendEntries, rule 2)"
-		heartbeat = "a heartbeat goes through the consistency check too (Figure 2, AppendEntries, rule 2)"
-		conflict  = "a follower replaces the first conflicting entry, and everything after it, " +
-			"with the leader's entries (Figure 2, AppendEntries, rule 3)"
-		covered = "a follower doesn't advance commitIndex past the last index that the leader's message covers " +
-			"(Figure 2, AppendEntries, rule 5)"
+	var (
+		older = appendRules{reply: "a follower rejects a message from an older term without changing its own " +
+			"state (Figure 2, AppendEntries, rule 1)"}
+		check = appendRules{reply: "a follower rejects an AppendEntries unless its entry at PrevLogIndex has the " +
+			"term PrevLogTerm (Figure 2, AppendEntries, rule 2)"}
+		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
+			"(Figure 2, AppendEntries, rule 2)"}
+		conflict = appendRules{log: "a follower replaces the first conflicting entry, and everything after it, with " +
+			"the leader's entries (Figure 2, AppendEntries, rule 3)"}
+		covered = appendRules{commit: "a follower doesn't advance commitIndex past the last index that the " +
+			"leader's message covers (Figure 2, AppendEntries, rule 5)"}
 	)
 	for _, tt := range []appendCase{
 		{name: "1 older term", rule: older,
@@ -370,6 +375,7 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 		older = "a follower replies to a message from an older term with a zero-valued AppendEntriesReply " +
 			"(Figure 2, AppendEntries, rule 1)"
 		hint  = "a rejection echoes PrevLogIndex and hints at the last position where the logs may match (§5.3)"
+		acked = "a successful reply has no hint, and acknowledges the last index that the message covers (§5.3)"
 		saved = "before it replies, a follower saves only the entries that it didn't already have " +
 			"(Figure 2, AppendEntries, rules 3 and 4)"
 	)
@@ -398,13 +404,13 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 		{"hint skips newer terms", hint, "1 1 3 3", sentBy("n2", "t4 append prev=4@2 [] commit=4"),
 			sentBy("n1", "t4 rejected prev=4, hint 2@1"), ""},
 
-		{"heartbeat", saved, "1 2 2 4", sentBy("n2", "t4 append prev=1@1 [] commit=1"),
+		{"heartbeat", acked, "1 2 2 4", sentBy("n2", "t4 append prev=1@1 [] commit=1"),
 			sentBy("n1", "t4 appended 1"), ""},
-		{"no new entries", saved, "1 2 2", sentBy("n2", "t4 append prev=1@1 [2@2 3@2] commit=1"),
+		{"no new entries", acked, "1 2 2", sentBy("n2", "t4 append prev=1@1 [2@2 3@2] commit=1"),
 			sentBy("n1", "t4 appended 3"), ""},
-		{"some new entries", saved, "1 2 2", sentBy("n2", "t4 append prev=0@0 [1@1 2@2 3@2 4@4] commit=1"),
+		{"some new entries", acked, "1 2 2", sentBy("n2", "t4 append prev=0@0 [1@1 2@2 3@2 4@4] commit=1"),
 			sentBy("n1", "t4 appended 4"), "4@4"},
-		{"conflict", saved, "1 2 2 3 3", sentBy("n2", "t4 append prev=1@1 [2@2 3@2 4@4 5@4 6@4] commit=1"),
+		{"conflict", acked, "1 2 2 3 3", sentBy("n2", "t4 append prev=1@1 [2@2 3@2 4@4 5@4 6@4] commit=1"),
 			sentBy("n1", "t4 appended 6"), "4@4 5@4 6@4"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -418,8 +424,12 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 			requireSent(must, rd.Messages, "n2: "+tt.reply.String())
 			tt.reply.AppendEntriesReply.Round = tt.m.AppendEntries.Round // a reply echoes its request's round
 			rule.Equal(must, "the reply", tt.reply.AppendEntriesReply, rd.Messages[0].AppendEntriesReply)
+
+			must = rule.New(must, saved)
 			rule.Equal(must, "what Ready saves", tt.saves, commands(rd.Entries))
 			requireSaved(must, n)
+
+			must = rule.New(must, generalRules.commit)
 			requireEntries(must, "Ready.Committed", nil, rd.Committed)
 		})
 	}
@@ -622,7 +632,7 @@ func TestCluster_IdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 // entry, if any, is committed.
 type appendCase struct {
 	name string // starts with the number of the AppendEntries rule in Figure 2 that it tests, if any
-	rule string
+	rule appendRules
 
 	log     string // the terms of the follower's entries
 	message raft.Message
@@ -630,6 +640,19 @@ type appendCase struct {
 	reply       bool
 	logAfter    string
 	commitAfter raft.Index
+}
+
+// appendRules holds the rule to blame for each result of an AppendEntries. A case sets only the one that it's about,
+// and generalRules covers the others.
+type appendRules struct{ reply, log, commit string }
+
+var generalRules = appendRules{
+	reply: "unless a message would replace a committed entry, a follower replies, and accepts it if its term is " +
+		"current and its previous entry matches (Figure 2, AppendEntries, rules 1 and 2)",
+	log: "a follower deletes entries only if they conflict with an accepted message, and appends only the entries " +
+		"that it lacks (Figure 2, AppendEntries, rules 3 and 4)",
+	commit: "a follower commits only after it has checked the previous entry and appended the new ones, and only as " +
+		"far as both LeaderCommit and the message reach (Figure 2, AppendEntries, rule 5)",
 }
 
 func (tt appendCase) run(t *testing.T) {
@@ -642,13 +665,17 @@ func (tt appendCase) run(t *testing.T) {
 		n.step(heartbeat)
 		requireEntries(must, "the follower's log", logOf(tt.log), n.Entries(0))
 	}
-	must := givenAppend(rule.New(t, tt.rule), n, tt.message)
+	must := givenAppend(rule.New(t, cmp.Or(tt.rule.reply, generalRules.reply)), n, tt.message)
 	if tt.log != "" && n.Status().CommitIndex != 1 {
 		must = must.Given("before", "a heartbeat with the previous entry 1@1 and LeaderCommit 1, which must commit 1@1")
 	}
 
 	requireAppend(must, n, tt.message, tt.reply)
+
+	must = rule.New(must, cmp.Or(tt.rule.log, generalRules.log))
 	requireEntries(must, "the follower's log", logOf(tt.logAfter), n.Entries(0))
+
+	must = rule.New(must, cmp.Or(tt.rule.commit, generalRules.commit))
 	rule.Equal(must, "commitIndex", tt.commitAfter, n.Status().CommitIndex)
 
 	must = rule.New(must, "each committed entry is applied once, in order (Figure 2, all servers, rule 1)")

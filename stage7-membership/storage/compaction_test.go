@@ -61,11 +61,14 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 
 	text := readLines(t, s.disk, logPath)
 	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
+
+	sizes := rule.New(s.must, "after a switch, the sizes that the log keeps track of describe the new file")
 	synced, _ := decodeSynced([]byte(text[:syncedSize]))
-	rule.Equal(s.must, "the number in the new file's first line", int64(len(text)), synced)
-	rule.Equal(s.must, "w.end", int64(len(text)), s.w.end.Load())
-	rule.Equal(s.must, "w.start", int64(len(text)), s.w.start)
-	rule.Equal(s.must, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
+	rule.Equal(sizes, "the number in the new file's first line", int64(len(text)), synced)
+	rule.Equal(sizes, "w.end", int64(len(text)), s.w.end.Load())
+	rule.Equal(sizes, "w.start", int64(len(text)), s.w.start)
+	rule.Equal(sizes, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
+
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
 }
 
