@@ -95,7 +95,8 @@ func TestClient_NamesSilentNode(t *testing.T) {
 		run(t, l, "pause n1 n3")
 
 		const silent = " => error timeout: outcome unknown: no response from "
-		run(t, l, "put x 1"+silent+"n1 within 2s", "get x @n3"+silent+"n3 within 2s", "send {} @n3"+silent+"n3 within 2s")
+		run(t, l, "put x 1"+silent+"n1 within 2s", "get x @n3"+silent+"n3 within 2s",
+			"send {} @n3"+silent+"n3 within 2s")
 	})
 }
 
