@@ -32,6 +32,11 @@ n4        1  2  2
 		{"n4", Running, commit(0), []string{"2@1 put x 1", "3@2 no-op", "4@2 put x 3"}},
 	}))
 
+	compacted := commit(2)
+	compacted.LastIndex.Value = 2
+	require.Contains(t, LogTable([]Row{{"n1", Running, compacted, []string{"2@1 put x 1"}}}),
+		"\nblanks at the start of a row are entries that a snapshot has replaced")
+
 	var long []string
 	for i := 1; i <= 120; i++ {
 		long = append(long, fmt.Sprintf("%d@%d put x y", i, i))
