@@ -112,7 +112,6 @@ func (p *page) typeLine(line string) string {
 	return eval[string](p, answers+`.at(-1)`)
 }
 
-// With -short, this covers only the one-page tutorial and the first chapter, which includes an experiment with BUG=.
 func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 	site := readSite(t)
 	w, err := stages.Open(inRoot.Dir)
@@ -125,8 +124,7 @@ func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 		html := string(site[pageOf(file)])
 		require.Equal(t, len(experiments), strings.Count(html, " data-experiment="), file)
 
-		isInSample := file == evening || file == w.Stages[0].Name+"/README.md"
-		if len(experiments) > 0 && (isInSample || !testing.Short()) {
+		if len(experiments) > 0 {
 			t.Run(file, func(t *testing.T) { openSite(t, pageOf(file)).runExperiments(experiments) })
 		}
 	}

@@ -96,8 +96,7 @@ func sampleName(stage stages.Stage, name string) string {
 	return fmt.Sprintf("stage%d/%s", stage.Number, name)
 }
 
-// firstAndLast groups scripts by the stages in which to test them: the first stage that has the script and, unless
-// -short is set, the last.
+// firstAndLast groups scripts by the stages in which to test them: the first and the last stage that have the script.
 func firstAndLast(t *testing.T, w stages.Workbook, kind watch.Kind) map[stages.Stage][]watch.Script {
 	scripts, err := watch.Scripts(w)
 	require.NoError(t, err)
@@ -108,9 +107,6 @@ func firstAndLast(t *testing.T, w stages.Workbook, kind watch.Kind) map[stages.S
 			continue
 		}
 		ends := []stages.Stage{s.Stages[0], s.Stages[len(s.Stages)-1]}
-		if testing.Short() {
-			ends = ends[:1]
-		}
 		for _, stage := range slices.Compact(ends) {
 			byStage[stage] = append(byStage[stage], s)
 		}

@@ -156,17 +156,12 @@ func TestSite_WebAssemblyIsSmall(t *testing.T) {
 const loaded = `performance.getEntriesByType('resource').map(entry => entry.name)`
 
 // TestSite_EveryPageWorks visits every page, reusing a few tabs because opening a tab is slower than loading a page.
-// With -short, it visits only the pages that toAudit returns and audits just a handful.
 func TestSite_EveryPageWorks(t *testing.T) {
 	const tabs = 12 // each tab has its own timeout
 	site := readSite(t)
 	host := serveSite(t)
 	pages := site.ending(".html")
 	audited := site.toAudit()
-	if testing.Short() {
-		pages = audited
-		audited = []string{"index.html", chapter5, changes5, "playground/index.html", "puzzles/index.html"}
-	}
 	t.Logf("%d pages, and axe-core on %d", len(pages), len(audited))
 
 	for tab := range tabs {
