@@ -64,7 +64,7 @@ func (t *Transport) sendHandshake(l *link, id string) error {
 		return err
 	}
 
-	line, err := l.readLine()
+	line, err := l.readLine(nil)
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func checkReply(line []byte, name string) *Rejection {
 // node's ID.
 func (t *Transport) answerHandshake(l *link) (string, error) {
 	l.SetDeadline(time.Now().Add(handshakeTimeout))
-	line, err := l.readLine()
+	line, err := l.readLine(nil)
 	if err != nil {
 		return "", err
 	}

@@ -545,6 +545,23 @@ func TestServe_BadInputHarmsNoOthers(t *testing.T) {
 	})
 }
 
+// Anyone can open a connection, so it must cost little until the other end has introduced itself.
+func TestServe_BufferGrowsOnlyAfterHandshake(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.start("n1", "n2")
+		c := n.connect("n1", "")
+		synctest.Wait()
+		l := n1.connections()[0]
+		require.LessOrEqual(t, l.in.Size(), 4<<10)
+
+		c.send(`{"protocol":2,"cluster":"c","from":"n2","to":"n1"}` + "\nsent with the handshake\n")
+		require.Nil(t, c.reply().Error)
+
+		require.Equal(t, []string{"n2: sent with the handshake"}, n1.take())
+		require.Equal(t, bufferSize, l.in.Size())
+	})
+}
+
 func TestServe_SilentClientsMakeRoom(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n1 := n.start("n1", "n2")
