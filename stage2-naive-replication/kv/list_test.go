@@ -2,10 +2,14 @@ package kv
 
 import (
 	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/google/btree"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
@@ -63,6 +67,56 @@ func TestList_ContinuesAfterLastName(t *testing.T) {
 		{"id":7,"ok":true,"keys":["c"]}`)
 }
 
+func TestList_JumpsOverGroups(t *testing.T) {
+	rule.Is(t, "list jumps over the keys in a group, so that a large group costs no more than a small one")
+
+	// This tree files the key "trap" in the middle of the group "a/". Only a list that walks through the group finds it.
+	place := strings.NewReplacer("trap", "a/5").Replace
+	s := New()
+	s.values = btree.NewG(2, func(a, b entry) bool { return place(a.key) < place(b.key) })
+	for _, key := range []string{"a/1", "a/2", "a/3", "a/4", "trap", "a/6", "b"} {
+		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
+	}
+
+	play(t, s, `
+		> {"id":1,"op":"list","after":"a/4","limit":1}
+		{"id":1,"ok":true,"keys":["trap"],"more":true}
+		> {"id":2,"op":"list","delimiter":"/"}
+		{"id":2,"ok":true,"keys":["b"],"prefixes":["a/"]}
+		> {"id":3,"op":"list","delimiter":"/","after":"a/"}
+		{"id":3,"ok":true,"keys":["b"]}
+		> {"id":4,"op":"list","delimiter":"/","after":"a/2"}
+		{"id":4,"ok":true,"keys":["b"]}`)
+}
+
+func TestList_AgreesWithSimpleModel(t *testing.T) {
+	rule.Is(t, "on random keys, list gives the same response as a simple version that looks at every key")
+
+	// These include neighbors in byte order, the last code point that takes one byte, and the highest code point.
+	letters := []string{"\x00", "/", "0", "\x7f", "\u0080", "\U0010FFFF"}
+	random := rand.New(rand.NewPCG(1, 0))
+	word := func(maxLetters int) (w string) {
+		for range random.IntN(maxLetters + 1) {
+			w += letters[random.IntN(len(letters))]
+		}
+		return w
+	}
+
+	s := New()
+	var keys []string
+	for range 300 {
+		key := letters[random.IntN(len(letters))] + word(4)
+		keys = append(keys, key)
+		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
+
+		for range 5 {
+			limit := 1 + random.Uint64N(40)
+			r := api.Request{Op: api.List, Prefix: word(1), Delimiter: word(2), After: word(3), Limit: limit}
+			require.Equal(t, simpleList(keys, r), s.Do(r), "%#v", r)
+		}
+	}
+}
+
 func TestList_ReturnsThousandByDefault(t *testing.T) {
 	rule.Is(t, "list returns at most 1,000 keys, unless the request asks for more")
 
@@ -107,4 +161,53 @@ func TestList_FitsOneLine(t *testing.T) {
 		}
 		require.Equal(t, keys, listed)
 	}
+}
+
+func BenchmarkList(b *testing.B) {
+	for _, keys := range []int{1000, 1_000_000} {
+		s := New()
+		for i := range keys {
+			s.Do(api.Request{Op: api.Put, Key: fmt.Sprintf("d%d/%07d", i%4, i), Value: new("")})
+		}
+
+		b.Run(fmt.Sprintf("four groups among %d keys", keys), func(b *testing.B) {
+			for b.Loop() {
+				s.Do(api.Request{Op: api.List, Delimiter: "/"})
+			}
+		})
+		b.Run(fmt.Sprintf("full page among %d keys", keys), func(b *testing.B) {
+			for b.Loop() {
+				s.Do(api.Request{Op: api.List})
+			}
+		})
+	}
+}
+
+// simpleList responds to a list request by working out the name of every key, and sorting the names.
+func simpleList(keys []string, r api.Request) api.Response {
+	var names []string
+	isGroup := map[string]bool{}
+	for _, name := range keys {
+		rest, matches := strings.CutPrefix(name, r.Prefix)
+		if before, _, found := strings.Cut(rest, r.Delimiter); matches && found && r.Delimiter != "" {
+			name = r.Prefix + before + r.Delimiter
+			isGroup[name] = true
+		}
+		if matches && name > r.After {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+
+	page := names[:min(len(names), int(r.Limit))]
+	resp := api.Response{OK: true, Keys: []string{}, More: len(page) < len(names)}
+	for _, name := range page {
+		if isGroup[name] {
+			resp.Prefixes = append(resp.Prefixes, name)
+		} else {
+			resp.Keys = append(resp.Keys, name)
+		}
+	}
+	return resp
 }
