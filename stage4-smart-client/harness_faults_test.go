@@ -57,6 +57,16 @@ var faults = []fault{
 		c.loseResponses(leader, 200*time.Millisecond)
 		c.do("kill all", "restart all")
 	}},
+	{"writes time out", func(c *faultyCluster, leader, a, b string) {
+		c.do("slow "+a+">"+leader+" 600ms", "slow "+b+">"+leader+" 600ms")
+		c.do("sleep 700ms") // long enough for some clients to give up
+
+		resp, err := c.ask(leader, wire.Request{Op: "put", Key: "late", Value: new("1"), TimeoutMS: 50})
+		require.ErrorContains(c.t, err, "no majority acknowledged the write in time")
+		c.healLinks()
+		c.do("wait get late => 1")
+		require.Equal(c.t, "timeout", resp.Error.Code, "the write was applied, so it must not be reported as failed")
+	}},
 	{"follower misses writes", func(c *faultyCluster, leader, a, b string) {
 		c.do("isolate " + a)
 		c.awaitWrites(leader, b)
@@ -334,6 +344,15 @@ func (c *faultyCluster) await(what string, holds func() bool) {
 
 // status asks a running node for its status, bypassing the faults on the links.
 func (c *faultyCluster) status(id string) wire.Status {
+	resp, err := c.ask(id, wire.Request{Op: "status"})
+	require.NoError(c.t, err, "%s doesn't report its status", id)
+	status, err := resp.ReadStatus()
+	require.NoError(c.t, err)
+	return status
+}
+
+// ask sends one request to a running node, bypassing the faults on the links.
+func (c *faultyCluster) ask(id string, r wire.Request) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	raw, err := c.Dial(ctx, "tcp", c.Nodes()[slices.Index(c.ids, id)].Client)
@@ -341,11 +360,7 @@ func (c *faultyCluster) status(id string) wire.Status {
 	conn := wire.New(raw)
 	defer conn.Close()
 
-	resp, err := conn.Do(ctx, wire.Request{Op: "status"})
-	require.NoError(c.t, err, "%s doesn't report its status", id)
-	status, err := resp.ReadStatus()
-	require.NoError(c.t, err)
-	return status
+	return conn.Do(ctx, r)
 }
 
 func (c *faultyCluster) shuffledIDs() []string {

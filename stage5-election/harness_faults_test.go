@@ -55,6 +55,18 @@ var faults = []fault{
 		c.loseResponses(leader, 200*time.Millisecond)
 		c.do("kill all", "restart all")
 	}},
+	{"writes time out", func(c *faultyCluster, leader, a, b string) {
+		for _, delay := range []string{"150ms", "300ms", "450ms", "600ms"} { // a sudden silence would depose the leader
+			c.do("sleep 300ms", "slow "+a+">"+leader+" "+delay, "slow "+b+">"+leader+" "+delay)
+		}
+		c.do("sleep 700ms") // long enough for some clients to give up
+
+		resp, err := c.ask(leader, wire.Request{Op: "put", Key: "late", Value: new("1"), TimeoutMS: 50})
+		require.ErrorContains(c.t, err, "no majority acknowledged the write in time")
+		c.healLinks()
+		c.do("wait get late => 1")
+		require.Equal(c.t, "timeout", resp.Error.Code, "the write was applied, so it must not be reported as failed")
+	}},
 	{"follower misses writes", func(c *faultyCluster, leader, a, b string) {
 		c.do("isolate " + a)
 		c.awaitWrites(leader, b)
@@ -69,6 +81,21 @@ var faults = []fault{
 		c.do("isolate "+leader, "pause "+leader)
 		c.awaitWrites(a, b)
 		c.do("resume "+leader, "sleep 300ms") // it believes that it still leads, but its store is stale
+	}},
+	{"deposed leader has longest log", func(c *faultyCluster, leader, a, b string) {
+		c.do("isolate " + leader)
+		for range 60 { // more entries than the next leader will have time for
+			c.ask(leader, wire.Request{Op: "put", Key: "lost", Value: new("1"), TimeoutMS: 1})
+		}
+		c.awaitWrites(a, b)
+		voter := c.status(a)
+		require.Greater(c.t, c.status(leader).LastIndex.Value, voter.LastIndex.Value, "%s's log isn't longer", leader)
+
+		c.do("kill "+a, "kill "+b)
+		c.healLinks()
+		c.askForVote(leader, a, voter.Term.Value)
+		require.Equal(c.t, a, c.awaitWrites(leader, a), "a node that lacks committed entries has won (§5.4.1)")
+		c.do("restart " + b)
 	}},
 }
 
@@ -256,6 +283,23 @@ func (c *faultyCluster) loseResponses(leader string, d time.Duration) {
 	}
 }
 
+// askForVote restarts voter, whose term is the given one, and has candidate ask for its vote in a later term before it
+// can start an election itself. The candidate must be the only running node.
+func (c *faultyCluster) askForVote(candidate, voter string, term uint64) {
+	c.await(candidate+" has caught up with the term", func() bool {
+		c.ask(candidate, wire.Request{Op: "lead"})
+		return c.status(candidate).Term.Value >= term
+	})
+
+	c.do("restart " + voter)
+	c.ask(candidate, wire.Request{Op: "lead"})
+	c.do("sleep 150ms") // less than an election timeout
+
+	s := c.status(voter)
+	asked := s.Role.Value == "follower" && s.Term.Value > term
+	require.True(c.t, asked, "%s wasn't asked for its vote", voter)
+}
+
 // hitRandomNodes crashes, pauses or isolates each of a random set of nodes, possibly all of them, for a random time.
 func (c *faultyCluster) hitRandomNodes() {
 	var undo []string
@@ -311,6 +355,15 @@ func (c *faultyCluster) await(what string, holds func() bool) {
 
 // status asks a running node for its status, bypassing the faults on the links.
 func (c *faultyCluster) status(id string) wire.Status {
+	resp, err := c.ask(id, wire.Request{Op: "status"})
+	require.NoError(c.t, err, "%s doesn't report its status", id)
+	status, err := resp.ReadStatus()
+	require.NoError(c.t, err)
+	return status
+}
+
+// ask sends one request to a running node, bypassing the faults on the links.
+func (c *faultyCluster) ask(id string, r wire.Request) (wire.Response, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	raw, err := c.Dial(ctx, "tcp", c.Nodes()[slices.Index(c.ids, id)].Client)
@@ -318,11 +371,7 @@ func (c *faultyCluster) status(id string) wire.Status {
 	conn := wire.New(raw)
 	defer conn.Close()
 
-	resp, err := conn.Do(ctx, wire.Request{Op: "status"})
-	require.NoError(c.t, err, "%s doesn't report its status", id)
-	status, err := resp.ReadStatus()
-	require.NoError(c.t, err)
-	return status
+	return conn.Do(ctx, r)
 }
 
 func (c *faultyCluster) shuffledIDs() []string {
