@@ -143,6 +143,7 @@ func TestClient_NeverRepeatsRequestWithUnknownOutcome(t *testing.T) {
 			"heal", "timeout 2s", "append x c => 3", "get x @n1 => abc",
 			"timeout 100ms", "cut client>n1", "append x d => error timeout: outcome unknown", // not applied
 			"heal", "timeout 2s", "append x e => 4", "get x @n1 => abce",
+			"append late a => error timeout: not yet", "get late @n1 => a", // the node itself reports the timeout
 			"put goodbye 1 => error timeout: outcome unknown")
 	})
 }

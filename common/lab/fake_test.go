@@ -253,6 +253,12 @@ func (f *fake) serve(conn net.Conn) {
 			return
 		}
 
+		if r.Op == "append" && r.Key == "late" { // the write is applied, but not in time for the response
+			f.once(r.Request, r.Told)
+			respond(conn, r.ID, map[string]any{"error": wire.Error{Code: "timeout", Message: "not yet"}})
+			continue
+		}
+
 		f.await(r.Request)
 		respond(conn, r.ID, f.once(r.Request, r.Told))
 		if !r.Told && slices.Contains([]string{"put", "lead", "register", "init", "change", "transfer"}, r.Op) {

@@ -35,6 +35,7 @@ func oddEntries() (entries []raft.Entry) {
 		`null`,
 		`""`,
 		`{}`,
+		`7`, // the shortest possible command
 	} {
 		entries = append(entries, raft.Entry{Index: raft.Index(i + 1), Term: 1, Command: []byte(command)})
 	}

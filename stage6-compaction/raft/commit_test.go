@@ -233,8 +233,8 @@ func TestCluster_Figure8(t *testing.T) {
 func TestCommit_OldTermsOnlyWithCurrentTerm(t *testing.T) {
 	must := rule.New(t, "a leader doesn't commit entries from older terms until it commits its no-op, even if all "+
 		"nodes have them (§5.4.2)").
-		Given("n1", "1 1 2 2 6   (leads five nodes in term 6)")
-	n := newNode(t, "n1", 5, disk{hard: raft.HardState{Term: 5}, log: logOf("1 1 2 2")})
+		Given("n1", "1 1 2 5 6   (leads five nodes in term 6)")
+	n := newNode(t, "n1", 5, disk{hard: raft.HardState{Term: 5}, log: logOf("1 1 2 5")})
 	n.lead()
 
 	const noOp = 5

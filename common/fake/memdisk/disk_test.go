@@ -55,6 +55,14 @@ func TestDisk_KeepsSyncedData(t *testing.T) {
 		d.Restart(keep)
 		require.Equal(t, want, get(t, d, "f"), keep)
 	}
+
+	// Some chooses at random among the unsynced changes, so it takes several seeds to show that it loses no others.
+	for seed := range uint64(20) {
+		d := New(seed)
+		keep(t, d, put(t, d, "f", "synced"))
+		d.Restart(Some)
+		require.Equal(t, "synced", get(t, d, "f"), "seed %d", seed)
+	}
 }
 
 func TestDisk_ProcessRestartSyncsNothing(t *testing.T) {

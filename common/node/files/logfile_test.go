@@ -92,15 +92,23 @@ func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
 }
 
 func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "wal-meta.db"), nil, 0o600))
-	want := dir + " contains a log written by hashicorp/raft; use the program that wrote it, or another -data directory"
+	for log, writer := range map[string]string{
+		"wal":         "the etcd-raft engine",
+		"wal-meta.db": "hashicorp/raft",
+		"member/wal":  "etcd",
+	} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, log)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		require.NoError(t, os.WriteFile(path, nil, 0o600))
+		want := dir + " contains a log written by " + writer + "; use the program that wrote it, or another -data directory"
 
-	_, err := files.OpenLog(files.OS{}, dir, nil, "")
-	require.EqualError(t, err, want)
-	_, err = files.OpenExistingLog(files.OS{}, dir, "")
-	require.EqualError(t, err, want)
-	require.NoFileExists(t, filepath.Join(dir, "raft.log"))
+		_, err := files.OpenLog(files.OS{}, dir, nil, "")
+		require.EqualError(t, err, want)
+		_, err = files.OpenExistingLog(files.OS{}, dir, "")
+		require.EqualError(t, err, want)
+		require.NoFileExists(t, filepath.Join(dir, "raft.log"))
+	}
 }
 
 func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
