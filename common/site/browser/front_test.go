@@ -32,12 +32,13 @@ const observed = `new Promise(resolve => new IntersectionObserver(() => resolve(
 // timer.
 func openFront(t *testing.T) *page {
 	t.Helper()
+	host := serveSite(t) // this may have to build the site, which must not count against the tab's timeout
 	p := open(t, "about:blank")
 	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: virtualTime}
 	_, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, script)
 	require.NoError(t, err)
 
-	p.do(chromedp.Navigate(serveSite(t) + "index.html"))
+	p.do(chromedp.Navigate(host + "index.html"))
 	eval[bool](p, observed)
 	return p
 }
