@@ -64,6 +64,32 @@ func TestDecode_KeepsEveryCharacter(t *testing.T) {
 	}
 }
 
+func TestLimits_AreExact(t *testing.T) {
+	rule.Is(t, "each field may be exactly as long as its limit, but not one byte longer")
+
+	for _, test := range []struct {
+		fields string // %s stands for the long string
+		limit  int
+	}{
+		{`"op":"get","key":"%s"`, MaxKey},
+		{`"op":"put","key":"k","value":"%s"`, MaxValue},
+		{`"op":"cas","key":"k","value":"","expect":"%s"`, MaxValue},
+		{`"op":"list","prefix":"%s"`, MaxKey},
+		{`"op":"list","delimiter":"%s"`, MaxKey},
+		{`"op":"list","after":"%s"`, MaxKey},
+	} {
+		line := `{"id":1,` + test.fields + `}`
+		longest := strings.Repeat("x", test.limit)
+
+		_, err := DecodeRequest([]byte(strings.Replace(line, "%s", longest, 1)))
+		require.Nil(t, err, "%s", line)
+
+		_, err = DecodeRequest([]byte(strings.Replace(line, "%s", longest+"x", 1)))
+		require.NotNil(t, err, "%s", line)
+		require.Equal(t, TooLarge, err.Code, "%s", line)
+	}
+}
+
 func TestLimits_LeaveRoomForEscapes(t *testing.T) {
 	rule.Is(t, "the longest key and the longest value fit on a line, even if every character is escaped")
 

@@ -163,6 +163,25 @@ func TestList_FitsOneLine(t *testing.T) {
 	}
 }
 
+func TestList_FillsPageExactly(t *testing.T) {
+	rule.Is(t, "a page includes a name that just fits its size limit, but not a name that is one byte longer")
+
+	const each = 1 << 10 // the bytes that a key takes in the response, including its quotes and a comma
+	const keys = maxNames / each
+	for extra, wantMore := range map[string]bool{"": false, "x": true} {
+		s := New()
+		for i := range keys {
+			key := fmt.Sprintf("%0*d", each-len(`"",`), i)
+			if i == keys-1 {
+				key += extra
+			}
+			s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
+		}
+
+		require.Equal(t, wantMore, s.Do(api.Request{Op: api.List, Limit: keys}).More)
+	}
+}
+
 func BenchmarkList(b *testing.B) {
 	for _, keys := range []int{1000, 1_000_000} {
 		s := New()
