@@ -407,6 +407,24 @@ func TestClient_RejectsRequestLongerThanLine(t *testing.T) {
 	})
 }
 
+func TestEncode_AllowsLongestLine(t *testing.T) {
+	rule.Is(t, "the client sends a request that exactly fills a line, but not one that is a byte longer")
+
+	r := api.Request{ID: 1, Op: api.Put, Key: "k", Value: new("")}
+	empty, err := encode(r)
+	require.Nil(t, err)
+
+	r.Value = new(strings.Repeat("x", api.MaxLine-len(empty)))
+	line, err := encode(r)
+	require.Nil(t, err)
+	require.Equal(t, api.MaxLine, len(line))
+
+	*r.Value += "x"
+	_, err = encode(r)
+	require.NotNil(t, err)
+	require.Equal(t, api.TooLarge, err.Code)
+}
+
 func TestClient_DoesNotEscapeHTML(t *testing.T) {
 	rule.Is(t, "a request full of \"<\" characters stays within the line limit, because the client doesn't escape HTML")
 
