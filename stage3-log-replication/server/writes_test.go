@@ -252,7 +252,11 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 
 			last := c.status("n1").LastIndex
 			requireError(t, api.Unavailable, c.do("n1", long))
+			room := maxUncommitted%len(encodeCommand(long)) - len(encodeCommand(put("x", ""))) // for one more value
+			requireError(t, api.Unavailable, c.do("n1", put("x", strings.Repeat("a", room+1))))
 			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
+
+			requireError(t, api.Timeout, c.do("n1", put("x", strings.Repeat("a", room))))
 		}
 
 		fill()

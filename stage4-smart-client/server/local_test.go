@@ -46,6 +46,34 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 	})
 }
 
+func TestLog_LimitsNumberOfEntries(t *testing.T) {
+	rule.Is(t, "a node describes 20 entries by default and 1,000 at most, and says whether there are older ones")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		growTo := func(length int) {
+			for int(c.status("n1").LastIndex) < length {
+				c.put("n1", "x", "1")
+			}
+		}
+		requireEntries := func(limit uint64, want int, wantMore bool) {
+			t.Helper()
+			entries, more := c.node("n1").Entries(limit)
+			require.Equal(t, want, len(entries), "the number of entries")
+			require.Equal(t, wantMore, more, "whether there are older entries")
+		}
+
+		growTo(20)
+		requireEntries(0, 20, false)
+		growTo(21)
+		requireEntries(0, 20, true)
+
+		growTo(1001)
+		requireEntries(1000, 1000, true)
+		requireEntries(1001, 1000, true)
+	})
+}
+
 func TestLog_FitsOneLine(t *testing.T) {
 	rule.Is(t, "if the requested entries don't all fit in one line, the client gets the newest entries that fit")
 
