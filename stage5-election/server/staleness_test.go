@@ -398,6 +398,23 @@ func TestStaleness_IgnoresInvalidEnvelopes(t *testing.T) {
 	}
 }
 
+func TestStaleness_AcceptsSmallestAndLargestAge(t *testing.T) {
+	must := rule.New(t, "a follower derives a staleness bound from any Age between a microsecond and a day")
+
+	for _, age := range []time.Duration{time.Microsecond, maxAge} {
+		a, b := newClocks()
+		e := exchange(a, b, time.Second, 2*time.Second, 0)
+		e.Age = micros(age)
+		now := a.started.Add(3 * time.Second)
+
+		b.unwrap(e, now)
+		b.update(following(9), 0, now)
+
+		want := (time.Second - age).Round(5 * time.Microsecond) // as precise as requireFreshAt
+		requireFreshAt(must.Given("age", "%v", age), a, b, want.String())
+	}
+}
+
 func TestStaleness_ClockStartsAtRandom(t *testing.T) {
 	rule.Is(t, "a node's timestamps start at a random number, so an echoed timestamp from before a restart isn't "+
 		"mistaken for a recent one")
