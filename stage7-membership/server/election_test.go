@@ -15,6 +15,21 @@ import (
 
 // Elections among running nodes (§5.2).
 
+func TestConfig_LimitsHeartbeatAndElection(t *testing.T) {
+	rule.Is(t, "the heartbeat interval must be at least one tick, and the election timeout at least twice as long")
+
+	check := func(heartbeat, election time.Duration) error {
+		c := Config{ID: "n1", Heartbeat: heartbeat, Election: election}
+		return c.Check()
+	}
+
+	require.NoError(t, check(tick, 10*tick))
+	require.ErrorContains(t, check(0, 10*tick), "the heartbeat must be at least 10ms")
+
+	require.NoError(t, check(5*tick, 10*tick))
+	require.ErrorContains(t, check(5*tick, 9*tick), "at least twice the heartbeat")
+}
+
 func TestElection_KeepsLeaderThatWorks(t *testing.T) {
 	rule.Is(t, "a cluster of any size elects a leader on its own and keeps it as long as nothing fails (§5.2)")
 
