@@ -231,6 +231,24 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 	})
 }
 
+func TestChange_AllowsLargestCluster(t *testing.T) {
+	rule.Is(t, "the leader starts a change that takes the cluster to exactly the maximum number of members")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		var others []string
+		for i := range maxMembers - 1 {
+			others = append(others, fmt.Sprintf("+m%d", i))
+		}
+		r := c.changeOf(strings.Join(others, " "))
+		r.TimeoutMS = 50 // the new nodes aren't running, so the change can't finish
+
+		requireError(t, api.Timeout, c.do("n1", r))
+
+		require.Len(t, c.node("n1").state().config.Next, maxMembers)
+	})
+}
+
 // Retried and interrupted membership changes.
 
 func TestChange_CanBeRepeated(t *testing.T) {
