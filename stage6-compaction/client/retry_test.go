@@ -613,6 +613,19 @@ func TestRead_SendsStalenessBoundOnlyIfSet(t *testing.T) {
 	})
 }
 
+func TestRead_SendsSmallestStalenessBound(t *testing.T) {
+	rule.Is(t, "a staleness bound of one millisecond is sent to the server, and isn't rounded down to none")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = time.Millisecond
+
+		_, _, err := c.Get(t.Context(), "k")
+
+		require.NoError(t, err)
+		require.Equal(t, new(uint64(1)), c.requests(api.Get)[0].MaxStalenessMS)
+	})
+}
+
 func TestRead_SkipsStaleServers(t *testing.T) {
 	rule.Is(t, "a read skips servers that are too stale, without backing off, until it finds one that is fresh enough")
 

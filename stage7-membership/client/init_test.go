@@ -27,6 +27,15 @@ func TestInit_ErrorAfterBootstrapIsNotDefinite(t *testing.T) {
 	})
 }
 
+func TestInit_NeedsMember(t *testing.T) {
+	rule.Is(t, "init refuses to create a cluster without members")
+
+	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Init(t.Context(), nil)
+		require.EqualError(t, err, "a cluster needs at least one member")
+	})
+}
+
 func TestInit_ReportsLatestProblem(t *testing.T) {
 	rule.Is(t, "if a node's problem changes while init is waiting, the error reports the latest problem")
 

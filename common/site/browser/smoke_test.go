@@ -14,7 +14,11 @@ func TestSmoke_FrontPageElectsLeader(t *testing.T) {
 
 	p.click(".front-node[data-role=leader]")
 
-	p.wait(`(pass(400), document.querySelector('.front figcaption b').textContent.includes('is the new leader'))`)
+	captions := eval[string](p, `Array.from({length: 100}, () => {
+		pass(400)
+		return document.querySelector('.front figcaption b').textContent
+	}).join(' ')`)
+	require.Contains(t, captions, "is the new leader")
 }
 
 func TestSmoke_ChapterRunsExperiment(t *testing.T) {
