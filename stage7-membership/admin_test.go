@@ -133,6 +133,8 @@ func TestAdmin_ExplainsMistakes(t *testing.T) {
 		{[]string{"transfer"}, "usage: transfer n2", cli.Usage},
 		{[]string{"recover"}, "usage: recover -data DIRECTORY", cli.Usage},
 		{[]string{"recover", "-data", t.TempDir()}, "no log", cli.Failed},
+		{[]string{"recover", "-data", t.TempDir(), "n1"}, "no log", cli.Failed},
+		{[]string{"recover", "-data", t.TempDir(), "n1", "n2"}, "usage: recover -data DIRECTORY", cli.Usage},
 		{[]string{"get", "x", "-tls-cert", "none", "-tls-key", "none", "-tls-ca", "none"}, "open none: ", cli.Usage},
 	})
 }

@@ -94,6 +94,30 @@ func TestCompaction_CopiesMostInBackground(t *testing.T) {
 	s.restart(memdisk.Nothing)
 }
 
+func TestCompaction_StopsCopyingInBackground(t *testing.T) {
+	must := rule.New(t, "background copying ends once only a short tail is left, or after a limited number of rounds")
+
+	for tail, want := range map[int]int{shortTail: 1, shortTail + 1: maxRounds} {
+		s := newCompactionTest(must)
+		c := s.w.BeginCompaction(s.saved.entries[5:])
+
+		// Each round ends with an fsync of the new file. Meanwhile, the last entry is replaced by a record of tail bytes.
+		last := raft.Index(len(s.saved.entries))
+		overhead := len(appendRecord(nil, record{Entries: entries(1, last, 1)})) - 1
+		rounds := 0
+		s.disk.Fault = func(op memdisk.Op, name string) error {
+			if op == memdisk.Sync && name == takenPath && c.copied == s.w.end.Load() {
+				rounds++
+				require.NoError(t, s.w.Save(nil, entries(1, last, tail-overhead)))
+			}
+			return nil
+		}
+		require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+
+		rule.Equal(must.Given("saved in each round", "%d bytes", tail), "the number of rounds", want, rounds)
+	}
+}
+
 func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
 	rule.Is(t, "a snapshot is due once the log's growth exceeds both the configured limit and the last snapshot's "+
 		"size (D§5.1.2)")
@@ -129,6 +153,22 @@ func TestNeedsSnapshot_ComparesGrowthWithLimitAndSnapshot(t *testing.T) {
 	w, c = mustOpen(t, disk)
 	run(saveTerm(1, 5, 2000))
 	require.False(t, w.NeedsSnapshot(1000), "a restarted node knows the size of its snapshot")
+}
+
+func TestNeedsSnapshot_NotAtExactLimit(t *testing.T) {
+	rule.Is(t, "growth that only equals the limit or the last snapshot's size doesn't make a snapshot due")
+
+	w, _ := mustOpen(t, memdisk.New(1))
+	require.NoError(t, w.Save(&raft.HardState{Term: 1}, entries(1, 1, 1000)))
+	growth := w.end.Load() - w.start
+
+	require.False(t, w.NeedsSnapshot(growth))
+	require.True(t, w.NeedsSnapshot(growth-1))
+
+	w.snapshotSize = growth
+	require.False(t, w.NeedsSnapshot(0))
+	w.snapshotSize = growth - 1
+	require.True(t, w.NeedsSnapshot(0))
 }
 
 func TestSnapshot_LogCanBeCopiedMeanwhile(t *testing.T) {
@@ -271,6 +311,10 @@ func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
 		_, err := openText(t, flip(text, strings.Index(text, `"entries"`), 1))
 		require.Error(t, err, "the record with the term")
 	}
+
+	shortest := string(fileWithSnapshot(raft.Snapshot{LastIncludedIndex: 1, LastIncludedTerm: 1, Data: []byte("X")}))
+	_, err := openText(t, strings.Replace(shortest, "X", "Y", 1))
+	require.EqualError(t, err, "n1/raft.log: its snapshot is damaged"+lost)
 }
 
 func TestOpen_LogMustContinueSnapshot(t *testing.T) {

@@ -208,6 +208,36 @@ func TestListen_OldestHandshakeMakesRoom(t *testing.T) {
 	})
 }
 
+func TestListen_AllowsExactlyMaxHandshakes(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		var silent []net.Conn
+		for range maxHandshakes + 1 {
+			silent = append(silent, s.dial())
+			synctest.Wait()
+		}
+		begin := time.Now()
+
+		silent[0].Read(make([]byte, 1))
+		require.Less(t, time.Since(begin), handshakeTimeout, "the oldest must make room")
+		silent[1].Read(make([]byte, 1))
+		require.Equal(t, handshakeTimeout, time.Since(begin), "the next must get the full handshake timeout")
+		for _, conn := range silent {
+			conn.Close()
+		}
+	})
+}
+
+func TestReport_LogsExactlyMaxReports(t *testing.T) {
+	logged := 0
+	l := &listener{Options: Options{Log: func(string, ...any) { logged++ }}}
+
+	for i := range maxReports + 1 {
+		l.report(&net.TCPAddr{}, fmt.Errorf("reason %d", i))
+	}
+
+	require.Equal(t, maxReports, logged)
+}
+
 func TestListen_EndsWithInnerListener(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // fails if a goroutine leaks
 		var network memnet.Network

@@ -96,6 +96,25 @@ func TestParse_RejectsWithAdvice(t *testing.T) {
 	}
 }
 
+func TestParse_LimitsNumbersAndDurations(t *testing.T) {
+	for word, want := range map[string]bool{
+		"-number=-1":                  false,
+		"-number=0":                   true,
+		"-number=9223372036854775807": true,
+		"-number=9223372036854775808": false,
+		"-duration=-1ms":              false,
+		"-duration=0s":                true,
+		"-duration=999us":             false,
+		"-duration=1ms":               true,
+	} {
+		call := &Call{Flags: new(flag.FlagSet), words: []string{word}}
+		call.Flags.Uint64("number", 1, "")
+		call.Flags.Duration("duration", 1, "")
+
+		assert.Equal(t, want, call.Parse() == nil, word)
+	}
+}
+
 func TestPrint_ErrorIsNoCertainFailure(t *testing.T) {
 	_, closed := io.Pipe()
 	closed.Close()

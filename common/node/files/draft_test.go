@@ -179,6 +179,18 @@ func TestDraft_SyncsLongFileInPieces(t *testing.T) {
 	require.ErrorIs(t, err, syscall.EIO)
 }
 
+func TestDraft_SyncsAtExactly16MiB(t *testing.T) {
+	for size, want := range map[int]error{16<<20 - 1: nil, 16 << 20: syscall.EIO} {
+		disk := memdisk.New(1)
+		l := openLog(t, disk, "d")
+		disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Sync)
+
+		_, err := l.NewDraft(files.TakenSnapshot, make([]byte, size))
+
+		require.ErrorIs(t, err, want, "%d bytes", size)
+	}
+}
+
 func TestDraft_FailedCopyDiscardsIt(t *testing.T) {
 	disk := memdisk.New(1)
 	d := newDraft(t, openLog(t, disk, "d"))

@@ -43,7 +43,13 @@ func TestPipeline_SendsResponsesWhenTheyAreReady(t *testing.T) {
 }
 
 func TestPipeline_WaitsForSlotsOfClient(t *testing.T) {
-	for size, atOnce := range map[int]int{0: ClientSlots, 15 * SlotBytes: ClientSlots / 16, 1 << 20: 1} {
+	for size, atOnce := range map[int]int{
+		0:              ClientSlots,
+		SlotBytes - 1:  ClientSlots,
+		SlotBytes:      ClientSlots / 2,
+		15 * SlotBytes: ClientSlots / 16,
+		1 << 20:        1,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := NewPipeline[int](newNode(t).connect().server)
 			begin := time.Now()

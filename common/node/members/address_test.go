@@ -29,6 +29,12 @@ func TestParseAddresses_ExplainsMistakes(t *testing.T) {
 	}
 }
 
+func TestCheckAddress_NeedsPortFrom1To65535(t *testing.T) {
+	for addr, want := range map[string]bool{"a:0": false, "a:1": true, "a:65535": true, "a:65536": false} {
+		require.Equal(t, want, CheckAddress(addr) == nil, addr)
+	}
+}
+
 func TestCheckListeners_AllowsWildcardsAndHostNames(t *testing.T) {
 	m := Member{Peer: "10.0.0.1:1", Client: "10.0.0.1:1"}
 	for _, listener := range []string{"10.0.0.1:1", ":1", "0.0.0.0:1", "[::]:1", "host:1"} {

@@ -45,6 +45,19 @@ func TestParse_ExplainsMistakes(t *testing.T) {
 	}
 }
 
+func TestLocal_NeedsNumberFrom1To98(t *testing.T) {
+	for name, want := range map[string]bool{"n0": false, "n1": true, "n98": true, "n99": false} {
+		_, ok := Local(name)
+		require.Equal(t, want, ok, name)
+	}
+}
+
+func TestCheckName_LimitsLength(t *testing.T) {
+	for length, want := range map[int]bool{0: false, 1: true, MaxName: true, MaxName + 1: false} {
+		require.Equal(t, want, CheckName(strings.Repeat("n", length)) == nil, "%d bytes", length)
+	}
+}
+
 func TestFingerprint_IgnoresOnlyOrder(t *testing.T) {
 	fingerprint := func(list string) string {
 		all, err := Parse(list)

@@ -178,6 +178,42 @@ func TestEvent_KeepsEndOfLongLog(t *testing.T) {
 	require.Equal(t, "n1   log       1..100@1\n", Event{Node: "n1", Log: "1..100@1"}.String())
 }
 
+func TestClean_ShortensOnlyBeyondLimits(t *testing.T) {
+	_, more := first(make([]int, maxItems))
+	require.Empty(t, more)
+	_, more = first(make([]int, maxItems+1))
+	require.Equal(t, "and 1 more", more)
+
+	longest := strings.Repeat("x", maxText)
+	require.Equal(t, longest, line(longest))
+	require.Equal(t, longest+"...", line(longest+"x"))
+	require.Equal(t, longest, tail(longest))
+	require.Equal(t, "... y", tail(longest[1:]+" y"))
+
+	shown := strings.Repeat("x", MaxShown)
+	require.Equal(t, shown, quote(shown))
+	require.Equal(t, `"`+shown+`"`, quote(shown+"x"))
+}
+
+func TestNewStore_KeepsMaxKeys(t *testing.T) {
+	values := map[string]string{}
+	for i := range MaxKeys {
+		values[strconv.Itoa(i)] = ""
+	}
+	require.False(t, NewStore(values, false).More)
+
+	values["one too many"] = ""
+	require.True(t, NewStore(values, false).More)
+	require.Len(t, NewStore(values, false).Pairs, MaxKeys)
+}
+
+func TestLastThatFit_CountsEveryByte(t *testing.T) {
+	const size = len(`"a","b",`)
+
+	require.Equal(t, []string{"a", "b"}, LastThatFit([]string{"a", "b"}, size))
+	require.Equal(t, []string{"b"}, LastThatFit([]string{"a", "b"}, size-1))
+}
+
 func TestEvent_CountsOmittedItems(t *testing.T) {
 	require.Contains(t, hostile("x").String(), "     because   and 68 more\n")
 	require.Contains(t, hostile("x").String(), "     send      ... and 68 more\n")

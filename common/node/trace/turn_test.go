@@ -53,12 +53,14 @@ func TestTurn_ReportsOnlyWhatIsNew(t *testing.T) {
 }
 
 func TestTurn_ShowsOnlyFirstEntries(t *testing.T) {
-	var turn Turn
-	turn.PersistEntries(MaxEntries+3, func(i int) Entry {
-		require.Less(t, i, MaxEntries)
-		return Entry{Position: Position{Index: uint64(i + 1), Term: 2}}
-	})
-	require.Regexp(t, `^1@2 no-op .* 8@2 no-op and 3 more$`, end(&turn, report()).Persist)
+	for extra, note := range map[int]string{0: "", 1: "and 1 more", 3: "and 3 more"} {
+		var turn Turn
+		turn.PersistEntries(MaxEntries+extra, func(i int) Entry {
+			require.Less(t, i, MaxEntries)
+			return Entry{Position: Position{Index: uint64(i + 1), Term: 2}}
+		})
+		require.Regexp(t, `^1@2 no-op .* 8@2 no-op `+note+`$`, end(&turn, report()).Persist)
+	}
 }
 
 func TestEntry_NamesTheStepOfAChange(t *testing.T) {

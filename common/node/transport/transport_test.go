@@ -283,6 +283,25 @@ func TestSend_QueueIsBoundedAndNeverBlocks(t *testing.T) {
 	})
 }
 
+func TestSend_QueueHoldsExactlyMaxQueued(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		n1 := n.newNode("n1", "n2")
+		n.accept(n.listen("n2")) // this peer stops reading after the handshake
+		synctest.Wait()
+		line := func(size int) []byte { return []byte(strings.Repeat("x", size-1) + "\n") }
+		n1.Send("n2", line(maxLine)) // this line blocks the connection, so later ones stay in the queue
+		synctest.Wait()
+		queue := n1.connections()[0].queue
+
+		n1.Send("n2", line(maxQueued-1))
+		n1.Send("n2", line(2))
+		require.Equal(t, 1, len(queue), "the second line is one byte too long")
+
+		n1.Send("n2", line(1))
+		require.Equal(t, 2, len(queue), "the third line just fits")
+	})
+}
+
 func TestSend_SentLinesLeaveTheQueue(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
 		n1 := n.start("n1", "n2")
