@@ -437,6 +437,18 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 
 // Our design: what one Ready holds.
 
+func TestOptions_HaveDocumentedDefaults(t *testing.T) {
+	must := rule.New(t, "each option that is left at zero gets the default that its comment states")
+
+	var o Options
+	o.setDefaults()
+
+	require.Equal(must, Options{
+		HeartbeatTicks: 5,
+		MaxBatch:       64 << 10,
+	}, o)
+}
+
 func TestReady_AnyFieldMakesItNonEmpty(t *testing.T) {
 	must := rule.New(t,
 		"a Ready counts as non-empty if any field other than Because is set")
