@@ -435,7 +435,7 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 	}
 }
 
-// Our design: what one Ready holds.
+// Our design: the default options.
 
 func TestOptions_HaveDocumentedDefaults(t *testing.T) {
 	must := rule.New(t, "each option that is left at zero gets the default that its comment states")
@@ -448,6 +448,8 @@ func TestOptions_HaveDocumentedDefaults(t *testing.T) {
 		MaxBatch:       64 << 10,
 	}, o)
 }
+
+// Our design: what one Ready holds.
 
 func TestReady_AnyFieldMakesItNonEmpty(t *testing.T) {
 	must := rule.New(t,

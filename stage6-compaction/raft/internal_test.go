@@ -502,7 +502,7 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 	}
 }
 
-// Our design: what one Ready holds.
+// Our design: the default options.
 
 func TestOptions_HaveDocumentedDefaults(t *testing.T) {
 	must := rule.New(t, "each option that is left at zero gets the default that its comment states")
@@ -517,6 +517,8 @@ func TestOptions_HaveDocumentedDefaults(t *testing.T) {
 		ElectionTicks:  30,
 	}, o)
 }
+
+// Our design: what one Ready holds.
 
 func TestReady_AnyFieldMakesItNonEmpty(t *testing.T) {
 	must := rule.New(t,

@@ -101,7 +101,7 @@ func TestCompaction_StopsCopyingInBackground(t *testing.T) {
 		s := newCompactionTest(must)
 		c := s.w.BeginCompaction(s.saved.entries[5:])
 
-		// Each round ends with an fsync of the new file. Meanwhile, the last entry is replaced by a record of tail bytes.
+		// Each round ends with an fsync of the new file, during which a record of tail bytes is saved.
 		last := raft.Index(len(s.saved.entries))
 		overhead := len(appendRecord(nil, record{Entries: entries(1, last, 1)})) - 1
 		rounds := 0

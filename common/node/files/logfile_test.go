@@ -101,7 +101,8 @@ func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 		path := filepath.Join(dir, log)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
-		want := dir + " contains a log written by " + writer + "; use the program that wrote it, or another -data directory"
+		want := dir + " contains a log written by " + writer +
+			"; use the program that wrote it, or another -data directory"
 
 		_, err := files.OpenLog(files.OS{}, dir, nil, "")
 		require.EqualError(t, err, want)
