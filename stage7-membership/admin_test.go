@@ -142,12 +142,16 @@ func TestAdmin_ExplainsMistakes(t *testing.T) {
 		{[]string{"add", "n4=0.0.0.0:7104/a:7004"}, "wildcard", cli.Usage},
 		{[]string{"remove"}, "usage: remove n2 ...", cli.Usage},
 		{[]string{"replace", "n2"}, "usage: replace n2 n6[=PEER/CLIENT]", cli.Usage},
+		{[]string{"replace", "n2", "n6", "n7"}, "usage: replace n2 n6[=PEER/CLIENT]", cli.Usage},
 		{[]string{"replace", "n3", "n4=a:71040/a:7004"}, "invalid port", cli.Usage},
 		{[]string{"change"}, `usage: change "-ID +ID=PEER/CLIENT"`, cli.Usage},
 		{[]string{"change", "+n4#1=a:1"}, "isn't a valid member", cli.Usage},
 		{[]string{"transfer"}, "usage: transfer n2", cli.Usage},
+		{[]string{"transfer", "n2", "n3"}, "usage: transfer n2", cli.Usage},
 		{[]string{"recover"}, "usage: recover -data DIRECTORY", cli.Usage},
 		{[]string{"recover", "-data", t.TempDir()}, "no log", cli.Failed},
+		{[]string{"recover", "-data", t.TempDir(), "n1"}, "no log", cli.Failed},
+		{[]string{"recover", "-data", t.TempDir(), "n1", "n2"}, "usage: recover -data DIRECTORY", cli.Usage},
 		{[]string{"get", "x", "-tls-cert", "none", "-tls-key", "none", "-tls-ca", "none"}, "open none: ", cli.Usage},
 	})
 }

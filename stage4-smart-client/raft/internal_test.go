@@ -444,6 +444,20 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 	}
 }
 
+// Our design: the default options.
+
+func TestOptions_HaveDocumentedDefaults(t *testing.T) {
+	must := rule.New(t, "each option that is left at zero gets the default that its comment states")
+
+	var o Options
+	o.setDefaults()
+
+	require.Equal(must, Options{
+		HeartbeatTicks: 5,
+		MaxBatch:       64 << 10,
+	}, o)
+}
+
 // Our design: what one Ready holds.
 
 func TestReady_AnyFieldMakesItNonEmpty(t *testing.T) {
