@@ -132,8 +132,9 @@ func (p Project) try(ctx context.Context, t trial) (c *catch, spent string, err 
 // firstCatch runs the steps' tests and returns the first failure, or nil if they all pass.
 //
 // The simulations run last, because they're slow and they exercise every feature of a finished core. For example, the
-// leader's no-op entry lets even the first step's simulation find replication mistakes. A step that uses a later stage
-// would run ahead of the simulations, so it's only included for its own mistakes and for legal designs.
+// leader's no-op entry lets even the first step's simulation find replication mistakes. They wait only until the step
+// that should catch the mistake, if there is one. A step that uses a later stage would run ahead of the simulations, so
+// it's only included for its own mistakes and for legal designs.
 func (p Project) firstCatch(ctx context.Context, b *Build, want string) (*catch, error) {
 	var steps, simulations []ProjectStep // each holds a single test
 	for _, s := range p.Steps {
@@ -147,6 +148,10 @@ func (p Project) firstCatch(ctx context.Context, b *Build, want string) (*catch,
 			} else {
 				steps = append(steps, single)
 			}
+		}
+		if s.Name == want { // a reader runs this step's simulation before any later step's tests
+			steps = append(steps, simulations...)
+			simulations = nil
 		}
 	}
 

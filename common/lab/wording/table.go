@@ -132,7 +132,9 @@ func LogTable(rows []Row) string {
 		lines = append(lines, g.line(r))
 	}
 	lines = append(lines, "| marks the last entry that a node knows is committed")
-	if slices.ContainsFunc(rows, g.startsBlank) {
+
+	compacted := func(r Row) bool { return r.Status.LastIndex.Value >= uint64(g.first) && r.Terms()[g.first] == "" }
+	if slices.ContainsFunc(rows, compacted) {
 		lines = append(lines, "blanks at the start of a row are entries that a snapshot has replaced")
 	}
 	return strings.Join(lines, "\n")
@@ -157,11 +159,6 @@ func gridFor(rows []Row) (g grid) {
 	columns := room / (g.digits + len(" |"))
 	g.first = max(1, g.last-columns+1)
 	return g
-}
-
-// startsBlank reports whether a node's log reaches the grid's first index, but no longer contains that entry.
-func (g grid) startsBlank(r Row) bool {
-	return r.Status.LastIndex.Value >= uint64(g.first) && r.Terms()[g.first] == ""
 }
 
 func (g grid) header() string {
