@@ -350,6 +350,7 @@ func (c *cluster) lead(id string) {
 // forceLeader makes a node the leader by forging votes for it, which works even if it can't reach the others.
 func (c *cluster) forceLeader(id string) {
 	c.t.Helper()
+	synctest.Wait() // an acknowledged write may still be on its way to this node, and forged votes don't check its log
 	c.node(id).Lead()
 	term := c.status(id).Term
 	for _, m := range c.members {
