@@ -238,6 +238,7 @@ func (r *fakeTest) Logf(format string, args ...any)   { r.Log(fmt.Sprintf(format
 
 // record runs test with a fakeTest and returns the output.
 func record(t *testing.T, test func(t testing.TB)) string {
+	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	r := &fakeTest{TB: t}
 	done := make(chan struct{})
 	go func() {
@@ -257,7 +258,6 @@ func TestSoak_ReportsSeedOutsideUsualRange(t *testing.T) {
 }
 
 func TestRun_ReportsSeeds(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir()) // a report leaves a recording there
 	broken := toy.Algorithm("doesn't persist the term")
 	start := broken.Start
 	// Wrap Start so that the report names this package instead of package toy.
