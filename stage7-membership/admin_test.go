@@ -54,6 +54,36 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 	})
 }
 
+func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
+	rule.Is(t, "with a generous timeout, status compares the nodes with the leader's members even on a slow cluster")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "kill n2", "wipe n2", "restart n2", "slow n1 n3 600ms")
+
+		require.Contains(t, do(t, l, "run status -timeout 1m"), "run: replace n2 n2=")
+	})
+}
+
+func TestAdd_AbandonedOneBlamesNewNode(t *testing.T) {
+	rule.Is(t, "an add with a wrong peer address points to the new node, even if the leader abandons the change "+
+		"between two attempts")
+
+	// The leader abandons the change after ten election timeouts, and responds to an attempt after ten seconds at most.
+	for _, election := range []string{"900ms", "1s", "1100ms", "10s"} {
+		synctest.Test(t, func(t *testing.T) {
+			l, addr := startLab(t, "-election="+election, "-heartbeat=300ms")
+			do(t, l, "remove n3", "kill n3", "wipe n3", "restart n3")
+
+			_, stderr, code := output(labtest.Host(l),
+				"add", "n3=127.0.0.1:1/"+l.Nodes()[2].Client, "-timeout=45s", "-servers="+addr)
+
+			require.Regexp(t, `n3 .*catch up with the log \(down, slow or at a different address\?\)`, stderr)
+			require.NotEqual(t, cli.Done, code)
+		})
+	}
+}
+
 func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
 	rule.Is(t, "status shows that a node that has lost its disk isn't the member with its name, until it replaces it")
 

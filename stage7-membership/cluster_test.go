@@ -22,6 +22,7 @@ import (
 	"raftworkbook/common/lab/inmem"
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/cli"
 )
 
 // The whole program under faults.
@@ -65,6 +66,47 @@ func TestCluster_NeedsMajority(t *testing.T) {
 		do(t, l, "kill n3 => ok", "put x 1 => ok")
 		do(t, l, "kill n2 => ok", "put x 2 => error timeout")
 		do(t, l, "restart n2 => ok", "wait get x => 2") // the write that timed out is applied after all
+	})
+}
+
+func TestClient_WorksWithSlowCluster(t *testing.T) {
+	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
+		"append is applied once")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t, "-election=5s")
+		do(t, l, "slow n1 n2 600ms", "slow n1 n3 600ms", "slow n2 n3 600ms")
+
+		succeed := func(command string) string {
+			args := append(strings.Fields(command), "-timeout=1m", "-servers="+addr)
+			stdout, stderr, code := output(labtest.Host(l), args...)
+			require.Equal(t, cli.Done, code, "%s: %s", command, stderr)
+			return strings.TrimSpace(stdout)
+		}
+
+		began := time.Now()
+		succeed("put k a")
+		require.Greater(t, time.Since(began), time.Second, "the cluster must be slow")
+
+		require.Equal(t, "2", succeed("append k b"))
+		require.Equal(t, "3", succeed("append k c"))
+		require.Equal(t, "abc", succeed("get k"))
+		require.Equal(t, "k", succeed("list"))
+		for _, command := range []string{"cas k abc d", "delete k", "status", "log", "trace off", "register", "snapshot"} {
+			succeed(command)
+		}
+
+		n3 := l.Nodes()[2]
+		member := "n3=" + n3.Peer + "/" + n3.Client
+		require.Contains(t, succeed("members"), "n3")
+		require.NotContains(t, succeed("remove n3"), "n3")
+		require.Contains(t, succeed("add "+member), "n3")
+		do(t, l, "kill n3", "wipe n3", "restart n3")
+		succeed("replace n3 " + member)
+		succeed("transfer n2")
+
+		succeed("lead")
+		succeed("put k e")
 	})
 }
 

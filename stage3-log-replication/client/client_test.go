@@ -102,6 +102,16 @@ func TestClient_SendsConcurrentRequests(t *testing.T) {
 	})
 }
 
+func TestClient_PassesOnDeadline(t *testing.T) {
+	rule.Is(t, "a request tells the server how long it may wait, which is a little less than the client will")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		go c.put(within(t, 5*time.Second), "k", "v")
+
+		rule.Equal(t, "the request's timeout_ms", uint64(4500), c.accept().receive().TimeoutMS)
+	})
+}
+
 func TestClient_DropsLateResponse(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		must := rule.Tell(t, "a late or duplicate response is dropped and never reaches another call")

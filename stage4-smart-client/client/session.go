@@ -68,7 +68,7 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 	select {
 	case s = <-c.session:
 	case <-ctx.Done():
-		return nil, newError(api.Unavailable, "not sent, because there is no session yet", context.Cause(ctx))
+		return nil, notSent("there is no session yet", context.Cause(ctx))
 	}
 	defer func() { c.session <- s }()
 
@@ -78,15 +78,20 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 
 	resp, err := c.newCall(ctx, api.Request{Op: api.Register}).do(ctx)
 	if err != nil {
-		return nil, &api.Error{
-			Code:    api.Unavailable,
-			Message: "not sent, because no session could be opened: " + err.Message,
-			Cause:   err.Cause,
+		why := "no session could be opened"
+		if err.Cause == nil { // a server rejected the request, so the call didn't give up
+			why += ": " + err.Message
 		}
+		return nil, notSent(why, err.Cause)
 	}
 
 	s = newSession(resp.Session)
 	return s, nil
+}
+
+// notSent returns the definite error for a write that never left the client.
+func notSent(why string, cause error) *api.Error {
+	return &api.Error{Code: api.Unavailable, Message: "not sent, because " + why, Cause: cause}
 }
 
 // nextSeq waits until the window has room for a new write. It returns the sequence numbers of the new write and of the
@@ -99,7 +104,7 @@ func (s *session) nextSeq(ctx context.Context) (seq, done uint64, err *api.Error
 	defer s.mu.Unlock()
 	for s.windowFull() {
 		if ctx.Err() != nil {
-			return 0, 0, newError(api.Unavailable, "not sent, because too many writes are pending", context.Cause(ctx))
+			return 0, 0, notSent("too many writes are pending", context.Cause(ctx))
 		}
 		s.changed.Wait()
 	}

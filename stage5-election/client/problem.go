@@ -3,10 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"raftworkbook/stage5-election/api"
 )
@@ -25,18 +27,36 @@ func (n *node) noteProblem(err *api.Error) {
 	}
 }
 
-// addProblems appends each server's latest problem to the error of a call that has given up. A single error could be
-// misleading, because one server may be down while the others are rejecting this client.
-func (c *Client) addProblems(err *api.Error) {
-	addrs := map[string][]string{} // server addresses, grouped by problem
+// explain completes the error of a call that has given up, by adding how long the call took and each server's latest
+// problem. A single reason could be misleading, because one server may be down while the others are rejecting this
+// client.
+func (c *Client) explain(err *api.Error, started time.Time) {
+	after := time.Since(started).Round(time.Millisecond).String()
+	if !errors.Is(err, context.DeadlineExceeded) {
+		after += ": " + describe(err.Cause)
+	}
+	err.Message += fmt.Sprintf(" (gave up after %s)", after)
+
+	// A server often begins a message with its own name. Messages that differ only in their first word therefore count
+	// as one problem, which is reported without that word.
+	problems := map[string]string{} // both maps are keyed by the rest of the message
+	addrs := map[string][]string{}
 	for _, n := range c.allNodes() {
-		if problem := n.problem.Load(); problem != nil {
-			addrs[*problem] = append(addrs[*problem], n.addr)
+		problem := n.problem.Load()
+		if problem == nil {
+			continue
 		}
+
+		rest := (*problem)[strings.Index(*problem, " ")+1:]
+		if other, ok := problems[rest]; ok && other != *problem {
+			problem = &rest
+		}
+		problems[rest] = *problem
+		addrs[rest] = append(addrs[rest], n.addr)
 	}
 
-	for _, problem := range slices.Sorted(maps.Keys(addrs)) {
-		err.Message += "; " + strings.Join(addrs[problem], ", ") + ": " + problem
+	for _, rest := range slices.Sorted(maps.Keys(addrs)) {
+		err.Message += "; " + strings.Join(addrs[rest], ", ") + ": " + problems[rest]
 	}
 }
 

@@ -234,6 +234,18 @@ func delayed(d time.Duration, h handler) handler {
 	}
 }
 
+// commitsIn responds like a leader that needs d for each request. Like a real server, it gives up at the request's
+// timeout, or after ten seconds.
+func commitsIn(d time.Duration) handler {
+	return func(r api.Request) *api.Response {
+		limit := min(time.Duration(r.TimeoutMS)*time.Millisecond, 10*time.Second)
+		if limit < d {
+			return delayed(limit, failWith(api.Timeout))(r)
+		}
+		return delayed(d, acceptAll)(r)
+	}
+}
+
 // inSequence passes each request to the next handler, and keeps using the last handler once it runs out. Register
 // requests bypass the handlers and always succeed.
 func inSequence(handlers ...handler) handler {

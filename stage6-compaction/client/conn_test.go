@@ -316,6 +316,8 @@ func manualConn() *conn {
 		Conn:    here,
 		done:    make(chan struct{}),
 		pending: map[uint64]*pendingRequest{},
+
+		onResponse: func() {},
 	}
 }
 

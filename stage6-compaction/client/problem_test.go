@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -15,24 +16,26 @@ import (
 func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 	rule.Is(t, "when a call gives up, its error reports what happened, after how long, and on which servers")
 
+	const (
+		noSession = "unavailable: not sent, because no session could be opened (gave up after 5s); "
+		unknown   = "timeout: outcome unknown: the request may or may not take effect (gave up after 5s); "
+		failed    = "unavailable: no server could execute the request (gave up after 5s); "
+	)
 	for _, tc := range []struct {
 		handlers []handler
 		says     string
 	}{
-		{[]handler{nil}, "unavailable: not sent, because no session could be opened: " +
-			"no connection to n1: dial mem n1: connection refused" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: connection refused"},
-		{[]handler{noResponse}, "unavailable: not sent, because no session could be opened: timed out" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
-		{[]handler{inSequence(noResponse)}, "timeout: outcome unknown (a write may or may not be applied): timed out" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: timed out"},
+		{[]handler{nil}, noSession + "n1, n2, n3, n4, n5: connection refused"},
+		{[]handler{noResponse}, noSession + "n1, n2, n3, n4, n5: timed out"},
+		{[]handler{inSequence(noResponse)}, unknown + "n1, n2, n3, n4, n5: timed out"},
 		{[]handler{inSequence(delayed(time.Second/4, failWith(api.Timeout))), redirectTo("n1")},
-			"timeout: injected error" +
-				" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
-		{[]handler{inSequence(failWith(api.Unavailable))}, "unavailable: injected error" +
-			" (gave up after 5s: timed out); n1, n2, n3, n4, n5: injected error"},
-		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")}, "unavailable: injected error" +
-			" (gave up after 5s: timed out); n1: injected error; n2, n3, n4, n5: redirects to n1"},
+			unknown + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
+		{[]handler{inSequence(failWith(api.Unavailable))}, failed + "n1, n2, n3, n4, n5: injected error"},
+		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")},
+			failed + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
+		// Opening the session takes half of the five seconds.
+		{[]handler{commitsIn(1200 * time.Millisecond), redirectTo("n1")},
+			unknown + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
 	} {
 		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
 			ctx := within(t, 5*time.Second)
@@ -40,6 +43,42 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 			require.Equal(t, 5*time.Second, time.Since(c.started))
 		})
 	}
+}
+
+func TestProblems_EachReasonAppearsOnce(t *testing.T) {
+	rule.Is(t, "a failed call's error gives a reason once, even if each server puts its own name in it, and doesn't "+
+		"say to retry")
+
+	says := func(message string) handler {
+		return func(api.Request) *api.Response { return &api.Response{Error: api.Errorf(api.Stale, "%s", message)} }
+	}
+	handlers := []handler{
+		says("ann is too stale; retry"),
+		says("bob is too stale; retry"),
+		says("cat is too stale; retry"),
+		says("dan is still applying its log; retry"),
+		nil,
+	}
+
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.Get(t.Context(), "k")
+
+		require.EqualError(t, err, "stale: no server could execute the request (gave up after 10s); "+
+			"n4: dan is still applying its log; n1, n2, n3: is too stale; n5: connection refused")
+	})
+}
+
+func TestProblems_InterruptedCallSaysSo(t *testing.T) {
+	rule.Is(t, "a call that ends before its deadline says what ended it")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, interrupt)
+
+		_, _, err := c.Get(ctx, "k")
+
+		require.ErrorContains(t, err, "(gave up after 1s: interrupted)")
+	})
 }
 
 func TestProblems_EveryServerIsNamed(t *testing.T) {
@@ -58,7 +97,7 @@ func TestProblems_FirstErrorHidesNoOthers(t *testing.T) {
 		"server had timed out")
 
 	for name, first := range map[string]handler{"down": nil, "silent": noResponse, "redirects": redirectTo("n2")} {
-		for _, after := range []time.Duration{0, 2 * maxAttempt} {
+		for _, after := range []time.Duration{0, 2 * shortAttempt} {
 			withCluster(t, []handler{first}, func(t *testing.T, c *fakeCluster) {
 				c.refuseConnection("n2", after, "wrong certificate")
 				require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "n2: wrong certificate", name)

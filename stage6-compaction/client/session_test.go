@@ -167,7 +167,7 @@ func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 	rule.Is(t, "a retry keeps the session and sequence number of the first attempt, but gets a new request ID (§8)")
 
 	for _, lost := range []handler{
-		noResponse, disconnect, delayed(2*maxAttempt, acceptAll),
+		noResponse, disconnect, delayed(2*shortAttempt, acceptAll),
 		failWith(api.Timeout), failWith("new_in_a_later_version"),
 		func(api.Request) *api.Response { return &api.Response{} }, // a response without a result
 	} {
@@ -396,7 +396,7 @@ func TestSession_WaitForSessionIsBounded(t *testing.T) {
 		err := c.Put(ctx, "k", "v")
 
 		requireError(t, api.Unavailable, err)
-		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet: timed out; n1")
+		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet (gave up after 1s); n1")
 		require.Equal(t, 2*time.Second, time.Since(c.started))
 	})
 }

@@ -104,7 +104,7 @@ func TestError_OfLeaderComesFirst(t *testing.T) {
 	rule.Is(t, "a call reports the leader's error rather than a later error from a node that doesn't know the leader")
 
 	leader := func(api.Request) *api.Response {
-		return &api.Response{Error: api.Errorf(api.Unavailable, "the leader's reason")}
+		return &api.Response{Error: api.Errorf(api.Stale, "the leader's reason")}
 	}
 	handlers := []handler{
 		inCluster("ours", redirectTo("n2")),
@@ -114,7 +114,8 @@ func TestError_OfLeaderComesFirst(t *testing.T) {
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
 
-		require.Regexp(t, "^unavailable: the leader's reason", err.Error())
+		requireError(t, api.Stale, err)
+		require.ErrorContains(t, err, "n2: the leader's reason")
 	})
 }
 

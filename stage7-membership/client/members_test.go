@@ -200,6 +200,32 @@ func TestMembers_LocalRequestsAskFirstGivenServer(t *testing.T) {
 	})
 }
 
+func TestMembers_ReadsAvoidUnreachableMembers(t *testing.T) {
+	rule.Is(t, "once a read has waited for an unreachable member, later reads go straight to the address that works")
+
+	withCluster(t, []handler{listMembers("10.0.0.1")}, func(t *testing.T, c *fakeCluster) {
+		c.updateMembers(*listMembers("10.0.0.1")(api.Request{Op: api.Members}))
+		c.makeUnreachable("10.0.0.1")
+		c.MaxStaleness = time.Second
+
+		require.Positive(t, (<-asyncGet(t.Context(), c.Client, "k")).after, "a member comes before a fallback")
+		require.Equal(t, result{value: "v"}, <-asyncGet(t.Context(), c.Client, "k"))
+	})
+}
+
+func TestAsk_MakesOneAttempt(t *testing.T) {
+	rule.Is(t, "Ask sends any request only to the given server, and doesn't follow its redirect")
+
+	for _, r := range []api.Request{{Op: api.Get, Key: "k"}, {Op: api.Delete, Key: "k"}, {Op: api.Transfer, To: "n3"}} {
+		withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			_, err := c.Ask(t.Context(), "n2", r)
+
+			require.EqualError(t, err, "not_leader: ask n1")
+			require.Equal(t, []string{"n2"}, c.asked(r.Op))
+		})
+	}
+}
+
 // Asking for the members when there's no leader.
 
 func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {
@@ -284,7 +310,7 @@ func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
 	rule.Is(t, "one attempt at a membership change may take half of the call's timeout, so that a new member can "+
 		"catch up")
 
-	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*maxAttempt, failWith(api.NotCaughtUp))}
+	handlers := []handler{redirectTo("n3"), noResponse, delayed(2*shortAttempt, failWith(api.NotCaughtUp))}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
 
@@ -292,6 +318,37 @@ func TestChange_LeaderGetsHalfTheTime(t *testing.T) {
 		require.Equal(t, []string{"n1", "n3"}, c.asked(api.Change))
 		half := (callTimeout / 2).Milliseconds()
 		require.EqualValues(t, half*9/10, c.log[len(c.log)-1].TimeoutMS) // the server gets 90% of the attempt's time
+	})
+}
+
+func TestChange_LaterAttemptsStayLong(t *testing.T) {
+	rule.Is(t, "every attempt at a change or a transfer gets half of the call's timeout, even at a silent server")
+
+	withCluster(t, []handler{inSequence(disconnect, noResponse, acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
+
+		require.NoError(t, err)
+		half := (callTimeout / 2).Milliseconds()
+		require.EqualValues(t, half*9/10, c.requests(api.Transfer)[1].TimeoutMS)
+	})
+}
+
+func TestChange_ErrorGivesWholeDuration(t *testing.T) {
+	rule.Is(t, "the time after which a change or a transfer gave up includes the time that it took to find the leader")
+
+	leader := func(r api.Request) *api.Response {
+		if r.Op == api.Members {
+			return delayed(shortAttempt/2, listMembers("n1", "n2"))(r)
+		}
+		return noResponse(r)
+	}
+
+	withCluster(t, []handler{leader}, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.ChangeMembers(within(t, 10*time.Second), []string{"n2"}, nil)
+		require.ErrorContains(t, err, "(gave up after 10s)")
+
+		_, err = c.Transfer(within(t, 10*time.Second), "n2")
+		require.ErrorContains(t, err, "(gave up after 10s)")
 	})
 }
 
@@ -346,7 +403,7 @@ func TestChange_RejectedRetryIsUnknown(t *testing.T) {
 func TestTransfer_AbandonedIsNotRepeated(t *testing.T) {
 	rule.Is(t, "the client waits for the leader to abandon a leadership transfer and doesn't retry the transfer")
 
-	handlers := []handler{delayed(2*maxAttempt, failWith(api.Canceled)), redirectTo("n1")}
+	handlers := []handler{delayed(2*shortAttempt, failWith(api.Canceled)), redirectTo("n1")}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, err := c.Do(t.Context(), api.Request{Op: api.Transfer, To: "n2"})
 

@@ -13,10 +13,12 @@ func (c *Client) addFallback(addr string) {
 	}
 }
 
-// fallbacks returns the servers to try once all members have been tried. The caller holds mu.
-func (c *Client) fallbacks() []*node {
+// withFallbacks returns the known members, followed by the servers to try if the members' addresses are unreachable
+// from here or have changed. The caller holds mu.
+func (c *Client) withFallbacks() []*node {
+	fallbacks := slices.Concat(c.given, c.moved)
 	if c.Cluster == "" && c.pin.id == "" {
-		return c.given // no cluster is known yet, and a mistyped new address could pin the wrong one
+		fallbacks = c.given // no cluster is known yet, and a mistyped new address could pin the wrong one
 	}
-	return slices.Concat(c.given, c.moved)
+	return slices.Concat(c.nodes, without(fallbacks, c.nodes...))
 }

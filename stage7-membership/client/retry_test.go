@@ -203,7 +203,7 @@ func TestRetry_FindsNewLeader(t *testing.T) {
 		{"old leader knows no other", failWith(api.Unavailable), 0},
 		{"old leader is down", nil, 0},
 		{"old leader disconnects", disconnect, 0},
-		{"old leader does not respond", noResponse, maxAttempt},
+		{"old leader does not respond", noResponse, shortAttempt},
 		{"old leader lost quorum", delayed(900*time.Millisecond, failWith(api.Timeout)), 900 * time.Millisecond},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -428,9 +428,51 @@ func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 
 			require.NoError(t, got.err)
 			require.Equal(t, "v", got.value)
-			require.LessOrEqual(t, got.after, maxAttempt)
+			require.LessOrEqual(t, got.after, shortAttempt)
 		})
 	}
+}
+
+func TestRead_AvoidsServerThatTimedOut(t *testing.T) {
+	rule.Is(t, "once a read has waited for a hung or lagging server, other reads avoid that server for a while, and "+
+		"then return to it")
+
+	lagging := func(r api.Request) *api.Response { // waits for entries that never arrive
+		return delayed(time.Duration(r.TimeoutMS)*time.Millisecond, failWith(api.Stale))(r)
+	}
+
+	for _, bad := range []handler{noResponse, lagging} {
+		withCluster(t, []handler{bad, acceptAll}, func(t *testing.T, c *fakeCluster) {
+			c.MaxStaleness = time.Second
+			read := func() { require.NoError(t, (<-asyncGet(t.Context(), c.Client, "k")).err) }
+
+			read()
+			time.Sleep(cooldown - time.Millisecond)
+			read()
+			require.Equal(t, []string{"n1", "n2", "n2"}, c.asked(api.Get))
+
+			c.set("n1", acceptAll)
+			time.Sleep(time.Millisecond)
+			read()
+			require.Equal(t, []string{"n1", "n2", "n2", "n1"}, c.asked(api.Get))
+		})
+	}
+}
+
+func TestRead_AsksAvoidedServerLast(t *testing.T) {
+	rule.Is(t, "a server that has timed out is still asked if no other can answer, and isn't avoided once it has")
+
+	withCluster(t, []handler{inSequence(noResponse, acceptAll), failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+		c.MaxStaleness = time.Second
+
+		for range 2 {
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+		}
+
+		firstPass, secondPass, secondRead := "n1 n2 n3 n4 n5", " n2 n3 n4 n5 n1", " n1"
+		require.Equal(t, firstPass+secondPass+secondRead, strings.Join(c.asked(api.Get), " "))
+	})
 }
 
 func TestRetry_OneConnectionPerServer(t *testing.T) {
@@ -462,6 +504,18 @@ func TestRetry_OneConnectionPerServer(t *testing.T) {
 
 		require.Equal(t, map[string]int{"n1": 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}, dialed)
 	})
+}
+
+func TestNew_WithoutServersSaysSo(t *testing.T) {
+	rule.Is(t, "a client without any servers rejects every request, and says what's missing")
+
+	c := New()
+	defer c.Close()
+
+	for _, r := range []api.Request{{Op: api.Get, Key: "k"}, {Op: api.Delete, Key: "k"}, {Op: api.Status}} {
+		_, err := c.Do(t.Context(), r)
+		require.EqualError(t, err, "bad_request: the client has no servers; pass at least one address to New")
+	}
 }
 
 func TestClient_LocalRequestsAskFirstServerOnce(t *testing.T) {
@@ -700,7 +754,7 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 		for _, limit := range []struct{ call, attempt time.Duration }{
 			{time.Second, 100 * time.Millisecond}, // half of the timeout, divided among five servers
 			{5 * time.Second, 500 * time.Millisecond},
-			{time.Hour, maxAttempt},
+			{time.Hour, shortAttempt},
 		} {
 			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
 				handlers := []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}
@@ -717,6 +771,7 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 					require.NoError(t, c.Put(ctx, "k", "v"))
 					require.Equal(t, want, time.Since(c.started))
 
+					time.Sleep(cooldown) // so that the client is willing to ask n1 first again
 					c.leader = nil
 					began := time.Now()
 					ctx = within(t, limit.call)
@@ -738,7 +793,7 @@ func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
 		_, _, err := c.Get(t.Context(), "k")
 		require.NoError(t, err)
 
-		require.Equal(t, 4*maxAttempt, time.Since(c.started)) // one attempt per silent server
+		require.Equal(t, 4*shortAttempt, time.Since(c.started)) // one attempt per silent server
 	})
 }
 
@@ -752,6 +807,74 @@ func TestRetry_AttemptsGrow(t *testing.T) {
 			require.NoError(t, c.Put(ctx, "k", "v"))
 		})
 	}
+}
+
+func TestRetry_OutlastsSlowCommits(t *testing.T) {
+	rule.Is(t, "a write with a generous deadline succeeds, as long as a commit is within the server's own time limit")
+
+	for _, commit := range []time.Duration{1200 * time.Millisecond, 3 * time.Second, 9900 * time.Millisecond} {
+		withCluster(t, []handler{commitsIn(commit), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(within(t, 10*commit), "k", "v"), "a commit takes %v", commit)
+		})
+	}
+}
+
+func TestRetry_LateResponseShowsThatServerIsAlive(t *testing.T) {
+	rule.Is(t, "a server gets longer attempts even if all of its responses have arrived too late")
+
+	for _, roundTrip := range []time.Duration{1200 * time.Millisecond, 5 * time.Second} {
+		handlers := []handler{delayed(roundTrip, acceptAll), delayed(roundTrip, redirectTo("n1"))}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(within(t, 30*roundTrip), "k", "v"), "a round trip takes %v", roundTrip)
+		})
+	}
+}
+
+func TestRetry_SilentServerKeepsShortAttempts(t *testing.T) {
+	rule.Is(t, "a server that hasn't responded during a call never gets more than a second, even if it responded before")
+
+	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		c.set("n1", noResponse)
+		const outage = 20 * time.Second
+		time.AfterFunc(outage, func() { c.set("n5", acceptAll) })
+
+		require.NoError(t, c.Put(within(t, time.Hour), "k", "v"))
+
+		require.LessOrEqual(t, time.Since(c.started), outage+maxBackoff+shortAttempt)
+		for _, r := range c.requests(api.Put) {
+			if r.at == "n1" {
+				require.Less(t, r.TimeoutMS, uint64(shortAttempt.Milliseconds()))
+			}
+		}
+	})
+}
+
+func TestRetry_KeepsTimeForNewLeader(t *testing.T) {
+	rule.Is(t, "an isolated leader that still responds gets at most half of the remaining time, so that the call can "+
+		"still reach its successor")
+
+	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		c.set("n1", commitsIn(time.Hour))
+		time.AfterFunc(7*time.Second, func() { c.set("n5", acceptAll) }) // during the fourth attempt at n1
+
+		require.NoError(t, c.Put(within(t, 12*time.Second), "k", "v"))
+	})
+}
+
+func TestRetry_AttemptsStopGrowing(t *testing.T) {
+	rule.Is(t, "however many passes a call makes, an attempt gets no more time than the connection would wait")
+
+	withCluster(t, []handler{failWith(api.Unavailable), nil}, func(t *testing.T, c *fakeCluster) {
+		time.AfterFunc(time.Minute, func() { c.set("n1", acceptAll) }) // enough passes for doubling to overflow
+
+		_, _, err := c.Get(within(t, time.Hour), "k")
+
+		require.NoError(t, err)
+		attempts := c.requests(api.Get)
+		require.EqualValues(t, readTimeout.Milliseconds()*9/10, attempts[len(attempts)-1].TimeoutMS)
+	})
 }
 
 // The latency is so high that no single attempt has time to both connect and get a response.
@@ -884,7 +1007,7 @@ func TestRetry_AttemptTimeoutDoesNotEndCall(t *testing.T) {
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		call := asyncGet(ctx, c.Client, "k")
-		const patience = 3*maxAttempt + maxAttempt/2 // runs out during the fourth attempt
+		const patience = 3*shortAttempt + shortAttempt/2 // runs out during the fourth attempt
 		time.Sleep(patience)
 		interrupt()
 

@@ -149,6 +149,22 @@ func TestChange_AbandonedOneNamesSlowNodes(t *testing.T) {
 	}
 }
 
+func TestChange_RetryLearnsOfAbandonedOne(t *testing.T) {
+	rule.Is(t, "a retry that arrives while the leader is abandoning the change is told which node didn't catch up")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, withElections)
+		c.setFault(fault{delay: 5 * tick}, "n1>n2", "n1>n3")
+		adding := c.changeOf("+n8") // n8 isn't running
+		c.send("n1", adding)
+		require.Eventually(t, func() bool { return c.status("n1").WhyAbandoned != "" }, time.Minute, tick)
+
+		err := requireError(t, api.Unavailable, c.do("n1", adding))
+
+		require.Contains(t, err.Message, "n8 didn't catch up")
+	})
+}
+
 func TestChange_SlowLearnerJoinsDuringWrites(t *testing.T) {
 	rule.Is(t, "a learner on a slow link joins during steady writes, even if its snapshot has to start over")
 

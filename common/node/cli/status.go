@@ -38,7 +38,7 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		}
 	}
 	statuses := readStatuses(lines)
-	notes := markNonMembers(addrs, statuses, leadersMembers(ctx, send, addrs, statuses))
+	notes := markNonMembers(addrs, statuses, c.leadersMembers(ctx, send, addrs, statuses))
 	notes = append(notes, clusterNotes(statuses, len(c.Servers))...)
 	if !c.JSON && len(lines) > 0 {
 		lines = statusTable(addrs, statuses)
@@ -77,15 +77,15 @@ func readStatuses(responses []string) (statuses []Fields) {
 }
 
 // leadersMembers returns the member lists by cluster ID. It includes only the clusters whose leader is among the
-// servers and can confirm its list within a second.
-func leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) map[string][]Fields {
+// servers and can confirm its list within a fifth of the command's timeout, or a second if that's longer.
+func (c *Client) leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) map[string][]Fields {
 	lists := map[string][]Fields{}
 	for i, s := range statuses {
 		if s.text("role") != "leader" || s["id"] == nil {
 			continue
 		}
 
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		ctx, cancel := context.WithTimeout(ctx, max(c.timeout/5, time.Second))
 		line, _ := send(ctx, addrs[i:i+1], []byte(`{"id":1,"op":"members","linearizable":true}`))
 		cancel()
 

@@ -198,7 +198,7 @@ function keyOf(moment, request, topics) {
 export function errorOf(command) {
   const match = command?.answer?.match(/^error (?:(\w+): )?(.+)/)
   return command && match
-    ? { line: command.line.split(' => ')[0], code: match[1], reason: match[2].split(' (gave up')[0] }
+    ? { line: command.line.split(' => ')[0], code: match[1], reason: match[2].replace(/^.* \(gave up after [^)]*\); /, '') }
     : undefined
 }
 
