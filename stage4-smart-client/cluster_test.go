@@ -89,8 +89,26 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 	}
 }
 
-func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "after a wrong choice of leader, the error gives one piece of advice, and following it loses no write")
+func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
+	rule.Is(t, "without a leader, the error points to the checklist for failover, and following it loses no write")
+
+	synctest.Test(t, func(t *testing.T) {
+		l := startFive(t)
+		require.Contains(t, do(t, l, "kill n1", "put x 1"), `"A checklist for failover" in chapter 3`)
+
+		// n5 dies before anyone hears of its term, so n2 must pass that term before it commits anything.
+		do(t, l, "isolate n5", "lead n5 => n5 leads term 5", "kill n5", "heal")
+		do(t, l, "isolate n2", "lead n2 => n2 leads term 2", "lead n2 => n2 leads term 7", "heal", "put x 1 => ok")
+
+		// Now n3's log beats n5's, which ends in term 5.
+		do(t, l, "kill n2 n3 n4", "restart n3 n4 n5")
+		require.Contains(t, do(t, l, "log n3"), "@7 put x 1")
+		do(t, l, "isolate n3", "lead n3 => n3 leads term 8", "heal", "wait get x @n5 => 1")
+	})
+}
+
+func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
+	rule.Is(t, "after a wrong choice of leader, the error names a committed entry that it lacks, and gives no advice")
 
 	for name, lines := range map[string]string{
 		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",
@@ -110,12 +128,12 @@ func TestFailover_AdviceKeepsAllWrites(t *testing.T) {
 
 				answer := do(t, l, "sleep 1s", "lead n5", "put z 3")
 
-				advice := regexp.MustCompile(`lacks the committed entry (\d+@1), so [^;]*\); ` +
-					`kill n5, restart all nodes, and choose the most up-to-date log that has that entry$`)
-				require.Regexp(t, advice, answer)
+				fact := regexp.MustCompile(`lacks the committed entry (\d+@1), so [^;]* won't follow it\)$`)
+				require.Regexp(t, fact, answer)
 
+				// The entry must be late enough that the longest log with it has both writes.
 				do(t, l, "kill n5", "restart all", "heal")
-				best := longestLogWith(t, l, advice.FindStringSubmatch(answer)[1])
+				best := longestLogWith(t, l, fact.FindStringSubmatch(answer)[1])
 				do(t, l, "lead "+best, "lead "+best) // the second term is higher than n5's
 				do(t, l, "wait get x @n5 => 1", "wait get y @n5 => 2")
 			})
@@ -131,14 +149,14 @@ func TestFailover_StallIsExplained(t *testing.T) {
 		l := startFive(t)
 		do(t, l, "cut n1>n2", "cut n1>n5", "run put x 1", "sleep 1s", "kill n1", "heal", "lead n5")
 
-		const why = " (the leader n5 lacks the committed entry 3@1, so n3 n4 won't follow it); kill n5"
+		const why = " (the leader n5 lacks the committed entry 3@1, so n3 n4 won't follow it)"
 		require.Contains(t, do(t, l, "put y 2"), "error unavailable: not sent: no session could be opened: "+
 			"no majority acknowledged the new session in time"+why)
 		trace := do(t, l, "trace n3")
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
 		require.Regexp(t, `^error [^;]*`+regexp.QuoteMeta(why), do(t, l, "get x within 1s @n5"),
-			"the lab's advice must replace the node's")
+			"the lab must drop the node's advice to ask the leader")
 
 		do(t, l, "lead n3", "wait get x @n5 => 1")
 	})

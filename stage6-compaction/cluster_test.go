@@ -147,14 +147,33 @@ func TestLab_LostVoteIsNotRefusal(t *testing.T) {
 }
 
 func TestLab_TimeoutNamesPausedLeader(t *testing.T) {
-	rule.Is(t, "if the old leader is paused, the timeout names it, so it doesn't look as if failover had failed")
+	rule.Is(t, "if the old leader is paused, the timeout names it and the new leader, so it doesn't look as if "+
+		"failover had failed")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
 
 		do(t, l, "put x 1", "pause n1", "sleep 2s")
 
-		do(t, l, "put x 2 => error timeout: outcome unknown: no response from n1 within 2s", "put x 3 => ok")
+		answer := do(t, l, "put x 2 => error timeout: outcome unknown: no response from n1 within 2s")
+		_, leader, _ := strings.Cut(do(t, l, "put x 3 => ok"), "ok ")
+		require.Regexp(t, `^\(n[23] is the leader now\)$`, leader)
+		require.Contains(t, answer, leader)
+	})
+}
+
+func TestLab_MissingLeaderMentionsLongTimeout(t *testing.T) {
+	rule.Is(t, "if a long election timeout keeps the cluster without a leader, the error says so")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election", "1h")
+
+		do(t, l, "kill n1")
+
+		const why = " (the nodes are waiting for their election timeout, which is set to 1h)"
+		require.Equal(t, "error unavailable: there is no leader"+why, do(t, l, "put x 1"))
+		require.Contains(t, do(t, l, "get x @n2"), why)
+		require.NotContains(t, do(t, l, "lead n2", "get x @n1"), why)
 	})
 }
 

@@ -52,6 +52,8 @@ func TestReset_SurvivesMistakes(t *testing.T) {
 			{"reset 0", "0 is not a valid node count"},
 			{"reset 2", "needs stage 2"},
 			{"play missing", "has no scene"},
+			{"reset -h", "reset [COUNT] [FLAG...]"},
+			{"reset 1 --help", "reset [COUNT] [FLAG...]"},
 			{"get x", "kept"},
 			{"reset -frob", "flag provided but not defined: -frob"},
 			{"get x", `no cluster is running; type "reset" to start one`},

@@ -333,7 +333,7 @@ func TestStart_LeavesExistingDataToOperator(t *testing.T) {
 	require.NoError(t, l.Close())
 
 	l = startProcesses(t, Options{Stage: 3, Nodes: 4, Dir: dir})
-	const advice = `there is no leader; choose one with "lead NODE" (first read "Manual failover" in chapter 3)`
+	const advice = `there is no leader; choose one with "lead NODE" (first read "A checklist for failover" in chapter 3)`
 	require.Contains(t, l.banner(), "The data is from an earlier run, so "+advice)
 	run(t, l, "timeout 1s")
 	require.Equal(t, "error unavailable: "+advice, answer(t, l, "put x 2"))

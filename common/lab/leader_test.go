@@ -47,7 +47,7 @@ func TestElection_IsOverAfterCandidacy(t *testing.T) {
 		term uint64
 		over bool
 	}{
-		{"pre-candidate", 1, false},
+		{"precandidate", 1, false},
 		{"candidate", 2, false},
 		{"leader", 1, true},
 		{"follower", 2, true},

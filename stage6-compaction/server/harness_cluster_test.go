@@ -206,7 +206,7 @@ func (c *cluster) logf(id string) func(format string, args ...any) {
 		if strings.Contains(line, "safety violation") {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			what, _, _ := strings.Cut(line, "; see ")
+			what := strings.TrimSuffix(line, `; see "Safety violations" in common/docs/operations.md`)
 			c.violations = append(c.violations, what)
 		}
 	}

@@ -71,6 +71,26 @@ func TestLog_LimitsNumberOfEntries(t *testing.T) {
 	})
 }
 
+func TestLog_OmitsCompactedEntries(t *testing.T) {
+	rule.Is(t, "after compaction, a node reports older entries only if its log still contains them")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.put("n1", "x", "1")
+		require.Nil(t, c.node("n1").Snapshot())
+		c.put("n1", "x", "2")
+		c.put("n1", "x", "3")
+		all, _ := c.node("n1").Entries(api.MaxLog)
+		require.Less(t, len(all), int(c.status("n1").LastIndex), "this test needs a compacted log")
+
+		_, more := c.node("n1").Entries(uint64(len(all)))
+		require.False(t, more, "the node has described every entry that it still has")
+
+		_, more = c.node("n1").Entries(uint64(len(all) - 1))
+		require.True(t, more, "the node has left an entry out")
+	})
+}
+
 func TestLog_FitsOneLine(t *testing.T) {
 	rule.Is(t, "if the requested entries don't all fit in one line, the client gets the newest entries that fit")
 

@@ -45,6 +45,7 @@ var (
 	size     = argument{usage: "[COUNT]", read: (*reader).readSize}
 	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
 	lines    = argument{usage: "LINE...", read: (*reader).readLines}
+	program  = argument{usage: "COMMAND...", read: (*reader).readClientLine}
 	texts    = argument{read: func(r *reader) { r.call.Texts = Texts(r.takeRest()) }}
 
 	// otherCommand is the argument of "wait" and "after". Parse strips these keywords when they are used correctly, so
@@ -84,6 +85,27 @@ func (r *reader) readLines() {
 	}
 }
 
+// readClientLine reads the arguments of "run". It rejects the prompt's own keywords unless they are quoted, because the
+// client would take them for keys or values.
+func (r *reader) readClientLine() {
+	words := r.takeRest()
+	r.call.Texts = Texts(words)
+
+	const format = `after "run", use the client's syntax: instead of %s, write %s (or quote a key or value)`
+	for _, w := range words[1:] {
+		switch {
+		case w.isAtNode():
+			r.fail(fmt.Errorf(format, "@NODE", "-servers ADDRESS"))
+		case w.Is("absent") && words[0].Text == "cas":
+			r.fail(fmt.Errorf(format, "absent", "run cas -absent KEY NEW"))
+		case w.Is("within") && words[0].Text == "get" && r.cluster.Stage < FirstSession:
+			r.fail(NotYet("within", FirstSession, r.cluster.Stage))
+		case w.Is("within") && words[0].Text == "get":
+			r.fail(fmt.Errorf(format, "within", "run get KEY -max-staleness TIME"))
+		}
+	}
+}
+
 var errWithin = errors.New("expected a staleness bound after the key; example: get x within 1s")
 
 func (r *reader) readWithin() {
@@ -103,19 +125,21 @@ func (r *reader) readWithin() {
 	r.call.Time = staleness
 }
 
-// readAtNode consumes the last word if it has the form @NODE.
+const quoteAt = "a key or value that starts with @ must be quoted"
+
+// readAtNode consumes the last word if it has the form @NODE. Such a word is an error anywhere else, where it would be
+// mistaken for a key or a value.
 func (r *reader) readAtNode() {
-	last := len(r.words) - 1
-	if last < 0 || r.words[last].quoted {
+	i := slices.IndexFunc(r.words, Word.isAtNode)
+	if i < 0 {
 		return
 	}
-
-	name, found := strings.CutPrefix(r.words[last].Text, "@")
-	if !found {
-		return
+	if i < len(r.words)-1 {
+		r.fail(fmt.Errorf("%s must be the last word; %s", Shorten(r.words[i].Text), quoteAt))
 	}
 
-	r.words = r.words[:last]
+	name := strings.TrimPrefix(r.words[i].Text, "@")
+	r.words = r.words[:i]
 	if name == "all" {
 		r.repeatOnAll()
 		return
@@ -123,7 +147,7 @@ func (r *reader) readAtNode() {
 
 	node, err := r.cluster.node(name)
 	if err != nil {
-		r.fail(fmt.Errorf("%w; a key or value that starts with @ must be quoted", err))
+		r.fail(fmt.Errorf("%w; %s", err, quoteAt))
 	}
 	r.call.Node = node
 }

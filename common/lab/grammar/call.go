@@ -157,6 +157,9 @@ func (r *reader) repeatOnAll() {
 // takeNodes consumes a word such as "n1,n2" or "all" and adds its nodes to list, skipping duplicates.
 func (r *reader) takeNodes(list []string) []string {
 	for name := range strings.SplitSeq(r.takeNames(), ",") {
+		if name == "" {
+			r.fail(errors.New("a name is missing; write a list of nodes with no spaces around its commas, as in n1,n2"))
+		}
 		if name == "all" {
 			gone := slices.DeleteFunc(list, func(n string) bool { return slices.Contains(r.cluster.Nodes, n) })
 			list = slices.Concat(r.cluster.Nodes, gone)

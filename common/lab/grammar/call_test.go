@@ -35,7 +35,9 @@ func TestRead_FillsInCall(t *testing.T) {
 		`cas x "absent" 1`:     {Name: "cas", Key: "x", Expect: new("absent"), Value: "1"},
 		"list @n1":             {Name: "list", Node: "n1"},
 		"list a /":             {Name: "list", Prefix: "a", Delimiter: "/"},
-		"run get @n1":          {Name: "run", Texts: []string{"get", "@n1"}},
+		`run get "@n1"`:        {Name: "run", Texts: []string{"get", "@n1"}},
+		"run put x absent":     {Name: "run", Texts: []string{"put", "x", "absent"}},
+		`run cas x "absent" 1`: {Name: "run", Texts: []string{"cas", "x", "absent", "1"}},
 		"log n1 5":             {Name: "log", Node: "n1", Count: 5},
 		"log all 5":            {Name: "log", Each: []string{"n1", "n2", "n3"}, Count: 5},
 		"get x @all":           {Name: "get", Key: "x", Each: []string{"n1", "n2", "n3"}},
@@ -89,11 +91,36 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"get x => 1 | stage7-1: 2", "invalid outcome after =>"},
 		{"timeout 500us", "in whole milliseconds"},
 		{"partition n1,n2 n2,n3", "n2 is in two groups"},
+		{"partition n1, n2 n3", "no spaces around its commas"},
+		{"kill n1 ,n2", "no spaces around its commas"},
 		{`send {"value":"a b"}`, `must be quoted: send "{\"value\":\"a b\"}"`},
 	} {
 		_, err := read(c.text, threeNodes(2))
 		require.ErrorContains(t, err, c.message, c.text)
 	}
+}
+
+func TestRead_SaysThatAtNodeGoesLast(t *testing.T) {
+	for _, text := range []string{"get x @n2 within 1s", "put @n2 x 1", "put @n2 x", "list @n2 a", "put x @n2 @n1"} {
+		_, err := read(text, threeNodes(4))
+		require.ErrorContains(t, err, "@n2 must be the last word", text)
+	}
+}
+
+func TestRead_TranslatesPromptsWordsAfterRun(t *testing.T) {
+	for text, want := range map[string]string{
+		"run cas z absent 1":             "run cas -absent KEY NEW",
+		"run cas -timeout 1s z absent 1": "run cas -absent KEY NEW",
+		"run get x within 1s":            "run get KEY -max-staleness TIME",
+		"run put x @n2":                  "-servers ADDRESS",
+		"run list @all":                  "-servers ADDRESS",
+	} {
+		_, err := read(text, threeNodes(4))
+		require.ErrorContains(t, err, want, text)
+	}
+
+	_, err := read("run get x within 1s", threeNodes(3))
+	require.ErrorContains(t, err, "within needs stage 4 or later")
 }
 
 func TestRead_NeverTakesAllForUnknownNode(t *testing.T) {

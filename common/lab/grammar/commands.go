@@ -145,11 +145,11 @@ var commands = []Command{
 	},
 	{
 		Name:      "run",
-		arguments: []argument{texts.as("COMMAND...")},
+		arguments: []argument{program},
 		group:     "data",
 		first:     FirstClient,
-		help:      "Run the stage's own command-line client. Its connections bypass link faults.",
-		example:   "run put x 1 -timeout 10s",
+		help:      `Run the stage's own client, which bypasses link faults. Its syntax differs: see "run get -h".`,
+		example:   "run cas -absent x 1 -timeout 10s",
 	},
 	{
 		Name:    "status",

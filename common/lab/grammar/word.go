@@ -22,6 +22,9 @@ type Word struct {
 // Is reports whether the word is the given keyword. A quoted word never counts as a keyword.
 func (w Word) Is(keyword string) bool { return !w.quoted && w.Text == keyword }
 
+// isAtNode reports whether the word has the form @NODE.
+func (w Word) isAtNode() bool { return !w.quoted && strings.HasPrefix(w.Text, "@") }
+
 // Split splits text into words. It fails if the text isn't valid UTF-8 or is quoted incorrectly.
 func Split(text string) ([]Word, error) {
 	if !utf8.ValidString(text) {

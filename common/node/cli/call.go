@@ -39,7 +39,7 @@ func (c *Call) Parse() error {
 			c.words = nil
 		case word == "-" || !strings.HasPrefix(word, "-"):
 			c.Args = append(c.Args, word)
-		case isHelp(word):
+		case IsHelp(word):
 			wantsHelp = true
 		default:
 			if err := c.setFlag(word); err != nil {
@@ -62,7 +62,8 @@ func (c *Call) Parse() error {
 
 const dashHint = "if an argument begins with -, write -- before the arguments"
 
-func isHelp(word string) bool {
+// IsHelp reports whether word is a flag that asks for help.
+func IsHelp(word string) bool {
 	return word == "-h" || word == "--h" || word == "-help" || word == "--help"
 }
 
