@@ -125,11 +125,8 @@ func (l *Lab) sampleAll() (sum int) {
 // is enough to turn the trace on and then off. A trace that the user has asked for stays on.
 func (l *Lab) sample(n *node) (commit int) {
 	if !n.traced.Load() {
-		l.withConn(n, func(ctx context.Context, c *wire.Conn) error {
-			c.Do(ctx, wire.Request{Op: "trace", Value: new("on")})
-			_, err := c.Do(ctx, wire.Request{Op: "trace", Value: new("off")})
-			return err
-		})
+		l.beginTrace(n)
+		l.admin(l.ctx, n, wire.Request{Op: "trace", Value: new("off")})
 		n.muted.Store(true)
 		l.recorder.decisions.Miss()
 		l.recorder.Add(recording.Event{Timer: &recording.Timer{Node: n.ID}})

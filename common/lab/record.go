@@ -181,11 +181,8 @@ func (l *Lab) beginTrace(n *node) error {
 	return err
 }
 
-// WriteRecording saves everything recorded so far as an HTML file that replays it.
+// WriteRecording saves everything recorded so far as an HTML file that replays it. Options.Record must be set.
 func (l *Lab) WriteRecording(name string) error {
-	if l.recorder == nil {
-		return errors.New("there is no recording because Options.Record is not set")
-	}
 	return player.WriteFile(name, l.completeRecording())
 }
 
@@ -283,44 +280,18 @@ func (l *Lab) recordSilent() {
 	}
 
 	silent := slices.DeleteFunc(l.running(), func(n *node) bool { return n.hasTrace.Load() })
-	each(silent, l.recordByAsking) // an unresponsive node keeps its last recorded state
-}
-
-func (l *Lab) recordByAsking(n *node) error {
-	return l.withConn(n, func(ctx context.Context, c *wire.Conn) error {
-		return errors.Join(l.recordStatus(ctx, n, c), l.recordStore(ctx, n, c))
+	each(silent, func(n *node) error { // an unresponsive node keeps its last recorded state
+		l.recordStatus(n)
+		return l.recordStore(n)
 	})
 }
 
-// withConn calls use with a short-lived connection to a node. The connection bypasses all link faults.
-func (l *Lab) withConn(n *node, use func(context.Context, *wire.Conn) error) error {
-	ctx, cancel := context.WithTimeout(l.ctx, statusTimeout)
-	defer cancel()
-
-	conn, err := l.dial(ctx, n, nil)
-	if err != nil {
-		return err
-	}
-	c := wire.New(conn)
-	defer c.Close()
-
-	return use(ctx, c)
-}
-
-func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {
-	resp, err := c.Do(ctx, wire.Request{Op: "status"})
-	if err != nil {
-		return err
+func (l *Lab) recordStatus(n *node) {
+	s := l.status(l.ctx, n)
+	if !s.responds || n.hasTrace.Load() { // a first trace event may have arrived in the meantime, and may be newer
+		return
 	}
 
-	if n.hasTrace.Load() {
-		return nil // the node's first trace event has arrived in the meantime and may be newer
-	}
-
-	s, err := resp.ReadStatus()
-	if err != nil {
-		return err
-	}
 	step := trace.Event{Node: n.ID, After: trace.State{
 		Node:         s.Node.Value,
 		Role:         s.Role.Value,
@@ -331,10 +302,20 @@ func (l *Lab) recordStatus(ctx context.Context, n *node, c *wire.Conn) error {
 		AppliedIndex: s.AppliedIndex.Value,
 	}}
 	l.recorder.addNew("step "+n.ID, time.Now(), recording.Event{Step: new(step.Clean())})
-	return nil
 }
 
-func (l *Lab) recordStore(ctx context.Context, n *node, c *wire.Conn) error {
+// recordStore records the first few keys and values in a node's store. Its connection bypasses all link faults.
+func (l *Lab) recordStore(n *node) error {
+	ctx, cancel := context.WithTimeout(l.ctx, statusTimeout)
+	defer cancel()
+
+	conn, err := l.dial(ctx, n, nil)
+	if err != nil {
+		return err
+	}
+	c := wire.New(conn)
+	defer c.Close()
+
 	var staleness *uint64
 	if l.opt.Stage >= grammar.FirstSession {
 		staleness = new(uint64(time.Hour.Milliseconds())) // allow stale reads, so that followers respond too

@@ -33,19 +33,13 @@ func (c *console) runTyped(ctx context.Context, line string, out io.Writer) (str
 	case errors.Is(err, errExit):
 		return "", io.EOF
 	case err != nil:
-		return "", inOneLine{err} // if the answer was unexpected, err already quotes it
+		return "", errors.New(wording.OneLine(err.Error())) // if the answer was unexpected, err already quotes it
 	case isError(answer):
 		return "", errors.New(answer)
 	default:
 		return answer, nil
 	}
 }
-
-// inOneLine wraps an error and collapses its message into a single line.
-type inOneLine struct{ cause error }
-
-func (e inOneLine) Error() string { return wording.OneLine(e.cause.Error()) }
-func (e inOneLine) Unwrap() error { return e.cause }
 
 // title returns the lab's title for the banner and the live view.
 func (o Options) title() string {

@@ -98,10 +98,8 @@ func (r *reader) readClientLine() {
 			r.fail(fmt.Errorf(format, "@NODE", "-servers ADDRESS"))
 		case w.Is("absent") && words[0].Text == "cas":
 			r.fail(fmt.Errorf(format, "absent", "run cas -absent KEY NEW"))
-		case w.Is("within") && words[0].Text == "get" && r.cluster.Stage < FirstSession:
-			r.fail(NotYet("within", FirstSession, r.cluster.Stage))
 		case w.Is("within") && words[0].Text == "get":
-			r.fail(fmt.Errorf(format, "within", "run get KEY -max-staleness TIME"))
+			r.fail(fmt.Errorf(format, "within", "run get KEY -max-staleness TIME, from stage 4 on"))
 		}
 	}
 }

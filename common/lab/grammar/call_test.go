@@ -118,9 +118,6 @@ func TestRead_TranslatesPromptsWordsAfterRun(t *testing.T) {
 		_, err := read(text, threeNodes(4))
 		require.ErrorContains(t, err, want, text)
 	}
-
-	_, err := read("run get x within 1s", threeNodes(3))
-	require.ErrorContains(t, err, "within needs stage 4 or later")
 }
 
 func TestRead_NeverTakesAllForUnknownNode(t *testing.T) {
@@ -157,7 +154,7 @@ func FuzzRead_KeepsErrorsShort(f *testing.F) {
 
 func TestHelp_FitsScreen(t *testing.T) {
 	for stage := range 8 {
-		help := overview(stage)
+		help := Overview(stage)
 		require.Equal(t, stage >= FirstMembers, strings.Contains(help, "replace OLD NEW"))
 
 		lines := strings.Split(help, "\n")

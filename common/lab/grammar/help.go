@@ -13,25 +13,13 @@ const legend = `NODE is a name like n1, "leader" or "all". Add @n1 to send a req
 LINK is "n1 n2" for both directions, or "n1>n2" or "client<n1" for just one.
 Type "help COMMAND" for a description and an example.`
 
-// Help implements the "help" command. It explains one of the stage's commands or lists them all.
-func Help(call Call, stage int) (string, error) {
-	if len(call.Texts) == 0 {
-		return overview(stage), nil
-	}
-
-	c, err := Find(call.Texts[0], stage)
-	if err != nil {
-		return "", err
-	}
-	return c.Help(), nil
-}
-
 // Help returns the command's usage, its description and an example.
 func (c Command) Help() string {
 	return fmt.Sprintf("%s\n  %s\n  Example: %s", c.usage(), c.help, c.example)
 }
 
-func overview(stage int) string {
+// Overview lists the usage of each of the stage's commands.
+func Overview(stage int) string {
 	const gap = "   "
 	var lines []string
 	heading := ""
