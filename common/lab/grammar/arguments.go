@@ -91,15 +91,15 @@ func (r *reader) readClientLine() {
 	words := r.takeRest()
 	r.call.Texts = Texts(words)
 
-	const format = `after "run", use the client's syntax: instead of %s, write %s (or quote a key or value)`
+	const format = `after "run", use the client's syntax for %s: %s (a key or value spelled like that must be quoted)`
 	for _, w := range words[1:] {
 		switch {
 		case w.isAtNode():
 			r.fail(fmt.Errorf(format, "@NODE", "-servers ADDRESS"))
 		case w.Is("absent") && words[0].Text == "cas":
-			r.fail(fmt.Errorf(format, "absent", "run cas -absent KEY NEW"))
+			r.fail(fmt.Errorf(format, `"absent"`, "run cas -absent KEY NEW"))
 		case w.Is("within") && words[0].Text == "get":
-			r.fail(fmt.Errorf(format, "within", "run get KEY -max-staleness TIME, from stage 4 on"))
+			r.fail(fmt.Errorf(format, `"within"`, "run get KEY -max-staleness TIME, from stage 4 on"))
 		}
 	}
 }
