@@ -246,10 +246,10 @@ var retired = map[int][]string{
 		"TestWrite_StaysOnSomeNodesAfterTimeout", "TestApply_IgnoresOtherCommands",
 	},
 	5: { // elections replace manual failover
-		"TestFailover_AdviceKeepsAllWrites", "TestFailover_StallIsExplained", "TestLead_EachTermHasOneOwner",
+		"TestFailover_ChecklistKeepsAllWrites", "TestFailover_StallIsExplained", "TestLead_EachTermHasOneOwner",
 		"TestLead_OnLeaderStartsNewTerm", "TestLead_TakesNextOwnTerm", "TestLead_TermMustExceedDeadLeaders",
 		"TestSim_SafeFailoverKeepsAllProperties", "TestSim_UnsafeFailoverLosesWrites", "TestTick_FollowerDoesNothing",
-		"TestFailover_RefusedReadIsExplained",
+		"TestFailover_RefusedReadIsExplained", "TestFailover_WrongLeaderGetsNoAdvice",
 	},
 	6: { // the leader now sends entries while it saves them
 		"TestLeader_SendsEntriesAfterItsOwnSync", "TestReady_LeaderSavesEntriesBeforeSending",
