@@ -80,7 +80,7 @@ func serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Response], e 
 }
 
 func isHTTP(line []byte) bool {
-	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+	return !bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
 }
 
 // deadline returns the time by which r must be answered.

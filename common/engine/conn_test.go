@@ -36,3 +36,8 @@ func TestServe_KeepsConcurrentOutOfTheLog(t *testing.T) {
 
 	require.Equal(t, api.Request{ID: 1, Op: api.Delete, Key: "x"}, <-requests)
 }
+
+func TestIsHTTP_IgnoresValidRequests(t *testing.T) {
+	require.True(t, isHTTP([]byte("POST /{ HTTP/1.1\r")))
+	require.False(t, isHTTP([]byte(` {"id":1,"op":"get","key":"GET / HTTP/1.1"}`)))
+}

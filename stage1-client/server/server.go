@@ -75,7 +75,7 @@ func (n *Node) serveRequests(lines *api.LineReader, out *json.Encoder) error {
 var errHTTP = errors.New("this isn't a web server; send one JSON object per line")
 
 func isHTTP(line []byte) bool {
-	return !bytes.HasPrefix(line, []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
+	return !bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) && bytes.Contains(line, []byte(" HTTP/"))
 }
 
 // explain returns the error to send to a client before closing its connection because of err, or nil if the client is
