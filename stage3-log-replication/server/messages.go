@@ -9,9 +9,10 @@ import (
 	"raftworkbook/stage3-log-replication/raft"
 )
 
-// protocol is the version of the protocol between nodes. A node ignores fields that it doesn't know, so raise the
-// version if you add a field that older nodes must not ignore.
-const protocol = 1
+// protocol is the version of the protocol between nodes. It's the stage's number, so nodes of different stages reject
+// each other. A node ignores fields that it doesn't know, so raise the version if you add a field that older nodes must
+// not ignore.
+const protocol = 3
 
 // deliver decodes a message from another node and puts it into the inbox for the next turn. If it waited for the lock
 // instead, each connection could deliver only one message per fsync.

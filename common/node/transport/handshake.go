@@ -144,7 +144,7 @@ func (t *Transport) checkProtocol(h Handshake) *Rejection {
 	case h.Protocol == 0:
 		return rejectf("this is %s's peer address; clients must use its client address", members.Name(t.config.ID))
 	case h.Protocol != t.config.Protocol:
-		return rejectf("%.40q uses protocol version %d, but its peer uses %d; run the same release on all nodes",
+		return rejectf("%.40q uses protocol version %d, but its peer uses %d; run the same program on all nodes",
 			members.Name(h.From), h.Protocol, t.config.Protocol)
 	}
 	return nil
