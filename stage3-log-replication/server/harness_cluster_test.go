@@ -356,6 +356,15 @@ func put(key, value string) api.Request {
 	return api.Request{ID: 7, Op: api.Put, Key: key, Value: &value}
 }
 
+// commandFor returns the command that a leader would propose for a valid write.
+func commandFor(r api.Request) json.RawMessage {
+	command, invalid := encodeCommand(r)
+	if invalid != nil {
+		panic(invalid)
+	}
+	return command
+}
+
 func get(key string) api.Request { return api.Request{ID: 7, Op: api.Get, Key: key} }
 
 // put writes a value and requires success.

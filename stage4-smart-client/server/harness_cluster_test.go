@@ -483,6 +483,15 @@ func put(key, value string) api.Request {
 	return api.Request{ID: 7, Op: api.Put, Key: key, Value: &value}
 }
 
+// commandFor returns the command that a leader would propose for a valid write.
+func commandFor(r api.Request) json.RawMessage {
+	command, invalid := encodeCommand(r)
+	if invalid != nil {
+		panic(invalid)
+	}
+	return command
+}
+
 func get(key string) api.Request { return api.Request{ID: 7, Op: api.Get, Key: key} }
 
 // staleGet returns a get request that accepts any staleness, as long as the node can bound it.

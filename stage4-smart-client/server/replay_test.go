@@ -26,7 +26,7 @@ func TestReplay_AppliesOneEntryAtATime(t *testing.T) {
 		c.node("n2").applySlowly()
 
 		large := put("y", strings.Repeat("a", api.MaxValue))
-		c.deliverCommitted("n2", slowCommand, encodeCommand(put("x", "1")), encodeCommand(large))
+		c.deliverCommitted("n2", slowCommand, commandFor(put("x", "1")), commandFor(large))
 		earlyX := c.value("n2", "x")
 		earlyY := c.value("n2", "y")
 		time.Sleep(2 * batchTime)
@@ -61,7 +61,7 @@ const (
 )
 
 // slowCommand is a write that fills more than half of a batch.
-var slowCommand = encodeCommand(put("slow", strings.Repeat("x", maxBatch/2)))
+var slowCommand = commandFor(put("slow", strings.Repeat("x", maxBatch/2)))
 
 // applySlowly makes a node spend batchTime on each slowCommand, which would otherwise take no virtual time.
 func (n *Node) applySlowly() {

@@ -131,7 +131,7 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n1")
 
-		long := encodeCommand(put("x", strings.Repeat("a", api.MaxValue))) // fills a batch
+		long := commandFor(put("x", strings.Repeat("a", api.MaxValue))) // fills a batch
 		last := c.deliverCommitted("n2", long, long, long)
 
 		applied := c.status("n2").AppliedIndex

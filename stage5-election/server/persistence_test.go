@@ -47,7 +47,7 @@ func TestFollower_AppliesAfterSync(t *testing.T) {
 		c.crash("n1")
 		_, release := c.blockSyncs("n2")
 
-		c.deliverCommitted("n2", encodeCommand(put("x", "1")))
+		c.deliverCommitted("n2", commandFor(put("x", "1")))
 		rule.Equal(must, "during the fsync, x in the store", "absent", c.value("n2", "x"))
 
 		release()
@@ -189,7 +189,7 @@ func TestFollower_AppliesNothingAfterDiskError(t *testing.T) {
 		c.crash("n1")
 		c.disks["n2"].Fault = memdisk.Nth(1, errors.New("no space left"), memdisk.Write)
 
-		c.deliverCommitted("n2", encodeCommand(put("x", "1")))
+		c.deliverCommitted("n2", commandFor(put("x", "1")))
 
 		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
 	})

@@ -2,10 +2,12 @@ package server
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"raftworkbook/stage5-election/api"
 	"raftworkbook/stage5-election/raft"
@@ -26,7 +28,10 @@ type pendingWrite struct {
 
 // write replicates a request and returns the store's response once the entry is committed and applied.
 func (n *Node) write(r api.Request, deadline time.Time) api.Response {
-	command := encodeCommand(r)
+	command, invalid := encodeCommand(r)
+	if invalid != nil {
+		return fail(invalid.Code, "the write was rejected because no node could apply it: %s", invalid.Message)
+	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -63,21 +68,22 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	}
 }
 
-// encodeCommand encodes a write as the command that the nodes replicate.
-func encodeCommand(r api.Request) json.RawMessage {
+// encodeCommand encodes a write as the command that the nodes replicate. It returns an error if apply would refuse the
+// finished command, because committing that command would stop the nodes, and stop them again after every restart.
+func encodeCommand(r api.Request) ([]byte, *api.Error) {
 	r.Concurrent = false // only matters to the client's connection
 
 	if r.Op == api.Register { // pick a random session ID, so that it won't collide with one from another cluster
 		r.Session = 1 + rand.Uint64N(1<<53)
 	}
 
+	// Unlike encoding/json, this encoder refuses what DecodeCommand couldn't read back, such as invalid UTF-8.
 	var line bytes.Buffer
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false) // otherwise each < would take six bytes
-	if err := encoder.Encode(r); err != nil {
-		panic(err) // can't happen: the request was decoded from JSON
+	keepEmptyValue := jsonv1.OmitEmptyWithLegacySemantics(true) // omit a nil pointer, but not a pointer to ""
+	if err := json.MarshalWrite(&line, r, keepEmptyValue); err != nil {
+		return nil, api.Errorf(api.BadRequest, "%v", err)
 	}
-	return bytes.TrimSpace(line.Bytes())
+	return line.Bytes(), r.CheckCommand(line.Bytes())
 }
 
 // apply executes a replicated write on the store and hands the response to the client, if one is waiting on this node.

@@ -247,13 +247,13 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 		long := put("x", strings.Repeat("a", api.MaxValue))
 		fill := func() {
 			c.crash("n2", "n3")
-			for range maxUncommitted / len(encodeCommand(long)) {
+			for range maxUncommitted / len(commandFor(long)) {
 				requireError(t, api.Timeout, c.do("n1", long))
 			}
 
 			last := c.status("n1").LastIndex
 			requireError(t, api.Unavailable, c.do("n1", long))
-			room := maxUncommitted%len(encodeCommand(long)) - len(encodeCommand(put("x", ""))) // for one more value
+			room := maxUncommitted%len(commandFor(long)) - len(commandFor(put("x", ""))) // for one more value
 			requireError(t, api.Unavailable, c.do("n1", put("x", strings.Repeat("a", room+1))))
 			require.Equal(t, last, c.status("n1").LastIndex, "a rejected write must have no effect")
 
@@ -341,13 +341,39 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 	r := put("x", "1")
 	r.Concurrent = true
 
-	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(encodeCommand(r)))
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(commandFor(r)))
 }
 
 func TestWrite_CommandIsNotEscaped(t *testing.T) {
 	must := rule.New(t, "a command avoids unnecessary JSON escapes, because it must be sent to every follower")
-	command := encodeCommand(put("x", "<&>"))
+	command := commandFor(put("x", "<&>"))
 	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
+}
+
+func TestLeader_ProposesOnlyWhatItCanApply(t *testing.T) {
+	for _, test := range []struct {
+		request      api.Request
+		code, reason string
+	}{
+		{api.Request{Op: api.Delete, Key: "x"}, api.BadRequest, `"id" is missing`},
+		{api.Request{ID: 7, Op: api.Put, Key: "x"}, api.BadRequest, `put needs a "value"`},
+		{api.Request{ID: 7, Op: api.Delete, Key: "x", Value: new("1")}, api.BadRequest, `delete doesn't use "value"`},
+		{put(strings.Repeat("k", api.MaxKey+1), "1"), api.TooLarge, "the key is"},
+		{put(strings.Repeat("\xff", api.MaxKey), "1"), api.BadRequest, "invalid UTF-8"}, // too long if it were repaired
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			must := rule.New(t, "a leader rejects a write that it couldn't apply, even if it didn't come from the network").
+				Given("the write's fault", "%s", test.reason)
+			c := newCluster(t, 3)
+			last := c.status("n1").LastIndex
+
+			resp := c.node("n1").Do(test.request)
+
+			requireError(must, test.code, resp)
+			requireErrorSays(must, test.reason, resp)
+			rule.Equal(must, "the last index", last, c.status("n1").LastIndex)
+		})
+	}
 }
 
 func TestNode_StopsAtEntryThatItCannotApply(t *testing.T) {
@@ -369,7 +395,7 @@ func TestNode_StopsAtEntryThatItCannotApply(t *testing.T) {
 			n := c.node("n2")
 			term := c.status("n2").Term
 
-			last := c.deliverCommitted("n2", encodeCommand(put("x", "1")), []byte(command), encodeCommand(put("x", "3")))
+			last := c.deliverCommitted("n2", commandFor(put("x", "1")), []byte(command), commandFor(put("x", "3")))
 
 			require.True(must, n.stopped(), "n2 is still running; handleReady must return the error of n.apply")
 			rule.Equal(must, "x", "1", c.value("n2", "x"))
@@ -407,7 +433,7 @@ func FuzzWrite(f *testing.F) {
 		n := &Node{store: kv.New()}
 		n.store.Apply(1, api.Request{Op: api.Register, Session: r.Session})
 		for range 2 { // the second time, the store contains the result of the first
-			require.NoError(t, n.apply(raft.Entry{Index: 2, Term: 1, Command: encodeCommand(r)}))
+			require.NoError(t, n.apply(raft.Entry{Index: 2, Term: 1, Command: commandFor(r)}))
 		}
 		require.NoError(t, kv.New().Restore(2, n.store.Freeze().Encode()), "a node must be able to read its snapshot")
 	})
@@ -439,17 +465,14 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 
 	text := func(n int) string { return strings.Repeat("\x01", n) }
 	r := api.Request{
-		ID:        1,
-		Op:        api.CAS,
-		Key:       text(api.MaxKey),
-		Value:     new(text(api.MaxValue)),
-		Expect:    new(text(api.MaxValue)),
-		Prefix:    text(api.MaxKey),
-		Delimiter: text(api.MaxKey),
-		After:     text(api.MaxKey),
+		ID:     1,
+		Op:     api.CAS,
+		Key:    text(api.MaxKey),
+		Value:  new(text(api.MaxValue)),
+		Expect: new(text(api.MaxValue)),
 	}
 	require.Nil(t, r.Check(), "the request must be valid")
-	command := encodeCommand(r)
+	command := commandFor(r)
 
 	const (
 		maxLine  = 2 << 20 // the longest line that the transport accepts

@@ -130,7 +130,7 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 		c := newCluster(t, 3)
 		c.crash("n1")
 
-		long := encodeCommand(put("x", strings.Repeat("a", api.MaxValue))) // fills a batch
+		long := commandFor(put("x", strings.Repeat("a", api.MaxValue))) // fills a batch
 		last := c.deliverCommitted("n2", long, long, long)
 
 		applied := c.status("n2").AppliedIndex
@@ -210,7 +210,7 @@ func TestAwait_SeesRepliesBeforeDeadline(t *testing.T) {
 
 		n := c.node("n1")
 		n.locked(func() {
-			index, _, err := n.core.Propose(encodeCommand(put("x", "1")))
+			index, _, err := n.core.Propose(commandFor(put("x", "1")))
 			require.NoError(t, err)
 			s := n.await(time.Now().Add(time.Second), func(s *state) bool { return s.AppliedIndex >= index })
 			require.Equal(t, index, s.AppliedIndex)
