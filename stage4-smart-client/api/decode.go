@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -83,6 +84,13 @@ func DecodeCommand(command []byte) (r Request, isWrite bool) {
 func (r *Request) CheckCommand(command []byte) *Error {
 	if err := r.Check(); err != nil {
 		return err
+	}
+
+	// Encoding replaces each invalid byte with three others, which would change a string and could make it too long.
+	for _, s := range []*string{&r.Key, r.Value, r.Expect, &r.Prefix, &r.Delimiter, &r.After} {
+		if s != nil && !utf8.ValidString(*s) {
+			return Errorf(BadRequest, "%.40q contains invalid UTF-8", *s)
+		}
 	}
 
 	fromClient := *r
