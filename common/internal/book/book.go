@@ -74,7 +74,7 @@ func Check(ctx context.Context, out io.Writer, w stages.Workbook, o Options) err
 	for _, c := range checkers {
 		fmt.Fprintln(out, c.path)
 
-		if err := c.play(ctx, labs); err != nil {
+		if err := c.play(ctx, temp, labs); err != nil {
 			return fmt.Errorf("%s: %w", c.path, err)
 		}
 		problems += c.problems

@@ -34,19 +34,14 @@ type reader struct {
 	servers []*terminal // the commands that keep running
 }
 
-// play runs the page's commands and compares their output with the page.
-func (c *checker) play(ctx context.Context, labs map[string][]string) error {
+// play runs the page's commands in a fresh copy of the workbook under temp, and compares their output with the page.
+func (c *checker) play(ctx context.Context, temp string, labs map[string][]string) (err error) {
 	if len(c.sections) == 0 {
 		return nil
 	}
 
-	temp, err := stages.TempDir()
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(temp)
-
 	r := reader{checker: c, labs: labs, workbook: filepath.Join(temp, "workbook")}
+	defer os.RemoveAll(r.workbook)
 	if err := r.copyWorkbook(); err != nil {
 		return fmt.Errorf("copying the workbook: %w", err)
 	}
@@ -243,11 +238,15 @@ func (r *reader) startServer(command string) error {
 	return nil
 }
 
-// readServer waits until a server has printed the output that the page shows or, if the page shows none, one line.
+// readServer waits until a server has printed the output that the page shows or, if the page shows none, until it
+// announces that it's listening. Any other line could be a warning, or the error that it exits with.
 func (r *reader) readServer(ctx context.Context, s pageStep) ([]string, error) {
 	i := slices.IndexFunc(r.servers, func(t *terminal) bool { return t.command == s.typed })
 	return r.servers[i].readUntil(ctx, func(output []string) bool {
-		return s.output.isEmpty() || r.shows(s.output, output)
+		if s.output.isEmpty() {
+			return strings.Contains(output[len(output)-1], " listening on ")
+		}
+		return r.shows(s.output, output)
 	})
 }
 
