@@ -195,6 +195,23 @@ func TestSearch_FindsTerms(t *testing.T) {
 	}
 }
 
+func TestSearch_IgnoresPunctuation(t *testing.T) {
+	p := openSite(t, "stage0-kvserver/index.html")
+	for typed, plain := range map[string]string{
+		`"split vote"`:   "split vote",
+		"“split brain”?": "split brain",
+		"nextIndex[]":    "nextIndex",
+		"`votedFor`,":    "votedFor",
+		"(§5.4.1)":       "§5.4.1",
+		"leader’s log":   "leader's log",
+		"pre–vote":       "pre-vote",
+	} {
+		want := p.search(plain)
+		require.NotEmpty(t, want, plain)
+		assert.Equal(t, want, p.search(typed), typed)
+	}
+}
+
 // search types a query and returns the URL of the top result.
 func (p *page) search(query string) string {
 	p.t.Helper()

@@ -6,21 +6,26 @@
 // A section scores one point for each occurrence of the phrase, plus this bonus if its heading contains all the words.
 const IN_HEADING = 1000
 
+// A word may contain punctuation, as in pre-vote, leader's or 4@2, and may begin with a sign, as in -election or §5.2.
+// Any other punctuation only separates words.
+const WORD = /[-§@]?[\p{L}\d]+([-'._/@=]+[\p{L}\d]+)*/gu
+
 const STOP_WORD = /^(what|why|how|is|are|do|does|a|an|the)$/
 const ENDING = /(?<=[a-z]{4})(ability|able|ions?|ing|ed|es|e|ies|y|s)$/
 
 /**
- * parseQuery turns the input into patterns. It drops stop words such as "what" and "the", unless nothing would be left.
+ * parseQuery turns the input into patterns. It drops the punctuation around words, and stop words such as "what" and
+ * "the", unless nothing would be left.
  * @param {string} typed
  * @returns {Query}
  */
 export function parseQuery(typed) {
-  const question = typed.toLowerCase().replace(/(\?|\(\))$/, '')
-  const all = question.split(/\s+/)
+  const plain = typed.toLowerCase().replace(/’/g, "'")
+  const all = plain.match(WORD) ?? [plain]
   const keywords = all.filter(word => !STOP_WORD.test(word))
   const patterns = (keywords.length > 0 ? keywords : all).map(patternOf)
 
-  return { words: patterns.map(pattern => new RegExp(pattern, 'i')), phrase: new RegExp(patterns.join('[- ]?'), 'i') }
+  return { words: patterns.map(pattern => new RegExp(pattern, 'i')), phrase: new RegExp(patterns.join('\\W*'), 'i') }
 }
 
 /**
