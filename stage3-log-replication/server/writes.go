@@ -25,7 +25,10 @@ type pendingWrite struct {
 
 // write replicates a request and returns the store's response once the entry is committed and applied.
 func (n *Node) write(r api.Request, deadline time.Time) api.Response {
-	command := encodeCommand(r)
+	command, invalid := encodeCommand(r)
+	if invalid != nil {
+		return fail(invalid.Code, "the write was rejected because %s couldn't apply it: %s", n.ID, invalid.Message)
+	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -58,17 +61,19 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	}
 }
 
-// encodeCommand encodes a write as the command that the nodes replicate.
-func encodeCommand(r api.Request) json.RawMessage {
+// encodeCommand encodes a write as the command that the nodes replicate. It returns an error if apply would refuse the
+// finished command, because committing that command would stop the nodes, and stop them again after every restart.
+func encodeCommand(r api.Request) (json.RawMessage, *api.Error) {
 	r.Concurrent = false // only matters to the client's connection
 
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
 	encoder.SetEscapeHTML(false) // otherwise each < would take six bytes
 	if err := encoder.Encode(r); err != nil {
-		panic(err) // can't happen: the request was decoded from JSON
+		return nil, api.Errorf(api.BadRequest, "%v", err)
 	}
-	return bytes.TrimSpace(line.Bytes())
+	command := bytes.TrimSpace(line.Bytes())
+	return command, r.CheckCommand(command)
 }
 
 // apply executes a replicated write on the store and hands the response to the client, if one is waiting on this node.

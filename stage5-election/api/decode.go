@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -75,12 +76,28 @@ func expectsNull(line []byte) bool {
 // newer version may have added an operation or a field, or may use a field that this version's operation would ignore.
 func DecodeCommand(command []byte) (r Request, isWrite bool) {
 	err := json.Unmarshal(command, &r, json.RejectUnknownMembers(true))
+	return r, err == nil && r.CheckCommand(command) == nil && r.Kind() == Write
+}
 
-	fromClient := r
+// CheckCommand returns an error if this version couldn't apply r, which is encoded as command. A leader runs the same
+// check before it proposes a write as every node does before applying it.
+func (r *Request) CheckCommand(command []byte) *Error {
+	if err := r.Check(); err != nil {
+		return err
+	}
+
+	// Encoding replaces each invalid byte with three others, which would change a string and could make it too long.
+	for _, s := range []*string{&r.Key, r.Value, r.Expect, &r.Prefix, &r.Delimiter, &r.After} {
+		if s != nil && !utf8.ValidString(*s) {
+			return Errorf(BadRequest, "%.40q contains invalid UTF-8", *s)
+		}
+	}
+
+	fromClient := *r
 	if r.Op == Register {
 		fromClient.Session = 0 // the leader has added it
 	}
-	return r, err == nil && r.Check() == nil && fromClient.checkFields(command) == nil && r.Kind() == Write
+	return fromClient.checkFields(command)
 }
 
 // readID extracts the ID from an invalid request line. It returns 0 if the ID can't be read.
