@@ -81,6 +81,18 @@ func TestProblems_InterruptedCallSaysSo(t *testing.T) {
 	})
 }
 
+func TestProblems_LocalRequestNamesNoOtherServer(t *testing.T) {
+	rule.Is(t, "the error of a request about one server doesn't list the problems of earlier calls")
+
+	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
+		require.Error(t, c.Put(t.Context(), "k", "v"))
+
+		_, err := c.Do(t.Context(), api.Request{Op: api.Status})
+
+		require.EqualError(t, err, "unavailable: timed out")
+	})
+}
+
 func TestProblems_EveryServerIsNamed(t *testing.T) {
 	rule.Is(t, "a failed call's error lists every server's problem and groups servers that have the same problem")
 

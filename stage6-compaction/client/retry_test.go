@@ -856,7 +856,7 @@ func TestRetry_KeepsTimeForNewLeader(t *testing.T) {
 	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
 		c.set("n1", commitsIn(time.Hour))
-		time.AfterFunc(7*time.Second, func() { c.set("n5", acceptAll) }) // during the fourth attempt at n1
+		time.AfterFunc(7*time.Second, func() { c.set("n5", commitsIn(time.Second)) }) // during n1's fourth attempt
 
 		require.NoError(t, c.Put(within(t, 12*time.Second), "k", "v"))
 	})

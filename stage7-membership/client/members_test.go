@@ -207,6 +207,8 @@ func TestMembers_ReadsAvoidUnreachableMembers(t *testing.T) {
 		c.updateMembers(*listMembers("10.0.0.1")(api.Request{Op: api.Members}))
 		c.makeUnreachable("10.0.0.1")
 		c.MaxStaleness = time.Second
+		c.given = c.given[:1]
+		c.Random = pickLast
 
 		require.Positive(t, (<-asyncGet(t.Context(), c.Client, "k")).after, "a member comes before a fallback")
 		require.Equal(t, result{value: "v"}, <-asyncGet(t.Context(), c.Client, "k"))
