@@ -87,7 +87,7 @@ func TestProblems_LocalRequestNamesNoOtherServer(t *testing.T) {
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		require.Error(t, c.Put(t.Context(), "k", "v"))
 
-		_, err := c.Do(t.Context(), api.Request{Op: api.Status})
+		_, err := c.Do(within(t, time.Second), api.Request{Op: api.Status})
 
 		require.EqualError(t, err, "unavailable: timed out")
 	})
