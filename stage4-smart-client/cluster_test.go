@@ -235,6 +235,16 @@ func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
 	})
 }
 
+func TestLab_RunGetsItsWholeTimeout(t *testing.T) {
+	rule.Is(t, "the lab lets the stage's own client run for as long as its -timeout says")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		require.Contains(t, do(t, l, "kill all", "run get x -timeout 45s"), "gave up after 45s")
+	})
+}
+
 func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
 	rule.Is(t, "a longer timeout at the prompt gives the leader more time, but it still responds before the prompt "+
 		"gives up")

@@ -150,6 +150,16 @@ func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
 	})
 }
 
+func TestLab_RunGetsItsWholeTimeout(t *testing.T) {
+	rule.Is(t, "the lab lets the stage's own client run for as long as its -timeout says")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		require.Contains(t, do(t, l, "kill all", "run get x -timeout 45s"), "gave up after 45s")
+	})
+}
+
 func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
 	rule.Is(t, "a longer timeout at the prompt gives the leader more time, but it still responds before the prompt "+
 		"gives up")
@@ -206,7 +216,8 @@ func TestLab_MissingLeaderMentionsLongTimeout(t *testing.T) {
 		const why = " (the nodes are waiting for their election timeout, which is set to 1h)"
 		require.Equal(t, "error unavailable: there is no leader"+why, do(t, l, "put x 1"))
 		require.Contains(t, do(t, l, "get x @n2"), why)
-		require.NotContains(t, do(t, l, "lead n2", "get x @n1"), why)
+		require.NotContains(t, do(t, l, "cut n2 n3", "put x 1"), why, "no timeout would help these nodes")
+		require.NotContains(t, do(t, l, "heal", "lead n2", "get x @n1"), why)
 	})
 }
 

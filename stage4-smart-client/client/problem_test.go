@@ -34,7 +34,7 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")},
 			failed + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
 		// Opening the session takes half of the five seconds.
-		{[]handler{commitsIn(1200 * time.Millisecond), redirectTo("n1")},
+		{[]handler{slowLeader(1200 * time.Millisecond), redirectTo("n1")},
 			unknown + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
 	} {
 		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
@@ -46,16 +46,16 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 }
 
 func TestProblems_EachReasonAppearsOnce(t *testing.T) {
-	rule.Is(t, "a failed call's error gives a reason once, even if each server puts its own name in it, and doesn't "+
-		"say to retry")
+	rule.Is(t, "a failed call's error gives a reason once, even if each server adds its own name and figures, and "+
+		"doesn't say to retry")
 
 	says := func(message string) handler {
 		return func(api.Request) *api.Response { return &api.Response{Error: api.Errorf(api.Stale, "%s", message)} }
 	}
 	handlers := []handler{
-		says("ann is too stale; retry"),
-		says("bob is too stale; retry"),
-		says("cat is too stale; retry"),
+		says("ann is too stale (by 10 ms); retry"),
+		says("bob is too stale (by 20 ms); retry"),
+		says("cat is too stale (by 20 ms); retry"),
 		says("dan is still applying its log; retry"),
 		nil,
 	}
@@ -90,6 +90,57 @@ func TestProblems_LocalRequestNamesNoOtherServer(t *testing.T) {
 		_, err := c.Do(within(t, time.Second), api.Request{Op: api.Status})
 
 		require.EqualError(t, err, "unavailable: timed out")
+	})
+}
+
+func TestProblems_OfEarlierCallsAreLeftOut(t *testing.T) {
+	rule.Is(t, "a failed call's error lists only the problems that occurred during that call")
+
+	withCluster(t, []handler{failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
+		require.Error(t, c.Put(t.Context(), "k", "v"))
+		time.Sleep(time.Hour)
+		c.set("n1", noResponse)
+		ctx, interrupt := context.WithCancel(t.Context())
+		time.AfterFunc(shortAttempt/2, interrupt)
+
+		_, _, err := c.Get(ctx, "k")
+
+		require.EqualError(t, err, "unavailable: no server could execute the request (gave up after 500ms: interrupted)")
+	})
+}
+
+func TestProblems_SurviveOtherCallsThatSucceed(t *testing.T) {
+	rule.Is(t, "a failed write's error gives the leader's reason, even if that server has since answered a read")
+
+	readOnly := func(r api.Request) *api.Response {
+		if r.Op == api.Put {
+			return failWith(api.Unavailable)(r)
+		}
+		return acceptAll(r)
+	}
+
+	withCluster(t, []handler{readOnly, nil}, func(t *testing.T, c *fakeCluster) {
+		put := c.asyncPut(t, "k")
+
+		time.Sleep(callTimeout - time.Nanosecond)
+		_, _, err := c.Get(t.Context(), "k")
+
+		require.NoError(t, err)
+		require.ErrorContains(t, (<-put).err, "n1: injected error")
+	})
+}
+
+func TestProblems_LastMomentsHideNoReason(t *testing.T) {
+	rule.Is(t, "an attempt that gets only the last moments of a call doesn't replace a server's earlier reason")
+
+	busy := func(api.Request) *api.Response { return &api.Response{Error: api.Errorf(api.Unavailable, "too busy")} }
+	withCluster(t, []handler{busy, nil}, func(t *testing.T, c *fakeCluster) {
+		time.AfterFunc(callTimeout-shortAttempt*3/4, func() { c.set("n1", slowLeader(time.Hour)) })
+
+		_, _, err := c.Get(t.Context(), "k")
+
+		require.ErrorContains(t, err, "n1: too busy")
+		require.Greater(t, c.requests(api.Get)[len(c.requests(api.Get))-1].when, callTimeout-shortAttempt*3/4)
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 )
 
 // protocol is the version of the protocol between nodes. It's the stage's number, so nodes of different stages reject
-// each other. A node ignores fields that it doesn't know, so raise the version if you add a field that older nodes must
-// not ignore.
+// each other. A node ignores fields that it doesn't know, so if you add a field that older nodes must not ignore,
+// change the version to a number that no stage uses.
 const protocol = 4
 
 // deliver decodes a message from another node and puts it into the inbox for the next turn. If it waited for the lock

@@ -79,14 +79,16 @@ func DecodeCommand(command []byte) (r Request, isWrite bool) {
 	return r, err == nil && r.CheckCommand(command) == nil && r.Kind() == Write
 }
 
-// CheckCommand returns an error if this version couldn't apply r, which is encoded as command. A leader runs the same
-// check before it proposes a write as every node does before applying it.
+// CheckCommand returns an error if r, which is encoded as command, isn't a valid command. The leader runs this check
+// before it proposes a write, and every node runs it again before applying the write. It doesn't check that command can
+// be decoded.
 func (r *Request) CheckCommand(command []byte) *Error {
 	if err := r.Check(); err != nil {
 		return err
 	}
 
-	// Encoding replaces each invalid byte with three others, which would change a string and could make it too long.
+	// JSON encoding replaces each byte that isn't valid UTF-8 with the three-byte character U+FFFD, which would change
+	// the string and could make it too long.
 	for _, s := range []*string{&r.Key, r.Value, r.Expect, &r.Prefix, &r.Delimiter, &r.After} {
 		if s != nil && !utf8.ValidString(*s) {
 			return Errorf(BadRequest, "%.40q contains invalid UTF-8", *s)

@@ -234,9 +234,9 @@ func delayed(d time.Duration, h handler) handler {
 	}
 }
 
-// commitsIn responds like a leader that needs d for each request. Like a real server, it gives up at the request's
+// slowLeader responds like a leader that needs d for each request. Like a real server, it gives up at the request's
 // timeout, or after ten seconds.
-func commitsIn(d time.Duration) handler {
+func slowLeader(d time.Duration) handler {
 	return func(r api.Request) *api.Response {
 		limit := min(time.Duration(r.TimeoutMS)*time.Millisecond, 10*time.Second)
 		if limit < d {

@@ -812,7 +812,7 @@ func TestRetry_OutlastsSlowCommits(t *testing.T) {
 	rule.Is(t, "a write with a generous deadline succeeds, as long as a commit is within the server's own time limit")
 
 	for _, commit := range []time.Duration{1200 * time.Millisecond, 3 * time.Second, 9900 * time.Millisecond} {
-		withCluster(t, []handler{commitsIn(commit), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+		withCluster(t, []handler{slowLeader(commit), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
 			require.NoError(t, c.Put(within(t, 10*commit), "k", "v"), "a commit takes %v", commit)
 		})
 	}
@@ -855,24 +855,59 @@ func TestRetry_KeepsTimeForNewLeader(t *testing.T) {
 
 	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		c.set("n1", commitsIn(time.Hour))
-		time.AfterFunc(7*time.Second, func() { c.set("n5", commitsIn(time.Second)) }) // during n1's fourth attempt
+		c.set("n1", slowLeader(time.Hour))
+		time.AfterFunc(7*time.Second, func() { c.set("n5", slowLeader(800*time.Millisecond)) }) // in the 4th pass
 
 		require.NoError(t, c.Put(within(t, 12*time.Second), "k", "v"))
 	})
 }
 
 func TestRetry_AttemptsStopGrowing(t *testing.T) {
-	rule.Is(t, "however many passes a call makes, an attempt gets no more time than the connection would wait")
+	rule.Is(t, "however often an attempt times out, the next gets no more time than the connection would wait")
 
-	withCluster(t, []handler{failWith(api.Unavailable), nil}, func(t *testing.T, c *fakeCluster) {
-		time.AfterFunc(time.Minute, func() { c.set("n1", acceptAll) }) // enough passes for doubling to overflow
+	withCluster(t, []handler{slowLeader(time.Hour), nil}, func(t *testing.T, c *fakeCluster) {
+		time.AfterFunc(20*time.Minute, func() { c.set("n1", acceptAll) }) // enough timeouts for doubling to overflow
 
 		_, _, err := c.Get(within(t, time.Hour), "k")
 
 		require.NoError(t, err)
-		attempts := c.requests(api.Get)
-		require.EqualValues(t, readTimeout.Milliseconds()*9/10, attempts[len(attempts)-1].TimeoutMS)
+		for _, r := range c.requests(api.Get)[4:] { // after attempts of 1, 2, 4 and 8 seconds
+			require.EqualValues(t, readTimeout.Milliseconds()*9/10, r.TimeoutMS)
+		}
+	})
+}
+
+func TestRetry_QuickRefusalsEarnNoTime(t *testing.T) {
+	rule.Is(t, "passes that end quickly don't make attempts longer, so a server that hangs afterwards costs a second")
+
+	withCluster(t, []handler{delayed(time.Millisecond, failWith(api.Unavailable))}, func(t *testing.T, c *fakeCluster) {
+		const election = 2 * time.Second
+		time.AfterFunc(election, func() {
+			c.set("n1", noResponse)
+			c.set("n3", acceptAll)
+		})
+
+		got := <-asyncGet(within(t, time.Minute), c.Client, "k")
+
+		require.NoError(t, got.err)
+		require.Greater(t, got.after, election+shortAttempt, "the call must have waited for n1")
+		require.Less(t, got.after, election+maxBackoff+2*shortAttempt)
+	})
+}
+
+func TestRetry_ServerThatFallsSilentLosesLongAttempts(t *testing.T) {
+	rule.Is(t, "a server that has responded during a call and then hangs gets only one more long attempt")
+
+	handlers := []handler{inSequence(slowLeader(time.Hour), noResponse), nil}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.Get(within(t, 15*time.Second), "k")
+		require.Error(t, err)
+
+		var timeouts []uint64
+		for _, r := range c.requests(api.Get)[:5] {
+			timeouts = append(timeouts, r.TimeoutMS)
+		}
+		rule.Equal(t, "the list of the attempts' timeout_ms", []uint64{900, 1800, 900, 900, 900}, timeouts)
 	})
 }
 

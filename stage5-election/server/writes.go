@@ -66,8 +66,8 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	}
 }
 
-// encodeCommand encodes a write as the command that the nodes replicate. It returns an error if apply would refuse the
-// finished command, because committing that command would stop the nodes, and stop them again after every restart.
+// encodeCommand encodes a write as the command that the nodes replicate. It returns an error if the finished command
+// fails CheckCommand, because committing it would stop the nodes, and stop them again after every restart.
 func encodeCommand(r api.Request) (json.RawMessage, *api.Error) {
 	r.Concurrent = false // only matters to the client's connection
 

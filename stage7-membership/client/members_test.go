@@ -228,6 +228,17 @@ func TestAsk_MakesOneAttempt(t *testing.T) {
 	}
 }
 
+func TestAsk_UnansweredReadIsDefinite(t *testing.T) {
+	rule.Is(t, "if the server that Ask sends a read to doesn't respond, the error is definite")
+
+	for _, r := range []api.Request{{Op: api.Get, Key: "k"}, {Op: api.Members}} {
+		withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
+			_, err := c.Ask(t.Context(), "n2", r)
+			requireError(t, api.Unavailable, err)
+		})
+	}
+}
+
 // Asking for the members when there's no leader.
 
 func TestMembers_AnyServerAnswersWithoutLeader(t *testing.T) {

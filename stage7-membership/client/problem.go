@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,18 +14,31 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
-// noteProblem records err as this server's latest problem, or clears the problem if err is nil.
-func (n *node) noteProblem(err *api.Error) {
+// A problem records why a request to a server failed, and when.
+type problem struct {
+	text string
+	at   time.Time
+}
+
+// noteProblem records err as this server's latest problem. A connection that times out says little, so it doesn't
+// replace a problem that has occurred since the given time.
+func (n *node) noteProblem(err *api.Error, since time.Time) {
+	text := reason(err)
 	switch {
-	case err == nil:
-		n.problem.Store(nil)
 	case err.Leader != "":
-		n.problem.Store(new("redirects to " + err.Leader))
+		text = "redirects to " + err.Leader
 	case err.Definite() && errors.Is(err, context.DeadlineExceeded):
-		n.problem.CompareAndSwap(nil, new("connection timed out")) // an earlier problem is more informative
-	default:
-		n.problem.Store(new(reason(err)))
+		text = cmp.Or(n.problemSince(since), "connection timed out")
 	}
+	n.problem.Store(&problem{text: text, at: time.Now()})
+}
+
+// problemSince returns this server's latest problem, or "" if it has had none since t.
+func (n *node) problemSince(t time.Time) string {
+	if p := n.problem.Load(); p != nil && !p.at.Before(t) {
+		return p.text
+	}
+	return ""
 }
 
 // explain completes the error of a call that has given up, by adding how long the call took and each server's latest
@@ -37,31 +51,37 @@ func (c *Client) explain(err *api.Error, started time.Time) {
 	}
 	err.Message += fmt.Sprintf(" (gave up after %s)", after)
 
-	// A server often begins a message with its own name. Messages that differ only in their first word therefore count
-	// as one problem, which is reported without that word.
-	problems := map[string]string{} // both maps are keyed by the rest of the message
+	// List the servers whose problems have the same gist together. If their exact words differ, show only the gist.
 	addrs := map[string][]string{}
+	texts := map[string]string{}
 	for _, n := range c.allNodes() {
-		problem := n.problem.Load()
-		if problem == nil {
+		text := n.problemSince(started)
+		if text == "" {
 			continue
 		}
 
-		rest := (*problem)[strings.Index(*problem, " ")+1:]
-		if other, ok := problems[rest]; ok && other != *problem {
-			problem = &rest
+		key := gist(text)
+		if other, ok := texts[key]; ok && other != text {
+			text = key
 		}
-		problems[rest] = *problem
-		addrs[rest] = append(addrs[rest], n.addr)
+		texts[key] = text
+		addrs[key] = append(addrs[key], n.addr)
 	}
 
-	for _, rest := range slices.Sorted(maps.Keys(addrs)) {
-		err.Message += "; " + strings.Join(addrs[rest], ", ") + ": " + problems[rest]
+	for _, key := range slices.Sorted(maps.Keys(addrs)) {
+		err.Message += "; " + strings.Join(addrs[key], ", ") + ": " + texts[key]
 	}
 }
 
-// reason returns what went wrong, without the part of the message that describes the outcome or says to retry. It keeps
-// any other advice, which is meant for an operator.
+// gist removes the parts of a problem that tend to differ between servers: the first word, which is often the server's
+// name, and any details in parentheses. For "n2 is too stale (by 40 ms)", it returns "is too stale".
+func gist(text string) string {
+	text, _, _ = strings.Cut(text, " (")
+	return text[strings.Index(text, " ")+1:]
+}
+
+// reason returns what went wrong, without the part of the message that describes the outcome or says to retry. Our
+// servers put that part after a semicolon. Any other advice there is meant for an operator, so it stays.
 func reason(err *api.Error) string {
 	if err.Cause == nil {
 		whatHappened, rest, _ := strings.Cut(err.Message, "; ")

@@ -96,7 +96,7 @@ func (r *reader) readClientLine() {
 		switch {
 		case w.isAtNode():
 			r.fail(fmt.Errorf(format, "@NODE", "-servers ADDRESS"))
-		case w.Is("absent") && words[0].Text == "cas":
+		case w.Is("absent") && words[0].Text == "cas" && !slices.Contains(r.call.Texts, "-absent"):
 			r.fail(fmt.Errorf(format, `"absent"`, "run cas -absent KEY NEW"))
 		case w.Is("within") && words[0].Text == "get":
 			r.fail(fmt.Errorf(format, `"within"`, "run get KEY -max-staleness TIME, from stage 4 on"))

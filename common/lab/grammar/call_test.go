@@ -118,6 +118,9 @@ func TestRead_TranslatesPromptsWordsAfterRun(t *testing.T) {
 		_, err := read(text, threeNodes(4))
 		require.ErrorContains(t, err, want, text)
 	}
+
+	_, err := read("run cas -absent z absent", threeNodes(4))
+	require.NoError(t, err, "this is the client's syntax already")
 }
 
 func TestRead_NeverTakesAllForUnknownNode(t *testing.T) {

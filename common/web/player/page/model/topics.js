@@ -198,7 +198,11 @@ function keyOf(moment, request, topics) {
 export function errorOf(command) {
   const match = command?.answer?.match(/^error (?:(\w+): )?(.+)/)
   return command && match
-    ? { line: command.line.split(' => ')[0], code: match[1], reason: match[2].replace(/^.* \(gave up after [^)]*\); /, '') }
+    ? {
+        line: command.line.split(' => ')[0],
+        code: match[1],
+        reason: match[2].replace(/^.* \(gave up after [^)]*\); /, ''),
+      }
     : undefined
 }
 
