@@ -240,5 +240,9 @@ test('a refused transfer gets a frame that gives the reason', () => {
     '“transfer n3” ends with the error “unavailable”. There is no leader.',
   )
   assert.match(captionsAfter('error unavailable: n3 is down'), / n3 is down\.$/)
+  assert.match(
+    captionsAfter('error timeout: outcome unknown (gave up after 5s); n1: timed out'),
+    /”\. n1: timed out\.$/,
+  )
   assert.equal(captionsAfter('n3 leads term 1'), '')
 })
