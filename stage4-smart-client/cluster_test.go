@@ -24,6 +24,7 @@ import (
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/cli"
+	"raftworkbook/stage4-smart-client/client"
 )
 
 // The whole program under faults.
@@ -99,6 +100,37 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 
 		succeed("lead")
 		succeed("put k e")
+	})
+}
+
+func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
+	rule.Is(t, "while all the writes that a client may have pending are waiting for a majority, the leader still "+
+		"answers that client's stale reads")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		c := client.New(addr)
+		c.Dial = labtest.Host(l).Dial
+		c.MaxStaleness = time.Hour
+		var writes sync.WaitGroup
+		defer writes.Wait()
+		defer c.Close()
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		do(t, l, "kill n2", "kill n3")
+
+		const window = 128 // the client holds back any further writes
+		for range 2 * window {
+			writes.Go(func() { c.Put(t.Context(), "waiting", "v") })
+		}
+		time.Sleep(3 * time.Second) // long enough for a client that sends further copies to do so
+		require.Contains(t, do(t, l, "log n1"), "put waiting")
+
+		began := time.Now()
+		value, _, err := c.Get(t.Context(), "k")
+
+		require.NoError(t, err)
+		require.Equal(t, "v", value)
+		require.Less(t, time.Since(began), time.Second, "the read must not wait for the writes")
 	})
 }
 

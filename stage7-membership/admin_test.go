@@ -74,7 +74,6 @@ func TestAdd_AbandonedOneBlamesNewNode(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l, addr := startLab(t, "-election="+election, "-heartbeat=300ms")
 			do(t, l, "remove n3", "kill n3", "wipe n3", "restart n3")
-			do(t, l, "slow n1 n2 100ms") // too slow for an attempt in the last moments of the command
 
 			_, stderr, code := output(labtest.Host(l),
 				"add", "n3=127.0.0.1:1/"+l.Nodes()[2].Client, "-timeout=45s", "-servers="+addr)

@@ -23,6 +23,7 @@ import (
 	"raftworkbook/common/lab/labtest"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/node/cli"
+	"raftworkbook/stage7-membership/client"
 )
 
 // The whole program under faults.
@@ -110,6 +111,37 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 	})
 }
 
+func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
+	rule.Is(t, "while all the writes that a client may have pending are waiting for a majority, the leader still "+
+		"answers that client's stale reads")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t, "-election=1h")
+		c := client.New(addr)
+		c.Dial = labtest.Host(l).Dial
+		c.MaxStaleness = time.Hour
+		var writes sync.WaitGroup
+		defer writes.Wait()
+		defer c.Close()
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+		do(t, l, "kill n2", "kill n3")
+
+		const window = 128 // the client holds back any further writes
+		for range 2 * window {
+			writes.Go(func() { c.Put(t.Context(), "waiting", "v") })
+		}
+		time.Sleep(3 * time.Second) // long enough for a client that sends further copies to do so
+		require.Contains(t, do(t, l, "log n1"), "put waiting")
+
+		began := time.Now()
+		value, _, err := c.Get(t.Context(), "k")
+
+		require.NoError(t, err)
+		require.Equal(t, "v", value)
+		require.Less(t, time.Since(began), time.Second, "the read must not wait for the writes")
+	})
+}
+
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
 	rule.Is(t, "reads and writes stay linearizable while nodes fail, messages get lost and the leader changes (§8)")
 
@@ -190,6 +222,18 @@ func TestLab_LongerTimeoutReachesLeader(t *testing.T) {
 
 		do(t, l, "retry => ok", "put x 3 => ok", "get x => 3")
 		do(t, l, "kill n2", "put x 4 => error timeout: no majority")
+	})
+}
+
+func TestLab_GetWorksWherePutDoes(t *testing.T) {
+	rule.Is(t, "on slow links, the lab gives the leader as much time for a linearizable read as for a write")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+
+		do(t, l, "slow n1 n2 450ms", "slow n1 n3 450ms")
+
+		do(t, l, "put x 1 => ok", "get x => 1")
 	})
 }
 

@@ -373,7 +373,7 @@ func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
 	}
 	l.client.timeout.Store(int64(300 * time.Millisecond))
 
-	require.Equal(t, roundTime, l.readTime(nil, 0))
+	require.Equal(t, nodeTimeout, l.readTime(nil, 0), "the leader gets as long as for a write")
 	require.Equal(t, 30*time.Millisecond, l.readTime(nil, time.Second), "each node may wait for a stale read")
 }
 

@@ -316,8 +316,6 @@ func manualConn() *conn {
 		Conn:    here,
 		done:    make(chan struct{}),
 		pending: map[uint64]*pendingRequest{},
-
-		onResponse: func() {},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -202,7 +203,7 @@ func TestRetry_FindsNewLeader(t *testing.T) {
 		{"old leader knows no other", failWith(api.Unavailable), 0},
 		{"old leader is down", nil, 0},
 		{"old leader disconnects", disconnect, 0},
-		{"old leader does not respond", noResponse, shortAttempt},
+		{"old leader does not respond", noResponse, maxHedgeDelay},
 		{"old leader lost quorum", delayed(900*time.Millisecond, failWith(api.Timeout)), 900 * time.Millisecond},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -273,7 +274,7 @@ func TestRetry_RecoversAfterLostQuorum(t *testing.T) {
 	withCluster(t, []handler{m.leader, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", ""))
 
-		// Without a majority, the leader times out each write just before the client's attempt expires.
+		// Without a majority, the leader times out each write.
 		c.set("n1", delayed(900*time.Millisecond, failWith(api.Timeout)))
 		var calls []<-chan result
 		for range 100 {
@@ -427,7 +428,7 @@ func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 
 			require.NoError(t, got.err)
 			require.Equal(t, "v", got.value)
-			require.LessOrEqual(t, got.after, shortAttempt)
+			require.LessOrEqual(t, got.after, maxHedgeDelay)
 		})
 	}
 }
@@ -459,9 +460,10 @@ func TestRead_AvoidsServerThatTimedOut(t *testing.T) {
 }
 
 func TestRead_AsksAvoidedServerLast(t *testing.T) {
-	rule.Is(t, "a server that has timed out is still asked if no other can answer, and isn't avoided once it has")
+	rule.Is(t, "a server that was silent is still asked if no other can answer, and isn't avoided once it has")
 
-	withCluster(t, []handler{inSequence(noResponse, acceptAll), failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
+	behind := delayed(maxHedgeDelay+time.Millisecond, failWith(api.Stale))
+	withCluster(t, []handler{inSequence(behind, acceptAll), failWith(api.Stale)}, func(t *testing.T, c *fakeCluster) {
 		c.MaxStaleness = time.Second
 
 		for range 2 {
@@ -735,9 +737,9 @@ func TestRead_ReturnsStaleError(t *testing.T) {
 	})
 }
 
-// How long one attempt may take.
+// Hedging: when a server is slow or silent.
 
-func TestRetry_BoundsFirstAttempt(t *testing.T) {
+func TestHedge_SilentServerCostsLittle(t *testing.T) {
 	rule.Is(t, "a silent server delays a call by at most a second, or less if the call's timeout is short")
 
 	for _, tc := range []struct {
@@ -750,10 +752,10 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 		{"connection refused", nil, false},
 		{"disconnect", disconnect, false},
 	} {
-		for _, limit := range []struct{ call, attempt time.Duration }{
+		for _, limit := range []struct{ call, delay time.Duration }{
 			{time.Second, 100 * time.Millisecond}, // half of the timeout, divided among five servers
 			{5 * time.Second, 500 * time.Millisecond},
-			{time.Hour, shortAttempt},
+			{time.Hour, maxHedgeDelay},
 		} {
 			t.Run(fmt.Sprintf("%s/%s", tc.name, limit.call), func(t *testing.T) {
 				handlers := []handler{tc.handler, redirectTo("n5"), redirectTo("n5"), redirectTo("n5"), acceptAll}
@@ -763,7 +765,7 @@ func TestRetry_BoundsFirstAttempt(t *testing.T) {
 					}
 					want := time.Duration(0)
 					if tc.costs {
-						want = limit.attempt
+						want = limit.delay
 					}
 
 					ctx := within(t, limit.call)
@@ -789,144 +791,168 @@ func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
 
 	handlers := []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, _, err := c.Get(t.Context(), "k")
-		require.NoError(t, err)
+		const timeout = 6 * time.Second // a full second for each of the four would take more than half of it
 
-		require.Equal(t, 4*shortAttempt, time.Since(c.started)) // one attempt per silent server
+		_, _, err := c.Get(within(t, timeout), "k")
+
+		require.NoError(t, err)
+		require.Equal(t, names, c.asked(api.Get))
+		require.Less(t, time.Since(c.started), timeout/2)
 	})
 }
 
-// With a one-second deadline, each attempt in the first pass gets 100 ms.
-func TestRetry_AttemptsGrow(t *testing.T) {
-	rule.Is(t, "the per-attempt timeout grows, so a call succeeds on a network that is too slow for its first attempts")
-
-	for _, latency := range []time.Duration{100 * time.Millisecond, 150 * time.Millisecond} {
-		withCluster(t, []handler{delayed(latency, acceptAll), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-			ctx := within(t, time.Second)
-			require.NoError(t, c.Put(ctx, "k", "v"))
-		})
-	}
-}
-
-func TestRetry_OutlastsSlowCommits(t *testing.T) {
-	rule.Is(t, "a write with a generous deadline succeeds, as long as a commit is within the server's own time limit")
+func TestHedge_SlowCommitNeedsOneCopy(t *testing.T) {
+	rule.Is(t, "if a commit is slow but within the server's own time limit, the leader gets one copy of the write, and "+
+		"the call takes no longer than the commit")
 
 	for _, commit := range []time.Duration{1200 * time.Millisecond, 3 * time.Second, 9900 * time.Millisecond} {
-		withCluster(t, []handler{slowLeader(commit), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-			require.NoError(t, c.Put(within(t, 10*commit), "k", "v"), "a commit takes %v", commit)
+		withCluster(t, []handler{inSequence(slowLeader(commit)), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(within(t, commit*5/4), "k", "v"), "a commit takes %v", commit)
+
+			require.Equal(t, commit, time.Since(c.started))
+			require.Contains(t, c.asked(api.Put), "n2", "the call must have hedged")
+			rule.Equal(t, "the number of copies sent to the leader", 1, c.copies(api.Put, "n1"))
 		})
 	}
 }
 
-func TestRetry_LateResponseShowsThatServerIsAlive(t *testing.T) {
-	rule.Is(t, "a server gets longer attempts even if all of its responses have arrived too late")
+func TestHedge_FirstSuccessEndsCall(t *testing.T) {
+	rule.Is(t, "a call that has asked two servers returns as soon as either succeeds, whichever was asked first")
 
-	for _, roundTrip := range []time.Duration{1200 * time.Millisecond, 5 * time.Second} {
-		handlers := []handler{delayed(roundTrip, acceptAll), delayed(roundTrip, redirectTo("n1"))}
+	const second = 1500 * time.Millisecond // n2 is asked after one second, and responds half a second later
+	for _, first := range []time.Duration{1200 * time.Millisecond, 3 * time.Second} {
+		handlers := []handler{delayed(first, acceptAll), delayed(second-maxHedgeDelay, acceptAll)}
 		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			require.NoError(t, c.Put(within(t, 30*roundTrip), "k", "v"), "a round trip takes %v", roundTrip)
+			got := <-asyncGet(t.Context(), c.Client, "k")
+
+			require.Equal(t, result{value: "v", after: min(first, second)}, got)
+			require.Equal(t, []string{"n1", "n2"}, c.asked(api.Get))
 		})
 	}
 }
 
-func TestRetry_SilentServerKeepsShortAttempts(t *testing.T) {
-	rule.Is(t, "a server that hasn't responded during a call never gets more than a second, even if it responded before")
+func TestHedge_OutlastsSlowNetwork(t *testing.T) {
+	rule.Is(t, "a write succeeds even if every server takes longer to respond than the client waits before moving on")
 
-	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		c.set("n1", noResponse)
-		const outage = 20 * time.Second
-		time.AfterFunc(outage, func() { c.set("n5", acceptAll) })
-
-		require.NoError(t, c.Put(within(t, time.Hour), "k", "v"))
-
-		require.LessOrEqual(t, time.Since(c.started), outage+maxBackoff+shortAttempt)
-		for _, r := range c.requests(api.Put) {
-			if r.at == "n1" {
-				require.Less(t, r.TimeoutMS, uint64(shortAttempt.Milliseconds()))
-			}
-		}
-	})
-}
-
-func TestRetry_KeepsTimeForNewLeader(t *testing.T) {
-	rule.Is(t, "an isolated leader that still responds gets at most half of the remaining time, so that the call can "+
-		"still reach its successor")
-
-	withCluster(t, []handler{acceptAll, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
-		c.set("n1", slowLeader(time.Hour))
-		time.AfterFunc(7*time.Second, func() { c.set("n5", slowLeader(800*time.Millisecond)) }) // in the 4th pass
-
-		require.NoError(t, c.Put(within(t, 12*time.Second), "k", "v"))
-	})
-}
-
-func TestRetry_AttemptsStopGrowing(t *testing.T) {
-	rule.Is(t, "however often an attempt times out, the next gets no more time than the connection would wait")
-
-	withCluster(t, []handler{slowLeader(time.Hour), nil}, func(t *testing.T, c *fakeCluster) {
-		time.AfterFunc(20*time.Minute, func() { c.set("n1", acceptAll) }) // enough timeouts for doubling to overflow
-
-		_, _, err := c.Get(within(t, time.Hour), "k")
-
-		require.NoError(t, err)
-		for _, r := range c.requests(api.Get)[4:] { // after attempts of 1, 2, 4 and 8 seconds
-			require.EqualValues(t, readTimeout.Milliseconds()*9/10, r.TimeoutMS)
-		}
-	})
-}
-
-func TestRetry_QuickRefusalsEarnNoTime(t *testing.T) {
-	rule.Is(t, "passes that end quickly don't make attempts longer, so a server that hangs afterwards costs a second")
-
-	withCluster(t, []handler{delayed(time.Millisecond, failWith(api.Unavailable))}, func(t *testing.T, c *fakeCluster) {
-		const election = 2 * time.Second
-		time.AfterFunc(election, func() {
-			c.set("n1", noResponse)
-			c.set("n3", acceptAll)
-		})
-
-		got := <-asyncGet(within(t, time.Minute), c.Client, "k")
-
-		require.NoError(t, got.err)
-		require.Greater(t, got.after, election+shortAttempt, "the call must have waited for n1")
-		require.Less(t, got.after, election+maxBackoff+2*shortAttempt)
-	})
-}
-
-func TestRetry_ServerThatFallsSilentLosesLongAttempts(t *testing.T) {
-	rule.Is(t, "a server that has responded during a call and then hangs gets only one more long attempt")
-
-	handlers := []handler{inSequence(slowLeader(time.Hour), noResponse), nil}
+	const roundTrip = 2500 * time.Millisecond
+	handlers := []handler{delayed(roundTrip, acceptAll), delayed(roundTrip, redirectTo("n1"))}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, _, err := c.Get(within(t, 15*time.Second), "k")
-		require.Error(t, err)
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
 
-		var timeouts []uint64
-		for _, r := range c.requests(api.Get)[:5] {
-			timeouts = append(timeouts, r.TimeoutMS)
-		}
-		rule.Equal(t, "the list of the attempts' timeout_ms", []uint64{900, 1800, 900, 900, 900}, timeouts)
+		require.Equal(t, 2*roundTrip, time.Since(c.started)) // one for the session and one for the write
 	})
 }
 
-// The latency is so high that no single attempt has time to both connect and get a response.
-func TestRetry_DialOutlivesAttempt(t *testing.T) {
-	rule.Is(t, "a dial continues after its attempt times out, so that a later attempt can use the connection")
+func TestHedge_FindsSuccessorOfSilentLeader(t *testing.T) {
+	rule.Is(t, "while a hung or isolated leader owes a response, the call keeps asking the others, and finds its successor")
 
-	const roundTrip = 180 * time.Millisecond
-	withCluster(t, []handler{delayed(roundTrip, acceptAll)}, func(t *testing.T, c *fakeCluster) {
+	for _, old := range []handler{noResponse, slowLeader(time.Hour)} {
+		withCluster(t, []handler{inSequence(old), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+			const election = 6 * time.Second
+			time.AfterFunc(election, func() { c.set("n5", acceptAll) })
+
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+			require.LessOrEqual(t, time.Since(c.started), election+maxBackoff+maxHedgeDelay)
+			rule.Equal(t, "the number of copies sent to the old leader", 1, c.copies(api.Put, "n1"))
+		})
+	}
+}
+
+func TestHedge_AsksAgainOnceAttemptHasEnded(t *testing.T) {
+	rule.Is(t, "a server that was silent is asked again once it has responded with an error or its connection has broken")
+
+	const silence = 3 * time.Second
+	for _, ends := range []handler{failWith(api.Timeout), disconnect} {
+		handlers := []handler{inSequence(delayed(silence, ends), acceptAll), redirectTo("n1")}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+			require.GreaterOrEqual(t, time.Since(c.started), silence)
+			require.LessOrEqual(t, time.Since(c.started), silence+maxBackoff)
+		})
+	}
+}
+
+func TestHedge_OverloadedLeaderDoesOnlyUsefulWork(t *testing.T) {
+	rule.Is(t, "when writes queue up at an overloaded leader, the client causes no retry storm: each is committed once")
+
+	const writers, writes = 100, 3
+	const perCommit = 25 * time.Millisecond // so each write waits 2.5 seconds for its turn
+	var mu sync.Mutex
+	var idleAt time.Time
+	overloaded := func(r api.Request) *api.Response { // commits every copy, even if nobody waits for it any longer
+		mu.Lock()
+		wait := max(time.Until(idleAt), 0) + perCommit
+		idleAt = time.Now().Add(wait)
+		mu.Unlock()
+		return slowLeader(wait)(r)
+	}
+
+	withCluster(t, []handler{inSequence(overloaded), redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {
+		var all sync.WaitGroup
+		var failed atomic.Int64
+		for range writers {
+			all.Go(func() {
+				for range writes {
+					if c.Put(t.Context(), "k", "v") != nil {
+						failed.Add(1)
+					}
+				}
+			})
+		}
+		all.Wait()
+
+		rule.Equal(t, "the number of failed writes", int64(0), failed.Load())
+		rule.Equal(t, "the number of commits", writers*writes, c.copies(api.Put, "n1"))
+		require.Contains(t, c.asked(api.Put), "n2", "the calls must have hedged")
+	})
+}
+
+func TestHedge_OpenAttemptMakesFinalErrorUnknown(t *testing.T) {
+	rule.Is(t, "if one server rejects a write while another still owes a response, the outcome is unknown")
+
+	withCluster(t, []handler{inSequence(noResponse), failWith(api.TooLarge)}, func(t *testing.T, c *fakeCluster) {
+		err := c.Put(t.Context(), "k", "v")
+
+		requireError(t, api.Timeout, err)
+		require.ErrorContains(t, err, "injected error")
+		require.Equal(t, maxHedgeDelay, time.Since(c.started), "the call must not wait for the silent server")
+	})
+}
+
+func TestHedge_ConnectionsAreProbed(t *testing.T) {
+	rule.Is(t, "the client probes a silent connection every second, so that it breaks if the server has forgotten it")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		var probed probedConn
+		c.Dial = func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
+			probed.Conn, err = c.network.DialContext(ctx, network, addr)
+			return &probed, err
+		}
+
+		require.NoError(t, c.Put(t.Context(), "k", "v"))
+
+		require.True(t, probed.config.Enable, "keepalive must be on")
+		require.Equal(t, time.Second, probed.config.Idle)
+		require.Equal(t, time.Second, probed.config.Interval)
+	})
+}
+
+func TestRetry_DialOutlivesCall(t *testing.T) {
+	rule.Is(t, "a dial continues after its call has timed out, so that a later call can use the connection")
+
+	const timeout = time.Second
+	withCluster(t, []handler{acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			select {
-			case <-time.After(2 * roundTrip):
-			case <-ctx.Done():
-			}
+			sleep(ctx, timeout*3/2)
 			return c.network.DialContext(ctx, network, addr)
 		}
 
-		ctx := within(t, time.Second)
-		_, _, err := c.Get(ctx, "k")
+		_, _, err := c.Get(within(t, timeout), "k")
+		requireError(t, api.Unavailable, err)
+
+		_, _, err = c.Get(within(t, timeout), "k")
 		require.NoError(t, err)
 	})
 }
@@ -947,18 +973,17 @@ func TestRetry_ReplacesDialThatHangs(t *testing.T) {
 	})
 }
 
-func TestRetry_ServerTimeoutEndsBeforeAttempt(t *testing.T) {
-	rule.Is(t, "the client gives the server slightly less time than the attempt allows, so that the server's error "+
-		"arrives before the attempt ends")
+func TestRetry_ServerTimeoutEndsBeforeCall(t *testing.T) {
+	rule.Is(t, "the client gives the server slightly less time than the call has left, so that the server's error "+
+		"arrives before the call ends")
 
 	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
-		const attemptMS = 500 // half of the timeout, divided among five servers
-		ctx := within(t, 5*time.Second)
-		require.NoError(t, c.Put(ctx, "k", "v"))
+		const timeoutMS = 5000
+		require.NoError(t, c.Put(within(t, timeoutMS*time.Millisecond), "k", "v"))
 
 		for _, r := range c.requests("") {
-			require.Greater(t, r.TimeoutMS, uint64(attemptMS/2), r.Op)
-			require.Less(t, r.TimeoutMS, uint64(attemptMS), r.Op)
+			require.Greater(t, r.TimeoutMS, uint64(timeoutMS*3/4), r.Op)
+			require.Less(t, r.TimeoutMS, uint64(timeoutMS), r.Op)
 		}
 	})
 }
@@ -1034,13 +1059,13 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 	}
 }
 
-func TestRetry_AttemptTimeoutDoesNotEndCall(t *testing.T) {
-	rule.Is(t, "a timed-out attempt doesn't end the call, and the call's error reports what finally ended it")
+func TestRetry_SilenceDoesNotEndCall(t *testing.T) {
+	rule.Is(t, "a silent server doesn't end the call, and the call's error reports what finally ended it")
 
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		call := asyncGet(ctx, c.Client, "k")
-		const patience = 3*shortAttempt + shortAttempt/2 // runs out during the fourth attempt
+		const patience = 3*maxHedgeDelay + maxHedgeDelay/2 // runs out during the fourth attempt
 		time.Sleep(patience)
 		interrupt()
 
@@ -1133,3 +1158,16 @@ func possibleNodes(t testing.TB, c *call, asked []*node) string {
 	}
 	return strings.Join(picked, " ")
 }
+
+// A probedConn records its keepalive settings.
+type probedConn struct {
+	net.Conn
+	config net.KeepAliveConfig
+}
+
+func (c *probedConn) SetKeepAliveConfig(config net.KeepAliveConfig) error {
+	c.config = config
+	return nil
+}
+
+var _ keepAliver = (*net.TCPConn)(nil)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -64,11 +65,17 @@ func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.E
 // openSession returns the current session, opening a new one if necessary. Only one caller does so at a time, while the
 // others wait. All errors are definite, because the write hasn't been sent yet.
 func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
+	// Writes that need a session at the same time share their problems, because those that wait ask no server.
+	if c.needSession.Add(1) == 1 {
+		c.sessionProblems.clear()
+	}
+	defer c.needSession.Add(-1)
+
 	var s *session
 	select {
 	case s = <-c.session:
 	case <-ctx.Done():
-		return nil, notSent("there is no session yet", context.Cause(ctx))
+		return nil, notSent(ctx, "there is no session yet", cmp.Or(c.sessionProblems.list(), "no server has responded"))
 	}
 	defer func() { c.session <- s }()
 
@@ -76,22 +83,23 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 		return s, nil
 	}
 
-	resp, err := c.newCall(ctx, api.Request{Op: api.Register}).do(ctx)
+	register := c.newCall(ctx, api.Request{Op: api.Register})
+	register.problems = &c.sessionProblems
+	resp, err := register.do(ctx)
+	if err != nil && err.Cause == nil { // a server rejected the request, so the call didn't give up
+		return nil, api.Errorf(api.Unavailable, "not sent, because no session could be opened: %s", err.Message)
+	}
 	if err != nil {
-		why := "no session could be opened"
-		if err.Cause == nil { // a server rejected the request, so the call didn't give up
-			why += ": " + err.Message
-		}
-		return nil, notSent(why, err.Cause)
+		return nil, notSent(ctx, "no session could be opened", c.sessionProblems.list())
 	}
 
 	s = newSession(resp.Session)
 	return s, nil
 }
 
-// notSent returns the definite error for a write that never left the client.
-func notSent(why string, cause error) *api.Error {
-	return &api.Error{Code: api.Unavailable, Message: "not sent, because " + why, Cause: cause}
+// notSent returns the definite error for a write that was still in the client when ctx ended.
+func notSent(ctx context.Context, why, reasons string) *api.Error {
+	return gaveUp(ctx, api.Unavailable, "not sent, because "+why, reasons)
 }
 
 // nextSeq waits until the window has room for a new write. It returns the sequence numbers of the new write and of the
@@ -104,7 +112,7 @@ func (s *session) nextSeq(ctx context.Context) (seq, done uint64, err *api.Error
 	defer s.mu.Unlock()
 	for s.windowFull() {
 		if ctx.Err() != nil {
-			return 0, 0, notSent("too many writes are pending", context.Cause(ctx))
+			return 0, 0, notSent(ctx, "too many writes are pending", "")
 		}
 		s.changed.Wait()
 	}

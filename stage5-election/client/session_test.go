@@ -121,13 +121,10 @@ func TestSession_BoundsWindowOfWrites(t *testing.T) {
 	rule.Is(t,
 		"new writes block if they would get too far ahead of a stuck write, and resume when it finishes")
 
-	var mu sync.Mutex
-	stuck := true
+	const stuckFor = 2 * time.Second
 	holdsFirstWrite := func(r api.Request) *api.Response {
-		mu.Lock()
-		defer mu.Unlock()
-		if r.Seq == 1 && stuck {
-			return nil
+		if r.Seq == 1 {
+			time.Sleep(stuckFor)
 		}
 		return acceptAll(r)
 	}
@@ -149,9 +146,6 @@ func TestSession_BoundsWindowOfWrites(t *testing.T) {
 		ctx := within(t, time.Second)
 		requireError(t, api.Unavailable, c.Put(ctx, "k", "v"))
 
-		mu.Lock()
-		stuck = false
-		mu.Unlock()
 		for _, call := range calls {
 			require.NoError(t, (<-call).err)
 		}
@@ -167,7 +161,7 @@ func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
 	rule.Is(t, "a retry keeps the session and sequence number of the first attempt, but gets a new request ID (§8)")
 
 	for _, lost := range []handler{
-		noResponse, disconnect, delayed(2*shortAttempt, acceptAll),
+		noResponse, disconnect, delayed(2*maxHedgeDelay, acceptAll),
 		failWith(api.Timeout), failWith("new_in_a_later_version"),
 		func(api.Request) *api.Response { return &api.Response{} }, // a response without a result
 	} {
@@ -211,14 +205,17 @@ func TestSession_RetryGetsOriginalResponse(t *testing.T) {
 }
 
 func TestRetry_IgnoresLateResponse(t *testing.T) {
-	rule.Is(t, "a late response to an earlier attempt isn't mistaken for the response to the current attempt")
+	rule.Is(t, "a late response to a call that has given up isn't mistaken for the response to the next call")
 
 	says := func(d time.Duration, length int) handler {
 		return delayed(d, func(api.Request) *api.Response { return &api.Response{Length: &length} })
 	}
 	handlers := []handler{inSequence(says(1200*time.Millisecond, 1), says(500*time.Millisecond, 2)), nil}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		length, err := c.Append(t.Context(), "k", "v") // the first response arrives during the second attempt
+		_, err := c.Append(within(t, time.Second), "k", "v")
+		requireError(t, api.Timeout, err)
+
+		length, err := c.Append(t.Context(), "k", "v") // the first response arrives during this call
 		require.NoError(t, err)
 		require.Equal(t, 2, length)
 	})
@@ -396,7 +393,8 @@ func TestSession_WaitForSessionIsBounded(t *testing.T) {
 		err := c.Put(ctx, "k", "v")
 
 		requireError(t, api.Unavailable, err)
-		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet (gave up after 1s); n1")
+		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet (gave up after 1s); "+
+			"no server has responded")
 		require.Equal(t, 2*time.Second, time.Since(c.started))
 	})
 }
@@ -420,7 +418,7 @@ func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 	rule.Is(t, "if the session expires after a lost response, the write isn't retried, and its outcome is unknown")
 
 	for _, lost := range []handler{noResponse, disconnect, failWith(api.Timeout)} {
-		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll), nil}
+		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll)} // shared by all servers
 		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 			err := c.Put(t.Context(), "k", "v")
 

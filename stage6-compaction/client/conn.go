@@ -35,8 +35,6 @@ var (
 // closes the connection and fails all pending requests.
 type conn struct {
 	net.Conn
-	onResponse func()
-
 	queue   chan *pendingRequest
 	running sync.WaitGroup
 	done    chan struct{} // closed when the connection closes
@@ -57,15 +55,12 @@ type pendingRequest struct {
 }
 
 // newConn takes ownership of c and starts the reader and writer goroutines.
-// The reader calls onResponse for every valid response, after delivering the response to the waiting call.
-func newConn(c net.Conn, onResponse func()) *conn {
+func newConn(c net.Conn) *conn {
 	conn := &conn{
 		Conn:    c,
 		queue:   make(chan *pendingRequest, queueLength),
 		done:    make(chan struct{}),
 		pending: map[uint64]*pendingRequest{},
-
-		onResponse: onResponse,
 	}
 	conn.running.Go(conn.writeLoop)
 	conn.running.Go(conn.readLoop)
@@ -247,7 +242,6 @@ func (c *conn) dispatch(line []byte) error {
 		return resp.Error // an error without an ID means that the server is about to close the connection
 	}
 
-	defer c.onResponse()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,75 +8,83 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"raftworkbook/stage6-compaction/api"
 )
 
-// A problem records why a request to a server failed, and when.
-type problem struct {
-	text string
-	at   time.Time
+// problems records why the latest attempt at each server failed. A single reason could be misleading, because one
+// server may be down while the others are rejecting this client. The zero value is ready to use.
+type problems struct {
+	mu     sync.Mutex
+	byAddr map[string]string
 }
 
-// noteProblem records err as this server's latest problem. A connection that times out says little, so it doesn't
-// replace a problem that has occurred since the given time.
-func (n *node) noteProblem(err *api.Error, since time.Time) {
-	text := reason(err)
+// note records the error of an attempt that ran under ctx.
+func (p *problems) note(ctx context.Context, addr string, err *api.Error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	// If the end of the call cut the attempt short, that's only worth reporting as a timeout, for lack of a better reason.
+	cutShort := errors.Is(err, context.Cause(ctx)) || errors.Is(err, errClosed)
+	timedOut := errors.Is(err, context.DeadlineExceeded)
+	if cutShort && (!timedOut || p.byAddr[addr] != "") {
+		return
+	}
+
+	if p.byAddr == nil {
+		p.byAddr = map[string]string{}
+	}
 	switch {
 	case err.Leader != "":
-		text = "redirects to " + err.Leader
-	case err.Definite() && errors.Is(err, context.DeadlineExceeded):
-		text = cmp.Or(n.problemSince(since), "connection timed out")
+		p.byAddr[addr] = "redirects to " + err.Leader
+	case timedOut && err.Definite():
+		p.byAddr[addr] = "connection timed out"
+	default:
+		p.byAddr[addr] = reason(err)
 	}
-	n.problem.Store(&problem{text: text, at: time.Now()})
 }
 
-// problemSince returns this server's latest problem, or "" if it has had none since t.
-func (n *node) problemSince(t time.Time) string {
-	if p := n.problem.Load(); p != nil && !p.at.Before(t) {
-		return p.text
-	}
-	return ""
+func (p *problems) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.byAddr = nil
 }
 
-// explain completes the error of a call that has given up, by adding how long the call took and each server's latest
-// problem. A single reason could be misleading, because one server may be down while the others are rejecting this
-// client.
-func (c *Client) explain(err *api.Error, started time.Time) {
-	after := time.Since(started).Round(time.Millisecond).String()
-	if !errors.Is(err, context.DeadlineExceeded) {
-		after += ": " + describe(err.Cause)
-	}
-	err.Message += fmt.Sprintf(" (gave up after %s)", after)
+// list returns each problem along with the servers that have it, as in "n1, n2: connection refused; n3: timed out".
+func (p *problems) list() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 
-	// List the servers whose problems have the same gist together. If their exact words differ, show only the gist.
 	addrs := map[string][]string{}
-	texts := map[string]string{}
-	for _, n := range c.allNodes() {
-		text := n.problemSince(started)
-		if text == "" {
-			continue
-		}
-
-		key := gist(text)
-		if other, ok := texts[key]; ok && other != text {
-			text = key
-		}
-		texts[key] = text
-		addrs[key] = append(addrs[key], n.addr)
+	for _, addr := range slices.Sorted(maps.Keys(p.byAddr)) {
+		problem := p.byAddr[addr]
+		addrs[problem] = append(addrs[problem], addr)
 	}
 
-	for _, key := range slices.Sorted(maps.Keys(addrs)) {
-		err.Message += "; " + strings.Join(addrs[key], ", ") + ": " + texts[key]
+	var groups []string
+	for problem, same := range addrs {
+		groups = append(groups, strings.Join(same, ", ")+": "+problem)
 	}
+	slices.Sort(groups)
+	return strings.Join(groups, "; ")
 }
 
-// gist removes the parts of a problem that tend to differ between servers: the first word, which is often the server's
-// name, and any details in parentheses. For "n2 is too stale (by 40 ms)", it returns "is too stale".
-func gist(text string) string {
-	text, _, _ = strings.Cut(text, " (")
-	return text[strings.Index(text, " ")+1:]
+// gaveUp returns the error for a call that was ended by ctx, which must come from Client.begin. The message gives the
+// outcome, how long the call took, and the reasons, if there are any.
+func gaveUp(ctx context.Context, code, outcome, reasons string) *api.Error {
+	cause := context.Cause(ctx)
+	after := time.Since(ctx.Value(startedKey{}).(time.Time)).Round(time.Millisecond).String()
+	if !errors.Is(cause, context.DeadlineExceeded) {
+		after += ": " + describe(cause)
+	}
+
+	message := fmt.Sprintf("%s (gave up after %s)", outcome, after)
+	if reasons != "" {
+		message += "; " + reasons
+	}
+	return &api.Error{Code: code, Message: message, Cause: cause}
 }
 
 // reason returns what went wrong, without the part of the message that gives advice or describes the outcome.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -33,8 +34,8 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 		{[]handler{inSequence(failWith(api.Unavailable))}, failed + "n1, n2, n3, n4, n5: injected error"},
 		{[]handler{inSequence(failWith(api.Unavailable)), redirectTo("n1")},
 			failed + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
-		// Opening the session takes half of the five seconds.
-		{[]handler{slowLeader(1200 * time.Millisecond), redirectTo("n1")},
+		// Opening the session takes more than half of the five seconds.
+		{[]handler{slowLeader(3 * time.Second), redirectTo("n1")},
 			unknown + "n1: injected error; n2, n3, n4, n5: redirects to n1"},
 	} {
 		withCluster(t, tc.handlers, func(t *testing.T, c *fakeCluster) {
@@ -46,25 +47,18 @@ func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
 }
 
 func TestProblems_EachReasonAppearsOnce(t *testing.T) {
-	rule.Is(t, "a failed call's error gives a reason once, even if each server adds its own name and figures, and "+
-		"doesn't say to retry")
+	rule.Is(t, "a failed call's error gives a reason once, even if several servers gave it, and doesn't say to retry")
 
 	says := func(message string) handler {
 		return func(api.Request) *api.Response { return &api.Response{Error: api.Errorf(api.Stale, "%s", message)} }
 	}
-	handlers := []handler{
-		says("ann is too stale (by 10 ms); retry"),
-		says("bob is too stale (by 20 ms); retry"),
-		says("cat is too stale (by 20 ms); retry"),
-		says("dan is still applying its log; retry"),
-		nil,
-	}
+	handlers := []handler{says("too stale; retry"), says("too busy; retry"), says("too stale; retry"), nil}
 
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.Get(t.Context(), "k")
 
 		require.EqualError(t, err, "stale: no server could execute the request (gave up after 10s); "+
-			"n4: dan is still applying its log; n1, n2, n3: is too stale; n5: connection refused")
+			"n1, n3: too stale; n2: too busy; n4, n5: connection refused")
 	})
 }
 
@@ -101,7 +95,7 @@ func TestProblems_OfEarlierCallsAreLeftOut(t *testing.T) {
 		time.Sleep(time.Hour)
 		c.set("n1", noResponse)
 		ctx, interrupt := context.WithCancel(t.Context())
-		time.AfterFunc(shortAttempt/2, interrupt)
+		time.AfterFunc(maxHedgeDelay/2, interrupt)
 
 		_, _, err := c.Get(ctx, "k")
 
@@ -130,17 +124,47 @@ func TestProblems_SurviveOtherCallsThatSucceed(t *testing.T) {
 	})
 }
 
-func TestProblems_LastMomentsHideNoReason(t *testing.T) {
-	rule.Is(t, "an attempt that gets only the last moments of a call doesn't replace a server's earlier reason")
+func TestProblems_EndOfCallHidesNoReason(t *testing.T) {
+	rule.Is(t, "an attempt that is cut short by the end of its call doesn't replace the server's earlier reason")
 
-	busy := func(api.Request) *api.Response { return &api.Response{Error: api.Errorf(api.Unavailable, "too busy")} }
-	withCluster(t, []handler{busy, nil}, func(t *testing.T, c *fakeCluster) {
-		time.AfterFunc(callTimeout-shortAttempt*3/4, func() { c.set("n1", slowLeader(time.Hour)) })
+	for _, end := range []string{"deadline", "interrupt", "close"} {
+		withCluster(t, []handler{inSequence(failWith(api.Stale), noResponse), nil}, func(t *testing.T, c *fakeCluster) {
+			ctx, interrupt := context.WithCancelCause(t.Context())
+			defer interrupt(nil)
+			call := asyncGet(ctx, c.Client, "k")
+
+			time.Sleep(time.Second)
+			switch end {
+			case "interrupt":
+				interrupt(errors.New("got a signal"))
+			case "close":
+				c.Close()
+			}
+
+			require.ErrorContains(t, (<-call).err, "n1: injected error", end)
+			require.Equal(t, 2, c.copies(api.Get, "n1"), "an attempt must have been open")
+		})
+	}
+}
+
+func TestProblems_OfConcurrentCallsAreLeftOut(t *testing.T) {
+	rule.Is(t, "a failed call's error doesn't quote what a server said about another call's request")
+
+	rejectsWrites := func(r api.Request) *api.Response {
+		if r.Op == api.Put {
+			return failWith(api.Unavailable)(r)
+		}
+		return nil
+	}
+
+	withCluster(t, []handler{inSequence(rejectsWrites)}, func(t *testing.T, c *fakeCluster) {
+		put := c.asyncPut(t, "k")
 
 		_, _, err := c.Get(t.Context(), "k")
 
-		require.ErrorContains(t, err, "n1: too busy")
-		require.Greater(t, c.requests(api.Get)[len(c.requests(api.Get))-1].when, callTimeout-shortAttempt*3/4)
+		require.ErrorContains(t, (<-put).err, "injected error")
+		require.EqualError(t, err,
+			"unavailable: no server could execute the request (gave up after 10s); n1, n2, n3, n4, n5: timed out")
 	})
 }
 
@@ -151,16 +175,16 @@ func TestProblems_EveryServerIsNamed(t *testing.T) {
 		c.makeUnreachable("n5")
 
 		require.ErrorContains(t, c.Put(t.Context(), "k", "v"),
-			"; n2, n3, n4: connection refused; n5: connection timed out; n1: redirects to n2")
+			"; n1: redirects to n2; n2, n3, n4: connection refused; n5: connection timed out")
 	})
 }
 
 func TestProblems_FirstErrorHidesNoOthers(t *testing.T) {
-	rule.Is(t, "a failed call's error includes a server's problem even if it appeared only after the attempt on that "+
-		"server had timed out")
+	rule.Is(t, "a failed call's error includes a server's problem even if it appeared only after the call had moved "+
+		"on to the next server")
 
 	for name, first := range map[string]handler{"down": nil, "silent": noResponse, "redirects": redirectTo("n2")} {
-		for _, after := range []time.Duration{0, 2 * shortAttempt} {
+		for _, after := range []time.Duration{0, 2 * maxHedgeDelay} {
 			withCluster(t, []handler{first}, func(t *testing.T, c *fakeCluster) {
 				c.refuseConnection("n2", after, "wrong certificate")
 				require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "n2: wrong certificate", name)
@@ -203,6 +227,23 @@ func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestProblems_EveryWaitingWriteSaysWhy(t *testing.T) {
+	rule.Is(t, "writes that wait for one session all report why there is none, and a later write reports its own reasons")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		var puts []<-chan result
+		for range 20 {
+			puts = append(puts, c.asyncPut(t, "k"))
+		}
+		for _, put := range puts {
+			require.ErrorContains(t, (<-put).err, "(gave up after 10s); n1, n2, n3, n4, n5: connection refused")
+		}
+
+		c.set("n1", noResponse)
+		require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "; n1: timed out")
+	})
 }
 
 func TestProblems_ReadWithoutResponseIsDefinite(t *testing.T) {

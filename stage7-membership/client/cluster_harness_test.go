@@ -396,6 +396,16 @@ func (c *fakeCluster) asked(op string) (at []string) {
 	return at
 }
 
+// copies returns how many requests for op the given server has received.
+func (c *fakeCluster) copies(op, server string) (count int) {
+	for _, at := range c.asked(op) {
+		if at == server {
+			count++
+		}
+	}
+	return count
+}
+
 func (c *fakeCluster) asyncPut(t *testing.T, key string) <-chan result {
 	return async(func() (string, error) { return "", c.Put(t.Context(), key, "v") })
 }

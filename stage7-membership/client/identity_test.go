@@ -100,42 +100,6 @@ func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
 	})
 }
 
-func TestError_OfLeaderComesFirst(t *testing.T) {
-	rule.Is(t, "a call reports the leader's error rather than a later error from a node that doesn't know the leader")
-
-	leader := func(api.Request) *api.Response {
-		return &api.Response{Error: api.Errorf(api.Stale, "the leader's reason")}
-	}
-	handlers := []handler{
-		inCluster("ours", redirectTo("n2")),
-		inCluster("ours", leader),
-		inCluster("ours", failWith(api.Unavailable)),
-	}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		_, err := c.Do(t.Context(), api.Request{Op: api.Change, Remove: []string{"n9#1"}})
-
-		requireError(t, api.Stale, err)
-		require.ErrorContains(t, err, "n2: the leader's reason")
-	})
-}
-
-func TestError_OfDeadLeaderIsReplaced(t *testing.T) {
-	rule.Is(t, "once the leader is gone, a call reports the other nodes' errors instead of the leader's last one")
-
-	handlers := []handler{
-		inCluster("ours", inSequence(redirectTo("n2"), failWith(api.Stale))),
-		inCluster("ours", failWith(api.Unavailable)),
-		nil,
-	}
-	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-		time.AfterFunc(time.Second, func() { c.set("n2", nil) })
-
-		_, _, err := c.Get(t.Context(), "k")
-
-		requireError(t, api.Stale, err)
-	})
-}
-
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
 	rule.Is(t, "a call reports an error from the client's own cluster rather than a later error from a node outside it")
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -23,7 +24,7 @@ func TestInit_ErrorAfterBootstrapIsNotDefinite(t *testing.T) {
 	withCluster(t, []handler{withoutLeader("c")}, func(t *testing.T, c *fakeCluster) {
 		err := c.initN1()
 		require.ErrorContains(t, err, "no leader has reached n1")
-		require.NotErrorAs(t, err, new(*api.Error), "this call didn't create the cluster")
+		requireError(t, api.Unavailable, err) // this call didn't create the cluster
 	})
 }
 
@@ -64,7 +65,84 @@ func TestInit_ReportsRejectedConnection(t *testing.T) {
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		c.refuseConnection("n1", 0, "wrong certificate")
-		require.EqualError(t, c.initN1(), "cannot reach n1 at its client address n1: wrong certificate")
+		require.EqualError(t, c.initN1(), "unavailable: nothing changed (gave up after 10s); "+
+			"cannot reach n1 at its client address n1: wrong certificate")
+	})
+}
+
+// Every method ends the way Do does.
+
+func TestMethods_EndLikeDo(t *testing.T) {
+	rule.Is(t, "every method returns as soon as it's canceled, its time is up or the client is closed, and its error "+
+		"wraps the cause and gives the outcome")
+
+	n1 := []members.Member{{ID: "n1", Client: "n1"}}
+	down := []members.Member{{ID: "n5", Client: "n5"}}
+	create := func(initial []members.Member) func(context.Context, *Client) error {
+		return func(ctx context.Context, c *Client) error {
+			_, err := c.Init(ctx, initial)
+			return err
+		}
+	}
+
+	for _, tc := range []struct {
+		name       string
+		n1         handler
+		call       func(context.Context, *Client) error
+		code, says string
+	}{
+		{"Init with a node that is down", nil, create(down), api.Unavailable, "nothing changed"},
+		{"Init of a cluster that exists", withoutLeader("c"), create(n1), api.Unavailable, "nothing changed"},
+		{"Init without a leader", withoutLeader(""), create(n1), api.Timeout, "the cluster was created"},
+		{"ChangeMembers", listMembers("n1"), func(ctx context.Context, c *Client) error {
+			_, _, err := c.ChangeMembers(ctx, nil, down)
+			return err
+		}, api.Unavailable, "nothing changed"},
+		{"Transfer", noResponse, func(ctx context.Context, c *Client) error {
+			_, err := c.Transfer(ctx, "n2")
+			return err
+		}, api.Unavailable, "no server could execute the request"},
+		{"Ask", noResponse, func(ctx context.Context, c *Client) error {
+			_, err := c.Ask(ctx, "n1", api.Request{Op: api.Status})
+			return err
+		}, api.Unavailable, ""},
+	} {
+		for _, cause := range []error{context.Canceled, errClosed, context.DeadlineExceeded} {
+			t.Run(tc.name+"/"+cause.Error(), func(t *testing.T) {
+				withCluster(t, []handler{tc.n1, nil}, func(t *testing.T, c *fakeCluster) {
+					ctx, interrupt := context.WithCancel(t.Context())
+					defer interrupt()
+					time.AfterFunc(2*callTimeout, interrupt) // in case nothing else ends the call
+					after := callTimeout / 2
+					switch cause {
+					case context.Canceled:
+						time.AfterFunc(after, interrupt)
+					case errClosed:
+						time.AfterFunc(after, c.Close)
+					default:
+						after = callTimeout
+					}
+
+					err := tc.call(ctx, c.Client)
+
+					require.Equal(t, after, time.Since(c.started))
+					require.ErrorIs(t, err, cause)
+					requireError(t, tc.code, err)
+					require.ErrorContains(t, err, tc.says)
+				})
+			})
+		}
+	}
+}
+
+func TestInit_ClosedClientSendsNothing(t *testing.T) {
+	rule.Is(t, "a client that has been closed doesn't contact any node, let alone create a cluster")
+
+	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
+		c.Close()
+
+		require.ErrorIs(t, c.initN1(), errClosed)
+		require.Empty(t, c.asked(""))
 	})
 }
 

@@ -1,6 +1,9 @@
 package client
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // addFallback adds a member's new address to the fallbacks. The member may win an election before that address is in
 // the log, in which case the other nodes redirect every client to its old address.
@@ -9,7 +12,7 @@ func (c *Client) addFallback(addr string) {
 	defer c.mu.Unlock()
 
 	if findNode(slices.Concat(c.given, c.moved), addr) == nil {
-		c.moved = append(c.moved, c.newNode(addr))
+		c.moved = append(c.moved, cmp.Or(findNode(c.nodes, addr), c.newNode(addr)))
 	}
 }
 

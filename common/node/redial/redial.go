@@ -41,8 +41,8 @@ func (s *Slot[C]) Get(ctx context.Context) (*C, error) {
 		return current, nil
 	}
 
-	// Keep dialing even after ctx is done, because connecting to a distant server may take longer than a single attempt
-	// is allowed to.
+	// Keep dialing even after ctx is done, so that later calls can use the connection. Otherwise a client whose calls
+	// have short deadlines might never reach a distant server.
 	var err error
 	dialed := make(chan struct{})
 	go func() {
