@@ -161,7 +161,7 @@ func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
 	}
 
 	must = must.Given("client B", "creates the key, just before A gets the write lock")
-	s.values.ReplaceOrInsert(entry{"k", "b"})
+	s.values.ReplaceOrInsert(entry{key: "k", value: "b"})
 	s.mu.RUnlock()
 	require.False(must, <-swapped, "cas overwrote B's value; it must compare while it holds the write lock")
 }
