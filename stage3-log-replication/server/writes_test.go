@@ -340,8 +340,8 @@ func TestLeader_ProposesOnlyWhatItCanApply(t *testing.T) {
 
 func TestNode_StopsAtEntryThatItCannotApply(t *testing.T) {
 	for _, command := range []string{
-		`{"id":1,"op":"incr","key":"x"}`,
-		`{"id":1,"op":"put","key":"x","value":"2","ttl":60}`,
+		`{"id":1,"op":"frob","key":"x"}`,
+		`{"id":1,"op":"put","key":"x","value":"2","foo":60}`,
 		`{"id":1,"op":"delete","key":"x","expect":"2"}`,
 		`{"id":1,"op":"put","key":"x"}`,
 		`{"id":1,"op":"get","key":"x"}`,

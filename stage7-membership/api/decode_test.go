@@ -179,8 +179,8 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 			`"limit" must be a whole number from 0 to 2^64-1`},
 		{"number as concurrent", `{"id":3,"op":"list","concurrent":1}`, 3, BadRequest,
 			`"concurrent" must be true or false`},
-		{"unknown field", `{"id":3,"op":"get","key":"x","ttl":5}`, 3, BadRequest, `unknown field "ttl"`},
-		{"unknown field before id", `{"ttl":5,"id":3}`, 3, BadRequest, `unknown field "ttl"; the fields are id, op,`},
+		{"unknown field", `{"id":3,"op":"get","key":"x","foo":5}`, 3, BadRequest, `unknown field "foo"`},
+		{"unknown field before id", `{"foo":5,"id":3}`, 3, BadRequest, `unknown field "foo"; the fields are id, op,`},
 		{"wrong case", `{"id":3,"op":"get","KEY":"x"}`, 3, BadRequest, `unknown field "KEY"`},
 		{"repeated field", `{"id":3,"op":"get","key":"x","key":"y"}`, 3, BadRequest,
 			"not a JSON object: duplicate object member name"},
@@ -313,8 +313,8 @@ func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:     true,
 		`{"id":1,"op":"delete","key":"k","expect":"v"}`: false, // a newer version's delete may have a condition
-		`{"id":1,"op":"delete","key":"k","ttl":1}`:      false,
-		`{"id":1,"op":"incr","key":"k"}`:                false,
+		`{"id":1,"op":"delete","key":"k","foo":1}`:      false,
+		`{"id":1,"op":"frob","key":"k"}`:                false,
 		`{"id":1,"op":"register","session":7}`:          true,
 		`{"id":1,"op":"put","key":"k"}`:                 false,
 		`{"id":1,"op":"get","key":"k"}`:                 false,
