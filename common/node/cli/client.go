@@ -122,6 +122,9 @@ func (c *Client) Request(send Send) error {
 	if err != nil {
 		return err
 	}
+	if c.Command.Name == "status" {
+		defer c.note(leaderNotes(readStatus(response))) // below the status, as with several servers
+	}
 	return c.PrintResponse(response)
 }
 

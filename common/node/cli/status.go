@@ -21,24 +21,39 @@ import (
 func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) error {
 	responses := make([][]byte, len(c.Servers))
 	errs := make([]error, len(c.Servers))
+	confirmed := make([][]Fields, len(c.Servers))
 	var asking sync.WaitGroup
 	for i, addr := range c.Servers {
-		asking.Go(func() { responses[i], errs[i] = send(ctx, []string{addr}, request) })
+		asking.Go(func() {
+			responses[i], errs[i] = send(ctx, []string{addr}, request)
+			// Don't wait for the other servers first, because a frozen one would use up all the time.
+			confirmed[i] = c.leadersMembers(ctx, send, addr, readStatus(responses[i]))
+		})
 	}
 	asking.Wait()
 
 	var addrs, lines []string
+	var statuses []Fields
+	lists := map[string][]Fields{} // the members, by cluster ID
 	for i, addr := range c.Servers {
 		if _, ok := errs[i].(usageError); ok {
 			return errs[i]
 		}
-		if errs[i] == nil {
-			addrs = append(addrs, addr)
-			lines = append(lines, plainJSON(responses[i]))
+		if errs[i] != nil {
+			continue
+		}
+
+		status := readStatus(responses[i])
+		addrs = append(addrs, addr)
+		lines = append(lines, plainJSON(responses[i]))
+		statuses = append(statuses, status)
+		if confirmed[i] != nil {
+			lists[status.text("cluster")] = confirmed[i]
 		}
 	}
-	statuses := readStatuses(lines)
-	notes := markNonMembers(addrs, statuses, c.leadersMembers(ctx, send, addrs, statuses))
+
+	notes := leaderNotes(statuses...)
+	notes = append(notes, markNonMembers(addrs, statuses, lists)...)
 	notes = append(notes, clusterNotes(statuses, len(c.Servers))...)
 	if !c.JSON && len(lines) > 0 {
 		lines = statusTable(addrs, statuses)
@@ -64,37 +79,39 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 // statusColumns are the fields of a status that the table shows, if the servers report them.
 var statusColumns = []string{"node", "role", "leader", "keys", "term", "last_index", "commit_index", "cluster"}
 
-// readStatuses returns the status in each response.
-func readStatuses(responses []string) (statuses []Fields) {
-	for _, line := range responses {
-		var r struct {
-			Status Fields `json:"status"`
-		}
-		json.Unmarshal([]byte(line), &r) // on error, the row is filled with dashes
-		statuses = append(statuses, r.Status)
+// readStatus returns the status in a response.
+func readStatus(line []byte) Fields {
+	var r struct {
+		Status Fields `json:"status"`
 	}
-	return statuses
+	json.Unmarshal(line, &r) // on error, the row is filled with dashes
+	return r.Status
 }
 
-// leadersMembers returns the member lists by cluster ID. It includes only the clusters whose leader is among the
-// servers and can confirm its list within a fifth of the command's timeout, or a second if that's longer.
-func (c *Client) leadersMembers(ctx context.Context, send Send, addrs []string, statuses []Fields) map[string][]Fields {
-	lists := map[string][]Fields{}
-	for i, s := range statuses {
-		if s.text("role") != "leader" || s["id"] == nil {
-			continue
-		}
-
-		ctx, cancel := context.WithTimeout(ctx, max(c.timeout/5, time.Second))
-		line, _ := send(ctx, addrs[i:i+1], []byte(`{"id":1,"op":"members","linearizable":true}`))
-		cancel()
-
-		var r response
-		if err := json.Unmarshal(line, &r); err == nil {
-			lists[s.text("cluster")] = r.Members
-		}
+// leadersMembers returns the member list of the server with the given status. It returns nil unless that server is a
+// leader and can confirm its list within a fifth of the command's timeout, or a second if that's longer.
+func (c *Client) leadersMembers(ctx context.Context, send Send, addr string, status Fields) []Fields {
+	if status.text("role") != "leader" || status["id"] == nil {
+		return nil
 	}
-	return lists
+
+	ctx, cancel := context.WithTimeout(ctx, max(c.timeout/5, time.Second))
+	defer cancel()
+	line, _ := send(ctx, []string{addr}, []byte(`{"id":1,"op":"members","linearizable":true}`))
+
+	var r response
+	json.Unmarshal(line, &r) // on error, there is no list
+	return r.Members
+}
+
+// leaderNotes returns a note if every status says that the leader is unknown. A leader names itself, and the stages
+// without a leader don't report the field at all.
+func leaderNotes(statuses ...Fields) []string {
+	mayHaveLeader := func(s Fields) bool { return string(s["leader"]) != `""` }
+	if len(statuses) == 0 || slices.ContainsFunc(statuses, mayHaveLeader) {
+		return nil
+	}
+	return []string{"No server that responded is a leader or knows of one."}
 }
 
 // markNonMembers replaces the role of each node that isn't in a cluster, or that has a member's name but not its ID.
