@@ -70,6 +70,20 @@ func TestOutput_HidesComplaintsAboutFaults(t *testing.T) {
 	})
 }
 
+func TestOutput_HidesTimesAndRoutineMessages(t *testing.T) {
+	var shown []string
+	p := &process{id: "n1", print: func(lines []string) { shown = append(shown, lines...) }}
+
+	p.handleOutput([]string{
+		"2026-03-14T09:26:53.589Z n1: now leader in term 2",
+		"2026-03-14T09:26:53.590Z n1: configuration changed: members n1 n2, learners n3",
+		"2026-03-14T09:26:53.591Z n1: the disk is full",
+	})
+
+	require.Equal(t, []string{"n1: the disk is full"}, shown)
+	require.Equal(t, "n1: the disk is full", p.lastLine)
+}
+
 func TestPrintable_EscapesControlCharacters(t *testing.T) {
 	require.Equal(t, "a\tb\nc\\x1b[2J\\u202e é", wording.Printable("a\tb\nc\x1b[2J\u202e é"))
 }

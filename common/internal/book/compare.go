@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"raftworkbook/common/node/host"
 )
 
 // compare reports a problem if a step's actual output differs from what the page shows.
@@ -32,6 +34,7 @@ var volatile = regexp.MustCompile(strings.Join([]string{
 	`127\.0\.0\.1:\d+`,           // ports
 	`_test\.go:\d+`,              // line numbers in tests
 	`^[0-9a-f]{8} \{`,            // checksums
+	host.StampPattern,            // times in a node's log
 }, "|"))
 
 // normalize joins lines of output into one string, replacing everything that may vary with "~".

@@ -187,8 +187,15 @@ func (c *Call) printHelp() {
 	fmt.Fprint(c.Stdout, c.exitHelp)
 }
 
-// Notef writes a human-readable line to standard error.
-func (c *Call) Notef(format string, args ...any) { fmt.Fprintf(c.Stderr, format+"\n", args...) }
+// Notef writes a human-readable line to standard error. If the command runs a node, the line is part of the node's log,
+// so it begins with the time.
+func (c *Call) Notef(format string, args ...any) {
+	note := fmt.Sprintf(format, args...)
+	if c.log != nil {
+		note = host.Stamp(note)
+	}
+	fmt.Fprintln(c.Stderr, note)
+}
 
 // Print writes each string to standard output on its own line. On a terminal, it quotes strings that contain control
 // characters, so that the terminal doesn't interpret them.

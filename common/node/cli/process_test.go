@@ -1,13 +1,20 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/fake/memnet"
 	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/trace"
 )
 
 func processOn(disk *memdisk.Disk) *Process {
@@ -41,4 +48,39 @@ func TestDataDir_StrayFileIsNoEarlierRun(t *testing.T) {
 		require.NoError(t, err)
 		require.Contains(t, p.data, tc.want)
 	}
+}
+
+// A memoryLog is a log that keeps what is written to it.
+type memoryLog struct{ strings.Builder }
+
+func (*memoryLog) Flush() {}
+
+func TestProcess_StampsOnlyMessagesForOperator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // the virtual clock starts at midnight UTC on January 1, 2000
+		var out memoryLog
+		h := &host.Host{Stdout: &out, Stderr: &out, Log: func() host.Log { return &out }}
+		h.UntilSignal = func() (context.Context, context.CancelFunc) { return context.WithCancel(t.Context()) }
+		clients, err := new(memnet.Network).Listen("127.0.0.1:7001")
+		require.NoError(t, err)
+		defer clients.Close()
+		event := trace.Event{Node: "n1", Commit: "1@1"}
+
+		node := func(call *Call) error {
+			p := NewProcess(call)
+			p.Name = "n1"
+			p.data = "n1 keeps its data in /data (new)"
+			p.Announce(clients)
+			time.Sleep(1500 * time.Millisecond)
+			p.Logf("now %s", "leader")
+			p.Explain(event)
+			return errors.New("n1: the disk is full")
+		}
+		Program{Commands: []Command{{Name: "node", Run: node}}}.Run(h, nil)
+
+		require.Equal(t, "n1 listening on 127.0.0.1:7001\n"+
+			"2000-01-01T00:00:00.000Z n1 keeps its data in /data (new)\n"+
+			"2000-01-01T00:00:01.500Z n1: now leader\n"+
+			event.String()+
+			"2000-01-01T00:00:01.500Z n1: the disk is full\n", out.String())
+	})
 }

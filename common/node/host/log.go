@@ -15,6 +15,15 @@ var stderr = sync.OnceValue(func() Log {
 	return newQueuedLog(os.Stderr)
 })
 
+// Stamp puts the current date and time in front of a message for the operator. It uses UTC and a fixed width, so that
+// sorting the lines of several nodes' logs puts them in order.
+func Stamp(message string) string {
+	return time.Now().UTC().Format("2006-01-02T15:04:05.000Z ") + message
+}
+
+// StampPattern is a regular expression for what [Stamp] adds.
+const StampPattern = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z `
+
 // A queuedLog is a Log that writes in the background. When its queue is full, it drops messages and counts them.
 type queuedLog struct {
 	pending chan job
@@ -38,7 +47,7 @@ func (w *queuedLog) run(out io.Writer) {
 	for j := range w.pending {
 		dropped := w.dropped.Swap(0)
 		if dropped > 0 {
-			fmt.Fprintf(out, "%d messages dropped because the output was blocked\n", dropped)
+			fmt.Fprintln(out, Stamp(fmt.Sprintf("%d messages dropped because the output was blocked", dropped)))
 		}
 
 		if j.flushed != nil {

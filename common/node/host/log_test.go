@@ -35,6 +35,6 @@ func TestLog_NeverBlocks(t *testing.T) {
 		text := out.text.String()
 		require.True(t, strings.HasPrefix(text, "0\n"))
 		require.Contains(t, text, "\n1\n2\n3\n")
-		require.Contains(t, text, "975 messages dropped because the output was blocked\n")
+		require.Contains(t, text, "2000-01-01T00:00:01.000Z 975 messages dropped because the output was blocked\n")
 	})
 }
