@@ -88,6 +88,22 @@ func TestClient_SaysThatMajorityIsMissing(t *testing.T) {
 	}
 }
 
+func TestClient_SaysOnlyThatNoNodeIsRunning(t *testing.T) {
+	for stage := 2; stage <= 4; stage++ {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLab(t, Options{Stage: stage, Nodes: 3})
+
+			run(t, l, "kill all")
+
+			for _, line := range []string{"get x", "list", "put x 1"} {
+				require.Equal(t, "error unavailable: no node is running", answer(t, l, line), line)
+			}
+			require.Equal(t, "error unavailable: not sent: connection refused (no node is running)",
+				answer(t, l, "get x @n2"))
+		})
+	}
+}
+
 func TestClient_NamesSilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 3, Nodes: 5})

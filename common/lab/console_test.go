@@ -51,6 +51,7 @@ func TestReset_SurvivesMistakes(t *testing.T) {
 			{"put x kept", "ok"},
 			{"reset 0", "0 is not a valid node count"},
 			{"reset 2", "needs stage 2"},
+			{"reset -election 1h 1", "usage: reset [COUNT] [FLAG...]"},
 			{"play missing", "has no scene"},
 			{"reset -h", "reset [COUNT] [FLAG...]"},
 			{"reset 1 --help", "reset [COUNT] [FLAG...]"},

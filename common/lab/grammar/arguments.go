@@ -43,6 +43,7 @@ var (
 	duration = argument{usage: "TIME", read: func(r *reader) { r.call.Time = r.time(r.take()) }}
 	onOrOff  = argument{usage: "[on|off]", read: (*reader).readOnOrOff}
 	size     = argument{usage: "[COUNT]", read: (*reader).readSize}
+	flags    = argument{usage: "[FLAG...]", read: (*reader).readFlags}
 	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
 	lines    = argument{usage: "LINE...", read: (*reader).readLines}
 	program  = argument{usage: "COMMAND...", read: (*reader).readClientLine}
@@ -207,6 +208,23 @@ func (r *reader) readSize() {
 	r.call.Count = count
 }
 
+// completeFlag matches a node's flag that doesn't take the next word as its value.
+var completeFlag = regexp.MustCompile(`=|^--?(trace|json|exit-on-stdin-close)$`)
+
+// readFlags reads flags for the nodes. It rejects a word that is neither a flag nor a flag's value, because the nodes
+// could only reject it once the old cluster was gone.
+func (r *reader) readFlags() {
+	expectsValue := false
+	for _, w := range r.takeRest() {
+		isFlag := strings.HasPrefix(w.Text, "-")
+		if !isFlag && !expectsValue {
+			r.unexpected(w)
+		}
+		expectsValue = isFlag && !completeFlag.MatchString(w.Text)
+		r.call.Texts = append(r.call.Texts, w.Text)
+	}
+}
+
 func (r *reader) readLinkAndTime() {
 	words := r.takeRest()
 	if len(words) < 2 {
@@ -225,8 +243,11 @@ var linkPattern = regexp.MustCompile(`^(\w+)([ <>])(\w+)$`)
 func (r *reader) link(words []Word) []Link {
 	m := linkPattern.FindStringSubmatch(Join(words))
 	if m == nil || m[1] == m[3] {
-		r.fail(fmt.Errorf("%s is not a valid link; write n1 n2 for both directions, n1>n2 for one, or client<n1",
-			Shorten(Join(words))))
+		advice := "write n1 n2 for both directions, n1>n2 for one, or client<n1"
+		if r.command.Name == "heal" { // the user probably wants to undo "isolate" or "partition"
+			advice = `type "heal" by itself to remove all faults, or name one link, as in heal n1 n2`
+		}
+		r.fail(fmt.Errorf("%s is not a valid link; %s", Shorten(Join(words)), advice))
 		return nil
 	}
 

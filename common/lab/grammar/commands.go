@@ -370,7 +370,7 @@ var commands = []Command{
 	},
 	{
 		Name:      "reset",
-		arguments: []argument{size, texts.as("[FLAG...]")},
+		arguments: []argument{size, flags},
 		group:     "session",
 		help:      "Start over with a new, empty cluster, passing the flags to each node. Data in -dir is left alone.",
 		example:   "reset 3 -election 1h",

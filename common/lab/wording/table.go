@@ -123,6 +123,10 @@ func fitsScreen(table string) bool {
 // committed.
 func LogTable(rows []Row) string {
 	g := gridFor(rows)
+	hasSnapshot := func(r Row) bool { return r.Status.SnapshotIndex.Value > 0 }
+	if g.last == 0 && slices.ContainsFunc(rows, hasSnapshot) {
+		return `all of the running nodes' entries are in their snapshots; type "log all" to see where those end`
+	}
 	if g.last == 0 {
 		return "no running node has any log entries"
 	}

@@ -49,6 +49,16 @@ n4        1  2  2
 	require.Equal(t, "no running node has any log entries", LogTable([]Row{{"n1", "dead", wire.Status{}, nil}}))
 }
 
+func TestLogTable_SaysThatEntriesAreInSnapshots(t *testing.T) {
+	var compacted wire.Status
+	compacted.SnapshotIndex.Value = 3
+
+	table := LogTable([]Row{{Node: "n1", State: "dead"}, {Node: "n2", State: Running, Status: compacted}})
+
+	require.Equal(t, `all of the running nodes' entries are in their snapshots; type "log all" to see where those end`,
+		table)
+}
+
 // A column appears if any node reports its field, even as zero or empty. The other nodes show a dash.
 func TestStatus_TellsMissingFromZero(t *testing.T) {
 	var reported wire.Status
