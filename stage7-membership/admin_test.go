@@ -65,6 +65,21 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 	})
 }
 
+func TestStatus_ComparesMembersDespiteFrozenServer(t *testing.T) {
+	rule.Is(t, "status compares the nodes with the leader's members even if a frozen server uses up all of its time")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "add n4 n5 => ok", "kill n2", "wipe n2", "restart n2")
+		do(t, l, "cut n2 n1", "replace n2 n2 => error not_caught_up", "heal") // the new n2 now looks like a follower
+
+		answer := do(t, l, "pause n3", "run status")
+
+		require.Contains(t, answer, l.Nodes()[2].Client+" did not report its status")
+		require.Regexp(t, `(?s)n2 +non-member .*run: replace n2 n2=`, answer)
+	})
+}
+
 func TestAdd_AbandonedOneBlamesNewNode(t *testing.T) {
 	rule.Is(t, "an add with a wrong peer address points to the new node, even if the leader abandons the change "+
 		"between two attempts")
@@ -360,6 +375,20 @@ func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 		do(t, l, "kill n3", "add n3 n4 => restarted n3; added n3 n4; the members are n2 n3 n4")
 		do(t, l, "put x 1", "remove n2 n3 n4 => error bad_request")
 		require.Contains(t, do(t, l, "retry"), `this was a retry of "put x 1"`)
+	})
+}
+
+func TestLab_LogTellsApartNodesWithOneName(t *testing.T) {
+	rule.Is(t, "when a node replaces a member with the same name, the log shows that they are two different nodes")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		oldID := regexp.MustCompile(`n3#[0-9a-f]{3}`).FindString(do(t, l, "run members -json"))
+
+		do(t, l, "kill n3", "wipe n3", "restart n3", "replace n3 n3 => ok")
+
+		newID := regexp.MustCompile(`n3#[0-9a-f]{3}`).FindString(do(t, l, "run members -json"))
+		require.Contains(t, do(t, l, "log n3"), "old members n1 n2 "+oldID+", new members n1 n2 "+newID+"\n")
 	})
 }
 
