@@ -100,6 +100,7 @@ func TestStatus_AsksAllServers(t *testing.T) {
 	const note = "dead:1 did not report its status: connection refused\n"
 
 	table := "server  node  leader  last\nb:1     n1    -       3\n"
-	assert.Equal(t, result{table, note, Done}, runWith(send, "status", "-servers=dead:1,b:1"))
+	const noLeader = "No server that responded is a leader or knows of one.\n"
+	assert.Equal(t, result{table, noLeader + note, Done}, runWith(send, "status", "-servers=dead:1,b:1"))
 	assert.Equal(t, result{"", note + note, Failed}, runWith(send, "status", "-servers=dead:1,dead:1"))
 }
