@@ -91,6 +91,20 @@ func TestAll_RepeatsCommandOnEachNode(t *testing.T) {
 	})
 }
 
+func TestLog_PointsToSnapshotIfNoEntryIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		l := startLab(t, Options{Stage: 6, Nodes: 1})
+
+		run(t, l, "put x 1 => ok", "snapshot all => ok")
+
+		require.Contains(t, answer(t, l, "log"), "in their snapshots")
+		for _, line := range []string{"log n1", "log n1 5"} {
+			require.Regexp(t, `^snapshot up to index \d+$`, answer(t, l, line), line)
+		}
+	})
+}
+
 func TestSnapshot_BypassesFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Setenv("FAKE_ELECTED", "n1")

@@ -444,7 +444,7 @@ func (f *fake) apply(r wire.Request, told bool) map[string]any {
 		}
 		return map[string]any{}
 	case "log":
-		last := f.log[max(0, len(f.log)-cmp.Or(r.Limit, 20)):]
+		last := f.log[max(f.snapshot, len(f.log)-cmp.Or(r.Limit, 20)):]
 		return map[string]any{"log": last}
 	case "trace":
 		f.traced = *r.Value == "on"
