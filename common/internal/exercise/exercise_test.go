@@ -89,6 +89,7 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 	} {
 		t.Run(tt.mistake, func(t *testing.T) {
 			t.Setenv("MISTAKE", tt.mistake)
+			t.Setenv("GOMAXPROCS", "1") // on a busy machine, Go may not get the stack of a loop on another thread
 			err := b.testOne(t.Context(), Test{Pkg: core, Name: test}, tt.timeout)
 			require.Regexp(t, `^Your code .* in `+test+`:\n  my print\n\n✗ `+tt.want, fmt.Sprint(err))
 		})
