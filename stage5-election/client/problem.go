@@ -26,8 +26,9 @@ func (p *problems) note(ctx context.Context, addr string, err *api.Error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	// If the end of the call cut the attempt short, that's only worth reporting as a timeout, for lack of a better reason.
-	cutShort := errors.Is(err, context.Cause(ctx)) || errors.Is(err, errClosed)
+	// An attempt that the end of the call has cut short says little. It counts only if it timed out, and only if we
+	// know nothing else about that server.
+	cutShort := errors.Is(err, context.Cause(ctx)) || errors.Is(err, context.Canceled) || errors.Is(err, errClosed)
 	timedOut := errors.Is(err, context.DeadlineExceeded)
 	if cutShort && (!timedOut || p.byAddr[addr] != "") {
 		return

@@ -147,6 +147,19 @@ func TestProblems_EndOfCallHidesNoReason(t *testing.T) {
 	}
 }
 
+func TestProblems_ClosingHidesNoReason(t *testing.T) {
+	rule.Is(t, "an attempt that Close ends before the call has noticed doesn't replace a server's earlier reason")
+
+	for _, cause := range []error{context.Canceled, errClosed} {
+		var p problems
+		p.note(t.Context(), "n1", api.Errorf(api.Stale, "too stale"))
+
+		p.note(t.Context(), "n1", newError(api.Unavailable, "no connection", cause))
+
+		require.Equal(t, "n1: too stale", p.list())
+	}
+}
+
 func TestProblems_OfConcurrentCallsAreLeftOut(t *testing.T) {
 	rule.Is(t, "a failed call's error doesn't quote what a server said about another call's request")
 
@@ -230,7 +243,7 @@ func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
 }
 
 func TestProblems_EveryWaitingWriteSaysWhy(t *testing.T) {
-	rule.Is(t, "writes that wait for one session all report why there is none, and a later write reports its own reasons")
+	rule.Is(t, "writes that wait for one session all say why there is none, and a later write gives its own reasons")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		var puts []<-chan result

@@ -399,6 +399,30 @@ func TestSession_WaitForSessionIsBounded(t *testing.T) {
 	})
 }
 
+func TestSession_OpensAfterOutageUnderLoad(t *testing.T) {
+	rule.Is(t, "writes that have queued up for a session during an outage don't keep the client from getting one")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.Random = seeded(1)
+		const gap = 100 * time.Millisecond // so the oldest waiting write never has time for a whole commit
+		const outage = callTimeout + time.Second
+		time.AfterFunc(outage, func() { c.set("n1", slowLeader(2*gap)) })
+
+		var last <-chan result
+		for time.Since(c.started) < outage+time.Second {
+			last = c.asyncPut(t, "k")
+			time.Sleep(gap)
+		}
+		for time.Since(c.started) < outage+2*callTimeout && len(last) == 0 { // keep up the load until it has returned
+			c.asyncPut(t, "k")
+			time.Sleep(gap)
+		}
+
+		require.NoError(t, (<-last).err)
+		time.Sleep(callTimeout) // let the other writes and the servers finish
+	})
+}
+
 // When a client's session has expired (D§6.3).
 
 func TestSession_ExpiredSessionIsReplaced(t *testing.T) {

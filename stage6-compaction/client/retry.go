@@ -35,7 +35,7 @@ var finalCodes = []string{
 // A slow server looks just like a dead one, so the call hedges, by two rules:
 //
 //  1. An attempt is never canceled while its call lasts. If a server stays silent, the call asks the next one too, and
-//     takes the first decisive response from either.
+//     ends as soon as either server sends a success or one of finalCodes.
 //  2. A server that still owes the call a response isn't asked again. TCP will either deliver that response or break
 //     the connection, so a second copy could only make a slow server slower.
 type call struct {
@@ -67,8 +67,8 @@ func (c *Client) read(ctx context.Context, r api.Request) (api.Response, *api.Er
 	return c.newCall(ctx, r).do(ctx)
 }
 
-// newCall prepares a call that may run until ctx's deadline. It chooses the hedge delay so that a read or write can
-// ask every server in the first half of that time.
+// newCall prepares a call that may run until ctx's deadline (Do makes sure that there is one). It chooses the hedge
+// delay so that a read or write can ask every server in the first half of that time.
 func (c *Client) newCall(ctx context.Context, r api.Request) *call {
 	deadline, _ := ctx.Deadline()
 	firstPass := time.Until(deadline) / 2
@@ -91,7 +91,7 @@ func (c *call) do(ctx context.Context) (api.Response, *api.Error) {
 			}
 			asked = append(asked, n)
 
-			if !c.owesResponse(n) {
+			if !c.isWaitingFor(n) {
 				c.attempts[n] = make(chan struct{})
 				go c.attempt(ctx, n, c.attempts[n])
 			}
@@ -104,7 +104,8 @@ func (c *call) do(ctx context.Context) (api.Response, *api.Error) {
 		}
 	}
 
-	// The end of the call has canceled the open attempts. Collect them, because they may make the outcome unknown.
+	// The end of the call has canceled the open attempts. Let them record whether their requests were sent, because
+	// that may make the outcome unknown.
 	for _, ended := range c.attempts {
 		<-ended
 	}
@@ -120,7 +121,7 @@ func (c *call) do(ctx context.Context) (api.Response, *api.Error) {
 }
 
 // attempt sends the request to one server and waits for as long as the call lasts. It records the result, ends the call
-// if that result is decisive, and then closes ended.
+// if no other attempt is needed, and then closes ended.
 func (c *call) attempt(ctx context.Context, n *node, ended chan struct{}) {
 	defer close(ended)
 	resp, err := n.sendOnce(ctx, c.request)
@@ -142,14 +143,18 @@ func (c *call) attempt(ctx context.Context, n *node, ended chan struct{}) {
 	}
 }
 
-// owesResponse reports whether this call has an attempt at n that is still open.
-func (c *call) owesResponse(n *node) bool {
+// isWaitingFor reports whether n still owes this call a response.
+func (c *call) isWaitingFor(n *node) bool {
 	ended, asked := c.attempts[n]
+	if !asked {
+		return false
+	}
+
 	select {
 	case <-ended:
 		return false
 	default:
-		return asked
+		return true
 	}
 }
 

@@ -32,7 +32,8 @@ func newSession(id uint64) *session {
 	return s
 }
 
-// write sends a write within a session, so that it's applied at most once no matter how often it's retried.
+// write sends a write within a session, so that it's applied at most once no matter how often it's retried. The retries
+// happen in call.do, and share one sequence number. The loop here repeats only if the session has expired.
 func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.Error) {
 	for pass := 0; ; pass++ {
 		s, err := c.openSession(ctx)
@@ -71,30 +72,60 @@ func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
 	}
 	defer c.needSession.Add(-1)
 
-	var s *session
+	for {
+		s, waited, err := c.lockSession(ctx)
+		if err != nil {
+			return nil, err
+		}
+
+		usable := s != nil && !s.expired.Load()
+		if !usable && waited {
+			// The write before us has failed. If the next in line took over, that would always be the one with the
+			// least time left, and a busy client might never get a session. So a random pause decides who tries next.
+			c.session <- s
+			c.backOff(ctx, 0)
+			continue
+		}
+
+		if !usable {
+			s, err = c.register(ctx)
+		}
+		c.session <- s
+		return s, err
+	}
+}
+
+// lockSession takes the session out of c.session, and reports whether it had to wait for another write to put it back.
+func (c *Client) lockSession(ctx context.Context) (s *session, waited bool, err *api.Error) {
 	select {
 	case s = <-c.session:
+		return s, false, nil
+	default:
+	}
+
+	select {
+	case s = <-c.session:
+		return s, true, nil
 	case <-ctx.Done():
-		return nil, notSent(ctx, "there is no session yet", cmp.Or(c.sessionProblems.list(), "no server has responded"))
+		reasons := cmp.Or(c.sessionProblems.list(), "no server has responded")
+		return nil, true, notSent(ctx, "there is no session yet", reasons)
 	}
-	defer func() { c.session <- s }()
+}
 
-	if s != nil && !s.expired.Load() {
-		return s, nil
-	}
+// register asks the cluster for a new session.
+func (c *Client) register(ctx context.Context) (*session, *api.Error) {
+	call := c.newCall(ctx, api.Request{Op: api.Register})
+	call.problems = &c.sessionProblems
 
-	register := c.newCall(ctx, api.Request{Op: api.Register})
-	register.problems = &c.sessionProblems
-	resp, err := register.do(ctx)
-	if err != nil && err.Cause == nil { // a server rejected the request, so the call didn't give up
+	resp, err := call.do(ctx)
+	switch {
+	case err == nil:
+		return newSession(resp.Session), nil
+	case call.finalErr != nil:
 		return nil, api.Errorf(api.Unavailable, "not sent, because no session could be opened: %s", err.Message)
-	}
-	if err != nil {
+	default:
 		return nil, notSent(ctx, "no session could be opened", c.sessionProblems.list())
 	}
-
-	s = newSession(resp.Session)
-	return s, nil
 }
 
 // notSent returns the definite error for a write that was still in the client when ctx ended.

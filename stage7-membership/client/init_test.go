@@ -70,6 +70,16 @@ func TestInit_ReportsRejectedConnection(t *testing.T) {
 	})
 }
 
+func TestInit_ShortTimeoutBlamesNoNode(t *testing.T) {
+	rule.Is(t, "if init runs out of time while it checks for an old cluster, it doesn't call a node unreachable")
+
+	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Init(within(t, time.Second), []members.Member{{ID: "n1", Client: "n1"}})
+
+		require.ErrorContains(t, err, "nothing changed (gave up after 1s); init was still checking")
+	})
+}
+
 // Every method ends the way Do does.
 
 func TestMethods_EndLikeDo(t *testing.T) {

@@ -53,7 +53,7 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 	for election, limit := range map[time.Duration]time.Duration{
 		electionTimeout: electionTimeout,
 		2 * time.Second: 2 * time.Second, // the transfer outlasts a client's usual hedge delay
-		time.Hour:       5 * time.Second, // the request times out before the election timeout
+		time.Hour:       9 * time.Second, // the request times out before the election timeout
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, func(c *Config) { c.Election = election })
