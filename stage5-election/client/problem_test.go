@@ -75,6 +75,21 @@ func TestProblems_InterruptedCallSaysSo(t *testing.T) {
 	})
 }
 
+func TestProblems_InterruptedCallNamesSilentServer(t *testing.T) {
+	rule.Is(t, "an interrupted write's error names the server that it was waiting for, whether or not it had a session")
+
+	for name, leader := range map[string]handler{"no session": noResponse, "session": inSequence(noResponse)} {
+		withCluster(t, []handler{leader, nil}, func(t *testing.T, c *fakeCluster) {
+			ctx, interrupt := context.WithCancel(t.Context())
+			time.AfterFunc(2*maxHedgeDelay, interrupt)
+
+			err := c.Put(ctx, "k", "v")
+
+			require.ErrorContains(t, err, "interrupted); n1: no response; n2, n3, n4, n5: connection refused", name)
+		})
+	}
+}
+
 func TestProblems_LocalRequestNamesNoOtherServer(t *testing.T) {
 	rule.Is(t, "the error of a request about one server doesn't list the problems of earlier calls")
 
@@ -99,7 +114,8 @@ func TestProblems_OfEarlierCallsAreLeftOut(t *testing.T) {
 
 		_, _, err := c.Get(ctx, "k")
 
-		require.EqualError(t, err, "unavailable: no server could execute the request (gave up after 500ms: interrupted)")
+		require.EqualError(t, err,
+			"unavailable: no server could execute the request (gave up after 500ms: interrupted); n1: no response")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"raftworkbook/stage5-election/api"
 )
@@ -63,68 +64,111 @@ func (c *Client) write(ctx context.Context, r api.Request) (api.Response, *api.E
 	}
 }
 
-// openSession returns the current session, opening a new one if necessary. Only one caller does so at a time, while the
-// others wait. All errors are definite, because the write hasn't been sent yet.
+// A registration is the work of opening a session, shared by all the writes that need one. It runs in its own
+// goroutine, so a write that gives up doesn't end it for the others. The first write that needs a session starts it,
+// and the last one to give up stops it.
+type registration struct {
+	ctx      context.Context // canceled once there is a result, or no write is left to wait for one
+	stop     context.CancelCauseFunc
+	problems problems // why there is no session yet
+
+	// Client.mu guards these two fields.
+	waiting  int       // how many writes have joined and not given up
+	deadline time.Time // the latest deadline of any write that has joined
+
+	done    chan struct{} // closed when the goroutine ends; only then may a write read the result below
+	session *session      // the new session, or nil
+	refusal *api.Error    // set instead of session if a server has responded with one of finalCodes
+}
+
+// openSession returns the current session, or waits for a new one if there is none or it has expired. All errors are
+// definite, because the write hasn't been sent yet.
 func (c *Client) openSession(ctx context.Context) (*session, *api.Error) {
-	// Writes that need a session at the same time share their problems, because those that wait ask no server.
-	if c.needSession.Add(1) == 1 {
-		c.sessionProblems.clear()
+	c.mu.Lock()
+	if s := c.session; s != nil && !s.expired.Load() {
+		c.mu.Unlock()
+		return s, nil
 	}
-	defer c.needSession.Add(-1)
-
-	for {
-		s, waited, err := c.lockSession(ctx)
-		if err != nil {
-			return nil, err
-		}
-
-		usable := s != nil && !s.expired.Load()
-		if !usable && waited {
-			// The write before us has failed. If the next in line took over, that would always be the one with the
-			// least time left, and a busy client might never get a session. So a random pause decides who tries next.
-			c.session <- s
-			c.backOff(ctx, 0)
-			continue
-		}
-
-		if !usable {
-			s, err = c.register(ctx)
-		}
-		c.session <- s
-		return s, err
-	}
-}
-
-// lockSession takes the session out of c.session, and reports whether it had to wait for another write to put it back.
-func (c *Client) lockSession(ctx context.Context) (s *session, waited bool, err *api.Error) {
-	select {
-	case s = <-c.session:
-		return s, false, nil
-	default:
-	}
+	reg := c.joinRegistration(ctx)
+	c.mu.Unlock()
 
 	select {
-	case s = <-c.session:
-		return s, true, nil
+	case <-reg.done:
+		if reg.refusal != nil {
+			return nil, new(*reg.refusal) // each write gets a copy, because its caller may modify the error
+		}
+		return reg.session, nil
+
 	case <-ctx.Done():
-		reasons := cmp.Or(c.sessionProblems.list(), "no server has responded")
-		return nil, true, notSent(ctx, "there is no session yet", reasons)
+		wasLast := c.leaveRegistration(ctx, reg)
+		if wasLast {
+			<-reg.done // the open attempts have just been canceled; let them record their problems
+		}
+		return nil, notSent(ctx, "no session could be opened", cmp.Or(reg.problems.list(), "no server has responded"))
 	}
 }
 
-// register asks the cluster for a new session.
-func (c *Client) register(ctx context.Context) (*session, *api.Error) {
-	call := c.newCall(ctx, api.Request{Op: api.Register})
-	call.problems = &c.sessionProblems
+// joinRegistration adds a write to the running registration, or starts one if none is running. The caller holds mu.
+func (c *Client) joinRegistration(ctx context.Context) *registration {
+	reg := c.registration
+	if reg == nil || reg.ctx.Err() != nil {
+		reg = &registration{done: make(chan struct{})}
+		reg.ctx, reg.stop = context.WithCancelCause(context.WithoutCancel(ctx)) // it may outlive this write
+		c.registration = reg
+		go c.register(reg)
+	}
 
-	resp, err := call.do(ctx)
-	switch {
-	case err == nil:
-		return newSession(resp.Session), nil
-	case call.finalErr != nil:
-		return nil, api.Errorf(api.Unavailable, "not sent, because no session could be opened: %s", err.Message)
-	default:
-		return nil, notSent(ctx, "no session could be opened", c.sessionProblems.list())
+	reg.waiting++
+	if deadline, _ := ctx.Deadline(); deadline.After(reg.deadline) {
+		reg.deadline = deadline
+	}
+	return reg
+}
+
+// leaveRegistration removes a write that has given up. If no other write is waiting, it stops reg and returns true.
+func (c *Client) leaveRegistration(ctx context.Context, reg *registration) (wasLast bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	reg.waiting--
+	if reg.waiting > 0 {
+		return false
+	}
+	reg.stop(context.Cause(ctx))
+	return true
+}
+
+// register asks the cluster for a session until it has a result or reg is stopped. It may take several calls, because a
+// call's deadline can't be moved when a write with a later deadline joins.
+func (c *Client) register(reg *registration) {
+	defer close(reg.done)
+
+	for reg.ctx.Err() == nil {
+		// The deadline may be hours away, and belong to a write that has since been canceled. A call never asks a
+		// silent server twice, so without the limit, one unanswered request could hold up later writes for that long.
+		c.mu.Lock()
+		timeout := min(time.Until(reg.deadline), readTimeout)
+		c.mu.Unlock()
+
+		ctx, release := context.WithTimeout(reg.ctx, timeout)
+		call := c.newCall(ctx, api.Request{Op: api.Register})
+		call.problems = &reg.problems
+		resp, err := call.do(ctx)
+		release()
+
+		c.mu.Lock()
+		switch {
+		case err == nil:
+			reg.session = newSession(resp.Session)
+			c.session = reg.session
+			reg.stop(nil)
+		case call.finalErr != nil:
+			reg.refusal = api.Errorf(api.Unavailable, "not sent, because no session could be opened: %s", err.Message)
+			reg.stop(nil)
+		}
+		c.mu.Unlock()
+
+		c.backOff(reg.ctx, 0) // don't spin if the deadline has passed but the last write hasn't left yet
 	}
 }
 

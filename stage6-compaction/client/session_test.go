@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -382,8 +383,111 @@ func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 	}
 }
 
+// When several writes wait for a session.
+
+func TestSession_RegistrationOutlivesFirstWrite(t *testing.T) {
+	rule.Is(t, "if the write that started a registration gives up, the other writes still get the session from it")
+
+	const commitTime = time.Second / 2
+	withCluster(t, []handler{delayed(commitTime, acceptAll), nil}, func(t *testing.T, c *fakeCluster) {
+		defer time.Sleep(commitTime) // let the server finish
+		first, interrupt := context.WithCancel(t.Context())
+		go c.Put(first, "k", "v")
+		synctest.Wait()
+
+		time.AfterFunc(commitTime/2, interrupt)
+		ctx, end := c.begin(t.Context())
+		defer end()
+		s, err := c.openSession(ctx) // not Put, which would crash if it got neither a session nor an error
+
+		require.Nil(t, err)
+		require.NotNil(t, s, "the second write must get a session")
+		require.Error(t, first.Err(), "the first write must have given up by then")
+		require.Len(t, c.requests(api.Register), 1, "the first write's request must serve both")
+	})
+}
+
+func TestSession_LaterWriteExtendsRegistration(t *testing.T) {
+	rule.Is(t, "a write with enough time gets a session, even if it joins the registration of a write with too little")
+
+	const commitTime = time.Second / 2
+	withCluster(t, []handler{slowLeader(commitTime), nil}, func(t *testing.T, c *fakeCluster) {
+		hasty := async(func() (string, error) { return "", c.Put(within(t, commitTime/2), "k", "v") })
+		synctest.Wait()
+
+		err := c.Put(t.Context(), "k", "v")
+
+		require.NoError(t, err)
+		requireError(t, api.Unavailable, (<-hasty).err)
+	})
+}
+
+func TestSession_LastWriteStopsRegistration(t *testing.T) {
+	rule.Is(t, "once the last waiting write has given up, the client stops asking for a session")
+
+	withCluster(t, []handler{failWith(api.Unavailable), nil}, func(t *testing.T, c *fakeCluster) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		go c.Put(ctx, "k", "v")
+		go c.Put(ctx, "k", "v")
+		synctest.Wait()
+		require.Len(t, c.requests(api.Register), 1, "the registration must be waiting to try again")
+
+		interrupt()
+		c.set("n1", acceptAll) // so that a registration that wrongly continues still ends
+		time.Sleep(callTimeout)
+
+		require.Len(t, c.requests(api.Register), 1, "no request may follow")
+	})
+}
+
+func TestSession_UnansweredRegisterIsReplaced(t *testing.T) {
+	rule.Is(t, "a register request that is never answered doesn't hold up writes until a canceled write's deadline")
+
+	ignoresRegister := func(r api.Request) *api.Response {
+		if r.Op == api.Register {
+			return nil
+		}
+		return acceptAll(r)
+	}
+
+	withCluster(t, []handler{ignoresRegister, nil}, func(t *testing.T, c *fakeCluster) {
+		first, interrupt := context.WithCancel(within(t, time.Hour))
+		go c.Put(first, "k", "v")
+		synctest.Wait()
+		second := async(func() (string, error) { return "", c.Put(within(t, 2*readTimeout), "k", "v") })
+		synctest.Wait()
+
+		interrupt()
+		c.set("n1", acceptAll)
+		for len(second) == 0 { // these responses keep the connection from timing out
+			_, _, err := c.Get(t.Context(), "k")
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+		}
+
+		require.NoError(t, (<-second).err)
+		require.Len(t, c.requests(api.Register), 2)
+	})
+}
+
+func TestSession_RefusalFailsEveryWaitingWrite(t *testing.T) {
+	rule.Is(t, "if a server refuses to open a session, all waiting writes fail, and each gets its own error value")
+
+	refuses := delayed(time.Second/2, failWith(api.UnknownOp))
+	withCluster(t, []handler{refuses, nil}, func(t *testing.T, c *fakeCluster) {
+		first, second := c.asyncPut(t, "k"), c.asyncPut(t, "k")
+
+		one, other := (<-first).err, (<-second).err
+
+		require.EqualError(t, one, "unavailable: not sent, because no session could be opened: injected error")
+		require.Equal(t, one, other)
+		require.NotSame(t, one, other, "a caller may modify its error")
+		require.Len(t, c.requests(api.Register), 1)
+	})
+}
+
 func TestSession_WaitForSessionIsBounded(t *testing.T) {
-	rule.Is(t, "a write that is waiting for another write to open the session still honors its own deadline")
+	rule.Is(t, "a write that is waiting for a session along with other writes still honors its own deadline")
 
 	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
 		c.asyncPut(t, "k")
@@ -393,7 +497,7 @@ func TestSession_WaitForSessionIsBounded(t *testing.T) {
 		err := c.Put(ctx, "k", "v")
 
 		requireError(t, api.Unavailable, err)
-		require.ErrorContains(t, err, "unavailable: not sent, because there is no session yet (gave up after 1s); "+
+		require.ErrorContains(t, err, "unavailable: not sent, because no session could be opened (gave up after 1s); "+
 			"no server has responded")
 		require.Equal(t, 2*time.Second, time.Since(c.started))
 	})
