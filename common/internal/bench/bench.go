@@ -6,6 +6,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,13 +44,19 @@ func Run(ctx context.Context, w stages.Workbook, o Options, out, progress io.Wri
 		return err
 	}
 
-	dir, err := dataDir()
+	dir, err := stages.TempDir()
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer os.RemoveAll(dir)
 
-	r := run{Options: o, root: w.Root, dir: dir, out: out, progress: progress}
+	data, err := dataDir()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(data)) }()
+
+	r := run{Options: o, root: w.Root, dir: dir, data: data, out: out, progress: progress}
 	r.machine = fmt.Sprintf("%d cores, %s/%s, %s",
 		runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 
@@ -88,19 +95,22 @@ func (o Options) selectStages(w stages.Workbook) ([]stages.Stage, error) {
 	return []stages.Stage{last}, nil
 }
 
-// dataDir creates a directory for the programs and their data, and returns its absolute path.
+// dataDir creates a directory for the servers' data, and returns its absolute path.
 func dataDir() (string, error) {
-	if os.Getenv("TMPDIR") != "" {
-		return stages.TempDir()
+	parent := cmp.Or(os.Getenv("TMPDIR"), "/var/tmp") // /tmp is often in memory, where an fsync costs nothing
+	dir, err := os.MkdirTemp(parent, "workbook-")
+	if err != nil {
+		return "", err
 	}
-	return os.MkdirTemp("/var/tmp", "workbook-") // /tmp is often in memory, where an fsync costs nothing
+	return stages.RealPath(dir)
 }
 
 // A run holds the state of one call to Run.
 type run struct {
 	Options
 	root          string // the workbook's root directory
-	dir           string // temporary directory for the binaries and their data
+	dir           string // temporary directory for the binaries
+	data          string // temporary directory for their data
 	out, progress io.Writer
 
 	machine string // description of this machine, printed below the tables

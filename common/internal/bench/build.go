@@ -36,7 +36,7 @@ func (r *run) build(ctx context.Context, name, source string, stage int) (server
 		cluster.Nodes = clusterSize
 	}
 	if stage >= grammar.FirstDurable {
-		cluster.Dir = dir
+		cluster.Dir = r.data
 	}
 
 	_, err = toolchain.Go{Dir: source}.Output(ctx, "build", "-o", cluster.Bin, ".")

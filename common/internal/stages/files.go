@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // ReadFile reads a file. In a text file, it turns CR LF into LF and drops a byte order mark.
@@ -151,10 +153,24 @@ func RealPath(name string) (string, error) {
 }
 
 // TempDir creates a temporary directory and returns its [RealPath]. The caller must remove it.
+//
+// The tools run the programs that they build there, which some machines forbid in the system's temporary directory. Like
+// the go command, TempDir therefore uses GOTMPDIR if it's set, either in the environment or with "go env -w".
 func TempDir() (string, error) {
-	dir, err := os.MkdirTemp("", "workbook-")
+	parent := os.Getenv("GOTMPDIR")
+	if parent == "" {
+		parent = savedGOTMPDIR()
+	}
+
+	dir, err := os.MkdirTemp(parent, "workbook-")
 	if err != nil {
 		return "", err
 	}
 	return RealPath(dir)
 }
+
+// savedGOTMPDIR returns the value that "go env -w" has saved, or "".
+var savedGOTMPDIR = sync.OnceValue(func() string {
+	output, _ := exec.Command("go", "env", "GOTMPDIR").Output() // if go doesn't work, the next build will say why
+	return strings.TrimRight(string(output), "\r\n")
+})
