@@ -254,7 +254,7 @@ function newConfiguration(before, { name, voters, next, last_index: index }) {
   }
   if (learners.length > 0) {
     const headline = say`${leader} adds ${names(learners)} as ${learners.length > 1 ? 'learners' : 'a learner'}.`
-    return caption(headline, 'A learner receives the log, but can’t vote yet.')
+    return caption(headline, 'A learner receives the log, but doesn’t count towards any majority yet.')
   }
   const detail = `The configuration is stored in the log, as entry ${index}.`
   if (leaving.length > 0) return caption(say`${leader} announces that ${names(leaving)} will leave.`, detail)
