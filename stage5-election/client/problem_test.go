@@ -76,7 +76,7 @@ func TestProblems_InterruptedCallSaysSo(t *testing.T) {
 }
 
 func TestProblems_InterruptedCallNamesSilentServer(t *testing.T) {
-	rule.Is(t, "an interrupted write's error names the server that it was waiting for, whether or not it had a session")
+	rule.Is(t, "if a client's only write is interrupted, its error names the silent server, with or without a session")
 
 	for name, leader := range map[string]handler{"no session": noResponse, "session": inSequence(noResponse)} {
 		withCluster(t, []handler{leader, nil}, func(t *testing.T, c *fakeCluster) {

@@ -1159,7 +1159,7 @@ func TestClose_EndsRetries(t *testing.T) {
 	}{
 		{"during backoff", []handler{nil}, nil},
 		{"opening a session", []handler{noResponse}, nil},
-		{"waiting for another to open a session", []handler{noResponse}, func(c *fakeCluster) { c.asyncPut(c.t, "k") }},
+		{"sharing the wait for a session", []handler{noResponse}, func(c *fakeCluster) { c.asyncPut(c.t, "k") }},
 		{"waiting for older writes", []handler{inSequence(noResponse), redirectTo("n1")}, func(c *fakeCluster) {
 			for range window {
 				c.asyncPut(c.t, "k")

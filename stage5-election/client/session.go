@@ -115,7 +115,7 @@ func (c *Client) joinRegistration(ctx context.Context) *registration {
 		reg = &registration{done: make(chan struct{})}
 		reg.ctx, reg.stop = context.WithCancelCause(context.WithoutCancel(ctx)) // it may outlive this write
 		c.registration = reg
-		go c.register(reg)
+		go c.register(reg) // it needs mu before it can start, so it will see the deadline that is set below
 	}
 
 	reg.waiting++
@@ -138,14 +138,15 @@ func (c *Client) leaveRegistration(ctx context.Context, reg *registration) (wasL
 	return true
 }
 
-// register asks the cluster for a session until it has a result or reg is stopped. It may take several calls, because a
-// call's deadline can't be moved when a write with a later deadline joins.
+// register asks the cluster for a session until it has a result or reg is stopped. A call's deadline can't be moved
+// when a write with a later one joins, so if a call runs out of time while writes are still waiting, it starts another.
 func (c *Client) register(reg *registration) {
 	defer close(reg.done)
 
 	for reg.ctx.Err() == nil {
-		// The deadline may be hours away, and belong to a write that has since been canceled. A call never asks a
-		// silent server twice, so without the limit, one unanswered request could hold up later writes for that long.
+		// Limit each call to readTimeout, the longest that a server may stay silent. The deadline may be hours away
+		// and belong to a write that has since been canceled, and a call never asks a silent server twice, so a request
+		// that is never answered could otherwise hold up later writes until then.
 		c.mu.Lock()
 		timeout := min(time.Until(reg.deadline), readTimeout)
 		c.mu.Unlock()
