@@ -154,8 +154,8 @@ func RealPath(name string) (string, error) {
 
 // TempDir creates a temporary directory and returns its [RealPath]. The caller must remove it.
 //
-// The tools run the programs that they build there, which some machines forbid in the system's temporary directory. Like
-// the go command, TempDir therefore uses GOTMPDIR if it's set, either in the environment or with "go env -w".
+// The tools run the programs that they build there, which some machines forbid in the system's temporary directory.
+// Like the go command, TempDir therefore uses GOTMPDIR if it's set, either in the environment or with "go env -w".
 func TempDir() (string, error) {
 	parent := os.Getenv("GOTMPDIR")
 	if parent == "" {

@@ -68,7 +68,7 @@ func runTests(m *testing.M) error {
 		return fmt.Errorf("these tests need a browser; install Chromium or Chrome: %w", err)
 	}
 
-	dir, err := os.MkdirTemp("", "browser-test-")
+	dir, err := stages.TempDir()
 	if err != nil {
 		return err
 	}
