@@ -156,6 +156,70 @@ func TestSession_BoundsWindowOfWrites(t *testing.T) {
 	})
 }
 
+// When writes wait for room in the window.
+
+func TestWindow_WaitingWriteGivesUp(t *testing.T) {
+	rule.Is(t, "a write that is waiting for room gives up at its deadline, and leaves the room to the other writes")
+
+	withFullWindow(t, func(t *testing.T, s *session) {
+		hasty := startWaiters(within(t, time.Second), s, window)
+		patient := startWaiters(t.Context(), s, window)
+
+		time.Sleep(time.Second)
+		require.Equal(t, window, countReturned(hasty), "the hasty writes must give up")
+		requireError(t, api.Unavailable, (<-hasty[0]).err)
+
+		finishRange(s, 1, window)
+		require.Equal(t, window, countReturned(patient), "the patient writes must get the whole window")
+	})
+}
+
+func TestWindow_AdmittedWriteKeepsItsNumber(t *testing.T) {
+	rule.Is(t, "a write that is admitted just as it's canceled still gets its number, so that it can free its place")
+
+	withFullWindow(t, func(t *testing.T, s *session) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		write := startWaiters(ctx, s, 1)[0]
+
+		s.mu.Lock() // so that the write can't leave before we've done the work of finish(1)
+		interrupt()
+		s.pending = s.pending[1:]
+		s.admit()
+		s.mu.Unlock()
+
+		require.NoError(t, (<-write).err)
+	})
+}
+
+func TestWindow_FillsAllFreePlaces(t *testing.T) {
+	rule.Is(t, "when the window slides by many places, a waiting write is admitted for each of them")
+
+	withFullWindow(t, func(t *testing.T, s *session) {
+		writes := startWaiters(t.Context(), s, 2*window)
+		finishRange(s, 2, window)
+		require.Zero(t, countReturned(writes), "write 1 must still hold the window back")
+
+		s.finish(1)
+
+		require.Equal(t, window, countReturned(writes))
+	})
+}
+
+func TestWindow_AdmitsInRandomOrder(t *testing.T) {
+	rule.Is(t, "a write's chance of getting a free place doesn't depend on how long it has waited")
+
+	withFullWindow(t, func(t *testing.T, s *session) {
+		early := startWaiters(t.Context(), s, window)
+		late := startWaiters(t.Context(), s, window)
+
+		finishRange(s, 1, window)
+
+		const fewest = window / 8 // each group expects 64 places, with a standard deviation of 4
+		require.Greater(t, countReturned(early), fewest, "the early writes must get their share")
+		require.Greater(t, countReturned(late), fewest, "the late writes must get their share")
+	})
+}
+
 // A retried write is applied once (§8).
 
 func TestSession_RetryKeepsSequenceNumber(t *testing.T) {
@@ -422,6 +486,40 @@ func TestSession_LaterWriteExtendsRegistration(t *testing.T) {
 	})
 }
 
+func TestSession_HastyWriteDoesntShortenRegistration(t *testing.T) {
+	rule.Is(t, "a write with enough time gets a session, even if a write with too little joins its registration")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		patient := async(func() (string, error) { return "", c.Put(within(t, 2*readTimeout), "k", "v") })
+		synctest.Wait()
+		requireError(t, api.Unavailable, c.Put(within(t, time.Second), "k", "v"))
+
+		time.Sleep(readTimeout) // the registration's first call ends, and the next one looks at the deadline again
+		c.set("n1", acceptAll)
+
+		require.NoError(t, (<-patient).err)
+	})
+}
+
+func TestSession_StoppedRegistrationIsntJoined(t *testing.T) {
+	rule.Is(t, "a write doesn't join a registration that has been stopped, even if its goroutine is still running")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		stopped := &registration{done: make(chan struct{})}
+		stopped.ctx, stopped.stop = context.WithCancelCause(t.Context())
+		stopped.stop(nil)
+		c.registration = stopped
+		time.AfterFunc(time.Second, func() { close(stopped.done) }) // as its goroutine would
+
+		ctx, end := c.begin(t.Context())
+		defer end()
+		s, err := c.openSession(ctx) // not Put, which would crash if it got neither a session nor an error
+
+		require.Nil(t, err)
+		require.NotNil(t, s, "the write must get a session from a new registration")
+	})
+}
+
 func TestSession_LastWriteStopsRegistration(t *testing.T) {
 	rule.Is(t, "once the last waiting write has given up, the client stops asking for a session")
 
@@ -583,6 +681,53 @@ func tags(all []received) (tags []tag) {
 		tags = append(tags, tag{r.Session, r.Seq, r.Done})
 	}
 	return tags
+}
+
+// withFullWindow runs test in virtual time, with a session in which writes 1 to window are pending.
+func withFullWindow(t *testing.T, test func(t *testing.T, s *session)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &session{}
+		require.Equal(t, window, countReturned(startWaiters(t.Context(), s, window)))
+		defer func() { // admit the remaining writes, so that they end even if they wrongly ignore their contexts
+			for len(s.pending) > 0 {
+				s.finish(s.pending[0])
+				synctest.Wait()
+			}
+		}()
+
+		test(t, s)
+	})
+}
+
+// startWaiters calls nextSeq in count goroutines, and waits until each call has either returned or blocked.
+func startWaiters(ctx context.Context, s *session, count int) (writes []<-chan result) {
+	ctx = context.WithValue(ctx, startedKey{}, time.Now()) // as Client.begin does
+	for range count {
+		writes = append(writes, async(func() (string, error) {
+			if _, _, err := s.nextSeq(ctx); err != nil {
+				return "", err
+			}
+			return "", nil
+		}))
+	}
+	synctest.Wait()
+	return writes
+}
+
+// countReturned lets the writes run until they block, and counts how many have returned.
+func countReturned(writes []<-chan result) (count int) {
+	synctest.Wait()
+	for _, write := range writes {
+		count += len(write)
+	}
+	return count
+}
+
+// finishRange finishes the writes from first to last, inclusive.
+func finishRange(s *session, first, last uint64) {
+	for seq := first; seq <= last; seq++ {
+		s.finish(seq)
+	}
 }
 
 // requireFailedPut answers the attempts of a put with the given handlers, and checks that the put fails with code and

@@ -711,7 +711,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 }
 
 func TestClose_WaitsForGoroutines(t *testing.T) {
-	rule.Is(t, "Close doesn't return until all of the client's goroutines have exited")
+	rule.Is(t, "Close doesn't return until the goroutines that serve the client's connections have exited")
 
 	for _, slow := range []string{"dial", "read", "write"} {
 		withServer(t, func(t *testing.T, c *testClient) {

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,15 +23,9 @@ type session struct {
 	expired atomic.Bool // set once the servers report that the session has expired
 
 	mu      sync.Mutex
-	changed *sync.Cond // signals that a write has finished, or that a waiting write's context has ended
-	last    uint64     // sequence number of the newest write; the first is 1
-	pending []uint64   // sequence numbers of unfinished writes, in order
-}
-
-func newSession(id uint64) *session {
-	s := &session{id: id}
-	s.changed = sync.NewCond(&s.mu)
-	return s
+	last    uint64    // sequence number of the newest write; the first is 1
+	pending []uint64  // sequence numbers of unfinished writes, in order
+	waiters []*waiter // writes without a sequence number yet, in no particular order; empty unless the window is full
 }
 
 // write sends a write within a session, so that it's applied at most once no matter how often it's retried. The retries
@@ -160,7 +155,7 @@ func (c *Client) register(reg *registration) {
 		c.mu.Lock()
 		switch {
 		case err == nil:
-			reg.session = newSession(resp.Session)
+			reg.session = &session{id: resp.Session}
 			c.session = reg.session
 			reg.stop(nil)
 		case call.finalErr != nil:
@@ -178,24 +173,61 @@ func notSent(ctx context.Context, why, reasons string) *api.Error {
 	return gaveUp(ctx, api.Unavailable, "not sent, because "+why, reasons)
 }
 
+// A waiter is a write that is waiting for room in the window. session.mu guards index and seq.
+type waiter struct {
+	index    int           // its position in session.waiters
+	seq      uint64        // its sequence number, or 0 if it has none yet
+	admitted chan struct{} // closed when seq is set
+}
+
 // nextSeq waits until the window has room for a new write. It returns the sequence numbers of the new write and of the
 // oldest pending write. If ctx is done first, it returns a definite error.
 func (s *session) nextSeq(ctx context.Context) (seq, done uint64, err *api.Error) {
-	stop := context.AfterFunc(ctx, s.wake)
-	defer stop()
+	s.mu.Lock()
+	w := &waiter{index: len(s.waiters), admitted: make(chan struct{})}
+	s.waiters = append(s.waiters, w)
+	s.admit() // if the window has room, w is the only waiter and is admitted immediately
+	s.mu.Unlock()
+
+	select {
+	case <-w.admitted:
+	case <-ctx.Done():
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.windowFull() {
-		if ctx.Err() != nil {
-			return 0, 0, notSent(ctx, "too many writes are pending", "")
-		}
-		s.changed.Wait()
+	if w.seq == 0 { // ctx ended before the write was admitted
+		s.removeWaiter(w)
+		return 0, 0, notSent(ctx, "too many writes are pending", "")
 	}
 
-	s.last++
-	s.pending = append(s.pending, s.last)
-	return s.last, s.pending[0], nil
+	// An admitted write gets its number even if ctx has ended too, because only finish can free its place in the window.
+	return w.seq, s.pending[0], nil
+}
+
+// admit gives sequence numbers to waiting writes until the window is full. The caller holds mu.
+//
+// It picks the writes at random. Under a lasting overload, the write that has waited longest is about to time out, so
+// if that one always went first, none would succeed. If the latest arrival went first, earlier ones could starve. We
+// don't use Client.Random here, because tests replace it with a fixed choice, which would bring back a fixed order.
+func (s *session) admit() {
+	for len(s.waiters) > 0 && !s.windowFull() {
+		w := s.waiters[rand.IntN(len(s.waiters))]
+		s.removeWaiter(w)
+
+		s.last++
+		s.pending = append(s.pending, s.last)
+		w.seq = s.last
+		close(w.admitted)
+	}
+}
+
+// removeWaiter removes w in constant time, by moving the last waiter into its position. The caller holds mu.
+func (s *session) removeWaiter(w *waiter) {
+	last := len(s.waiters) - 1
+	s.waiters[last].index = w.index
+	s.waiters[w.index] = s.waiters[last]
+	s.waiters = slices.Delete(s.waiters, last, last+1)
 }
 
 // windowFull reports whether a new write would be too far ahead of the oldest pending one. The caller holds mu.
@@ -207,19 +239,13 @@ func (s *session) windowFull() bool {
 	return next-s.pending[0] >= window
 }
 
-// wake wakes the writes that are blocked in nextSeq, so that they recheck their contexts.
-func (s *session) wake() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.changed.Broadcast()
-}
-
-// finish removes a write from the pending list once it will no longer be retried.
+// finish removes a write from the pending list once it will no longer be retried. If it was the oldest pending write,
+// the window slides forward, which may make room for many waiting writes.
 func (s *session) finish(seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	i := slices.Index(s.pending, seq)
 	s.pending = slices.Delete(s.pending, i, i+1)
-	s.changed.Broadcast()
+	s.admit()
 }
