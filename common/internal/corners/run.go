@@ -18,8 +18,8 @@ import (
 // maxShown is the number of failures that are shown in full. One mistake tends to fail many tests in the same way.
 const maxShown = 3
 
-// Run runs all tests of a stage, and fails if "go test" does. If they pass, it lists the new cases and counts the
-// inherited ones. Otherwise it shows the first few failures in full and names the rest.
+// Run runs all tests of a stage, and fails if "go test" does. If they pass, it lists the new cases, counts the
+// inherited ones, and ends with the total. Otherwise it shows the first few failures in full and names the rest.
 func Run(ctx context.Context, out io.Writer, w stages.Workbook, s stages.Stage) error {
 	var earlier stages.Stage
 	if i := slices.Index(w.Stages, s); i > 0 {
@@ -57,6 +57,7 @@ func Run(ctx context.Context, out io.Writer, w stages.Workbook, s stages.Stage) 
 		fmt.Fprintf(out, "\nInherited from stage %d: %s.\n", earlier.Number, r.count(inherited))
 	}
 	if testErr == nil {
+		fmt.Fprintf(out, "\nTotal for stage %d: %s.\n", s.Number, r.count(all))
 		return nil
 	}
 
