@@ -10,6 +10,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
@@ -97,6 +98,30 @@ func TestPage_KeysWorkAfterClick(t *testing.T) {
 
 	p.do(chromedp.KeyEvent("x"), chromedp.KeyEvent(kb.ArrowLeft))
 	require.True(t, eval[bool](p, says("n2 dies.")), "in a line, they move the cursor")
+}
+
+func TestPage_LeavesShortcutsToBrowser(t *testing.T) {
+	p := openPlayground(t, "stage=5")
+
+	for _, tt := range []struct{ selector, key string }{
+		{"div[role=slider]", "ArrowLeft"},
+		{"div[role=slider]", "ArrowRight"},
+		{".terminal input", "Home"},
+		{".terminal input", "ArrowUp"},
+		{".site-search input", "ArrowDown"},
+		{"body", "/"},
+	} {
+		p.wait(fmt.Sprintf(`document.querySelector(%q)`, tt.selector))
+		takes := func(modifier string) bool { // dispatchEvent returns false if a handler has canceled the event
+			return !eval[bool](p, fmt.Sprintf(`document.querySelector(%q).dispatchEvent(new KeyboardEvent('keydown',
+				{key: %q, bubbles: true, cancelable: true, %s}))`, tt.selector, tt.key, modifier))
+		}
+
+		for _, modifier := range []string{"altKey: true", "ctrlKey: true", "metaKey: true"} {
+			assert.False(t, takes(modifier), "%s must leave %s to the browser with %s", tt.selector, tt.key, modifier)
+		}
+		assert.True(t, takes(""), "%s must take a plain %s", tt.selector, tt.key)
+	}
 }
 
 // says returns an expression that is true if the caption's headline contains some words.

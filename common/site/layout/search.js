@@ -1,6 +1,6 @@
 // The search field at the top of each page. It loads its index when it's first used.
 /** @import { Query, Section } from './rank.js' */
-import { h, render } from '../../web/player/page/view/dom.js'
+import { h, isModified, render } from '../../web/player/page/view/dom.js'
 import { parseQuery, rank } from './rank.js'
 
 const MAX_RESULTS = 20
@@ -97,7 +97,7 @@ const keys = { ArrowDown: () => moveFocus(1), ArrowUp: () => moveFocus(-1), Esca
 
 form.addEventListener('keydown', event => {
   event.stopPropagation() // keep the key from triggering a player's shortcuts
-  if (!keys[event.key]) return
+  if (!keys[event.key] || isModified(event)) return
 
   event.preventDefault()
   keys[event.key]()
@@ -117,8 +117,7 @@ list.addEventListener('mousedown', event => event.preventDefault())
 
 addEventListener('keydown', event => {
   const isTyping = event.target instanceof Element && event.target.matches('[type=text], textarea')
-  const isModified = event.ctrlKey || event.metaKey
-  if (event.key !== '/' || isTyping || isModified) return
+  if (event.key !== '/' || isTyping || isModified(event)) return
 
   event.preventDefault()
   field.focus()

@@ -1,6 +1,6 @@
 // Renders the terminal's screen and prompt.
 /** @import { Entry, Terminal } from './terminal.js' */
-import { classes, h } from '../../web/player/page/view/dom.js'
+import { classes, h, isModified } from '../../web/player/page/view/dom.js'
 import { lineView, suggestionsView } from '../../web/player/page/view/prompt.js'
 import { fromPaste, labOf } from './lines.js'
 
@@ -139,7 +139,7 @@ function promptView(terminal) {
 
   /** @param {KeyboardEvent & {target: HTMLInputElement}} event */
   const onkeydown = event => {
-    if (event.key !== 'ArrowUp') return
+    if (event.key !== 'ArrowUp' || isModified(event)) return
     event.preventDefault()
     const earlier = [...new Set(terminal.typed.toReversed())]
     event.target.value = earlier[earlier.indexOf(event.target.value) + 1] ?? event.target.value

@@ -8,7 +8,7 @@
 import { Playback } from './model/playback.js'
 import { Recording } from './model/recording.js'
 import { diagramView } from './view/diagram.js'
-import { fill, render } from './view/dom.js'
+import { fill, isModified, render } from './view/dom.js'
 import { figureView, fullView } from './view/layout.js'
 import { rowsView } from './view/rows.js'
 import { WIDE_FROM } from './view/sheet.js'
@@ -181,9 +181,8 @@ export class Player {
   press(event) {
     const { target, key } = event
     const isTyping = target instanceof HTMLInputElement && target.value !== '' && key !== 'Escape'
-    const isModified = event.ctrlKey || event.metaKey || event.altKey
     const action = this.#keys[key]
-    if (isTyping || isModified || target instanceof HTMLSelectElement || !action) return
+    if (isTyping || isModified(event) || target instanceof HTMLSelectElement || !action) return
 
     event.preventDefault()
     action()

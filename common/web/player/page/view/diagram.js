@@ -11,7 +11,7 @@ import { clamp, countUpTo } from '../model/lists.js'
 import { isHeartbeat, isRejection, isSuccess, labelOf } from '../model/messages.js'
 import { seconds, shorten } from '../model/words.js'
 import { slotsView } from './cells.js'
-import { classes, h } from './dom.js'
+import { classes, h, isModified } from './dom.js'
 import { termClass, textWidth } from './parts.js'
 
 /**
@@ -104,6 +104,8 @@ export function diagramView(player, view, size) {
 
   /** @param {KeyboardEvent} event */
   const onkeydown = event => {
+    if (isModified(event)) return
+
     const times = axis.stations.map(station => station.shown)
     if (event.key === 'ArrowLeft') player.seek(times.findLast(time => time < view.shown) ?? view.shown)
     else if (event.key === 'ArrowRight') player.seek(times.find(time => time > view.shown) ?? view.shown)

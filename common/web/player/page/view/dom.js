@@ -26,6 +26,12 @@ export const classes = flags =>
     .filter(name => flags[name])
     .join(' ')
 
+/**
+ * isModified reports whether Alt, Ctrl or Cmd is held down. Key handlers leave such combinations to the browser.
+ * @param {KeyboardEvent} event
+ */
+export const isModified = event => event.altKey || event.ctrlKey || event.metaKey
+
 /** @type {WeakMap<Node, Tag>} */
 const rendered = new WeakMap()
 
