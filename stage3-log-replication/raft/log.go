@@ -14,7 +14,8 @@ type Entry struct {
 	Index Index `json:"index"`
 	// Term is the term of the leader that created the entry.
 	Term Term `json:"term"`
-	// Command is the value that was passed to Propose. It's empty in the no-op with which a leader starts its term.
+	// Command is the value that was passed to Propose. In the no-op with which a leader starts its term, it must be nil
+	// rather than an empty slice.
 	Command json.RawMessage `json:"command,omitempty"`
 }
 

@@ -389,6 +389,13 @@ func (n *node) ready() raft.Ready {
 }
 
 func (n *node) save(rd raft.Ready) {
+	for _, e := range rd.Entries {
+		if e.Command != nil && len(e.Command) == 0 {
+			rule.New(n.t, "an entry without a command has a nil Command, because an empty one isn't valid JSON").
+				Fatalf("in %s's entry %d, Command is empty but not nil", n.options.ID, e.Index)
+		}
+	}
+
 	if rd.HardState != nil {
 		n.disk.hard = *rd.HardState
 	}

@@ -414,6 +414,11 @@ func requireAppended(must rule.T, n *node, after raft.Index, want ...raft.Config
 	entries := n.Entries(after)
 	got := configsIn(entries)
 	require.True(must, len(got) == len(entries), "n1 appended %v; it may only append configurations", entries)
+	for _, c := range got {
+		require.False(must, c.Next != nil && len(c.Next) == 0,
+			"n1 appended a configuration whose Next is empty but not nil;\n"+
+				"Next must be nil unless a change is in progress")
+	}
 	require.True(must, literals(got...) == literals(want...),
 		"n1 appended    %s\nit must append %s", literals(got...), literals(want...))
 

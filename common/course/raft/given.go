@@ -104,7 +104,8 @@ type Entry struct {
 	Index Index `json:"index"`
 	// Term is the term of the leader that created the entry.
 	Term Term `json:"term"`
-	// Command is the command that was passed to Propose. It is empty in a no-op entry (§8).
+	// Command is the command that was passed to Propose. In a no-op entry (§8), it must be nil rather than an empty
+	// slice.
 	Command json.RawMessage `json:"command,omitempty"`
 }
 

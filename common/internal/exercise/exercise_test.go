@@ -96,6 +96,35 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 	}
 }
 
+func TestExercise_SaysWhenEmptyMustBeNil(t *testing.T) {
+	w, err := stages.Open(".")
+	require.NoError(t, err)
+
+	for _, tt := range []struct {
+		stage                    int
+		name, right, wrong, test string
+	}{
+		{3, "becomeLeader", "appendCommand(nil)", "appendCommand([]byte{})", "TestLeader_StartsTermWithEmptyEntry"},
+		{7, "advanceChange", "c.Next}", "c.Next, Next: []Member{}}", "TestChange_LeaderTakesNextStep"},
+		{7, "configAt", "r.snapshot.Config", "Configuration{Next: []Member{}}", "TestConfiguration_LatestUpToIndex"},
+	} {
+		all, err := Load(w.Stages[tt.stage])
+		require.NoError(t, err)
+		e := all[Index(all, tt.name)]
+		solution, err := e.Solution()
+		require.NoError(t, err)
+		require.Contains(t, solution.Text(), tt.right)
+
+		src := "package raft\n" + strings.Replace(solution.Text(), tt.right, tt.wrong, 1)
+		b, err := NewBuild(e.Stage, Attempt{Exercise: e, Files: map[string][]byte{"mine/a/a.go": []byte(src)}})
+		require.NoError(t, err)
+		defer b.Close()
+
+		err = b.testOne(t.Context(), Test{Pkg: core, Name: tt.test}, quickTimeout)
+		assert.ErrorContains(t, err, "is empty but not nil", tt.name)
+	}
+}
+
 // explained returns the explanation that a reader would see, given a test binary's printed output, report and crash
 // log. The report is in the format of "go test -v", which test2json also accepts.
 func explained(t *testing.T, prints, report, crash string) string {
