@@ -201,15 +201,17 @@ func (s *session) nextSeq(ctx context.Context) (seq, done uint64, err *api.Error
 		return 0, 0, notSent(ctx, "too many writes are pending", "")
 	}
 
-	// An admitted write gets its number even if ctx has ended too, because only finish can free its place in the window.
+	// Return the number even if ctx has ended too, because the write now holds a place in the window, and the caller
+	// must free it by calling finish.
 	return w.seq, s.pending[0], nil
 }
 
 // admit gives sequence numbers to waiting writes until the window is full. The caller holds mu.
 //
-// It picks the writes at random. Under a lasting overload, the write that has waited longest is about to time out, so
-// if that one always went first, none would succeed. If the latest arrival went first, earlier ones could starve. We
-// don't use Client.Random here, because tests replace it with a fixed choice, which would bring back a fixed order.
+// It picks the writes at random. Under a lasting overload, the write that has waited longest is usually about to time
+// out, so if it always went first, hardly any write would succeed. If the latest arrival went first, earlier ones could
+// starve. We don't use Client.Random here, because tests replace it with a fixed choice, and the order would then no
+// longer be random.
 func (s *session) admit() {
 	for len(s.waiters) > 0 && !s.windowFull() {
 		w := s.waiters[rand.IntN(len(s.waiters))]

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -118,6 +119,8 @@ func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
 	})
 }
 
+// When writes wait for room in the window.
+
 func TestSession_BoundsWindowOfWrites(t *testing.T) {
 	rule.Is(t,
 		"new writes block if they would get too far ahead of a stuck write, and resume when it finishes")
@@ -156,8 +159,6 @@ func TestSession_BoundsWindowOfWrites(t *testing.T) {
 	})
 }
 
-// When writes wait for room in the window.
-
 func TestWindow_WaitingWriteGivesUp(t *testing.T) {
 	rule.Is(t, "a write that is waiting for room gives up at its deadline, and leaves the room to the other writes")
 
@@ -187,7 +188,9 @@ func TestWindow_AdmittedWriteKeepsItsNumber(t *testing.T) {
 		s.admit()
 		s.mu.Unlock()
 
-		require.NoError(t, (<-write).err)
+		got := <-write
+		require.NoError(t, got.err)
+		require.Equal(t, fmt.Sprint(window+1), got.value)
 	})
 }
 
@@ -206,7 +209,7 @@ func TestWindow_FillsAllFreePlaces(t *testing.T) {
 }
 
 func TestWindow_AdmitsInRandomOrder(t *testing.T) {
-	rule.Is(t, "a write's chance of getting a free place doesn't depend on how long it has waited")
+	rule.Is(t, "when more writes are waiting than the window has room for, both early and late ones get a share")
 
 	withFullWindow(t, func(t *testing.T, s *session) {
 		early := startWaiters(t.Context(), s, window)
@@ -487,7 +490,7 @@ func TestSession_LaterWriteExtendsRegistration(t *testing.T) {
 }
 
 func TestSession_HastyWriteDoesntShortenRegistration(t *testing.T) {
-	rule.Is(t, "a write with enough time gets a session, even if a write with too little joins its registration")
+	rule.Is(t, "a write with a short deadline doesn't shorten the registration that it shares with other writes")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		patient := async(func() (string, error) { return "", c.Put(within(t, 2*readTimeout), "k", "v") })
@@ -704,10 +707,11 @@ func startWaiters(ctx context.Context, s *session, count int) (writes []<-chan r
 	ctx = context.WithValue(ctx, startedKey{}, time.Now()) // as Client.begin does
 	for range count {
 		writes = append(writes, async(func() (string, error) {
-			if _, _, err := s.nextSeq(ctx); err != nil {
+			seq, _, err := s.nextSeq(ctx)
+			if err != nil {
 				return "", err
 			}
-			return "", nil
+			return fmt.Sprint(seq), nil
 		}))
 	}
 	synctest.Wait()
