@@ -52,6 +52,19 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 	})
 }
 
+func TestLab_LosesResponseAfterLongBreak(t *testing.T) {
+	rule.Is(t, "a write whose response is lost takes effect, even if the client's connection was idle for an hour")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "put a 1", "sleep 1h")
+
+		do(t, l, "cut client<n1", "append log x => error timeout", "heal")
+
+		require.Equal(t, "x", do(t, l, "get log"))
+	})
+}
+
 // Long tests that only run under "make soak".
 
 func TestSoak_RandomBytesDoNotDelayOthers(t *testing.T) {

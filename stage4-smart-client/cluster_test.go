@@ -71,6 +71,19 @@ func TestCluster_NeedsMajority(t *testing.T) {
 	})
 }
 
+func TestCluster_ResumesAfterLongPause(t *testing.T) {
+	rule.Is(t, "a node that has been paused for minutes, while its peers kept dialing it, catches up when it's resumed")
+
+	synctest.Test(t, func(t *testing.T) {
+		l := labtest.Start(t, lab.Options{Stage: stage, Machine: labtest.Machine(t, run), Nodes: 3})
+		do(t, l, "pause n1", "lead n2", "put x 1")
+
+		do(t, l, "sleep 5m", "resume n1") // long enough for more dials than the connections that a node keeps
+
+		do(t, l, "wait get x @n1 => 1")
+	})
+}
+
 func TestClient_WorksWithSlowCluster(t *testing.T) {
 	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
 		"append is applied once")

@@ -12,7 +12,7 @@ const (
 	// TooLarge means that a key, value or line exceeds its size limit. If it was the line, the server also closes the
 	// connection.
 	TooLarge = "too_large"
-	// Unavailable means that the server has too many clients, or that this connection was idle or too slow.
+	// Unavailable means that the server has too many clients, or that this connection was too slow.
 	Unavailable = "unavailable"
 )
 

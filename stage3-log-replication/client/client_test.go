@@ -18,7 +18,6 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
-	"raftworkbook/common/node/limits"
 	"raftworkbook/stage3-log-replication/api"
 )
 
@@ -545,21 +544,6 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 			synctest.Wait() // let the client notice that the connection has closed
 			c.listen()
 		}
-	})
-}
-
-func TestClient_ReconnectsAfterIdleTimeout(t *testing.T) {
-	rule.Is(t, "after the server closes an idle connection, the next call reconnects and succeeds")
-
-	withServer(t, func(t *testing.T, c *testClient) {
-		defer startServer(t, c.listener)()
-		for range 2 { // idle for longer than the client's timeouts, but not the server's idle timeout
-			require.NoError(t, c.Put(t.Context(), "k", "v"))
-			time.Sleep(2 * time.Minute)
-		}
-
-		time.Sleep(limits.IdleTimeout + time.Minute) // the server has closed the connection
-		require.NoError(t, c.Put(t.Context(), "k", "v"))
 	})
 }
 

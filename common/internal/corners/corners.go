@@ -236,7 +236,10 @@ func Problems(w stages.Workbook) ([]string, error) {
 
 // retired lists the tests that each stage drops on purpose.
 var retired = map[int][]string{
-	2: {"TestServeRequests_ReturnsWhyItEnds"}, // only for an exercise; the TestConn tests check the same rules
+	2: {
+		"TestServeRequests_ReturnsWhyItEnds",  // only for an exercise; the TestConn tests check the same rules
+		"TestLab_LosesResponseAfterLongBreak", // chapter 1's first experiment, at a reader's pace
+	},
 	3: {
 		// Only for stage 2's exercises.
 		"TestApply_AnswersOnlyItsOwnClient", "TestApply_NeedsNoWaitingClient", "TestWrite_HoldsAndReleasesLock",
@@ -250,6 +253,7 @@ var retired = map[int][]string{
 		"TestLead_OnLeaderStartsNewTerm", "TestLead_TakesNextOwnTerm", "TestLead_TermMustExceedDeadLeaders",
 		"TestSim_SafeFailoverKeepsAllProperties", "TestSim_UnsafeFailoverLosesWrites", "TestTick_FollowerDoesNothing",
 		"TestFailover_RefusedReadIsExplained", "TestFailover_WrongLeaderGetsNoAdvice",
+		"TestCluster_ResumesAfterLongPause", // slow, and checks the in-memory lab, so one stage is enough
 	},
 	6: { // the leader now sends entries while it saves them
 		"TestLeader_SendsEntriesAfterItsOwnSync", "TestReady_LeaderSavesEntriesBeforeSending",

@@ -65,7 +65,12 @@ type listener struct {
 	process *process
 }
 
-func (l listener) Accept() (net.Conn, error) { return l.process.adopt(l.Listener.Accept()) }
+// Accept doesn't return while the process is paused, so further connections wait in the backlog, as they do with TCP.
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.process.adopt(l.Listener.Accept())
+	l.process.awaitResume()
+	return c, err
+}
 
 // A conn is a connection that blocks while its process is paused.
 type conn struct {

@@ -74,6 +74,31 @@ func TestPause_HoldsBackTicksAndMessages(t *testing.T) {
 	})
 }
 
+// A node that kept accepting its peers' dials would eventually close one of them while holding a mutex. Close waits for
+// Resume, and a goroutine that waits for the mutex stops virtual time, so the lab would hang.
+func TestPause_HoldsBackNewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, p, h := start(t, "n1", 0, io.Discard)
+		l, err := h.Listen("tcp", "node")
+		require.NoError(t, err)
+		accepted := make(chan error, 1)
+		go func() {
+			_, err := l.Accept()
+			accepted <- err
+		}()
+		synctest.Wait() // a node is usually waiting in Accept when it's paused
+		require.NoError(t, p.Pause())
+
+		_, err = m.Dial(t.Context(), "tcp", "node")
+		require.NoError(t, err, "as with TCP, the connection waits in the backlog")
+		time.Sleep(time.Hour)
+		require.Empty(t, accepted)
+
+		require.NoError(t, p.Resume())
+		require.NoError(t, <-accepted)
+	})
+}
+
 func TestKill_LeavesProgramNoWayToAct(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// IdleTimeout limits how long a client may stay silent. It also cleans up after clients whose machines have lost
-	// power.
-	IdleTimeout = 5 * time.Minute
 	// LineTimeout is how long a node waits for the rest of a line.
 	LineTimeout = 10 * time.Second
 	// LingerTimeout is how long a node that is closing a connection waits for the client to close its end.
 	LingerTimeout = 500 * time.Millisecond
 )
 
-// ErrTooSlow is returned by [Conn.Read] when IdleTimeout or LineTimeout expires.
-var ErrTooSlow = fmt.Errorf("the connection was idle for %s, or a line was left unfinished for %s",
-	IdleTimeout, LineTimeout)
+// ErrTooSlow is returned by [Conn.Read] when LineTimeout expires.
+var ErrTooSlow = fmt.Errorf("a line was left unfinished for %s", LineTimeout)
 
 var newline = []byte("\n")
 
-// A Conn is a client connection on which every request line gets one response line. All reads and writes have timeouts.
-// One goroutine may read while another writes.
+// A Conn is a client connection on which every request line gets one response line. One goroutine may read while
+// another writes.
+//
+// Unfinished lines and blocked writes time out, but an idle connection doesn't, because it does no harm. A [Listener]
+// that needs room evicts the client that has been idle longest. If a client's machine has lost power, TCP keepalive
+// breaks the connection: net.Listen turns it on for every connection that it accepts, whether or not TLS runs on top.
 type Conn struct {
 	conn     net.Conn
 	writer   DeadlineWriter
@@ -47,7 +47,7 @@ func newConn(l *Listener, conn net.Conn) *Conn {
 	return &Conn{conn: conn, writer: DeadlineWriter{Conn: conn}, listener: l, answeredAt: time.Now()}
 }
 
-// Read waits up to IdleTimeout for a line to begin. The rest of the line must arrive within LineTimeout; otherwise a
+// Read waits as long as it takes for a line to begin. The rest of the line must arrive within LineTimeout; otherwise a
 // client could hold on to its connection by sending an occasional byte.
 func (c *Conn) Read(b []byte) (int, error) {
 	c.deadline.Move(c.conn.SetReadDeadline, c.readDeadline())
@@ -64,7 +64,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 func (c *Conn) readDeadline() time.Time {
 	if !c.inLine { // no lock needed: only the reading goroutine modifies inLine
-		return time.Now().Add(IdleTimeout)
+		return time.Time{}
 	}
 	if c.lineDeadline.IsZero() {
 		c.lineDeadline = time.Now().Add(LineTimeout)

@@ -39,6 +39,34 @@ func TestConn_GivesEachLineItsOwnTime(t *testing.T) {
 	})
 }
 
+func TestConn_DropsDeadlineOnceLineIsComplete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNode(t).connect()
+		c.send("half a")
+		c.send(" line\n")
+
+		time.AfterFunc(24*time.Hour, func() { io.WriteString(c, "next\n") })
+		_, err := c.server.Read(make([]byte, 1))
+		require.NoError(t, err)
+	})
+}
+
+func TestDeadline_SetsOnlyChanges(t *testing.T) {
+	var none time.Time
+	now := time.Now()
+	later := now.Add(deadlinePrecision)
+
+	var d Deadline
+	var got []time.Time
+	for _, to := range []time.Time{none, now, now.Add(deadlinePrecision / 2), later, none, none} {
+		d.Move(func(at time.Time) error {
+			got = append(got, at)
+			return nil
+		}, to)
+	}
+	require.Equal(t, []time.Time{now, later, none}, got)
+}
+
 func TestConn_FailedWriteEndsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newNode(t).connect()

@@ -58,9 +58,10 @@ const deadlinePrecision = 10 * time.Millisecond
 // cost 3% of a node's CPU time.
 type Deadline struct{ at time.Time }
 
-// Move calls set with the new deadline, unless it is within deadlinePrecision of the current one.
+// Move calls set with the new deadline, unless it is within deadlinePrecision of the current one. As in package net,
+// the zero time means no deadline, which is what a Deadline starts with.
 func (d *Deadline) Move(set func(time.Time) error, to time.Time) {
-	if d.at.IsZero() || to.Sub(d.at).Abs() >= deadlinePrecision {
+	if to.Sub(d.at).Abs() >= deadlinePrecision {
 		d.at = to
 		set(to)
 	}
