@@ -3,6 +3,7 @@ package lab
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -332,6 +333,49 @@ func TestProgram_IgnoresOtherClusterInEnvironment(t *testing.T) {
 
 	l := startProcesses(t, Options{Stage: 4})
 	run(t, l, "run servers => "+l.ports.addr(1), `run cluster => ""`)
+}
+
+func TestProgram_PrintsStepsBeforeUsualAnswer(t *testing.T) {
+	const first, second = "    0 ms  to   n1: get\n", " 1000 ms  from n1: not_leader, ask 127.0.0.1:1\n"
+
+	for _, command := range []string{"fail timeout: too late", "fall", "refuse", "say absent", "nothing"} {
+		synctest.Test(t, func(t *testing.T) {
+			var out slowBuffer
+			l, err := Start(t.Context(), inMemory(t, Options{Stage: 4, Out: &out}))
+			require.NoError(t, err)
+			defer l.Close()
+			want := answer(t, l, "run "+command)
+			early := make(chan string, 1)
+			time.AfterFunc(time.Second/2, func() { early <- out.String() })
+
+			require.Equal(t, want, answer(t, l, "run steps -v "+command))
+
+			require.Equal(t, first+second, out.String(), "every step must be printed before the answer")
+			require.Equal(t, first, <-early, "a step must be printed when it happens")
+		})
+	}
+}
+
+func TestProgram_FailsSceneDespiteSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, err := Start(t.Context(), inMemory(t, Options{Stage: 4}))
+		require.NoError(t, err)
+		defer l.Close()
+
+		err = l.Scene(t.Context(), strings.NewReader("run steps -v fail timeout: too late\n"), io.Discard)
+		require.ErrorContains(t, err, "error timeout: too late")
+
+		const value = "1 ms  to 127.0.0.1:1"
+		require.Equal(t, value, answer(t, l, "run say "+grammar.Quote(value)), "without -v, nothing is a step")
+	})
+}
+
+// A slowBuffer takes a moment for each write, like a busy terminal.
+type slowBuffer struct{ lockedBuffer }
+
+func (b *slowBuffer) Write(p []byte) (int, error) {
+	time.Sleep(10 * time.Millisecond)
+	return b.lockedBuffer.Write(p)
 }
 
 func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {

@@ -628,6 +628,16 @@ func fakeCommand(h *host.Host, name string, args []string) int {
 	case "fail":
 		fmt.Fprintf(h.Stderr, "%s\nmore\n", strings.Join(args, " "))
 		return 2
+	case "steps": // print two steps, a second apart, and then behave like the command in args
+		server, _, _ := strings.Cut(h.Getenv(serversEnv), ",")
+		fmt.Fprintf(h.Stderr, "    0 ms  to   %s: get\n 1000 ms  from %[1]s: not_leader, ", server)
+		time.Sleep(time.Second)
+		fmt.Fprintln(h.Stderr, "ask 127.0.0.1:1")
+		return fakeCommand(h, args[1], args[2:])
+	case "refuse":
+		fmt.Fprintln(h.Stderr, "not swapped")
+		fmt.Fprintln(h.Stdout, "old")
+		return int(cli.No)
 	case "fall":
 		return 5
 	case "hang": // start a child process and wait for it

@@ -17,7 +17,7 @@ const (
 	maxUnread      = 1024
 	maxUnreadBytes = 4 << 20
 
-	// lastOutputTimeout limits how long close waits for buffered output to be written.
+	// lastOutputTimeout limits how long flush and close wait for buffered output to be written.
 	lastOutputTimeout = time.Second
 )
 
@@ -77,6 +77,13 @@ func (o *output) print(lines ...string) {
 	}
 	o.unread.Add(int64(len(message)))
 	o.messages <- message
+}
+
+// flush returns once everything is written, or after lastOutputTimeout.
+func (o *output) flush() {
+	for began := time.Now(); o.unread.Load() > 0 && time.Since(began) < lastOutputTimeout; {
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // close returns once everything is written, or after lastOutputTimeout. Later lines are dropped.

@@ -39,6 +39,9 @@ type Client struct {
 	// MaxStaleness is the maximum staleness that reads accept, rounded down to milliseconds. 0 asks for linearizable
 	// reads, which only the leader can answer. Set it before the first call.
 	MaxStaleness time.Duration
+	// Tracef, if set, is given a line for each step of a call, such as a request being sent or a hedge delay running
+	// out. It must be safe for concurrent use, return quickly, and not use the client. Set it before the first call.
+	Tracef func(format string, args ...any)
 
 	lastID atomic.Uint64 // the ID of the latest request; no two requests get the same ID
 
@@ -209,14 +212,19 @@ func (n *node) sendOnce(ctx context.Context, r api.Request) (api.Response, *api.
 	r.Concurrent = true           // calls share the connection, so a slow one must not hold up the others
 	conn, dialErr := n.slot.Get(ctx)
 	if dialErr != nil {
-		return api.Response{}, n.unreachable(dialErr)
+		err := n.unreachable(dialErr)
+		n.traceResult(ctx, api.Response{}, err)
+		return api.Response{}, err
 	}
 
 	// Give the server a slightly shorter timeout, so that its error arrives before ctx expires.
 	deadline, _ := ctx.Deadline()
 	left := max(time.Until(deadline), 0)
 	r.TimeoutMS = uint64(left.Milliseconds()) * 9 / 10
-	return conn.roundTrip(ctx, r)
+
+	resp, err := conn.roundTrip(ctx, r, func() { n.traceSent(r) })
+	n.traceResult(ctx, resp, err)
+	return resp, err
 }
 
 // validate rejects requests that every server would reject. It also rejects invalid UTF-8, which the JSON encoder would

@@ -52,6 +52,7 @@ type pendingRequest struct {
 	line     []byte
 	response chan api.Response // buffered, so that readLoop never blocks on it
 	sent     bool              // whether any of it may have reached the server; guarded by conn.mu
+	onSent   func()            // called when sent is set; may be nil
 }
 
 // newConn takes ownership of c and starts the reader and writer goroutines.
@@ -85,14 +86,15 @@ func (c *conn) alive() bool {
 	return c.err == nil
 }
 
-// roundTrip sends a request and waits until the response arrives, ctx is done, or the connection closes.
-func (c *conn) roundTrip(ctx context.Context, r api.Request) (api.Response, *api.Error) {
+// roundTrip sends a request and waits until the response arrives, ctx is done, or the connection closes. If the
+// request gets as far as being written, onSent is called first.
+func (c *conn) roundTrip(ctx context.Context, r api.Request, onSent func()) (api.Response, *api.Error) {
 	line, err := encode(r)
 	if err != nil {
 		return api.Response{}, err
 	}
 
-	p := &pendingRequest{id: r.ID, op: r.Op, line: line, response: make(chan api.Response, 1)}
+	p := &pendingRequest{id: r.ID, op: r.Op, line: line, response: make(chan api.Response, 1), onSent: onSent}
 	c.add(p)
 	select {
 	case c.queue <- p:
@@ -204,6 +206,9 @@ func (c *conn) markSent(p *pendingRequest) bool {
 
 	p.sent = true
 	c.markUnanswered()
+	if p.onSent != nil {
+		p.onSent() // while mu is held, so that roundTrip can't have returned yet
+	}
 	return true
 }
 

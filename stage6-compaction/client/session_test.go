@@ -194,6 +194,36 @@ func TestWindow_AdmittedWriteKeepsItsNumber(t *testing.T) {
 	})
 }
 
+func TestWindow_CanceledWriteFreesItsPlace(t *testing.T) {
+	rule.Is(t, "a write that is canceled just as it gets its number frees its place in the window")
+
+	withCluster(t, []handler{acceptAll}, func(t *testing.T, c *fakeCluster) {
+		require.NoError(t, c.Put(t.Context(), "k", "v")) // opens the session
+		ctx, end := c.begin(t.Context())
+		end() // Do would refuse this context, so call write, as if it had ended a moment later
+
+		_, err := c.write(ctx, api.Request{Op: api.Delete, Key: "k"})
+
+		requireError(t, api.Unavailable, err)
+		require.EqualValues(t, 2, c.session.last, "the write must have been given a number")
+		require.Empty(t, c.session.pending, "a write that stays pending holds the window back forever")
+	})
+}
+
+func TestWindow_ExpiredSessionAdmitsWaitingWrites(t *testing.T) {
+	rule.Is(t, "writes that are waiting for room when their session expires are still admitted, so that they can "+
+		"move on to a new session")
+
+	withFullWindow(t, func(t *testing.T, s *session) {
+		writes := startWaiters(within(t, time.Minute), s, window)
+
+		s.expired.Store(true)
+		finishRange(s, 1, window)
+
+		require.Equal(t, window, countReturned(writes))
+	})
+}
+
 func TestWindow_FillsAllFreePlaces(t *testing.T) {
 	rule.Is(t, "when the window slides by many places, a waiting write is admitted for each of them")
 

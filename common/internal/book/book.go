@@ -16,6 +16,7 @@
 // HTML comments before a block, which readers don't see, change how it's checked:
 //
 //	<!-- book: varies /REGEXP/: WHY -->   the groups (or the whole match) may differ; not for an experiment's result
+//	<!-- book: optional /REGEXP/: WHY --> lines that match may be missing, or appear any number of times
 //	<!-- book: any order: WHY -->         each command's output lines may come in any order
 //	<!-- book: keeps running: WHY -->     each command runs in its own terminal until the section ends
 //	<!-- book: ctrl-c /REGEXP/: WHY -->   stops the running commands that match

@@ -37,10 +37,14 @@ var volatile = regexp.MustCompile(strings.Join([]string{
 	host.StampPattern,            // times in a node's log
 }, "|"))
 
-// normalize joins lines of output into one string, replacing everything that may vary with "~".
+// normalize joins lines of output into one string, replacing everything that may vary with "~". It leaves out the
+// optional lines.
 func (b block) normalize(lines []string) string {
 	var masked []string
 	for _, line := range lines {
+		if b.optional != nil && b.optional.MatchString(line) {
+			continue
+		}
 		for _, varies := range b.varies {
 			line = mask(line, varies)
 		}

@@ -59,6 +59,7 @@ type block struct {
 	anyOrder     bool
 	plain        bool
 	varies       []*regexp.Regexp
+	optional     *regexp.Regexp // matches the lines to ignore; may be nil
 }
 
 func (b block) isEmpty() bool {
@@ -111,9 +112,10 @@ func (p *parser) endSection() {
 }
 
 var (
-	comment    = regexp.MustCompile(`^<!-- book: (not run|keeps running|any order|plain|(varies|ctrl-c) /(.+)/): .+ -->$`)
+	comment    = regexp.MustCompile(`^<!-- book: (not run|keeps running|any order|plain|(varies|optional|ctrl-c) /(.+)/): .+ -->$`)
 	errComment = errors.New(
-		`expected "not run", "keeps running", "any order", "plain", "varies /…/" or "ctrl-c /…/", followed by a reason`)
+		`expected "not run", "keeps running", "any order", "plain", or "varies", "optional" or "ctrl-c" with a /…/, ` +
+			`followed by a reason`)
 )
 
 func (p *parser) parseComment(line string) error {
@@ -137,6 +139,8 @@ func (p *parser) parseComment(line string) error {
 		p.next.plain = true
 	case "varies":
 		p.next.varies = append(p.next.varies, expression)
+	case "optional":
+		p.next.optional = expression
 	case "ctrl-c":
 		p.section = append(p.section, pageStep{action: stopServers, servers: expression})
 	}

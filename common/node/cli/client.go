@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"slices"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -36,12 +39,16 @@ type Client struct {
 	Servers []string // at least one; set by Parse
 	JSON    bool     // whether to print responses as JSON
 
+	// Tracef prints a step of the call on standard error. It's safe for concurrent use, and nil without -v.
+	Tracef func(format string, args ...any)
+
 	// Parse sets these if IdentityFlags has been called.
 	Cluster     string            // the required cluster ID; empty to accept any cluster
 	Credentials *auth.Credentials // nil without TLS
 
 	servers  string
 	timeout  time.Duration
+	verbose  bool
 	tlsFlags *auth.Credentials // not loaded yet; nil without IdentityFlags
 }
 
@@ -71,10 +78,28 @@ func (c *Client) IdentityFlags() {
 	c.tlsFlags = auth.Flags(c.Flags)
 }
 
-// Parse calls [Call.Parse], sets Servers, and loads the Credentials.
+// VerboseFlag declares -v.
+func (c *Client) VerboseFlag() {
+	c.Flags.BoolVar(&c.verbose, "v", false, "show each step of the call on standard error")
+}
+
+// StepLine matches a whole line that [Client.Tracef] has printed. Every step mentions a server's address.
+var StepLine = regexp.MustCompile(`(?m)^ *\d+ ms  .*:\d+.*\n`)
+
+// Parse calls [Call.Parse], sets Servers and Tracef, and loads the Credentials.
 func (c *Client) Parse() (err error) {
 	if err := c.Call.Parse(); err != nil {
 		return err
+	}
+
+	if c.verbose {
+		var mu sync.Mutex // keeps the lines apart, and their times in order
+		began := time.Now()
+		c.Tracef = func(format string, args ...any) {
+			mu.Lock()
+			defer mu.Unlock()
+			c.Notef("%5d ms  %s", time.Since(began).Milliseconds(), fmt.Sprintf(format, args...))
+		}
 	}
 
 	c.Servers, err = members.ParseAddresses(c.servers)

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"errors"
+
+	"raftworkbook/stage7-membership/api"
+)
+
+// traceSent reports that r is being written to n's connection. It leaves out keys and values, which may be secret.
+func (n *node) traceSent(ctx context.Context, r api.Request) {
+	switch tracef := n.client.Tracef; {
+	case tracef == nil, !inCall(ctx):
+	case r.Seq == 0:
+		tracef("to   %s: %s", n.addr, r.Op)
+	default:
+		tracef("to   %s: %s, sequence number %d", n.addr, r.Op, r.Seq)
+	}
+}
+
+// traceResult reports how an attempt that ran under ctx has ended. For a server's error it gives only the code, because
+// the message may quote a key.
+func (n *node) traceResult(ctx context.Context, resp api.Response, err *api.Error) {
+	responded := resp.ID != 0
+	switch tracef := n.client.Tracef; {
+	case tracef == nil, !inCall(ctx):
+	case err == nil:
+		tracef("from %s: ok", n.addr)
+	case responded && err.Leader != "":
+		tracef("from %s: %s, ask %s", n.addr, err.Code, err.Leader)
+	case responded:
+		tracef("from %s: %s", n.addr, err.Code)
+	case errors.Is(err, context.Cause(ctx)): // the end of the call has canceled the attempt
+		tracef("stopped waiting for %s", n.addr)
+	case err.Definite():
+		tracef("not sent to %s: %s", n.addr, reason(err))
+	default:
+		tracef("no response from %s: %s", n.addr, reason(err))
+	}
+}
+
+// inCall reports whether ctx belongs to a call. The request that fetchMembers sends in the background isn't a step of
+// any call, and may still be running when a command prints its result.
+func inCall(ctx context.Context) bool {
+	return ctx.Value(startedKey{}) != nil
+}
