@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/btree"
 	"github.com/stretchr/testify/require"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage0-kvserver/api"
@@ -73,7 +73,7 @@ func TestList_JumpsOverGroups(t *testing.T) {
 	// This tree files the key "trap" in the middle of the group "a/". Only a list that walks through the group finds it.
 	place := strings.NewReplacer("trap", "a/5").Replace
 	s := New()
-	s.values = btree.NewG(2, func(a, b entry) bool { return place(a.key) < place(b.key) })
+	s.values = btree.New(2, func(a, b entry) bool { return place(a.key) < place(b.key) })
 	for _, key := range []string{"a/1", "a/2", "a/3", "a/4", "trap", "a/6", "b"} {
 		s.Do(api.Request{Op: api.Put, Key: key, Value: new("")})
 	}

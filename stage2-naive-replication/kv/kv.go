@@ -6,7 +6,7 @@ package kv
 import (
 	"sync"
 
-	"github.com/google/btree"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"raftworkbook/stage2-naive-replication/api"
 )
@@ -14,7 +14,7 @@ import (
 // A Store maps keys to values. It's safe for concurrent use, and every request is atomic.
 type Store struct {
 	mu     sync.RWMutex
-	values *btree.BTreeG[entry]
+	values *btree.BTree[entry]
 }
 
 // An entry is a key-value pair.
@@ -22,8 +22,8 @@ type entry struct{ key, value string }
 
 // newTree returns an empty tree. The store uses a B-tree rather than a map because the tree keeps its keys in order, so
 // list can jump to a prefix and read one page without sorting every key.
-func newTree() *btree.BTreeG[entry] {
-	return btree.NewG(32, func(a, b entry) bool { return a.key < b.key })
+func newTree() *btree.BTree[entry] {
+	return btree.New(32, func(a, b entry) bool { return a.key < b.key })
 }
 
 // New returns an empty store.

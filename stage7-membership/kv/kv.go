@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/google/btree"
+	"k8s.io/utils/third_party/forked/golang/btree"
 
 	"raftworkbook/stage7-membership/api"
 )
@@ -15,7 +15,7 @@ import (
 // A Store maps keys to values. It's safe for concurrent use, and every request is atomic.
 type Store struct {
 	mu     sync.RWMutex
-	values *btree.BTreeG[entry]
+	values *btree.BTree[entry]
 
 	// sessions needs no lock, because only the goroutine that calls Apply uses it.
 	sessions *sessions
@@ -29,8 +29,8 @@ type entry struct{ key, value string }
 
 // newTree returns an empty tree. The store uses a B-tree rather than a map because the tree keeps its keys in order, so
 // list can jump to a prefix and read one page without sorting every key.
-func newTree() *btree.BTreeG[entry] {
-	return btree.NewG(32, func(a, b entry) bool { return a.key < b.key })
+func newTree() *btree.BTree[entry] {
+	return btree.New(32, func(a, b entry) bool { return a.key < b.key })
 }
 
 // New returns an empty store.
