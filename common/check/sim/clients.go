@@ -64,8 +64,10 @@ func (s *simulation) sendLastRequest() {
 		return
 	}
 
-	// Without a no-op, a leader needs a command of its own term to commit the rest of its log (§5.4.2).
-	needsCommand := !s.level.has(Quorum) && leader.state.LastTerm != leader.state.Term
+	// Without a no-op, a leader needs a command of its own term to commit the rest of its log (§5.4.2). The
+	// operator's leader may have been deposed, in which case it would only use up the extra commands.
+	stillLeads := leader.state.Role == core.Leader
+	needsCommand := !s.level.has(Quorum) && stillLeads && leader.state.LastTerm != leader.state.Term
 	switch {
 	case s.now < s.clients.retryAt:
 	case !s.clients.done:

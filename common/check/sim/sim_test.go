@@ -311,6 +311,39 @@ func TestSimulation_CoversAllEvents(t *testing.T) {
 	}
 }
 
+// Before the project's fifth step, a correct core has no no-op, so the clients send a limited number of commands in its
+// place. The operator's record of the leader outlasts that leader, and those commands must not be wasted on it.
+func TestClients_KeepCommandsForLeaderWithoutNoOp(t *testing.T) {
+	s := setup{algorithm: toy.Algorithm("has no no-op"), level: Repair}.newSimulation(1, false)
+	s.Batching = 0
+	s.startCluster()
+	s.clients.done = true
+	n := s.nodes[0]
+	s.operator.leader = n
+	runFor := func(d time.Duration) {
+		for end := s.now + d; s.now < end; {
+			s.runNextEvent()
+		}
+	}
+
+	s.input(n, func() { n.core.(*toy.Core).Term = 5 }) // as if a candidate had deposed it
+	runFor(time.Second)
+	require.NotEqual(t, core.Leader, n.state.Role)
+	require.Less(t, n.state.LastTerm, n.state.Term)
+	for range maxExtra {
+		s.sendLastRequest()
+	}
+
+	s.makeLeader(n)
+	runFor(time.Second)
+	require.Equal(t, core.Leader, n.state.Role)
+	require.Less(t, n.state.LastTerm, n.state.Term, "the core must not append a no-op")
+
+	s.sendLastRequest()
+	runFor(time.Second)
+	require.Equal(t, n.state.Term, n.state.LastTerm, "the new leader must get a command of its own term")
+}
+
 // A real event loop takes everything that has arrived before it asks for a Ready.
 func TestNode_TakesSeveralInputsBeforeReady(t *testing.T) {
 	s := safe(toy.Algorithm("")).newSimulation(1, true)

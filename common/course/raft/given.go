@@ -180,6 +180,9 @@ type RequestVote struct {
 }
 
 // RequestVoteReply is the reply to RequestVote. The voter's term is in Message.Term.
+//
+// A refusal that carries your current term may answer a request from an older term, because a voter always replies with
+// its own term. That voter may still grant your current request, so don't treat a refusal as final.
 type RequestVoteReply struct {
 	Granted bool `json:"granted"`
 }

@@ -339,7 +339,9 @@ func (c *Core) Lead(after uint64) {
 
 	c.Role = core.Leader
 	c.match = map[string]uint64{}
-	c.add(nil)
+	if c.bug != "has no no-op" {
+		c.add(nil)
+	}
 	c.replicate()
 }
 
