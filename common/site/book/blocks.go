@@ -73,7 +73,8 @@ func (c converter) origin(quote []string) *link {
 // A session is a block of commands.
 type session struct {
 	// Runs groups consecutive commands that are typed at the same prompt. Each group gets its own Copy button, because
-	// if "make run" and the lab's commands were pasted together, the shell would consume all of them.
+	// if "make run" and the lab's commands were pasted together, the shell would consume all of them. A
+	// command that starts a node also ends its group, because the node keeps running and needs its own terminal.
 	Runs  [][]checks.Command
 	Links []link
 	// Experiment is the JSON input for experiment.js. It's empty if the commands need a shell.
@@ -83,7 +84,7 @@ type session struct {
 func (c converter) placeCommands(n *ast.FencedCodeBlock, commands []checks.Command) error {
 	s := session{Experiment: c.page.experiment(n)}
 	for i, command := range commands {
-		if i == 0 || command.Prompt != commands[i-1].Prompt {
+		if i == 0 || command.Prompt != commands[i-1].Prompt || strings.Contains(commands[i-1].Typed, " node -") {
 			s.Runs = append(s.Runs, nil)
 		}
 		run := &s.Runs[len(s.Runs)-1]

@@ -3,6 +3,7 @@ package browser
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -108,6 +109,28 @@ func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
 	p.click(".book-run:nth-child(1) button")
 	p.click(".book-run:nth-child(2) button")
 	require.Equal(t, []string{"make run STAGE=4", "put x 1\nkill leader\nput x 2"}, eval[[]string](p, `copied`))
+}
+
+// A node keeps running, so anything that is pasted after its command would start when the reader presses Ctrl-C.
+func TestBook_CopiesEachNodesCommandSeparately(t *testing.T) {
+	startsNode := regexp.MustCompile(`(?m)^\S*kv\d? node `)
+	files := []string{"stage3-log-replication/README.md", "stage5-election/README.md", "common/docs/operations.md"}
+
+	for _, file := range files {
+		p := openSite(t, pageOf(file))
+		p.load(`window.copied = []; navigator.clipboard.writeText = async text => copied.push(text)
+			document.querySelectorAll('.book-run button').forEach(button => button.click())`)
+
+		nodes := 0
+		for _, text := range eval[[]string](p, `copied`) {
+			text = strings.ReplaceAll(text, "\\\n", "") // a backslash continues the command on the next line
+			if at := startsNode.FindStringIndex(text); at != nil {
+				nodes++
+				assert.NotContains(t, text[at[0]:], "\n", file)
+			}
+		}
+		assert.GreaterOrEqual(t, nodes, 3, file)
+	}
 }
 
 func TestBook_Figure10LabelsJointEntry(t *testing.T) {
