@@ -337,8 +337,9 @@ func TestProgram_IgnoresOtherClusterInEnvironment(t *testing.T) {
 
 func TestProgram_PrintsStepsBeforeUsualAnswer(t *testing.T) {
 	const first, second = "    0 ms  to   n1: get\n", " 1000 ms  from n1: not_leader, ask 127.0.0.1:1\n"
+	const likeStep = `say "    0 ms  to   127.0.0.1:1: get"`
 
-	for _, command := range []string{"fail timeout: too late", "fall", "refuse", "say absent", "nothing"} {
+	for _, command := range []string{"fail timeout: too late", "fall", "refuse", "say absent", "nothing", likeStep} {
 		synctest.Test(t, func(t *testing.T) {
 			var out slowBuffer
 			l, err := Start(t.Context(), inMemory(t, Options{Stage: 4, Out: &out}))
@@ -348,7 +349,7 @@ func TestProgram_PrintsStepsBeforeUsualAnswer(t *testing.T) {
 			early := make(chan string, 1)
 			time.AfterFunc(time.Second/2, func() { early <- out.String() })
 
-			require.Equal(t, want, answer(t, l, "run steps -v "+command))
+			require.Equal(t, want, answer(t, l, "run steps "+command))
 
 			require.Equal(t, first+second, out.String(), "every step must be printed before the answer")
 			require.Equal(t, first, <-early, "a step must be printed when it happens")
@@ -362,11 +363,8 @@ func TestProgram_FailsSceneDespiteSteps(t *testing.T) {
 		require.NoError(t, err)
 		defer l.Close()
 
-		err = l.Scene(t.Context(), strings.NewReader("run steps -v fail timeout: too late\n"), io.Discard)
+		err = l.Scene(t.Context(), strings.NewReader("run steps fail timeout: too late\n"), io.Discard)
 		require.ErrorContains(t, err, "error timeout: too late")
-
-		const value = "1 ms  to 127.0.0.1:1"
-		require.Equal(t, value, answer(t, l, "run say "+grammar.Quote(value)), "without -v, nothing is a step")
 	})
 }
 

@@ -630,10 +630,11 @@ func fakeCommand(h *host.Host, name string, args []string) int {
 		return 2
 	case "steps": // print two steps, a second apart, and then behave like the command in args
 		server, _, _ := strings.Cut(h.Getenv(serversEnv), ",")
-		fmt.Fprintf(h.Stderr, "    0 ms  to   %s: get\n 1000 ms  from %[1]s: not_leader, ", server)
+		mark := h.Getenv(cli.StepMarkEnv)
+		fmt.Fprintf(h.Stderr, "%s    0 ms  to   %s: get\n%[1]s 1000 ms  from %[2]s: not_leader, ", mark, server)
 		time.Sleep(time.Second)
 		fmt.Fprintln(h.Stderr, "ask 127.0.0.1:1")
-		return fakeCommand(h, args[1], args[2:])
+		return fakeCommand(h, args[0], args[1:])
 	case "refuse":
 		fmt.Fprintln(h.Stderr, "not swapped")
 		fmt.Fprintln(h.Stdout, "old")

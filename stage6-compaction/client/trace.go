@@ -18,6 +18,13 @@ func (n *node) traceSent(r api.Request) {
 	}
 }
 
+// traceSilence reports that a hedge delay has run out without a response from n.
+func (n *node) traceSilence() {
+	if tracef := n.client.Tracef; tracef != nil {
+		tracef("still waiting for %s", n.addr)
+	}
+}
+
 // traceResult reports how an attempt that ran under ctx has ended. For a server's error it gives only the code, because
 // the message may quote a key.
 func (n *node) traceResult(ctx context.Context, resp api.Response, err *api.Error) {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -83,8 +82,9 @@ func (c *Client) VerboseFlag() {
 	c.Flags.BoolVar(&c.verbose, "v", false, "show each step of the call on standard error")
 }
 
-// StepLine matches a whole line that [Client.Tracef] has printed. Every step mentions a server's address.
-var StepLine = regexp.MustCompile(`(?m)^ *\d+ ms  .*:\d+.*\n`)
+// StepMarkEnv names an environment variable whose value is printed before each step. The lab reads both output streams
+// as one, and sets this to tell the steps from a stored value that looks like one.
+const StepMarkEnv = "RAFT_STEP_MARK"
 
 // Parse calls [Call.Parse], sets Servers and Tracef, and loads the Credentials.
 func (c *Client) Parse() (err error) {
@@ -98,7 +98,7 @@ func (c *Client) Parse() (err error) {
 		c.Tracef = func(format string, args ...any) {
 			mu.Lock()
 			defer mu.Unlock()
-			c.Notef("%5d ms  %s", time.Since(began).Milliseconds(), fmt.Sprintf(format, args...))
+			c.Notef("%s%5d ms  %s", c.Getenv(StepMarkEnv), time.Since(began).Milliseconds(), fmt.Sprintf(format, args...))
 		}
 	}
 
