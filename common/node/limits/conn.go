@@ -26,7 +26,8 @@ var newline = []byte("\n")
 // A Conn is a client connection on which every request line gets one response line. One goroutine may read while
 // another writes.
 //
-// Unfinished lines and blocked writes time out, but an idle connection doesn't, because it does no harm. A [Listener]
+// Unfinished lines and blocked writes time out, but an idle connection doesn't. It usually costs little, although any
+// responses that its client hasn't read stay in the kernel's send buffer, which can hold a few megabytes. A [Listener]
 // that needs room evicts the client that has been idle longest. If a client's machine has lost power, TCP keepalive
 // breaks the connection: net.Listen turns it on for every connection that it accepts, whether or not TLS runs on top.
 type Conn struct {

@@ -91,6 +91,27 @@ func TestPipeline_FullNodeTakesSomeRequestsOfEachClient(t *testing.T) {
 	})
 }
 
+func TestPipeline_IdleClientReleasesWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		c := n.connect()
+		p := newPipeline(c)
+
+		for range 2 { // the second pass checks that the connection still works, and that new workers expire too
+			p.Go(0, after(workerLifetime+time.Second, 2))
+			p.Go(0, after(0, 1))
+			c.expect("1")
+			synctest.Wait()
+			require.False(t, n.workers.TryAcquire(NodeSlots), "a worker is kept for reuse at first")
+
+			c.expect("2") // a job that outlasts workerLifetime still gets its response
+			synctest.Wait()
+			require.True(t, n.workers.TryAcquire(NodeSlots), "all workers have exited")
+			n.workers.Release(NodeSlots)
+		}
+	})
+}
+
 // counted is a large response that counts how many times it is encoded.
 type counted struct{ encoded *atomic.Int32 }
 
