@@ -223,6 +223,9 @@ func (d *Disk) isDir(name string) bool {
 	return err == nil
 }
 
+// IsSymlink always returns false, because a Disk has no symbolic links.
+func (d *Disk) IsSymlink(string) bool { return false }
+
 // Mkdir implements files.System, like the methods below.
 func (d *Disk) Mkdir(name string) error {
 	return d.do(Mkdir, name, nil, func() error {

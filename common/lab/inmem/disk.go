@@ -40,6 +40,8 @@ func (d disk) Lock(dir string) (io.Closer, error)     { return hold(d, d.machine
 func (d disk) Create(name string) (files.File, error) { return hold(d, d.machine.disk.Create, name) }
 func (d disk) Open(name string) (files.File, error)   { return hold(d, d.machine.disk.Open, name) }
 
+func (d disk) IsSymlink(name string) bool { return d.machine.disk.IsSymlink(name) }
+
 func (d disk) Mkdir(dir string) error {
 	return d.change(func() error { return d.machine.disk.Mkdir(dir) })
 }

@@ -107,7 +107,15 @@ func join(dir, name string) string {
 func LogPath(dir string) string { return join(dir, string(StageLog)) }
 
 // hasLog reports whether dir contains a stage's log. It returns an error if dir contains another program's log instead.
+//
+// It also rejects a log that is a symbolic link. Renaming a new log into place would replace the link, and leave its
+// target behind as a valid log that lacks all later writes.
 func hasLog(sys System, dir string) (bool, error) {
+	if sys.IsSymlink(LogPath(dir)) {
+		return false, fmt.Errorf("%s: the log must not be a symbolic link; "+
+			"put the real file back in its place, and link or move the whole directory instead", LogPath(dir))
+	}
+
 	found, err := exists(sys, LogPath(dir))
 	if err != nil || found {
 		return found, err

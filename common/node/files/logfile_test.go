@@ -112,6 +112,49 @@ func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 	}
 }
 
+func TestOpenLog_RejectsLinkedLog(t *testing.T) {
+	skipOnWindows(t, "on Windows, creating a symbolic link takes a privilege")
+	for _, target := range []string{"../moved", "../missing"} {
+		t.Chdir(t.TempDir())
+		require.NoError(t, os.WriteFile("moved", []byte("old"), 0o600))
+		require.NoError(t, os.Mkdir("d", 0o700))
+		require.NoError(t, os.Symlink(target, "d/raft.log"))
+		const want = "link or move the whole directory"
+
+		_, err := files.OpenLog(files.OS{}, "d", []byte("new"), "")
+		require.ErrorContains(t, err, want, target)
+		_, err = files.OpenExistingLog(files.OS{}, "d", "")
+		require.ErrorContains(t, err, want, target)
+
+		link, err := os.Readlink("d/raft.log")
+		require.NoError(t, err)
+		require.Equal(t, target, link)
+		text, err := os.ReadFile("moved")
+		require.NoError(t, err)
+		require.Equal(t, "old", string(text))
+	}
+}
+
+func TestReplace_AcceptsLinkedDirectoryButNotLinkedLog(t *testing.T) {
+	skipOnWindows(t, "on Windows, creating a symbolic link takes a privilege")
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Symlink(t.TempDir(), "d"))
+	l := openLog(t, files.OS{}, "d")
+	replace := func() error {
+		draft, err := l.NewDraft(files.TakenSnapshot, []byte("new"))
+		require.NoError(t, err)
+		return l.Replace(draft)
+	}
+
+	require.NoError(t, replace())
+	require.Equal(t, "new", readLog(t, l))
+
+	require.NoError(t, os.Rename("d/raft.log", "d/moved")) // while the log is open
+	require.NoError(t, os.Symlink("moved", "d/raft.log"))
+	require.ErrorIs(t, replace(), files.ErrReplaced)
+	require.True(t, files.OS{}.IsSymlink("d/raft.log"))
+}
+
 func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
 	skipOnWindows(t, "on Windows, an open file can't be deleted")
 	dir := t.TempDir()
@@ -119,5 +162,5 @@ func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
 	require.NoError(t, l.Sync())
 	require.NoError(t, os.RemoveAll(dir))
 	require.EqualError(t, l.Sync(), "the log was deleted, moved or replaced while the node was running "+
-		"(stat "+l.Path()+": no such file or directory); move it back, or give up")
+		"(lstat "+l.Path()+": no such file or directory); move it back, or give up")
 }
