@@ -20,7 +20,7 @@ func Hint(word string, valid []string, fallback string) string {
 	for _, resembles := range []func(name string) bool{ // try the strongest kind of match first
 		func(name string) bool { return name == word || name == synonyms[word] },
 		func(name string) bool { return len(word) >= 3 && strings.HasPrefix(name, word) },
-		func(name string) bool { return oneTypoApart(word, name) },
+		func(name string) bool { return !isOneLetter(name) && oneTypoApart(word, name) },
 	} {
 		matches := slices.DeleteFunc(slices.Clone(valid), func(name string) bool { return !resembles(name) })
 		if len(matches) > 0 {
@@ -29,6 +29,10 @@ func Hint(word string, valid []string, fallback string) string {
 	}
 	return fallback
 }
+
+// isOneLetter reports whether name is a single letter, apart from a flag's dashes. Being one typo away from such a name
+// means nothing, because every other character is.
+func isOneLetter(name string) bool { return len(strings.TrimLeft(name, "-")) == 1 }
 
 // oneTypoApart reports whether a and b differ by one wrong, extra or missing letter, or by swapping two adjacent
 // letters.
