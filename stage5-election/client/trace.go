@@ -26,9 +26,10 @@ func (n *node) traceSilence() {
 }
 
 // traceResult reports how an attempt that ran under ctx has ended. For a server's error it gives only the code, because
-// the message may quote a key.
+// the message may quote a key. The exception is an error with ID 0, whose message is about the whole connection.
 func (n *node) traceResult(ctx context.Context, resp api.Response, err *api.Error) {
 	responded := resp.ID != 0
+	var refusal *api.Error
 	switch tracef := n.client.Tracef; {
 	case tracef == nil:
 	case err == nil:
@@ -39,6 +40,8 @@ func (n *node) traceResult(ctx context.Context, resp api.Response, err *api.Erro
 		tracef("from %s: %s", n.addr, err.Code)
 	case errors.Is(err, context.Cause(ctx)): // the end of the call has canceled the attempt
 		tracef("stopped waiting for %s", n.addr)
+	case errors.As(err.Cause, &refusal): // an error with ID 0 has closed the connection
+		tracef("from %s: %s: %s", n.addr, refusal.Code, reason(refusal))
 	case err.Definite():
 		tracef("not sent to %s: %s", n.addr, reason(err))
 	default:

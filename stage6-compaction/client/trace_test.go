@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -57,6 +59,39 @@ func TestTrace_OmitsServersMessage(t *testing.T) {
 	})
 }
 
+func TestTrace_ShowsRefusalAsResponse(t *testing.T) {
+	rule.Is(t, "a trace shows an error with ID 0 as the server's response, along with its reason")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		server := c.dialPipe(api.MaxLine)
+		time.AfterFunc(time.Second, func() {
+			fmt.Fprintln(server, `{"id":0,"error":{"code":"unavailable","message":"too many clients; retry later"}}`)
+		})
+		steps := c.recordSteps()
+
+		_, err := c.Do(t.Context(), api.Request{Op: api.Status})
+
+		requireError(t, api.Unavailable, err)
+		require.Equal(t, []string{"0s to   n1: status", "1s from n1: unavailable: too many clients"}, *steps)
+	})
+}
+
+func TestTrace_NeverCallsQueuedRequestSent(t *testing.T) {
+	rule.Is(t, "a request isn't reported as sent if its call ends while it's still in the queue")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.dialPipe(1) // the server never reads, so the first request blocks the writer
+		steps := c.recordSteps()
+		c.Do(within(t, time.Second), api.Request{Op: api.Status})
+		*steps = nil
+
+		_, err := c.Do(within(t, time.Second), api.Request{Op: api.Status})
+
+		require.ErrorContains(t, err, "not sent")
+		require.Equal(t, []string{"2s stopped waiting for n1"}, *steps)
+	})
+}
+
 func TestTrace_NeverCallsUnsentRequestSent(t *testing.T) {
 	rule.Is(t, "a request isn't reported as sent if its connection closes before it can be written")
 
@@ -73,6 +108,14 @@ func TestTrace_NeverCallsUnsentRequestSent(t *testing.T) {
 		requireError(t, api.Unavailable, err)
 		require.False(t, sent)
 	})
+}
+
+// dialPipe makes the client connect to a pipe that buffers the given number of bytes, and returns the server's end.
+func (c *fakeCluster) dialPipe(buffer int) net.Conn {
+	here, there := memnet.Pipe(buffer)
+	c.t.Cleanup(func() { there.Close() })
+	c.Dial = func(context.Context, string, string) (net.Conn, error) { return here, nil }
+	return there
 }
 
 // recordSteps collects the client's trace. Each step begins with the time since the start of the test.
