@@ -302,14 +302,14 @@ func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 	rule.Is(t, "a node refuses to open another node's directory, and the owner can still use it afterwards")
 
 	disk := diskWithLog(t, logFile())
+	const remedy = "if this is n1's current log and n1 isn't running elsewhere, use -id n1 and the original -cluster; " +
+		"otherwise use another -data directory"
 
 	_, _, err := Open(disk, "n1", "c1", "n2")
-	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n2 of c1; "+
-		"use the -id and -cluster that it was created with, or another -data directory")
+	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n2 of c1; "+remedy)
 
 	_, _, err = Open(disk, "n1", "c2", "n1")
-	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n1 of c2; "+
-		"use the -id and -cluster that it was created with, or another -data directory")
+	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n1 of c2; "+remedy)
 
 	mustOpen(t, disk)
 }

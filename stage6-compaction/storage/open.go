@@ -99,7 +99,8 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 		return files.FormatError(w.file.Path(), h.Version, logVersion)
 	case h.Node != owner.Node || h.Cluster != owner.Cluster:
 		return fmt.Errorf("%s: the log belongs to node %s of cluster %s, not to %s of %s; "+
-			"use the -id and -cluster that it was created with, or another -data directory",
+			"if this is %[2]s's current log and %[2]s isn't running elsewhere, use -id %[2]s and the original -cluster; "+
+			"otherwise use another -data directory",
 			w.file.Path(), h.Node, h.Cluster, owner.Node, owner.Cluster)
 	}
 

@@ -102,7 +102,9 @@ func (w *WAL) readHeader(r *files.Reader, node string) error {
 	case h.Version != logVersion:
 		return files.FormatError(w.file.Path(), h.Version, logVersion)
 	case h.Node != node && node != anyNode:
-		return fmt.Errorf("%s: the log belongs to node %s, not to %s; use another -data directory",
+		return fmt.Errorf("%s: the log belongs to node %s, not to %s; "+
+			"if this is %[2]s's current log and %[2]s isn't running elsewhere, use -id %[2]s; "+
+			"otherwise use another -data directory",
 			w.file.Path(), h.Node, node)
 	}
 

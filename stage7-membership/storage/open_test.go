@@ -305,7 +305,8 @@ func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 	disk := diskWithLog(t, logFile())
 
 	_, _, err := Open(disk, "n1", "n2", "n2#1")
-	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1, not to n2; use another -data directory")
+	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1, not to n2; "+
+		"if this is n1's current log and n1 isn't running elsewhere, use -id n1; otherwise use another -data directory")
 
 	mustOpen(t, disk)
 }
