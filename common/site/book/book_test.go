@@ -78,7 +78,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"![x](../common/tool/a.png)", `src="../common/tool/a.png" alt="x">`},
 		{"![x](../common/docs/figures/a.svg)", `src="../common/docs/figures/a.svg" alt="x">`},
 		{"a\n\n![x](../common/docs/stills/a.png)\n\nb", "<p>a</p>\n<p>b</p>"},
-		{"## What's `new`?", `<h2 id="whats-new">`},
+		{"## What's `new`?", `<h2 id="whats-new" tabindex="-1">`},
 		{"`make read PAGE=puzzles/vote`", `<a href="../puzzles/vote.html">One vote</a>`},
 		{"`make read PAGE=stage1-a`", `<a href="../stage1-a/index.html">Stage 1: A</a>`},
 		{"`make diff STAGE=1`", `<a href="../stage1-a/CHANGES.html"><code>make diff STAGE=1</code></a>`},

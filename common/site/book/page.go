@@ -169,6 +169,7 @@ func (p *page) nameHeadings() {
 		seen[name]++
 
 		n.SetAttributeString("id", h.Anchor)
+		n.SetAttributeString("tabindex", "-1") // a link to it takes the focus along, so that the keys scroll the text
 		p.Headings = append(p.Headings, h)
 	}
 }

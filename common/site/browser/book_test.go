@@ -173,6 +173,18 @@ func TestBook_FigureTakesKeysOnlyWithFocus(t *testing.T) {
 	require.Equal(t, 2, eval[int](p, step))
 }
 
+func TestBook_KeysScrollTextAfterClickInContents(t *testing.T) {
+	p := openSite(t, chapter5)
+	p.click(`.book-contents > div [href="#elections"]`)
+	p.wait(`document.querySelector(':target')?.getBoundingClientRect().top < 100`)
+	require.Equal(t, "elections", eval[string](p, `document.activeElement.id`))
+
+	p.do(chromedp.KeyEvent(kb.ArrowDown))
+
+	p.wait(`document.querySelector(':target').getBoundingClientRect().top < 0`)
+	require.Equal(t, "none", eval[string](p, `getComputedStyle(document.activeElement).outlineStyle`))
+}
+
 func TestSearch_WorksByKeyboard(t *testing.T) {
 	p := openSite(t, "stage0-kvserver/index.html")
 
