@@ -2,9 +2,11 @@ package exercise
 
 import (
 	"bytes"
+	"maps"
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
@@ -25,6 +27,17 @@ func (a Attempt) IsBlank() bool {
 		}
 	}
 	return true
+}
+
+// Locate returns the file and line where the exercise's function begins, or "" and 1 if none of the files declares it.
+func (a Attempt) Locate() (file string, line int) {
+	for _, file := range slices.Sorted(maps.Keys(a.Files)) {
+		src := a.Files[file]
+		if match := source.DeclPattern(a.Decl).FindIndex(src); match != nil {
+			return file, 1 + bytes.Count(src[:match[0]], []byte("\n"))
+		}
+	}
+	return "", 1
 }
 
 // NewBuild returns stage s with the attempts swapped in. Nothing is compiled yet. The caller must close the build.

@@ -1,7 +1,6 @@
 package exercise
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -147,13 +146,4 @@ func docComment(function source.Place) string {
 func signature(function source.Place) string {
 	head, _, _ := strings.Cut(function.Text(), " {")
 	return head
-}
-
-// Line returns the number of the line in src where the exercise's function begins, or 1 if it isn't found.
-func (e Exercise) Line(src []byte) int {
-	match := regexp.MustCompile(`(?m)^func (\(.*?\) )?` + e.Name + `\b`).FindIndex(src)
-	if match == nil {
-		return 1
-	}
-	return 1 + bytes.Count(src[:match[0]], []byte("\n"))
 }

@@ -1,6 +1,7 @@
 package learn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -131,9 +132,10 @@ func (l *lesson) open(ctx context.Context, s courseStep) error {
 	l.enter(s, f)
 	a, err := f.attempt()
 	l.report(err)
+	file, line := a.Locate()
 	l.say("\n── Stage %d, %d of %d: %s (about %d minutes)\n",
 		s.stage.Number, s.index+1, len(s.folders), f.Name, f.Minutes)
-	l.say("%s\n\n%s:%d\n", wrap(f.Task), f.mainFile(), f.Line(a.Files[f.mainFile()]))
+	l.say("%s\n\n%s:%d\n", wrap(f.Task), cmp.Or(file, f.mainFile()), line)
 	l.say("%s\n%s", wrap(advice(f)), shortHelp)
 
 	if !a.IsBlank() {

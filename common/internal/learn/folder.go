@@ -46,7 +46,7 @@ type folder struct {
 	directory
 }
 
-// mainFile returns the path of the file that holds the exercise's function, relative to the workbook's root.
+// mainFile returns the path of the file in which the stub is created, relative to the workbook's root.
 func (f folder) mainFile() string {
 	return path.Join(f.dir, f.Name+".go")
 }
@@ -79,11 +79,16 @@ func (f folder) attempt() (exercise.Attempt, error) {
 	return a, nil
 }
 
-// createBlank creates the file with the function stub, unless it already exists.
+// createBlank creates the file with the function stub, unless it already exists or another file has the function.
 func (f folder) createBlank() error {
 	blank, err := f.Blank()
 	if err != nil {
 		return err
+	}
+
+	a, _ := f.attempt() // opening the exercise will show any error
+	if file, _ := a.Locate(); file != "" {
+		return nil
 	}
 	return f.create(f.Name+".go", blank)
 }

@@ -52,7 +52,7 @@ func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 		return Place{}, err
 	}
 
-	decl := declPattern(name)
+	decl := DeclPattern(name)
 	for _, file := range files {
 		p := Place{Path: path.Join(pkg, filepath.Base(file))}
 		if stages.IsTest(p.Path) {
@@ -78,7 +78,8 @@ func FindDecl(s stages.Stage, pkg, name string) (Place, error) {
 	return Place{}, fmt.Errorf("package %s doesn't contain %s", pkg, name)
 }
 
-func declPattern(name string) *regexp.Regexp {
+// DeclPattern returns a pattern that matches the start of a declaration. name is "Func", "Type" or "Type.Method".
+func DeclPattern(name string) *regexp.Regexp {
 	receiver, method, isMethod := strings.Cut(regexp.QuoteMeta(name), `\.`)
 	if isMethod {
 		return regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?` + receiver + `(?:\[.*?\])?\) ` + method + `\b`)
