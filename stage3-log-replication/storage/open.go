@@ -91,11 +91,10 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 		return r.Damaged("its header is damaged")
 	case h.Version != logVersion:
 		return files.FormatError(w.file.Path(), h.Version, logVersion)
-	case h.Node != owner.Node || h.Cluster != owner.Cluster:
-		return fmt.Errorf("%s: the log belongs to node %s of cluster %s, not to %s of %s; "+
-			"if this is %[2]s's current log and %[2]s isn't running elsewhere, use -id %[2]s and the original -cluster; "+
-			"otherwise use another -data directory",
-			w.file.Path(), h.Node, h.Cluster, owner.Node, owner.Cluster)
+	case h.Node != owner.Node:
+		return files.OwnerError(w.file.Path(), h.Node, owner.Node)
+	case h.Cluster != owner.Cluster:
+		return fmt.Errorf("%s: %w", w.file.Path(), files.ErrOtherMembers)
 	}
 	return nil
 }

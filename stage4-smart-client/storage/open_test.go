@@ -294,7 +294,8 @@ func TestOpen_RejectsOtherFormat(t *testing.T) {
 
 	_, _, err := open(disk)
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: the log uses format 99, but this program reads format %d; "+
-		"use the program that wrote it, or another -data directory", logVersion))
+		"use the program that wrote it; to start over with an empty store, stop all nodes, "+
+		"then give each a new -data directory (in the lab, use a new -dir)", logVersion))
 	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
 }
 
@@ -302,14 +303,15 @@ func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 	rule.Is(t, "a node refuses to open another node's directory, and the owner can still use it afterwards")
 
 	disk := diskWithLog(t, logFile())
-	const remedy = "if this is n1's current log and n1 isn't running elsewhere, use -id n1 and the original -cluster; " +
-		"otherwise use another -data directory"
 
 	_, _, err := Open(disk, "n1", "c1", "n2")
-	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n2 of c1; "+remedy)
+	require.ErrorContains(t, err, "n1/raft.log: the log belongs to node n1, not to n2; "+
+		"a node that has run must keep its own directory, so point -data at n2's, "+
+		"or use -id n1 if this is n1's current log and n1 isn't running; to start over with an empty store, stop all nodes")
 
 	_, _, err = Open(disk, "n1", "c2", "n1")
-	require.EqualError(t, err, "n1/raft.log: the log belongs to node n1 of cluster c1, not to n1 of c2; "+remedy)
+	require.ErrorContains(t, err, "n1/raft.log: the log belongs to a cluster with different members or addresses; "+
+		"use the original -cluster (in the lab, -nodes); to start over with an empty store, stop all nodes")
 
 	mustOpen(t, disk)
 }

@@ -295,7 +295,8 @@ func TestOpen_RejectsOtherFormat(t *testing.T) {
 
 	_, _, err := open(disk)
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: the log uses format 99, but this program reads format %d; "+
-		"use the program that wrote it, or another -data directory", logVersion))
+		"use the program that wrote it; to start over with an empty store, stop all nodes, "+
+		"then give each a new -data directory (in the lab, use a new -dir)", logVersion))
 	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
 }
 

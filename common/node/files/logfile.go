@@ -65,13 +65,20 @@ func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
 	return OpenLog(sys, dir, nil, advice)
 }
 
+// findOwnDir comes before any advice to create a directory, in which the node would start with an empty log.
+const findOwnDir = "if this node has run before, check -data and that its disk is mounted"
+
 // MakeDir creates a directory if it doesn't exist, and syncs the parent so that the directory survives a crash.
 func MakeDir(sys System, dir string) error {
 	existed, err := exists(sys, dir)
 	if err != nil {
 		return err
 	}
-	if err := sys.Mkdir(dir); err != nil {
+	err = sys.Mkdir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; %s; otherwise create the parent directory", err, findOwnDir)
+	}
+	if err != nil {
 		return err
 	}
 
@@ -90,7 +97,8 @@ func MakeDir(sys System, dir string) error {
 	}
 
 	sys.Remove(dir) // otherwise the next startup would find it and assume that it is durable
-	return fmt.Errorf("cannot durably create %s (%w); create that directory yourself and run sync", dir, err)
+	return fmt.Errorf("cannot durably create %s (%w); %s; otherwise create that directory yourself and run sync",
+		dir, err, findOwnDir)
 }
 
 // join is like filepath.Join, but lets the operating system resolve "..", which may follow a symbolic link. On Windows,
@@ -179,12 +187,13 @@ func (l *LogFile) Sync() error {
 	return l.CheckName()
 }
 
-// CheckName is like File.CheckName, but its error tells the operator what to do.
+// CheckName is like File.CheckName, but its error tells the operator what to do. A move to another file system makes a
+// copy, which may lack the latest writes, so only a rename can safely be undone.
 func (l *LogFile) CheckName() error {
 	err := l.File.CheckName()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrReplaced) {
 		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
-			"move it back, or %s", err, l.advice)
+			"if it was only renamed within the same file system, rename it back; otherwise %s", err, l.advice)
 	}
 	return err
 }

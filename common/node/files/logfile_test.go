@@ -91,6 +91,12 @@ func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
 	openLog(t, disk, "d")
 }
 
+func TestMakeDir_MissingParentMayBeUnmountedDisk(t *testing.T) {
+	err := files.MakeDir(memdisk.New(1), "disk/n1")
+	require.ErrorIs(t, err, os.ErrNotExist)
+	require.ErrorContains(t, err, "its disk is mounted; otherwise create the parent directory")
+}
+
 func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 	for log, writer := range map[string]string{
 		"wal":         "the etcd-raft engine",
@@ -102,7 +108,8 @@ func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 		want := dir + " contains a log written by " + writer +
-			"; use the program that wrote it, or another -data directory"
+			"; use the program that wrote it; to start over with an empty store, stop all nodes, " +
+			"then give each a new -data directory (in the lab, use a new -dir)"
 
 		_, err := files.OpenLog(files.OS{}, dir, nil, "")
 		require.EqualError(t, err, want)
@@ -162,5 +169,6 @@ func TestSync_FailsOnceLogIsDeleted(t *testing.T) {
 	require.NoError(t, l.Sync())
 	require.NoError(t, os.RemoveAll(dir))
 	require.EqualError(t, l.Sync(), "the log was deleted, moved or replaced while the node was running "+
-		"(lstat "+l.Path()+": no such file or directory); move it back, or give up")
+		"(lstat "+l.Path()+": no such file or directory); "+
+		"if it was only renamed within the same file system, rename it back; otherwise give up")
 }

@@ -34,24 +34,41 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 			continue
 		}
 
-		found, err := exists(sys, join(dir, string(writer.log)))
+		path := join(dir, string(writer.log))
+		found, err := exists(sys, path)
 		if err != nil {
 			return err
 		}
-		if found {
+		if found || sys.IsSymlink(path) { // a dangling link may lead to a disk that isn't mounted
 			return fmt.Errorf("%s contains a log written by %s; %s", dir, writer.name, otherProgram)
 		}
 	}
 	return nil
 }
 
-const otherProgram = "use the program that wrote it, or another -data directory"
+// startOver offers new directories only to a whole cluster. A single member that came back with an empty log could help
+// to elect a leader that lacks acknowledged writes.
+const startOver = "to start over with an empty store, stop all nodes, " +
+	"then give each a new -data directory (in the lab, use a new -dir)"
+
+const otherProgram = "use the program that wrote it; " + startOver
 
 // FormatError returns the error for a log whose format version this stage cannot read.
 func FormatError(path string, found, wanted int) error {
 	return fmt.Errorf("%s: the log uses format %d, but this program reads format %d; %s",
 		path, found, wanted, otherProgram)
 }
+
+// OwnerError returns the error for a node that was started on owner's log, in a cluster with fixed membership.
+func OwnerError(path, owner, node string) error {
+	return fmt.Errorf("%s: the log belongs to node %s, not to %s; a node that has run must keep its own directory, "+
+		"so point -data at %[3]s's, or use -id %[2]s if this is %[2]s's current log and %[2]s isn't running; %[4]s",
+		path, owner, node, startOver)
+}
+
+// ErrOtherMembers means that a node's member list differs from the one that its log was created with.
+var ErrOtherMembers = errors.New("the log belongs to a cluster with different members or addresses; " +
+	"use the original -cluster (in the lab, -nodes); " + startOver)
 
 // exists reports whether the named file or directory exists.
 func exists(sys System, name string) (bool, error) {

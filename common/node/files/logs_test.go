@@ -22,3 +22,12 @@ func TestCheckNoOtherLog_NamesTheWriter(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "raft.log"), nil, 0o600))
 	require.ErrorContains(t, files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog), "log written by a stage")
 }
+
+func TestCheckNoOtherLog_CountsDanglingLink(t *testing.T) {
+	skipOnWindows(t, "on Windows, creating a symbolic link takes a privilege")
+	for own, other := range map[files.Log]string{files.StageLog: "wal", files.EtcdRaftLog: "raft.log"} {
+		dir := t.TempDir()
+		require.NoError(t, os.Symlink("unmounted", filepath.Join(dir, other)))
+		require.ErrorContains(t, files.CheckNoOtherLog(files.OS{}, dir, own), "contains a log written by", other)
+	}
+}
