@@ -232,8 +232,9 @@ func (c copier) compare(ctx context.Context) error {
 	}
 
 	if keys := slices.Sorted(maps.Keys(different)); len(keys) > 0 {
-		return fmt.Errorf("the two sides differ in %d keys, such as %q; stop all writers, "+
-			"delete the keys that exist only in the destination, and copy again",
+		return fmt.Errorf("the two sides differ in %d keys, such as %q; "+
+			"stop all writers and save anything they wrote to the destination, or it will be lost; "+
+			"then delete the keys that exist only in the destination, and copy again",
 			len(keys), keys[:min(len(keys), maxNamed)])
 	}
 	c.notef("both sides have the same %d keys and values", seen)

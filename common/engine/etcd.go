@@ -137,16 +137,17 @@ var errUnknown = errors.New("the write may or may not be applied")
 
 // failure converts an etcd error into a protocol error.
 func failure(err error) *api.Error {
-	advice := "retry"
-	if errors.Is(err, rpctypes.ErrNoSpace) {
-		advice = "etcd's storage quota is exceeded: compact its history, defragment it, and disarm the alarm"
-	}
-
 	code := api.Unavailable
+	advice := "; retry"
 	if errors.Is(err, errUnknown) {
 		code = api.Timeout
+		advice = "" // without a session, a retry could apply the write twice
 	}
-	return api.Errorf(code, "etcd: %v; %s", err, advice)
+
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		advice = "; etcd's storage quota is exceeded: compact its history, defragment it, and disarm the alarm"
+	}
+	return api.Errorf(code, "etcd: %v%s", err, advice)
 }
 
 // execute runs a request against etcd. The response's Index is an etcd revision.

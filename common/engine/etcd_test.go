@@ -251,6 +251,15 @@ func TestEtcd_NoSpaceAfterAWriteIsUnknown(t *testing.T) {
 	require.Contains(t, told.Message, "compact")
 }
 
+// Without a session, a retry could apply the write twice.
+func TestEtcd_AdvisesRetryOnlyAfterDefiniteFailure(t *testing.T) {
+	require.Contains(t, failure(rpctypes.ErrNoLeader).Message, "retry")
+
+	told := failure(new(etcdCluster).outcome(t.Context(), transaction{}, rpctypes.ErrTimeout))
+	require.Equal(t, api.Timeout, told.Code)
+	require.Equal(t, "etcd: etcdserver: request timed out; the write may or may not be applied", told.Message)
+}
+
 // newCredentials returns node and client credentials issued by a new authority.
 func newCredentials(t *testing.T) (node, app *auth.Credentials) {
 	authority, err := auth.NewAuthority(t.TempDir())

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/members"
 )
 
@@ -31,8 +33,9 @@ type config struct {
 	credentials *auth.Credentials // for clients; nil without TLS
 	etcdTLS     etcdtls.TLSInfo
 
-	dial auth.DialFunc // connects to another node
-	logf func(format string, args ...any)
+	peers net.Listener  // accepts connections from other nodes
+	dial  auth.DialFunc // connects to another node
+	logf  func(format string, args ...any)
 }
 
 // member returns the named member, or the zero Member if there is none.
@@ -47,9 +50,14 @@ func (c config) owner() string { return fmt.Sprint(c.id, " of ", c.members) }
 
 // checkOwner returns an error unless found, the owner recorded in the log, matches this node.
 func (c config) checkOwner(found string) error {
-	if found != c.owner() {
-		return fmt.Errorf("%s belongs to %s, not to %s; use the -id and -cluster that it was created with, "+
-			"or another -data directory", c.data, found, c.owner())
+	id, _, _ := strings.Cut(found, " ")
+	switch {
+	case found == "": // every log is created with an owner
+		return fmt.Errorf("%s: the log is damaged, so acknowledged data may be lost; %s", c.data, lostLogAdvice)
+	case id != c.id:
+		return files.OwnerError(c.data, id, c.id)
+	case found != c.owner():
+		return fmt.Errorf("%s, created for %s: %w", c.data, found, files.ErrOtherMembers)
 	}
 	return nil
 }
@@ -133,7 +141,8 @@ func (c *config) completeRaft(flags *flag.FlagSet, cluster string) (err error) {
 		return fmt.Errorf("the TLS and etcd flags require -engine etcd; set it, or leave out %s", unused)
 	}
 	if c.data == "" {
-		return errors.New("-data is missing: the node needs a directory for its log")
+		return errors.New("-data is missing: the node needs a directory for its log; " +
+			"if it has run before, it must keep its own directory")
 	}
 	if c.election < tick || c.election%tick != 0 || c.heartbeat%tick != 0 {
 		return fmt.Errorf("-heartbeat and -election must be multiples of %v, such as 50ms and 300ms", tick)

@@ -66,6 +66,12 @@ func node(call *cli.Call) error {
 	defer clients.Close()
 
 	if c.engine == "etcd-raft" {
+		c.peers, err = p.ListenForPeers(c.peer)
+		if err != nil {
+			return err
+		}
+		defer c.peers.Close()
+
 		lock, err := lockData(c.data)
 		if err != nil {
 			return fmt.Errorf("%s cannot start: %w", c.id, err)
@@ -87,9 +93,9 @@ func node(call *cli.Call) error {
 }
 
 // lockData creates a data directory and locks it until the returned Closer is closed. It fails if the directory is in
-// use by another process or contains another program's log.
+// use by another process or contains another program's log, or if its parent is missing.
 func lockData(dir string) (io.Closer, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := files.MakeDir(files.OS{}, dir); err != nil {
 		return nil, err
 	}
 	if err := files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog); err != nil {

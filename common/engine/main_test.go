@@ -3,28 +3,47 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/node/cli"
+	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/host"
 )
 
 // run runs a command in this process with empty standard input, and returns its exit code and standard error. It fails
 // the test if standard output contains anything but a node's "listening" line.
 func run(t *testing.T, args ...string) (code cli.Exit, notes string) {
-	var stdout, stderr strings.Builder
+	var stdout strings.Builder
+	var stderr capturedLog
 	h := host.OS()
 	h.Stdin = strings.NewReader("")
 	h.Stdout = &stdout
 	h.Stderr = &stderr
+	h.Log = func() host.Log { return &stderr }
 
 	code = cli.Exit(program.Run(h, args))
 	require.Regexp(t, `^(n\d listening on \S+\n)?$`, stdout.String())
-	return code, stderr.String()
+	return code, stderr.text.String()
 }
+
+// A capturedLog keeps what a command's goroutines write to it.
+type capturedLog struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *capturedLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (*capturedLog) Flush() {}
 
 func TestNode_MistakesAreNamed(t *testing.T) {
 	for args, want := range map[string]string{
@@ -48,31 +67,110 @@ func TestNode_MistakesAreNamed(t *testing.T) {
 	}
 }
 
+// startAndStop runs an etcd-raft node on dir. If the node starts, it exits immediately.
+func startAndStop(t *testing.T, dir string, flags ...string) (code cli.Exit, notes string) {
+	args := []string{"node", "-engine", "etcd-raft", "-data", dir, "-cluster", "n1,n2",
+		"-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0", "-exit-on-stdin-close"}
+	return run(t, append(args, flags...)...)
+}
+
+func requireStart(t *testing.T, dir string) (notes string) {
+	t.Helper()
+	code, notes := startAndStop(t, dir)
+	require.Equal(t, cli.Done, code, notes)
+	return notes
+}
+
+func requireRefusal(t *testing.T, why, dir string, flags ...string) (notes string) {
+	t.Helper()
+	code, notes := startAndStop(t, dir, flags...)
+	require.Equal(t, cli.Failed, code)
+	require.Contains(t, notes, why)
+	return notes
+}
+
 func TestNode_UsesOnlyItsOwnData(t *testing.T) {
-	start := func(dir string, flags ...string) (cli.Exit, string) {
-		args := []string{"node", "-engine", "etcd-raft", "-data", dir, "-cluster", "n1,n2",
-			"-listen", "127.0.0.1:0", "-peer", "127.0.0.1:0", "-exit-on-stdin-close"}
-		return run(t, append(args, flags...)...)
-	}
-	requireRefusal := func(why, dir string, flags ...string) {
-		t.Helper()
-		code, notes := start(dir, flags...)
-		require.Equal(t, cli.Failed, code)
-		require.Contains(t, notes, why)
-	}
-
 	dir := t.TempDir()
-	code, notes := start(dir)
-	require.Equal(t, cli.Done, code, notes)
+	requireStart(t, dir)
 
-	requireRefusal("belongs to n1", dir, "-id", "n2")
-	requireRefusal("belongs to n1", dir, "-cluster", "n1")
-	code, notes = start(dir)
-	require.Equal(t, cli.Done, code, notes)
+	requireRefusal(t, "belongs to node n1, not to n2", dir, "-id", "n2")
+	notes := requireRefusal(t, "use the original -cluster", dir, "-cluster", "n1")
+	require.NotContains(t, notes, "-id")
+	require.Contains(t, notes, "127.0.0.1:7102", "the error shows the original members")
+	requireStart(t, dir)
 
 	for log, writer := range map[string]string{"raft.log": "a stage", "wal-meta.db": "hashicorp/raft"} {
 		other := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(other, log), nil, 0o600))
-		requireRefusal("contains a log written by "+writer, other)
+		requireRefusal(t, "contains a log written by "+writer, other)
 	}
+}
+
+// The parent may be missing because its disk isn't mounted.
+func TestNode_CreatesDirectoryButNotItsParent(t *testing.T) {
+	parent := filepath.Join(t.TempDir(), "disk")
+	dir := filepath.Join(parent, "n1")
+
+	requireRefusal(t, dir, dir)
+	require.NoDirExists(t, parent)
+
+	require.NoError(t, os.Mkdir(parent, 0o700))
+	requireStart(t, dir)
+}
+
+func TestNode_CreatesNoLogIfItCannotListen(t *testing.T) {
+	for _, flag := range []string{"-listen", "-peer"} {
+		dir := filepath.Join(t.TempDir(), "n1")
+		requireRefusal(t, "already running", dir, flag, "nowhere")
+		require.NoDirExists(t, dir)
+	}
+}
+
+func TestNode_KeepsLinkToUnmountedLog(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("on Windows, creating a symbolic link takes a privilege")
+	}
+	t.Chdir(t.TempDir())
+	requireStart(t, "n1")
+	require.NoError(t, os.Rename("n1/wal", "unmounted"))
+	require.NoError(t, os.Symlink("../disk", "n1/wal"))
+
+	requireRefusal(t, "mount that disk", "n1")
+	require.NoError(t, os.Mkdir("disk", 0o700)) // an empty mount point
+	requireRefusal(t, "mount that disk", "n1")
+
+	require.NoError(t, os.Remove("disk"))
+	require.NoError(t, os.Rename("unmounted", "disk"))
+	requireStart(t, "n1")
+	require.True(t, files.OS{}.IsSymlink("n1/wal"))
+}
+
+// firstSegment is the path of a new log's only file, relative to the data directory.
+const firstSegment = "wal/0000000000000000-0000000000000000.wal"
+
+func TestNode_ReportsLostSegmentAsDamage(t *testing.T) {
+	dir := t.TempDir()
+	requireStart(t, dir)
+
+	require.NoError(t, os.Truncate(filepath.Join(dir, firstSegment), 0))
+	notes := requireRefusal(t, "is damaged", dir)
+	require.Contains(t, notes, "run the cluster without this node")
+
+	require.NoError(t, os.Remove(filepath.Join(dir, firstSegment)))
+	requireRefusal(t, "run the cluster without this node", dir)
+}
+
+func TestNode_ReportsRepair(t *testing.T) {
+	dir := t.TempDir()
+	requireStart(t, dir)
+	torn := []byte{1} // the first byte of a record's length
+	lastSegment := filepath.Join(dir, "wal/0000000000000001-0000000000000001.wal")
+	require.NoError(t, os.WriteFile(lastSegment, torn, 0o600))
+
+	require.Contains(t, requireStart(t, dir), lastSegment+".broken")
+	kept, err := os.ReadFile(lastSegment + ".broken")
+	require.NoError(t, err)
+	require.Equal(t, torn, kept)
+
+	require.NotContains(t, requireStart(t, dir), ".broken", "there is nothing left to repair")
 }
