@@ -33,8 +33,12 @@ func (a Attempt) IsBlank() bool {
 func (a Attempt) Locate() (file string, line int) {
 	for _, file := range slices.Sorted(maps.Keys(a.Files)) {
 		src := a.Files[file]
-		if match := source.DeclPattern(a.Decl).FindIndex(src); match != nil {
-			return file, 1 + bytes.Count(src[:match[0]], []byte("\n"))
+		for _, match := range source.DeclPattern(a.Decl).FindAllIndex(src, -1) {
+			before := src[:match[0]]
+			commentedOut := bytes.LastIndex(before, []byte("/*")) > bytes.LastIndex(before, []byte("*/"))
+			if !commentedOut {
+				return file, 1 + bytes.Count(before, []byte("\n"))
+			}
 		}
 	}
 	return "", 1
