@@ -307,7 +307,7 @@ func TestOpen_RejectsOtherNodesDirectory(t *testing.T) {
 
 	_, _, err := Open(disk, "n1", "c1", "n2")
 	require.ErrorContains(t, err, "n1/raft.log: the log belongs to node n1, not to n2; "+
-		"a node that has run must keep its own directory, so point -data at n2's, "+
+		"point -data at n2's own directory (the one it last used), "+
 		"or use -id n1 if this is n1's current log and n1 isn't running; to start over with an empty store, stop all nodes")
 
 	_, _, err = Open(disk, "n1", "c2", "n1")

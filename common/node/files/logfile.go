@@ -55,7 +55,7 @@ func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, err
 
 // OpenExistingLog is like OpenLog, but creates nothing.
 func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
-	found, err := hasLog(sys, dir)
+	found, err := hasLog(sys, dir, advice)
 	if err != nil {
 		return nil, err
 	}
@@ -118,10 +118,11 @@ func LogPath(dir string) string { return join(dir, string(StageLog)) }
 //
 // It also rejects a log that is a symbolic link. Renaming a new log into place would replace the link, and leave its
 // target behind as a valid log that lacks all later writes.
-func hasLog(sys System, dir string) (bool, error) {
+func hasLog(sys System, dir, advice string) (bool, error) {
 	if sys.IsSymlink(LogPath(dir)) {
-		return false, fmt.Errorf("%s: the log must not be a symbolic link; "+
-			"put the real file back in its place, and link or move the whole directory instead", LogPath(dir))
+		return false, fmt.Errorf("%s: the log must not be a symbolic link; if it was moved while the node was stopped, "+
+			"put the real file back in its place, and link or move the whole directory instead; otherwise %s",
+			LogPath(dir), advice)
 	}
 
 	found, err := exists(sys, LogPath(dir))
@@ -132,7 +133,7 @@ func hasLog(sys System, dir string) (bool, error) {
 }
 
 func (l *LogFile) open(first []byte) error {
-	found, err := hasLog(l.sys, l.dir)
+	found, err := hasLog(l.sys, l.dir, l.advice)
 	if err != nil {
 		return err
 	}

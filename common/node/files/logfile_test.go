@@ -126,7 +126,8 @@ func TestOpenLog_RejectsLinkedLog(t *testing.T) {
 		require.NoError(t, os.WriteFile("moved", []byte("old"), 0o600))
 		require.NoError(t, os.Mkdir("d", 0o700))
 		require.NoError(t, os.Symlink(target, "d/raft.log"))
-		const want = "link or move the whole directory"
+		const want = "if it was moved while the node was stopped, put the real file back in its place, " +
+			"and link or move the whole directory"
 
 		_, err := files.OpenLog(files.OS{}, "d", []byte("new"), "")
 		require.ErrorContains(t, err, want, target)

@@ -46,12 +46,12 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 	return nil
 }
 
-// startOver offers new directories only to a whole cluster. A single member that came back with an empty log could help
-// to elect a leader that lacks acknowledged writes.
-const startOver = "to start over with an empty store, stop all nodes, " +
+// StartOver is the advice for giving up a cluster's data. It offers new directories only to the whole cluster, because
+// a single member with an empty log could help to elect a leader that lacks acknowledged writes.
+const StartOver = "to start over with an empty store, stop all nodes, " +
 	"then give each a new -data directory (in the lab, use a new -dir)"
 
-const otherProgram = "use the program that wrote it; " + startOver
+const otherProgram = "use the program that wrote it; " + StartOver
 
 // FormatError returns the error for a log whose format version this stage cannot read.
 func FormatError(path string, found, wanted int) error {
@@ -61,14 +61,14 @@ func FormatError(path string, found, wanted int) error {
 
 // OwnerError returns the error for a node that was started on owner's log, in a cluster with fixed membership.
 func OwnerError(path, owner, node string) error {
-	return fmt.Errorf("%s: the log belongs to node %s, not to %s; a node that has run must keep its own directory, "+
-		"so point -data at %[3]s's, or use -id %[2]s if this is %[2]s's current log and %[2]s isn't running; %[4]s",
-		path, owner, node, startOver)
+	return fmt.Errorf("%s: the log belongs to node %s, not to %s; "+
+		"point -data at %[3]s's own directory (the one it last used), "+
+		"or use -id %[2]s if this is %[2]s's current log and %[2]s isn't running; %[4]s", path, owner, node, StartOver)
 }
 
 // ErrOtherMembers means that a node's member list differs from the one that its log was created with.
 var ErrOtherMembers = errors.New("the log belongs to a cluster with different members or addresses; " +
-	"use the original -cluster (in the lab, -nodes); " + startOver)
+	"use the original -cluster (in the lab, -nodes); " + StartOver)
 
 // exists reports whether the named file or directory exists.
 func exists(sys System, name string) (bool, error) {
