@@ -59,7 +59,8 @@ func copyKeys(call *cli.Call) error {
 	defer stop()
 	err = copier{from: from, to: to, notef: call.Notef, interval: time.Second}.run(ctx)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("interrupted; run the same command again to finish the copy; last error: %w", err)
+		return fmt.Errorf("interrupted; run the same command again to finish the copy, "+
+			"which overwrites any values that differ in the destination; last error: %w", err)
 	}
 	return err
 }

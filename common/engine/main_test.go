@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -145,18 +146,21 @@ func TestNode_KeepsLinkToUnmountedLog(t *testing.T) {
 	require.True(t, files.OS{}.IsSymlink("n1/wal"))
 }
 
-// firstSegment is the path of a new log's only file, relative to the data directory.
-const firstSegment = "wal/0000000000000000-0000000000000000.wal"
-
-func TestNode_ReportsLostSegmentAsDamage(t *testing.T) {
+func TestNode_RefusesDamagedLog(t *testing.T) {
 	dir := t.TempDir()
 	requireStart(t, dir)
+	segment := filepath.Join(dir, "wal/0000000000000000-0000000000000000.wal")
 
-	require.NoError(t, os.Truncate(filepath.Join(dir, firstSegment), 0))
-	notes := requireRefusal(t, "is damaged", dir)
+	intact, err := os.ReadFile(segment)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(segment, bytes.Replace(intact, []byte("n1"), []byte("n9"), 1), 0o600))
+	requireRefusal(t, "run the cluster without this node", dir)
+
+	require.NoError(t, os.Truncate(segment, 0))
+	notes := requireRefusal(t, "the log is damaged, so acknowledged data may be lost", dir)
 	require.Contains(t, notes, "run the cluster without this node")
 
-	require.NoError(t, os.Remove(filepath.Join(dir, firstSegment)))
+	require.NoError(t, os.Remove(segment))
 	requireRefusal(t, "run the cluster without this node", dir)
 }
 
@@ -166,6 +170,9 @@ func TestNode_ReportsRepair(t *testing.T) {
 	torn := []byte{1} // the first byte of a record's length
 	lastSegment := filepath.Join(dir, "wal/0000000000000001-0000000000000001.wal")
 	require.NoError(t, os.WriteFile(lastSegment, torn, 0o600))
+
+	requireRefusal(t, "belongs to node n1", dir, "-id", "n2")
+	require.NoFileExists(t, lastSegment+".broken", "only the owner may repair a log")
 
 	require.Contains(t, requireStart(t, dir), lastSegment+".broken")
 	kept, err := os.ReadFile(lastSegment + ".broken")
