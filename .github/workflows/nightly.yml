@@ -38,7 +38,7 @@ jobs:
           go-version: stable
           cache-dependency-path: "**/go.sum"
       - run: make test
-      - run: go test ./common/cmd/... ./common/internal/...
+      - run: go test ./common/cmd/... ./common/internal/... ./common/course/history
         if: ${{ !cancelled() }}
 
   soak:

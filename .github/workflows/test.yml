@@ -38,7 +38,7 @@ jobs:
           go-version: stable
           cache-dependency-path: "**/go.sum"
       - run: make test
-      - run: go test ./common/cmd/... ./common/internal/...
+      - run: go test ./common/cmd/... ./common/internal/... ./common/course/history
         if: ${{ !cancelled() }}
 
   macos:
@@ -53,7 +53,7 @@ jobs:
           go-version: "1.26.x"
           cache-dependency-path: "**/go.sum"
       - run: make test
-      - run: go test ./common/cmd/... ./common/internal/...
+      - run: go test ./common/cmd/... ./common/internal/... ./common/course/history
         if: ${{ !cancelled() }}
       - run: make lint
         if: ${{ !cancelled() }}

@@ -24,6 +24,7 @@ const (
 	rules     = "common/docs/rules.md"
 	tutorial  = "common/docs/evening.md" // the one-page tutorial
 	project   = "common/docs/project.md"
+	histories = "common/docs/histories.md"
 )
 
 // markdown handles GitHub Flavored Markdown. Raw HTML is allowed because the pages use <details> and <br>.
@@ -74,8 +75,8 @@ func (p *page) isChanges() bool {
 	return path.Base(p.file) == stages.ChangesPage
 }
 
-// readPages reads the front page, each chapter with its CHANGES.md, the rules page, the one-page tutorial and the
-// project, and then every other page that they link to.
+// readPages reads the front page, each chapter with its CHANGES.md, the rules page, the one-page tutorial, the
+// project and the page on histories, and then every other page that they link to.
 func (b *builder) readPages() error {
 	files := []string{frontPage}
 	for _, stage := range b.site.Workbook.Stages {
@@ -84,7 +85,7 @@ func (b *builder) readPages() error {
 			files = append(files, changesFile(stage))
 		}
 	}
-	for _, file := range []string{rules, tutorial, project} {
+	for _, file := range []string{rules, tutorial, project, histories} {
 		if _, ok := b.files[file]; ok {
 			files = append(files, file)
 		}

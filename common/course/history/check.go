@@ -1,0 +1,66 @@
+package main
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// An op is one put or get, as its client saw it.
+type op struct {
+	client     int
+	put        bool   // false for a get
+	value      string // what was written or read; "" means absent
+	begin, end int64  // nanoseconds since the recording began
+}
+
+// never is the end of a put whose outcome is unknown.
+const never = math.MaxInt64
+
+func (o op) String() string {
+	if o.put {
+		return "put " + o.value
+	}
+	return "get → " + cmp.Or(o.value, "absent")
+}
+
+// model describes how one key behaves when the operations run one at a time. Its state is the key's value.
+var model = porcupine.Model{
+	Init: func() any { return "" },
+	Step: func(state, input, _ any) (bool, any) {
+		o := input.(op)
+		if o.put {
+			return true, o.value
+		}
+		return o.value == state, state
+	},
+	DescribeOperation: func(input, _ any) string { return input.(op).String() },
+}
+
+// check asks Porcupine whether the history of one key is linearizable, and gives up after timeout. The second result
+// holds what Porcupine needs to draw the history.
+func check(ops []op, timeout time.Duration) (porcupine.CheckResult, porcupine.LinearizationInfo) {
+	var history []porcupine.Operation
+	for _, o := range ops {
+		history = append(history, porcupine.Operation{ClientId: o.client, Input: o, Call: o.begin, Return: o.end})
+	}
+	return porcupine.CheckOperationsVerbose(model, history, max(timeout, 1)) // 0 would mean no limit
+}
+
+// withoutUnseenPuts leaves out each put that has an unknown outcome and a value that no get returned. Such a put can
+// always go last, and no get depends on it, so the verdict stays the same. But it could go almost anywhere else too,
+// and twenty of them can keep Porcupine from finishing.
+//
+// This is only valid because a put replaces the whole value. It would be wrong for an append or an increment.
+func withoutUnseenPuts(ops []op) []op {
+	seen := map[string]bool{}
+	for _, o := range ops {
+		if !o.put {
+			seen[o.value] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return o.end == never && !seen[o.value] })
+}
