@@ -28,9 +28,12 @@ func (o op) String() string {
 }
 
 // model describes how one key behaves when the operations run one at a time. Its state is the key's value.
+//
+// Porcupine compares states with ==, and returns to earlier ones when it backtracks. If you need a map or a slice in a
+// state, set the model's Equal function, and let Step change only a copy.
 var model = porcupine.Model{
 	Init: func() any { return "" },
-	Step: func(state, input, _ any) (bool, any) {
+	Step: func(state, input, _ any) (allowed bool, next any) {
 		o := input.(op)
 		if o.put {
 			return true, o.value
@@ -40,14 +43,14 @@ var model = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return input.(op).String() },
 }
 
-// check asks Porcupine whether the history of one key is linearizable, and gives up after timeout. The second result
-// holds what Porcupine needs to draw the history.
-func check(ops []op, timeout time.Duration) (porcupine.CheckResult, porcupine.LinearizationInfo) {
+// check asks Porcupine whether the history of one key is linearizable, and gives up after the time limit, unless that
+// is 0. The second result holds what Porcupine needs to draw the history.
+func check(ops []op, limit time.Duration) (porcupine.CheckResult, porcupine.LinearizationInfo) {
 	var history []porcupine.Operation
 	for _, o := range ops {
 		history = append(history, porcupine.Operation{ClientId: o.client, Input: o, Call: o.begin, Return: o.end})
 	}
-	return porcupine.CheckOperationsVerbose(model, history, max(timeout, 1)) // 0 would mean no limit
+	return porcupine.CheckOperationsVerbose(model, history, limit)
 }
 
 // withoutUnseenPuts leaves out each put that has an unknown outcome and a value that no get returned. Such a put can

@@ -1,5 +1,5 @@
-// History records what clients see on a running cluster, and checks whether that history is linearizable. It exits with
-// status 0 only if it is. The workbook's page common/docs/histories.md explains the method.
+// This program records what clients see on a running cluster, and checks whether that history is linearizable. It exits
+// with status 0 only if it is. The workbook's page common/docs/histories.md explains the method.
 //
 // Its arguments are the nodes' client addresses, as HOST:PORT. Without any, it uses the lab's usual five.
 //
@@ -86,16 +86,17 @@ type recorder struct {
 
 // record runs the clients until ctx ends, and returns a history for each key that they used.
 //
-// Every server has a writer and a reader, and they stay with it whatever happens. Clients that went looking for the
-// leader would soon abandon a deposed one, and a client can't read while it's waiting for a put to time out.
+// Each server has its own clients, because clients that went looking for the leader would soon abandon a deposed one.
+// One of them writes and the other reads, so that the reads continue while a put is waiting to time out.
 func record(ctx context.Context, servers []string) [][]op {
 	r := &recorder{start: time.Now(), histories: make([][]op, 1)}
 
 	var clients sync.WaitGroup
 	for client := range 2 * len(servers) {
+		server, isWriter := servers[client/2], client%2 == 0
 		clients.Go(func() {
 			for ctx.Err() == nil {
-				r.perform(servers[client/2], op{client: client, put: client%2 == 0})
+				r.perform(server, op{client: client, put: isWriter})
 				time.Sleep(rand.N(maxPause))
 			}
 		})
@@ -106,9 +107,9 @@ func record(ctx context.Context, servers []string) [][]op {
 
 // perform sends o to the server, without retrying, and records the outcome.
 func (r *recorder) perform(server string, o op) {
-	key, unique := r.next()
-	name := fmt.Sprintf("history-%d-%d", r.start.UnixNano(), key) // no earlier run has used this name
-	request := map[string]any{"id": 1, "op": "get", "key": name}
+	keyIndex, unique := r.next()
+	key := fmt.Sprintf("history-%d-%d", r.start.UnixNano(), keyIndex) // no earlier run has used this key
+	request := map[string]any{"id": 1, "op": "get", "key": key} // any ID will do, with one request per connection
 	if o.put {
 		o.value = unique
 		request["op"] = "put"
@@ -132,11 +133,11 @@ func (r *recorder) perform(server string, o op) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.histories[key] = append(r.histories[key], o)
+	r.histories[keyIndex] = append(r.histories[keyIndex], o)
 }
 
-// next returns the number of the key to use, and a value that no other request has been given.
-func (r *recorder) next() (key int, unique string) {
+// next returns the index of the key to use, and a value that no other request has been given.
+func (r *recorder) next() (keyIndex int, unique string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -198,7 +199,8 @@ func judge(histories [][]op, limit time.Duration) error {
 
 	deadline := time.Now().Add(limit)
 	for _, ops := range histories {
-		switch verdict, info := check(withoutUnseenPuts(ops), time.Until(deadline)); verdict {
+		verdict, info := check(withoutUnseenPuts(ops), max(time.Until(deadline), time.Nanosecond))
+		switch verdict {
 		case porcupine.Illegal:
 			path := filepath.Join(os.TempDir(), fmt.Sprintf("history-%d.html", rand.Uint32()))
 			if err := porcupine.VisualizePath(model, info, path); err != nil {
