@@ -98,7 +98,7 @@ func lockData(dir string) (io.Closer, error) {
 	if err := files.MakeDir(files.OS{}, dir); err != nil {
 		return nil, err
 	}
-	if err := files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog); err != nil {
+	if err := files.CheckNoOtherLog(files.OS{}, dir, files.EtcdRaftLog, files.UseOtherProgram); err != nil {
 		return nil, err
 	}
 	return files.OS{}.Lock(dir)

@@ -103,7 +103,7 @@ func TestNode_UsesOnlyItsOwnData(t *testing.T) {
 	for log, writer := range map[string]string{"raft.log": "a stage", "wal-meta.db": "hashicorp/raft"} {
 		other := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(other, log), nil, 0o600))
-		requireRefusal(t, "contains a log written by "+writer, other)
+		requireRefusal(t, "contains a log written by "+writer+"; "+files.UseOtherProgram, other)
 	}
 }
 

@@ -12,10 +12,13 @@ import (
 	"raftworkbook/stage4-smart-client/raft"
 )
 
-// advice tells the operator what to do with a node that has lost data. The node must not rejoin without the entries
+// advice tells the operator what to do with a node that can't use its log. The node must not rejoin without the entries
 // that it has acknowledged.
-const advice = "run the cluster without this node, " +
-	"because restarting it from an empty directory or an old copy isn't safe either"
+var advice = files.Advice{
+	Lost: "run the cluster without this node, " +
+		"because restarting it from an empty directory or an old copy isn't safe either",
+	Foreign: files.UseOtherProgram,
+}
 
 // A State holds everything that a node recovers from disk when it starts.
 type State struct {
@@ -90,7 +93,7 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 	case !intact || err != nil && h.Version <= logVersion: // a newer version may have changed the other fields
 		return r.Damaged("its header is damaged")
 	case h.Version != logVersion:
-		return files.FormatError(w.file.Path(), h.Version, logVersion)
+		return w.file.FormatError(h.Version, logVersion)
 	case h.Node != owner.Node:
 		return files.OwnerError(w.file.Path(), h.Node, owner.Node)
 	case h.Cluster != owner.Cluster:

@@ -26,7 +26,10 @@ const anyNode = ""
 
 // OpenExisting is like Open, but accepts any node's directory and fails if the log doesn't exist.
 func OpenExisting(sys files.System, dir string) (*WAL, State, error) {
-	file, err := files.OpenExistingLog(sys, dir, "use another backup or another node's log")
+	file, err := files.OpenExistingLog(sys, dir, files.Advice{
+		Lost:    "use another backup or another node's log",
+		Foreign: "use the program that wrote it, or choose another backup or another node's log",
+	})
 	if err != nil {
 		return nil, State{}, err
 	}

@@ -131,6 +131,16 @@ func TestOpenExisting_CreatesNothing(t *testing.T) {
 	require.Empty(t, created, "the recovery must create no file")
 }
 
+func TestOpenExisting_RejectsOtherFormat(t *testing.T) {
+	rule.Is(t, "OpenExisting rejects a log in another format, and suggests another log rather than a new directory")
+
+	other := append(encodeSynced(0), files.EncodeLine([]byte(`{"version":99}`))...)
+
+	_, _, err := OpenExisting(diskWithLog(t, other), "n1")
+	require.ErrorContains(t, err, "the log uses format 99")
+	require.ErrorContains(t, err, "use the program that wrote it, or choose another backup or another node's log")
+}
+
 // One damaged log doesn't mean that the whole cluster needs recovery, so the error must not suggest that. For a damaged
 // backup, on the other hand, there is no node to replace.
 func TestDamage_ErrorSuggestsRemedy(t *testing.T) {

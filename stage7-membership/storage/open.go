@@ -12,10 +12,14 @@ import (
 	"raftworkbook/stage7-membership/raft"
 )
 
-// advice tells the operator what to do with a node that has lost data. Starting from an empty directory is safe,
+// advice tells the operator what to do with a node that can't use its log. Starting from an empty directory is safe,
 // because the node then gets a new ID.
-const advice = "keep the remaining files, start the node with an empty directory, and replace it; " +
-	"a majority of the members must be running"
+var advice = files.Advice{
+	Lost: "keep the remaining files, start the node with an empty directory, and replace it; " +
+		"a majority of the members must be running",
+	Foreign: "use the program that wrote it, or choose another -data directory (in the lab, another -dir); " +
+		"in a new directory, the node starts empty and belongs to no cluster",
+}
 
 // A State holds everything that a node recovers from disk when it starts.
 type State struct {
@@ -100,7 +104,7 @@ func (w *WAL) readHeader(r *files.Reader, node string) error {
 	case !intact || err != nil && h.Version <= logVersion: // a newer version may have changed the other fields
 		return r.Damaged("its header is damaged")
 	case h.Version != logVersion:
-		return files.FormatError(w.file.Path(), h.Version, logVersion)
+		return w.file.FormatError(h.Version, logVersion)
 	case h.Node != node && node != anyNode:
 		return fmt.Errorf("%s: the log belongs to node %s, not to %s; "+
 			"if this is %[2]s's current log and %[2]s isn't running elsewhere, use -id %[2]s; "+

@@ -295,8 +295,8 @@ func TestOpen_RejectsOtherFormat(t *testing.T) {
 
 	_, _, err := open(disk)
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: the log uses format 99, but this program reads format %d; "+
-		"use the program that wrote it; to start over with an empty store, stop all nodes, "+
-		"then give each a new -data directory (in the lab, use a new -dir)", logVersion))
+		"use the program that wrote it, or choose another -data directory (in the lab, another -dir); "+
+		"in a new directory, the node starts empty and belongs to no cluster", logVersion))
 	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
 }
 
@@ -321,6 +321,7 @@ func TestOpen_RejectsLogOfAnotherProgram(t *testing.T) {
 
 	_, _, err := open(disk)
 	require.ErrorContains(t, err, "contains a log written by hashicorp/raft")
+	require.ErrorContains(t, err, "or choose another -data directory")
 }
 
 func TestOpen_IgnoresStrayFiles(t *testing.T) {

@@ -26,17 +26,24 @@ type LogFile struct {
 	sys    System
 	dir    string
 	lock   io.Closer
-	size   int64  // file size including padding; unknown until Truncate is called
-	advice string // tells the operator how to recover a node that has lost data
+	size   int64 // file size including padding; unknown until Truncate is called
+	advice Advice
 
 	repairs []string
 }
 
+// Advice tells the operator what to do about a log that can't be used. The caller provides it, because a remedy that is
+// safe in one stage may lose data in another.
+type Advice struct {
+	Lost    string // for a log that is damaged or missing
+	Foreign string // for a log that another program wrote, such as another stage
+}
+
 // OpenLog locks a data directory and opens its log. On a node's first start, it creates the directory (whose parent
-// must exist) and a log with first as its initial contents. advice is appended to errors about a damaged or lost log.
+// must exist) and a log with first as its initial contents.
 //
 // The directory is durable once OpenLog returns, but a newly created log is not durable until SyncDir is called.
-func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, error) {
+func OpenLog(sys System, dir string, first []byte, advice Advice) (*LogFile, error) {
 	if err := MakeDir(sys, dir); err != nil {
 		return nil, err
 	}
@@ -54,7 +61,7 @@ func OpenLog(sys System, dir string, first []byte, advice string) (*LogFile, err
 }
 
 // OpenExistingLog is like OpenLog, but creates nothing.
-func OpenExistingLog(sys System, dir, advice string) (*LogFile, error) {
+func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	found, err := hasLog(sys, dir, advice)
 	if err != nil {
 		return nil, err
@@ -118,18 +125,18 @@ func LogPath(dir string) string { return join(dir, string(StageLog)) }
 //
 // It also rejects a log that is a symbolic link. Renaming a new log into place would replace the link, and leave its
 // target behind as a valid log that lacks all later writes.
-func hasLog(sys System, dir, advice string) (bool, error) {
+func hasLog(sys System, dir string, advice Advice) (bool, error) {
 	if sys.IsSymlink(LogPath(dir)) {
 		return false, fmt.Errorf("%s: the log must not be a symbolic link; if it was moved while the node was stopped, "+
 			"put the real file back in its place, and link or move the whole directory instead; otherwise %s",
-			LogPath(dir), advice)
+			LogPath(dir), advice.Lost)
 	}
 
 	found, err := exists(sys, LogPath(dir))
 	if err != nil || found {
 		return found, err
 	}
-	return false, CheckNoOtherLog(sys, dir, StageLog)
+	return false, CheckNoOtherLog(sys, dir, StageLog, advice.Foreign)
 }
 
 func (l *LogFile) open(first []byte) error {
@@ -194,7 +201,7 @@ func (l *LogFile) CheckName() error {
 	err := l.File.CheckName()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrReplaced) {
 		return fmt.Errorf("the log was deleted, moved or replaced while the node was running (%w); "+
-			"if it was only renamed within the same file system, rename it back; otherwise %s", err, l.advice)
+			"if it was only renamed within the same file system, rename it back; otherwise %s", err, l.advice.Lost)
 	}
 	return err
 }

@@ -14,10 +14,12 @@ import (
 	"raftworkbook/common/node/files"
 )
 
+var advice = files.Advice{Lost: "give up", Foreign: files.UseOtherProgram}
+
 // openLog opens the log in dir, creating it with the contents "old" if necessary.
 func openLog(t *testing.T, sys files.System, dir string) *files.LogFile {
 	t.Helper()
-	l, err := files.OpenLog(sys, dir, []byte("old"), "give up")
+	l, err := files.OpenLog(sys, dir, []byte("old"), advice)
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l
@@ -84,7 +86,7 @@ func TestOpenLog_ParentMayBeUnreadable(t *testing.T) {
 	}
 
 	for range 2 { // the first attempt must not leave the directory behind
-		_, err := files.OpenLog(disk, "d", nil, "")
+		_, err := files.OpenLog(disk, "d", nil, advice)
 		require.ErrorContains(t, err, "create that directory yourself")
 	}
 	require.NoError(t, disk.Mkdir("d"))
@@ -111,9 +113,9 @@ func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 			"; use the program that wrote it; to start over with an empty store, stop all nodes, " +
 			"then give each a new -data directory (in the lab, use a new -dir)"
 
-		_, err := files.OpenLog(files.OS{}, dir, nil, "")
+		_, err := files.OpenLog(files.OS{}, dir, nil, advice)
 		require.EqualError(t, err, want)
-		_, err = files.OpenExistingLog(files.OS{}, dir, "")
+		_, err = files.OpenExistingLog(files.OS{}, dir, advice)
 		require.EqualError(t, err, want)
 		require.NoFileExists(t, filepath.Join(dir, "raft.log"))
 	}
@@ -129,9 +131,9 @@ func TestOpenLog_RejectsLinkedLog(t *testing.T) {
 		const want = "if it was moved while the node was stopped, put the real file back in its place, " +
 			"and link or move the whole directory"
 
-		_, err := files.OpenLog(files.OS{}, "d", []byte("new"), "")
+		_, err := files.OpenLog(files.OS{}, "d", []byte("new"), advice)
 		require.ErrorContains(t, err, want, target)
-		_, err = files.OpenExistingLog(files.OS{}, "d", "")
+		_, err = files.OpenExistingLog(files.OS{}, "d", advice)
 		require.ErrorContains(t, err, want, target)
 
 		link, err := os.Readlink("d/raft.log")

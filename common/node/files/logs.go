@@ -27,8 +27,8 @@ var writers = []struct {
 }
 
 // CheckNoOtherLog returns an error if dir contains a known kind of log other than own. Without this check, a node would
-// create a second log next to the existing one and serve an empty store.
-func CheckNoOtherLog(sys System, dir string, own Log) error {
+// create a second log next to the existing one and serve an empty store. The error ends with advice.
+func CheckNoOtherLog(sys System, dir string, own Log, advice string) error {
 	for _, writer := range writers {
 		if writer.log == own {
 			continue
@@ -40,7 +40,7 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 			return err
 		}
 		if found || sys.IsSymlink(path) { // a dangling link may lead to a disk that isn't mounted
-			return fmt.Errorf("%s contains a log written by %s; %s", dir, writer.name, otherProgram)
+			return fmt.Errorf("%s contains a log written by %s; %s", dir, writer.name, advice)
 		}
 	}
 	return nil
@@ -51,12 +51,13 @@ func CheckNoOtherLog(sys System, dir string, own Log) error {
 const StartOver = "to start over with an empty store, stop all nodes, " +
 	"then give each a new -data directory (in the lab, use a new -dir)"
 
-const otherProgram = "use the program that wrote it; " + StartOver
+// UseOtherProgram is the advice for a log that another program wrote, in a cluster with fixed membership.
+const UseOtherProgram = "use the program that wrote it; " + StartOver
 
 // FormatError returns the error for a log whose format version this stage cannot read.
-func FormatError(path string, found, wanted int) error {
+func (l *LogFile) FormatError(found, wanted int) error {
 	return fmt.Errorf("%s: the log uses format %d, but this program reads format %d; %s",
-		path, found, wanted, otherProgram)
+		l.Path(), found, wanted, l.advice.Foreign)
 }
 
 // OwnerError returns the error for a node that was started on owner's log, in a cluster with fixed membership.

@@ -75,5 +75,5 @@ func (r *Reader) Damaged(format string, args ...any) error {
 	}
 
 	found := fmt.Sprintf(format, args...)
-	return fmt.Errorf("%s: %s, so acknowledged data may be lost; %s", r.log.Path(), found, r.log.advice)
+	return fmt.Errorf("%s: %s, so acknowledged data may be lost; %s", r.log.Path(), found, r.log.advice.Lost)
 }
