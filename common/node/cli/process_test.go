@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -34,6 +35,22 @@ func TestDataDir_DefaultSurvivesPowerFailure(t *testing.T) {
 func TestDataDir_NoDefaultBeyondLoopback(t *testing.T) {
 	_, err := processOn(memdisk.New(1)).DataDir("", ".data/stage3", "127.0.0.1:1", "192.0.2.1:2")
 	require.ErrorContains(t, err, "-data is missing: n1 needs a directory for its log")
+}
+
+func TestDataDir_ErrorGivesCauseThenAdvisesOnce(t *testing.T) {
+	const advice = "; if this node has run before, point -data at the directory it used, " +
+		"and check that its disk is mounted; otherwise "
+	for op, want := range map[memdisk.Op]string{
+		memdisk.Mkdir: "mkdir .data: permission denied" + advice + "choose another directory with -data",
+		memdisk.SyncDir: "cannot durably create .data (syncdir .data/..: permission denied)" + advice +
+			"create that directory yourself and run sync",
+	} {
+		disk := memdisk.New(1)
+		disk.Fault = memdisk.Nth(1, fs.ErrPermission, op)
+
+		_, err := processOn(disk).DataDir("", ".data/stage3", "127.0.0.1:1")
+		require.EqualError(t, err, "n1: cannot start: "+want)
+	}
 }
 
 func TestDataDir_StrayFileIsNoEarlierRun(t *testing.T) {

@@ -72,28 +72,33 @@ func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	return OpenLog(sys, dir, nil, advice)
 }
 
-// findOwnDir comes before any advice to create a directory, in which the node would start with an empty log.
-const findOwnDir = "if this node has run before, check -data and that its disk is mounted"
+// findOwnDir comes before any advice to use a new directory, in which the node would start with an empty log.
+const findOwnDir = "if this node has run before, point -data at the directory it used, " +
+	"and check that its disk is mounted"
 
-// MakeDir creates a directory if it doesn't exist, and syncs the parent so that the directory survives a crash.
+// chooseAnotherDir is the advice for a path that can't serve as a directory.
+const chooseAnotherDir = findOwnDir + "; otherwise choose another directory with -data"
+
+// MakeDir creates a directory if it doesn't exist, and syncs the parent so that the directory survives a crash. Its
+// errors already say what to do about the path, so callers shouldn't add advice.
 func MakeDir(sys System, dir string) error {
 	existed, err := exists(sys, dir)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; %s", err, chooseAnotherDir)
 	}
 	err = sys.Mkdir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; %s; otherwise create the parent directory", err, findOwnDir)
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; %s", err, chooseAnotherDir)
 	}
 
 	// Let the operating system resolve the parent, since dir may be "data/", "." or a symbolic link. Sync the parent
 	// even if dir already existed, because the process that created dir may not have done so.
 	err = sys.SyncDir(join(dir, ".."))
-	if errors.Is(err, syscall.ENOTDIR) {
-		return fmt.Errorf("%s isn't a directory", dir)
+	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, fs.ErrNotExist) { // a file, or a dangling link
+		return fmt.Errorf("%s isn't a directory; %s", dir, chooseAnotherDir)
 	}
 	notOurs := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EINVAL)
 	if !notOurs {

@@ -99,6 +99,19 @@ func TestMakeDir_MissingParentMayBeUnmountedDisk(t *testing.T) {
 	require.ErrorContains(t, err, "its disk is mounted; otherwise create the parent directory")
 }
 
+func TestMakeDir_RejectsFileAndDanglingLink(t *testing.T) {
+	skipOnWindows(t, "on Windows, creating a symbolic link takes a privilege")
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("file", nil, 0o600))
+	require.NoError(t, os.Symlink("unmounted", "link"))
+
+	for _, dir := range []string{"file", "link"} {
+		err := files.MakeDir(files.OS{}, dir)
+		require.ErrorContains(t, err, dir+" isn't a directory; if this node has run before")
+		require.ErrorContains(t, err, "its disk is mounted; otherwise choose another directory with -data")
+	}
+}
+
 func TestOpenLog_RejectsLogOfAnotherProgram(t *testing.T) {
 	for log, writer := range map[string]string{
 		"wal":         "the etcd-raft engine",
