@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -50,16 +51,22 @@ func (c config) owner() string { return fmt.Sprint(c.id, " of ", c.members) }
 
 // checkOwner returns an error unless found, the owner recorded in the log, matches this node.
 func (c config) checkOwner(found string) error {
-	id, _, _ := strings.Cut(found, " ")
+	id, list, _ := strings.Cut(found, " of ")
 	switch {
 	case found == "": // every log is created with an owner
 		return fmt.Errorf("%s: the log is damaged, so acknowledged data may be lost; %s", c.data, lostLogAdvice)
 	case id != c.id:
 		return files.OwnerError(c.data, id, c.id)
 	case found != c.owner():
-		return fmt.Errorf("%s, created for %s: %w", c.data, found, files.ErrOtherMembers)
+		return fmt.Errorf("%s: %w; the log was created with -cluster %s", c.data, files.ErrOtherMembers, asFlag(list))
 	}
 	return nil
+}
+
+// asFlag converts a log's member list, such as [{n1 PEER CLIENT} {n2 PEER CLIENT}], to the syntax of -cluster.
+func asFlag(list string) string {
+	member := regexp.MustCompile(`\[?{(\S+) (\S+) (\S+)}]?`)
+	return strings.ReplaceAll(member.ReplaceAllString(list, "$1=$2/$3"), " ", ",")
 }
 
 var (

@@ -97,7 +97,6 @@ func TestNode_UsesOnlyItsOwnData(t *testing.T) {
 	requireRefusal(t, "belongs to node n1, not to n2", dir, "-id", "n2")
 	notes := requireRefusal(t, "use the original -cluster", dir, "-cluster", "n1")
 	require.NotContains(t, notes, "-id")
-	require.Contains(t, notes, "127.0.0.1:7102", "the error shows the original members")
 	requireStart(t, dir)
 
 	for log, writer := range map[string]string{"raft.log": "a stage", "wal-meta.db": "hashicorp/raft"} {
@@ -105,6 +104,16 @@ func TestNode_UsesOnlyItsOwnData(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(other, log), nil, 0o600))
 		requireRefusal(t, "contains a log written by "+writer+"; "+files.UseOtherProgram, other)
 	}
+}
+
+func TestNode_ShowsOriginalMembersLast(t *testing.T) {
+	const original = "n1=127.0.0.1:7101/127.0.0.1:7001,n2=[::1]:7102/[::1]:7002"
+	dir := t.TempDir()
+	code, notes := startAndStop(t, dir, "-cluster", original)
+	require.Equal(t, cli.Done, code, notes)
+
+	notes = requireRefusal(t, dir+": the log belongs to a cluster with different members", dir, "-cluster", "n1")
+	require.True(t, strings.HasSuffix(notes, " -cluster "+original+"\n"), notes)
 }
 
 // The parent may be missing because its disk isn't mounted.
