@@ -56,6 +56,11 @@ func TestNode_MayPrintAnything(t *testing.T) {
 	}
 }
 
+func TestExitReason_MarksWhereItCutsLongLine(t *testing.T) {
+	p := process{lastLine: strings.Repeat("x", maxReason+1)}
+	require.Equal(t, ": "+strings.Repeat("x", maxReason)+"...", p.exitReason())
+}
+
 func TestLineWriter_BoundsLinesAndDropsReturns(t *testing.T) {
 	var got []string
 	w := lineWriter{print: func(lines []string) { got = append(got, lines...) }}

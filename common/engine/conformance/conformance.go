@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab"
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage7-membership/api"
 )
@@ -161,7 +162,7 @@ func (c *client) expect(r wire.Request, want wire.Response) {
 	got := c.retry(r, passing...)
 	varies := cmpopts.IgnoreFields(wire.Response{}, "ID", "Index", "StalenessMS", "Cluster", "Other", "Error.Message")
 	if diff := cmp.Diff(want, got, varies, cmpopts.EquateEmpty()); diff != "" {
-		c.t.Fatalf("%s got the wrong response (-want +got):\n%.2000s", describe(r), diff)
+		c.t.Fatalf("%s got the wrong response (-want +got):\n%s", describe(r), grammar.ShortenTo(diff, 2000))
 	}
 }
 

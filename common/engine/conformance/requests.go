@@ -1,12 +1,12 @@
 package conformance
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/go-json-experiment/json"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/stage7-membership/api"
 )
@@ -80,9 +80,5 @@ var longString = regexp.MustCompile(`((?:[^"\\]|\\.){100})(?:[^"\\]|\\.)+`)
 // shorten truncates each long string in a line of JSON, so that the fields after it remain visible.
 func shorten(line string) string {
 	const most = 1000
-	line = longString.ReplaceAllString(strings.TrimSpace(line), "$1…")
-	if len(line) > most {
-		return fmt.Sprintf("%.*s…", most, line)
-	}
-	return line
+	return grammar.ShortenTo(longString.ReplaceAllString(strings.TrimSpace(line), "$1…"), most)
 }

@@ -115,9 +115,12 @@ func Quote(s string) string {
 func needsQuotes(r rune) bool { return r == '"' || unicode.IsSpace(r) || !strconv.IsPrint(r) }
 
 // Shorten truncates s to 80 characters for use in a message, and marks the cut with "...".
-func Shorten(s string) string {
-	if runes := []rune(s); len(runes) > maxRepeated {
-		return string(runes[:maxRepeated]) + "..."
+func Shorten(s string) string { return ShortenTo(s, maxRepeated) }
+
+// ShortenTo is like Shorten, but keeps up to limit characters.
+func ShortenTo(s string, limit int) string {
+	if runes := []rune(s); len(runes) > limit {
+		return string(runes[:limit]) + "..."
 	}
 	return s
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/go-json-experiment/json"
+
+	"raftworkbook/common/lab/grammar"
 )
 
 // A Status is a node's response to a status request. It combines the fields of every stage's api.NodeStatus, where they
@@ -35,7 +37,7 @@ type Status struct {
 func (r Response) ReadStatus() (Status, error) {
 	var s Status
 	if err := json.Unmarshal(r.Status, &s); err != nil {
-		return Status{}, fmt.Errorf("%w; the status is %.300s", err, r.Status)
+		return Status{}, fmt.Errorf("%w; the status is %s", err, grammar.ShortenTo(string(r.Status), maxQuoted))
 	}
 	return s, nil
 }

@@ -51,3 +51,8 @@ func TestStatus_MissingDiffersFromZero(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Status{Term: Optional[uint64]{Present: true}}, status)
 }
+
+func TestReadStatus_MarksWhereItCutsLongStatus(t *testing.T) {
+	_, err := Response{Status: []byte(`"` + strings.Repeat("x", 1000) + `"`)}.ReadStatus()
+	require.ErrorContains(t, err, "xxx...")
+}

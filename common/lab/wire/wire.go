@@ -17,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/node/cli"
 )
 
@@ -108,17 +109,21 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
+// maxQuoted is the maximum number of characters of a response that an error message quotes.
+const maxQuoted = 300
+
 // A BadResponse reports server output that is malformed or doesn't belong to any request.
 type BadResponse struct {
 	Reason string
 	Got    string
 }
 
-func (e *BadResponse) Error() string { return fmt.Sprintf("%s: %.200s", e.Reason, e.Got) }
+func (e *BadResponse) Error() string { return e.Reason + ": " + grammar.ShortenTo(e.Got, maxQuoted) }
 
 // Unfinished returns the error for a response whose terminating newline hasn't arrived.
 func Unfinished(start []byte) *BadResponse {
-	return &BadResponse{Reason: "the response doesn't end with a newline", Got: fmt.Sprintf("%.200s", start)}
+	got := fmt.Sprintf("%.*s", maxQuoted+1, start) // start may be huge; one extra character lets Error mark the cut
+	return &BadResponse{Reason: "the response doesn't end with a newline", Got: got}
 }
 
 // A Conn is a connection to one server. It is safe for concurrent use, but the server handles the requests one at a

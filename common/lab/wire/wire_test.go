@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -122,4 +123,11 @@ func TestConn_SendsSessionAndStalenessFields(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, Response{ID: 1, OK: true, Session: 2, Index: 5, StalenessMS: new(uint64(0))}, resp)
 	})
+}
+
+func TestBadResponse_MarksWhereItCutsLongResponse(t *testing.T) {
+	fits := strings.Repeat("é", maxQuoted)
+	const reason = "the response doesn't end with a newline: "
+	require.EqualError(t, Unfinished([]byte(fits)), reason+fits)
+	require.EqualError(t, Unfinished([]byte(fits+"more")), reason+fits+"...")
 }
