@@ -101,13 +101,12 @@ func (c conformanceCommand) Run(ctx context.Context, out io.Writer, w stages.Wor
 	if err != nil {
 		return err
 	}
-	defer os.Remove(temp) // keeps the directory if a failed test left a visualization in it
 
 	// The tests spend most of their time waiting for clusters, so parallelism can exceed the number of CPUs.
 	args := append([]string{"-v", "-count=1", "-parallel=4"}, suite...)
-	err = toolchain.Go{Dir: engineDir(w), Env: []string{"TMPDIR=" + temp}}.Run(ctx, out, os.Stderr, "test", args...)
-	if ctx.Err() != nil {
-		os.RemoveAll(temp) // interrupted tests don't clean up
+	err = toolchain.Go{Dir: engineDir(w), Env: toolchain.TempEnv(temp)}.Run(ctx, out, os.Stderr, "test", args...)
+	if pages, _ := stages.List(temp, ".html"); len(pages) == 0 { // otherwise a failed test has named them
+		os.RemoveAll(temp)
 	}
 	return toolchain.ExplainStale(ctx, w.Root, stages.EngineDir, err)
 }

@@ -158,6 +158,7 @@ func (sc scene) versionFor(s stages.Stage) version {
 type cell struct {
 	column
 	scene string
+	file  string // the scene's file, relative to the workbook's root
 	text  []byte
 
 	playable     bool // the stage supports everything that the scene needs
@@ -210,6 +211,7 @@ func newCell(sc scene, col column) (*cell, error) {
 	c := &cell{
 		column:       col,
 		scene:        sc.name,
+		file:         file,
 		text:         v.text,
 		playable:     preview.Lacks == "" && !outdated,
 		showsProblem: preview.Wrong,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -103,11 +104,12 @@ func (c *cell) play(ctx context.Context, lab command, dir string) error {
 	cmd.Env = append(cmd.Env, lab.env...)
 	cmd.Stderr = &stderr
 	if c.mayFail {
-		cmd.Env = append(cmd.Env, "TMPDIR="+dir) // don't keep the recording of an expected failure
+		cmd.Env = append(cmd.Env, toolchain.TempEnv(dir)...) // don't keep the recording of an expected failure
 	}
 
 	if err := cmd.Run(); err != nil {
-		c.err = fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))
+		report := strings.ReplaceAll(stderr.String(), file, c.file) // name the original, since the copy is deleted
+		c.err = fmt.Errorf("%w: %s", err, strings.TrimSpace(report))
 	}
 	return ctx.Err()
 }

@@ -44,6 +44,9 @@ func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd
 	return cmd
 }
 
+// TempEnv returns the environment variables that make dir a program's temporary directory. Windows reads TMP.
+func TempEnv(dir string) []string { return []string{"TMPDIR=" + dir, "TMP=" + dir} }
+
 // end sends a termination signal to a process. Windows doesn't support that, so there it kills the process instead.
 func end(process *os.Process, signal os.Signal) error {
 	err := process.Signal(signal)
