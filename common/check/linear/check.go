@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"raftworkbook/common/check/rule"
 )
 
 // A Verdict is the outcome of a check.
@@ -40,7 +43,8 @@ func Require(t testing.TB, h *History) {
 	t.Helper()
 	r := h.Check(requireTimeout)
 	if r.Verdict != Linearizable {
-		t.Fatalf("linearizability check failed: %s (drawing: %s)", r.Reason, r.draw())
+		sentence := strings.Replace(r.Reason, ", but ", ",\nbut ", 1) // a line for each of the two responses
+		rule.Fatal(t, rule.Failure{Rule: "linearizability check failed", Problem: sentence + "\n" + r.draw()})
 	} else if err := h.checkComplete(); err != nil {
 		t.Fatalf("linearizability check is inconclusive: %v", err)
 	}

@@ -216,7 +216,11 @@ func TestRequire_FailsWithSentenceAndDrawing(t *testing.T) {
 	t.Setenv("TMPDIR", temp)
 	ft := &fakeT{}
 	Require(ft, record(put(1, 10, 20, "1"), getAbsent(2, 30, 40)))
-	want := regexp.MustCompile(`^linearizability check failed: c2 read x = absent .* at 20 ms \(drawing: (.*)\)$`)
+	want := regexp.MustCompile(`^
+✗ linearizability check failed
+  c2 read x = absent at 40 ms,
+  but c1's write .* at 20 ms
+  To see the history: \S+ (.*)$`)
 	m := want.FindStringSubmatch(ft.message)
 	require.NotNil(t, m, ft.message)
 	require.Equal(t, temp, filepath.Dir(m[1]))

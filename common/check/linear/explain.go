@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"raftworkbook/common/web/player"
 )
 
 // explain finds the first impossible response and the earlier response that contradicts it. The events must be a
@@ -63,20 +65,21 @@ func forget(events []event, match func(event) bool) []event {
 	return events
 }
 
-// draw writes porcupine's visualization of the history to a file. It returns the file's path or an error message.
+// draw writes porcupine's visualization of the history to a file. It returns a line for a failure report, which
+// gives the command to open the file or explains why it couldn't be written.
 func (r Result) draw() string {
 	f, err := os.CreateTemp("", "history-*.html")
 	if err != nil {
-		return err.Error()
+		return "Couldn't save the drawing: " + err.Error()
 	}
 	defer f.Close()
 
 	model, operations := prepare(r.events)
 	_, info := porcupine.CheckOperationsVerbose(model, operations, time.Second)
 	if err := porcupine.Visualize(model, info, f); err != nil {
-		return err.Error()
+		return "Couldn't draw the history: " + err.Error()
 	}
-	return f.Name()
+	return "To see the history: " + player.Opener() + " " + f.Name()
 }
 
 // sentence describes the response and its time, for example: c2 read x = "1" at 412 ms.

@@ -16,6 +16,7 @@ type Failure struct {
 	Given   string // the situation, one fact per line
 	Problem string // what happened and what was expected
 	Advice  string // what to do next; meant for users of "go test", since tools give their own advice
+	Watch   string // how to open a recording of the failure, or ""
 	Seed    uint64 // the seed of the simulator run, or 0
 
 	Place string `json:"-"` // such as "file.go:12"; Find takes it from the test's output
@@ -23,7 +24,8 @@ type Failure struct {
 
 // String formats the failure for people to read.
 func (f Failure) String() string {
-	return strings.TrimSpace("✗ " + f.Rule + "\n" + indent(4, f.Given) + indent(2, f.Problem) + indent(2, f.Advice))
+	details := indent(4, f.Given) + indent(2, f.Problem) + indent(2, f.Advice) + indent(2, f.Watch)
+	return strings.TrimSpace("✗ " + f.Rule + "\n" + details)
 }
 
 func indent(spaces int, text string) (indented string) {

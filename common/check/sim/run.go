@@ -83,7 +83,8 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 			if single != 0 { // the user's command may have other flags that matter, such as -overlay
 				replay = "run the same command again."
 			}
-			r.Advice = fmt.Sprintf("\nTo replay it: %s\n%s", replay, player.Save(r.recording))
+			r.Advice = "\nTo replay it: " + replay
+			r.Watch = player.Save(r.recording)
 			rule.Fatal(t, r.Failure)
 		}
 

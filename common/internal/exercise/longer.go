@@ -2,11 +2,9 @@ package exercise
 
 import (
 	"context"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 )
 
 // core is the package that implements Raft. It also holds the simulator tests and the golden traces.
@@ -60,21 +58,4 @@ func (b *Build) testPackages(ctx context.Context, packages []string, begin func(
 func (b *Build) Simulate(ctx context.Context) error {
 	_, err := b.test(ctx, core, longTimeout, runFlag+simulator)
 	return err
-}
-
-// newestPage returns the content of the most recently written HTML file under dir, or nil.
-func newestPage(dir string) (newest []byte) {
-	var written time.Time
-	filepath.Walk(dir, func(name string, info fs.FileInfo, err error) error {
-		if err != nil || filepath.Ext(name) != ".html" {
-			return nil
-		}
-
-		if !info.ModTime().Before(written) {
-			newest, _ = os.ReadFile(name) // on error, the failure is reported without a recording
-			written = info.ModTime()
-		}
-		return nil
-	})
-	return newest
 }

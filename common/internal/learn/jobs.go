@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"time"
 
@@ -185,7 +184,7 @@ func (s *session) keepRecording(d directory, failure exercise.Failure) error {
 		return err
 	}
 
-	s.say("To watch it: %s %s", player.Opener(), path.Join(d.dir, recordingFile))
+	s.say("To watch it: %s %s", player.Opener(), stages.FromHere(d.abs(recordingFile)))
 	return nil
 }
 

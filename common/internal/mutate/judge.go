@@ -2,17 +2,13 @@ package mutate
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/internal/catalogue"
-	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/internal/toolchain"
-	"raftworkbook/common/web/player"
 )
 
 // A finding is the outcome of running one test against a bug.
@@ -44,11 +40,12 @@ func (f finding) result() string {
 	return string(f.verdict) + " (" + f.how + ")"
 }
 
-// test runs the tests that should catch the bug and returns a finding for each.
-func (m Mutant) test(ctx context.Context) ([]finding, error) {
+// test runs the tests that should catch the bug and returns a finding for each. The findings may name pages that the
+// tests have left in temp, their temporary directory.
+func (m Mutant) test(ctx context.Context, temp string) ([]finding, error) {
 	var all []finding
 	for _, tests := range m.Tests {
-		findings, err := m.testPackage(ctx, tests)
+		findings, err := m.testPackage(ctx, temp, tests)
 		if err != nil {
 			return nil, err
 		}
@@ -59,8 +56,8 @@ func (m Mutant) test(ctx context.Context) ([]finding, error) {
 
 // testPackage runs the tests in one process. Any test that didn't fail is rerun on its own, because another test may
 // have crashed the process first.
-func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]finding, error) {
-	together, err := m.goTest(ctx, tests.Pkg, tests.Names, m.Flags...)
+func (m Mutant) testPackage(ctx context.Context, temp string, tests catalogue.Tests) ([]finding, error) {
+	together, err := m.goTest(ctx, temp, tests.Pkg, tests.Names...)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +69,7 @@ func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]findi
 	for _, name := range tests.Names {
 		f := judge(together, name, false)
 		if f.verdict == gotAway || f.verdict == noSuchTest {
-			alone, err := m.goTest(ctx, tests.Pkg, []string{name}, m.Flags...)
+			alone, err := m.goTest(ctx, temp, tests.Pkg, name)
 			if err != nil {
 				return nil, err
 			}
@@ -83,38 +80,10 @@ func (m Mutant) testPackage(ctx context.Context, tests catalogue.Tests) ([]findi
 	return findings, nil
 }
 
-// goTest runs tests against the bug and cleans up any temporary files that they leave behind.
-func (m Mutant) goTest(ctx context.Context, pkg string, names []string, flags ...string) (toolchain.TestRun, error) {
-	temp, err := stages.TempDir()
-	if err != nil {
-		return toolchain.TestRun{}, err
-	}
-	defer os.RemoveAll(temp)
-
-	build := toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: []string{"TMPDIR=" + temp, rule.RecordVariable + "=1"}}
-	run, err := build.Test(ctx, catalogue.Dir(pkg), names, flags...)
-	if err == nil && pkg == "raft" {
-		err = m.keepRecording(temp)
-	}
-	return run, err
-}
-
-// recordingPage is the path of the recording of the latest simulator failure, relative to the workbook's root. Git
-// ignores it.
-const recordingPage = ".watch/bug.html"
-
-// keepRecording saves the recording that a failed simulation left in dir, if there is one.
-func (m Mutant) keepRecording(dir string) error {
-	pages, err := stages.List(dir, ".html")
-	if len(pages) == 0 {
-		return err
-	}
-
-	page, err := os.ReadFile(pages[0])
-	if err != nil {
-		return err
-	}
-	return stages.WriteFile(filepath.Join(m.Stage.Dir, "..", recordingPage), page)
+// goTest runs tests against the bug, with temp as their temporary directory.
+func (m Mutant) goTest(ctx context.Context, temp, pkg string, names ...string) (toolchain.TestRun, error) {
+	env := append(toolchain.TempEnv(temp), rule.RecordVariable+"=1")
+	return toolchain.Go{Dir: m.Stage.Dir, Overlay: m.Files, Env: env}.Test(ctx, catalogue.Dir(pkg), names, m.Flags...)
 }
 
 // judge determines a test's outcome. If the test ran alone, a package-level failure such as a goroutine leak is
@@ -196,7 +165,7 @@ const maxSituation = 24
 func brokenRule(f rule.Failure) []string {
 	f.Advice = "" // the suggested commands would run the code without the bug
 	if f.Seed != 0 {
-		f.Advice = "\nTo replay it: run the same command again.\nTo watch it: " + player.Opener() + " " + recordingPage
+		f.Advice = "\nTo replay it: run the same command again."
 	}
 
 	lines := strings.Split(f.String(), "\n")

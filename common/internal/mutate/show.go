@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,7 +14,11 @@ import (
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/diff"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 )
+
+// maxWidth limits the number of characters that a report shows per line.
+const maxWidth = 300
 
 // An Experiment is a stage with a bug of the reader's choice applied.
 type Experiment struct {
@@ -56,11 +61,20 @@ func (e Experiment) Show(ctx context.Context, out io.Writer) error {
 		return err
 	}
 
-	findings, err := e.test(ctx)
+	temp, err := stages.TempDir()
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(out, "\n", describe(findings))
+	defer os.RemoveAll(temp)
+
+	findings, err := e.test(ctx, temp)
+	if err != nil {
+		return err
+	}
+	report := stages.KeepPages(filepath.Dir(e.Stage.Dir), temp, describe(findings))
+	for line := range strings.Lines("\n" + report) {
+		fmt.Fprintln(out, grammar.ShortenTo(strings.TrimRight(line, " \n"), maxWidth))
+	}
 
 	missed := 0
 	for _, f := range findings {
@@ -105,12 +119,12 @@ func describe(findings []finding) string {
 
 	var text strings.Builder
 	for i, f := range findings {
-		fmt.Fprintf(&text, "%s: %s\n    %.160s\n", f.test, f.result(), f.detail)
+		fmt.Fprintf(&text, "%s: %s\n    %s\n", f.test, f.result(), f.detail)
 		if i != whole {
 			continue
 		}
 		for _, line := range f.situation {
-			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("    %.200s", line), " "))
+			fmt.Fprintln(&text, "    "+line)
 		}
 	}
 	return text.String()

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -14,6 +17,7 @@ import (
 	"raftworkbook/common/internal/catalogue"
 	"raftworkbook/common/internal/source"
 	"raftworkbook/common/internal/stages"
+	"raftworkbook/common/lab/grammar"
 )
 
 // A Trial pairs a bug with a stage to test it in.
@@ -105,17 +109,23 @@ func (t Trial) try(ctx context.Context) (finding, error) {
 	if err != nil {
 		return finding{test: t.name, verdict: doesNotApply, detail: err.Error()}, nil
 	}
-	findings, err := m.test(ctx)
+	temp, err := stages.TempDir()
+	if err != nil {
+		return finding{}, err
+	}
+	defer os.RemoveAll(temp)
+
+	findings, err := m.test(ctx, temp)
 	if err != nil {
 		return finding{}, err
 	}
 
-	for _, f := range findings {
-		if f.verdict != caught {
-			return f, nil
-		}
+	f := findings[len(findings)-1]
+	if i := slices.IndexFunc(findings, func(f finding) bool { return f.verdict != caught }); i >= 0 {
+		f = findings[i]
 	}
-	return findings[len(findings)-1], nil
+	f.detail = stages.KeepPages(filepath.Dir(t.stage.Dir), temp, f.detail)
+	return f, nil
 }
 
 // A tally prints and counts the results of trials as they come in.
@@ -129,7 +139,8 @@ type tally struct {
 }
 
 func (r *tally) add(t Trial, f finding) {
-	report := fmt.Sprintf("stage %d %s: %s\n    %s: %.120s", t.stage.Number, t.name, f.result(), f.test, f.detail)
+	detail := grammar.ShortenTo(f.detail, maxWidth)
+	report := fmt.Sprintf("stage %d %s: %s\n    %s: %s", t.stage.Number, t.name, f.result(), f.test, detail)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

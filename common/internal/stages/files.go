@@ -2,6 +2,7 @@ package stages
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // ReadFile reads a file. In a text file, it turns CR LF into LF and drops a byte order mark.
@@ -174,3 +176,55 @@ var savedGOTMPDIR = sync.OnceValue(func() string {
 	output, _ := exec.Command("go", "env", "GOTMPDIR").Output() // if go doesn't work, the next build will say why
 	return strings.TrimRight(string(output), "\r\n")
 })
+
+// PagesDir holds the recordings and drawings that the tools save, relative to the workbook's root. It's inside the
+// workbook because a sandboxed browser can't read the temporary directory. Git ignores it.
+const PagesDir = ".watch"
+
+// KeepPages moves the HTML pages that a failure report names from the temporary directory temp to [PagesDir], and
+// returns the report with their new paths. A tool that deletes a test's temporary directory must first pass the report
+// through KeepPages, before it shortens any line.
+func KeepPages(root, temp, report string) string {
+	pages, _ := List(temp, ".html") // without the directory, there's nothing to keep
+	for _, page := range pages {
+		content, err := os.ReadFile(page) // os.Rename can't move a file to another disk
+		if err == nil && strings.Contains(report, page) {
+			kind, _, _ := strings.Cut(filepath.Base(page), "-") // as in history-123456.html
+			report = strings.ReplaceAll(report, page, SavePage(root, kind, content))
+			os.Remove(page)
+		}
+	}
+	return report
+}
+
+// maxPages is the number of pages after which SavePage reuses its names. "make learn" can report failures for hours.
+const maxPages = 20
+
+var pagesSaved atomic.Int64 // by this process
+
+// SavePage writes a page to [PagesDir]. It returns the path to show in a report, or else an explanation, because a page
+// that can't be saved must not hide the failure itself.
+//
+// A command's first page is KIND.html, and the next ones are KIND-2.html, KIND-3.html and so on. Its reports therefore
+// don't overwrite each other's pages, only those of earlier commands.
+func SavePage(root, kind string, content []byte) string {
+	if earlier := (pagesSaved.Add(1) - 1) % maxPages; earlier > 0 {
+		kind = fmt.Sprintf("%s-%d", kind, earlier+1)
+	}
+
+	file := filepath.Join(root, PagesDir, kind+".html")
+	if err := WriteFile(file, content); err != nil {
+		return fmt.Sprintf("(the page couldn't be saved: %v)", err)
+	}
+	return FromHere(file)
+}
+
+// FromHere makes an absolute path relative to the current directory, if possible. Such a path is short, and leaves out
+// the directories above the workbook, whose names may need quoting.
+func FromHere(file string) string {
+	here, _ := RealPath(".") // on error, Rel fails too
+	if relative, err := filepath.Rel(here, file); err == nil {
+		return relative
+	}
+	return file
+}

@@ -131,9 +131,10 @@ func (r TestRun) Output() string {
 	return all.String()
 }
 
-var progress = regexp.MustCompile(`(?m)^=== (RUN|PAUSE|CONT|NAME) .*\n`)
+var progress = regexp.MustCompile(`(?m)^=== (RUN|PAUSE|CONT|NAME|ARTIFACTS) .*\n`)
 
-// WithoutProgress removes the lines of a test's output that only say which test is running, such as "=== RUN".
+// WithoutProgress removes the lines of a test's output that only say which test is running, such as "=== RUN", or
+// where its temporary artifacts are.
 func WithoutProgress(output string) string {
 	return progress.ReplaceAllString(output, "")
 }

@@ -16,10 +16,6 @@ import (
 	"raftworkbook/common/web/player"
 )
 
-// pagesDir holds the recorded pages. It's inside the workbook because a sandboxed browser can't read the temporary
-// directory. Git ignores it.
-const pagesDir = ".watch"
-
 // Record plays the script in a stage, saves the recording as an HTML page, and returns its path. If the script fails
 // midway, Record returns both an error and a page that shows the failure.
 func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stage) (page string, err error) {
@@ -28,7 +24,7 @@ func (s Script) Record(ctx context.Context, w stages.Workbook, stage stages.Stag
 		return "", failure
 	}
 
-	page = filepath.Join(w.Root, pagesDir, fmt.Sprintf("stage%d-%s.html", stage.Number, s.fullName()))
+	page = filepath.Join(w.Root, stages.PagesDir, fmt.Sprintf("stage%d-%s.html", stage.Number, s.fullName()))
 	if err := stages.WriteFile(page, html); err != nil {
 		return "", err
 	}
@@ -103,7 +99,7 @@ func PlayFigures(ctx context.Context, stage stages.Stage, dir string, names ...s
 	}
 
 	if !run.Passed {
-		return pages, fmt.Errorf("the figure's test failed:\n%s", run.Output())
+		return pages, fmt.Errorf("the figure's test failed:\n%s", toolchain.WithoutProgress(run.Output()))
 	}
 	return pages, nil
 }
