@@ -84,6 +84,7 @@ panic: deadlock
       it voted twice
 TestVote: caught
     ✗ one vote per term
+      ...
 `, describe([]finding{f, f})))
 }
 

@@ -120,7 +120,8 @@ func describe(findings []finding) string {
 	var text strings.Builder
 	for i, f := range findings {
 		fmt.Fprintf(&text, "%s: %s\n    %s\n", f.test, f.result(), f.detail)
-		if i != whole {
+		if i != whole && len(f.situation) > 0 {
+			fmt.Fprintln(&text, "      ...")
 			continue
 		}
 		for _, line := range f.situation {
