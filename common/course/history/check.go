@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -20,11 +21,12 @@ type op struct {
 // never is the end of a put whose outcome is unknown.
 const never = math.MaxInt64
 
+// String returns the operation's label in the drawing.
 func (o op) String() string {
 	if o.put {
-		return "put " + o.value
+		return fmt.Sprintf("c%d: put %s", o.client, o.value)
 	}
-	return "get → " + cmp.Or(o.value, "absent")
+	return fmt.Sprintf("c%d: get → %s", o.client, cmp.Or(o.value, "absent"))
 }
 
 // model describes how one key behaves when the operations run one at a time. Its state is the key's value.

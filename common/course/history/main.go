@@ -54,20 +54,22 @@ func main() {
 func run(servers []string) error {
 	listening := 0
 	for _, server := range servers {
-		if conn, err := net.DialTimeout("tcp", server, timeout); err == nil {
+		if conn, err := net.DialTimeout("tcp", server, timeout); err != nil {
+			fmt.Println("Warning:", err) // carry on, since the node may start later
+		} else {
 			conn.Close()
 			listening++
 		}
 	}
 	if listening == 0 {
-		return fmt.Errorf("nothing is listening at %q;\nstart a cluster, or pass each node's HOST:PORT", servers)
+		return errors.New("nothing is listening; start a cluster, or pass each node's HOST:PORT as an argument")
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
 	go func() {
-		if bufio.NewScanner(os.Stdin).Scan() {
-			stop()
+		defer stop()
+		for !bufio.NewScanner(os.Stdin).Scan() {
+			time.Sleep(maxPause) // the input has ended, but in a terminal, Enter may still follow Ctrl-D
 		}
 	}()
 
@@ -109,11 +111,10 @@ func record(ctx context.Context, servers []string) [][]op {
 func (r *recorder) perform(server string, o op) {
 	keyIndex, unique := r.next()
 	key := fmt.Sprintf("history-%d-%d", r.start.UnixNano(), keyIndex) // no earlier run has used this key
-	request := map[string]any{"id": 1, "op": "get", "key": key} // any ID will do, with one request per connection
+	request := map[string]any{"id": 1, "op": "get", "key": key}       // any ID will do, with one request per connection
 	if o.put {
 		o.value = unique
-		request["op"] = "put"
-		request["value"] = o.value
+		request = map[string]any{"id": 1, "op": "put", "key": key, "value": o.value}
 	}
 
 	o.begin = time.Since(r.start).Nanoseconds()
@@ -172,14 +173,13 @@ func send(server string, request map[string]any) (string, error) {
 		return "", err
 	}
 
-	switch {
-	case response.OK:
+	if response.OK {
 		return response.Value, nil
-	case response.Error.Code == "not_leader" || response.Error.Code == "unavailable":
-		return "", errDefinite
-	default:
-		return "", errors.New(response.Error.Code)
 	}
+	if response.Error.Code == "not_leader" || response.Error.Code == "unavailable" {
+		return "", errDefinite
+	}
+	return "", errors.New(response.Error.Code)
 }
 
 // judge prints a summary of the histories, and returns nil if they pass the check within the given time.
@@ -199,8 +199,7 @@ func judge(histories [][]op, limit time.Duration) error {
 
 	deadline := time.Now().Add(limit)
 	for _, ops := range histories {
-		verdict, info := check(withoutUnseenPuts(ops), max(time.Until(deadline), time.Nanosecond))
-		switch verdict {
+		switch verdict, info := check(withoutUnseenPuts(ops), max(time.Until(deadline), time.Nanosecond)); verdict {
 		case porcupine.Illegal:
 			path := filepath.Join(os.TempDir(), fmt.Sprintf("history-%d.html", rand.Uint32()))
 			if err := porcupine.VisualizePath(model, info, path); err != nil {

@@ -42,14 +42,18 @@ func TestProgram_PassesCorrectStoreTwice(t *testing.T) {
 	require.Zero(t, status, output)
 }
 
-func TestProgram_GivesVerdictAfterCtrlC(t *testing.T) {
+func TestProgram_RecordsUntilCtrlCEvenWithoutInput(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows can't send os.Interrupt to another process")
 	}
-	pressCtrlC := func(cmd *exec.Cmd, _ io.Writer) { cmd.Process.Signal(os.Interrupt) }
+	s := startStore(t, correct)
 
-	output, status := startStore(t, correct).runProgram(pressCtrlC)
+	output, status := s.runProgram(func(cmd *exec.Cmd, keyboard io.WriteCloser) {
+		keyboard.Close()
+		s.await(&s.puts)
+		cmd.Process.Signal(os.Interrupt)
+	})
 
 	require.Contains(t, output, "\nLinearizable.\n")
 	require.Zero(t, status)
@@ -93,7 +97,7 @@ func TestProgram_DoesNotPassWithoutPutsAndGets(t *testing.T) {
 }
 
 func TestRun_SaysThatNothingIsListening(t *testing.T) {
-	require.ErrorContains(t, run([]string{"127.0.0.1:0"}), `nothing is listening at ["127.0.0.1:0"]`)
+	require.ErrorContains(t, run([]string{"127.0.0.1:0"}), "nothing is listening")
 }
 
 func TestPerform_RecordsWhatTheClientKnows(t *testing.T) {
@@ -253,10 +257,10 @@ func (s *store) locked(f func()) {
 	f()
 }
 
-func pressEnter(_ *exec.Cmd, keyboard io.Writer) { fmt.Fprintln(keyboard) }
+func pressEnter(_ *exec.Cmd, keyboard io.WriteCloser) { fmt.Fprintln(keyboard) }
 
 // runProgram runs the program against the store, and stops it once both clients have sent plenty of requests.
-func (s *store) runProgram(stop func(cmd *exec.Cmd, keyboard io.Writer)) (output string, status int) {
+func (s *store) runProgram(stop func(cmd *exec.Cmd, keyboard io.WriteCloser)) (output string, status int) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], s.addr)

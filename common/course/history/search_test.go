@@ -46,7 +46,14 @@ A |-put 1-?
 B           |-put 2-|
 C                     |-get → 1-|`, true, "a put with an unknown outcome may take effect at any later time"},
 	} {
-		if got := linearizable("", parseTimeline(test.timeline)); got != test.want {
+		ops := parseTimeline(test.timeline)
+
+		got := linearizable("", ops)
+
+		if got != test.want && !slices.Equal(ops, parseTimeline(test.timeline)) {
+			t.Error("linearizable changed ops, which it needs again when it backtracks; remove an operation from a copy")
+		}
+		if got != test.want {
 			t.Fatalf("linearizable returned %v, but should return %v, because %s%s", got, test.want, test.because,
 				test.timeline)
 		}
@@ -60,7 +67,8 @@ func TestSearch_AgreesWithPorcupine(t *testing.T) {
 		verdicts[want]++
 
 		if got := linearizable("", slices.Clone(ops)); got != want {
-			t.Fatalf("linearizable returned %v, but Porcupine says %v for this history:%s", got, want, list(ops))
+			t.Fatalf("linearizable returned %v, but Porcupine says %v for this history, in which the key starts out "+
+				"absent:%s", got, want, list(ops))
 		}
 	}
 
@@ -140,7 +148,7 @@ func list(ops []op) string {
 		if o.end == never {
 			end = "never ends"
 		}
-		fmt.Fprintf(&lines, "\n%-12v  begins at %2d, %s", o, o.begin, end)
+		fmt.Fprintf(&lines, "\n%-16v  begins at %2d, %s", o, o.begin, end)
 	}
 	return lines.String()
 }

@@ -140,6 +140,9 @@ type tally struct {
 
 func (r *tally) add(t Trial, f finding) {
 	detail := grammar.ShortenTo(f.detail, maxWidth)
+	if len(f.situation) > 0 {
+		detail += "\n      ..." // "make bug" shows the rest
+	}
 	report := fmt.Sprintf("stage %d %s: %s\n    %s: %s", t.stage.Number, t.name, f.result(), f.test, detail)
 
 	r.mu.Lock()
