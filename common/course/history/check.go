@@ -30,6 +30,7 @@ func (o op) String() string {
 }
 
 // model describes how one key behaves when the operations run one at a time. Its state is the key's value.
+// Step ignores its third argument, the operation's output, because an op already includes its result.
 //
 // Porcupine compares states with ==, and returns to earlier ones when it backtracks. If you need a map or a slice in a
 // state, set the model's Equal function, and let Step change only a copy.
