@@ -396,7 +396,8 @@ func TestOpen_SucceedsAfterEachFailure(t *testing.T) {
 			require.NoError(t, err)
 			return
 		}
-		require.EqualError(t, err, ops[nth-1]+": input/output error")
+		cause, _, _ := strings.Cut(fmt.Sprint(err), "; ") // advice may follow
+		require.Equal(t, ops[nth-1]+": input/output error", cause)
 
 		_, got := mustOpen(t, disk)
 		requireContents(t, contents{}, got)
