@@ -139,7 +139,8 @@ func TestExperiments_OthersSayThatTheyNeedShell(t *testing.T) {
 			}
 			runs := strings.HasPrefix(block, " data-experiment=")
 			hasShellCommand := shellCommand.MatchString(block)
-			assert.NotEqual(t, runs, hasShellCommand, "%s: %.200s", name, block)
+			needsRecorder := name == pageOf("common/docs/histories.md") // it runs in a second terminal, beside the lab
+			assert.NotEqual(t, runs, hasShellCommand || needsRecorder, "%s: %.200s", name, block)
 			assert.NotEqual(t, runs, strings.Contains(block, "needs a shell"), "%s: %.200s", name, block)
 		}
 	}
