@@ -95,7 +95,7 @@ func (h *History) Check(timeout time.Duration) Result {
 		events := keys[key]
 		switch search(events, time.Until(deadline)) {
 		case Violation:
-			return explain(events, timeout)
+			return explain(events, func(part []event) Verdict { return search(part, timeout/20) }) // about 20 checks
 		case Unknown:
 			reason := fmt.Sprintf("the check of %s, with %d operations, timed out after %v; "+
 				"spread the operations over more keys", key, len(events), timeout)

@@ -1,10 +1,12 @@
 package linear
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +108,10 @@ func TestCheck_ExplainsViolationInOneSentence(t *testing.T) {
 		{"cas failed on the expected value",
 			[]testOp{put(1, 10, 20, "1"), cas(2, 30, 40, new("1"), "2", value("1"))},
 			`c2's cas found x = "1" instead of "1" at 40 ms, ` + noOrder},
+		{"cas failed on the expected value between two reads",
+			[]testOp{put(1, 10, 20, "1"), get(1, 22, 24, "1"), cas(2, 30, 40, new("1"), "2", value("1")),
+				get(1, 50, 60, "1")},
+			`c2's cas found x = "1" instead of "1" at 40 ms, ` + noOrder},
 		{"value from the future",
 			[]testOp{get(2, 30, 40, "7"), put(1, 50, 60, "7")},
 			`c2 read x = "7" at 40 ms, ` + noOrder},
@@ -139,6 +145,36 @@ func TestCheck_ExplainsViolationInOneSentence(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) { requireViolation(t, record(c.ops...), c.want) })
 	}
+}
+
+// Whichever of its checks times out, the explanation may say less, but must not blame another response.
+func TestExplain_SaysLessAfterTimeout(t *testing.T) {
+	events := record(put(1, 10, 20, "old"), put(1, 30, 40, "new"), put(1, 50, 60, "newer"), put(1, 70, 80, "newest"),
+		get(2, 90, 100, "old"), put(1, 110, 120, "last"), get(3, 130, 140, "last")).byKey()["x"]
+
+	reasons := map[string]bool{}
+	for slow := range 10 { // more than there are checks
+		checks := 0
+		r := explain(events, func(part []event) Verdict {
+			checks++
+			if checks == slow {
+				return Unknown
+			}
+			return search(part, time.Minute)
+		})
+
+		require.False(t, simpleCheck(r.events), "the drawing must show a violation")
+		reasons[r.Reason] = true
+	}
+
+	const timedOut = ", but the search for the first impossible one timed out"
+	require.Equal(t, map[string]bool{
+		`c2 read x = "old" at 100 ms, but c1's write x = "new" had been acknowledged at 40 ms`:          true,
+		`c2 read x = "old" at 100 ms, but no order of the operations sent by then explains that result`: true,
+		`no order explains the responses for x up to 100 ms` + timedOut:                                 true,
+		`no order explains the responses for x up to 120 ms` + timedOut:                                 true,
+		`no order explains the responses for x up to 140 ms` + timedOut:                                 true,
+	}, reasons)
 }
 
 func TestCheck_OrdersByRecordingWhenClockStandsStill(t *testing.T) {
@@ -230,6 +266,39 @@ func TestRequire_FailsWithSentenceAndDrawing(t *testing.T) {
 	require.Contains(t, string(page), "c2 read x = absent")
 }
 
+// Porcupine marks the operations that could come next after each order in the drawing, so no order may stop short of a
+// write with an unknown outcome.
+func TestRequire_DrawingMarksOnlyTheWrongResponse(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	ft := &fakeT{}
+
+	Require(ft, record(put(1, 10, 20, "old"), unknown(put(1, 30, 40, "a")), unknown(put(2, 30, 40, "b")),
+		put(1, 50, 60, "new"), get(3, 70, 80, "old")))
+
+	page, err := os.ReadFile(regexp.MustCompile(`history: \S+ (.*)$`).FindStringSubmatch(ft.message)[1])
+	require.NoError(t, err)
+	var drawing struct {
+		Partitions []struct {
+			History               []struct{ Description string }
+			PartialLinearizations [][]struct{ Index int }
+		}
+	}
+	data := regexp.MustCompile(`(?s)\{"Partitions".*`).FindString(string(page))
+	require.NoError(t, json.NewDecoder(strings.NewReader(data)).Decode(&drawing))
+	key := drawing.Partitions[0]
+
+	require.NotEmpty(t, key.PartialLinearizations)
+	for _, order := range key.PartialLinearizations {
+		var unplaced []string
+		for i, op := range key.History {
+			if !slices.Contains(order, struct{ Index int }{i}) {
+				unplaced = append(unplaced, op.Description)
+			}
+		}
+		require.Equal(t, []string{`c3 read x = "old"`}, unplaced)
+	}
+}
+
 func TestRequire_FailsAfterTimeout(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	ft := &fakeT{}
@@ -237,5 +306,6 @@ func TestRequire_FailsAfterTimeout(t *testing.T) {
 	requireTimeout = 20 * time.Millisecond
 	Require(ft, hardHistory())
 	require.Contains(t, ft.message, "timed out after 20ms")
+	require.Contains(t, ft.message, "its red marks may be on correct responses")
 	require.Contains(t, ft.message, ".html")
 }

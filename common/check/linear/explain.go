@@ -14,30 +14,46 @@ import (
 )
 
 // explain finds the first impossible response and the earlier response that contradicts it. The events must be a
-// non-linearizable history of a single key.
-func explain(events []event, timeout time.Duration) Result {
+// non-linearizable history of a single key. It calls check on parts of that history, in two binary searches, and if a
+// check times out, it says less rather than blame the wrong response.
+func explain(events []event, check func([]event) Verdict) Result {
 	responses := slices.DeleteFunc(slices.Clone(events), func(e event) bool { return e.response == nil })
 	slices.SortFunc(responses, func(a, b event) int { return cmp.Compare(a.end, b.end) })
-	step := timeout / 20 // the time limit for each check in the two binary searches below
 
 	// The shortest non-linearizable prefix of the history ends with the impossible response.
-	first := sort.Search(len(responses)-1, func(i int) bool {
-		return search(until(responses[i].end, events), step) == Violation
+	first, certain := firstViolation(len(responses)-1, func(i int) Verdict {
+		return check(until(responses[i].end, events))
 	})
 	wrong := responses[first]
 	events = until(wrong.end, events)
+	if !certain {
+		reason := fmt.Sprintf("no order explains the responses for %s up to %s, but the search for the first "+
+			"impossible one timed out", wrong.op.Key, milliseconds(wrong.endTime))
+		return Result{Verdict: Violation, Reason: reason, events: events}
+	}
 
 	// Find out how many of the earlier responses are needed to contradict it.
-	known := sort.Search(first, func(n int) bool {
+	known, certain := firstViolation(first, func(n int) Verdict {
 		unknown := func(e event) bool { return e.end >= responses[n].end && e.end < wrong.end }
-		return search(forget(events, unknown), step) == Violation
+		return check(forget(events, unknown))
 	})
 
 	reason := "no order of the operations sent by then explains that result"
-	if known > 0 {
+	if known > 0 && certain {
 		reason = responses[known-1].sentence()
 	}
 	return Result{Verdict: Violation, Reason: wrong.sentence() + ", but " + reason, events: events}
+}
+
+// firstViolation returns the smallest i below n for which check finds a violation, or n if there is none. The result
+// isn't certain if the check of i-1 timed out, because that may have been a violation too.
+func firstViolation(n int, check func(i int) Verdict) (first int, certain bool) {
+	verdicts := make(map[int]Verdict)
+	first = sort.Search(n, func(i int) bool {
+		verdicts[i] = check(i)
+		return verdicts[i] == Violation
+	})
+	return first, first == 0 || verdicts[first-1] == Linearizable
 }
 
 // until returns the events as they were known at the given position in the history.
@@ -65,7 +81,7 @@ func forget(events []event, match func(event) bool) []event {
 	return events
 }
 
-// draw writes porcupine's visualization of the history to a file. It returns a line for a failure report, which
+// draw writes porcupine's visualization of the history to a file. It returns the end of a failure report, which
 // gives the command to open the file or explains why it couldn't be written.
 func (r Result) draw() string {
 	f, err := os.CreateTemp("", "history-*.html")
@@ -74,12 +90,16 @@ func (r Result) draw() string {
 	}
 	defer f.Close()
 
-	model, operations := prepare(r.events)
-	_, info := porcupine.CheckOperationsVerbose(model, operations, time.Second)
-	if err := porcupine.Visualize(model, info, f); err != nil {
+	verdict, info := porcupine.CheckOperationsVerbose(plainModel, operations(r.events), time.Second)
+	if err := porcupine.Visualize(plainModel, info, f); err != nil {
 		return "Couldn't draw the history: " + err.Error()
 	}
-	return "To see the history: " + player.Opener() + " " + f.Name()
+
+	advice := "To see the history: " + player.Opener() + " " + f.Name()
+	if verdict == Unknown {
+		return "The drawing's search timed out, so its red marks may be on correct responses.\n" + advice
+	}
+	return advice
 }
 
 // sentence describes the response and its time, for example: c2 read x = "1" at 412 ms.

@@ -82,29 +82,25 @@ func (s state) step(e event) (bool, state) {
 	return changes && !hidesUnseen, next
 }
 
-// prepare converts the events of a single key into a porcupine model and its operations.
-func prepare(events []event) (porcupine.Model, []porcupine.Operation) {
-	var start state
-	var operations []porcupine.Operation
-	for _, e := range events {
-		if e.response != nil {
-			start.responses++
-		}
-		operations = append(operations, porcupine.Operation{
-			ClientId: e.op.Client,
-			Input:    e,
-			Call:     e.begin,
-			Return:   e.end,
-		})
-	}
+// plainModel is the store's model without any pruning. It accepts the same histories as the model in search, but takes
+// longer. The drawing uses it, because Porcupine puts a red mark on any operation that its model rejects.
+var plainModel = porcupine.Model{
+	Init: func() any { return register{} },
+	Step: func(s, input, _ any) (bool, any) {
+		r, e := s.(register), input.(event)
+		return e.response == nil || r.allows(e.op, *e.response), r.apply(e.op)
+	},
+	DescribeOperation: func(e, _ any) string { return e.(event).String() },
+	DescribeState:     func(s any) string { return s.(register).String() },
+}
 
-	model := porcupine.Model{
-		Init:              func() any { return start },
-		Step:              func(s, e, _ any) (bool, any) { return s.(state).step(e.(event)) },
-		DescribeOperation: func(e, _ any) string { return e.(event).String() },
-		DescribeState:     func(s any) string { return s.(state).register.String() },
+// operations converts events to the form that Porcupine checks.
+func operations(events []event) []porcupine.Operation {
+	var ops []porcupine.Operation
+	for _, e := range events {
+		ops = append(ops, porcupine.Operation{ClientId: e.op.Client, Input: e, Call: e.begin, Return: e.end})
 	}
-	return model, operations
+	return ops
 }
 
 // search looks for a linearization of the events, which must all belong to the same key.
@@ -112,8 +108,19 @@ func search(events []event, timeout time.Duration) Verdict {
 	if timeout <= 0 {
 		timeout = time.Nanosecond // 0 would mean no timeout
 	}
-	model, operations := prepare(withoutRedundantReads(events))
-	return porcupine.CheckOperationsTimeout(model, operations, timeout)
+	events = withoutRedundantReads(events)
+
+	var start state
+	for _, e := range events {
+		if e.response != nil {
+			start.responses++
+		}
+	}
+	model := porcupine.Model{
+		Init: func() any { return start },
+		Step: func(s, e, _ any) (bool, any) { return s.(state).step(e.(event)) },
+	}
+	return porcupine.CheckOperationsTimeout(model, operations(events), timeout)
 }
 
 // withoutRedundantReads returns an equivalent history that is faster to check. If only one write can have produced a
@@ -143,7 +150,8 @@ func withoutRedundantReads(events []event) []event {
 		if e.isRead() {
 			r := e.response.seen()
 			inBetween := e.end != firstEnd[r] && e.begin != lastBegin[r]
-			if inBetween && hasOneWriter(r, events) {
+			fitsValue := r.allows(e.op, *e.response) // false for a cas that found what it expected and didn't swap
+			if inBetween && fitsValue && hasOneWriter(r, events) {
 				continue
 			}
 		}

@@ -62,26 +62,43 @@ type generator struct {
 	written   int
 }
 
-// history returns a short random history. If wrong is true, one response is replaced with a random one, which may make
-// the history non-linearizable.
+// history returns a short random history. If wrong is true, the store makes one mistake, which may make the history
+// non-linearizable.
 func (g *generator) history(wrong bool) []testOp {
+	const length = 9
+	mistakeAt := g.random.IntN(length)
+	spread := []int{10, 40}[g.random.IntN(2)] // in milliseconds; with more of it, more operations overlap
+
 	var ops []testOp
 	var store register
-	for at := 1000; at < 1090; at += 10 {
+	past := []register{store}
+	for i := range length {
 		op := Op{Client: g.random.IntN(5), Key: "x", Kind: g.kinds[g.random.IntN(len(g.kinds))], Value: g.value()}
-		if op.Kind == CAS && store.found {
-			op.Expect = new(store.value)
+		expected := store
+		if g.random.IntN(3) == 0 {
+			expected = past[g.random.IntN(len(past))] // so that some cas operations are rightly refused
 		}
-		o := testOp{op, at - g.random.IntN(40), at + g.random.IntN(40), returns(store.response(op))}
+		if op.Kind == CAS && expected.found {
+			op.Expect = new(expected.value)
+		}
+
+		response, applied := store.response(op), true
+		isMistake := wrong && i == mistakeAt
+		if isMistake {
+			response, applied = g.mistake(op, past)
+		}
+
+		at := 1000 + 10*i
+		o := testOp{op, at - g.random.IntN(spread), at + g.random.IntN(spread), returns(response)}
 		if g.staleness > 0 && op.Kind == Get {
-			o = staleGet(g.random.IntN(g.staleness), op.Client, o.begin, o.end, store.response(op))
+			o = staleGet(g.random.IntN(g.staleness), op.Client, o.begin, o.end, response)
 		}
-		applied := true
-		switch g.random.IntN(10) {
-		case 0, 1, 2:
+		switch chance := g.random.IntN(10); {
+		case isMistake: // the client must receive the response
+		case chance < 3:
 			o = unknown(o)
 			applied = g.random.IntN(2) == 0
-		case 3:
+		case chance == 3:
 			o = failed(o)
 			applied = false
 		}
@@ -89,13 +106,22 @@ func (g *generator) history(wrong bool) []testOp {
 			store = store.apply(op)
 		}
 		ops = append(ops, o)
-	}
-	if wrong {
-		a := Response{Found: g.random.IntN(2) == 0, Value: g.value(), Swapped: g.random.IntN(2) == 0,
-			Length: 1 + g.random.IntN(3)}
-		ops[g.random.IntN(len(ops))].finish = returns(a)
+		past = append(past, store)
 	}
 	return ops
+}
+
+// mistake returns a faulty store's response to op, and whether that store applies op. The last element of past is the
+// current value. Most mistakes use values that the key really had, because those are the ones that a shortcut can miss.
+func (g *generator) mistake(op Op, past []register) (response Response, applied bool) {
+	switch g.random.IntN(3) {
+	case 0: // it treats the operation as a get
+		return past[len(past)-1].response(Op{Kind: Get}), false
+	case 1: // it responds from an earlier value
+		return past[g.random.IntN(len(past))].response(op), true
+	}
+	return Response{Found: g.random.IntN(2) == 0, Value: g.value(), Swapped: g.random.IntN(2) == 0,
+		Length: 1 + g.random.IntN(3)}, true
 }
 
 func (g *generator) value() string {
@@ -108,21 +134,18 @@ func (g *generator) value() string {
 
 // simpleCheck checks events with the plain model, without any of the search optimizations.
 func simpleCheck(events []event) bool {
-	model, operations := prepare(events)
-	model.Init = func() any { return register{} }
-	model.Step = func(s, input, _ any) (bool, any) {
-		r := s.(register)
-		e := input.(event)
-		return e.response == nil || r.allows(e.op, *e.response), r.apply(e.op)
-	}
-	return porcupine.CheckOperations(model, operations)
+	return porcupine.CheckOperations(plainModel, operations(events))
 }
 
 func TestSearch_AgreesWithPlainModel(t *testing.T) {
+	mixes := [][]Kind{
+		{Get, Get, Put, CAS, Append, Delete}, {Get, Append}, {Get, Put}, {Get, Put, CAS},
+		{Get, Get, CAS}, {Get, Get, Get, Get, CAS}, // many reads of each value
+	}
 	count := map[Verdict]int{}
 	for seed := range uint64(2000) {
 		g := generator{random: rand.New(rand.NewPCG(seed, 1)), values: int(seed%2) * 3, staleness: int(seed%3) * 50}
-		g.kinds = [][]Kind{{Get, Get, Put, CAS, Append, Delete}, {Get, Append}, {Get, Put}, {Get, Put, CAS}}[seed/2%4]
+		g.kinds = mixes[g.random.IntN(len(mixes))]
 		events := record(g.history(seed%5 > 0)...).byKey()["x"]
 		want := Violation
 		if simpleCheck(events) {
@@ -131,7 +154,7 @@ func TestSearch_AgreesWithPlainModel(t *testing.T) {
 		require.Equal(t, want, search(events, time.Minute), "seed %d: %v", seed, events)
 		count[want]++
 		if want == Violation {
-			r := explain(events, time.Minute)
+			r := explain(events, func(part []event) Verdict { return search(part, time.Minute) })
 			require.False(t, simpleCheck(r.events), "seed %d: %s", seed, r.Reason)
 		}
 	}
