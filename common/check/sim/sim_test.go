@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -286,6 +287,14 @@ func TestRun_ReportsSeeds(t *testing.T) {
 			require.Contains(t, record(t, c.test), c.want)
 		})
 	}
+}
+
+func TestRun_SavesRecordingOfFailure(t *testing.T) {
+	report := record(t, func(t testing.TB) { Run(t, toy.Algorithm("doesn't persist the term"), 3, 0) })
+
+	page := regexp.MustCompile(`To watch it: \S+ (.*)`).FindStringSubmatch(report)
+	require.NotNil(t, page, report)
+	require.FileExists(t, page[1])
 }
 
 func TestReport_TellsWhenTheTraceDiffers(t *testing.T) {

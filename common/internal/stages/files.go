@@ -3,6 +3,7 @@ package stages
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -205,14 +206,13 @@ var pagesSaved atomic.Int64 // by this process
 // SavePage writes a page to [PagesDir]. It returns the path to show in a report, or else an explanation, because a page
 // that can't be saved must not hide the failure itself.
 //
-// A command's first page is KIND.html, and the next ones are KIND-2.html, KIND-3.html and so on. Its reports therefore
-// don't overwrite each other's pages, only those of earlier commands.
+// The page is called KIND-COMMAND-N.html, where COMMAND is a checksum of this program's arguments, and N counts the pages
+// that it has saved. A page therefore survives other commands, but repeating its own command replaces it.
 func SavePage(root, kind string, content []byte) string {
-	if earlier := (pagesSaved.Add(1) - 1) % maxPages; earlier > 0 {
-		kind = fmt.Sprintf("%s-%d", kind, earlier+1)
-	}
+	command := crc32.ChecksumIEEE([]byte(strings.Join(os.Args[1:], " ")))
+	n := (pagesSaved.Add(1)-1)%maxPages + 1
 
-	file := filepath.Join(root, PagesDir, kind+".html")
+	file := filepath.Join(root, PagesDir, fmt.Sprintf("%s-%08x-%d.html", kind, command, n))
 	if err := WriteFile(file, content); err != nil {
 		return fmt.Sprintf("(the page couldn't be saved: %v)", err)
 	}

@@ -40,7 +40,10 @@ func TestKeepPages_MovesOnlyNamedPages(t *testing.T) {
 
 	report := KeepPages(root, temp, "open "+named+", yes, "+named)
 
-	kept := filepath.Join(".watch", "history.html")
+	pages, err := List(".watch", ".html")
+	require.NoError(t, err)
+	require.Len(t, pages, 1)
+	kept := pages[0]
 	require.Equal(t, "open "+kept+", yes, "+kept, report)
 	requireContent(t, "named", kept)
 	require.NoFileExists(t, named)
@@ -52,7 +55,10 @@ func TestSavePage_ReturnsPathFromCurrentDirectory(t *testing.T) {
 	require.NoError(t, os.Mkdir("stage0-a", 0o755))
 	t.Chdir("stage0-a")
 
-	require.Equal(t, filepath.Join("..", ".watch", "history.html"), SavePage(root, "history", nil))
+	page := SavePage(root, "history", nil)
+
+	require.Equal(t, filepath.Join("..", ".watch"), filepath.Dir(page))
+	require.FileExists(t, page)
 }
 
 func TestSavePage_GivesConcurrentReportsTheirOwnPages(t *testing.T) {
