@@ -60,7 +60,8 @@ func check(ops []op, limit time.Duration) (porcupine.CheckResult, porcupine.Line
 // always go last, and no get depends on it, so the verdict stays the same. But it could go almost anywhere else too,
 // and twenty of them can keep Porcupine from finishing.
 //
-// This is only valid because a put replaces the whole value. It would be wrong for an append or an increment.
+// This is only valid while puts and gets are the only operations. A cas, an append or an increment depends on the value
+// that it finds, so it can show that a put took effect even though no get returned that put's value.
 func withoutUnseenPuts(ops []op) []op {
 	seen := map[string]bool{}
 	for _, o := range ops {

@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -31,11 +32,13 @@ var labServers = []string{"127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003", 
 const (
 	timeout   = time.Second            // for connecting, and again for the response
 	maxPause  = 100 * time.Millisecond // between a client's requests
+	patience  = 5 * time.Second        // for some node to answer a final read, which may first take an election
 	checkTime = 5 * time.Second        // for all keys together
 
-	// Porcupine's memory grows with the square of a history's length, so the clients move on to a fresh key after this
-	// many operations. Keys don't affect each other, so each key's history can be checked by itself.
-	opsPerKey = 500
+	// The writers move on to a fresh key this often. Nothing overwrites an old key's last write, so if that write is
+	// lost, the key's final read will show it. This also keeps the search short, because few unknown outcomes share a
+	// key. Every operation touches only one key, so each key's history can be checked by itself.
+	timePerKey = time.Second
 )
 
 func main() {
@@ -74,46 +77,105 @@ func run(servers []string) error {
 	}()
 
 	fmt.Printf("Recording; %d of %d nodes are listening. Press Enter to stop.\n", listening, len(servers))
-	return judge(record(ctx, servers), checkTime)
+	r := &recorder{start: time.Now(), histories: make([][]op, 1)}
+	r.record(ctx, servers)
+	stop() // from here on, Ctrl-C ends the program
+
+	fmt.Println("Waiting for a final read of every key...")
+	complete := r.finalReads(servers, patience)
+
+	// A violation counts even if some keys are still unread, but a pass doesn't.
+	if err := judge(r.histories, checkTime); err != nil {
+		return err
+	}
+	if !complete {
+		return fmt.Errorf("no verdict: no node answered a final read for %v, so a lost write could have gone unnoticed;\n"+
+			"next time, undo your faults and let the cluster recover before you stop the recording", patience)
+	}
+	return nil
 }
 
 // A recorder collects what the clients see.
 type recorder struct {
-	start time.Time // all times are measured from here, on the monotonic clock
+	start time.Time    // all times are measured from here, on the monotonic clock
+	puts  atomic.Int64 // numbers the puts, so that each writes a different value
 
-	mu        sync.Mutex
-	histories [][]op // one for each key; the last key is the one in use
-	requests  int
+	mu          sync.Mutex
+	histories   [][]op // one for each key
+	lastWritten int    // the index of the key that the latest acknowledged put wrote
 }
 
-// record runs the clients until ctx ends, and returns a history for each key that they used.
+// record runs the clients until ctx ends.
 //
 // Each server has its own clients, because clients that went looking for the leader would soon abandon a deposed one.
 // One of them writes and the other reads, so that the reads continue while a put is waiting to time out.
-func record(ctx context.Context, servers []string) [][]op {
-	r := &recorder{start: time.Now(), histories: make([][]op, 1)}
-
+func (r *recorder) record(ctx context.Context, servers []string) {
 	var clients sync.WaitGroup
 	for client := range 2 * len(servers) {
 		server, isWriter := servers[client/2], client%2 == 0
 		clients.Go(func() {
 			for ctx.Err() == nil {
-				r.perform(server, op{client: client, put: isWriter})
+				r.perform(server, r.chooseKey(isWriter), op{client: client, put: isWriter})
 				time.Sleep(rand.N(maxPause))
 			}
 		})
 	}
 	clients.Wait()
-	return r.histories
 }
 
-// perform sends o to the server, without retrying, and records the outcome.
-func (r *recorder) perform(server string, o op) {
-	keyIndex, unique := r.next()
+// chooseKey returns the index of the key for a client's next request. The writers follow the clock, but the readers
+// follow the acknowledged puts. After an outage, they would otherwise read a key that nobody has written, and even a
+// node that had forgotten everything would give the right answer.
+func (r *recorder) chooseKey(isWriter bool) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	if !isWriter {
+		return r.lastWritten
+	}
+	keyIndex := int(time.Since(r.start) / timePerKey)
+	for len(r.histories) <= keyIndex {
+		r.histories = append(r.histories, nil)
+	}
+	return keyIndex
+}
+
+// finalReads reads every key once more, because a lost write shows only if somebody reads its key afterwards. It gives
+// up if no server answers for as long as the limit, and reports whether every key has been read.
+//
+// The servers may disagree, so each one is asked for key after key, until it fails to answer. If none of them reaches
+// the end, they all try again from the first key that is still unread.
+func (r *recorder) finalReads(servers []string, limit time.Duration) (complete bool) {
+	firstUnread, lastAnswer := 0, time.Now()
+	for firstUnread < len(r.histories) && time.Since(lastAnswer) < limit {
+		reached := make([]int, len(servers))
+		var readers sync.WaitGroup
+		for i, server := range servers {
+			readers.Go(func() {
+				for reached[i] = firstUnread; reached[i] < len(r.histories); reached[i]++ {
+					if answered := r.perform(server, reached[i], op{client: 2*i + 1}); !answered {
+						return
+					}
+				}
+			})
+		}
+		readers.Wait()
+
+		if furthest := slices.Max(reached); furthest > firstUnread {
+			firstUnread, lastAnswer = furthest, time.Now()
+		} else {
+			time.Sleep(maxPause)
+		}
+	}
+	return firstUnread == len(r.histories)
+}
+
+// perform sends o to the server, without retrying, and records the outcome. It reports whether o got a result.
+func (r *recorder) perform(server string, keyIndex int, o op) (answered bool) {
 	key := fmt.Sprintf("history-%d-%d", r.start.UnixNano(), keyIndex) // no earlier run has used this key
 	request := map[string]any{"id": 1, "op": "get", "key": key}       // any ID will do, with one request per connection
 	if o.put {
-		o.value = unique
+		o.value = fmt.Sprint(r.puts.Add(1))
 		request = map[string]any{"id": 1, "op": "put", "key": key, "value": o.value}
 	}
 
@@ -123,11 +185,11 @@ func (r *recorder) perform(server string, o op) {
 
 	switch {
 	case err == errDefinite:
-		return // it had no effect, and never will
+		return false // it had no effect, and never will
 	case err != nil && o.put:
 		o.end = never // it may still take effect, at any time
 	case err != nil:
-		return // a get without a result tells us nothing
+		return false // a get without a result tells us nothing
 	case !o.put:
 		o.value = result
 	}
@@ -135,18 +197,10 @@ func (r *recorder) perform(server string, o op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.histories[keyIndex] = append(r.histories[keyIndex], o)
-}
-
-// next returns the index of the key to use, and a value that no other request has been given.
-func (r *recorder) next() (keyIndex int, unique string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	if len(r.histories[len(r.histories)-1]) >= opsPerKey {
-		r.histories = append(r.histories, nil)
+	if o.put && err == nil {
+		r.lastWritten = keyIndex
 	}
-	r.requests++
-	return len(r.histories) - 1, fmt.Sprint(r.requests)
+	return err == nil
 }
 
 var errDefinite = errors.New("the request had no effect, and never will")
@@ -184,24 +238,24 @@ func send(server string, request map[string]any) (string, error) {
 
 // judge prints a summary of the histories, and returns nil if they pass the check within the given time.
 func judge(histories [][]op, limit time.Duration) error {
-	var puts, gets, unknowns int
-	for _, o := range slices.Concat(histories...) {
-		switch {
-		case o.end == never:
+	all := slices.Concat(histories...)
+	var acknowledged, unknowns int
+	for _, o := range all {
+		if o.end == never {
 			unknowns++
-		case o.put:
-			puts++
-		default:
-			gets++
+		} else if o.put {
+			acknowledged++
 		}
 	}
-	fmt.Printf("Recorded %d operations, %d with an unknown outcome.\n", puts+gets+unknowns, unknowns)
+	fmt.Printf("Recorded %d operations, %d with an unknown outcome.\n", len(all), unknowns)
 
 	deadline := time.Now().Add(limit)
 	for _, ops := range histories {
 		switch verdict, info := check(withoutUnseenPuts(ops), max(time.Until(deadline), time.Nanosecond)); verdict {
 		case porcupine.Illegal:
-			path := filepath.Join(os.TempDir(), fmt.Sprintf("history-%d.html", rand.Uint32()))
+			// A sandboxed browser can't read the system's temporary directory, so use one below the current directory.
+			path, _ := filepath.Abs(fmt.Sprintf(".watch/history-%d.html", rand.Uint32()))
+			os.Mkdir(filepath.Dir(path), 0o755) // if there's no directory after these two steps, the next one says so
 			if err := porcupine.VisualizePath(model, info, path); err != nil {
 				return fmt.Errorf("NOT linearizable, but the drawing couldn't be saved: %w", err)
 			}
@@ -211,9 +265,9 @@ func judge(histories [][]op, limit time.Duration) error {
 		}
 	}
 
-	// A cluster that never answers has a linearizable history too, so make sure that there was something to check.
-	if puts == 0 || gets == 0 {
-		return fmt.Errorf("no verdict: %d puts and %d gets succeeded, but the check needs both", puts, gets)
+	// A cluster that rejects every put has a linearizable history too, so make sure that there was something to check.
+	if acknowledged == 0 {
+		return errors.New("no verdict: no put succeeded, so there was nothing to check")
 	}
 	return nil
 }

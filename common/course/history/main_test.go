@@ -5,15 +5,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +37,11 @@ func TestProgram_PassesCorrectStoreTwice(t *testing.T) {
 	s := startStore(t, correct)
 
 	output, status := s.runProgram(pressEnter)
-	require.Regexp(t, `^Recording; 1 of 1 .*\nRecorded \d\d+ operations, 0 with an unknown outcome.\nLinearizable.\n$`, output)
+	require.Regexp(t, `^Recording; 1 of 1 .*
+Waiting for a final read of every key\.\.\.
+Recorded \d\d+ operations, 0 with an unknown outcome.
+Linearizable.
+$`, output)
 	require.Zero(t, status)
 
 	// Hold the puts back until a get has arrived, which would see the first run's value if it used the same key.
@@ -61,9 +69,9 @@ func TestProgram_RecordsUntilCtrlCEvenWithoutInput(t *testing.T) {
 
 func TestProgram_DrawsViolation(t *testing.T) {
 	t.Parallel()
-	forgetsPuts := func(*store, request) string { return `{"ok":true}` }
+	s := startStore(t, forgetsPuts)
 
-	output, status := startStore(t, forgetsPuts).runProgram(pressEnter)
+	output, status := s.runProgram(pressEnter)
 
 	require.Equal(t, 1, status)
 	path := regexp.MustCompile(`NOT linearizable.* browser:\n(.*)\n$`).FindStringSubmatch(output)
@@ -71,29 +79,72 @@ func TestProgram_DrawsViolation(t *testing.T) {
 	drawing, err := os.ReadFile(path[1])
 	require.NoError(t, err)
 	require.Contains(t, string(drawing), "get → absent")
+	require.FileExists(t, filepath.Join(s.dir, ".watch", filepath.Base(path[1])), "a sandboxed browser must be able to open it")
 }
 
-func TestProgram_DoesNotPassWithoutPutsAndGets(t *testing.T) {
+func TestProgram_FindsLostWriteThatOnlyAFinalReadCanShow(t *testing.T) {
 	t.Parallel()
-	refuses := func(ops ...string) behavior {
-		return func(s *store, r request) string {
-			if slices.Contains(ops, r.Op) {
-				return failure("unavailable")
-			}
-			return correct(s, r)
-		}
-	}
+	s := startStore(t, correct)
 
+	output, status := s.runProgram(func(cmd *exec.Cmd, keyboard io.WriteCloser) {
+		s.awaitAtLeast(&s.lastRead, 1) // the clients have left the first key
+		s.locked(func() { maps.DeleteFunc(s.values, func(key, _ string) bool { return indexOf(key) == 0 }) })
+		pressEnter(cmd, keyboard)
+	})
+
+	require.Contains(t, output, "NOT linearizable")
+	require.Equal(t, 1, status)
+}
+
+func TestProgram_DoesNotPassWithoutPuts(t *testing.T) {
+	t.Parallel()
+
+	output, status := startStore(t, refuses("put", correct)).runProgram(pressEnter)
+
+	require.Contains(t, output, "no verdict: no put succeeded")
+	require.Equal(t, 1, status)
+}
+
+func TestProgram_DoesNotPassWithoutFinalReads(t *testing.T) {
+	t.Parallel()
 	for want, behave := range map[string]behavior{
-		`0 puts and 0 gets`:        refuses("put", "get"),
-		`0 puts and [1-9]\d* gets`: refuses("put"),
-		`[1-9]\d* puts and 0 gets`: refuses("get"),
+		"no verdict: no node answered a final read for 5s": correct,
+		"NOT linearizable": forgetsPuts, // a violation is reported all the same
 	} {
-		output, status := startStore(t, behave).runProgram(pressEnter)
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			s := startStore(t, behave)
 
-		require.Regexp(t, "no verdict: "+want, output)
-		require.Equal(t, 1, status)
+			output, status := s.runProgram(func(cmd *exec.Cmd, keyboard io.WriteCloser) {
+				s.locked(func() { s.behave = refuses("get", behave) })
+				pressEnter(cmd, keyboard)
+			})
+
+			require.Contains(t, output, want)
+			require.Equal(t, 1, status)
+		})
 	}
+}
+
+func TestProgram_CtrlCEndsTheFinalReads(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows can't send os.Interrupt to another process")
+	}
+	s := startStore(t, refuses("get", correct))
+
+	output, _ := s.runProgram(func(cmd *exec.Cmd, _ io.WriteCloser) {
+		// The first signal stops the recording. Keep sending them until the process is gone.
+		go func() {
+			for range time.Tick(10 * time.Millisecond) {
+				if cmd.Process.Signal(os.Interrupt) != nil {
+					return
+				}
+			}
+		}()
+	})
+
+	require.NotContains(t, output, "Recorded")
 }
 
 func TestRun_SaysThatNothingIsListening(t *testing.T) {
@@ -117,14 +168,14 @@ func TestPerform_RecordsWhatTheClientKnows(t *testing.T) {
 		{false, `{"ok":true}`, ends},
 		{false, failure("timeout"), leftOut},
 	} {
-		r := &recorder{start: time.Now(), histories: make([][]op, 1)}
+		r := newRecorder(1)
 		var arrived int64
 		s := startStore(t, func(*store, request) string {
 			arrived = time.Since(r.start).Nanoseconds()
 			return test.response
 		})
 
-		r.perform(s.addr, op{put: test.put})
+		answered := r.perform(s.addr, 0, op{put: test.put})
 
 		got := leftOut
 		for _, o := range r.histories[0] {
@@ -132,30 +183,139 @@ func TestPerform_RecordsWhatTheClientKnows(t *testing.T) {
 			s.locked(func() { require.True(t, o.begin <= arrived && arrived <= o.end, "the times must enclose the request") })
 		}
 		require.Equal(t, test.want, got, "%+v", test)
+		require.Equal(t, test.want == ends, answered, "%+v", test)
 	}
 }
 
-func TestPerform_UsesFreshValuesAndKeys(t *testing.T) {
+func TestPerform_WritesFreshValues(t *testing.T) {
 	t.Parallel()
 	s := startStore(t, correct)
-	r := &recorder{start: time.Now(), histories: make([][]op, 1)}
+	r := newRecorder(2)
 
-	for range opsPerKey + 1 {
-		r.perform(s.addr, op{put: true})
-	}
-
-	require.Len(t, r.histories, 2)
-	require.Len(t, r.histories[1], 1)
-	s.locked(func() { require.Len(t, s.values, 2) })
 	values := map[string]bool{}
+	for _, keyIndex := range []int{0, 0, 1} {
+		r.perform(s.addr, keyIndex, op{put: true})
+	}
 	for _, o := range slices.Concat(r.histories...) {
 		values[o.value] = true
 	}
-	require.Len(t, values, opsPerKey+1)
+
+	require.Len(t, values, 3)
+	s.locked(func() { require.Len(t, s.values, 2) })
+}
+
+func TestChooseKey_WritersFollowTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRecorder(1)
+		require.Equal(t, 0, r.chooseKey(true))
+
+		time.Sleep(3 * timePerKey)
+
+		require.Equal(t, 3, r.chooseKey(true))
+		require.Len(t, r.histories, 4, "the final reads need to know of every key")
+	})
+}
+
+func TestChooseKey_ReadersFollowAcknowledgedPuts(t *testing.T) {
+	t.Parallel()
+	r := newRecorder(5)
+	answers := func(response string) string {
+		return startStore(t, func(*store, request) string { return response }).addr
+	}
+
+	r.perform(answers(`{"ok":true}`), 1, op{put: true})
+	r.perform(answers(failure("unavailable")), 2, op{put: true})
+	r.perform(answers(failure("timeout")), 3, op{put: true})
+	r.perform(answers(`{"ok":true}`), 4, op{})
+
+	require.Equal(t, 1, r.chooseKey(false))
+}
+
+func TestRecord_GivesEachServerItsOwnWriterAndReader(t *testing.T) {
+	t.Parallel()
+	first, second := startStore(t, correct), startStore(t, refuses("put", refuses("get", correct)))
+	r := newRecorder(1)
+	ctx, stop := context.WithCancel(t.Context())
+	var recording sync.WaitGroup
+
+	recording.Go(func() { r.record(ctx, []string{first.addr, second.addr}) })
+	second.await(&second.puts) // its clients stay although it only returns errors
+	second.await(&second.gets)
+	first.await(&first.puts)
+	first.await(&first.gets)
+	stop()
+	recording.Wait()
+
+	for _, o := range slices.Concat(r.histories...) {
+		require.Equal(t, map[bool]int{true: 0, false: 1}[o.put], o.client, "only the first server's clients get results")
+	}
+}
+
+func TestFinalReads_AskEveryServerForEveryKey(t *testing.T) {
+	t.Parallel()
+	r := newRecorder(3) // even a key without a recorded put may hold one that the store claimed to reject
+	servers := []string{startStore(t, correct).addr, "127.0.0.1:0", startStore(t, correct).addr}
+
+	require.True(t, r.finalReads(servers, time.Minute))
+
+	for _, ops := range r.histories {
+		require.Len(t, ops, 2)
+		require.ElementsMatch(t, []int{1, 5}, []int{ops[0].client, ops[1].client})
+	}
+}
+
+func TestFinalReads_SurviveElections(t *testing.T) {
+	t.Parallel()
+	leadsFor := func(keyIndex int) behavior { // but only after it has refused that key twice
+		refusals := 0
+		return func(s *store, r request) string {
+			if indexOf(r.Key) == keyIndex {
+				refusals++
+			}
+			if indexOf(r.Key) != keyIndex || refusals <= 2 {
+				return failure("not_leader")
+			}
+			return correct(s, r)
+		}
+	}
+	r := newRecorder(2)
+
+	require.True(t, r.finalReads([]string{startStore(t, leadsFor(0)).addr, startStore(t, leadsFor(1)).addr}, time.Minute))
+
+	require.Len(t, r.histories[0], 1)
+	require.Len(t, r.histories[1], 1)
+}
+
+func TestFinalReads_AreIncompleteWithOneKeyMissing(t *testing.T) {
+	t.Parallel()
+	const keys = 3
+	for missing := range keys {
+		s := startStore(t, func(s *store, r request) string {
+			if indexOf(r.Key) == missing {
+				return failure("timeout")
+			}
+			return correct(s, r)
+		})
+
+		require.False(t, newRecorder(keys).finalReads([]string{s.addr}, maxPause), "key %d", missing)
+	}
+}
+
+func TestFinalReads_ContinueWhileAServerAnswers(t *testing.T) {
+	t.Parallel()
+	const limit = maxPause
+	s := startStore(t, func(s *store, r request) string {
+		if s.gets == 2 {
+			return silence // which lasts longer than the limit
+		}
+		return correct(s, r)
+	})
+
+	require.True(t, newRecorder(2).finalReads([]string{s.addr}, limit))
 }
 
 func TestJudge_FindsViolationOnLaterKeyAmongUnknownPuts(t *testing.T) {
-	t.Setenv("TMPDIR", t.TempDir())
+	t.Chdir(t.TempDir())
 	good := parseTimeline("A |-put 1-| |-get → 1-|")
 
 	err := judge([][]op{good, append(timedOutPuts(60), lateViolation(1)...)}, checkTime)
@@ -172,15 +332,28 @@ func TestJudge_DoesNotPassWhenTimeRunsOut(t *testing.T) {
 	require.ErrorContains(t, judge([][]op{hard}, 0), "no verdict: the check ran out of time")
 }
 
+// newRecorder returns a recorder that has used the given number of keys.
+func newRecorder(keys int) *recorder {
+	return &recorder{start: time.Now(), histories: make([][]op, keys)}
+}
+
+// indexOf returns the number at the end of a key's name.
+func indexOf(key string) int {
+	index, _ := strconv.Atoi(key[strings.LastIndex(key, "-")+1:])
+	return index
+}
+
 // A store is a server whose responses the test chooses.
 type store struct {
 	t    *testing.T
 	addr string
+	dir  string // where runProgram runs the program
 
 	mu         sync.Mutex
 	behave     behavior
 	values     map[string]string
 	puts, gets int
+	lastRead   int // the index of the key that the latest get asked for
 }
 
 type request struct{ Op, Key, Value string }
@@ -199,6 +372,17 @@ func correct(s *store, r request) string {
 	return fmt.Sprintf(`{"ok":true,"value":%q}`, s.values[r.Key])
 }
 
+func forgetsPuts(*store, request) string { return `{"ok":true}` }
+
+func refuses(op string, otherwise behavior) behavior {
+	return func(s *store, r request) string {
+		if r.Op == op {
+			return failure("unavailable")
+		}
+		return otherwise(s, r)
+	}
+}
+
 func rejectsPutsUntilGet(n int) behavior {
 	return func(s *store, r request) string {
 		if r.Op == "put" && s.gets < n {
@@ -215,7 +399,7 @@ func startStore(t *testing.T, behave behavior) *store {
 	require.NoError(t, err)
 	t.Cleanup(func() { listener.Close() })
 
-	s := &store{t: t, addr: listener.Addr().String(), behave: behave, values: map[string]string{}}
+	s := &store{t: t, addr: listener.Addr().String(), dir: t.TempDir(), behave: behave, values: map[string]string{}}
 	go func() {
 		for {
 			conn, err := listener.Accept()
@@ -241,6 +425,7 @@ func (s *store) serve(conn net.Conn) {
 			s.puts++
 		} else {
 			s.gets++
+			s.lastRead = indexOf(r.Key)
 		}
 		response = s.behave(s, r)
 	})
@@ -263,9 +448,11 @@ func pressEnter(_ *exec.Cmd, keyboard io.WriteCloser) { fmt.Fprintln(keyboard) }
 func (s *store) runProgram(stop func(cmd *exec.Cmd, keyboard io.WriteCloser)) (output string, status int) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], s.addr)
-	temp := s.t.TempDir()
-	cmd.Env = append(cmd.Environ(), "RUN_HISTORY=1", "TMPDIR="+temp, "TMP="+temp)
+	program, err := os.Executable()
+	require.NoError(s.t, err)
+	cmd := exec.CommandContext(ctx, program, s.addr)
+	cmd.Dir = s.dir
+	cmd.Env = append(cmd.Environ(), "RUN_HISTORY=1")
 	keyboard, err := cmd.StdinPipe()
 	require.NoError(s.t, err)
 	var screen strings.Builder
@@ -284,10 +471,15 @@ func (s *store) runProgram(stop func(cmd *exec.Cmd, keyboard io.WriteCloser)) (o
 
 // await waits until one of the store's counters has grown by five.
 func (s *store) await(counter *int) {
-	read := func() (n int) {
-		s.locked(func() { n = *counter })
-		return n
-	}
-	goal := read() + 5
-	require.Eventually(s.t, func() bool { return read() >= goal }, time.Minute, time.Millisecond)
+	var goal int
+	s.locked(func() { goal = *counter + 5 })
+	s.awaitAtLeast(counter, goal)
+}
+
+// awaitAtLeast waits until one of the store's numbers has reached the goal.
+func (s *store) awaitAtLeast(number *int, goal int) {
+	require.Eventually(s.t, func() (reached bool) {
+		s.locked(func() { reached = *number >= goal })
+		return reached
+	}, time.Minute, time.Millisecond)
 }
