@@ -201,6 +201,20 @@ func TestCheck_WorksWhileHistoryGrows(t *testing.T) {
 	require.Equal(t, Violation, h.Check(10*time.Second).Verdict)
 }
 
+func TestReturnStale_RecordsBoundBeforeResponse(t *testing.T) {
+	var call *Call
+	var boundKnown bool
+	h := NewHistoryWithClock(func() time.Duration { // the last reading of the clock is for the response
+		boundKnown = call != nil && call.event.staleness != nil
+		return 0
+	})
+	call = h.Begin(Op{Kind: Get, Key: "x"})
+
+	call.ReturnStale(Response{}, time.Second)
+
+	require.True(t, boundKnown, "a concurrent check could have seen the response without its bound")
+}
+
 // hardHistory returns a non-linearizable history that is very slow to check. It contains many appends with unknown
 // outcomes, and a read that no ordering of them explains.
 func hardHistory() *History {

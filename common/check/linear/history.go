@@ -120,15 +120,15 @@ func (c *Call) Return(resp Response) {
 // ReturnStale records the response to a get that may be stale, by at most staleness. The read is checked as if it had
 // begun that much earlier: it may miss later writes, but none that had been acknowledged, or read, before then.
 func (c *Call) ReturnStale(resp Response, staleness time.Duration) {
-	c.Return(resp)
 	h := c.history
 	h.mu.Lock()
-	defer h.mu.Unlock()
-
 	began := h.times[c.event.begin/2-1]
 	earlier := sort.Search(len(h.times), func(i int) bool { return h.times[i] >= began-staleness })
 	c.event.begin = 2*int64(earlier) + 1 // an odd position falls between two recorded ones
 	c.event.staleness = &staleness
+	h.mu.Unlock()
+
+	c.Return(resp) // last, or a concurrent check could judge the response as if it had to be fresh
 }
 
 // Failed records a definite error: the operation did not take effect and never will.

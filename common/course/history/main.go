@@ -5,10 +5,15 @@
 //
 // It sends puts and gets in the workbook's JSON protocol, to keys of its own whose names begin with "history-". It uses
 // none of the workbook's packages, so you can copy it and adapt it to another system.
+//
+// Known limits: a pass vouches only for the reads that were answered. Until the end, the readers watch one key at a
+// time, so they miss damage to any other key if it heals before the final reads. A lost write also goes unnoticed if
+// the next put replaces it first, or if the only node that lost it fails to answer its final reads.
 package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -82,17 +87,10 @@ func run(servers []string) error {
 	stop() // from here on, Ctrl-C ends the program
 
 	fmt.Println("Waiting for a final read of every key...")
-	complete := r.finalReads(servers, patience)
+	errUnread := r.finalReads(servers, patience)
 
 	// A violation counts even if some keys are still unread, but a pass doesn't.
-	if err := judge(r.histories, checkTime); err != nil {
-		return err
-	}
-	if !complete {
-		return fmt.Errorf("no verdict: no node answered a final read for %v, so a lost write could have gone unnoticed;\n"+
-			"next time, undo your faults and let the cluster recover before you stop the recording", patience)
-	}
-	return nil
+	return cmp.Or(judge(r.histories, checkTime), errUnread)
 }
 
 // A recorder collects what the clients see.
@@ -140,14 +138,14 @@ func (r *recorder) chooseKey(isWriter bool) int {
 	return keyIndex
 }
 
-// finalReads reads every key once more, because a lost write shows only if somebody reads its key afterwards. It gives
-// up if no server answers for as long as the limit, and reports whether every key has been read.
+// finalReads reads every key once more, because a lost write shows only if somebody reads its key afterwards. It
+// returns an error if no server answers for as long as the limit.
 //
 // The servers may disagree, so each one is asked for key after key, until it fails to answer. If none of them reaches
 // the end, they all try again from the first key that is still unread.
-func (r *recorder) finalReads(servers []string, limit time.Duration) (complete bool) {
+func (r *recorder) finalReads(servers []string, limit time.Duration) error {
 	firstUnread, lastAnswer := 0, time.Now()
-	for firstUnread < len(r.histories) && time.Since(lastAnswer) < limit {
+	for firstUnread < len(r.histories) {
 		reached := make([]int, len(servers))
 		var readers sync.WaitGroup
 		for i, server := range servers {
@@ -163,11 +161,14 @@ func (r *recorder) finalReads(servers []string, limit time.Duration) (complete b
 
 		if furthest := slices.Max(reached); furthest > firstUnread {
 			firstUnread, lastAnswer = furthest, time.Now()
-		} else {
+		} else if time.Since(lastAnswer) < limit {
 			time.Sleep(maxPause)
+		} else {
+			return fmt.Errorf("no verdict: no node answered a final read for %v, so a lost write could go unnoticed;\n"+
+				"next time, stop the recording only when the cluster can answer a read within %v", limit, timeout)
 		}
 	}
-	return firstUnread == len(r.histories)
+	return nil
 }
 
 // perform sends o to the server, without retrying, and records the outcome. It reports whether o got a result.

@@ -256,7 +256,7 @@ func TestFinalReads_AskEveryServerForEveryKey(t *testing.T) {
 	r := newRecorder(3) // even a key without a recorded put may hold one that the store claimed to reject
 	servers := []string{startStore(t, correct).addr, "127.0.0.1:0", startStore(t, correct).addr}
 
-	require.True(t, r.finalReads(servers, time.Minute))
+	require.NoError(t, r.finalReads(servers, time.Minute))
 
 	for _, ops := range r.histories {
 		require.Len(t, ops, 2)
@@ -280,7 +280,7 @@ func TestFinalReads_SurviveElections(t *testing.T) {
 	}
 	r := newRecorder(2)
 
-	require.True(t, r.finalReads([]string{startStore(t, leadsFor(0)).addr, startStore(t, leadsFor(1)).addr}, time.Minute))
+	require.NoError(t, r.finalReads([]string{startStore(t, leadsFor(0)).addr, startStore(t, leadsFor(1)).addr}, time.Minute))
 
 	require.Len(t, r.histories[0], 1)
 	require.Len(t, r.histories[1], 1)
@@ -297,7 +297,7 @@ func TestFinalReads_AreIncompleteWithOneKeyMissing(t *testing.T) {
 			return correct(s, r)
 		})
 
-		require.False(t, newRecorder(keys).finalReads([]string{s.addr}, maxPause), "key %d", missing)
+		require.Error(t, newRecorder(keys).finalReads([]string{s.addr}, maxPause), "key %d", missing)
 	}
 }
 
@@ -311,7 +311,7 @@ func TestFinalReads_ContinueWhileAServerAnswers(t *testing.T) {
 		return correct(s, r)
 	})
 
-	require.True(t, newRecorder(2).finalReads([]string{s.addr}, limit))
+	require.NoError(t, newRecorder(2).finalReads([]string{s.addr}, limit))
 }
 
 func TestJudge_FindsViolationOnLaterKeyAmongUnknownPuts(t *testing.T) {
