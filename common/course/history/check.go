@@ -60,8 +60,8 @@ func check(ops []op, limit time.Duration) (porcupine.CheckResult, porcupine.Line
 // always go last, and no get depends on it, so the verdict stays the same. But it could go almost anywhere else too,
 // and twenty of them can keep Porcupine from finishing.
 //
-// This is only valid because a put replaces the whole value, and because nothing but a get can reveal that value. Remove
-// it if you add a cas, an append or an increment, since each of those depends on the value that it finds.
+// This is only valid because a put replaces the whole value, and because nothing but a get can reveal that value.
+// Remove it if you add a cas, an append or an increment, since each of those depends on the value that it finds.
 func withoutUnseenPuts(ops []op) []op {
 	seen := map[string]bool{}
 	for _, o := range ops {

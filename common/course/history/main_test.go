@@ -79,7 +79,8 @@ func TestProgram_DrawsViolation(t *testing.T) {
 	drawing, err := os.ReadFile(path[1])
 	require.NoError(t, err)
 	require.Contains(t, string(drawing), "get → absent")
-	require.FileExists(t, filepath.Join(s.dir, ".watch", filepath.Base(path[1])), "a sandboxed browser must be able to open it")
+	belowCurrentDir := filepath.Join(s.dir, ".watch", filepath.Base(path[1]))
+	require.FileExists(t, belowCurrentDir, "a sandboxed browser must be able to open it")
 }
 
 func TestProgram_FindsLostWriteThatOnlyAFinalReadCanShow(t *testing.T) {
@@ -279,8 +280,9 @@ func TestFinalReads_SurviveElections(t *testing.T) {
 		}
 	}
 	r := newRecorder(2)
+	servers := []string{startStore(t, leadsFor(0)).addr, startStore(t, leadsFor(1)).addr}
 
-	require.NoError(t, r.finalReads([]string{startStore(t, leadsFor(0)).addr, startStore(t, leadsFor(1)).addr}, time.Minute))
+	require.NoError(t, r.finalReads(servers, time.Minute))
 
 	require.Len(t, r.histories[0], 1)
 	require.Len(t, r.histories[1], 1)

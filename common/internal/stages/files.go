@@ -206,8 +206,8 @@ var pagesSaved atomic.Int64 // by this process
 // SavePage writes a page to [PagesDir]. It returns the path to show in a report, or else an explanation, because a page
 // that can't be saved must not hide the failure itself.
 //
-// The page is called KIND-COMMAND-N.html, where COMMAND is a checksum of this program's arguments, and N counts the pages
-// that it has saved. A page therefore survives other commands, but repeating its own command replaces it.
+// The page is called KIND-COMMAND-N.html, where COMMAND is a checksum of this program's arguments, and N counts the
+// pages that it has saved. A page therefore survives other commands, but repeating its own command replaces it.
 func SavePage(root, kind string, content []byte) string {
 	command := crc32.ChecksumIEEE([]byte(strings.Join(os.Args[1:], " ")))
 	n := (pagesSaved.Add(1)-1)%maxPages + 1
