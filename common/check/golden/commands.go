@@ -27,6 +27,11 @@ var commands = map[string]command{
 		usage: "TEXT: the rule that the script demonstrates; go test -v prints it instead of the title",
 		min:   1, max: many, run: (*script).setRule,
 	},
+	"highlight": {
+		usage: `TEXT: go test -v illustrates the comment above with the next event that has TEXT in a line of its ` +
+			`trace; also accepts "nothing"`,
+		min: 1, max: many, run: (*script).setHighlight,
+	},
 	"batch": {
 		usage: "BYTES: the maximum size of a batch; each entry counts as 40 bytes plus its command",
 		min:   1, max: 1, run: (*script).setBatch,

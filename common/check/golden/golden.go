@@ -11,7 +11,8 @@
 // Each script is also an animated figure that "make watch" can show. A comment in the script becomes the caption for
 // the commands that follow it.
 //
-// "go test -v" prints a summary of each script, called its story: each comment, followed by the resulting logs.
+// "go test -v" prints a summary of each script, called its story: each comment, followed by one event and the
+// resulting logs. The script can choose that event with the "highlight" command.
 package golden
 
 import (
@@ -51,12 +52,17 @@ func Run(t *testing.T, a core.Algorithm, dir string, update bool) {
 	})
 }
 
-// RunReasons is like Run, but also compares the reasons that the nodes give.
+// RunReasons is like Run, but also compares the reasons that the nodes give, and checks that every "highlight" command
+// matches an event. Run can't check that, because a highlight may quote a reason.
 func RunReasons(t *testing.T, a core.Algorithm, dir string) {
 	t.Helper()
 	forEachFile(t, dir, func(t *testing.T, file, want string) {
-		got, _ := replay(t, a, want)
+		got, story := replay(t, a, want)
 		compare(t, file, want, got)
+		for _, text := range story.unmatched {
+			t.Errorf("%s: highlight %s: no event between this command and the next comment contains that text; "+
+				"quote part of one line of the trace", file, text)
+		}
 	})
 }
 

@@ -2,6 +2,7 @@ package golden
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -70,6 +71,61 @@ func TestGolden_StoryHasCommentsEventsAndLogs(t *testing.T) {
 		"    n1\t down",
 		"",
 	}, story.rows)
+}
+
+func TestGolden_HighlightChoosesEvent(t *testing.T) {
+	const lead = "n1 lead; because told to lead; "
+	for script, want := range map[string]string{
+		"lead n1":                                        lead,
+		"highlight n1 continue\nlead n1":                 "n1 continue; ",
+		"highlight n1\nlead n1":                          lead,
+		"highlight commit 1@1\nlead n1":                  "n1 continue; commit 1@1; ",
+		"lead n1\nhighlight n1\ncrash n1":                "n1 crash; ",
+		"highlight nothing\nlead n1\npropose n1 nothing": "",
+		"highlight nothing\n# Next.\nlead n1":            lead,
+	} {
+		_, story := replay(t, toy.Algorithm(""), "nodes 1\n"+script)
+
+		got := ""
+		for _, row := range story.rows {
+			if isEvent := strings.HasPrefix(row, " ") && !strings.Contains(row, "\t"); isEvent {
+				got += withoutPadding(strings.TrimSpace(row)) + "; "
+			}
+		}
+		require.Equal(t, want, got, script)
+		require.Empty(t, story.unmatched, script)
+	}
+}
+
+func TestGolden_HighlightKeepsFirstMatchEvenIfAnotherCitesRule(t *testing.T) {
+	s := story{highlight: "conflict"}
+	s.note(trace.Event{Node: "n1", Because: []trace.Reason{{Text: "conflict"}}})
+	s.note(trace.Event{Node: "n2", Because: []trace.Reason{{Text: "conflict", Rule: "§5.3"}}})
+	require.Equal(t, "n1", s.event.Node)
+}
+
+func TestGolden_SecondHighlightIsAnError(t *testing.T) {
+	require.Contains(t, runScript(t, toy.Algorithm(""), "highlight a\nhighlight b\n"), "only one highlight")
+}
+
+// A failed subtest fails its parent too, so this test runs itself in another process and examines the output.
+func TestGolden_UnmatchedHighlightFailsOnlyRunReasons(t *testing.T) {
+	if dir := os.Getenv("GOLDEN_TEST_DIR"); dir != "" {
+		t.Run("Run", func(t *testing.T) { Run(t, toy.Algorithm(""), dir, false) })
+		t.Run("RunReasons", func(t *testing.T) { RunReasons(t, toy.Algorithm(""), dir) })
+		return
+	}
+
+	// Each highlight matches only the event under the other comment.
+	file := strings.NewReplacer("lead n1\n", "highlight crash\nlead n1\n", "crash n1\n", "highlight told\ncrash n1\n")
+	t.Setenv("GOLDEN_TEST_DIR", directoryWith(t, map[string]string{"crash.trace": file.Replace(goldenFile)}))
+	out, err := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$").CombinedOutput()
+
+	require.Error(t, err)
+	require.Contains(t, string(out), "PASS: "+t.Name()+"/Run/crash")
+	require.Contains(t, string(out), "FAIL: "+t.Name()+"/RunReasons/crash")
+	require.Contains(t, string(out), "highlight crash: no event")
+	require.Contains(t, string(out), "highlight told: no event")
 }
 
 func TestGolden_StoryWithoutRuleEndsWithTitle(t *testing.T) {

@@ -12,18 +12,36 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// A story summarizes a script. Each comment is followed by one representative event and by the nodes' logs after the
+// A story summarizes a script. Each comment is followed by at most one event, and by the nodes' logs after the
 // commands under that comment.
 type story struct {
-	rule string   // the last line: the text of the "rule" command, or else the script's title
-	rows []string // the rows to pass to [rule.Say]
-	grid []string // the grid of logs most recently added to rows
+	rule      string   // the last line: the text of the "rule" command, or else the script's title
+	rows      []string // the rows to pass to [rule.Say]
+	grid      []string // the grid of logs most recently added to rows
+	unmatched []string // the highlights that matched no event
 
-	hasSteps bool         // whether a command has run since the last comment
-	event    *trace.Event // the event chosen for the last comment, or nil
+	highlight string       // the text of the "highlight" command under the last comment, or ""
+	hasSteps  bool         // whether a command has run since the last comment
+	event     *trace.Event // the event chosen for the last comment, or nil
 }
 
 func (s *script) setRule(words []string) { s.story.rule = strings.Join(words, " ") }
+
+// noEvent is the highlight for a comment that no event illustrates.
+const noEvent = "nothing"
+
+func (s *script) setHighlight(words []string) {
+	if s.story.highlight != "" {
+		s.fail("there can be only one highlight under each comment")
+	}
+	s.story.highlight = strings.Join(words, " ")
+	s.story.event = nil
+}
+
+// highlights reports whether a piece of the trace contains the current highlight, ignoring padding.
+func (s *story) highlights(text string) bool {
+	return s.highlight != "" && s.highlight != noEvent && strings.Contains(withoutPadding(text), s.highlight)
+}
 
 // tell adds the story to the test's output.
 func (s *story) tell(t testing.TB) {
@@ -33,13 +51,14 @@ func (s *story) tell(t testing.TB) {
 	}
 }
 
-// note considers e as the event to show for the last comment. It prefers the first event that cites a rule, and
-// otherwise keeps the first event.
+// note considers e as the event to show for the last comment. It keeps the first event that matches the highlight.
+// Without a highlight it has to guess, so it prefers the first event that cites a rule, and otherwise keeps the first.
 func (s *story) note(e trace.Event) {
-	if e.Minor {
-		return
+	better := s.event == nil || citesRule(e) && !citesRule(*s.event)
+	if s.highlight != "" {
+		better = s.event == nil && s.highlights(e.String())
 	}
-	if s.event == nil || citesRule(e) && !citesRule(*s.event) {
+	if better && !e.Minor {
 		s.event = &e
 	}
 }
@@ -59,10 +78,12 @@ func (s *story) endSteps(grid []string) {
 
 	if s.event != nil {
 		for i, line := range strings.Split(s.event.String(), "\n") {
-			if i == 0 || reasons.MatchString(line+"\n") || savedVote.MatchString(line) {
+			if i == 0 || reasons.MatchString(line+"\n") || savedVote.MatchString(line) || s.highlights(line) {
 				s.rows = append(s.rows, "    "+line)
 			}
 		}
+	} else if s.highlight != "" && s.highlight != noEvent {
+		s.unmatched = append(s.unmatched, s.highlight)
 	}
 	if slices.Equal(grid, s.grid) {
 		s.rows = append(s.rows, "    (all logs and roles stay as they are)")
@@ -72,6 +93,7 @@ func (s *story) endSteps(grid []string) {
 	s.rows = append(s.rows, "")
 
 	s.grid = grid
+	s.highlight = ""
 	s.hasSteps = false
 	s.event = nil
 }
