@@ -414,6 +414,26 @@ func TestLab_SuggestsInitWhenAllNodesAreEmpty(t *testing.T) {
 	})
 }
 
+func TestLab_ForgetsIndexOfOldCluster(t *testing.T) {
+	rule.Is(t, "once a new cluster has been created, the prompt's reads no longer wait for the old cluster's index")
+
+	for _, create := range []string{"init all", "run init n1 n2 n3"} {
+		synctest.Test(t, func(t *testing.T) {
+			l, _ := startLab(t)
+			for range 10 { // more entries than the new cluster will have
+				do(t, l, "put x old => ok")
+			}
+
+			do(t, l, "kill all", "wipe all", "restart all", create)
+
+			do(t, l, "put x new => ok", "get x within 1s => new")
+
+			// Repeating the command creates no cluster, so the prompt must still remember its last write.
+			do(t, l, "isolate n3", "put x newer => ok", create, "get x within 1h @n3 => error stale")
+		})
+	}
+}
+
 func TestLab_RestartsWithSavedMembers(t *testing.T) {
 	rule.Is(t, "a cluster whose only node was replaced restarts with the new node and keeps its data")
 	labtest.NeedsProcesses(t)

@@ -292,7 +292,7 @@ func TestStart_ExplainsWhatIsWrong(t *testing.T) {
 		message string
 	}{
 		{Options{Stage: 0, Nodes: 3}, "a cluster of several nodes needs stage 2 or later; this is stage 0"},
-		{Options{Stage: 2, Nodes: 99}, "too many nodes (99); the limit is 98"},
+		{Options{Stage: 2, Nodes: 33}, "too many nodes (33); the limit is 32"},
 		{Options{Stage: 2, Dir: "/tmp"}, "a data directory needs stage 3"},
 		{Options{Stage: 3, Dir: foreign}, "n6 contains files that don't look like a node's data"},
 		{Options{Stage: 6, TLS: true}, "TLS needs stage 7"},

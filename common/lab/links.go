@@ -90,3 +90,23 @@ func (l *Lab) faults() []netfault.Fault {
 	}
 	return l.forwarder.Faults()
 }
+
+// faultNote returns a warning if a command has added nodes while links between other nodes have faults, and otherwise
+// "". Faults belong to links, so a new node can reach even an isolated one. before lists the nodes before the command.
+func (l *Lab) faultNote(command string, before []*node) string {
+	var affected []string
+	for _, f := range l.faults() {
+		if f.From != grammar.Client && f.To != grammar.Client {
+			affected = append(affected, f.From, f.To)
+		}
+	}
+	added := slices.DeleteFunc(l.nodes(), func(n *node) bool {
+		return slices.Contains(before, n) || slices.Contains(affected, n.ID) // a node that returns keeps its old faults
+	})
+
+	startsNodes := command == "add" || command == "replace" || command == "restart" // others may overlap an "after"
+	if !startsNodes || len(affected) == 0 || len(added) == 0 {
+		return ""
+	}
+	return "the existing link faults don't apply to " + names(added)
+}

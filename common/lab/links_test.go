@@ -42,3 +42,42 @@ func TestFaults_NeedForwarder(t *testing.T) {
 		requireErrors(t, l, []wrongLine{{"cut n1 n2", "without the forwarder"}})
 	})
 }
+
+func TestFaults_NewNodeIsSaidToEscapeThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		l := startLab(t, Options{Stage: 7, Nodes: 3})
+		const note = "(the existing link faults don't apply to "
+
+		run(t, l, "cut client n2")
+		require.NotContains(t, answer(t, l, "add n4"), note, "no link between nodes has a fault")
+
+		run(t, l, "remove n4", "kill n4", "isolate n3")
+		require.Contains(t, answer(t, l, "add n5 n6"), note+"n5 n6)")
+		require.Contains(t, answer(t, l, "replace n2 n7"), note+"n7)")
+		require.Contains(t, answer(t, l, "restart n4"), note+"n4)")
+		requireErrors(t, l, []wrongLine{{"add n8 typo", note + "n8)"}})
+
+		run(t, l, "kill n2")
+		require.NotContains(t, answer(t, l, "add n2"), note, "n2 is still cut off from n3")
+
+		run(t, l, "after 1s add n9")
+		require.Equal(t, "ok", answer(t, l, "sleep 5s"))
+		require.Contains(t, l.ids(), "n9")
+	})
+}
+
+// Fake nodes don't stay connected, so the test opens as many connections as real ones hold when every link is cut.
+func TestFaults_LargestClusterLeavesRoomForPrompt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{})
+		const links = maxClusterSize * (maxClusterSize - 1)
+		for range 2 * links {
+			conn, err := l.Dial(t.Context(), "tcp", l.forwarder.Addr().String())
+			require.NoError(t, err)
+			defer conn.Close()
+		}
+
+		run(t, l, "put x 1 => ok")
+	})
+}

@@ -60,12 +60,18 @@ type attempt func(context.Context) (answer string, err error)
 // runNow runs a command and compares the answer with the outcome that the line expects in this stage. It adds the lab's
 // notes and advice afterwards, so they are never part of an outcome.
 func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (answer string, err error) {
+	command, before := line.Words[0].Text, l.nodes()
 	if line.Wait {
 		answer, err = l.repeat(ctx, line, try)
 	} else if answer, err = try(ctx); err == nil {
 		err = line.Check(l.opt.Stage, answer)
 	}
-	return l.annotate(ctx, line.Words[0].Text, answer), err
+
+	note := l.faultNote(command, before)
+	if note != "" && err != nil { // a command can fail after it has started some nodes
+		return answer, fmt.Errorf("%w (%s)", err, note)
+	}
+	return l.annotate(ctx, command, answer, note), err
 }
 
 // repeat runs a command until its answer is the expected one, for up to waitTimeout.

@@ -31,13 +31,13 @@ var (
 	node         = argument{usage: "NODE", read: func(r *reader) { r.call.Node = r.takeNode() }}
 	atNode       = argument{usage: "[@NODE]", read: func(*reader) {}} // already consumed by Command.Read
 	nodeAndCount = argument{usage: "[NODE [COUNT]]", read: (*reader).readNodeAndCount}
-	nodes        = argument{usage: "NODE...", read: (*reader).readNodes}
+	nodes        = argument{usage: "NODE...", read: func(r *reader) { r.call.Nodes = r.takeNodeList() }}
 	oldNodes     = argument{usage: "OLD", read: func(r *reader) { r.call.Nodes = r.takeNodes(nil) }}
 	among        = argument{usage: "[among NODES]", read: (*reader).readAmong}
 
 	link        = argument{usage: "LINK", read: func(r *reader) { r.call.Links = r.link(r.takeRest()) }}
 	linkAndTime = argument{usage: "LINK TIME", read: (*reader).readLinkAndTime}
-	group       = argument{usage: "NODES", read: func(r *reader) { r.partition(r.takeNodes(nil)) }}
+	group       = argument{usage: "NODE...", read: func(r *reader) { r.partition(r.takeNodeList()) }}
 	groups      = argument{usage: "NODES NODES...", read: (*reader).readGroups}
 
 	duration = argument{usage: "TIME", read: func(r *reader) { r.call.Time = r.time(r.take()) }}
@@ -169,11 +169,13 @@ func (r *reader) readNodeAndCount() {
 	r.call.Count = count
 }
 
-func (r *reader) readNodes() {
-	r.call.Nodes = r.takeNodes(nil)
+// takeNodeList consumes nodes that are separated by commas or spaces, up to the keyword "among".
+func (r *reader) takeNodeList() []string {
+	list := r.takeNodes(nil)
 	for len(r.words) > 0 && !r.words[0].Is("among") {
-		r.call.Nodes = r.takeNodes(r.call.Nodes)
+		list = r.takeNodes(list)
 	}
+	return list
 }
 
 func (r *reader) readAmong() {
@@ -185,8 +187,8 @@ func (r *reader) readAmong() {
 			`use "init", "add" or "remove"`))
 	}
 
-	r.take() // skip the keyword "among", where readNodes stopped
-	r.call.Among = r.takeNodes(nil)
+	r.take() // skip the keyword "among", where takeNodeList stopped
+	r.call.Among = r.takeNodeList()
 }
 
 func (r *reader) readOnOrOff() {

@@ -320,7 +320,7 @@ var commands = []Command{
 		group:     "links",
 		first:     FirstCluster,
 		reports:   true,
-		help:      "Cut a node off from the other nodes, but not from clients.",
+		help:      "Cut one or more nodes off from the remaining nodes, but not from each other or from clients.",
 		example:   "isolate n5",
 	},
 	{
