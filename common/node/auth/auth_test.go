@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -180,6 +181,38 @@ func TestListen_LogsEachReasonOnce(t *testing.T) {
 		s.log()
 		require.Len(t, s.logged, 1)
 	})
+}
+
+func TestListen_LogsExpiredCertificateOnce(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		config, err := s.issue("alice", "", time.Second).config(true)
+		require.NoError(t, err)
+
+		for range 3 {
+			time.Sleep(time.Minute) // the error includes the current time
+			conn := tls.Client(s.dial(), config)
+			io.ReadAll(conn)
+			conn.Close()
+		}
+
+		require.Contains(t, s.log(), "expired")
+		require.Len(t, s.logged, 1)
+	})
+}
+
+func TestReport_IgnoresPortButNotHost(t *testing.T) {
+	logged := 0
+	l := &listener{Options: Options{Log: func(string, ...any) { logged++ }}}
+	hosts := []string{"10.0.0.1", "10.0.0.2", "::1", "::2"}
+
+	for _, host := range hosts {
+		for port := range maxReports {
+			from := &net.TCPAddr{IP: net.ParseIP(host), Port: port}
+			l.report(from, &net.OpError{Op: "read", Net: "tcp", Addr: from, Err: syscall.ECONNRESET})
+		}
+	}
+
+	require.Equal(t, len(hosts), logged)
 }
 
 func TestConnect_ReportsOwnExpiredCertificate(t *testing.T) {

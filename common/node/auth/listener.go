@@ -4,13 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftworkbook/common/node/neterr"
 )
 
 const (
@@ -195,13 +196,13 @@ func (l *listener) reject(conn net.Conn, err error) {
 	}
 }
 
-// report logs why a connection was rejected, unless the same message was logged recently.
+// report logs why a connection was rejected, unless the same reason was recently logged for the same host.
 func (l *listener) report(from net.Addr, reason error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
 		host = from.String()
 	}
-	line := fmt.Sprintf("rejected connections from %s: %v", host, reason)
+	key := host + " " + neterr.Fingerprint(reason)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -209,9 +210,9 @@ func (l *listener) report(from net.Addr, reason error) {
 		l.reports = map[string]bool{}
 		l.reported = time.Now()
 	}
-	if len(l.reports) < maxReports && !l.reports[line] {
-		l.reports[line] = true
-		l.Log("%s", line)
+	if len(l.reports) < maxReports && !l.reports[key] {
+		l.reports[key] = true
+		l.Log("rejected connections from %s: %v", host, reason)
 	}
 }
 

@@ -3,6 +3,7 @@ package neterr
 
 import (
 	"errors"
+	"regexp"
 	"syscall"
 )
 
@@ -23,4 +24,13 @@ func IsRefused(err error) bool {
 func IsReset(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.Is(err, windowsReset) || errors.Is(err, windowsAborted)
+}
+
+// addressOrTime matches a word such as 127.0.0.1:49152 or 2026-01-02T15:04:05Z.
+var addressOrTime = regexp.MustCompile(`\S*:\d\S*`)
+
+// Fingerprint returns a string by which a log can recognize repeats of an error. It is the error's text without any
+// addresses and times, because a port or the current time changes with every attempt.
+func Fingerprint(err error) string {
+	return addressOrTime.ReplaceAllString(err.Error(), "")
 }

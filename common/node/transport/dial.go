@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -73,10 +72,7 @@ func (t *Transport) logOutage(o *outage, id, addr string, err error) {
 		return // the peer may just be restarting
 	}
 
-	reason := err.Error()
-	if netErr, ok := errors.AsType[*net.OpError](err); ok {
-		reason = netErr.Err.Error() // omit the local port, which changes with every attempt
-	}
+	reason := neterr.Fingerprint(err)
 	if len(o.logged) < maxReasons && !slices.Contains(o.logged, reason) {
 		t.config.Logf("can't connect to %s at %s: %v", members.Name(id), addr, err)
 		o.logged = append(o.logged, reason)

@@ -394,9 +394,22 @@ func TestDial_LogsNewReasonOfOneOutage(t *testing.T) {
 	})
 }
 
+func TestDial_LogsReasonOnceAlthoughItsTimeOrPortChanges(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *testNetwork) {
+		port := 50000
+		n1 := n.newNodeWith(func(context.Context, string) (net.Conn, error) {
+			port++
+			return nil, fmt.Errorf("127.0.0.1:%d failed at %s", port, time.Now().Format(time.RFC3339))
+		}, "n1")
+		n1.SetPeers(n.cluster, named("n2"))
+		time.Sleep(time.Minute)
+		require.Len(t, n1.log(), 1)
+	})
+}
+
 func TestDial_BoundsLinesOfOneOutage(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *testNetwork) {
-		n.admit = func(Handshake) *Rejection { return rejectf("it's %v", time.Now()) }
+		n.admit = func(Handshake) *Rejection { return rejectf("reason %d", time.Now().UnixNano()) }
 		n.start("n2")
 		n1 := n.newNode("n1", "n2")
 		time.Sleep(time.Minute)
