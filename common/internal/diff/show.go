@@ -60,9 +60,12 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 		return err
 	}
 	if o.File != "" {
-		o.File = strings.TrimPrefix(path.Clean(o.File), to.Name+"/")
+		o.File = path.Clean(strings.TrimPrefix(path.Clean(o.File)+"/", to.Name+"/"))
 	}
 	step, err := Read(w, from, to, o.wantsExtra)
+	if err == nil && o.File != "" && !slices.ContainsFunc(step.paths(), o.selects) {
+		step, err = Read(w, from, to, o.selects) // no code has changed there, so show whatever has
+	}
 	if err != nil {
 		return err
 	}
@@ -73,7 +76,7 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 		}
 	}
 	if o.File != "" {
-		if err := step.keepFile(o.File); err != nil {
+		if err := step.keepFile(o); err != nil {
 			return err
 		}
 	}
@@ -100,11 +103,13 @@ func stepTo(w stages.Workbook, number string) (from, to stages.Stage, err error)
 
 func noExtras(string) bool { return false }
 
-// wantsExtra reports whether to show a file that isn't code.
+// selects reports whether a file is o.File or is inside that directory.
+func (o Options) selects(file string) bool {
+	return o.File == "." || strings.HasPrefix(file+"/", o.File+"/")
+}
+
+// wantsExtra reports whether to show a file that isn't code along with the code.
 func (o Options) wantsExtra(file string) bool {
-	if file == o.File {
-		return true
-	}
 	return o.Tests && isTestCode(file)
 }
 
@@ -129,17 +134,15 @@ func (s *StageDiff) keepPart(number string) error {
 	return nil
 }
 
-// keepFile drops the changes outside of one file or directory.
-func (s *StageDiff) keepFile(name string) error {
+// keepFile drops the changes outside of o.File.
+func (s *StageDiff) keepFile(o Options) error {
 	changed := s.paths()
 	for i, part := range s.Parts {
-		s.Parts[i].Files = slices.DeleteFunc(part.Files, func(f File) bool {
-			return f.Path != name && !strings.HasPrefix(f.Path, name+"/")
-		})
+		s.Parts[i].Files = slices.DeleteFunc(part.Files, func(f File) bool { return !o.selects(f.Path) })
 	}
 
 	if len(s.paths()) == 0 {
-		return fmt.Errorf("%q has no changes here; choose one of: %s", name, strings.Join(changed, " "))
+		return fmt.Errorf("%q has no changes here; choose one of: %s", o.File, strings.Join(changed, " "))
 	}
 	return nil
 }

@@ -14,8 +14,9 @@ import (
 
 // A screen prints messages and shows progress dots while the reader waits. It's safe for concurrent use.
 type screen struct {
-	out    io.Writer
-	colour bool
+	out      io.Writer
+	colour   bool
+	onClosed func() // called when a write to out fails; may be nil
 
 	mu      sync.Mutex
 	waiting bool // whether progress dots are being added to the last line
@@ -52,8 +53,14 @@ func (s *screen) print(text string) {
 	if s.colour {
 		text = colours.Replace(text)
 	}
-	io.WriteString(s.out, text)
+	s.write(text)
 	s.waiting = text != "" && !strings.HasSuffix(text, "\n")
+}
+
+func (s *screen) write(text string) {
+	if _, err := io.WriteString(s.out, text); err != nil && s.onClosed != nil {
+		s.onClosed()
+	}
 }
 
 // showDots adds a dot for each second that the reader waits, until ctx ends.
@@ -73,7 +80,7 @@ func (s *screen) dot() {
 	defer s.mu.Unlock()
 
 	if s.waiting {
-		io.WriteString(s.out, ".")
+		s.write(".")
 	}
 }
 
