@@ -91,9 +91,9 @@ func (l *Lab) faults() []netfault.Fault {
 	return l.forwarder.Faults()
 }
 
-// faultNote returns a warning if a command has added nodes while links between other nodes have faults, and otherwise
-// "". Faults belong to links, so a new node can reach even an isolated one. before lists the nodes before the command.
-func (l *Lab) faultNote(command string, before []*node) string {
+// faultNotes returns a warning if a command has added nodes while links between other nodes have faults, and otherwise
+// nil. Faults belong to links, so a new node can reach even an isolated one. before lists the nodes before the command.
+func (l *Lab) faultNotes(command string, before []*node) []string {
 	var affected []string
 	for _, f := range l.faults() {
 		if f.From != grammar.Client && f.To != grammar.Client {
@@ -106,7 +106,7 @@ func (l *Lab) faultNote(command string, before []*node) string {
 
 	startsNodes := command == "add" || command == "replace" || command == "restart" // others may overlap an "after"
 	if !startsNodes || len(affected) == 0 || len(added) == 0 {
-		return ""
+		return nil
 	}
-	return "the existing link faults don't apply to " + names(added)
+	return []string{"the existing link faults don't apply to " + names(added)}
 }

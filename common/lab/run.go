@@ -67,11 +67,11 @@ func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (answe
 		err = line.Check(l.opt.Stage, answer)
 	}
 
-	note := l.faultNote(command, before)
-	if note != "" && err != nil { // a command can fail after it has started some nodes
-		return answer, fmt.Errorf("%w (%s)", err, note)
+	notes := l.faultNotes(command, before)
+	if notes != nil && err != nil { // a command can fail after it has started some nodes
+		return answer, fmt.Errorf("%w (%s)", err, strings.Join(notes, "; "))
 	}
-	return l.annotate(ctx, command, answer, note), err
+	return l.annotate(ctx, command, answer, notes), err
 }
 
 // repeat runs a command until its answer is the expected one, for up to waitTimeout.
