@@ -378,7 +378,7 @@ func TestSoak_FollowerCatchesUpUnderLoad(t *testing.T) {
 }
 
 func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
-	rule.Is(t, "a hundred runs with random faults are all linearizable")
+	rule.Is(t, "writes stay linearizable in a hundred runs with random faults")
 	soak.Only(t)
 
 	for i := range uint64(100) {

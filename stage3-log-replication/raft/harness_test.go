@@ -247,7 +247,7 @@ func newInRole(t testing.TB, role raft.Role, log string, options ...option) *nod
 		return newFollower(t, 4, log, options...)
 	}
 
-	must := rule.New(t, "calling Lead makes a node the leader in the next term").
+	must := rule.New(t, "calling Lead makes a node the leader in the next term that it owns").
 		Given("n1", "follower in term 3, one of three nodes").
 		Given("then", "Lead is called")
 	n := newFollower(t, 3, log, options...)
@@ -578,7 +578,7 @@ func (c *cluster) makeLeader(id string) *node {
 		}
 	}
 
-	c.given(rule.New(c.t, "calling Lead makes a node the leader in the next term")).
+	c.given(rule.New(c.t, "calling Lead makes a node the leader in the next term that it owns")).
 		Fatalf("%s isn't the leader after two calls of Lead; it must be", id)
 	return nil
 }

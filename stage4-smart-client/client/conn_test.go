@@ -238,7 +238,7 @@ func TestWait_ReturnsResponseAndItsError(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		for _, want := range []api.Response{{ID: 1, OK: true}, {ID: 1, Error: api.Errorf(api.Unavailable, "busy")}} {
-			must := rule.New(t, "a call returns its response, along with an error if the server rejected the request").
+			must := rule.New(t, "an attempt returns its response, with an error if the server rejected the request").
 				Given("response", "arrives with the Error %v", want.Error)
 			c := manualConn()
 			p := c.sentGet(1)
@@ -266,7 +266,7 @@ func TestWait_EndsWithContextOrConnection(t *testing.T) {
 			func(c *conn, _ context.CancelCauseFunc) { c.close(io.EOF) }, io.EOF},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			must := rule.New(t, "a call gives up as soon as its context or its connection ends").
+			must := rule.New(t, "an attempt gives up as soon as its context or its connection ends").
 				Given("request", "is sent, and has no response").
 				Given("then", "%s %q", tc.event, tc.why)
 			c := manualConn()

@@ -13,7 +13,7 @@ import (
 // When a leader commits an entry (Figure 2, leaders, rule 4).
 
 func TestCommit_NeedsMajority(t *testing.T) {
-	must := rule.New(t, "an entry is committed once more than half of all nodes have it (§5.3)")
+	must := rule.New(t, "an entry from the leader's term is committed once more than half of all nodes have it (§5.3)")
 
 	for size := 1; size <= 7; size++ {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -41,7 +41,8 @@ func TestCommit_NeedsMajority(t *testing.T) {
 
 func TestCommit_HighestIndexThatMajorityHas(t *testing.T) {
 	must := rule.New(t,
-		"a leader commits every entry that a majority has, even if the followers' logs differ in length (§5.3)").
+		"a leader commits every entry of its term that a majority has, "+
+			"even if the followers' logs differ in length (§5.3)").
 		Given("n2", "acknowledges ten commands, and stops").
 		Given("then", "n1 gets one more, n3 acknowledges all eleven, and a tick passes")
 	c, _ := newClusterWithLeader(t, 5)
@@ -69,7 +70,7 @@ func TestCommit_HighestIndexThatMajorityHas(t *testing.T) {
 }
 
 func TestCommit_DoesNotWaitForTick(t *testing.T) {
-	must := rule.New(t, "a leader commits as soon as a majority has an entry, without waiting for a tick").
+	must := rule.New(t, "a leader commits a new entry as soon as a majority has it, without waiting for a tick").
 		Given("n1", "gets a command, and all messages arrive, but no tick passes")
 
 	for _, size := range []int{3, 1} {

@@ -144,7 +144,7 @@ func TestRetry_BoundsServersLearnedFromRedirects(t *testing.T) {
 	})
 }
 
-func TestNextNode_WritesPreferLeaderReadsSpareIt(t *testing.T) {
+func TestNextNode_WritesPreferLeaderStaleReadsSpareIt(t *testing.T) {
 	rule.Is(t,
 		"the client asks each server once per pass, trying the leader first for a write and last for a retried stale "+
 			"read")
@@ -225,7 +225,7 @@ func TestRetry_FindsNewLeader(t *testing.T) {
 }
 
 func TestRetry_ForgetsFailedLeader(t *testing.T) {
-	rule.Is(t, "after a write fails on the leader, the next write doesn't try that server first")
+	rule.Is(t, "after a write fails on the leader, the next write no longer prefers that server")
 
 	for _, h := range []handler{noResponse, nil, failWith(api.Unavailable)} {
 		withCluster(t, []handler{acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
@@ -330,7 +330,7 @@ func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
 
 // Which server gets a read.
 
-func TestRetry_SpreadsReadsOverServers(t *testing.T) {
+func TestRetry_SpreadsStaleReadsOverServers(t *testing.T) {
 	rule.Is(t, "the leader gets every write, but reads that may be stale are spread evenly over all servers")
 
 	const reads = 1000
@@ -434,7 +434,7 @@ func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 }
 
 func TestRead_AvoidsServerThatTimedOut(t *testing.T) {
-	rule.Is(t, "once a read has waited for a hung or lagging server, other reads avoid that server for a while, and "+
+	rule.Is(t, "once a read has waited for a hung or lagging server, stale reads avoid that server for a while, and "+
 		"then return to it")
 
 	lagging := func(r api.Request) *api.Response { // waits for entries that never arrive

@@ -49,6 +49,7 @@ func (n *Node) Status() *api.NodeStatus {
 }
 
 // Lead makes the node start an election and returns once its vote is on disk. The node may still lose the election.
+// A node that is already the leader does nothing.
 func (n *Node) Lead() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

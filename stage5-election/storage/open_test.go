@@ -229,8 +229,8 @@ func TestDamage_CutAtEachByte(t *testing.T) {
 // After a power failure, the first line may not cover the last record.
 func TestDamage_EachBlock(t *testing.T) {
 	rule.Is(t,
-		"a damaged disk block never causes an entry to be lost unnoticed, except for the last entry saved before a "+
-			"power failure")
+		"a damaged disk block never causes an entry to be lost unnoticed, except for the entries in the last "+
+			"record saved before a power failure")
 
 	steps := []walStep{saveTerm(1, 0)}
 	for i := range raft.Index(40) {

@@ -26,7 +26,7 @@ const (
 	Timeout = "timeout"
 )
 
-// An Error describes why a request failed or, for Timeout, why its outcome is unknown.
+// An Error describes why a request failed or, if it isn't Definite, why its outcome is unknown.
 type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`

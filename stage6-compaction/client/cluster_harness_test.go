@@ -291,7 +291,7 @@ func (m *replica) loseResponse(r api.Request) *api.Response {
 	return nil
 }
 
-// follower answers a read once it has applied the entry at MinIndex.
+// follower answers a stale read once it has applied the entry at MinIndex.
 func (m *replica) follower(r api.Request) *api.Response {
 	if r.Kind() == api.Write || r.MaxStalenessMS == nil {
 		return redirectTo("n1")(r)

@@ -12,7 +12,7 @@ import (
 	"raftworkbook/stage6-compaction/api"
 )
 
-// A Store maps keys to values. It's safe for concurrent use, and every request is atomic.
+// A Store maps keys to values. Every request is atomic. Any goroutine may read with Do, but only one may call Apply.
 type Store struct {
 	mu     sync.RWMutex
 	values *btree.BTree[entry]

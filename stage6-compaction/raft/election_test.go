@@ -374,7 +374,8 @@ func TestLateVote_ChangesNothing(t *testing.T) {
 }
 
 func TestVote_RivalChangesNothing(t *testing.T) {
-	must := rule.New(t, "a rival candidate or a rejection changes neither a node's role nor its leader (§5.2)")
+	must := rule.New(t, "a rival candidate or a rejection from the same term changes neither a node's role "+
+		"nor its leader (§5.2)")
 	lost := newInRole(t, raft.Candidate, "")
 	lost.step(heartbeat("n2", 4))
 

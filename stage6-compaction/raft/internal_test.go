@@ -33,7 +33,8 @@ func TestLog_RejectsGapsOnDisk(t *testing.T) {
 }
 
 func TestLog_KnowsTermAtEachIndex(t *testing.T) {
-	must := rule.New(t, "the log returns a term for index 0 and for each of its entries, but not beyond its end")
+	must := rule.New(t,
+		"an uncompacted log returns a term for index 0 and for each of its entries, but not beyond its end")
 	l := newLog(Entry{}, entries(1, 1, 1, 3))
 
 	for index, want := range []Term{0, 1, 1, 3} {
@@ -332,7 +333,7 @@ func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 			"heartbeat if one is due")
 
 	const (
-		lacks = "the leader immediately sends a follower the entries that it lacks, starting at nextIndex (§5.3)"
+		lacks = "the leader immediately sends a follower the entries that it lacks, starting after sentIndex (§5.3)"
 		idle  = "the leader sends an empty AppendEntries only if a heartbeat is due and it has no entries " +
 			"to send (§5.2)"
 		batch = "the leader limits a batch to MaxBatch bytes and keeps at most MaxInflight batches in flight " +
@@ -435,8 +436,8 @@ func TestReplicate_RecoversFromWrongNextIndex(t *testing.T) {
 
 // n2 has acknowledged 2@1. The leader has sent it 3@1 and 4@1, but not 5@1.
 func TestAppendReply_UpdatesProgress(t *testing.T) {
-	rule.Is(t, "a successful reply advances a follower's progress, and a rejection moves it back unless the rejection "+
-		"is outdated")
+	rule.Is(t, "a successful reply advances a follower's progress, and a rejection moves nextIndex to where the logs "+
+		"could match, unless the rejection is outdated")
 
 	const (
 		success = "a successful reply advances matchIndex to the reply's Index, " +

@@ -32,8 +32,8 @@ func TestNew_StartsAsFollower(t *testing.T) {
 }
 
 func TestNew_StartsAsFollowerWithStateFromDisk(t *testing.T) {
-	must := rule.New(t, "a node starts with its saved log, but doesn't know which entries are committed (Figure 2, "+
-		"state)").
+	must := rule.New(t, "a node starts with its saved log, but doesn't know which entries after its snapshot are "+
+		"committed (Figure 2, state)").
 		Given("New", "gets the term 5, and the log 1 1 4")
 	n := newFollower(t, 5, "1 1 4")
 	n.handleReady()
@@ -43,7 +43,8 @@ func TestNew_StartsAsFollowerWithStateFromDisk(t *testing.T) {
 }
 
 func TestNew_AppliesLogAgainOnceCommitted(t *testing.T) {
-	must := rule.New(t, "after a restart, a node reapplies its log from the start up to the commit index (Figure 2)")
+	must := rule.New(t, "after a restart, a node without a snapshot reapplies its log from the start up to the "+
+		"commit index (Figure 2)")
 	n := newFollower(t, 4, "1 1 4")
 	m := sentBy("n2", "t4 append prev=3@4 [] commit=2")
 	must = givenAppend(must, n, m)
@@ -310,7 +311,8 @@ func TestStep_IgnoresInvalidMessages(t *testing.T) {
 }
 
 func TestStep_LargestIndicesDoNotOverflow(t *testing.T) {
-	must := rule.New(t, "a message with the largest possible index neither changes a log nor commits anything")
+	must := rule.New(t, "an AppendEntries or its reply with the largest possible index neither changes a log "+
+		"nor commits anything")
 	const most uint64 = math.MaxUint64
 
 	for _, m := range []raft.Message{
@@ -350,7 +352,7 @@ func TestLeader_IgnoresSecondLeaderOfTerm(t *testing.T) {
 }
 
 // FuzzStep sends arbitrary messages to a leader and a follower, which must not panic, hang or send messages forever.
-// Their logs must stay valid and keep all applied entries.
+// Their logs must stay valid and keep all applied entries that no snapshot covers.
 func FuzzStep(f *testing.F) {
 	for _, seed := range []string{
 		`{"term":4,"append":{"prev_index":3,"prev_term":4,"entries":[{"index":4,"term":4,"command":"x"}],"commit":4}}`,

@@ -182,8 +182,8 @@ func TestReadIndex_NeedsLaterRound(t *testing.T) {
 }
 
 func TestReadIndex_DoesNotWaitForHeartbeat(t *testing.T) {
-	must := rule.New(t, "a read makes the leader start a heartbeat round immediately, without waiting for a tick "+
-		"(D§6.4)")
+	must := rule.New(t, "unless an earlier read's round is under way, a read makes the leader start a heartbeat round "+
+		"immediately, without waiting for a tick (D§6.4)")
 
 	for _, size := range []int{3, 1} {
 		must := givenSize(must, size).Given("n1", "leads %d nodes, and gets a read", size).
@@ -223,7 +223,7 @@ func TestReadIndex_IgnoresRoundsOfEarlierTerm(t *testing.T) {
 
 func TestReadIndex_TakesNextRound(t *testing.T) {
 	must := rule.New(t, "a read is assigned to the next heartbeat round, which the next Ready sends to all followers "+
-		"(D§6.4)")
+		"unless an earlier read's round is under way (D§6.4)")
 	_, n := newClusterWithLeader(t, 3)
 	n.tickWithoutReady(heartbeatTicks)
 	before := roundsOf(n.ready().Messages)["n2"]
@@ -260,7 +260,8 @@ func TestReadIndex_SharesRound(t *testing.T) {
 
 func TestReadIndex_WaitsForEarlierRound(t *testing.T) {
 	must := rule.New(t,
-		"reads that arrive while a round is under way wait for its replies, and share the next round (D§6.4)")
+		"reads that arrive while an earlier read's round is under way wait for its replies, "+
+			"and share the next round (D§6.4)")
 	_, n := newClusterWithLeader(t, 3)
 	first, _ := requireReadIndex(must, n)
 	n.handleReady()

@@ -17,7 +17,7 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// A node saves before it acts (Figure 2, persistent state).
+// What a node must save before it acts (Figure 2, persistent state).
 
 func TestFollower_AcknowledgesAfterSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -136,7 +136,7 @@ func TestVote_IsPersistedBeforeItIsSent(t *testing.T) {
 // A node whose disk fails.
 
 func TestNode_StopsWhenItsDiskFails(t *testing.T) {
-	rule.Is(t, "a leader or follower that can't write to its disk stops, and catches up after a restart")
+	rule.Is(t, "a leader or follower that can't write to its log file stops, and catches up after a restart")
 
 	for _, tc := range []struct {
 		id, other string
@@ -234,7 +234,7 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 }
 
 func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
-	rule.Is(t, "after all nodes restart, each rebuilds its store by applying every log entry exactly once")
+	rule.Is(t, "a restarted node without a snapshot rebuilds its store by applying every log entry exactly once")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

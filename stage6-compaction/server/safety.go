@@ -16,7 +16,7 @@ type leadership struct {
 // committed entry (Election Safety and Leader Completeness in Figure 3).
 //
 // The node keeps running. It may be the only one that knows that an entry is committed, and since the commit index
-// isn't saved, it would let the leader overwrite that entry after a restart.
+// isn't saved, it would let the leader overwrite that entry after a restart, unless a snapshot covers it.
 func (n *Node) warnIfUnsafe(m raft.Message) {
 	a := m.AppendEntries
 	if chunk := m.InstallSnapshot; chunk != nil { // a snapshot also comes from a leader, and names one of its entries

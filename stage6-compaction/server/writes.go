@@ -45,7 +45,7 @@ func (n *Node) write(r api.Request, deadline time.Time) api.Response {
 	}
 	n.uncommitted += len(command)
 
-	// 2. Wait while the event loop saves the entry, sends it to the followers, and applies it.
+	// 2. Wait while the event loop sends the entry to the followers, saves it, and applies it.
 	w := &pendingWrite{}
 	n.writes[position{index, term}] = w
 	s := n.await(deadline, func(s *state) bool { return w.applied || !s.leads(term) })

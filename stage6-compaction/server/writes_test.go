@@ -120,7 +120,8 @@ func TestLeader_DoesNotWaitForHeartbeatToSend(t *testing.T) {
 // A write whose outcome is unknown.
 
 func TestWrite_TimesOutWithoutMajority(t *testing.T) {
-	rule.Is(t, "without a majority, a write fails after its requested timeout, and the leader doesn't apply it")
+	rule.Is(t, "a leader without a majority doesn't apply a write, and unless it steps down first, the write fails "+
+		"after its requested timeout")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -27,7 +27,7 @@ type header struct {
 	Checksum string        `json:"sum,omitzero"`  // the checksum of that data
 }
 
-// A record holds the data written by one call to Save.
+// A record holds the data written by one call to Save, or the term, vote and entries saved with a snapshot.
 type record struct {
 	*raft.HardState
 	Entries []raft.Entry `json:"entries,omitempty"`

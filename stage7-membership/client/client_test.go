@@ -315,7 +315,7 @@ func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
 }
 
 func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
-	rule.Is(t, "when a connection breaks, requests that were already sent return immediately with an unknown outcome")
+	rule.Is(t, "when a connection breaks, attempts that were already sent end immediately with an unknown outcome")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		first := c.get(t.Context(), "a")
@@ -330,13 +330,13 @@ func TestClient_SentRequestFailsAsUnknown(t *testing.T) {
 			got := <-call
 			requireError(t, api.Timeout, got.err)
 			require.ErrorContains(t, got.err, ": the server closed the connection")
-			require.Zero(t, got.after, "the call must return immediately")
+			require.Zero(t, got.after, "the attempt must end immediately")
 		}
 	})
 }
 
 func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
-	rule.Is(t, "when a connection breaks, requests that are still queued fail immediately with a definite error")
+	rule.Is(t, "when a connection breaks, attempts that are still queued fail immediately with a definite error")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.fillQueue()
@@ -347,7 +347,7 @@ func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
 
 		got := <-call
 		requireError(t, api.Unavailable, got.err)
-		require.Zero(t, got.after, "the call must return immediately")
+		require.Zero(t, got.after, "the attempt must end immediately")
 	})
 }
 
@@ -451,7 +451,7 @@ func TestClient_DoesNotEscapeHTML(t *testing.T) {
 // A server that breaks the protocol.
 
 func TestClient_RejectsInvalidResponses(t *testing.T) {
-	rule.Is(t, "an invalid response ends the request immediately, with an unknown outcome")
+	rule.Is(t, "an invalid response ends the attempt immediately, with an unknown outcome")
 
 	for _, line := range []string{
 		"", "null", "{}", "[]", "HTTP/1.1 400 Bad Request", "\xff",
@@ -468,7 +468,7 @@ func TestClient_RejectsInvalidResponses(t *testing.T) {
 
 			got := <-call
 			requireError(t, api.Timeout, got.err)
-			require.Zero(t, got.after, "the call must return immediately after the line %s", line)
+			require.Zero(t, got.after, "the attempt must end immediately after the line %s", line)
 		})
 	}
 }

@@ -14,7 +14,7 @@ import (
 // How an election starts (Figure 2, candidates).
 
 func TestCampaign_StartsElection(t *testing.T) {
-	must := rule.New(t, "a candidate increments its term and asks every other node for a vote (§5.2)").
+	must := rule.New(t, "a candidate increments its term and asks every other voter for a vote (§5.2)").
 		Given("n1", "follower in term 4, one of three nodes").
 		Given("then", "Campaign is called")
 	n := newFollower(t, 4, "")
@@ -121,8 +121,8 @@ func TestVote_OnePerTerm(t *testing.T) {
 }
 
 func TestVote_RejectsOlderTerm(t *testing.T) {
-	must := rule.New(t, "a node rejects a candidate from an older term and includes the current term in its reply "+
-		"(§5.1)")
+	must := rule.New(t, "a node never votes for a candidate from an older term, and its rejection includes the "+
+		"current term (§5.1)")
 
 	for _, role := range roles {
 		must := must.Given("voter", "%v in term 4", role).
@@ -295,7 +295,7 @@ func TestCandidate_RestartEndsElection(t *testing.T) {
 // Who wins an election (§5.2).
 
 func TestCandidate_NeedsMajority(t *testing.T) {
-	must := rule.New(t, "a candidate wins with the votes of more than half of all nodes (§5.2)")
+	must := rule.New(t, "a candidate wins once more than half of the voters have voted for it (§5.2)")
 
 	for _, size := range []int{3, 5, 7, 4, 6, 2, 1} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -374,7 +374,8 @@ func TestLateVote_ChangesNothing(t *testing.T) {
 }
 
 func TestVote_RivalChangesNothing(t *testing.T) {
-	must := rule.New(t, "a rival candidate or a rejection changes neither a node's role nor its leader (§5.2)")
+	must := rule.New(t, "a rival candidate or a rejection from the same term changes neither a node's role "+
+		"nor its leader (§5.2)")
 	lost := newInRole(t, raft.Candidate, "")
 	lost.step(heartbeat("n2", 4))
 
@@ -392,8 +393,8 @@ func TestVote_RivalChangesNothing(t *testing.T) {
 }
 
 func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
-	must := rule.New(t, "a node that sees a newer term becomes a follower and clears its vote, whatever its role "+
-		"(§5.1)")
+	must := rule.New(t, "a node that adopts a newer term becomes a follower and clears its vote, "+
+		"whatever its role (§5.1)")
 
 	for _, role := range roles {
 		for _, tt := range []struct {
@@ -455,7 +456,7 @@ func TestElection_LeaderStaysWhileAllIsWell(t *testing.T) {
 }
 
 func TestElection_NoLeaderWithoutMajority(t *testing.T) {
-	must := rule.New(t, "a group that contains at most half of the nodes can't elect a leader (§5.2)")
+	must := rule.New(t, "a group that contains at most half of the voters can't elect a leader (§5.2)")
 
 	for size := 2; size <= 7; size++ {
 		c := newCluster(t, emptyLogs(size), timed, randomized(1))
@@ -474,8 +475,8 @@ func TestElection_NoLeaderWithoutMajority(t *testing.T) {
 
 func TestElection_WinnersLogIsUpToDateWithMajority(t *testing.T) {
 	must := rule.New(t,
-		"an unopposed candidate wins if and only if it can reach a majority of nodes that consider its log up-to-date "+
-			"(§5.4.1)")
+		"an unopposed candidate wins if and only if it can reach a majority of voters that consider its log "+
+			"up-to-date (§5.4.1)")
 
 	for _, tt := range []struct {
 		logs []string // the logs of n1 to n5; n1 will be stopped

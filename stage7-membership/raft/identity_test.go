@@ -91,7 +91,8 @@ func TestLostDisk_SuccessorDoesNotAcknowledge(t *testing.T) {
 }
 
 func TestLostDisk_SuccessorDoesNotVote(t *testing.T) {
-	must := rule.New(t, "a node with a new disk can't vote, because it may already have voted with its old disk")
+	must := rule.New(t, "a node with a new disk can't vote under its old ID, "+
+		"because it may already have voted with its old disk")
 	c := bootstrapCluster(t, 3)
 	c.loseDisk("n3")
 

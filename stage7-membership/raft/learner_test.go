@@ -52,7 +52,8 @@ func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
 }
 
 func TestLearner_VotesButNeverCampaigns(t *testing.T) {
-	must := rule.New(t, "a non-voter never campaigns, but it does vote, because it may have been promoted (D§4.1)")
+	must := rule.New(t, "a node that isn't a voter yet never campaigns, but it does vote, "+
+		"because it may have been promoted (D§4.1)")
 
 	for _, c := range []raft.Configuration{{}, voters("n2 n3 n4"), learners("n2 n3 n4", "n1 n2 n3 n4")} {
 		must := must.Given("n1's configuration", "%v", &c)

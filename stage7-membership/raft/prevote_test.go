@@ -93,7 +93,8 @@ func TestPreCandidate_FollowsLeader(t *testing.T) {
 // Who gets a pre-vote (D§9.6).
 
 func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
-	rule.Is(t, "a node grants a pre-vote to any sender with an up-to-date log, without using up its vote (D§9.6)")
+	rule.Is(t, "a node with no live leader grants a pre-vote unless the sender's term or log is behind, "+
+		"and doesn't use up its vote (D§9.6)")
 
 	for _, tt := range []struct {
 		rule     string
@@ -102,7 +103,7 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 		log      string
 		want     bool
 	}{
-		{"a node grants a pre-vote if the sender's log is as up-to-date as its own (D§9.6)",
+		{"a log that is identical to the voter's is sufficiently up-to-date for a pre-vote (D§9.6)",
 			raft.None, 4, "1 2", grant},
 		{"a shorter log with the same last term is less up-to-date (§5.4.1)", raft.None, 4, "2", reject},
 		{"a longer log with an older last term is less up-to-date (§5.4.1)", raft.None, 4, "1 1 1", reject},
@@ -119,7 +120,8 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 		n.tick(20)
 
 		replies := rule.New(must,
-			"every pre-vote request gets a reply, which is marked so that it can't be counted as a real vote (D§9.6)")
+			"a node with no live leader answers every pre-vote request, and marks its reply so that it can't be "+
+				"counted as a real vote (D§9.6)")
 		reply := n.ask(replies, requestPreVote("n2", tt.term, tt.log))
 		rule.Equal(replies, "the reply's PreVote", true, reply.RequestVoteReply.PreVote)
 		rule.Equal(must, "the reply's Granted", tt.want, reply.RequestVoteReply.Granted)
@@ -149,9 +151,10 @@ func TestPreVote_KeepsRoleAndLeader(t *testing.T) {
 }
 
 // A pre-vote request carries the sender's current term, not the next one. A node that is behind adopts that term, as it
-// would from any other message.
+// would from any other message, unless it has a live leader.
 func TestPreVote_VoterLearnsTermButDoesNotVote(t *testing.T) {
-	must := rule.New(t, "a node that is behind adopts the term of a pre-vote request, but remains free to vote").
+	must := rule.New(t, "a node with no live leader adopts the newer term of a pre-vote request, "+
+		"but remains free to vote").
 		Given("voter n1", "term 2").
 		Given("sender n3", "term 4")
 	n := newFollower(t, 2, "")

@@ -11,8 +11,8 @@ import (
 
 func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	must := rule.New(t,
-		"a leader that is being removed doesn't count itself towards a majority, and steps down once its removal is "+
-			"committed (§6)").
+		"a leader that has appended its own removal doesn't count itself towards a majority, "+
+			"and steps down once its removal is committed (§6)").
 		Given("n1", "has appended the voters n2 n3 as entry 3, and then a command")
 	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
 	n.ack(2, "n2 n3")
@@ -31,7 +31,7 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	n.requireRole(must, raft.Follower, 2)
 	rule.Equal(must, "commitIndex", 3, n.Status().CommitIndex)
 
-	must = rule.New(must, "a node doesn't start elections once its removal is committed (§6)")
+	must = rule.New(must, "a node doesn't start elections once it knows that its removal is committed (§6)")
 	requireSent(must, n.tick(2*latest))
 }
 

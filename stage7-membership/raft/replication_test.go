@@ -19,7 +19,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		"the leader's message (§5.3)")
 
 	var (
-		check = appendRules{reply: "a follower rejects an AppendEntries if it has no entry at PrevLogIndex " +
+		check = appendRules{reply: "a follower rejects an AppendEntries if its log ends before PrevLogIndex " +
 			"(Figure 2, AppendEntries, rule 2)"}
 		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
 			"(Figure 2, AppendEntries, rule 2)"}
@@ -100,8 +100,8 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 	var (
 		older = appendRules{reply: "a follower rejects a message from an older term without changing its own " +
 			"state (Figure 2, AppendEntries, rule 1)"}
-		check = appendRules{reply: "a follower rejects an AppendEntries unless its entry at PrevLogIndex has the " +
-			"term PrevLogTerm (Figure 2, AppendEntries, rule 2)"}
+		check = appendRules{reply: "a follower rejects an AppendEntries if its entry at PrevLogIndex doesn't have " +
+			"the term PrevLogTerm (Figure 2, AppendEntries, rule 2)"}
 		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
 			"(Figure 2, AppendEntries, rule 2)"}
 		conflict = appendRules{log: "a follower replaces the first conflicting entry, and everything after it, with " +
@@ -243,7 +243,7 @@ func TestHeartbeat_OfOlderTermIsRejected(t *testing.T) {
 }
 
 func TestHeartbeat_SentAtOnceByNewLeader(t *testing.T) {
-	must := rule.New(t, "a new leader immediately sends AppendEntries to all other nodes (Figure 2, leaders, rule 1)").
+	must := rule.New(t, "a new leader immediately sends AppendEntries to all other voters (Figure 2, leaders, rule 1)").
 		Given("n1", "has just become the leader of three nodes, and no tick has passed")
 	c := newCluster(t, emptyLogs(3))
 
@@ -309,7 +309,7 @@ func TestReplicate_StartsAtEndOfLogInEachTerm(t *testing.T) {
 func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
 	must := rule.New(t,
 		"a leader sends new entries immediately or when earlier ones are acknowledged, without waiting for a tick")
-	const texts = "a b c d e f g h i j" // enough commands that some have to wait for replies
+	const texts = "a b c d e f g h i j" // with a small window, some of these would have to wait for replies
 	must = must.Given("MaxBatch", "holds one command").
 		Given("n1", "gets the commands %s, and then all messages arrive, but no tick passes", texts)
 	c, leader := newClusterWithLeader(t, 3, maxBatch(len(command("a"))))
@@ -543,7 +543,8 @@ func TestLeader_SendsNothingAfterStepDown(t *testing.T) {
 // Our design: entries travel in batches.
 
 func TestReplicate_OneBatchAtATime(t *testing.T) {
-	must := rule.New(t, "new entries wait until the previous batch is acknowledged, and are then sent together")
+	must := rule.New(t, "once MaxInflight batches are in flight, new entries wait until one is acknowledged, "+
+		"and are then sent together")
 	_, n := newClusterWithLeader(t, 2, maxInflight(1))
 
 	must = must.Given("n1", "gets the command a")

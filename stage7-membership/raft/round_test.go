@@ -71,8 +71,8 @@ func TestAckedRound_RisesWithoutReads(t *testing.T) {
 }
 
 func TestAckedRound_NeedsMajority(t *testing.T) {
-	must := rule.New(t, "AckedRound advances to a round only once more than half of all nodes have acknowledged it "+
-		"(D§6.4)")
+	must := rule.New(t, "AckedRound advances to a round only once more than half of the voters have "+
+		"acknowledged it (D§6.4)")
 
 	for size := 2; size <= 7; size++ {
 		c, leader := newClusterWithLeader(t, size)

@@ -13,7 +13,8 @@ import (
 // When the election timer runs out (§5.2).
 
 func TestElectionTimeout_StartsElection(t *testing.T) {
-	must := rule.New(t, "a follower that hears from no leader starts an election (Figure 2, followers, rule 2)").
+	must := rule.New(t, "a voter that hears from no leader starts a pre-vote, and then an election if it wins the "+
+		"pre-vote (Figure 2, followers, rule 2; D§9.6)").
 		Given("n1", "follower in term 4, one of three nodes").
 		Given("ElectionTicks", "%d", electionTicks)
 	n := newFollower(t, 4, "", timed)
@@ -24,7 +25,8 @@ func TestElectionTimeout_StartsElection(t *testing.T) {
 }
 
 func TestElectionTimeout_StartsAnotherElection(t *testing.T) {
-	must := rule.New(t, "a candidate starts a new election when it times out (Figure 2, candidates, rule 4)")
+	must := rule.New(t, "a candidate that times out starts a pre-vote, and then a new election if it wins the "+
+		"pre-vote (Figure 2, candidates, rule 4; D§9.6)")
 	n := newInRole(t, raft.Candidate, "", timed)
 	n.step(voteReply("n2", 4, reject))
 
@@ -40,7 +42,7 @@ func TestElectionTimeout_StartsAnotherElection(t *testing.T) {
 
 func TestElectionTimeout_Varies(t *testing.T) {
 	must := rule.New(t, "a follower picks a new random timeout each time, so nodes rarely campaign together (§5.2)").
-		Given("n1", "gets a heartbeat, and then nothing until it starts an election; ten times").
+		Given("n1", "gets a heartbeat, and then nothing until it starts a pre-vote; ten times").
 		Given("ElectionTicks", "%d", electionTicks)
 	n := newFollower(t, 4, "", timed, randomized(1))
 
@@ -57,7 +59,7 @@ func TestElectionTimeout_Varies(t *testing.T) {
 
 func TestElectionTimeout_VariesAfterSplitVote(t *testing.T) {
 	must := rule.New(t, "a candidate picks a new timeout for each election, so a split vote rarely repeats (§5.2)").
-		Given("n1", "is a candidate, and gets no message until it starts the next election; ten times").
+		Given("n1", "is a candidate, and gets no message until it starts the next pre-vote; ten times").
 		Given("ElectionTicks", "%d", electionTicks)
 	n := newInRole(t, raft.Candidate, "", timed, randomized(1))
 
@@ -90,7 +92,7 @@ func TestElection_TakesFewTerms(t *testing.T) {
 }
 
 func TestOptions_DefaultElectionTicks(t *testing.T) {
-	must := rule.New(t, "without ElectionTicks in its options, a node starts an election after 30 to 60 ticks").
+	must := rule.New(t, "without ElectionTicks in its options, a node starts a pre-vote after 30 to 60 ticks").
 		Given("ElectionTicks", "0, so 30")
 	n := newFollower(t, 4, "", func(o *raft.Options) { o.ElectionTicks = 0 })
 
@@ -158,7 +160,7 @@ func TestElectionTimer_NotResetByRepeatedVote(t *testing.T) {
 		}
 
 		if n.Status().Role == raft.Follower {
-			must.Fatalf("n1 has started no election in %d ticks; a repeated vote must not restart its timer", latest)
+			must.Fatalf("n1 has started no pre-vote in %d ticks; a repeated vote must not restart its timer", latest)
 		}
 	}
 }
@@ -177,8 +179,8 @@ func TestElectionTimer_CandidateThatCannotWinDoesNotBlockOthers(t *testing.T) {
 // Our design: the election timer, tick by tick.
 
 func TestElectionTimeout_RunsOutOnItsTick(t *testing.T) {
-	must := rule.New(t, "a follower stays silent until its election timeout expires, and then sends each other node "+
-		"one vote request (§5.2)").
+	must := rule.New(t, "a follower stays silent until its election timeout expires, and then sends each other voter "+
+		"one pre-vote request (§5.2, D§9.6)").
 		Given("n1", "follower in term 4, with the log 1 3").
 		Given("timeout", "%d ticks", electionTicks)
 	n := newFollower(t, 4, "1 3", timed)
@@ -197,7 +199,7 @@ func TestElectionTimeout_RunsOutOnItsTick(t *testing.T) {
 	rule.Equal(must, "n1's role", raft.Candidate, n.Status().Role)
 
 	must = rule.New(must,
-		"a candidate starts a new term, votes for itself and requests votes from the other nodes (§5.2)")
+		"a candidate starts a new term, votes for itself and requests votes from the other voters (§5.2)")
 	n.requireRole(must, raft.Candidate, 5)
 	rule.Equal(must, "the list of votes that n1 has received", []string{"n1"}, n.Inspect().Votes)
 	rule.Equal(must, "the saved HardState", raft.HardState{Term: 5, VotedFor: "n1"}, n.disk.hard)
@@ -205,8 +207,8 @@ func TestElectionTimeout_RunsOutOnItsTick(t *testing.T) {
 }
 
 func TestElectionTimeout_CandidateRestartsOnTime(t *testing.T) {
-	must := rule.New(t, "a candidate starts a new election exactly when it times out, without also repeating its old "+
-		"vote requests")
+	must := rule.New(t, "a candidate starts a pre-vote exactly when it times out, "+
+		"without also repeating its old vote requests")
 	const timeout = electionTicks + heartbeatTicks // the vote requests are due to be repeated on the same tick
 	n := newInRole(t, raft.Candidate, "", timed, delays(map[string]int{"n1": timeout - electionTicks}))
 	n.step(voteReply("n2", 4, reject))
@@ -330,7 +332,7 @@ func awaitElection(must rule.T, n *node) (waited int, sent []raft.Message) {
 	return waited, sent
 }
 
-const timeoutRule = "a follower or candidate starts an election after ElectionTicks to 2*ElectionTicks ticks (§5.2)"
+const timeoutRule = "a follower or candidate starts a pre-vote after ElectionTicks to 2*ElectionTicks ticks (D§9.6)"
 
 // tickUntilElection is like awaitElection, but allows the timer to expire early.
 func tickUntilElection(must rule.T, n *node) (waited int, sent []raft.Message) {
@@ -387,7 +389,7 @@ func requireTimer(must rule.T, n *node, m raft.Message, want bool) {
 	for waited := 1; n.Status().Role == raft.Follower; waited++ {
 		if waited > latest {
 			must.Given("when", "every 10 ticks").
-				Fatalf("n1 has started no election in %d ticks; this message must not reset its timer", latest)
+				Fatalf("n1 has started no pre-vote in %d ticks; this message must not reset its timer", latest)
 		}
 		if waited%10 == 0 {
 			n.step(m)

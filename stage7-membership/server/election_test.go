@@ -104,7 +104,7 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 		c.isolate("n1", "n2")
 		time.Sleep(2*electionTimeout + tick) // wait until the leader has stepped down
 
-		const watched = 50 // in heartbeat intervals; long enough for several elections
+		const watched = 50 // in heartbeat intervals; long enough for several election timeouts
 		for range watched {
 			time.Sleep(heartbeat)
 			for _, m := range c.members {

@@ -125,7 +125,7 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 
 func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node applies committed entries without delay, even if they fill several batches").
+		must := rule.New(t, "a node applies several committed batches in one turn if that takes less than a tick").
 			Given("n2", "gets more committed entries than fit into one Ready")
 		c := newCluster(t, 3)
 		c.crash("n1")

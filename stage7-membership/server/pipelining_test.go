@@ -41,7 +41,7 @@ func writesPerSecond(t *testing.T, window int) int {
 
 	c := newDistantFollowers(t, 25*time.Millisecond)
 	leader := c.node("n1")
-	leader.locked(func() { // it's safe to replace the core, which hasn't done anything yet
+	leader.locked(func() { // it's safe to replace the core, which hasn't done anything since the restart
 		options := leader.coreOptions()
 		options.MaxInflight = window
 		hard := raft.HardState{Term: leader.core.Status().Term}

@@ -238,7 +238,7 @@ func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
 	}
 	s.update(leading(3), 10, at(1050))
 
-	// The leader goes straight to its next term, whose round 2 begins at 2200 ms.
+	// The node is elected again, and round 2 of its new term begins at 2200 ms.
 	for round := 1; round <= 3; round++ {
 		s.wrap(appendMessage(uint64(round), 0), at(2000+100*round))
 	}
@@ -302,7 +302,7 @@ func TestStaleness_NeverGoesBack(t *testing.T) {
 
 func TestStaleness_EchoesEveryStamp(t *testing.T) {
 	must := rule.New(t,
-		"a node records the timestamp of every incoming message, so that it can echo it back to the sender")
+		"a node records the timestamp of every message from a member, so that it can echo it back to the sender")
 	s := newStaleness()
 	s.next = &bound{commit: 9} // stamps must be recorded even while a bound is pending
 

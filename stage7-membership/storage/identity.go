@@ -8,7 +8,7 @@ import (
 // An Identity holds the IDs of a node and its cluster. It's saved in the same file as the node's votes and entries, so
 // a node that loses the file also loses its ID, and can't be mistaken for the member that it used to be.
 type Identity struct {
-	ID      string `json:"id"`      // the node's ID, chosen when its directory was created
+	ID      string `json:"id"`      // the node's ID, chosen when its directory was created, or by the recover command
 	Cluster string `json:"cluster"` // its cluster's ID; empty until the node joins a cluster
 }
 

@@ -258,7 +258,10 @@ var retired = map[int][]string{
 	6: { // the leader now sends entries while it saves them
 		"TestLeader_SendsEntriesAfterItsOwnSync", "TestReady_LeaderSavesEntriesBeforeSending",
 	},
-	7: {"TestNew_DoesNotChangeNodes"}, // Options.Nodes is gone
+	7: {
+		"TestNew_DoesNotChangeNodes", // Options.Nodes is gone
+		"TestStep_IgnoresStrangers",  // a node now accepts them; see TestStep_IgnoresMisaddressedMessages
+	},
 }
 
 // vanished reports the earlier stage's tests that stage s lacks, unless they're retired or their package is gone.
