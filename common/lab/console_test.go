@@ -39,7 +39,7 @@ func TestReset_ForgetsClusterButKeepsDirectory(t *testing.T) {
 	run(t, c.lab(), "put x 1", "cut client n1", "after 1h kill n1", "timeout 1ms")
 
 	require.Equal(t, "started n1 afresh; n1 leads term 1235\n"+
-		"this cluster's data is in a temporary directory; -dir still holds the original cluster's", typed(c, "reset 1"))
+		"this cluster uses a temporary directory; the original cluster's data is still in -dir", typed(c, "reset 1"))
 	require.Equal(t, "absent", typed(c, "get x"))
 	require.FileExists(t, filepath.Join(dir, "n1", "data"))
 	require.Contains(t, typed(c, "reset"), "started n1 n2 afresh")
@@ -50,7 +50,7 @@ func TestReset_SaysThatRecordingStartsOver(t *testing.T) {
 		var out lockedBuffer
 		scenes := fstest.MapFS{"short" + sceneSuffix: {Data: []byte("put x 1")}}
 		c := openConsole(t, inMemory(t, Options{Record: true, recordFile: "session.html", Scenes: scenes, Out: &out}))
-		const note = "\n-record has discarded what it had recorded so far"
+		const note = "\nthe recording starts over, so the -record file won't include anything before this point"
 
 		require.Equal(t, "started n1 afresh"+note, typed(c, "reset"))
 

@@ -92,7 +92,10 @@ func (l *Lab) faults() []netfault.Fault {
 }
 
 // faultNotes returns a warning if a command has added nodes while links between other nodes have faults, and otherwise
-// nil. Faults belong to links, so a new node can reach even an isolated one. before lists the nodes before the command.
+// nil. Faults belong to links, so a new node can reach even an isolated one. The parameter before lists the nodes that
+// the lab had before the command ran.
+//
+// Known limit: a removed node that returns with a fault of its own gets no warning about those set in its absence.
 func (l *Lab) faultNotes(command string, before []*node) []string {
 	var affected []string
 	for _, f := range l.faults() {
@@ -104,7 +107,8 @@ func (l *Lab) faultNotes(command string, before []*node) []string {
 		return slices.Contains(before, n) || slices.Contains(affected, n.ID) // a node that returns keeps its old faults
 	})
 
-	startsNodes := command == "add" || command == "replace" || command == "restart" // others may overlap an "after"
+	// If a node appears during any other command, it was started by a command that "after" had scheduled.
+	startsNodes := command == "add" || command == "replace" || command == "restart"
 	if !startsNodes || len(affected) == 0 || len(added) == 0 {
 		return nil
 	}

@@ -29,7 +29,7 @@ var commands = map[string]command{
 	},
 	"highlight": {
 		usage: `TEXT: go test -v illustrates the comment above with the next event that has TEXT in a line of its ` +
-			`trace; also accepts "nothing"`,
+			`trace; "highlight nothing" shows no event`,
 		min: 1, max: many, run: (*script).setHighlight,
 	},
 	"batch": {

@@ -52,7 +52,7 @@ func (s *story) tell(t testing.TB) {
 }
 
 // note considers e as the event to show for the last comment. It keeps the first event that matches the highlight.
-// Without a highlight it has to guess, so it prefers the first event that cites a rule, and otherwise keeps the first.
+// Without a highlight it has to guess, so it keeps the first event that cites a rule, or the first event if none does.
 func (s *story) note(e trace.Event) {
 	better := s.event == nil || citesRule(e) && !citesRule(*s.event)
 	if s.highlight != "" {

@@ -260,7 +260,7 @@ var retired = map[int][]string{
 	},
 	7: {
 		"TestNew_DoesNotChangeNodes", // Options.Nodes is gone
-		"TestStep_IgnoresStrangers",  // a node now accepts them; see TestStep_IgnoresMisaddressedMessages
+		"TestStep_IgnoresStrangers",  // a node now accepts strangers; see TestStep_IgnoresMisaddressedMessages
 	},
 }
 

@@ -64,7 +64,7 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 	}
 	step, err := Read(w, from, to, o.wantsExtra)
 	if err == nil && o.File != "" && !slices.ContainsFunc(step.paths(), o.selects) {
-		step, err = Read(w, from, to, o.selects) // no code has changed there, so show whatever has
+		step, err = Read(w, from, to, o.selects) // no code has changed there, so show the other changes
 	}
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func (o Options) selects(file string) bool {
 	return o.File == "." || strings.HasPrefix(file+"/", o.File+"/")
 }
 
-// wantsExtra reports whether to show a file that isn't code along with the code.
+// wantsExtra reports whether a file that isn't code should be shown alongside the code.
 func (o Options) wantsExtra(file string) bool {
 	return o.Tests && isTestCode(file)
 }

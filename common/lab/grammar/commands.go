@@ -320,7 +320,7 @@ var commands = []Command{
 		group:     "links",
 		first:     FirstCluster,
 		reports:   true,
-		help:      "Cut one or more nodes off from the remaining nodes, but not from each other or from clients.",
+		help:      "Cut one or more nodes off from the rest of the cluster, but not from each other or from clients.",
 		example:   "isolate n5",
 	},
 	{
