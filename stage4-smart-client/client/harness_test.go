@@ -71,7 +71,7 @@ func (c *testClient) send(ctx context.Context, r api.Request) (api.Response, err
 }
 
 func (c *testClient) get(ctx context.Context, key string) <-chan result {
-	rule.Say(c.t, "client calls\tget %s", key)
+	rule.Say(c.t, "client calls\tget %s, with a single attempt", key)
 	return async(func() (string, error) {
 		resp, err := c.send(ctx, api.Request{Op: api.Get, Key: key})
 		if resp.Value == nil {

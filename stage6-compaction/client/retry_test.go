@@ -268,7 +268,7 @@ func TestWrite_RetriesUntilLeaderElected(t *testing.T) {
 }
 
 func TestRetry_RecoversAfterLostQuorum(t *testing.T) {
-	rule.Is(t, "writes time out while the leader has no majority, and the same client works again afterwards")
+	rule.Is(t, "after its writes have timed out on a leader without a majority, the same client works again")
 
 	m := newReplica()
 	withCluster(t, []handler{m.leader, redirectTo("n1")}, func(t *testing.T, c *fakeCluster) {

@@ -397,7 +397,7 @@ func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
 // Whether a write that was retried may have had an effect.
 
 func TestSession_LostWriteStaysUnknown(t *testing.T) {
-	rule.Is(t, "a write that runs out of time returns a definite error only if every attempt was rejected")
+	rule.Is(t, "a write that runs out of time returns a definite error only if every attempt was rejected or not sent")
 
 	for _, tc := range []struct {
 		name     string

@@ -236,7 +236,7 @@ func TestReadIndex_TakesNextRound(t *testing.T) {
 	n.Step(sentBy("n2", "t1 acknowledges round %d", before))
 	n.Step(sentBy("n3", "t1 acknowledges round %d", before))
 	sent := roundsOf(n.ready().Messages)
-	require.True(must, len(sent) > 0, "the next Ready sent nothing; ReadIndex must make a heartbeat due immediately")
+	require.True(must, len(sent) > 0, "the next Ready sent nothing; it must send the heartbeats for the read")
 	require.True(must, sent["n2"] <= round, "the next Ready sent round %d; only Ready may raise r.round", sent["n2"])
 	rule.Equal(must, "the round sent to each follower", map[string]uint64{"n2": round, "n3": round}, sent)
 	rule.Equal(must, "before any reply to the read's round, AckedRound", before, n.AckedRound())

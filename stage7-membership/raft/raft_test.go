@@ -235,7 +235,7 @@ func TestStatus_AppliedIndexWaitsForReady(t *testing.T) {
 // Our design: invalid input from callers and other nodes.
 
 func TestNew_PanicsOnWrongOptions(t *testing.T) {
-	must := rule.New(t, "New panics with a helpful message if a required option is missing or invalid")
+	must := rule.New(t, "New panics with a helpful message if a required option is missing")
 
 	for _, tt := range []struct {
 		mistake option

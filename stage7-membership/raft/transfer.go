@@ -53,7 +53,8 @@ func (r *Raft) sendTimeoutNow() {
 }
 
 // handOver tells a node to start an election. A heartbeat goes first, because a node that has just restarted doesn't
-// know who the leader is, and would ignore the request.
+// know who the leader is, and would ignore the request. That heartbeat is created before Ready begins a new round, so
+// it carries the previous round's number.
 func (r *Raft) handOver(to string) {
 	r.sendAppend(to, r.progress[to].matchIndex, nil)
 	r.send(to, Message{TimeoutNow: &TimeoutNow{}})
