@@ -210,7 +210,7 @@ func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
 }
 
 func TestChange_RejectsInvalidMembers(t *testing.T) {
-	rule.Is(t, "the leader rejects invalid, duplicate, unknown or too many members without appending an entry")
+	rule.Is(t, "the leader rejects invalid, duplicate or too many members without appending an entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -140,7 +140,7 @@ func TestLeader_StepsDownWithoutMajority(t *testing.T) {
 			err := requireError(t, api.Unavailable, c.receive(sent))
 			require.Empty(t, err.Leader, "the error must not name a leader")
 		}
-		require.LessOrEqual(t, time.Since(begin), 2*electionTimeout) // the longest election timeout
+		require.LessOrEqual(t, time.Since(begin), 2*electionTimeout) // it may take two quorum checks to notice
 		require.False(t, c.status("n1").Role == raft.Leader, "n1 must have stepped down")
 	})
 }
