@@ -108,14 +108,10 @@ func (o Options) selects(file string) bool {
 	return o.File == "." || strings.HasPrefix(file+"/", o.File+"/")
 }
 
-// wantsExtra reports whether a file that isn't code should be shown alongside the code.
+// wantsExtra reports whether a file that isn't code should be shown alongside the code. TESTS=1 adds the tests,
+// but not their data.
 func (o Options) wantsExtra(file string) bool {
-	return o.Tests && isTestCode(file)
-}
-
-// isTestCode reports whether TESTS=1 shows a file. Test data isn't shown.
-func isTestCode(path string) bool {
-	return strings.HasSuffix(path, "_test.go")
+	return o.Tests && strings.HasSuffix(file, "_test.go")
 }
 
 // keepPart empties all parts but one.
