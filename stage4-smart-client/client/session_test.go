@@ -438,6 +438,70 @@ func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
 		"no response, then session_expired", api.SessionExpired, disconnect, failWith(api.SessionExpired))
 }
 
+// Two writes share a session, so whichever learns of an expiry first changes the session under the other's feet.
+func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
+	rule.Is(t, "whatever happens to the attempts of two concurrent writes, each takes effect once if it succeeds, "+
+		"never if it definitely fails, and otherwise at most once (§8)")
+
+	type fate struct {
+		name    string
+		applied bool
+		respond handler
+	}
+	fates := []fate{
+		{"applied without a response", true, noResponse},
+		{"applied before a disconnect", true, disconnect},
+		{"applied despite a timeout", true, failWith(api.Timeout)},
+		{"applied with a late response", true, delayed(maxHedgeDelay, acceptAll)},
+		{"rejected for now", false, failWith(api.Unavailable)},
+		{"rejected as too large", false, failWith(api.TooLarge)},
+		{"told that the session has expired", false, failWith(api.SessionExpired)},
+	}
+
+	for _, x := range fates {
+		for _, y := range fates {
+			for _, retry := range fates {
+				name := fmt.Sprintf("x is %s, y is %s, and their retries are %s", x.name, y.name, retry.name)
+				rule.Try(t, name, func(t *testing.T) {
+					m := newReplica()
+					suffer := func(f fate) handler {
+						return func(r api.Request) *api.Response {
+							if f.applied {
+								m.leader(r)
+							}
+							return delayed(time.Millisecond, f.respond)(r) // so that both writes are in flight
+						}
+					}
+					byKey := map[string]handler{
+						"":  m.leader, // opens the sessions
+						"x": inSequence(suffer(x), suffer(retry), m.leader),
+						"y": inSequence(suffer(y), suffer(retry), m.leader),
+					}
+					server := func(r api.Request) *api.Response { return byKey[r.Key](r) }
+
+					withCluster(t, []handler{server}, func(t *testing.T, c *fakeCluster) {
+						var errs [2]error
+						var writes sync.WaitGroup
+						writes.Go(func() { _, errs[0] = c.Append(t.Context(), "x", "a") })
+						writes.Go(func() { _, errs[1] = c.Append(t.Context(), "y", "a") })
+						writes.Wait()
+
+						for i, key := range []string{"x", "y"} {
+							allowed := []string{"", "a"}
+							if errs[i] == nil {
+								allowed = []string{"a"}
+							} else if e, ok := errors.AsType[*api.Error](errs[i]); ok && e.Definite() {
+								allowed = []string{""}
+							}
+							require.Contains(t, allowed, m.value(key), "the append to %s returned %v", key, errs[i])
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
 func TestOutcome_KeepsOtherErrors(t *testing.T) {
 	rule.Is(t, "an attempt's error is returned unchanged, unless it says \"not applied\" and an earlier attempt may "+
 		"have been applied")

@@ -162,6 +162,33 @@ func TestStaleness_CountsPause(t *testing.T) {
 	}
 }
 
+func TestStaleness_HoldsWhileEntryIsBeingApplied(t *testing.T) {
+	rule.Is(t, "a follower's staleness bound improves only once the entries that it depends on are in the store")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.put("n1", "x", "old")
+		c.waitForHeartbeat()
+		c.setFault(fault{cut: true}, "n1>n3")
+		c.put("n1", "x", "new")
+		const age = 10 * heartbeat
+		time.Sleep(age)
+
+		// A stale read takes no lock, so it can run in the middle of a turn.
+		n := c.node("n3")
+		var during api.Response
+		n.locked(func() { n.beforeApply = func(raft.Entry) { during = n.Do(staleGet("x")) } })
+
+		// n3's reply to a delayed heartbeat gives n1 a recent stamp to echo, so the entry arrives with a good bound.
+		c.deliver(raft.Message{From: "n1", To: "n3", Term: c.status("n1").Term, AppendEntries: &raft.AppendEntries{}})
+		c.heal()
+		c.requireValue("x", "new", "n3")
+
+		requireFound(t, "old", during)
+		require.GreaterOrEqual(t, time.Duration(*during.StalenessMS)*time.Millisecond, age, "n3's bound")
+	})
+}
+
 // The leader keeps echoing a stamp that the node sent before it restarted.
 func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 	rule.Is(t, "a node that restarts doesn't know how stale it is until the leader has heard from it")

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -80,6 +81,28 @@ func TestSnapshot_DoesNotBlockNode(t *testing.T) {
 		c.lead("n1")
 		c.requireValue("x", "aaa"+strings.Repeat("b", manyWrites)+"aaa", "n1", "n2", "n3")
 	})
+}
+
+func TestSnapshot_OmitsWritesOfNextTurn(t *testing.T) {
+	must := rule.New(t, "a snapshot holds the store as it was when the snapshot began, even if its goroutine only "+
+		"starts after the next turn (D§5.1.1)")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the new goroutine has to wait for the CPU
+
+	for range 5 { // the scheduler may still let it run early, in which case that attempt proves nothing
+		tryScript(t, must, "two turns without a pause", func(s *script) {
+			index := s.commit
+			s.wantSnapshot()
+			newEntry.play(s)
+			heartbeatWithCommit.play(s)
+
+			s.n.locked(s.n.startSnapshotIfDue)
+			s.turn() // applies more entries
+			s.turn() // switches to the new log file
+
+			require.Equal(s.t, index, s.readLog().Snapshot.LastIncludedIndex, "the saved snapshot's index")
+			s.requireSaved()
+		})
+	}
 }
 
 func TestSnapshot_IsNotWrittenTwice(t *testing.T) {

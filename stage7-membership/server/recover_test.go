@@ -54,6 +54,42 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 	})
 }
 
+func TestRecover_IsAtomicInAnyState(t *testing.T) {
+	must := rule.New(t, "whatever a node did last, and whenever recover crashes, the node is either unchanged or the "+
+		"only member of a new cluster that has its whole log")
+
+	lostElections := input{"two lost elections", func(s *script) { s.campaign(); s.campaign() }}
+	for _, last := range append(messages, lostElections) {
+		const operations = 3 // a write, an fsync, and a write to the first line
+		for nth := 1; nth <= operations+1; nth++ {
+			tryScript(t, must, fmt.Sprintf("after %s, with a crash at step %d", last.name, nth), func(s *script) {
+				last.play(s)
+				s.turn()
+				s.crash("n1")
+				disk := s.disks["n1"]
+				wal, saved, err := storage.OpenExisting(disk, "data")
+				require.NoError(s.t, err)
+				old := wal.Identity()
+
+				disk.SetFault(memdisk.Nth(nth, memdisk.ErrPowerFailure))
+				_, err = Recover(wal, saved, nil)
+				disk.Restart(memdisk.Some)
+				require.Equal(s.t, nth <= operations, err != nil, "whether recover has failed (%v)", err)
+
+				n := s.start("n1")
+				if err != nil && n.wal.Identity() == old {
+					s.requireSaved()
+					return
+				}
+				require.NotEqual(s.t, old.ID, s.id("n1"), "n1's ID")
+				require.NotEqual(s.t, old.Cluster, n.Cluster(), "the cluster's ID")
+				s.lead("n1")
+				s.requireValue("x", *s.storeAt(s.last()).Do(get("x")).Value, "n1")
+			})
+		}
+	}
+}
+
 func TestRecover_RejectsOtherName(t *testing.T) {
 	rule.Is(t, "recover rejects new addresses if their node name doesn't match the data directory")
 

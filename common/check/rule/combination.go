@@ -1,0 +1,28 @@
+package rule
+
+import (
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Try runs one of the many combinations that a test tries. If it fails, Try prints its name and how to run it alone,
+// and ends the test. The name may contain only letters, digits, spaces, hyphens, commas and colons.
+//
+// Thousands of subtests would flood the output of "go test -v", so a combination runs as a subtest only if the -run
+// flag asks for subtests. To list all the combinations of TestX, use "go test -v -run TestX/".
+func Try(t *testing.T, name string, test func(t *testing.T)) {
+	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		t.Run(name, test)
+		return
+	}
+
+	defer func() {
+		if t.Failed() {
+			fmt.Fprintf(t.Output(), "The combination: %s\nTo run it alone, add: -run '%s/^%[1]s$'\n", name, t.Name())
+			t.FailNow()
+		}
+	}()
+	test(t)
+}

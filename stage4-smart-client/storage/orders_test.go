@@ -1,0 +1,136 @@
+package storage
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage4-smart-client/raft"
+)
+
+// Every kind of save, in every order.
+
+func TestSave_AnyTwoKindsAreDurable(t *testing.T) {
+	rule.Is(t, "any two saves survive a power failure, whether or not the node restarts between them")
+
+	for _, first := range kindsOfSave {
+		for _, second := range kindsOfSave {
+			for _, between := range []string{"then", "then a restart, then"} {
+				rule.Try(t, fmt.Sprintf("%s, %s %s", first.name, between, second.name), func(t *testing.T) {
+					m := newModel(t)
+
+					m.save(first)
+					if between != "then" {
+						m.restart()
+					}
+					m.save(second)
+
+					m.restart()
+				})
+			}
+		}
+	}
+}
+
+// If only the process ends, Open may find a save that never reached the disk. The node then acts on that save, so it
+// must also survive the power failure that follows.
+func TestSave_EveryKindIsAtomic(t *testing.T) {
+	rule.Is(t, "whichever disk operation interrupts a save, a restart finds all of that save or none of it, and the "+
+		"next restart finds the same")
+
+	for _, kind := range append(kindsOfSave, largeSave) {
+		for _, failure := range []struct {
+			name string
+			err  error
+			keep memdisk.Keep
+		}{
+			{"a power failure", memdisk.ErrPowerFailure, memdisk.Some},
+			{"a killed process", memdisk.ErrPowerFailure, memdisk.Memory},
+			{"a disk error", syscall.EIO, memdisk.Memory},
+		} {
+			rule.Try(t, fmt.Sprintf("%s, interrupted by %s", kind.name, failure.name), func(t *testing.T) {
+				for nth := 1; ; nth++ {
+					m := newModel(t)
+					before := *m
+
+					m.disk.Fault = memdisk.Nth(nth, failure.err)
+					if kind.run(m) == nil {
+						require.Greater(t, nth, 2, "at least a write and an fsync must have failed")
+						return
+					}
+					m.disk.Restart(failure.keep)
+
+					_, found := mustOpen(t, m.disk)
+					if found.equal(before.want) {
+						m = &before
+					}
+					require.True(t, found.equal(m.want), "after operation %d has failed, Open finds %+v", nth, found)
+					m.restart()
+				}
+			})
+		}
+	}
+}
+
+// A kindOfSave makes one call to the model's WAL, and returns that call's error.
+type kindOfSave struct {
+	name string
+	run  func(m *model) error
+}
+
+var kindsOfSave = []kindOfSave{
+	newEntries,
+	{"a term", func(m *model) error { return m.run(saveTerm(m.term()+1, 0)) }},
+	{"a term with entries", func(m *model) error { return m.run(saveTerm(m.term()+1, m.next(), 10, 0)) }},
+	{"a term with a shorter log", func(m *model) error { return m.run(saveTerm(m.term()+1, m.committed+1, 20)) }},
+	{"a shorter log", func(m *model) error { return m.run(saveEntries(m.term(), m.committed+1, 30)) }},
+}
+
+var newEntries = kindOfSave{"entries", func(m *model) error { return m.run(saveEntries(m.term(), m.next(), 10, 0)) }}
+
+var largeSave = kindOfSave{"a term with entries that make the file grow", func(m *model) error {
+	return m.run(saveTerm(m.term()+1, m.committed+1, files.GrowBy, files.GrowBy))
+}}
+
+// A model is a WAL, together with plain variables that hold what the WAL must contain.
+type model struct {
+	t    *testing.T
+	disk *memdisk.Disk
+	w    *WAL
+
+	want      contents
+	committed raft.Index // no save may replace the entries up to here
+}
+
+// newModel returns a log with four entries, of which the first is committed.
+func newModel(t *testing.T) *model {
+	m := &model{t: t, disk: memdisk.New(1), committed: 1}
+	m.w, m.want = mustOpen(t, m.disk)
+	require.NoError(t, m.run(saveTerm(1, 1, 1, 2, 3, 4)))
+	return m
+}
+
+func (m *model) term() raft.Term { return m.want.hard.Term }
+
+func (m *model) next() raft.Index { return raft.Index(len(m.want.entries)) + 1 }
+
+func (m *model) run(step walStep) error {
+	err := step.run(m.w, m.want)
+	m.want = step.expect(m.want)
+	return err
+}
+
+func (m *model) save(kind kindOfSave) { require.NoError(m.t, kind.run(m), "saving %s", kind.name) }
+
+// restart simulates a power failure, and checks what Open finds afterwards.
+func (m *model) restart() {
+	m.disk.Restart(memdisk.Nothing)
+	w, found := mustOpen(m.t, m.disk)
+	requireContents(m.t, m.want, found)
+	m.w = w
+}

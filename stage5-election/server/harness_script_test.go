@@ -1,0 +1,288 @@
+package server
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"raftworkbook/common/check/rule"
+	"raftworkbook/common/fake/memdisk"
+	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/transport"
+	"raftworkbook/stage5-election/api"
+	"raftworkbook/stage5-election/kv"
+	"raftworkbook/stage5-election/raft"
+	"raftworkbook/stage5-election/storage"
+)
+
+// A script runs one real node, n1, and plays the parts of n2 and n3 itself, so that a test can choose which inputs
+// share a turn. Each method that gives n1 an input also notes what a correct node would make of it.
+type script struct {
+	*cluster
+	n     *Node
+	peers []*transport.Transport
+	sent  []raft.Message // what n1 has sent since its last turn began; guarded by cluster.mu
+
+	// What n1 must have once it has handled the inputs so far.
+	role     raft.Role
+	hard     raft.HardState
+	log      []raft.Entry
+	commit   raft.Index
+	promises []string // what n1 must promise in its next turn, in the words of promisesIn
+
+	ledTerm raft.Term               // the last term that n1 has led
+	reply   raft.AppendEntriesReply // n2's reply to the latest entries or heartbeat from n1
+}
+
+// tryScript runs one combination in virtual time. n1 begins as n2's follower, with five entries, two of them committed.
+func tryScript(t *testing.T, must rule.T, name string, test func(s *script)) {
+	rule.Try(t, name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			s := &script{cluster: newFollowers(quiet{must.In(t)}, 0, withElections)}
+			for _, id := range []string{"n1", "n2", "n3"} {
+				s.members = append(s.members, members.Member{ID: id, Peer: id + ":7100", Client: id + ":7000"})
+			}
+			s.listenAs("n2")
+			s.listenAs("n3")
+			defer s.stopListening()
+			s.disks["n1"] = memdisk.New(1)
+			s.n = s.start("n1")
+			synctest.Wait()
+			s.n.turnWanted = nil // from now on, only the script or a tick starts a turn
+
+			s.newTerm()
+			s.log = []raft.Entry{s.write(1), s.write(2), s.write(3), s.write(4), s.write(5)}
+			s.commit = 2
+			s.sendEntries(0, s.last())
+			s.turn()
+			test(s)
+		})
+	})
+}
+
+// quiet discards the nodes' logs, which would fill many screens in a test with many combinations.
+type quiet struct{ testing.TB }
+
+func (quiet) Log(...any) {}
+
+// listenAs records the messages that n1 sends to the given node.
+func (s *script) listenAs(id string) {
+	peer := transport.New(transport.Config{
+		ID:       id,
+		Protocol: protocol,
+		Logf:     s.logf(id),
+		Admit:    func(transport.Handshake) *transport.Rejection { return nil },
+		Deliver: func(_ string, line []byte) error {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.sent = append(s.sent, raft.Message{})
+			return json.Unmarshal(line, &s.sent[len(s.sent)-1])
+		},
+	})
+	l, err := s.network.Listen(id + ":7100")
+	require.NoError(s.t, err)
+	go peer.Serve(l)
+	s.peers = append(s.peers, peer)
+}
+
+func (s *script) stopListening() {
+	for _, peer := range s.peers {
+		peer.Close()
+	}
+}
+
+// turn makes n1 take one turn, and waits for its messages to arrive.
+func (s *script) turn() {
+	s.sent = nil
+	s.promises = nil
+	s.n.locked(func() { require.NoError(s.t, s.n.turn(), "n1 must not stop") })
+	synctest.Wait()
+
+	for _, m := range s.sent {
+		if a := m.AppendEntries; a != nil && m.To == "n2" {
+			last := a.PrevLogIndex + raft.Index(len(a.Entries))
+			s.reply = raft.AppendEntriesReply{Success: true, Index: last, Round: a.Round}
+		}
+	}
+}
+
+// from puts a message of the current term into n1's inbox.
+func (s *script) from(id string, m raft.Message) {
+	m.From = id
+	m.To = "n1"
+	m.Term = s.hard.Term
+	s.deliver(m)
+}
+
+// newTerm moves on to the next term. n1 learns of it from the next message.
+func (s *script) newTerm() {
+	s.hard = raft.HardState{Term: s.hard.Term + 1}
+	s.role = raft.Follower
+}
+
+// follow prepares for a message from n2 as the leader, which needs a new term if n1 has led the current one.
+func (s *script) follow() {
+	if s.hard.Term == s.ledTerm {
+		s.newTerm()
+	}
+	s.role = raft.Follower
+}
+
+// sendEntries sends the entries from prev+1 to last, along with the commit index.
+func (s *script) sendEntries(prev, last raft.Index) {
+	s.from("n2", raft.Message{AppendEntries: &raft.AppendEntries{
+		PrevLogIndex: prev, PrevLogTerm: s.termAt(prev), Entries: s.log[prev:last], LeaderCommit: s.commit,
+	}})
+	s.promises = append(s.promises, hasLog(s.hard.Term, last))
+}
+
+// askForVote sends the request of a candidate whose log ends at the given index of n1's log.
+func (s *script) askForVote(id string, last raft.Index) {
+	request := raft.RequestVote{LastLogIndex: last, LastLogTerm: s.termAt(last)}
+	s.from(id, raft.Message{RequestVote: &request})
+
+	isFree := s.hard.VotedFor == raft.None || s.hard.VotedFor == id
+	if isFree && last == s.last() {
+		s.hard.VotedFor = id
+		s.promises = append(s.promises, votesFor(s.hard.Term, id))
+	}
+}
+
+// campaign makes n1 start an election.
+func (s *script) campaign() {
+	s.n.core.Campaign()
+	s.expectCandidate()
+}
+
+func (s *script) expectCandidate() {
+	s.hard = raft.HardState{Term: s.hard.Term + 1, VotedFor: "n1"}
+	s.role = raft.Candidate
+}
+
+// grantVote sends n2's vote, which is enough to make a candidate the leader.
+func (s *script) grantVote() {
+	s.from("n2", raft.Message{RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
+	if s.role == raft.Candidate {
+		s.expectLeader()
+	}
+}
+
+// tickUntil advances n1's timers, without a turn, until a timeout has given it the role.
+func (s *script) tickUntil(role raft.Role) {
+	for ticks := 0; s.n.core.Status().Role != role; ticks++ {
+		require.Less(s.t, ticks, int(2*electionTimeout/tick), "n1 must become a %v", role)
+		s.n.core.Tick()
+	}
+	s.role = role
+}
+
+func (s *script) expectLeader() {
+	s.role = raft.Leader
+	s.ledTerm = s.hard.Term
+	s.log = append(s.log, raft.Entry{Index: s.last() + 1, Term: s.hard.Term})
+	s.reply = raft.AppendEntriesReply{Success: true} // n2 hasn't received anything in this term
+}
+
+// takeOver makes n1 a leader that has sent its no-op, but hasn't committed it yet.
+func (s *script) takeOver() {
+	s.campaign()
+	s.turn()
+	s.grantVote()
+	s.turn()
+}
+
+// establish makes n1 a leader that has committed its no-op.
+func (s *script) establish() {
+	s.takeOver()
+	s.acknowledge()
+	s.turn()
+}
+
+// propose gives n1, which must be the leader, a new write.
+func (s *script) propose() {
+	e := s.write(s.last() + 1)
+	s.log = append(s.log, e)
+	s.n.core.Propose(e.Command)
+}
+
+// acknowledge sends s.reply, in the last term that n1 has led.
+func (s *script) acknowledge() {
+	s.deliver(raft.Message{From: "n2", To: "n1", Term: s.ledTerm, AppendEntriesReply: &s.reply})
+	if s.role == raft.Leader {
+		s.commit = max(s.commit, s.reply.Index)
+	}
+}
+
+// write returns an entry that appends its own index and term to x, so that x lists the writes that a store has applied.
+func (s *script) write(index raft.Index) raft.Entry {
+	e := raft.Entry{Index: index, Term: s.hard.Term}
+	e.Command = commandFor(api.Request{ID: 1, Op: api.Append, Key: "x", Value: new(e.String() + " ")})
+	return e
+}
+
+func (s *script) last() raft.Index { return raft.Index(len(s.log)) }
+
+func (s *script) termAt(index raft.Index) raft.Term {
+	if index == 0 {
+		return 0
+	}
+	return s.log[index-1].Term
+}
+
+func (s *script) storeAt(index raft.Index) *kv.Store {
+	store := kv.New()
+	for _, e := range s.log[:index] {
+		if r, isWrite := api.DecodeCommand(e.Command); isWrite {
+			store.Do(r)
+		}
+	}
+	return store
+}
+
+// promisesIn describes the messages on which another node may rely. The result is sorted and has no duplicates.
+func promisesIn(messages []raft.Message) (promises []string) {
+	for _, m := range messages {
+		if reply := m.AppendEntriesReply; reply != nil && reply.Success {
+			promises = append(promises, hasLog(m.Term, reply.Index))
+		}
+		if reply := m.RequestVoteReply; reply != nil && reply.Granted {
+			promises = append(promises, votesFor(m.Term, m.To))
+		}
+	}
+	return distinct(promises)
+}
+
+func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+func hasLog(term raft.Term, index raft.Index) string {
+	return fmt.Sprintf("in term %d, n1 has the log up to %d", term, index)
+}
+
+func votesFor(term raft.Term, id string) string {
+	return fmt.Sprintf("in term %d, n1 votes for %s", term, id)
+}
+
+// readLog returns what n1's log file contains. It opens a copy, because n1 has locked the original.
+func (s *script) readLog() storage.State {
+	file, err := s.disks["n1"].Open("data/raft.log")
+	require.NoError(s.t, err)
+	defer file.Close()
+	text := make([]byte, 8<<10) // more than any script saves; the rest of the file is padding
+	size, _ := file.ReadAt(text, 0)
+
+	disk := memdisk.New(1)
+	require.NoError(s.t, disk.Mkdir("data"))
+	copied, err := disk.Create("data/raft.log")
+	require.NoError(s.t, err)
+	_, err = copied.WriteAt(append(bytes.TrimRight(text[:size], "\n"), '\n'), 0)
+	require.NoError(s.t, err)
+
+	_, saved, err := storage.Open(disk, "data", members.Fingerprint(s.members), "n1")
+	require.NoError(s.t, err, "n1 must be able to start from its log")
+	return saved
+}
