@@ -141,6 +141,14 @@ func (s *script) sendEntries(prev, last raft.Index) {
 	s.promises = append(s.promises, hasLog(s.hard.Term, last))
 }
 
+// sendCommitted sends a new entry that n2 and n3 have already committed.
+func (s *script) sendCommitted() {
+	s.follow()
+	s.log = append(s.log, s.write(s.last()+1))
+	s.commit = s.last()
+	s.sendEntries(s.last()-1, s.last())
+}
+
 // askForVote sends the request of a candidate whose log ends at the given index of n1's log.
 func (s *script) askForVote(id string, last raft.Index) {
 	request := raft.RequestVote{LastLogIndex: last, LastLogTerm: s.termAt(last)}

@@ -144,6 +144,14 @@ func (s *script) sendEntries(prev, last raft.Index) {
 	s.promises = append(s.promises, hasLog(s.hard.Term, last))
 }
 
+// sendCommitted sends a new entry that n2 and n3 have already committed.
+func (s *script) sendCommitted() {
+	s.follow()
+	s.log = append(s.log, s.write(s.last()+1))
+	s.commit = s.last()
+	s.sendEntries(s.last()-1, s.last())
+}
+
 // sendSnapshot sends a snapshot that ends at index, in two chunks.
 func (s *script) sendSnapshot(index raft.Index) {
 	s.sendChunk(index, 0, 1)

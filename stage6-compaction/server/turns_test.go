@@ -36,14 +36,13 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 
 					// Some mistakes only show later, so n1 must also handle an ordinary turn correctly.
 					s.unblockSnapshot()
-					newEntry.play(s)
-					heartbeatWithCommit.play(s)
+					s.sendCommitted()
 					s.checkTurn()
 
 					s.crash("n1")
 					s.stopListening()
 					s.n = s.start("n1")
-					heartbeatWithCommit.play(s)
+					s.sendEntries(s.last(), s.last())
 					s.requireState()
 					require.Equal(s.t, s.last(), s.status("n1").AppliedIndex, "n1's applied index after its restart")
 				})
@@ -143,8 +142,17 @@ var situations = []input{
 
 // messages lists what n1 may find in its inbox.
 var messages = []input{
-	newEntry,
-	heartbeatWithCommit,
+	{"a new entry", func(s *script) {
+		s.follow()
+		s.log = append(s.log, s.write(s.last()+1))
+		s.sendEntries(s.last()-1, s.last())
+	}},
+	{"a new entry that is already committed", (*script).sendCommitted},
+	{"a heartbeat that commits its log", func(s *script) {
+		s.follow()
+		s.commit = s.last()
+		s.sendEntries(s.last(), s.last())
+	}},
 	{"an entry that it already has", func(s *script) {
 		s.follow()
 		index := min(s.commit+1, s.last())
@@ -180,18 +188,6 @@ var messages = []input{
 }
 
 var nothing = input{"nothing", func(s *script) {}}
-
-var newEntry = input{"a new entry", func(s *script) {
-	s.follow()
-	s.log = append(s.log, s.write(s.last()+1))
-	s.sendEntries(s.last()-1, s.last())
-}}
-
-var heartbeatWithCommit = input{"a heartbeat that commits its log", func(s *script) {
-	s.follow()
-	s.commit = s.last()
-	s.sendEntries(s.last(), s.last())
-}}
 
 // leaders lists the states in which a request may find a leader.
 var leaders = []input{
