@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -23,8 +24,9 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 		"them after a power failure (Figure 2, persistent state)")
 
 	for _, situation := range situations {
-		for _, first := range messages {
-			for _, second := range append(messages, nothing) {
+		inputs := slices.Concat(messages, situation.replies)
+		for _, first := range inputs {
+			for _, second := range append(inputs, nothing) {
 				name := fmt.Sprintf("%s receives %s, then %s", situation.name, first.name, second.name)
 				tryScript(t, must, name, func(s *script) {
 					situation.play(s)
@@ -57,36 +59,35 @@ func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
 
 	for _, leader := range leaders {
 		for _, request := range requests {
-			for _, event := range append(mishaps, messages...) {
+			for _, ending := range endings {
 				for _, when := range []string{"in the same turn", "in the next turn", "after a late reply"} {
-					name := fmt.Sprintf("%s gets %s, and %s, %s", leader.name, request.name, when, event.name)
+					name := fmt.Sprintf("%s gets %s, and %s, %s", leader.name, request.name, when, ending.name)
 					tryScript(t, must, name, func(s *script) {
 						leader.play(s)
 						lateReply := s.reply
 
 						r := request.make(s)
 						sent := s.send("n1", r)
-						appended := s.n.core.Entries(s.last())
-						mayTakeEffect := len(appended) > 0
-						s.log = append(s.log, appended...)
+						added := s.n.core.Entries(s.last())
+						s.log = append(s.log, added...)
+						mayTakeEffect := len(added) > 0
 
 						if when != "in the same turn" {
 							s.turn()
-							s.reply = lateReply
 						}
 						if when == "after a late reply" {
+							s.reply = lateReply
 							s.acknowledge()
 						}
-						event.play(s)
+						ending.play(s)
 						resp := s.receive(sent)
 
 						switch {
 						case !resp.OK:
 							require.False(s.t, mayTakeEffect && resp.Error.Definite(),
 								"the response is %s, but the request may still take effect", show(resp))
-						default:
-							committed := len(appended) > 0 && s.isCommitted(appended[0])
-							require.True(s.t, committed, "the response is %s, but no majority confirmed it", show(resp))
+						case r.Kind() == api.Write:
+							require.Contains(s.t, s.log[:s.commit], added[0], "a successful write must be committed")
 						}
 					})
 				}
@@ -101,18 +102,24 @@ type input struct {
 	play func(s *script)
 }
 
-// situations lists what n1 may be doing when a turn begins.
-var situations = []input{
-	{"a follower", func(s *script) {}},
-	{"a node that was just told to lead", (*script).promote},
-	{"a new leader", (*script).takeOver},
-	{"a leader with one write in flight and one unsaved", func(s *script) {
+// situations lists what n1 may be doing when a turn begins, and the replies that it's waiting for.
+var situations = []struct {
+	name    string
+	replies []input
+	play    func(s *script)
+}{
+	{"a follower", nil, func(s *script) {}},
+	{"a node that was just told to lead", nil, (*script).promote},
+	{"a leader with one write in flight and one unsaved", []input{acknowledgment}, func(s *script) {
 		s.establish()
-		s.propose()
-		s.turn()
 		s.propose()
 	}},
 }
+
+var (
+	nothing        = input{"nothing", func(s *script) {}}
+	acknowledgment = input{"an acknowledgment", (*script).acknowledge}
+)
 
 // messages lists what n1 may find in its inbox.
 var messages = []input{
@@ -133,8 +140,7 @@ var messages = []input{
 		s.sendEntries(index-1, index)
 	}},
 	{"an entry that replaces its uncommitted ones", func(s *script) {
-		s.newTerm()
-		s.log = append(s.log[:s.commit], s.write(s.commit+1))
+		s.replaceAfter(s.commit)
 		s.sendEntries(s.commit, s.last())
 	}},
 	{"a heartbeat from a new leader with a different log", func(s *script) {
@@ -143,15 +149,12 @@ var messages = []input{
 			PrevLogIndex: s.last() + 1, PrevLogTerm: s.hard.Term, LeaderCommit: s.last() + 1,
 		}})
 	}},
-	{"an acknowledgment", (*script).acknowledge},
 }
-
-var nothing = input{"nothing", func(s *script) {}}
 
 // leaders lists the states in which a request may find a leader.
 var leaders = []input{
 	{"a new leader", (*script).takeOver},
-	{"a leader with a write in flight", func(s *script) { s.establish(); s.propose(); s.turn() }},
+	{"a leader with a write in flight", (*script).establish},
 }
 
 // requests lists the kinds of request that wait for other nodes.
@@ -162,21 +165,28 @@ var requests = []struct {
 	{"a write", func(*script) api.Request { return put("x", "1") }},
 }
 
-// mishaps lists what can end a leader's term, other than the messages above.
-var mishaps = []input{
-	nothing,
-	{"a shutdown", func(s *script) { s.n.Close() }},
-	{"a disk error", func(s *script) {
+// endings lists the ways in which a leader may lose its followers or stop leading.
+var endings = []input{
+	{"its followers fall silent", func(s *script) {}},
+	{"it is shut down", func(s *script) { s.n.Close() }},
+	{"its disk fails", func(s *script) {
 		s.disks["n1"].SetFault(memdisk.Nth(1, syscall.EIO, memdisk.Sync))
 		s.n.core.Propose(commandFor(put("y", "1"))) // in case n1 has nothing else to save
 	}},
-	{"another command to lead", (*script).promote},
-	{"a committed entry in the place of its last one", func(s *script) {
+	{"it is told to lead another term", (*script).promote},
+	{"it learns of a newer term", func(s *script) {
 		s.newTerm()
-		kept := max(s.commit, s.last()-1)
-		s.log = append(s.log[:kept], s.write(kept+1))
+		s.from("n2", raft.Message{AppendEntriesReply: &raft.AppendEntriesReply{}})
+	}},
+	{"a new leader commits its log", (*script).sendCommitted},
+	{"a new leader replaces its uncommitted entries", func(s *script) {
+		s.replaceAfter(s.commit)
+		s.sendEntries(s.commit, s.last())
+	}},
+	{"a new leader commits another entry in the place of its last one", func(s *script) {
+		s.replaceAfter(s.last() - 1)
 		s.commit = s.last()
-		s.sendEntries(kept, s.last())
+		s.sendEntries(s.last()-1, s.last())
 	}},
 }
 
@@ -220,9 +230,5 @@ func (s *script) requireState() {
 
 	require.LessOrEqual(s.t, got.CommitIndex, s.commit, "n1 must commit only what a majority has stored")
 	require.Equal(s.t, got.CommitIndex, got.AppliedIndex, "n1's applied index")
-	require.Equal(s.t, *s.storeAt(got.AppliedIndex).Do(get("x")).Value, s.value("n1", "x"), "the writes in n1's store")
-}
-
-func (s *script) isCommitted(e raft.Entry) bool {
-	return e.Index <= s.commit && s.termAt(e.Index) == e.Term
+	require.Equal(s.t, s.valueAt(got.AppliedIndex), s.value("n1", "x"), "the writes in n1's store")
 }

@@ -458,10 +458,10 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 		{"told that the session has expired", false, failWith(api.SessionExpired)},
 	}
 
-	for _, x := range fates {
-		for _, y := range fates {
-			for _, retry := range fates {
-				name := fmt.Sprintf("x is %s, y is %s, and their retries are %s", x.name, y.name, retry.name)
+	for _, first := range fates {
+		for _, second := range fates {
+			for _, third := range fates {
+				name := fmt.Sprintf("%s, then %s, then %s", first.name, second.name, third.name)
 				rule.Try(t, name, func(t *testing.T) {
 					m := newReplica()
 					suffer := func(f fate) handler {
@@ -474,8 +474,8 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 					}
 					byKey := map[string]handler{
 						"":  m.leader, // opens the sessions
-						"x": inSequence(suffer(x), suffer(retry), m.leader),
-						"y": inSequence(suffer(y), suffer(retry), m.leader),
+						"x": inSequence(suffer(first), suffer(second), suffer(third), m.leader),
+						"y": inSequence(suffer(second), suffer(third), m.leader), // one step ahead of x
 					}
 					server := func(r api.Request) *api.Response { return byKey[r.Key](r) }
 

@@ -23,7 +23,6 @@ func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newCluster(quiet{must.In(t)}, 3)
 				session := c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
-				c.isolate("n3") // so that it has to catch up later
 
 				// model is a store without sessions, which executes every write once.
 				model := kv.New()
@@ -35,6 +34,10 @@ func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
 					h.write.Done = 1
 					for _, r := range []api.Request{h.before, h.write, h.after} {
 						requireOK(c.t, c.do("n1", r))
+					}
+					if i == 0 {
+						c.waitForHeartbeat()
+						c.isolate("n3") // so that it knows the session, but has to catch up with most of its writes
 					}
 
 					model.Do(h.before)

@@ -133,6 +133,13 @@ func (s *script) follow() {
 	s.role = raft.Follower
 }
 
+// replaceAfter makes n2 the leader of a new term, with a new entry in the place of n1's uncommitted ones after index.
+func (s *script) replaceAfter(index raft.Index) {
+	s.newTerm()
+	kept := max(index, s.commit)
+	s.log = append(s.log[:kept], s.write(kept+1))
+}
+
 // sendEntries sends the entries from prev+1 to last, along with the commit index.
 func (s *script) sendEntries(prev, last raft.Index) {
 	s.from("n2", raft.Message{AppendEntries: &raft.AppendEntries{
@@ -204,10 +211,11 @@ func (s *script) takeOver() {
 	s.turn()
 }
 
-// establish makes n1 a leader that has committed its no-op.
+// establish makes n1 a leader that has committed its no-op, and has sent a write that isn't committed yet.
 func (s *script) establish() {
 	s.takeOver()
 	s.acknowledge()
+	s.propose()
 	s.turn()
 }
 
@@ -251,6 +259,8 @@ func (s *script) storeAt(index raft.Index) *kv.Store {
 	}
 	return store
 }
+
+func (s *script) valueAt(index raft.Index) string { return *s.storeAt(index).Do(get("x")).Value }
 
 // promisesIn describes the messages on which another node may rely. The result is sorted and has no duplicates.
 func promisesIn(messages []raft.Message) (promises []string) {

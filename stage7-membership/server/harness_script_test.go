@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -37,8 +36,6 @@ type script struct {
 
 	ledTerm raft.Term               // the last term that n1 has led
 	reply   raft.AppendEntriesReply // n2's reply to the latest entries or heartbeat from n1
-
-	snapshotBlocked chan struct{} // if not nil, n1 can't write its own snapshot until this is closed
 }
 
 // tryScript runs one combination in virtual time. n1 begins as n2's follower, with five entries, two of them committed.
@@ -136,6 +133,13 @@ func (s *script) follow() {
 	s.role = raft.Follower
 }
 
+// replaceAfter makes n2 the leader of a new term, with a new entry in the place of n1's uncommitted ones after index.
+func (s *script) replaceAfter(index raft.Index) {
+	s.newTerm()
+	kept := max(index, s.commit)
+	s.log = append(s.log[:kept], s.write(kept+1))
+}
+
 // sendEntries sends the entries from prev+1 to last, along with the commit index.
 func (s *script) sendEntries(prev, last raft.Index) {
 	s.from("n2", raft.Message{AppendEntries: &raft.AppendEntries{
@@ -154,19 +158,22 @@ func (s *script) sendCommitted() {
 
 // sendSnapshot sends a snapshot that ends at index, in two chunks.
 func (s *script) sendSnapshot(index raft.Index) {
-	s.sendChunk(index, 0, 1)
-	s.sendChunk(index, 1, math.MaxInt)
+	data := s.storeAt(index).Freeze().Encode()
+	for offset, chunk := range [][]byte{data[:1], data[1:]} {
+		s.from("n2", raft.Message{InstallSnapshot: &raft.InstallSnapshot{
+			LastIncludedIndex: index, LastIncludedTerm: s.termAt(index), Config: s.configAt(index),
+			Offset: offset, Data: chunk, Done: offset > 0,
+		}})
+	}
 	s.commit = max(s.commit, index)
 	s.promises = append(s.promises, hasLog(s.hard.Term, index))
 }
 
-// sendChunk sends the bytes from start to end of a snapshot that ends at index.
-func (s *script) sendChunk(index raft.Index, start, end int) {
-	data := s.storeAt(index).Freeze().Encode()
-	s.from("n2", raft.Message{InstallSnapshot: &raft.InstallSnapshot{
-		LastIncludedIndex: index, LastIncludedTerm: s.termAt(index), Config: s.configAt(index),
-		Offset: start, Data: data[start:min(end, len(data))], Done: end >= len(data),
-	}})
+// sendNewSnapshot sends a snapshot that covers more than n1's whole log.
+func (s *script) sendNewSnapshot() {
+	s.follow()
+	s.log = append(s.log, s.write(s.last()+1), s.move(s.last()+2))
+	s.sendSnapshot(s.last())
 }
 
 // wantSnapshot makes n1 start its own snapshot in the next turn.
@@ -203,6 +210,14 @@ func (s *script) grantVote() {
 	}
 }
 
+// grantPreVote sends n2's pre-vote, which is enough to make a pre-candidate start its election.
+func (s *script) grantPreVote() {
+	s.from("n2", raft.Message{RequestVoteReply: &raft.RequestVoteReply{Granted: true, PreVote: true}})
+	if s.role == raft.PreCandidate {
+		s.expectCandidate()
+	}
+}
+
 // tickUntil advances n1's timers, without a turn, until a timeout has given it the role.
 func (s *script) tickUntil(role raft.Role) {
 	for ticks := 0; s.n.core.Status().Role != role; ticks++ {
@@ -227,10 +242,11 @@ func (s *script) takeOver() {
 	s.turn()
 }
 
-// establish makes n1 a leader that has committed its no-op.
+// establish makes n1 a leader that has committed its no-op, and has sent a write that isn't committed yet.
 func (s *script) establish() {
 	s.takeOver()
 	s.acknowledge()
+	s.propose()
 	s.turn()
 }
 
@@ -291,6 +307,8 @@ func (s *script) storeAt(index raft.Index) *kv.Store {
 	}
 	return store
 }
+
+func (s *script) valueAt(index raft.Index) string { return *s.storeAt(index).Do(get("x")).Value }
 
 // promisesIn describes the messages on which another node may rely. The result is sorted and has no duplicates.
 func promisesIn(messages []raft.Message) (promises []string) {

@@ -84,7 +84,7 @@ func TestRecover_IsAtomicInAnyState(t *testing.T) {
 				require.NotEqual(s.t, old.ID, s.id("n1"), "n1's ID")
 				require.NotEqual(s.t, old.Cluster, n.Cluster(), "the cluster's ID")
 				s.lead("n1")
-				s.requireValue("x", *s.storeAt(s.last()).Do(get("x")).Value, "n1")
+				s.requireValue("x", s.valueAt(s.last()), "n1")
 			})
 		}
 	}

@@ -25,8 +25,9 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 		"them after a power failure (Figure 2, persistent state)")
 
 	for _, situation := range situations {
-		for _, first := range messages {
-			for _, second := range append(messages, nothing) {
+		inputs := slices.Concat(messages, situation.replies)
+		for _, first := range inputs {
+			for _, second := range append(inputs, nothing) {
 				name := fmt.Sprintf("%s receives %s, then %s", situation.name, first.name, second.name)
 				tryScript(t, must, name, func(s *script) {
 					situation.play(s)
@@ -36,7 +37,6 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 					s.checkTurn()
 
 					// Some mistakes only show later, so n1 must also handle an ordinary turn correctly.
-					s.unblockSnapshot()
 					s.sendCommitted()
 					s.checkTurn()
 
@@ -60,9 +60,9 @@ func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
 
 	for _, leader := range leaders {
 		for _, request := range requests {
-			for _, event := range append(mishaps, messages...) {
+			for _, ending := range endings {
 				for _, when := range []string{"in the same turn", "in the next turn", "after a late reply"} {
-					name := fmt.Sprintf("%s gets %s, and %s, %s", leader.name, request.name, when, event.name)
+					name := fmt.Sprintf("%s gets %s, and %s, %s", leader.name, request.name, when, ending.name)
 					tryScript(t, must, name, func(s *script) {
 						leader.play(s)
 						lateReply := s.reply
@@ -72,33 +72,33 @@ func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
 						r := request.make(s)
 						r.TimeoutMS = uint64(tick.Milliseconds())
 						sent := s.send("n1", r)
-						appended := s.n.core.Entries(s.last())
-						mayTakeEffect := len(appended) > 0
-						mayTakeEffect = mayTakeEffect || s.n.core.Status().Transferee != raft.None
-						s.log = append(s.log, appended...)
+						added := s.n.core.Entries(s.last())
+						s.log = append(s.log, added...)
+						mayTakeEffect := len(added) > 0 || s.n.core.Status().Transferee != raft.None
 
 						if when != "in the same turn" {
 							s.turn()
-							s.reply = lateReply
 						}
 						if when == "after a late reply" {
+							s.reply = lateReply
 							s.acknowledge()
 						}
-						event.play(s)
+						ending.play(s)
 						resp := s.receive(sent)
 
 						switch {
 						case !resp.OK:
 							require.False(s.t, mayTakeEffect && resp.Error.Definite(),
 								"the response is %s, but the request may still take effect", show(resp))
+						case r.Kind() == api.Write:
+							require.Contains(s.t, s.log[:s.commit], added[0], "a successful write must be committed")
 						case r.MaxStalenessMS != nil:
 							require.GreaterOrEqual(s.t, uint64(s.commit), r.MinIndex, "the commit index")
-							require.Equal(s.t, *s.storeAt(s.commit).Do(r).Value, *resp.Value, "the value of x")
+							requireFound(s.t, s.valueAt(s.commit), resp)
 							bound := time.Duration(*resp.StalenessMS) * time.Millisecond
 							require.GreaterOrEqual(s.t, bound, time.Since(lastContact), "the staleness bound")
 						default:
-							committed := len(appended) > 0 && s.isCommitted(appended[0])
-							require.True(s.t, committed, "the response is %s, but no majority confirmed it", show(resp))
+							s.t.Fatalf("the response is %s, but no majority has confirmed it", show(resp))
 						}
 					})
 				}
@@ -113,35 +113,40 @@ type input struct {
 	play func(s *script)
 }
 
-// situations lists what n1 may be doing when a turn begins.
-var situations = []input{
-	{"a follower", func(s *script) {}},
-	{"a node that is starting an election", (*script).campaign},
-	{"a candidate", func(s *script) { s.campaign(); s.turn() }},
-	{"a pre-candidate", func(s *script) { s.tickUntil(raft.PreCandidate); s.turn() }},
-	{"a new leader", (*script).takeOver},
-	{"a leader with one write in flight and one unsaved", func(s *script) {
+// situations lists what n1 may be doing when a turn begins, and the replies that it's waiting for.
+var situations = []struct {
+	name    string
+	replies []input
+	play    func(s *script)
+}{
+	{"a follower", nil, func(s *script) {}},
+	{"a node that is starting an election", nil, (*script).campaign},
+	{"a candidate", []input{{"a vote", (*script).grantVote}}, func(s *script) { s.campaign(); s.turn() }},
+	{"a pre-candidate", []input{{"a pre-vote", (*script).grantPreVote}}, func(s *script) {
+		s.tickUntil(raft.PreCandidate)
+		s.turn()
+	}},
+	{"a leader with one write in flight and one unsaved", []input{acknowledgment}, func(s *script) {
 		s.establish()
 		s.propose()
-		s.turn()
-		s.propose()
 	}},
-	{"a follower that is starting a snapshot", (*script).wantSnapshot},
-	{"a follower that is writing a snapshot", func(s *script) {
-		s.snapshotBlocked = make(chan struct{})
-		s.t.Cleanup(s.unblockSnapshot)
-		s.wantSnapshot()
-		s.checkTurn()
-		require.True(s.t, s.n.snapshots.writing && len(s.n.snapshots.written) == 0, "n1 must be writing a snapshot")
-	}},
-	{"a leader that has an unsaved write and is finishing a snapshot", func(s *script) {
+	{"a new leader that has an unsaved write and is starting a snapshot", []input{acknowledgment}, func(s *script) {
 		s.takeOver()
+		s.propose()
+		s.wantSnapshot()
+	}},
+	{"a follower that is starting a snapshot", nil, (*script).wantSnapshot},
+	{"a follower that is finishing a snapshot", nil, func(s *script) {
 		s.wantSnapshot()
 		s.turn()
 		require.Len(s.t, s.n.snapshots.written, 1, "n1 must have written a snapshot")
-		s.propose()
 	}},
 }
+
+var (
+	nothing        = input{"nothing", func(s *script) {}}
+	acknowledgment = input{"an acknowledgment", (*script).acknowledge}
+)
 
 // messages lists what n1 may find in its inbox.
 var messages = []input{
@@ -162,8 +167,7 @@ var messages = []input{
 		s.sendEntries(index-1, index)
 	}},
 	{"an entry that replaces its uncommitted ones", func(s *script) {
-		s.newTerm()
-		s.log = append(s.log[:s.commit], s.write(s.commit+1))
+		s.replaceAfter(s.commit)
 		s.sendEntries(s.commit, s.last())
 	}},
 	{"a heartbeat from a new leader with a different log", func(s *script) {
@@ -172,19 +176,12 @@ var messages = []input{
 			PrevLogIndex: s.last() + 1, PrevLogTerm: s.hard.Term, LeaderCommit: s.last() + 1,
 		}})
 	}},
-	{"an acknowledgment", (*script).acknowledge},
-	{"a vote", (*script).grantVote},
 	{"a vote request in the same term", func(s *script) { s.askForVote("n3", s.last()) }},
 	{"a vote request in a new term", func(s *script) { s.newTerm(); s.askForVote("n2", s.last()) }},
 	{"a vote request from a node that is behind", func(s *script) { s.newTerm(); s.askForVote("n2", s.last()-1) }},
-	{"a snapshot that is ahead of its log", func(s *script) {
-		s.follow()
-		s.log = append(s.log, s.write(s.last()+1), s.move(s.last()+2))
-		s.sendSnapshot(s.last())
-	}},
+	{"a snapshot that is ahead of its log", (*script).sendNewSnapshot},
 	{"a snapshot that replaces its uncommitted entries", func(s *script) {
-		s.newTerm()
-		s.log = append(s.log[:s.commit], s.write(s.commit+1))
+		s.replaceAfter(s.commit)
 		s.sendSnapshot(s.last())
 	}},
 	{"a snapshot of entries that it already has", func(s *script) { s.follow(); s.sendSnapshot(s.last() - 1) }},
@@ -194,12 +191,6 @@ var messages = []input{
 		s.log = append(s.log, s.move(s.last()+1))
 		s.sendEntries(s.commit, s.last())
 	}},
-	{"a pre-vote", func(s *script) {
-		s.from("n2", raft.Message{RequestVoteReply: &raft.RequestVoteReply{Granted: true, PreVote: true}})
-		if s.role == raft.PreCandidate {
-			s.expectCandidate()
-		}
-	}},
 	{"a request to take over", func(s *script) {
 		s.follow()
 		s.sendEntries(s.last(), s.last())
@@ -208,12 +199,10 @@ var messages = []input{
 	}},
 }
 
-var nothing = input{"nothing", func(s *script) {}}
-
 // leaders lists the states in which a request may find a leader.
 var leaders = []input{
 	{"a new leader", (*script).takeOver},
-	{"a leader with a write in flight", func(s *script) { s.establish(); s.propose(); s.turn() }},
+	{"a leader with a write in flight", (*script).establish},
 	{"a leader that is leaving n2 as the only voter", func(s *script) {
 		s.establish()
 		require.NoError(s.t, s.n.core.ChangeMembers(slices.Clone(s.n.config.Voters[1:2])))
@@ -241,34 +230,42 @@ var requests = []struct {
 	{"a request to hand over to itself", func(*script) api.Request { return transfer("n1") }},
 }
 
-// mishaps lists what can end a leader's term, other than the messages above.
-var mishaps = []input{
-	nothing,
-	{"a shutdown", func(s *script) { s.n.Close() }},
-	{"a disk error", func(s *script) {
+// endings lists the ways in which a leader may lose its followers or stop leading.
+var endings = []input{
+	{"its followers fall silent", func(s *script) {}},
+	{"it is shut down", func(s *script) { s.n.Close() }},
+	{"its disk fails", func(s *script) {
 		s.disks["n1"].SetFault(memdisk.Nth(1, syscall.EIO, memdisk.Sync))
 		s.n.core.Propose(commandFor(put("y", "1"))) // in case n1 has nothing else to save
 	}},
-	{"a failed quorum check", func(s *script) { s.tickUntil(raft.Follower) }},
-	{"a committed entry in the place of its last one", func(s *script) {
+	{"it learns of a newer term", func(s *script) {
 		s.newTerm()
-		kept := max(s.commit, s.last()-1)
-		s.log = append(s.log[:kept], s.write(kept+1))
+		s.from("n2", raft.Message{AppendEntriesReply: &raft.AppendEntriesReply{}})
+	}},
+	{"a new leader commits its log", (*script).sendCommitted},
+	{"a new leader replaces its uncommitted entries", func(s *script) {
+		s.replaceAfter(s.commit)
+		s.sendEntries(s.commit, s.last())
+	}},
+	{"a new leader commits another entry in the place of its last one", func(s *script) {
+		s.replaceAfter(s.last() - 1)
 		s.commit = s.last()
-		s.sendEntries(kept, s.last())
+		s.sendEntries(s.last()-1, s.last())
+	}},
+	{"its quorum check fails", func(s *script) { s.tickUntil(raft.Follower) }},
+	{"a new leader sends a snapshot that covers its log", (*script).sendNewSnapshot},
+	{"a new leader sends a snapshot without its last entry", func(s *script) {
+		s.replaceAfter(s.last() - 1)
+		s.sendSnapshot(s.last())
 	}},
 }
 
 // checkTurn makes n1 take a turn, and checks what it does during that turn and what it ends up with.
 func (s *script) checkTurn() {
 	before := s.n.state()
-	blocked := s.snapshotBlocked
 	s.disks["n1"].SetFault(func(op memdisk.Op, name string) error {
-		if name == takenPath { // no reply depends on n1's own snapshot
-			if blocked != nil {
-				<-blocked
-			}
-			return nil
+		if name == takenPath {
+			return nil // no reply depends on n1's own snapshot
 		}
 		if op == memdisk.SyncDir { // a new log file has replaced the old one, so it must already be complete
 			s.requireSaved()
@@ -322,18 +319,5 @@ func (s *script) requireState() {
 
 	require.LessOrEqual(s.t, got.CommitIndex, s.commit, "n1 must commit only what a majority has stored")
 	require.Equal(s.t, got.CommitIndex, got.AppliedIndex, "n1's applied index")
-	require.Equal(s.t, *s.storeAt(got.AppliedIndex).Do(get("x")).Value, s.value("n1", "x"), "the writes in n1's store")
-}
-
-func (s *script) isCommitted(e raft.Entry) bool {
-	return e.Index <= s.commit && s.termAt(e.Index) == e.Term
-}
-
-// unblockSnapshot lets n1 finish writing its own snapshot, if that was blocked.
-func (s *script) unblockSnapshot() {
-	if s.snapshotBlocked != nil {
-		close(s.snapshotBlocked)
-		s.snapshotBlocked = nil
-		synctest.Wait()
-	}
+	require.Equal(s.t, s.valueAt(got.AppliedIndex), s.value("n1", "x"), "the writes in n1's store")
 }

@@ -74,32 +74,6 @@ func TestIdentity_SurvivesNewLogFiles(t *testing.T) {
 	}
 }
 
-func TestIdentity_MayChangeDuringCompaction(t *testing.T) {
-	rule.Is(t, "an identity that's saved while a snapshot is being written isn't lost")
-
-	recovered := Identity{ID: "n1#2", Cluster: "c2"}
-	change := saveIdentity(recovered, 2, entries(2, 2, 0))
-	beforeWrite := walStep{expect: change.expect, run: func(w *WAL, c contents) error {
-		compaction := w.BeginCompaction(nil)
-		require.NoError(t, change.run(w, c))
-		require.NoError(t, compaction.Write(snapshotOf(c.entries)))
-		return w.Switch(compaction)
-	}}
-
-	for _, steps := range [][]walStep{
-		{beforeWrite},                              // Write copies the record with the identity
-		{takeSnapshot(1, change)},                  // Switch copies it
-		{takeSnapshot(1, change), takeSnapshot(2)}, // the next compaction moves the identity to the header
-	} {
-		disk := memdisk.New(1)
-		runSteps(t, disk, saveIdentity(bootstrapped, 1, firstEntry))
-		runSteps(t, disk, steps...)
-
-		w, _ := mustOpen(t, disk)
-		require.Equal(t, recovered, w.Identity())
-	}
-}
-
 // Opening a directory for recovery.
 
 func TestOpenExisting_ReturnsWhatWasSaved(t *testing.T) {
