@@ -64,7 +64,8 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 	}
 	step, err := Read(w, from, to, o.wantsExtra)
 	if err == nil && o.File != "" && !slices.ContainsFunc(step.paths(), o.selects) {
-		step, err = Read(w, from, to, o.selects) // no code has changed there, so show the other changes
+		// No code has changed there, so show the other changes. Keep any tests, for keepFile's suggestions.
+		step, err = Read(w, from, to, func(file string) bool { return o.selects(file) || o.wantsExtra(file) })
 	}
 	if err != nil {
 		return err
