@@ -12,7 +12,7 @@ import (
 type story struct {
 	mu   sync.Mutex
 	rows []string // table rows with tab-separated columns
-	log  []string // the lines passed to Logf
+	log  []string // the lines passed to Log and Logf
 }
 
 // Tell is like [New], but also records what the test does. If the test passes, "go test -v" prints the rows from
@@ -54,6 +54,12 @@ func (t T) Logf(format string, args ...any) {
 		return
 	}
 	t.story.add(&t.story.log, fmt.Sprintf(format, args...)+"\n")
+}
+
+// Log is like [T.Logf], but formats its arguments as Println does.
+func (t T) Log(args ...any) {
+	t.Helper()
+	t.Logf("%s", strings.TrimSuffix(fmt.Sprintln(args...), "\n"))
 }
 
 func (s *story) add(list *[]string, text string) {

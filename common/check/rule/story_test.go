@@ -32,12 +32,13 @@ func TestTell_PrintsStoryOnlyIfVerboseTestPasses(t *testing.T) {
 	}{
 		{"true", false, "voter      1 2\ncandidate  is rejected\n✓ the rule\n"},
 		{"false", false, ""},
-		{"true", true, "n1 starts\n"},
+		{"true", true, "n1 starts\nn1 stops\n"},
 	} {
 		l := &listener{TB: t, failed: tt.failed}
 		must := Tell(l, "the rule")
 		must.Given("voter", "1 2")
 		must.Logf("%s starts", "n1")
+		must.Log("n1", "stops")
 		Say(New(must, "another rule"), "candidate\tis %s", "rejected")
 		Say(New(l, "no story"), "nothing")
 		Say(l, "nothing")
