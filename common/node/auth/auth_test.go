@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -372,6 +374,34 @@ func TestCredentials_FallbackToOldFilesSaysWhy(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		_, err = s.greeting(c)
 		require.Regexp(t, `expired.* failed to find any PEM data`, err.Error())
+	})
+}
+
+func TestLoad_NamesBadFileAndSaysWhatItNeeds(t *testing.T) {
+	good, err := newAuthority(t).Issue("alice", false)
+	require.NoError(t, err)
+	bad := filepath.Join(t.TempDir(), "bad.pem")
+	encrypted := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: []byte("secret")})
+	require.NoError(t, os.WriteFile(bad, encrypted, 0o600))
+
+	for want, c := range map[string]*Credentials{
+		"must contain a certificate":   {cert: bad, key: good.key, ca: good.ca},
+		"without a passphrase":         {cert: good.cert, key: bad, ca: good.ca},
+		"no certificate in PEM format": {cert: good.cert, key: good.key, ca: bad},
+	} {
+		_, err := c.Load()
+		require.ErrorContains(t, err, bad)
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestConnect_NamesAuthorityThatItTrusts(t *testing.T) {
+	inBubble(t, false, func(t *testing.T, s *testServer) {
+		stranger, err := newAuthority(t).Issue("alice", false)
+		require.NoError(t, err)
+
+		_, err = s.greeting(stranger)
+		require.ErrorContains(t, err, "from the CA in "+stranger.ca)
 	})
 }
 
