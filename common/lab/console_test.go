@@ -129,7 +129,7 @@ func TestReset_KeepsFailureOfEarlierLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := openConsole(t, inMemory(t, Options{}))
 		lines := strings.NewReader("after 1s get x => wrong\nsleep 2s\nreset\n")
-		require.ErrorContains(t, c.pipe(t.Context(), lines, io.Discard, io.Discard), "expected wrong, got absent")
+		require.ErrorContains(t, c.pipe(t.Context(), lines, false, io.Discard, io.Discard), "expected wrong, got absent")
 	})
 }
 

@@ -207,6 +207,44 @@ func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s.ends(0)
 }
 
+// overLimit is a little more than the 4,095 bytes that the terminal keeps of a line.
+const overLimit = 4200
+
+func TestPrompt_RefusesLineThatTerminalHasCut(t *testing.T) {
+	t.Parallel()
+	s := startAtTerminal(t, "NO_COLOR=1")
+	for _, letter := range []string{"a", "日"} {
+		s.types("sleep 1h\r")
+		s.editing(false)
+
+		s.types("put x " + strings.Repeat(letter, overLimit/len(letter)) + "\r")
+		s.sees(letter + "\n")                      // the terminal has echoed the whole line
+		require.NoError(t, s.signal(os.Interrupt)) // typing Ctrl-C would also discard the line
+
+		s.sees("this line is too long")
+		s.editing(true)
+	}
+
+	s.types("get x\r")
+	s.sees("\nabsent\n> ")
+	s.types("exit\r")
+	s.ends(0)
+}
+
+func TestPipe_RefusesLineThatTerminalHasCut(t *testing.T) {
+	t.Parallel()
+	person, program := openTerminal(t)
+	go io.Copy(io.Discard, person) // the echo
+	go io.WriteString(person, "put x "+strings.Repeat("a", overLimit)+"\rget x\rexit\r")
+
+	cmd := stageBinary(t, "2", "-nodes", "2")
+	cmd.Stdin = program
+	out, _ := cmd.CombinedOutput()
+
+	require.Contains(t, string(out), "this line is too long")
+	require.Contains(t, string(out), "absent")
+}
+
 func TestPrompt_RestoresTerminalAfterSignal(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP} {

@@ -140,11 +140,14 @@ func printAnswer(out io.Writer, answer string) error {
 var errReported = errors.New("at least one command failed")
 
 // pipe runs every line of in, continuing after failures. It prints answers, including the cluster's error responses, to
-// out, and all other failures to errs.
-func (c *console) pipe(ctx context.Context, in io.Reader, out, errs io.Writer) error {
+// out, and all other failures to errs. If the lines are typed at a terminal, it refuses any that may have been cut.
+func (c *console) pipe(ctx context.Context, in io.Reader, typed bool, out, errs io.Writer) error {
 	anyFailed := false
 	err := play(ctx, in, func(line numberedLine) error {
-		answer, err := c.run(ctx, line.text, out)
+		answer, err := "", prompt.ErrTooLong
+		if !typed || len(line.text) <= prompt.MaxTyped {
+			answer, err = c.run(ctx, line.text, out)
+		}
 		if errors.Is(err, errExit) {
 			return err
 		}

@@ -11,13 +11,17 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 )
 
-// maxTyped is the maximum number of characters that the line editor accepts. It drops any further input on that line.
-const maxTyped = 4096
+// MaxTyped is the length in bytes above which a typed line may have been silently cut short. The line editor keeps
+// 4,096 characters of a line. When the editor isn't reading, for example while a command runs, Linux's terminal keeps
+// only 4,095 bytes. The margin allows for bytes that are dropped afterwards, such as tabs or half of a character.
+const MaxTyped = 4064
+
+// ErrTooLong is the error for a typed line that is longer than MaxTyped.
+var ErrTooLong = errors.New("this line is too long for the prompt; put it in a file and run: lab -scene FILE")
 
 // A Shell interprets the lines typed at a Prompt.
 type Shell struct {
@@ -131,9 +135,8 @@ func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
 		fmt.Println() // end the current line; p.print would redraw the prompt
 		return err
 	}
-	if utf8.RuneCountInString(line) >= maxTyped {
-		const tooLong = "this line is too long for the prompt; put it in a file and run: lab -scene FILE"
-		return p.print(p.style.Bad(tooLong))
+	if len(line) > MaxTyped {
+		return p.print(p.style.Bad(ErrTooLong.Error()))
 	}
 
 	answer, err := shell.Run(ctx, line, p.terminal)
