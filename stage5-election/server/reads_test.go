@@ -338,8 +338,8 @@ func TestGet_WaitsForFirstEntryOfTerm(t *testing.T) {
 
 // Round numbers restart in each term, so a round in the next term must not confirm reads from this one.
 func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
-	rule.Is(t, "a leader that is deposed by a new leader's heartbeat redirects its pending reads to that node and "+
-		"never answers them later")
+	rule.Is(t, "a leader that steps down rejects its pending reads, names the new leader if it knows of one, and "+
+		"never answers those reads later")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -151,7 +151,7 @@ func TestPreVote_KeepsRoleAndLeader(t *testing.T) {
 }
 
 // A pre-vote request carries the sender's current term, not the next one. A node that is behind adopts that term, as it
-// would from any other message, unless it has a live leader.
+// would from any other message. (A node with a live leader ignores pre-vote requests, as the next test shows.)
 func TestPreVote_VoterLearnsTermButDoesNotVote(t *testing.T) {
 	must := rule.New(t, "a node with no live leader adopts the newer term of a pre-vote request, "+
 		"but remains free to vote").
