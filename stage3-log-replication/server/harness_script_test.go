@@ -21,22 +21,24 @@ import (
 )
 
 // A script runs one real node, n1, and plays the parts of n2 and n3 itself, so that a test can choose which inputs
-// share a turn. Each method that gives n1 an input also notes what a correct node would make of it.
+// share a turn. Each method that gives n1 an input also records the effect that it must have on a correct node.
+// For simplicity, the script keeps a single log for all three nodes, so it lets n2 and n3 know entries that n1 hasn't
+// sent yet.
 type script struct {
 	*cluster
 	n     *Node
 	peers []*transport.Transport
 	sent  []raft.Message // what n1 has sent since its last turn began; guarded by cluster.mu
 
-	// What n1 must have once it has handled the inputs so far.
+	// These fields describe the state that n1 must reach once it has handled the inputs so far.
 	role     raft.Role
 	hard     raft.HardState
 	log      []raft.Entry
-	commit   raft.Index
-	promises []string // what n1 must promise in its next turn, in the words of promisesIn
+	commit   raft.Index // an upper limit, since n1 may not know about every committed entry
+	promises []string   // what n1 must promise in its next turn, in the words of promisesIn
 
 	ledTerm raft.Term               // the last term that n1 has led
-	reply   raft.AppendEntriesReply // n2's reply to the latest entries or heartbeat from n1
+	reply   raft.AppendEntriesReply // n2's reply to n1's latest AppendEntries, which acknowledge delivers
 }
 
 // tryScript runs one combination in virtual time. n1 begins as n2's follower, with five entries, two of them committed.
@@ -96,19 +98,28 @@ func (s *script) stopListening() {
 	}
 }
 
-// turn makes n1 take one turn, and waits for its messages to arrive.
+// turn makes n1 take one turn, waits for its messages to arrive, and prepares n2's reply without sending it.
 func (s *script) turn() {
+	s.mu.Lock()
 	s.sent = nil
+	s.mu.Unlock()
 	s.promises = nil
-	s.n.locked(func() { require.NoError(s.t, s.n.turn(), "n1 must not stop") })
-	synctest.Wait()
+	s.n.locked(func() { require.NoError(s.t, s.n.turn(), "n1 must finish its turn without an error") })
 
-	for _, m := range s.sent {
+	for _, m := range s.arrived() {
 		if a := m.AppendEntries; a != nil && m.To == "n2" {
 			last := a.PrevLogIndex + raft.Index(len(a.Entries))
 			s.reply = raft.AppendEntriesReply{Success: true, Index: last}
 		}
 	}
+}
+
+// arrived waits for the messages that n1 has sent since its last turn began, and returns them.
+func (s *script) arrived() []raft.Message {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sent
 }
 
 // from puts a message of the current term into n1's inbox.
@@ -128,7 +139,7 @@ func (s *script) newTerm() {
 	s.role = raft.Follower
 }
 
-// follow prepares for a message from n2 as the leader, which needs a new term if n1 has led the current one.
+// follow makes n2 the leader that n1 must follow. If n1 has led the current term, n2 needs a new one.
 func (s *script) follow() {
 	if s.hard.Term == s.ledTerm {
 		s.newTerm()
@@ -161,11 +172,14 @@ func (s *script) sendCommitted() {
 
 // promote tells n1 to lead a new term.
 func (s *script) promote() {
-	s.n.core.Lead()
-	s.hard.Term = s.n.core.Status().Term
+	s.n.locked(func() {
+		s.n.core.Lead()
+		s.hard.Term = s.n.core.Status().Term
+	})
 	s.expectLeader()
 }
 
+// expectLeader records that n1 must become the leader of the current term and append its no-op.
 func (s *script) expectLeader() {
 	s.role = raft.Leader
 	s.ledTerm = s.hard.Term
@@ -191,10 +205,10 @@ func (s *script) establish() {
 func (s *script) propose() {
 	e := s.write(s.last() + 1)
 	s.log = append(s.log, e)
-	s.n.core.Propose(e.Command)
+	s.n.locked(func() { s.n.core.Propose(e.Command) })
 }
 
-// acknowledge sends s.reply, in the last term that n1 has led.
+// acknowledge sends n2's reply in the last term that n1 has led. If n1 still leads, the two nodes form a majority.
 func (s *script) acknowledge() {
 	s.deliver(raft.Message{From: "n2", To: "n1", Term: s.ledTerm, AppendEntriesReply: &s.reply})
 	if s.role == raft.Leader {
@@ -230,7 +244,8 @@ func (s *script) storeAt(index raft.Index) *kv.Store {
 
 func (s *script) valueAt(index raft.Index) string { return *s.storeAt(index).Do(get("x")).Value }
 
-// promisesIn describes the messages on which another node may rely. The result is sorted and has no duplicates.
+// promisesIn describes the promises among the messages, sorted and without duplicates. A promise is a reply that
+// another node relies on, so it must stay true even if n1 crashes.
 func promisesIn(messages []raft.Message) (promises []string) {
 	for _, m := range messages {
 		if reply := m.AppendEntriesReply; reply != nil && reply.Success {

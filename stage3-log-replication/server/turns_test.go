@@ -5,7 +5,6 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,10 +34,11 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 					second.play(s)
 					s.checkTurn()
 
-					// Some mistakes only show later, so n1 must also handle an ordinary turn correctly.
+					// Some mistakes show only later, so n1 must also handle an ordinary turn correctly.
 					s.sendCommitted()
 					s.checkTurn()
 
+					// A restart makes n1 forget its commit index, so it needs a heartbeat to rebuild its store.
 					s.crash("n1")
 					s.stopListening()
 					s.n = s.start("n1")
@@ -51,11 +51,11 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 	}
 }
 
-// n2 and n3 receive everything that n1 sends, but never reply to anything that it sends after the request has arrived.
-// For all n1 knows, they may commit its entry without it, or they may have a new leader that has accepted other writes.
+// Once the request has reached the leader, n1, its followers still receive its new messages but don't reply to them.
+// For all n1 knows, they may commit its entries without it, or follow a new leader that has accepted other writes.
 func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
-	must := rule.New(t, "whatever happens to a leader while a request waits, it reports neither a success that it "+
-		"hasn't confirmed nor a definite failure that may still take effect (§8)")
+	must := rule.New(t, "whatever happens to a leader while a request waits, it never reports an unconfirmed "+
+		"success, or a definite failure for a request that may still take effect (§8)")
 
 	for _, leader := range leaders {
 		for _, request := range requests {
@@ -64,13 +64,16 @@ func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
 					name := fmt.Sprintf("%s gets %s, and %s, %s", leader.name, request.name, when, ending.name)
 					tryScript(t, must, name, func(s *script) {
 						leader.play(s)
-						lateReply := s.reply
+						lateReply := s.reply // n2's reply to a message that n1 sent before the request
 
 						r := request.make(s)
 						sent := s.send("n1", r)
+						require.Empty(s.t, sent.response, "the request must wait")
+						s.n.mu.Lock()
 						added := s.n.core.Entries(s.last())
 						s.log = append(s.log, added...)
 						mayTakeEffect := len(added) > 0
+						s.n.mu.Unlock()
 
 						if when != "in the same turn" {
 							s.turn()
@@ -85,7 +88,7 @@ func TestRequest_ResponseIsTrueHoweverLeadershipEnds(t *testing.T) {
 						switch {
 						case !resp.OK:
 							require.False(s.t, mayTakeEffect && resp.Error.Definite(),
-								"the response is %s, but the request may still take effect", show(resp))
+								"the response %s is a definite failure, but the request may take effect", show(resp))
 						case r.Kind() == api.Write:
 							require.Contains(s.t, s.log[:s.commit], added[0], "a successful write must be committed")
 						}
@@ -171,7 +174,7 @@ var endings = []input{
 	{"it is shut down", func(s *script) { s.n.Close() }},
 	{"its disk fails", func(s *script) {
 		s.disks["n1"].SetFault(memdisk.Nth(1, syscall.EIO, memdisk.Sync))
-		s.n.core.Propose(commandFor(put("y", "1"))) // in case n1 has nothing else to save
+		s.propose() // in case n1 has nothing else to save
 	}},
 	{"it is told to lead another term", (*script).promote},
 	{"it learns of a newer term", func(s *script) {
@@ -190,15 +193,15 @@ var endings = []input{
 	}},
 }
 
-// checkTurn makes n1 take a turn, and checks what it does during that turn and what it ends up with.
+// checkTurn makes n1 take a turn, and then checks its replies, its log file and its state. The disk's fault hook
+// injects no error here. It lets us pause n1 just before an fsync, and check that it hasn't promised anything yet.
 func (s *script) checkTurn() {
 	before := s.n.state()
+	did := map[memdisk.Op]bool{}
 	s.disks["n1"].SetFault(func(op memdisk.Op, name string) error {
+		did[op] = true
 		if op == memdisk.Sync {
-			synctest.Wait() // let any messages arrive
-			for _, m := range s.sent {
-				s.t.Fatalf("n1 sent %q before its fsync", m)
-			}
+			require.Empty(s.t, s.arrived(), "n1 must send nothing before its fsync")
 			require.Equal(s.t, before, s.n.state(), "requests must not see n1's new state before its fsync")
 		}
 		return nil
@@ -208,19 +211,20 @@ func (s *script) checkTurn() {
 	s.turn()
 	s.disks["n1"].SetFault(nil)
 
-	require.Equal(s.t, promises, promisesIn(s.sent), "what n1 has promised")
+	require.True(s.t, did[memdisk.Sync] || !did[memdisk.Write], "n1 must sync what it has written")
+	require.Equal(s.t, promises, promisesIn(s.arrived()), "the promises that n1 made in its replies")
 	s.requireSaved()
 	s.requireState()
 }
 
-// requireSaved checks what n1 has in its log file.
+// requireSaved checks that n1's log file contains what the script expects.
 func (s *script) requireSaved() {
 	saved := s.readLog()
 	require.Equal(s.t, s.hard, saved.HardState, "the saved term")
 	require.Equal(s.t, s.log, saved.Entries, "the saved log")
 }
 
-// requireState checks what n1 has in memory.
+// requireState checks that n1's state in memory, including its store, is what the script expects.
 func (s *script) requireState() {
 	const format = "%v in term %d, with a log up to %d@%d"
 	got := s.n.state()
@@ -229,6 +233,6 @@ func (s *script) requireState() {
 		fmt.Sprintf(format, got.Role, got.Term, got.LastIndex, got.LastTerm), "n1's state")
 
 	require.LessOrEqual(s.t, got.CommitIndex, s.commit, "n1 must commit only what a majority has stored")
-	require.Equal(s.t, got.CommitIndex, got.AppliedIndex, "n1's applied index")
+	require.Equal(s.t, got.CommitIndex, got.AppliedIndex, "n1 must have applied every entry up to its commit index")
 	require.Equal(s.t, s.valueAt(got.AppliedIndex), s.value("n1", "x"), "the writes in n1's store")
 }

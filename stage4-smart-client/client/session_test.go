@@ -438,11 +438,12 @@ func TestSession_FinalErrorAfterLostWriteIsUnknown(t *testing.T) {
 		"no response, then session_expired", api.SessionExpired, disconnect, failWith(api.SessionExpired))
 }
 
-// Two writes share a session, so whichever learns of an expiry first changes the session under the other's feet.
+// The two writes share a session, so one may learn that it has expired and replace it while the other still uses it.
 func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 	rule.Is(t, "whatever happens to the attempts of two concurrent writes, each takes effect once if it succeeds, "+
 		"never if it definitely fails, and otherwise at most once (§8)")
 
+	// A fate describes what happens to one attempt. Once a write has used up its fates, the server behaves normally.
 	type fate struct {
 		name    string
 		applied bool
@@ -487,13 +488,13 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 						writes.Wait()
 
 						for i, key := range []string{"x", "y"} {
-							allowed := []string{"", "a"}
+							allowed := []string{"", "a"} // if the outcome is unknown, either value is correct
 							if errs[i] == nil {
 								allowed = []string{"a"}
 							} else if e, ok := errors.AsType[*api.Error](errs[i]); ok && e.Definite() {
 								allowed = []string{""}
 							}
-							require.Contains(t, allowed, m.value(key), "the append to %s returned %v", key, errs[i])
+							require.Contains(t, allowed, m.value(key), "%s after its append returned %v", key, errs[i])
 						}
 					})
 				})

@@ -37,10 +37,10 @@ func TestSave_AnyTwoKindsAreDurable(t *testing.T) {
 	}
 }
 
-// If only the process ends, Open may find a save that never reached the disk. The node then acts on that save, so it
-// must also survive the power failure that follows.
+// If the process dies but the power stays on, Open may find a save that is still only in the operating system's cache.
+// The node will act on that save, so Open must make it durable. The second restart cuts the power to check this.
 func TestSave_EveryKindIsAtomic(t *testing.T) {
-	rule.Is(t, "whichever disk operation interrupts a save, a restart finds all of that save or none of it, and the "+
+	rule.Is(t, "at whichever step a save is interrupted, a restart finds all of that save or none of it, and the "+
 		"next restart finds the same")
 
 	for _, kind := range append(kindsOfSave, largeSave) {
@@ -54,22 +54,23 @@ func TestSave_EveryKindIsAtomic(t *testing.T) {
 			{"a disk error", syscall.EIO, memdisk.Memory},
 		} {
 			rule.Try(t, fmt.Sprintf("%s, interrupted by %s", kind.name, failure.name), func(t *testing.T) {
-				for nth := 1; ; nth++ {
+				for nth := 1; ; nth++ { // fail each disk operation in turn, until the save has none left to fail
 					m := newModel(t)
 					before := *m
 
 					m.disk.Fault = memdisk.Nth(nth, failure.err)
 					if kind.run(m) == nil {
-						require.Greater(t, nth, 2, "at least a write and an fsync must have failed")
+						require.Greater(t, nth, 2, "a save must fail if its write or its fsync fails")
 						return
 					}
 					m.disk.Restart(failure.keep)
 
 					_, found := mustOpen(t, m.disk)
 					if found.equal(before.want) {
-						m = &before
+						m = &before // the whole save was lost, which is allowed
 					}
-					require.True(t, found.equal(m.want), "after operation %d has failed, Open finds %+v", nth, found)
+					require.True(t, found.equal(m.want),
+						"after disk operation %d failed, Open found neither the old nor the new state: %+v", nth, found)
 					m.restart()
 				}
 			})
@@ -83,6 +84,7 @@ type kindOfSave struct {
 	run  func(m *model) error
 }
 
+// kindsOfSave lists what a node may save in one call. Numbers such as 10 and 20 are the sizes of the entries' commands.
 var kindsOfSave = []kindOfSave{
 	newEntries,
 	{"a term", func(m *model) error { return m.run(saveTerm(m.term()+1, 0)) }},
@@ -107,7 +109,7 @@ type model struct {
 	committed raft.Index // no save may replace the entries up to here
 }
 
-// newModel returns a log with four entries, of which the first is committed.
+// newModel returns a model whose log has four entries from term 1, of which the first is committed.
 func newModel(t *testing.T) *model {
 	m := &model{t: t, disk: memdisk.New(1), committed: 1}
 	m.w, m.want = mustOpen(t, m.disk)
@@ -119,6 +121,7 @@ func (m *model) term() raft.Term { return m.want.hard.Term }
 
 func (m *model) next() raft.Index { return raft.Index(len(m.want.entries)) + 1 }
 
+// run performs a step on the WAL, and records its intended effect in m.want even if the step fails.
 func (m *model) run(step walStep) error {
 	err := step.run(m.w, m.want)
 	m.want = step.expect(m.want)

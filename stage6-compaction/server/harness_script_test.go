@@ -21,22 +21,24 @@ import (
 )
 
 // A script runs one real node, n1, and plays the parts of n2 and n3 itself, so that a test can choose which inputs
-// share a turn. Each method that gives n1 an input also notes what a correct node would make of it.
+// share a turn. Each method that gives n1 an input also records the effect that it must have on a correct node.
+// For simplicity, the script keeps a single log for all three nodes, so it lets n2 and n3 know entries that n1 hasn't
+// sent yet.
 type script struct {
 	*cluster
 	n     *Node
 	peers []*transport.Transport
 	sent  []raft.Message // what n1 has sent since its last turn began; guarded by cluster.mu
 
-	// What n1 must have once it has handled the inputs so far.
+	// These fields describe the state that n1 must reach once it has handled the inputs so far.
 	role     raft.Role
 	hard     raft.HardState
 	log      []raft.Entry // starts at index 1, even if n1 has a snapshot
-	commit   raft.Index
-	promises []string // what n1 must promise in its next turn, in the words of promisesIn
+	commit   raft.Index   // an upper limit, since n1 may not know about every committed entry
+	promises []string     // what n1 must promise in its next turn, in the words of promisesIn
 
 	ledTerm raft.Term               // the last term that n1 has led
-	reply   raft.AppendEntriesReply // n2's reply to the latest entries or heartbeat from n1
+	reply   raft.AppendEntriesReply // n2's reply to n1's latest AppendEntries, which acknowledge delivers
 }
 
 // tryScript runs one combination in virtual time. n1 begins as n2's follower, with five entries, two of them committed.
@@ -96,19 +98,28 @@ func (s *script) stopListening() {
 	}
 }
 
-// turn makes n1 take one turn, and waits for its messages to arrive.
+// turn makes n1 take one turn, waits for its messages to arrive, and prepares n2's reply without sending it.
 func (s *script) turn() {
+	s.mu.Lock()
 	s.sent = nil
+	s.mu.Unlock()
 	s.promises = nil
-	s.n.locked(func() { require.NoError(s.t, s.n.turn(), "n1 must not stop") })
-	synctest.Wait()
+	s.n.locked(func() { require.NoError(s.t, s.n.turn(), "n1 must finish its turn without an error") })
 
-	for _, m := range s.sent {
+	for _, m := range s.arrived() {
 		if a := m.AppendEntries; a != nil && m.To == "n2" {
 			last := a.PrevLogIndex + raft.Index(len(a.Entries))
 			s.reply = raft.AppendEntriesReply{Success: true, Index: last, Round: a.Round}
 		}
 	}
+}
+
+// arrived waits for the messages that n1 has sent since its last turn began, and returns them.
+func (s *script) arrived() []raft.Message {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sent
 }
 
 // from puts a message of the current term into n1's inbox.
@@ -125,7 +136,7 @@ func (s *script) newTerm() {
 	s.role = raft.Follower
 }
 
-// follow prepares for a message from n2 as the leader, which needs a new term if n1 has led the current one.
+// follow makes n2 the leader that n1 must follow. If n1 has led the current term, n2 needs a new one.
 func (s *script) follow() {
 	if s.hard.Term == s.ledTerm {
 		s.newTerm()
@@ -179,7 +190,7 @@ func (s *script) sendNewSnapshot() {
 // wantSnapshot makes n1 start its own snapshot in the next turn.
 func (s *script) wantSnapshot() { s.n.snapshots.wanted = s.commit }
 
-// askForVote sends the request of a candidate whose log ends at the given index of n1's log.
+// askForVote sends a RequestVote from a candidate whose log is a copy of n1's up to index last.
 func (s *script) askForVote(id string, last raft.Index) {
 	request := raft.RequestVote{LastLogIndex: last, LastLogTerm: s.termAt(last)}
 	s.from(id, raft.Message{RequestVote: &request})
@@ -193,7 +204,7 @@ func (s *script) askForVote(id string, last raft.Index) {
 
 // campaign makes n1 start an election.
 func (s *script) campaign() {
-	s.n.core.Campaign()
+	s.n.locked(s.n.core.Campaign)
 	s.expectCandidate()
 }
 
@@ -204,21 +215,25 @@ func (s *script) expectCandidate() {
 
 // grantVote sends n2's vote, which is enough to make a candidate the leader.
 func (s *script) grantVote() {
-	s.from("n2", raft.Message{RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
-	if s.role == raft.Candidate {
+	term := s.n.state().Term // the term in which n1 asked, which may be over by now
+	s.deliver(raft.Message{From: "n2", To: "n1", Term: term, RequestVoteReply: &raft.RequestVoteReply{Granted: true}})
+	if s.role == raft.Candidate && s.hard.Term == term {
 		s.expectLeader()
 	}
 }
 
-// tickUntil advances n1's timers, without a turn, until a timeout has given it the role.
+// tickUntil advances n1's timers, without a turn, until a timeout moves it into the given role.
 func (s *script) tickUntil(role raft.Role) {
-	for ticks := 0; s.n.core.Status().Role != role; ticks++ {
-		require.Less(s.t, ticks, int(2*electionTimeout/tick), "n1 must become a %v", role)
-		s.n.core.Tick()
-	}
+	s.n.locked(func() {
+		for ticks := 0; s.n.core.Status().Role != role; ticks++ {
+			require.Less(s.t, ticks, int(2*electionTimeout/tick), "n1 must become a %v", role)
+			s.n.core.Tick()
+		}
+	})
 	s.role = role
 }
 
+// expectLeader records that n1 must become the leader of the current term and append its no-op.
 func (s *script) expectLeader() {
 	s.role = raft.Leader
 	s.ledTerm = s.hard.Term
@@ -246,10 +261,10 @@ func (s *script) establish() {
 func (s *script) propose() {
 	e := s.write(s.last() + 1)
 	s.log = append(s.log, e)
-	s.n.core.Propose(e.Command)
+	s.n.locked(func() { s.n.core.Propose(e.Command) })
 }
 
-// acknowledge sends s.reply, in the last term that n1 has led.
+// acknowledge sends n2's reply in the last term that n1 has led. If n1 still leads, the two nodes form a majority.
 func (s *script) acknowledge() {
 	s.deliver(raft.Message{From: "n2", To: "n1", Term: s.ledTerm, AppendEntriesReply: &s.reply})
 	if s.role == raft.Leader {
@@ -285,7 +300,8 @@ func (s *script) storeAt(index raft.Index) *kv.Store {
 
 func (s *script) valueAt(index raft.Index) string { return *s.storeAt(index).Do(get("x")).Value }
 
-// promisesIn describes the messages on which another node may rely. The result is sorted and has no duplicates.
+// promisesIn describes the promises among the messages, sorted and without duplicates. A promise is a reply that
+// another node relies on, so it must stay true even if n1 crashes.
 func promisesIn(messages []raft.Message) (promises []string) {
 	for _, m := range messages {
 		if reply := m.AppendEntriesReply; reply != nil && reply.Success {

@@ -56,11 +56,12 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 
 func TestRecover_IsAtomicInAnyState(t *testing.T) {
 	must := rule.New(t, "whatever a node did last, and whenever recover crashes, the node is either unchanged or the "+
-		"only member of a new cluster that has its whole log")
+		"only member of a new cluster, and it keeps its whole log")
 
 	lostElections := input{"two lost elections", func(s *script) { s.campaign(); s.campaign() }}
 	for _, last := range append(messages, lostElections) {
-		const operations = 3 // a write, an fsync, and a write to the first line
+		const operations = 3 // Recover writes a record, calls fsync, and updates the log file's first line
+		// In the extra step at the end, the power fails after Recover has finished.
 		for nth := 1; nth <= operations+1; nth++ {
 			tryScript(t, must, fmt.Sprintf("after %s, with a crash at step %d", last.name, nth), func(s *script) {
 				last.play(s)
@@ -74,15 +75,15 @@ func TestRecover_IsAtomicInAnyState(t *testing.T) {
 				disk.SetFault(memdisk.Nth(nth, memdisk.ErrPowerFailure))
 				_, err = Recover(wal, saved, nil)
 				disk.Restart(memdisk.Some)
-				require.Equal(s.t, nth <= operations, err != nil, "whether recover has failed (%v)", err)
+				require.Equal(s.t, nth <= operations, err != nil, "whether Recover failed (it returned %v)", err)
 
 				n := s.start("n1")
 				if err != nil && n.wal.Identity() == old {
 					s.requireSaved()
 					return
 				}
-				require.NotEqual(s.t, old.ID, s.id("n1"), "n1's ID")
-				require.NotEqual(s.t, old.Cluster, n.Cluster(), "the cluster's ID")
+				require.NotEqual(s.t, old.ID, s.id("n1"), "a recovered node must have a new ID")
+				require.NotEqual(s.t, old.Cluster, n.Cluster(), "a recovered node must be in a new cluster")
 				s.lead("n1")
 				s.requireValue("x", s.valueAt(s.last()), "n1")
 			})

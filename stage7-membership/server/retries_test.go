@@ -16,8 +16,8 @@ import (
 // Every kind of retry, on every node (§8).
 
 func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
-	must := rule.New(t, "whatever a write did, and whatever has happened since, its retry gets the same response and "+
-		"changes no node's store (§8)")
+	must := rule.New(t, "whatever a write did, a retry in its session gets the same response and changes no key on "+
+		"any node, even after other writes or a failover (§8)")
 
 	for _, interlude := range interludes {
 		rule.Try(t, "after "+interlude.name, func(t *testing.T) {
@@ -25,20 +25,20 @@ func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
 				c := newCluster(quiet{must.In(t)}, 3)
 				session := c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
 
-				// model is a store without sessions, which executes every write once.
+				// The model executes each write once and never sees a retry, so it gives the expected results.
 				model := kv.New()
 				var retries []api.Request
 				var responses []api.Response
 				for i, h := range histories() {
 					h.write.Session = session
 					h.write.Seq = uint64(i + 1)
-					h.write.Done = 1
+					h.write.Done = 1 // so that the session keeps every response
 					for _, r := range []api.Request{h.before, h.write, h.after} {
 						requireOK(c.t, c.do("n1", r))
 					}
 					if i == 0 {
 						c.waitForHeartbeat()
-						c.isolate("n3") // so that it knows the session, but has to catch up with most of its writes
+						c.isolate("n3") // n3 knows the session, but will have to catch up on the other writes
 					}
 
 					model.Do(h.before)
@@ -51,7 +51,7 @@ func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
 
 				for i, r := range retries {
 					resp := c.do(leader, r)
-					resp.Index = 0 // each attempt has its own entry
+					resp.Index = 0 // the model has no log, so its responses have no index
 					require.Equal(c.t, show(responses[i]), show(resp), "the response to the retry of %q", r.Key)
 				}
 				c.waitForHeartbeat()
@@ -59,7 +59,7 @@ func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
 					for _, r := range retries {
 						got := c.node(m.ID).store.Do(get(r.Key))
 						got.Index = 0
-						require.Equal(c.t, show(model.Do(get(r.Key))), show(got), "%q on %s", r.Key, m.ID)
+						require.Equal(c.t, show(model.Do(get(r.Key))), show(got), "the key %q on %s", r.Key, m.ID)
 					}
 				}
 			})
@@ -97,7 +97,8 @@ func TestRetry_PostponesExpiryOnEveryNode(t *testing.T) {
 	})
 }
 
-// A keyHistory is a write between two other clients' writes to the same key. The key's name describes all three.
+// A keyHistory holds a write that will be retried, and the writes that other clients make to the same key before and
+// after it. The key's name describes all three, so a failure shows which history went wrong.
 type keyHistory struct{ before, write, after api.Request }
 
 // histories combines each kind of write with each state of its key, before the write and before its retry.

@@ -175,18 +175,20 @@ func TestStaleness_HoldsWhileEntryIsBeingApplied(t *testing.T) {
 		const age = 10 * heartbeat
 		time.Sleep(age)
 
-		// A stale read takes no lock, so it can run in the middle of a turn.
+		// A stale read doesn't wait for the turn to end, so we can run one just before n3 applies the new value.
 		n := c.node("n3")
 		var during api.Response
 		n.locked(func() { n.beforeApply = func(raft.Entry) { during = n.Do(staleGet("x")) } })
 
-		// n3's reply to a delayed heartbeat gives n1 a recent stamp to echo, so the entry arrives with a good bound.
+		// n3's reply to a delayed heartbeat gives n1 a recent stamp to echo. The missing entry therefore arrives with a
+		// much smaller staleness bound, which n3 must not use until it has applied that entry.
 		c.deliver(raft.Message{From: "n1", To: "n3", Term: c.status("n1").Term, AppendEntries: &raft.AppendEntries{}})
 		c.heal()
 		c.requireValue("x", "new", "n3")
 
 		requireFound(t, "old", during)
-		require.GreaterOrEqual(t, time.Duration(*during.StalenessMS)*time.Millisecond, age, "n3's bound")
+		require.GreaterOrEqual(t, time.Duration(*during.StalenessMS)*time.Millisecond, age,
+			"n3's staleness bound must cover the time since the old value was overwritten")
 	})
 }
 

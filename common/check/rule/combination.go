@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
-// Try runs one of the many combinations that a test tries. If it fails, Try prints its name and how to run it alone,
-// and ends the test. The name may contain only letters, digits, spaces, hyphens, commas and colons.
+// Try runs one of the many combinations that a test tries. If the combination fails, Try prints its name and the -run
+// flag that runs it alone, and then ends the test. The name becomes part of that flag's regular expression, so it may
+// contain only letters, digits, spaces, hyphens, commas and colons.
 //
 // Thousands of subtests would flood the output of "go test -v", so a combination runs as a subtest only if the -run
-// flag asks for subtests. To list all the combinations of TestX, use "go test -v -run TestX/".
+// flag contains a slash. To list all the combinations of TestX, use "go test -v -run TestX/".
 func Try(t *testing.T, name string, test func(t *testing.T)) {
 	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		t.Run(name, test)
