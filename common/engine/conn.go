@@ -68,7 +68,7 @@ func serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Response], e 
 		case !concurrent:
 			err = out.Send(e.do(r))
 		default:
-			started := out.Go(len(line), func() api.Response { return e.do(r) })
+			started := out.Go(len(line)+responseSize(r), func() api.Response { return e.do(r) })
 			if !started {
 				err = out.Send(api.ErrorResponse(r.ID, errBusy))
 			}
@@ -77,6 +77,14 @@ func serveRequests(lines *api.LineReader, out *limits.Pipeline[api.Response], e 
 			return nil
 		}
 	}
+}
+
+// responseSize estimates how many bytes of memory the response to r occupies, with the same figures as stage 5.
+func responseSize(r api.Request) int {
+	if r.Op == api.List || r.Op == api.Log {
+		return 64 << 10
+	}
+	return 0
 }
 
 func isHTTP(line []byte) bool {

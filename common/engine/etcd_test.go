@@ -5,7 +5,9 @@ import (
 	"crypto/x509"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -19,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/limits"
 	"raftworkbook/stage5-election/api"
 	stage7 "raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
@@ -65,6 +68,33 @@ func TestEtcd_WritesToOneKeyTakeOneEntryEach(t *testing.T) {
 		const own = 5 // allowance for etcd's internal entries, such as its cluster version
 		require.LessOrEqual(t, int(etcd[0].Server.AppliedIndex()-before), clients*writes+own, op)
 	}
+}
+
+// A stalledKV never responds to a get.
+type stalledKV struct{ clientv3.KV }
+
+func (stalledKV) Get(ctx context.Context, _ string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+// The conformance suite can't check this, because it has no way to make this engine's requests wait.
+func TestEtcd_WaitingRequestsLockNobodyOut(t *testing.T) {
+	t.Parallel()
+	e := connect(t, startMembers(t, 1, nil))
+	e.client.KV = stalledKV{}
+
+	synctest.Test(t, func(t *testing.T) {
+		get := api.Request{Op: api.Get, Key: "x"}
+		var waiting sync.WaitGroup
+		defer waiting.Wait()
+		for range limits.NodeSlots {
+			waiting.Go(func() { ask(e, get) })
+		}
+		synctest.Wait()
+
+		require.Equal(t, failure(context.DeadlineExceeded), ask(e, get).Error, "the request must be passed to etcd")
+	})
 }
 
 // A countingKV counts the keys that it fetches.

@@ -23,7 +23,8 @@ import (
 
 // An engine is a backend that implements the replicated store.
 type engine interface {
-	// do executes a request and blocks until the response is ready. It is safe for concurrent use.
+	// do executes a request and blocks until the response is ready. It is safe for concurrent use. Package limits
+	// bounds the number of calls and reserves some for each client, so a second limit here would lock clients out.
 	do(r api.Request) api.Response
 	// close shuts down the engine. Pending requests may never get a response.
 	close()

@@ -33,8 +33,8 @@ const (
 // A Cluster describes the cluster under test and the guarantees that it offers. It must be running and initially empty.
 type Cluster struct {
 	Addrs []string
-	// Stage is the stage whose full protocol the nodes implement. It is 0 for the engines, which guarantee only the
-	// key-value operations.
+	// Stage is the stage whose full protocol the nodes implement. It is 0 for the engines, which implement only
+	// part of stage 5's.
 	Stage int
 	// StaleGets is true if even a get without "max_staleness_ms" may be stale, as in stage 4.
 	StaleGets bool
@@ -83,6 +83,7 @@ func Run(t *testing.T, cluster Cluster) {
 		{"FollowerNamesLeader", followerNamesLeader},
 		{"StatusOfIsolatedFollower", statusOfIsolatedFollower},
 		{"IsolatedFollowerIsStale", isolatedFollowerIsStale},
+		{"SlowFollowerBecomesFresh", slowFollowerBecomesFresh},
 		{"IsolatedLeaderAnswersNoRead", isolatedLeaderAnswersNoRead},
 		{"UncommittedWrite", uncommittedWrite},
 		{"LeadChangesLeader", leadChangesLeader},
@@ -135,10 +136,17 @@ func (c *client) explainFailure() {
 // needsStage skips the check unless the cluster implements the given stage or a later one.
 func (c *client) needsStage(first int) {
 	if c.Stage == 0 {
-		c.t.Skip("engines guarantee only the key-value operations")
+		c.t.Skip("the engines implement only part of a stage's protocol")
 	}
 	if c.Stage < first {
 		c.t.Skipf("requires stage %d or later", first)
+	}
+}
+
+// needsReplicas skips the check unless each node has its own copy of the log and the store.
+func (c *client) needsReplicas() {
+	if c.links == nil {
+		c.t.Skip("these nodes keep no log or store of their own")
 	}
 }
 

@@ -136,9 +136,10 @@ func uncommittedWrite(c *client) {
 
 // logHasLastEntries must run early, while the whole log still fits in one response.
 func logHasLastEntries(c *client) {
-	c.needsStage(grammar.FirstSession)
+	c.needsReplicas()
+	padding := strings.Repeat("v", 32<<10) // large entries must not crowd the newest ones out of a response
 	for i := range api.DefaultLog + 1 {
-		c.do(put("log", fmt.Sprint(i)))
+		c.do(put("log", fmt.Sprint(i, padding)))
 	}
 	node := findNode(c.t, c.links, "leader")
 	log := func(limit int) wire.Response { return c.send(node.Client, wire.Request{Op: api.Log, Limit: limit}) }
@@ -169,7 +170,7 @@ func logHasLastEntries(c *client) {
 }
 
 func traceIsOnOrOff(c *client) {
-	c.needsStage(grammar.FirstSession)
+	c.needsReplicas()
 	c.promise = `trace takes the value "on" or "off"`
 	trace := func(value string) wire.Request { return wire.Request{Op: api.Trace, Value: &value} }
 

@@ -63,9 +63,9 @@ func requestsKeepTheirOrder(c *client) {
 }
 
 // manyConcurrentRequests sends more requests than a node will run concurrently. Each must get exactly one response, in
-// any order.
+// any order, and other clients must still be served.
 func manyConcurrentRequests(c *client) {
-	c.promise = `each "concurrent" request gets one response`
+	c.promise = `each "concurrent" request gets one response, and waiting requests don't lock other clients out`
 	var requests []wire.Request
 	var want []uint64
 	for id := uint64(1); id <= 300; id++ {
@@ -80,11 +80,13 @@ func manyConcurrentRequests(c *client) {
 	// A node may also have a limit for all connections together. To exceed ours, which is 2,048, send reads that have
 	// to wait for the next write. The node is free to reject them, but it must still respond.
 	const connections, each = 24, 128
+	const readTimeout = 10 * time.Second
 	read := concurrent(within(anHour, get("busy")))
 	read.MinIndex = c.do(put("busy", "")).Index + 1
-	read.TimeoutMS = attemptTime.Milliseconds()
+	read.TimeoutMS = readTimeout.Milliseconds()
 	reads := numbered(slices.Repeat([]wire.Request{read}, each))
 
+	began := time.Now()
 	var conns []net.Conn
 	for range connections {
 		conn := c.sendText(c.Addrs[0], reads)
@@ -93,8 +95,15 @@ func manyConcurrentRequests(c *client) {
 		conns = append(conns, conn)
 	}
 	time.Sleep(500 * time.Millisecond) // let the reads pile up; the protocol has no way to ask how many are waiting
-	c.do(put("busy", ""))
 
+	// An election can also make a node refuse a read, but only briefly. With etcd, the reads above don't wait at all.
+	refused := !c.send(c.Addrs[0], within(anHour, get("busy"))).OK
+	if refused && c.links != nil {
+		c.awaitValue(c.Addrs[0], "busy", "")
+		require.Less(c.t, time.Since(began), readTimeout, "another client must be served while the reads are waiting")
+	}
+
+	c.do(put("busy", ""))
 	for _, conn := range conns {
 		require.ElementsMatch(c.t, want[:each], ids(c.readAll(conn)))
 	}
@@ -102,9 +111,7 @@ func manyConcurrentRequests(c *client) {
 
 // concurrentRequestHoldsUpNoOther sends a read that can't finish until the two writes sent after it have been applied.
 func concurrentRequestHoldsUpNoOther(c *client) {
-	if c.links == nil {
-		c.t.Skip(`this store's reads don't wait for their "min_index"`)
-	}
+	c.needsReplicas()
 	c.promise = `a "concurrent" request doesn't hold up the next, and a read waits for its "min_index"`
 
 	await(c.t, "a write begins while the concurrent read before it waits", func() bool {

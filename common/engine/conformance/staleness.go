@@ -32,6 +32,11 @@ func readYourWrites(c *client) {
 	ahead.MinIndex = c.index + 1e9
 	ahead.TimeoutMS = 100
 	c.expect(ahead, refusal(api.Stale))
+
+	if !c.StaleGets {
+		c.promise = `a linearizable read ignores "min_index"`
+		c.do(wire.Request{Op: api.Get, Key: "mine", MinIndex: ahead.MinIndex})
+	}
 }
 
 func listMayBeStale(c *client) {
@@ -52,9 +57,7 @@ func listMayBeStale(c *client) {
 // timeoutBoundsWait checks that nodes honor "timeout_ms". One prompt response is enough to pass, because a busy machine
 // may delay the others.
 func timeoutBoundsWait(c *client) {
-	if c.links == nil {
-		c.t.Skip(`this store's reads don't wait for their "min_index"`)
-	}
+	c.needsReplicas()
 	r := within(anHour, get("x"))
 	r.MinIndex = 1e9
 	r.TimeoutMS = 20
@@ -108,9 +111,7 @@ func followerNamesLeader(c *client) {
 }
 
 func isolatedFollowerIsStale(c *client) {
-	if c.links == nil {
-		c.t.Skip("this store doesn't support follower reads")
-	}
+	c.needsReplicas()
 	c.promise = `a follower answers a read if and only if it can satisfy "max_staleness_ms" and "min_index"`
 	follower := findNode(c.t, c.links, "follower")
 	c.do(put("isolated", "old"))
@@ -144,6 +145,25 @@ func isolatedFollowerIsStale(c *client) {
 	}
 }
 
+// slowFollowerBecomesFresh delays a follower's messages for longer than an election timeout. The leader's heartbeats
+// still arrive on time, so the delay doesn't cause an election.
+func slowFollowerBecomesFresh(c *client) {
+	c.needsReplicas()
+	follower := findNode(c.t, c.links, "follower")
+	for _, other := range c.links.Nodes() {
+		if other.ID != follower.ID {
+			command(c.t, c.links, "slow "+follower.ID+">"+other.ID+" 1500ms")
+		}
+	}
+	defer command(c.t, c.links, "heal")
+	slowed := time.Now()
+
+	c.eventually(`a follower's staleness doesn't keep growing just because its links are slow`, func() bool {
+		sinceSlowed := uint64(time.Since(slowed).Milliseconds())
+		return c.send(follower.Client, within(sinceSlowed, get("x"))).OK
+	})
+}
+
 // isolatedLeaderAnswersNoRead sends reads immediately after isolating the leader, while the node still believes that
 // it is the leader.
 func isolatedLeaderAnswersNoRead(c *client) {
@@ -168,7 +188,7 @@ func isolatedLeaderAnswersNoRead(c *client) {
 // awaitValue waits until a stale read of key from addr returns want.
 func (c *client) awaitValue(addr, key, want string) {
 	c.t.Helper()
-	await(c.t, "the follower has the value", func() bool {
+	await(c.t, "the node returns the value", func() bool {
 		value := c.send(addr, within(anHour, get(key))).Value
 		return value != nil && *value == want
 	})
