@@ -88,7 +88,7 @@ func TestSnapshot_OmitsWritesOfNextTurn(t *testing.T) {
 		"starts after the next turn (D§5.1.1)")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the new goroutine has to wait for the CPU
 
-	for range 5 { // an attempt proves nothing if the scheduler runs that goroutine early anyway, so make several
+	for i := range 5 { // an attempt proves nothing if the scheduler runs that goroutine early anyway, so make several
 		tryScript(t, must, fmt.Sprint("attempt ", i+1), func(s *script) {
 			index := s.commit
 			s.wantSnapshot()
