@@ -8,6 +8,10 @@
 // nextIndex however it likes, may or may not pipeline, and may create its messages in Step or in Ready. Required
 // actions, such as replying to a request, must be done by the time Ready has nothing more to do.
 //
+// The referee checks less if the members can change, as they can in stage 7. It then doesn't check that election timers
+// expire on time, that a leader sends heartbeats and steps down when nobody replies, or that a candidate asks every
+// voter and takes over once it has won. Those rules are left to the stage's unit tests.
+//
 // election.go checks terms, votes and timers; log.go checks entries and commits; messages.go checks outgoing messages;
 // replies.go checks how a leader reacts to replies; and reads.go checks linearizable reads (§8). rules.go lists the
 // rules that verdicts cite.
@@ -236,13 +240,15 @@ func (n *node) Ready() (core.Ready, bool) {
 	n.checkTimeout()
 	n.checkCall()
 
+	// Follow the caller's order: the Appends leave before the save, so they can't rely on it.
+	for i := range rd.Appends {
+		n.checkSent(&rd.Appends[i])
+	}
 	if rd.Save != nil && n.referee.demands.Saves {
 		n.checkSave(rd.Save)
 	}
-	for _, messages := range [][]core.Message{rd.Appends, rd.Messages} {
-		for i := range messages {
-			n.checkSent(&messages[i])
-		}
+	for i := range rd.Messages {
+		n.checkSent(&rd.Messages[i])
 	}
 	n.checkReady(rd, ok)
 

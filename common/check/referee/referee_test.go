@@ -236,6 +236,12 @@ func TestReferee_NamesWrongStepOfElection(t *testing.T) {
 		{follower, func(p *puppet) { p.get("n2", 2, asks(2, 1)); p.send(denied, "n2") }, "must accept the request"},
 		{follower, func(p *puppet) { p.get("n2", 2, asks(1, 1)); p.send(granted, "n2") }, "is less up-to-date"},
 		{follower, func(p *puppet) { p.get("n2", 2, asks(2, 1)); p.send(granted, "n2") }, "a restart would forget"},
+		{follower, func(p *puppet) {
+			p.get("n2", 2, asks(2, 1))
+			p.next.Appends = []core.Message{message("n1", "n2", 2, granted)} // sent before the save
+			p.next.Save = &core.Save{Term: 2, VotedFor: "n2"}
+			p.drain()
+		}, "votes for n2 in term 2, but has saved"},
 		{candidate, func(p *puppet) { p.get("n2", 3, asks(2, 1)); p.send(granted, "n2") }, "has already voted for n1"},
 		{candidate, func(p *puppet) { p.next.Save = &core.Save{Term: 3}; p.drain() }, "a vote must not change"},
 		{candidate, func(p *puppet) { p.win(); p.get("n2", 2, granted) }, "only 1 of 3 nodes [n1] have voted for it"},

@@ -153,6 +153,8 @@ func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 		{"joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", "y--yy", "only 1 of 3 nodes"},
 		{"joint: old members n1 n2 n3, new members n1 n2 n3 n4 n5", "yy-y-", ""},
 		{"n0 n1", "yyyyy", "only 1 of 2 nodes"},
+		{"n1 n2 n3", "-----", "only 0 of 3 nodes"},
+		{"n2", "-----", "only 0 of 1 nodes"},
 	} {
 		var logs []string
 		for _, have := range c.have {
@@ -174,6 +176,17 @@ func TestCommit_NeedsMajorityOfEachQuorum(t *testing.T) {
 		require.Contains(t, checker.violations[0].String(), "Durability: ")
 		require.Contains(t, checker.violations[0].Text, c.want)
 	}
+}
+
+func TestCommit_OnlyVoterSavesBeforeTellingOthers(t *testing.T) {
+	c := checkerOf("members n1, learners n2", "members n1, learners n2")
+
+	c.decides(c.nodes[0], 2)
+	require.Empty(t, c.violations)
+
+	c.sending(c.nodes[0], []core.Message{{To: "n2", RPC: core.RPC{Kind: core.AppendEntries, LeaderCommit: 2}}})
+	want := "n1 tells n2 that index 2 is committed, but has persisted only 1 entries"
+	require.Equal(t, []Violation{{Property: core.Durability, Text: want}}, c.violations)
 }
 
 func TestCommit_FollowerNeedsLeader(t *testing.T) {
