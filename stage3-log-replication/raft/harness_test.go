@@ -207,8 +207,9 @@ type node struct {
 	t       testing.TB
 	options raft.Options
 	disk    disk
-	applied []raft.Entry     // the entries applied since the last start
-	onReady func(raft.Ready) // if set, it's called with each Ready right after saving
+	applied []raft.Entry       // the entries applied since the last start
+	onReady func(raft.Ready)   // if set, it's called with each Ready right after saving
+	onSend  func(raft.Message) // if set, it's called with each message at the moment when it's sent
 }
 
 // newNode starts a node from disk d, as a member of a cluster of the given size.
@@ -273,9 +274,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 		if n.onReady != nil {
 			n.onReady(rd)
 		}
-		for _, m := range rd.Messages {
-			sent = append(sent, copyMessage(m))
-		}
+		sent = append(sent, n.send(rd.Messages)...)
 		n.applied = append(n.applied, rd.Committed...)
 	}
 
@@ -311,6 +310,17 @@ func (n *node) save(rd raft.Ready) {
 		kept := slices.DeleteFunc(slices.Clone(n.disk.log), isReplaced)
 		n.disk.log = append(kept, rd.Entries...)
 	}
+}
+
+// send passes each message to onSend, and returns copies for the receivers.
+func (n *node) send(messages []raft.Message) (sent []raft.Message) {
+	for _, m := range messages {
+		if n.onSend != nil {
+			n.onSend(m)
+		}
+		sent = append(sent, copyMessage(m))
+	}
+	return sent
 }
 
 // copyMessage copies a message, as a real network would, so that the sender and the receiver don't share it.

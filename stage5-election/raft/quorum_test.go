@@ -97,9 +97,12 @@ func TestCheckQuorum_IgnoresRepliesOfEarlierTerm(t *testing.T) {
 		Given("n1", "leader in term 4, gets only replies of term 3, for up to two ElectionTicks")
 	n := newInRole(t, raft.Leader, "", timed)
 
+	reply := appendReply("n2", 3, accepted)
 	for i := 0; i < latest && n.Status().Role == raft.Leader; i++ {
-		n.step(appendReply("n2", 3, accepted))
-		n.tick(1)
+		n.step(reply)
+		for _, a := range appendsTo("n2", n.tick(1)) {
+			reply.AppendEntriesReply.Round = a.Round // so that only its term shows that the reply is old
+		}
 	}
 	n.requireRole(must, raft.Follower, 4)
 }

@@ -242,22 +242,18 @@ func TestVote_SavedBeforeReply(t *testing.T) {
 		must := must.Given("voter", "n1 in term %d, hasn't voted", term).
 			Given("then", "n2 asks in term 3, with an equal log")
 		n := newFollower(t, term, "")
-		n.onReady = func(rd raft.Ready) {
-			for _, m := range rd.Messages {
-				if reply := m.RequestVoteReply; reply != nil && reply.Granted {
-					want := raft.HardState{Term: 3, VotedFor: "n2"}
-					rule.Equal(must, "when the vote is sent, the saved HardState", want, n.disk.hard)
-				}
+		n.onSend = func(m raft.Message) {
+			if reply := m.RequestVoteReply; reply != nil && reply.Granted {
+				want := raft.HardState{Term: 3, VotedFor: "n2"}
+				rule.Equal(must, "when the vote is sent, the saved HardState", want, n.disk.hard)
 			}
 		}
 		requireVote(must, n, requestVote("n2", 3, ""), grant)
 
 		must = must.Given("then", "n1 becomes a candidate")
-		n.onReady = func(rd raft.Ready) {
-			if len(rd.Messages) > 0 {
-				want := raft.HardState{Term: 4, VotedFor: "n1"}
-				rule.Equal(must, "when its requests are sent, the saved HardState", want, n.disk.hard)
-			}
+		n.onSend = func(raft.Message) {
+			want := raft.HardState{Term: 4, VotedFor: "n1"}
+			rule.Equal(must, "when its requests are sent, the saved HardState", want, n.disk.hard)
 		}
 		requireRequests(must, n.campaign(), 4)
 	}

@@ -281,9 +281,10 @@ type node struct {
 	t       testing.TB
 	options raft.Options
 	disk    disk
-	applied []raft.Entry      // the entries applied since the last start
-	onReady func(raft.Ready)  // if set, it's called with each Ready right after saving
-	rounds  map[string]uint64 // the round of the last message that handleReady sent to each node
+	applied []raft.Entry       // the entries applied since the last start
+	onReady func(raft.Ready)   // if set, it's called with each Ready right after saving
+	onSend  func(raft.Message) // if set, it's called with each message at the moment when it's sent
+	rounds  map[string]uint64  // the round of the last message that handleReady sent to each node
 }
 
 // newNode starts a node from disk d, as a member of a cluster of the given size.
@@ -359,14 +360,12 @@ func (n *node) handleReady() (sent []raft.Message) {
 		}
 		rd = next
 
+		sent = append(sent, n.send(rd.Appends)...)
 		n.save(rd)
 		if n.onReady != nil {
 			n.onReady(rd)
 		}
-		for _, m := range slices.Concat(rd.Appends, rd.Messages) {
-			sent = append(sent, copyMessage(m))
-			n.rounds[m.To] = m.Round()
-		}
+		sent = append(sent, n.send(rd.Messages)...)
 		n.applied = append(n.applied, rd.Committed...)
 	}
 
@@ -408,6 +407,18 @@ func (n *node) save(rd raft.Ready) {
 		kept := slices.DeleteFunc(slices.Clone(n.disk.log), isReplaced)
 		n.disk.log = append(kept, rd.Entries...)
 	}
+}
+
+// send passes each message to onSend, and returns copies for the receivers.
+func (n *node) send(messages []raft.Message) (sent []raft.Message) {
+	for _, m := range messages {
+		if n.onSend != nil {
+			n.onSend(m)
+		}
+		sent = append(sent, copyMessage(m))
+		n.rounds[m.To] = m.Round()
+	}
+	return sent
 }
 
 // copyMessage copies a message, as a real network would, so that the sender and the receiver don't share it.

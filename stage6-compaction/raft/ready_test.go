@@ -18,13 +18,13 @@ func TestReady_SavesNewerTerm(t *testing.T) {
 				Given("from n2", "%v", m)
 			want := raft.HardState{Term: 6}
 			n := newInRole(t, role, "")
-			n.onReady = func(rd raft.Ready) {
+			n.onReady = func(raft.Ready) {
 				if n.Status().Leader == "n2" && n.disk.hard.VotedFor == "n2" {
 					want.VotedFor = "n2" // a node that hasn't voted may record the term's leader as its vote
 				}
-				if len(rd.Messages) > 0 {
-					rule.Equal(must, "when the reply is sent, the saved HardState", want, n.disk.hard)
-				}
+			}
+			n.onSend = func(raft.Message) {
+				rule.Equal(must, "when the reply is sent, the saved HardState", want, n.disk.hard)
 			}
 
 			n.step(m) // a node that doesn't reply to m may save the term later
@@ -51,10 +51,8 @@ func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
 	} {
 		n := newFollower(t, 4, tt.log)
 		must := givenAppend(must, n, tt.m)
-		n.onReady = func(rd raft.Ready) {
-			if len(rd.Messages) > 0 {
-				requireEntries(must, "when the reply is sent, the saved log", logOf(tt.want), n.disk.log)
-			}
+		n.onSend = func(raft.Message) {
+			requireEntries(must, "when the reply is sent, the saved log", logOf(tt.want), n.disk.log)
 		}
 
 		requireAppend(must, n, tt.m, accepted)

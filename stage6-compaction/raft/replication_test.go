@@ -309,10 +309,11 @@ func TestReplicate_StartsAtEndOfLogInEachTerm(t *testing.T) {
 func TestReplicate_EntriesDoNotWaitForHeartbeat(t *testing.T) {
 	must := rule.New(t,
 		"a leader sends new entries immediately or when earlier ones are acknowledged, without waiting for a tick")
-	const texts = "a b c d e f g h i j" // with a small window, some of these would have to wait for replies
+	const texts = "a b c d e f g h i j" // these don't fit in the window, so some have to wait for replies
 	must = must.Given("MaxBatch", "holds one command").
+		Given("MaxInflight", "2").
 		Given("n1", "gets the commands %s, and then all messages arrive, but no tick passes", texts)
-	c, leader := newClusterWithLeader(t, 3, maxBatch(len(command("a"))))
+	c, leader := newClusterWithLeader(t, 3, maxBatch(len(command("a"))), maxInflight(2))
 
 	for text := range strings.FieldsSeq(texts) {
 		leader.propose(text)

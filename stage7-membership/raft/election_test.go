@@ -201,7 +201,10 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 				must := rule.New(t, tt.rule+" (§5.4.1)").
 					Given("voter", "%s", terms(n.Entries(0))).
 					Given("candidate", "%s", terms(logOf(tt.candidate)))
-				requireVote(must, n, requestVote("n3", 9, tt.candidate), tt.want)
+				requireVote(must, n, unforced(requestVote("n3", 9, tt.candidate)), tt.want)
+
+				forced := requestVote("n3", 9, tt.candidate)
+				requireVote(must.Given("request", "has Force set"), newInRole(t, role, tt.voter), forced, tt.want)
 
 				must = rule.New(must, "a voter adopts a candidate's newer term, "+
 					"but remains free to vote in that term if it rejects the candidate (§5.2)")
@@ -242,22 +245,18 @@ func TestVote_SavedBeforeReply(t *testing.T) {
 		must := must.Given("voter", "n1 in term %d, hasn't voted", term).
 			Given("then", "n2 asks in term 3, with an equal log")
 		n := newFollower(t, term, "")
-		n.onReady = func(rd raft.Ready) {
-			for _, m := range rd.Messages {
-				if reply := m.RequestVoteReply; reply != nil && reply.Granted {
-					want := raft.HardState{Term: 3, VotedFor: "n2"}
-					rule.Equal(must, "when the vote is sent, the saved HardState", want, n.disk.hard)
-				}
+		n.onSend = func(m raft.Message) {
+			if reply := m.RequestVoteReply; reply != nil && reply.Granted {
+				want := raft.HardState{Term: 3, VotedFor: "n2"}
+				rule.Equal(must, "when the vote is sent, the saved HardState", want, n.disk.hard)
 			}
 		}
 		requireVote(must, n, requestVote("n2", 3, ""), grant)
 
 		must = must.Given("then", "n1 becomes a candidate")
-		n.onReady = func(rd raft.Ready) {
-			if len(rd.Messages) > 0 {
-				want := raft.HardState{Term: 4, VotedFor: "n1"}
-				rule.Equal(must, "when its requests are sent, the saved HardState", want, n.disk.hard)
-			}
+		n.onSend = func(raft.Message) {
+			want := raft.HardState{Term: 4, VotedFor: "n1"}
+			rule.Equal(must, "when its requests are sent, the saved HardState", want, n.disk.hard)
 		}
 		requireRequests(must, n.campaign(), 4)
 	}
@@ -461,6 +460,7 @@ func TestElection_NoLeaderWithoutMajority(t *testing.T) {
 	for size := 2; size <= 7; size++ {
 		c := newCluster(t, emptyLogs(size), timed, randomized(1))
 		c.stop(c.ids[size/2:]...)
+		c.nodes["n1"].Campaign() // after a mere timeout, no node would get past the pre-vote
 
 		for range 500 { // run for about ten election timeouts
 			c.tick(1)

@@ -189,7 +189,12 @@ func TestLeader_SurvivesFollowerOnNarrowLink(t *testing.T) {
 
 		c.setFault(fault{bytesPerSecond: 400_000}, "n1>n3")
 		c.start("n3")
-		time.Sleep(5 * time.Second) // about three times as long as the transfer should take
+
+		// If n3 timed out, it would lose the pre-vote and no term would change, so watch its role too.
+		for range 5 * time.Second / tick { // about three times as long as the transfer should take
+			time.Sleep(tick)
+			rule.Equal(must, "n3's role", raft.Follower, c.status("n3").Role)
+		}
 
 		rule.Equal(must, "n1's term", term, c.status("n1").Term)
 		rule.Equal(must, "n3's last index", c.status("n1").LastIndex, c.status("n3").LastIndex)
