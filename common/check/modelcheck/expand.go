@@ -1,6 +1,9 @@
 package modelcheck
 
 // expand visits all successors of the given state.
+//
+// It tries every node, even if two of them differ only in their names. A core sends its messages in the order of those
+// names, and the oldest message is dropped first, so what can happen to one node can't always happen to the other.
 func (x *explorer) expand(from int32) {
 	s := x.states[from]
 	s.parent = from
@@ -21,9 +24,7 @@ func (x *explorer) expand(from int32) {
 	}
 
 	for place := range s.messages() {
-		if !x.redundant(&s, place) {
-			x.expandMessage(s, place)
-		}
+		x.expandMessage(s, place)
 	}
 }
 
@@ -90,11 +91,6 @@ func (x *explorer) mayStart(s *state, node int) bool {
 	if x.algorithm.ChangesMembers() && x.local(s, node).voters == 0 {
 		return false // the node doesn't know the membership yet
 	}
-	for earlier := range node {
-		if x.interchangeable(s, earlier, node) {
-			return false
-		}
-	}
 	return x.algorithm.Elects || x.failoverIsSafe(s, node)
 }
 
@@ -112,29 +108,6 @@ func (x *explorer) failoverIsSafe(s *state, node int) bool {
 		}
 	}
 	return notAhead > x.Nodes/2
-}
-
-// redundant reports whether the search can skip delivering a message, because delivering an older one is equivalent.
-func (x *explorer) redundant(s *state, place int) bool {
-	m := &x.inputs[s.inFlight[place]]
-	for _, number := range s.inFlight[:place] {
-		if number == s.inFlight[place] {
-			return true // an older copy of this message is also in flight
-		}
-
-		older := &x.inputs[number]
-		saysTheSame := older.shape == m.shape && older.message.From == m.message.From
-		if saysTheSame && x.interchangeable(s, older.to, m.to) {
-			return true
-		}
-	}
-	return false
-}
-
-// interchangeable reports whether two nodes differ only in their names, so that exploring one of them covers both
-// (symmetry reduction).
-func (x *explorer) interchangeable(s *state, a, b int) bool {
-	return x.alike && x.untouched(s, a) && x.untouched(s, b)
 }
 
 // untouched reports whether a node is still in its initial state.

@@ -39,7 +39,8 @@ func (s *state) remove(place int) {
 	s.inFlight[maxInFlight-1] = 0
 }
 
-// key returns a hash that identifies the state, ignoring the order of the messages in flight.
+// key returns a hash that identifies the state. The order of the messages in flight is part of it, because
+// although they can arrive in any order, it decides which one send drops next.
 func (s *state) key() uint64 {
 	h := mix(uint64(s.committed), uint64(s.changes))
 	for _, n := range s.nodes {
@@ -48,10 +49,8 @@ func (s *state) key() uint64 {
 	for _, n := range s.used {
 		h = mix(h, uint64(n))
 	}
-
-	messages := uint64(0)
 	for _, m := range s.inFlight {
-		messages += mix(7, uint64(m))
+		h = mix(h, uint64(m))
 	}
-	return mix(h, messages)
+	return h
 }
