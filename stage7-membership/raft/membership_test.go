@@ -118,8 +118,8 @@ func TestChange_Errors(t *testing.T) {
 		raft.ErrNotLeader: "only the leader can start a membership change (§6)",
 		raft.ErrNoVoters: "a membership change must leave at least one voter, " +
 			"or the cluster could never commit again",
-		raft.ErrNotReady: "a leader must commit an entry from its own term before it starts a membership change " +
-			"(D§4.1, erratum)",
+		raft.ErrNotReady: "a leader must commit an entry from its own term before it starts a membership change, " +
+			"because until then its commitIndex may lag (§8)",
 		raft.ErrChanging: "a membership change can't start until the last step of the previous change is " +
 			"committed (D§4.1)",
 		raft.ErrTransferring: "a leader appends nothing during a leadership transfer (D§3.10)",
@@ -177,7 +177,7 @@ func TestChange_LeaderTakesNextStep(t *testing.T) {
 }
 
 func TestChange_NewLeaderCommitsBeforeNextStep(t *testing.T) {
-	must := rule.New(t, "a new leader commits an entry of its own term before it continues a change (D§4.1, erratum)")
+	must := rule.New(t, "a new leader commits an entry of its own term before it continues a change")
 
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
