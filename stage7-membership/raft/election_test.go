@@ -454,6 +454,17 @@ func TestElection_LeaderStaysWhileAllIsWell(t *testing.T) {
 	}
 }
 
+func TestElection_NeedsMoreThanHalf(t *testing.T) {
+	must := rule.New(t, "if a cluster is split into equal halves, neither can win even a forced election (§5.2)")
+	c := newCluster(t, emptyLogs(4))
+
+	for _, half := range [][]string{{"n1", "n2"}, {"n3", "n4"}} {
+		c.drop = within(half...)
+		won := c.campaign(half[0])
+		rule.Equal(c.given(must), "whether "+half[0]+" has won", false, won)
+	}
+}
+
 func TestElection_NoLeaderWithoutMajority(t *testing.T) {
 	must := rule.New(t, "a group that contains at most half of the voters can't elect a leader (§5.2)")
 
