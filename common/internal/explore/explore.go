@@ -21,7 +21,7 @@ import (
 )
 
 // maxStates limits the size of a search, in case its bounds are too wide.
-const maxStates = 10_000_000
+const maxStates = 5_000_000
 
 // Options selects the searches to run.
 type Options struct {
