@@ -104,6 +104,8 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 		c.isolate("n1", "n2")
 		time.Sleep(2*electionTimeout + tick) // wait until the leader has stepped down
 
+		c.node("n1").Lead() // after a mere timeout, no node would get past the pre-vote
+
 		const watched = 50 // in heartbeat intervals; long enough for several election timeouts
 		for range watched {
 			time.Sleep(heartbeat)
