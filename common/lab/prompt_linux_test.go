@@ -213,7 +213,7 @@ const overLimit = 4200
 func TestPrompt_RefusesLineThatTerminalHasCut(t *testing.T) {
 	t.Parallel()
 	s := startAtTerminal(t, "NO_COLOR=1")
-	for _, letter := range []string{"a", "日"} {
+	for _, letter := range []string{"a", "日", "ж"} { // the terminal cuts the last of these in half
 		s.types("sleep 1h\r")
 		s.editing(false)
 
@@ -227,6 +227,8 @@ func TestPrompt_RefusesLineThatTerminalHasCut(t *testing.T) {
 
 	s.types("get x\r")
 	s.sees("\nabsent\n> ")
+	s.types("put x " + strings.Repeat("日", overLimit/len("日")) + "\r") // the editor itself has room for this line
+	s.sees("\nok\n> ")
 	s.types("exit\r")
 	s.ends(0)
 }

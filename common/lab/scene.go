@@ -145,7 +145,7 @@ func (c *console) pipe(ctx context.Context, in io.Reader, typed bool, out, errs 
 	anyFailed := false
 	err := play(ctx, in, func(line numberedLine) error {
 		answer, err := "", prompt.ErrTooLong
-		if !typed || len(line.text) <= prompt.MaxTyped {
+		if !typed || !prompt.MayBeCut(line.text) {
 			answer, err = c.run(ctx, line.text, out)
 		}
 		if errors.Is(err, errExit) {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // The line editor treats Ctrl-C as the end of input, so we send it clearKey (Ctrl-G) instead.
@@ -58,6 +59,7 @@ const maxGap = 50 * time.Millisecond
 type keyboard struct {
 	terminal   io.Reader
 	unfinished string // either a key such as Esc, or the first part of a sequence that was split between two reads
+	partial    string // the first bytes of a character that was split between two reads
 	translated bytes.Buffer
 }
 
@@ -69,7 +71,7 @@ func (k *keyboard) Read(b []byte) (int, error) {
 			return 0, err
 		}
 
-		typed := string(b[:n])
+		typed := k.wholeCharacters(k.partial + string(b[:n]))
 		wasWaiting := time.Since(began) < maxGap
 		if wasWaiting {
 			typed = k.unfinished + typed
@@ -78,6 +80,16 @@ func (k *keyboard) Read(b []byte) (int, error) {
 		k.translated.WriteString(translate(typed, wasWaiting))
 	}
 	return k.translated.Read(b)
+}
+
+// wholeCharacters keeps a partial character at the end of typed for the next read, and drops any other invalid bytes.
+// The editor would drop them too, but it would then wait for another key before it handled the rest of the line.
+func (k *keyboard) wholeCharacters(typed string) string {
+	k.partial = typed
+	for utf8.FullRuneInString(k.partial) {
+		k.partial = k.partial[1:]
+	}
+	return strings.ToValidUTF8(typed, "")
 }
 
 // translate replaces the special keys in typed. A terminal sends Alt-S as Esc and S together, but keys that were typed

@@ -68,6 +68,10 @@ func TestKeyboard_EditsLikeShell(t *testing.T) {
 	}
 }
 
+func TestKeyboard_HalfOfCharacterDoesNotDelayEnter(t *testing.T) {
+	assert.Equal(t, "x", edit(t, 0, "x"+"日"[:2]+"\r"))
+}
+
 func TestKeyboard_JoinsSplitSequence(t *testing.T) {
 	assert.Equal(t, "get _é", edit(t, time.Millisecond, "get \xc3", "\xa9\x1b", "[1", ";5", "D_\r"))
 }

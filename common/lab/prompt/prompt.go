@@ -11,16 +11,21 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"golang.org/x/term"
 )
 
-// MaxTyped is the length in bytes above which a typed line may have been silently cut short. The line editor keeps
-// 4,096 characters of a line. When the editor isn't reading, for example while a command runs, Linux's terminal keeps
-// only 4,095 bytes. The margin allows for bytes that are dropped afterwards, such as tabs or half of a character.
-const MaxTyped = 4064
+// MayBeCut reports whether a typed line may have been silently cut short. The line editor keeps 4,096 characters of a
+// line. When the editor isn't reading, for example while a command runs, Linux's terminal keeps only 4,095 bytes. The
+// margin allows for bytes that the editor then drops or adds, because of tabs or half of a character.
+func MayBeCut(line string) bool {
+	const limit, margin = 4096, 32
+	fillsTerminal := limit-margin < len(line) && len(line) < limit+margin
+	return fillsTerminal || utf8.RuneCountInString(line) >= limit
+}
 
-// ErrTooLong is the error for a typed line that is longer than MaxTyped.
+// ErrTooLong is the error for a typed line that may have been cut short.
 var ErrTooLong = errors.New("this line is too long for the prompt; put it in a file and run: lab -scene FILE")
 
 // A Shell interprets the lines typed at a Prompt.
@@ -135,7 +140,7 @@ func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
 		fmt.Println() // end the current line; p.print would redraw the prompt
 		return err
 	}
-	if len(line) > MaxTyped {
+	if MayBeCut(line) {
 		return p.print(p.style.Bad(ErrTooLong.Error()))
 	}
 
