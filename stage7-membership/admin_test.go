@@ -65,6 +65,20 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 	})
 }
 
+func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
+	rule.Is(t, "status names the members that aren't among its servers, even if the leader is one of them")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+		do(t, l, "add n4 => ok", "kill n4")
+		n := l.Nodes()
+
+		require.NotContains(t, do(t, l, "run status"), "weren't asked")
+		require.Contains(t, do(t, l, "run status -servers "+n[1].Client+","+n[2].Client),
+			"has 4 members. The following weren't asked, and may be down: n1 at "+n[0].Client+", n4 at "+n[3].Client+".")
+	})
+}
+
 func TestStatus_ComparesMembersDespiteFrozenServer(t *testing.T) {
 	rule.Is(t, "status compares the nodes with the leader's members even if a frozen server uses up all of its time")
 

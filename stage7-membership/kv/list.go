@@ -8,8 +8,8 @@ import (
 )
 
 // maxNames limits the total JSON size of the keys and prefixes in one response, in bytes. It leaves room in the line
-// for the response's other fields.
-const maxNames = api.MaxLine - 1<<10
+// for the response's other fields, including the longest possible member list.
+const maxNames = api.MaxLine - 64<<10
 
 // list returns the matching keys in byte order, stopping at the request's limit or when the response line is full. Keys
 // that contain the delimiter after the prefix are grouped: their common part, up to and including the delimiter, is

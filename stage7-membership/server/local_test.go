@@ -106,7 +106,7 @@ func TestLog_FitsOneLine(t *testing.T) {
 		client.send(`{"id":1,"op":"log","limit":1000}`)
 		line := client.line()
 
-		const slack = 4 << 10 // room for one more entry and the rest of the response
+		const slack = 68 << 10 // room for one more entry, a member list and the rest of the response
 		require.Less(t, len(line), api.MaxLine, "the response's length")
 		require.Greater(t, len(line), api.MaxLine-slack, "as many entries as fit")
 

@@ -73,8 +73,8 @@ func TestResponse_TerminalNeedsNoNoteOnNewlines(t *testing.T) {
 // Replacing n3 again would evict the healthy node that has taken the retired one's place.
 func TestStatus_GivesNoAdviceAboutRetiredNode(t *testing.T) {
 	statuses := map[string]string{
-		"new:1": `{"status":{"node":"n3","id":"n3#new","role":"leader","cluster":"c"}}`,
-		"old:1": `{"status":{"node":"n3","id":"n3#old","role":"follower","cluster":"c"}}`,
+		"new:1": `{"status":{"node":"n3","id":"n3#new","role":"leader","leader":"n3","cluster":"c"}}`,
+		"old:1": `{"status":{"node":"n3","id":"n3#old","role":"follower","leader":"n3","cluster":"c"}}`,
 	}
 	send := func(_ context.Context, servers []string, request []byte) ([]byte, error) {
 		if strings.Contains(string(request), `"members"`) {
@@ -83,9 +83,9 @@ func TestStatus_GivesNoAdviceAboutRetiredNode(t *testing.T) {
 		return []byte(statuses[servers[0]]), nil
 	}
 
-	const table = "server  node  role        cluster\n" +
-		"old:1   n3    non-member  c\n" +
-		"new:1   n3    leader      c\n"
+	const table = "server  node  role        leader  cluster\n" +
+		"old:1   n3    non-member  n3      c\n" +
+		"new:1   n3    leader      n3      c\n"
 	const note = "The n3 at old:1 isn't the member n3, which has a different ID and is listed at new:1.\n"
 	assert.Equal(t, result{table, note, Done}, runWith(send, "status", "-servers=old:1,new:1"))
 }

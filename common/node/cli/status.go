@@ -54,6 +54,7 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 
 	notes := leaderNotes(statuses...)
 	notes = append(notes, markNonMembers(addrs, statuses, lists)...)
+	notes = append(notes, c.unaskedNotes(statuses, lists)...)
 	notes = append(notes, clusterNotes(statuses, len(c.Servers))...)
 	if !c.JSON && len(lines) > 0 {
 		lines = statusTable(addrs, statuses)
@@ -62,9 +63,7 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 		return err
 	}
 
-	for _, note := range notes {
-		c.Notef("%s", note)
-	}
+	c.note(notes)
 	for i, err := range errs {
 		if err != nil {
 			c.Notef("%s did not report its status: %v", c.Servers[i], err)
@@ -88,10 +87,10 @@ func readStatus(line []byte) Fields {
 	return r.Status
 }
 
-// leadersMembers returns the member list of the server with the given status. It returns nil unless that server is a
-// leader and can confirm its list within a fifth of the command's timeout, or a second if that's longer.
+// leadersMembers returns the member list of the leader that the server with the given status follows, or is. It returns
+// nil unless the leader confirms its list within a fifth of the command's timeout, or a second if that's longer.
 func (c *Client) leadersMembers(ctx context.Context, send Send, addr string, status Fields) []Fields {
-	if status.text("role") != "leader" || status["id"] == nil {
+	if status.text("leader") == "" || status["id"] == nil {
 		return nil
 	}
 
@@ -139,6 +138,25 @@ func markNonMembers(addrs []string, statuses []Fields, lists map[string][]Fields
 
 		if member != nil || awaitsCluster(s) {
 			s["role"] = []byte(`"non-member"`)
+		}
+	}
+	return notes
+}
+
+// unaskedNotes returns a note for each cluster that has members other than the servers that were asked. Without it, the
+// table would look complete, even if those members were dead.
+func (c *Client) unaskedNotes(statuses []Fields, lists map[string][]Fields) (notes []string) {
+	for _, cluster := range slices.Sorted(maps.Keys(lists)) {
+		var unasked []string
+		for _, m := range lists[cluster] {
+			responded := findMember(statuses, m.text("id")) != nil // perhaps at another address
+			if !responded && !slices.Contains(c.Servers, m.text("client")) {
+				unasked = append(unasked, members.Name(m.text("id"))+" at "+m.text("client"))
+			}
+		}
+		if unasked != nil {
+			notes = append(notes, fmt.Sprintf("Cluster %s has %d members. The following weren't asked, and may be down: %s.",
+				cluster, len(lists[cluster]), strings.Join(unasked, ", ")))
 		}
 	}
 	return notes
