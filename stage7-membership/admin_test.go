@@ -66,16 +66,16 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 }
 
 func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
-	rule.Is(t, "status names the members that aren't among its servers, even if the leader is one of them")
+	rule.Is(t, "status names the members that it didn't ask, even if it didn't ask the leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
 		do(t, l, "add n4 => ok", "kill n4")
 		n := l.Nodes()
 
-		require.NotContains(t, do(t, l, "run status"), "weren't asked")
+		require.NotContains(t, do(t, l, "run status"), "aren't in the table")
 		require.Contains(t, do(t, l, "run status -servers "+n[1].Client+","+n[2].Client),
-			"has 4 members. The following weren't asked, and may be down: n1 at "+n[0].Client+", n4 at "+n[3].Client+".")
+			"4 members. The following aren't in the table, and may be down: n1 at "+n[0].Client+", n4 at "+n[3].Client)
 	})
 }
 

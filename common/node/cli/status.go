@@ -22,12 +22,25 @@ func (c *Client) statusOfAll(ctx context.Context, send Send, request []byte) err
 	responses := make([][]byte, len(c.Servers))
 	errs := make([]error, len(c.Servers))
 	confirmed := make([][]Fields, len(c.Servers))
+
+	// A follower redirects to the leader's own address, which may be unreachable from here. Once any server has
+	// supplied a member list, stop waiting for the followers.
+	untilListed, listed := context.WithCancel(ctx)
+	defer listed()
+
 	var asking sync.WaitGroup
 	for i, addr := range c.Servers {
 		asking.Go(func() {
 			responses[i], errs[i] = send(ctx, []string{addr}, request)
 			// Don't wait for the other servers first, because a frozen one would use up all the time.
-			confirmed[i] = c.leadersMembers(ctx, send, addr, readStatus(responses[i]))
+			status, limit := readStatus(responses[i]), untilListed
+			if status.text("role") == "leader" {
+				limit = ctx
+			}
+			confirmed[i] = c.leadersMembers(limit, send, addr, status)
+			if confirmed[i] != nil {
+				listed()
+			}
 		})
 	}
 	asking.Wait()
@@ -87,8 +100,9 @@ func readStatus(line []byte) Fields {
 	return r.Status
 }
 
-// leadersMembers returns the member list of the leader that the server with the given status follows, or is. It returns
-// nil unless the leader confirms its list within a fifth of the command's timeout, or a second if that's longer.
+// leadersMembers returns the leader's member list. The server with the given status may be the leader itself or one of
+// its followers. The result is nil unless the leader confirms its list within a fifth of the command's timeout, or a
+// second if that's longer.
 func (c *Client) leadersMembers(ctx context.Context, send Send, addr string, status Fields) []Fields {
 	if status.text("leader") == "" || status["id"] == nil {
 		return nil
@@ -155,8 +169,8 @@ func (c *Client) unaskedNotes(statuses []Fields, lists map[string][]Fields) (not
 			}
 		}
 		if unasked != nil {
-			notes = append(notes, fmt.Sprintf("Cluster %s has %d members. The following weren't asked, and may be down: %s.",
-				cluster, len(lists[cluster]), strings.Join(unasked, ", ")))
+			const format = "Cluster %s has %d members. The following aren't in the table, and may be down: %s."
+			notes = append(notes, fmt.Sprintf(format, cluster, len(lists[cluster]), strings.Join(unasked, ", ")))
 		}
 	}
 	return notes

@@ -46,3 +46,24 @@ func TestStatus_NotesThatNoServerKnowsLeader(t *testing.T) {
 		assert.Equal(t, tc.code, got.code, tc.servers)
 	}
 }
+
+// Behind a tunnel, a follower redirects the request for the members to an address that never responds.
+func TestStatus_StopsAskingFollowersOnceLeaderHasListedMembers(t *testing.T) {
+	var ended error
+	send := func(ctx context.Context, servers []string, request []byte) ([]byte, error) {
+		role, _, _ := strings.Cut(servers[0], ":")
+		switch {
+		case !strings.Contains(string(request), `"members"`):
+			return []byte(`{"status":{"id":"` + role + `","role":"` + role + `","leader":"n1"}}`), nil
+		case role == "leader":
+			return []byte(`{"members":[{"id":"leader"},{"id":"follower"}]}`), nil
+		}
+		<-ctx.Done()
+		ended = ctx.Err()
+		return nil, ended
+	}
+
+	runWith(send, "status", "-servers", "follower:1,leader:1", "-timeout", "1m")
+
+	assert.ErrorIs(t, ended, context.Canceled)
+}
