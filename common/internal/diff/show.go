@@ -125,17 +125,19 @@ func (s *StageDiff) keepPart(number string) error {
 
 	for i := range s.Parts {
 		if i+1 != n {
-			s.Parts[i].Files = nil
+			s.Parts[i].Passages = nil
 		}
 	}
 	return nil
 }
 
-// keepFile drops the changes outside of o.File.
+// keepFile drops the changes outside of o.File. It also drops the notes, which refer to one another and to the code
+// that is no longer shown.
 func (s *StageDiff) keepFile(o Options) error {
 	changed := s.paths()
 	for i, part := range s.Parts {
-		s.Parts[i].Files = slices.DeleteFunc(part.Files, func(f File) bool { return !o.selects(f.Path) })
+		files := slices.DeleteFunc(part.files(), func(f File) bool { return !o.selects(f.Path) })
+		s.Parts[i].Passages = []Passage{{Files: files}}
 	}
 
 	if len(s.paths()) == 0 {
@@ -148,9 +150,7 @@ func (s *StageDiff) keepFile(o Options) error {
 func (s *StageDiff) paths() []string {
 	var paths []string
 	for _, part := range s.Parts {
-		for _, file := range part.Files {
-			paths = append(paths, file.Path)
-		}
+		paths = append(paths, part.paths()...)
 	}
 
 	slices.Sort(paths)

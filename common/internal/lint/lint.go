@@ -32,7 +32,8 @@ func Run(ctx context.Context, w stages.Workbook, out io.Writer, update bool) err
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
 	checks := []check{
 		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems, rulesPageProblems,
-		corners.Problems, exerciseProblems, nameProblems, pageNameProblems, projectNameProblems, book.Problems,
+		corners.Problems, exerciseProblems, nameProblems, noteNameProblems, pageNameProblems, projectNameProblems,
+		book.Problems,
 	}
 
 	// The checks only read files, so they can run concurrently, unless some of them are updating what others read.

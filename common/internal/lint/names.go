@@ -40,6 +40,40 @@ func nameProblems(w stages.Workbook) ([]string, error) {
 	return problems, nil
 }
 
+// plainName matches a lowercase word in backticks. It skips single letters, which name keys in the examples.
+var plainName = regexp.MustCompile("`([a-z]{2,})`")
+
+// noteNameProblems is like nameProblems, but for the notes in the diffs' outlines. Because the notes describe the
+// code, it also checks their drawings and any plain words in backticks. Such a word may also be a keyword, or a whole
+// string in the code, as "stale" is.
+func noteNameProblems(w stages.Workbook) ([]string, error) {
+	var problems []string
+	for _, s := range w.Stages[1:] {
+		files, err := stages.ReadTree(s.Dir)
+		if err != nil {
+			return problems, err
+		}
+		known := vocabulary{}
+		for name, src := range files {
+			if stages.IsCode(name) {
+				known.addTokens(src, func(kind token.Token) bool { return kind.IsLiteral() || kind.IsKeyword() })
+			}
+		}
+
+		text, _ := stages.ReadFile(filepath.Join(w.Root, s.Outline())) // diff.Problems reports the error
+		inDrawing := false
+		for i, line := range strings.Split(string(text), "\n") {
+			inDrawing = inDrawing != strings.HasPrefix(line, "```")
+			if !inDrawing {
+				line = strings.Join(codeSpan.FindAllString(line, -1), " ")
+			}
+			line = plainName.ReplaceAllString(line, "$1()") // a form that codeName recognizes
+			problems = append(problems, known.lacks(fmt.Sprintf("%s:%d", s.Outline(), i+1), line)...)
+		}
+	}
+	return problems, nil
+}
+
 // pageNameProblems is like nameProblems, but for the pages that aren't chapters. They may mention any code, except that
 // the rules page and the glossary only describe the stages. Otherwise the project's solution or the referee, which use
 // many of the same names, would hide a rename.
@@ -112,18 +146,22 @@ func identifiers(dir string) (vocabulary, error) {
 
 	known := vocabulary{}
 	for name, src := range files {
-		if !strings.HasSuffix(name, ".go") {
-			continue
-		}
-		var s scanner.Scanner
-		s.Init(token.NewFileSet().AddFile(name, -1, len(src)), src, nil, 0)
-		for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
-			if kind == token.IDENT {
-				known[text] = true
-			}
+		if strings.HasSuffix(name, ".go") {
+			known.addTokens(src, func(kind token.Token) bool { return kind == token.IDENT })
 		}
 	}
 	return known, err
+}
+
+// addTokens adds the wanted kinds of token in src, without any quotes.
+func (v vocabulary) addTokens(src []byte, wanted func(token.Token) bool) {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(src)), src, nil, 0)
+	for _, kind, text := s.Scan(); kind != token.EOF; _, kind, text = s.Scan() {
+		if wanted(kind) {
+			v[strings.Trim(text, `"`)] = true
+		}
+	}
 }
 
 // addWords adds every word in src that isn't in a line comment.
@@ -140,7 +178,7 @@ func (v vocabulary) addWords(src []byte) {
 // codeName matches words that are clearly Go identifiers, and captures the identifier in exactly one of its groups. It
 // skips plain words such as "progress", which could just as well be English or a lab command.
 var codeName = regexp.MustCompile(strings.Join([]string{
-	`[\w/-]+\.(?:go|json|log|md|py|scene|tla|trace|txt)(?:[^.\w]|\.\s|\.?$)`, // a file name, which is skipped
+	`[\w/-]+\.(?:go|json|log|md|py|scene|taken|tla|trace|txt)(?:[^.\w]|\.\s|\.?$)`, // a file name, which is skipped
 	`\b\.([a-zA-Z]\w*)`,          // r.votes
 	`\b([a-zA-Z]*[a-z][A-Z]\w*)`, // sentIndex
 	`\b([a-zA-Z]\w*)\(`,          // because(…)
