@@ -9,6 +9,7 @@ import (
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
@@ -85,6 +86,29 @@ func TestBook_ReadsWithoutJavaScript(t *testing.T) {
 	require.NotContains(t, p.text(), "Naive replication")
 	p.click(".book-contents summary")
 	require.Contains(t, p.text(), "Naive replication")
+}
+
+func TestBook_FollowsFontSizeSetting(t *testing.T) {
+	const chapter3 = "stage3-log-replication/index.html"
+	const sizes = `Object.fromEntries(['.book-text > p', '.book-text > h2', '.book-code pre', '.book-run samp',
+		'.book-table td', '.book-figure figcaption', '.book-guess li button', '.book-entry', '.book-sections a']
+		.map(selector => [selector, parseFloat(getComputedStyle(document.querySelector(selector)).fontSize)]))`
+	host := serveSite(t)
+
+	for _, s := range []screen{laptop, phone} {
+		p := open(t, host+chapter3)
+		p.resize(s)
+		usual := eval[map[string]float64](p, sizes)
+
+		setting := cdppage.SetFontSizesParams{FontSizes: &cdppage.FontSizes{Standard: 24}}
+		_, err := chromedp.Call(p.ctx, cdppage.SetFontSizes, setting)
+		require.NoError(t, err)
+		p.visit(host, chapter3) // this also checks that the larger text doesn't make the page scroll sideways
+
+		for selector, size := range eval[map[string]float64](p, sizes) {
+			assert.InDelta(t, 1.5*usual[selector], size, 0.01, "%s %v", selector, s)
+		}
+	}
 }
 
 func TestGuess_HidesItsResultUntilChosen(t *testing.T) {
