@@ -21,7 +21,8 @@ func Try(t *testing.T, name string, test func(t *testing.T)) {
 
 	defer func() {
 		if t.Failed() {
-			fmt.Fprintf(t.Output(), "The combination: %s\nTo run it alone, add: -run '%s/^%[1]s$'\n", name, t.Name())
+			fmt.Fprintf(t.Output(), "The combination: %s\nTo run it alone, use go test with: -run '%s/^%[1]s$'\n",
+				name, t.Name())
 			t.FailNow()
 		}
 	}()

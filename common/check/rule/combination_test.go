@@ -35,7 +35,7 @@ func TestTry_NamesFailureThatCanBeRunAlone(t *testing.T) {
 	out := run(t.Name(), "<a, then b>", "<a>")
 	require.NotContains(t, out, "a,_then_b", "a combination must not be a subtest")
 	require.Contains(t, out, "The combination: a\n")
-	require.Contains(t, out, "-run '"+t.Name()+"/^a$'")
+	require.Contains(t, out, "use go test with: -run '"+t.Name()+"/^a$'")
 
 	run(t.Name()+"/^a$", "<a>")
 	run(t.Name()+"/", "<a, then b>", "<a>", "<b, then a>")
