@@ -548,7 +548,8 @@ func TestClient_ReconnectsAfterRestart(t *testing.T) {
 }
 
 func TestClient_ReportsWhyServerClosed(t *testing.T) {
-	rule.Is(t, "if the server gives a reason for closing the connection, the caller's error includes it")
+	rule.Is(t, "if the server gives a reason for closing the connection, the caller's error includes it, but the "+
+		"outcome of a request that was sent is still unknown")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
@@ -557,7 +558,9 @@ func TestClient_ReportsWhyServerClosed(t *testing.T) {
 
 		s.reply(`{"id":0,"ok":false,"error":{"code":"unavailable","message":"n1 has too many clients"}}`)
 
-		require.ErrorContains(t, (<-call).err, ": unavailable: n1 has too many clients")
+		err := (<-call).err
+		requireError(t, api.Timeout, err)
+		require.ErrorContains(t, err, ": unavailable: n1 has too many clients")
 	})
 }
 

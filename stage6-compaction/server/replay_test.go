@@ -169,6 +169,8 @@ func TestReplay_SnapshotMatchesItsIndex(t *testing.T) {
 
 		c.restart("n1")
 		rule.Equal(must, "x in the snapshot", c.valueAt(s.SnapshotIndex), c.value("n1", "x"))
+		rule.Equal(rule.New(t, "compaction keeps every entry after the snapshot, even if it's committed (§7)"),
+			"n1's last index after a restart", s.LastIndex, c.status("n1").LastIndex)
 
 		c.lead("n1")
 		c.requireValue("x", strings.Repeat("a", replayBatches), "n1")
