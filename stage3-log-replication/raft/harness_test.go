@@ -168,6 +168,17 @@ func appendsTo(id string, messages []raft.Message) (appends []*raft.AppendEntrie
 	return appends
 }
 
+// newerTermMessages lists every kind of message in term 6, and the leader that n1 knows after receiving it.
+var newerTermMessages = []struct {
+	name   string
+	m      raft.Message
+	leader string
+}{
+	{"append", heartbeat("n3", 6), "n3"},
+	{"success", appendReply("n3", 6, accepted), raft.None},
+	{"rejection", appendReply("n3", 6, rejected), raft.None},
+}
+
 // describe formats messages for a failure report.
 func describe(messages []raft.Message) string {
 	if len(messages) == 0 {

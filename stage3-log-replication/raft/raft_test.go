@@ -77,20 +77,12 @@ func TestOptions_ZeroMeansDefault(t *testing.T) {
 func TestStep_HigherTermMakesFollower(t *testing.T) {
 	must := rule.New(t, "a request or reply from a newer term makes any node a follower in that term (§5.1)")
 
-	for _, tt := range []struct {
-		name   string
-		m      raft.Message
-		leader string
-	}{
-		{"append", heartbeat("n3", 6), "n3"},
-		{"success", appendReply("n3", 6, accepted), raft.None},
-		{"rejection", appendReply("n3", 6, rejected), raft.None},
-	} {
+	for _, tt := range newerTermMessages {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, role := range roles {
 				must := must.In(t).
 					Given("n1", "%v in term 4", role).
-					Given("from n3", "%v", tt.m)
+					Given("message", "%v", tt.m)
 				n := newInRole(t, role, "")
 
 				n.step(tt.m)

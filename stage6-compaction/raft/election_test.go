@@ -393,18 +393,9 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 		"(§5.1)")
 
 	for _, role := range roles {
-		for _, tt := range []struct {
-			m      raft.Message
-			leader string
-		}{
-			{heartbeat("n2", 6), "n2"},
-			{appendReply("n2", 6, accepted), raft.None},
-			{appendReply("n2", 6, rejected), raft.None},
-			{voteReply("n2", 6, grant), raft.None},
-			{voteReply("n2", 6, reject), raft.None},
-		} {
+		for _, tt := range newerTermMessages {
 			must := must.Given("n1", "%v in term 4", role).
-				Given("from n2", "%v", tt.m)
+				Given("message", "%v", tt.m)
 			n := newInRole(t, role, "")
 
 			n.step(tt.m)

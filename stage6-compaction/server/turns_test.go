@@ -25,8 +25,12 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 
 	for _, situation := range situations {
 		inputs := slices.Concat(messages, situation.replies)
-		for _, first := range inputs {
-			for _, second := range append(inputs, nothing) {
+		for i, first := range slices.Concat(inputs, minorInputs) {
+			seconds := inputs
+			if isMinor := i >= len(inputs); isMinor {
+				seconds = situation.replies
+			}
+			for _, second := range append(seconds, nothing) {
 				name := fmt.Sprintf("%s receives %s, then %s", situation.name, first.name, second.name)
 				tryScript(t, must, name, func(s *script) {
 					situation.play(s)
@@ -186,6 +190,19 @@ var messages = []input{
 	{"a snapshot of entries that it already has", func(s *script) { s.follow(); s.sendSnapshot(s.last() - 1) }},
 }
 
+// minorInputs lists inputs that leave n1's log alone. Pairing them with every message would take too long, so they are
+// followed only by the replies that n1 is waiting for.
+var minorInputs = []input{
+	inNewTerm("a rejection", raft.Message{AppendEntriesReply: &raft.AppendEntriesReply{}}),
+	inNewTerm("a refused vote", raft.Message{RequestVoteReply: &raft.RequestVoteReply{}}),
+	inNewTerm("a snapshot reply", raft.Message{InstallSnapshotReply: &raft.InstallSnapshotReply{}}),
+}
+
+// inNewTerm returns an input that delivers m from a newer term, which n1 must adopt.
+func inNewTerm(name string, m raft.Message) input {
+	return input{name + " in a new term", func(s *script) { s.newTerm(); s.from("n2", m) }}
+}
+
 // leaders lists the states in which a request may find a leader.
 var leaders = []input{
 	{"a new leader", (*script).takeOver},
@@ -210,10 +227,7 @@ var endings = []input{
 		s.disks["n1"].SetFault(memdisk.Nth(1, syscall.EIO, memdisk.Sync))
 		s.propose() // in case n1 has nothing else to save
 	}},
-	{"it learns of a newer term", func(s *script) {
-		s.newTerm()
-		s.from("n2", raft.Message{AppendEntriesReply: &raft.AppendEntriesReply{}})
-	}},
+	inNewTerm("it receives a rejection", raft.Message{AppendEntriesReply: &raft.AppendEntriesReply{}}),
 	{"a new leader commits its log", (*script).sendCommitted},
 	{"a new leader replaces its uncommitted entries", func(s *script) {
 		s.replaceAfter(s.commit)

@@ -396,18 +396,12 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 		"whatever its role (§5.1)")
 
 	for _, role := range roles {
-		for _, tt := range []struct {
-			m      raft.Message
-			leader string
-		}{
-			{heartbeat("n2", 6), "n2"},
-			{appendReply("n2", 6, accepted), raft.None},
-			{appendReply("n2", 6, rejected), raft.None},
-			{voteReply("n2", 6, grant), raft.None},
-			{voteReply("n2", 6, reject), raft.None},
-		} {
+		for _, tt := range newerTermMessages {
+			if role == raft.Leader && tt.name == "pre-vote request" {
+				continue // the request would disrupt a live leader
+			}
 			must := must.Given("n1", "%v in term 4", role).
-				Given("from n2", "%v", tt.m)
+				Given("message", "%v", tt.m)
 			n := newInRole(t, role, "")
 
 			n.step(tt.m)

@@ -71,20 +71,15 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 	must := rule.New(t, "a request or reply from a newer term makes any node a follower in that term, "+
 		"unless it's a vote request that would disrupt a live leader (§5.1, D§4.2.3)")
 
-	for _, tt := range []struct {
-		name   string
-		m      raft.Message
-		leader string
-	}{
-		{"append", heartbeat("n3", 6), "n3"},
-		{"success", appendReply("n3", 6, accepted), raft.None},
-		{"rejection", appendReply("n3", 6, rejected), raft.None},
-	} {
+	for _, tt := range newerTermMessages {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, role := range roles {
+				if role == raft.Leader && tt.name == "pre-vote request" {
+					continue // the request would disrupt a live leader
+				}
 				must := must.In(t).
 					Given("n1", "%v in term 4", role).
-					Given("from n3", "%v", tt.m)
+					Given("message", "%v", tt.m)
 				n := newInRole(t, role, "")
 
 				n.step(tt.m)

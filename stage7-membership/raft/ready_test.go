@@ -13,23 +13,23 @@ func TestReady_SavesNewerTerm(t *testing.T) {
 	must := rule.New(t, "a node saves a newer term before it replies (Figure 2, state)")
 
 	for _, role := range roles {
-		for _, m := range []raft.Message{heartbeat("n2", 6), appendReply("n2", 6, rejected)} {
+		for _, tt := range newerTermMessages {
 			must := must.Given("n1", "%v in term 4", role).
-				Given("from n2", "%v", m)
+				Given("message", "%v", tt.m)
 			want := raft.HardState{Term: 6}
-			n := newInRole(t, role, "")
+			n := newInRole(t, role, "1") // its log is ahead of the candidate's, so it refuses the vote request
 			n.onReady = func(raft.Ready) {
-				if n.Status().Leader == "n2" && n.disk.hard.VotedFor == "n2" {
-					want.VotedFor = "n2" // a node that hasn't voted may record the term's leader as its vote
+				if n.Status().Leader == "n3" && n.disk.hard.VotedFor == "n3" {
+					want.VotedFor = "n3" // a node that hasn't voted may record the term's leader as its vote
 				}
 			}
 			n.onSend = func(raft.Message) {
 				rule.Equal(must, "when the reply is sent, the saved HardState", want, n.disk.hard)
 			}
 
-			n.step(m) // a node that doesn't reply to m may save the term later
+			n.step(tt.m) // a node that doesn't reply to this message may save the term later
 			must = must.Given("then", "it gets a heartbeat of term 6")
-			n.step(heartbeat("n2", 6))
+			n.step(heartbeat("n3", 6))
 			rule.Equal(must, "the saved HardState", want, n.disk.hard)
 		}
 	}
