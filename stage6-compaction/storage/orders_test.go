@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -142,6 +143,34 @@ func TestCompaction_KeepsSaveAtAnyMoment(t *testing.T) {
 	}
 }
 
+func TestCompaction_KeepsSaveInProgress(t *testing.T) {
+	rule.Is(t, "a save survives a compaction whose Write runs between any two of that save's disk operations")
+
+	for _, kind := range kindsOfSave {
+		rule.Try(t, kind.name, func(t *testing.T) {
+			for nth, operations := 1, 1; nth <= operations; nth++ { // until the save has no operation left
+				m := newModel(t)
+				operations = 0
+
+				m.compact(func(now string) {
+					if now == "before Write" {
+						m.disk.Fault = func(memdisk.Op, string) error {
+							if operations++; operations == nth {
+								m.write()
+							}
+							return nil
+						}
+						m.save(kind)
+					}
+				})
+
+				require.Greater(t, operations, 2, "this test needs to interrupt the save")
+				m.restart()
+			}
+		})
+	}
+}
+
 // A kindOfSave makes one call to the model's WAL, and returns that call's error.
 type kindOfSave struct {
 	name string
@@ -178,7 +207,8 @@ type model struct {
 	w    *WAL
 
 	want      contents
-	committed raft.Index // no save may replace the entries up to here
+	committed raft.Index   // no save may replace the entries up to here
+	write     func() error // calls the current compaction's Write, unless that has already been called
 }
 
 // newModel returns a model whose log has four entries from term 1, of which the first is committed.
@@ -227,6 +257,7 @@ func (m *model) compact(at func(moment string)) {
 	at("before BeginCompaction")
 	snapshot := snapshotOf(m.want.entries[:m.committed])
 	c := m.w.BeginCompaction(m.want.entries[m.committed:])
+	m.write = sync.OnceValue(func() error { return c.Write(snapshot) })
 
 	at("before Write")
 	operations := 0
@@ -237,7 +268,7 @@ func (m *model) compact(at func(moment string)) {
 		}
 		return nil
 	}
-	err := c.Write(snapshot)
+	err := m.write()
 	m.disk.Fault = nil
 
 	at("before Switch")
