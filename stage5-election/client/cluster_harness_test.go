@@ -285,6 +285,15 @@ func (m *replica) leader(r api.Request) *api.Response {
 	return new(m.store.Apply(m.index, r))
 }
 
+// answerLate executes a request immediately, but answers only later. A write gets a timeout, so the client retries it.
+func (m *replica) answerLate(r api.Request) *api.Response {
+	defer time.Sleep(maxHedgeDelay / 2)
+	if resp := m.leader(r); r.Kind() != api.Write {
+		return resp
+	}
+	return failWith(api.Timeout)(r)
+}
+
 // loseResponse executes a request but drops the response.
 func (m *replica) loseResponse(r api.Request) *api.Response {
 	m.leader(r)

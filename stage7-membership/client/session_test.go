@@ -504,6 +504,55 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 	}
 }
 
+// The model is a second store that executes each request exactly once, and so provides the correct results.
+func TestSession_OverlappingCallsAreIndependent(t *testing.T) {
+	must := rule.New(t, "two identical calls that overlap each take effect once and get their own result, even if "+
+		"another client writes between them, one of them gives up, or their session is replaced (§8)")
+	write, remove := api.Request{Op: api.Append, Key: "k", Value: new("a")}, api.Request{Op: api.Delete, Key: "k"}
+
+	for _, r := range []api.Request{write, remove, {Op: api.Put, Key: "k", Value: new("b")}, {Op: api.List},
+		{Op: api.Get, Key: "k"}, {Op: api.Get, Key: "k", MaxStalenessMS: new(uint64(1))}} {
+		for _, event := range []string{"both wait", "call 1 gives up", "call 2 gives up", "the session expires"} {
+			m, model, expires := newReplica(), newReplica(), event == "the session expires"
+			withCluster(t, []handler{m.leader, nil}, func(t *testing.T, c *fakeCluster) {
+				must := must.In(t).Given("calls 1 and 2", "%s", r.Op).Given("then", "%s", event)
+				do := func(ctx context.Context, name string, r api.Request, want api.Response, mayFail bool) {
+					got, err := c.Do(ctx, r)
+					want.ID, want.Index = got.ID, got.Index
+					if e, failed := errors.AsType[*api.Error](err); failed && mayFail {
+						require.False(must, r.Kind() == api.Write && e.Definite(), "%s ran, but got %v", name, e)
+						return
+					}
+					require.Equal(must, want, got, "the response to %s, whose error is %v", name, err)
+				}
+				do(t.Context(), "the write that opens the session", remove, *model.leader(remove), false)
+
+				c.set("n1", m.answerLate)
+				for _, name := range []string{"call 1", "call 2"} {
+					ctx, mayFail := t.Context(), r.Kind() == api.Write && expires
+					if event == name+" gives up" {
+						ctx, mayFail = within(t, maxHedgeDelay/8), true
+					}
+					go do(ctx, name, r, *model.leader(r), mayFail)
+					synctest.Wait()
+					m.leader(write) // as another client
+					model.leader(write)
+				}
+				for i := 0; expires && i < 4096; i++ { // fill the store with newer sessions; it holds this many
+					m.leader(api.Request{Op: api.Register})
+				}
+				c.set("n1", m.leader)
+				time.Sleep(maxHedgeDelay / 4)
+				do(t.Context(), "a write during the calls", write, *model.leader(write), false)
+
+				time.Sleep(callTimeout) // let the calls finish
+				rule.Equal(must, "k", model.value("k"), m.value("k"))
+				rule.Equal(must, "whether the session was replaced", expires, len(c.requests(api.Register)) > 1)
+			})
+		}
+	}
+}
+
 func TestOutcome_KeepsOtherErrors(t *testing.T) {
 	rule.Is(t, "an attempt's error is returned unchanged, unless it says \"not applied\" and an earlier attempt may "+
 		"have been applied")
