@@ -2,6 +2,7 @@ package raft_test
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -298,6 +299,38 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 	requireChange(must, newLeaderInState(t, c, deposed), nil, raft.ErrNotLeader)
 }
 
+func TestChange_EveryRequestAtEveryStep(t *testing.T) {
+	must := rule.New(t, "until a change's last step is committed, a leader accepts only a repeat of that change or a "+
+		"timely cancellation; afterwards it accepts any change, even if it has been re-elected (D§4.1)")
+	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
+	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
+
+	for _, first := range changes {
+		for _, next := range append(changes, group("n1 n2 n3"), group("n2 n3")) {
+			for step := 1; step == 1 || step <= 3 && row(first) != row(moved); step++ { // a move has only one step
+				for _, then := range []string{"nothing", "a commit", "a re-election", "a re-election and a commit"} {
+					must := must.Given("change", "to %v, at step %d", first, step).Given("then", "%s", then).
+						Given("request", "%v", next)
+					n := newLeaderAtStep(must, first, step, then)
+
+					switch c := n.config(); {
+					case slices.Equal(next, first):
+						requireChange(must, n, next, nil)
+					case then == "a re-election":
+						requireChange(must, n, next, raft.ErrNotReady)
+					case then == "nothing" || c.Joint || c.Next != nil && !slices.Equal(next, c.Voters):
+						requireChange(must, n, next, raft.ErrChanging)
+					case row(next) == row(c.Voters):
+						requireChange(must, n, next, nil, raft.Configuration{Voters: next})
+					default:
+						requireChange(must, n, next, nil, raft.Configuration{Voters: c.Voters, Next: next})
+					}
+				}
+			}
+		}
+	}
+}
+
 // changeSteps lists what n1 must append after each committed configuration, provided that n2 and n3 reply.
 var changeSteps = []struct {
 	rule      string
@@ -373,6 +406,28 @@ func newLeaderThatAppended(t testing.TB, c raft.Configuration) *node {
 		if n.config().String() != c.String() {
 			n.ack(n.Status().LastIndex, now)
 		}
+	}
+	return n
+}
+
+// newLeaderAtStep returns n1 after it has appended the given step of a change and then gone through the named events.
+func newLeaderAtStep(t testing.TB, next []raft.Member, step int, events string) *node {
+	n := newLeaderInState(t, voters("n1 n2 n3"), allCommitted)
+	require.NoError(t, n.ChangeMembers(next))
+	for range step - 1 {
+		n.tick(heartbeatTicks) // so that n4 has a round to reply to
+		n.ack(n.Status().LastIndex, "n2 n3 n4")
+	}
+	require.EqualValues(t, 2+step, n.Status().LastIndex, "this test needs each step to follow the no-op, entry 2")
+
+	if strings.Contains(events, "re-election") {
+		n.step(heartbeat("n2", 3))
+		n.lead()
+	}
+	if strings.Contains(events, "commit") {
+		require.NoError(t, n.TransferLeadership("n2")) // a transfer keeps the change from advancing
+		n.ack(n.Status().LastIndex, "n2 n3 n4")
+		require.NoError(t, n.TransferLeadership("n1")) // cancel the transfer
 	}
 	return n
 }

@@ -268,21 +268,31 @@ func TestChange_AllowsLargestCluster(t *testing.T) {
 // Retried and interrupted membership changes.
 
 func TestChange_CanBeRepeated(t *testing.T) {
-	rule.Is(t,
-		"a membership change can be retried while in progress or afterwards, and retrying a finished change appends "+
-			"no entry")
+	rule.Is(t, "a membership change can be retried at every step, while other changes are rejected and init has no "+
+		"effect; retrying a finished change appends no entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
 		c.add("n4")
 
-		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3") // so that every step of the change takes a while
+		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3", "n1>n4") // so that every step of the change takes a while
 		attempts := []sentRequest{c.send("n1", c.changeOf("+n4"))}
 		retriedWhileJoint := false
 		for begin := time.Now(); len(attempts[0].response) == 0 && time.Since(begin) < maxTimeout; {
 			retriedWhileJoint = retriedWhileJoint || c.node("n1").state().config.Joint
 			attempts = append(attempts, c.send("n1", c.changeOf("+n4")))
+			for _, words := range []string{"+n5", "-n1", "-n3 +n5", "-n3 +n3:7200"} {
+				requireError(t, api.Unavailable, c.do("n1", c.changeOf(words)))
+			}
+			for _, id := range []string{"n1", "n2", "n4"} {
+				if n := c.node(id); n.Cluster() != "" { // n4 joins when n1 first reaches it
+					before := []any{n.Status(), n.core.Inspect()}
+					require.Nil(t, n.Init(c.changeOf("+"+id).Add), "init must succeed")
+					require.Equal(t, before, []any{n.Status(), n.core.Inspect()}, "init must not change %s", id)
+				}
+			}
 			time.Sleep(tick / 2)
+			synctest.Wait()
 		}
 		c.heal()
 		for _, sent := range attempts {
@@ -420,6 +430,10 @@ func TestChange_OutcomeUnknownWhenRemovedFromLog(t *testing.T) {
 				require.Equal(t, leadsAgain, c.status("n1").Role == raft.Leader)
 				requireError(t, api.Timeout, c.receive(sent))
 				require.Equal(t, "n1 n2 n3", names(listMembers(n.state().config)))
+				if leadsAgain { // the overwritten change must not block the next one
+					c.heal()
+					c.change("-n2", "n1 n3")
+				}
 			})
 		}
 	}
