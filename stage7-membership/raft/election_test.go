@@ -392,8 +392,8 @@ func TestVote_RivalChangesNothing(t *testing.T) {
 }
 
 func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
-	must := rule.New(t, "a node that adopts a newer term becomes a follower and clears its vote, "+
-		"whatever its role (§5.1)")
+	must := rule.New(t, "whatever its role, a node that sees a newer term becomes a follower and clears its vote, "+
+		"unless the message would disrupt a live leader (§5.1, D§4.2.3)")
 
 	for _, role := range roles {
 		for _, tt := range newerTermMessages {
