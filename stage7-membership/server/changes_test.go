@@ -286,9 +286,10 @@ func TestChange_CanBeRepeated(t *testing.T) {
 			}
 			for _, id := range []string{"n1", "n2", "n4"} {
 				if n := c.node(id); n.Cluster() != "" { // n4 joins when n1 first reaches it
-					before := []any{n.Status(), n.core.Inspect()}
+					inspect := func() (i raft.Inspection) { n.locked(func() { i = n.core.Inspect() }); return i }
+					before := []any{n.Status(), inspect()}
 					require.Nil(t, n.Init(c.changeOf("+"+id).Add), "init must succeed")
-					require.Equal(t, before, []any{n.Status(), n.core.Inspect()}, "init must not change %s", id)
+					require.Equal(t, before, []any{n.Status(), inspect()}, "init must not change %s", id)
 				}
 			}
 			time.Sleep(tick / 2)
