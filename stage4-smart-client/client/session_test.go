@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -806,6 +807,58 @@ func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 			require.Equal(t, uint64(1), c.requests(api.Put)[2].Seq)
 		})
 	}
+}
+
+// If the write combined its old session's sequence number with the new session's ID, the servers could mistake it for a
+// retry of another write, and acknowledge it without applying it.
+func TestSession_WaitingWriteSurvivesReplacement(t *testing.T) {
+	rule.Is(t, "a write that waits for room in the window while its session is replaced is still applied (§8)")
+
+	m := newReplica()
+	var expired atomic.Bool
+	server := func(r api.Request) *api.Response {
+		const oldSession = 1
+		switch {
+		case r.Key == "stuck", r.Key == "renews" && !expired.Load():
+			return failWith(api.Unavailable)(r)
+		case r.Session == oldSession && expired.Load():
+			return failWith(api.SessionExpired)(r)
+		}
+		return m.leader(r)
+	}
+
+	withCluster(t, []handler{server}, func(t *testing.T, c *fakeCluster) {
+		putMany := func(count int) {
+			for range count {
+				require.NoError(t, c.Put(t.Context(), "k", "v"))
+			}
+		}
+
+		// Writes 1 and 2 keep being retried, and the window fills up behind them.
+		ctx, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		stuck := async(func() (string, error) { return "", c.Put(ctx, "stuck", "v") })
+		synctest.Wait()
+		renews := c.asyncPut(t, "renews")
+		synctest.Wait()
+		putMany(window - 2)
+		waiting := c.asyncPut(t, "waiting")
+		synctest.Wait()
+
+		// Write 2 finds that the session has expired, and becomes write 1 of a new one.
+		expired.Store(true)
+		require.NoError(t, (<-renews).err)
+		putMany(window) // the last of these is write window+1 of the new session
+		require.Len(t, c.requests(api.Register), 2, "the session must have been replaced")
+		require.Empty(t, waiting, "the write must still be waiting")
+
+		// The stuck write gives up, so the waiting one becomes write window+1 of the old session.
+		giveUp()
+		require.Error(t, (<-stuck).err)
+
+		require.NoError(t, (<-waiting).err)
+		require.Equal(t, "v", m.value("waiting"), "the put was acknowledged, so it must be in the store")
+	})
 }
 
 func TestSession_RepeatedExpiryEndsInTime(t *testing.T) {

@@ -34,7 +34,8 @@ const maxNodes = 64
 type Client struct {
 	// Dial connects to a server, by default over TCP. Set it before the first call.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Random is used to pick servers and backoff delays. It defaults to rand.IntN. Set it before the first call.
+	// Random is used to pick servers and backoff delays. It defaults to rand.IntN. It's called from several goroutines,
+	// so it must be safe for concurrent use. Set it before the first call.
 	Random func(n int) int
 	// MaxStaleness is the maximum staleness that reads accept, rounded down to milliseconds. 0 asks for linearizable
 	// reads, which only the leader can answer. Set it before the first call.

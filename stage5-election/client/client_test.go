@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -232,6 +233,34 @@ func TestClient_ContextEndsCall(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestClient_DialReportsWhyCallEnded(t *testing.T) {
+	rule.Is(t, "if a call's context ends during a dial, the error wraps the context's cause")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		c.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			deadline, _ := ctx.Deadline()
+			select {
+			case <-time.After(time.Until(deadline)): // like a real socket, this dial has its own timer
+				return nil, os.ErrDeadlineExceeded
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		cause := errors.New("the caller's reason")
+
+		// The context ends either well before its deadline, or just after the dial has noticed that deadline.
+		for _, after := range []time.Duration{time.Millisecond, time.Second + time.Millisecond} {
+			ctx, cancel := context.WithCancelCause(t.Context())
+			time.AfterFunc(after, func() { cancel(cause) })
+
+			_, err := c.Do(announcedDeadline{ctx, time.Now().Add(time.Second)}, api.Request{Op: api.Status})
+
+			requireError(t, api.Unavailable, err)
+			require.ErrorIs(t, err, cause, "the context ended after %v", after)
+		}
+	})
 }
 
 func TestClient_DefaultTimeoutEndsCall(t *testing.T) {
@@ -685,7 +714,7 @@ func TestClose_EndsAllCalls(t *testing.T) {
 
 				c.Close()
 				got := <-call
-				require.Error(t, got.err)
+				require.ErrorIs(t, got.err, errClosed)
 				require.Zero(t, got.after, "the call must return immediately")
 
 				_, _, err := c.Get(t.Context(), "k")
@@ -741,8 +770,7 @@ func TestClose_IsSafeAtAnyTime(t *testing.T) {
 			all.Go(func() {
 				for {
 					_, err := c.Append(t.Context(), "k", "")
-					// A call that was still dialing fails with context.Canceled.
-					if errors.Is(err, errClosed) || errors.Is(err, context.Canceled) {
+					if errors.Is(err, errClosed) {
 						return
 					}
 					require.NoError(t, err)

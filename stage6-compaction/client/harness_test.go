@@ -169,6 +169,14 @@ func within(t testing.TB, timeout time.Duration) context.Context {
 	return ctx
 }
 
+// An announcedDeadline is a context that reports a deadline, but leaves it to the test to end the context.
+type announcedDeadline struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
+
 func hangingDial(ctx context.Context, _, _ string) (net.Conn, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()

@@ -70,7 +70,11 @@ func (s *Slot[C]) connect() (*C, error) {
 
 	ctx, cancel := context.WithTimeout(s.ctx, Timeout)
 	defer cancel()
-	return s.dial(ctx)
+	conn, err := s.dial(ctx)
+	if err != nil && s.ctx.Err() != nil {
+		return nil, context.Cause(s.ctx) // the dialer only says that it was canceled, but not why
+	}
+	return conn, err
 }
 
 // Close waits for any dial in progress and makes later dials fail with the given error. It returns the last connection,

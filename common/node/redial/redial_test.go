@@ -64,6 +64,16 @@ func TestGet_DialIsBounded(t *testing.T) {
 	})
 }
 
+func TestGet_CanceledDialReportsCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		why := errors.New("why")
+		ctx, cancel := context.WithCancelCause(t.Context())
+		time.AfterFunc(time.Second, func() { cancel(why) })
+		_, err := newSlot(ctx, time.Hour).Get(t.Context())
+		require.Equal(t, why, err)
+	})
+}
+
 func TestClose_PreventsDials(t *testing.T) {
 	why := errors.New("why")
 	s := newSlot(t.Context(), 0)
