@@ -234,14 +234,14 @@ func TestFailover_StallIsExplained(t *testing.T) {
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
 		require.Regexp(t, `^error [^;]*`+regexp.QuoteMeta(why), do(t, l, "get x within 1s @n5"),
-			"the lab must drop the node's advice to ask the leader")
+			"the lab must drop the node's advice to ask another node")
 
 		do(t, l, "lead n3", "wait get x @n5 => 1")
 	})
 }
 
 func TestFailover_RefusedReadIsExplained(t *testing.T) {
-	rule.Is(t, "if the leader can't serve a read either, the lab says why instead of advising to ask the leader")
+	rule.Is(t, "if the leader can't serve a read either, the lab says why instead of advising to ask another node")
 
 	for lines, why := range map[string]string{
 		"restart n3 n4 n5; lead n5":                  "the leader n5 lacks entries that this client has seen",
@@ -257,7 +257,7 @@ func TestFailover_RefusedReadIsExplained(t *testing.T) {
 
 			answer := do(t, l, "timeout 100ms", "get x within 1s @n3 => error stale")
 			require.Contains(t, answer, why)
-			require.NotContains(t, answer, "ask the leader")
+			require.NotContains(t, answer, "ask another node")
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage4-smart-client/api"
+	"raftworkbook/stage4-smart-client/raft"
 )
 
 // Reads from any node's store.
@@ -115,6 +116,42 @@ func TestRead_NeedsNoLock(t *testing.T) {
 		c.node("n3").locked(func() {
 			requireFound(t, "1", c.requireAnswered(c.send("n3", getAfter(index, 0))))
 		})
+	})
+}
+
+func TestRead_IndexCoversWriteInSameTurn(t *testing.T) {
+	rule.Is(t, "a stale read that sees a write reports that write's index, even in the turn that applies it (D§6.4.1)")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		old := c.put("n1", "x", "old").Index
+		c.waitForHeartbeat()
+
+		n := c.node("n3")
+		n.locked(func() {
+			n.store.Apply(old+1, put("x", "new")) // as a turn does before it publishes the node's state
+
+			resp := c.requireAnswered(c.send("n3", staleGet("x")))
+			requireFound(t, "new", resp)
+			rule.Equal(t, "the read's index", old+1, resp.Index)
+		})
+	})
+}
+
+func TestRead_LeaderAdvisesAnotherNode(t *testing.T) {
+	rule.Is(t, "a leader that refuses a stale read advises the client to ask another node")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		index := c.put("n1", "x", "1").Index
+		c.isolate("n1")
+		time.Sleep(2 * tick)
+
+		strict := staleGet("x")
+		strict.MaxStalenessMS = new(uint64(1))
+		requireErrorSays(t, "ask another node", c.do("n1", strict))
+		requireErrorSays(t, "ask another node", c.do("n1", getAfter(index+1, tick)))
+		rule.Equal(t, "n1's role", raft.Leader, c.status("n1").Role)
 	})
 }
 

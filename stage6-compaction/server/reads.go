@@ -63,18 +63,19 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 	age := s.stalenessMS()
 	switch {
 	case !caughtUp(s):
-		return fail(api.Stale, "%s hasn't yet applied the entries that this read must see; retry, or ask the leader",
+		return fail(api.Stale, "%s hasn't yet applied the entries that this read must see; retry, or ask another node",
 			n.ID)
 	case why != "":
 		return fail(api.Unavailable, "%s %s; retry", n.ID, why)
 	case age == nil:
-		return fail(api.Stale, "%s doesn't know how stale it is; retry, or ask the leader", n.ID)
+		return fail(api.Stale, "%s doesn't know how stale it is; retry, or ask another node", n.ID)
 	case *age > *r.MaxStalenessMS:
 		return fail(api.Stale, "%s is too stale for this read (staleness up to %d ms, allowed %d ms); "+
-			"retry, ask the leader, or allow more staleness", n.ID, *age, *r.MaxStalenessMS)
+			"retry, ask another node, or allow more staleness", n.ID, *age, *r.MaxStalenessMS)
 	}
 
-	// 3. Read.
+	// 3. Read, and report the higher of two indices. The store's index covers any writes that it has applied since s
+	// was published, but it counts only writes.
 	resp := n.store.Do(r)
 	resp.Index = max(resp.Index, uint64(s.AppliedIndex)) // include entries that aren't writes, such as no-ops
 	resp.StalenessMS = age
