@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/prompt"
+	"raftworkbook/common/lab/wording"
 )
 
 // A screen prints messages and shows progress dots while the reader waits. It's safe for concurrent use.
@@ -84,40 +86,8 @@ func (s *screen) dot() {
 	}
 }
 
-// wrap wraps text to fit a terminal. It preserves paragraph breaks and list items, which begin with "- ".
-func wrap(text string) string {
-	paragraphs := strings.Split(text, "\n\n")
-	for i, paragraph := range paragraphs {
-		items := strings.Split(strings.ReplaceAll(paragraph, "\n- ", "\n\n- "), "\n\n")
-		for j, item := range items {
-			items[j] = wrapItem(item)
-		}
-		paragraphs[i] = strings.Join(items, "\n")
-	}
-	return strings.Join(paragraphs, "\n\n")
-}
-
-func wrapItem(text string) string {
-	const width = 80
-
-	margin := ""
-	if strings.HasPrefix(text, "- ") {
-		margin = "  "
-	}
-
-	var lines []string
-	for _, word := range strings.Fields(text) {
-		switch last := len(lines) - 1; {
-		case last < 0:
-			lines = append(lines, word)
-		case len(lines[last])+len(word) < width:
-			lines[last] += " " + word
-		default:
-			lines = append(lines, margin+word)
-		}
-	}
-	return strings.Join(lines, "\n")
-}
+// wrap wraps text to fit a terminal.
+func wrap(text string) string { return wording.Wrap(text, grammar.ScreenWidth) }
 
 // readLine returns a channel that delivers the next line of input, or is closed without a value at EOF. It doesn't read
 // ahead, because the following lines may be meant for the lab's prompt.
