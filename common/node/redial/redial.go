@@ -2,6 +2,7 @@
 package redial
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -71,10 +72,15 @@ func (s *Slot[C]) connect() (*C, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, Timeout)
 	defer cancel()
 	conn, err := s.dial(ctx)
-	if err != nil && s.ctx.Err() != nil {
-		return nil, context.Cause(s.ctx) // the dialer only says that it was canceled, but not why
+	if err == nil {
+		return conn, nil
 	}
-	return conn, err
+
+	// If ctx ended the dial, report its cause instead of the dialer's error.
+	if deadline, _ := ctx.Deadline(); time.Until(deadline) <= 0 {
+		<-ctx.Done() // the dialer can notice a deadline a moment before ctx does
+	}
+	return nil, cmp.Or(context.Cause(ctx), err)
 }
 
 // Close waits for any dial in progress and makes later dials fail with the given error. It returns the last connection,

@@ -3,6 +3,7 @@ package redial
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,6 +62,17 @@ func TestGet_DialIsBounded(t *testing.T) {
 		_, err := newSlot(t.Context(), time.Hour).Get(t.Context())
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.Equal(t, Timeout, time.Since(began))
+	})
+}
+
+func TestGet_DialThatNoticesDeadlineItselfReportsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := func(context.Context) (*conn, error) {
+			time.Sleep(Timeout)
+			return nil, os.ErrDeadlineExceeded
+		}
+		_, err := New(t.Context(), dial, nil).Get(t.Context())
+		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
 
