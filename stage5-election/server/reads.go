@@ -74,8 +74,8 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 			"retry, ask another node, or allow more staleness", n.ID, *age, *r.MaxStalenessMS)
 	}
 
-	// 3. Read, and report the higher of two indices. The store's index is higher if it has applied a write since s was
-	// published. s.AppliedIndex can be higher too, because the store sees only writes.
+	// 3. Read, and report the higher of two indices, because either can be behind. s.AppliedIndex misses any writes
+	// applied since s was published, and the store's index counts only writes.
 	resp := n.store.Do(r)
 	resp.Index = max(resp.Index, uint64(s.AppliedIndex)) // include entries that aren't writes, such as no-ops
 	resp.StalenessMS = age
