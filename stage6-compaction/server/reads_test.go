@@ -138,6 +138,17 @@ func TestRead_IndexCoversWriteInSameTurn(t *testing.T) {
 	})
 }
 
+func TestRead_IndexCoversNoOp(t *testing.T) {
+	rule.Is(t, "a stale read reports the last applied index, even if that entry isn't a write")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		noOp := uint64(c.status("n1").LastIndex)
+
+		rule.Equal(t, "the read's index", noOp, c.do("n1", staleGet("x")).Index)
+	})
+}
+
 func TestRead_LeaderAdvisesAnotherNode(t *testing.T) {
 	rule.Is(t, "a leader that refuses a stale read advises the client to ask another node")
 
