@@ -251,6 +251,45 @@ func TestLab_LostVoteIsNotRefusal(t *testing.T) {
 	})
 }
 
+func TestLab_TraceShowsChangeInOrder(t *testing.T) {
+	rule.Is(t, "the lab's trace shows that each configuration is committed before the leader takes the next step (§6)")
+
+	for change, ending := range map[string]string{
+		"add n4":       "",
+		"remove n2 n3": "", // one turn commits both the joint configuration and the new one
+		"remove n1":    "stepped down",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, _ := startLab(t)
+
+			decisions := do(t, l, change, "trace n1")
+
+			require.Regexp(t, `(?s)appended 3@.*index 3.*appended 4@.*index 4.*appended 5@.*index 5.*`+ending, decisions)
+		})
+	}
+}
+
+func TestLab_CountsVotersDuringChange(t *testing.T) {
+	rule.Is(t, "during a change, the lab explains a failure by the nodes' configurations, not by a plain majority")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "add n4 n5", "remove n4 n5", "kill n3", "cut n1 n5")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // or the lab would keep trying for 30 seconds
+		defer cancel()
+		l.Run(ctx, "add n4 n5")
+		require.Regexp(t, "n5 +joining", do(t, l, "members"))
+
+		require.Contains(t, do(t, l, "lead n4"), "still a learner")
+		require.NotContains(t, do(t, l, "kill n4 n5", "get x @n2"), "(", "two of the old three are enough")
+
+		do(t, l, "kill n2", "restart n4 n5", "heal", "status") // the joint entry reaches only n4 and n5
+
+		require.Contains(t, do(t, l, "lead n4"), "only from n1 n4 n5 (it needs two majorities")
+		require.Contains(t, do(t, l, "get x"), "too few of the old or the new voters")
+	})
+}
+
 func TestLab_TimeoutNamesPausedLeader(t *testing.T) {
 	rule.Is(t, "if the old leader is paused, the timeout names it and the new leader, so it doesn't look as if "+
 		"failover had failed")

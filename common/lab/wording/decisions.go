@@ -51,15 +51,15 @@ func (d *Decisions) Miss() {
 	d.incomplete = true
 }
 
-// Votes returns the nodes that have voted for the given node, according to its latest step.
-func (d *Decisions) Votes(node string) []string {
+// Detail returns the given node's state according to its latest step, or the zero value if there is none.
+func (d *Decisions) Detail(node string) trace.Detail {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	if detail := d.previous[node].Detail; detail != nil {
-		return detail.Votes
+		return *detail
 	}
-	return nil
+	return trace.Detail{}
 }
 
 // Add extracts the decisions from one of a node's steps.
@@ -138,10 +138,13 @@ func decisionLines(list []decision, nodes []string) (lines []string) {
 // decisionsIn describes a step. It first lists the reasons that cite the paper or explain a refusal, and then the
 // node's actions.
 func decisionsIn(step trace.Event) (texts []string) {
+	resigned := step.Before.Role == "leader" && step.After.Role != "leader" && step.Before.Term == step.After.Term
+	if resigned { // a leader that removes itself commits its removal before it steps down
+		texts = append(texts, committed(step, step.After.CommitIndex))
+	}
+
 	for _, reason := range step.Because {
-		repeats := func(e trace.Content) bool {
-			return e.Config != nil && trace.Names(e.Config.String()) == reason.Text
-		}
+		repeats := func(e trace.Content) bool { return announces(reason, e) }
 		switch {
 		case reason.Rule == "refused":
 			texts = append(texts, reason.String())
@@ -177,17 +180,43 @@ func logChanges(step trace.Event) (texts []string) {
 	truncated := slices.ContainsFunc(step.Because, func(r trace.Reason) bool { return r.Rule == "3." })
 	for _, e := range step.Entries {
 		if truncated || e.Index > step.Before.LastIndex { // skip the old entries at the start of a trace
-			texts = append(texts, fmt.Sprintf("appended %d@%d %s", e.Index, e.Term, e.Text))
+			texts = append(texts, commitBefore(step, e), fmt.Sprintf("appended %d@%d %s", e.Index, e.Term, e.Text))
 		}
 	}
 
-	if step.After.Role == "leader" && step.After.CommitIndex > step.Before.CommitIndex {
-		texts = append(texts, fmt.Sprintf("committed up to index %d", step.After.CommitIndex))
+	if step.After.Role == "leader" {
+		texts = append(texts, committed(step, step.After.CommitIndex))
 	}
 	for _, index := range step.Retries {
 		texts = append(texts, fmt.Sprintf("recognized entry %d as a retry", index))
 	}
 	return texts
+}
+
+// commitBefore describes what a leader had committed in this step by the time it appended e, if e is a configuration.
+// One step can commit a configuration, append the next and commit that too, and only its reasons record the order.
+func commitBefore(step trace.Event, e trace.Content) string {
+	var from, to uint64
+	for _, reason := range step.Because {
+		fmt.Sscanf(reason.Text, "commitIndex rises from %d to %d", &from, &to) // other reasons leave the numbers alone
+		if announces(reason, e) && step.After.Role == "leader" {
+			return committed(step, to)
+		}
+	}
+	return ""
+}
+
+// committed describes a commit up to index, or returns "" if that index was committed before the step.
+func committed(step trace.Event, index uint64) string {
+	if index <= step.Before.CommitIndex {
+		return ""
+	}
+	return fmt.Sprintf("committed up to index %d", index)
+}
+
+// announces reports whether a reason marks the node's switch to the configuration in e.
+func announces(reason trace.Reason, e trace.Content) bool {
+	return e.Config != nil && trace.Names(e.Config.String()) == reason.Text
 }
 
 // decisionSent describes the decision that an outgoing message conveys, or returns "" if there is none.
