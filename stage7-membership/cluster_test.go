@@ -280,13 +280,17 @@ func TestLab_CountsVotersDuringChange(t *testing.T) {
 		l.Run(ctx, "add n4 n5")
 		require.Regexp(t, "n5 +joining", do(t, l, "members"))
 
-		require.Contains(t, do(t, l, "lead n4"), "still a learner")
+		require.Contains(t, do(t, l, "lead n4"), "isn't a voter")
 		require.NotContains(t, do(t, l, "kill n4 n5", "get x @n2"), "(", "two of the old three are enough")
 
 		do(t, l, "kill n2", "restart n4 n5", "heal", "status") // the joint entry reaches only n4 and n5
 
 		require.Contains(t, do(t, l, "lead n4"), "only from n1 n4 n5 (it needs two majorities")
-		require.Contains(t, do(t, l, "get x"), "too few of the old or the new voters")
+		require.Contains(t, do(t, l, "get x"), "lack a majority of old or new voters")
+
+		do(t, l, "isolate n5", "restart n2", "lead n1", "status") // the change ends without n5
+
+		require.Contains(t, do(t, l, "kill n2 n4", "get x"), "only 2 of 5 nodes are running")
 	})
 }
 
