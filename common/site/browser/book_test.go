@@ -135,6 +135,29 @@ func TestBook_CopiesOnlyWhatIsTyped(t *testing.T) {
 	require.Equal(t, []string{"make run STAGE=4", "put x 1\nkill leader\nput x 2"}, eval[[]string](p, `copied`))
 }
 
+func TestBook_CopyButtonCoversNoText(t *testing.T) {
+	// The second row may pass under the button's empty bottom edge, as long as it stays below the label.
+	const covered = `[...document.querySelectorAll('.book-run kbd')].flatMap(command => {
+		const { left, top, height } = command.closest('.book-run').querySelector('button').getBoundingClientRect()
+		return [...command.textContent.matchAll(/\S+/g)].filter(word => {
+			const range = new Range()
+			range.setStart(command.firstChild, word.index)
+			range.setEnd(command.firstChild, word.index + word[0].length)
+			return [...range.getClientRects()].some(row => row.right > left && row.top < top + height / 2)
+		}).flat()
+	})`
+	host := serveSite(t)
+
+	p := open(t, "about:blank")
+	for _, name := range []string{"stage0-kvserver/index.html", "common/docs/operations.html"} {
+		p.visit(host, name)
+		for _, width := range []int64{phone.width, 800, 1280, 1920} {
+			p.do(chromedp.EmulateViewport(width, laptop.height))
+			assert.Empty(t, eval[[]string](p, covered), "%s at %d pixels", name, width)
+		}
+	}
+}
+
 // A node keeps running, so anything that is pasted after its command would start when the reader presses Ctrl-C.
 func TestBook_CopiesEachNodesCommandSeparately(t *testing.T) {
 	startsNode := regexp.MustCompile(`(?m)^\S*kv\d? node `)
