@@ -23,7 +23,7 @@ function addCopyButton(run) {
 
 /** markSection highlights the link to the last section that begins in or above the top third of the window. */
 function markSection() {
-  const headings = [...document.querySelectorAll('.book-text > [id]')]
+  const headings = [...document.querySelectorAll('.book-text > [id]:not(div)')]
   const current = headings.findLast(heading => heading.getBoundingClientRect().top < innerHeight / 3)
 
   for (const link of document.querySelectorAll('.book-sections a')) {
@@ -31,9 +31,16 @@ function markSection() {
   }
 }
 
+/** openBox opens the folded box that a search result links to. The box's anchor comes right before it. */
+function openBox() {
+  document.querySelector(`div[id="${CSS.escape(location.hash.slice(1))}"] + details`)?.setAttribute('open', '')
+}
+
 // The clipboard API is available only in secure contexts, such as HTTPS or localhost.
 if (navigator.clipboard) document.querySelectorAll('.book-run').forEach(addCopyButton)
 document.querySelectorAll('.book-guess').forEach(offerChoices)
 
+addEventListener('popstate', openBox)
+openBox()
 addEventListener('scroll', markSection)
 markSection()

@@ -137,6 +137,16 @@ func TestBuild_RendersChangesPageButDoesNotIndexIt(t *testing.T) {
 	assert.NotContains(t, get(site, "/search-index.js").Body.String(), "Generated")
 }
 
+func TestBuild_DoesNotIndexAnswersOrSolutions(t *testing.T) {
+	const solution = "<details><summary>Solution</summary>\n\nA spoiler.\n</details>"
+	site, err := build(t, guess("**`n1` wins.** A spoiler.")+"\n\nBetween.\n\n"+solution+"\n\nAfter.")
+	require.NoError(t, err)
+
+	index := get(site, "/search-index.js").Body.String()
+	assert.NotContains(t, index, "spoiler")
+	assert.Regexp(t, `Who\?[^"]*Between\. +After\.`, index)
+}
+
 func TestBuild_LeavesOutNotesAndTests(t *testing.T) {
 	site, err := build(t, "[x](raft)")
 	require.NoError(t, err)

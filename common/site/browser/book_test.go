@@ -264,12 +264,29 @@ func TestSearch_WorksOnPhone(t *testing.T) {
 	p.wait(`document.querySelector('.site-results').innerText.startsWith('No section')`)
 }
 
+func TestSearch_OpensBoxThatContainsMatch(t *testing.T) {
+	const words = "Bash can open a TCP connection"
+	p := openSite(t, chapter5)
+
+	p.do(chromedp.Navigate(p.search(words)))
+	require.Contains(t, p.text(), words)
+
+	// A result on the current page opens its box too, although nothing is loaded.
+	p.click(":target + details summary")
+	require.NotContains(t, p.text(), words)
+	p.load(`history.replaceState(null, '', 'index.html' + location.hash)`) // This undoes the file server's redirect.
+	p.search(words)
+	p.click(".site-results a")
+	p.wait(`document.querySelector(':target + [open]')`)
+}
+
 func TestSearch_FindsTerms(t *testing.T) {
 	p := openSite(t, "stage0-kvserver/index.html")
 	for query, want := range map[string]string{
 		"split brain":     "stage5-election/index.html#one-vote-per-term",
 		"Split-brain":     "stage5-election/index.html#one-vote-per-term",
 		"linearizability": "stage5-election/index.html#linearizable-reads",
+		"learner":         "stage7-membership/index.html#learners",
 		"pre-vote":        "stage7-membership/index.html#prevote",
 		"pre votes":       "stage7-membership/index.html#prevote",
 	} {

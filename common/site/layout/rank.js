@@ -1,9 +1,10 @@
 // Parses search queries and ranks the matching sections.
 
-/** @typedef {{path: string, page: string, heading: string, text: string}} Section */
+/** @typedef {{path: string, page: string, heading: string, text: string, folded?: boolean}} Section */
 /** @typedef {{words: RegExp[], phrase: RegExp}} Query */
 
 // A section scores one point for each occurrence of the phrase, plus this bonus if its heading contains all the words.
+// A folded box's heading earns only one point, because an aside shouldn't come before the main explanation.
 const IN_HEADING = 1000
 
 // A word may contain punctuation, as in pre-vote, leader's or 4@2, and may begin with a sign, as in -election or §5.2.
@@ -47,8 +48,8 @@ function patternOf(word) {
 export function rank(sections, { words, phrase }) {
   const hasWords = (/** @type {string} */ text) => words.every(word => word.test(text))
 
-  /** @param {Section} section */
-  const score = ({ heading, text }) => (hasWords(heading) ? IN_HEADING : 0) + text.split(phrase).length - 1
+  /** @param {Section} s */
+  const score = s => (hasWords(s.heading) ? (s.folded ? 1 : IN_HEADING) : 0) + s.text.split(phrase).length - 1
 
   return sections.filter(s => hasWords(`${s.heading} ${s.text}`)).sort((a, b) => score(b) - score(a))
 }
