@@ -56,6 +56,7 @@ func TestSave_EveryKindIsAtomic(t *testing.T) {
 			rule.Try(t, fmt.Sprintf("%s, interrupted by %s", kind.name, failure.name), func(t *testing.T) {
 				for nth := 1; ; nth++ { // fail each disk operation in turn, until the save has none left to fail
 					m := newModel(t)
+					m.approachSectorBoundary()
 					before := *m
 
 					m.disk.Fault = memdisk.Nth(nth, failure.err)
@@ -129,6 +130,18 @@ func (m *model) run(step walStep) error {
 }
 
 func (m *model) save(kind kindOfSave) { require.NoError(m.t, kind.run(m), "saving %s", kind.name) }
+
+// approachSectorBoundary saves entries so that the next record, however short, will straddle two sectors. Open writes
+// to the log's first and last sectors anyway, so a record that lies within those would become durable by accident.
+func (m *model) approachSectorBoundary() {
+	const sector = 512
+	const target = 2*sector - 5 // every record is longer than five bytes
+
+	require.NoError(m.t, m.run(saveEntries(m.term(), m.next(), 1)))
+	overhead := len(m.w.line) - 1 // the record's size without its one letter
+	require.NoError(m.t, m.run(saveEntries(m.term(), m.next(), target-int(m.w.end)-overhead)))
+	require.EqualValues(m.t, target, m.w.end, "this test needs the log to end just before a sector boundary")
+}
 
 // restart simulates a power failure, and checks what Open finds afterwards.
 func (m *model) restart() {
