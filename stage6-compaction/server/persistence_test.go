@@ -108,10 +108,23 @@ func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
 		default:
 		}
 
+		// The blocked fsync might not include the term, so n2's disk must save nothing more once n1 has heard of it.
+		n1 := c.node("n1")
+		c.disks["n2"].SetFault(func(memdisk.Op, string) error {
+			time.Sleep(time.Millisecond) // let n2's messages arrive
+			if n1.state().Term > before {
+				return memdisk.ErrPowerFailure
+			}
+			return nil
+		})
 		release()
 		<-done
 		c.waitForHeartbeat()
 		require.Equal(t, before+1, c.status("n1").Term)
+
+		c.crash("n1", "n2", "n3") // so that n2 can't learn the term from another node
+		c.start("n2")
+		rule.Equal(t, "after a power failure, n2's term", before+1, c.status("n2").Term)
 	})
 }
 
