@@ -266,7 +266,12 @@ func (s *script) readLog() storage.State {
 	file, err := s.disks["n1"].Open("data/raft.log")
 	require.NoError(s.t, err)
 	defer file.Close()
-	text := make([]byte, 8<<10) // more than any script saves; the rest of the file is padding
+
+	limit := 8 << 10 // more than any script saves apart from its commands; the rest of the file is padding
+	for _, e := range s.log {
+		limit += len(e.Command)
+	}
+	text := make([]byte, limit)
 	size, _ := file.ReadAt(text, 0)
 
 	disk := memdisk.New(1)

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -25,9 +26,9 @@ func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
 
 	for _, situation := range situations {
 		inputs := slices.Concat(messages, situation.replies)
-		for i, first := range slices.Concat(inputs, minorInputs) {
+		for i, first := range slices.Concat(inputs, minorInputs, []input{largeInput}) {
 			seconds := inputs
-			if isMinor := i >= len(inputs); isMinor {
+			if isMinorOrLarge := i >= len(inputs); isMinorOrLarge {
 				seconds = situation.replies
 			}
 			for _, second := range append(seconds, nothing) {
@@ -217,6 +218,16 @@ var minorInputs = []input{
 	inNewTerm("a request to take over", raft.Message{TimeoutNow: &raft.TimeoutNow{}}),
 	{"a repeated init", func(s *script) { require.Nil(s.t, s.n.Init(s.changeOf("+n1 +n2 +n3").Add)) }},
 }
+
+// largeInput gives n1 more to save in one turn than a batch can hold. It's too slow to be paired with every message.
+var largeInput = input{"two batches of entries", func(s *script) {
+	s.follow()
+	command := commandFor(put("y", strings.Repeat("v", maxBatch/2)))
+	for range 2 {
+		s.log = append(s.log, raft.Entry{Index: s.last() + 1, Term: s.hard.Term, Command: command})
+		s.sendEntries(s.last()-1, s.last())
+	}
+}}
 
 // inNewTerm returns an input that delivers m from a newer term, which n1 must adopt.
 func inNewTerm(name string, m raft.Message) input {
