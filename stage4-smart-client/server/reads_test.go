@@ -76,6 +76,11 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 
 		r.MaxStalenessMS = new(age - 1)
 		requireError(t, api.Stale, c.do("n3", r))
+		c.requireAllFail(c.sendAll("n3", c.everyRead("n3", r.MaxStalenessMS)), api.Stale)
+
+		c.isolate("n1") // the limit also applies to a leader, which may have been deposed without knowing it
+		time.Sleep(tick)
+		c.requireAllFail(c.sendAll("n1", c.everyRead("n1", new(uint64(1)))), api.Stale)
 	})
 }
 

@@ -592,6 +592,52 @@ func getAfter(index uint64, timeout time.Duration) api.Request {
 	return r
 }
 
+// everyRead returns every kind of read with the given staleness limit, both bare and as package client sends it. The
+// client may have seen nothing yet, or an index just before, at or just after the given node's commit index.
+func (c *cluster) everyRead(id string, maxStalenessMS *uint64) (reads []api.Request) {
+	commit := uint64(c.status(id).CommitIndex)
+	for _, r := range []api.Request{
+		get("x"),
+		get("absent"),
+		{ID: 7, Op: api.List},
+		{ID: 7, Op: api.List, Prefix: "x", Delimiter: "/", After: "w", Limit: 1},
+	} {
+		r.MaxStalenessMS = maxStalenessMS
+		reads = append(reads, r)
+		for _, seen := range []uint64{0, commit - 1, commit, commit + 1} {
+			r.MinIndex = seen
+			reads = append(reads, asClient(r))
+		}
+	}
+	return reads
+}
+
+// asClient returns r with the fields that package client adds to every request.
+func asClient(r api.Request) api.Request {
+	r.Concurrent = true
+	r.TimeoutMS = 900 // for a call whose deadline is a second away
+	return r
+}
+
+// sendAll sends the requests to a node one after another, without waiting for their responses.
+func (c *cluster) sendAll(id string, requests []api.Request) (sent []sentRequest) {
+	for _, r := range requests {
+		sent = append(sent, c.send(id, r))
+	}
+	return sent
+}
+
+// requireAllFail waits for the responses to the requests, and checks that each is an error with one of the codes.
+func (c *cluster) requireAllFail(requests []sentRequest, codes ...string) {
+	c.t.Helper()
+	for _, r := range requests {
+		if resp := c.receive(r); !slices.Contains(codes, errorOf(resp).Code) {
+			c.t.Fatalf("%s answered %s with %s; it must be an error with a code in %q",
+				r.node, show(r.request), show(resp), codes)
+		}
+	}
+}
+
 // farAhead is an index that a test's few writes don't reach.
 const farAhead = 99
 

@@ -210,6 +210,9 @@ var requests = []struct {
 	{"a write", func(*script) api.Request { return put("x", "1") }},
 	{"a stale read that needs its last entry", func(s *script) api.Request { return getAfter(uint64(s.last()), tick) }},
 	{"a linearizable read", func(*script) api.Request { return get("x") }},
+	{"a linearizable read from a client that has seen every committed entry", func(s *script) api.Request {
+		return asClient(api.Request{ID: 7, Op: api.Get, Key: "x", MinIndex: uint64(s.commit)})
+	}},
 }
 
 // endings lists the ways in which a leader may lose its followers or stop leading.

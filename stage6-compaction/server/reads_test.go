@@ -76,6 +76,11 @@ func TestRead_EnforcesStalenessBound(t *testing.T) {
 
 		r.MaxStalenessMS = new(age - 1)
 		requireError(t, api.Stale, c.do("n3", r))
+		c.requireAllFail(c.sendAll("n3", c.everyRead("n3", r.MaxStalenessMS)), api.Stale)
+
+		c.isolate("n1") // the limit also applies to a leader, which may have been deposed without knowing it
+		time.Sleep(tick)
+		c.requireAllFail(c.sendAll("n1", c.everyRead("n1", new(uint64(1)))), api.Stale)
 	})
 }
 
@@ -239,6 +244,7 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 
 		err := requireError(t, api.NotLeader, c.do("n2", get("x")))
 		rule.Equal(t, "the leader that the error names", "n1:7000", err.Leader)
+		c.requireAllFail(c.sendAll("n2", c.everyRead("n2", nil)), api.NotLeader)
 
 		c.isolate("n2")
 		c.node("n2").Lead()
@@ -335,6 +341,7 @@ func TestGet_TimesOutWithoutMajority(t *testing.T) {
 			requireError(t, api.Unavailable, c.receive(queued))
 			requireWaited(t, want, begin)
 		}
+		c.requireAllFail(c.sendAll("n1", c.everyRead("n1", nil)), api.Unavailable)
 
 		n := c.node("n1")
 		n.locked(func() { require.Zero(t, len(n.waiters), "the node must forget finished requests") })
@@ -358,17 +365,19 @@ func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
 
 		c.lead("n3")
 		c.put("n3", "x", "new")
-		after := c.send("n1", get("x"))
+		after := c.sendAll("n1", c.everyRead("n1", nil))
 
 		for _, id := range []string{"n2", "n3"} {
 			c.deliver(raft.Message{From: id, To: "n1", Term: s.Term,
 				AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.LastIndex, Round: round}})
 		}
 		requireFound(t, "old", c.requireAnswered(before))
-		c.requireWaiting(after)
+		for _, sent := range after {
+			c.requireWaiting(sent)
+		}
 
 		c.heal()
-		requireFailed(t, c.receive(after))
+		c.requireAllFail(after, api.NotLeader, api.Unavailable)
 		requireFound(t, "new", c.do("n3", get("x")))
 	})
 }

@@ -465,6 +465,8 @@ func TestChange_DeposedLeaderConfirmsNothing(t *testing.T) {
 
 		rule.Equal(must, "the error of add n3", api.Unavailable, errorOf(c.do("n1", c.changeOf("+n3"))).Code)
 		rule.Equal(must, "the error of transfer n1", api.Unavailable, errorOf(c.do("n1", transfer("n1"))).Code)
+		fromClient := []api.Request{c.asClient(c.changeOf("+n3")), c.asClient(transfer("n1"))}
+		c.requireAllFail(c.sendAll("n1", fromClient), api.Unavailable)
 
 		// It also must not reject a request as invalid, because the real leader might accept it.
 		rule.Equal(must, "the error of add n3:7200", api.Unavailable, errorOf(c.do("n1", c.changeOf("+n3:7200"))).Code)

@@ -259,6 +259,9 @@ var requests = []struct {
 	{"a write", func(*script) api.Request { return put("x", "1") }},
 	{"a stale read that needs its last entry", func(s *script) api.Request { return getAfter(uint64(s.last()), tick) }},
 	{"a linearizable read", func(*script) api.Request { return get("x") }},
+	{"a linearizable read from a client that has seen every committed entry", func(s *script) api.Request {
+		return s.asClient(api.Request{ID: 7, Op: api.Get, Key: "x", MinIndex: uint64(s.commit)})
+	}},
 	{"a request to remove n3", func(s *script) api.Request { return s.changeOf("-n3") }},
 	{"a request to remove a node that is already gone", func(s *script) api.Request { return s.changeOf("-n4") }},
 	{"a request to hand over to n3", func(*script) api.Request { return transfer("n3") }},
