@@ -55,11 +55,7 @@ func (d *Decisions) Miss() {
 func (d *Decisions) Detail(node string) trace.Detail {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-
-	if detail := d.previous[node].Detail; detail != nil {
-		return *detail
-	}
-	return trace.Detail{}
+	return *cmp.Or(d.previous[node].Detail, &trace.Detail{})
 }
 
 // Add extracts the decisions from one of a node's steps.
