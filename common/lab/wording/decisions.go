@@ -134,8 +134,8 @@ func decisionLines(list []decision, nodes []string) (lines []string) {
 // decisionsIn describes a step. It first lists the reasons that cite the paper or explain a refusal, and then the
 // node's actions.
 func decisionsIn(step trace.Event) (texts []string) {
-	resigned := step.Before.Role == "leader" && step.After.Role != "leader" && step.Before.Term == step.After.Term
-	if resigned { // a leader that removes itself commits its removal before it steps down
+	// A leader that removes itself commits its removal before it steps down.
+	if step.Before.Role == "leader" && step.After.Role != "leader" && step.Before.Term == step.After.Term {
 		texts = append(texts, committed(step, step.After.CommitIndex))
 	}
 
