@@ -379,7 +379,8 @@ func TestChange_ContinuesUnderNextLeader(t *testing.T) {
 		c.waitForHeartbeat()
 
 		c.isolate("n1")
-		requireError(t, api.Timeout, c.receive(adding))
+		failure := requireError(t, api.Timeout, c.receive(adding))
+		require.Contains(t, failure.Message, `run "members" to check`)
 		next := c.waitForLeader("n1")
 
 		c.heal()
