@@ -188,6 +188,7 @@ func TestStatus_ShowsBothLeadersAfterRecovery(t *testing.T) {
 			require.Regexp(t, `(?s)n1 +(running +)?leader .*n3 +(running +)?leader .*separate clusters`, answer)
 			require.NotContains(t, answer, "replace")
 		}
+		require.Len(t, l.Servers(), 3, "the lab must not take either cluster's members for the only ones")
 	})
 }
 
@@ -373,6 +374,84 @@ func TestLab_SaysThatLostElectionDeposedLeader(t *testing.T) {
 	})
 }
 
+func TestLab_ConcludesNothingFromInterruption(t *testing.T) {
+	rule.Is(t, "after Ctrl-C, the lab doesn't take its unanswered status requests for news about the cluster")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+
+		do(t, l, "add n4", "remove n4", "isolate n4")
+		require.Equal(t, `error timeout: the change hasn't finished but may still succeed; type "members" to check`,
+			interrupt(t, l, "add n4"))
+
+		do(t, l, "isolate n3")
+		require.Equal(t, `n3 may or may not be the leader; type "status" to check`, interrupt(t, l, "lead n3"))
+
+		do(t, l, "isolate n1") // n1 is still the leader, so "members" waits for its round of heartbeats
+		require.Equal(t, "error unavailable: no leader has responded", interrupt(t, l, "members"))
+	})
+}
+
+func TestLab_ConcludesNothingFromOldTrace(t *testing.T) {
+	rule.Is(t, "if a node's trace lags behind its status, the lab doesn't quote the votes or the members in that trace")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		const traceOff = `send {"id":1,"op":"trace","value":"off"} @n1` // as the lab does while the cluster is busy
+
+		do(t, l, "sleep 1s", traceOff, "lead n2", "isolate n1")
+		require.Equal(t, "n1 has no majority in term 4", do(t, l, "lead n1"))
+
+		do(t, l, "heal", "lead n2", "lead n2", "replace n3 n4 => ok", "kill n2 n3 n4")
+		require.NotContains(t, do(t, l, "get x"), "(")
+	})
+}
+
+func TestLab_NoticesChangeThatFinishesLater(t *testing.T) {
+	rule.Is(t, "if a change finishes after its command has given up, the lab stops counting the removed node")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "add n4", "remove n4", "cut n1 n4")
+		interrupt(t, l, "replace n3 n4")
+
+		do(t, l, "heal", "sleep 3s", "kill n2 n3 n4")
+
+		require.Contains(t, do(t, l, "get x"), "(only 1 of 3 nodes are running, but writes need 2)")
+		require.Equal(t, "restarted n1 n2 n4", do(t, l, "restart all"))
+	})
+}
+
+func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
+	rule.Is(t, "the lab doesn't take a deposed leader for the new one, or its list of members for the current one")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "isolate n1", "lead n2", "add n4 n5", "isolate n1")
+		do(t, l, "kill n3", "wipe n3", "replace n3 n3 => ok", "put x 1", "pause n2")
+
+		require.Equal(t, "error timeout: outcome unknown: no response from n2 within 2s", do(t, l, "put x 2"))
+		require.NotRegexp(t, "new ID|removed", do(t, l, "status"))
+		require.Equal(t, "restarted n1 n2 n3 n4 n5", do(t, l, "restart all"))
+	})
+}
+
+func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
+	rule.Is(t, "the lab doesn't count a node that has lost its disk, or members that no running node knows of")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+
+		do(t, l, "kill n1 n3", "wipe n3", "restart n3")
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "get x"), "no timeout would help n2")
+
+		// The change reaches only the leader, which then dies, so the lab can't know whether n4 and n5 will join.
+		do(t, l, "restart n1", "lead n1", "slow n1>n2 200ms", "after 300ms cut n1 n2")
+		interrupt(t, l, "add n4 n5")
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n3 n4 n5", "get x"))
+	})
+}
+
 func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 	rule.Is(t, "the lab reports what a membership command did, which can be less than it asked for")
 
@@ -384,7 +463,8 @@ func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 		do(t, l, "kill n3", "replace n3 n3 => restarted n3; "+unchanged)
 		do(t, l, "init all => nothing changed, because the cluster already exists")
 		do(t, l, "replace n3 n2 => removed n3; the members are n1 n2")
-		do(t, l, "run remove n1", "lead n1 => n1 didn't start an election, because it isn't a member")
+		do(t, l, "run remove n1", "lead n1 => n1 didn't start an election, because it isn't a voter in "+
+			"its own configuration")
 		do(t, l, "kill n3", "add n3 n4 => restarted n3; added n3 n4; the members are n2 n3 n4")
 		do(t, l, "put x 1", "remove n2 n3 n4 => error bad_request")
 		require.Contains(t, do(t, l, "retry"), `this was a retry of "put x 1"`)

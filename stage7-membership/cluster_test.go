@@ -275,9 +275,7 @@ func TestLab_CountsVotersDuringChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
 		do(t, l, "add n4 n5", "remove n4 n5", "kill n3", "cut n1 n5")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // or the lab would keep trying for 30 seconds
-		defer cancel()
-		l.Run(ctx, "add n4 n5")
+		interrupt(t, l, "add n4 n5") // or the lab would keep trying for 30 seconds
 		require.Regexp(t, "n5 +joining", do(t, l, "members"))
 
 		require.Contains(t, do(t, l, "lead n4"), "isn't a voter")
@@ -288,7 +286,10 @@ func TestLab_CountsVotersDuringChange(t *testing.T) {
 		require.Contains(t, do(t, l, "lead n4"), "only from n1 n4 n5 (it needs two majorities")
 		require.Contains(t, do(t, l, "get x"), "lack a majority of old or new voters")
 
-		do(t, l, "isolate n5", "restart n2", "lead n1", "status") // the change ends without n5
+		// n2 has a majority under its older configuration, but n1 would never vote for it.
+		require.NotContains(t, do(t, l, "kill n4 n5", "cut n1 n2", "restart n2", "restart n1", "heal", "get x"), "timeout")
+
+		do(t, l, "restart n4 n5", "isolate n5", "lead n1", "status") // the change ends without n5
 
 		require.Contains(t, do(t, l, "kill n2 n4", "get x"), "only 2 of 5 nodes are running")
 	})

@@ -90,6 +90,18 @@ func do(t *testing.T, l *lab.Lab, lines ...string) (answer string) {
 	return answer
 }
 
+// interrupt runs a line at the lab's prompt, presses Ctrl-C after half a second, and returns the output.
+func interrupt(t *testing.T, l *lab.Lab, line string) string {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(500*time.Millisecond, cancel)
+
+	answer, err := l.Run(ctx, line)
+	require.NoError(t, err, line)
+	require.Error(t, ctx.Err(), "%s must still be waiting when it's interrupted, but it printed: %s", line, answer)
+	return answer
+}
+
 // output runs a command and returns its output and exit code. It runs in this process, which is faster than starting a
 // new one.
 func output(h *host.Host, args ...string) (stdout, stderr string, code cli.Exit) {

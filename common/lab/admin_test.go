@@ -247,6 +247,20 @@ func TestTLS_AuthenticatesNodesAndClients(t *testing.T) {
 	})
 }
 
+func TestAnswers_ConcludeNothingWithoutStatus(t *testing.T) {
+	t.Setenv("FAKE_ELECTED", "n1")
+	t.Setenv("FAKE_KEYS", "many") // the lab treats an invalid status like a missing one
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 6, Nodes: 2})
+
+		require.Equal(t, "ok", answer(t, l, "snapshot n1"))
+		require.Equal(t, `n1 may or may not be the leader; type "status" to check`, answer(t, l, "lead n1"))
+
+		stale := &wire.Error{Code: "stale", Message: "n2 is behind"}
+		require.Equal(t, stale, l.explainStale(t.Context(), wire.Request{}, stale))
+	})
+}
+
 // If a status field has the wrong type, the lab prints the parse error, but only once.
 func TestStatus_WrongTypeIsExplained(t *testing.T) {
 	t.Setenv("FAKE_KEYS", "many")

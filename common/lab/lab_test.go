@@ -391,7 +391,7 @@ func TestNodes_AreNamedInSeveralWays(t *testing.T) {
 		requireErrors(t, l, []wrongLine{
 			{"kill n1 n2", "nothing to kill: n1 n2 are dead"},
 			{"wipe n4", "wipe needs stage 3 or later; this is stage 2"},
-			{"kill leader", `there is currently no leader; type "status" to see the nodes`},
+			{"kill leader", `no leader was found; type "status" to see the nodes`},
 		})
 
 		run(t, l, "restart all")

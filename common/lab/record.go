@@ -153,14 +153,6 @@ func isLoad(step trace.Event) bool {
 	return appends || commits || requested
 }
 
-// detail returns a node's state according to its trace, which may lag behind. It is the zero value without a trace.
-func (l *Lab) detail(n *node) trace.Detail {
-	if l.recorder == nil {
-		return trace.Detail{}
-	}
-	return l.recorder.decisions.Detail(n.ID)
-}
-
 // completeRecording adds any pending events to the recording and returns it.
 func (l *Lab) completeRecording() *recording.Recording {
 	l.recorder.endCaption()

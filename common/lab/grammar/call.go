@@ -195,7 +195,7 @@ func (c Cluster) node(name string) (string, error) {
 	if name == "leader" {
 		leader := c.Leader()
 		if leader == "" {
-			return "", errors.New(`there is currently no leader; type "status" to see the nodes`)
+			return "", errors.New(`no leader was found; type "status" to see the nodes`)
 		}
 		return leader, nil
 	}

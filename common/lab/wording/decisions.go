@@ -51,11 +51,11 @@ func (d *Decisions) Miss() {
 	d.incomplete = true
 }
 
-// Detail returns the given node's state according to its latest step, or the zero value if there is none.
-func (d *Decisions) Detail(node string) trace.Detail {
+// Latest returns the given node's latest step, or the zero value if there is none.
+func (d *Decisions) Latest(node string) trace.Event {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return *cmp.Or(d.previous[node].Detail, &trace.Detail{})
+	return d.previous[node]
 }
 
 // Add extracts the decisions from one of a node's steps.
