@@ -89,9 +89,9 @@ func TestLeader_SendsEntriesAfterItsOwnSync(t *testing.T) {
 }
 
 func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
-	rule.Is(t, "a node that begins a new term saves it before any other node hears of it")
-
 	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node that begins a new term saves it before any other node hears of it").
+			Given("n2", "begins a new term, and has a slow fsync")
 		c := newCluster(t, 3)
 		before := c.status("n1").Term
 		_, release := c.blockSyncs("n2")
@@ -99,10 +99,10 @@ func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
 		done := make(chan struct{})
 		go func() { c.node("n2").Lead(); close(done) }()
 		c.waitForHeartbeat()
-		require.Equal(t, before, c.status("n1").Term)
+		rule.Equal(must, "during n2's fsync, n1's term", before, c.status("n1").Term)
 		select {
 		case <-done:
-			require.FailNow(t, "Lead returned before the term was on disk")
+			must.Fatalf("Lead returned before the term was on disk")
 		default:
 		}
 
@@ -118,11 +118,11 @@ func TestLeader_PersistsTermBeforeSendingIt(t *testing.T) {
 		release()
 		<-done
 		c.waitForHeartbeat()
-		require.Equal(t, before+1, c.status("n1").Term)
+		rule.Equal(must, "after n2's fsync, n1's term", before+1, c.status("n1").Term)
 
 		c.crash("n1", "n2", "n3") // so that n2 can't learn the term from another node
 		c.start("n2")
-		rule.Equal(t, "after a power failure, n2's term", before+1, c.status("n2").Term)
+		rule.Equal(must, "after a power failure, n2's term", before+1, c.status("n2").Term)
 	})
 }
 
@@ -211,10 +211,11 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 }
 
 func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
-	rule.Is(t, "after all nodes restart, each rebuilds its store by applying every log entry exactly once")
-
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		must := rule.New(t, "after all nodes restart, each rebuilds its store by applying every log entry exactly once").
+			Given("n1", "the leader, commits ten appends to x").
+			Given("then", "all three nodes lose power and restart")
+		c := newCluster(must, 3)
 		const want = "aaaaaaaaaa" // one letter per write, so that lost or duplicated writes show up
 		for range len(want) {
 			requireOK(t, c.do("n1", api.Request{ID: 1, Op: api.Append, Key: "x", Value: new("a")}))

@@ -666,7 +666,7 @@ func (c *cluster) requireValue(key, want string, ids ...string) {
 	c.t.Helper()
 	c.waitForHeartbeat()
 	for _, id := range ids {
-		require.Equal(c.t, want, c.value(id, key), "the value of %s in %s's store", key, id)
+		rule.Equal(c.t, fmt.Sprintf("the value of %s in %s's store", key, id), want, c.value(id, key))
 	}
 }
 
