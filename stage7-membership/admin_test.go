@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -188,7 +189,6 @@ func TestStatus_ShowsBothLeadersAfterRecovery(t *testing.T) {
 			require.Regexp(t, `(?s)n1 +(running +)?leader .*n3 +(running +)?leader .*separate clusters`, answer)
 			require.NotContains(t, answer, "replace")
 		}
-		require.Len(t, l.Servers(), 3, "the lab must not take either cluster's members for the only ones")
 	})
 }
 
@@ -374,6 +374,19 @@ func TestLab_SaysThatLostElectionDeposedLeader(t *testing.T) {
 	})
 }
 
+func TestLab_WinnerThatRemovesItselfHasNotLost(t *testing.T) {
+	rule.Is(t, "if a node wins an election, finishes its own removal and steps down, the lab doesn't say that it lost")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "cut n1 n3")
+		interrupt(t, l, "remove n2") // n1 can't finish the change without n3
+
+		require.Equal(t, "n2 is not the leader; it has seen term 3", do(t, l, "lead n2"))
+		require.Contains(t, do(t, l, "trace n2"), "became the leader of term 3")
+	})
+}
+
 func TestLab_ConcludesNothingFromInterruption(t *testing.T) {
 	rule.Is(t, "after Ctrl-C, the lab doesn't take its unanswered status requests for news about the cluster")
 
@@ -386,6 +399,7 @@ func TestLab_ConcludesNothingFromInterruption(t *testing.T) {
 
 		do(t, l, "isolate n3")
 		require.Equal(t, `n3 may or may not be the leader; type "status" to check`, interrupt(t, l, "lead n3"))
+		require.Equal(t, "ok", do(t, l, "put x 1"), "n1 has been the leader all along")
 
 		do(t, l, "isolate n1") // n1 is still the leader, so "members" waits for its round of heartbeats
 		require.Equal(t, "error unavailable: no leader has responded", interrupt(t, l, "members"))
@@ -419,6 +433,13 @@ func TestLab_NoticesChangeThatFinishesLater(t *testing.T) {
 
 		require.Contains(t, do(t, l, "get x"), "(only 1 of 3 nodes are running, but writes need 2)")
 		require.Equal(t, "restarted n1 n2 n4", do(t, l, "restart all"))
+
+		// This time the change finishes while the lab is waiting for the cluster to settle.
+		do(t, l, "lead n1", "restart n3", "cut n1 n3")
+		interrupt(t, l, "replace n4 n3")
+		began := time.Now()
+		require.NoError(t, l.Scene(t.Context(), strings.NewReader("heal\nstatus"), io.Discard))
+		require.Less(t, time.Since(began), 2*time.Second, "the lab must not wait for n4 to catch up")
 	})
 }
 
@@ -432,7 +453,23 @@ func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
 
 		require.Equal(t, "error timeout: outcome unknown: no response from n2 within 2s", do(t, l, "put x 2"))
 		require.NotRegexp(t, "new ID|removed", do(t, l, "status"))
-		require.Equal(t, "restarted n1 n2 n3 n4 n5", do(t, l, "restart all"))
+		require.Len(t, l.Servers(), 5, "the members that the lab knows of")
+
+		// After a restart, the others have longer logs than n1, but don't know that anything is committed.
+		require.NotRegexp(t, "new ID|removed", do(t, l, "restart n2 n3 n4 n5", "status"))
+	})
+}
+
+func TestLab_KeepsMembersBesideRecoveredNode(t *testing.T) {
+	rule.Is(t, "if a recovered node leads its own cluster beside the old one, the lab keeps the old cluster's members")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "kill n1", "wait put x 1 => ok", "run recover -data "+grammar.Quote(l.Nodes()[0].Dir))
+
+		require.Contains(t, do(t, l, "restart n1", "sleep 1s", "status"), "separate clusters")
+		require.Len(t, l.Servers(), 3, "the members that the lab knows of")
 	})
 }
 

@@ -258,6 +258,19 @@ func TestAnswers_ConcludeNothingWithoutStatus(t *testing.T) {
 
 		stale := &wire.Error{Code: "stale", Message: "n2 is behind"}
 		require.Equal(t, stale, l.explainStale(t.Context(), wire.Request{}, stale))
+
+		run(t, l, "kill n2")
+		require.Equal(t, "error unavailable: not sent: n2 is dead", answer(t, l, "snapshot n2"))
+	})
+}
+
+func TestLead_GivesNoReasonWithoutTrace(t *testing.T) {
+	t.Setenv("FAKE_ELECTED", "n1")
+	t.Setenv("FAKE_GARBLES", `lead {"id":1,"ok":true}`+"\n") // accept the request, but do nothing
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 7, Nodes: 2})
+
+		require.Equal(t, "n2 didn't start an election", answer(t, l, "lead n2"))
 	})
 }
 

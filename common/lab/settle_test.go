@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
@@ -27,6 +28,21 @@ func TestScene_SettlesBeforeEachLine(t *testing.T) {
 		l := startLab(t, Options{Stage: 2, Nodes: 2})
 		const scene = "slow n1>n2 50ms\nput x 1\nget x @n2 => 1"
 		require.NoError(t, l.Scene(t.Context(), strings.NewReader(scene), io.Discard))
+	})
+}
+
+func TestSettle_InterruptionCancelsCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := openConsole(t, inMemory(t, Options{Stage: 2, Nodes: 2}))
+		typed(c, "put x 1")
+		ctx, cancel := context.WithTimeout(t.Context(), spreadTime/2)
+		defer cancel()
+
+		answer, err := c.run(ctx, "restart n2", io.Discard)
+
+		require.NoError(t, err)
+		require.Equal(t, "error unavailable: not sent: interrupted", answer)
+		require.Equal(t, running, c.lab().node("n2").state())
 	})
 }
 

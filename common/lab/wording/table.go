@@ -128,7 +128,7 @@ func LogTable(rows []Row) string {
 		return `all of the running nodes' entries are in their snapshots; type "log all" to see where those end`
 	}
 	if g.last == 0 {
-		return "no running node has any log entries"
+		return "no node has reported any log entries"
 	}
 
 	lines := []string{g.header()}

@@ -46,7 +46,7 @@ n4        1  2  2
 		require.LessOrEqual(t, len(line), grammar.ScreenWidth)
 	}
 	require.Contains(t, table, " 119  120\n", "the last entries")
-	require.Equal(t, "no running node has any log entries", LogTable([]Row{{"n1", "dead", wire.Status{}, nil}}))
+	require.Equal(t, "no node has reported any log entries", LogTable([]Row{{"n1", "dead", wire.Status{}, nil}}))
 }
 
 func TestLogTable_SaysThatEntriesAreInSnapshots(t *testing.T) {
