@@ -382,6 +382,8 @@ func TestLab_WinnerThatRemovesItselfHasNotLost(t *testing.T) {
 		do(t, l, "cut n1 n3")
 		interrupt(t, l, "remove n2") // n1 can't finish the change without n3
 
+		do(t, l, "slow n2>n3 2ms") // n2's whole term as the leader now falls between two of the lab's status requests
+
 		require.Equal(t, "n2 is not the leader; it has seen term 3", do(t, l, "lead n2"))
 		require.Contains(t, do(t, l, "trace n2"), "became the leader of term 3")
 	})

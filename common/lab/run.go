@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -26,9 +27,6 @@ const (
 // only if the line is invalid, the lab couldn't run it, or the answer doesn't match the expected outcome. In the last
 // case, it returns the answer as well.
 func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
-	if ctx.Err() != nil { // the user may have pressed Ctrl-C while the cluster was settling
-		return l.errorAnswer(unavailable("not sent: interrupted")), nil
-	}
 	line, err := grammar.Parse(text)
 	if err == nil && len(line.Words) == 0 {
 		l.recordComment(strings.TrimSpace(text))
@@ -44,6 +42,10 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 		done := l.recordCommand(strings.TrimSpace(text))
 		done("", err)
 		return "", err
+	}
+
+	if ctx.Err() != nil && !slices.Contains(sessionCommands, command.Name) { // Ctrl-C, while the cluster was settling
+		return l.errorAnswer(unavailable("not sent: interrupted")), nil
 	}
 
 	done := l.recordCommand(line.AsTyped(l.opt.Stage))
