@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -198,6 +199,50 @@ func TestBook_Figure10LabelsJointEntry(t *testing.T) {
 	require.NotEmpty(t, rows, "no step has two tallies")
 	for _, row := range rows {
 		require.Contains(t, row, "joint")
+	}
+}
+
+// figureFrames steps through each figure on a page. A scene has no script of captions, because the player narrates it.
+const figureFrames = `[...document.querySelectorAll('.book-figure')].map(figure => {
+	const text = selector => [...figure.querySelectorAll(selector)].map(e => e.textContent).join(' ').trim()
+	const events = JSON.parse(text('script'))
+	const script = events[0].cluster.figure ? events.flatMap(event => event.caption ?? []) : []
+
+	const [counters, captions] = [[], []]
+	for (const next = figure.querySelector('[data-do=next]'); ; next.click()) {
+		counters.push(text('.counter span'))
+		captions.push(text('.caption [aria-live] p'))
+		if (next.ariaDisabled === 'true') return { command: text('figcaption code'), script, counters, captions }
+	}
+})`
+
+// Every recording on the site counts its frames from first to last, and shows each caption of its script exactly once.
+// If a caption had two frames, the first would stop before the events that the caption describes.
+func TestBook_FiguresShowEachCaptionInOneFrame(t *testing.T) {
+	type figure struct {
+		Command                    string
+		Script, Counters, Captions []string
+	}
+
+	site := readSite(t)
+	var figures []figure
+	for _, name := range site.ending(".html") {
+		if strings.Contains(string(site[name]), `<figure class="book-figure">`) {
+			p := openSite(t, name)
+			p.reduceMotion()
+			p.wait(`document.querySelector('.book-figure .counter')`)
+			figures = append(figures, eval[[]figure](p, figureFrames)...)
+		}
+	}
+	require.NotEmpty(t, figures)
+
+	for _, f := range figures {
+		for i, counter := range f.Counters {
+			assert.Equal(t, fmt.Sprintf("%d of %d", i+1, len(f.Counters)), counter, f.Command)
+		}
+		if len(f.Script) > 0 {
+			assert.Equal(t, f.Script, f.Captions, f.Command)
+		}
 	}
 }
 

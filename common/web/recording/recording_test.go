@@ -107,3 +107,18 @@ func TestTranscript_MatchesSentAndReceivedMessages(t *testing.T) {
 		{Message: arrives, Sent: 1},
 	}, messages))
 }
+
+// The player begins a new frame at each command, so a command in a figure would split a caption's frame in two.
+func TestTranscript_ShowsNotesAsCommandsExceptInFigure(t *testing.T) {
+	for _, kind := range []string{"persist", "serve", "heal"} {
+		note := trace.Event{Node: "n1", Inputs: []trace.Input{{Kind: kind}}}
+
+		figure := NewTranscript(Cluster{Figure: true})
+		figure.Step(note)
+		require.Empty(t, all(t, figure.Recording), kind)
+
+		run := NewTranscript(Cluster{})
+		run.Step(note)
+		require.Equal(t, &Command{Line: "n1: " + kind}, all(t, run.Recording)[0].Command)
+	}
+}

@@ -16,13 +16,14 @@ const (
 // A Transcript builds a recording from the trace of a simulated cluster.
 type Transcript struct {
 	*Recording
+	isFigure bool
 	now      time.Duration
 	underway map[string][]time.Duration // the send times of the messages in flight, by key
 }
 
 // NewTranscript begins a transcript.
 func NewTranscript(c Cluster) *Transcript {
-	return &Transcript{Recording: New(c), underway: map[string][]time.Duration{}}
+	return &Transcript{Recording: New(c), isFigure: c.Figure, underway: map[string][]time.Duration{}}
 }
 
 // Add adds an event after the latest step.
@@ -66,7 +67,8 @@ func (t *Transcript) addInput(e trace.Event, in trace.Input) {
 	case "lose":
 		t.Add(Event{Process: &Process{Node: e.Node, State: "dead", Wiped: true}})
 	default:
-		if e.After.Role == "" { // no step is recorded for this input, so show it as a command
+		// An input without a step is shown as a command, except in a figure, where it would split a caption's frame.
+		if e.After.Role == "" && !t.isFigure {
 			line := strings.TrimSpace(trace.Names(e.Node) + ": " + in.Kind + " " + in.Text)
 			t.Add(Event{Command: &Command{Line: line}})
 			t.Add(Event{Command: &Command{Line: line, Done: true}})
