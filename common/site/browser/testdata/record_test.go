@@ -68,6 +68,7 @@ var trickyRuns = []struct {
 	{2, "missed-append", "append x a; cut n1>n5; append x b; heal; append x c; get x @n5"},
 	{2, "missed-delete", "put x 1; cut n1>n4; delete x; get x @n4"},
 	{3, "repeated-cas", "put x free; cut client<n1; cas x free taken; heal; retry"},
+	{3, "interleaved-groups", "partition n1,n3 n2,n4 n5; put x 1"},
 	{5, "isolated-follower", "isolate n5; sleep 5s; heal"},
 	{5, "leader-votes", "lead n5; put x 1"},
 	{5, "no-majority", "kill n1 n2 n3; sleep 5s; restart n1"},
@@ -75,6 +76,7 @@ var trickyRuns = []struct {
 	{5, "paused-leader", "pause n1; sleep 2s; put x 1; resume n1"},
 	{6, "lost-write", "kill n4 n5; put x 1; kill n1 n2 n3; wipe n3; restart n3 n4 n5; get x"},
 	{7, "removed-node", "remove n2; put x 1; status"},
+	{7, "added-during-partition", "partition n1,n2,n3 n4,n5; add n6; put x 1"},
 }
 
 // TestRecordRuns records what a reader might type at the prompt: the tricky runs, and seeded random ones.

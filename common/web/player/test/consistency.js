@@ -1,10 +1,12 @@
 // Steps through a recording as a reader would, and finds the frames that contradict themselves.
 /** @import { Claim } from '../page/model/claims.js' */
+/** @import { Diagram } from '../page/model/diagram.js' */
 /** @import { Entry, Event } from '../page/model/events.js' */
 /** @import { View } from '../page/model/recording.js' */
 import { isDeepStrictEqual } from 'node:util'
 import { outcomeOf } from '../page/model/calls.js'
-import { fieldsOf, nameOf, receivedIn } from '../page/model/events.js'
+import { diagramOf } from '../page/model/diagram.js'
+import { fieldsOf, linkOf, nameOf, receivedIn } from '../page/model/events.js'
 import { areApart, groupsOf } from '../page/model/groups.js'
 import { entryAt } from '../page/model/node.js'
 import { Playback } from '../page/model/playback.js'
@@ -46,6 +48,7 @@ export function* checkFrames(events) {
 /** @param {Recording} recording @param {string[]} comments a scene's comments, all of which the reader must see */
 function* stepThrough(recording, comments = []) {
   const playback = new Playback(recording, { waits: true })
+  const diagram = diagramOf(recording, recording.timeline.first.shown)
   const unseen = new Set(comments)
   /** @type {ReturnType<typeof inspect> | undefined} */
   let previous
@@ -59,6 +62,7 @@ function* stepThrough(recording, comments = []) {
 
     const result = inspect(playback)
     const { headline, detail, claims } = result.caption
+    result.problems.push(...checkWalls(diagram, playback.view()))
     result.problems.push(...early.map(problem => `while the frame plays, ${problem}`))
     if (comments.includes(`${headline} ${detail}`.trim())) {
       result.problems.push('the caption is a comment from the script, so nothing ties it to the moment that is shown')
@@ -110,6 +114,26 @@ function* checkPartition(view) {
   for (const { message, lost, arrived } of view.flights) {
     const [from, to] = [message.from, message.to].map(nameOf)
     if (areApart(groups, from, to) && !lost && !arrived) yield `an arrow from ${from} to ${to} crosses the partition`
+  }
+}
+
+/**
+ * checkWalls checks that no node can reach a node on the other side of a wall in the diagram.
+ * @param {Diagram} diagram
+ * @param {View} view
+ */
+function* checkWalls({ lanes }, { nodes, faults, shown }) {
+  const cut = faults.filter(fault => fault.kind === 'cut').map(linkOf)
+  const names = lanes.map(lane => lane.name)
+
+  for (const [i, { name, walls }] of lanes.entries()) {
+    if (!walls.some(({ first, next }) => first.shown <= shown && shown < (next?.shown ?? Infinity))) continue
+
+    const above = nodes.filter(node => names.indexOf(node.name) <= i)
+    const below = nodes.filter(node => !above.includes(node))
+    const links = above.flatMap(a => below.flatMap(b => [`${a.name}>${b.name}`, `${b.name}>${a.name}`]))
+    const working = links.find(link => !cut.includes(link))
+    if (working) yield `there is a wall below ${name}, although the link ${working} crosses it`
   }
 }
 

@@ -102,3 +102,19 @@ test('every moment is on a page, which stays the same while the reader drags acr
     assert.deepEqual(pageAt(diagram, diagram.axis.shown((page.left + page.right) / 2), ROOM), page)
   }
 })
+
+test('a partition gets walls only if the lanes of each group are adjacent', () => {
+  /** @param {string[][]} groups */
+  const wallsBelow = (...groups) => {
+    const names = groups.flat()
+    const faults = groups.flatMap(group =>
+      group.flatMap(from => names.filter(to => !group.includes(to)).map(to => ({ from, to, kind: 'cut' }))),
+    )
+    const { lanes } = draw(record(...names.map(name => step(name)), { faults }))
+    return lanes.filter(lane => lane.walls.length > 0).map(lane => lane.name)
+  }
+
+  assert.deepEqual(wallsBelow(['n1', 'n2'], ['n3', 'n4'], ['n5']), ['n2', 'n4'])
+  assert.deepEqual(wallsBelow(['n1', 'n3'], ['n2', 'n4'], ['n5']), [])
+  assert.deepEqual(wallsBelow(['n1', 'n3'], ['n2']), [])
+})

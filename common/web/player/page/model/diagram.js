@@ -45,13 +45,15 @@ export function diagramOf(recording, start) {
   ]
   const axis = new Axis(claims, shown => timeline.clusterTime(shown))
 
-  const partitions = periodsOf(moments, moment => moment.faults)
+  // The groups change with the faults, and also when a node is added, because its links aren't cut.
+  const faultLists = [...new Set(moments.map(moment => moment.faults))]
+  const partitions = periodsOf(moments, ({ faults, nodes }) => `${faultLists.indexOf(faults)} ${nodes.length}`)
   const names = timeline.last.nodes.map(node => node.name)
   const lanes = names.map((name, i) => ({
     name,
     periods: periodsOf(moments, moment => lookOf(nodeIn(moment, name))),
     marks: moments.slice(1).flatMap((moment, j) => markOf(nodeIn(moments[j], name), moment, name, messages) ?? []),
-    walls: partitions.filter(({ first }) => areApart(groupsOf(first), name, names[i + 1])),
+    walls: partitions.filter(({ first }) => areApart(walledGroups(first), name, names[i + 1])),
   }))
 
   return {
@@ -97,6 +99,16 @@ export function cursorAt(axis, shown) {
 
 /** @param {Moment} moment @param {string} name */
 const nodeIn = (moment, name) => moment.nodes.find(node => node.name === name)
+
+/**
+ * walledGroups returns the groups of a partition, provided that each group's lanes are adjacent. Otherwise it returns
+ * none, because a wall would separate nodes that can reach each other.
+ * @param {Moment} moment
+ */
+function walledGroups(moment) {
+  const groups = groupsOf(moment)
+  return groups.flat().every((name, i) => name === moment.nodes[i].name) ? groups : []
+}
 
 /**
  * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status. A
