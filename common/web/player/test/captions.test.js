@@ -259,3 +259,23 @@ test('a refused transfer gets a frame that gives the reason', () => {
   )
   assert.equal(captionsAfter('n3 leads term 1'), '')
 })
+
+test('a cluster without a majority is described, and the reader isn’t told what to do about it', () => {
+  const nodes = [step('n1'), step('n2'), step('n3')]
+  const kill = command(
+    'kill n2 n3',
+    ...['n2', 'n3'].map(node => ({ process: { node, state: /** @type {const} */ ('dead') } })),
+  )
+  const faults = ['n1>n2', 'n2>n1', 'n1>n3', 'n3>n1', 'n2>n3', 'n3>n2'].map(link => {
+    const [from, to] = link.split('>')
+    return { from, to, kind: 'cut' }
+  })
+
+  assert.equal(
+    captionsOf(...nodes, ...kill),
+    'n2 and n3 die. Only one of three nodes is running, too few to elect a leader.',
+  )
+  const { headline, detail } = record(...nodes, { faults }).view(Infinity).caption
+  assert.match(headline, /^No side of the partition has a running majority/)
+  assert.equal(detail, '')
+})

@@ -88,16 +88,13 @@ test('a line has at most four frames, and keeps the most important ones', () => 
   ])
 })
 
-test('without a majority, the caption says what would help instead of narrating each timeout', () => {
+test('without a majority, the caption says so instead of narrating each timeout', () => {
   const timeouts = [2, 3, 4].map(term => step('n3', { role: 'candidate', term }))
   const cluster = [step('n1', { role: 'leader' }), step('n2'), step('n3')]
   const frames = record(...cluster, begin('kill n1 n2'), dies('n1'), dies('n2'), ...timeouts).frames()
 
   assert.equal(frames.length, 1)
-  assert.match(
-    frames[0].caption?.detail ?? '',
-    /^Only one of three nodes is running, too few to elect a leader. Restart one/,
-  )
+  assert.match(frames[0].caption?.detail ?? '', /^Only one of three nodes is running, too few to elect a leader\.$/)
 })
 
 test('a command that only inspects the cluster has no frames, whatever happens while it runs', () => {

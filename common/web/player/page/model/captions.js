@@ -92,7 +92,6 @@ function process({ moments, scene }) {
   const claim = { is: { state } }
   const hasDisk = scene.features.includes('log')
   const stuck = whyStuck(scene)
-  const advice = stuck && say`${stuck.problem} ${stuck.remedy}`
 
   if (wiped) {
     const gone = scene.features.includes('elections') ? 'The log, the term and the vote' : 'The log and the term'
@@ -112,16 +111,16 @@ function process({ moments, scene }) {
       detail = 'Without the leader’s heartbeats, nothing resets the election timers.'
     }
     const verb = isPaused ? `${conjugate('is', who.length)} paused` : conjugate('dies', who.length)
-    return caption(say`${stopped} ${verb}.`, advice ?? detail)
+    return caption(say`${stopped} ${verb}.`, stuck ?? detail)
   }
 
   if (were[0].state === 'paused') {
-    return caption(say`${they(who, 'resumes', claim)}.`, advice ?? 'A node can’t tell that it was paused.')
+    return caption(say`${they(who, 'resumes', claim)}.`, stuck ?? 'A node can’t tell that it was paused.')
   }
   const restart = they(who, 'restarts', claim)
   if (!hasDisk) {
     const detail = scene.nodes.length > 1 ? 'In this stage, nobody resends the earlier writes.' : ''
-    return caption(say`${restart} with an empty store.`, advice ?? detail)
+    return caption(say`${restart} with an empty store.`, stuck ?? detail)
   }
 
   const empty = scene.nodes.filter(node => who.includes(node.name) && node.last_index === 0).map(node => node.name)
@@ -129,14 +128,14 @@ function process({ moments, scene }) {
     const identity = scene.features.includes('members')
       ? 'A node with an empty disk gets a new ID, so it isn’t a member.'
       : ''
-    return caption(say`${they(who, 'starts', { is: { state, last_index: 0 } })} with an empty log.`, advice ?? identity)
+    return caption(say`${they(who, 'starts', { is: { state, last_index: 0 } })} with an empty log.`, stuck ?? identity)
   }
 
   const restored = scene.nodes.filter(node => who.includes(node.name) && node.snapshot_index > 0).map(node => node.name)
   let detail = say`A node reloads its log from disk, but it has to find out again how much is committed.`
   if (restored.length > 0) detail = say`${they(restored, 'loads')} a snapshot from disk, and then any later entries.`
   if (empty.length > 0) detail = say`${they(empty, 'has', { is: { last_index: 0 } })} an empty log.`
-  return caption(say`${restart}.`, advice ?? detail)
+  return caption(say`${restart}.`, stuck ?? detail)
 }
 
 /** @param {Facts} facts */
@@ -147,7 +146,7 @@ function gone({ moments }) {
 
 /** @param {Facts} facts */
 function faults({ moments, scene }) {
-  const stuck = whyStuck(scene)?.problem
+  const stuck = whyStuck(scene)
   const earlier = (moments[0].act.faults ?? []).map(fault => JSON.stringify(fault))
   const added = scene.faults.filter(fault => !earlier.includes(JSON.stringify(fault)))
   if (added.length === 0) return caption(`${scene.faults.length > 0 ? 'Some' : 'All'} links work again.`, stuck)

@@ -140,7 +140,7 @@ function obstacleIn(scene) {
   const noLeader = scene.features.includes('log')
     ? 'There is no leader at the moment.'
     : 'The leader is down, and no other node can take over.'
-  return whyStuck(scene)?.problem ?? (hasLeader ? '' : noLeader)
+  return whyStuck(scene) ?? (hasLeader ? '' : noLeader)
 }
 
 /**

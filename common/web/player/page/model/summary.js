@@ -3,14 +3,13 @@
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
 import { alarm, caption, named, say, termOf, they } from './claims.js'
-import { nameOf } from './events.js'
 import { areApart, groupsOf } from './groups.js'
 import { lossesOf } from './marks.js'
 import { entryAt, isCampaigning, leaderOf } from './node.js'
 import { canReachMajority, countRunning } from './quorum.js'
 import { divergedKeys } from './stores.js'
 import { describeEntry } from './topics.js'
-import { capital, conjugate, names, share, spell } from './words.js'
+import { conjugate, share } from './words.js'
 
 /** @param {Node[]} nodes */
 const namesOf = nodes => nodes.map(node => node.name)
@@ -29,7 +28,7 @@ export function summarize(scene, isPlain = false) {
   }
 
   const stuck = whyStuck(scene)
-  if (stuck) return caption(stuck.problem, stuck.remedy)
+  if (stuck) return caption(stuck)
 
   const leader = leaderOf(running)
   if (!leader) return withoutLeader(scene)
@@ -55,7 +54,8 @@ export function summarize(scene, isPlain = false) {
 }
 
 /**
- * whyStuck explains why the cluster can't form a majority and how to fix that. It returns undefined if it isn't stuck.
+ * whyStuck explains why the cluster can't form a majority. It returns undefined if it isn't stuck. It suggests no
+ * remedy, because the experiment beside the picture may depend on leaving the fault in place.
  * @param {Scene} scene
  */
 export function whyStuck(scene) {
@@ -71,22 +71,15 @@ export function whyStuck(scene) {
   const tally = countRunning(nodes, bestInformed).find(tally => !tally.reached)
   if (!tally) {
     const problem = `No side of the partition has a running majority, so the cluster can’t ${goal}.`
-    return groupsOf(scene).length > 0 ? { problem, remedy: 'Heal the partition to continue.' } : undefined
+    return groupsOf(scene).length > 0 ? problem : undefined
   }
 
-  const { yes, voters, needed, name } = tally
+  const { yes, voters, name } = tally
   const count = {
     ...named(bestInformed.name, { running: [yes.length, voters.length] }),
     text: `${share(yes.length, voters.length, name)} ${conjugate('is', yes.length)}`,
   }
-  const stopped = nodes.filter(node => node.state !== 'running' && voters.map(nameOf).includes(node.name))
-  const verbs = [...new Set(stopped.map(node => (node.state === 'paused' ? 'resume' : 'restart')))].join(' or ')
-  const missing = needed - yes.length
-  const which = stopped.length === missing ? names(namesOf(stopped)) : `${spell(missing)} of the stopped nodes`
-  return {
-    problem: yes.length > 0 ? say`Only ${count} running, too few to ${goal}.` : `None of the ${name} are running.`,
-    remedy: stopped.length < missing ? '' : `${capital(verbs)} ${which} to get a majority.`,
-  }
+  return yes.length > 0 ? say`Only ${count} running, too few to ${goal}.` : `None of the ${name} are running.`
 }
 
 /** @param {Scene} scene */
