@@ -239,7 +239,7 @@ test('a read from a diverged copy doesn’t get a check mark', () => {
     return view.calls?.map(call => describeOutcome(view, call)).at(-1)
   }
 
-  assert.equal(outcomeAt('n2', '2'), '2, from a diverged copy')
+  assert.equal(outcomeAt('n2', '2'), '2')
   assert.equal(outcomeAt('n3', '1'), '✓ 1')
 })
 
@@ -278,4 +278,24 @@ test('a cluster without a majority is described, and the reader isn’t told wha
   const { headline, detail } = record(...nodes, { faults }).view(Infinity).caption
   assert.match(headline, /^No side of the partition has a running majority/)
   assert.equal(detail, '')
+})
+
+test('the client’s row looks the same whether the request or the response is lost', () => {
+  const asks = request('client>n1', 'put x 1')
+  const requestLost = [{ message: { ...asks.message, lost: true } }]
+  const responseLost = [asks, response('n1>client', 'ok', { lost: true })]
+  /** @param {Partial<Event>[]} events */
+  const outcomeAfter = events => {
+    const view = lastViewOf(...naive, ...events)
+    return view.calls?.map(call => describeOutcome(view, call)).at(-1)
+  }
+
+  for (const events of [requestLost, responseLost]) {
+    assert.equal(outcomeAfter([{ command: { line: 'put x 1' } }, ...events]), 'waiting…')
+    assert.equal(outcomeAfter(command('put x 1', ...events)), '? timeout')
+  }
+  assert.equal(outcomeAfter(command('put x 1', asks)), '? timeout')
+
+  // If no session can be opened, the write is never sent, so its error isn't a timeout.
+  assert.equal(outcomeAfter(command('put x 1', request('client>n1', 'register'))), '? no response')
 })

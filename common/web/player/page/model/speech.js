@@ -129,17 +129,19 @@ export function progressOn(leader, node) {
 }
 
 /**
- * describeOutcome returns the note to show for a call in the client's row.
+ * describeOutcome returns the note to show for a call in the client's row. It says only what the client knows, so a
+ * lost request and a lost response look the same.
  * @param {Scene} scene
  * @param {Call} call
  */
 export function describeOutcome(scene, call) {
   const { request, response, missed } = call
-  if (request.lost) return '? request lost'
-  if (!response) return call.isDone ? '? no response' : 'waiting…'
-  if (response.lost) return '? response lost'
+  if (!response || response.lost) {
+    if (!call.isDone) return 'waiting…'
+    return fieldsOf(request).op === 'register' ? '? no response' : '? timeout' // without a session, no write was sent
+  }
   if (outcomeOf(call) === 'unknown') return `? ${response.text}`
-  if (!missed && readsDivergedCopy(scene, call)) return `${response.text}, from a diverged copy`
+  if (!missed && readsDivergedCopy(scene, call)) return `${response.text}` // it doesn't deserve a check mark
   const { staleness } = fieldsOf(response)
   if (!missed && staleness) return `✓ ${response.text}, up to ${seconds(Math.ceil(staleness / 10) * 10)} stale`
   if (!missed) return `${outcomeOf(call) === 'ok' ? '✓' : '✗'} ${response.text}`
