@@ -265,6 +265,25 @@ func TestExperiment_PictureStaysWithItsText(t *testing.T) {
 	p.wait(isShown) // the second experiment uses the same cluster
 }
 
+// runInChapter opens a chapter on a large laptop, and runs the first experiment that contains line to its end.
+func runInChapter(t *testing.T, dir, line string) *page {
+	t.Helper()
+	experiments := readExperiments(t, dir+"/README.md")
+	i := slices.IndexFunc(experiments, func(e book.Experiment) bool { return slices.Contains(e.Lines, line) })
+	require.NotEqual(t, -1, i)
+
+	p := openSite(t, dir+"/index.html")
+	p.do(chromedp.EmulateViewport(1440, 900))
+	p.reduceMotion()
+	p.runExperiment(i, experiments[i])
+	return p
+}
+
+func TestExperiment_SafetyLineNamesNodeThatLostWrite(t *testing.T) {
+	p := runInChapter(t, "stage6-compaction", "lead n5")
+	require.Equal(t, "✗ n5 lost a write", eval[string](p, `document.querySelector('.book-lab .safety summary').innerText`))
+}
+
 func TestGuess_ChoiceRunsTheCommandOnItsCluster(t *testing.T) {
 	const reason = "hasn't heard of term 2"
 	p := openSite(t, pageOf(evening))

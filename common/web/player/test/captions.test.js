@@ -299,3 +299,12 @@ test('the client’s row looks the same whether the request or the response is l
   // If no session can be opened, the write is never sent, so its error isn't a timeout.
   assert.equal(outcomeAfter(command('put x 1', request('client>n1', 'register'))), '? no response')
 })
+
+test('if other nodes still have a write, the caption names the node that has lost it', () => {
+  /** @param {string[]} values */
+  const readWith = (...values) =>
+    captionsOf(...naive, ...call('n1', 'put x 1', 'ok'), ...stores(...values), ...call('n1', 'get x', ''))
+
+  assert.match(readWith('', '1', '1'), /n1 has lost a write, so it responds/)
+  assert.match(readWith('', '', ''), /A write has been lost, so n1 responds/)
+})

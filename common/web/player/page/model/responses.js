@@ -8,7 +8,7 @@ import { alarm, caption, named, say, tallied, they } from './claims.js'
 import { fieldsOf } from './events.js'
 import { leaderOf, namesakeOf } from './node.js'
 import { canReachMajority, isReached, pollOf } from './quorum.js'
-import { divergedKeys, readsDivergedCopy, reports, valueOf } from './stores.js'
+import { differingKeys, divergedKeys, readsDivergedCopy, reports, valueOf } from './stores.js'
 import { whyStuck } from './summary.js'
 import { quote, spell } from './words.js'
 
@@ -131,7 +131,10 @@ function wrongRead(scene, call, missed) {
   let reason = `it’s missing from ${server.text}’s store`
   if (!features.includes('log')) reason = `${server.text} kept it only in memory`
   if (violations?.['Leader Completeness']) reason = 'a later leader didn’t have it'
-  return alarm(say`A write has been lost, so ${server} responds with ${value}.`, `${acknowledged}, but ${reason}.`)
+
+  const othersDiffer = differingKeys(scene.nodes).has(fieldsOf(call.request).key)
+  const loss = othersDiffer ? say`${server} has lost a write, so it` : say`A write has been lost, so ${server}`
+  return alarm(say`${loss} responds with ${value}.`, `${acknowledged}, but ${reason}.`)
 }
 
 /** @param {Scene} scene @returns {Phrase | string} */

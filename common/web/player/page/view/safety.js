@@ -16,7 +16,7 @@ export function safetyView({ violations, features, hasGaps, calls = [] }) {
 
   let status = verdict(true, '5 safety rules hold')
   if (hasGaps) status = h('b', {}, '? some steps weren’t checked')
-  if (wrongRead) status = verdict(false, wrongRead.isLoss ? 'a write was lost' : 'stale read')
+  if (wrongRead) status = verdict(false, wrongRead.isLoss ? `${wrongRead.request.to} lost a write` : 'stale read')
   if (broken) status = verdict(false, `${broken} of 5 rules broken`)
 
   return h(
