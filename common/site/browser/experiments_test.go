@@ -279,6 +279,14 @@ func runInChapter(t *testing.T, dir, line string) *page {
 	return p
 }
 
+// A removed node never hears how its removal ended, so its own latest configuration is still the joint one.
+func TestExperiment_LabelsCurrentConfiguration(t *testing.T) {
+	for line, want := range map[string]string{"add n5": "4 voters", "cut n1 n5": "+n4 +n5"} {
+		p := runInChapter(t, "stage7-membership", line)
+		assert.Contains(t, eval[string](p, `document.querySelector('.book-lab [data-log=n1] .cells').innerText`), want)
+	}
+}
+
 func TestExperiment_SafetyLineNamesNodeThatLostWrite(t *testing.T) {
 	p := runInChapter(t, "stage6-compaction", "lead n5")
 	require.Equal(t, "✗ n5 lost a write", eval[string](p, `document.querySelector('.book-lab .safety summary').innerText`))

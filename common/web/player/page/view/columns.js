@@ -50,9 +50,12 @@ export const isInteresting = ({ text = '' }) => !['', 'no-op', 'register'].inclu
 /**
  * columnsOf fits the logs into the available width, adding columns and labels in priority order until space runs out.
  * @param {Node[]} nodes
- * @param {{pointed: number[], room: number}} more pointed lists the indexes that the frame is about
+ * @param {object} more
+ * @param {number[]} more.pointed the indexes that the frame is about
+ * @param {number} more.configIndex the index of the latest configuration in the frame
+ * @param {number} more.room
  */
-export function columnsOf(nodes, { pointed, room }) {
+export function columnsOf(nodes, { pointed, configIndex, room }) {
   const last = Math.max(1, ...pointed, ...nodes.map(node => node.last_index))
   const entries = Map.groupBy(
     nodes.flatMap(node => node.log),
@@ -61,7 +64,8 @@ export function columnsOf(nodes, { pointed, room }) {
 
   const newest = range(Math.max(1, last - MAX_COLUMNS), last).reverse()
   const ends = [...pointed, last, ...nodes.flatMap(node => [node.last_index, node.compacted])].filter(Boolean)
-  const joint = nodes.filter(node => node.joint).map(node => node.config_index) // it explains the two tallies
+  // A joint configuration explains the two tallies, unless a later configuration has replaced it.
+  const joint = nodes.filter(node => node.joint && node.config_index >= configIndex).map(node => node.config_index)
   const interesting = [...new Set([...joint, ...pointed, ...newest])].filter(index =>
     entries.get(index)?.some(isInteresting),
   )

@@ -83,7 +83,8 @@ function across({ scene, options, hasLogs, hasStores, isNarrow, everyNode, marks
 
   const pointed = [...losses.map(loss => loss.entry), ...marks].map(({ index }) => index)
   const lost = lossWidth(losses.map(loss => loss.entry))
-  const columns = columnsOf(everyNode, { pointed, room: room - lost })
+  const configIndex = Math.max(...scene.nodes.map(node => node.config_index))
+  const columns = columnsOf(everyNode, { pointed, configIndex, room: room - lost })
 
   const cells = hasLogs ? widthOf(columns) + lost : keysOf(scene.nodes).length * KEY
   const logs = options.remark ? room : Math.min(room, Math.max(usual.words, cells))
