@@ -104,5 +104,5 @@ test('without a frame, the caption names the leader and the nodes that are missi
     say(leader, step('n2', { role: 'leader', log: [1] })),
     /^n1 and n2 each believe that they are the leader\./,
   )
-  assert.match(say(leader, step('n2', { log: [1, 2] }), step('n4')), /n4 is not in its configuration/)
+  assert.match(say(leader, step('n2', { log: [1, 2] }), step('n4')), /n4 is not in n1’s configuration/)
 })

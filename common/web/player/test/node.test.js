@@ -24,10 +24,10 @@ test('an entry keeps its text until it is replaced', () => {
   assert.deepEqual(node.log, [entries[0], { index: 2, term: 2 }])
 })
 
-test('a new node is first shown as joining, then as a learner, and finally as a voter', () => {
+test('a new node is first shown as a non-member, then as a learner, and finally as a voter', () => {
   const details = [{ voters: [] }, { next: ['n4'] }, { next: ['n4'], joint: true }]
   const roles = details.map(detail => roleOf(nodesAfter(step('n4', {}, { detail }))[0], ['members']))
-  assert.deepEqual(roles, ['joining', 'learner', 'follower'])
+  assert.deepEqual(roles, ['non-member', 'learner', 'follower'])
 })
 
 test('a joint configuration has two majorities', () => {

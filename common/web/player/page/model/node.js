@@ -184,7 +184,6 @@ export function roleOf(node, features) {
  * @param {Node} node
  */
 function membershipOf({ id, voters, next, joint }) {
-  if (voters.length === 0) return 'joining'
   if (voters.includes(id)) return 'follower'
   if (next.includes(id)) return joint ? 'follower' : 'learner'
   return 'non-member'

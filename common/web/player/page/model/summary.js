@@ -122,7 +122,8 @@ function describeFollowers(scene, leader) {
   }
 
   const outsiders = others.filter(node => !members.includes(node))
-  if (outsiders.length > 0 && leader.traced) return say`${they(namesOf(outsiders), 'is')} not in its configuration.`
+  if (outsiders.length > 0 && leader.traced)
+    return say`${they(namesOf(outsiders), 'is')} not in ${name}’s configuration.`
   if (index === 0 || members.length === 0) return ''
 
   const state = index <= leader.commit_index ? ', which is committed' : ''
