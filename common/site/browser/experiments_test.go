@@ -292,6 +292,15 @@ func TestExperiment_SafetyLineNamesNodeThatLostWrite(t *testing.T) {
 	require.Equal(t, "✗ n5 lost a write", eval[string](p, `document.querySelector('.book-lab .safety summary').innerText`))
 }
 
+func TestExperiment_WhyDoesNotDenyRuleInCaption(t *testing.T) {
+	p := runInChapter(t, "stage3-log-replication", "put x lost")
+	p.click(".book-lab [data-do=why]")
+	p.pressUntil("back", `document.querySelector('.book-lab .headline').innerText.includes('so it isn’t committed')`)
+
+	why := eval[string](p, `document.querySelector('.book-lab .why').innerText`)
+	require.Equal(t, "There are no further details for this frame.", why)
+}
+
 func TestGuess_ChoiceRunsTheCommandOnItsCluster(t *testing.T) {
 	const reason = "hasn't heard of term 2"
 	p := openSite(t, pageOf(evening))

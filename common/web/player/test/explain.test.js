@@ -41,6 +41,46 @@ test('the verdict reports what the node actually did, even if it has a bug', () 
   assert.equal(askWithStaleLog(true).headline, 'n3 votes for n1, although n1’s log is behind its own.')
 })
 
+// A node reports a read until its round is confirmed, even if a bug has made it respond already.
+test('the explanation of a read doesn’t claim that the leader waits for the round', () => {
+  /** @param {number} count of the reads @param {number[]} acked the round that each node has acknowledged */
+  const leader = (count, ...acked) => {
+    const progress = acked.map((acked_round, i) => ({ node: `n${i + 1}`, match_index: 0, next_index: 1, acked_round }))
+    const detail = { progress, reads: { count, round: count, index: 0 } }
+    return step('n1', { role: 'leader' }, { inputs: [{ kind: 'request' }], detail })
+  }
+  const [idle, asking] = [leader(0, 0, 0, 0), leader(1, 1, 0, 0)]
+
+  assert.equal(
+    explainLast(idle, asking).headline,
+    'n1 gets a read, which needs a majority to confirm that it still leads.',
+  )
+  assert.equal(explainLast(idle, asking, leader(0, 1, 1, 0)).headline, 'n1 has confirmed its leadership for the read.')
+  assert.equal(
+    explainLast(idle, asking, leader(0, 1, 0, 0)).headline,
+    'n1 hasn’t confirmed its leadership for the read.',
+  )
+})
+
+test('deleted entries are only called conflicting if an entry from another term replaces them', () => {
+  /** @param {number[]} log */
+  const headlineWith = log => explainLast(step('n2', { log: [1, 1, 1] }), step('n2', { log })).headline
+
+  assert.equal(headlineWith([1, 2]), 'n2 deletes its conflicting entries 2–3.')
+  assert.equal(headlineWith([1]), 'n2 deletes its entries 2–3.')
+})
+
+test('a commit index or a matchIndex isn’t stated as a fact, because a bug can make it wrong', () => {
+  const commits = explainLast(step('n2', { log: [1] }), step('n2', { log: [1], commit_index: 1 }))
+  assert.equal(commits.headline, 'n2 marks its log as committed up to entry 1.')
+
+  const leader = { role: 'leader', log: [1] }
+  const recv = message('n2>n1', 'AppendEntriesReply', 1, { success: true, index: 1 })
+  const detail = { progress: [{ node: 'n2', match_index: 1, next_index: 2 }] }
+  const counts = explainLast(step('n1', leader), step('n1', leader, { recv, detail }))
+  assert.equal(counts.headline, 'n1 records that n2’s log matches up to entry 1.')
+})
+
 test('a rejection moves nextIndex back', () => {
   const progress = { node: 'n2', match_index: 0, next_index: 7 }
   const recv = message('n2>n1', 'AppendEntriesReply', 1, { index: 5 })

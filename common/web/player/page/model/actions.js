@@ -89,7 +89,10 @@ export const deletedIn = ({ before, after }) => erasedBy(before, after).at(0)
 function* log(turn) {
   const { before, after } = turn
   const deleted = deletedIn(turn)
-  if (deleted) yield `deletes its conflicting ${entries(deleted.index, before.last_index)}`
+  if (deleted) {
+    const isReplaced = entryAt(after, deleted.index) !== undefined
+    yield `deletes its ${isReplaced ? 'conflicting ' : ''}${entries(deleted.index, before.last_index)}`
+  }
 
   const first = deleted?.index ?? Math.max(before.last_index, after.compacted) + 1
   if (first > after.last_index) return
@@ -108,7 +111,7 @@ function* commitsAsLeader({ before, after }) {
 /** @param {Turn} turn */
 function* commits({ step, before, after }) {
   if (before.role !== 'leader' && after.commit_index > before.commit_index) {
-    yield `learns that the log is committed up to entry ${after.commit_index}`
+    yield `marks its log as committed up to entry ${after.commit_index}`
   }
 
   const first = Math.max(before.applied_index, after.snapshot_index) + 1
@@ -120,10 +123,9 @@ function* reads({ before, after }) {
   const { round } = before.reads
   const confirmed = round > 0 && countAcks(after, round).every(tally => tally.reached)
 
-  if (after.reads.count > before.reads.count) yield 'holds a read until a majority confirms that it leads'
-  else if (after.reads.count < before.reads.count)
-    yield confirmed ? 'has confirmed its leadership and serves the read' : 'stops holding the read'
-  else if (after.reads.count > 0) yield 'keeps holding the read'
+  // A node reports a read until its round is confirmed, so we can't tell whether it has waited before responding.
+  if (after.reads.count > before.reads.count) yield 'gets a read, which needs a majority to confirm that it still leads'
+  else if (before.reads.count > 0) yield `${confirmed ? 'has' : 'hasn’t'} confirmed its leadership for the read`
 }
 
 /** @param {Turn} turn */
@@ -142,7 +144,7 @@ function* progress({ step, before, after }) {
 
   for (const { node, match_index: match } of after.progress) {
     const rose = match > (progressOf(before, node)?.match_index ?? 0)
-    if (rose && node !== after.id) yield `knows that ${nameOf(node)}’s log matches up to entry ${match}`
+    if (rose && node !== after.id) yield `records that ${nameOf(node)}’s log matches up to entry ${match}`
   }
 }
 

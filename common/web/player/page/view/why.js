@@ -9,7 +9,7 @@ export function whyView({ playback }) {
   const act = playback.frame?.reason?.act
   const attributes = { 'aria-label': 'Why', tabindex: 0 }
   if (!act?.turn)
-    return h('section.why.card', attributes, h('p.soft', {}, 'None of Raft’s rules is involved in this frame.'))
+    return h('section.why.card', attributes, h('p.soft', {}, 'There are no further details for this frame.'))
 
   const { cause, headline, checks = [], reasons = [], effect } = explain(act)
   return h(
