@@ -287,6 +287,16 @@ func TestExperiment_LabelsCurrentConfiguration(t *testing.T) {
 	}
 }
 
+func TestExperiment_TwoViolationsLeaveRoomForDiagram(t *testing.T) {
+	const bottomOf = `document.querySelector('.book-lab %s').getBoundingClientRect().bottom`
+	p := runInChapter(t, "stage7-membership", "put x right @n2")
+	require.Equal(t, 2, eval[int](p, `document.querySelectorAll('.book-lab [data-violated]').length`))
+	require.True(t, eval[bool](p, `document.querySelector('.book-lab .diagram').checkVisibility()`))
+
+	diagram := eval[float64](p, fmt.Sprintf(bottomOf, ".diagram"))
+	require.LessOrEqual(t, diagram, eval[float64](p, fmt.Sprintf(bottomOf, ".stage")))
+}
+
 func TestExperiment_SafetyLineNamesNodeThatLostWrite(t *testing.T) {
 	p := runInChapter(t, "stage6-compaction", "lead n5")
 	require.Equal(t, "✗ n5 lost a write", eval[string](p, `document.querySelector('.book-lab .safety summary').innerText`))
