@@ -138,12 +138,21 @@ func TestMajorities_ComeApartOnlyWithoutJointConsensus(t *testing.T) {
 	assert.Zero(t, eval[int](p, fmt.Sprintf(waysApart, "joint", 1)), "joint and new")
 }
 
+// The toy replaces a table, and the text below it goes on to discuss that table's two majorities.
+func TestMajorities_OldAndNewStartAsInChapter(t *testing.T) {
+	p := openSite(t, chapter7)
+	picked := eval[[]string](p, `[...document.querySelectorAll('[data-toy=old-and-new] .toy-row')]
+		.map(row => [...row.querySelectorAll('[aria-pressed=true]')].map(e => e.textContent).join(' '))`)
+
+	require.Equal(t, []string{"n1 n2", "n3 n4 n5"}, picked)
+}
+
 func TestMajorities_ArePickedByKeyboard(t *testing.T) {
 	p := openSite(t, chapter7)
 	p.load(`document.querySelector('[data-toy=old-and-new] .toy-row:last-child button').focus()`)
 
 	p.do(chromedp.KeyEvent(kb.Enter + kb.Tab + kb.Enter + kb.Tab + kb.Tab + kb.Enter))
-	require.Contains(t, p.text(), "Both are majorities, and they share n2.")
+	require.Contains(t, p.text(), "Both are majorities, and they share n1 and n2.")
 }
 
 func TestToys_KeepTheirSizeOnPhone(t *testing.T) {

@@ -9,8 +9,12 @@ import { sentenceView } from './sentence.js'
 
 /**
  * @typedef {{name: string, lists: Record<string, string[]>}} Rule a group needs a majority of each list
- * @typedef {{rules: Rule[], start: string[], remark: string}} Case remark is shown when the majorities overlap
  * @typedef {Rule & {picked: Set<string>}} Group
+ *
+ * @typedef {object} Case
+ * @property {Rule[]} rules
+ * @property {string[][]} start the nodes that are already picked in the first group, and optionally in the second
+ * @property {string} remark is shown when the majorities overlap
  */
 
 const THREE = ['n1', 'n2', 'n3']
@@ -24,12 +28,19 @@ const JOINT = { name: 'Joint', lists: { old: THREE, new: FIVE } }
 export const CASES = {
   sameList: {
     rules: ['First', 'Second'].map(name => ({ name, lists: { '': FIVE } })),
-    start: THREE,
+    start: [THREE],
     remark: 'Keeping them apart takes six nodes, but there are only five.',
   },
-  oldAndNew: { rules: [OLD, NEW], start: ['n2', 'n3'], remark: 'Can you keep them apart?' },
-  oldAndJoint: { rules: [OLD, JOINT], start: ['n1', 'n2'], remark: 'Each needs two of the old three.' },
-  jointAndNew: { rules: [JOINT, NEW], start: THREE, remark: 'Each needs three of the new five.' },
+  oldAndNew: {
+    rules: [OLD, NEW],
+    start: [
+      ['n1', 'n2'],
+      ['n3', 'n4', 'n5'],
+    ],
+    remark: 'Can you keep them apart?',
+  },
+  oldAndJoint: { rules: [OLD, JOINT], start: [['n1', 'n2']], remark: 'Each needs two of the old three.' },
+  jointAndNew: { rules: [JOINT, NEW], start: [THREE], remark: 'Each needs three of the new five.' },
 }
 
 /** @param {Case[]} cases the scenarios that the reader can switch between */
@@ -55,7 +66,7 @@ export function majorities(cases) {
 
 /** @param {Case} choice */
 function begin(choice) {
-  const groups = choice.rules.map((rule, i) => ({ ...rule, picked: new Set(i === 0 ? choice.start : []) }))
+  const groups = choice.rules.map((rule, i) => ({ ...rule, picked: new Set(choice.start[i]) }))
   return { choice, groups }
 }
 
