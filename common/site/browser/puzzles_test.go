@@ -179,6 +179,17 @@ func TestPuzzles_LeadBackToEvening(t *testing.T) {
 	p.follow(".hints a", "h2:target")
 }
 
+func TestPuzzle_SaysWhatCorrectCodeDoesInstead(t *testing.T) {
+	for name, want := range map[string]string{
+		"consistency_check_ignores_the_term": "in term 2, rejects the message, and doesn’t commit entry 2.",
+		"change_without_joint_consensus":     "n1 appends entry 3, keeps its voters for now, and sends entry 3.",
+	} {
+		p := openPuzzle(t, name+".html")
+		p.playMoves(eval[[]string](p, solutionOfPage))
+		assert.Contains(t, eval[string](p, `document.querySelector('.replay').innerText`), want)
+	}
+}
+
 func TestPuzzle_IsSolvedByKeyboard(t *testing.T) {
 	p := openPuzzle(t, "vote_is_not_saved.html")
 	for _, move := range eval[[]string](p, solutionOfPage) {

@@ -97,8 +97,10 @@ export function tellEffect(steps, i, other = steps[i].board) {
 
   const actions = [...roleActions(before, after), ...logActions(before, after), ...new Set(sent.map(sendingAction))]
   const [ours, theirs] = [after.commit_index, memoryOf(other, move.node).commit_index]
-  const omission = ours < theirs ? `, but doesn’t commit ${entries(ours + 1, theirs)}` : ''
-  if (actions.length > 0) return `${move.node} ${new Intl.ListFormat('en').format(actions)}${omission}.`
+  const omission = ours < theirs && `doesn’t commit ${entries(ours + 1, theirs)}`
+  const list = new Intl.ListFormat('en')
+  if (omission && sent.some(isRejection)) return `${move.node} ${list.format([...actions, omission])}.`
+  if (actions.length > 0) return `${move.node} ${list.format(actions)}${omission ? `, but ${omission}` : ''}.`
 
   if (verbOf(move) === 'change') return `${move.node} refuses.`
   return `${move.node} does nothing, because ${whyNothing(before, messageOf(steps, i))}.`
@@ -152,7 +154,8 @@ function* logActions(before, after) {
 
   if (kept < before.last_index) yield `deletes ${entries(kept + 1, before.last_index)}`
   if (kept < after.last_index) yield `appends ${entries(kept + 1, after.last_index)}`
-  if (votersOf(after) !== votersOf(before)) yield `changes its voters to ${votersOf(after)}`
+  if (currentVotersOf(after) !== currentVotersOf(before)) yield `changes its voters to ${currentVotersOf(after)}`
+  else if (after.config.next && !before.config.next) yield 'keeps its voters for now'
   if (after.commit_index > before.commit_index) yield `commits ${entries(before.commit_index + 1, after.commit_index)}`
 }
 
@@ -180,6 +183,12 @@ export function votersOf({ config: { voters = [], next, joint } }) {
   if (!next) return voters.join(' ')
   return `${voters.join(' ')} ${joint ? 'jointly with' : '(later:'} ${next.join(' ')}${joint ? '' : ')'}`
 }
+
+/**
+ * currentVotersOf is like votersOf, but leaves out a change that has only been announced.
+ * @param {NodeState} state
+ */
+const currentVotersOf = state => (state.config.joint ? votersOf(state) : (state.config.voters ?? []).join(' '))
 
 /**
  * tellCommitted describes the committed entries and which nodes lack the last one: "Committed: entry 1. n3 lacks 1@1."
