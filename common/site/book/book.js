@@ -21,13 +21,27 @@ function addCopyButton(run) {
   }
 }
 
+/**
+ * showInContents scrolls the contents to a link that is out of view. Unlike scrollIntoView, it never moves the text.
+ * @param {Element | null} link
+ */
+function showInContents(link) {
+  if (!link?.checkVisibility()) return
+
+  const { top, bottom } = link.getBoundingClientRect()
+  if (top < 0 || bottom > innerHeight) link.closest('.book-contents')?.scrollBy(0, top - innerHeight / 3)
+}
+
 /** markSection highlights the link to the last section that begins in or above the top third of the window. */
 function markSection() {
   const headings = [...document.querySelectorAll('.book-text > [id]:not(div)')]
   const current = headings.findLast(heading => heading.getBoundingClientRect().top < innerHeight / 3)
 
   for (const link of document.querySelectorAll('.book-sections a')) {
-    link.ariaCurrent = link.getAttribute('href') === `#${current?.id}` ? 'location' : null
+    const isCurrent = link.getAttribute('href') === `#${current?.id}`
+    // Follow the text only when it enters another section, because the reader may be scrolling the contents.
+    if (isCurrent && !link.ariaCurrent) showInContents(link)
+    link.ariaCurrent = isCurrent ? 'location' : null
   }
 }
 
@@ -42,5 +56,6 @@ document.querySelectorAll('.book-guess').forEach(offerChoices)
 
 addEventListener('popstate', openBox)
 openBox()
+showInContents(document.querySelector('.book-contents [aria-current=page]'))
 addEventListener('scroll', markSection)
 markSection()

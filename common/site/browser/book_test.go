@@ -277,6 +277,39 @@ func TestBook_KeysScrollTextAfterClickInContents(t *testing.T) {
 	require.Equal(t, "none", eval[string](p, `getComputedStyle(document.activeElement).outlineStyle`))
 }
 
+// inContents returns a script that reports whether the contents' link to the current page or location is in view.
+func inContents(current string) string {
+	return fmt.Sprintf(`(box => box?.top >= 0 && box.bottom <= innerHeight)
+		(document.querySelector('.book-contents > div [aria-current=%s]')?.getBoundingClientRect())`, current)
+}
+
+func TestBook_ContentsShowCurrentPageAndSection(t *testing.T) {
+	const shortWindow = 500 // the contents are much taller than this
+	p := openSite(t, chapter7)
+	p.do(chromedp.EmulateViewport(laptop.width, shortWindow))
+
+	p.load(`document.querySelector('#recap').scrollIntoView()`)
+	p.wait(`document.querySelector('[aria-current=location]')?.hash === '#recap'`)
+	assert.True(t, eval[bool](p, inContents("location")), "the section that is being read")
+
+	p.do(chromedp.Navigate(serveSite(t) + pageOf("common/docs/operations.md")))
+	assert.True(t, eval[bool](p, inContents("page")), "the page that was just opened")
+	assert.Zero(t, eval[int](p, `scrollY`), "the text must not move")
+}
+
+func TestBook_ContentsStayWhereReaderScrollsThem(t *testing.T) {
+	const contents = `document.querySelector('.book-contents')`
+	p := openSite(t, chapter7)
+	p.do(chromedp.EmulateViewport(laptop.width, laptop.height))
+	p.load(`document.querySelector('#recap').scrollIntoView()`)
+	p.wait(`document.querySelector('[aria-current=location]')?.hash === '#recap'`)
+
+	p.load(contents + `.scrollTop = 0; scrollBy(0, 10); dispatchEvent(new Event('scroll'))`)
+	assert.Zero(t, eval[int](p, contents+`.scrollTop`), "the reader is still in the same section")
+	assert.Equal(t, "contain", eval[string](p, `getComputedStyle(`+contents+`).overscrollBehaviorY`),
+		"scrolling past the end of the contents would move the text to another section")
+}
+
 func TestSearch_WorksByKeyboard(t *testing.T) {
 	p := openSite(t, "stage0-kvserver/index.html")
 
