@@ -378,11 +378,9 @@ func TestLab_WinnerThatRemovesItselfHasNotLost(t *testing.T) {
 	rule.Is(t, "if a node wins an election, finishes its own removal and steps down, the lab doesn't say that it lost")
 
 	synctest.Test(t, func(t *testing.T) {
-		l, _ := startLab(t, "-election=1h")
+		l := startSlowLab(t)
 		do(t, l, "cut n1 n3")
-		interrupt(t, l, "remove n2") // n1 can't finish the change without n3
-
-		do(t, l, "slow n2>n3 2ms") // n2's whole term as the leader now falls between two of the lab's status requests
+		do(t, l, "remove n2 => error timeout") // n1 can't finish the change without n3
 
 		require.Equal(t, "n2 is not the leader; it has seen term 3", do(t, l, "lead n2"))
 		require.Contains(t, do(t, l, "trace n2"), "became the leader of term 3")
@@ -445,6 +443,32 @@ func TestLab_NoticesChangeThatFinishesLater(t *testing.T) {
 	})
 }
 
+func TestLab_LearnsFromMembersCommand(t *testing.T) {
+	rule.Is(t, `even if the links are too slow for the lab to notice a finished change, it learns of it from "members"`)
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "slow n1>n2 400ms", "slow n1>n3 400ms")
+		interrupt(t, l, "remove n3")
+
+		do(t, l, "sleep 3s", "members => n1 voter n2 voter")
+
+		require.Len(t, l.Servers(), 2, "the members that the lab knows of")
+	})
+}
+
+func TestLab_NamesTermOfLostElection(t *testing.T) {
+	rule.Is(t, "the lab names the term in which a node was a candidate, not a later one that the replies told it about")
+
+	synctest.Test(t, func(t *testing.T) {
+		l := startSlowLab(t)
+
+		do(t, l, "remove n3", "lead n2", "lead n1")
+
+		require.Equal(t, "n3 lost the election for term 3", do(t, l, "lead n3"))
+	})
+}
+
 func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
 	rule.Is(t, "the lab doesn't take a deposed leader for the new one, or its list of members for the current one")
 
@@ -457,8 +481,10 @@ func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
 		require.NotRegexp(t, "new ID|removed", do(t, l, "status"))
 		require.Len(t, l.Servers(), 5, "the members that the lab knows of")
 
-		// After a restart, the others have longer logs than n1, but don't know that anything is committed.
-		require.NotRegexp(t, "new ID|removed", do(t, l, "restart n2 n3 n4 n5", "status"))
+		for range 10 { // give n1 the longest log
+			do(t, l, "put x lost @n1 => error timeout")
+		}
+		require.NotRegexp(t, "new ID|removed", do(t, l, "status"))
 	})
 }
 
@@ -488,6 +514,14 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 		do(t, l, "restart n1", "lead n1", "slow n1>n2 200ms", "after 300ms cut n1 n2")
 		interrupt(t, l, "add n4 n5")
 		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n3 n4 n5", "get x"))
+	})
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t)
+
+		do(t, l, "add n4 n5", "kill n1 n2 n3 n4", "wipe n3", "restart n3")
+
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "get x"), "n3 isn't one of the five")
 	})
 }
 

@@ -49,6 +49,21 @@ func startLab(t *testing.T, flags ...string) (l *lab.Lab, addr string) {
 	return l, l.Nodes()[0].Client
 }
 
+// startSlowLab starts three in-memory nodes that never time out. Each of the lab's status requests takes so long that a
+// whole election fits between two of them.
+func startSlowLab(t *testing.T) *lab.Lab {
+	m := slowMachine{labtest.Machine(t, withoutViolations(t))}
+	return labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3, Flags: []string{"-election=1h"}, Record: true})
+}
+
+// A slowMachine delays each connection that the lab opens.
+type slowMachine struct{ *inmem.Machine }
+
+func (m slowMachine) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	time.Sleep(200 * time.Millisecond)
+	return m.Machine.Dial(ctx, network, addr)
+}
+
 // withoutViolations returns the program, and makes the test fail in the end if a node has reported a safety violation.
 func withoutViolations(t *testing.T) inmem.Program {
 	var first atomic.Pointer[string]

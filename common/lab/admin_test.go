@@ -206,6 +206,19 @@ func TestChange_TimedOutMayStillSucceed(t *testing.T) {
 	})
 }
 
+func TestChange_InterruptedBeforeSendingFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		l := startLab(t, Options{Stage: 7, Nodes: 2})
+		interrupted, interrupt := context.WithCancel(t.Context())
+		interrupt()
+
+		_, err := l.requestChange(interrupted, wire.Request{Op: "change", Remove: []string{"n2"}})
+
+		require.Error(t, err)
+	})
+}
+
 func TestChange_NeedsNodesThatStart(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	l := startProcesses(t, Options{Stage: 7})

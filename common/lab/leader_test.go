@@ -21,7 +21,7 @@ func TestStart_RepeatsAfterEarlyTimeout(t *testing.T) {
 		l := startLab(t, Options{Stage: 5, Nodes: 2})
 		require.NoFileExists(t, file)
 		for _, n := range l.nodes() {
-			require.LessOrEqual(t, l.term(t.Context(), n), uint64(1))
+			require.LessOrEqual(t, l.status(t.Context(), n).Term.Value, uint64(1))
 		}
 	})
 }
