@@ -143,6 +143,28 @@ func TestForwarder_CutDropsOneDirection(t *testing.T) {
 	}
 }
 
+func TestForwarder_ReportsLossIfReceiverHasHungUp(t *testing.T) {
+	for _, hangsUp := range []bool{false, true} {
+		reports := make(chan bool, 1)
+		watch := func(_, _ string, _ []byte, _ time.Time, lost bool) { reports <- lost }
+		withForwarder(t, Options{Watch: watch}, func(t *testing.T, l *testNetwork) {
+			a, b := l.connect("n1", "n2")
+			l.Stall("n1", "n2")
+			a.send("held up\n")
+			if hangsUp {
+				b.Close()
+			}
+			synctest.Wait()
+
+			l.Heal("n1", "n2")
+			synctest.Wait()
+
+			require.Len(t, reports, 1)
+			require.Equal(t, hangsUp, <-reports)
+		})
+	}
+}
+
 func TestForwarder_CutNeverBlocksSender(t *testing.T) {
 	withForwarder(t, Options{}, func(t *testing.T, l *testNetwork) {
 		a, b := l.connect("n1", "n2")

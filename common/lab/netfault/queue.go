@@ -39,6 +39,7 @@ type queue struct {
 	messages []message
 	size     int  // total size of the messages, in bytes
 	gap      bool // bytes of a raw stream were dropped
+	hungUp   bool // the receiver has ended its own stream, which a node does only by closing the connection
 }
 
 // push adds a message that has just arrived, unless the link is cut. It copies data.
@@ -116,7 +117,7 @@ func (q *queue) take(now time.Time) (m message, wait time.Duration, ok bool) {
 	q.size -= len(m.data) + messageOverhead
 
 	if q.watch != nil && m.end == notEnded {
-		q.watch(m.data, m.arrived, false)
+		q.watch(m.data, m.arrived, q.hungUp)
 	}
 	return m, 0, true
 }

@@ -124,6 +124,7 @@ func (f *flow) read() {
 	if messages.Err() != nil {
 		end = broken
 	}
+	f.back.update(func(q *queue, _ time.Time) { q.hungUp = true })
 	f.update(func(q *queue, now time.Time) { q.finish(end, now) })
 }
 

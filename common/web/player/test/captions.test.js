@@ -92,19 +92,6 @@ test('a write that was held up doesn’t look as if it was resent', () => {
   assert.match(captions, /“put x 1” finally reaches n3/)
 })
 
-// The lab reports such a write as delivered even if its connection has been closed.
-test('a write that was held up is only said to arrive if the follower’s store agrees', () => {
-  const captions = captionsOf(
-    ...naive,
-    stall,
-    ...call('n1', 'put x 1', 'ok', request('n1>n2', 'put x 1')),
-    ...stores('1', '1', ''),
-    ...command('heal', { faults: [] }, request('n1>n3', 'put x 1')),
-  )
-  assert.match(captions, /“put x 1” is no longer held up on its way to n3/)
-  assert.doesNotMatch(captions, /not lost/)
-})
-
 test('a follower whose reply is lost keeps the write, and gets it again with a retry', () => {
   const forwarded = request('n1>n2', 'append x a')
   const captions = captionsOf(

@@ -17,7 +17,6 @@ import { isRejection } from './messages.js'
 import { entryAt, leaderOf, replacedIn } from './node.js'
 import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { describeCall, serverOf, surpriseIn } from './responses.js'
-import { differingKeys } from './stores.js'
 import { summarize, whyStuck } from './summary.js'
 import { committedIn, describeEntry, errorOf, isWrite } from './topics.js'
 import { called, conjugate, entries, names, quote, shorten, spell, subject } from './words.js'
@@ -187,11 +186,6 @@ function forward({ messages, scene }) {
 
   const call = scene.calls?.findLast(({ request }) => request.text === text && request.to === from)
   if (call?.isPast) {
-    const ends = scene.nodes.filter(node => [from, ...reached].includes(node.name))
-    if (differingKeys(ends).has(fieldsOf(call.request).key)) {
-      const detail = 'If the nodes have dropped their connection in the meantime, the write is lost.'
-      return caption(say`${quote(text)} is no longer held up on its way to ${named(reached)}.`, detail)
-    }
     return caption(say`${quote(text)} finally reaches ${named(reached)}.`, 'The write was only delayed, not lost.')
   }
 
