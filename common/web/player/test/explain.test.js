@@ -51,10 +51,7 @@ test('the explanation of a read doesn’t claim that the leader waits for the ro
   }
   const [idle, asking] = [leader(0, 0, 0, 0), leader(1, 1, 0, 0)]
 
-  assert.equal(
-    explainLast(idle, asking).headline,
-    'n1 gets a read, which needs a majority to confirm that it still leads.',
-  )
+  assert.equal(explainLast(idle, asking).headline, 'n1 gets a read.')
   assert.equal(explainLast(idle, asking, leader(0, 1, 1, 0)).headline, 'n1 has confirmed its leadership for the read.')
   assert.equal(
     explainLast(idle, asking, leader(0, 1, 0, 0)).headline,

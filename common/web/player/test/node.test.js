@@ -3,6 +3,7 @@ import test from 'node:test'
 import { isStale, roleOf } from '../page/model/node.js'
 import { suggestions } from '../page/model/suggestions.js'
 import { countVotes } from '../page/model/quorum.js'
+import { remarkOn } from '../page/model/speech.js'
 import { differingKeys } from '../page/model/stores.js'
 import { message, record, step } from './events.js'
 
@@ -85,4 +86,11 @@ test('a restart is suggested in the dead node’s row, and isn’t repeated for 
   assert.deepEqual(suggestions(cluster, timeline.last, 'n2'), ['restart n2'])
   assert.deepEqual(suggestions(cluster, timeline.last, 'n1'), [])
   assert.deepEqual(suggestions(cluster, timeline.last), [])
+})
+
+test('the remark on a wiped node is short enough to fit beside its role', () => {
+  const member = step('n1#aa', { role: 'leader' }, { detail: { voters: ['n1#aa', 'n3#bb'] } })
+  const scene = record(member, step('n3#cc', {}, { detail: { voters: [] } })).timeline.last
+  const wiped = scene.nodes.filter(node => node.name === 'n3')[0]
+  assert.equal(remarkOn({ ...scene, features: ['members'], flights: [] }, wiped), 'has a new ID')
 })

@@ -124,7 +124,7 @@ function* reads({ before, after }) {
   const confirmed = round > 0 && countAcks(after, round).every(tally => tally.reached)
 
   // A node reports a read until its round is confirmed, so we can't tell whether it has waited before responding.
-  if (after.reads.count > before.reads.count) yield 'gets a read, which needs a majority to confirm that it still leads'
+  if (after.reads.count > before.reads.count) yield 'gets a read'
   else if (before.reads.count > 0) yield `${confirmed ? 'has' : 'hasn’t'} confirmed its leadership for the read`
 }
 

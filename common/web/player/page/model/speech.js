@@ -10,7 +10,7 @@ import { isHeartbeat, isRejection, isReply, isSuccess, labelOf } from './message
 import { entryAt, isCampaigning, namesakeOf, progressOf } from './node.js'
 import { readsDivergedCopy } from './stores.js'
 import { sticksWithLeader } from './topics.js'
-import { seconds, tagOf } from './words.js'
+import { seconds } from './words.js'
 
 /** @typedef {Scene['flights']} Flights */
 
@@ -110,8 +110,7 @@ export function remarkOn({ nodes, features, frame }, node) {
   if (turns.some(({ step }) => step.because?.some(r => r.rule === 'refused'))) return '✗ keeps its committed entry'
   if (turns.length > 0 && turns.every(sticksWithLeader)) return 'ignores the request'
 
-  const namesake = namesakeOf(node, nodes)
-  if (namesake) return `${tagOf(node.id)} isn’t the member ${tagOf(namesake)}`
+  if (namesakeOf(node, nodes)) return 'has a new ID'
 
   const isElection = nodes.some(other => other.role === 'candidate' && other.term === node.term)
   if (!features.includes('elections') || !isElection || isCampaigning(node) || !node.voted_for) return ''
