@@ -39,8 +39,8 @@ function markSection() {
 
   for (const link of document.querySelectorAll('.book-sections a')) {
     const isCurrent = link.getAttribute('href') === `#${current?.id}`
-    // Follow the text only when it enters another section, because the reader may be scrolling the contents.
-    if (isCurrent && !link.ariaCurrent) showInContents(link)
+    // The reader may be scrolling the contents, so move them only for a new section, and never under the pointer.
+    if (isCurrent && !link.ariaCurrent && !link.closest('.book-contents:hover')) showInContents(link)
     link.ariaCurrent = isCurrent ? 'location' : null
   }
 }

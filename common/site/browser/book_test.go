@@ -306,8 +306,14 @@ func TestBook_ContentsStayWhereReaderScrollsThem(t *testing.T) {
 
 	p.load(contents + `.scrollTop = 0; scrollBy(0, 10); dispatchEvent(new Event('scroll'))`)
 	assert.Zero(t, eval[int](p, contents+`.scrollTop`), "the reader is still in the same section")
-	assert.Equal(t, "contain", eval[string](p, `getComputedStyle(`+contents+`).overscrollBehaviorY`),
-		"scrolling past the end of the contents would move the text to another section")
+
+	// Scrolling past the end of the contents scrolls the text, which must not pull the contents to its new section.
+	left := eval[float64](p, contents+`.getBoundingClientRect().x`)
+	p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, left+20, 300))
+	p.wait(contents + `.matches(':hover')`)
+	p.load(`document.querySelector('#challenge').scrollIntoView()`)
+	p.wait(`document.querySelector('[aria-current=location]')?.hash === '#challenge'`)
+	assert.Zero(t, eval[int](p, contents+`.scrollTop`), "the pointer is over the contents")
 }
 
 func TestSearch_WorksByKeyboard(t *testing.T) {
