@@ -475,7 +475,8 @@ func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
 		do(t, l, "isolate n1", "lead n2", "add n4 n5", "isolate n1")
-		do(t, l, "kill n3", "wipe n3", "replace n3 n3 => ok", "put x 1", "pause n2")
+		do(t, l, "kill n3", "wipe n3", "restart n3", "slow n2>n3 1s") // n3 won't hear that it has become a voter
+		do(t, l, "replace n3 n3 => ok", "cut n2 n3", "put x 1", "pause n2")
 
 		require.Equal(t, "error timeout: outcome unknown: no response from n2 within 2s", do(t, l, "put x 2"))
 		require.NotRegexp(t, "new ID|removed", do(t, l, "status"))
@@ -519,7 +520,9 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
 
-		do(t, l, "add n4 n5", "kill n1 n2 n3 n4", "wipe n3", "restart n3")
+		// The failed replacement leaves the new n3 in the cluster, but not among its members.
+		do(t, l, "add n4 n5", "kill n3", "wipe n3", "restart n3", "cut n3>n1", "replace n3 n3 => error not_caught_up")
+		do(t, l, "heal", "kill n1 n2 n4")
 
 		require.Equal(t, "error unavailable: there is no leader", do(t, l, "get x"), "n3 isn't one of the five")
 	})
@@ -541,6 +544,18 @@ func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 		do(t, l, "kill n3", "add n3 n4 => restarted n3; added n3 n4; the members are n2 n3 n4")
 		do(t, l, "put x 1", "remove n2 n3 n4 => error bad_request")
 		require.Contains(t, do(t, l, "retry"), `this was a retry of "put x 1"`)
+	})
+}
+
+func TestLab_AddThatCancelsRemovalIsChange(t *testing.T) {
+	rule.Is(t, "if an add cancels a removal that is in progress, the lab doesn't say that no change was needed")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "kill n3")
+		interrupt(t, l, "remove n2") // n1 can't finish the change without n3
+
+		do(t, l, "add n2 => added n2; the members are n1 n2 n3")
 	})
 }
 

@@ -427,7 +427,7 @@ func TestProgram_IsKilledWithItsChildren(t *testing.T) {
 func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
 	l := &Lab{opt: Options{Stage: 5}, client: newClient()}
 	for range 5 {
-		l.known = append(l.known, &node{member: true})
+		l.known = append(l.known, &node{memberIDs: []string{"n1"}})
 	}
 	l.client.timeout.Store(int64(300 * time.Millisecond))
 
