@@ -528,6 +528,27 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 	})
 }
 
+func TestLab_DoesNotBelieveOutdatedConfiguration(t *testing.T) {
+	rule.Is(t, "the lab doesn't explain a failure by a configuration that it has seen the cluster leave behind")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "add n4", "isolate n4", "remove n4")
+		interrupt(t, l, "add n4") // n4 is a learner now, but still believes that it's one of four voters
+
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n2 n3", "get x"))
+	})
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "add n4", "remove n4", "cut n1 n4")
+		interrupt(t, l, "add n4")
+		do(t, l, "kill n3", "heal", "sleep 3s") // the change finishes without n3
+
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n2 n4", "restart n3", "get x"))
+	})
+}
+
 func TestLab_ReportsOnlyWhatChanged(t *testing.T) {
 	rule.Is(t, "the lab reports what a membership command did, which can be less than it asked for")
 
