@@ -529,7 +529,7 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 }
 
 func TestLab_DoesNotBelieveOutdatedConfiguration(t *testing.T) {
-	rule.Is(t, "the lab doesn't explain a failure by a configuration that it has seen the cluster leave behind")
+	rule.Is(t, "the lab doesn't explain a failure by a configuration that the cluster may have left behind")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -546,6 +546,15 @@ func TestLab_DoesNotBelieveOutdatedConfiguration(t *testing.T) {
 		do(t, l, "kill n3", "heal", "sleep 3s") // the change finishes without n3
 
 		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n2 n4", "restart n3", "get x"))
+	})
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+		do(t, l, "add n4", "isolate n4", "slow n1>n2 400ms", "slow n1>n3 400ms")
+		interrupt(t, l, "remove n4")
+		do(t, l, "sleep 3s") // the change finishes, but the links are too slow for the lab to be sure
+
+		require.Equal(t, "error unavailable: there is no leader", do(t, l, "kill n1 n2 n3", "get x"))
 	})
 }
 
