@@ -58,6 +58,9 @@ type Process struct {
 // event if the link is busy, the receiver is dead or TLS is in use.
 type Message struct {
 	trace.Message
+	// ID links a response to the client's request. Their order can't do that, because a request that has timed out may
+	// get its response at any time, or never.
+	ID uint64 `json:"id,omitempty"`
 	// Sent is the time at which the message was sent, in milliseconds since the recording began.
 	Sent float64 `json:"sent"`
 	Lost bool    `json:"lost,omitempty"`

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"bytes"
+	"encoding/json"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,9 +21,13 @@ const (
 
 // AddMessage records a message that was delivered or lost.
 func (r *Recording) AddMessage(sent, arrived time.Duration, m trace.Message, lost bool) {
-	repeats := r.noteAcknowledgment(m)
-	quiet := m.Kind == "" || m.IsHeartbeat() || repeats
-	r.AddAt(arrived, Event{Message: &Message{Message: m, Sent: Milliseconds(sent), Lost: lost, Quiet: quiet}})
+	r.addMessage(arrived, Message{Message: m, Sent: Milliseconds(sent), Lost: lost})
+}
+
+func (r *Recording) addMessage(arrived time.Duration, m Message) {
+	repeats := r.noteAcknowledgment(m.Message)
+	m.Quiet = m.Kind == "" || m.IsHeartbeat() || repeats
+	r.AddAt(arrived, Event{Message: &m})
 }
 
 // noteAcknowledgment records the log position that m acknowledges. It reports whether m is an acknowledgment that is
@@ -82,7 +87,20 @@ func (s *Sampler) Watch(from, to string, data []byte, sent time.Time, lost bool)
 	if len(data) > maxParsed {
 		data = nil
 	}
-	s.AddMessage(s.Time(sent), s.Time(now), trace.Decode(from, to, data), lost)
+	m := Message{Message: trace.Decode(from, to, data), Sent: Milliseconds(s.Time(sent)), Lost: lost}
+	if m.Kind == trace.ClientRequest || m.Kind == trace.ClientResponse {
+		m.ID = requestID(data)
+	}
+	s.addMessage(s.Time(now), m)
+}
+
+// requestID returns the "id" of a request or a response, or 0 if it doesn't have a valid one.
+func requestID(line []byte) uint64 {
+	var message struct{ ID uint64 }
+	if err := json.Unmarshal(line, &message); err != nil {
+		return 0
+	}
+	return message.ID
 }
 
 // spend takes one token from a link's budget. It returns false if none is left.

@@ -65,6 +65,17 @@ func TestSampler_LimitsEachLink(t *testing.T) {
 	require.Equal(t, linkRate/2, passed("n1", time.Second/2))
 }
 
+func TestSampler_RecordsIDsOfRequestsAndResponses(t *testing.T) {
+	s := &Sampler{Recording: New(Cluster{})}
+	s.Watch("client", "n1", []byte(`{"id":7,"op":"get","key":"x"}`), time.Now(), false)
+	s.Watch("n1", "client", []byte(`{"id":6,"ok":true}`), time.Now(), false)
+
+	events := all(t, s.Recording)
+	require.Len(t, events, 2)
+	require.EqualValues(t, 7, events[0].Message.ID)
+	require.EqualValues(t, 6, events[1].Message.ID)
+}
+
 func TestRecording_SortsWhatNobodyHasRead(t *testing.T) {
 	r := New(Cluster{})
 	r.AddAt(2*time.Second, Event{Caption: "read"})
