@@ -234,10 +234,16 @@ func (p *page) see(condition string) {
 // reduceMotion turns off animations, so that a test can press Next without waiting.
 func (p *page) reduceMotion() {
 	p.t.Helper()
-	reduce := []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}
-	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: reduce})
+	p.emulateMedia("prefers-reduced-motion", "reduce")
+}
+
+// emulateMedia sets one media feature, as the reader's system would, and resets any others.
+func (p *page) emulateMedia(name, value string) {
+	p.t.Helper()
+	features := []*emulation.MediaFeature{{Name: name, Value: value}}
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features})
 	require.NoError(p.t, err)
-	p.wait(`matchMedia('(prefers-reduced-motion)').matches`)
+	p.wait(fmt.Sprintf(`matchMedia('(%s: %s)').matches`, name, value))
 }
 
 // evaluate runs a script and returns its value, awaiting it if it's a promise.

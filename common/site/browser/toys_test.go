@@ -155,6 +155,29 @@ func TestMajorities_ArePickedByKeyboard(t *testing.T) {
 	require.Contains(t, p.text(), "Both are majorities, and they share n1 and n2.")
 }
 
+// colorsOfButtons is a script that takes a selector for some buttons. It returns the text colors of one that is
+// pressed and of one that isn't.
+const colorsOfButtons = `['true', 'false'].map(state => {
+	const button = document.querySelector('%s[aria-pressed=' + state + ']')
+	return getComputedStyle(button.firstElementChild ?? button).color
+})`
+
+func TestToys_ShowTheirStateWithHighContrast(t *testing.T) {
+	p := openSite(t, chapter7)
+	p.emulateMedia("forced-colors", "active")
+	for _, buttons := range []string{".toy-groups .toy-places button", "[data-toy=joint] footer button"} {
+		colors := eval[[2]string](p, fmt.Sprintf(colorsOfButtons, buttons))
+		assert.NotEqual(t, colors[0], colors[1], buttons)
+	}
+
+	// A solid border would make the place for a missing entry look like a committed entry.
+	p = openSite(t, chapter5)
+	p.emulateMedia("forced-colors", "active")
+	p.tap("[data-toy=who-can-win] footer button")
+	border := eval[string](p, `getComputedStyle(document.querySelector('.toy-missing')).borderColor`)
+	assert.Equal(t, eval[string](p, `getComputedStyle(document.body).backgroundColor`), border)
+}
+
 func TestToys_KeepTheirSizeOnPhone(t *testing.T) {
 	for _, chapter := range []string{chapter5, chapter7} {
 		p := openSite(t, chapter)
