@@ -41,6 +41,21 @@ test('a refused vote marks the last entry of both logs and gives the reason', ()
   assert.equal(speechOf(scene, scene.nodes[1], refusal), '✗ no, my log is newer: t2 > t1')
 })
 
+test('a comparison is no longer marked once one of its entries has been replaced', () => {
+  const vote = message('n2>n1', 'RequestVoteReply', 3, { voteGranted: true })
+  const votes = [
+    candidate,
+    step('n2', { log: [1, 1] }),
+    step('n2', { term: 3, log: [1, 1] }, { recv: request, send: [vote] }),
+  ]
+  /** @param {number[]} log the voter's log at the end of the frame */
+  const markedWith = log =>
+    marked({ ...sceneAfter(...votes), nodes: sceneAfter(...votes, step('n2', { term: 4, log })).nodes })
+
+  assert.deepEqual(markedWith([1, 1, 4]), ['n1 3 compared', 'n2 2 compared'])
+  assert.deepEqual(markedWith([1, 4]), [])
+})
+
 test('a rejection names the newer term, even after its receiver has stepped down', () => {
   const rejection = message('n2>n1', 'AppendEntriesReply', 2)
   const scene = sceneAfter(
@@ -122,6 +137,21 @@ test('a safety violation marks the log entry involved', () => {
 test('a violation no longer marks an entry once the leader has stepped down', () => {
   const applies = step('n1', { log: [1], commit_index: 1, applied_index: 1 })
   assert.deepEqual(marked(sceneAfter(applies, step('n2', { role: 'leader', term: 2 }), step('n2', { term: 3 }))), [])
+})
+
+test('a violation doesn’t mark an entry that has replaced the one that it was about', () => {
+  const applied = { commit_index: 1, applied_index: 1 }
+  const diverge = [step('n1', { log: [1], ...applied }), step('n2', { term: 2, log: [2], ...applied })]
+  assert.deepEqual(marked(sceneAfter(...diverge)), ['n1 1 broken', 'n2 1 broken'])
+  assert.deepEqual(marked(sceneAfter(...diverge, step('n1', { term: 3, log: [3], ...applied }))), ['n2 1 broken'])
+
+  const overwrites = [[1], [2]].map(log => step('n1', { role: 'leader', term: 2, log, commit_index: 1 }))
+  assert.deepEqual(marked(sceneAfter(...overwrites)), ['n1 1 broken'])
+  assert.deepEqual(marked(sceneAfter(...overwrites, step('n1', { term: 3, log: [3] }))), [])
+
+  const mismatch = [step('n1', { log: [1, 3] }), step('n2', { log: [2, 3] })]
+  assert.deepEqual(marked(sceneAfter(...mismatch)), ['n1 1 broken', 'n2 1 broken'])
+  assert.deepEqual(marked(sceneAfter(...mismatch, step('n2', { log: [4] }))), ['n1 1 broken'])
 })
 
 test('a request that is ignored because of a live leader doesn’t mark any entries', () => {

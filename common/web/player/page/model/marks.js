@@ -1,12 +1,14 @@
 // Finds the log entries to highlight, because they explain what happens in a frame.
 /** @import { Entry, Message } from './events.js' */
 /** @import { Node } from './node.js' */
+/** @import { Violation } from './safety.js' */
 /** @import { Scene } from './scene.js' */
 import { notableCalls } from './calls.js'
 import { fieldsOf, nameOf, receivedIn } from './events.js'
 import { isRejection } from './messages.js'
 import { entryAt, erasedBy, isCampaigning } from './node.js'
 import { pollsOf } from './quorum.js'
+import { lacks } from './safety.js'
 import { sticksWithLeader } from './topics.js'
 
 /** @typedef {{name: string, entry: Entry, wasCommitted: boolean, isErased: boolean}} Loss */
@@ -20,7 +22,7 @@ export function marksOf(scene) {
   const cells = {
     broken: violations
       .filter(violation => isStillVisible(scene, violation))
-      .flatMap(({ nodes, index }) => nodes.map(name => ({ name, index }))),
+      .flatMap(violation => culpritsOf(scene, violation)),
     compared: comparisonsOf(scene),
     repeated: repeatsOf(scene),
     counted: pollsOf(scene).map(({ node, index }) => ({ name: node.name, index })),
@@ -31,9 +33,27 @@ export function marksOf(scene) {
 }
 
 /**
+ * isStillThere reports whether a node still has the entry that a mark is about. A later leader may have replaced it.
+ * @param {Node[]} nodes
+ * @param {Entry & {name: string}} cell
+ */
+const isStillThere = (nodes, cell) => nodes.some(node => node.name === cell.name && !lacks(node, cell))
+
+/**
+ * culpritsOf returns the cells that break a safety property. If the violation is about an entry that a node is missing,
+ * that's the place where the entry should be.
+ * @param {Scene} scene
+ * @param {Violation} violation
+ */
+function culpritsOf({ nodes }, { nodes: names, index, entries }) {
+  if (!entries) return names.map(name => ({ name, index }))
+  return entries.map((entry, i) => ({ ...entry, name: names[i] })).filter(cell => isStillThere(nodes, cell))
+}
+
+/**
  * isStillVisible reports whether the rows still show a violation. A node may have stepped down or been repaired since.
  * @param {Scene} scene
- * @param {import('./safety.js').Violation} violation
+ * @param {Violation} violation
  */
 function isStillVisible(scene, { nodes: names, index = 0, lost }) {
   const [a, b] = scene.nodes.filter(node => names.includes(node.name))
@@ -74,10 +94,12 @@ function comparisonsOf({ nodes, frame, flights, ignoresLogs }) {
   const latestTerm = Math.max(...requests.map(({ m }) => m.term ?? 0)) // a caption may span several elections
   const votes = requests
     .filter(({ voter, m }) => m.term === latestTerm && mayVote(voter, m))
-    .flatMap(({ voter, m }) => [
-      { name: voter.name, index: voter.last_index },
-      { name: nameOf(m.from), index: fieldsOf(m).lastLogIndex },
+    .map(({ voter, m }) => [
+      { name: voter.name, index: voter.last_index, term: voter.last_term },
+      { name: nameOf(m.from), index: fieldsOf(m).lastLogIndex, term: fieldsOf(m).lastLogTerm },
     ])
+    .filter(pair => pair.every(cell => isStillThere(nodes, cell))) // half of a comparison would explain nothing
+    .flat()
 
   // A rejection may arrive a frame later, so keep the entries highlighted for as long as they explain it.
   const rejections = flights.flatMap(({ message: m }) => {

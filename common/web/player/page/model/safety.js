@@ -20,6 +20,7 @@ export const PROPERTIES = {
  * @property {string} text what has happened
  * @property {string[]} nodes the nodes that violate the property
  * @property {number} [index] the log index of the violation
+ * @property {Entry[]} [entries] the entry that each of the nodes had at that index
  * @property {Entry[]} [lost] committed entries that the node lacks
  *
  * @typedef {Entry & {node: string, during: number}} Applied during is the first term in which a node applied it
@@ -71,7 +72,9 @@ export class Checker {
     if (!lost) return
 
     const text = `${after.name} has changed entry ${lost.index} while it was the leader`
-    this.#violated('Leader Append-Only', { text, nodes: [after.name], index: lost.index })
+    const replacement = entryAt(after, lost.index)
+    const entries = replacement && [replacement]
+    this.#violated('Leader Append-Only', { text, nodes: [after.name], index: lost.index, entries })
   }
 
   /** @param {Node} node */
@@ -83,8 +86,10 @@ export class Checker {
 
       const both = `${known.node} and ${name} both have entry ${entry.index} from term ${entry.term}`
       const text = `${both}, but their logs aren’t identical up to that point`
-      const index = differ(known.entry, entry) ? entry.index : previous.index
-      this.#violated('Log Matching', { text, nodes: [known.node, name], index })
+      const entries = /** @type {Entry[]} */ (
+        differ(known.entry, entry) ? [known.entry, entry] : [known.previous, previous]
+      )
+      this.#violated('Log Matching', { text, nodes: [known.node, name], index: entries[0].index, entries })
     })
   }
 
@@ -93,7 +98,12 @@ export class Checker {
     const known = remember(this.#applied, entry.index, { ...entry, node: name, during: term })
     if (differ(known, entry)) {
       const text = `${known.node} applied ${labelOf(known)} at index ${entry.index}, but ${name} applied ${labelOf(entry)}`
-      this.#violated('State Machine Safety', { text, nodes: [known.node, name], index: entry.index })
+      this.#violated('State Machine Safety', {
+        text,
+        nodes: [known.node, name],
+        index: entry.index,
+        entries: [known, entry],
+      })
     }
 
     known.during = Math.min(known.during, term)
@@ -125,7 +135,7 @@ const labelOf = ({ text, term }) => `${text ? quote(text) : 'an entry'} from ter
  * @param {Node} node
  * @param {Entry} entry
  */
-function lacks(node, entry) {
+export function lacks(node, entry) {
   if (entry.index > node.last_index) return true
 
   return differ(entryAt(node, entry.index), entry) // we see only the end of the log
