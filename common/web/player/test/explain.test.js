@@ -51,11 +51,14 @@ test('the explanation of a read doesn’t claim that the leader waits for the ro
   }
   const [idle, asking] = [leader(0, 0, 0, 0), leader(1, 1, 0, 0)]
 
-  assert.equal(explainLast(idle, asking).headline, 'n1 gets a read.')
-  assert.equal(explainLast(idle, asking, leader(0, 1, 1, 0)).headline, 'n1 has confirmed its leadership for the read.')
+  assert.equal(explainLast(idle, asking).headline, 'n1 needs to confirm its leadership for a request.')
+  assert.equal(
+    explainLast(idle, asking, leader(0, 1, 1, 0)).headline,
+    'n1 has confirmed its leadership for the request.',
+  )
   assert.equal(
     explainLast(idle, asking, leader(0, 1, 0, 0)).headline,
-    'n1 hasn’t confirmed its leadership for the read.',
+    'n1 hasn’t confirmed its leadership for the request.',
   )
 })
 
@@ -97,7 +100,7 @@ test('a rejected heartbeat reveals a lost batch, even though nextIndex doesn’t
     step('n1', { role: 'leader' }, { recv, detail }),
   )
 
-  assert.equal(headline, 'n1 hears that n2 is missing entry 3.')
+  assert.equal(headline, 'n1 hears that n2’s log doesn’t match at entry 3.')
 })
 
 test('a follower’s refusal is shown with its reason', () => {
@@ -122,6 +125,17 @@ test('a majority is not enough for an entry of an earlier term', () => {
     checks?.map(check => `${check.section} ${check.ok}`),
     ['§5.3 true', '§5.4.2 false'],
   )
+})
+
+test('a step shows a command’s answer only if it’s a single line', () => {
+  /** @param {string} answer */
+  const detailOf = answer =>
+    record({ command: { line: 'add n4' } }, { command: { line: 'add n4', done: true, answer } })
+      .frames(true)
+      .at(-1)?.caption?.detail
+
+  assert.equal(detailOf('added n4'), 'added n4')
+  assert.equal(detailOf('node  role\nn1    leader'), '')
 })
 
 test('without a frame, the caption names the leader and the nodes that are missing its last entry', () => {

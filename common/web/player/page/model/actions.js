@@ -124,8 +124,9 @@ function* reads({ before, after }) {
   const confirmed = round > 0 && countAcks(after, round).every(tally => tally.reached)
 
   // A node reports a read until its round is confirmed, so we can't tell whether it has waited before responding.
-  if (after.reads.count > before.reads.count) yield 'gets a read'
-  else if (before.reads.count > 0) yield `${confirmed ? 'has' : 'hasn’t'} confirmed its leadership for the read`
+  // We don't call it a read, because it may be the lab's own request for the members, which the reader never typed.
+  if (after.reads.count > before.reads.count) yield 'needs to confirm its leadership for a request'
+  else if (before.reads.count > 0) yield `${confirmed ? 'has' : 'hasn’t'} confirmed its leadership for the request`
 }
 
 /** @param {Turn} turn */
@@ -139,7 +140,7 @@ function* progress({ step, before, after }) {
     const { index } = fieldsOf(reply)
     const isNews = index > (progressOf(after, reply.from)?.match_index ?? Infinity)
     const isRepair = repairs.some(repair => repair.node === reply.from)
-    if (isNews && !isRepair) yield `hears that ${nameOf(reply.from)} is missing entry ${index}`
+    if (isNews && !isRepair) yield `hears that ${nameOf(reply.from)}’s log doesn’t match at entry ${index}`
   }
 
   for (const { node, match_index: match } of after.progress) {

@@ -89,7 +89,8 @@ export class Line {
     this.#steps ??= this.moments.map((moment, i) => {
       const { received = [], sent = [] } = moment.act
       const { headline, effect, output } = explain(moment.act)
-      const caption = { headline, detail: effect ?? output?.split('\n')[0] ?? '', claims: [] }
+      const shortOutput = output?.includes('\n') ? '' : output // a caption has no room for a table
+      const caption = { headline, detail: effect ?? shortOutput ?? '', claims: [] }
 
       const next = Math.min(this.moments[i + 1]?.shown ?? moment.shown + moment.hold, moment.phase.end)
       const span = { start: moment.shown, end: Math.max(moment.shown, Math.min(moment.shown + FLIGHT, next - INSTANT)) }
