@@ -10,6 +10,12 @@ import { message, record, step } from './events.js'
 /** @param {Parameters<typeof record>} events */
 const nodesAfter = (...events) => record(...events).timeline.last.nodes
 
+/** @param {Parameters<typeof record>} events */
+function lastRoleAfter(...events) {
+  const nodes = nodesAfter(...events)
+  return roleOf(nodes[nodes.length - 1], { nodes, features: ['members'] })
+}
+
 test('a dead node keeps only what is on its disk, and a wiped node keeps nothing', () => {
   const leads = step('n1#5f', { role: 'leader', term: 2, log: [1], commit_index: 1 })
   const [dead] = nodesAfter(leads, { process: { node: 'n1', state: 'dead' } })
@@ -27,8 +33,17 @@ test('an entry keeps its text until it is replaced', () => {
 
 test('a new node is first shown as a non-member, then as a learner, and finally as a voter', () => {
   const details = [{ voters: [] }, { next: ['n4'] }, { next: ['n4'], joint: true }]
-  const roles = details.map(detail => roleOf(nodesAfter(step('n4', {}, { detail }))[0], ['members']))
+  const roles = details.map(detail => lastRoleAfter(step('n4', {}, { detail })))
   assert.deepEqual(roles, ['non-member', 'learner', 'follower'])
+})
+
+test('an empty node is a learner once the leader adds it, but not because the leader knows its name', () => {
+  const empty = step('n3#cc', {}, { detail: { voters: [] } })
+  /** @param {string[]} next */
+  const leader = (...next) => step('n1', { role: 'leader' }, { detail: { voters: ['n1', 'n3#bb'], next } })
+
+  assert.equal(lastRoleAfter(leader(), empty), 'non-member')
+  assert.equal(lastRoleAfter(leader('n1', 'n3#cc'), empty), 'learner')
 })
 
 test('a joint configuration has two majorities', () => {

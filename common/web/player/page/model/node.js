@@ -63,7 +63,7 @@ export function newNode(id) {
 export const isDown = node => node.state === 'dead' || node.state === 'gone'
 
 /** @param {Node} node */
-export const isVoter = node => membershipOf(node) === 'follower'
+export const isVoter = node => membershipOf(node.id, node) === 'follower'
 
 /** @param {Node} node */
 export const isCampaigning = node => node.role === 'candidate' || node.role === 'precandidate'
@@ -168,22 +168,27 @@ function repairsAfter(node, step) {
 /**
  * roleOf returns a one-word label for a node's role or process state.
  * @param {Node} node
- * @param {string[]} features
+ * @param {{nodes: Node[], features: string[]}} scene
  */
-export function roleOf(node, features) {
+export function roleOf(node, { nodes, features }) {
   if (isDown(node)) return 'dead'
   if (node.state === 'paused') return 'paused'
 
   const knowsMembers = features.includes('members') && node.traced
-  if (knowsMembers && node.role === 'follower') return membershipOf(node)
-  return node.role || 'running'
+  if (!knowsMembers || node.role !== 'follower') return node.role || 'running'
+
+  // A new node is a learner as soon as a leader adds it, although it only finds that out once it has caught up.
+  const membership = membershipOf(node.id, node)
+  const isAdded = nodes.some(other => other.role === 'leader' && membershipOf(node.id, other) === 'learner')
+  return membership === 'non-member' && isAdded ? 'learner' : membership
 }
 
 /**
- * membershipOf returns a follower's membership status according to its own configuration.
+ * membershipOf returns a follower's membership status according to a node's configuration.
+ * @param {string} id the follower
  * @param {Node} node
  */
-function membershipOf({ id, voters, next, joint }) {
+function membershipOf(id, { voters, next, joint }) {
   if (voters.includes(id)) return 'follower'
   if (next.includes(id)) return joint ? 'follower' : 'learner'
   return 'non-member'

@@ -14,7 +14,7 @@ export const verdict = (ok, text) => h('b', { class: ok ? 'good' : 'bad' }, ok ?
 
 /** @param {Node} node @param {{nodes: Node[], features: string[]}} view */
 export function spellRole(node, { nodes, features }) {
-  const role = roleOf(node, features)
+  const role = roleOf(node, { nodes, features })
   if (role === 'leader' && isStale(node, nodes)) return 'stale leader'
   return role === 'precandidate' ? 'pre-candidate' : role
 }

@@ -14,7 +14,7 @@ import { spellRole, termClass } from './parts.js'
 /** @param {Sheet} sheet @param {Node} node */
 export function rowView(sheet, node) {
   const { scene, options, hasLogs, hasStores } = sheet
-  const role = roleOf(node, scene.features)
+  const role = roleOf(node, scene)
   const losses = lossesView(sheet, node)
   const isBlank = hasLogs ? node.last_index === 0 && !sheet.marks.some(mark => mark.name === node.name) : !node.store
 
