@@ -5,6 +5,7 @@
 /** @import { Node } from './node.js' */
 /** @import { Poll } from './quorum.js' */
 /** @import { Scene } from './scene.js' */
+/** @import { Turn } from './timeline.js' */
 /** @import { Kind, Topic } from './topics.js' */
 import { deletedIn } from './actions.js'
 import { outcomeOf } from './calls.js'
@@ -17,6 +18,7 @@ import { isRejection } from './messages.js'
 import { entryAt, leaderOf, replacedIn } from './node.js'
 import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { describeCall, serverOf, surpriseIn } from './responses.js'
+import { lacks } from './safety.js'
 import { summarize, whyStuck } from './summary.js'
 import { committedIn, describeEntry, errorOf, isWrite } from './topics.js'
 import { called, conjugate, entries, names, quote, shorten, spell, subject } from './words.js'
@@ -335,7 +337,16 @@ function change(facts) {
 }
 
 /** @param {Facts} facts */
-function learn({ who, last }) {
+function learn({ who, turns, last, scene }) {
+  const mistake = turns.map(turn => mistakeIn(turn, scene)).find(Boolean)
+  if (mistake) {
+    const { follower, leader, entry } = mistake
+    return alarm(
+      say`${named(follower, { committed: entry.index })} treats ${describeEntry(entry)} as committed.`,
+      say`But its leader, ${named(leader)}, doesn’t have that entry.`,
+    )
+  }
+
   const committed = committedIn(last)
   const { index, text } = committed[committed.length - 1]
   const what = committed.length === 1 && text ? quote(text) : `the log up to entry ${index}`
@@ -343,6 +354,17 @@ function learn({ who, last }) {
     say`${they(who, 'learns', { committed: index })} that ${what} is committed.`,
     'A follower applies an entry only after the leader has told it that the entry is committed.',
   )
+}
+
+/**
+ * mistakeIn returns the first entry that a follower has committed in a turn, although its leader doesn't have it.
+ * @param {Turn} turn
+ * @param {Scene} scene
+ */
+function mistakeIn(turn, { nodes }) {
+  const leader = nodes.find(node => node.id === turn.after.leader && node.traced)
+  const entry = leader && committedIn(turn).find(entry => lacks(leader, entry))
+  return entry && { follower: turn.after.name, leader: leader.name, entry }
 }
 
 /** @param {Facts} facts */
