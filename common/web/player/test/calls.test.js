@@ -45,6 +45,10 @@ test('a read is not called stale if a write can explain it', () => {
   assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), respond('of another client'))), ['get x'])
 })
 
+test('a read isn’t called stale if the client never gets its response', () => {
+  assert.deepEqual(shown(callsOf(...twoPuts, ask('get x'), { ...respond('old'), lost: true })), ['get x'])
+})
+
 test('a cas that didn’t swap isn’t a success', () => {
   const [call] = callsOf(ask('cas x 1'), { ...ok, fields: { ok: true, notSwapped: true } })
   assert.equal(outcomeOf(call), 'not swapped')

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import test from 'node:test'
 import { pollsOf } from '../page/model/quorum.js'
 import { describeOutcome } from '../page/model/speech.js'
-import { message, record, step } from './events.js'
+import { JUST_NOW, message, record, step } from './events.js'
 
 /** @param {Partial<Event>[]} events */
 const captionsOf = (...events) =>
@@ -29,12 +29,12 @@ const command = (line, ...events) => [{ command: { line } }, ...events, { comman
 /** @param {string} link @param {string} text such as "put x 1" */
 function request(link, text) {
   const [op, key, value = ''] = text.split(' ')
-  return { message: { ...message(link, 'Request', 0, { op, key, value }), key: undefined, text, sent: 0 } }
+  return { message: { ...message(link, 'Request', 0, { op, key, value }), key: undefined, text, sent: JUST_NOW } }
 }
 
 /** @param {string} link @param {string} text */
 const response = (link, text, { ok = true, lost = false } = {}) => ({
-  message: { ...message(link, 'Response', 0, { ok, value: text }), key: undefined, text, sent: 0, lost },
+  message: { ...message(link, 'Response', 0, { ok, value: text }), key: undefined, text, sent: JUST_NOW, lost },
 })
 
 /** @param {string} node @param {string} text @param {string} result @param {Partial<Event>[]} events */
@@ -294,4 +294,35 @@ test('if other nodes still have a write, the caption names the node that has los
 
   assert.match(readWith('', '1', '1'), /n1 has lost a write, so it responds/)
   assert.match(readWith('', '', ''), /A write has been lost, so n1 responds/)
+})
+
+test('a read isn’t expected to reflect a write that another cluster has acknowledged', () => {
+  /** @param {Partial<import('../page/model/events.js').Detail>} detail what n3 knows about its cluster */
+  const readAt = detail =>
+    captionsOf(
+      step('n1'),
+      step('n3', {}, { detail }),
+      ...call('n3', 'put x 5', 'ok'),
+      ...call('n1', 'put x 33', 'ok'),
+      ...call('n3', 'get x', '5'),
+    )
+
+  assert.match(readAt({}), /which is stale/)
+  assert.doesNotMatch(readAt({ voters: ['n1', 'n2', 'n3', 'n4', 'n5'] }), /stale/)
+  assert.doesNotMatch(readAt({ cluster: 'another' }), /stale/)
+})
+
+test('a follower only “learns” of a commit if its leader has the same entry', () => {
+  const follower = { term: 2, leader: 'n2', log: [1, 1] }
+  const entries = [{ index: 2, term: 1, text: 'put x 1' }]
+  /** @param {number[]} log the leader's */
+  const commitsUnder = log =>
+    captionsOf(
+      step('n2', { role: 'leader', term: 2, log, commit_index: 2 }),
+      step('n1', { ...follower, commit_index: 1 }, { entries }),
+      step('n1', { ...follower, commit_index: 2 }),
+    )
+
+  assert.match(commitsUnder([1, 1, 2]), /^n1 learns that “put x 1” is committed/)
+  assert.equal(commitsUnder([1, 2]), 'n1 treats “put x 1” as committed. But its leader, n2, doesn’t have that entry.')
 })

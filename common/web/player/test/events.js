@@ -21,6 +21,9 @@ export function message(link, kind, term, fields) {
   return { from, to, kind, term, fields, key: JSON.stringify([kind, term, fields]) }
 }
 
+/** A message that has this as its time of sending is delivered without delay. */
+export const JUST_NOW = -1
+
 /**
  * record builds a recording from events. An event without a timestamp happens 0.02 ms after the previous one.
  * @param {Partial<Event>[]} events
@@ -28,7 +31,10 @@ export function message(link, kind, term, fields) {
 export function record(...events) {
   const recording = new Recording()
   recording.add({ at: 0, cluster: { title: '', features: ['store', 'cluster', 'log', 'elections', 'members'] } })
-  for (const event of events) recording.add({ at: recording.timeline.now + 0.02, ...event })
+  for (const { at = recording.timeline.now + 0.02, ...event } of events) {
+    if (event.message?.sent === JUST_NOW) event.message = { ...event.message, sent: at }
+    recording.add({ at, ...event })
+  }
   return recording
 }
 

@@ -3,18 +3,19 @@
 /** @import { Node } from './node.js' */
 import { fieldsOf } from './events.js'
 import { isRejection } from './messages.js'
-import { leaderOf } from './node.js'
+import { clusterOf, leaderOf } from './node.js'
 
 /**
  * @typedef {object} Call
  * @property {Delivery} request
+ * @property {string} [cluster] the cluster that the request has reached
  * @property {Delivery} [response]
  * @property {string[]} [copies] the nodes that have a write, as far as a leader without a log knows
  * @property {string[]} [reached] the followers that such a write has reached, whether or not the leader knows it
  * @property {Call} [missed] the acknowledged write that this read should have seen
  * @property {boolean} [isLoss] the missed write isn't just late, because the node has nothing left to catch up on
  * @property {boolean} [isDone] its command has ended, so the client is no longer waiting
- * @property {boolean} [isPast] a later command has started
+ * @property {boolean} [isPast] the client has moved on to a later command or call
  *
  * @typedef {'waiting' | 'unknown' | 'refused' | 'not swapped' | 'stale' | 'lost write' | 'ok'} Outcome
  */
@@ -62,18 +63,14 @@ export const writesTo = (calls, key) => calls.filter(({ request }) => isWrite(re
  */
 export function callsAfter(calls, message, nodes) {
   const { from, to, kind } = message
-  if (from === 'client') return [...calls, { request: message }].slice(-MAX_CALLS)
+  if (from === 'client') return withRequest(calls, message, nodes).slice(-MAX_CALLS)
+  if (to === 'client') return withResponse(calls, message, nodes)
 
   const i = calls.findLastIndex(call => !call.response && [from, to].includes(call.request.to))
   const call = calls[i]
   if (!call) return calls
 
   const asked = call.request.to
-  if (from === asked && to === 'client') {
-    const missed = missedBy(call.request, message, calls.slice(0, i))
-    const isLoss = missed && isFinal(call.request, message, nodes)
-    return calls.with(i, { ...call, response: message, missed, isLoss })
-  }
   if (kind === 'Request') {
     const { reached = [] } = call
     const arrives = !message.lost && message.text === call.request.text
@@ -83,6 +80,47 @@ export function callsAfter(calls, message, nodes) {
   const confirms = kind === 'Response' && to === asked && !message.lost
   return confirms && call.copies ? calls.with(i, { ...call, copies: [...new Set([...call.copies, from])] }) : calls
 }
+
+/**
+ * withRequest adds a call. The last call is the current one, so a late request goes before any that is still waiting.
+ * @param {Call[]} calls
+ * @param {Delivery} request
+ * @param {Node[]} nodes
+ * @returns {Call[]}
+ */
+function withRequest(calls, request, nodes) {
+  const node = nodes.find(node => node.name === request.to)
+  const call = { request, cluster: node && clusterOf(node), isDone: request.late }
+
+  const waiting = calls.findIndex(other => !other.isDone)
+  if (request.late && waiting >= 0) return calls.toSpliced(waiting, 0, { ...call, isPast: true })
+  return [...movePast(calls), call]
+}
+
+/**
+ * withResponse adds a response to the call that it belongs to.
+ * @param {Call[]} calls
+ * @param {Delivery} response
+ * @param {Node[]} nodes
+ * @returns {Call[]}
+ */
+function withResponse(calls, response, nodes) {
+  const i = calls.findLastIndex(({ request }) => request.to === response.from && request.id === response.id)
+  const call = calls[i]
+  if (!call || call.response) return calls
+
+  // If the nodes have split into two clusters, neither has to reflect the other's writes.
+  const earlier = calls.slice(0, i).filter(other => other.cluster === call.cluster)
+  const missed = response.lost ? undefined : missedBy(call.request, response, earlier)
+  const isLoss = missed && isFinal(call.request, response, nodes)
+  return calls.with(i, { ...call, response, missed, isLoss })
+}
+
+/**
+ * movePast marks the calls that have ended as past.
+ * @param {Call[]} calls
+ */
+export const movePast = calls => calls.map(call => (call.isDone && !call.isPast ? { ...call, isPast: true } : call))
 
 /**
  * isFinal reports whether waiting wouldn't change the result of a read, because the node still stores that value and

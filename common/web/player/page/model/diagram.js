@@ -6,9 +6,10 @@
 import { Axis } from './axis.js'
 import { fieldsOf, linkOf, nameOf } from './events.js'
 import { areApart, groupsOf } from './groups.js'
-import { isHeartbeat } from './messages.js'
+import { isHeartbeat, isRejection } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
 import { commitsOwnRemoval, pollsOf } from './quorum.js'
+import { errorOf } from './topics.js'
 
 /** @typedef {ReturnType<typeof diagramOf>} Diagram */
 
@@ -31,7 +32,7 @@ export function diagramOf(recording, start) {
   const moments = timeline.moments.filter(moment => moment.shown >= start)
   const stops = moments.filter(moment => moment.isStop && !moment.act.command)
 
-  const commands = commandsOf(recording, stops)
+  const commands = commandsOf(recording, stops, start)
   const messages = messagesIn(stops).filter(message => message.start >= start)
   const timeouts = cluster.figure ? [] : stops.flatMap(moment => timeoutIn(recording, moment) ?? [])
 
@@ -42,6 +43,7 @@ export function diagramOf(recording, start) {
     ...messages.map(({ start, end }) => ({ start, end, width: MESSAGE })),
     ...timeouts.map(({ timer, shown }) => ({ start: Math.max(start, timer.start), end: shown, width: TIMER })),
     ...commands.map(({ shown }, i) => ({ start: shown, end: commands[i + 1]?.shown ?? end, width: COMMAND })),
+    ...commands.flatMap((command, i) => claimsOfGivingUp(command, commands[i + 1]?.shown ?? end)),
   ]
   const axis = new Axis(claims, shown => timeline.clusterTime(shown))
 
@@ -111,23 +113,45 @@ function walledGroups(moment) {
 }
 
 /**
- * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status. A
- * fault that strikes during another command is an aside, because the client's arrows at that time aren't its own.
+ * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status, unless they
+ * time out, because their request may still arrive. A fault that strikes during another command is an aside, because
+ * the client's arrows at that time aren't its own.
  * @param {Recording} recording
  * @param {Moment[]} stops
+ * @param {number} start
  */
-function commandsOf({ commands }, stops) {
+function commandsOf({ commands }, stops, start) {
   const spans = commands.flatMap(({ line, shown, done }, i) => {
-    const end = commands.slice(i).find(other => other.done && other.line === line)?.shown ?? Infinity
-    return done ? [] : { line, shown, end }
+    const ending = commands.slice(i).find(other => other.done && other.line === line)
+    const timesOut = shown >= start && errorOf(ending)?.code === 'timeout'
+    return done ? [] : { line, shown, end: ending?.shown ?? Infinity, timesOut }
   })
 
-  return spans.flatMap(({ line, shown, end }) => {
+  return spans.flatMap(({ line, shown, end, timesOut }) => {
     const during = stops.filter(moment => shown <= moment.shown && moment.shown <= end)
     const isFault = during.some(({ act }) => act.faults || act.process)
     const isAside = isFault && spans.some(other => other.shown < shown && shown < other.end)
-    return during.length > 0 ? { line, shown, isAside } : []
+
+    // A node that responds with "timeout" has an arrow to show for it, so the client only gives up if nothing arrives.
+    const responses = during.flatMap(({ act: { message } }) =>
+      message?.to === 'client' && !message.lost ? message : [],
+    )
+    const givesUp = timesOut && !responses.some(isRejection) ? end : undefined
+    return during.length > 0 || timesOut ? { line, shown, isAside, givesUp } : []
   })
+}
+
+/**
+ * claimsOfGivingUp leaves room for the word "timeout" between a command that got no response and the next command.
+ * @param {{shown: number, givesUp?: number}} command
+ * @param {number} next
+ */
+function claimsOfGivingUp({ shown, givesUp }, next) {
+  if (givesUp === undefined || givesUp >= next) return []
+  return [
+    { start: shown, end: givesUp, width: COMMAND },
+    { start: givesUp, end: next, width: MESSAGE },
+  ]
 }
 
 /**

@@ -88,7 +88,8 @@
  * @property {string} [key]
  * @property {string} [text]
  *
- * @typedef {Message & {sent: number, lost?: boolean, quiet?: boolean}} Delivery
+ * @typedef {Message & {id?: number, sent: number, lost?: boolean, quiet?: boolean, late?: boolean}} Delivery the page
+ *   itself sets late, if the client had stopped waiting for the message's call
  */
 
 const NO_FIELDS = {

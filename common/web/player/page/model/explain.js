@@ -91,6 +91,9 @@ function explainProcess({ node, state, wiped }) {
 /** @param {Delivery} m */
 function explainMessage(m) {
   const cause = `${m.kind ?? 'a message'} from ${nameOf(m.from)} to ${nameOf(m.to)}`
+  if (m.late && m.to === 'client') {
+    return { cause, headline: `${nameOf(m.from)} responds with “${labelOf(m)}”, but the client has stopped waiting.` }
+  }
   if (m.lost) return { cause, headline: `“${labelOf(m)}” is lost on its way to ${called(m.to)}.` }
 
   const receiver = m.to === 'client' ? 'The client' : nameOf(m.to)

@@ -75,6 +75,12 @@ export const entryAt = (node, index) => node.log.find(entry => entry.index === i
 export const progressOf = (node, id) => node.progress.find(p => p.node === id)
 
 /**
+ * clusterOf identifies a node's cluster. In the stages whose clusters have no ID, the fixed list of members serves as one.
+ * @param {Node} node
+ */
+export const clusterOf = ({ cluster, voters }) => cluster || voters.toSorted().join()
+
+/**
  * leaderOf returns the leader with the latest term.
  * @param {Node[]} nodes
  */

@@ -1,12 +1,14 @@
 // Turns events into moments and flights, and computes the view at any time. It keeps only the end of a long run.
+/** @import { Call } from './calls.js' */
 /** @import { Cluster, Command, Delivery, Event, Fault, Message, Process, Step, Store, Timer } from './events.js' */
 /** @import { Frame } from './frames.js' */
 /** @import { Flight } from './flights.js' */
 /** @import { Node } from './node.js' */
 /** @import { Moment, Turn } from './timeline.js' */
 import { Line } from './frames.js'
-import { callsAfter } from './calls.js'
+import { callsAfter, movePast } from './calls.js'
 import { caption } from './claims.js'
+import { Client } from './client.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
 import { FLIGHT, Flights } from './flights.js'
 import { areApart, groupsOf } from './groups.js'
@@ -60,6 +62,7 @@ export class Recording {
   prepared = 0
 
   #routine = new Routine()
+  #client = new Client()
   /** The scene's latest comment, which introduces the commands that follow it. */
   #comment = ''
   /** @type {Map<boolean, Frame[]>} */
@@ -88,7 +91,7 @@ export class Recording {
     if (cluster) this.cluster = cluster
     if (process) this.#addProcess(process)
     if (step) this.#addStep(step)
-    if (message) this.#addMessage(message)
+    if (message) this.#addMessage(this.#client.addMessage(message))
     if (command) this.#addCommand(command)
     if (timer) this.#addTimer(timer, at)
     if (store) this.#addStore(store)
@@ -235,6 +238,7 @@ export class Recording {
 
   /** @param {Command} command */
   #addCommand(command) {
+    this.#client.addCommand(command, this.timeline.now)
     const calls = this.#callsAt(command)
 
     const moment = this.timeline.add(command.done ? { calls, act: { command }, hold: STEP } : { calls })
@@ -262,12 +266,13 @@ export class Recording {
    */
   #callsAt({ line, done }) {
     const { calls = [] } = this.timeline.last
-    if (done) return calls.map(call => (call.isDone ? call : { ...call, isDone: true }))
+    const ends = (/** @type {Call} */ call) => !call.isDone && this.#client.hasStoppedWaiting(call.request)
+    if (done) return calls.map(call => (ends(call) ? { ...call, isDone: true } : call))
 
     // The requests of "run" aren't recorded, so after such a write we no longer know what a read should find.
     if (/\brun (put|append|cas|delete)\b/.test(line)) return []
 
-    return calls.map(call => (call.isDone && !call.isPast ? { ...call, isPast: true } : call))
+    return movePast(calls)
   }
 
   /** @param {Fault[]} faults */

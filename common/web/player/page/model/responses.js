@@ -6,6 +6,7 @@
 import { earlierAttempt, isWrite, outcomeOf, writesTo } from './calls.js'
 import { alarm, caption, named, say, tallied, they } from './claims.js'
 import { fieldsOf } from './events.js'
+import { isSuccess } from './messages.js'
 import { leaderOf, namesakeOf } from './node.js'
 import { canReachMajority, isReached, pollOf } from './quorum.js'
 import { differingKeys, divergedKeys, readsDivergedCopy, reports, valueOf } from './stores.js'
@@ -40,6 +41,11 @@ export function surpriseIn(scene, call) {
     return caption(say`${asked} is lost on its way to ${server}.`, 'To the client, this looks like a lost response.')
   }
   if (!response) return undefined
+  if (response.late) {
+    const headline = say`${server} responds to ${asked}, but the client has stopped waiting.`
+    const isExecuted = isWrite(request) && isSuccess(response)
+    return caption(headline, isExecuted ? 'The write has taken effect, and the client never finds out.' : '')
+  }
   if (response.lost) {
     const detail = 'The client can’t tell whether its request was executed.'
     return caption(say`${server} responds, but the response is lost.`, detail)
@@ -79,7 +85,8 @@ export function surpriseIn(scene, call) {
   if (!isRepeated) return repeatedOnFollowers(scene, call)
 
   const report = fieldsOf(request).op === 'append' ? alarm : caption // repeating a put or a delete is harmless
-  return report(say`${server} applies ${asked} a second time.`, 'The first attempt worked, but its response was lost.')
+  const fate = first.late ? 'came too late' : 'was lost'
+  return report(say`${server} applies ${asked} a second time.`, `The first attempt worked, but its response ${fate}.`)
 }
 
 /** @param {Scene} scene @param {Node} node @param {Call} call */

@@ -182,8 +182,8 @@ function keyOf(moment, request, topics) {
     [...topics.values()].some(topic => topic.moments.some(({ act }) => act.message && act.message === call?.response))
   const endsCall = command ? !isShown() : message?.to === 'client' || (message === asked && asked?.lost)
   if (asked && endsCall) return keyOfOutcome(asked, call?.response ?? message, moment, topics)
-  if (!asked && errorOf(command)) return ['error']
-  if (message?.from === 'client') return undefined
+  if ((!asked || asked.late) && errorOf(command)) return ['error'] // a late request is from an earlier command
+  if (message?.from === 'client' || message?.to === 'client') return undefined
 
   // Without a log, nodes send each other requests and responses.
   if (message?.kind === 'Request') return ['forward']

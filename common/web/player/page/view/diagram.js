@@ -220,9 +220,11 @@ function plotView(diagram, sheet, size) {
   const flights = diagram.messages.filter(({ start, end }) => isOnPage(start, end))
   const messages = flights.map(flight => messageView(flight, diagram, sheet))
   const answers = flights.map((flight, i) => answerView(flight, flights.slice(0, i), sheet))
+  const silences = diagram.commands.map(command => silenceView(command, sheet))
 
   const [wedges, words] = [timers.map(timer => timer.wedges), timers.map(timer => timer.words)]
-  return [wedges, messages, lanes, words, [h('rect.future', { x: sheet.now, ...size })], commands, answers].map(group)
+  const future = [h('rect.future', { x: sheet.now, ...size })]
+  return [wedges, messages, lanes, words, future, commands, answers, silences].map(group)
 }
 
 /** @param {Diagram['commands'][0]} command @param {Diagram['commands'][0] | undefined} next @param {Sheet} sheet */
@@ -231,6 +233,15 @@ function commandView({ line, shown, isAside }, next, sheet) {
   const texts = [line, shorten(line, 16), line.split(' ')[0]]
   const y = isAside ? sheet.foot + 14 : WORDS
   return label(sheet, 'command', texts, { x, y, room: next && sheet.x(next.shown) - x - 4 })
+}
+
+/**
+ * silenceView labels the moment at which the client gives up, if it has no response that we could label instead.
+ * @param {Diagram['commands'][0]} command
+ * @param {Sheet} sheet
+ */
+function silenceView({ givesUp }, sheet) {
+  return givesUp && label(sheet, 'soft', ['timeout'], { x: sheet.x(givesUp), y: WORDS })
 }
 
 /** @param {Diagram['leaderless'][0]} period @param {Sheet} sheet */
