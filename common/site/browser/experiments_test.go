@@ -2,6 +2,8 @@ package browser
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -112,6 +114,7 @@ func (p *page) typeLine(line string) string {
 	return eval[string](p, answers+`.at(-1)`)
 }
 
+// Each experiment prints what the book shows, and no frame of its live view contradicts those answers or itself.
 func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 	site := readSite(t)
 	w, err := stages.Open(inRoot.Dir)
@@ -125,9 +128,42 @@ func TestExperiments_GiveTheBooksAnswers(t *testing.T) {
 		require.Equal(t, len(experiments), strings.Count(html, " data-experiment="), file)
 
 		if len(experiments) > 0 {
-			t.Run(file, func(t *testing.T) { openSite(t, pageOf(file)).runExperiments(experiments) })
+			t.Run(file, func(t *testing.T) {
+				p := openSite(t, pageOf(file))
+				p.load(collectRecordings)
+				p.runExperiments(experiments)
+				requireConsistentFrames(t, p.saveRecordings())
+			})
 		}
 	}
+}
+
+// collectRecordings is a script that keeps a copy of the events from each cluster that the page starts.
+const collectRecordings = `{
+	window.recordings = []
+	window.Worker = class extends Worker {
+		constructor(url) {
+			super(url)
+			this.addEventListener('message', ({ data }) => {
+				for (const event of JSON.parse(data.events ?? '[]')) {
+					if (event.cluster) recordings.push([])
+					recordings.at(-1).push(event)
+				}
+			})
+		}
+	}
+}`
+
+// saveRecordings writes the recordings that collectRecordings has kept to files, and returns their paths.
+func (p *page) saveRecordings() (files []string) {
+	p.t.Helper()
+	dir := p.t.TempDir()
+	for i, events := range eval[[]string](p, `recordings.map(events => JSON.stringify(events))`) {
+		file := filepath.Join(dir, fmt.Sprintf("cluster-%d.json", i+1))
+		require.NoError(p.t, os.WriteFile(file, []byte(events), 0o600))
+		files = append(files, file)
+	}
+	return files
 }
 
 func TestExperiments_OthersSayThatTheyNeedShell(t *testing.T) {
@@ -204,6 +240,14 @@ func TestExperiment_DiagramLeadsBackToItsBeginning(t *testing.T) {
 	at := eval[[2]float64](p, "("+middleOf+")('‹ earlier')")
 	p.do(chromedp.MouseClickXY(at[0], at[1]))
 	require.Contains(t, eval[[]string](p, labels), "put x new")
+}
+
+func TestExperiment_DiagramShowsTimeoutOfWriteThatWasHeldBack(t *testing.T) {
+	p := runInChapter(t, "stage1-client", "stall client>n1")
+	labels := eval[[]string](p, `[...document.querySelectorAll('.book-lab .diagram text')].map(e => e.textContent)`)
+
+	require.Subset(t, labels, []string{"put x 1", "timeout", "heal"})
+	require.NotContains(t, labels, "ok")
 }
 
 func TestExperiment_PhoneShowsFirstWriteAsSaved(t *testing.T) {

@@ -94,10 +94,16 @@ func TestRecordings_FramesAreConsistent(t *testing.T) {
 	recordRuns(t, w, dir, "^TestRecord")
 	files, err := filepath.Glob(filepath.Join(dir, "*.html"))
 	require.NoError(t, err)
+	requireConsistentFrames(t, files)
+}
+
+// requireConsistentFrames runs the player's own checks on every frame of the given recordings.
+func requireConsistentFrames(t *testing.T, files []string) {
+	t.Helper()
 	require.NotEmpty(t, files)
 
 	args := append([]string{"common/web/player/test/check-frames.js"}, files...)
-	out, err := toolchain.Command(t.Context(), w.Root, "node", args...).CombinedOutput()
+	out, err := toolchain.Command(t.Context(), workbook(t).Root, "node", args...).CombinedOutput()
 	t.Logf("%s", out)
 	require.NoError(t, err)
 }

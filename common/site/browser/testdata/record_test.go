@@ -64,11 +64,17 @@ var trickyRuns = []struct {
 	name, lines string
 }{
 	{0, "cas", "put x 1; cas x 1 2; cas x 1 3; put x 4; restart n1; get x"},
+	{1, "late-requests", "stall client>n1; put x 1; append y a; get x; heal; retry; get y"},
+	{1, "late-responses", "stall client<n1; put x 1; put y 2; after 1s heal; get x"},
+	{1, "slow-client", "slow client>n1 2500ms; put x 1; get x; heal; slow client<n1 4s; put x 2; get x; sleep 5s"},
+	{2, "late-write", "put x 1; pause n1; put x 2 @n1; after 1s resume n1; get x @n1"},
 	{2, "empty-leader", "put x 1; kill n1; get x; restart n1; get x @n1"},
 	{2, "missed-append", "append x a; cut n1>n5; append x b; heal; append x c; get x @n5"},
 	{2, "missed-delete", "put x 1; cut n1>n4; delete x; get x @n4"},
 	{3, "repeated-cas", "put x free; cut client<n1; cas x free taken; heal; retry"},
 	{3, "interleaved-groups", "partition n1,n3 n2,n4 n5; put x 1"},
+	{3, "late-writes", "stall client>n1; put x 1 @n1; put y 2 @n1; get x @n2; heal; get x @n2"},
+	{5, "late-read", "put x 1; stall client>n1; get x @n1; put x 2 @n1; after 1s heal; get x @n1"},
 	{5, "isolated-follower", "isolate n5; sleep 5s; heal"},
 	{5, "leader-votes", "lead n5; put x 1"},
 	{5, "no-majority", "kill n1 n2 n3; sleep 5s; restart n1"},

@@ -1,8 +1,9 @@
-// Steps through a recording as a reader would, and finds the frames that contradict themselves.
+// Steps through a recording as a reader would, and finds the frames that contradict themselves or the prompt.
 /** @import { Claim } from '../page/model/claims.js' */
 /** @import { Diagram } from '../page/model/diagram.js' */
 /** @import { Entry, Event } from '../page/model/events.js' */
 /** @import { View } from '../page/model/recording.js' */
+/** @import { Answers } from './answers.js' */
 import { isDeepStrictEqual } from 'node:util'
 import { outcomeOf } from '../page/model/calls.js'
 import { diagramOf } from '../page/model/diagram.js'
@@ -13,6 +14,7 @@ import { Playback } from '../page/model/playback.js'
 import { pollsOf } from '../page/model/quorum.js'
 import { Recording } from '../page/model/recording.js'
 import { divergedKeys, valueOf } from '../page/model/stores.js'
+import { answersIn, checkAnswers } from './answers.js'
 
 /** The time between two checks of a frame that is playing, in milliseconds. A message takes three times as long. */
 const TICK = 200
@@ -24,29 +26,35 @@ const TICK = 200
  * @param {Event[]} events
  */
 export function* checkFrames(events) {
+  const answers = answersIn(events)
   const recording = new Recording()
   const live = new Playback(recording, { real: true })
   for (const event of events) {
     const startsCommand = event.command && !event.command.done
     if (startsCommand || event === events.at(-1)) {
       live.skip()
-      yield inspect(live)
+      yield inspect(live, answers)
     }
     recording.add({ ...event, scene: undefined, caption: undefined })
   }
-  yield* stepThrough(recording)
+  yield* stepThrough(recording, answers)
 
   if (!events.some(event => event.caption)) return
   const scene = new Recording()
   for (const event of events) scene.add(event)
   yield* stepThrough(
     scene,
+    answers,
     events.flatMap(event => event.caption ?? []),
   )
 }
 
-/** @param {Recording} recording @param {string[]} comments a scene's comments, all of which the reader must see */
-function* stepThrough(recording, comments = []) {
+/**
+ * @param {Recording} recording
+ * @param {Answers} answers
+ * @param {string[]} comments a scene's comments, all of which the reader must see
+ */
+function* stepThrough(recording, answers, comments = []) {
   const playback = new Playback(recording, { waits: true })
   const diagram = diagramOf(recording, recording.timeline.first.shown)
   const unseen = new Set(comments)
@@ -57,10 +65,10 @@ function* stepThrough(recording, comments = []) {
     const early = []
     for (playback.next(); playback.isPlaying; playback.advance(TICK)) {
       const view = playback.view()
-      early.push(...checkClaims(view), ...checkPartition(view))
+      early.push(...checkClaims(view), ...checkPartition(view), ...checkAnswers(view, answers))
     }
 
-    const result = inspect(playback)
+    const result = inspect(playback, answers)
     const { headline, detail, claims } = result.caption
     result.problems.push(...checkWalls(diagram, playback.view()))
     result.problems.push(...early.map(problem => `while the frame plays, ${problem}`))
@@ -83,14 +91,15 @@ function* stepThrough(recording, comments = []) {
   }
 }
 
-/** @param {Playback} playback */
-function inspect(playback) {
+/** @param {Playback} playback @param {Answers} answers */
+function inspect(playback, answers) {
   const view = playback.view()
   const problems = [
     ...checkClaims(view),
     ...checkPartition(view),
     ...checkArrows(view),
     ...checkOutcome(view),
+    ...checkAnswers(view, answers),
     ...checkStores(view),
   ]
   if (playback.waits && !playback.frame) problems.push('the frame comes to rest where its caption no longer holds')
