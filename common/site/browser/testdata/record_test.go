@@ -74,6 +74,7 @@ var trickyRuns = []struct {
 	{3, "repeated-cas", "put x free; cut client<n1; cas x free taken; heal; retry"},
 	{3, "interleaved-groups", "partition n1,n3 n2,n4 n5; put x 1"},
 	{3, "late-writes", "stall client>n1; put x 1 @n1; put y 2 @n1; get x @n2; heal; get x @n2"},
+	{4, "refused-retry", "put x 1; cut client<n1; put x 2 @n1; heal; lead n2; retry"},
 	{5, "late-read", "put x 1; stall client>n1; get x @n1; put x 2 @n1; after 1s heal; get x @n1"},
 	{5, "isolated-follower", "isolate n5; sleep 5s; heal"},
 	{5, "leader-votes", "lead n5; put x 1"},

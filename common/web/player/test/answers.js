@@ -54,7 +54,10 @@ export function* checkAnswers(view, answers) {
 /** @param {Call} call @param {string} answer */
 function agrees(call, answer) {
   const outcome = outcomeOf(call)
-  if (answer.startsWith('error timeout')) return outcome === 'unknown'
+
+  // One attempt can be refused although the command times out, but the client's row must not end with that refusal.
+  const isEarlierAttempt = outcome === 'refused' && (!call.isDone || call.isPast)
+  if (answer.startsWith('error timeout')) return outcome === 'unknown' || isEarlierAttempt
   if (answer.startsWith('error')) return outcome === 'refused'
   return outcome !== 'unknown' && answer.startsWith(call.response?.text ?? '')
 }

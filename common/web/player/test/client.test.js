@@ -2,6 +2,7 @@
 /** @import { Event } from '../page/model/events.js' */
 import assert from 'node:assert/strict'
 import test from 'node:test'
+import { notableCalls } from '../page/model/calls.js'
 import { diagramOf } from '../page/model/diagram.js'
 import { describeOutcome } from '../page/model/speech.js'
 import { JUST_NOW, record } from './events.js'
@@ -123,6 +124,14 @@ test('a command’s own timeout is reported, even if an earlier request arrives 
     timesOut('get x'),
   )
   assert.match(captions.at(-1) ?? '', /^“get x” ends with the error “timeout”/)
+})
+
+test('a command that times out doesn’t end with the refusal that an earlier attempt got', () => {
+  const refusal = { message: { ...response(1, 'not_leader').message, fields: { ok: false } } }
+  const recording = recordServer(starts('put x 1', 1000), request(1, 'put x 1'), refusal, timesOut('put x 1'))
+
+  assert.match(recording.frames().at(-1)?.caption?.headline ?? '', /^“put x 1” ends with the error “timeout”/)
+  assert.deepEqual(notableCalls(recording.view(Infinity)), [])
 })
 
 test('a call keeps waiting when a command ends in the background', () => {

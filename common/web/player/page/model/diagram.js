@@ -9,7 +9,7 @@ import { areApart, groupsOf } from './groups.js'
 import { isHeartbeat, isRejection } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
 import { commitsOwnRemoval, pollsOf } from './quorum.js'
-import { errorOf } from './topics.js'
+import { endsInTimeout } from './topics.js'
 
 /** @typedef {ReturnType<typeof diagramOf>} Diagram */
 
@@ -123,7 +123,7 @@ function walledGroups(moment) {
 function commandsOf({ commands }, stops, start) {
   const spans = commands.flatMap(({ line, shown, done }, i) => {
     const ending = commands.slice(i).find(other => other.done && other.line === line)
-    const timesOut = shown >= start && errorOf(ending)?.code === 'timeout'
+    const timesOut = shown >= start && endsInTimeout(ending)
     return done ? [] : { line, shown, end: ending?.shown ?? Infinity, timesOut }
   })
 

@@ -6,7 +6,7 @@
 /** @import { Node } from './node.js' */
 /** @import { Moment, Turn } from './timeline.js' */
 import { Line } from './frames.js'
-import { callsAfter, movePast } from './calls.js'
+import { callsAfter, movePast, outcomeOf } from './calls.js'
 import { caption } from './claims.js'
 import { Client } from './client.js'
 import { linkOf, nameOf, receivedIn } from './events.js'
@@ -21,7 +21,7 @@ import { sinceOnlyWrite } from './stores.js'
 import { summarize } from './summary.js'
 import { Timeline } from './timeline.js'
 import { TIMEOUT, Timers } from './timers.js'
-import { errorOf, isWrite } from './topics.js'
+import { endsInTimeout, errorOf, isWrite } from './topics.js'
 
 /** @typedef {ReturnType<Recording['view']>} View */
 
@@ -264,15 +264,29 @@ export class Recording {
    * #callsAt updates the client's calls when a command starts or ends.
    * @param {Command} command
    */
-  #callsAt({ line, done }) {
+  #callsAt(command) {
     const { calls = [] } = this.timeline.last
-    const ends = (/** @type {Call} */ call) => !call.isDone && this.#client.hasStoppedWaiting(call.request)
-    if (done) return calls.map(call => (ends(call) ? { ...call, isDone: true } : call))
+    if (command.done) return this.#endCalls(calls, command)
 
     // The requests of "run" aren't recorded, so after such a write we no longer know what a read should find.
-    if (/\brun (put|append|cas|delete)\b/.test(line)) return []
+    if (/\brun (put|append|cas|delete)\b/.test(command.line)) return []
 
     return movePast(calls)
+  }
+
+  /**
+   * #endCalls marks the calls that a command has stopped waiting for as done.
+   * @param {Call[]} before
+   * @param {Command} command
+   */
+  #endCalls(before, command) {
+    const ends = (/** @type {Call} */ call) => !call.isDone && this.#client.hasStoppedWaiting(call.request)
+    const calls = before.map(call => (ends(call) ? { ...call, isDone: true } : call))
+
+    // We don't see a request while it's held back. If it times out, an earlier call must not stand in for it.
+    const last = calls.at(-1)
+    const showsTimeout = last && !last.request.late && outcomeOf(last) === 'unknown'
+    return endsInTimeout(command) && !showsTimeout ? movePast(calls) : calls
   }
 
   /** @param {Fault[]} faults */

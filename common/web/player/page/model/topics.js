@@ -182,7 +182,7 @@ function keyOf(moment, request, topics) {
     [...topics.values()].some(topic => topic.moments.some(({ act }) => act.message && act.message === call?.response))
   const endsCall = command ? !isShown() : message?.to === 'client' || (message === asked && asked?.lost)
   if (asked && endsCall) return keyOfOutcome(asked, call?.response ?? message, moment, topics)
-  if ((!asked || asked.late) && errorOf(command)) return ['error'] // a late request is from an earlier command
+  if (!asked && errorOf(command)) return ['error']
   if (message?.from === 'client' || message?.to === 'client') return undefined
 
   // Without a log, nodes send each other requests and responses.
@@ -205,6 +205,9 @@ export function errorOf(command) {
       }
     : undefined
 }
+
+/** @param {Command | undefined} command */
+export const endsInTimeout = command => errorOf(command)?.code === 'timeout'
 
 /**
  * keyOfOutcome returns the key of the topic that explains a request's outcome.
