@@ -77,6 +77,12 @@ test('the diagram shows a write that has timed out, and its late response doesnâ
   assert.ok(messages.find(({ message }) => message.to === 'client')?.lost)
 })
 
+test('the diagram makes no room for a timeout if a lost message already explains it', () => {
+  const lost = { message: { ...request(1, 'put x 1').message, lost: true } }
+  const { commands } = diagramOf(recordServer(starts('put x 1', 1000), lost, timesOut('put x 1')), 0)
+  assert.equal(commands[0].givesUp, undefined)
+})
+
 test('a diagram that starts later leaves out the earlier timeouts', () => {
   const recording = recordServer(...heldBack)
   const heal = recording.commands.filter(({ line }) => line === 'heal')[0]

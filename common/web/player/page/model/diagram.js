@@ -6,7 +6,7 @@
 import { Axis } from './axis.js'
 import { fieldsOf, linkOf, nameOf } from './events.js'
 import { areApart, groupsOf } from './groups.js'
-import { isHeartbeat, isRejection } from './messages.js'
+import { isHeartbeat } from './messages.js'
 import { isCampaigning, leaderOf } from './node.js'
 import { commitsOwnRemoval, pollsOf } from './quorum.js'
 import { endsInTimeout } from './topics.js'
@@ -113,9 +113,9 @@ function walledGroups(moment) {
 }
 
 /**
- * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status, unless they
- * time out, because their request may still arrive. A fault that strikes during another command is an aside, because
- * the client's arrows at that time aren't its own.
+ * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status. If such a
+ * command times out, though, its request may still arrive, so we draw the command and the moment at which it gives up.
+ * A fault that strikes during another command is an aside, because the client's arrows at that time aren't its own.
  * @param {Recording} recording
  * @param {Moment[]} stops
  * @param {number} start
@@ -131,18 +131,13 @@ function commandsOf({ commands }, stops, start) {
     const during = stops.filter(moment => shown <= moment.shown && moment.shown <= end)
     const isFault = during.some(({ act }) => act.faults || act.process)
     const isAside = isFault && spans.some(other => other.shown < shown && shown < other.end)
-
-    // A node that responds with "timeout" has an arrow to show for it, so the client only gives up if nothing arrives.
-    const responses = during.flatMap(({ act: { message } }) =>
-      message?.to === 'client' && !message.lost ? message : [],
-    )
-    const givesUp = timesOut && !responses.some(isRejection) ? end : undefined
+    const givesUp = timesOut && during.length === 0 ? end : undefined
     return during.length > 0 || timesOut ? { line, shown, isAside, givesUp } : []
   })
 }
 
 /**
- * claimsOfGivingUp leaves room for the word "timeout" between a command that got no response and the next command.
+ * claimsOfGivingUp leaves room for the word "timeout" between a command that gives up and the next command.
  * @param {{shown: number, givesUp?: number}} command
  * @param {number} next
  */

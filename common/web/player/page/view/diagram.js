@@ -236,7 +236,7 @@ function commandView({ line, shown, isAside }, next, sheet) {
 }
 
 /**
- * silenceView labels the moment at which the client gives up, if it has no response that we could label instead.
+ * silenceView labels the moment at which the client gives up on a request that has no arrow yet.
  * @param {Diagram['commands'][0]} command
  * @param {Sheet} sheet
  */
