@@ -140,10 +140,15 @@ func (s *StageDiff) keepFile(o Options) error {
 		s.Parts[i].Passages = []Passage{{Files: files}}
 	}
 
-	if len(s.paths()) == 0 {
-		return fmt.Errorf("%q has no changes here; choose one of: %s", o.File, strings.Join(changed, " "))
+	if len(s.paths()) > 0 {
+		return nil
 	}
-	return nil
+
+	where := ""
+	if o.Part != "" { // the file may have changed in another part
+		where = " in part " + o.Part
+	}
+	return fmt.Errorf("no changed file%s has the path %q; choose one of: %s", where, o.File, strings.Join(changed, " "))
 }
 
 // paths returns the files of all parts, sorted.
