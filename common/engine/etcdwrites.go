@@ -193,7 +193,9 @@ func (t *transaction) executeOnce(
 		return nil
 	case r.Seq-done >= maxResponses:
 		t.response.Error = api.Errorf(api.Unavailable,
-			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, done)
+			`session %d has no room for write %d, which is at least %d above the session's "done" of %d; wait for `+
+				`any earlier writes, then retry with "done" set to the lowest "seq" that still needs a response`,
+			r.Session, r.Seq, maxResponses, done)
 		return nil
 	}
 

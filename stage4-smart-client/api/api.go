@@ -108,7 +108,9 @@ type Request struct {
 	Session uint64 `json:"session,omitempty"`
 	// Seq is the write's sequence number within its session, starting at 1.
 	Seq uint64 `json:"seq,omitempty"`
-	// Done is the lowest Seq for which the client is still awaiting a response. Servers discard older responses.
+	// Done is the lowest Seq for which the client is still awaiting a response. Servers discard older responses, and
+	// reject a write whose Seq is 128 or more above the highest Done that the session has sent. If a client never sets
+	// Done, its session therefore accepts only writes 1 to 127.
 	Done uint64 `json:"done,omitempty"`
 	// MinIndex makes a read wait until the node has applied the entry with this index.
 	MinIndex uint64 `json:"min_index,omitempty"`

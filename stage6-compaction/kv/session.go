@@ -44,7 +44,9 @@ func (s *Store) apply(r api.Request) api.Response {
 	}
 	if r.Seq-used.done >= maxResponses {
 		return reject(api.Unavailable,
-			"session %d has %d writes in flight; wait for the response to write %d", r.Session, maxResponses, used.done)
+			`session %d has no room for write %d, which is at least %d above the session's "done" of %d; wait for `+
+				`any earlier writes, then retry with "done" set to the lowest "seq" that still needs a response`,
+			r.Session, r.Seq, maxResponses, used.done)
 	}
 
 	resp := s.do(r)
