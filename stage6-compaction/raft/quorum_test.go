@@ -128,6 +128,8 @@ func TestCheckQuorum_StartsAgainInEachTerm(t *testing.T) {
 
 // How a leader behaves after stepping down (D§6.2).
 
+// A vote request wouldn't show whether the node has kept its vote. No other candidate of term 4 has an entry from that
+// term, so the node's no-op is reason enough to reject them all.
 func TestCheckQuorum_LeaderKeepsItsVote(t *testing.T) {
 	must := rule.New(t, "a leader that steps down without a change of term keeps its vote (§5.2, D§6.2)").
 		Given("voter", "leader in term 4, has voted for itself").
@@ -138,7 +140,7 @@ func TestCheckQuorum_LeaderKeepsItsVote(t *testing.T) {
 	}
 	n.requireRole(must, raft.Follower, 4)
 
-	requireVote(must.Given("then", "n3 asks in term 4"), n, requestVote("n3", 4, goodLog), reject)
+	rule.Equal(must, "the saved HardState", raft.HardState{Term: 4, VotedFor: "n1"}, n.disk.hard)
 }
 
 func TestCheckQuorum_FormerLeaderIgnoresReplies(t *testing.T) {

@@ -116,7 +116,7 @@ func TestVote_OnePerTerm(t *testing.T) {
 		must := rule.New(t, "a node that has voted for itself can't vote for anyone else in that term (§5.2)").
 			Given("voter", "%v in term 4", role).
 			Given("then", "n3 asks in term 4")
-		requireVote(must, newInRole(t, role, ""), requestVote("n3", 4, goodLog), reject)
+		requireVote(must, newInRole(t, role, ""), requestVote("n3", 4, "3"), reject)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestVote_KeptUntilTermEnds(t *testing.T) {
 	n.step(heartbeat("n2", 4))
 	n.requireRole(must, raft.Follower, 4)
 
-	requireVote(must.Given("then", "n3 asks in term 4"), n, requestVote("n3", 4, goodLog), reject)
+	requireVote(must.Given("then", "n3 asks in term 4"), n, requestVote("n3", 4, "3"), reject)
 }
 
 func TestVote_NeedsUpToDateLog(t *testing.T) {
@@ -409,7 +409,7 @@ func TestNewerTerm_MakesFollowerWithoutVote(t *testing.T) {
 			n.requireLeader(rule.New(must, "in a new term, a node knows no leader until it hears from one"), tt.leader)
 			// Skip this check if the term already has a leader. A vote no longer matters then, so a node may refuse it.
 			if tt.leader == raft.None {
-				requireVote(must.Given("then", "n3 asks in term 6"), n, requestVote("n3", 6, goodLog), grant)
+				requireVote(must.Given("then", "n3 asks in term 6"), n, requestVote("n3", 6, "5"), grant)
 			}
 		}
 	}

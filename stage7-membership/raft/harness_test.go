@@ -109,9 +109,6 @@ const (
 	reject = false
 )
 
-// goodLog is more up-to-date than the log of a node returned by newInRole, even if that node has appended a no-op.
-const goodLog = "4 4 4"
-
 // The following helpers build messages addressed to n1, the node under test.
 
 func heartbeat(from string, term raft.Term) raft.Message {

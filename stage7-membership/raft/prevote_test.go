@@ -176,7 +176,7 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 			"because the leader or an operator asked for the election (D§4.2.3)"
 		others = "a node that is ignoring vote requests still handles other messages from a newer term (§6)"
 	)
-	vote := unforced(requestVote("n3", 9, "9"))
+	vote := unforced(requestVote("n3", 9, "8"))
 	preVote := requestPreVote("n3", 9, "9")
 
 	for _, tt := range []struct {
@@ -199,8 +199,8 @@ func TestVoteRequest_IgnoredWithLiveLeader(t *testing.T) {
 		{live, "n1", 0, preVote, true},
 		{silent, "n2", electionTicks, vote, false},
 		{silent, "n2", electionTicks, preVote, false},
-		{forced, "n2", 0, requestVote("n3", 9, "9"), false},
-		{forced, "n1", 0, requestVote("n3", 9, "9"), false},
+		{forced, "n2", 0, requestVote("n3", 9, "8"), false},
+		{forced, "n1", 0, requestVote("n3", 9, "8"), false},
 	} {
 		n := newNodeWithLeader(t, tt.leader)
 		n.tick(tt.elapsed)
