@@ -7,7 +7,9 @@ package raft
 // term could become the leader without it (Figure 8). Such an entry is committed indirectly, together with the first
 // entry of the current term (§5.4.2).
 func (r *Raft) advanceCommit() {
-	r.progress[r.options.ID].matchIndex = r.log.lastIndex() // safe, because entries are saved before being applied
+	// The leader counts its own copy of an entry even before that copy is on its disk. That would be unsafe if anyone
+	// could act on the commit first, but the event loop saves the entries before it sends or applies anything.
+	r.progress[r.options.ID].matchIndex = r.log.lastIndex()
 
 	index := r.config.quorumIndex(func(id string) Index { return r.progress[id].matchIndex })
 	if index <= r.commitIndex {
