@@ -149,8 +149,12 @@ func TestRead_IndexCoversNoOp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		noOp := uint64(c.status("n1").LastIndex)
+		c.isolate("n1")
+		c.requireWaiting(c.send("n1", put("x", "1"))) // this entry is in the log, but can't be applied
 
-		rule.Equal(t, "the read's index", noOp, c.do("n1", staleGet("x")).Index)
+		list := api.Request{Op: api.List, MaxStalenessMS: staleGet("x").MaxStalenessMS}
+		rule.Equal(t, "the index in the response to get", noOp, c.do("n1", staleGet("x")).Index)
+		rule.Equal(t, "the index in the response to list", noOp, c.do("n1", list).Index)
 	})
 }
 

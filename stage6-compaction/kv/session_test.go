@@ -518,6 +518,18 @@ func TestDo_IndexIsNeverOlderThanValue(t *testing.T) {
 	}
 }
 
+func TestDo_EveryReadHasIndexOfLatestWrite(t *testing.T) {
+	must := rule.New(t, "every kind of read reports the index of the latest write, even if it finds nothing")
+	p := newReplica()
+	s := p.register()
+	p.append(s, 1, 1)
+
+	deleted := p.apply(api.Request{Op: api.Delete, Key: "x", Session: s, Seq: 2, Done: 2}).Index
+
+	rule.Equal(must, "the index in the response to get", deleted, p.Do(api.Request{Op: api.Get, Key: "x"}).Index)
+	rule.Equal(must, "the index in the response to list", deleted, p.Do(api.Request{Op: api.List}).Index)
+}
+
 // BenchmarkApply shows what sessions cost.
 func BenchmarkApply(b *testing.B) {
 	value := strings.Repeat("x", 100)
