@@ -208,7 +208,7 @@ func TestSession_LimitsWritesInFlight(t *testing.T) {
 }
 
 func TestSession_WithoutDoneRunsOutOfRoom(t *testing.T) {
-	must := rule.New(t, "a session that never sets done runs out of room, and the error tells its client how to continue")
+	must := rule.New(t, "a session that never sets done runs out of room, and the error explains how to continue")
 	p := newReplica()
 	s := p.register()
 	for seq := 1; seq < maxResponses; seq++ {
