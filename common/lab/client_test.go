@@ -425,9 +425,9 @@ func TestProgram_IsKilledWithItsChildren(t *testing.T) {
 }
 
 func TestRead_LeaderHasTimeForItsRound(t *testing.T) {
-	l := &Lab{opt: Options{Stage: 5}, client: newClient()}
+	l := &Lab{opt: Options{Stage: 5}, client: newClient(), list: firstList([]string{"n1"})}
 	for range 5 {
-		l.known = append(l.known, &node{memberIDs: []string{"n1"}})
+		l.known = append(l.known, &node{Node: Node{ID: "n1"}})
 	}
 	l.client.timeout.Store(int64(300 * time.Millisecond))
 

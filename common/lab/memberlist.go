@@ -1,0 +1,92 @@
+package lab
+
+import (
+	"context"
+	"slices"
+
+	"raftworkbook/common/lab/grammar"
+	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/node/trace"
+)
+
+// A memberList says who the cluster's members are. The lab keeps one, which it replaces as a whole and never modifies.
+//
+// A member is a node whose ID is in the list (see includes). A node that has lost its disk comes back with a new ID, so
+// it has a member's name (see hasName) without being that member.
+type memberList struct {
+	ids      map[string][]string // the members' IDs by name; a name has two while its node is being replaced
+	inChange bool                // whether the list is from an unfinished change, and so has both old and new members
+}
+
+// firstList returns the list for nodes that the lab has yet to start. Their names stand in for their IDs.
+func firstList(names []string) memberList {
+	list := memberList{ids: map[string][]string{}}
+	for _, name := range names {
+		list.ids[name] = []string{name}
+	}
+	return list
+}
+
+// reportedList returns the list that a node has reported.
+func reportedList(members []wire.Member) memberList {
+	isChanging := func(m wire.Member) bool { return m.State != "voter" }
+	return memberList{ids: idsByName(members), inChange: slices.ContainsFunc(members, isChanging)}
+}
+
+// unfinishedList returns the list for a change whose outcome is unknown. The change may still succeed or fail, so the
+// client has to try both the old members and the added ones.
+func unfinishedList(old, added []wire.Member) memberList {
+	return memberList{ids: idsByName(slices.Concat(old, added)), inChange: true}
+}
+
+func idsByName(members []wire.Member) map[string][]string {
+	ids := map[string][]string{}
+	for _, m := range members {
+		name := trace.Names(m.ID)
+		ids[name] = append(ids[name], m.ID)
+	}
+	return ids
+}
+
+// includes reports whether a node is a member. If the node hasn't reported its ID, its name decides.
+func (m memberList) includes(r row) bool {
+	if !r.ID.Present {
+		return m.hasName(r.node)
+	}
+	return slices.ContainsFunc(m.ids[r.node.ID], r.is)
+}
+
+// hasName reports whether a member has this node's name, and can thus be expected at its address.
+func (m memberList) hasName(n *node) bool { return m.ids[n.ID] != nil }
+
+// memberList returns the lab's own list, which may be outdated.
+func (l *Lab) memberList() memberList {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.list
+}
+
+func (l *Lab) setMemberList(list memberList) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.list = list
+}
+
+// refreshMembers adopts the leader's member list, because a change may have finished since the lab last looked. A
+// majority must have confirmed the leader recently, or its list could be outdated. If two clusters run side by side,
+// the lab keeps the list that it has.
+//
+// It is called around each command (see call) and while the lab waits (see refreshAndCheck), and nowhere else.
+func (l *Lab) refreshMembers(ctx context.Context) {
+	if l.opt.Stage < grammar.FirstMembers {
+		return
+	}
+
+	limit := uint64(l.opt.paced(election).Milliseconds())
+	confirmed := func(r row) bool { return r.leads() && r.StalenessMS.Present && r.StalenessMS.Value < limit }
+	if leaders := filter(l.rows(ctx), confirmed); len(leaders) == 1 {
+		if resp, err := l.admin(ctx, leaders[0].node, wire.Request{Op: "members"}); err == nil {
+			l.setMemberList(reportedList(resp.Members))
+		}
+	}
+}
