@@ -234,7 +234,9 @@ func TestFailover_StallIsExplained(t *testing.T) {
 		require.Equal(t, 1, strings.Count(trace, "refused"), trace)
 		require.Contains(t, do(t, l, "run put y 2"), why)
 		require.Regexp(t, `^error [^;]*`+regexp.QuoteMeta(why), do(t, l, "get x within 1s @n5"),
-			"the lab must drop the node's advice to ask another node")
+			"the lab must drop the node's advice to retry")
+		require.Contains(t, do(t, l, "get x within 1s @n3"), "; no majority has confirmed the leader n5",
+			"the lab must keep its own reason for a refused read")
 
 		do(t, l, "lead n3", "wait get x @n5 => 1")
 	})

@@ -18,7 +18,8 @@ type memberList struct {
 	inChange bool                // whether the list is from an unfinished change, and so has both old and new members
 }
 
-// firstList returns the list for nodes that the lab has yet to start. Their names stand in for their IDs.
+// firstList returns the list for nodes that the lab has yet to start. Their IDs aren't known yet, so it uses their
+// names instead, which match any node of that name. Before stage 7, a node's name is its ID.
 func firstList(names []string) memberList {
 	list := memberList{ids: map[string][]string{}}
 	for _, name := range names {
@@ -48,7 +49,8 @@ func idsByName(members []wire.Member) map[string][]string {
 	return ids
 }
 
-// includes reports whether a node is a member. If the node hasn't reported its ID, its name decides.
+// includes reports whether a node is a member. If the node hasn't reported its ID, it counts as a member if its name is
+// in the list.
 func (m memberList) includes(r row) bool {
 	if !r.ID.Present {
 		return m.hasName(r.node)

@@ -9,7 +9,7 @@ import (
 	"raftworkbook/common/node/trace"
 )
 
-// These are facts about a cluster, each with the advice that goes with it.
+// These are facts about a cluster, and the advice that goes with two of them.
 const (
 	noneRunning = "no node is running"
 
@@ -23,15 +23,15 @@ const (
 // diagnose returns the first reason that explains an error. Each reason is true on its own, so the order only decides
 // which one the user sees.
 //
-// Known limit: the lab can't see what dead nodes know. If a membership change has reached only nodes that are now dead,
-// and the lab didn't notice it either, a reason may describe the members as they were before that change.
+// Known limit: the lab can't see what dead nodes know, and its own list of members can miss a change that the stage's
+// client started. If the running members have missed that change too, a reason may count the members from before it.
 func diagnose(e evidence) diagnosis {
 	// These two reasons hold whoever the members are.
 	if d := cmp.Or(e.noNodeIsRunning(), e.noClusterExists()); d != (diagnosis{}) {
 		return d
 	}
 
-	view, seenEnough := e.fullView()
+	view, seenEnough := newFullView(e)
 	if !seenEnough {
 		return diagnosis{}
 	}
@@ -65,20 +65,20 @@ func (e evidence) noClusterExists() diagnosis {
 // leaderIsStalled applies if followers refuse the leader's log, and the other running members aren't a quorum. It names
 // the last entry that any of those followers knows to be committed, because a safe leader needs at least that entry.
 //
-// It gives no advice, because the nodes' own warning points to the procedure. It also drops a node's advice to retry or
-// to ask another node, since no node can make progress under this leader.
+// It gives no advice, because the followers have already printed a warning that says where to read about recovery. It
+// also drops a node's advice to retry, since no node can make progress under this leader.
 func (v fullView) leaderIsStalled() diagnosis {
-	leaders := filter(v.members, row.leads)
+	leaders := filter(v.runningMembers, row.leads)
 	if len(leaders) == 0 {
 		return diagnosis{}
 	}
 	leader := highestTerm(leaders)
 
-	refusers := filter(v.members, func(r row) bool { return r.refuses(leader) })
+	refusers := filter(v.runningMembers, func(r row) bool { return r.refuses(leader) })
 	if len(refusers) == 0 {
 		return diagnosis{}
 	}
-	willing := filter(v.members, func(r row) bool { return !r.refuses(leader) })
+	willing := filter(v.runningMembers, func(r row) bool { return !r.refuses(leader) })
 	if isQuorum(leader.knownConfig(), willing) {
 		return diagnosis{}
 	}
@@ -88,13 +88,14 @@ func (v fullView) leaderIsStalled() diagnosis {
 	return diagnosis{fact: fmt.Sprintf(format, leader.node.ID, entry, names(nodesOf(refusers))), overrulesNode: true}
 }
 
-// changeLacksMajority applies if every running member is in a membership change, and none of them has a quorum. They
-// may all have missed the end of the change, so the lab must not have seen it end either.
+// changeLacksMajority applies if every running member is in a membership change, and together they aren't a quorum of
+// any of their configurations. They may all have missed the end of the change, so the lab must not have seen it end
+// either.
 func (v fullView) changeLacksMajority() diagnosis {
-	if !v.list.inChange || !every(v.members, row.isInChange) {
+	if !v.list.inChange || !every(v.runningMembers, row.isInChange) {
 		return diagnosis{}
 	}
-	if slices.ContainsFunc(v.members, v.hasQuorum) {
+	if slices.ContainsFunc(v.runningMembers, v.hasQuorum) {
 		return diagnosis{}
 	}
 
@@ -106,25 +107,25 @@ func (v fullView) changeLacksMajority() diagnosis {
 // may be outdated, so they must name the same voters, with no change in progress. A node that has lost its disk counts
 // as running. It can't vote, but that only makes the shortage worse.
 //
-// It gives no advice. Restarting nodes is the obvious remedy, but until leaders are elected, it lets a badly chosen
-// leader overwrite committed entries. Nor can a minority's logs show which leader is safe to choose.
+// It gives no advice. Restarting nodes is the obvious remedy, but in a stage without elections, that could let a badly
+// chosen leader overwrite committed entries. Nor can a minority's logs show which leader is safe to choose.
 func (v fullView) tooFewAreRunning() diagnosis {
-	longest := longestLog(v.members)
+	longest := longestLog(v.runningMembers)
 	if v.list.inChange || longest.isInChange() {
 		return diagnosis{}
 	}
 
-	listed := filter(v.nodes, func(r row) bool { return v.list.hasName(r.node) })
-	if !sameNames(longest.knownConfig().Voters, ids(nodesOf(listed))) {
+	voters := filter(v.nodes, func(r row) bool { return v.list.hasName(r.node) }) // dead or alive
+	if !sameNames(longest.knownConfig().Voters, voters) {
 		return diagnosis{}
 	}
 
-	up := len(filter(listed, row.isRunning))
-	needed := len(listed)/2 + 1
+	up := len(filter(voters, row.isRunning))
+	needed := len(voters)/2 + 1
 	if up >= needed {
 		return diagnosis{}
 	}
-	return diagnosis{fact: fmt.Sprintf("only %d of %d nodes are running, but writes need %d", up, len(listed), needed)}
+	return diagnosis{fact: fmt.Sprintf("only %d of %d nodes are running, but writes need %d", up, len(voters), needed)}
 }
 
 // operatorMustChooseLeader applies if the command found no leader in a stage without elections. A majority must be
@@ -133,20 +134,20 @@ func (v fullView) operatorMustChooseLeader() diagnosis {
 	if !v.manualFailover || !saysNoLeader(v.answer) {
 		return diagnosis{}
 	}
-	if !every(v.members, v.hasQuorum) {
+	if !every(v.runningMembers, v.hasQuorum) {
 		return diagnosis{}
 	}
 	return diagnosis{advice: leadAdvice}
 }
 
-// electionTimeoutIsLong applies if the user has raised the election timeout and no node leads. Every running member has
-// a quorum and every link works, so the only thing that an election lacks is a node to start it.
+// electionTimeoutIsLong applies if the user has raised the election timeout and no node leads. The running members are
+// a quorum of each of their configurations and every link works, so an election only needs a node to start it.
 func (v fullView) electionTimeoutIsLong() diagnosis {
 	timeout, _ := time.ParseDuration(v.electionFlag) // 0 without the flag
 	if timeout <= election || slices.ContainsFunc(v.nodes, row.leads) {
 		return diagnosis{}
 	}
-	if v.hasFaults || !every(v.members, v.hasQuorum) {
+	if v.hasFaults || !every(v.runningMembers, v.hasQuorum) {
 		return diagnosis{}
 	}
 	return diagnosis{fact: "the nodes are waiting for their election timeout, which is set to " + v.electionFlag}
@@ -162,7 +163,7 @@ func (v fullView) leaderHasChanged() diagnosis {
 		return diagnosis{}
 	}
 
-	leaders := filter(v.members, row.leads)
+	leaders := filter(v.runningMembers, row.leads)
 	if len(leaders) == 0 {
 		return diagnosis{}
 	}
@@ -171,19 +172,22 @@ func (v fullView) leaderHasChanged() diagnosis {
 		return diagnosis{}
 	}
 
-	inItsTerm := filter(v.members, func(r row) bool { return r.Term.Value == leader.Term.Value })
+	inItsTerm := filter(v.runningMembers, func(r row) bool { return r.Term.Value == leader.Term.Value })
 	if !isQuorum(leader.knownConfig(), inItsTerm) {
 		return diagnosis{}
 	}
 	return diagnosis{fact: leader.node.ID + " is the leader now"}
 }
 
-// sameNames reports whether the IDs belong to exactly these names, in any order.
-func sameNames(ids, names []string) bool {
-	var owners []string
-	for _, id := range ids {
-		owners = append(owners, trace.Names(id))
+// sameNames reports whether a configuration's IDs have exactly the names of these nodes, in any order.
+func sameNames(configIDs []string, rows []row) bool {
+	var inConfig []string
+	for _, id := range configIDs {
+		inConfig = append(inConfig, trace.Names(id))
 	}
-	slices.Sort(owners)
-	return slices.Equal(owners, slices.Sorted(slices.Values(names)))
+	inRows := ids(nodesOf(rows))
+
+	slices.Sort(inConfig)
+	slices.Sort(inRows)
+	return slices.Equal(inConfig, inRows)
 }

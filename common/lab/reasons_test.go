@@ -56,6 +56,7 @@ func TestDiagnose_GivesOnlyTheReasonsThatTheEvidenceSupports(t *testing.T) {
 	wrongLeader := inStage3("n1", "2@1 3@2").leading()
 	refuser := inStage3("n2", "3@1")
 	willing := inStage3("n3", "2@1 3@2")
+	leaderless := []row{inStage3("n1", "2@1"), inStage3("n2", "2@1"), inStage3("n3", "2@1")}
 
 	for _, s := range []situation{
 		// noNodeIsRunning
@@ -83,7 +84,7 @@ func TestDiagnose_GivesOnlyTheReasonsThatTheEvidenceSupports(t *testing.T) {
 			nodes: []row{n1, seen("n2", voters("n1 n2 n3 n4 n6")).endingAt(9)}, want: none,
 		},
 
-		// fullView. With a full view, each of these would get the reason "only 2 of 5 nodes are running".
+		// newFullView. With a full view, each of these would get the reason "only 2 of 5 nodes are running".
 		{name: "a node is silent", stage: 3, nodes: []row{willing, inStage3("n2", "2@1").silent()}, want: none},
 		{name: "the nodes have different cluster IDs", nodes: []row{n1, n2.inCluster("other")}, want: none},
 		{
@@ -154,13 +155,13 @@ func TestDiagnose_GivesOnlyTheReasonsThatTheEvidenceSupports(t *testing.T) {
 		// operatorMustChooseLeader
 		{
 			name: "a majority is running without a leader", stage: 3, err: errNoLeader,
-			nodes: []row{n1, n2, n3}, want: diagnosis{advice: leadAdvice},
+			nodes: leaderless, want: diagnosis{advice: leadAdvice},
 		},
-		{name: "the nodes will elect a leader", stage: 5, err: errNoLeader, nodes: []row{n1, n2, n3}, want: none},
-		{name: "the command had another problem", stage: 3, nodes: []row{n1, n2, n3}, want: none},
+		{name: "the nodes will elect a leader", stage: 5, err: errNoLeader, nodes: leaderless, want: none},
+		{name: "the command had another problem", stage: 3, nodes: leaderless, want: none},
 		{
-			name: "the running nodes aren't a quorum of their own voters", stage: 3, err: errNoLeader,
-			nodes: []row{seen("n3", three), seen("n4", three), seen("n5", three)}, want: none,
+			name: "the running node isn't a quorum of its own -cluster flag", stage: 3, err: errNoLeader,
+			nodes: []row{inStage3("n1", "2@1").startedAmong("n1 n2")}, want: none,
 		},
 
 		// electionTimeoutIsLong

@@ -62,8 +62,8 @@ func (l *Lab) Run(ctx context.Context, text string) (answer string, err error) {
 // An attempt runs a line's command once.
 type attempt func(context.Context) (answer string, err error)
 
-// runNow runs a command and compares the answer with the outcome that the line expects in this stage. It adds the lab's
-// notes and advice afterwards, so they are never part of an outcome.
+// runNow runs a command and compares the answer with the outcome that the line expects in this stage. It calls annotate
+// afterwards, so the notes and advice that annotate adds are never part of an outcome.
 func (l *Lab) runNow(ctx context.Context, line grammar.Line, try attempt) (answer string, err error) {
 	command, before := line.Words[0].Text, l.nodes()
 	if line.Wait {
