@@ -26,7 +26,7 @@ const (
 // Known limit: the lab can't see what dead nodes know, and its own list of members can miss a change that the stage's
 // client started. If the running members have missed that change too, a reason may count the members from before it.
 func diagnose(e evidence) diagnosis {
-	// These two reasons hold whoever the members are.
+	// These two reasons don't depend on who the members are, so they need no full view.
 	if d := cmp.Or(e.noNodeIsRunning(), e.noClusterExists()); d != (diagnosis{}) {
 		return d
 	}
@@ -66,7 +66,7 @@ func (e evidence) noClusterExists() diagnosis {
 // the last entry that any of those followers knows to be committed, because a safe leader needs at least that entry.
 //
 // It gives no advice, because the followers have already printed a warning that says where to read about recovery. It
-// also drops a node's advice to retry, since no node can make progress under this leader.
+// also drops a node's advice to retry, because a retry would meet the same stalled leader.
 func (v fullView) leaderIsStalled() diagnosis {
 	leaders := filter(v.runningMembers, row.leads)
 	if len(leaders) == 0 {
