@@ -112,7 +112,8 @@ func TestVote_OnePerTerm(t *testing.T) {
 		requireVote(must, n, step.request, step.want)
 	}
 
-	// A leader with a no-op also rejects n3 for its log, so TestCheckQuorum_LeaderKeepsItsVote checks its saved vote.
+	// A leader would reject n3 anyway, because n3's log lacks the no-op. TestCheckQuorum_LeaderKeepsItsVote therefore
+	// checks the leader's saved vote directly.
 	for _, role := range []raft.Role{raft.Candidate, raft.Leader} {
 		must := rule.New(t, "a node that has voted for itself can't vote for anyone else in that term (§5.2)").
 			Given("voter", "%v in term 4", role).
