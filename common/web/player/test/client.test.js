@@ -58,7 +58,7 @@ test('a call whose request arrives late keeps its timeout', () => {
   assert.equal(
     captionsOf(...heldBack).at(-1),
     'n1 responds to “put x 1”, but the client has stopped waiting. ' +
-      'The write has taken effect, and the client never finds out.',
+      'The write has taken effect, but the client doesn’t know that.',
   )
 })
 

@@ -124,7 +124,7 @@ function* reads({ before, after }) {
   const confirmed = round > 0 && countAcks(after, round).every(tally => tally.reached)
 
   // A node reports a read until its round is confirmed, so we can't tell whether it has waited before responding.
-  // We don't call it a read, because it may be the lab's own request for the members, which the reader never typed.
+  // The caption says "request", because the lab also asks for the members, and the reader may not have typed a read.
   if (after.reads.count > before.reads.count) yield 'needs to confirm its leadership for a request'
   else if (before.reads.count > 0) yield `${confirmed ? 'has' : 'hasn’t'} confirmed its leadership for the request`
 }

@@ -109,7 +109,8 @@ function withResponse(calls, response, nodes) {
   const call = calls[i]
   if (!call || call.response) return calls
 
-  // If the nodes have split into two clusters, neither has to reflect the other's writes.
+  // Nodes with different cluster IDs or member lists form separate clusters, and a read only has to reflect its own
+  // cluster's writes.
   const earlier = calls.slice(0, i).filter(other => other.cluster === call.cluster)
   const missed = response.lost ? undefined : missedBy(call.request, response, earlier)
   const isLoss = missed && isFinal(call.request, response, nodes)

@@ -357,7 +357,7 @@ function learn({ who, turns, last, scene }) {
 }
 
 /**
- * mistakeIn returns the first entry that a follower has committed in a turn, although its leader doesn't have it.
+ * mistakeIn finds the first entry that a follower has committed in this turn but that its leader doesn't have.
  * @param {Turn} turn
  * @param {Scene} scene
  */

@@ -24,7 +24,7 @@ export class Client {
 
   /**
    * addMessage returns a message as the client experiences it. It's marked as late if the client has stopped waiting.
-   * A late response also counts as lost, because no call receives it.
+   * A late response also counts as lost, because the client never sees it.
    * @param {Delivery} message
    * @returns {Delivery}
    */

@@ -113,8 +113,10 @@ function walledGroups(moment) {
 }
 
 /**
- * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status. If such a
- * command times out, though, its request may still arrive, so we draw the command and the moment at which it gives up.
+ * commandsOf returns the commands to draw. It omits commands during which nothing happens, such as status, unless they
+ * time out. A request that has timed out may still arrive, so we draw its command and the moment at which the client
+ * gives up.
+ *
  * A fault that strikes during another command is an aside, because the client's arrows at that time aren't its own.
  * @param {Recording} recording
  * @param {Moment[]} stops

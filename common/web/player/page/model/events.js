@@ -88,8 +88,8 @@
  * @property {string} [key]
  * @property {string} [text]
  *
- * @typedef {Message & {id?: number, sent: number, lost?: boolean, quiet?: boolean, late?: boolean}} Delivery the page
- *   itself sets late, if the client had stopped waiting for the message's call
+ * @typedef {Message & {id?: number, sent: number, lost?: boolean, quiet?: boolean, late?: boolean}} Delivery The late
+ *   field isn't part of the recording. The page sets it if the client had stopped waiting when the message arrived.
  */
 
 const NO_FIELDS = {

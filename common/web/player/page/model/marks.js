@@ -40,8 +40,8 @@ export function marksOf(scene) {
 const isStillThere = (nodes, cell) => nodes.some(node => node.name === cell.name && !lacks(node, cell))
 
 /**
- * culpritsOf returns the cells that break a safety property. If the violation is about an entry that a node is missing,
- * that's the place where the entry should be.
+ * culpritsOf returns the cells that break a safety property. If a node is missing an entry, it returns the cell where
+ * that entry should be.
  * @param {Scene} scene
  * @param {Violation} violation
  */

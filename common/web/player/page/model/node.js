@@ -75,7 +75,7 @@ export const entryAt = (node, index) => node.log.find(entry => entry.index === i
 export const progressOf = (node, id) => node.progress.find(p => p.node === id)
 
 /**
- * clusterOf identifies a node's cluster. In the stages whose clusters have no ID, the fixed list of members serves as one.
+ * clusterOf identifies a node's cluster. Before stage 7, a cluster has no ID, so its list of members serves as one.
  * @param {Node} node
  */
 export const clusterOf = ({ cluster, voters }) => cluster || voters.toSorted().join()

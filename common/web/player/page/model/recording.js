@@ -283,7 +283,8 @@ export class Recording {
     const ends = (/** @type {Call} */ call) => !call.isDone && this.#client.hasStoppedWaiting(call.request)
     const calls = before.map(call => (ends(call) ? { ...call, isDone: true } : call))
 
-    // We don't see a request while it's held back. If it times out, an earlier call must not stand in for it.
+    // A request isn't recorded until the network delivers or drops it, so a command can time out without having a call.
+    // In that case, we mark the earlier calls as past, or one of them would be shown as this command's outcome.
     const last = calls.at(-1)
     const showsTimeout = last && !last.request.late && outcomeOf(last) === 'unknown'
     return endsInTimeout(command) && !showsTimeout ? movePast(calls) : calls

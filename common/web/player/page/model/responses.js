@@ -44,7 +44,7 @@ export function surpriseIn(scene, call) {
   if (response.late) {
     const headline = say`${server} responds to ${asked}, but the client has stopped waiting.`
     const isExecuted = isWrite(request) && isSuccess(response)
-    return caption(headline, isExecuted ? 'The write has taken effect, and the client never finds out.' : '')
+    return caption(headline, isExecuted ? 'The write has taken effect, but the client doesn’t know that.' : '')
   }
   if (response.lost) {
     const detail = 'The client can’t tell whether its request was executed.'
