@@ -175,3 +175,15 @@ test('a pre-vote that stays in the background doesn’t mark any entries', () =>
   assert.deepEqual(marked(scene), ['n1 3 compared', 'n2 2 compared'])
   assert.deepEqual(marked({ ...scene, flights: scene.flights.map(flight => ({ ...flight, quiet: true })) }), [])
 })
+
+test('a leader’s round of heartbeats isn’t labeled as a read, because a membership command also starts one', () => {
+  const progress = [1, 1, 0].map((acked_round, i) => ({
+    node: `n${i + 1}`,
+    match_index: 0,
+    next_index: 1,
+    acked_round,
+  }))
+  const detail = { progress, reads: { count: 1, round: 1, index: 0 } }
+
+  assert.deepEqual(counted(sceneAfter(step('n1', { role: 'leader' }, { detail }))), ['for a request: n1,n2'])
+})

@@ -161,7 +161,7 @@ function readPoll(node, turns) {
   const release = turns.findLast(({ before }) => before.reads.round)
   const [counter, round] = node.reads.round ? [node, node.reads.round] : [release?.after, release?.before.reads.round]
   if (node.role !== 'leader' || !counter || !round) return undefined
-  return { node, kind: 'read', what: 'for a read', tallies: countAcks(counter, round) }
+  return { node, kind: 'read', what: 'for a request', tallies: countAcks(counter, round) }
 }
 
 /** @param {Node} node @param {Turn[]} turns @returns {Poll | undefined} */
