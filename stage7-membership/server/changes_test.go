@@ -247,6 +247,24 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 	})
 }
 
+func TestChange_RejectsAddressInUse(t *testing.T) {
+	rule.Is(t, "the leader rejects an address that another member is using, whether for peers or for clients")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		for _, words := range []string{
+			"+n4=n1:7100/a:1", "+n4=a:1/n1:7000", // n1's address for the same purpose
+			"+n4=n1:7000/a:1", "+n4=a:1/n1:7100", // n1's address for the other purpose
+			"-n3 +n3=n1:7000/n3:7000",
+		} {
+			resp := c.do("n1", c.changeOf(words))
+			require.Equal(t, api.BadRequest, errorOf(resp).Code, "the response to %q is %s", words, show(resp))
+			requireErrorSays(t, "n1 is already using it", resp)
+		}
+	})
+}
+
 func TestChange_AllowsLargestCluster(t *testing.T) {
 	rule.Is(t, "the leader starts a change that takes the cluster to exactly the maximum number of members")
 
