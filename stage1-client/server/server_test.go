@@ -105,6 +105,20 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 	})
 }
 
+func TestConn_EndsQuietlyAfterLastRequest(t *testing.T) {
+	rule.Is(t, "a client that closes its direction of the connection after a request gets that response and no other")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, newNode(t)).connect()
+
+		c.send(`{"id":1,"op":"put","key":"k","value":"v"}`)
+		c.Conn.(*memnet.Conn).CloseWrite()
+
+		c.expect(`{"id":1,"ok":true}`)
+		c.expectClosed()
+	})
+}
+
 func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
 	rule.Is(t, "over real TCP, each client gets its own responses in order, while others reset their connections")
 

@@ -46,7 +46,8 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 }
 
 func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
-	rule.Is(t, "a node rejects a message whose sender doesn't match the connection that it arrived on")
+	rule.Is(t, "a node rejects a message that is only partly valid, is addressed to another node, or whose sender "+
+		"doesn't match the connection that it arrived on")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -55,6 +56,8 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 		synctest.Wait()
 		ack := []byte(`{"from":"n3","to":"n1","done":1}`)
 
+		require.Error(t, c.node("n1").deliver("n3", []byte(`{"from":"n3","to":"n1","done":1,"write":5}`)))
+		require.Error(t, c.node("n1").deliver("n3", []byte(`{"from":"n3","to":"n2","done":1}`)))
 		require.Error(t, c.node("n1").deliver("n2", ack))
 		c.requireValue("x", "absent", "n1")
 

@@ -110,6 +110,20 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 	})
 }
 
+func TestConn_EndsQuietlyAfterLastRequest(t *testing.T) {
+	rule.Is(t, "a client that closes its direction of the connection after a request gets that response and no other")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := startServer(t, newNode(t)).connect()
+
+		c.send(`{"id":1,"op":"put","key":"k","value":"v"}`)
+		c.Conn.(*memnet.Conn).CloseWrite()
+
+		c.expect(`{"id":1,"ok":true}`)
+		c.expectClosed()
+	})
+}
+
 func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
 	rule.Is(t, "over real TCP, each client gets its own responses in order, while others reset their connections")
 
@@ -358,6 +372,22 @@ func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
 	})
 }
 
+func TestConn_EndsWhenResponseCannotBeSent(t *testing.T) {
+	rule.Is(t, "once a response can't be sent, the node stops executing that connection's requests")
+
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		requireOK(t, s.node.Do(put("large", strings.Repeat("x", api.MaxValue))))
+
+		c := s.connect() // this client never reads
+		c.write(`{"id":1,"op":"get","key":"large"}` + "\n" + `{"id":2,"op":"delete","key":"large"}` + "\n")
+		time.Sleep(2 * limits.WriteTimeout)
+
+		require.Zero(t, s.connections(), "the node must have closed the connection")
+		require.Equal(t, 1, s.node.store.Len(), "the node must not have executed the delete")
+	})
+}
+
 func TestConn_ClientThatDoesNotReadDelaysNoWrites(t *testing.T) {
 	rule.Is(t, "unread responses that pile up for one client don't delay other clients' writes")
 
@@ -455,6 +485,28 @@ func TestConn_BoundsWaitingWrites(t *testing.T) {
 				require.Equal(t, time.Duration(1+i/batch)*defaultTimeout, time.Since(begin).Truncate(defaultTimeout))
 			}
 			client.expectClosed()
+		})
+	}
+}
+
+func TestConn_BoundsUnreadLists(t *testing.T) {
+	rule.Is(t, "a short request whose response can be long counts as large, so a client can leave only a few unread")
+
+	for _, op := range []string{api.List} {
+		synctest.Test(t, func(t *testing.T) {
+			s := startServer(t, newNode(t))
+			c := s.connect() // this client never reads
+
+			padding := strings.Repeat(" ", 1<<10) // so that the connection's buffers hold only a few requests
+			var sent atomic.Int64
+			go func() {
+				for err := error(nil); err == nil; sent.Add(1) {
+					_, err = fmt.Fprintf(c, `{"id":1,"op":%q,"concurrent":true}%s`+"\n", op, padding)
+				}
+			}()
+			synctest.Wait()
+
+			require.Less(t, int(sent.Load()), limits.ClientSlots, "the %s requests that the node has read", op)
 		})
 	}
 }

@@ -209,7 +209,8 @@ func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
 		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term + 1,
 			AppendEntries: &raft.AppendEntries{PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm}})
 
-		requireError(t, api.Timeout, c.requireAnswered(sent))
+		err := requireError(t, api.Timeout, c.requireAnswered(sent))
+		require.Contains(t, err.Message, "leadership was lost")
 		requireRedirect(t, "n2:7000", c.do("n1", put("x", "2")))
 	})
 }
@@ -245,6 +246,10 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		long := put("x", strings.Repeat("a", api.MaxValue))
+		c.put("n1", "x", *long.Value)
+		c.restart("n1")
+		c.lead("n1") // n1 applies that write again, which must not raise the limit
+
 		fill := func() {
 			c.crash("n2", "n3")
 			for range maxUncommitted / len(commandFor(long)) {
@@ -266,6 +271,13 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 		time.Sleep(time.Minute) // wait until everything is committed
 
 		fill() // the full limit is available again
+
+		// Committing one long write makes room for exactly one more.
+		s := c.status("n1")
+		c.deliver(raft.Message{From: "n2", To: "n1", Term: s.Term,
+			AppendEntriesReply: &raft.AppendEntriesReply{Success: true, Index: s.CommitIndex + 1}})
+		requireError(t, api.Timeout, c.do("n1", long))
+		requireError(t, api.Unavailable, c.do("n1", long))
 
 		// Once n1 is a follower, it must redirect the client instead of reporting too many pending writes.
 		const laterTerm = 5

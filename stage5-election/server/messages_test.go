@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -38,7 +39,8 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 }
 
 func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
-	rule.Is(t, "a node rejects a message whose sender doesn't match the connection that it arrived on")
+	rule.Is(t, "a node rejects a message that is only partly valid, is addressed to another node, or whose sender "+
+		"doesn't match the connection that it arrived on")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -49,6 +51,10 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 		ack := fmt.Appendf(nil, `{"from":"n3","to":"n1","term":%d,"appended":{"success":true,"index":%d}}`, s.Term,
 			s.LastIndex)
 
+		partlyValid := bytes.Replace(ack, []byte("true"), []byte("5"), 1)
+		misaddressed := bytes.Replace(ack, []byte("n1"), []byte("n2"), 1)
+		require.Error(t, c.node("n1").deliver("n3", partlyValid))
+		require.Error(t, c.node("n1").deliver("n3", misaddressed))
 		require.Error(t, c.node("n1").deliver("n2", ack))
 		c.requireValue("x", "absent", "n1")
 

@@ -16,7 +16,8 @@ import (
 // Elections among running nodes (§5.2).
 
 func TestConfig_LimitsHeartbeatAndElection(t *testing.T) {
-	rule.Is(t, "the heartbeat interval must be at least one tick, and the election timeout at least twice as long")
+	rule.Is(t, "the heartbeat interval must be at least one tick, the election timeout at least twice as long, and "+
+		"both a whole number of ticks")
 
 	check := func(heartbeat, election time.Duration) error {
 		c := Config{ID: "n1", Heartbeat: heartbeat, Election: election}
@@ -28,6 +29,7 @@ func TestConfig_LimitsHeartbeatAndElection(t *testing.T) {
 
 	require.NoError(t, check(5*tick, 10*tick))
 	require.ErrorContains(t, check(5*tick, 9*tick), "at least twice the heartbeat")
+	require.ErrorContains(t, check(5*tick, 10*tick+tick/2), "must be multiples of 10ms")
 }
 
 func TestElection_KeepsLeaderThatWorks(t *testing.T) {
@@ -67,6 +69,21 @@ func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
 			c.start(old)
 			old = next
 		}
+	})
+}
+
+func TestElection_IsLogged(t *testing.T) {
+	rule.Is(t, "a node tells the operator whenever its role or its leader changes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 3)
+		c.isolate("n3")
+
+		c.node("n3").Lead() // only n3's role changes, since it knows no leader before or after
+		c.lead("n2")        // only n1's leader changes, since it stays a follower
+
+		require.Len(t, c.logged("n3", "now candidate"), 1, "the lines about n3's new role")
+		require.Len(t, c.logged("n1", "now follower of n2"), 1, "the lines about n1's new leader")
 	})
 }
 

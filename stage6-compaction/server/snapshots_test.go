@@ -118,7 +118,8 @@ func TestSnapshot_IsNotWrittenTwice(t *testing.T) {
 }
 
 func TestClose_WaitsForSnapshotBeingWritten(t *testing.T) {
-	rule.Is(t, "a stopping node doesn't release its data directory while a snapshot is still being written")
+	rule.Is(t, "a stopping node doesn't release its data directory until it has finished and deleted the snapshot "+
+		"that it's writing")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -141,7 +142,9 @@ func TestClose_WaitsForSnapshotBeingWritten(t *testing.T) {
 
 		release()
 		<-closed
-		require.Equal(t, api.Unavailable, (<-c.snapshot("n1")).Code)
+		require.Equal(t, api.Errorf(api.Unavailable, "n1 has stopped"), <-c.snapshot("n1"))
+		_, err = c.disks["n1"].Open(takenPath)
+		require.ErrorIs(t, err, fs.ErrNotExist, "the unused snapshot file must be deleted")
 	})
 }
 
@@ -161,6 +164,28 @@ func TestSnapshot_IsRestoredAtStart(t *testing.T) {
 		require.Equal(t, index, c.status("n1").SnapshotIndex)
 		require.Equal(t, strings.Repeat("a", fewWrites), c.value("n1", "x"))
 		require.EqualValues(t, index, c.node("n1").store.Do(get("x")).Index)
+	})
+}
+
+func TestSnapshot_UnreadableOnePreventsStart(t *testing.T) {
+	rule.Is(t, "a node that can't decode its snapshot refuses to start, instead of starting with an empty store")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		n := c.node("n1")
+		n.locked(func() {
+			snapshot := n.core.SnapshotMetadata()
+			snapshot.Data = []byte("not a snapshot")
+			require.NoError(t, n.wal.Install(snapshot, nil, nil))
+		})
+		c.crash("n1")
+
+		restarted, err := NewNode(n.Config)
+		if err == nil {
+			restarted.Close()
+		}
+
+		require.ErrorContains(t, err, "snapshot")
 	})
 }
 
@@ -237,6 +262,28 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 		c.lead("n3")
 		c.appendTimes("n3", "b", 1)
 		c.requireValue("x", strings.Repeat("a", manyWrites)+"b", "n1", "n2", "n3")
+	})
+}
+
+func TestSnapshot_IsNotSentForFewEntries(t *testing.T) {
+	rule.Is(t, "after an automatic snapshot, a follower that is only slightly behind still gets entries instead")
+
+	synctest.Test(t, func(t *testing.T) {
+		const bytes = 10_000
+		c := newCluster(t, 3, withSnapshots(bytes))
+		c.options = append(c.options, withSnapshots(1<<30)) // so that n3 doesn't take its own snapshots
+		c.restart("n3")
+		c.put("n1", "y", strings.Repeat("x", bytes*9/10)) // nearly enough for a snapshot
+		c.crash("n3")
+
+		c.appendTimes("n1", "a", fewWrites)
+		synctest.Wait() // wait until the snapshot is complete
+		require.Greater(t, c.status("n1").SnapshotIndex, raft.Index(firstWrite), "the snapshot must be ahead of n3")
+
+		c.start("n3")
+		time.Sleep(reconnectTime)
+		c.requireValue("x", strings.Repeat("a", fewWrites), "n3")
+		require.Zero(t, c.status("n3").SnapshotIndex, "n3 must not have needed the snapshot")
 	})
 }
 
@@ -453,6 +500,22 @@ func TestSnapshot_IsRetriedAfterDiskError(t *testing.T) {
 			c.requireValue("x", strings.Repeat("a", manyWrites+1), "n1")
 		})
 	}
+}
+
+func TestSnapshot_RequestReportsItsOwnResult(t *testing.T) {
+	rule.Is(t, "if a requested snapshot fails, the client and the operator are told why, and a later request isn't "+
+		"answered with that old error")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		request := api.Request{ID: 1, Op: api.Snapshot}
+		c.disks["n1"].SetFault(memdisk.Nth(1, syscall.ENOSPC, memdisk.Create))
+
+		requireErrorSays(t, syscall.ENOSPC.Error(), c.do("n1", request))
+		require.NotEmpty(t, c.logged("n1", syscall.ENOSPC.Error()), "n1 must log the error")
+
+		requireOK(t, c.do("n1", request))
+	})
 }
 
 func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {

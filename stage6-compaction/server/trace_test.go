@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -32,6 +33,42 @@ func TestTrace_BeginsWithWholeState(t *testing.T) {
 		require.Len(t, e.Detail.Voters, 3, "the voters in the trace")
 		require.Equal(t, last, e.Detail.Progress[1].MatchIndex)
 		require.Equal(t, last+1, e.Detail.Progress[1].NextIndex)
+	})
+}
+
+func TestTrace_IsTurnedOnAndOffByRequest(t *testing.T) {
+	rule.Is(t, `a client can turn tracing "on" and "off", and any other word is an error that changes nothing`)
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		var events atomic.Int64
+		c.node("n1").tracer.explain = func(trace.Event) { events.Add(1) }
+
+		for _, step := range []struct {
+			word       string
+			ok, traced bool
+		}{{"on", true, true}, {"yes", false, true}, {"off", true, false}} {
+			resp := c.do("n1", api.Request{ID: 1, Op: api.Trace, Value: &step.word})
+			require.Equal(t, step.ok, resp.OK, "the response to %q is %s", step.word, show(resp))
+
+			events.Store(0)
+			c.put("n1", "x", "1")
+			require.Equal(t, step.traced, events.Load() > 0, "whether a write is traced after %q", step.word)
+		}
+	})
+}
+
+func TestTrace_RecordsNothingWhileOff(t *testing.T) {
+	rule.Is(t, "while tracing is off, a node records nothing, since the record would grow until memory ran out")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+
+		c.put("n1", "x", "1")
+		requireOK(t, c.do("n1", get("x")))
+
+		n := c.node("n1")
+		n.locked(func() { require.Equal(t, tracer{started: n.tracer.started}, n.tracer) })
 	})
 }
 

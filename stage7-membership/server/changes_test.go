@@ -230,7 +230,12 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 			require.Equal(t, api.BadRequest, errorOf(resp).Code, "the response to %q is %s", words, show(resp))
 			requireError(t, api.NotLeader, c.do("n3", c.changeOf(words))) // a follower's member list may be stale
 		}
-		requireError(t, api.BadRequest, c.do("n1", transfer("n4")))
+		require.Equal(t, `"n4" can't become the leader because it isn't a voter (members n1 n2 n3)`,
+			requireError(t, api.BadRequest, c.do("n1", transfer("n4"))).Message)
+
+		byName := c.changeOf("+n4")
+		byName.Remove = []string{"n3"} // a valid addition must not hide an invalid removal
+		requireError(t, api.BadRequest, c.do("n1", byName))
 
 		withState := c.changeOf("+n4")
 		withState.Add[0].State = api.Joining
@@ -328,9 +333,10 @@ func TestChange_CanBeRepeated(t *testing.T) {
 }
 
 func TestChange_RetryDoesNotInheritFailure(t *testing.T) {
-	rule.Is(t, "a retry of a finished change succeeds, even if another change is abandoned while the retry waits")
+	rule.Is(t, "a retry of a finished change doesn't cancel another change, and succeeds even if that change is "+
+		"abandoned while the retry waits")
 
-	for words, want := range map[string]string{"-n3": "n1 n2", "+n4": "n1 n2 n3 n4"} {
+	for words, want := range map[string]string{"-n3": "n1 n2", "+n4": "n1 n2 n3 n4", "-n3 +n3:7200": "n1 n2 n3"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, withElections)
 			c.add("n4")
@@ -343,7 +349,7 @@ func TestChange_RetryDoesNotInheritFailure(t *testing.T) {
 
 			requireOK(t, retried)
 			require.Equal(t, want, names(retried.Members))
-			requireError(t, api.NotCaughtUp, c.receive(adding))
+			require.Contains(t, requireError(t, api.NotCaughtUp, c.receive(adding)).Message, "n9 didn't catch up")
 		})
 	}
 }
@@ -384,6 +390,32 @@ func TestChange_ContinuesAfterTimeout(t *testing.T) {
 		c.start("n4")
 		c.change("+n4", "n1 n2 n3 n4")
 	})
+}
+
+func TestChange_TimesOutUntilLastStepIsCommitted(t *testing.T) {
+	rule.Is(t, "a change has an unknown outcome until its last configuration is committed, and its error blames a new "+
+		"member only while that member is catching up (§6)")
+
+	// The keys count the configurations that n1 appends before the other nodes fall silent.
+	for steps, want := range map[raft.Index]string{
+		1: "but n3 must first catch up",            // n3 is a learner
+		2: "the membership change hasn't finished", // joint consensus
+		3: "the membership change hasn't finished", // only the new voters
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 2)
+			c.isolate("n1")
+			last := c.status("n1").LastIndex + steps
+			adding := c.send("n1", c.changeOf("+n3"))
+			for index := c.status("n1").LastIndex; index < last; index++ {
+				c.acknowledge("n2", index)
+				c.acknowledge("n3", index)
+			}
+			require.Equal(t, last, c.status("n1").LastIndex, "this test needs n1 to take %d steps", steps)
+
+			require.Contains(t, requireError(t, api.Timeout, c.receive(adding)).Message, want)
+		})
+	}
 }
 
 func TestChange_ContinuesUnderNextLeader(t *testing.T) {

@@ -140,7 +140,8 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 }
 
 func TestClose_WaitsForEndOfTurn(t *testing.T) {
-	rule.Is(t, "closing a node waits for the event loop's current turn to end, so that no disk write outlives the node")
+	rule.Is(t, "closing a node waits for the event loop's current turn to end, so that no disk write outlives the "+
+		"node, and then releases its data directory")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -156,6 +157,8 @@ func TestClose_WaitsForEndOfTurn(t *testing.T) {
 		release()
 		synctest.Wait()
 		require.True(t, closed.Load(), "Close must return once the fsync has ended")
+		_, err := c.disks["n1"].Lock("data")
+		require.NoError(t, err, "another process must be able to use the directory")
 	})
 }
 

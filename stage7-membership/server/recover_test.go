@@ -91,19 +91,27 @@ func TestRecover_IsAtomicInAnyState(t *testing.T) {
 	}
 }
 
-func TestRecover_RejectsOtherName(t *testing.T) {
-	rule.Is(t, "recover rejects new addresses if their node name doesn't match the data directory")
+func TestRecover_NeedsLogAndOwnAddresses(t *testing.T) {
+	rule.Is(t, "recover needs a log with entries, and addresses for that log's node, either from the log or from the "+
+		"operator")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
-		c.crash("n3")
-		wal, saved, err := storage.OpenExisting(c.disks["n3"], "data")
-		require.NoError(t, err)
-		defer wal.Close()
+		c.change("-n1", "n2 n3") // n1 has removed itself, so its log no longer lists its addresses
+		c.add("n4")
+		c.crash("n1", "n4")
+		runRecover := func(id string, moved []members.Member) error {
+			wal, saved, err := storage.OpenExisting(c.disks[id], "data")
+			require.NoError(t, err)
+			defer wal.Close()
+			_, err = Recover(wal, saved, moved)
+			return err
+		}
 
-		_, err = Recover(wal, saved, []members.Member{{ID: "n2"}})
-
-		require.ErrorContains(t, err, "belongs to n3")
+		require.ErrorContains(t, runRecover("n4", c.listed("n4")), "n4 has no log entries")
+		require.ErrorContains(t, runRecover("n1", nil), "n1 isn't in the latest configuration")
+		require.ErrorContains(t, runRecover("n1", c.listed("n2")), "belongs to n1")
+		require.NoError(t, runRecover("n1", c.listed("n1")))
 	})
 }
 

@@ -228,6 +228,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
 	for round := 1; round <= 6; round++ { // round 1 begins at 100 ms, round 2 at 200 ms, and so on
 		s.wrap(appendMessage(uint64(round), 0), at(100*round))
+		s.wrap(appendReply, at(100*round+20))                     // this message isn't part of any round
 		s.wrap(appendMessage(uint64(round), 0), at(100*round+50)) // the same round goes to another follower 50 ms later
 	}
 
@@ -288,6 +289,7 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 	const rounds = 2 * maxRounds
 	for round := 1; round <= rounds; round++ {
 		s.wrap(appendMessage(uint64(round), 0), at(round))
+		s.wrap(appendMessage(uint64(round), 0), at(round)) // a round counts once, however many followers it goes to
 		require.LessOrEqual(t, len(s.sent), maxRounds, "the rounds that the leader remembers")
 	}
 

@@ -11,6 +11,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
+	"raftworkbook/stage7-membership/raft"
 )
 
 // Leadership transfer on request (D§3.10).
@@ -32,14 +33,17 @@ func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
 }
 
 func TestTransfer_StopsWritesUntilItIsGivenUp(t *testing.T) {
-	rule.Is(t, "a leader rejects writes during a transfer and abandons the transfer after an election timeout (D§3.10)")
+	rule.Is(t, "a leader rejects writes and membership changes during a transfer, and abandons the transfer after an "+
+		"election timeout (D§3.10)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
+		requireError(t, api.NotCaughtUp, c.do("n1", c.changeOf("+n9"))) // later errors must not blame this old change
 		c.isolate("n3")
 
 		transferring := c.send("n1", transfer("n3"))
 		requireError(t, api.Unavailable, c.do("n1", put("x", "1")))
+		requireErrorSays(t, "leadership is being transferred", c.do("n1", c.changeOf("-n2")))
 
 		time.Sleep(electionTimeout + 2*tick)
 		c.put("n1", "x", "1")
@@ -72,21 +76,56 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 }
 
 func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "a transfer to a node that is down is rejected without blocking writes")
+	rule.Is(t, "the leader rejects a transfer to a node that is down without blocking writes, and a follower leaves "+
+		"that decision to the leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
-		leader := c.waitForLeader("")
+		c.crash("n3")
 
-		for _, id := range []string{"n1", "n2", "n3"} {
-			if id != leader {
-				c.crash(id)
-				requireError(t, api.Unavailable, c.do(leader, transfer(id)))
-				c.put(leader, "x", "1")
-				break
-			}
-		}
+		requireRedirect(t, "n1:7000", c.do("n2", transfer("n3")))
+		requireError(t, api.Unavailable, c.do("n1", transfer("n3")))
+
+		c.put("n1", "x", "1")
 	})
+}
+
+func TestTransfer_ToNewMemberNeedsJointConsensus(t *testing.T) {
+	rule.Is(t, "a new member can't be the target of a transfer while it's a learner, but can during joint consensus")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.send("n1", c.changeOf("+n2")) // n2 isn't running, so the test replies for it
+		requireErrorSays(t, "n2 can't become the leader while it's joining", c.do("n1", transfer("n2")))
+
+		c.acknowledge("n2", c.status("n1").LastIndex)
+		require.True(t, c.node("n1").state().config.Joint, "this test needs joint consensus")
+
+		requireErrorSays(t, "n2 isn't connected", c.do("n1", transfer("n2"))) // nothing else stands in the way
+	})
+}
+
+func TestTransfer_FailureNamesOnlyKnownLeader(t *testing.T) {
+	rule.Is(t, "if the leader is deposed during a transfer, the error names the node that took over, if it knows of one")
+
+	for want, fromN2 := range map[string]raft.Message{
+		"n2 has become the leader instead of n3": {AppendEntries: &raft.AppendEntries{}},
+		"n3 didn't take over in time":            {RequestVote: &raft.RequestVote{Force: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.isolate("n1")
+			transferring := c.send("n1", transfer("n3"))
+
+			fromN2.From = "n2"
+			fromN2.To = "n1"
+			fromN2.Term = c.status("n1").Term + 1
+			c.deliver(fromN2)
+
+			rule.Equal(t, "n1's role", raft.Follower, c.status("n1").Role)
+			require.Contains(t, requireError(t, api.Canceled, c.receive(transferring)).Message, want)
+		})
+	}
 }
 
 func TestTransfer_MayTakeEffectAfterItsError(t *testing.T) {
