@@ -62,10 +62,11 @@ func TestTrace_RecordsNothingWhileOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
+		n := c.node("n1")
+		n.Lead()
 		c.put("n1", "x", "1")
 		requireOK(t, c.do("n1", get("x")))
 
-		n := c.node("n1")
 		n.locked(func() { require.Equal(t, tracer{started: n.tracer.started}, n.tracer) })
 	})
 }

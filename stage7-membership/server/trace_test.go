@@ -64,10 +64,15 @@ func TestTrace_RecordsNothingWhileOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 
-		c.put("n1", "x", "1")
+		n := c.node("n1")
+		n.Lead()
+		write := put("x", "1")
+		write.Session = c.do("n1", api.Request{ID: 1, Op: api.Register}).Session
+		write.Seq = 1
+		requireOK(t, c.do("n1", write))
+		requireOK(t, c.do("n1", write)) // a trace would mark this one as a retry
 		requireOK(t, c.do("n1", get("x")))
 
-		n := c.node("n1")
 		n.locked(func() { require.Equal(t, tracer{started: n.tracer.started}, n.tracer) })
 	})
 }
