@@ -40,6 +40,7 @@ type cluster struct {
 	mu    sync.Mutex
 	nodes map[string]*Node // the running nodes
 
+	lines      []string // everything that the nodes have logged
 	violations []string // the nodes' warnings of safety violations, until a test takes them
 }
 
@@ -146,13 +147,26 @@ func (c *cluster) logf(id string) func(format string, args ...any) {
 		line := id + ": " + fmt.Sprintf(format, args...)
 		c.t.Log(line)
 
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.lines = append(c.lines, line)
 		if strings.Contains(line, "safety violation") {
-			c.mu.Lock()
-			defer c.mu.Unlock()
 			what := strings.TrimSuffix(line, `; see "Safety violations" in common/docs/operations.md`)
 			c.violations = append(c.violations, what)
 		}
 	}
+}
+
+// logged returns the lines that a node has logged so far and that contain text.
+func (c *cluster) logged(id, text string) (lines []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, line := range c.lines {
+		if strings.HasPrefix(line, id+": ") && strings.Contains(line, text) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
 }
 
 // takeViolations returns the warnings of safety violations since the last call. A test that breaks a rule on purpose

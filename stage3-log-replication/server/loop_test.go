@@ -140,6 +140,19 @@ func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 	})
 }
 
+func TestNode_LogsNewRoleOrLeader(t *testing.T) {
+	rule.Is(t, "a node tells the operator whenever its role or its leader changes")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newFollowers(t, 3)
+
+		c.lead("n2")
+
+		require.Len(t, c.logged("n2", "now leader"), 1, "the lines about n2's new role")
+		require.Len(t, c.logged("n3", "now follower of n2"), 1, "the lines about n3's new leader")
+	})
+}
+
 func TestClose_WaitsForEndOfTurn(t *testing.T) {
 	rule.Is(t, "closing a node waits for the event loop's current turn to end, so that no disk write outlives the "+
 		"node, and then releases its data directory")

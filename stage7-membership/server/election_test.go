@@ -72,21 +72,6 @@ func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
 	})
 }
 
-func TestElection_IsLogged(t *testing.T) {
-	rule.Is(t, "a node tells the operator whenever its role or its leader changes")
-
-	synctest.Test(t, func(t *testing.T) {
-		c := newFollowers(t, 3)
-		c.isolate("n3")
-
-		c.node("n3").Lead() // only n3's role changes, since it knows no leader before or after
-		c.lead("n2")        // only n1's leader changes, since it stays a follower
-
-		require.Len(t, c.logged("n3", "now candidate"), 1, "the lines about n3's new role")
-		require.Len(t, c.logged("n1", "now follower of n2"), 1, "the lines about n1's new leader")
-	})
-}
-
 func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
 	rule.Is(t, "a leader whose disk hangs is replaced, and follows the new leader once its disk recovers")
 
