@@ -257,6 +257,7 @@ func TestOpen_RejectsInvalidLog(t *testing.T) {
 		{"entry of future term", []string{first, `{"entries":[{"index":3,"term":3}]}`}},
 		{"lower term", []string{first, `{"term":1,"entries":[]}`}},
 		{"invalid JSON", []string{first, `{"term":`}},
+		{"field of wrong type", []string{first, `{"entries":"none"}`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			disk := diskWithLog(t, logFile(c.records...))
@@ -274,7 +275,8 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 
 	noNewline := files.AddChecksum([]byte(strings.TrimSuffix(headerLine, "\n")))
 	noHeader := files.EncodeLine([]byte("1"))
-	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader)} {
+	wrongType := files.EncodeLine(fmt.Appendf(nil, `{"version":%d,"node":1}`, logVersion))
+	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader), string(wrongType)} {
 		for _, firstLine := range []string{string(encodeSynced(0)), strings.Repeat("x", syncedSize)} {
 			_, err := openText(t, firstLine+text)
 			require.EqualError(t, err, badHeader, "%q", firstLine+text)
