@@ -179,3 +179,38 @@ func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
 		n.requireConfig(must.Given("then", "%s replies in the next tick", lastMoment), want)
 	}
 }
+
+func TestJoint_WaitBeginsOnceLearnersHaveCaughtUp(t *testing.T) {
+	must := rule.New(t, "the time that the learners take to catch up doesn't count towards the ten election timeouts "+
+		"for which a change waits for a majority of the new voters").
+		Given("change", "from n1 n2 n3 n4 to n4 n5, while n4 is silent").
+		Given("n5", "has a slow pass, and then a fast one")
+	n := newLeaderInChange(t, "n1 n2 n3 n4", "n4 n5")
+	n.ack(3, "n2 n3")
+	catchUp(n, "n5", electionTicks)
+	catchUp(n, "n5", 1)
+
+	n.tickWithAcks(maxStalledTicks, 3, "n2 n3 n5")
+	n.requireConfig(must, learners("n1 n2 n3 n4", "n4 n5"))
+
+	n.tick(1)
+	n.requireConfig(must.Given("then", "the ten election timeouts are over"), voters("n1 n2 n3 n4"))
+}
+
+func TestJoint_NotAbandonedWhileReplyIsOnItsWay(t *testing.T) {
+	must := rule.New(t, "a change that lacks a majority of the new voters is only abandoned if one of them has been "+
+		"silent for a whole election timeout").
+		Given("change", "from n1 n2 n3 to n2 n3").
+		Given("n3", "is silent for ten election timeouts, and returns just after a quorum check")
+	n := newLeaderInChange(t, "n1 n2 n3", "n2 n3")
+	n.ack(3, "n2")
+	n.tickWithAcks(maxStalledTicks-1, 3, "n2")
+	n.tick(1) // the leader checks its quorum, so n2 isn't ready until it replies again
+
+	n.ack(3, "n3")
+	n.tick(1)
+	n.requireConfig(must, learners("n1 n2 n3", "n2 n3"))
+
+	n.ack(3, "n2")
+	n.requireConfig(must.Given("then", "n2's reply arrives"), joint("n1 n2 n3", "n2 n3"))
+}
