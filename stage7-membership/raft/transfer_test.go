@@ -81,6 +81,7 @@ func TestTimeoutNow_OnlyFromCurrentLeader(t *testing.T) {
 		timeoutNow("n3", 4),
 		timeoutNow("n9", 4),
 		timeoutNow(raft.None, 4),
+		{From: "n2", To: "n1", Term: 4}, // a message of an unknown kind must not be mistaken for TimeoutNow
 	} {
 		must := must.Given("from "+m.From, "%v", m)
 		n := newNodeWithLeader(t, "n2")
