@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -162,6 +163,31 @@ func TestClient_ForgetsFinishedRequests(t *testing.T) {
 	})
 }
 
+// A context remembers everything that is waiting for it to end, so a long-lived one would grow with every call.
+func TestClient_ReleasesContexts(t *testing.T) {
+	rule.Is(t, "a call that has returned leaves nothing attached to its caller's context or to the client's")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		call := asyncGet(t.Context(), c.Client, "k") // opens a connection
+		s := c.accept()
+		s.replyValue(s.receive().ID, "v")
+		require.NoError(t, (<-call).err)
+
+		for name, parent := range map[string]context.Context{"without": t.Context(), "with": within(t, time.Hour)} {
+			ctx := &countingContext{Context: parent}
+			c.ctx = ctx
+
+			call = asyncGet(ctx, c.Client, "k")
+			request := s.receive()
+			require.Positive(t, ctx.attached.Load(), "the call must be watching the context")
+			s.replyValue(request.ID, "v")
+
+			require.NoError(t, (<-call).err)
+			require.Zero(t, ctx.attached.Load(), "a call %s a deadline must release the context", name)
+		}
+	})
+}
+
 // Whether a failed request may have had an effect.
 
 func TestClient_ContextEndsCall(t *testing.T) {
@@ -267,6 +293,35 @@ func TestClient_CanceledContextSendsNothing(t *testing.T) {
 	})
 }
 
+func TestClient_CanceledCallDoesNotDial(t *testing.T) {
+	rule.Is(t, "a call doesn't open a connection if its context is already canceled or the client is closed")
+
+	for _, cause := range []error{context.Canceled, errClosed} {
+		withServer(t, func(t *testing.T, c *testClient) {
+			var dials atomic.Int64
+			c.Dial = func(context.Context, string, string) (net.Conn, error) {
+				dials.Add(1)
+				return nil, syscall.ECONNREFUSED
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if cause == errClosed {
+				c.Close()
+			} else {
+				cancel()
+			}
+
+			for range 100 { // repeat, because select picks at random among its ready cases
+				_, err := c.Do(ctx, api.Request{Op: api.Status})
+				require.ErrorIs(t, err, cause)
+			}
+
+			synctest.Wait()
+			require.Zero(t, dials.Load(), "the client must not dial after this: %v", cause)
+		})
+	}
+}
+
 func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		must := rule.Tell(t, "once a call has returned a definite error, its request is never sent")
@@ -283,6 +338,24 @@ func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 		s := c.accept()
 		require.Equal(t, "large", s.receive().Key)
 		require.Equal(t, "next", s.receive().Key)
+	})
+}
+
+func TestClient_AbandonedRequestHoldsUpNoOther(t *testing.T) {
+	rule.Is(t, "a queued request is sent without delay, even if the request behind it has been abandoned")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue)) // blocks, because the server doesn't read yet
+		synctest.Wait()
+		c.get(t.Context(), "wanted")
+		synctest.Wait()
+		requireError(t, api.Unavailable, (<-c.get(within(t, time.Second), "abandoned")).err)
+
+		s := c.accept()
+		require.Equal(t, "large", s.receive().Key)
+
+		s.SetReadDeadline(time.Now().Add(time.Millisecond)) // receive fails the test if it has to wait
+		require.Equal(t, "wanted", s.receive().Key)
 	})
 }
 
@@ -390,6 +463,11 @@ func TestClient_ValidatesRequests(t *testing.T) {
 
 	_, _, err := c.Get(t.Context(), "")
 	requireError(t, api.BadRequest, err)
+	require.NotPanics(t, func() { _, err = c.Append(t.Context(), "", "v") })
+	requireError(t, api.BadRequest, err)
+	require.NotPanics(t, func() { _, err = c.Delete(t.Context(), "") })
+	requireError(t, api.BadRequest, err)
+
 	requireError(t, api.TooLarge, c.Put(t.Context(), "k", strings.Repeat("x", api.MaxValue+1)))
 	requireError(t, api.BadRequest, c.Put(t.Context(), "k", "\xff"))
 
@@ -456,6 +534,7 @@ func TestClient_RejectsInvalidResponses(t *testing.T) {
 		"", "null", "{}", "[]", "HTTP/1.1 400 Bad Request", "\xff",
 		`{"id":1,"ok":true}`, `{"id":1,"ok":true,"found":true}`, `{"id":1,"ok":true,"value":"v"}`,
 		`{"id":1}`, `{"id":1,"ok":false}`, `{"id":1,"ok":true,"error":{"code":"bad_request"}}`, `{"id":"1","ok":true}`,
+		`{"id":1,"ok":true,"found":false,"error":{"code":"bad_request"}}`,
 		strings.Repeat("x", api.MaxLine),
 	} {
 		withServer(t, func(t *testing.T, c *testClient) {
@@ -589,6 +668,15 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 		s.receive()
 		s.replyValue(answered.ID, "v")
 		require.Equal(t, readTimeout, (<-ignored).after, "the time until the client gives up on the connection")
+
+		// Or it can fall silent after it has delivered all of them.
+		call = c.get(ctx, "answered")
+		s = c.accept()
+		s.replyValue(s.receive().ID, "v")
+		require.NoError(t, (<-call).err)
+		got := <-c.get(ctx, "ignored")
+		require.Equal(t, readTimeout, got.after, "the time until the client gives up on the connection")
+		require.ErrorContains(t, got.err, ": the server stopped responding")
 	})
 }
 
@@ -601,6 +689,21 @@ func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
 
 		requireError(t, api.Timeout, c.put(ctx, "k", strings.Repeat("x", api.MaxValue)))
 		require.Equal(t, writeTimeout, time.Since(started))
+	})
+}
+
+func TestClient_FailedWriteSendsNothingMore(t *testing.T) {
+	rule.Is(t, "if writing a request to the connection fails, the requests behind it get a definite error")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		ctx := within(t, time.Hour) // far longer than writeTimeout
+		go c.put(ctx, "large", strings.Repeat("x", api.MaxValue))
+		synctest.Wait()
+
+		got := <-c.get(ctx, "k")
+
+		require.Equal(t, writeTimeout, got.after)
+		requireError(t, api.Unavailable, got.err)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -175,6 +176,24 @@ type announcedDeadline struct {
 }
 
 func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
+
+// A countingContext counts the contexts and functions that are attached to it, waiting for it to end.
+type countingContext struct {
+	context.Context
+	attached atomic.Int64
+}
+
+// Value hides the inner context, so that package context has to attach everything through AfterFunc.
+func (c *countingContext) Value(any) any { return nil }
+
+func (c *countingContext) AfterFunc(f func()) (stop func() bool) {
+	c.attached.Add(1)
+	detach := context.AfterFunc(c.Context, f)
+	return func() bool {
+		c.attached.Add(-1)
+		return detach()
+	}
+}
 
 func hangingDial(ctx context.Context, _, _ string) (net.Conn, error) {
 	<-ctx.Done()

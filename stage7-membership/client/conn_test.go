@@ -189,6 +189,8 @@ func TestDispatch_AnswersOnlyRequestWithID(t *testing.T) {
 			`{"id":1,"ok":true,"found":false}`, nil, []uint64{2, 3, 4}},
 		{"a response is never delivered to a request that hasn't been sent yet",
 			`{"id":4,"ok":true,"found":false}`, nil, []uint64{2, 3, 4}},
+		{"a response with ID 0 is dropped, unless it's an error",
+			`{"id":0,"ok":true,"found":false}`, nil, []uint64{2, 3, 4}},
 	} {
 		must := rule.New(t, tc.rule).
 			Given("requests", "1 was sent and abandoned, 2 and 3 are sent, 4 is in the queue").
@@ -302,9 +304,10 @@ func TestConn_PrefersResponseOverErrors(t *testing.T) {
 }
 
 func TestDescribe_ClosedConnectionsLookAlike(t *testing.T) {
-	rule.Is(t, "EOF, a broken pipe and a reset are all reported as the server closing the connection")
+	rule.Is(t, "EOF, an unfinished line, a broken pipe and a reset are all reported as the server closing the "+
+		"connection")
 
-	for _, err := range []error{io.EOF, syscall.EPIPE, syscall.ECONNRESET} {
+	for _, err := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.EPIPE, syscall.ECONNRESET} {
 		require.Equal(t, "the server closed the connection", describe(&net.OpError{Err: err}))
 	}
 }
