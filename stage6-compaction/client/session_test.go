@@ -169,7 +169,9 @@ func TestWindow_WaitingWriteGivesUp(t *testing.T) {
 
 		time.Sleep(time.Second)
 		require.Equal(t, window, countReturned(hasty), "the hasty writes must give up")
-		requireError(t, api.Unavailable, (<-hasty[0]).err)
+		err := (<-hasty[0]).err
+		requireError(t, api.Unavailable, err)
+		require.EqualError(t, err, "unavailable: not sent, because too many writes are pending (gave up after 1s)")
 
 		finishRange(s, 1, window)
 		require.Equal(t, window, countReturned(patient), "the patient writes must get the whole window")
@@ -595,6 +597,17 @@ func TestSession_WriteWithoutSessionIsDefinite(t *testing.T) {
 	}
 }
 
+func TestSession_LostRegisterIsDefinite(t *testing.T) {
+	rule.Is(t, "an unanswered register request returns a definite error, because an unused session is harmless")
+
+	withCluster(t, []handler{noResponse}, func(t *testing.T, c *fakeCluster) {
+		_, err := c.Do(t.Context(), api.Request{Op: api.Register})
+
+		requireError(t, api.Unavailable, err)
+		require.NotEmpty(t, c.requests(api.Register), "the request must have been sent")
+	})
+}
+
 // When several writes wait for a session.
 
 func TestSession_RegistrationOutlivesFirstWrite(t *testing.T) {
@@ -800,6 +813,7 @@ func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 			require.ErrorAs(t, err, &e)
 			require.Equal(t, api.SessionExpired, e.Code)
 			require.False(t, e.Definite(), "the outcome must be unknown")
+			require.ErrorContains(t, e, "the outcome of an earlier attempt is unknown")
 			require.Len(t, c.requests(api.Put), 2)
 
 			require.NoError(t, c.Put(t.Context(), "k", "v"))
