@@ -21,6 +21,7 @@ import (
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/auth"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -413,6 +414,24 @@ func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
 		requireError(t, api.Unavailable, err)
 		require.ErrorIs(t, err, syscall.ECONNREFUSED)
 		require.EqualError(t, err, "unavailable: no connection to n1: dial mem n1: connection refused")
+	})
+}
+
+func TestClient_FailedHandshakeIsDefinite(t *testing.T) {
+	rule.Is(t, "a failed TLS handshake results in a definite error that gives the reason")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		authority, err := auth.NewAuthority(t.TempDir())
+		require.NoError(t, err)
+		c.Credentials, err = authority.Issue("alice", false)
+		require.NoError(t, err)
+		call := c.get(t.Context(), "k")
+
+		c.accept().reply(`{"id":0,"ok":false,"error":{"code":"bad_request"}}`) // as a server without TLS would
+
+		err = (<-call).err
+		requireError(t, api.Unavailable, err)
+		require.ErrorContains(t, err, "no connection to n1: the node responds without TLS")
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/fake/memnet"
+	"raftworkbook/common/node/auth"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/kv"
 )
@@ -114,6 +115,24 @@ func (c *fakeCluster) makeUnreachable(server string) {
 		}
 		return c.network.DialContext(ctx, network, addr)
 	}
+}
+
+// serveTLS gives the client a certificate, and returns a second address for n1, at which it requires TLS.
+func (c *fakeCluster) serveTLS() (addr string) {
+	authority, err := auth.NewAuthority(c.t.TempDir())
+	require.NoError(c.t, err)
+	n1, err := authority.Issue("n1", true)
+	require.NoError(c.t, err)
+	c.Credentials, err = authority.Issue("alice", false)
+	require.NoError(c.t, err)
+
+	addr = "n1 with TLS"
+	plain, err := c.network.Listen(addr)
+	require.NoError(c.t, err)
+	secure := n1.Listen(plain, auth.Options{Log: c.t.Logf})
+	c.t.Cleanup(func() { secure.Close() })
+	c.running.Go(func() { c.accept("n1", secure) })
+	return addr
 }
 
 func (c *fakeCluster) accept(name string, l net.Listener) {

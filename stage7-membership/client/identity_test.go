@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/api"
 )
 
@@ -62,6 +63,37 @@ func TestPin_RedirectStaysInCluster(t *testing.T) {
 	})
 }
 
+func TestPin_SurvivesFailedAttempt(t *testing.T) {
+	rule.Is(t, "a server that the client has discovered must be in the cluster that responded, even after an attempt "+
+		"at a node that is down, empty or in another cluster")
+
+	other := inCluster("other", acceptAll)
+	for _, n2 := range []handler{nil, failWith(api.Unavailable), other} {
+		handlers := []handler{inCluster("ours", redirectTo("n2")), n2, other, nil}
+		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+			c.given = c.given[:1]
+
+			_, _, err := c.Get(t.Context(), "k")
+
+			requireError(t, api.WrongCluster, err)
+			require.Contains(t, c.asked(api.Get), "n3", "the call must have reached the other cluster")
+		})
+	}
+}
+
+func TestPin_MemberListNeedsNoPin(t *testing.T) {
+	rule.Is(t, "even before a cluster has executed a request, the client accepts its member list and ignores an "+
+		"older one")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.updateMembers(api.Response{Cluster: "ours", Index: 7, Members: []api.Member{{Client: "n2"}}})
+		require.Equal(t, []string{"n2"}, c.servers())
+
+		c.updateMembers(api.Response{Cluster: "ours", Index: 6, Members: []api.Member{{Client: "n1"}}})
+		require.Equal(t, []string{"n2"}, c.servers())
+	})
+}
+
 func TestPin_CanBeSetBeforehand(t *testing.T) {
 	rule.Is(t, "a client configured with a cluster ID skips nodes in other clusters from the start")
 
@@ -100,10 +132,27 @@ func TestPin_ConcurrentCallsUseOneCluster(t *testing.T) {
 	})
 }
 
+func TestChange_RefusesNodeOfOtherCluster(t *testing.T) {
+	rule.Is(t, "the client refuses to add a node that belongs to another cluster, and doesn't ask for the change")
+
+	handlers := []handler{withoutLeader("other"), inCluster("ours", listMembers("n2"))}
+	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
+		c.nodes = c.nodes[1:]
+		c.given = c.given[1:]
+
+		_, _, err := c.ChangeMembers(t.Context(), nil, []members.Member{{ID: "n1", Client: "n1"}})
+
+		require.ErrorContains(t, err, "n1 belongs to cluster other, not to ours")
+		require.Empty(t, c.asked(api.Change), "no node may be asked for the change")
+	})
+}
+
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	rule.Is(t, "a call reports an error from the client's own cluster rather than a later error from a node outside it")
+	rule.Is(t, "a call reports the latest error from the client's own cluster rather than a later error from a node "+
+		"outside it")
 
 	handlers := []handler{
+		inCluster("ours", failWith(api.Unavailable)),
 		inCluster("ours", failWith(api.Stale)),
 		failWith(api.Unavailable),
 		inCluster("other", acceptAll),

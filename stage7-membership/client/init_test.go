@@ -12,6 +12,42 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
+// When init succeeds.
+
+func TestInit_WaitsUntilEveryNodeIsReady(t *testing.T) {
+	rule.Is(t, "if the cluster exists, init succeeds as soon as every node knows a leader and a committed entry")
+
+	reports := func(name string, status api.NodeStatus) handler {
+		status.Node = name
+		return withMembers(func(api.Request) *api.Response { return &api.Response{Status: &status} })
+	}
+	ready := api.NodeStatus{Cluster: "c", Leader: "n1", CommitIndex: 1}
+
+	for name, n2 := range map[string]api.NodeStatus{
+		"n2 knows no leader":                        {Cluster: "c", CommitIndex: 1},
+		"n2 knows no committed entry":               {Cluster: "c", Leader: "n1"},
+		"n2 is empty, and another cluster dials it": {MissedBy: "other"},
+	} {
+		withCluster(t, []handler{reports("n1", ready), reports("n2", n2), nil}, func(t *testing.T, c *fakeCluster) {
+			time.AfterFunc(pollPause/2, func() { c.set("n2", reports("n2", ready)) }) // before the second poll
+
+			_, err := c.Init(t.Context(), []members.Member{{ID: "n1", Client: "n1"}, {ID: "n2", Client: "n2"}})
+
+			require.NoError(t, err, name)
+			require.Equal(t, pollPause, time.Since(c.started), name)
+		})
+	}
+}
+
+func TestInit_LateInterruptKeepsSuccess(t *testing.T) {
+	rule.Is(t, "a step of init that has succeeded isn't reported as a failure if the context ends right after it")
+
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+
+	require.NotPanics(t, func() { require.NoError(t, nothingChanged(ctx, nil)) })
+}
+
 // What the client reports when it can't create a cluster.
 
 func TestInit_ErrorAfterBootstrapIsNotDefinite(t *testing.T) {
@@ -67,6 +103,18 @@ func TestInit_ReportsRejectedConnection(t *testing.T) {
 		c.refuseConnection("n1", 0, "wrong certificate")
 		require.EqualError(t, c.initN1(), "unavailable: nothing changed (gave up after 10s); "+
 			"cannot reach n1 at its client address n1: wrong certificate")
+	})
+}
+
+func TestInit_ReportsNodesErrorImmediately(t *testing.T) {
+	rule.Is(t, "if a node responds with an error, init returns that error immediately")
+
+	withCluster(t, []handler{failWith(api.WrongCluster)}, func(t *testing.T, c *fakeCluster) {
+		var err error
+		require.NotPanics(t, func() { err = c.initN1() })
+
+		require.EqualError(t, err, "wrong_cluster: injected error")
+		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
 
@@ -142,6 +190,28 @@ func TestMethods_EndLikeDo(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestMethods_ReleaseContexts(t *testing.T) {
+	rule.Is(t, "no method leaves anything attached to its caller's context or to the client's once it has returned")
+
+	n1 := []members.Member{{ID: "n1", Client: "n1"}}
+	for name, call := range map[string]func(context.Context, *Client){
+		"Init":          func(ctx context.Context, c *Client) { c.Init(ctx, n1) },
+		"ChangeMembers": func(ctx context.Context, c *Client) { c.ChangeMembers(ctx, []string{"n2"}, nil) },
+		"Transfer":      func(ctx context.Context, c *Client) { c.Transfer(ctx, "n2") },
+		"Ask":           func(ctx context.Context, c *Client) { c.Ask(ctx, "n1", api.Request{Op: api.Status}) },
+	} {
+		withCluster(t, []handler{failWith(api.BadRequest)}, func(t *testing.T, c *fakeCluster) {
+			ctx := &countingContext{Context: t.Context()}
+			c.ctx = ctx
+
+			call(ctx, c.Client)
+
+			require.NotEmpty(t, c.asked(""), "%s must have sent a request", name)
+			require.Zero(t, ctx.attached.Load(), "%s must release the context", name)
+		})
 	}
 }
 

@@ -22,6 +22,17 @@ func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
 	})
 }
 
+func TestMove_NeedsNoOldAddressIfClusterIsSet(t *testing.T) {
+	rule.Is(t, "a client configured with a cluster ID tries a member's new address even if no other server responds")
+
+	withCluster(t, []handler{nil, nil, nil, nil, leadsAsN3("ours")}, func(t *testing.T, c *fakeCluster) {
+		c.Cluster = "ours"
+
+		require.NoError(t, c.moveN3())
+		require.Equal(t, []string{"n5"}, c.asked(api.Change))
+	})
+}
+
 func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
 	rule.Is(t, "if a mistyped new address belongs to another cluster, that cluster is left unchanged")
 
@@ -31,6 +42,18 @@ func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
 			require.Empty(t, c.asked(api.Change), "no node may be asked for the change")
 		})
 	}
+}
+
+// An empty node would respond that it isn't in a cluster, and its advice would distract from the missing leader.
+func TestMove_NewNodeIsNoFallback(t *testing.T) {
+	rule.Is(t, "the client doesn't look for the leader at the address of a node that is only being added")
+
+	withCluster(t, []handler{inCluster("ours", failWith(api.Unavailable))}, func(t *testing.T, c *fakeCluster) {
+		_, _, err := c.ChangeMembers(t.Context(), nil, []members.Member{{ID: "n6", Client: "n6"}})
+
+		require.ErrorContains(t, err, "n1, n2, n3, n4, n5: injected error")
+		require.NotContains(t, err.Error(), "n6")
+	})
 }
 
 // leadsAsN3 responds as node n3, the leader of a cluster whose configuration still lists its old address, "n3".
