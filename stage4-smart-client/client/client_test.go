@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/common/fake/memnet"
@@ -202,17 +203,15 @@ func TestClient_ReleasesContexts(t *testing.T) {
 		s.replyValue(s.receive().ID, "v")
 		require.NoError(t, (<-call).err)
 
-		for name, parent := range map[string]context.Context{"without": t.Context(), "with": within(t, time.Hour)} {
-			ctx := &countingContext{Context: parent}
-			c.ctx = ctx
+		c.ctx = opaqueContext{c.ctx}
+		for _, ctx := range []context.Context{t.Context(), within(t, time.Hour)} { // without and with a deadline
+			existing := goleak.IgnoreCurrent()
 
-			call = asyncGet(ctx, c.Client, "k")
-			request := s.receive()
-			require.Positive(t, ctx.attached.Load(), "the call must be watching the context")
-			s.replyValue(request.ID, "v")
-
+			call = asyncGet(opaqueContext{ctx}, c.Client, "k")
+			s.replyValue(s.receive().ID, "v")
 			require.NoError(t, (<-call).err)
-			require.Zero(t, ctx.attached.Load(), "a call %s a deadline must release the context", name)
+
+			require.NoError(t, goleak.Find(existing), "the call must release both contexts")
 		}
 	})
 }

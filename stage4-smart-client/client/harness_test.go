@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -177,23 +176,11 @@ type announcedDeadline struct {
 
 func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
 
-// A countingContext counts the contexts and functions that are attached to it, waiting for it to end.
-type countingContext struct {
-	context.Context
-	attached atomic.Int64
-}
+// An opaqueContext hides the context inside it, so package context needs a goroutine for everything that it attaches.
+// A test can then find a forgotten attachment by looking for leaked goroutines.
+type opaqueContext struct{ context.Context }
 
-// Value hides the inner context, so that package context has to attach everything through AfterFunc.
-func (c *countingContext) Value(any) any { return nil }
-
-func (c *countingContext) AfterFunc(f func()) (stop func() bool) {
-	c.attached.Add(1)
-	detach := context.AfterFunc(c.Context, f)
-	return func() bool {
-		c.attached.Add(-1)
-		return detach()
-	}
-}
+func (opaqueContext) Value(any) any { return nil }
 
 func hangingDial(ctx context.Context, _, _ string) (net.Conn, error) {
 	<-ctx.Done()
