@@ -111,10 +111,7 @@ func TestInit_ReportsNodesErrorImmediately(t *testing.T) {
 	rule.Is(t, "if a node responds with an error, init returns that error immediately")
 
 	withCluster(t, []handler{failWith(api.WrongCluster)}, func(t *testing.T, c *fakeCluster) {
-		var err error
-		require.NotPanics(t, func() { err = c.initN1() })
-
-		require.EqualError(t, err, "wrong_cluster: injected error")
+		require.EqualError(t, c.initN1(), "wrong_cluster: injected error")
 		require.Zero(t, time.Since(c.started), "the call must take no time")
 	})
 }
