@@ -63,7 +63,7 @@ func TestPin_RedirectStaysInCluster(t *testing.T) {
 	})
 }
 
-func TestPin_SurvivesFailedAttempt(t *testing.T) {
+func TestPin_FailedAttemptKeepsCluster(t *testing.T) {
 	rule.Is(t, "a server that the client has discovered must be in the cluster that responded, even after an attempt "+
 		"at a node that is down, empty or in another cluster")
 
