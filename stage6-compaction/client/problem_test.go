@@ -62,6 +62,18 @@ func TestProblems_EachReasonAppearsOnce(t *testing.T) {
 	})
 }
 
+func TestProblems_AreListedInOrder(t *testing.T) {
+	rule.Is(t, "a failed call's error always lists the servers' problems in the order of their addresses")
+
+	var p problems
+	p.note(t.Context(), "n2", api.Errorf(api.Unavailable, "too busy"))
+	p.note(t.Context(), "n1", api.Errorf(api.Stale, "too stale"))
+
+	for range 200 { // repeat, because a map's iteration order is random
+		require.Equal(t, "n1: too stale; n2: too busy", p.list())
+	}
+}
+
 func TestProblems_InterruptedCallSaysSo(t *testing.T) {
 	rule.Is(t, "a call that ends before its deadline says what ended it")
 
