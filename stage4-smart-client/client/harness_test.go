@@ -176,6 +176,12 @@ type announcedDeadline struct {
 
 func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
 
+// An opaqueContext hides the context inside it, so package context needs a goroutine for everything that it attaches.
+// A test can then find a forgotten attachment by looking for leaked goroutines.
+type opaqueContext struct{ context.Context }
+
+func (opaqueContext) Value(any) any { return nil }
+
 func hangingDial(ctx context.Context, _, _ string) (net.Conn, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
