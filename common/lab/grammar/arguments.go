@@ -1,7 +1,6 @@
 package grammar
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -45,7 +44,6 @@ var (
 	size     = argument{usage: "[COUNT]", read: (*reader).readSize}
 	flags    = argument{usage: "[FLAG...]", read: (*reader).readFlags}
 	text     = argument{read: func(r *reader) { r.call.Texts = []string{r.take().Text} }}
-	lines    = argument{usage: "LINE...", read: (*reader).readLines}
 	program  = argument{usage: "COMMAND...", read: (*reader).readClientLine}
 	texts    = argument{read: func(r *reader) { r.call.Texts = Texts(r.takeRest()) }}
 
@@ -72,17 +70,6 @@ func (r *reader) readPrefix() {
 	r.call.Prefix = r.take().Text
 	if len(r.words) > 0 {
 		r.call.Delimiter = r.take().Text
-	}
-}
-
-// readLines reads the arguments of "send". It rejects unquoted JSON that contains spaces, because each piece would be
-// sent as a separate line.
-func (r *reader) readLines() {
-	words := r.takeRest()
-	r.call.Texts = Texts(words)
-
-	if whole := Join(words); len(words) > 1 && json.Valid([]byte(whole)) {
-		r.fail(fmt.Errorf("JSON that contains spaces must be quoted: send %s", Shorten(strconv.Quote(whole))))
 	}
 }
 

@@ -30,6 +30,8 @@ func TestRead_FillsInCall(t *testing.T) {
 	for text, want := range map[string]Call{
 		`put "a b" 1 @leader`:  {Name: "put", Key: "a b", Value: "1", Node: "n2"},
 		`put x "@n1"`:          {Name: "put", Key: "x", Value: "@n1"},
+		`put x {"a": 1} @n1`:   {Name: "put", Key: "x", Value: `{"a": 1}`, Node: "n1"},
+		"put {user}:1 {a}":     {Name: "put", Key: "{user}:1", Value: "{a}"},
 		"get x within 1s @n3":  {Name: "get", Key: "x", Time: time.Second, Node: "n3"},
 		"cas x absent 1":       {Name: "cas", Key: "x", Value: "1"},
 		`cas x "absent" 1`:     {Name: "cas", Key: "x", Expect: new("absent"), Value: "1"},
@@ -62,6 +64,33 @@ func TestRead_FillsInCall(t *testing.T) {
 		require.NoError(t, err, text)
 		got.Typed = "" // the lab's tests of "retry" check it
 		require.Equal(t, want, got, text)
+	}
+}
+
+func TestRead_KeepsJSONInOnePiece(t *testing.T) {
+	for _, requests := range [][]string{
+		{`{"id": 2, "op": "get", "key": "x"}`},
+		{`{"value":"dark  red"}`},
+		{`{ "value": "a} \" => b @n1" }`},
+		{`{"id": 1}`, `{"id": 2, "add": [{"id": "n4"} ]}`, `{"id":3}`},
+		{`[1, "a b"]`},
+
+		// A malformed request must reach the node too.
+		{"nonsense", "{oops}", `{"id": 1}`},
+		{`{"id":1`},
+		{`{"id": 1, "op": "get"`},
+		{`{"id": 1, "op": "get",}`, `{"id": 2}`},
+		{`{id: 1, op: "get"}`},
+		{`{'id': 1, 'op': 'get'}`},
+		{`{"id": 1}{"id": 2}`},
+	} {
+		for ending, node := range map[string]string{"": "", " @n2": "n2", " @n2 => ok": "n2"} {
+			text := "send " + strings.Join(requests, " ") + ending
+			got, err := read(text, threeNodes(2))
+			require.NoError(t, err, text)
+			require.Equal(t, requests, got.Texts, text)
+			require.Equal(t, node, got.Node, text)
+		}
 	}
 }
 
@@ -104,7 +133,7 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"partition n1,n2 n2,n3", "n2 is in two groups"},
 		{"partition n1, n2 n3", "no spaces around its commas"},
 		{"kill n1 ,n2", "no spaces around its commas"},
-		{`send {"value":"a b"}`, `must be quoted: send "{\"value\":\"a b\"}"`},
+		{`put x 1 {"a": "b c"}`, `put: unexpected argument {"a": "b c"}; usage`},
 	} {
 		_, err := read(c.text, threeNodes(2))
 		require.ErrorContains(t, err, c.message, c.text)

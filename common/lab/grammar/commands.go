@@ -138,7 +138,7 @@ var commands = []Command{
 	},
 	{
 		Name:      "send",
-		arguments: []argument{lines, atNode},
+		arguments: []argument{texts.as("LINE..."), atNode},
 		group:     "data",
 		help:      "Send raw protocol lines to a node and print its responses. This bypasses link faults.",
 		example:   `send {"id":1,"op":"get","key":"x"}`,

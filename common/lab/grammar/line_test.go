@@ -20,6 +20,9 @@ func TestQuote_QuotesAmbiguousValues(t *testing.T) {
 		`say "hi"`:      `"say \"hi\""`,
 		"@n1":           `"@n1"`,
 		"#1":            `"#1"`,
+		"{a":            `"{a"`,
+		"[1,":           `"[1,"`,
+		"[1,{}]":        "[1,{}]",
 		">":             `">"`,
 		"a\nb\x00":      `"a\nb\x00"`,
 		"\u200b":        `"\u200b"`, // a zero-width space
@@ -30,7 +33,7 @@ func TestQuote_QuotesAmbiguousValues(t *testing.T) {
 }
 
 func FuzzQuote_CanBeReadBack(f *testing.F) {
-	for _, s := range []string{"", "a b", `"`, `\`, "=>", "=>0", " => ", "absent", "\xff", "a\u2028b", "é"} {
+	for _, s := range []string{"", "a b", `"`, `\`, "=>", "=>0", " => ", "absent", "\xff", "a\u2028b", "é", "{"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
@@ -61,6 +64,7 @@ func TestParse_SplitsCommandAndOutcome(t *testing.T) {
 		{"get x => 1 | stage2: absent | stage0-1: ok", "get x", "1"},
 		{"after 1s get x", "after 1s get x", ""},
 		{"after 1500ms wait get x => 1 | stage2: absent", "after 1.5s wait get x", "1"},
+		{`after 1s send {"a": "=>"} => ok`, `after 1s send {"a": "=>"}`, "ok"},
 		{"put after 1s", "put after 1s", ""},
 	} {
 		ln, err := Parse(c.text)

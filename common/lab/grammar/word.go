@@ -1,8 +1,10 @@
 package grammar
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +15,8 @@ import (
 // maxRepeated is the maximum number of characters of input that an error message quotes.
 const maxRepeated = 80
 
-// A Word is one word of a command. A double-quoted word is a Go string literal and may contain spaces.
+// A Word is one word of a command. A double-quoted word is a Go string literal and may contain spaces. A JSON object
+// or array is also one word, whatever spaces it contains, and its text stays exactly as it was typed.
 type Word struct {
 	Text   string
 	quoted bool
@@ -52,18 +55,13 @@ func cutWord(text string) (w Word, rest string, err error) {
 			Shorten(text))
 	}
 	if !strings.HasPrefix(text, `"`) {
-		end := strings.IndexFunc(text, unicode.IsSpace)
-		if end < 0 {
-			end = len(text)
-		}
-		return Word{Text: text[:end]}, text[end:], nil
+		word := unquotedPrefix(text)
+		return Word{Text: word}, text[len(word):], nil
 	}
 
 	literal, err := strconv.QuotedPrefix(text)
 	rest = text[len(literal):]
-	next, _ := utf8.DecodeRuneInString(rest)
-	wordEnds := rest == "" || unicode.IsSpace(next)
-	if err != nil || !wordEnds {
+	if err != nil || !endsWord(rest) {
 		return Word{}, "", fmt.Errorf(`missing closing quote, or missing space after it: %s; `+
 			`inside quotes, write \" for " and \\ for \`, Shorten(text))
 	}
@@ -73,6 +71,61 @@ func cutWord(text string) (w Word, rest string, err error) {
 		return Word{}, "", fmt.Errorf(`%s is not valid UTF-8; write é or \u00e9, not \xe9`, Shorten(literal))
 	}
 	return Word{Text: value, quoted: true}, rest, nil
+}
+
+// unquotedPrefix returns the first word of text, which doesn't start with a quote.
+func unquotedPrefix(text string) string {
+	if value, ok := jsonPrefix(text); ok {
+		return value
+	}
+
+	word := text
+	if space := strings.IndexFunc(text, unicode.IsSpace); space >= 0 {
+		word = text[:space]
+	}
+	if strings.HasPrefix(word, "{") && leavesBracketOpen(word) {
+		return malformedObjectPrefix(text)
+	}
+	return word
+}
+
+// jsonPrefix returns the first word of text if that word is a valid JSON object or array.
+func jsonPrefix(text string) (word string, ok bool) {
+	if !startsWithBracket(text) {
+		return "", false
+	}
+
+	var value json.RawMessage
+	err := json.NewDecoder(strings.NewReader(text)).Decode(&value)
+	return string(value), err == nil && endsWord(text[len(value):])
+}
+
+var finalAtNode = regexp.MustCompile(`\s+@\w+$`)
+
+// malformedObjectPrefix returns the mistyped JSON object at the start of text, so that "send" can show what a node says
+// about it. No parser can tell where such an object ends, so we assume that it's at the first closing brace before a
+// space, or else at the end of the arguments.
+func malformedObjectPrefix(text string) string {
+	if object, _, found := strings.Cut(text, "} "); found {
+		return object + "}"
+	}
+	return finalAtNode.ReplaceAllString(text, "")
+}
+
+// endsWord reports whether a word may end where rest begins.
+func endsWord(rest string) bool {
+	next, _ := utf8.DecodeRuneInString(rest)
+	return rest == "" || unicode.IsSpace(next)
+}
+
+func startsWithBracket(s string) bool { return strings.HasPrefix(s, "{") || strings.HasPrefix(s, "[") }
+
+// leavesBracketOpen reports whether s looks like the first part of a JSON object or array. A key such as {user}:1
+// doesn't.
+func leavesBracketOpen(s string) bool {
+	opened := strings.Count(s, "{") + strings.Count(s, "[")
+	closed := strings.Count(s, "}") + strings.Count(s, "]")
+	return startsWithBracket(s) && opened > closed
 }
 
 // Join joins words into a line that Split can parse again.
@@ -106,7 +159,7 @@ func Quote(s string) string {
 	}
 
 	beginsWithMark := strings.ContainsAny(s[:1], "#@>'") || strings.HasPrefix(s, "=>")
-	if beginsWithMark || strings.ContainsFunc(s, needsQuotes) {
+	if beginsWithMark || leavesBracketOpen(s) || strings.ContainsFunc(s, needsQuotes) {
 		return strconv.Quote(s)
 	}
 	return s
