@@ -65,8 +65,8 @@ func TestClient_FollowsRedirects(t *testing.T) {
 		require.Equal(t, "n1", l.client.leader.Load())
 		run(t, l, "put x 2 @n2 => error not_leader: n2 only follows", "wait get x @n3 => 1",
 			"wait get x @n2 => 1", "kill n1 => ok", "get x => 1",
-			"put x 3 => error unavailable: no node accepted the request; n1 reported: "+
-				"unavailable: not sent: connection refused")
+			"put x 3 => error unavailable: no node accepted the request; it couldn't be sent to n1: "+
+				"connection refused")
 	})
 }
 
