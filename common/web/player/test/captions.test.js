@@ -260,10 +260,10 @@ test('a cluster without a majority is described, and the reader isn’t told wha
 
   assert.equal(
     captionsOf(...nodes, ...kill),
-    'n2 and n3 die. Only one of three nodes is running, too few to elect a leader.',
+    'n2 and n3 die. Only one of three nodes is running, too few to form a majority.',
   )
   const { headline, detail } = record(...nodes, { faults }).view(Infinity).caption
-  assert.match(headline, /^No side of the partition has a running majority/)
+  assert.equal(headline, 'No side of the partition has a running majority.')
   assert.equal(detail, '')
 })
 

@@ -94,7 +94,7 @@ test('without a majority, the caption says so instead of narrating each timeout'
   const frames = record(...cluster, begin('kill n1 n2'), dies('n1'), dies('n2'), ...timeouts).frames()
 
   assert.equal(frames.length, 1)
-  assert.match(frames[0].caption?.detail ?? '', /^Only one of three nodes is running, too few to elect a leader\.$/)
+  assert.match(frames[0].caption?.detail ?? '', /^Only one of three nodes is running, too few to form a majority\.$/)
 })
 
 test('a command that only inspects the cluster has no frames, whatever happens while it runs', () => {

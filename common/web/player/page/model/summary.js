@@ -55,7 +55,8 @@ export function summarize(scene, isPlain = false) {
 
 /**
  * whyStuck explains why the cluster can't form a majority. It returns undefined if it isn't stuck. It suggests no
- * remedy, because the experiment beside the picture may depend on leaving the fault in place.
+ * remedy, because the experiment beside the picture may depend on leaving the fault in place. Nor does it predict
+ * how an election will end, because a core with a bug may win one without a majority.
  * @param {Scene} scene
  */
 export function whyStuck(scene) {
@@ -66,12 +67,12 @@ export function whyStuck(scene) {
   if (members.some(node => running.includes(node) && canReachMajority(scene, node))) return undefined
 
   const leader = leaderOf(running)
-  const goal = features.includes('elections') && !leader ? 'elect a leader' : 'complete a write'
+  const needsElection = features.includes('elections') && !leader
   const bestInformed = leader ?? members.toSorted((a, b) => b.config_index - a.config_index)[0]
   const tally = countRunning(nodes, bestInformed).find(tally => !tally.reached)
   if (!tally) {
-    const problem = `No side of the partition has a running majority, so the cluster can’t ${goal}.`
-    return groupsOf(scene).length > 0 ? problem : undefined
+    const consequence = needsElection ? '' : ', so the cluster can’t complete a write'
+    return groupsOf(scene).length > 0 ? `No side of the partition has a running majority${consequence}.` : undefined
   }
 
   const { yes, voters, name } = tally
@@ -79,6 +80,7 @@ export function whyStuck(scene) {
     ...named(bestInformed.name, { running: [yes.length, voters.length] }),
     text: `${share(yes.length, voters.length, name)} ${conjugate('is', yes.length)}`,
   }
+  const goal = needsElection ? 'form a majority' : 'complete a write'
   return yes.length > 0 ? say`Only ${count} running, too few to ${goal}.` : `None of the ${name} are running.`
 }
 
