@@ -61,7 +61,7 @@ type Request struct {
 	Add     []Member `json:"add,omitzero"`
 	To      string   `json:"to,omitzero"`
 
-	Other map[string]string `json:",embed"` // arbitrary fields for an operation that a reader has added
+	Other map[string]string `json:",embed,inline"` // arbitrary fields for an operation that a reader has added
 }
 
 // A Response is received from a server as one line of JSON.
@@ -87,7 +87,7 @@ type Response struct {
 	Stale   bool     `json:"stale,omitzero"`
 	Cluster string   `json:"cluster,omitzero"`
 
-	Other cli.Fields `json:",embed"` // any fields not listed above
+	Other cli.Fields `json:",embed,inline"` // any fields not listed above
 }
 
 // A Member is a node of the cluster. State is "voter", "joining", "leaving" or "moving", and empty in a request.

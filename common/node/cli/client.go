@@ -157,7 +157,7 @@ func (c *Client) Request(send Send) error {
 type request struct {
 	ID        int               `json:"id"`
 	Op        string            `json:"op"`
-	Arguments map[string]string `json:",embed"` // keyed by field name
+	Arguments map[string]string `json:",embed,inline"` // keyed by field name
 	Delimiter string            `json:"delimiter,omitzero"`
 	After     string            `json:"after,omitzero"`
 	Limit     uint64            `json:"limit,omitzero"`

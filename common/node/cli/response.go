@@ -26,10 +26,13 @@ type response struct {
 	Status   jsontext.Value `json:"status"`
 	Members  []Fields       `json:"members"`
 	Stale    bool           `json:"stale"`
-	Rest     Fields         `json:",embed"`
+	Rest     Fields         `json:",embed,inline"`
 }
 
 // Fields holds the undecoded members of a JSON object, keyed by name.
+//
+// A map that collects a struct's other members needs the tag ",embed,inline". Our JSON library calls the option
+// "embed", but on Go 1.26 with GOEXPERIMENT=jsonv2 it forwards to the standard library, which calls it "inline".
 type Fields map[string]jsontext.Value
 
 // envelope lists the response fields that are metadata rather than results.
