@@ -28,12 +28,13 @@ func init() {
 	flag.Set("test.skip", %q)
 
 	if update := flag.Lookup("update"); update != nil {
-		update.Value = refusedUpdate{update.Value}
+		update.Value = refusedUpdate{}
 	}
 }
 
-type refusedUpdate struct{ flag.Value }
+type refusedUpdate struct{}
 
+func (refusedUpdate) String() string   { return "" }
 func (refusedUpdate) IsBoolFlag() bool { return true }
 
 func (refusedUpdate) Set(string) error {
