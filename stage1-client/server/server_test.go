@@ -106,7 +106,8 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 }
 
 func TestConn_EndsQuietlyAfterLastRequest(t *testing.T) {
-	rule.Is(t, "a client that closes its direction of the connection after a request gets that response and no other")
+	rule.Is(t, "if a client sends a request and then closes the connection for writing, it gets the response and "+
+		"nothing else")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()

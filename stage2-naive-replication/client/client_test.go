@@ -193,7 +193,8 @@ func TestClient_ForgetsFinishedRequests(t *testing.T) {
 	})
 }
 
-// A context remembers everything that is waiting for it to end, so a long-lived one would grow with every call.
+// A context holds on to its child contexts and callbacks until they are released. If calls didn't release them, a
+// long-lived context would use more memory with every call.
 func TestClient_ReleasesContexts(t *testing.T) {
 	rule.Is(t, "a call that has returned leaves nothing attached to its caller's context or to the client's")
 
@@ -213,6 +214,24 @@ func TestClient_ReleasesContexts(t *testing.T) {
 
 			require.NoError(t, goleak.Find(existing), "the call must release both contexts")
 		}
+	})
+}
+
+func TestClient_AbandonedRequestHoldsUpNoOther(t *testing.T) {
+	rule.Is(t, "a queued request is sent without delay, even if the request behind it has been abandoned")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue)) // blocks, because the server doesn't read yet
+		synctest.Wait()
+		c.get(t.Context(), "wanted")
+		synctest.Wait()
+		requireError(t, api.Unavailable, (<-c.get(within(t, time.Second), "abandoned")).err)
+
+		s := c.accept()
+		require.Equal(t, "large", s.receive().Key)
+
+		s.SetReadDeadline(time.Now().Add(time.Millisecond)) // receive fails the test if it has to wait
+		require.Equal(t, "wanted", s.receive().Key)
 	})
 }
 
@@ -369,24 +388,6 @@ func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 	})
 }
 
-func TestClient_AbandonedRequestHoldsUpNoOther(t *testing.T) {
-	rule.Is(t, "a queued request is sent without delay, even if the request behind it has been abandoned")
-
-	withServer(t, func(t *testing.T, c *testClient) {
-		go c.put(t.Context(), "large", strings.Repeat("x", api.MaxValue)) // blocks, because the server doesn't read yet
-		synctest.Wait()
-		c.get(t.Context(), "wanted")
-		synctest.Wait()
-		requireError(t, api.Unavailable, (<-c.get(within(t, time.Second), "abandoned")).err)
-
-		s := c.accept()
-		require.Equal(t, "large", s.receive().Key)
-
-		s.SetReadDeadline(time.Now().Add(time.Millisecond)) // receive fails the test if it has to wait
-		require.Equal(t, "wanted", s.receive().Key)
-	})
-}
-
 func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
 		must := rule.Tell(t, "a partially written request may still be executed, so its outcome is unknown")
@@ -448,6 +449,21 @@ func TestClient_UnsentRequestFailsAsDefinite(t *testing.T) {
 		got := <-call
 		requireError(t, api.Unavailable, got.err)
 		require.Zero(t, got.after, "the call must return immediately")
+	})
+}
+
+func TestClient_FailedWriteSendsNothingMore(t *testing.T) {
+	rule.Is(t, "if writing a request to the connection fails, the requests that are still queued get a definite error")
+
+	withServer(t, func(t *testing.T, c *testClient) {
+		ctx := within(t, time.Hour) // far longer than writeTimeout
+		go c.put(ctx, "large", strings.Repeat("x", api.MaxValue))
+		synctest.Wait()
+
+		got := <-c.get(ctx, "k")
+
+		require.Equal(t, writeTimeout, got.after)
+		requireError(t, api.Unavailable, got.err)
 	})
 }
 
@@ -717,21 +733,6 @@ func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
 
 		requireError(t, api.Timeout, c.put(ctx, "k", strings.Repeat("x", api.MaxValue)))
 		require.Equal(t, writeTimeout, time.Since(started))
-	})
-}
-
-func TestClient_FailedWriteSendsNothingMore(t *testing.T) {
-	rule.Is(t, "if writing a request to the connection fails, the requests behind it get a definite error")
-
-	withServer(t, func(t *testing.T, c *testClient) {
-		ctx := within(t, time.Hour) // far longer than writeTimeout
-		go c.put(ctx, "large", strings.Repeat("x", api.MaxValue))
-		synctest.Wait()
-
-		got := <-c.get(ctx, "k")
-
-		require.Equal(t, writeTimeout, got.after)
-		requireError(t, api.Unavailable, got.err)
 	})
 }
 

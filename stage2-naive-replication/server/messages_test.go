@@ -46,8 +46,8 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 }
 
 func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
-	rule.Is(t, "a node rejects a message that is only partly valid, is addressed to another node, or whose sender "+
-		"doesn't match the connection that it arrived on")
+	rule.Is(t, "a node rejects a message if one of its fields has the wrong type, if it's addressed to another node, "+
+		"or if its sender doesn't match the connection that it arrived on")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -124,7 +124,8 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 }
 
 func TestConn_EndsQuietlyAfterLastRequest(t *testing.T) {
-	rule.Is(t, "a client that closes its direction of the connection after a request gets that response and no other")
+	rule.Is(t, "if a client sends a request and then closes the connection for writing, it gets the response and "+
+		"nothing else")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
@@ -503,25 +504,24 @@ func TestConn_BoundsWaitingWrites(t *testing.T) {
 }
 
 func TestConn_BoundsUnreadLists(t *testing.T) {
-	rule.Is(t, "a short request whose response can be long counts as large, so a client can leave only a few unread")
+	rule.Is(t, "if a client doesn't read its responses, the node accepts only a few of its requests whose responses "+
+		"may be long, even though the requests themselves are short")
 
-	for _, op := range []string{api.List} {
-		synctest.Test(t, func(t *testing.T) {
-			s := startServer(t, newNode(t))
-			c := s.connect() // this client never reads
+	synctest.Test(t, func(t *testing.T) {
+		s := startServer(t, newNode(t))
+		c := s.connect() // this client never reads
 
-			padding := strings.Repeat(" ", 1<<10) // so that the connection's buffers hold only a few requests
-			var sent atomic.Int64
-			go func() {
-				for err := error(nil); err == nil; sent.Add(1) {
-					_, err = fmt.Fprintf(c, `{"id":1,"op":%q,"concurrent":true}%s`+"\n", op, padding)
-				}
-			}()
-			synctest.Wait()
+		padding := strings.Repeat(" ", 1<<10) // so that the connection's buffers hold only a few requests
+		var sent atomic.Int64
+		go func() {
+			for err := error(nil); err == nil; sent.Add(1) {
+				_, err = fmt.Fprintf(c, `{"id":1,"op":"list","concurrent":true}%s`+"\n", padding)
+			}
+		}()
+		synctest.Wait()
 
-			require.Less(t, int(sent.Load()), limits.ClientSlots, "the %s requests that the node has read", op)
-		})
-	}
+		require.Less(t, int(sent.Load()), limits.ClientSlots, "the list requests that the node has read")
+	})
 }
 
 func TestWrite_RejectedWhenTooManyWait(t *testing.T) {

@@ -154,8 +154,8 @@ func TestNode_LogsNewRoleOrLeader(t *testing.T) {
 }
 
 func TestClose_WaitsForEndOfTurn(t *testing.T) {
-	rule.Is(t, "closing a node waits for the event loop's current turn to end, so that no disk write outlives the "+
-		"node, and then releases its data directory")
+	rule.Is(t, "a stopping node lets the event loop finish its turn and then releases its data directory, so that no "+
+		"disk write outlives the node")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)

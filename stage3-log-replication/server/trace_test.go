@@ -57,7 +57,8 @@ func TestTrace_IsTurnedOnAndOffByRequest(t *testing.T) {
 }
 
 func TestTrace_RecordsNothingWhileOff(t *testing.T) {
-	rule.Is(t, "while tracing is off, a node records nothing, since the record would grow until memory ran out")
+	rule.Is(t, "while tracing is off, a node collects no trace data, which would otherwise pile up until memory ran "+
+		"out")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

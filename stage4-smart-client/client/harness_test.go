@@ -176,8 +176,8 @@ type announcedDeadline struct {
 
 func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
 
-// An opaqueContext hides the context inside it, so package context needs a goroutine for everything that it attaches.
-// A test can then find a forgotten attachment by looking for leaked goroutines.
+// An opaqueContext hides the context that it wraps, so package context has to start a goroutine for each child context
+// or callback that waits for it to end. If a call forgets to release one of them, a test sees a leaked goroutine.
 type opaqueContext struct{ context.Context }
 
 func (opaqueContext) Value(any) any { return nil }

@@ -124,7 +124,8 @@ func TestConn_AnswersRequestsInOrder(t *testing.T) {
 }
 
 func TestConn_EndsQuietlyAfterLastRequest(t *testing.T) {
-	rule.Is(t, "a client that closes its direction of the connection after a request gets that response and no other")
+	rule.Is(t, "if a client sends a request and then closes the connection for writing, it gets the response and "+
+		"nothing else")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := startServer(t, newNode(t)).connect()
@@ -512,7 +513,8 @@ func TestConn_BoundsWaitingWrites(t *testing.T) {
 }
 
 func TestConn_BoundsUnreadLists(t *testing.T) {
-	rule.Is(t, "a short request whose response can be long counts as large, so a client can leave only a few unread")
+	rule.Is(t, "if a client doesn't read its responses, the node accepts only a few of its requests whose responses "+
+		"may be long, even though the requests themselves are short")
 
 	for _, op := range []string{api.List, api.Log} {
 		synctest.Test(t, func(t *testing.T) {

@@ -246,7 +246,8 @@ func TestRetry_ForgetsFailedLeader(t *testing.T) {
 }
 
 func TestRetry_RejectedWriteKeepsLeader(t *testing.T) {
-	rule.Is(t, "if the leader rejects a write because of the write itself, the next write still goes straight to it")
+	rule.Is(t, "if the leader rejects a write that no server would accept, the client still sends its next write "+
+		"straight to that leader")
 
 	handlers := []handler{redirectTo("n2"), inSequence(failWith(api.TooLarge), acceptAll)}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {

@@ -16,8 +16,8 @@ import (
 // Elections among running nodes (§5.2).
 
 func TestConfig_LimitsHeartbeatAndElection(t *testing.T) {
-	rule.Is(t, "the heartbeat interval must be at least one tick, the election timeout at least twice as long, and "+
-		"both a whole number of ticks")
+	rule.Is(t, "the heartbeat interval must be at least one tick, the election timeout must be at least twice as "+
+		"long, and each must be a whole number of ticks")
 
 	check := func(heartbeat, election time.Duration) error {
 		c := Config{ID: "n1", Heartbeat: heartbeat, Election: election}

@@ -118,8 +118,8 @@ func TestSnapshot_IsNotWrittenTwice(t *testing.T) {
 }
 
 func TestClose_WaitsForSnapshotBeingWritten(t *testing.T) {
-	rule.Is(t, "a stopping node doesn't release its data directory until it has finished and deleted the snapshot "+
-		"that it's writing")
+	rule.Is(t, "a stopping node keeps its data directory locked while a snapshot is being written, and then deletes "+
+		"the unused snapshot file")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -266,7 +266,8 @@ func TestSnapshot_BringsFollowerUpToDate(t *testing.T) {
 }
 
 func TestSnapshot_IsNotSentForFewEntries(t *testing.T) {
-	rule.Is(t, "after an automatic snapshot, a follower that is only slightly behind still gets entries instead")
+	rule.Is(t, "after an automatic snapshot, a follower that is only slightly behind catches up from the log and "+
+		"doesn't need the snapshot")
 
 	synctest.Test(t, func(t *testing.T) {
 		const bytes = 10_000
@@ -274,6 +275,7 @@ func TestSnapshot_IsNotSentForFewEntries(t *testing.T) {
 		c.options = append(c.options, withSnapshots(1<<30)) // so that n3 doesn't take its own snapshots
 		c.restart("n3")
 		c.put("n1", "y", strings.Repeat("x", bytes*9/10)) // nearly enough for a snapshot
+		synctest.Wait()                                   // put waits only for a majority, but n3 needs it too
 		c.crash("n3")
 
 		c.appendTimes("n1", "a", fewWrites)

@@ -64,14 +64,14 @@ func TestPin_RedirectStaysInCluster(t *testing.T) {
 }
 
 func TestPin_FailedAttemptKeepsCluster(t *testing.T) {
-	rule.Is(t, "a server that the client has discovered must be in the cluster that responded, even after an attempt "+
-		"at a node that is down, empty or in another cluster")
+	rule.Is(t, "after trying a node that is down, empty or in another cluster, the client still requires the servers "+
+		"that it has discovered to be in the cluster that responded earlier")
 
 	other := inCluster("other", acceptAll)
 	for _, n2 := range []handler{nil, failWith(api.Unavailable), other} {
 		handlers := []handler{inCluster("ours", redirectTo("n2")), n2, other, nil}
 		withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
-			c.given = c.given[:1]
+			c.given = c.given[:1] // the other four servers now count as discovered
 
 			_, _, err := c.Get(t.Context(), "k")
 
@@ -82,8 +82,8 @@ func TestPin_FailedAttemptKeepsCluster(t *testing.T) {
 }
 
 func TestPin_MemberListNeedsNoPin(t *testing.T) {
-	rule.Is(t, "even before a cluster has executed a request, the client accepts its member list and ignores an "+
-		"older one")
+	rule.Is(t, "the client accepts a cluster's member list and ignores an older list, even before that cluster has "+
+		"executed a request")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		c.updateMembers(api.Response{Cluster: "ours", Index: 7, Members: []api.Member{{Client: "n2"}}})
@@ -148,8 +148,8 @@ func TestChange_RefusesNodeOfOtherCluster(t *testing.T) {
 }
 
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	rule.Is(t, "a call reports the latest error from the client's own cluster rather than a later error from a node "+
-		"outside it")
+	rule.Is(t, "a call reports the last error that came from the client's own cluster, even if a node outside that "+
+		"cluster responds with an error afterwards")
 
 	handlers := []handler{
 		inCluster("ours", failWith(api.Unavailable)),

@@ -181,8 +181,8 @@ func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
 }
 
 func TestJoint_WaitBeginsOnceLearnersHaveCaughtUp(t *testing.T) {
-	must := rule.New(t, "the time that the learners take to catch up doesn't count towards the ten election timeouts "+
-		"for which a change waits for a majority of the new voters").
+	must := rule.New(t, "a change waits up to ten election timeouts for a majority of the new voters, and that wait "+
+		"begins only once the learners have caught up").
 		Given("change", "from n1 n2 n3 n4 to n4 n5, while n4 is silent").
 		Given("n5", "has a slow pass, and then a fast one")
 	n := newLeaderInChange(t, "n1 n2 n3 n4", "n4 n5")
@@ -198,14 +198,14 @@ func TestJoint_WaitBeginsOnceLearnersHaveCaughtUp(t *testing.T) {
 }
 
 func TestJoint_NotAbandonedWhileReplyIsOnItsWay(t *testing.T) {
-	must := rule.New(t, "a change that lacks a majority of the new voters is only abandoned if one of them has been "+
-		"silent for a whole election timeout").
+	must := rule.New(t, "a change isn't abandoned just because a healthy voter hasn't replied since the last quorum "+
+		"check").
 		Given("change", "from n1 n2 n3 to n2 n3").
 		Given("n3", "is silent for ten election timeouts, and returns just after a quorum check")
 	n := newLeaderInChange(t, "n1 n2 n3", "n2 n3")
 	n.ack(3, "n2")
 	n.tickWithAcks(maxStalledTicks-1, 3, "n2")
-	n.tick(1) // the leader checks its quorum, so n2 isn't ready until it replies again
+	n.tick(1) // the leader checks its quorum, so n2's earlier replies no longer count
 
 	n.ack(3, "n3")
 	n.tick(1)

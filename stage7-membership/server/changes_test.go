@@ -393,8 +393,8 @@ func TestChange_ContinuesAfterTimeout(t *testing.T) {
 }
 
 func TestChange_TimesOutUntilLastStepIsCommitted(t *testing.T) {
-	rule.Is(t, "a change has an unknown outcome until its last configuration is committed, and its error blames a new "+
-		"member only while that member is catching up (§6)")
+	rule.Is(t, "if a change times out before its last configuration is committed, its outcome is unknown, and the "+
+		"error names a new member only if that member is still catching up (§6)")
 
 	// The keys count the configurations that n1 appends before the other nodes fall silent.
 	for steps, want := range map[raft.Index]string{

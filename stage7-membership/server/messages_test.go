@@ -41,8 +41,8 @@ func TestNode_IgnoresInvalidMessages(t *testing.T) {
 }
 
 func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
-	rule.Is(t, "a node rejects a message that is only partly valid, is addressed to another node, or whose sender "+
-		"doesn't match the connection that it arrived on")
+	rule.Is(t, "a node rejects a message if one of its fields has the wrong type, if it's addressed to another node, "+
+		"or if its sender doesn't match the connection that it arrived on")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -53,9 +53,9 @@ func TestNode_AcceptsMessagesOnlyFromTheirSender(t *testing.T) {
 		ack := fmt.Appendf(nil, `{"from":%q,"to":%q,"term":%d,"appended":{"success":true,"index":%d}}`, c.id("n3"),
 			s.ID, s.Term, s.LastIndex)
 
-		partlyValid := bytes.Replace(ack, []byte("true"), []byte("5"), 1)
+		wrongType := bytes.Replace(ack, []byte("true"), []byte("5"), 1)
 		misaddressed := bytes.Replace(ack, []byte("n1"), []byte("n2"), 1)
-		require.Error(t, c.node("n1").deliver(c.id("n3"), partlyValid))
+		require.Error(t, c.node("n1").deliver(c.id("n3"), wrongType))
 		require.Error(t, c.node("n1").deliver(c.id("n3"), misaddressed))
 		require.Error(t, c.node("n1").deliver(c.id("n2"), ack))
 		c.requireValue("x", "absent", "n1")

@@ -92,8 +92,8 @@ func TestRecover_IsAtomicInAnyState(t *testing.T) {
 }
 
 func TestRecover_NeedsLogAndOwnAddresses(t *testing.T) {
-	rule.Is(t, "recover needs a log with entries, and addresses for that log's node, either from the log or from the "+
-		"operator")
+	rule.Is(t, "recover needs a log that isn't empty, and it needs the node's own addresses, which come from the log "+
+		"or from the operator")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -76,8 +76,8 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 }
 
 func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "the leader rejects a transfer to a node that is down without blocking writes, and a follower leaves "+
-		"that decision to the leader")
+	rule.Is(t, "if the target of a transfer is down, the leader rejects the request without blocking writes, and a "+
+		"follower just redirects the client to the leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -101,12 +101,14 @@ func TestTransfer_ToNewMemberNeedsJointConsensus(t *testing.T) {
 		c.acknowledge("n2", c.status("n1").LastIndex)
 		require.True(t, c.node("n1").state().config.Joint, "this test needs joint consensus")
 
-		requireErrorSays(t, "n2 isn't connected", c.do("n1", transfer("n2"))) // nothing else stands in the way
+		// n2 is now a valid target, so the transfer fails only because n2 isn't running.
+		requireErrorSays(t, "n2 isn't connected", c.do("n1", transfer("n2")))
 	})
 }
 
 func TestTransfer_FailureNamesOnlyKnownLeader(t *testing.T) {
-	rule.Is(t, "if the leader is deposed during a transfer, the error names the node that took over, if it knows of one")
+	rule.Is(t, "a leader that is deposed during a transfer names its successor in the error, but only if it knows who "+
+		"that is")
 
 	for want, fromN2 := range map[string]raft.Message{
 		"n2 has become the leader instead of n3": {AppendEntries: &raft.AppendEntries{}},
