@@ -8,8 +8,8 @@ package raft
 //
 //   - make sure that the old leader is dead or has stepped down,
 //   - kill any node that was told to lead and hasn't responded, because it may still execute the command,
-//   - compare the logs of a running majority and choose the most up-to-date one (by last term, then last index),
-//   - not count a node that has lost its disk toward that majority, because it has forgotten its entries,
+//   - find a running majority, without counting any node that has lost its disk and so forgotten its entries,
+//   - compare those nodes' logs and choose the most up-to-date one (by last term, then last index),
 //   - repeat the command until the new term is higher than any term used by an earlier leader, dead or alive,
 //   - keep the node isolated until then, because anything that it commits in a lower term can be lost.
 func (r *Raft) Lead() {

@@ -80,7 +80,9 @@ func TestLog_FitsOneLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
 		long := strings.Repeat("\U0010ffff", trace.MaxShown) // each rune is sent as \\U0010ffff (11 bytes)
-		for range api.MaxLog - 10 {                          // stay below the limit, so that only their size leaves any entries out
+
+		// Stay below the limit on the number of entries, so that entries are left out only because of their size.
+		for range api.MaxLog - 10 {
 			c.send("n1", api.Request{ID: 1, Op: api.CAS, Key: long, Expect: &long, Value: &long})
 		}
 		c.put("n1", "newest", "1")

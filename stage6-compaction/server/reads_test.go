@@ -472,7 +472,8 @@ func TestGet_FailsWhenNewLeaderStepsDown(t *testing.T) {
 		sent := c.send("n2", get("x"))
 		c.requireWaiting(sent)
 
-		c.deliver(raft.Message{From: "n3", To: "n2", Term: c.status("n2").Term + 1, AppendEntries: &raft.AppendEntries{}})
+		c.deliver(raft.Message{From: "n3", To: "n2", Term: c.status("n2").Term + 1,
+			AppendEntries: &raft.AppendEntries{}})
 
 		requireRedirect(t, "n3:7000", c.requireAnswered(sent))
 	})

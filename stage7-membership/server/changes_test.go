@@ -265,7 +265,7 @@ func TestChange_RejectsAddressInUse(t *testing.T) {
 		} {
 			resp := c.do("n1", c.changeOf(words))
 			require.Equal(t, api.BadRequest, errorOf(resp).Code, "the response to %q is %s", words, show(resp))
-			requireErrorSays(t, "n1 is already using it", resp)
+			requireErrorSays(t, "is already used by n1", resp)
 		}
 	})
 }
