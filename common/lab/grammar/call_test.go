@@ -31,6 +31,8 @@ func TestRead_FillsInCall(t *testing.T) {
 		`put "a b" 1 @leader`:  {Name: "put", Key: "a b", Value: "1", Node: "n2"},
 		`put x "@n1"`:          {Name: "put", Key: "x", Value: "@n1"},
 		`put x {"a": 1} @n1`:   {Name: "put", Key: "x", Value: `{"a": 1}`, Node: "n1"},
+		"put {user:1 {":        {Name: "put", Key: "{user:1", Value: "{"},
+		"get {a within 1s":     {Name: "get", Key: "{a", Time: time.Second},
 		"put {user}:1 {a}":     {Name: "put", Key: "{user}:1", Value: "{a}"},
 		"get x within 1s @n3":  {Name: "get", Key: "x", Time: time.Second, Node: "n3"},
 		"cas x absent 1":       {Name: "cas", Key: "x", Value: "1"},

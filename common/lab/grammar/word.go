@@ -73,6 +73,10 @@ func cutWord(text string) (w Word, rest string, err error) {
 	return Word{Text: value, quoted: true}, rest, nil
 }
 
+// objectStart matches the start of a JSON object, even if its first name has the wrong quotes or none. It doesn't match
+// an ordinary key or value that happens to begin with a brace, such as {user:1.
+var objectStart = regexp.MustCompile(`^\{\s*(["'“]|\w+:\s)`)
+
 // unquotedPrefix returns the first word of text, which doesn't start with a quote.
 func unquotedPrefix(text string) string {
 	if value, ok := jsonPrefix(text); ok {
@@ -83,7 +87,7 @@ func unquotedPrefix(text string) string {
 	if space := strings.IndexFunc(text, unicode.IsSpace); space >= 0 {
 		word = text[:space]
 	}
-	if strings.HasPrefix(word, "{") && leavesBracketOpen(word) {
+	if objectStart.MatchString(text) && leavesBracketOpen(word) {
 		return malformedObjectPrefix(text)
 	}
 	return word
