@@ -70,7 +70,7 @@ func (n *node) receiveVoteRequest(m core.Message) {
 		r.success = true
 		r.optional = true
 		r.why = because(voteOnce, "it hasn't voted for anyone else in term %d", m.Term)
-	case !upToDate:
+	case !upToDate && n.term.leader != m.From: // a vote for a candidate that has already won changes nothing
 		r.why = because(voteUpToDate, "the candidate's log, which ends at %v, is less up-to-date than its own, "+
 			"which ends at %v", theirs, ours)
 	case n.term.leader != "": // the term already has a leader, so the vote doesn't matter (etcd refuses it)
@@ -247,7 +247,8 @@ func (n *node) checkElectionDue() {
 			overdue = campaignAgain
 		}
 		n.fail(overdue, "hasn't started a new election for %d ticks, more than twice ElectionTicks; "+
-			"only a message from the current leader, a granted vote or a new election restarts the timer", elapsed)
+			"only a message from the current leader, a granted vote, a new election or stepping down may restart "+
+			"the timer", elapsed)
 	}
 	if n.is.Role != core.Candidate {
 		return
@@ -309,7 +310,7 @@ func (n *node) checkLeadership() {
 
 	needsReplies := n.referee.algorithm.Elects && len(n.options.Nodes) > 1
 	if silence := n.timer.now - n.timer.lastReply; needsReplies && silence > 2*n.options.ElectionTicks+1 {
-		n.fail(stepDown, "is still the leader after %d ticks without a reply, more than twice ElectionTicks; "+
-			"it must step down", silence)
+		n.fail(stepDown, "is still the leader after %d ticks without a reply to AppendEntries, "+
+			"more than twice ElectionTicks; it must step down", silence)
 	}
 }

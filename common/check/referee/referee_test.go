@@ -337,6 +337,18 @@ func TestReferee_AcceptsLegalChoices(t *testing.T) {
 			p.next.Messages = append(p.next.Messages, message("n1", "n2", 2, acks(3)))
 			p.send(granted, "n2")
 		}},
+		"repeating a vote for the known leader after the log has grown": {start: follower, act: func(p *puppet) {
+			p.hear(after(2, 1))
+			p.send(acks(2), "n2")
+			p.get("n2", 2, asks(2, 1))
+			p.next.Save = &core.Save{Term: 2, VotedFor: "n2"}
+			p.send(granted, "n2")
+			p.setLog(1, 1, 2)
+			p.hear(after(2, 1, 2))
+			p.get("n2", 2, asks(2, 1))
+			p.next.Messages = append(p.next.Messages, message("n1", "n2", 2, acks(3)))
+			p.send(granted, "n2")
+		}},
 		"refusing a vote once the leader is known": {start: follower, act: func(p *puppet) {
 			p.hear(after(2, 1))
 			p.send(acks(2), "n2")
