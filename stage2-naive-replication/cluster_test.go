@@ -55,7 +55,7 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 }
 
 func TestCluster_NeedsMajority(t *testing.T) {
-	rule.Is(t, "a three-node cluster acknowledges writes with two nodes running, but not with only one")
+	rule.Is(t, "the leader of a three-node cluster acknowledges writes with one follower down, but not with both down")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -66,7 +66,7 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestClient_WorksWithSlowCluster(t *testing.T) {
-	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
+	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with generous timeouts, and each "+
 		"append is applied once")
 
 	synctest.Test(t, func(t *testing.T) {

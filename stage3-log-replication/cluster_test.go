@@ -59,7 +59,7 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 }
 
 func TestCluster_NeedsMajority(t *testing.T) {
-	rule.Is(t, "a three-node cluster acknowledges writes with two nodes running, but not with only one")
+	rule.Is(t, "the leader of a three-node cluster acknowledges writes with one follower down, but not with both down")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -71,7 +71,7 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestClient_WorksWithSlowCluster(t *testing.T) {
-	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
+	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with generous timeouts, and each "+
 		"append is applied once")
 
 	synctest.Test(t, func(t *testing.T) {
@@ -103,7 +103,8 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 }
 
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
-	rule.Is(t, "writes stay linearizable while nodes fail, messages get lost and the leader changes")
+	rule.Is(t,
+		"writes stay linearizable while nodes fail and messages get lost, as long as each new leader is chosen safely")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -113,7 +114,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "without a leader, the error points to the checklist for failover, and following it loses no write")
+	rule.Is(t, "if a majority is running without a leader, the error points to the checklist for failover, and "+
+		"following it loses no acknowledged write")
 
 	synctest.Test(t, func(t *testing.T) {
 		l := startFive(t)
@@ -131,7 +133,8 @@ func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
 }
 
 func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
-	rule.Is(t, "after a wrong choice of leader, the error names a committed entry that it lacks, and gives no advice")
+	rule.Is(t, "if a wrongly chosen leader stalls because followers refuse it, the error names a committed entry that "+
+		"it lacks, and gives no advice")
 
 	for name, lines := range map[string]string{
 		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",

@@ -235,7 +235,8 @@ func (c *faultyCluster) failOver(ids []string) {
 
 // await waits until a condition holds. Unlike in require.Eventually, the condition may fail the test.
 func (c *faultyCluster) await(what string, holds func() bool) {
-	must := rule.Needs(c.t, "a cluster makes progress while a majority of its nodes are running and connected")
+	must := rule.Needs(c.t,
+		"a safely chosen leader makes progress while a majority of the nodes are running and connected to it")
 	for began := time.Now(); !holds(); time.Sleep(100 * time.Millisecond) {
 		if time.Since(began) > patience {
 			must.Fatalf("gave up after %v of waiting until %s:\n%s", patience, what, c.do("status"))

@@ -60,7 +60,7 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 }
 
 func TestCluster_NeedsMajority(t *testing.T) {
-	rule.Is(t, "a three-node cluster acknowledges writes with two nodes running, but not with only one")
+	rule.Is(t, "the leader of a three-node cluster acknowledges writes with one follower down, but not with both down")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -85,7 +85,7 @@ func TestCluster_ResumesAfterLongPause(t *testing.T) {
 }
 
 func TestClient_WorksWithSlowCluster(t *testing.T) {
-	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
+	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with generous timeouts, and each "+
 		"append is applied once")
 
 	synctest.Test(t, func(t *testing.T) {
@@ -148,7 +148,8 @@ func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
 }
 
 func TestCluster_LinearizableDuringFaults(t *testing.T) {
-	rule.Is(t, "writes stay linearizable while nodes fail, messages get lost and the leader changes")
+	rule.Is(t,
+		"writes stay linearizable while nodes fail and messages get lost, as long as each new leader is chosen safely")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -158,7 +159,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "during faults, acknowledged appends are applied once, and rejected ones not at all (D§6.3)")
+	rule.Is(t,
+		"during faults, acknowledged appends are applied once, and those with a definite error not at all (D§6.3)")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -168,7 +170,8 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 }
 
 func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "without a leader, the error points to the checklist for failover, and following it loses no write")
+	rule.Is(t, "if a majority is running without a leader, the error points to the checklist for failover, and "+
+		"following it loses no acknowledged write")
 
 	synctest.Test(t, func(t *testing.T) {
 		l := startFive(t)
@@ -186,7 +189,8 @@ func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
 }
 
 func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
-	rule.Is(t, "after a wrong choice of leader, the error names a committed entry that it lacks, and gives no advice")
+	rule.Is(t, "if a wrongly chosen leader stalls because followers refuse it, the error names a committed entry that "+
+		"it lacks, and gives no advice")
 
 	for name, lines := range map[string]string{
 		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",
@@ -220,7 +224,8 @@ func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
 }
 
 func TestFailover_StallIsExplained(t *testing.T) {
-	rule.Is(t, "if the operator chooses a leader that lacks a committed entry, the error names that entry")
+	rule.Is(t,
+		"if a leader stalls because its followers know of a committed entry that it lacks, the error names that entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		// n2 and n5 lack the committed write. With n1 dead, n5 needs n3 or n4, and both refuse.
@@ -267,7 +272,8 @@ func TestFailover_RefusedReadIsExplained(t *testing.T) {
 // Errors and timeouts at the lab's prompt.
 
 func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
-	rule.Is(t, "if no session can be opened, the error says that the write wasn't sent, and not that it may be applied")
+	rule.Is(t,
+		"if opening a session times out, the error says that the write wasn't sent, and not that it may be applied")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -392,7 +398,8 @@ func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 }
 
 func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "across thousands of appends under random faults, none is lost or applied twice (D§6.3)")
+	rule.Is(t, "across thousands of appends under random faults, none is applied twice or lost after being "+
+		"acknowledged (D§6.3)")
 	soak.Only(t)
 
 	for i := range uint64(30) {

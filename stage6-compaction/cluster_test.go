@@ -59,7 +59,7 @@ func TestServer_LinearizableDespiteRandomBytes(t *testing.T) {
 }
 
 func TestCluster_NeedsMajority(t *testing.T) {
-	rule.Is(t, "a three-node cluster acknowledges writes with two nodes running, but not with only one")
+	rule.Is(t, "the leader of a three-node cluster acknowledges writes with one follower down, but not with both down")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -71,7 +71,7 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestClient_WorksWithSlowCluster(t *testing.T) {
-	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with a generous timeout, and each "+
+	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with generous timeouts, and each "+
 		"append is applied once")
 
 	synctest.Test(t, func(t *testing.T) {
@@ -144,7 +144,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "during faults, acknowledged appends are applied once, and rejected ones not at all (D§6.3)")
+	rule.Is(t,
+		"during faults, acknowledged appends are applied once, and those with a definite error not at all (D§6.3)")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -154,7 +155,7 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 }
 
 func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
-	rule.Is(t, "after the leader is killed, writes resume within a few election timeouts (§9.3)")
+	rule.Is(t, "after the leader is killed, writes usually resume within a few election timeouts (§9.3)")
 
 	// The limits are three to four times the minimum election timeout: up to two for the election timer, and the rest
 	// for the client's backoff.
@@ -167,7 +168,8 @@ func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
 // Errors and timeouts at the lab's prompt.
 
 func TestLab_UnsentWriteIsNotUnknown(t *testing.T) {
-	rule.Is(t, "if no session can be opened, the error says that the write wasn't sent, and not that it may be applied")
+	rule.Is(t,
+		"if opening a session times out, the error says that the write wasn't sent, and not that it may be applied")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h") // keeps the leader from stepping down
@@ -250,7 +252,7 @@ func TestLab_TimeoutNamesPausedLeader(t *testing.T) {
 }
 
 func TestLab_MissingLeaderMentionsLongTimeout(t *testing.T) {
-	rule.Is(t, "if a long election timeout keeps the cluster without a leader, the error says so")
+	rule.Is(t, "if every link works, but a long election timeout keeps the cluster without a leader, the error says so")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election", "1h")
@@ -361,7 +363,8 @@ func TestSoak_ClusterLinearizableDuringFaults(t *testing.T) {
 }
 
 func TestSoak_AppendAppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "across thousands of appends under random faults, none is lost or applied twice (D§6.3)")
+	rule.Is(t, "across thousands of appends under random faults, none is applied twice or lost after being "+
+		"acknowledged (D§6.3)")
 	soak.Only(t)
 
 	for i := range uint64(30) {

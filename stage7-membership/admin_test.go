@@ -67,7 +67,8 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 }
 
 func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
-	rule.Is(t, "status names the members that it didn't ask, even if it didn't ask the leader")
+	rule.Is(t,
+		"while there is a leader, status names the members that it didn't ask, even if the leader is one of them")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -237,7 +238,8 @@ func TestAdd_ChecksAddressForClients(t *testing.T) {
 }
 
 func TestRemove_InOtherClusterGetsNoAdviceToRecover(t *testing.T) {
-	rule.Is(t, "a command that reaches the wrong cluster reports the mismatch and doesn't suggest running recover")
+	rule.Is(t,
+		"a command whose -cluster-id names another cluster reports the mismatch and doesn't suggest running recover")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, addr := startLab(t)
@@ -273,7 +275,8 @@ func TestChange_CommandTakesIDs(t *testing.T) {
 }
 
 func TestTransfer_FrozenFollowerCostsLittleTime(t *testing.T) {
-	rule.Is(t, "the transfer command takes less than two seconds, even if the first server that it asks is frozen")
+	rule.Is(t, "a transfer between two healthy nodes takes less than two seconds, even if the command first asks a "+
+		"frozen follower")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, n1 := startLab(t)
@@ -470,7 +473,8 @@ func TestLab_NamesTermOfLostElection(t *testing.T) {
 }
 
 func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
-	rule.Is(t, "the lab doesn't take a deposed leader for the new one, or its list of members for the current one")
+	rule.Is(t,
+		"the lab doesn't announce a deposed leader as the new one, or take its list of members for the current one")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -503,7 +507,8 @@ func TestLab_KeepsMembersBesideRecoveredNode(t *testing.T) {
 }
 
 func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
-	rule.Is(t, "the lab doesn't count a node that has lost its disk, or members that no running node knows of")
+	rule.Is(t, "the lab doesn't count a node that has lost its disk towards a quorum, and doesn't count members that "+
+		"no running node knows of")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -529,7 +534,8 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 }
 
 func TestLab_DoesNotBelieveOutdatedConfiguration(t *testing.T) {
-	rule.Is(t, "the lab doesn't explain a failure by a configuration that the cluster may have left behind")
+	rule.Is(t,
+		`the lab doesn't explain a failure by a configuration that an interrupted "add" or "remove" may have replaced`)
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")

@@ -121,8 +121,8 @@ func (l *Lab) sampleAll() (sum int) {
 	return sum
 }
 
-// sample records a node's current state and returns its commit index. A trace begins with the node's whole state, so it
-// is enough to turn the trace on and then off. A trace that the user has asked for stays on.
+// sample records a node's current state and returns its commit index. A trace begins with that state, so it is enough
+// to turn the trace on and then off. A trace that the user has asked for stays on.
 func (l *Lab) sample(n *node) (commit int) {
 	if !n.traced.Load() {
 		l.beginTrace(n)

@@ -154,7 +154,8 @@ func TestTCP_ClientsGetTheirOwnResponses(t *testing.T) {
 }
 
 func TestServeRequests_ReturnsWhyItEnds(t *testing.T) {
-	rule.Is(t, "once a connection fails or ends, the node stops executing its requests and returns the reason")
+	rule.Is(t, "once the node notices that a connection has failed or ended, it stops executing its requests and "+
+		"returns the reason")
 
 	const put = `{"id":1,"op":"put","key":"k","value":"v"}`
 	for _, test := range []struct {
@@ -208,7 +209,7 @@ func TestConn_ContinuesAfterInvalidLine(t *testing.T) {
 
 func TestConn_ErrorHasIDOfRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "an error response carries the request's ID, if the line contains one")
+		must := rule.New(t, "the error for an invalid request carries that request's ID, if the ID can be decoded")
 		c := startServer(t, newNode(t)).connect()
 
 		const noValue = `{"id":3,"op":"put","key":"k"}`
@@ -365,7 +366,7 @@ func TestConn_ClosesWhenLineTakesTooLong(t *testing.T) {
 }
 
 func TestConn_ClientThatDoesNotReadDelaysOnlyItself(t *testing.T) {
-	rule.Is(t, "a client that never reads its responses doesn't delay other clients and is eventually disconnected")
+	rule.Is(t, "a client that keeps sending but never reads doesn't delay other clients and is eventually disconnected")
 
 	synctest.Test(t, func(t *testing.T) {
 		s := startServer(t, newNode(t))

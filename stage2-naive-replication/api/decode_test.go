@@ -195,7 +195,7 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 }
 
 func TestDecode_RejectsUnusedFields(t *testing.T) {
-	rule.Is(t, "a request with a field that its operation doesn't use is rejected, and the error names the field")
+	rule.Is(t, "a request that sets a field meant for other operations is rejected, and the error names the field")
 
 	for _, c := range []struct{ op, fields, unused string }{
 		{Delete, `"key":"k","expect":"old"`, "expect"},
@@ -211,8 +211,8 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Status, `"key":"k"`, "key"},
 	} {
 		line := fmt.Sprintf(`{"id":3,"op":%q,%s}`, c.op, c.fields)
-		must := rule.New(t, "setting a field that the operation would ignore is an error, since the client may expect "+
-			"it to have an effect").
+		must := rule.New(t, "setting a field that is meant for other operations is an error, since the client may "+
+			"expect it to have an effect").
 			Given("line", "%s", line)
 
 		r, err := DecodeRequest([]byte(line))
@@ -224,7 +224,7 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 }
 
 func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
-	rule.Is(t, "a node accepts a command from the leader if and only if it's a write that it fully understands")
+	rule.Is(t, "a node applies a command from the leader if and only if it's a write that it fully understands")
 
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:     true,

@@ -44,7 +44,7 @@ func TestLineReader_SplitsAnyStream(t *testing.T) {
 }
 
 func TestLineReader_RejectsHalfALine(t *testing.T) {
-	rule.Is(t, "a stream that ends or fails in the middle of a line yields an error, never a partial line")
+	rule.Is(t, "a stream that ends or fails in the middle of a line yields an error instead of the partial line")
 
 	for _, half := range []string{"b", strings.Repeat("b", 5000)} {
 		stream := "a\n" + half

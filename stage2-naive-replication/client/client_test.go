@@ -655,7 +655,7 @@ func TestClient_ConnectsOnceServerStarts(t *testing.T) {
 }
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
-	rule.Is(t, "the first call after a server restart reconnects and succeeds")
+	rule.Is(t, "if a server's restart has closed the connection, the next call reconnects and succeeds")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		for range 5 {
@@ -725,7 +725,8 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 }
 
 func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
-	rule.Is(t, "the client gives up on a server that stops reading, even if the call has plenty of time left")
+	rule.Is(t, "the client gives up on a connection if the server stops reading, even if the call has plenty of time "+
+		"left")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx := within(t, time.Hour) // far longer than writeTimeout

@@ -1,5 +1,5 @@
 // Package naive replicates writes in the most obvious way. The leader sends each write to all followers, and they apply
-// it as soon as it arrives. Once a majority of the nodes has the write, the leader applies it too.
+// it as soon as it arrives. Once the leader knows that a majority of the nodes has the write, it applies it too.
 //
 // There is no log, no ordering, no retrying and no recovery. This design is deliberately broken, and this stage's tests
 // show how it fails.
@@ -61,7 +61,7 @@ func New(id, leader string, cluster []string) *Naive {
 }
 
 // Propose numbers a command, sends it to all followers, and returns the number. The entry is committed once a majority
-// has it. On a follower, Propose does nothing and returns ErrNotLeader.
+// has acknowledged it. On a follower, Propose does nothing and returns ErrNotLeader.
 func (n *Naive) Propose(command json.RawMessage) (number uint64, err error) {
 	if n.id != n.leader {
 		return 0, ErrNotLeader

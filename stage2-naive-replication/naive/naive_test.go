@@ -35,11 +35,12 @@ func TestPropose_SendsWriteToAllFollowers(t *testing.T) {
 }
 
 func TestStep_LeaderNeedsMajorityOfAllNodes(t *testing.T) {
-	rule.Is(t, "an entry is committed exactly once, as soon as more than half of all nodes have it")
+	rule.Is(t, "the leader commits an entry exactly once, as soon as it knows that more than half of all nodes have it")
 
 	for _, tt := range []struct{ size, majority int }{{3, 2}, {5, 3}, {4, 3}, {1, 1}, {2, 2}, {6, 4}, {7, 4}} {
 		t.Run(fmt.Sprint(tt.size), func(t *testing.T) {
-			must := rule.New(t, "an entry is committed when more than half of all nodes have it, the leader included")
+			must := rule.New(t, "the leader commits an entry when it knows that more than half of all nodes have it, "+
+				"counting itself")
 			n := newLeader(tt.size)
 			ids := nodeIDs(tt.size)
 
@@ -150,7 +151,7 @@ func TestStep_FollowerIgnoresOtherNodes(t *testing.T) {
 // Naive replication doesn't keep writes in order.
 
 func TestStep_LeaderCommitsOutOfOrder(t *testing.T) {
-	must := rule.New(t, "a naive leader commits each entry as soon as a majority has it, even out of order")
+	must := rule.New(t, "a naive leader commits each entry as soon as a majority acknowledges it, even out of order")
 	n := newLeader(3)
 	must = propose(must, n, "a")
 	must = propose(must, n, "b")

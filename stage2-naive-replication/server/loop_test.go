@@ -37,7 +37,8 @@ func TestFollower_MissesWritesWhileDown(t *testing.T) {
 }
 
 func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "a follower that keeps its connection open but stops reading doesn't delay writes")
+	rule.Is(t, "a follower that keeps its connection open but stops reading doesn't delay writes if the other nodes "+
+		"form a majority")
 
 	for _, size := range []int{32, 4096} { // the send queue limits both the number of lines and their total size
 		synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 // A write needs a majority.
 
 func TestWrite_ReachesAllNodes(t *testing.T) {
-	rule.Is(t, "a write succeeds without delay, reaches every node, and gets one response")
+	rule.Is(t, "in a healthy cluster, a write succeeds without delay, reaches every node, and gets one response")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
@@ -36,7 +36,8 @@ func TestWrite_ReachesAllNodes(t *testing.T) {
 }
 
 func TestWrite_NeedsMajorityOfAllNodes(t *testing.T) {
-	rule.Is(t, "a write succeeds if more than half of the nodes are running, and doesn't wait for the rest")
+	rule.Is(t, "a write succeeds if the leader can reach more than half of the nodes, counting itself, and doesn't "+
+		"wait for the rest")
 
 	for _, test := range []struct {
 		size, down int
@@ -62,8 +63,8 @@ func TestWrite_NeedsMajorityOfAllNodes(t *testing.T) {
 }
 
 func TestWrite_OnlyOneConcurrentCASSwaps(t *testing.T) {
-	rule.Is(t, "when two concurrent cas requests expect the same value, only the first request changes it, and all "+
-		"nodes agree")
+	rule.Is(t, "in a healthy cluster, when two concurrent cas requests expect the same value, only the first request "+
+		"changes it, and all nodes agree")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4)
@@ -121,7 +122,7 @@ func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {
 
 func TestApply_NeedsNoWaitingClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "every node applies a write, even though the client is waiting on only one of them (§2)").
+		must := rule.New(t, "a node applies a write even if no client is waiting for it on that node (§2)").
 			Given("waiting", "no client, as on a follower").
 			Given("committed", "entry 1: append log x")
 		n := newLoneLeader(t).node("n1")

@@ -19,7 +19,7 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 		"the leader's message (§5.3)")
 
 	var (
-		check = appendRules{reply: "a follower rejects an AppendEntries if it has no entry at PrevLogIndex " +
+		check = appendRules{reply: "a follower rejects an AppendEntries if its log ends before PrevLogIndex " +
 			"(Figure 2, AppendEntries, rule 2)"}
 		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
 			"(Figure 2, AppendEntries, rule 2)"}
@@ -100,8 +100,8 @@ func TestAppendEntries_AfterLeaderChange(t *testing.T) {
 	var (
 		older = appendRules{reply: "a follower rejects a message from an older term without changing its own " +
 			"state (Figure 2, AppendEntries, rule 1)"}
-		check = appendRules{reply: "a follower rejects an AppendEntries unless its entry at PrevLogIndex has the " +
-			"term PrevLogTerm (Figure 2, AppendEntries, rule 2)"}
+		check = appendRules{reply: "a follower rejects an AppendEntries if its entry at PrevLogIndex doesn't have " +
+			"the term PrevLogTerm (Figure 2, AppendEntries, rule 2)"}
 		heartbeat = appendRules{reply: "a heartbeat goes through the consistency check too " +
 			"(Figure 2, AppendEntries, rule 2)"}
 		conflict = appendRules{log: "a follower replaces the first conflicting entry, and everything after it, with " +
@@ -214,7 +214,7 @@ func TestAppendEntries_AnyOrder(t *testing.T) {
 // Heartbeats (§5.2).
 
 func TestHeartbeat_AcceptedByFollower(t *testing.T) {
-	must := rule.New(t, "a follower accepts and answers its leader's heartbeat (§5.2)")
+	must := rule.New(t, "a follower answers its leader's heartbeat, and accepts it if their logs match (§5.2)")
 
 	for _, term := range []raft.Term{4, 5} {
 		must := must.Given("n1", "follower in term 4").
@@ -369,12 +369,13 @@ func TestReplicate_WaitingMessageKeepsItsEntries(t *testing.T) {
 // Our design: how a follower replies.
 
 func TestAppendEntries_ExactReady(t *testing.T) {
-	rule.Is(t, "a follower saves only new entries, and its rejection says where the logs may match (§5.3)")
+	rule.Is(t, "a follower saves only new entries, and its rejection helps to find where the logs match (§5.3)")
 
 	const (
 		older = "a follower replies to a message from an older term with a zero-valued AppendEntriesReply " +
 			"(Figure 2, AppendEntries, rule 1)"
-		hint  = "a rejection echoes PrevLogIndex and hints at the last position where the logs may match (§5.3)"
+		hint = "if the consistency check fails, the reply echoes PrevLogIndex, and its hint is the follower's last " +
+			"entry whose index is at most PrevLogIndex and whose term is at most PrevLogTerm (§5.3)"
 		acked = "a successful reply has no hint, and acknowledges the last index that the message covers (§5.3)"
 		saved = "before it replies, a follower saves only the entries that it didn't already have " +
 			"(Figure 2, AppendEntries, rules 3 and 4)"
@@ -593,7 +594,8 @@ func TestReplicate_HeartbeatFindsLostBatch(t *testing.T) {
 }
 
 func TestCluster_SendsEachCommandOnce(t *testing.T) {
-	must := rule.New(t, "if no message gets lost, each follower gets each command once")
+	must := rule.New(t, "if all messages arrive once and in order, a follower that has caught up gets each new "+
+		"command once")
 	c, _ := newClusterWithLeader(t, 3)
 
 	var want []string
@@ -616,7 +618,8 @@ func TestCluster_SendsEachCommandOnce(t *testing.T) {
 }
 
 func TestCluster_IdleLeaderSendsOnlyHeartbeats(t *testing.T) {
-	must := rule.New(t, "the replies to an idle leader's heartbeats cause no further messages")
+	must := rule.New(t, "once an idle leader's followers have caught up, their replies to its heartbeats cause no "+
+		"further messages")
 	const intervals = 10
 	c, _ := newClusterWithLeader(t, 3)
 	c.propose("n1", "a")

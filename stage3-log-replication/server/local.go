@@ -64,7 +64,7 @@ func (n *Node) Trace(on bool) {
 	n.tracer.on = on
 	n.tracer.turn = trace.Turn{}
 	n.core.Explain(on)
-	n.awaitTurn() // this turn emits the first event, which contains the node's full state
+	n.awaitTurn() // this turn emits the first event, which contains the node's current state
 }
 
 // maxLogBytes limits the total JSON size of the entries in one response. It leaves room for the rest of the line.

@@ -15,8 +15,9 @@ import (
 
 // What a node's trace shows.
 
-func TestTrace_BeginsWithWholeState(t *testing.T) {
-	rule.Is(t, "a trace begins with the node's whole state: its log, its store and what it knows of its followers")
+func TestTrace_BeginsWithCurrentState(t *testing.T) {
+	rule.Is(t, "a trace begins with the node's current state: its latest entries, its first few keys and what it "+
+		"knows of its followers")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

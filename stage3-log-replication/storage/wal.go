@@ -14,12 +14,13 @@
 // checksum within it is disk damage and makes Open fail.
 //
 // The first line doesn't need its own fsync, because an older length is still a valid lower bound. If a crash tears
-// that line, Open accepts a bad record only at the very end.
+// that line, Open accepts a bad record only if no intact record follows it.
 //
 // # Losses that go unnoticed
 //
-// Three kinds of data loss are indistinguishable from a crash or a first start: an old copy of the file, an empty
-// directory, and damage to the last record that coincides with a power failure.
+// Four kinds of data loss are indistinguishable from a crash or a first start: an old copy of the file, an empty
+// directory, damage to the last record that coincides with a power failure, and damage to both the first line and the
+// end of the file.
 //
 // The leader will resend the missing entries, but until it does, a committed entry may no longer be on a majority.
 // Suppose that an entry was committed on n1 and n2 in a three-node cluster. Then n1 dies, and n2 comes back empty. Now

@@ -15,7 +15,7 @@ import (
 // Error messages when the client gives up.
 
 func TestRetry_ErrorNamesServersAndTime(t *testing.T) {
-	rule.Is(t, "when a call gives up, its error reports what happened, after how long, and on which servers")
+	rule.Is(t, "when a read or write gives up, its error reports what happened, after how long, and on which servers")
 
 	const (
 		noSession = "unavailable: not sent, because no session could be opened (gave up after 5s); "
@@ -63,7 +63,7 @@ func TestProblems_EachReasonAppearsOnce(t *testing.T) {
 }
 
 func TestProblems_AreListedInOrder(t *testing.T) {
-	rule.Is(t, "a failed call's error always lists the servers' problems in the order of their addresses")
+	rule.Is(t, "a failed call's error always lists the same problems in the same order")
 
 	var p problems
 	p.note(t.Context(), "n2", api.Errorf(api.Unavailable, "too busy"))
@@ -115,7 +115,7 @@ func TestProblems_LocalRequestNamesNoOtherServer(t *testing.T) {
 }
 
 func TestProblems_OfEarlierCallsAreLeftOut(t *testing.T) {
-	rule.Is(t, "a failed call's error lists only the problems that occurred during that call")
+	rule.Is(t, "a failed read's error lists only the problems that occurred during that read")
 
 	withCluster(t, []handler{failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
 		require.Error(t, c.Put(t.Context(), "k", "v"))

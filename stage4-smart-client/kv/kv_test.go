@@ -250,7 +250,7 @@ func TestStore_IsSafeForConcurrentUse(t *testing.T) {
 // The store's memory.
 
 func TestStore_FreesOverwrittenValues(t *testing.T) {
-	rule.Is(t, "the memory of a value is freed when the value is overwritten")
+	rule.Is(t, "a put doesn't keep the value that it overwrites, so the memory can be freed")
 
 	const (
 		keys  = 100

@@ -103,7 +103,8 @@ func TestCluster_Figure7(t *testing.T) {
 }
 
 func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
-	must := rule.New(t, "an entry that only a deposed leader has is overwritten and never applied (§5.3)").
+	must := rule.New(t, "a deposed leader's entry is overwritten and never applied if a new leader commits a "+
+		"different entry at that index (§5.3)").
 		Given("n1", "is cut off, and gets the command lost").
 		Given("then", "n2 becomes the leader, and gets the command kept; n1 comes back")
 	c, _ := newClusterWithLeader(t, 3)
@@ -119,7 +120,7 @@ func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
 
 func TestCluster_OlderLogReplacesUncommittedEntries(t *testing.T) {
 	must := rule.New(t,
-		"a new leader replaces a follower's uncommitted entries, even if they're newer than its own (§5.3)").
+		"a new leader replaces a follower's conflicting entries, even if they're newer than its own (§5.3)").
 		Given("n3 at first", "1 3 3 3")
 	c := newCluster(t, []string{"1 1", "1 1", "1 3 3 3"})
 	c.makeLeader("n1") // n1 and n2 are a majority
@@ -223,7 +224,8 @@ func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
 // Our design: how fast a follower catches up.
 
 func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
-	must := rule.New(t, "after a rejection, the leader backs up to the last entry that could match the hint (§5.3)")
+	must := rule.New(t, "when a batch is rejected, the leader backs up to its last entry whose index and term are "+
+		"no higher than the hint's (§5.3)")
 
 	for _, tt := range []struct {
 		log       string // the leader's log, without its no-op
@@ -265,7 +267,7 @@ func TestRejection_OfEarlierLeadershipIsIgnored(t *testing.T) {
 
 func TestCluster_FindsConflictInFewRejections(t *testing.T) {
 	must := rule.New(t,
-		"repairing a log takes at most one rejection per conflicting term, not one per entry (§5.3)")
+		"at worst, repairing a log takes about one rejection per conflicting term, not one per entry (§5.3)")
 	// Cases that aren't listed here take one rejection.
 	most := map[string]int{"c": 0, "d": 0, "equal logs": 0, "alternating terms": 3}
 

@@ -100,8 +100,9 @@ func TestCommit_CountsOnlyWhatReplyCovers(t *testing.T) {
 	requireUncommitted(must, c, b)
 }
 
-func TestCommit_LateReplyTakesNothingBack(t *testing.T) {
-	must := rule.New(t, "a delayed reply doesn't undo a follower's later acknowledgments (Figure 2, state)").
+func TestCommit_LateSuccessTakesNothingBack(t *testing.T) {
+	must := rule.New(t, "a successful reply that is delayed doesn't undo a follower's later acknowledgments "+
+		"(Figure 2, state)").
 		Given("n2", "acknowledges the commands a and b, and stops").
 		Given("then", "a copy of its reply to a arrives, and n3 gets both commands")
 	c, _ := newClusterWithLeader(t, 5)
@@ -257,7 +258,8 @@ func TestCommit_OldTermsOnlyWithCurrentTerm(t *testing.T) {
 }
 
 func TestCommit_CausesNoMessage(t *testing.T) {
-	must := rule.New(t, "a commit triggers no message; followers learn of it from the next batch or heartbeat").
+	must := rule.New(t, "committing a command triggers no message; followers learn of the commit from the next "+
+		"batch or heartbeat").
 		Given("n1", "the leader, has sent all of its entries").
 		Given("then", "n2 acknowledges entry 2, which commits it")
 	_, n := newClusterWithLeader(t, 3)

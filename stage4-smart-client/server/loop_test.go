@@ -39,7 +39,8 @@ func TestFollower_ReceivesWritesAfterRestart(t *testing.T) {
 }
 
 func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "a follower that keeps its connection open but stops reading doesn't delay writes")
+	rule.Is(t, "a follower that keeps its connection open but stops reading doesn't delay writes if the other nodes "+
+		"form a majority")
 
 	for _, size := range []int{32, 4096} { // the send queue limits both the number of lines and their total size
 		synctest.Test(t, func(t *testing.T) {
@@ -78,7 +79,7 @@ func TestFollower_ThatHangsDelaysNoWrites(t *testing.T) {
 }
 
 func TestFollower_ThatCatchesUpDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "a follower that is still catching up doesn't delay writes (§5.3)")
+	rule.Is(t, "a follower that is still catching up doesn't delay writes if the other nodes form a majority (§5.3)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -198,7 +199,7 @@ func TestNode_WritesShareOneSync(t *testing.T) {
 }
 
 func TestFollower_MessagesShareOneSync(t *testing.T) {
-	rule.Is(t, "all entries that reach a follower during one fsync share the next fsync")
+	rule.Is(t, "messages that reach a follower during one fsync share the next fsync, if they fit in its inbox")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -125,7 +125,8 @@ func TestRead_NeedsNoLock(t *testing.T) {
 }
 
 func TestRead_IndexCoversWriteInSameTurn(t *testing.T) {
-	rule.Is(t, "a stale read that sees a write reports that write's index, even in the turn that applies it (D§6.4.1)")
+	rule.Is(t, "a stale read that sees a write reports at least that write's index, even in the turn that applies "+
+		"it (D§6.4.1)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -159,7 +160,7 @@ func TestRead_IndexCoversNoOp(t *testing.T) {
 }
 
 func TestRead_LeaderAdvisesAnotherNode(t *testing.T) {
-	rule.Is(t, "a leader that refuses a stale read advises the client to ask another node")
+	rule.Is(t, "a leader that is too stale for a read advises the client to ask another node")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -29,9 +29,9 @@ type State struct {
 // Open locks a node's directory and returns what was saved there. It creates the directory if necessary, but the parent
 // directory must exist.
 //
-// Open only repairs damage that a crash could have caused. For any other damage, it returns an error and leaves the
-// file untouched. It can't detect that the file is an old copy, that the directory was wiped, or that the last record
-// was damaged at the same time as a power failure.
+// Open only repairs damage that looks like the result of a crash. For any other damage, it returns an error and leaves
+// the file untouched. It can't detect that the file is an old copy or that the directory was wiped. It can also mistake
+// damage at the end of the file for a torn write, if the power failed or the first line is damaged too.
 func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
 	owner := header{Version: logVersion, Cluster: cluster, Node: node}
 	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
@@ -146,7 +146,7 @@ func (w *WAL) resume() error {
 	return w.write(w.line, w.end-int64(len(w.line)))
 }
 
-// add applies the next record to s. It returns an error if a correct node couldn't have written that record.
+// add applies the next record to s. It returns an error if the record's indexes or terms are impossible.
 func (s *State) add(r record) error {
 	if r.HardState != nil {
 		if r.Term < s.HardState.Term {

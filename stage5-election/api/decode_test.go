@@ -203,7 +203,7 @@ func TestDecode_RejectsWithIDAndReason(t *testing.T) {
 }
 
 func TestDecode_RejectsUnusedFields(t *testing.T) {
-	rule.Is(t, "a request with a field that its operation doesn't use is rejected, and the error names the field")
+	rule.Is(t, "a request that sets a field meant for other operations is rejected, and the error names the field")
 
 	for _, c := range []struct{ op, fields, unused string }{
 		{Delete, `"key":"k","expect":"old"`, "expect"},
@@ -227,8 +227,8 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Status, `"min_index":1`, "min_index"},
 	} {
 		line := fmt.Sprintf(`{"id":3,"op":%q,%s}`, c.op, c.fields)
-		must := rule.New(t, "setting a field that the operation would ignore is an error, since the client may expect "+
-			"it to have an effect").
+		must := rule.New(t, "setting a field that is meant for other operations is an error, since the client may "+
+			"expect it to have an effect").
 			Given("line", "%s", line)
 
 		r, err := DecodeRequest([]byte(line))

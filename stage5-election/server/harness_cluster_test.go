@@ -355,8 +355,8 @@ func (c *cluster) lead(id string) {
 		}
 	}
 
-	must := rule.Needs(c.t,
-		"a candidate wins if it can reach a majority of nodes whose logs are no more up-to-date than its own (§5.2)")
+	must := rule.Needs(c.t, "a candidate with no rival wins if it can reach a majority of nodes whose logs are no "+
+		"more up-to-date than its own (§5.2)")
 	rule.Equal(must, id+"'s role", raft.Leader, c.status(id).Role)
 	c.waitForHeartbeat()
 }

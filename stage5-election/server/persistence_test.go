@@ -248,7 +248,8 @@ func TestNode_RestartsAsFollower(t *testing.T) {
 
 func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "after all nodes restart, each rebuilds its store by applying every log entry exactly once").
+		must := rule.New(t, "after all nodes restart, each rebuilds its store by applying every committed entry "+
+			"exactly once").
 			Given("n1", "the leader, commits ten appends to x").
 			Given("then", "all three nodes lose power and restart")
 		c := newCluster(must, 3)
@@ -269,7 +270,8 @@ func TestNode_AppliesEachEntryOnceAfterRestart(t *testing.T) {
 }
 
 func TestVote_SurvivesPowerFailure(t *testing.T) {
-	rule.Is(t, "a node that has voted, even for itself, doesn't vote again in that term after a restart (§5.2)")
+	rule.Is(t, "a node that has voted, even for itself, votes for no other candidate in that term after a "+
+		"restart (§5.2)")
 
 	const term = 5 // higher than the cluster's initial term
 	for name, vote := range map[string]func(c *cluster){
@@ -301,7 +303,7 @@ func TestVote_SurvivesPowerFailure(t *testing.T) {
 }
 
 func TestNode_ReportsRepairOfItsLog(t *testing.T) {
-	rule.Is(t, "a node that finds a partial record at the end of its log drops it, tells the operator, and starts")
+	rule.Is(t, "a node that finds a partial record from an interrupted save drops it, tells the operator, and starts")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)

@@ -125,7 +125,8 @@ func TestRead_NeedsNoLock(t *testing.T) {
 }
 
 func TestRead_IndexCoversWriteInSameTurn(t *testing.T) {
-	rule.Is(t, "a stale read that sees a write reports that write's index, even in the turn that applies it (D§6.4.1)")
+	rule.Is(t, "a stale read that sees a write reports at least that write's index, even in the turn that applies "+
+		"it (D§6.4.1)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -159,7 +160,7 @@ func TestRead_IndexCoversNoOp(t *testing.T) {
 }
 
 func TestRead_LeaderAdvisesAnotherNode(t *testing.T) {
-	rule.Is(t, "a leader that refuses a stale read advises the client to ask another node")
+	rule.Is(t, "a leader that is too stale for a read advises the client to ask another node")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -244,7 +245,7 @@ func TestGet_OnlyLeaderAnswers(t *testing.T) {
 }
 
 func TestGet_DoesNotWaitForHeartbeat(t *testing.T) {
-	rule.Is(t, "a linearizable read starts its own round of heartbeats instead of waiting for the next scheduled one")
+	rule.Is(t, "a linearizable read starts a round of heartbeats instead of waiting for the next scheduled one")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -288,7 +289,7 @@ func TestGet_ManyShareOneRound(t *testing.T) {
 // The read arrives just after the leader has sent a round of heartbeats. That round proves nothing, because a majority
 // could have acknowledged it and then elected another leader.
 func TestGet_NeedsRoundThatBeganAfterIt(t *testing.T) {
-	rule.Is(t, "only heartbeats that were sent after a read arrived can confirm it (D§6.4)")
+	rule.Is(t, "heartbeats that were sent before a read arrived can't confirm it (D§6.4)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -307,7 +308,8 @@ func TestGet_NeedsRoundThatBeganAfterIt(t *testing.T) {
 }
 
 func TestGet_IndexCoversLaterWrite(t *testing.T) {
-	rule.Is(t, "a linearizable read that sees a write from after its read index reports that write's index (D§6.4.1)")
+	rule.Is(t, "a linearizable read that sees a write from after its read index reports at least that write's "+
+		"index (D§6.4.1)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -359,7 +361,8 @@ func TestGet_TimesOutWithoutMajority(t *testing.T) {
 // A majority's replies are still in flight to the old leader when a new leader is elected. They confirm the reads that
 // arrived before their round was sent, but not later reads.
 func TestGet_DeposedLeaderReturnsNoOldValue(t *testing.T) {
-	rule.Is(t, "a deposed leader never returns an old value to a read that began after a newer write completed (§8)")
+	rule.Is(t, "a deposed leader never returns an old value to a linearizable read that began after a newer write "+
+		"completed (§8)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
@@ -418,8 +421,8 @@ func TestGet_WaitsForFirstEntryOfTerm(t *testing.T) {
 
 // Round numbers restart in each term, so a round in the next term must not confirm reads from this one.
 func TestGet_FailsWhenLeaderStepsDown(t *testing.T) {
-	rule.Is(t, "a leader that steps down rejects its pending reads, names the new leader if it knows of one, and "+
-		"never answers those reads later")
+	rule.Is(t, "a leader that steps down rejects its pending linearizable reads, names the new leader if it knows of "+
+		"one, and never answers those reads later")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

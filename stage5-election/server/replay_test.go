@@ -98,7 +98,8 @@ func TestReplay_WriteTimesOutWithTrueReason(t *testing.T) {
 
 func TestReplay_LeaderClaimsNoFreshness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a new leader reports no staleness bound while it applies the entries of earlier terms")
+		must := rule.New(t, "a new leader gets no staleness bound from its own heartbeats while it applies the "+
+			"entries of earlier terms")
 		c := newReplay(t)
 
 		time.Sleep(replayTime / 2)
@@ -239,7 +240,8 @@ func TestBacklog_StalenessBoundHolds(t *testing.T) {
 
 func TestFollower_AcceptsNoMoreThanItApplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a follower accepts batches no faster than it can apply them").
+		must := rule.New(t, "a follower with a backlog of committed entries accepts batches no faster than it can "+
+			"apply them").
 			Given("n3", "gets committed batches twice as fast as it applies them")
 		c := newCluster(t, 3)
 		s := c.status("n3")

@@ -15,8 +15,8 @@ import (
 // Every kind of retry, on every node (§8).
 
 func TestRetry_ChangesNothingOnAnyNode(t *testing.T) {
-	must := rule.New(t, "whatever a write did, a retry in its session gets the same response and changes no key on "+
-		"any node, even after other writes or a failover (§8)")
+	must := rule.New(t, "as long as a session remembers a write, a retry gets the original result and changes no key "+
+		"on any node, even after other writes or a failover (§8)")
 
 	for _, interlude := range interludes {
 		rule.Try(t, "after "+interlude.name, func(t *testing.T) {

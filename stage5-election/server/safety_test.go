@@ -56,8 +56,8 @@ func TestSafety_RemembersLeaderThatSteppedDown(t *testing.T) {
 }
 
 func TestSafety_WarnsOfLeaderThatLacksCommittedEntry(t *testing.T) {
-	rule.Is(t, "a node warns, once per term, if and only if a leader's message rules out an entry that the node has "+
-		"committed, and it keeps running")
+	rule.Is(t, "a node checks that the terms in the current leader's message fit the term of its last committed "+
+		"entry; if they don't, it warns once per term and keeps running")
 
 	for _, test := range []struct {
 		name    string

@@ -16,7 +16,8 @@ func TestError_IsDefiniteOnlyWhenCertain(t *testing.T) {
 		codes    []string
 		definite bool
 	}{
-		{"a request that was rejected had no effect", []string{BadRequest, UnknownOp, TooLarge}, true},
+		{"a request that was rejected as invalid or too large had no effect",
+			[]string{BadRequest, UnknownOp, TooLarge}, true},
 		{"a request that no server accepted had no effect", []string{Unavailable}, true},
 		{"a request without a response may have been executed", []string{Timeout}, false},
 		{"if the client doesn't recognize an error code, it must assume that the request may have been executed",

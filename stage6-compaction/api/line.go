@@ -25,7 +25,7 @@ func NewLineReader(r io.Reader) *LineReader {
 // Next returns the next line without its newline. The line is valid until the next call.
 //
 // The error is io.EOF at the end of the stream, and io.ErrUnexpectedEOF if the last line has no newline. Other errors
-// are returned as they are.
+// are returned as they are. Don't call Next again after an error, because it may have discarded the start of a line.
 func (l *LineReader) Next() ([]byte, error) {
 	line, err := l.r.ReadSlice('\n')
 	if err == bufio.ErrBufferFull {

@@ -402,7 +402,7 @@ func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 }
 
 func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
-	rule.Is(t, "a refused connection results in a definite error")
+	rule.Is(t, "if the connection is refused, the attempt fails with a definite error")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.listener.Close()
@@ -486,7 +486,7 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 }
 
 func TestClient_ReturnsServerErrors(t *testing.T) {
-	rule.Is(t, "a request that the server rejects fails with the server's code and message")
+	rule.Is(t, "an attempt that the server rejects fails with the server's code and message")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
@@ -655,7 +655,7 @@ func TestClient_ConnectsOnceServerStarts(t *testing.T) {
 }
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
-	rule.Is(t, "the first call after a server restart reconnects and succeeds")
+	rule.Is(t, "if a server's restart has closed the connection, the next call reconnects and succeeds")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		for range 5 {
@@ -725,7 +725,8 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 }
 
 func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
-	rule.Is(t, "the client gives up on a server that stops reading, even if the call has plenty of time left")
+	rule.Is(t, "the client gives up on a connection if the server stops reading, even if the call has plenty of time "+
+		"left")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx := within(t, time.Hour) // far longer than writeTimeout

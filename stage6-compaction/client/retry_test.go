@@ -145,13 +145,12 @@ func TestRetry_BoundsServersLearnedFromRedirects(t *testing.T) {
 }
 
 func TestNextNode_WritesPreferLeaderStaleReadsSpareIt(t *testing.T) {
-	rule.Is(t,
-		"the client asks each server once per pass, trying the leader first for a write and last for a retried stale "+
-			"read")
+	rule.Is(t, "the client asks each server at most once per pass; a write prefers the leader, and a retried stale "+
+		"read prefers the followers")
 
 	const (
 		once  = "the client asks each server only once per pass, so that redirects can't send it in circles"
-		spare = "after a failed attempt, a stale read asks the leader last"
+		spare = "after a failed attempt, a stale read asks the responsive followers before the leader"
 	)
 	write := api.Request{Op: api.Put}
 	read := api.Request{Op: api.Get, MaxStalenessMS: new(uint64(1000))}
@@ -226,7 +225,8 @@ func TestRetry_FindsNewLeader(t *testing.T) {
 }
 
 func TestRetry_ForgetsFailedLeader(t *testing.T) {
-	rule.Is(t, "after a write fails on the leader, the next write no longer prefers that server")
+	rule.Is(t, "if a write finds the leader down, silent or unavailable, the next write doesn't prefer that server, "+
+		"unless another server has redirected to it since")
 
 	for _, h := range []handler{noResponse, nil, failWith(api.Unavailable)} {
 		withCluster(t, []handler{acceptAll, failWith(api.Unavailable)}, func(t *testing.T, c *fakeCluster) {
@@ -314,7 +314,7 @@ func TestRetry_RecoversAfterLostQuorum(t *testing.T) {
 }
 
 func TestRetry_WaitsForServersToStart(t *testing.T) {
-	rule.Is(t, "a call that begins while all servers are down succeeds soon after one has started")
+	rule.Is(t, "a call that begins while all servers are down succeeds soon after one of them is able to answer it")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		call := asyncGet(t.Context(), c.Client, "k")
@@ -329,7 +329,7 @@ func TestRetry_WaitsForServersToStart(t *testing.T) {
 }
 
 func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
-	rule.Is(t, "calls succeed even though the only running server keeps restarting")
+	rule.Is(t, "calls succeed even though the only server that the client can reach keeps restarting")
 
 	withCluster(t, []handler{acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		for range 20 {
@@ -449,8 +449,8 @@ func TestRead_RetriesAfterAnyFailure(t *testing.T) {
 }
 
 func TestRead_AvoidsServerThatTimedOut(t *testing.T) {
-	rule.Is(t, "once a read has waited for a hung or lagging server, stale reads avoid that server for a while, and "+
-		"then return to it")
+	rule.Is(t, "once a read has waited too long for a hung or lagging server, stale reads avoid that server for a "+
+		"while, and then return to it")
 
 	lagging := func(r api.Request) *api.Response { // waits for entries that never arrive
 		return delayed(time.Duration(r.TimeoutMS)*time.Millisecond, failWith(api.Stale))(r)
@@ -769,7 +769,8 @@ func TestRead_ReturnsStaleError(t *testing.T) {
 // Hedging: when a server is slow or silent.
 
 func TestHedge_SilentServerCostsLittle(t *testing.T) {
-	rule.Is(t, "a silent server delays a call by at most a second, or less if the call's timeout is short")
+	rule.Is(t, "a read or write waits at most a second for a silent server before it asks the next one, or less if "+
+		"the call's timeout is short")
 
 	for _, tc := range []struct {
 		name    string
@@ -815,8 +816,8 @@ func TestHedge_SilentServerCostsLittle(t *testing.T) {
 }
 
 func TestRetry_AsksAllServersInHalfTheTime(t *testing.T) {
-	rule.Is(t, "even if all other servers are silent, the client tries the last server within the first half of the "+
-		"call's timeout")
+	rule.Is(t, "even if all other servers are silent, a read or write tries the last server within the first half of "+
+		"the call's timeout")
 
 	handlers := []handler{noResponse, noResponse, noResponse, noResponse, acceptAll}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
@@ -906,7 +907,8 @@ func TestHedge_AsksAgainOnceAttemptHasEnded(t *testing.T) {
 }
 
 func TestHedge_OverloadedLeaderDoesOnlyUsefulWork(t *testing.T) {
-	rule.Is(t, "when writes queue up at an overloaded leader, the client causes no retry storm: each is committed once")
+	rule.Is(t, "when writes queue up at an overloaded leader but don't time out, the client causes no retry storm: "+
+		"each is committed once")
 
 	const writers, writes = 100, 3
 	const perCommit = 25 * time.Millisecond // so each write waits 2.5 seconds for its turn
@@ -941,7 +943,8 @@ func TestHedge_OverloadedLeaderDoesOnlyUsefulWork(t *testing.T) {
 }
 
 func TestHedge_OpenAttemptMakesFinalErrorUnknown(t *testing.T) {
-	rule.Is(t, "if one server rejects a write while another still owes a response, the outcome is unknown")
+	rule.Is(t, "if a write gets a final error from one server while another still owes a response, the outcome is "+
+		"unknown")
 
 	withCluster(t, []handler{inSequence(noResponse), failWith(api.TooLarge)}, func(t *testing.T, c *fakeCluster) {
 		err := c.Put(t.Context(), "k", "v")

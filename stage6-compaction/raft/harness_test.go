@@ -732,8 +732,8 @@ func (c *cluster) campaign(id string) bool {
 func (c *cluster) makeLeader(id string) *node {
 	c.t.Helper()
 	if !c.campaign(id) {
-		c.given(rule.New(c.t, "a candidate wins if it can reach a majority of nodes whose logs are no more "+
-			"up-to-date than its own (§5.2)")).
+		c.given(rule.New(c.t, "a candidate with no rival wins if it can reach a majority of nodes whose logs are "+
+			"no more up-to-date than its own (§5.2)")).
 			Fatalf("%s isn't the leader after three calls to Campaign; it must win", id)
 	}
 	return c.nodes[id]

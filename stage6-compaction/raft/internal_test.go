@@ -277,8 +277,8 @@ func TestConfig_OrderOfNodesDoesNotMatter(t *testing.T) {
 }
 
 func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
-	must := rule.New(t, "the next Ready commits up to the highest index stored on a majority of nodes, counting the "+
-		"leader (§5.3)")
+	must := rule.New(t, "when all entries are from the leader's own term, the next Ready commits up to the highest "+
+		"index stored on a majority of nodes, counting the leader (§5.3)")
 	r := newBareLeader(5, 1, entries(1, 1, 1, 1, 1, 1)...)
 
 	r.Step(appendReply("n2", 1, AppendEntriesReply{Success: true, Index: 2}))
@@ -445,11 +445,11 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		monotonic = "a successful reply that is delayed or duplicated never moves a follower's progress backward " +
 			"(Figure 2, state on leaders)"
 		foreign   = "the leader ignores a reply to a message that it can't have sent in its current term (§5.1)"
-		rejection = "after a rejection, the leader resumes from the follower's hint and no longer considers any " +
-			"entries in flight (§5.3)"
-		forward = "a rejection advances nextIndex if its hint shows that the follower has more entries than it " +
-			"has acknowledged"
-		lost = "the leader lowers matchIndex if a rejection's hint is below it, " +
+		rejection = "after a rejection, the leader uses the follower's hint to decide where to resume, and no " +
+			"longer considers any entries in flight (§5.3)"
+		forward = "a rejection advances nextIndex if its hint shows that the follower already has the entry at " +
+			"nextIndex"
+		lost = "a rejection that isn't outdated lowers matchIndex if its hint is below matchIndex, " +
 			"because the follower's disk may have lost entries"
 		found = "a successful reply advances matchIndex even if an earlier rejection made the leader treat the " +
 			"batch as lost (§5.3)"

@@ -144,9 +144,9 @@ func (l *log) takeUnstable() []Entry {
 	return unstable
 }
 
-// findConflictByTerm returns the last position at which this log could match another log, given that the other log's
-// entry at index has the given term. Terms never decrease along a log, so entries with a higher term can't match and
-// are skipped. As a result, a single rejection is usually enough to find where two logs diverge (§5.3).
+// findConflictByTerm searches backward from index for an entry whose term is at most term, and returns its position.
+// Terms never decrease along a log, so if another log's entry at index has that term, the skipped entries can't match
+// that log. As a result, a single rejection is usually enough to find where two logs diverge (§5.3).
 //
 // If the search reaches the compacted entries, it returns an index below l.base(). On the leader, that makes the
 // follower's next message a snapshot.

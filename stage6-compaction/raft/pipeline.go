@@ -64,7 +64,7 @@ func (p *progress) startProbing(round uint64) {
 }
 
 // isOutdated reports whether a rejection should be ignored because the leader has learned more since it sent the
-// rejected message. round is that message's round, and index is the last index at which the logs may match, according
+// rejected message. round is that message's round, and index is the point beyond which the logs can't match, according
 // to the rejection.
 func (p *progress) isOutdated(round uint64, index Index) bool {
 	if round == 0 {

@@ -54,8 +54,8 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 }
 
 func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
-	must := rule.New(t, "a leader keeps leading as long as it keeps receiving new replies from its term, no matter "+
-		"how delayed they are (D§6.2)")
+	must := rule.New(t, "a leader keeps leading if its followers' replies arrive regularly, even when their delay "+
+		"grows beyond the election timeout (D§6.2)")
 	c, leader := newClusterWithLeader(t, 2, timed)
 	must = must.Given("ElectionTicks", "%d", electionTicks).
 		Given("n1", "leads two nodes; n2's replies arrive in order, but only one every two heartbeat intervals")

@@ -47,7 +47,7 @@ func TestAppendReply_RepeatsRound(t *testing.T) {
 
 // The server bounds a read's staleness using the time at which the last acknowledged round was sent.
 func TestRound_RisesWithHeartbeats(t *testing.T) {
-	must := rule.New(t, "each heartbeat belongs to a new round")
+	must := rule.New(t, "each periodic heartbeat belongs to a new round")
 	c, _ := newClusterWithLeader(t, 3)
 
 	for range 3 {
@@ -192,7 +192,8 @@ func TestAckedRound_SentBeforeNewerTerm(t *testing.T) {
 // Our design: how a leader counts rounds.
 
 func TestRound_SameForAllFollowers(t *testing.T) {
-	must := rule.New(t, "all messages in a Ready carry the same round, which is higher than any earlier one")
+	must := rule.New(t, "the periodic heartbeats in a Ready all carry the same round, which is higher than any "+
+		"earlier one in their term")
 	n := newFollower(t, 0, "")
 	last := roundsOf(n.lead())["n2"]
 	require.Positive(must, last, "the first round")
@@ -260,7 +261,7 @@ func TestAckedRound_CountsCurrentRound(t *testing.T) {
 }
 
 func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
-	must := rule.New(t, "a reply acknowledges nothing if its term is old or it names a nonexistent round or entry")
+	must := rule.New(t, "a reply acknowledges no round if its term is old or it names a nonexistent round or entry")
 	n := newInRole(t, raft.Leader, "")
 	beyondLog := sentBy("n2", "t4 acknowledges round 1")
 	beyondLog.AppendEntriesReply.Index = 9

@@ -230,7 +230,7 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 
 func TestLog_ResultIsNeverOverwritten(t *testing.T) {
 	must := rule.New(t,
-		"Log returns a copy, so neither the node nor the caller can modify the other's entries")
+		"Log returns a new slice, so the node and the caller can't overwrite each other's elements")
 	n := newFollowerWithCommit(t, "1 1 1 1", 2)
 	n.Compact(snapshotAt(2, 1), 0)
 	log := append(n.Log(), raft.Entry{Index: 99})

@@ -12,8 +12,8 @@ type leadership struct {
 	id   string
 }
 
-// warnIfUnsafe logs a warning, once per term, if m proves that a term has had two leaders or that a leader lacks a
-// committed entry (Election Safety and Leader Completeness in Figure 3).
+// warnIfUnsafe logs a warning, once per term, if it finds proof in m that a term has had two leaders or that a leader
+// lacks a committed entry (Election Safety and Leader Completeness in Figure 3).
 //
 // The node keeps running. It may be the only one that knows that an entry is committed, and since the commit index
 // isn't saved, it would let the leader overwrite that entry after a restart, unless a snapshot covers it.

@@ -85,9 +85,9 @@ func TestOpen_ToleratesTornRecord(t *testing.T) {
 	}
 }
 
-func TestOpen_TornFirstLineExcusesOnlyLastRecord(t *testing.T) {
-	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record but fails if an earlier record "+
-		"is damaged")
+func TestOpen_TornFirstLineExcusesOnlyDamageAtEnd(t *testing.T) {
+	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record, but fails if an intact record "+
+		"follows the damage")
 
 	text, ends, want := threeRecords(t)
 	text = damageFirstLine(text)
@@ -174,7 +174,8 @@ func TestOpen_RepairsNothingWithoutCrash(t *testing.T) {
 // A node doesn't start with a damaged log.
 
 func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
-	rule.Is(t, "Open fails on damage to any synced record, even the last, and reports the record's offset")
+	rule.Is(t,
+		"Open fails on damage to any record that is marked as synced, even the last, and reports the record's offset")
 
 	text, ends, _ := threeRecords(t)
 
@@ -187,7 +188,8 @@ func TestOpen_RejectsDamageToSyncedRecord(t *testing.T) {
 }
 
 func TestDamage_SeveralLastRecords(t *testing.T) {
-	rule.Is(t, "damage to the last two records isn't mistaken for a torn write, even after a power failure")
+	rule.Is(t, "if the first line is intact, damage to the last two synced records isn't mistaken for a torn write, "+
+		"even after a power failure")
 
 	text, ends, _ := threeRecords(t)
 	text = withSynced(text, ends[2]) // a power failure can lose the last update of the synced length
@@ -199,7 +201,8 @@ func TestDamage_SeveralLastRecords(t *testing.T) {
 }
 
 func TestDamage_EachByteFlipped(t *testing.T) {
-	rule.Is(t, "if any byte of the log is corrupted, the node either recovers everything or refuses to start")
+	rule.Is(t, "if any one byte of the log is corrupted, the node either recovers everything or refuses to start, "+
+		"unless the power failed too")
 
 	for name, steps := range histories {
 		text, all := smallLog(t, steps...)
@@ -215,7 +218,7 @@ func TestDamage_EachByteFlipped(t *testing.T) {
 }
 
 func TestDamage_CutAtEachByte(t *testing.T) {
-	rule.Is(t, "a node refuses to start if its log was truncated anywhere in the synced part")
+	rule.Is(t, "a node refuses to start if its log was truncated anywhere in the part that is marked as synced")
 
 	for name, steps := range histories {
 		text, _ := smallLog(t, steps...)
@@ -229,7 +232,7 @@ func TestDamage_CutAtEachByte(t *testing.T) {
 // After a power failure, the first line may not cover the last record.
 func TestDamage_EachBlock(t *testing.T) {
 	rule.Is(t,
-		"a damaged disk block never causes an entry to be lost unnoticed, except for the entries in the last "+
+		"if the first line is intact, a damaged disk block loses no entry unnoticed, except for those in the last "+
 			"record saved before a power failure")
 
 	steps := []walStep{saveTerm(1, 0)}
@@ -242,7 +245,8 @@ func TestDamage_EachBlock(t *testing.T) {
 }
 
 func TestOpen_RejectsInvalidLog(t *testing.T) {
-	rule.Is(t, "a node refuses to start with an impossible log, such as one with a gap")
+	rule.Is(t,
+		"a node refuses to start if its log has a gap between entries, an impossible term or an undecodable record")
 
 	const first = `{"term":2,"entries":[{"index":1,"term":1},{"index":2,"term":2}]}`
 	for _, c := range []struct {
@@ -369,7 +373,7 @@ func TestOpen_OneProcessAtATime(t *testing.T) {
 // Starting on a full or failing disk.
 
 func TestOpen_NeedsNoRoom(t *testing.T) {
-	rule.Is(t, "a node can start on a full disk, because it creates no file and doesn't grow its log")
+	rule.Is(t, "a node can restart on a full disk, because it creates no file and doesn't grow its log")
 
 	text, _, _ := threeRecords(t)
 	disk := diskWithLog(t, []byte(text))

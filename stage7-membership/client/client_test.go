@@ -404,7 +404,7 @@ func TestClient_PartlyWrittenRequestIsUnknown(t *testing.T) {
 }
 
 func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
-	rule.Is(t, "a refused connection results in a definite error")
+	rule.Is(t, "if the connection is refused, the attempt fails with a definite error")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		c.listener.Close()
@@ -417,8 +417,8 @@ func TestClient_RefusedConnectionIsDefinite(t *testing.T) {
 	})
 }
 
-func TestClient_FailedHandshakeIsDefinite(t *testing.T) {
-	rule.Is(t, "a failed TLS handshake results in a definite error that gives the reason")
+func TestClient_ServerWithoutTLSIsDefinite(t *testing.T) {
+	rule.Is(t, "if the client uses TLS but the server doesn't, the error is definite and gives the reason")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		authority, err := auth.NewAuthority(t.TempDir())
@@ -506,7 +506,7 @@ func TestClient_AcceptsResponseBeforeDisconnect(t *testing.T) {
 }
 
 func TestClient_ReturnsServerErrors(t *testing.T) {
-	rule.Is(t, "a request that the server rejects fails with the server's code and message")
+	rule.Is(t, "an attempt that the server rejects fails with the server's code and message")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		call := c.get(t.Context(), "k")
@@ -675,7 +675,7 @@ func TestClient_ConnectsOnceServerStarts(t *testing.T) {
 }
 
 func TestClient_ReconnectsAfterRestart(t *testing.T) {
-	rule.Is(t, "the first call after a server restart reconnects and succeeds")
+	rule.Is(t, "if a server's restart has closed the connection, the next call reconnects and succeeds")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		disk := memdisk.New(1) // reused across restarts, because a new disk would mean a new cluster
@@ -746,7 +746,8 @@ func TestClient_ReplacesSilentConnection(t *testing.T) {
 }
 
 func TestClient_WriteTimeoutClosesConnection(t *testing.T) {
-	rule.Is(t, "the client gives up on a server that stops reading, even if the call has plenty of time left")
+	rule.Is(t, "the client gives up on a connection if the server stops reading, even if the call has plenty of time "+
+		"left")
 
 	withServer(t, func(t *testing.T, c *testClient) {
 		ctx := within(t, time.Hour) // far longer than writeTimeout

@@ -50,8 +50,8 @@ func TestPin_ForgottenNodeDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestPin_RedirectStaysInCluster(t *testing.T) {
-	rule.Is(t, "a redirect can't lead the client into another cluster")
+func TestPin_RedirectToNewServerStaysInCluster(t *testing.T) {
+	rule.Is(t, "a redirect to a server that the client wasn't given can't lead it into another cluster")
 
 	handlers := []handler{inCluster("ours", redirectTo("n2")), inCluster("other", acceptAll), nil}
 	withCluster(t, handlers, func(t *testing.T, c *fakeCluster) {
@@ -64,8 +64,8 @@ func TestPin_RedirectStaysInCluster(t *testing.T) {
 }
 
 func TestPin_FailedAttemptKeepsCluster(t *testing.T) {
-	rule.Is(t, "after trying a node that is down, empty or in another cluster, the client still requires the servers "+
-		"that it has discovered to be in the cluster that responded earlier")
+	rule.Is(t, "if a server that the client has discovered is down, empty or in another cluster, the client doesn't "+
+		"forget which cluster it's looking for")
 
 	other := inCluster("other", acceptAll)
 	for _, n2 := range []handler{nil, failWith(api.Unavailable), other} {
@@ -148,8 +148,8 @@ func TestChange_RefusesNodeOfOtherCluster(t *testing.T) {
 }
 
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	rule.Is(t, "a call reports the last error that came from the client's own cluster, even if a node outside that "+
-		"cluster responds with an error afterwards")
+	rule.Is(t, "when a read gives up, it prefers the last error from the client's own cluster, other than a redirect, "+
+		"to a later error from outside that cluster")
 
 	handlers := []handler{
 		inCluster("ours", failWith(api.Unavailable)),

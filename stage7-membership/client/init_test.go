@@ -52,7 +52,7 @@ func TestInit_LateInterruptKeepsSuccess(t *testing.T) {
 // What the client reports when it can't create a cluster.
 
 func TestInit_ErrorAfterBootstrapIsNotDefinite(t *testing.T) {
-	rule.Is(t, "if no leader appears, init reports an unknown outcome only if it created the cluster itself")
+	rule.Is(t, "if no leader appears, init reports an unknown outcome only if it tried to create the cluster itself")
 
 	withCluster(t, []handler{withoutLeader("")}, func(t *testing.T, c *fakeCluster) {
 		requireError(t, api.Timeout, c.initN1())
@@ -108,7 +108,7 @@ func TestInit_ReportsRejectedConnection(t *testing.T) {
 }
 
 func TestInit_ReportsNodesErrorImmediately(t *testing.T) {
-	rule.Is(t, "if a node responds with an error, init returns that error immediately")
+	rule.Is(t, "if a node accepts the connection but rejects the request, init returns the node's error immediately")
 
 	withCluster(t, []handler{failWith(api.WrongCluster)}, func(t *testing.T, c *fakeCluster) {
 		require.EqualError(t, c.initN1(), "wrong_cluster: injected error")

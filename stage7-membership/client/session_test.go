@@ -101,7 +101,8 @@ func TestSession_DoneIsOldestPendingWrite(t *testing.T) {
 }
 
 func TestSession_AbandonedWriteAdvancesDone(t *testing.T) {
-	rule.Is(t, "after the client abandons a write, its next write lets the servers discard the saved response")
+	rule.Is(t, "after the client abandons its oldest pending write, its next write lets the servers discard the saved "+
+		"response")
 
 	losesFirstWrite := func(r api.Request) *api.Response {
 		if r.Seq == 1 {
@@ -323,7 +324,8 @@ func TestRetry_IgnoresLateResponse(t *testing.T) {
 }
 
 func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
-	rule.Is(t, "each write is applied exactly once despite lost messages, duplicates and leader changes (§8)")
+	rule.Is(t, "each successful write is applied exactly once despite lost messages, duplicates and leader changes "+
+		"(§8)")
 
 	const clients, appends, keys = 32, 10, 4
 	m := newReplica()
@@ -509,8 +511,8 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 
 // The model is a second store that executes each request exactly once, and so provides the correct results.
 func TestSession_OverlappingCallsAreIndependent(t *testing.T) {
-	must := rule.New(t, "two identical calls that overlap each take effect once and get their own result, even if "+
-		"another client writes between them, one of them gives up, or their session is replaced (§8)")
+	must := rule.New(t, "two identical calls that overlap each take effect at most once and never get each other's "+
+		"result, even if another client writes between them, one of them gives up, or their session is replaced (§8)")
 	write, remove := api.Request{Op: api.Append, Key: "k", Value: new("a")}, api.Request{Op: api.Delete, Key: "k"}
 
 	for _, r := range []api.Request{write, remove, {Op: api.Put, Key: "k", Value: new("b")}, {Op: api.List},
@@ -731,7 +733,8 @@ func TestSession_UnansweredRegisterIsReplaced(t *testing.T) {
 }
 
 func TestSession_RefusalFailsEveryWaitingWrite(t *testing.T) {
-	rule.Is(t, "if a server refuses to open a session, all waiting writes fail, and each gets its own error value")
+	rule.Is(t, "if the request for a session gets a final error, all waiting writes fail, and each gets its own error "+
+		"value")
 
 	refuses := delayed(time.Second/2, failWith(api.UnknownOp))
 	withCluster(t, []handler{refuses, nil}, func(t *testing.T, c *fakeCluster) {
@@ -803,7 +806,8 @@ func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
 }
 
 func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
-	rule.Is(t, "if the session expires after a lost response, the write isn't retried, and its outcome is unknown")
+	rule.Is(t, "if the session expires after a lost response, the write isn't sent again in a new session, and its "+
+		"outcome is unknown")
 
 	for _, lost := range []handler{noResponse, disconnect, failWith(api.Timeout)} {
 		handlers := []handler{inSequence(lost, failWith(api.SessionExpired), acceptAll)} // shared by all servers

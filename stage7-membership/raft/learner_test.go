@@ -52,8 +52,8 @@ func TestChange_CommitsWhileNewMembersLearn(t *testing.T) {
 }
 
 func TestLearner_VotesButNeverCampaigns(t *testing.T) {
-	must := rule.New(t, "a node that isn't a voter yet never campaigns, but it does vote, "+
-		"because it may have been promoted (D§4.1)")
+	must := rule.New(t, "a new node doesn't campaign until it learns that it's a voter, but it does vote, "+
+		"because it may already have been promoted (D§4.1)")
 
 	for _, c := range []raft.Configuration{{}, voters("n2 n3 n4"), learners("n2 n3 n4", "n1 n2 n3 n4")} {
 		must := must.Given("n1's configuration", "%v", &c)
@@ -144,8 +144,8 @@ func TestLearner_AbandonedWhenTooSlow(t *testing.T) {
 }
 
 func TestLearner_AbandonedWhenSilent(t *testing.T) {
-	must := rule.New(t, "a membership change is abandoned if a learner is silent for ten election timeouts, so that "+
-		"another change can begin")
+	must := rule.New(t, "a membership change is abandoned if a learner that hasn't caught up yet is silent for ten "+
+		"election timeouts, so that another change can begin")
 
 	for _, replying := range []string{"n2 n3", "n2 n3 n5"} {
 		must := must.Given("learners", "n4 n5").Given("replying", "%s", replying)
@@ -167,7 +167,8 @@ func TestLearner_AbandonedWhenSilent(t *testing.T) {
 }
 
 func TestLearner_AbandonedWithoutProgress(t *testing.T) {
-	must := rule.New(t, "the leader waits for a slow learner as long as it keeps receiving entries or snapshot chunks")
+	must := rule.New(t, "a single catch-up pass has no time limit, as long as the learner keeps receiving entries "+
+		"or snapshot chunks")
 
 	for _, inSnapshot := range []bool{false, true} {
 		for step, want := range []raft.Configuration{voters("n1 n2 n3"), learners("n1 n2 n3", "n1 n2 n3 n4")} {

@@ -246,7 +246,7 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 // Our design: repeating and cancelling a change.
 
 func TestChange_RepeatedCallHasNoEffect(t *testing.T) {
-	must := rule.New(t, "repeating a change that is in progress or complete succeeds and has no effect")
+	must := rule.New(t, "repeating the latest change, whether it's in progress or complete, succeeds and has no effect")
 
 	for _, c := range []raft.Configuration{voters("n1 n2"), learners("n1 n2 n3", "n1 n2"), joint("n1 n2 n3", "n1 n2")} {
 		for _, state := range []leaderState{allCommitted, configUncommitted, termUncommitted, transferring} {
@@ -273,8 +273,8 @@ func TestChange_AddressesInOneStep(t *testing.T) {
 }
 
 func TestChange_CancelledWhileLearning(t *testing.T) {
-	must := rule.New(t, "before joint consensus, a request to change back to the current voters cancels the pending "+
-		"change in one step")
+	must := rule.New(t, "once a change's first entry is committed, and until joint consensus begins, a request to "+
+		"go back to the current voters cancels the change in one step")
 	n := newLeaderInState(t, learners("n1 n2 n3", "n1 n2 n4"), allCommitted)
 
 	requireChange(must, n, group("n1 n2 n3"), nil, voters("n1 n2 n3"))
@@ -301,7 +301,7 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
 	must := rule.New(t, "until a change's last step is committed, a leader accepts only a repeat of that change or a "+
-		"timely cancellation; afterwards it accepts any change, even if it has been re-elected (D§4.1)")
+		"timely cancellation; afterwards it accepts other changes, once it has committed an entry of its term (D§4.1)")
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 
@@ -346,7 +346,7 @@ var changeSteps = []struct {
 		joint("n1 n2 n3", "n1 n2"), []raft.Configuration{voters("n1 n2")},
 	},
 	{
-		"joint consensus begins immediately if no learner has to catch up (§6)",
+		"a change that only removes nodes enters joint consensus immediately if all voters are keeping up (§6)",
 		learners("n1 n2 n3", "n1 n2"), []raft.Configuration{joint("n1 n2 n3", "n1 n2")},
 	},
 	{

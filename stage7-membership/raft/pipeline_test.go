@@ -151,8 +151,8 @@ func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
 
 func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
 	must := rule.New(t,
-		"if two rejections arrive out of order, the leader acts on the late rejection if it moves nextIndex further "+
-			"back").
+		"as long as a follower has acknowledged no entries, the leader acts even on a late rejection if it moves "+
+			"nextIndex further back").
 		Given("leader", "1 2 2 2 9").
 		Given("n2", "rejects a batch with the hint 1@1, and a heartbeat with the hint 5@3, which arrives first")
 	n := newLeader(t, 3, "1 2 2 2")

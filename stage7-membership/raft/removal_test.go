@@ -96,7 +96,8 @@ func TestRemovedNode_OwnVoteDoesNotCount(t *testing.T) {
 }
 
 func TestRemovedNode_DoesNotDisruptCluster(t *testing.T) {
-	must := rule.New(t, "a removed node doesn't depose the leader, even if it doesn't know that it's removed (§6)")
+	must := rule.New(t,
+		"a removed node doesn't depose the leader by timing out, even if it doesn't know that it's removed (§6)")
 
 	for _, isolated := range []bool{true, false} {
 		c := bootstrapCluster(t, 4)

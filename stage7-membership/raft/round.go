@@ -1,7 +1,7 @@
 package raft
 
-// beginRound starts a new round. A round consists of the leader's messages in one Ready, which all carry the same
-// number. The leader acknowledges its own round immediately.
+// beginRound starts a new round. A round consists of the messages that replicate sends in one Ready, which all carry
+// the same number. The leader acknowledges its own round immediately.
 func (r *Raft) beginRound() {
 	r.round++
 	r.progress[r.options.ID].ackedRound = r.round

@@ -146,7 +146,8 @@ func TestTransfer_Errors(t *testing.T) {
 }
 
 func TestTransfer_ToLeaderCancelsPendingOne(t *testing.T) {
-	must := rule.New(t, "transferring leadership to the leader itself cancels a pending transfer")
+	must := rule.New(t,
+		"until TimeoutNow is sent, transferring leadership to the leader itself cancels a pending transfer")
 	_, n := newClusterWithLeader(t, 3)
 	require.NoError(must, n.TransferLeadership("n3"))
 

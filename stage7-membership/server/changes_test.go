@@ -56,9 +56,8 @@ func TestChange_LeaderCanRemoveItself(t *testing.T) {
 }
 
 func TestChange_OnlyOneAtATime(t *testing.T) {
-	rule.Is(t,
-		"a second membership change is rejected while the leader is still waiting for a node that the first change "+
-			"adds")
+	rule.Is(t, "an unrelated membership change is rejected while the leader is still waiting for a node that an "+
+		"earlier change adds")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -77,8 +76,8 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 }
 
 func TestChange_CanBeWithdrawn(t *testing.T) {
-	rule.Is(t, "removing a node that is still catching up cancels the whole change, as the error for any other "+
-		"change suggests")
+	rule.Is(t, "removing a new node that is still catching up cancels the whole change, as the error for an "+
+		"unrelated change suggests")
 
 	for _, words := range []string{"+n8", "+n8 +n9", "-n3 +n8"} { // n8 and n9 aren't running
 		synctest.Test(t, func(t *testing.T) {
@@ -129,7 +128,7 @@ func TestChange_NoAdviceToRemoveSharedName(t *testing.T) {
 }
 
 func TestChange_AbandonedOneNamesSlowNodes(t *testing.T) {
-	rule.Is(t, "the error for an abandoned change names the nodes that didn't catch up or didn't reply, and no others")
+	rule.Is(t, "the error for an abandoned change blames the nodes that didn't catch up or didn't reply, and no others")
 
 	for words, want := range map[string]string{
 		"+n6 +n8 +n9": "^n8 n9 didn't catch up", // only n6 is running
@@ -166,7 +165,7 @@ func TestChange_RetryLearnsOfAbandonedOne(t *testing.T) {
 }
 
 func TestChange_SlowLearnerJoinsDuringWrites(t *testing.T) {
-	rule.Is(t, "a learner on a slow link joins during steady writes, even if its snapshot has to start over")
+	rule.Is(t, "a learner on a slow link can join during steady writes, even if its snapshot has to start over")
 
 	synctest.Test(t, func(t *testing.T) {
 		const keys, size = 60, 10_000 // the snapshot takes three seconds to cross n4's link
@@ -197,7 +196,8 @@ func TestChange_SlowLearnerJoinsDuringWrites(t *testing.T) {
 
 // The new voters would be n1 and the lost n3, so the cluster could never leave joint consensus.
 func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
-	rule.Is(t, "a change is abandoned unless a majority of the new voters responds, so the cluster stays repairable")
+	rule.Is(t, "if no majority of the new voters responds, the leader abandons a change instead of starting joint "+
+		"consensus, so the cluster stays repairable")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -253,7 +253,8 @@ func TestChange_RejectsInvalidMembers(t *testing.T) {
 }
 
 func TestChange_RejectsAddressInUse(t *testing.T) {
-	rule.Is(t, "the leader rejects an address that another member is using, whether for peers or for clients")
+	rule.Is(t,
+		"the leader rejects an address that one of the remaining members is using, whether for peers or for clients")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -291,8 +292,8 @@ func TestChange_AllowsLargestCluster(t *testing.T) {
 // Retried and interrupted membership changes.
 
 func TestChange_CanBeRepeated(t *testing.T) {
-	rule.Is(t, "a membership change can be retried at every step, while other changes are rejected and init has no "+
-		"effect; retrying a finished change appends no entry")
+	rule.Is(t, "a membership change can be retried at every step, while unrelated changes are rejected and init has "+
+		"no effect; a retry right after the change has finished appends no entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -333,7 +334,7 @@ func TestChange_CanBeRepeated(t *testing.T) {
 }
 
 func TestChange_RetryDoesNotInheritFailure(t *testing.T) {
-	rule.Is(t, "a retry of a finished change doesn't cancel another change, and succeeds even if that change is "+
+	rule.Is(t, "a retry of a finished change doesn't cancel an unrelated change, and succeeds even if that change is "+
 		"abandoned while the retry waits")
 
 	for words, want := range map[string]string{"-n3": "n1 n2", "+n4": "n1 n2 n3 n4", "-n3 +n3:7200": "n1 n2 n3"} {
@@ -394,7 +395,7 @@ func TestChange_ContinuesAfterTimeout(t *testing.T) {
 
 func TestChange_TimesOutUntilLastStepIsCommitted(t *testing.T) {
 	rule.Is(t, "if a change times out before its last configuration is committed, its outcome is unknown, and the "+
-		"error names a new member only if that member is still catching up (§6)")
+		"error names a new member only while it's a learner (§6)")
 
 	// The keys count the configurations that n1 appends before the other nodes fall silent.
 	for steps, want := range map[raft.Index]string{
@@ -419,7 +420,7 @@ func TestChange_TimesOutUntilLastStepIsCommitted(t *testing.T) {
 }
 
 func TestChange_ContinuesUnderNextLeader(t *testing.T) {
-	rule.Is(t, "a new leader completes a membership change that its predecessor began")
+	rule.Is(t, "a new leader continues an unfinished membership change that it finds in its log")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)

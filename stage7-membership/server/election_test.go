@@ -53,7 +53,8 @@ func TestElection_KeepsLeaderThatWorks(t *testing.T) {
 }
 
 func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
-	rule.Is(t, "when the leader crashes, the others elect a new leader that has the last acknowledged write (§5.4)")
+	rule.Is(t, "when the leader crashes, the remaining majority elects a new leader that has the last "+
+		"acknowledged write (§5.4)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -73,7 +74,8 @@ func TestElection_ReplacesLeaderThatCrashed(t *testing.T) {
 }
 
 func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
-	rule.Is(t, "a leader whose disk hangs is replaced, and follows the new leader once its disk recovers")
+	rule.Is(t,
+		"a leader whose disk hangs during a write is replaced, and follows the new leader once its disk recovers")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -99,7 +101,7 @@ func TestElection_ReplacesLeaderWhoseDiskHangs(t *testing.T) {
 }
 
 func TestElection_NeedsMoreThanHalf(t *testing.T) {
-	rule.Is(t, "a cluster that's split into equal halves has no leader until the network heals (§5.2)")
+	rule.Is(t, "a cluster that's split into equal halves can't elect a leader until the network heals (§5.2)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, withElections)
@@ -122,7 +124,8 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 }
 
 func TestLeader_StepsDownWithoutMajority(t *testing.T) {
-	rule.Is(t, "a leader that is cut off from the majority steps down and fails its pending requests (D§6.2)")
+	rule.Is(t, "a leader that is cut off from the majority steps down and fails its pending writes and "+
+		"linearizable reads (D§6.2)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, withElections)
@@ -150,7 +153,7 @@ func TestLeader_StepsDownWithoutMajority(t *testing.T) {
 }
 
 func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
-	rule.Is(t, "requests that arrive together with a candidate's deciding vote are served rather than rejected")
+	rule.Is(t, "requests that arrive while a candidate is handling its deciding vote are served rather than rejected")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newFollowers(t, 3)
@@ -180,8 +183,8 @@ func TestLeader_AcceptsRequestsThatArriveWithItsLastVote(t *testing.T) {
 
 func TestLeader_SurvivesFollowerOnNarrowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t,
-			"a follower that is catching up at 400 KB/s still gets heartbeats in time, so there is no election").
+		must := rule.New(t, "a follower that is catching up on small writes at 400 KB/s still gets heartbeats in "+
+			"time, so there is no election").
 			Given("n3", "has missed 600 KB")
 		c := newCluster(t, 3, withElections)
 		term := c.status("n1").Term

@@ -17,8 +17,9 @@ import (
 
 // What a node's trace shows.
 
-func TestTrace_BeginsWithWholeState(t *testing.T) {
-	rule.Is(t, "a trace begins with the node's whole state: its log, its store and what it knows of its followers")
+func TestTrace_BeginsWithCurrentState(t *testing.T) {
+	rule.Is(t, "a trace begins with the node's current state: its latest entries, its first few keys and what it "+
+		"knows of its followers")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -116,7 +117,8 @@ n2   recv      n1 t2 append prev=3@2 [] commit=3
 }
 
 func TestTrace_MarksRetry(t *testing.T) {
-	rule.Is(t, "a trace marks a retried write's log entry as a retry, since the store doesn't apply the write again")
+	rule.Is(t, "if the store already has the response to a retried write, a trace marks its entry as a retry, since "+
+		"the write isn't applied again")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)

@@ -17,8 +17,8 @@ import (
 // Leadership transfer on request (D§3.10).
 
 func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
-	rule.Is(t, "a leadership transfer succeeds within an election timeout, even if its target is already the leader "+
-		"(D§3.10)")
+	rule.Is(t, "a leadership transfer to a healthy voter succeeds within an election timeout, even if that voter is "+
+		"already the leader (D§3.10)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -52,7 +52,7 @@ func TestTransfer_StopsWritesUntilItIsGivenUp(t *testing.T) {
 }
 
 func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
-	rule.Is(t, "a client doesn't retry a failed transfer, so writes are blocked only once")
+	rule.Is(t, "a client doesn't retry a transfer that the leader has abandoned, so writes are blocked only once")
 
 	for election, limit := range map[time.Duration]time.Duration{
 		electionTimeout: electionTimeout,
@@ -76,8 +76,8 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 }
 
 func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "if the target of a transfer is down, the leader rejects the request without blocking writes, and a "+
-		"follower just redirects the client to the leader")
+	rule.Is(t, "if the target of a transfer isn't connected, the leader rejects the request without blocking writes, "+
+		"and a follower just redirects the client to the leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -148,7 +148,7 @@ func TestTransfer_MayTakeEffectAfterItsError(t *testing.T) {
 }
 
 func TestTransfer_OutlastsImpatientRequest(t *testing.T) {
-	rule.Is(t, "a transfer continues as long as any request is waiting for it, even if another request has timed out")
+	rule.Is(t, "a request that times out doesn't cancel a transfer that another request is still waiting for")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -163,7 +163,7 @@ func TestTransfer_OutlastsImpatientRequest(t *testing.T) {
 }
 
 func TestTransfer_CanceledOneIsNotRetried(t *testing.T) {
-	rule.Is(t, "a transfer fails if a later transfer replaces it, and its client doesn't retry it")
+	rule.Is(t, "a transfer request fails if a later transfer replaces it, and its client doesn't retry it")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -19,7 +19,7 @@ import (
 // A write needs a majority.
 
 func TestWrite_ReachesAllNodes(t *testing.T) {
-	rule.Is(t, "a write succeeds without delay, reaches every node, and gets one response")
+	rule.Is(t, "in a healthy cluster, a write succeeds without delay, reaches every node, and gets one response")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)
@@ -36,7 +36,8 @@ func TestWrite_ReachesAllNodes(t *testing.T) {
 }
 
 func TestWrite_NeedsMajorityOfAllNodes(t *testing.T) {
-	rule.Is(t, "a write succeeds if more than half of the voters are running, and doesn't wait for the rest")
+	rule.Is(t, "a write succeeds if the leader can reach more than half of the voters, counting itself, and doesn't "+
+		"wait for the rest")
 
 	for _, test := range []struct {
 		size, down int
@@ -165,7 +166,8 @@ func TestWrite_WaitsUntilItsOwnDeadline(t *testing.T) {
 }
 
 func TestWrite_IsForgottenAfterItsResponse(t *testing.T) {
-	rule.Is(t, "once a write has been answered, the leader forgets it, whether it succeeded or timed out")
+	rule.Is(t, "once a write has been answered, the leader no longer tracks it as pending, whether it succeeded or "+
+		"timed out")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -180,7 +182,7 @@ func TestWrite_IsForgottenAfterItsResponse(t *testing.T) {
 
 func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.Tell(t, "a write that has timed out stays in the log and is committed once it reaches a majority")
+		must := rule.Tell(t, "a write that has timed out stays in the leader's log and can still be committed later")
 		c := newCluster(must, 5)
 		c.crash("n3", "n4", "n5")
 
@@ -198,7 +200,7 @@ func TestWrite_CanSucceedAfterTimeout(t *testing.T) {
 }
 
 func TestLeader_FailsWritesWhenItStepsDown(t *testing.T) {
-	rule.Is(t, "as soon as a leader steps down, it tells each waiting client that the outcome is unknown")
+	rule.Is(t, "as soon as a leader steps down, it tells each client with a pending write that the outcome is unknown")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -17,7 +17,7 @@ func (n *node) ReadIndex() (round, index uint64, err error) {
 			"but ReadIndex returns the error %q", err)
 	case err != nil:
 	case n.is.Role != core.Leader:
-		n.fail(readAtIndex, "starts a read as a %s; only the leader knows what's committed", n.is.Role)
+		n.fail(readAtIndex, "starts a read as a %s; ReadIndex must fail on any node but the leader", n.is.Role)
 	case !knowsCommit && index+1 < n.term.firstIndex:
 		n.fail(readAtIndex, "starts a read at index %d before it has committed an entry in its own term; "+
 			"earlier leaders may have committed entries up to %d", index, n.term.firstIndex-1)

@@ -193,7 +193,8 @@ func TestInstallSnapshot_KeepsLaterEntries(t *testing.T) {
 }
 
 func TestInstallSnapshot_NeverGoesBack(t *testing.T) {
-	must := rule.New(t, "a late or duplicated snapshot that ends at or before commitIndex changes nothing (§7)").
+	must := rule.New(t, "a late or duplicated snapshot that ends at or before commitIndex changes neither the log "+
+		"nor the state machine (§7)").
 		Given("n1", "follower with the log 1 1 2 2 4, applied up to 4@2, and compacted up to 2@1")
 
 	for _, last := range logOf("1 1 2 2") {
@@ -243,7 +244,8 @@ func TestInstallSnapshot_CountsAsHeartbeat(t *testing.T) {
 }
 
 func TestInstallSnapshot_BetweenOtherMessages(t *testing.T) {
-	must := rule.New(t, "a snapshot also replaces the entries that are still waiting to be saved or applied (§7)")
+	must := rule.New(t, "an installed snapshot replaces the entries that it covers, even if they are still waiting "+
+		"to be saved or applied (§7)")
 	n := newFollowerWithCommit(t, "1 1", 1)
 	must = must.Given("n1", "%v", n)
 
@@ -373,7 +375,7 @@ func TestLeader_CountsOnlyWhatSnapshotReplyCovers(t *testing.T) {
 }
 
 func TestCheckQuorum_SnapshotRepliesCount(t *testing.T) {
-	must := rule.New(t, "an InstallSnapshotReply keeps the leader from stepping down, like any other reply (D§6.2)").
+	must := rule.New(t, "the quorum check treats an InstallSnapshotReply like an AppendEntriesReply (D§6.2)").
 		Given("ElectionTicks", "%d", electionTicks)
 	const silence = electionTicks - 2*heartbeatTicks
 

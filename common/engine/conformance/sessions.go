@@ -27,7 +27,7 @@ func sessionIDFitsJavaScript(c *client) {
 }
 
 func retryGetsFirstResponse(c *client) {
-	c.promise = "a write in a session is applied only once, and every retry gets the same response"
+	c.promise = "a write in a session is applied only once, and a retry gets the saved response"
 	session := c.register()
 	writes := []struct {
 		request  wire.Request

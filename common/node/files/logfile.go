@@ -191,8 +191,8 @@ func (l *LogFile) Truncate(size int64) error {
 	return l.File.Truncate(size)
 }
 
-// Sync makes everything written so far durable. It fails if the log was deleted, moved or replaced, because writes to
-// such a file still succeed but would be missing after a restart.
+// Sync makes everything written so far durable. It fails if the log was deleted, moved or replaced by a rename, because
+// writes to such a file still succeed but would be missing after a restart.
 func (l *LogFile) Sync() error {
 	if err := l.File.Sync(); err != nil {
 		return err
