@@ -490,15 +490,23 @@ func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
 }
 
 func TestLab_KeepsMembersBesideRecoveredNode(t *testing.T) {
-	rule.Is(t, "if a recovered node leads its own cluster beside the old one, the lab keeps the old cluster's members")
+	rule.Is(t, "while a recovered node runs beside its old cluster, the lab keeps the old list of members, even if "+
+		"that cluster loses its leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
-
 		do(t, l, "kill n1", "wait put x 1 => ok", "run recover -data "+grammar.Quote(l.Nodes()[0].Dir))
 
 		require.Contains(t, do(t, l, "restart n1", "sleep 1s", "status"), "separate clusters")
 		require.Len(t, l.Servers(), 3, "the members that the lab knows of")
+
+		for _, outage := range [][]string{{"kill n2", "restart n2"}, {"pause n2 n3", "resume n2 n3"}} {
+			do(t, l, outage[0], "sleep 2s", "members", outage[1]) // meanwhile, n1 is the only leader
+			require.Len(t, l.Servers(), 3, "the members that the lab knows of after %q", outage[0])
+		}
+
+		do(t, l, "kill n2 n3", "status")
+		require.Len(t, l.Servers(), 1, "the members that the lab knows of once the old cluster has stopped")
 	})
 }
 

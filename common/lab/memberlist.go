@@ -74,9 +74,23 @@ func (l *Lab) setMemberList(list memberList) {
 	l.list = list
 }
 
+// adoptMembers makes a leader's member list the lab's own. If two clusters run side by side, the lab keeps the list
+// that it has, or it would switch to the other cluster whenever its own was briefly without a leader.
+func (l *Lab) adoptMembers(members []wire.Member) {
+	clusters := map[string]bool{}
+	for _, n := range inState(l.nodes(), running, paused) {
+		if id, _ := n.cluster.Load().(string); id != "" {
+			clusters[id] = true
+		}
+	}
+
+	if len(clusters) <= 1 {
+		l.setMemberList(reportedList(members))
+	}
+}
+
 // refreshMembers adopts the leader's member list, because a change may have finished since the lab last looked. A
-// majority must have confirmed the leader recently, or its list could be outdated. If two clusters run side by side,
-// the lab keeps the list that it has.
+// majority must have confirmed the leader recently, or its list could be outdated.
 //
 // It is called around each command (see call) and while the lab waits (see refreshAndCheck), and nowhere else.
 func (l *Lab) refreshMembers(ctx context.Context) {
@@ -88,7 +102,7 @@ func (l *Lab) refreshMembers(ctx context.Context) {
 	confirmed := func(r row) bool { return r.leads() && r.StalenessMS.Present && r.StalenessMS.Value < limit }
 	if leaders := filter(l.rows(ctx), confirmed); len(leaders) == 1 {
 		if resp, err := l.admin(ctx, leaders[0].node, wire.Request{Op: "members"}); err == nil {
-			l.setMemberList(reportedList(resp.Members))
+			l.adoptMembers(resp.Members)
 		}
 	}
 }
