@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -41,12 +42,27 @@ func TestInit_WaitsUntilEveryNodeIsReady(t *testing.T) {
 }
 
 func TestInit_LateInterruptKeepsSuccess(t *testing.T) {
-	rule.Is(t, "a step of init that has succeeded isn't reported as a failure if the context ends right after it")
+	rule.Is(t, "once init has seen that the cluster is ready, it succeeds even if it's interrupted before it returns")
 
-	ctx, interrupt := context.WithCancel(t.Context())
-	interrupt()
+	ready := withMembers(func(api.Request) *api.Response {
+		return &api.Response{Status: &api.NodeStatus{Node: "n1", Cluster: "c", Leader: "n1", CommitIndex: 1}}
+	})
+	withCluster(t, []handler{ready}, func(t *testing.T, c *fakeCluster) {
+		// Init asks for n1's status twice: first to identify the node, and then to see whether it's ready.
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		c.Tracef = func(format string, args ...any) {
+			if fmt.Sprintf(format, args...) == "from n1: ok" && len(c.asked(api.Status)) == 2 {
+				interrupt()
+			}
+		}
 
-	require.NotPanics(t, func() { require.NoError(t, nothingChanged(ctx, nil)) })
+		cluster, err := c.Init(ctx, []members.Member{{ID: "n1", Client: "n1"}})
+
+		require.NoError(t, err)
+		require.Equal(t, "c", cluster)
+		require.Error(t, ctx.Err(), "the test must have interrupted init")
+	})
 }
 
 // What the client reports when it can't create a cluster.

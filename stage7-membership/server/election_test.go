@@ -30,6 +30,7 @@ func TestConfig_LimitsHeartbeatAndElection(t *testing.T) {
 	require.NoError(t, check(5*tick, 10*tick))
 	require.ErrorContains(t, check(5*tick, 9*tick), "at least twice the heartbeat")
 	require.ErrorContains(t, check(5*tick, 10*tick+tick/2), "must be multiples of 10ms")
+	require.ErrorContains(t, check(tick+tick/2, 10*tick), "must be multiples of 10ms")
 }
 
 func TestElection_KeepsLeaderThatWorks(t *testing.T) {

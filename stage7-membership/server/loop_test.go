@@ -167,11 +167,13 @@ func TestClose_WaitsForEndOfTurn(t *testing.T) {
 		go func() { n.Close(); closed.Store(true) }()
 		synctest.Wait()
 		require.False(t, closed.Load(), "Close has returned during an fsync; it must still wait")
+		_, err := c.disks["n1"].Lock("data")
+		require.Error(t, err, "the directory must stay locked during the fsync")
 
 		release()
 		synctest.Wait()
 		require.True(t, closed.Load(), "Close must return once the fsync has ended")
-		_, err := c.disks["n1"].Lock("data")
+		_, err = c.disks["n1"].Lock("data")
 		require.NoError(t, err, "another process must be able to use the directory")
 	})
 }

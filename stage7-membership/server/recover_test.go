@@ -17,6 +17,7 @@ import (
 	"raftworkbook/common/fake/memdisk"
 	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/members"
+	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/storage"
 )
@@ -99,7 +100,7 @@ func TestRecover_NeedsLogAndOwnAddresses(t *testing.T) {
 		c := newCluster(t, 3)
 		c.change("-n1", "n2 n3") // n1 has removed itself, so its log no longer lists its addresses
 		c.add("n4")
-		c.crash("n1", "n4")
+		c.crash("n1", "n2", "n4")
 		runRecover := func(id string, moved []members.Member) error {
 			wal, saved, err := storage.OpenExisting(c.disks[id], "data")
 			require.NoError(t, err)
@@ -112,6 +113,14 @@ func TestRecover_NeedsLogAndOwnAddresses(t *testing.T) {
 		require.ErrorContains(t, runRecover("n1", nil), "n1 isn't in the latest configuration")
 		require.ErrorContains(t, runRecover("n1", c.listed("n2")), "belongs to n1")
 		require.NoError(t, runRecover("n1", c.listed("n1")))
+		require.NoError(t, runRecover("n2", nil), "n2's log lists its addresses")
+
+		for _, id := range []string{"n1", "n2"} {
+			c.start(id)
+			c.lead(id)
+			want := api.Member{ID: c.id(id), Peer: c.listed(id)[0].Peer, Client: c.listed(id)[0].Client, State: "voter"}
+			require.Equal(t, []api.Member{want}, c.do(id, api.Request{ID: 1, Op: api.Members}).Members)
+		}
 	})
 }
 

@@ -47,7 +47,7 @@ func TestTrace_IsTurnedOnAndOffByRequest(t *testing.T) {
 		for _, step := range []struct {
 			word       string
 			ok, traced bool
-		}{{"on", true, true}, {"yes", false, true}, {"off", true, false}} {
+		}{{"on", true, true}, {"yes", false, true}, {"off", true, false}, {"yes", false, false}} {
 			resp := c.do("n1", api.Request{ID: 1, Op: api.Trace, Value: &step.word})
 			require.Equal(t, step.ok, resp.OK, "the response to %q is %s", step.word, show(resp))
 
