@@ -300,7 +300,9 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 
-		requireError(t, api.Timeout, c.requireAnswered(first))
+		resp := c.requireAnswered(first)
+		requireError(t, api.Timeout, resp)
+		rule.Equal(t, "the response's ID", first.request.ID, resp.ID)
 		requireError(t, api.Timeout, c.requireAnswered(second))
 		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})

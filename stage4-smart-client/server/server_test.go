@@ -469,6 +469,23 @@ func TestConn_OnlyConcurrentRequestIsOvertaken(t *testing.T) {
 	})
 }
 
+func TestConn_AnswersPendingRequestBeforeLastError(t *testing.T) {
+	rule.Is(t, "if a bad line ends a connection, the node responds to the pending requests before it sends the error")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n2", "n3")
+		client := c.connect("n1")
+		client.send(`{"id":1,"op":"put","key":"x","value":"1","concurrent":true}`) // waits for a majority
+
+		client.send("GET / HTTP/1.1")
+
+		client.expectError(1, api.Timeout)
+		client.expectError(0, api.BadRequest)
+		client.expectClosed()
+	})
+}
+
 func TestTimeLimit_IsAtMostTenSeconds(t *testing.T) {
 	rule.Is(t, "a request gets exactly the timeout that it asks for, from a millisecond up to ten seconds")
 
