@@ -287,6 +287,19 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 	})
 }
 
+func TestWrite_RejectedOneDoesNotCountAsUncommitted(t *testing.T) {
+	rule.Is(t, "a write that a node refuses to propose doesn't count towards the size limit for uncommitted entries")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+
+		requireError(t, api.NotLeader, c.do("n2", put("x", "1")))
+
+		n := c.node("n2")
+		n.locked(func() { require.Zero(t, n.uncommitted, "the bytes that n2 counts as uncommitted") })
+	})
+}
+
 func TestClose_FailsWaitingWrites(t *testing.T) {
 	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
 
