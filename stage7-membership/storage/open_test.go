@@ -268,6 +268,9 @@ func TestOpen_RejectsInvalidLog(t *testing.T) {
 			}
 		})
 	}
+
+	_, _, err := open(diskWithLog(t, logFile(first, `{"entries":[{"index":4,"term":2}]}`)))
+	require.ErrorContains(t, err, "entry 4@2 can't follow 2@2", "the error must say where the gap is")
 }
 
 func TestOpen_RejectsBadHeader(t *testing.T) {
