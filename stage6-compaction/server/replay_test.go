@@ -2,6 +2,8 @@ package server
 
 import (
 	"bytes"
+	"encoding/json"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -62,6 +64,24 @@ func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 
 		time.Sleep(replayTime)
 		rule.Equal(must, "x in the end", strings.Repeat("a", replayBatches), c.value("n1", "x"))
+	})
+}
+
+func TestReplay_ShortBatchesAddUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const batches, timeForEach = 5, tick / 2
+		must := rule.New(t, "the event loop also ends its turn once several short batches have together taken a tick").
+			Given("n2", "gets %d committed batches, and each takes %v to apply", batches, timeForEach)
+		c := newCluster(t, 2)
+		c.crash("n1")
+		n := c.node("n2")
+		n.locked(func() { n.beforeApply = func(raft.Entry) { time.Sleep(timeForEach) } })
+
+		last := c.deliverCommitted("n2", slices.Repeat([]json.RawMessage{slowCommand}, batches)...)
+
+		applied := c.status("n2").AppliedIndex // waits for the end of the turn
+		require.True(must, applied < last,
+			"one turn has applied all the batches; handleReady must add up the time that it spends on applying")
 	})
 }
 
