@@ -233,9 +233,10 @@ func TestLog_ResultIsNeverOverwritten(t *testing.T) {
 		"Log returns a copy, so neither the node nor the caller can modify the other's entries")
 	n := newFollowerWithCommit(t, "1 1 1 1", 2)
 	n.Compact(snapshotAt(2, 1), 0)
-	log := append(n.Log(), raft.Entry{Index: 99})
+	log := n.Log()
 
-	log[1].Term = 9
+	log[1].Term = 9 // before the append, which may make a copy of its own
+	log = append(log, raft.Entry{Index: 99})
 	n.step(sentBy("n2", "t4 append prev=4@1 [5@4] commit=0"))
 	requireEntries(must, "the node's log", entriesAfter(2, "1 1 4"), n.Entries(0))
 	rule.Equal(must, "the caller's log", "[2@1 3@9 4@1 99@0]", fmt.Sprint(log))

@@ -105,15 +105,19 @@ func TestSafety_WarnsOfLeaderThatLacksCommittedEntry(t *testing.T) {
 func TestSafety_WarnsOfSnapshotThatLacksCommittedEntry(t *testing.T) {
 	rule.Is(t, "a node also warns if a leader's snapshot rules out an entry that the node has committed")
 
-	synctest.Test(t, func(t *testing.T) {
-		c := newCommitted(t, entry(10, 5))
+	for _, chunk := range []raft.InstallSnapshot{
+		{LastIncludedIndex: 9, LastIncludedTerm: 6},
+		{LastIncludedIndex: 11, LastIncludedTerm: 4, Done: true}, // installing this one erases the evidence
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCommitted(t, entry(10, 5))
 
-		c.deliver(raft.Message{From: "n3", To: "n2", Term: 7,
-			InstallSnapshot: &raft.InstallSnapshot{LastIncludedIndex: 9, LastIncludedTerm: 6}})
+			c.deliver(raft.Message{From: "n3", To: "n2", Term: 7, InstallSnapshot: &chunk})
 
-		want := "n2: safety violation: n3 leads term 7, but lacks entry 10@5, which n2 has committed"
-		require.Equal(t, []string{want}, c.takeViolations())
-	})
+			want := "n2: safety violation: n3 leads term 7, but lacks entry 10@5, which n2 has committed"
+			require.Equal(t, []string{want}, c.takeViolations(), "for a snapshot up to %d", chunk.LastIncludedIndex)
+		})
+	}
 }
 
 // newCommitted returns a cluster in which only n2 is running. Its log ends with last, which it has committed.
