@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -275,6 +276,23 @@ func TestWrite_CommandIsNotEscaped(t *testing.T) {
 	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
 }
 
+func TestFollower_GetsCommandsByteForByte(t *testing.T) {
+	rule.Is(t, "the leader sends its commands to a follower byte for byte, whatever characters they contain")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+		n2 := c.impersonate("n2")
+		r := put("x", "<a & b>\u2028") // encoders differ in which of these they escape
+
+		c.send("n1", r)
+
+		var m naive.Message
+		require.NoError(t, n2.Decode(&m), "n2 must get a message")
+		require.NotNil(t, m.Write, "the message must be a write")
+		rule.Equal(t, "the command that n2 gets", string(encodeCommand(r)), string(m.Write.Command))
+	})
+}
+
 func TestApply_IgnoresOtherCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "only a valid write may reach the store")
@@ -339,6 +357,30 @@ func newLoneLeader(t *testing.T) *cluster {
 	c := newCluster(t, 3)
 	c.crash("n2", "n3")
 	return c
+}
+
+// impersonate crashes the follower in a cluster of two, and takes its place. It returns a decoder for the messages
+// that the leader sends to it from then on.
+func (c *cluster) impersonate(id string) *json.Decoder {
+	c.t.Helper()
+	c.crash(id)
+	l, err := c.network.Listen(id + ":7100")
+	require.NoError(c.t, err)
+	defer l.Close()
+	time.AfterFunc(time.Minute, func() { l.Close() }) // ends the wait if the leader never reconnects
+
+	conn, err := l.Accept()
+	require.NoError(c.t, err)
+	c.t.Cleanup(func() { conn.Close() })
+	conn.SetDeadline(time.Now().Add(time.Minute))
+
+	messages := json.NewDecoder(conn)
+	var handshake json.RawMessage
+	require.NoError(c.t, messages.Decode(&handshake))
+	_, err = conn.Write([]byte("{}\n")) // the reply to the handshake
+	require.NoError(c.t, err)
+	synctest.Wait()
+	return messages
 }
 
 // ack delivers n2's acknowledgment of an entry to n1.
