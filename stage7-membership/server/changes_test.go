@@ -24,7 +24,7 @@ func TestChange_AddsRemovesAndReplacesMembers(t *testing.T) {
 		c.add("n4", "n5", "n6", "n7")
 
 		c.change("+n4", "n1 n2 n3 n4")
-		c.change("+n5 +n6", "n1 n2 n3 n4 n5 n6")
+		c.change("+n4 +n5 +n6", "n1 n2 n3 n4 n5 n6") // listing a member again must not keep the others out
 		c.change("-n5", "n1 n2 n3 n4 n6")
 		c.change("-n6 +n7", "n1 n2 n3 n4 n7")
 		c.change("-n1 -n2", "n3 n4 n7")
@@ -93,6 +93,21 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 				requireError(t, api.NotCaughtUp, c.receive(adding)).Message)
 		})
 	}
+}
+
+func TestChange_TimeoutSaysHowToWithdraw(t *testing.T) {
+	rule.Is(t, "if the leader starts adding a node with a new name, and the request times out while that node is "+
+		"catching up, the error says how to cancel the change")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		adding := c.changeOf("+n2")
+		adding.TimeoutMS = 50 // n2 isn't running, so the change can't finish
+
+		resp := c.do("n1", adding)
+
+		require.Contains(t, requireError(t, api.Timeout, resp).Message, `"remove n2" cancels that change`)
+	})
 }
 
 func TestChange_CannotBeWithdrawnOnceJoint(t *testing.T) {

@@ -44,6 +44,8 @@ func TestTransfer_StopsWritesUntilItIsGivenUp(t *testing.T) {
 		transferring := c.send("n1", transfer("n3"))
 		requireError(t, api.Unavailable, c.do("n1", put("x", "1")))
 		requireErrorSays(t, "leadership is being transferred", c.do("n1", c.changeOf("-n2")))
+		n := c.node("n1")
+		n.locked(func() { require.Zero(t, n.uncommitted, "the rejected write must not count as uncommitted") })
 
 		time.Sleep(electionTimeout + 2*tick)
 		c.put("n1", "x", "1")
@@ -104,6 +106,20 @@ func TestTransfer_ToNewMemberNeedsJointConsensus(t *testing.T) {
 		// n2 is now a valid target, so the transfer fails only because n2 isn't running.
 		requireErrorSays(t, "n2 isn't connected", c.do("n1", transfer("n2")))
 	})
+}
+
+func TestTransfer_PicksReplacementWithSameName(t *testing.T) {
+	rule.Is(t, "during joint consensus, if a voter and its replacement share a name, a transfer to that name picks "+
+		"the replacement")
+
+	n1 := raft.Member{ID: "n1#1"}
+	old := raft.Member{ID: "n2#old"}
+	replacement := raft.Member{ID: "n2#new"}
+	joint := raft.Configuration{Voters: []raft.Member{n1, old}, Next: []raft.Member{n1, replacement}, Joint: true}
+
+	id, _ := findVoter(joint, "n2")
+
+	rule.Equal(t, "the target", replacement.ID, id)
 }
 
 func TestTransfer_FailureNamesOnlyKnownLeader(t *testing.T) {
