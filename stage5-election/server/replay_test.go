@@ -2,8 +2,6 @@ package server
 
 import (
 	"bytes"
-	"encoding/json"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -69,19 +67,17 @@ func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 
 func TestReplay_ShortBatchesAddUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const batches, timeForEach = 5, tick / 2
-		must := rule.New(t, "the event loop also ends its turn once several short batches have together taken a tick").
-			Given("n2", "gets %d committed batches, and each takes %v to apply", batches, timeForEach)
+		must := rule.New(t, "the event loop ends its turn once several short batches together have taken a tick").
+			Given("n2", "gets three committed batches, and each takes half a tick to apply")
 		c := newCluster(t, 2)
 		c.crash("n1")
 		n := c.node("n2")
-		n.locked(func() { n.beforeApply = func(raft.Entry) { time.Sleep(timeForEach) } })
+		n.locked(func() { n.beforeApply = func(raft.Entry) { time.Sleep(tick / 2) } })
 
-		last := c.deliverCommitted("n2", slices.Repeat([]json.RawMessage{slowCommand}, batches)...)
+		last := c.deliverCommitted("n2", slowCommand, slowCommand, slowCommand) // no two fit into one batch
 
 		applied := c.status("n2").AppliedIndex // waits for the end of the turn
-		require.True(must, applied < last,
-			"one turn has applied all the batches; handleReady must add up the time that it spends on applying")
+		rule.Equal(must, "the number of batches left for the next turn", 1, last-applied)
 	})
 }
 
