@@ -288,6 +288,19 @@ func TestWrite_UncommittedBytesAreBounded(t *testing.T) {
 	})
 }
 
+func TestWrite_RejectedOneDoesNotCountAsUncommitted(t *testing.T) {
+	rule.Is(t, "a write that a node refuses to propose doesn't count towards the size limit for uncommitted entries")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+
+		requireError(t, api.NotLeader, c.do("n2", put("x", "1")))
+
+		n := c.node("n2")
+		n.locked(func() { require.Zero(t, n.uncommitted, "the bytes that n2 counts as uncommitted") })
+	})
+}
+
 func TestClose_FailsWaitingWrites(t *testing.T) {
 	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
 
@@ -302,7 +315,9 @@ func TestClose_FailsWaitingWrites(t *testing.T) {
 		n.Close()
 		synctest.Wait()
 
-		requireError(t, api.Timeout, c.requireAnswered(first))
+		resp := c.requireAnswered(first)
+		requireError(t, api.Timeout, resp)
+		rule.Equal(t, "the response's ID", first.request.ID, resp.ID)
 		requireError(t, api.Timeout, c.requireAnswered(second))
 		requireErrorSays(t, "n1 has stopped", c.do("n1", put("x", "1")))
 	})

@@ -65,6 +65,22 @@ func TestReplay_TurnEndsBetweenBatches(t *testing.T) {
 	})
 }
 
+func TestReplay_ShortBatchesAddUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "the event loop ends its turn once several short batches together have taken a tick").
+			Given("n2", "gets three committed batches, and each takes half a tick to apply")
+		c := newCluster(t, 2)
+		c.crash("n1")
+		n := c.node("n2")
+		n.locked(func() { n.beforeApply = func(raft.Entry) { time.Sleep(tick / 2) } })
+
+		last := c.deliverCommitted("n2", slowCommand, slowCommand, slowCommand) // no two fit into one batch
+
+		applied := c.status("n2").AppliedIndex // waits for the end of the turn
+		rule.Equal(must, "the number of batches left for the next turn", 1, last-applied)
+	})
+}
+
 func TestReplay_LeaderRefusesStaleReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a new leader refuses stale reads while it applies the entries of earlier terms")
