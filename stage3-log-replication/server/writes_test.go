@@ -329,7 +329,7 @@ func TestLeader_ProposesOnlyWhatItCanApply(t *testing.T) {
 		request      api.Request
 		code, reason string
 	}{
-		{api.Request{Op: api.Delete, Key: "x"}, api.BadRequest, `"id" is missing`},
+		{api.Request{Op: api.Delete, Key: "x"}, api.BadRequest, `"id" must be set`},
 		{api.Request{ID: 7, Op: api.Put, Key: "x"}, api.BadRequest, `put needs a "value"`},
 		{api.Request{ID: 7, Op: api.Delete, Key: "x", Value: new("1")}, api.BadRequest, `delete doesn't use "value"`},
 		{put(strings.Repeat("k", api.MaxKey+1), "1"), api.TooLarge, "the key is"},

@@ -118,6 +118,8 @@ func explain(err error) string {
 		switch {
 		case e.Err == json.ErrUnknownName:
 			return fmt.Sprintf("unknown field %.40q; the fields are %s", field, fieldNames(e.GoType))
+		case e.JSONPointer == "/id":
+			return invalidID
 		case e.GoType.Kind() == reflect.Uint64:
 			return fmt.Sprintf("%q must be a whole number from 0 to 2^64-1", field)
 		case e.GoType.Kind() == reflect.Bool:
