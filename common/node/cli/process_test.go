@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -22,6 +23,30 @@ func processOn(disk *memdisk.Disk) *Process {
 	return &Process{Call: &Call{Host: &host.Host{Files: disk}}, Name: "n1"}
 }
 
+func TestListen_AdviceFitsCause(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer taken.Close()
+	p := &Process{Call: &Call{Host: host.OS()}, Name: "n1"}
+
+	const (
+		inUse = "check -id, and whether this node is already running; if it isn't, choose another address with -peer"
+
+		malformed = "write -peer as HOST:PORT"
+		foreign   = "check that -id and -peer are right for this machine"
+	)
+	for addr, advice := range map[string]string{
+		taken.Addr().String(): inUse,
+		"7101":                malformed,
+		"127.0.0.1":           malformed,
+		"::1:7101":            malformed,
+		"192.0.2.1:7101":      foreign, // reserved for documentation, so no machine has it
+	} {
+		_, err := p.ListenForPeers(addr)
+		require.ErrorContains(t, err, "n1: cannot listen for other nodes; "+advice+": ", addr)
+	}
+}
+
 func TestDataDir_DefaultSurvivesPowerFailure(t *testing.T) {
 	disk := memdisk.New(1)
 	dir, err := processOn(disk).DataDir("", ".data/stage3", "localhost:1", "127.0.0.1:2")
@@ -35,6 +60,11 @@ func TestDataDir_DefaultSurvivesPowerFailure(t *testing.T) {
 func TestDataDir_NoDefaultBeyondLoopback(t *testing.T) {
 	_, err := processOn(memdisk.New(1)).DataDir("", ".data/stage3", "127.0.0.1:1", "192.0.2.1:2")
 	require.ErrorContains(t, err, "-data is missing: n1 needs a directory for its log")
+}
+
+func TestDataDir_NamesMalformedAddress(t *testing.T) {
+	_, err := processOn(memdisk.New(1)).DataDir("", ".data/stage3", "127.0.0.1:1", "127.0.0.1")
+	require.ErrorContains(t, err, `"127.0.0.1" is not a valid address; write HOST:PORT`)
 }
 
 func TestDataDir_ErrorGivesCauseThenAdvisesOnce(t *testing.T) {

@@ -10,10 +10,16 @@ import (
 // Windows uses its own error numbers, which errors.Is doesn't match against syscall.ECONNREFUSED and the like. Other
 // systems don't use these numbers.
 const (
+	windowsInUse   syscall.Errno = 10048 // WSAEADDRINUSE
 	windowsAborted syscall.Errno = 10053 // WSAECONNABORTED
 	windowsReset   syscall.Errno = 10054 // WSAECONNRESET
 	windowsRefused syscall.Errno = 10061 // WSAECONNREFUSED
 )
+
+// IsInUse reports whether listening failed because another socket already has the address.
+func IsInUse(err error) bool {
+	return errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, windowsInUse)
+}
 
 // IsRefused reports whether a dial failed because nothing is listening on the address.
 func IsRefused(err error) bool {

@@ -17,6 +17,9 @@ func TestErrors_OfThisSystemAreKnown(t *testing.T) {
 	accepted, err := listener.Accept()
 	require.NoError(t, err)
 
+	_, second := net.Listen("tcp", addr)
+	require.True(t, IsInUse(second), second)
+
 	accepted.Close()
 	for err == nil { // the first writes succeed
 		_, err = conn.Write([]byte("x"))
