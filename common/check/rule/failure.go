@@ -48,6 +48,9 @@ func Fatal(t testing.TB, f Failure) {
 // RecordVariable is the environment variable that a tool sets to 1 if it will pass the tests' output to [Find].
 const RecordVariable = "RAFT_RECORD_FAILURES"
 
+// MineFlag is the name of a flag that a test has only if it was built with the reader's code, by go test -overlay.
+const MineFlag = "mine"
+
 const recordPrefix = "failure record: "
 
 // record logs the failure as one line of JSON. It does so only if a tool has asked for it, because the line would only

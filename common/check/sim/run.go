@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"path"
 	"reflect"
@@ -80,7 +81,10 @@ func (u setup) runSeeds(t testing.TB, pkg string, count int, single uint64) (cov
 			if isSoak { // the test would be skipped otherwise
 				replay = "RAFT_SOAK=1 " + replay
 			}
-			if single != 0 { // the user's command may have other flags that matter, such as -overlay
+			if flag.Lookup(rule.MineFlag) != nil { // a command without the user's -overlay would test our solution
+				replay = fmt.Sprintf("add -run %s -seed=%d to the same command.", t.Name(), r.Seed)
+			}
+			if single != 0 { // the user's command may have other flags that matter
 				replay = "run the same command again."
 			}
 			r.Advice = "\nTo replay it: " + replay

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/internal/toy"
+	"raftworkbook/common/check/rule"
 )
 
 func (v Violation) String() string { return string(v.Property) + ": " + v.Text }
@@ -256,6 +258,17 @@ func TestSoak_ReportsSeedOutsideUsualRange(t *testing.T) {
 
 	report := record(t, func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) })
 	require.Regexp(t, `To replay it: RAFT_SOAK=1 go test \S+ -run TestSoak_\w+ -seed=2000001\n`, report)
+}
+
+func TestRun_ReplayKeepsReadersOverlay(t *testing.T) {
+	usual := flag.CommandLine
+	defer func() { flag.CommandLine = usual }()
+	flag.CommandLine = flag.NewFlagSet("", flag.PanicOnError)
+	flag.Bool(rule.MineFlag, false, "")
+
+	report := record(t, func(t testing.TB) { Run(t, randomAlgorithm(), 3, 0) })
+
+	require.Contains(t, report, "To replay it: add -run "+t.Name()+" -seed=1 to the same command.\n")
 }
 
 func TestRun_ReportsSeeds(t *testing.T) {

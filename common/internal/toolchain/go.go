@@ -58,7 +58,7 @@ func (g Go) Run(ctx context.Context, stdout, stderr io.Writer, verb string, args
 	}
 
 	if len(g.Overlay) > 0 {
-		index, err := g.Overlay.Write(temp)
+		index, err := g.Overlay.Write(temp, ".")
 		if err != nil {
 			return err
 		}
@@ -89,15 +89,14 @@ var staleModule = regexp.MustCompile(`updates to go\.mod needed|missing go\.sum 
 // copiesDir is the subdirectory in which [Overlay.Write] puts the overlay's files.
 const copiesDir = "workbook-overlay"
 
-// OverlayIndex is the name of the file that [Overlay.Write] returns.
-const OverlayIndex = "overlay.json"
-
-// Write writes the overlay's files under dir and returns the path of the index file to pass to -overlay.
-func (o Overlay) Write(dir string) (index string, err error) {
+// Write writes the overlay's files under dir and returns the path of the index file to pass to -overlay. base is
+// the directory to which the overlay's paths are relative, spelled as the go command will spell it.
+func (o Overlay) Write(dir, base string) (index string, err error) {
 	copies := map[string]string{}
 	for path, content := range o {
+		replaced := filepath.Join(base, path)
 		if content == nil {
-			copies[path] = ""
+			copies[replaced] = ""
 			continue
 		}
 
@@ -106,8 +105,8 @@ func (o Overlay) Write(dir string) (index string, err error) {
 			return "", fmt.Errorf("the overlay path %s must be relative to the build directory", path)
 		}
 
-		copies[path] = filepath.Join(dir, copiesDir, name)
-		if err := stages.WriteFile(copies[path], content); err != nil {
+		copies[replaced] = filepath.Join(dir, copiesDir, name)
+		if err := stages.WriteFile(copies[replaced], content); err != nil {
 			return "", err
 		}
 	}
@@ -116,7 +115,7 @@ func (o Overlay) Write(dir string) (index string, err error) {
 	if err != nil {
 		return "", err
 	}
-	index = filepath.Join(dir, OverlayIndex)
+	index = filepath.Join(dir, "overlay.json")
 	return index, stages.WriteFile(index, text)
 }
 
