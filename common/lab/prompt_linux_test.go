@@ -62,6 +62,7 @@ type terminalSession struct {
 func startAtTerminal(t *testing.T, env ...string) *terminalSession {
 	person, program := openTerminal(t)
 	cmd := stageBinary(t, "2", "-nodes", "2")
+	cmd.Env = append(cmd.Env, "TERM=xterm")
 	cmd.Env = append(cmd.Env, env...)
 	cmd.Stdin = program
 	cmd.Stdout = program
@@ -204,6 +205,25 @@ func TestPrompt_CtrlCStopsCommandOrClearsLine(t *testing.T) {
 	s.types("half a line" + ctrlC + ctrlC)
 	s.sees("Type exit or press Ctrl-D to leave.\n> ")
 	s.types("quit\r")
+	s.ends(0)
+}
+
+func TestPrompt_ReadsPlainLinesAtDumbTerminal(t *testing.T) {
+	t.Parallel()
+	s := startAtTerminal(t, "TERM=dumb", "NO_COLOR=")
+	require.True(t, echoes(t, s.program), "the terminal is raw, so the lab shows the typed line itself")
+
+	s.types("put x 1\r")
+	require.Equal(t, "put x 1\n", s.sees("ok\n> "), "only the terminal may echo the line")
+	s.types("frob\r")
+	require.Equal(t, "frob\n", s.sees("unknown command"), "the error must have no color")
+	s.sees("\n> ")
+
+	s.types("half a line" + ctrlC)
+	s.sees("\nType exit or press Ctrl-D to leave.\n> ")
+	s.types("get x\r")
+	s.sees("\n1\n> ")
+	s.types(ctrlD)
 	s.ends(0)
 }
 

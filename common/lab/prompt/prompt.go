@@ -43,20 +43,27 @@ type Shell struct {
 
 // A Prompt owns the terminal. Other output should be written through it, so that it appears above the line being typed.
 //
-// The terminal is in raw mode only while a line is being read. At other times, Ctrl-C raises a signal.
+// The terminal is in raw mode only while a line is being edited. At other times, Ctrl-C raises a signal.
 type Prompt struct {
-	terminal *term.Terminal
-	in       int // file descriptor of standard input
+	terminal lineReader
+	editor   *term.Terminal // the same as terminal, or nil if the output isn't a screen
+	in       int            // file descriptor of standard input
 	normal   *term.State
 	style    Style
 
 	mu        sync.Mutex
 	ended     bool   // set by End to keep the terminal out of raw mode
-	interrupt func() // stops the running command; nil while a line is read
+	interrupt func() // handles Ctrl-C, usually by stopping the running command; nil while a line is edited
 }
 
-// New returns a prompt that shows text before each line. Standard input and output must be a terminal (see [IsScreen]).
-// The caller must call End.
+// A lineReader shows a prompt and reads a line. Its Write method may be called while ReadLine is waiting.
+type lineReader interface {
+	io.Writer
+	ReadLine() (string, error)
+}
+
+// New returns a prompt that shows text before each line. Standard input and output must be a terminal. History, line
+// editing and completion also need a screen (see [IsScreen]). The caller must call End.
 func New(text string) (*Prompt, error) {
 	in := int(os.Stdin.Fd())
 	normal, err := term.GetState(in)
@@ -64,12 +71,14 @@ func New(text string) (*Prompt, error) {
 		return nil, err
 	}
 
-	return &Prompt{
-		terminal: term.NewTerminal(screen{&keyboard{terminal: os.Stdin}, os.Stdout}, text),
-		in:       in,
-		normal:   normal,
-		style:    StyleOf(os.Stdout),
-	}, nil
+	p := &Prompt{in: in, normal: normal, style: StyleOf(os.Stdout)}
+	if IsScreen(os.Stdout) {
+		p.editor = term.NewTerminal(screen{&keyboard{terminal: os.Stdin}, os.Stdout}, text)
+		p.terminal = p.editor
+	} else {
+		p.terminal = newPlainTerminal(os.Stdin, os.Stdout, text)
+	}
+	return p, nil
 }
 
 // A screen is the line editor's input and output.
@@ -90,8 +99,10 @@ func (p *Prompt) print(text string) error {
 
 // Run reads and runs lines until the user exits or the terminal returns an error.
 func (p *Prompt) Run(ctx context.Context, shell Shell) error {
-	p.terminal.AutoCompleteCallback = func(typed string, pos int, key rune) (string, int, bool) {
-		return p.handleKey(shell, typed, pos, key)
+	if p.editor != nil {
+		p.editor.AutoCompleteCallback = func(typed string, pos int, key rune) (string, int, bool) {
+			return p.handleKey(shell, typed, pos, key)
+		}
 	}
 
 	err := p.print(shell.Banner)
@@ -104,6 +115,8 @@ func (p *Prompt) Run(ctx context.Context, shell Shell) error {
 	}
 	return err
 }
+
+const howToLeave = "Type exit or press Ctrl-D to leave."
 
 // insideQuotes matches a line that ends inside a quoted word.
 var insideQuotes = regexp.MustCompile(`^(?:(?:"(?:\\.|[^"\\])*"|[^"\s]\S*)?\s)*"(?:\\.|[^"\\])*$`)
@@ -123,7 +136,7 @@ func (p *Prompt) handleKey(shell Shell, typed string, pos int, key rune) (line s
 
 	case clearKey:
 		if typed == "" {
-			p.print("Type exit or press Ctrl-D to leave.")
+			p.print(howToLeave)
 		}
 		return "", 0, true
 	}
@@ -162,15 +175,29 @@ func (p *Prompt) runLine(ctx context.Context, shell Shell) error {
 
 // read lets the user type a line. From then until the next read, Ctrl-C calls interrupt.
 func (p *Prompt) read(interrupt func()) (string, error) {
+	if p.editor == nil {
+		// The terminal itself discards the line at Ctrl-C. Print in the background, because Interrupt must not block.
+		p.setInterrupt(func() { go p.print(howToLeave) })
+		defer p.setInterrupt(interrupt)
+		return p.terminal.ReadLine()
+	}
+
 	if err := p.beginEditing(); err != nil {
 		return "", err
 	}
 	defer p.endEditing(interrupt)
 
 	if width, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil && width > 0 {
-		p.terminal.SetSize(width, height)
+		p.editor.SetSize(width, height)
 	}
 	return p.terminal.ReadLine()
+}
+
+func (p *Prompt) setInterrupt(interrupt func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.interrupt = interrupt
 }
 
 func (p *Prompt) beginEditing() error {
@@ -202,7 +229,8 @@ func (p *Prompt) End() {
 	term.Restore(p.in, p.normal)
 }
 
-// Interrupt stops the running command. It returns false if there is none.
+// Interrupt handles the signal from Ctrl-C, which stops the running command. It returns false if the prompt has no use
+// for the signal.
 func (p *Prompt) Interrupt() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // A Style colors text for a terminal.
 type Style struct{ colours bool }
 
-// StyleOf returns the style to use for out. Colors are enabled if out is a terminal and NO_COLOR isn't set
+// StyleOf returns the style to use for out. Colors are enabled if out is a screen and NO_COLOR isn't set
 // (https://no-color.org).
 func StyleOf(out io.Writer) Style {
 	return Style{colours: IsScreen(out) && os.Getenv("NO_COLOR") == ""}
@@ -23,9 +23,9 @@ func IsTerminal(w io.Writer) bool {
 }
 
 // IsScreen reports whether w is a terminal that supports escape sequences, such as colors. On Windows, it also enables
-// them.
+// them. An editor's shell window usually doesn't support them, and says so by setting TERM to dumb.
 func IsScreen(w io.Writer) bool {
-	return IsTerminal(w) && enableEscapes(w.(*os.File))
+	return IsTerminal(w) && os.Getenv("TERM") != "dumb" && enableEscapes(w.(*os.File))
 }
 
 // Good colors text green.
