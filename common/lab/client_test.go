@@ -284,12 +284,39 @@ func TestRead_KeepsStalenessBound(t *testing.T) {
 		l := startLab(t, Options{Stage: 4, Nodes: 2})
 		run(t, l, "put x 1", "wait get x @n2 => 1", "get x within 1h @n2 => 1",
 			"wait get x within 10ms @n2 => error stale", "get x within 10ms => 1")
-		for _, line := range []string{"get x within", "get x within soon", "get x 1s @n1", "get x since 1s"} {
+		for _, line := range []string{"get x within", "get x 1s @n1", "get x since 1s"} {
 			requireErrors(t, l, []wrongLine{{line, "example: get x within 1s"}})
+		}
+		for bound, want := range map[string]string{
+			"soon": "soon is not a valid duration; try 200ms or 1.5s",
+			"0s":   "0s is out of range; use 1ms to 1h",
+		} {
+			_, err := l.Run(t.Context(), "get x within "+bound)
+			require.EqualError(t, err, want)
 		}
 		requireErrors(t, startLab(t, Options{Stage: 2}),
 			[]wrongLine{{"get x within 1s", "within needs stage 4 or later; this is stage 2"}})
 	})
+}
+
+func TestRead_BlamesMajorityOnlyIfHeartbeatsGoUnanswered(t *testing.T) {
+	for _, c := range []struct {
+		leadersStaleness string
+		flags            []string
+		want             string
+	}{
+		{"40", nil, "; even the leader n1 is only confirmed once per heartbeat (50 ms), so allow more staleness"},
+		{"400", nil, "; no majority has confirmed the leader n1 in the last 10 ms"},
+		{"400", []string{"-heartbeat", "500ms"}, "only confirmed once per heartbeat (500 ms)"},
+	} {
+		t.Setenv("FAKE_STALE", c.leadersStaleness)
+		synctest.Test(t, func(t *testing.T) {
+			l := startLab(t, Options{Stage: 4, Nodes: 2, Flags: c.flags})
+			run(t, l, "put x 1", "wait get x @n2 => 1", "sleep 20ms")
+
+			require.Contains(t, answer(t, l, "get x within 10ms @n2"), c.want)
+		})
+	}
 }
 
 func TestSend_PassesLinesAsTheyAre(t *testing.T) {
@@ -298,8 +325,9 @@ func TestSend_PassesLinesAsTheyAre(t *testing.T) {
 		run(t, l, `send {"id":7,"op":"put","key":"x","value":"1"} {"id":8,"op":"get","key":"x"} => `+
 			`{"id":7,"index":1,"ok":true} {"found":true,"id":8,"index":1,"ok":true,"value":"1"}`,
 			"timeout 300ms", "pause n2", `send {"id":1,"op":"get","key":"x"} @n2 => error timeout`,
-			"kill n2", "send x @n2 => error unavailable",
-			"send nonsense => error timeout: outcome unknown: connection lost")
+			"kill n2", "send x @n2 => error unavailable: not sent to n2: connection refused",
+			"send nonsense => error timeout: outcome unknown: connection lost",
+			"restart n2", "kill n1", "send x => error unavailable: not sent to n1: connection refused")
 	})
 }
 

@@ -27,6 +27,7 @@ import (
 
 	"raftworkbook/common/lab/machine"
 	"raftworkbook/common/lab/wire"
+	"raftworkbook/common/lab/wording"
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/host"
 	"raftworkbook/common/node/proxy"
@@ -68,6 +69,7 @@ func fakeProgram(h *host.Host, args []string) int {
 //	FAKE_ELECTED  the leader, for stage 5 and later; otherwise a node with a data directory waits for "lead"
 //	FAKE_EARLY    a file; the node that manages to delete it starts as if it had already timed out twice
 //	FAKE_KEYS     a string to report in the status instead of the number of keys
+//	FAKE_STALE    a staleness in milliseconds to report in the status
 //	FAKE_LACKS    an operation to reject as unknown
 //	FAKE_GARBLES  an operation, a space, and the bytes to send instead of its response
 //	FAKE_CHANGE   how membership changes fail: slow (the first times out), late (additions time out), never (refused)
@@ -122,6 +124,7 @@ func fakeNode(h *host.Host, args []string) int {
 	peer := flags.String("peer", "", "")
 	cluster := flags.String("cluster", "", "")
 	dir := flags.String("data", "", "")
+	flags.Duration("heartbeat", 0, "")
 	for _, ignored := range []string{"trace", "json", "exit-on-stdin-close"} {
 		flags.Bool(ignored, false, "")
 	}
@@ -566,6 +569,9 @@ func (f *fake) status() map[string]any {
 	}
 	if keys := os.Getenv("FAKE_KEYS"); keys != "" {
 		status["keys"] = keys
+	}
+	if ms := os.Getenv("FAKE_STALE"); ms != "" {
+		status["staleness_ms"] = wording.Number(ms)
 	}
 	if f.snapshot > 0 {
 		status["snapshot_index"] = f.snapshot

@@ -28,7 +28,8 @@ func (l *Lab) runSend(ctx context.Context, call grammar.Call) (string, error) {
 	}
 	conn, err := l.connectForSend(ctx, n)
 	if err != nil {
-		return l.errorAnswer(fmt.Errorf("%w: %w", wire.ErrNotSent, err)), nil
+		why := l.cause(fmt.Errorf("%w: %w", wire.ErrNotSent, err))
+		return l.errorAnswer(unavailable("not sent to %s: %s", n.ID, why)), nil
 	}
 
 	lines := exchangeLines(ctx, conn, call.Texts)

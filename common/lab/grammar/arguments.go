@@ -104,11 +104,7 @@ func (r *reader) readWithin() {
 		r.fail(errWithin)
 	}
 
-	staleness, err := parseTime(r.take())
-	if err != nil {
-		r.fail(fmt.Errorf("%w; %w", errWithin, err))
-	}
-	r.call.Time = staleness
+	r.call.Time = r.time(r.take())
 }
 
 const quoteAt = "a key or value that starts with @ must be quoted"

@@ -32,6 +32,7 @@ func TestRead_FillsInCall(t *testing.T) {
 		`put x "@n1"`:          {Name: "put", Key: "x", Value: "@n1"},
 		`put x {"a": 1} @n1`:   {Name: "put", Key: "x", Value: `{"a": 1}`, Node: "n1"},
 		"put {user:1 {":        {Name: "put", Key: "{user:1", Value: "{"},
+		"cas send {a b":        {Name: "cas", Key: "send", Expect: new("{a"), Value: "b"},
 		"get {a within 1s":     {Name: "get", Key: "{a", Time: time.Second},
 		"put {user}:1 {a}":     {Name: "put", Key: "{user}:1", Value: "{a}"},
 		"get x within 1s @n3":  {Name: "get", Key: "x", Time: time.Second, Node: "n3"},
@@ -83,6 +84,8 @@ func TestRead_KeepsJSONInOnePiece(t *testing.T) {
 		{`{"id": 1, "op": "get"`},
 		{`{"id": 1, "op": "get",}`, `{"id": 2}`},
 		{`{id: 1, op: "get"}`},
+		{`{id:1, op:"get", key:"g"}`, `{id=2, op="get"}`},
+		{`{id:1,op:"put",value:"dark red"`},
 		{`{'id': 1, 'op': 'get'}`},
 		{`{"id": 1}{"id": 2}`},
 	} {
@@ -93,6 +96,15 @@ func TestRead_KeepsJSONInOnePiece(t *testing.T) {
 			require.Equal(t, requests, got.Texts, text)
 			require.Equal(t, node, got.Node, text)
 		}
+	}
+}
+
+func TestRead_KeepsMistypedRequestInOnePieceAfterPrefixes(t *testing.T) {
+	const request = `{id:1, op:"get"}`
+	for _, prefix := range []string{"wait", "after 1s", "after 1s wait"} {
+		got, err := read(prefix+" send "+request+" => ok", threeNodes(2))
+		require.NoError(t, err, prefix)
+		require.Equal(t, []string{request}, got.Texts, prefix)
 	}
 }
 
@@ -107,7 +119,10 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"get x @n9", `there is no node "n9"; the nodes are n1, n2, n3`},
 		{"kill", "kill: missing node name; usage: kill NODE...; example: kill leader"},
 		{"isolate n1 among n2", "isolate: unexpected argument among n2; usage: isolate NODE..."},
-		{"timeout soon", "soon is not a valid duration; try 200ms or 1.5s, up to 1h"},
+		{"timeout soon", "soon is not a valid duration; try 200ms or 1.5s"},
+		{"timeout 0s", "0s is out of range; use 1ms to 1h"},
+		{"timeout 61m", "61m is out of range; use 1ms to 1h"},
+		{"timeout 1.5ms", "1.5ms is too precise; write it in whole milliseconds"},
 		{"wait get x", "wait: can't be used here; usage: wait COMMAND => OUTCOME; example: wait get x => 1"},
 		{"after 1s", "after: can't be used here; usage: after TIME COMMAND"},
 		{"add n6", "add needs stage 7 or later; this is stage 2"},
@@ -118,7 +133,7 @@ func TestRead_ExplainsMistakes(t *testing.T) {
 		{"heal all", `type "heal" by itself`},
 		{"cut n1 n4", `there is no node "n4"; the nodes are n1, n2, n3; you can also use "client"`},
 		{"slow n1 n2", "n2 is not a valid duration"},
-		{"slow n1 n2 -1s", "-1s is not a valid duration; try 200ms or 1.5s, up to 1h"},
+		{"slow n1 n2 -1s", "-1s is out of range; use 1ms to 1h"},
 		{"partition all", "a partition needs two groups; example: partition n1,n2 n3,n4,n5"},
 		{"reset please", "please is not a valid node count"},
 		{"reset -election 1h 3", "unexpected argument 3; usage: reset [COUNT] [FLAG...]; example: reset 3 -election 1h"},

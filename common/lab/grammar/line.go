@@ -128,10 +128,13 @@ func parseOutcomes(text string) (usual string, others []alternative, err error) 
 
 func parseTime(w Word) (time.Duration, error) {
 	d, err := time.ParseDuration(w.Text)
-	inRange := 0 < d && d <= time.Hour && d%time.Millisecond == 0
-	if err != nil || !inRange {
-		return 0, fmt.Errorf("%s is not a valid duration; try 200ms or 1.5s, up to 1h, in whole milliseconds",
-			Shorten(w.Text))
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("%s is not a valid duration; try 200ms or 1.5s", Shorten(w.Text))
+	case d <= 0 || d > time.Hour:
+		return 0, fmt.Errorf("%s is out of range; use 1ms to 1h", Shorten(w.Text))
+	case d%time.Millisecond != 0:
+		return 0, fmt.Errorf("%s is too precise; write it in whole milliseconds", Shorten(w.Text))
 	}
 	return d, nil
 }

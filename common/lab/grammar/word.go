@@ -37,7 +37,7 @@ func Split(text string) ([]Word, error) {
 	var words []Word
 	text = strings.TrimSpace(text)
 	for text != "" {
-		w, rest, err := cutWord(text)
+		w, rest, err := cutWord(text, isSend(words))
 		if err != nil {
 			return nil, err
 		}
@@ -47,15 +47,26 @@ func Split(text string) ([]Word, error) {
 	return words, nil
 }
 
-// cutWord splits off the first word of text.
-func cutWord(text string) (w Word, rest string, err error) {
+// isSend reports whether words begin a "send" command, which may follow the prefixes that [Parse] removes.
+func isSend(words []Word) bool {
+	if len(words) > 2 && words[0].Is("after") {
+		words = words[2:]
+	}
+	if len(words) > 1 && words[0].Is("wait") {
+		words = words[1:]
+	}
+	return len(words) > 0 && words[0].Is("send")
+}
+
+// cutWord splits off the first word of text. isRequest is true if that word is an argument of "send".
+func cutWord(text string, isRequest bool) (w Word, rest string, err error) {
 	if strings.HasPrefix(text, "'") {
 		return Word{}, "", fmt.Errorf(`%s starts with a single quote; `+
 			`use double quotes instead, as in "a b" (or "'a'" to keep the single quotes)`,
 			Shorten(text))
 	}
 	if !strings.HasPrefix(text, `"`) {
-		word := unquotedPrefix(text)
+		word := unquotedPrefix(text, isRequest)
 		return Word{Text: word}, text[len(word):], nil
 	}
 
@@ -78,7 +89,7 @@ func cutWord(text string) (w Word, rest string, err error) {
 var objectStart = regexp.MustCompile(`^\{\s*(["'“]|\w+:\s)`)
 
 // unquotedPrefix returns the first word of text, which doesn't start with a quote.
-func unquotedPrefix(text string) string {
+func unquotedPrefix(text string, isRequest bool) string {
 	if value, ok := jsonPrefix(text); ok {
 		return value
 	}
@@ -87,7 +98,10 @@ func unquotedPrefix(text string) string {
 	if space := strings.IndexFunc(text, unicode.IsSpace); space >= 0 {
 		word = text[:space]
 	}
-	if objectStart.MatchString(text) && leavesBracketOpen(word) {
+
+	// A request can't be a key or a value, so its opening brace always begins an object, whatever follows.
+	isObject := objectStart.MatchString(text) || isRequest && strings.HasPrefix(text, "{")
+	if isObject && leavesBracketOpen(word) {
 		return malformedObjectPrefix(text)
 	}
 	return word
