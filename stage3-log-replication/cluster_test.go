@@ -114,8 +114,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "if a majority is running without a leader, the error points to the checklist for failover, and "+
-		"following it loses no acknowledged write")
+	rule.Is(t, "if a majority is running, the lab's error about a missing leader points to the checklist for "+
+		"failover, and following it loses no acknowledged write")
 
 	synctest.Test(t, func(t *testing.T) {
 		l := startFive(t)
@@ -133,8 +133,8 @@ func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
 }
 
 func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
-	rule.Is(t, "if a wrongly chosen leader stalls because followers refuse it, the error names a committed entry that "+
-		"it lacks, and gives no advice")
+	rule.Is(t, "if a write fails because nodes refuse to follow a wrongly chosen leader, the error names a committed "+
+		"entry that the leader lacks, but doesn't suggest a fix")
 
 	for name, lines := range map[string]string{
 		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",

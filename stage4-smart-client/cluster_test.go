@@ -159,8 +159,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t,
-		"during faults, acknowledged appends are applied once, and those with a definite error not at all (D§6.3)")
+	rule.Is(t, "if leaders are chosen safely, acknowledged appends are applied once during faults, and those with a "+
+		"definite error not at all (D§6.3)")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -170,8 +170,8 @@ func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
 }
 
 func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
-	rule.Is(t, "if a majority is running without a leader, the error points to the checklist for failover, and "+
-		"following it loses no acknowledged write")
+	rule.Is(t, "if a majority is running, the lab's error about a missing leader points to the checklist for "+
+		"failover, and following it loses no acknowledged write")
 
 	synctest.Test(t, func(t *testing.T) {
 		l := startFive(t)
@@ -189,8 +189,8 @@ func TestFailover_ChecklistKeepsAllWrites(t *testing.T) {
 }
 
 func TestFailover_WrongLeaderGetsNoAdvice(t *testing.T) {
-	rule.Is(t, "if a wrongly chosen leader stalls because followers refuse it, the error names a committed entry that "+
-		"it lacks, and gives no advice")
+	rule.Is(t, "if a write fails because nodes refuse to follow a wrongly chosen leader, the error names a committed "+
+		"entry that the leader lacks, but doesn't suggest a fix")
 
 	for name, lines := range map[string]string{
 		"minority is running": "kill n5; put x 1; put y 2; kill n1 n3 n4; restart n5",
@@ -267,6 +267,13 @@ func TestFailover_RefusedReadIsExplained(t *testing.T) {
 			require.NotContains(t, answer, "ask another node")
 		})
 	}
+
+	synctest.Test(t, func(t *testing.T) {
+		l := startFive(t)
+		do(t, l, "kill n1 n2 n5", "restart n3", "lead n3", "sleep 2s") // the client hasn't seen any index yet
+
+		require.Contains(t, do(t, l, "get x within 1s @n4 => error stale"), "not even the leader n3 knows how stale")
+	})
 }
 
 // Errors and timeouts at the lab's prompt.

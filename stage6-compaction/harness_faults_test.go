@@ -176,7 +176,7 @@ func requireExactlyOnce(t *testing.T, seed uint64, faults ...fault) {
 		case !failed:
 			require.Equal(t, 1, count, "%s was acknowledged, so it must be applied once", call.marker)
 		case e.Definite():
-			require.Zero(t, count, "%s was rejected, so it must not be applied: %v", call.marker, e)
+			require.Zero(t, count, "%s got a definite error, so it must not be applied: %v", call.marker, e)
 		default:
 			require.LessOrEqual(t, count, 1, "%s has an unknown outcome, but must not be applied twice", call.marker)
 			require.ErrorIs(t, e, context.DeadlineExceeded, "%s was abandoned before its deadline", call.marker)

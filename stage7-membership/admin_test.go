@@ -67,8 +67,8 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 }
 
 func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
-	rule.Is(t,
-		"while there is a leader, status names the members that it didn't ask, even if the leader is one of them")
+	rule.Is(t, "if the status command can reach the leader, its table names the members that weren't asked, even if "+
+		"the leader is one of them")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -473,8 +473,7 @@ func TestLab_NamesTermOfLostElection(t *testing.T) {
 }
 
 func TestLab_DoesNotBelieveDeposedLeader(t *testing.T) {
-	rule.Is(t,
-		"the lab doesn't announce a deposed leader as the new one, or take its list of members for the current one")
+	rule.Is(t, "the lab doesn't announce a deposed leader as the new leader or trust its outdated member list")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -515,8 +514,8 @@ func TestLab_KeepsMembersBesideRecoveredNode(t *testing.T) {
 }
 
 func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
-	rule.Is(t, "the lab doesn't count a node that has lost its disk towards a quorum, and doesn't count members that "+
-		"no running node knows of")
+	rule.Is(t, "when the lab checks whether a majority is running, it leaves out wiped nodes and counts a member "+
+		"only if a running node knows about it")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -543,7 +542,7 @@ func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
 
 func TestLab_DoesNotBelieveOutdatedConfiguration(t *testing.T) {
 	rule.Is(t,
-		`the lab doesn't explain a failure by a configuration that an interrupted "add" or "remove" may have replaced`)
+		`after an interrupted "add" or "remove", the lab's errors don't rely on a member list that may be outdated`)
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")

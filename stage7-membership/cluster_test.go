@@ -175,8 +175,8 @@ func TestCluster_WritesResumeAfterLeaderCrash(t *testing.T) {
 }
 
 func TestCluster_ReplacesEveryNode(t *testing.T) {
-	rule.Is(t,
-		"active clients that start with only the original members see no errors while all of them are replaced (§6)")
+	rule.Is(t, "busy clients see no errors while every node is replaced, even though they were given only the "+
+		"original nodes' addresses (§6)")
 
 	synctest.Test(t, func(t *testing.T) {
 		// The leader, n1, goes last, so that no redirect reveals a new node before then.

@@ -123,7 +123,7 @@ func TestApply_AnswersOnlyItsOwnClient(t *testing.T) {
 
 func TestApply_NeedsNoWaitingClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node applies a write even if no client is waiting for it on that node (§2)").
+		must := rule.New(t, "a node applies a committed entry even if no client is waiting for it on that node (§2)").
 			Given("waiting", "no client, as on a follower").
 			Given("committed", "entry 1: append log x")
 		n := newLoneLeader(t).node("n1")

@@ -147,7 +147,8 @@ func TestCluster_SurvivesRestartOfAllNodes(t *testing.T) {
 // Our design: what one Ready holds.
 
 func TestReady_LeaderSavesEntriesBeforeSending(t *testing.T) {
-	must := rule.New(t, "a leader saves a new entry before sending it, even if one Ready asks it to do both")
+	must := rule.New(t, "if a follower has caught up, a leader's new entry is in the same Ready as the message that "+
+		"carries it, so it's saved before it's sent")
 	_, n := newClusterWithLeader(t, 2)
 
 	n.propose("a")

@@ -86,7 +86,7 @@ func TestOpen_ToleratesTornRecord(t *testing.T) {
 }
 
 func TestOpen_TornFirstLineExcusesOnlyDamageAtEnd(t *testing.T) {
-	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record, but fails if an intact record "+
+	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record, but fails if an intact line "+
 		"follows the damage")
 
 	text, ends, want := threeRecords(t)
@@ -201,8 +201,8 @@ func TestDamage_SeveralLastRecords(t *testing.T) {
 }
 
 func TestDamage_EachByteFlipped(t *testing.T) {
-	rule.Is(t, "if any one byte of the log is corrupted, the node either recovers everything or refuses to start, "+
-		"unless the power failed too")
+	rule.Is(t, "if one byte of the log is corrupted after a clean shutdown, the node either recovers everything or "+
+		"refuses to start")
 
 	for name, steps := range histories {
 		text, all := smallLog(t, steps...)

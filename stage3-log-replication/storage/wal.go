@@ -14,7 +14,7 @@
 // checksum within it is disk damage and makes Open fail.
 //
 // The first line doesn't need its own fsync, because an older length is still a valid lower bound. If a crash tears
-// that line, Open accepts a bad record only if no intact record follows it.
+// that line, Open accepts a bad record only if no intact line follows it.
 //
 // # Losses that go unnoticed
 //

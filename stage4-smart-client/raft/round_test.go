@@ -261,7 +261,8 @@ func TestAckedRound_CountsCurrentRound(t *testing.T) {
 }
 
 func TestAckedRound_IgnoresInvalidReplies(t *testing.T) {
-	must := rule.New(t, "a reply acknowledges no round if its term is old or it names a nonexistent round or entry")
+	must := rule.New(t, "a reply doesn't count towards AckedRound if it's from an older term, or if it names a round "+
+		"or entry that doesn't exist")
 	n := newInRole(t, raft.Leader, "")
 	beyondLog := sentBy("n2", "t4 acknowledges round 1")
 	beyondLog.AppendEntriesReply.Index = 9

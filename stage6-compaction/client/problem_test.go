@@ -63,7 +63,7 @@ func TestProblems_EachReasonAppearsOnce(t *testing.T) {
 }
 
 func TestProblems_AreListedInOrder(t *testing.T) {
-	rule.Is(t, "a failed call's error always lists the same problems in the same order")
+	rule.Is(t, "the order of the problems in a failed call's error doesn't vary from run to run")
 
 	var p problems
 	p.note(t.Context(), "n2", api.Errorf(api.Unavailable, "too busy"))

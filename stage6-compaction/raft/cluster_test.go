@@ -227,8 +227,8 @@ func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
 // Our design: how fast a follower catches up.
 
 func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
-	must := rule.New(t, "when a batch is rejected, the leader backs up to its last entry whose index and term are "+
-		"no higher than the hint's (§5.3)")
+	must := rule.New(t, "when a batch is rejected, the leader backs up to the last entry in its log whose index and "+
+		"term are no higher than the hint's (§5.3)")
 
 	for _, tt := range []struct {
 		log       string // the leader's log, without its no-op

@@ -447,8 +447,8 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 		foreign   = "the leader ignores a reply to a message that it can't have sent in its current term (§5.1)"
 		rejection = "after a rejection, the leader uses the follower's hint to decide where to resume, and no " +
 			"longer considers any entries in flight (§5.3)"
-		forward = "a rejection advances nextIndex if its hint shows that the follower already has the entry at " +
-			"nextIndex"
+		forward = "a rejection that isn't outdated advances nextIndex if its hint shows that the follower already " +
+			"has the entry at nextIndex"
 		lost = "a rejection that isn't outdated lowers matchIndex if its hint is below matchIndex, " +
 			"because the follower's disk may have lost entries"
 		found = "a successful reply advances matchIndex even if an earlier rejection made the leader treat the " +

@@ -319,8 +319,8 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 // Our design: chunks that a follower discards.
 
 func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
-	must := rule.New(t,
-		"a follower that is receiving a snapshot doesn't reply to an older one whose last entry it lacks").
+	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a chunk of an older snapshot "+
+		"that ends beyond its log").
 		Given("n1", "has 4 bytes of the snapshot 9@2")
 	n := newFollowerWithCommit(t, "1 1 1", 1)
 	n.step(sentBy("n2", "t4 snapshot 9@2, 4 bytes from 0"))

@@ -209,9 +209,8 @@ func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
 
 // Unlike a power failure, an I/O error keeps earlier unsynced writes and leaves the node running.
 func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
-	must := rule.New(t,
-		"if a node's own snapshot fails before the rename, the log stays usable; after the rename, the error "+
-			"is permanent")
+	must := rule.New(t, "if saving a node's own snapshot fails before the rename, the log stays usable, but a "+
+		"failure after the rename leaves it unusable until the node restarts")
 
 	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
 	failed := true

@@ -148,8 +148,8 @@ func TestChange_RefusesNodeOfOtherCluster(t *testing.T) {
 }
 
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	rule.Is(t, "when a read gives up, it prefers the last error from the client's own cluster, other than a redirect, "+
-		"to a later error from outside that cluster")
+	rule.Is(t, "if a member reports a problem, and a node outside the cluster reports another one later, a read that "+
+		"gives up returns the member's error code")
 
 	handlers := []handler{
 		inCluster("ours", failWith(api.Unavailable)),

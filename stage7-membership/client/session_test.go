@@ -511,8 +511,8 @@ func TestSession_ConcurrentWritesReportWhatHappened(t *testing.T) {
 
 // The model is a second store that executes each request exactly once, and so provides the correct results.
 func TestSession_OverlappingCallsAreIndependent(t *testing.T) {
-	must := rule.New(t, "two identical calls that overlap each take effect at most once and never get each other's "+
-		"result, even if another client writes between them, one of them gives up, or their session is replaced (§8)")
+	must := rule.New(t, "if a client makes two identical calls concurrently, each takes effect at most once, and "+
+		"neither gets the other's result (§8)")
 	write, remove := api.Request{Op: api.Append, Key: "k", Value: new("a")}, api.Request{Op: api.Delete, Key: "k"}
 
 	for _, r := range []api.Request{write, remove, {Op: api.Put, Key: "k", Value: new("b")}, {Op: api.List},
@@ -733,8 +733,8 @@ func TestSession_UnansweredRegisterIsReplaced(t *testing.T) {
 }
 
 func TestSession_RefusalFailsEveryWaitingWrite(t *testing.T) {
-	rule.Is(t, "if the request for a session gets a final error, all waiting writes fail, and each gets its own error "+
-		"value")
+	rule.Is(t, "if opening a session fails with an error that isn't worth a retry, each waiting write fails with its "+
+		"own copy of the error")
 
 	refuses := delayed(time.Second/2, failWith(api.UnknownOp))
 	withCluster(t, []handler{refuses, nil}, func(t *testing.T, c *fakeCluster) {

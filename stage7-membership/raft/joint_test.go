@@ -126,9 +126,8 @@ func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
 }
 
 func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
-	must := rule.New(t,
-		"if a change only removes nodes, joint consensus begins once its first entry is committed and a majority of "+
-			"the new voters has that entry and is still replying")
+	must := rule.New(t, "if a change only removes nodes and its first entry is committed, joint consensus begins "+
+		"once a majority of the new voters has that entry and is still replying")
 	const now, next = "n1 n2 n3 n4 n5", "n1 n4 n5"
 
 	for _, tt := range []struct {

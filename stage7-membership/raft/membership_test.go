@@ -273,8 +273,8 @@ func TestChange_AddressesInOneStep(t *testing.T) {
 }
 
 func TestChange_CancelledWhileLearning(t *testing.T) {
-	must := rule.New(t, "once a change's first entry is committed, and until joint consensus begins, a request to "+
-		"go back to the current voters cancels the change in one step")
+	must := rule.New(t, "if a change has committed its first entry but hasn't reached joint consensus, a request to "+
+		"keep the old voters cancels it in one step")
 	n := newLeaderInState(t, learners("n1 n2 n3", "n1 n2 n4"), allCommitted)
 
 	requireChange(must, n, group("n1 n2 n3"), nil, voters("n1 n2 n3"))
@@ -300,8 +300,8 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 }
 
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
-	must := rule.New(t, "until a change's last step is committed, a leader accepts only a repeat of that change or a "+
-		"timely cancellation; afterwards it accepts other changes, once it has committed an entry of its term (D§4.1)")
+	must := rule.New(t, "until a change is finished, a leader accepts only a repeat of it or an early cancellation; "+
+		"after that, a leader that has committed an entry of its term accepts other changes (D§4.1)")
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 
@@ -346,7 +346,8 @@ var changeSteps = []struct {
 		joint("n1 n2 n3", "n1 n2"), []raft.Configuration{voters("n1 n2")},
 	},
 	{
-		"a change that only removes nodes enters joint consensus immediately if all voters are keeping up (§6)",
+		"if all voters are keeping up, a change that only removes nodes enters joint consensus as soon as its first " +
+			"entry is committed (§6)",
 		learners("n1 n2 n3", "n1 n2"), []raft.Configuration{joint("n1 n2 n3", "n1 n2")},
 	},
 	{

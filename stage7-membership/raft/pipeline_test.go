@@ -151,8 +151,7 @@ func TestPipeline_RejectionAfterSuccessStartsRetry(t *testing.T) {
 
 func TestProbe_LateRejectionGoesFurtherBack(t *testing.T) {
 	must := rule.New(t,
-		"as long as a follower has acknowledged no entries, the leader acts even on a late rejection if it moves "+
-			"nextIndex further back").
+		"if a follower hasn't acknowledged any entries yet, even a late rejection can move its nextIndex further back").
 		Given("leader", "1 2 2 2 9").
 		Given("n2", "rejects a batch with the hint 1@1, and a heartbeat with the hint 5@3, which arrives first")
 	n := newLeader(t, 3, "1 2 2 2")

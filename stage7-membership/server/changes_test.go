@@ -76,8 +76,8 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 }
 
 func TestChange_CanBeWithdrawn(t *testing.T) {
-	rule.Is(t, "removing a new node that is still catching up cancels the whole change, as the error for an "+
-		"unrelated change suggests")
+	rule.Is(t, "if a node with a new name is still catching up, removing it cancels the whole change, and the error "+
+		"for an unrelated change says so")
 
 	for _, words := range []string{"+n8", "+n8 +n9", "-n3 +n8"} { // n8 and n9 aren't running
 		synctest.Test(t, func(t *testing.T) {
@@ -95,8 +95,8 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 }
 
 func TestChange_TimeoutSaysHowToWithdraw(t *testing.T) {
-	rule.Is(t, "if the leader starts adding a node with a new name, and the request times out while that node is "+
-		"catching up, the error says how to cancel the change")
+	rule.Is(t, "if the request that starts adding a node with a new name times out while the node is catching up, "+
+		"the error says how to cancel the change")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -211,8 +211,8 @@ func TestChange_SlowLearnerJoinsDuringWrites(t *testing.T) {
 
 // The new voters would be n1 and the lost n3, so the cluster could never leave joint consensus.
 func TestChange_AbandonedWithoutMajorityOfNewVoters(t *testing.T) {
-	rule.Is(t, "if no majority of the new voters responds, the leader abandons a change instead of starting joint "+
-		"consensus, so the cluster stays repairable")
+	rule.Is(t, "if the leader can't reach a majority of the new voters, it abandons a change instead of starting "+
+		"joint consensus, so the cluster stays repairable")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -307,8 +307,8 @@ func TestChange_AllowsLargestCluster(t *testing.T) {
 // Retried and interrupted membership changes.
 
 func TestChange_CanBeRepeated(t *testing.T) {
-	rule.Is(t, "a membership change can be retried at every step, while unrelated changes are rejected and init has "+
-		"no effect; a retry right after the change has finished appends no entry")
+	rule.Is(t, "a membership change can be retried at every step, but unrelated changes are rejected and init has no "+
+		"effect; a retry right after the change has finished appends no entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)

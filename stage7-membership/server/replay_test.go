@@ -114,8 +114,8 @@ func TestReplay_WriteTimesOutWithTrueReason(t *testing.T) {
 
 func TestReplay_LeaderClaimsNoFreshness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a new leader gets no staleness bound from its own heartbeats while it applies the "+
-			"entries of earlier terms")
+		must := rule.New(t, "while a new leader is still applying entries from earlier terms, it doesn't treat "+
+			"replies to its heartbeats as proof that its store is fresh")
 		c := newReplay(t)
 
 		time.Sleep(replayTime / 2)

@@ -346,8 +346,8 @@ func TestStaleness_EchoesEveryStamp(t *testing.T) {
 }
 
 func TestStaleness_FollowerCountsFromItsLastMessage(t *testing.T) {
-	must := rule.New(t, "once a follower has applied the entries up to LeaderCommit, its staleness is the time since "+
-		"it sent the timestamp that the leader echoed, plus the leader's own staleness").
+	must := rule.New(t, "when the leader echoes a follower's timestamp and the follower has applied the entries up "+
+		"to LeaderCommit, its staleness is that timestamp's age plus the staleness that the leader reported").
 		Given("at 1s", "the follower sends its Stamp").
 		Given("at 2s", "the leader echoes it, with LeaderCommit 9 and an Age of 300ms, in microseconds").
 		Given("at 5s", "that arrives")

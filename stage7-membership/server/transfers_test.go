@@ -17,8 +17,8 @@ import (
 // Leadership transfer on request (D§3.10).
 
 func TestTransfer_CompletesWhenOtherLeads(t *testing.T) {
-	rule.Is(t, "a leadership transfer to a healthy voter succeeds within an election timeout, even if that voter is "+
-		"already the leader (D§3.10)")
+	rule.Is(t, "a leadership transfer to a healthy voter that has caught up succeeds within an election timeout, "+
+		"even if that voter is already the leader (D§3.10)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -78,8 +78,8 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 }
 
 func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "if the target of a transfer isn't connected, the leader rejects the request without blocking writes, "+
-		"and a follower just redirects the client to the leader")
+	rule.Is(t, "the leader rejects a transfer to a disconnected node without blocking writes, and a follower that "+
+		"gets such a request just redirects the client")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)

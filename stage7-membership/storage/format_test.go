@@ -13,8 +13,8 @@ import (
 // What a node saves on disk (Figure 2, persistent state).
 
 func TestSave_KeepsBytesOfCommands(t *testing.T) {
-	rule.Is(t, "a command that is a one-line JSON value comes back from the disk byte for byte, even if a library "+
-		"would rewrite it")
+	rule.Is(t, "a one-line JSON command is read back from the disk byte for byte, even if a JSON encoder would "+
+		"format it differently")
 
 	disk := memdisk.New(1)
 	runSteps(t, disk, save(&raft.HardState{Term: 1}, oddEntries()...))
