@@ -302,16 +302,18 @@ func TestRead_KeepsStalenessBound(t *testing.T) {
 func TestRead_BlamesMajorityOnlyIfHeartbeatsGoUnanswered(t *testing.T) {
 	for _, c := range []struct {
 		leadersStaleness string
+		pace             int
 		flags            []string
 		want             string
 	}{
-		{"40", nil, "; even the leader n1 is only confirmed once per heartbeat (50 ms), so allow more staleness"},
-		{"400", nil, "; no majority has confirmed the leader n1 in the last 10 ms"},
-		{"400", []string{"-heartbeat", "500ms"}, "only confirmed once per heartbeat (500 ms)"},
+		{"40", 1, nil, "; even the leader n1 is only confirmed once per heartbeat (50 ms), so allow more staleness"},
+		{"400", 1, nil, "; no majority has confirmed the leader n1 in the last 10 ms"},
+		{"400", 1, []string{"-heartbeat", "500ms"}, "only confirmed once per heartbeat (500 ms)"},
+		{"140", 5, nil, "so allow more staleness"}, // at this pace, a round trip takes 100 ms
 	} {
 		t.Setenv("FAKE_STALE", c.leadersStaleness)
 		synctest.Test(t, func(t *testing.T) {
-			l := startLab(t, Options{Stage: 4, Nodes: 2, Flags: c.flags})
+			l := startLab(t, Options{Stage: 4, Nodes: 2, Pace: c.pace, Flags: c.flags})
 			run(t, l, "put x 1", "wait get x @n2 => 1", "sleep 20ms")
 
 			require.Contains(t, answer(t, l, "get x within 10ms @n2"), c.want)
