@@ -159,8 +159,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t, "if leaders are chosen safely, acknowledged appends are applied once during faults, and those with a "+
-		"definite error not at all (D§6.3)")
+	rule.Is(t, "if leaders are chosen safely, then despite faults, an acknowledged append is applied exactly once, "+
+		"and an append that fails with a definite error is never applied (D§6.3)")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {

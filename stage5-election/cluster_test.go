@@ -144,8 +144,8 @@ func TestCluster_LinearizableDuringFaults(t *testing.T) {
 }
 
 func TestAppend_AppliedExactlyOnceDuringFaults(t *testing.T) {
-	rule.Is(t,
-		"during faults, acknowledged appends are applied once, and those with a definite error not at all (D§6.3)")
+	rule.Is(t, "despite faults, an acknowledged append is applied exactly once, and an append that fails with a "+
+		"definite error is never applied (D§6.3)")
 
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {

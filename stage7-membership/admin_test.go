@@ -67,8 +67,8 @@ func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 }
 
 func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
-	rule.Is(t, "if the status command can reach the leader, its table names the members that weren't asked, even if "+
-		"the leader is one of them")
+	rule.Is(t, "if the status command can reach the leader, a note below its table names the members that weren't "+
+		"asked, even if the leader is one of them")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -514,8 +514,8 @@ func TestLab_KeepsMembersBesideRecoveredNode(t *testing.T) {
 }
 
 func TestLab_CountsOnlyMembersThatItHasSeen(t *testing.T) {
-	rule.Is(t, "when the lab checks whether a majority is running, it leaves out wiped nodes and counts a member "+
-		"only if a running node knows about it")
+	rule.Is(t, "when the lab explains an error, it doesn't count a wiped node's vote, or a member that no running "+
+		"node knows about")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")

@@ -77,8 +77,8 @@ func (l *Lab) setMemberList(list memberList) {
 // adoptMembers makes a leader's member list the lab's own. If two clusters run side by side, the lab keeps the list
 // that it has, or it would switch to the other cluster whenever its own was briefly without a leader.
 //
-// Known limit: the lab does switch once all of its own cluster's nodes are dead, or if a change that is typed at the
-// prompt reaches the other cluster's leader.
+// Known limit: the lab does switch to the other cluster if all the nodes in its own cluster are dead, or if a change
+// that is typed at the prompt reaches the other cluster's leader.
 func (l *Lab) adoptMembers(members []wire.Member) {
 	clusters := map[string]bool{}
 	for _, n := range inState(l.nodes(), running, paused) {

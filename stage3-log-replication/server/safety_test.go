@@ -53,8 +53,8 @@ func TestSafety_RemembersLeaderThatSteppedDown(t *testing.T) {
 }
 
 func TestSafety_WarnsOfLeaderThatLacksCommittedEntry(t *testing.T) {
-	rule.Is(t, "if comparing a message with a node's last committed entry shows that the current leader lacks that "+
-		"entry, the node warns once per term and keeps running")
+	rule.Is(t, "if a node compares a message with its own last committed entry and finds that the current leader "+
+		"lacks that entry, it warns once per term and keeps running")
 
 	for _, test := range []struct {
 		name    string

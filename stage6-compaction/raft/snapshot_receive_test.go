@@ -320,7 +320,7 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 
 func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
 	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a chunk of an older snapshot "+
-		"that ends beyond its log").
+		"whose last entry is beyond the end of the follower's log").
 		Given("n1", "has 4 bytes of the snapshot 9@2")
 	n := newFollowerWithCommit(t, "1 1 1", 1)
 	n.step(sentBy("n2", "t4 snapshot 9@2, 4 bytes from 0"))

@@ -148,8 +148,8 @@ func TestChange_RefusesNodeOfOtherCluster(t *testing.T) {
 }
 
 func TestError_OfOwnClusterComesFirst(t *testing.T) {
-	rule.Is(t, "if a member reports a problem, and a node outside the cluster reports another one later, a read that "+
-		"gives up returns the member's error code")
+	rule.Is(t, "if a member refuses a read as stale, and a node outside the cluster reports another problem later, a "+
+		"read that gives up returns the member's error code")
 
 	handlers := []handler{
 		inCluster("ours", failWith(api.Unavailable)),

@@ -46,8 +46,8 @@ func TestMove_TypoChangesNoOtherCluster(t *testing.T) {
 
 // An empty node would respond that it isn't in a cluster, and its advice would distract from the missing leader.
 func TestMove_NewNodeIsNoFallback(t *testing.T) {
-	rule.Is(t, "if a node is only being added, the client doesn't look for the leader at its address until the "+
-		"member list includes it")
+	rule.Is(t, "if a node is being added rather than moved or replaced under the same name, the client doesn't look "+
+		"for the leader at that node's address until the node is in the member list")
 
 	withCluster(t, []handler{inCluster("ours", failWith(api.Unavailable))}, func(t *testing.T, c *fakeCluster) {
 		_, _, err := c.ChangeMembers(t.Context(), nil, []members.Member{{ID: "n6", Client: "n6"}})

@@ -300,8 +300,9 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 }
 
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
-	must := rule.New(t, "until a change is finished, a leader accepts only a repeat of it or an early cancellation; "+
-		"after that, a leader that has committed an entry of its term accepts other changes (D§4.1)")
+	must := rule.New(t, "while a change is in progress, a leader accepts only the same request again or an early "+
+		"cancellation; once the change has finished, the leader accepts other changes, provided that it has "+
+		"committed an entry of its own term (D§4.1)")
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 

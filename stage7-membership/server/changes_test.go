@@ -76,8 +76,8 @@ func TestChange_OnlyOneAtATime(t *testing.T) {
 }
 
 func TestChange_CanBeWithdrawn(t *testing.T) {
-	rule.Is(t, "if a node with a new name is still catching up, removing it cancels the whole change, and the error "+
-		"for an unrelated change says so")
+	rule.Is(t, "while a new node is still catching up, removing it cancels the whole change, unless it shares its "+
+		"name with a voter; the error for an unrelated change points out this way to cancel")
 
 	for _, words := range []string{"+n8", "+n8 +n9", "-n3 +n8"} { // n8 and n9 aren't running
 		synctest.Test(t, func(t *testing.T) {
@@ -95,8 +95,8 @@ func TestChange_CanBeWithdrawn(t *testing.T) {
 }
 
 func TestChange_TimeoutSaysHowToWithdraw(t *testing.T) {
-	rule.Is(t, "if the request that starts adding a node with a new name times out while the node is catching up, "+
-		"the error says how to cancel the change")
+	rule.Is(t, "if a request starts adding a node whose name isn't already in use, and times out while that node is "+
+		"catching up, the error says how to cancel the change")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1)
